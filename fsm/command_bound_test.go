@@ -241,6 +241,9 @@ var workCases = append(mfaWorkCases(), []workCase{
 		}
 		return step
 	}},
+	{recovery.KindRecordMiss, func(*largeState) core.Command {
+		return &recovery.RecordMiss{Target: recovery.MissedPath, Path: "a/b", Seen: 1 << 62}
+	}},
 	{undo.KindFinishUndo, func(c *largeState) core.Command {
 		c.ApplyEntry(&core.RevokePrefix{Prefix: "auth/returned"})
 		return &undo.FinishUndo{Request: "r"}

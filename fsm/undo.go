@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 )
@@ -17,6 +18,15 @@ type (
 	BeginUndo    = undo.BeginUndo
 	FinishUndo   = undo.FinishUndo
 	ReturnTokens = undo.ReturnTokens
+	RecordMiss   = recovery.RecordMiss
+)
+
+// The targets of a RecordMiss.
+const (
+	MissedPath        = recovery.MissedPath
+	MissedSecrets     = recovery.MissedSecrets
+	MissedKeys        = recovery.MissedKeys
+	MissedPreviousKey = recovery.MissedPreviousKey
 )
 
 // NewUndo observes history, a private machine before the first entry of the request. undone comes from

@@ -34,6 +34,7 @@ type pipeline struct {
 	slot         *limit.Concurrency // nil while the request holds none
 	listSlot     func()             // releases the slot for a large list; nil without one
 	minIndex     uint64             // that the client has asked for; 0 once the replica has applied it
+	admitted     bool               // the last attempt has passed all gates
 	retries      bool               // a refusal before the read barrier leads to another attempt
 	loginRole    string             // of a login, if a rate limit quota needs it
 	loginRateKey string             // under which the login was counted against its rate limit; "" before
@@ -128,7 +129,7 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 			}
 			if p.isDeadSelfRevocation(err) {
 				err = p.recordSelfRevocation(err)
-			} else {
+			} else if err = p.recordMiss(err); !errors.Is(err, apierror.ErrStale) {
 				err = chargeIfUncharged(rq, err)
 			}
 			if !errors.Is(err, apierror.ErrStale) {
@@ -142,6 +143,14 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 		rq.Outcome.Warnings = nil
 	}
 	return p.audit.recordResponse(nil, errTooManyAttempts)
+}
+
+// recordMiss returns the error for the client; see request.Context.RecordMiss.
+func (p *pipeline) recordMiss(err error) error {
+	if err == nil || !p.admitted {
+		return err
+	}
+	return p.rq.RecordMiss(err)
 }
 
 // prepare parses the Idempotency-Key and passes the read barrier that a linearizable read needs.
@@ -162,7 +171,7 @@ func (p *pipeline) prepare() error {
 // admitAndHandle makes one attempt at a request with a token: gates, waits, audit, charge, handler.
 func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	rq, rt := p.rq, p.route
-	rq.Auth.RefusedBy = request.NoGate
+	rq.Auth.RefusedBy, rq.Outcome.Miss, p.admitted = request.NoGate, nil, false
 	if rt == nil {
 		// The replica may not have had the mount when the request arrived.
 		if rt = mountview.FindRoute(rq); rt.Enters(request.Login) {
@@ -198,7 +207,7 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	if err := p.checkAbandoned(rt); err != nil {
 		return nil, err
 	}
-	if rt == nil {
+	if p.admitted = true; rt == nil {
 		return nil, mountview.NoRouteError(rq)
 	}
 	op, err := rt.Resolve(rq)

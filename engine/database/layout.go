@@ -10,7 +10,7 @@ import (
 
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: configPrefix, Class: storage.Credential, Retire: retireReplaced, KeepCurrent: keepRootPasswords},
-	{Prefix: staticPrefix, Class: storage.Credential, AccountField: "username", KeepCurrent: keepStaticPasswords},
+	{Prefix: staticPrefix, Path: "static-roles/", Class: storage.Credential, AccountField: "username", KeepCurrent: keepStaticPasswords},
 	{Prefix: rolePrefix, Class: storage.Definition, RolePath: "roles/"},
 	{Prefix: retiredPrefix, Class: storage.Retired, Tombstone: true},
 }, StoredNames: map[string]string{

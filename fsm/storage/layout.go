@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -48,6 +49,15 @@ type Object struct {
 	Policies  bool // the entries name policies; see engine.AssignedPolicies
 	Restricts bool // a new entry can take access away, so a restore to a moment reports its removal
 	Issued    bool // a new entry never holds, not even with another write
+	// Path replaces Prefix in the API, for objects without a RolePath; see APIPath.
+	Path string
+	// Users marks entries that have the names of their aliases, and without which those cannot log in.
+	Users bool
+	// Generated has the JSON fields that differ when the same request creates the object in two mounts.
+	Generated []string
+	// SpareKey is set for entries that only give a name to key material. It returns the key under which an
+	// undo stores the entry if its name is taken.
+	SpareKey func(entry []byte) string
 	// Tombstone marks what the deletion of another object leaves behind. An undo of that deletion removes
 	// the entry, or empties it if it is Kept.
 	Tombstone bool
@@ -105,6 +115,11 @@ func (l Layout) Find(key string) (found Object) {
 		found.Class = Kept
 	}
 	return found
+}
+
+// APIPath returns the start of the paths of the objects, relative to their mount.
+func (o Object) APIPath() string {
+	return cmp.Or(o.RolePath, o.Path, strings.TrimPrefix(o.Prefix, KeptPrefix))
 }
 
 // IndexOf returns the key of the index entry for the entry at key, "" if there is none.

@@ -68,6 +68,10 @@ func deleteFolder(rq *request.Context) (*wire.Response, error) {
 		r.count(s.apiPath(metadataSection, name))
 	})
 	if err != nil {
+		if apierror.From(err).Status == http.StatusNotFound && !rq.Fields.Boolean("dry_run") &&
+			r.allows(acl.Delete, s.apiPath(metadataSection, s.Name), nil) {
+			rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedSecrets, Path: s.Mount + s.Name}
+		}
 		return nil, err
 	}
 	if s.Name == "" && !rq.Fields.Has("expect") && !rq.Fields.Boolean("dry_run") {

@@ -170,6 +170,8 @@ type Outcome struct {
 	wrapping  wrapState
 	pacing    paceState
 	response  responseState
+	// Miss is set by a handler that finds nothing to end, if the path does not name its target; see RecordMiss.
+	Miss *fsm.RecordMiss
 }
 
 // ID returns the request ID for the response and the audit records.

@@ -70,6 +70,9 @@ func rotateSelf(rq *request.Context) (*wire.Response, error) {
 func rotateAccessor(rq *request.Context) (*wire.Response, error) {
 	rec, err := rq.Tokens().FindAccessor()
 	if err != nil {
+		if end, invalid := overlapEnd(rq); end == 0 && invalid == nil {
+			rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedKeys, Accessor: rq.Fields.Text("accessor")}
+		}
 		return nil, err
 	}
 	return rotateOther(rq, &rec, true)

@@ -50,7 +50,7 @@ func (r *UndoReport) Rows(names int) (rows []UndoRow) {
 func (r *UndoReport) Shortfall() string {
 	switch {
 	case len(r.Returned)+len(r.AlreadyBack)+len(r.StaysAway)+len(r.Outside) == 0:
-		return "the request has ended nothing; once undone, it keeps nothing of an earlier request away"
+		return "" // such as a repeated revocation, which now keeps nothing away
 	case len(r.Returned)+len(r.AlreadyBack) == 0:
 		return "nothing of this request can return"
 	case slices.ContainsFunc(r.StaysAway, func(g fsm.UndoGroup) bool { return g.Reason == "refused" || g.Reason == "unknown" }):

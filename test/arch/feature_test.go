@@ -16,7 +16,7 @@ var featureImports = map[string][]string{
 	"incident": {"leases"},
 	"notice":   {"leases", "search"},
 	"entity":   {"loginmfa", "leases", "search"},
-	"recovery": {"kvstore", "ratequota", "leases", "entity", "customer", "incident"},
+	"recovery": {"loginmfa", "kvstore", "ratequota", "leases", "entity", "customer", "incident"},
 }
 
 // Areas are initialized, linked and merged in the order of the features.

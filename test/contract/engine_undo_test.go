@@ -64,9 +64,8 @@ func (m *engineMount) checkUndo(path string) bool {
 
 func (m *engineMount) checkRepeatedDeletion(path string) {
 	id := m.mistake("DELETE", path, nil)
-	if m.Delete(apitest.RootID, path).Status < 300 {
-		m.wantAway(id, "ended")
-	}
+	m.Delete(apitest.RootID, path) // it counts even if the engine refuses it
+	m.wantAway(id, "ended")
 }
 
 func TestUndoOfAnAppRoleJudgesEachSecretID(t *testing.T) {

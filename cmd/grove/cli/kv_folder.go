@@ -126,7 +126,9 @@ func (o *folderOperation) confirm(s *kvSession, paths []string) (int64, error) {
 	a, err := s.client.Preparatory().Call(s.ctx, http.MethodPut, "sys/grove/kv/"+o.route, nil, map[string]any{
 		"path": paths[0], "dry_run": true,
 	})
-	if err != nil {
+	if hasStatus(err, http.StatusNotFound) {
+		return 0, nil // the request erases nothing, but keeps an undo from bringing the secrets back
+	} else if err != nil {
 		return 0, o.explainMissing(err, paths[0])
 	}
 	var r folderResult

@@ -150,6 +150,8 @@ func formatUndo(r *wire.UndoReport) string {
 	case r.DryRun:
 		lines = append(lines, "Dry run: "+cmp.Or(r.Shortfall(), "nothing was changed")+".")
 	case r.Shortfall() != "":
+	case len(rows) == 0:
+		lines = append(lines, "Success! The request had ended nothing, and no longer holds against the undo of an earlier one.")
 	case len(r.StaysAway)+len(r.Outside) > 0:
 		lines = append(lines, "Success! The request is undone, except for what stays.")
 	default:

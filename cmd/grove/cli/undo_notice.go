@@ -43,7 +43,7 @@ func (s *session) printUndoNotices() {
 		case wire.UndoAvailable:
 			s.warn("To undo this: grove undo %s", id)
 		case wire.UndoRestoreOnly:
-			s.warn("Only a restore of the whole cluster undoes this. The ID of the request is %s", id)
+			s.warn("`grove undo` does not take this back: reverse it by hand, or restore the cluster. The ID of the request is %s", id)
 		}
 	}
 	if more := len(offers) - maxUndoNotices; more > 0 {

@@ -34,7 +34,7 @@ func TestExitCodeOfUndo(t *testing.T) {
 	const back = `"returned":[{"kind":"policy","count":1,"names":["a\n\u001b[2J"]}]`
 	for data, want := range map[string]int{
 		back: 0, `"already_back":[{"count":1}]`: 0, back + `,"stays_away":[{"reason":"ended"}]`: 0,
-		back + `,"stays_away":[{"reason":"refused"}]`: 2, `"stays_away":[{"reason":"name_taken"}]`: 2, ``: 2,
+		back + `,"stays_away":[{"reason":"refused"}]`: 2, `"stays_away":[{"reason":"name_taken"}]`: 2, ``: 0,
 	} {
 		f := newFakeServer(t, func(_ int, w http.ResponseWriter) { fmt.Fprintf(w, `{"data":{%s}}`, data) })
 		for _, format := range []string{"-format=table", "-format=json"} {

@@ -4,7 +4,7 @@ import "github.com/tokengrove/grove/fsm/storage"
 
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: rolePrefix, Class: storage.Definition, RolePath: "roles/"},
-	{Prefix: zeroAddressKey, Class: storage.Credential},
+	{Prefix: zeroAddressKey, Path: "config/zeroaddress", Class: storage.Credential},
 	{Prefix: "otp/", Class: storage.OneTime},
 	{Prefix: issuerPrefix, Class: storage.Kept, NameField: "name"},
 	{Prefix: privateKeyPrefix, Class: storage.Kept},

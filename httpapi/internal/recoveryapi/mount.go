@@ -73,6 +73,9 @@ func (data *recoveredMount) plan(
 	if err := cmp.Or(err, completeGroupAliases(rq, p, groups)); err != nil {
 		return nil, err
 	}
+	if p.Refusal != "" {
+		return nil, fsm.Errorf(fsm.Conflict, "%s", p.Refusal)
+	}
 	data.describe(rq, p)
 	steps := p.Steps(rq.CommandCaller())
 	if len(steps) == 0 {

@@ -42,7 +42,8 @@ func TestAccessAndInput(t *testing.T) {
 		return s.TokenWithPolicy(`path "`+pattern+`" { capabilities = ["update", "sudo"] }`, more...)
 	}
 	for pattern, status := range map[string]int{
-		"*": 403, "sys/*": 403, "sys/grove/*": 403, "sys/grove/+/+": 403, "sys/grove/undo/*": 200, "sys/grove/undo/+": 200, route: 200,
+		"sys/grove/undo*": 403,
+		"*":               403, "sys/*": 403, "sys/grove/*": 403, "sys/grove/+/+": 403, "sys/grove/undo/*": 200, "sys/grove/undo/+": 200, route: 200,
 	} {
 		s.Post(grant(pattern), route, nil).Want(status)
 	}

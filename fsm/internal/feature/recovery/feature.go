@@ -24,12 +24,14 @@ const (
 	KindReturnGroups  core.Kind = 511
 	KindReturnMount   core.Kind = 512
 	KindReturnEntries core.Kind = 513
+	KindRecordMiss    core.Kind = 519
 )
 
 // Feature describes this package to the core.
 var Feature = core.Feature{
 	Commands: []core.Command{
 		new(RecoverPolicy), new(RecoverMount), new(StageContent), new(ReturnGroups), new(ReturnMount), new(ReturnEntries),
+		new(RecordMiss),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Stages)} },
 	AddHooks: func(h *core.Hooks) {

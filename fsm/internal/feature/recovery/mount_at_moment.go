@@ -38,6 +38,8 @@ type MountPlan struct {
 	Reverted []string
 	// SkippedQuotas names the quotas that cannot return.
 	SkippedQuotas []string
+	// Refusal tells why the mount must not return yet, or is "".
+	Refusal string
 
 	present *core.Machine
 }
@@ -48,7 +50,7 @@ func PlanMount(rw *restore.Rewind, mt mount.Mount) *MountPlan {
 	if last == nil {
 		last = new(contentOf(rw.Past, rw.Past.Mounts.MountByUUID(mt.UUID)))
 	}
-	p := &MountPlan{MountContent: *last, present: rw.History}
+	p := &MountPlan{MountContent: *last, present: rw.History, Refusal: last.escapedMFA(rw.History)}
 	p.Mount, p.GroupAliases = mt, slices.Clone(last.GroupAliases)
 	for i := range p.GroupAliases {
 		p.GroupAliases[i].Key = identity.ID{}

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -26,15 +27,16 @@ type MountContent struct {
 	// GroupAliases have their former keys, by which entities and the proofs of tokens name the groups.
 	GroupAliases []identity.GroupAliasChange
 
-	members     []identity.Membership // only in an undo
-	rateQuotas  []quota.Rate
-	leaseQuotas []leasecount.Quota
-	derivesIDs  bool
+	members      []identity.Membership // only in an undo
+	rateQuotas   []quota.Rate
+	leaseQuotas  []leasecount.Quota
+	derivesIDs   bool
+	enforcements []mfa.Enforcement // that must apply when it returns
 }
 
 // contentOf returns the content of an enabled mount.
 func contentOf(m *core.Machine, mt mount.Mount) MountContent {
-	c := MountContent{Mount: mt, derivesIDs: m.Identities().DerivesIDs(mt.Accessor)}
+	c := MountContent{Mount: mt, derivesIDs: m.Identities().DerivesIDs(mt.Accessor), enforcements: enforcementsOf(m, &mt)}
 	c.takeData(m)
 	view := leases.CertificatesOf(m).Table.View
 	for r := range view.OfMount(mt.UUID) {

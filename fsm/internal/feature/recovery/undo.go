@@ -86,6 +86,8 @@ func (u *undoNotes) lossOf(c core.Command) loss {
 		}
 	case *customer.DeleteCustomer:
 		return nil // it returns with its tokens
+	case *RecordMiss:
+		return nil
 	case *customer.DeletePlan:
 		return &otherLoss{things: []restore.Thing{notUndone.on("plan", c.Name)}}
 	case *core.MoveMount:

@@ -33,11 +33,12 @@ type entryLoss struct {
 
 	later    map[string]verdict // by key: deletedAgain, or alreadyBack
 	accounts laterAccounts
+	missed   missedEntries
 }
 
 func newEntryLoss(u *undoNotes, c core.Command) loss {
 	t := transactionOf(c)
-	l := &entryLoss{before: u.storage, sets: t.Sets, later: map[string]verdict{}, accounts: laterAccounts{}}
+	l := &entryLoss{before: u.storage, sets: t.Sets, later: map[string]verdict{}, accounts: laterAccounts{}, missed: missedEntries{}}
 	l.mount, _ = u.History.Mounts.Get(t.Mount)
 	l.layout = core.LayoutOf(u.History.Mounts.Layouts, &l.mount)
 	if c, ok := c.(*leases.ChangeCertificates); ok {
@@ -82,6 +83,9 @@ func (l *entryLoss) secondKey(key string) string {
 
 func (l *entryLoss) follow(u *undoNotes, c core.Command) {
 	l.accounts.follow(u, &l.mount, c)
+	if miss, ok := u.missIn(&l.mount, c); ok {
+		l.missed.add(u, &l.mount, &miss)
+	}
 	t := transactionOf(c)
 	if t == nil || t.UUID != l.mount.UUID {
 		return
@@ -107,6 +111,7 @@ func (l *entryLoss) followWrite(u *undoNotes, t *core.Transact, w *core.Write) {
 	switch o := l.layout.Find(w.Key); {
 	case w.Kind == core.WriteDeletePrefix:
 		l.before.Walk(w.Key, end)
+	case o.SpareKey != nil: // it may name other key material; the end of the lost one deletes further entries
 	case w.Kind == core.WriteDelete && o.NameField != "":
 		l.later[w.Key] = deletedAgain
 		l.later[o.Prefix+storage.Field[string](u.storage.Find(w.Key).Value, o.NameField)] = deletedAgain
@@ -127,8 +132,13 @@ func (l *entryLoss) isObject(key string) bool {
 		slices.Contains([]storage.Class{storage.Definition, storage.Credential, storage.Revocation, storage.Kept}, o.Class)
 }
 
-// things returns a thing for each of the keys that is an object.
+func (l *entryLoss) isName(key string) bool { return l.layout.Find(key).SpareKey != nil }
+
+// things returns a thing for each of the keys that is an object. A name stands for all its key material.
 func (l *entryLoss) things(v verdict, keys []string) (things []restore.Thing) {
+	if i := slices.IndexFunc(keys, l.isName); i >= 0 {
+		keys = keys[i : i+1]
+	}
 	for _, key := range keys {
 		if l.isObject(key) {
 			things = append(things, l.thing(v, key))
@@ -148,8 +158,8 @@ func entryKind(mt *mount.Mount, key string) string {
 
 // entryName names an entry for the operator, by its path in the API if the layout has that.
 func entryName(mt *mount.Mount, o storage.Object, key string) string {
-	if o.RolePath != "" {
-		key = o.RolePath + key[len(o.Prefix):]
+	if name, ok := strings.CutPrefix(key, o.Prefix); ok {
+		key = o.APIPath() + name
 	}
 	return mt.Path + strings.TrimPrefix(key, storage.KeptPrefix)
 }

@@ -38,12 +38,19 @@ func (l *entryLoss) plan(u *undoNotes) (things []restore.Thing) {
 		// A mere edit may have changed something outside, such as a password.
 		return append(l.things(notUndone, l.edited), p.planIssued(v)...)
 	}
+	for _, key := range l.deleted {
+		if !p.isBack(key) {
+			v = cmp.Or(v, l.missed[key], l.missed[l.secondKey(key)])
+		}
+	}
+	takenName := p.useSpareName()
+	l = p.entryLoss
 	v = cmp.Or(v, p.judgeObject())
 	things = l.things(v, l.deleted)
 	source := p.present
 	switch v {
 	case returns:
-		things, source = p.planObject(things), l.before
+		things, source = append(p.planObject(things), takenName...), l.before
 	case alreadyBack:
 		v = returns
 	}
@@ -55,8 +62,31 @@ func (l *entryLoss) plan(u *undoNotes) (things []restore.Thing) {
 	return append(things, p.planIssued(v)...)
 }
 
+// useSpareName changes the plan for key material whose name is taken, and lists that name. Both keys may
+// have encrypted data, so neither can give way.
+func (p *entryPlan) useSpareName() []restore.Thing {
+	i := slices.IndexFunc(p.deleted, p.isName)
+	if i < 0 {
+		return nil
+	}
+	key := p.deleted[i]
+	own, other := p.before.Find(key), p.present.Find(key)
+	spare := p.layout.Find(key).SpareKey(own.Value)
+	if taken := other.Version != 0 && !bytes.Equal(other.Value, own.Value); !taken && !bytes.Equal(p.present.Find(spare).Value, own.Value) {
+		return nil
+	}
+	renamed := *p.entryLoss
+	renamed.before, renamed.deleted = p.before.Delete(key).Put(spare, own), slices.Clone(p.deleted)
+	renamed.deleted[i], p.entryLoss = spare, &renamed
+	name := p.thing(verdict{restore.AwayTaken, "A new key keeps this name. Decrypt the older data with " +
+		p.thing(returns, spare).Name + ", and check which policies cover that name."}, key)
+	name.Kind = "key_name"
+	return []restore.Thing{name}
+}
+
 func (p *entryPlan) judgeObject() (v verdict) {
-	if !slices.ContainsFunc(p.deleted, func(key string) bool { return p.isObject(key) && !p.isBack(key) }) {
+	if slices.ContainsFunc(p.deleted, func(key string) bool { return p.isName(key) && p.isBack(key) }) ||
+		!slices.ContainsFunc(p.deleted, func(key string) bool { return p.isObject(key) && !p.isBack(key) }) {
 		return alreadyBack
 	}
 	if slices.ContainsFunc(p.created, p.isObject) {
@@ -93,7 +123,7 @@ func (p *entryPlan) judgeEntry(key string) verdict {
 	case p.later[key] != returns || p.later[p.secondKey(key)] != returns: // nothing returns twice
 		return deletedAgain
 	}
-	return cmp.Or(judgeCredential(p.u, o, key, value), p.accounts.judge(o, value))
+	return cmp.Or(p.missed.judge(o, key, value), judgeCredential(p.u, o, key, value), p.accounts.judge(o, value))
 }
 
 // reverted returns an edited entry without the edit, or nil if it stays as it is. complete is false if a
@@ -155,7 +185,7 @@ func (p *entryPlan) planObject(things []restore.Thing) []restore.Thing {
 	c.Issuers = p.issuers
 	kept := p.revertEdits(c)
 	var content storage.Store
-	var names []string
+	names := []string{missName(p.at.Path)}
 	for _, key := range p.deleted {
 		content = content.Put(key, p.before.Find(key))
 		names = append(append(names, dataName(p.at.UUID, p.secondKey(key))), dataNames(p.at.UUID, key)...)
@@ -226,7 +256,7 @@ func (p *entryPlan) planIssued(owner verdict) (things []restore.Thing) {
 	}
 	for _, b := range parts.all {
 		c := p.newStep()
-		var names []string
+		names := []string{missName(p.at.Path)}
 		for _, key := range b.keys {
 			p.write(c, core.WritePut, key, p.before.Find(key).Value)
 			names = append(names, dataNames(p.at.UUID, key)...)

@@ -3,6 +3,8 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/identity"
@@ -11,7 +13,9 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/storage"
 )
 
 // mountLoss is a disabled mount.
@@ -19,6 +23,12 @@ type mountLoss struct {
 	content  MountContent
 	ended    map[string]bool // of the later commands, as EndedNames spells them
 	accounts laterAccounts
+	layout   storage.Layout
+
+	replacements  []*replacement
+	missed        missedEntries
+	missedSecrets map[string]verdict // by selection
+	unrepeated    []restore.Thing    // the other misses
 }
 
 func newMountLoss(u *undoNotes) loss {
@@ -26,6 +36,8 @@ func newMountLoss(u *undoNotes) loss {
 		return nil
 	}
 	l := &mountLoss{content: contentOf(u.History, u.disabled), ended: map[string]bool{}, accounts: laterAccounts{}}
+	l.layout = core.LayoutOf(u.History.Mounts.Layouts, &u.disabled)
+	l.missed, l.missedSecrets = missedEntries{}, map[string]verdict{}
 	l.content.members = u.History.Identities().MembershipsAt(u.disabled.Accessor)
 	return l
 }
@@ -36,6 +48,10 @@ func (l *mountLoss) follow(u *undoNotes, c core.Command) {
 	mt := &l.content.Mount
 	if c.Kind() == core.KindDisableMount && u.disabled.UUID == mt.UUID { // it was back, so this content is outdated
 		l.ended[mountName(mt.Path)] = true
+	}
+	l.followReplacements(u, c)
+	if miss, ok := u.missIn(mt, c); ok {
+		l.followMiss(u, &miss)
 	}
 	if l.accounts.follow(u, mt, c); u.Step.Undone {
 		return
@@ -51,8 +67,18 @@ func (l *mountLoss) follow(u *undoNotes, c core.Command) {
 	}
 }
 
+func (l *mountLoss) followMiss(u *undoNotes, miss *RecordMiss) {
+	mt := &l.content.Mount
+	if name, ok := miss.selection(mt); ok && mt.Type == core.SecretsMountType {
+		l.missedSecrets[name] = u.endedByStep()
+	} else if !l.missed.add(u, mt, miss) {
+		v := verdict{restore.AwayUnknown, "It was refused while the mount was away, and an undo cannot repeat it. Send it again."}
+		l.unrepeated = append(l.unrepeated, v.on("request", mt.Path+miss.Path))
+	}
+}
+
 func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
-	p := mountReturn{mountLoss: l, u: u, MountContent: l.content}
+	p := mountReturn{mountLoss: l, u: u, MountContent: l.content, away: map[string]verdict{}}
 	mt := &p.Mount
 	switch {
 	case isEnabled(u.History, mt.UUID):
@@ -62,7 +88,14 @@ func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
 	case mount.CheckPath(mt.Path, "", u.History.Mounts.Enabled) != nil:
 		p.verdict = verdict{restore.AwayTaken, "Another mount is at its path. Move that one away, and undo again."}
 	default:
+		for _, r := range l.replacements {
+			p.judgeReplacement(r)
+		}
+		if reason := p.escapedMFA(u.History); reason != "" {
+			p.verdict = verdict{restore.AwayRefused, "Its " + reason + "."}
+		}
 		p.judgeData()
+		p.dropMissedSecrets()
 		p.listEndedCertificates()
 		p.dropQuotas(p.judgeQuota)
 		p.GroupAliases = slices.DeleteFunc(slices.Clone(p.GroupAliases), p.judgeGroupAlias)
@@ -71,7 +104,10 @@ func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
 	if p.verdict != returns {
 		return things
 	}
-	return append(withSteps(things, append(p.names, mountName(mt.Path)), p.steps(u.History, u.caller())...), p.lost...)
+	if p.names = append(p.names, mountName(mt.Path), missName(mt.Path)); mt.Auth() {
+		p.names = append(p.names, anyLoginRule)
+	}
+	return slices.Concat(withSteps(things, p.names, p.steps(u.History, u.caller())...), p.lost, l.unrepeated)
 }
 
 // mountReturn reduces the content of a mount to what returns. The mount stays away rather than return
@@ -82,19 +118,19 @@ type mountReturn struct {
 	u       *undoNotes
 	verdict verdict
 	names   []string
-	lost    []restore.Thing // the parts that do not return
+	away    map[string]verdict // by key: the entries that a replacement keeps away
+	lost    []restore.Thing    // the parts that do not return
 }
 
 // judgeData takes the data from the Rewind, which has repeated the deletions in a replacement of the mount.
 func (p *mountReturn) judgeData() {
 	p.takeData(p.u.Past)
-	layout := core.LayoutOf(p.u.History.Mounts.Layouts, &p.Mount)
 	for key, e := range p.content.Entries.All {
-		o, v := layout.Find(key), deletedAgain
+		o, v := p.layout.Find(key), deletedAgain
 		if p.u.Past.Mounts.Storage(p.Mount.UUID).Find(key).Version != 0 {
-			v = cmp.Or(p.accounts.judge(o, e.Value), judgeCredential(p.u, o, key, e.Value))
+			v = cmp.Or(p.judgeByName(o, key, e.Value), p.accounts.judge(o, e.Value), judgeCredential(p.u, o, key, e.Value))
 		}
-		if v != returns {
+		if isIndex := o.Issued && o.IndexKey == nil; v != returns && !isIndex {
 			name := key
 			if o.Issued { // as in planIssued
 				name = cmp.Or(o.IndexOf(key, e.Value), key)
@@ -108,6 +144,30 @@ func (p *mountReturn) judgeData() {
 	p.Secrets.Differences(p.content.Secrets, func(name string, _, _ bool) {
 		p.lost = append(p.lost, destroyedAgain.on(kindVersion, p.Mount.Path+name))
 	})
+}
+
+// judgeByName applies the misses and the replacements. An Issued entry stays away with its role.
+func (p *mountReturn) judgeByName(o storage.Object, key string, entry []byte) verdict {
+	if !isSeparable(o) {
+		return returns
+	}
+	v := cmp.Or(p.missed.judge(o, key, entry), p.away[key])
+	for _, role := range p.layout.Objects {
+		if o.Issued && role.RolePath != "" {
+			v = cmp.Or(v, p.judgeByName(role, role.Prefix+path.Dir(key[len(o.Prefix):]), nil))
+		}
+	}
+	return v
+}
+
+func (p *mountReturn) dropMissedSecrets() {
+	for _, selection := range slices.Sorted(maps.Keys(p.missedSecrets)) {
+		p.Secrets.Names(kv.Selection(selection), func(name string) bool {
+			p.lost = append(p.lost, p.missedSecrets[selection].on(kindSecret, p.Mount.Path+name))
+			return true
+		})
+		p.Secrets = p.Secrets.RemoveAll(kv.Selection(selection))
+	}
 }
 
 // listEndedCertificates leaves their rows in the content. Their holders still have them, so the repeated

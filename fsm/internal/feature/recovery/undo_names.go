@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/kv"
 )
 
@@ -22,7 +23,14 @@ func EndedNames(_ *core.Machine, c core.Command) (names []string) {
 	if p, ends := endedSecrets(c); ends {
 		return []string{dataName(p.UUID, p.Name)}
 	}
+	if _, bars := barredEntity(c); bars {
+		return []string{anyLoginRule}
+	}
 	switch c := c.(type) {
+	case *loginmfa.PutMFAEnforcement, *loginmfa.DeleteMFAEnforcement:
+		return []string{anyLoginRule}
+	case *RecordMiss:
+		return []string{missName(c.Path)}
 	case *core.DisableMount:
 		return []string{mountName(c.Path)}
 	case *entity.DeleteGroupAlias:
@@ -40,6 +48,9 @@ func EndedNames(_ *core.Machine, c core.Command) (names []string) {
 	}
 	return names
 }
+
+// anyLoginRule stands for the commands that can keep any login method away.
+const anyLoginRule = "login rule"
 
 func mountName(path string) string         { return "mount " + path }
 func groupAliasName(id identity.ID) string { return "group_alias " + id.String() }

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/mount"
 )
 
 // The kinds of things in KV mounts.
@@ -24,6 +25,7 @@ var (
 
 // secretLoss is an erased selection, or some deleted or destroyed versions of one secret.
 type secretLoss struct {
+	mount         mount.Mount
 	path          kvstore.SecretPath
 	action        kv.Action // 0 for an erasure
 	before, after kv.Table
@@ -34,13 +36,19 @@ type secretLoss struct {
 
 func newSecretLoss(u *undoNotes, p kvstore.SecretPath, a kv.Action) loss {
 	t := kvstore.Of(u.History).Table(p.UUID)
-	return &secretLoss{path: p, action: a, before: t, wanted: t, ended: map[string]verdict{}}
+	mt := u.History.Mounts.MountByUUID(p.UUID)
+	return &secretLoss{mount: mt, path: p, action: a, before: t, wanted: t, ended: map[string]verdict{}}
 }
 
 func (l *secretLoss) present(u *undoNotes) kv.Table { return kvstore.Of(u.History).Table(l.path.UUID) }
 func (l *secretLoss) settle(u *undoNotes)           { l.after = l.present(u) }
 
 func (l *secretLoss) follow(u *undoNotes, c core.Command) {
+	if miss, ok := u.missIn(&l.mount, c); ok {
+		if name, ok := miss.selection(&l.mount); ok {
+			l.ended[name] = u.endedByStep()
+		}
+	}
 	p, ends := endedSecrets(c)
 	if !ends || u.Step.Undone || p.UUID != l.path.UUID || !kv.Selection(p.Name).Overlaps(kv.Selection(l.path.Name)) {
 		return
@@ -138,7 +146,7 @@ func (p *erasurePlan) addSecret(name string) {
 		p.things = append(p.things, thing)
 		return
 	}
-	t, names := p.wantedSecret(p.u, name), dataNames(p.at.UUID, name)
+	t, names := p.wantedSecret(p.u, name), append(dataNames(p.at.UUID, name), missName(p.at.Mount))
 	p.listEndedVersions(t, name)
 	if !exists && sizeOfTable(t) <= MaxRecoveredBytes {
 		b := p.small.withRoom(sizeOfTable(t))

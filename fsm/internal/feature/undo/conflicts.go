@@ -63,6 +63,8 @@ func endedNames(m *core.Machine, c core.Command) (names []string, known bool) {
 		names = targetNames(core.Target{Token: c.Key, Lineage: c.Lineage})
 	case *core.RecordSelfRevocation:
 		names = []string{keyName(c.Key)}
+	case *recovery.RecordMiss:
+		names = []string{accessorName(token.Accessor(c.Accessor))}
 	case *leases.RevokeLease:
 		if _, h, ok := core.ParseLeaseID(c.ID); ok {
 			names = []string{keyName(h)}

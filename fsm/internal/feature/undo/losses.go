@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
@@ -45,6 +46,11 @@ func (l *losses) beforeCommand(c core.Command) {
 		_, at := l.Moment()
 		l.atMoment = l.Past.Tokens.Forest.Freeze().LiveView(at)
 	}
+	if c, ok := c.(*core.MoveMount); ok && l.Config.Mode == restore.RewindForUndo {
+		// Moving a younger mount ends no token of the copy, even if it has the path of their login method.
+		moved, _ := l.History.Mounts.Get(c.From)
+		l.Step.Undone = l.Step.Undone || l.Past.Mounts.MountByUUID(moved.UUID).Path == ""
+	}
 	if l.Config.Mode != restore.RewindForUndo || !l.IsMistake() {
 		return
 	}
@@ -62,7 +68,7 @@ func (l *losses) observeRemovals() {
 	l.Past.Tokens.Forest.OnRemove(func(h token.Hash) {
 		l.Past.Areas.RemoveToken(h)
 		if t := l.byHash[h]; t != nil && t.verdict.isOpen() {
-			t.verdict = endedBy(l.Step.Request)
+			t.verdict = l.endedByStep()
 		}
 	})
 	past, present := &l.Past.Tokens.Budgets.Table, &l.History.Tokens.Budgets.Table
@@ -106,6 +112,9 @@ func (l *losses) afterCommand(c core.Command, r *core.Result) {
 		l.followOwners(c)
 	}
 	l.followLimits(c)
+	if c, ok := c.(*recovery.RecordMiss); ok && !l.Step.Undone {
+		l.followMiss(c)
+	}
 	if c, ok := c.(*incident.PutIncident); ok && c.End {
 		l.followEnding(&c.Source)
 	}
@@ -151,6 +160,20 @@ func (l *losses) followLimits(c core.Command) {
 		c.Apply(past, &core.ApplyContext{Index: past.Index(), At: past.Meta.At, Caller: caller})
 	case *core.AddCeilings:
 		l.ceilingsAdded = true
+	}
+}
+
+// followMiss ends keys of a lost token. Nobody has a new key, so the token ends with its present one.
+func (l *losses) followMiss(c *recovery.RecordMiss) {
+	ts, target := &l.Past.Tokens, core.Target{Accessor: token.Accessor(c.Accessor)}
+	switch ref := ts.FindLive(target); {
+	case ref == 0:
+	case c.Target == recovery.MissedKeys:
+		l.RevokeRevivedToken(&core.RevokeToken{Target: target})
+	case c.Target == recovery.MissedPreviousKey:
+		if r := ts.Rotations.Of(ts.Forest.Token(ref).Hash()); r.Overlaps(l.Past.Meta.At) {
+			l.RevokeRevivedKey(core.RevokeKey{Key: r.Previous})
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -14,13 +15,16 @@ import (
 // itself. If a step has returned one of them since, neither the undo nor the command would end it. The
 // command is therefore stale.
 func repeatOvertaken(m *core.Machine, c core.Command) (core.Result, bool) {
-	if w := watchOf(m); w.Epoch != 0 && w.hasOvertaken(m, core.Innermost(c)) {
+	if w := watchOf(m); w.Stepped != 0 && w.hasOvertaken(m, core.Innermost(c)) {
 		return core.Result{Stale: true, Index: m.Index(), At: m.Meta.At}, false
 	}
 	return core.Result{}, true
 }
 
 func (w *Watch) hasOvertaken(m *core.Machine, c core.Command) bool {
+	if miss, ok := c.(*recovery.RecordMiss); ok {
+		return miss.Seen < w.Stepped
+	}
 	if core.CallerOf(c).Epoch >= w.Epoch {
 		return false
 	}

@@ -45,17 +45,17 @@ func (l *losses) followOwners(c core.Command) {
 	switch c := c.(type) {
 	case *entity.Offboard:
 		if c.Disable && !l.Step.Undone {
-			judge(entityName(c.Entity), endedBy(l.Step.Request))
+			judge(entityName(c.Entity), l.endedByStep())
 		}
 	case *entity.PutEntity:
 		if disabled := c.Change.Disabled; disabled != nil && *disabled {
-			judge(entityName(c.Change.ID), endedBy(l.Step.Request))
+			judge(entityName(c.Change.ID), l.endedByStep())
 		} else if disabled != nil {
 			judge(entityName(c.Change.ID), alreadyBack)
 		}
 	case *customer.DeleteCustomer:
 		if !l.Step.Undone {
-			judge(customerName(c.ID), endedBy(l.Step.Request))
+			judge(customerName(c.ID), l.endedByStep())
 		}
 	case *ReturnCustomer:
 		judge(customerName(c.Customer.ID), alreadyBack)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/token"
@@ -64,6 +65,8 @@ func (s *tokenSteps) add(t *lostToken, past *forest.LiveView) {
 		return s.reopened[id] || s.History.Tokens.Budgets.Table.Has(id)
 	})
 	switch {
+	case s.History.Identities().Standing(next.Record.Login.Entity) == identity.Deleted:
+		t.verdict = ownerDeleted
 	case next.Parent == "" && t.unsettled:
 		t.verdict = unsettled
 	case next.Parent == "":

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
@@ -73,15 +74,23 @@ func (u *Undo) Run(c Cluster) (restore.UndoReport, error) {
 	if err == nil {
 		err = u.playRounds()
 	}
-	if err == nil {
+	report := u.report(contended)
+	if err == nil && !isBlocked(&report) {
 		err = u.commit(&FinishUndo{Request: u.ask.ID})
 	}
 	broken, isBroken := errors.AsType[BrokenLog](err)
 	if !isBroken {
-		return u.report(contended), err
+		return report, err
 	}
 	u.planObjects()
 	return u.report(away(restore.AwayUnknown, string(broken))), nil
+}
+
+// isBlocked reports that nothing is back although something still could return. The request then stays in force.
+func isBlocked(r *restore.UndoReport) bool {
+	return len(r.Returned)+len(r.AlreadyBack) == 0 && slices.ContainsFunc(r.StaysAway, func(g restore.UndoGroup) bool {
+		return g.Reason == restore.AwayTaken || g.Reason == restore.AwayRefused || g.Reason == restore.AwayUnknown
+	})
 }
 
 func (u *Undo) losses() *losses { return restore.PartOf[losses](u.rewind) }

@@ -22,14 +22,15 @@ func away(reason restore.Absence, detail string) verdict {
 }
 
 var (
-	cameBack    = verdict{back: true}
-	alreadyBack = away(restore.AlreadyBack, "")
-	expired     = away(restore.AwayExpired, "its lifetime or that of an ancestor is over")
-	endedAgain  = away(restore.AwayEnded, "an earlier undo has returned it, and it has ended since")
-	parentEnded = away(restore.AwayEnded, "its parent has ended")
-	contended   = away(restore.AwayUnknown, "other requests that may concern it kept arriving: repeat the undo")
-	unsettled   = away(restore.AwayUnknown, "its parent was revoked alone, and it does not store what it inherits")
-	noCeilings  = away(restore.AwayUnknown, "the delegation switch was turned on since, and it may lack its ceilings")
+	cameBack     = verdict{back: true}
+	alreadyBack  = away(restore.AlreadyBack, "")
+	expired      = away(restore.AwayExpired, "its lifetime or that of an ancestor is over")
+	endedAgain   = away(restore.AwayEnded, "an earlier undo has returned it, and it has ended since")
+	parentEnded  = away(restore.AwayEnded, "its parent has ended")
+	ownerDeleted = away(restore.AwayEnded, "its entity was deleted")
+	contended    = away(restore.AwayUnknown, "other requests that may concern it kept arriving: repeat the undo")
+	unsettled    = away(restore.AwayUnknown, "its parent was revoked alone, and it does not store what it inherits")
+	noCeilings   = away(restore.AwayUnknown, "the delegation switch was turned on since, and it may lack its ceilings")
 
 	revokedAtOldServer = away(restore.Outside, "it was adopted, and its revocation is passed on to the old server")
 )
@@ -45,10 +46,12 @@ var verdicts = map[outcome]verdict{
 		"a quota, a budget or an incident refuses it: repeat the undo when that has changed"),
 }
 
-// endedBy takes the ID of a later request, which may be "".
-func endedBy(id string) verdict {
+// endedByStep names the current request of the later log, if that has an ID.
+func (l *losses) endedByStep() verdict {
+	id := l.Step.Request
 	if id == "" {
 		return away(restore.AwayEnded, "a later request would have ended it too")
 	}
-	return away(restore.AwayEnded, "the later request "+id+" would have ended it too")
+	return away(restore.AwayEnded, "the later request "+id+" would have ended it too; "+
+		"if that was only a repeat of the mistake, run: grove undo "+id+" && grove undo "+l.Config.Before)
 }

@@ -1,0 +1,61 @@
+package request
+
+import (
+	"cmp"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// RecordMiss logs an admitted request whose refusal says that there is nothing to end, and then returns that
+// refusal. The client takes the target for ended, so an undo must not bring it back.
+func (rq *Context) RecordMiss(refusal error) error {
+	miss := cmp.Or(rq.Outcome.Miss, rq.missedPath(apierror.From(refusal).Status))
+	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() {
+		return refusal
+	}
+	miss.Seen = rq.State.Version.Index
+	c, err := fsm.NewForRequest(rq.ID(), miss)
+	if err != nil {
+		return err
+	}
+	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	if r.Stale { // an undo may have returned the target meanwhile
+		rq.Outcome.Decided = false
+		return apierror.ErrStale
+	}
+	return cmp.Or(apierror.AsUnavailable(err), refusal)
+}
+
+// missedPath recognizes a miss at any engine, and at a path without a mount. The built-in routes and KV
+// propose their commands for missing targets too, or set Outcome.Miss.
+func (rq *Context) missedPath(status int) *fsm.RecordMiss {
+	for _, builtin := range []string{"sys/", "identity/", "cubbyhole/", TokenMount} {
+		if strings.HasPrefix(rq.Path, builtin) {
+			return nil
+		}
+	}
+	var missed bool
+	switch verb := path.Base(rq.Path); {
+	case rq.Op != acl.Delete && rq.Op != acl.Update && rq.Op != acl.Create:
+	case rq.Mount != nil && rq.Mount.Entry.Type == fsm.SecretsMountType:
+	case verb == "destroy", verb == "revoke", verb == "revoke-with-key":
+		missed = status == http.StatusNotFound
+	case rq.Op == acl.Delete, verb == "trim": // as in Vault, some engines answer 400
+		missed = status == http.StatusNotFound || status == http.StatusBadRequest
+	case strings.Contains(rq.Path, "/destroy/"), strings.Contains(rq.Path, "/delete/"): // versions of a secret
+		missed = rq.Mount == nil
+	}
+	if !missed {
+		return nil
+	}
+	miss := &fsm.RecordMiss{Target: fsm.MissedPath, Path: rq.Path}
+	if strings.HasSuffix(rq.Path, "-accessor/destroy") {
+		miss.Accessor, _ = rq.Input.Data["secret_id_accessor"].(string)
+	}
+	return miss
+}
