@@ -114,7 +114,7 @@ func (t *theft) tryToken(c *credential, why reason) {
 			continue
 		}
 		if t.judge(e.name, c, why, e.admits(t.w, secret, access{needs: e.targets[0]})) && e.targets[0] == useSecrets {
-			t.reads = append(t.reads, secretRead{"secret/" + teamSecret, c, t.w.now})
+			t.reads = append(t.reads, secretRead{"secret/" + teamSecret, c, t.w.now, t.w.now})
 		}
 	}
 	if why == admitted {

@@ -249,6 +249,9 @@ func (t *theft) unwrap(c *credential) {
 	if !t.require("unwrap", c, why, r, r.ok()) {
 		return
 	}
+	if c.read != nil {
+		t.reads = append(t.reads, secretRead{c.read.path, c, t.w.now, c.read.fetched})
+	}
 	if c.gone = true; c.content != nil {
 		r.grant().fill(c.content)
 	}
@@ -266,7 +269,7 @@ func rewrappingStep(g *theftGenerator) theftStep {
 		_, next := t.act("rewrap", by, post("sys/wrapping/rewrap", object{"token": c.secret()}), delivery{})
 		if next != nil {
 			t.judge("rewrap", c, t.verdict(c, t.w.now), true)
-			c.gone, next.content, next.path = true, c.content, c.path
+			c.gone, next.content, next.read, next.path = true, c.content, c.read, c.path
 			next.maker, next.rotations = c, []handover{{by, t.w.now}}
 		}
 	})
@@ -333,8 +336,11 @@ func readingStep(g *theftGenerator) theftStep {
 		path = pick(g.generator, path+"/missing", strings.Replace(path, "/data/", "/metadata/", 1))
 	}
 	return stepWith(g.held(serviceToken, batchToken), fmt.Sprint("reads ", path, d), func(t *theft, by *credential) {
-		if r, _ := t.act("read", by, get(path), d); r != nil && path == l.path {
-			t.reads = append(t.reads, secretRead{l.name, by, t.w.now})
+		if r, wrapping := t.act("read", by, get(path), d); r != nil && path == l.path {
+			read := secretRead{l.name, by, t.w.now, t.w.now}
+			if t.reads = append(t.reads, read); wrapping != nil {
+				wrapping.read = &read
+			}
 		}
 	})
 }

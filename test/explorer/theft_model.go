@@ -35,6 +35,7 @@ type credential struct {
 
 	parent  *credential // it ends with this token
 	content *credential // of a wrapping token
+	read    *secretRead // whose response a wrapping token has
 	expires time.Time   // zero if it outlasts the script
 	// gone is set when it has ended for another reason than an incident. It is then no longer judged.
 	gone bool
@@ -164,6 +165,8 @@ type secretRead struct {
 	path string
 	by   *credential
 	at   time.Time
+	// fetched is the time of the value, which for an unwrapping is earlier.
+	fetched time.Time
 }
 
 // verdict returns the reason why the server must refuse c, or admitted if it must accept c.
@@ -212,7 +215,7 @@ func (m *theftModel) exposed(isThiefs func(*credential, time.Time) bool) map[str
 	secrets := map[string]bool{}
 	for _, r := range m.reads {
 		if isThiefs(r.by, r.at) {
-			secrets[r.path] = !m.rewritten[r.path].After(r.at)
+			secrets[r.path] = secrets[r.path] || !m.rewritten[r.path].After(r.fetched)
 		}
 	}
 	return secrets

@@ -17,8 +17,8 @@ import (
 // them only to count its survivors.
 const maxCounted = 100_000
 
-// maxExpiredSteps bounds the work of counting the live tokens, which holds the read lock.
-const maxExpiredSteps = 1000
+// maxDeadToScan bounds the work of counting the live tokens, which holds the read lock.
+const maxDeadToScan = 1000
 
 // survivors are the credentials that descend from the targets of a request, and that it leaves alive.
 type survivors struct {
@@ -101,7 +101,7 @@ func (s survivors) advise(rq *request.Context) bool {
 	var few bool
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		figures := m.Metrics()
-		tokens, counted := m.Tokens().CountWithin(rq.State.Now, maxExpiredSteps)
+		tokens, counted := m.Tokens().CountWithin(rq.State.Now, maxDeadToScan)
 		few = counted && int(tokens)+figures.Leases+figures.Certificates <= maxCounted
 	})
 	text := "Any orphans, secret IDs and certificates that these tokens have made keep working: see " + s.command() + "."
