@@ -101,7 +101,7 @@ var (
 		{"a batch token of a role", batchToken, detached, creating("create/role-service", object{"type": "batch"})},
 		{"a custom secret ID", secretID, detached,
 			post("auth/approle/role/robot/custom-secret-id", object{"secret_id": chosenSecret})},
-		{"a signed CSR", x509Certificate, detached, call{path: "pki/sign/plain"}},
+		{"a certificate for a CSR", x509Certificate, detached, call{path: "pki/sign/plain"}},
 		{"a tied certificate", x509Certificate, endsWithIt, call{path: "pki/issue/tied"}},
 		{"an SSH certificate", sshCertificate, detached, call{path: "ssh/sign/plain"}},
 		{"a lease", leasedSecret, endsWithIt, get("loan/creds")},
