@@ -249,11 +249,17 @@ func (t *theft) unwrap(c *credential) {
 	if !t.require("unwrap", c, why, r, r.ok()) {
 		return
 	}
-	if c.read != nil {
-		t.reads = append(t.reads, secretRead{c.read.path, c, t.w.now, c.read.fetched})
-	}
+	t.receiveWrapped(c, c)
 	if c.gone = true; c.content != nil {
 		r.grant().fill(c.content)
+	}
+}
+
+// receiveWrapped records that a credential has received the secret of a wrapping token. As for a read, it
+// makes no difference whether the response is wrapped again.
+func (t *theft) receiveWrapped(wrapping, by *credential) {
+	if r := wrapping.read; r != nil {
+		t.reads = append(t.reads, secretRead{r.path, by, t.w.now, r.fetched})
 	}
 }
 
@@ -270,6 +276,7 @@ func rewrappingStep(g *theftGenerator) theftStep {
 		if next != nil {
 			t.judge("rewrap", c, t.verdict(c, t.w.now), true)
 			c.gone, next.content, next.read, next.path = true, c.content, c.read, c.path
+			t.receiveWrapped(c, by)
 			next.maker, next.rotations = c, []handover{{by, t.w.now}}
 		}
 	})

@@ -14,8 +14,10 @@ import (
 const (
 	theftLogin, theftRole = "auth/theft/login", "auth/theft/role/holder"
 	lootSecrets           = 16
-	// theftPause keeps the incidents of a run few, because the cluster remembers each.
-	theftPause = 8 * itemPause
+	theftPause            = 8 * itemPause
+	// rememberedThefts is well below the 256 incidents that a cluster keeps. Only its incident refuses an
+	// orphan batch token, so older thefts are not tried again.
+	rememberedThefts = 128
 )
 
 func lootPath(i int) string { return fmt.Sprint(target.LootMount, "/", i) }
@@ -80,7 +82,12 @@ func (c *client) stealLogin(ctx context.Context) func() {
 	}
 	t.untilEnded.insist(ctx, history.ManageItem, t.incident+"/release", nil) // so that no containment hides a survivor
 	t.tryAll(t.untilEnded)
-	return func() { t.tryAll(t.untilEnded) }
+	number := len(c.thefts)
+	return func() {
+		if len(c.thefts)-number < rememberedThefts {
+			t.tryAll(t.untilEnded)
+		}
+	}
 }
 
 func loginWith(secretID string) request {
