@@ -270,6 +270,8 @@ type Login struct {
 	TrustedFrom int `json:",omitempty"`
 	// Origin is the trail of the credential of the login, if the method has issued it; see Request.Makers.
 	Origin token.Origin `json:",omitempty"`
+	// TrailClaim is the encrypted trail in an identity token of Grove.
+	TrailClaim string `json:",omitempty"`
 	// NotRenewable forbids renewal of the token.
 	NotRenewable bool
 	// InDirectory reports that an external system holds the user. A login that has waited for MFA

@@ -139,6 +139,8 @@ func newMatrixServer(t *testing.T, state string) *matrixServer {
 
 func (s *matrixServer) createToken(fields obj) {
 	s.Put(rootID, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }
+		path "sys/grove/incidents/*" { capabilities = ["read", "list", "update", "sudo"] }
+		path "sys/grove/descendants" { capabilities = ["update", "sudo"] }
 		path "sys/grove/undo/*" { capabilities = ["update", "sudo"] }`}).Want(204)
 	s.Post(rootID, "auth/token/roles/person", obj{"allowed_entity_aliases": "amy", "token_no_default_policy": true, "token_bound_cidrs": "192.0.2.0/24"}).Want(204)
 	person := s.Post(rootID, "auth/token/create/person", obj{

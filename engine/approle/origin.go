@@ -3,6 +3,7 @@ package approle
 import (
 	"encoding/json"
 	"path"
+	"strings"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -16,7 +17,7 @@ func (s *secretEntry) recordOrigin(rq *engine.Request) error {
 	}
 	makers, err := rq.Makers(token.SecretIDStep)
 	if makers != nil {
-		s.Origin = makers.Then(s.step(rq.Mount.Path + rq.Path)).Pack()
+		s.Origin = makers.Then(s.step(rq.Mount.Path + strings.ToLower(rq.Path))).Pack() // role names ignore case
 	}
 	return err
 }

@@ -15,6 +15,9 @@ const AccessorClaim = "grove_accessor"
 // NoLoginClaim marks an identity token that must not log in at Grove.
 const NoLoginClaim = "grove_no_login"
 
+// TrailClaim holds the encrypted token.Trail of a JWT, which a login with it continues.
+const TrailClaim = "grove_trail"
+
 // OriginClaim holds the fsm.Machine.Origin of a JWT. Only those of release 0.5.0 and earlier lack it.
 const OriginClaim = "grove_origin"
 

@@ -36,7 +36,7 @@ type Role struct {
 var (
 	reservedClaims = []string{
 		"iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash",
-		AccessorClaim, OriginClaim, BatchClaim,
+		AccessorClaim, OriginClaim, BatchClaim, TrailClaim,
 	}
 	placeholder = regexp.MustCompile(`\{\{[^{}"]*\}\}`)
 	// entityParameters maps Vault's parameters to the fields of the token.
@@ -118,6 +118,7 @@ func (r *Role) ClaimsWithEntity(
 	delete(claims, AccessorClaim) // a stored template may be older than these names
 	delete(claims, OriginClaim)
 	delete(claims, BatchClaim)
+	delete(claims, TrailClaim)
 	return claims, err
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/token"
@@ -122,7 +123,7 @@ func (r *role) loginResponse(name string, c claims) (*engine.Response, error) {
 	}
 	return &engine.Response{Login: &engine.Login{
 		TokenParams: r.TokenParams, Alias: user, AliasData: meta, Groups: groups, GroupSource: r.Identity.groupSource(),
-		DisplayName: user, Metadata: meta, Data: name,
+		DisplayName: user, Metadata: meta, Data: name, TrailClaim: c.text(idtoken.TrailClaim),
 	}}, nil
 }
 

@@ -10,6 +10,10 @@ import (
 // origin, so a holder cannot choose the cost of a request.
 const maxTrailWalk = 32
 
+// maxToldOrigin is the size of an origin beyond which children store a shortened one. Without it, a holder
+// could let an origin grow for ever by orphaning one child after the other.
+const maxToldOrigin = 6 << 10
+
 // Trail returns the trail of the token, which must be alive.
 func (t Token) Trail() token.Trail {
 	z := t.forest.unfrozen()
@@ -28,7 +32,7 @@ func (t Token) TellsOrigin() bool {
 	f, r := t.forest, t.ref
 	for range maxTrailWalk {
 		if origin := f.origins.of(r); origin != "" {
-			return r != t.ref || origin.HasOneLine()
+			return len(origin) <= maxToldOrigin && (r != t.ref || origin.HasOneLine())
 		}
 		if r = f.nodes.get(r).parent; r == 0 {
 			return true

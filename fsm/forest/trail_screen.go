@@ -9,6 +9,9 @@ import (
 // TrailScreen tells which tokens a source cannot cover, without building their trails. It reads each token
 // and each stored origin once.
 type TrailScreen struct {
+	// Methods has the UUIDs of the login methods for Screening.StartsAtMethod.
+	Methods map[string]bool
+
 	frozen          *Frozen
 	source          *token.Source
 	tokens, origins []Screening // caches, by index
@@ -29,9 +32,10 @@ type siblings struct {
 
 // Screening is the result of a TrailScreen for one token.
 type Screening struct {
-	Suspect    bool // the source may cover the token
-	Incomplete bool // see token.Trail.IsComplete
-	Wrapping   bool
+	Suspect        bool // the source may cover the token
+	Incomplete     bool // see token.Trail.IsComplete
+	Wrapping       bool
+	StartsAtMethod bool // its first step is a login at one of TrailScreen.Methods
 
 	known bool
 	walk  uint8 // the number of ancestors that its trail needs
@@ -95,9 +99,12 @@ func (s *TrailScreen) screenMakers(r Ref) Screening {
 	}
 	makers := z.storedMakers(r, s.step.Kind)
 	result := Screening{known: true, Incomplete: makers.Last().Kind != "" && !makers.IsComplete()}
+	if result.StartsAtMethod = s.Methods[s.step.Mount]; makers.Last().Kind != "" {
+		result.StartsAtMethod = s.Methods[makers[0][0].Mount]
+	}
 	for _, line := range makers {
 		for i := range line {
-			result.Suspect = result.Suspect || s.source.Names(&line[i])
+			result.Suspect = result.Suspect || s.source.Names(&line[i]) || s.source.MayHideIn(&line[i])
 		}
 	}
 	if origin != 0 {

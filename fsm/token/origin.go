@@ -1,17 +1,13 @@
 package token
 
 import (
+	"math"
 	"slices"
 	"strings"
 )
 
-// The bounds of a Trail. A holder chooses the number of hops, so a longer line has a gap behind its
-// first headSteps, and further lines become one gap.
-const (
-	maxSteps  = 16
-	headSteps = 8
-	maxLines  = 3
-)
+// maxLines bounds the lines of a Trail. The oldest rotations beyond it share one merged line.
+const maxLines = 3
 
 // Line is a chain of credentials, of which each has made the next one.
 type Line []Step
@@ -28,12 +24,7 @@ func (t Trail) Then(steps ...Step) Trail {
 	next := make(Trail, max(1, len(t)))
 	copy(next, t)
 	for i, l := range next {
-		l = slices.Concat(l, steps)
-		if excess := len(l) - maxSteps; excess > 0 {
-			end := headSteps + excess + 1
-			l = slices.Replace(l, headSteps, end, gapOf(l[headSteps:end]))
-		}
-		next[i] = l
+		next[i] = slices.Concat(l, steps)
 	}
 	return next
 }
@@ -42,24 +33,50 @@ func (t Trail) Then(steps ...Step) Trail {
 // for it. Earlier holders stay, because they may have kept a way to the credential.
 func (t Trail) RotatedBy(holder Trail, target StepID, at Instant) Trail {
 	rotation := Step{Kind: RotationStep, ID: StepIDOf(holder.Last().ID.String() + target.String()), At: at}
-	next := slices.DeleteFunc(t.Then(), func(l Line) bool { return len(l) > 0 && l[len(l)-1].ID == rotation.ID })
+	next := slices.DeleteFunc(t.Then(), func(l Line) bool {
+		return len(l) > 0 && l[len(l)-1].ID == rotation.ID && !l.isMerged()
+	})
 	next = append(next, holder.Then(rotation)...)
 	if excess := len(next) - maxLines; excess > 0 {
-		next = slices.Replace(next, 1, excess+2, Line{gapOf(slices.Concat(next[1 : excess+2]...))})
+		var merged Line
+		for _, l := range next[1 : excess+2] {
+			if !l.isMerged() {
+				merged = append(merged, Step{Kind: MergeStep})
+			}
+			merged = append(merged, l...)
+		}
+		next = slices.Replace(next, 1, excess+2, merged)
 	}
 	return next
 }
 
-// Condensed returns a trail that fits into a datagram. Every source that covers t covers it, too.
-func (t Trail) Condensed() Trail {
-	if len(slices.Concat(t...)) <= headSteps {
-		return t
+func (l Line) isMerged() bool { return len(l) > 0 && l[0].Kind == MergeStep }
+
+// followsRotation reports whether step i was only rotated on this line. The line of its creation decides
+// about it. Otherwise sparing a service would also spare the key that a thief has given it.
+func (l Line) followsRotation(i int) bool { return i > 0 && l[i-1].Kind == RotationStep }
+
+// usedAt returns the time at which step i has made the next one. The last step is still in use.
+func (l Line) usedAt(i int) Instant {
+	if i == len(l)-1 {
+		return math.MaxInt64
 	}
-	short := make(Trail, len(t))
-	for i, l := range t {
-		short[i] = Line{gapOf(l[:len(l)-1]), l[len(l)-1]}
+	return l[i+1].At
+}
+
+// indexOfAny returns the position of the first step that the line has created with one of the IDs, or -1.
+func (l Line) indexOfAny(ids []StepID) int {
+	for i := range l {
+		if slices.Contains(ids, l[i].ID) && !l.followsRotation(i) {
+			return i
+		}
 	}
-	return short
+	return -1
+}
+
+// HasGap reports whether the line has lost the IDs of some steps.
+func (l Line) HasGap() bool {
+	return slices.ContainsFunc(l, func(s Step) bool { return s.Kind == GapStep })
 }
 
 // Last returns the credential that the trail leads to, the zero Step for an empty trail.

@@ -12,12 +12,12 @@ import (
 //
 //	origin = line { "\f" line }
 //	line   = { step "\n" }
-//	step   = kind "\t" ID "\t" time "\t" path "\t" owner "\t" mount "\t" digest "\t" latest
+//	step   = kind "\t" ID "\t" time "\t" path "\t" owner "\t" mount "\t" [ "lossy" ]
 //
 // Numbers have base 36. A zero is empty, and tabs at the end of a step are left out.
 type Origin string
 
-// MaxOrigin bounds the bytes of an Origin. A typical one has less than 300.
+// MaxOrigin bounds the bytes of the Origin in a batch token. A typical one has less than 300.
 const MaxOrigin = 16 << 10
 
 // Pack returns the stored form.
@@ -41,8 +41,9 @@ func (t Trail) Pack() Origin {
 			text(s.Path)
 			text(s.Owner)
 			text(s.Mount)
-			text(s.Digest)
-			number(uint64(s.Latest))
+			if s.Lossy {
+				text("lossy")
+			}
 			b = append(bytes.TrimRight(b, "\t"), '\n')
 		}
 	}
@@ -80,20 +81,19 @@ func unpackStep(rest string) Step {
 	}
 	return Step{
 		Kind: StepKind(text()), ID: StepID(number()), At: Instant(number()), Path: text(), Owner: text(),
-		Mount: text(), Digest: text(), Latest: Instant(number()),
+		Mount: text(), Lossy: text() != "",
 	}
 }
 
 // stepJSON is a Step in audit records and responses.
 type stepJSON struct {
-	Kind   StepKind  `json:"kind"`
-	ID     StepID    `json:"id,omitzero"`
-	Time   time.Time `json:"time,omitzero"`
-	Path   string    `json:"path,omitempty"`
-	Owner  string    `json:"owner,omitempty"`
-	Mount  string    `json:"mount,omitempty"`
-	Digest string    `json:"digest,omitempty"`
-	Latest time.Time `json:"latest,omitzero"`
+	Kind  StepKind  `json:"kind"`
+	ID    StepID    `json:"id,omitzero"`
+	Time  time.Time `json:"time,omitzero"`
+	Path  string    `json:"path,omitempty"`
+	Owner string    `json:"owner,omitempty"`
+	Mount string    `json:"mount,omitempty"`
+	Lossy bool      `json:"lossy,omitempty"`
 }
 
 // MarshalJSON writes a stepJSON without reflection, because every audited request has several steps.
@@ -102,22 +102,20 @@ func (s Step) MarshalJSON() ([]byte, error) {
 	if s.ID != 0 {
 		b = append(s.ID.appendTo(append(b, `,"id":"`...)), '"')
 	}
-	instant := func(name string, i Instant) {
-		if i != 0 {
-			b = append(i.Time().UTC().AppendFormat(append(b, name...), time.RFC3339Nano), '"')
-		}
+	if s.At != 0 {
+		b = append(s.At.Time().UTC().AppendFormat(append(b, `,"time":"`...), time.RFC3339Nano), '"')
 	}
 	text := func(name, value string) {
 		if value != "" {
 			b = appendJSONText(append(b, name...), value)
 		}
 	}
-	instant(`,"time":"`, s.At)
 	text(`,"path":`, s.Path)
 	text(`,"owner":`, s.Owner)
 	text(`,"mount":`, s.Mount)
-	text(`,"digest":`, s.Digest)
-	instant(`,"latest":"`, s.Latest)
+	if s.Lossy {
+		b = append(b, `,"lossy":true`...)
+	}
 	return append(b, '}'), nil
 }
 
@@ -133,14 +131,11 @@ func appendJSONText(b []byte, text string) []byte {
 
 // UnmarshalJSON is the inverse of MarshalJSON.
 func (s *Step) UnmarshalJSON(text []byte) error {
-	instantOf := func(t time.Time) (i Instant) {
-		if !t.IsZero() {
-			i = InstantOf(t)
-		}
-		return i
-	}
 	var j stepJSON
 	err := json.Unmarshal(text, &j)
-	*s = Step{j.Kind, j.ID, instantOf(j.Time), j.Path, j.Owner, j.Mount, j.Digest, instantOf(j.Latest)}
+	*s = Step{j.Kind, j.ID, 0, j.Path, j.Owner, j.Mount, j.Lossy}
+	if !j.Time.IsZero() {
+		s.At = InstantOf(j.Time)
+	}
 	return err
 }

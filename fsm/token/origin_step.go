@@ -21,10 +21,13 @@ const (
 	WrappingStep    StepKind = "wrapping"
 	SecretIDStep    StepKind = "secret_id"
 	CertificateStep StepKind = "certificate"
+	JWTStep         StepKind = "jwt"
 	LeaseStep       StepKind = "lease"
 	RotationStep    StepKind = "rotation" // the step before it has received a key for the step behind it
 	UnknownStep     StepKind = "unknown"  // a maker that was not recorded
-	GapStep         StepKind = "gap"      // a digest of several steps
+	HopStep         StepKind = "hop"      // a step of which only the ID and the time are left
+	GapStep         StepKind = "gap"      // omitted steps, with the time of the first one
+	MergeStep       StepKind = "merge"    // starts each of the lines that were merged into one
 )
 
 // Step describes one credential of a Line by values that never change.
@@ -36,9 +39,8 @@ type Step struct {
 	Owner string  // the entity for which a token counts
 	Mount string  // the UUID of the method of a login
 
-	// Digest and Latest describe the steps of a gap. At is then the time of the first one.
-	Digest string
-	Latest Instant
+	// Lossy marks a hop or a gap with a path, owner or mount that no other step of the line repeats.
+	Lossy bool
 }
 
 // StepID names a credential in a Trail. It is a digest that is too short to reveal an accessor, so

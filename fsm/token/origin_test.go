@@ -3,6 +3,7 @@ package token
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"strings"
 	"testing"
@@ -14,12 +15,14 @@ func nthStep(n int) Step {
 	return NewStep(TokenStep, StepIDOf(fmt.Sprint(n)), Instant(n), "auth/token/create")
 }
 
-func withHops(t Trail, from, to int) Trail {
+func withHops(t Trail, from, to int, incidents ...*Source) Trail {
 	for n := from; n <= to; n++ {
-		t = t.Then(nthStep(n))
+		t = t.Shortened(incidents).Then(nthStep(n))
 	}
 	return t
 }
+
+func sourceOf(t Trail) Source { return Source{Tokens: []StepID{t.Last().ID}} }
 
 func TestSourceSelectsByTimeAndBranch(t *testing.T) {
 	login := Step{Kind: LoginStep, ID: 1, At: 1, Path: "auth/staff/login/amy", Owner: "amy", Mount: "uuid"}
@@ -49,16 +52,16 @@ func TestNoNumberOfHopsOrRotationsShedsASource(t *testing.T) {
 	stolen := withHops(nil, 1, 20).Then(Step{Kind: LoginStep, ID: 1, At: 21, Path: "auth/staff/login", Owner: "amy", Mount: "uuid"})
 	rotated := withHops(nil, 30, 31).RotatedBy(stolen, 2, 40)
 	for n := 41; n < 2000; n++ {
-		rotated = rotated.RotatedBy(withHops(nil, n, n), 2, Instant(n))
+		rotated = rotated.RotatedBy(withHops(nil, n, n), 2, Instant(n)).Shortened(nil)
 	}
 	for name, trail := range map[string]Trail{"hops": withHops(stolen, 22, 2000), "rotations": rotated.Then(nthStep(3))} {
-		for _, s := range []Source{SourceOf(stolen), {Method: "auth/staff"}, {Mount: "uuid"}, {Path: "auth"}, {Owners: []string{"amy"}}} {
-			if s.Since = 21; !s.Covers(trail) || !s.Covers(trail.Condensed()) {
+		for _, s := range []Source{sourceOf(stolen), {Method: "auth/staff"}, {Mount: "uuid"}, {Path: "auth"}, {Owners: []string{"amy"}}} {
+			if s.Since = 21; !s.Covers(trail) || !s.Covers(trail.Condensed()) && !s.Undecided(trail.Condensed()) {
 				t.Errorf("%s: got no match of %+v, want one", name, s)
 			}
 		}
 		other := Trail{{NewStep(LoginStep, 7, 1, "auth/other/login")}}
-		for _, s := range []Source{SourceOf(other), {Method: "auth/other"}, {Owners: []string{"bob"}}} {
+		for _, s := range []Source{sourceOf(other), {Method: "auth/other"}, {Owners: []string{"bob"}}} {
 			if s.Covers(trail) {
 				t.Errorf("%s: got a match of the unrelated %+v, want none", name, s)
 			}
@@ -66,9 +69,44 @@ func TestNoNumberOfHopsOrRotationsShedsASource(t *testing.T) {
 	}
 }
 
+func TestSparedBranchStaysSpared(t *testing.T) {
+	for _, depth := range []int{3, 20, 500} {
+		service := withHops(nil, 1, depth)
+		s := &Source{Tokens: []StepID{nthStep(1).ID}, Spared: []StepID{service.Last().ID}}
+		if later := withHops(service, depth+1, 1000, s); s.Covers(later) || s.Undecided(later) || len(later[0]) > 64 {
+			t.Errorf("spared at step %d: got %v, want a short trail that is exempt", depth, later)
+		}
+	}
+}
+
+// A shortened trail has the verdict of the whole one, or is undecided.
+func TestShortenedTrailNeverGuesses(t *testing.T) {
+	for seed := range uint64(100) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		hops, names := 1+r.IntN(150), 1+r.IntN(6)
+		name := func() string { return fmt.Sprint(r.IntN(names)) }
+		var whole, short Trail
+		for n := 1; n <= hops; n++ {
+			step := Step{Kind: TokenStep, ID: StepID(n), At: Instant(n), Path: name(), Owner: name()}
+			if whole, short = whole.Then(step), short.Shortened(nil).Then(step); r.IntN(20) == 0 {
+				holder := Trail{{{Kind: TokenStep, ID: StepID(hops + n), At: Instant(r.IntN(n)), Path: name(), Owner: name()}}}
+				whole, short = whole.RotatedBy(holder, 1, step.At), short.RotatedBy(holder, 1, step.At)
+			}
+		}
+		for n := 1; n <= 2*hops; n++ {
+			for _, s := range []Source{{Tokens: []StepID{StepID(n)}}, {Path: name()}, {Owners: []string{name()}}} {
+				s.Since = Instant(r.IntN(hops))
+				if got, want := s.Covers(short), s.Covers(whole); got != want && !s.Undecided(short) {
+					t.Fatalf("seed %d, %+v: got covered %v, want %v", seed, s, got, want)
+				}
+			}
+		}
+	}
+}
+
 func TestSparingAKeyDoesNotSpareItsRotation(t *testing.T) {
 	thief, key := withHops(nil, 1, 1), nthStep(2)
-	makers, s := Trail(nil).RotatedBy(thief, key.ID, 3), SourceOf(thief)
+	makers, s := Trail(nil).RotatedBy(thief, key.ID, 3), sourceOf(thief)
 	for spared, want := range map[StepID]bool{key.ID: true, makers[1][1].ID: false} {
 		if s.Spared = []StepID{spared}; s.Covers(makers.Then(key)) != want {
 			t.Errorf("sparing %s: got covered %v, want %v", spared, !want, want)
@@ -85,8 +123,8 @@ func FuzzOriginIsBoundedAndReadsBack(f *testing.F) {
 		step := NewStep(CertificateStep, 1<<64-1, 1<<62, path)
 		step.Owner, step.Mount = strings.Repeat("o", 36), strings.Repeat("m", 36)
 		var trail, decoded Trail
-		for i := range 2 * maxSteps {
-			if trail = trail.Then(step); i < maxLines {
+		for i := range 2 * wholeSteps {
+			if trail = trail.Then(step).Shortened(nil); i < maxLines {
 				trail = trail.RotatedBy(trail, StepID(i), 1)
 			}
 		}
@@ -96,10 +134,8 @@ func FuzzOriginIsBoundedAndReadsBack(f *testing.F) {
 		if text, _ := json.Marshal(trail); json.Unmarshal(text, &decoded) != nil || !reflect.DeepEqual(decoded, trail) {
 			t.Errorf("got %v from JSON, want %v", decoded, trail)
 		}
-		for _, s := range []Step{step, gapOf([]Step{step})} {
-			if path != "" && !new(Source{Path: path}).Names(&s) {
-				t.Errorf("got no match of the path in a step of kind %s, want one", s.Kind)
-			}
+		if path != "" && !new(Source{Path: path}).Names(&step) {
+			t.Error("got no match of the path, want one")
 		}
 	})
 }

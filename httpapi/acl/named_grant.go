@@ -9,11 +9,16 @@ import (
 // UndoPath lists the destructive requests, and the paths below it undo one. That amounts to root.
 const UndoPath = "sys/grove/undo"
 
-// ifNamed drops a grant of an undo whose pattern does not spell UndoPath out. The author of a rule for
-// sys/grove/* has not meant to hand out root, and an upgrade must not do that for them.
+// namedPaths start the paths that only a pattern with the same start grants. The author of a rule for
+// sys/grove/* has not meant to hand out power over root tokens, and an upgrade must not do that for them.
+var namedPaths = [...]string{UndoPath + "/", "sys/grove/incidents/", "sys/grove/descendants"}
+
+// ifNamed drops a grant of one of namedPaths whose pattern does not spell it out.
 func (m match) ifNamed(path string) match {
-	if m.head <= len(UndoPath) && strings.HasPrefix(path, UndoPath+"/") && m.permission != nil && m.bits&policy.Deny == 0 {
-		return match{}
+	for _, start := range &namedPaths {
+		if m.head < len(start) && strings.HasPrefix(path, start) && m.permission != nil && m.bits&policy.Deny == 0 {
+			return match{}
+		}
 	}
 	return m
 }

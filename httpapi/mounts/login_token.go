@@ -35,7 +35,10 @@ func issueLoginToken(
 	if err != nil {
 		return nil, err
 	}
-	rec.Login.Entity, rec.Login.Origin = entityID(rq, l, claim), loginOrigin(rq, l)
+	if rec.Login.Origin, err = loginOrigin(rq, l); err != nil {
+		return nil, err
+	}
+	rec.Login.Entity = entityID(rq, l, claim)
 	if rq.Input.EphemeralLogin {
 		rec.Type, rec.NumUses, rec.TTL = token.Batch, 0, ephemeralTTL
 		if claim != nil && !claim.Claim.NewAlias.IsZero() { // an introspection creates no entity

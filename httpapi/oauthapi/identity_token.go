@@ -54,6 +54,11 @@ func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if trail, err := rq.Origins().SealClaim(); err != nil {
+		return nil, err
+	} else if trail != "" {
+		claims[idtoken.TrailClaim] = trail
+	}
 	if rq.Caller.UsesLeft == 1 {
 		rq.Warn("this was the token's last use: introspection reports the identity token as inactive")
 	}

@@ -19,7 +19,7 @@ func (rq *Context) Origins() Origins { return Origins{rq} }
 func (o Origins) noteCaller(m *fsm.Machine, caller *token.Record, batchParent token.Accessor) {
 	rq := o.rq
 	if rq.Auth.trail = nil; rq.Input.WrapTTL > 0 || rq.IsAudited() {
-		rq.Auth.trail = m.Tokens().TrailOf(caller, batchParent)
+		rq.Auth.trail = m.Tokens().Shorten(m.Tokens().TrailOf(caller, batchParent))
 	}
 }
 
@@ -37,17 +37,10 @@ func (o Origins) Caller() token.Trail {
 	rq := o.rq
 	if rq.Auth.trail == nil && rq.HasToken() && rq.BatchTokens().openCaller() == nil {
 		rq.Node.Store.View(func(m *fsm.Machine) {
-			rq.Auth.trail = m.Tokens().TrailOf(&rq.Caller, rq.BatchTokens().ParentOfCaller())
+			rq.Auth.trail = m.Tokens().Shorten(m.Tokens().TrailOf(&rq.Caller, rq.BatchTokens().ParentOfCaller()))
 		})
 	}
 	return rq.Auth.trail
-}
-
-// Of returns the trail of another token, whose value is id. It may be nil if that token has ended.
-func (o Origins) Of(rec *token.Record, id token.ID) (t token.Trail) {
-	parent := o.rq.Tokens().ParentAccessor(rec, id)
-	o.rq.Node.Store.View(func(m *fsm.Machine) { t = m.Tokens().TrailOf(rec, parent) })
-	return t
 }
 
 // Makers returns the makers of a credential of that kind which this request issues, nil below
@@ -86,6 +79,7 @@ func (o Origins) stored(t token.Trail) token.Origin {
 	if !o.rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return ""
 	}
+	o.rq.Node.Store.View(func(m *fsm.Machine) { t = m.Tokens().Shorten(t) })
 	return t.Pack()
 }
 

@@ -81,7 +81,7 @@ func mayComeFromRole(t token.Trail) bool {
 		switch {
 		case step.Kind == token.LoginStep:
 			return false
-		case step.Kind == token.GapStep, strings.HasPrefix(step.Path, TokenMount+"create/"):
+		case step.Kind == token.GapStep, step.Kind == token.HopStep, strings.HasPrefix(step.Path, TokenMount+"create/"):
 			return true
 		}
 	}

@@ -47,6 +47,8 @@ type Descendants struct {
 	Branches       []Branch             `json:"branches"`
 	BeyondReach    []BeyondReach        `json:"beyond_reach"`
 	WithoutOrigin  fsm.CredentialCounts `json:"without_origin"`
+	// Undecided has the newest credentials whose origins are too long to tell. They keep working.
+	Undecided []Credential `json:"undecided"`
 }
 
 // CredentialNames identifies a credential for people.
@@ -65,10 +67,8 @@ type CredentialNames struct {
 // Credential is a descendant of a source.
 type Credential struct {
 	CredentialNames
-	Expires time.Time `json:"expires,omitzero"`
-	// Presumed reports that only the digest of a very long origin matches the source.
-	Presumed bool        `json:"presumed,omitempty"`
-	Origin   token.Trail `json:"origin"`
+	Expires time.Time   `json:"expires,omitzero"`
+	Origin  token.Trail `json:"origin"`
 }
 
 // Branch is a credential with all that descends from it.

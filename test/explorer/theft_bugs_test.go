@@ -17,8 +17,8 @@ var theftBugs = []plantedBug{
 	{"rotation-leaves-no-trace", "a token does not record who has received its new key", "rotates", []edit{
 		{"fsm/internal/feature/apikey/api_key_commands.go", "x.Caller != 0 && x.Caller != ref {", "x.Caller != 0 && x.Caller != ref && !PLANTED {"},
 	}},
-	{"long-origin-forgets", "the middle of a long origin matches no source", "hops", []edit{
-		{"fsm/token/origin_source.go", "return s.mayBeIn(step)", "return !PLANTED && s.mayBeIn(step)"},
+	{"long-origin-forgets", "the start of a long origin matches no source", "hops", []edit{
+		{"fsm/token/origin_shorten.go", "d := details[i]", "d := details[i]\n\t\tif PLANTED && i < len(l)-wholeTail {\n\t\t\ts = Step{Kind: HopStep}\n\t\t}"},
 	}},
 	{"batch-token-not-contained", "incidents do not stop batch tokens", "(batch token)", []edit{
 		{"fsm/internal/core/token_origin.go", "if len(ts.Containments.All) == 0 {", "if PLANTED || len(ts.Containments.All) == 0 {"},

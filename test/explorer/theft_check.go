@@ -136,6 +136,7 @@ func (t *theft) tryToken(c *credential, why reason) {
 type shown struct {
 	Source      struct{ Selector fsmtoken.Source }
 	Credentials []struct{ Name string }
+	Undecided   []struct{ Name string }
 	BeyondReach []struct{ Kind string } `json:"beyond_reach"`
 }
 
@@ -148,6 +149,10 @@ func (t *theft) checkShown(i *incident, source object) shown {
 	for _, c := range answer.Data.Credentials { // the SSH engine prints serial numbers without colons
 		names[c.Name], names[strings.ReplaceAll(c.Name, ":", "")] = true, true
 	}
+	undecided := map[string]bool{}
+	for _, c := range answer.Data.Undecided {
+		undecided[c.Name], undecided[strings.ReplaceAll(c.Name, ":", "")] = true, true
+	}
 	for _, c := range t.credentials {
 		listed := names[c.id]
 		switch stolen := i.covers(c, t.w.now); {
@@ -155,7 +160,7 @@ func (t *theft) checkShown(i *incident, source object) shown {
 			if stolen && !slices.Contains(answer.Data.BeyondReach, struct{ Kind string }{"jwt"}) {
 				t.w.fail("show: a JWT is not named as beyond reach", "the credential is %s", c.name)
 			}
-		case c.id == "":
+		case c.id == "", undecided[c.id] && !i.isExact(c, t.w.now):
 		case !listed && stolen && !c.isOver(t.w.now):
 			t.w.fail("show: the thief's "+string(c.kind)+" is missing", "the credential is %s", c.name)
 		case c.kind != serviceToken && !stolen && c.parent != nil && i.mayCover(c.parent, t.w.now): // it ends with its token
@@ -182,7 +187,7 @@ func (t *theft) checkReport() {
 			got[s.Path] = i < len(report.Secrets)
 		}
 	}
-	least, most := t.exposed(t.incident.covers), t.exposed(t.incident.mayCover)
+	least, most := t.exposed(t.incident.mustCover), t.exposed(t.incident.mayCover)
 	for path, unchanged := range least {
 		if toRotate, ok := got[path]; !ok || unchanged && !toRotate {
 			t.w.fail("report: a secret that the thief knows is missing", "%s; it has %v", path, got)

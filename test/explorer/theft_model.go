@@ -77,10 +77,10 @@ func (c *credential) sources(until time.Time) (all []handover) {
 	return all
 }
 
-// The manual promises an exact answer for origins within these bounds, and otherwise one that errs against
-// the thief. The model's chains lack the root token and its secret ID, with which the server's may start.
+// The manual promises an exact answer for origins within these bounds, and otherwise one that may be
+// undecided. The model's chains lack the root token and its secret ID, with which the server's may start.
 const (
-	exactHops   = 16 - 2
+	exactHops   = 56 - 2
 	exactChains = 3
 )
 
@@ -133,14 +133,28 @@ func (i *incident) hasChain(c *credential, at time.Time, stolen bool) bool {
 		!slices.Contains(i.spared, c) && i.hasChain(c.maker, c.made, stolen || i.startsAt(c, at))
 }
 
-// mayCover reports whether the server may take c for the thief's. That includes a credential beyond the exact
-// bounds which only the time or a spared branch sets apart.
-func (i *incident) mayCover(c *credential, at time.Time) bool {
-	if hops, chains := c.measure(at); hops <= exactHops && chains <= exactChains {
-		return i.covers(c, at)
+// isExact reports whether the origin of c tells the verdict. Further chains share one line, which does not tell
+// to which of them a spared branch belongs.
+func (i *incident) isExact(c *credential, at time.Time) bool {
+	hops, chains := c.measure(at)
+	if chains <= exactChains {
+		return hops <= exactHops
 	}
+	return len(i.spared) == 0 && (hops+3)*(chains-2) <= exactHops
+}
+
+// mustCover reports whether the server must take c for the thief's.
+func (i *incident) mustCover(c *credential, at time.Time) bool {
+	return i.covers(c, at) && i.isExact(c, at)
+}
+
+// mayCover reports whether the server may take c for the thief's. That includes a descendant of the source whose
+// origin has lost a branch before the operator spared it.
+func (i *incident) mayCover(c *credential, at time.Time) bool {
 	widest := *i
-	widest.since, widest.spared = time.Time{}, nil
+	if !i.isExact(c, at) {
+		widest.spared = nil
+	}
 	return widest.covers(c, at)
 }
 
@@ -180,7 +194,7 @@ func (m *theftModel) verdict(c *credential, now time.Time) reason {
 		return m.verdict(c.maker, now)
 	case m.incident == nil || !m.incident.mayCover(c, now):
 		return admitted
-	case m.incident.covers(c, now):
+	case m.incident.mustCover(c, now):
 		return isContained
 	}
 	return unjudged

@@ -139,6 +139,12 @@ func (f *endFlags) run(s *session, args []string) error {
 				Text: "Grove now removes the leased users. To see what is left: grove read sys/grove/revocations",
 			})
 		}
+		if _, d, err := s.findDescendants(map[string]any{"incident": in.Name}); err == nil {
+			lines = slices.Concat(lines, []output.Line{{}}, view.Undecided(d, false, time.Now(), s.print.Width),
+				view.BeyondReach(d, s.print.Width))
+		} else { // the ending holds
+			s.warn("The credentials beyond reach were not listed: %v", err)
+		}
 		return s.print.Lines(append(lines, nextSteps(&in)...)...)
 	})
 }

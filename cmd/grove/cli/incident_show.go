@@ -72,7 +72,8 @@ func (f *showFlags) describe(d *wire.Descendants, in *wire.Incident, width int) 
 	if f.all {
 		table = view.Credentials(d.Credentials, now, width)
 	}
-	return slices.Concat([]output.Line{{Text: title}}, view.DescendantCounts(d, "Found"), table, view.BeyondReach(d, width), next)
+	return slices.Concat([]output.Line{{Text: title}}, view.DescendantCounts(d, "Found"), table,
+		view.Undecided(d, f.all, now, width), view.BeyondReach(d, width), next)
 }
 
 func (s *session) findDescendants(body map[string]any) (*client.Response, *wire.Descendants, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -109,6 +110,8 @@ func (f *incidentSource) change(s *session, name string) (body map[string]any, s
 			"or name a source with "+sourceChoice))
 	case body == nil:
 		body = map[string]any{}
+	case stored.State == fsm.IncidentReleased: // naming its source starts afresh
+		stored.Source.Spare = nil
 	}
 	spared := []string{}
 	for _, id := range stored.Source.Spare {

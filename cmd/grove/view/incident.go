@@ -73,17 +73,25 @@ func Credentials(credentials []wire.Credential, now time.Time, width int) []outp
 	}
 	var rows [][]string
 	for _, c := range credentials {
-		kind := string(c.Kind)
-		if c.Presumed {
-			kind += " (presumed)"
-		}
 		rows = append(rows, []string{
-			c.ID.String(), kind, cmp.Or(c.DisplayName, "n/a"), relativeTime(c.Created, now, "n/a"), Expiry(c.Expires, now),
-			c.Path, cmp.Or(c.Owner, "n/a"), c.Name,
+			c.ID.String(), string(c.Kind), cmp.Or(c.DisplayName, "n/a"), relativeTime(c.Created, now, "n/a"),
+			Expiry(c.Expires, now), c.Path, cmp.Or(c.Owner, "n/a"), c.Name,
 		})
 	}
 	heads := []string{"Branch", "Kind", "Name", "Created", "Expires", "Path", "Owner", "Accessor or ID"}
 	return append(output.FitTable(width, heads, rows), output.Line{})
+}
+
+// Undecided returns a table of the newest credentials whose origins are too long to tell.
+func Undecided(d *wire.Descendants, all bool, now time.Time, width int) []output.Line {
+	shown := d.Undecided
+	if len(shown) == 0 {
+		return nil
+	} else if !all {
+		shown = shown[:min(len(shown), maxBranchRows)]
+	}
+	title := output.Line{Text: "Undecided, and not included (the newest; -format=json has their origins):", Style: output.Yellow}
+	return append([]output.Line{title}, Credentials(shown, now, width)...)
 }
 
 // BeyondReach lists what Grove cannot stop, and ends with an empty line.

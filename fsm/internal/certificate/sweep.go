@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -90,8 +91,13 @@ func (t *Table) CheckHolders(now token.Instant, limit int, hasEnded func(token.H
 
 // RemoveMount lets Reclaim revoke the tied certificates of a mount, and delete its issuers and the
 // certificates that are not revoked. The revoked ones stay until they expire, because a restore can
-// bring the mount back.
+// bring the mount back. So do those with an origin, except for roots; see OutlastsMount.
 func (t *Table) RemoveMount(uuid string) {
+	for _, root := range slices.Collect(t.Roots(uuid)) { // without its issuer, a root would pass for an intermediate
+		if root.OutlastsMount() && t.Listed(root) == 0 {
+			t.Remove(root.ID(), 0)
+		}
+	}
 	if t.HasMount(uuid) {
 		t.removedMounts = ordered.Put(t.removedMounts, uuid, struct{}{}, 0)
 		t.sweptMounts = ordered.Delete(t.sweptMounts, uuid)
@@ -140,7 +146,7 @@ func (t *Table) sweepMounts(now token.Instant, visits int) {
 				return
 			}
 			switch t.lastSwept = string(c.ID()); {
-			case t.Listed(c) != 0:
+			case t.Listed(c) != 0, c.OutlastsMount():
 				visits--
 				continue
 			case c.Holder() != 0:

@@ -18,5 +18,9 @@ func (c *Record) Trail() token.Trail {
 	return token.Trail{{requester, own}}
 }
 
+// OutlastsMount reports whether the record stays until it expires. A login method may still trust the
+// certificate of a disabled mount, so incidents need its origin.
+func (c *Record) OutlastsMount() bool { return c.origin != "" && !c.IsIssuer() && c.Holder() == 0 }
+
 // Trail is Record.Trail.
 func (r *Row) Trail() token.Trail { return pack(r).Trail() }

@@ -12,9 +12,12 @@ import (
 func (ts *Tokens) assignOrigin(rec *token.Record, x *ApplyContext) {
 	if maker := ts.Forest.Token(x.Caller); x.Caller != 0 && ts.Meta.Supports(OriginVersion) &&
 		(rec.Orphan() || !maker.TellsOrigin()) {
-		rec.Login.Origin = maker.Trail().Pack()
+		rec.Login.Origin = ts.Shorten(maker.Trail()).Pack()
 	}
 }
+
+// Shorten bounds a trail that is passed on to a new credential, and keeps the steps that incidents depend on.
+func (ts *Tokens) Shorten(t token.Trail) token.Trail { return t.Shortened(ts.Containments.Sources) }
 
 // TrailOf returns the trail of a token that need not be stored. parent is the accessor of the parent of a
 // batch token. The result is nil for a child that has ended together with the parent that told its origin.
@@ -47,7 +50,8 @@ type Containment struct {
 
 // Containments is derived from the state of a feature, because every request consults it.
 type Containments struct {
-	All []Containment
+	All     []Containment
+	Sources []*token.Source // of All
 	// Stored omits those that can cover no stored token any more, so a past incident costs these nothing.
 	Stored []Containment
 }

@@ -3,7 +3,8 @@ summary: Show, contain and end all credentials that descend from a login method,
 intro: |
   The guide to [incidents](../incident.md) has the steps, and [Creators](../creators.md#origins) explains
   what descends from a source. A request names its source with exactly one of `method`, `path`, `owner`,
-  `accessor` and `token`. Unknown parameters and empty sources are refused.
+  `accessor` and `token`. Unknown parameters and empty sources are refused. Only a rule that spells out
+  `sys/grove/descendants` or `sys/grove/incidents/` grants these paths.
 parameters:
   name: (example leak) The name of the incident, of up to 64 letters, digits, dots, dashes and underscores.
   method: The path of a login method, which may be disabled.
@@ -58,7 +59,6 @@ objects:
     fields:
       +: credential_names
       expires: (time; optional) The time at which it ends by itself.
-      presumed: (boolean; optional) Whether only the digest of a very long origin matches the source.
       origin: (list of any) The lines of its [origin](../creators.md#origins).
   - name: incident_branch
     summary: A credential with all that descends from it.
@@ -69,7 +69,8 @@ objects:
   - name: beyond_reach
     summary: Something that an incident does not stop.
     fields:
-      kind: (string) One of `jwt`, `certificate`, `unstored_certificate`, `root_certificate`, `lease` and `secret`.
+      kind: (string) One of `undecided`, `login`, `untraced_login`, `without_origin`, `jwt`,
+        `certificate`, `unstored_certificate`, `root_certificate`, `lease` and `secret`.
       count: (integer; optional) Their number, if Grove knows it.
       text: (string) Where and for how long they work.
 routes:
@@ -93,6 +94,7 @@ routes:
       branches: (list of incident_branch) The 100 largest of the source's own credentials and of those that they
         have made directly.
       beyond_reach: (list of beyond_reach) What may go on working outside of Grove.
+      undecided: (list of descendant) The 100 newest credentials whose origins are too long to tell. They keep working.
       without_origin: (credential_counts) The other credentials of the cluster whose makers are not recorded.
     example: {path: auth/token/create/shop}
 

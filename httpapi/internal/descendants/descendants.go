@@ -12,19 +12,16 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// Find counts the stored credentials that descend from a source and have not ended.
-func Find(rq *request.Context, source token.Source) (*fsm.Descendants, error) {
-	return Visit(rq, source, nil)
-}
-
-// Visit is Find, and passes each credential to visit.
-func Visit(rq *request.Context, source token.Source, visit func(*fsm.Credential)) (*fsm.Descendants, error) {
+// Visit counts the stored credentials that descend from a source and have not ended, and passes each to visit.
+// undecided receives those whose origins are too long to tell.
+func Visit(rq *request.Context, source token.Source, visit, undecided func(*fsm.Credential)) (*fsm.Descendants, error) {
 	state, err := rq.Node.Store.Freeze()
 	if err != nil {
 		return nil, err
 	}
-	q := fsm.DescendantQuery{Source: source, Now: rq.State.Now, Layouts: rq.Node.Engines.Layouts, Visit: visit}
-	return state.Descendants(q), nil
+	return state.Descendants(fsm.DescendantQuery{
+		Source: source, Now: rq.State.Now, Layouts: rq.Node.Engines.Layouts, Visit: visit, VisitUndecided: undecided,
+	}), nil
 }
 
 // OfMethod returns the source for the login method that is or was at a path, such as "github" or "auth/github/".

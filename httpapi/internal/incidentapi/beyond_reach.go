@@ -1,6 +1,8 @@
 package incidentapi
 
 import (
+	"fmt"
+
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -8,14 +10,26 @@ import (
 
 // beyondReach lists what may go on working outside of Grove. Grove stores nothing about some of it, and so
 // names it whenever the cluster could have issued it.
-func beyondReach(rq *request.Context, found *fsm.Descendants) (all []wire.BeyondReach) {
+func beyondReach(rq *request.Context, found *fsm.Descendants, undecided uint64) (all []wire.BeyondReach) {
 	add := func(applies bool, kind string, count uint64, text string) {
 		if applies {
 			all = append(all, wire.BeyondReach{Kind: kind, Count: count, Text: text})
 		}
 	}
-	add(true, "jwt", 0, "Signed JWTs work until they expire wherever they are verified offline, also at a JWT login "+
-		"of this cluster. Introspection refuses them.")
+	add(undecided > 0, "undecided", undecided, fmt.Sprintf("Credentials whose origins are too long to tell whether they "+
+		"descend from the source keep working: %d. End a suspicious one with a further incident that starts at an ID "+
+		"from its origin.", undecided))
+	add(true, "login", 0, "Logins with a role ID alone, with a password that the thief has set or read, or with a "+
+		"no_store certificate start a new origin, and keep working. Change what the report lists. Then end their "+
+		"tokens, starting with `grove incident show -method=METHOD -since=TIME`.")
+	add(found.Untraced > 0, "untraced_login", found.Untraced, fmt.Sprintf("Tokens from AppRole and certificate logins "+
+		"whose credential Grove has not recorded, such as all from before release 0.7.0, keep working: %d. Review "+
+		"them with `grove incident show -method=METHOD`.", found.Untraced))
+	add(found.WithoutOrigin.Total() > 0, "without_origin", found.WithoutOrigin.Total(),
+		"Credentials that are too old to have an origin keep working: "+wire.CountsText(found.WithoutOrigin)+
+			", and any orphan batch tokens of that age. `grove incident show -owner=NAME` finds those with an owner.")
+	add(true, "jwt", 0, "Signed JWTs work until they expire wherever they are verified offline. Introspection and "+
+		"the logins of this cluster refuse them.")
 	add(found.Counts.Certificates > 0, "certificate", found.Counts.Certificates,
 		"Certificates work at other systems until the ending revokes them, and until they expire where no CRL, "+
 			"KRL or OCSP is read.")

@@ -19,6 +19,8 @@ import (
 // maxShownName bounds the characters of a display name, which a holder chooses.
 const maxShownName = 128
 
+const maxUndecided = 100
+
 var listedKinds = []token.StepKind{
 	token.TokenStep, token.WrappingStep, token.SecretIDStep, token.CertificateStep, token.LeaseStep,
 }
@@ -50,7 +52,10 @@ type listing struct {
 	kind     token.StepKind // of the page; "" for all
 	page     paging.Collector[cursor, *fsm.Credential]
 	branches branchSet
-	presumed uint64
+	// undecided has the newest of undecidedTotal credentials whose origins are too long to tell.
+	undecided      paging.Collector[cursor, *fsm.Credential]
+	undecidedTotal uint64
+	withGap        uint64 // results that may have lost the ID of a spared branch
 }
 
 func showDescendants(rq *request.Context) (*wire.Response, error) {
@@ -58,7 +63,7 @@ func showDescendants(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := descendants.Visit(rq, l.source.Source, l.add)
+	found, err := descendants.Visit(rq, l.source.Source, l.add, l.addUndecided)
 	if err != nil {
 		return nil, err
 	}
@@ -75,9 +80,10 @@ func newListing(rq *request.Context) (l *listing, err error) {
 	case l.kind != "" && !slices.Contains(listedKinds, l.kind):
 		return nil, apierror.BadRequest("kind %.32q: want one of %q", l.kind, listedKinds)
 	}
-	if l.source, err = readSource(rq, sourceOf(&in)); err != nil {
+	if l.source, err = readSource(rq, &in); err != nil {
 		return nil, err
 	}
+	l.undecided.Limit, l.undecided.Compare = maxUndecided, func(a, b cursor) int { return b.compare(a) }
 	l.page.Compare = cursor.compare
 	if l.page.Limit, err = paging.Standard.Read(rq.Fields); err == nil && rq.Fields.Text("after") != "" {
 		l.page.After, err = parseCursor(rq.Fields.Text("after"))
@@ -89,21 +95,22 @@ func (l *listing) add(c *fsm.Credential) {
 	if own := c.Trail.Last(); l.kind == "" || l.kind == c.Kind {
 		l.page.Add(cursor{own.At, own.ID}, c)
 	}
-	if l.isPresumed(c) {
-		l.presumed++
+	if len(l.source.Spared) > 0 && slices.ContainsFunc(c.Trail, token.Line.HasGap) {
+		l.withGap++
 	}
 	l.branches.add(c, &l.source.Source)
 }
 
-func (l *listing) isPresumed(c *fsm.Credential) bool {
-	line, i := l.source.Match(c.Trail)
-	return line != nil && line[i].Kind == token.GapStep
+func (l *listing) addUndecided(c *fsm.Credential) {
+	own := c.Trail.Last()
+	l.undecided.Add(cursor{own.At, own.ID}, c)
+	l.undecidedTotal++
 }
 
 func (l *listing) warn(rq *request.Context, found *fsm.Descendants) {
-	if l.presumed > 0 {
-		rq.Warn("credentials that are only presumed to descend from the source, because their origins are too long "+
-			"to be kept whole: %d", l.presumed)
+	if l.withGap > 0 {
+		rq.Warn("descendants whose origins are too long to name every branch: %d; if one of them belongs to a "+
+			"spared service, spare it by its own ID", l.withGap)
 	}
 	if found.Issuers > 0 {
 		rq.Warn("certificates of intermediate authorities with which this cluster signs: %d; unless you spare them, "+
@@ -117,21 +124,26 @@ func (l *listing) warn(rq *request.Context, found *fsm.Descendants) {
 func (l *listing) describe(rq *request.Context, found *fsm.Descendants) *wire.Descendants {
 	d := &wire.Descendants{
 		Source: l.source.describe(), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
-		IncludesCaller: l.source.Covers(rq.Origins().Caller()), Credentials: []wire.Credential{},
-		Branches: l.branches.largest(rq.Node), BeyondReach: beyondReach(rq, found), WithoutOrigin: found.WithoutOrigin,
+		IncludesCaller: l.source.Covers(rq.Origins().Caller()),
+		Branches:       l.branches.largest(rq.Node), BeyondReach: beyondReach(rq, found, l.undecidedTotal), WithoutOrigin: found.WithoutOrigin,
 	}
 	page, next := l.page.Values()
-	for _, c := range page {
-		names := namesOf(rq.Node, c.Trail[0], c.Name, c.DisplayName)
-		names.Kind = c.Kind
-		d.Credentials = append(d.Credentials, wire.Credential{
-			CredentialNames: names, Expires: timeOf(c.Expires), Presumed: l.isPresumed(c), Origin: c.Trail,
-		})
-	}
+	undecided, _ := l.undecided.Values()
+	d.Credentials, d.Undecided = describeCredentials(rq.Node, page), describeCredentials(rq.Node, undecided)
 	if next != nil {
 		d.Next = next.String()
 	}
 	return d
+}
+
+func describeCredentials(n *request.Node, credentials []*fsm.Credential) []wire.Credential {
+	shown := make([]wire.Credential, len(credentials))
+	for i, c := range credentials {
+		names := namesOf(n, c.Trail[0], c.Name, c.DisplayName)
+		names.Kind = c.Kind
+		shown[i] = wire.Credential{CredentialNames: names, Expires: timeOf(c.Expires), Origin: c.Trail}
+	}
+	return shown
 }
 
 // namesOf describes the last step of a line.

@@ -79,6 +79,8 @@ func end(rq *request.Context) (*wire.Response, error) {
 	if finishEnding(ctx, rq.Node, c.Name) != nil {
 		rq.Warn("the credentials are refused, and the leader goes on removing them: read the incident until its state is %q",
 			fsm.IncidentEnded)
+	} else if in, _ := incidentsOf(rq.Node).Get(c.Name); in.Ended.Total() == 0 {
+		rq.Warn("no stored credential has matched: check the spelling of the source, and its time")
 	}
 	return readIncident(rq)
 }
@@ -97,7 +99,7 @@ func release(rq *request.Context) (*wire.Response, error) {
 func readCommand(rq *request.Context) (*fsm.PutIncident, fsm.Incident, error) {
 	name := rq.Fields.Text("name")
 	old, found := incidentsOf(rq.Node).Get(name)
-	s, err := readSource(rq, sourceOf(&old))
+	s, err := readSource(rq, &old)
 	switch {
 	case err == errOneSource && !found:
 		err = apierror.BadRequest("no incident is named %.64q yet: name its source with exactly one of "+

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -40,7 +42,9 @@ func sceneAt(server *apitest.Server) *scene {
 	s := &scene{Server: server}
 	s.RaiseClusterVersion()
 	s.Put(root, "sys/policies/acl/all", obj{
-		"policy": `path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }`,
+		"policy": `path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }
+			path "sys/grove/incidents/*" { capabilities = ["update", "sudo"] }
+			path "sys/grove/descendants" { capabilities = ["update", "sudo"] }`,
 	}).Want(204)
 	s.CreateBob("staff", obj{"token_policies": "all"})
 	s.Post(root, "sys/auth/apps", obj{"type": "approle"}).Want(204)
@@ -194,9 +198,9 @@ func TestTimeAndSparedBranchesSurviveTheEnding(t *testing.T) {
 	}
 }
 
-func TestCertificatesLeadToTheirLogins(t *testing.T) {
-	t.Parallel()
-	s := newScene(t)
+// logInWithCertificates returns the login of a bystander, and two that descend from the thief. The client
+// keeps presenting the thief's certificate.
+func (s *scene) logInWithCertificates() (other, belowIntermediate, direct string) {
 	for _, mount := range []string{"top", "own"} {
 		s.Post(root, "sys/mounts/"+mount, obj{"type": "pki"}).Want(204)
 		s.Post(root, mount+"/roles/any", obj{"allow_any_name": true, "key_type": "ec", "ttl": "1h", "no_store": mount == "own"}).Want(200)
@@ -214,14 +218,33 @@ func TestCertificatesLeadToTheirLogins(t *testing.T) {
 			block, _ := pem.Decode([]byte(text))
 			c, err := x509.ParseCertificate(block.Bytes)
 			if err != nil {
-				t.Fatal(err)
+				s.Fatal(err)
 			}
 			s.TLS.PeerCertificates = append(s.TLS.PeerCertificates, c)
 		}
 		return tokenOf(s.Post("", "auth/cert/login", nil))
 	}
-	other, belowIntermediate, direct := logIn(root, "top"), logIn(root, "own"), logIn(s.thief, "top")
+	return logIn(root, "top"), logIn(root, "own"), logIn(s.thief, "top")
+}
 
+func TestCertificateKeepsItsOriginWithoutItsMount(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	other, _, _ := s.logInWithCertificates()
+	s.Delete(root, "sys/mounts/top").Want(204)
+	s.Apply(&fsm.Tick{})
+	later := tokenOf(s.Post("", "auth/cert/login", nil))
+	s.Post(root, incident, obj{"method": "staff"}).Want(200)
+	s.Post("", "auth/cert/login", nil).Want(403)
+	s.Post(root, incident+"/end", nil).Want(200).Is("data.ended.certificate", 2)
+	s.wantWorking(false, later)
+	s.wantWorking(true, other)
+}
+
+func TestCertificatesLeadToTheirLogins(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	other, belowIntermediate, direct := s.logInWithCertificates()
 	s.Post(root, incident, obj{"method": "staff"}).Want(200)
 	s.wantWorking(false, belowIntermediate, direct)
 	s.wantWorking(true, other)
@@ -345,4 +368,94 @@ func TestBadInputNamesItsCause(t *testing.T) {
 	s.CallTwice("POST", root, incident, obj{"method": "staff"}, "key").Want(200)
 	s.Post(root, incident, obj{"method": "apps"}).Refused(400, "another name")
 	apitest.NewServer(t).Post(root, incident, obj{"method": "staff"}).Refused(400, "cluster version 8")
+}
+
+// renewLogin replaces the token of a service several times, as one does that rotates its own secret ID.
+func (s *scene) renewLogin(service string, times int) string {
+	for range times {
+		service = tokenOf(s.logInWith(s.secretID(service)))
+	}
+	return service
+}
+
+func TestLongOriginIsListedAndKeepsWorking(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	service, source := s.renewLogin(root, 40), obj{"accessor": s.accessor(s.thief)}
+	stolen := s.renewLogin(s.thief, 40)
+	s.Post(s.thief, "auth/token/revoke-self", nil).Want(204)
+	s.Post(root, incident+"/end", source).Want(200)
+	s.wantWorking(false, stolen)
+	name := s.accessor(s.renewLogin(service, 1))
+	if got := s.show(source).Undecided; !slices.ContainsFunc(got, func(c wire.Credential) bool { return c.Name == name }) {
+		t.Errorf("got %d undecided credentials, want the service among them", len(got))
+	}
+	if got := s.show(obj{"method": "staff"}).Undecided; len(got) > 0 {
+		t.Errorf("got %d undecided credentials for a method, want none", len(got))
+	}
+}
+
+func TestSparingDoesNotWearOff(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	service := s.renewLogin(s.thief, 20)
+	s.Post(root, incident+"/end", obj{"method": "staff", "spare": s.accessor(service)}).Want(200)
+	s.Post(root, incident+"/release", nil).Want(200)
+	child, orphan := service, service
+	for range 70 {
+		child, orphan = s.ChildOf(child, nil), s.orphan(orphan)
+	}
+	s.wantWorking(true, s.renewLogin(service, 20), s.Batch(child, nil), orphan)
+}
+
+func TestLoginWithRoleIDAloneIsBeyondReach(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	s.logInWith(s.secretID(root)).Want(200)
+	s.Post(root, "auth/apps/role/job", obj{"bind_secret_id": false, "token_bound_cidrs": "0.0.0.0/0"}).Want(204)
+	s.orphan(tokenOf(s.logInWith("")))
+	got := s.show(obj{"method": "staff"}).BeyondReach
+	if !slices.ContainsFunc(got, func(b wire.BeyondReach) bool { return b.Kind == "untraced_login" && b.Count == 2 }) {
+		t.Errorf("got %+v, want the login and its orphan as untraced", got)
+	}
+}
+
+func TestCapitalsDoNotEvadeAPath(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	s.Post(s.thief, "auth/apps/role/JOB/secret-id", nil).Want(200)
+	for _, path := range []string{"auth/apps/role/job", "auth/apps/role/Job/secret-id", "auth/staff/login/BOB"} {
+		s.Post(root, descendants, obj{"path": path}).Is("data.counts.secret_id", 1)
+	}
+}
+
+func TestNamingTheSourceOfAReleasedIncidentStartsAfresh(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	s.Clock = s.Clock.Add(time.Minute)
+	s.Post(root, incident, obj{"method": "staff", "since": "1s", "spare": s.accessor(s.thief)}).Want(200)
+	s.Post(root, incident+"/release", nil).Want(200)
+	s.Post(root, incident, obj{"method": "staff"}).Want(200)
+	s.wantWorking(false, s.thief)
+}
+
+func TestWiderPatternGrantsNoIncident(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	for _, pattern := range []string{"*", "sys/*", "sys/grove/*", "sys/grove/+", "sys/grove/+/leak"} {
+		s.Put(root, "sys/policies/acl/all", obj{"policy": `path "` + pattern + `" { capabilities = ["update", "sudo"] }`})
+		for _, route := range []string{descendants, incident, incident + "/end"} {
+			s.Post(s.thief, route, obj{"method": "apps"}).Want(403)
+		}
+	}
+}
+
+func TestRootTokenHasRoomForAnIncident(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	for i := range 240 {
+		s.Post(s.thief, fmt.Sprint(incident, i), obj{"method": "apps"}).Want(200)
+	}
+	s.Post(s.thief, incident, obj{"method": "apps"}).Refused(400, "release one")
+	s.Post(root, incident, obj{"method": "staff"}).Want(200)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -35,15 +36,18 @@ var sourceFields = []struct {
 
 var errOneSource = apierror.BadRequest("name the source with exactly one of method, path, owner, accessor and token")
 
-// readSource returns the source of a request. stored is that of an incident, or zero. A request may repeat it,
-// and replaces only the time and the branches that it sends.
-func readSource(rq *request.Context, stored source) (source, error) {
+// readSource returns the source of a request about an incident, which may be zero. A request may repeat the
+// source, and replaces only the time and the branches that it sends. Naming the source of a released incident
+// starts afresh, because the time and the branches of a false alarm would exempt the next thief.
+func readSource(rq *request.Context, in *fsm.Incident) (source, error) {
+	stored := sourceOf(in)
 	s, err := namedSource(rq)
 	switch {
 	case err != nil:
 		return s, err
 	case s.name == "" && stored.name == "":
 		return s, errOneSource
+	case s.name != "" && in.State() == fsm.IncidentReleased:
 	case s.name == "", s.sameAs(&stored):
 		s = stored
 	case stored.name != "":
@@ -93,8 +97,10 @@ func ofMethod(rq *request.Context, path string) (source, error) {
 }
 
 func ofPath(rq *request.Context, path string) (source, error) {
-	if path = strings.Trim(path, "/"); path != "auth" && rq.Node.MountOf(path+"/").Path == "" {
-		rq.Warn("nothing is mounted at %.128q: only credentials that were issued there earlier match", path)
+	path, _ = mountview.PolicyPath(rq, strings.Trim(path, "/")) // as origins record it
+	if path != "auth" && rq.Node.MountOf(path+"/").Path == "" {
+		rq.Warn("nothing is mounted at %.128q: only credentials that were issued there earlier match; "+
+			"most methods record the names of users and roles in lower case", path)
 	}
 	return source{token.Source{Path: path}, path}, refusePattern("path", path)
 }
@@ -124,14 +130,14 @@ func ofOwner(rq *request.Context, name string) (source, error) {
 
 func ofAccessor(rq *request.Context, accessor string) (source, error) {
 	if rec, alive := rq.Tokens().Find(fsm.Target{Accessor: token.Accessor(accessor)}); alive {
-		return ofRecord(rq, &rec, ""), nil
+		return ofRecord(rq, &rec), nil
 	}
 	id, ok := parseStepID(accessor)
 	if !ok || rq.Tokens().IsLive(accessor) { // the error omits the text, which may be a token
 		return source{}, apierror.BadRequest("field accessor: want %s; the value of a token belongs in the field token", stepNames)
 	}
 	if len(accessor) == token.AccessorLength {
-		rq.Warn("no live token has this accessor: only the credentials that an ended one has made match")
+		rq.Warn("no live token has this accessor: only the credentials that an ended one has made match; %s", wrappingAdvice)
 	}
 	return source{token.Source{Tokens: []token.StepID{id}}, accessor}, nil
 }
@@ -140,16 +146,22 @@ func ofToken(rq *request.Context, value string) (source, error) {
 	rec, alive, err := rq.Tokens().FindByID(token.ID(value))
 	if err != nil || !alive && rec.Type != token.Batch {
 		return source{}, cmp.Or(err, apierror.BadRequest("field token: no live token has this value; "+
-			"name one that has ended by its accessor, or by the last id of auth.origin in one of its audit records"))
+			"name one that has ended by its accessor, or by the last id of auth.origin in one of its audit records; %s",
+			wrappingAdvice))
 	}
-	return ofRecord(rq, &rec, token.ID(value)), nil
+	return ofRecord(rq, &rec), nil
 }
 
-func ofRecord(rq *request.Context, rec *token.Record, value token.ID) source {
-	s := token.SourceOf(rq.Origins().Of(rec, value))
-	s.Tokens = []token.StepID{rec.Step().ID} // the trail is empty if the token has ended
-	return source{s, cmp.Or(string(rec.Accessor), s.Tokens[0].String())}
+func ofRecord(rq *request.Context, rec *token.Record) source {
+	own := rec.Step()
+	if own.Kind == token.WrappingStep {
+		rq.Warn("%s", wrappingAdvice)
+	}
+	return source{token.Source{Tokens: []token.StepID{own.ID}}, cmp.Or(string(rec.Accessor), own.ID.String())}
 }
+
+const wrappingAdvice = "the content of a wrapping token does not descend from it: to end the content, start from " +
+	"its wrapped_accessor"
 
 const stepNames = "the accessor of a token or of a secret ID, or an id of 16 hexadecimal digits from an origin"
 

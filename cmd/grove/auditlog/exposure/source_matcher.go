@@ -31,7 +31,7 @@ const maxCachedOrigins = 4096
 var verbatimStart = regexp.MustCompile(`^[\w/.@-]{0,64}`)
 
 func newSourceMatcher(s token.Source) *sourceMatcher {
-	m := &sourceMatcher{source: s, cache: map[string]descent{}, hints: [][]byte{[]byte(`\`)}}
+	m := &sourceMatcher{source: s, cache: map[string]descent{}, hints: [][]byte{[]byte(`\`), []byte("lossy")}}
 	names := append([]string{s.Method, s.Mount, s.Path, string(token.GapStep), string(token.UnknownStep)}, s.Owners...)
 	for _, id := range s.Tokens {
 		names = append(names, id.String())
@@ -56,7 +56,7 @@ func (m *sourceMatcher) descentOf(origin []byte) descent {
 	switch err := json.Unmarshal(origin, &trail); {
 	case err == nil && m.source.Covers(trail):
 		d = descendant
-	case err != nil || !trail.IsComplete():
+	case err != nil || !trail.IsComplete() || m.source.Undecided(trail):
 		d = unknownOrigin
 	}
 	if len(m.cache) == maxCachedOrigins {

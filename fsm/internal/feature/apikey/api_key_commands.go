@@ -71,7 +71,7 @@ func (c *RotateToken) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	ts.Forest.SetRotated(ref, c.Hint, rec.Login.Issuers)
 	if m.Meta.Supports(core.OriginVersion) && x.Caller != 0 && x.Caller != ref {
 		makers := ts.Forest.Token(ref).Makers().RotatedBy(ts.Forest.Token(x.Caller).Trail(), rec.Step().ID, x.At)
-		ts.Forest.SetOrigin(ref, makers.Pack())
+		ts.Forest.SetOrigin(ref, ts.Shorten(makers).Pack())
 	}
 	for _, hook := range m.Hooks.KeyReplaced {
 		hook(m, rec.Hash)

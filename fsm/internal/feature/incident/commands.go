@@ -45,6 +45,8 @@ func (c *PutIncident) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.Refuse(core.Invalid, refusal.IncidentCoversCaller)
 	case found && old.State() == Contained:
 		in.ContainedAt = old.ContainedAt
+	case Of(m).countOpen() >= maxIncidents-reservedForRoot && !isRoot(m, x):
+		return core.Refuse(core.Invalid, refusal.TooManyIncidents, Of(m).countOpen())
 	}
 	if c.End {
 		in.EndedAt, in.Unfinished = x.At, true
@@ -54,6 +56,10 @@ func (c *PutIncident) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		announceLock(m, core.EventTokenLocked, &in)
 	}
 	return r
+}
+
+func isRoot(m *core.Machine, x *core.ApplyContext) bool {
+	return x.Caller != 0 && new(m.Tokens.Forest.Record(x.Caller)).HasPolicy("root")
 }
 
 // ReleaseIncident lets the source of an incident issue credentials again. Its earlier credentials work

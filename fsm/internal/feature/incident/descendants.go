@@ -24,6 +24,8 @@ type Query struct {
 	ExceptHeld bool
 	// Visit, if set, receives each credential, in an order that differs between replicas.
 	Visit func(*Credential)
+	// VisitUndecided, if set, receives those for which token.Source.Undecided holds.
+	VisitUndecided func(*Credential)
 }
 
 // Credential is a result of a Query.
@@ -49,6 +51,8 @@ type Descendants struct {
 	Issuers uint64
 	// WithoutOrigin counts the other credentials that are too old to tell whether they descend from the source.
 	WithoutOrigin CredentialCounts
+	// Untraced counts the other tokens that go back to an AppRole or certificate login whose credential is unknown.
+	Untraced uint64
 }
 
 // Total returns the number of results.
@@ -80,7 +84,7 @@ func FindDescendants(f *core.Frozen, q Query) *Descendants {
 	for h := range s.certificates.Holders {
 		s.holders[h.Token] = 0
 	}
-	s.findTokens()
+	s.findTokens(f)
 	s.findLeases()
 	s.findCertificates(f)
 	for mt, store := range f.Mounts {
@@ -98,6 +102,8 @@ func (s *search) consider(c Credential, holder forest.Ref) (isResult bool) {
 			s.Visit(new(c))
 		}
 		return true
+	case s.VisitUndecided != nil && s.Source.Undecided(c.Trail):
+		s.VisitUndecided(new(c))
 	case s.unspared.Covers(c.Trail):
 		s.Spared++
 	case !c.Trail.IsComplete():
@@ -106,8 +112,14 @@ func (s *search) consider(c Credential, holder forest.Ref) (isResult bool) {
 	return false
 }
 
-func (s *search) findTokens() {
+func (s *search) findTokens(f *core.Frozen) {
 	view, screen := s.tokens, s.tokens.NewTrailScreen(&s.Source)
+	screen.Methods = map[string]bool{}
+	for mt := range f.Mounts {
+		if mt.Type == "approle" || mt.Type == "cert" {
+			screen.Methods[mt.UUID] = true
+		}
+	}
 	trees := map[forest.Ref]bool{} // the results so far that end with all their descendants
 	for ref := range view.Tokens {
 		if len(s.holders) > 0 {
@@ -132,6 +144,8 @@ func (s *search) findTokens() {
 			}
 		} else if screening.Incomplete {
 			s.WithoutOrigin.add(kind)
+		} else if screening.StartsAtMethod {
+			s.Untraced++
 		}
 	}
 }
@@ -164,7 +178,7 @@ func (s *search) findCertificates(f *core.Frozen) {
 	}
 	for c := range view.Records {
 		switch {
-		case c.IsIssuer() || c.Expired(s.Now) || view.IsRemoved(c.Mount()) || status.RevokedAt(c) != 0:
+		case c.IsIssuer() || c.Expired(s.Now) || status.RevokedAt(c) != 0:
 		case roots[c]:
 			if s.Source.Covers(c.Trail()) {
 				s.Roots++

@@ -11,9 +11,10 @@ import (
 
 // Bounds of the incidents. Every request of a batch token evaluates all of them.
 const (
-	maxIncidents = 256
-	maxOwners    = 1024
-	maxText      = 512
+	maxIncidents    = 256
+	reservedForRoot = 16 // of maxIncidents, so that a stolen responder cannot fill the list
+	maxOwners       = 1024
+	maxText         = 512
 	// MaxSpared is the number of branches that one incident may spare.
 	MaxSpared = 256
 )
@@ -65,6 +66,8 @@ func (in *Incident) State() State {
 	return Contained
 }
 
+func (in *Incident) isOpen() bool { return in.ReleasedAt == 0 || in.Unfinished }
+
 var validName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
 // validate returns a refusal if the incident exceeds a bound, or has no source.
@@ -77,7 +80,7 @@ func (in *Incident) validate() error {
 		return refusal.New(refusal.InvalidIncidentReason, maxText)
 	case cmp.Or(s.Method, s.Path) == "" && len(s.Owners)+len(s.Tokens) == 0,
 		len(s.Owners)+len(s.Tokens) > maxOwners, len(s.Spared) > MaxSpared,
-		max(len(s.Method), len(s.Mount), len(s.Path), len(s.AnchorPath), len(in.SourceName)) > maxText:
+		max(len(s.Method), len(s.Mount), len(s.Path), len(in.SourceName)) > maxText:
 		return refusal.New(refusal.InvalidIncidentSource, maxText, MaxSpared)
 	}
 	return nil

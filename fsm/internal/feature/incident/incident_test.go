@@ -159,9 +159,13 @@ func TestFullTableForgetsOnlyReleasedIncidents(t *testing.T) {
 	for i := range 257 {
 		all = append(all, &incident.PutIncident{Name: fmt.Sprint(i), Source: token.Source{Path: "x"}})
 	}
-	b.MustApplyAll(all[:256])
-	b.WantRefused(core.Invalid, "release one", all[256])
-	b.MustApply(&incident.ReleaseIncident{Name: "7"})
+	b.MustApplyAll(all[:240])
+	b.WantRefused(core.Invalid, "release one", all[240])
+	for i := 240; i < 256; i++ {
+		b.MustApply(&incident.ReleaseIncident{Name: fmt.Sprint(i - 160)})
+		b.MustApply(all[i])
+	}
+	b.MustApply(&incident.ReleaseIncident{Name: "96"})
 	b.MustApply(all[256])
-	b.WantRefused(core.NotFound, "no incident", &incident.ReleaseIncident{Name: "7"})
+	b.WantRefused(core.NotFound, "no incident", &incident.ReleaseIncident{Name: "80"})
 }

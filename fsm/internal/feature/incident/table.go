@@ -35,7 +35,7 @@ func (t Incidents) Get(name string) (Incident, bool) {
 func (t Incidents) with(in Incident) (Incidents, bool) {
 	next := slices.DeleteFunc(slices.Clone(t), func(old *Incident) bool { return old.Name == in.Name })
 	if len(next) >= maxIncidents {
-		past := slices.DeleteFunc(slices.Clone(next), func(old *Incident) bool { return old.ReleasedAt == 0 || old.Unfinished })
+		past := slices.DeleteFunc(slices.Clone(next), (*Incident).isOpen)
 		if len(past) == 0 {
 			return t, false
 		}
@@ -46,6 +46,16 @@ func (t Incidents) with(in Incident) (Incidents, bool) {
 	}
 	i, _ := next.search(in.Name)
 	return slices.Insert(next, i, &in), true
+}
+
+// countOpen returns the number of incidents that a full list cannot forget.
+func (t Incidents) countOpen() (n int) {
+	for _, in := range t {
+		if in.isOpen() {
+			n++
+		}
+	}
+	return n
 }
 
 // put stores an incident and enforces it.
@@ -69,6 +79,7 @@ func (t *Incidents) replace(m *core.Machine, next Incidents) {
 	var derived core.Containments
 	for _, in := range next {
 		if state := in.State(); state != Released {
+			derived.Sources = append(derived.Sources, &in.Source)
 			if derived.All = append(derived.All, in.containment()); state != Closed {
 				derived.Stored = append(derived.Stored, in.containment())
 			}

@@ -70,6 +70,8 @@ func (cs *Certificates) Merge(mg *core.RestoreMerge) {
 		if !mounts[c.Mount()] {
 			if mg.SameCluster && (c.Holder() != 0 || present.RevokedAt(c) != 0) {
 				cs.keepRevoked(c, cmp.Or(present.RevokedAt(c), now))
+			} else if mg.SameCluster && c.OutlastsMount() && !CertificatesOf(mg.Present).IsRoot(c.Mount(), c.Serial()) {
+				cs.Table.AddHidden(c.Row())
 			}
 			continue
 		}
