@@ -21,7 +21,7 @@ const (
 	WrappingStep    StepKind = "wrapping"
 	SecretIDStep    StepKind = "secret_id"
 	CertificateStep StepKind = "certificate"
-	JWTStep         StepKind = "jwt"
+	JWTStep         StepKind = "identity_token"
 	LeaseStep       StepKind = "lease"
 	RotationStep    StepKind = "rotation" // the step before it has received a key for the step behind it
 	UnknownStep     StepKind = "unknown"  // a maker that was not recorded

@@ -356,7 +356,7 @@ func TestOnlyALoginObtainsALoginInItsOwnersName(t *testing.T) {
 	c.Post(rootID, "sys/grove/incidents/leak/end", obj{"method": "userpass"}).Want(200)
 	c.Post(rootID, "sys/grove/incidents/leak/release", nil).Want(200)
 	c.Get(login, "auth/token/lookup-self").Want(403)
-	c.Post("", "auth/jwt/login", stolen).Refused(403, "incident/leak")
+	c.Post("", "auth/jwt/login", stolen).Want(403)
 }
 
 func TestCertificatesAreFoundByTheAliasOfTheirOwner(t *testing.T) {

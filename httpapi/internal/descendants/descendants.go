@@ -21,6 +21,7 @@ func Visit(rq *request.Context, source token.Source, visit, undecided func(*fsm.
 	}
 	return state.Descendants(fsm.DescendantQuery{
 		Source: source, Now: rq.State.Now, Layouts: rq.Node.Engines.Layouts, Visit: visit, VisitUndecided: undecided,
+		TracedTypes: []string{"approle", "cert"},
 	}), nil
 }
 

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/forest"
@@ -18,6 +19,8 @@ type Query struct {
 	Source  token.Source
 	Now     token.Instant   // 0: the time of the last entry
 	Layouts storage.Layouts // tell where login methods store credentials
+	// TracedTypes are the types of the login methods whose credentials Grove can issue.
+	TracedTypes []string
 	// Except, if set, has tokens of the same frozen copy that are no results. With ExceptHeld, neither are
 	// their leases and tied certificates.
 	Except     *forest.Selection
@@ -51,7 +54,7 @@ type Descendants struct {
 	Issuers uint64
 	// WithoutOrigin counts the other credentials that are too old to tell whether they descend from the source.
 	WithoutOrigin CredentialCounts
-	// Untraced counts the other tokens that go back to an AppRole or certificate login whose credential is unknown.
+	// Untraced counts the other tokens that go back to a login of Query.TracedTypes with an unknown credential.
 	Untraced uint64
 }
 
@@ -116,7 +119,7 @@ func (s *search) findTokens(f *core.Frozen) {
 	view, screen := s.tokens, s.tokens.NewTrailScreen(&s.Source)
 	screen.Methods = map[string]bool{}
 	for mt := range f.Mounts {
-		if mt.Type == "approle" || mt.Type == "cert" {
+		if slices.Contains(s.TracedTypes, mt.Type) {
 			screen.Methods[mt.UUID] = true
 		}
 	}
