@@ -412,7 +412,7 @@ var texts = map[Reason]string{
 	InvalidIncidentName:   "the name of an incident has 1 to 64 letters, digits, dots, dashes and underscores",
 	InvalidIncidentReason: "the reason of an incident has at most %d bytes, without control characters",
 	InvalidIncidentSource: "an incident needs a source of at most %d bytes, and spares at most %d branches",
-	TooManyIncidents:      "%d incidents are open: release one first",
+	TooManyIncidents:      "%d incidents are open or were closed within a year: release one that has not ended",
 	IncidentNotFound:      "no incident has this name",
 	IncidentEnded:         "the incident %q was ended, which is final: give a further incident another name",
 	IncidentCoversCaller: "your own token descends from this source and would stop working: " +

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -448,14 +447,4 @@ func TestWiderPatternGrantsNoIncident(t *testing.T) {
 			s.Post(s.thief, route, obj{"method": "apps"}).Want(403)
 		}
 	}
-}
-
-func TestRootTokenHasRoomForAnIncident(t *testing.T) {
-	t.Parallel()
-	s := newScene(t)
-	for i := range 240 {
-		s.Post(s.thief, fmt.Sprint(incident, i), obj{"method": "apps"}).Want(200)
-	}
-	s.Post(s.thief, incident, obj{"method": "apps"}).Refused(400, "release one")
-	s.Post(root, incident, obj{"method": "staff"}).Want(200)
 }

@@ -15,9 +15,8 @@ const (
 	theftLogin, theftRole = "auth/theft/login", "auth/theft/role/holder"
 	lootSecrets           = 16
 	theftPause            = 8 * itemPause
-	// rememberedThefts is well below the 256 incidents that a cluster keeps. Only its incident refuses an
-	// orphan batch token, so older thefts are not tried again.
-	rememberedThefts = 128
+	// maxThefts stays below the 1,024 incidents that a cluster keeps. A theft has up to two.
+	maxThefts = 500
 )
 
 func lootPath(i int) string { return fmt.Sprint(target.LootMount, "/", i) }
@@ -56,6 +55,9 @@ type theft struct {
 // are contained, released and ended, and tries the tokens of bystanders each time.
 func (c *client) stealLogin(ctx context.Context) func() {
 	defer c.rest(ctx, theftPause)
+	if len(c.thefts) >= maxThefts {
+		return nil
+	}
 	t := &theft{
 		untilContained: c.newItem(history.ContainedLogin), untilEnded: c.newItem(history.StolenLogin),
 		bystanders: c.newItem(history.Bystanders),
@@ -82,12 +84,7 @@ func (c *client) stealLogin(ctx context.Context) func() {
 	}
 	t.untilEnded.insist(ctx, history.ManageItem, t.incident+"/release", nil) // so that no containment hides a survivor
 	t.tryAll(t.untilEnded)
-	number := len(c.thefts)
-	return func() {
-		if len(c.thefts)-number < rememberedThefts {
-			t.tryAll(t.untilEnded)
-		}
-	}
+	return func() { t.tryAll(t.untilEnded) }
 }
 
 func loginWith(secretID string) request {

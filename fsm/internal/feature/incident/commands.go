@@ -45,8 +45,8 @@ func (c *PutIncident) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.Refuse(core.Invalid, refusal.IncidentCoversCaller)
 	case found && old.State() == Contained:
 		in.ContainedAt = old.ContainedAt
-	case Of(m).countOpen() >= maxIncidents-reservedForRoot && !isRoot(m, x):
-		return core.Refuse(core.Invalid, refusal.TooManyIncidents, Of(m).countOpen())
+	case Of(m).countNeeded(x.At) >= maxIncidents-reservedForRoot && !isRoot(m, x):
+		return core.Refuse(core.Invalid, refusal.TooManyIncidents, Of(m).countNeeded(x.At))
 	}
 	if c.End {
 		in.EndedAt, in.Unfinished = x.At, true

@@ -11,7 +11,7 @@ import (
 
 // Bounds of the incidents. Every request of a batch token evaluates all of them.
 const (
-	maxIncidents    = 256
+	maxIncidents    = 1024
 	reservedForRoot = 16 // of maxIncidents, so that a stolen responder cannot fill the list
 	maxOwners       = 1024
 	maxText         = 512
@@ -66,7 +66,10 @@ func (in *Incident) State() State {
 	return Contained
 }
 
-func (in *Incident) isOpen() bool { return in.ReleasedAt == 0 || in.Unfinished }
+// isNeeded reports whether the incident may still stop a credential. Only its record ends batch tokens.
+func (in *Incident) isNeeded(now token.Instant) bool {
+	return in.ReleasedAt == 0 || in.Unfinished || in.EndedAt != 0 && now < in.ReleasedAt.Add(core.MaxBatchTTL)
+}
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 

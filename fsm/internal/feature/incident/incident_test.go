@@ -162,19 +162,25 @@ func TestPromotionKeepsTheIncidentsOfThePrimary(t *testing.T) {
 	}
 }
 
-func TestFullTableForgetsOnlyReleasedIncidents(t *testing.T) {
+func TestFullTableForgetsOnlyIncidentsThatStopNothing(t *testing.T) {
 	b := fixture{fsmtest.NewCurrentFixture(t)}
+	b.end(token.Source{Path: "x"})
+	b.MustApply(&incident.ReleaseIncident{Name: "i"})
 	var all []core.Command
-	for i := range 257 {
+	for i := range 1025 {
 		all = append(all, &incident.PutIncident{Name: fmt.Sprint(i), Source: token.Source{Path: "x"}})
 	}
-	b.MustApplyAll(all[:240])
-	b.WantRefused(core.Invalid, "release one", all[240])
-	for i := 240; i < 256; i++ {
-		b.MustApply(&incident.ReleaseIncident{Name: fmt.Sprint(i - 160)})
-		b.MustApply(all[i])
+	b.MustApplyAll(all[:1007])
+	b.WantRefused(core.Invalid, "release one", all[1007])
+	for _, c := range all[1007:] {
+		c.(*incident.PutIncident).Caller = core.Caller{Token: b.Root}
 	}
-	b.MustApply(&incident.ReleaseIncident{Name: "96"})
-	b.MustApply(all[256])
-	b.WantRefused(core.NotFound, "no incident", &incident.ReleaseIncident{Name: "80"})
+	b.MustApplyAll(all[1007:1023])
+	b.WantRefused(core.Invalid, "release one", all[1023])
+	b.MustApply(&incident.ReleaseIncident{Name: "7"})
+	b.MustApply(all[1023])
+	b.WantRefused(core.NotFound, "no incident", &incident.ReleaseIncident{Name: "7"})
+	b.At = b.At.Add(core.MaxBatchTTL)
+	b.MustApply(all[1024])
+	b.WantRefused(core.NotFound, "no incident", &incident.ReleaseIncident{Name: "i"})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // changeOfIncident is the kind of the incidents in the report of a restore.
@@ -23,7 +24,7 @@ func (t *Incidents) Merge(mg *core.RestoreMerge) {
 	}
 	for _, in := range *t {
 		var ok bool
-		if next, ok = next.withRestored(*in, mg.SameCluster); !ok {
+		if next, ok = next.withRestored(*in, mg.SameCluster, mg.Restored.Meta.At); !ok {
 			mg.Kept.Add(changeOfIncident, core.RestoreOmits, in.Name)
 		}
 	}
@@ -37,7 +38,7 @@ func (t *Incidents) Merge(mg *core.RestoreMerge) {
 }
 
 // withRestored adds an incident of a snapshot. That of another cluster gets a new name if its own is taken.
-func (t Incidents) withRestored(in Incident, sameCluster bool) (Incidents, bool) {
+func (t Incidents) withRestored(in Incident, sameCluster bool, now token.Instant) (Incidents, bool) {
 	present, found := t.Get(in.Name)
 	switch {
 	case !found:
@@ -46,7 +47,7 @@ func (t Incidents) withRestored(in Incident, sameCluster bool) (Incidents, bool)
 	default:
 		in.Name = fmt.Sprintf("%.44s-%d", in.Name, in.ContainedAt)
 	}
-	return t.with(in)
+	return t.with(in, now)
 }
 
 // endRestoredTokens does not wait for the steps of the ending, so that the report of the restore does not

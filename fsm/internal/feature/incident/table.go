@@ -31,11 +31,11 @@ func (t Incidents) Get(name string) (Incident, bool) {
 }
 
 // with returns the list with a new or changed incident. A full list forgets the oldest released incident,
-// or else the oldest closed one. The result is false if it has neither.
-func (t Incidents) with(in Incident) (Incidents, bool) {
+// or else the oldest closed one that is no longer needed. The result is false if it has neither.
+func (t Incidents) with(in Incident, now token.Instant) (Incidents, bool) {
 	next := slices.DeleteFunc(slices.Clone(t), func(old *Incident) bool { return old.Name == in.Name })
 	if len(next) >= maxIncidents {
-		past := slices.DeleteFunc(slices.Clone(next), (*Incident).isOpen)
+		past := slices.DeleteFunc(slices.Clone(next), func(old *Incident) bool { return old.isNeeded(now) })
 		if len(past) == 0 {
 			return t, false
 		}
@@ -48,10 +48,10 @@ func (t Incidents) with(in Incident) (Incidents, bool) {
 	return slices.Insert(next, i, &in), true
 }
 
-// countOpen returns the number of incidents that a full list cannot forget.
-func (t Incidents) countOpen() (n int) {
+// countNeeded returns the number of incidents that a full list cannot forget.
+func (t Incidents) countNeeded(now token.Instant) (n int) {
 	for _, in := range t {
-		if in.isOpen() {
+		if in.isNeeded(now) {
 			n++
 		}
 	}
@@ -61,7 +61,7 @@ func (t Incidents) countOpen() (n int) {
 // put stores an incident and enforces it.
 func (t *Incidents) put(m *core.Machine, in Incident) core.Result {
 	old, _ := t.Get(in.Name)
-	next, ok := t.with(in)
+	next, ok := t.with(in, m.Meta.At)
 	if !ok {
 		return core.Refuse(core.Invalid, refusal.TooManyIncidents, maxIncidents)
 	}
