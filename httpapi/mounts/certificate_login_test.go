@@ -100,7 +100,7 @@ func TestRevokedCertificateNeitherLogsInNorRenews(t *testing.T) {
 		"of a deleted issuer":        {role: "plain", revoke: (*clientCA).revoke, deleted: "pki/root"},
 		"not stored, deleted issuer": {role: "unstored", revoke: (*clientCA).revoke, deleted: "pki/root"},
 		"intermediate":               {role: "unstored", revoke: revokeIntermediate},
-		"intermediate above a pin":   {role: "plain", revoke: revokeIntermediate, pinned: true},
+		"pinned":                     {role: "plain", revoke: (*clientCA).revoke, pinned: true},
 		"deleted root":               {role: "plain", revoke: revokeRoot, deleted: "top/root"},
 		"root of a disabled mount":   {role: "plain", revoke: revokeRoot, deleted: "sys/mounts/top"},
 		"tied":                       {role: "tied", revoke: func(c *clientCA, _ string) { c.Post(c.bob, "auth/token/revoke-self", nil).Want(204) }},
@@ -126,6 +126,69 @@ func TestRevokedCertificateNeitherLogsInNorRenews(t *testing.T) {
 			c.TLS = nil
 			c.Post(rootID, "auth/token/renew", obj{"token": token}).Refused(400, "is revoked")
 		})
+	}
+}
+
+func TestCleanUpChangesNoVerdict(t *testing.T) {
+	t.Parallel()
+	mounts := []string{"top", "middle", "pki"}
+	for trusted, entry := range []string{"top", "middle", "pki", "leaf"} {
+		for _, tc := range []struct {
+			revoked int // index in mounts
+			route   string
+		}{
+			{0, "top/issuer/default/revoke"}, {1, "top/revoke"}, {1, "middle/issuer/default/revoke"},
+			{2, "middle/revoke"}, {2, "pki/issuer/default/revoke"},
+		} {
+			t.Run("trusts "+entry+", "+tc.route, func(t *testing.T) {
+				c := newClientCA(t)
+				chain := []string{c.ca("top"), c.ca("middle"), c.ca("pki"), c.obtain(c.bob, "issue/plain", shopName)}
+				c.trust(obj{"certificate": chain[trusted]})
+				token := c.logIn().Want(200).Text("auth.client_token")
+				wantText(t, c.Post(rootID, tc.route, obj{"certificate": chain[tc.revoked]}).Want(200), "still accepts it", true)
+				want := 400
+				if tc.revoked < trusted {
+					want = 200
+				}
+				wantVerdict := func() {
+					t.Helper()
+					c.logIn().Want(want)
+					c.Post(token, "auth/token/renew-self", nil).Want(want)
+				}
+				wantVerdict()
+				for _, mount := range mounts {
+					c.Delete(rootID, mount+"/root").Want(200)
+					wantVerdict()
+					c.Delete(rootID, "sys/mounts/"+mount).Want(204)
+					wantVerdict()
+				}
+			})
+		}
+	}
+}
+
+func TestRevocationWithALaterKeyOutlastsItsMount(t *testing.T) {
+	t.Parallel()
+	for _, keyless := range []string{"other/revoke", "other/certs/import"} {
+		c := newClientCA(t)
+		c.Post(rootID, "sys/mounts/old", obj{"type": "pki"}).Want(204)
+		root := c.Post(rootID, "old/root/generate/exported", obj{"common_name": "old", "key_type": "ec"}).Want(200)
+		c.Post(rootID, "old/roles/r", obj{"allow_any_name": true, "key_type": "ec", "ttl": "1h"}).Want(200)
+		leaf := c.Post(rootID, "old/issue/r", shopName).Text("data.certificate")
+		present(c.Server, leaf)
+		c.trust(obj{"certificate": c.ca("old")})
+
+		c.Post(rootID, "sys/mounts/other", obj{"type": "pki"}).Want(204)
+		c.Post(rootID, "other/issuers/import/cert", obj{"pem_bundle": c.ca("old")}).Want(200)
+		c.Post(rootID, keyless, obj{"certificate": leaf}).Want(200)
+		c.Post(rootID, "other/keys/import", obj{"pem_bundle": root.Text("data.private_key")}).Want(200)
+		c.logIn().Want(200)
+		c.Post(rootID, "other/revoke", obj{"certificate": leaf}).Want(200)
+		c.logIn().Refused(400, "is revoked")
+		for _, path := range []string{"other/root", "sys/mounts/other"} {
+			c.Delete(rootID, path)
+			c.logIn().Refused(400, "is revoked")
+		}
 	}
 }
 

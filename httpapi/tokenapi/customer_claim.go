@@ -11,7 +11,8 @@ import (
 )
 
 // Applications take the metadata key customer for the party that pays. A creator outside of a customer
-// therefore needs sudo or a role with a plan to give a token that customer's name.
+// therefore needs sudo or a role with a plan to give a token that customer's name. All of this holds only
+// with fsm.SwitchCustomerNames.
 
 var errCustomerClaimed = errors.New("the metadata names a customer, but no plan would count this token: " +
 	"use a token role with key_plan, or a token with sudo")
@@ -23,7 +24,7 @@ var noCustomer = request.Profile{Meta: map[string]string{budget.CustomerKey: ""}
 // the name. A creator may pass on the name that Grove vouches for in its own token.
 func (d *tokenDraft) checkCustomerClaim(meta map[string]string) error {
 	rq := d.rq
-	if rq.Auth.Decision.Sudo {
+	if rq.Auth.Decision.Sudo || len(meta) == 0 || !rq.Node.Enforces(fsm.SwitchCustomerNames) {
 		return nil
 	}
 	for _, key := range noCustomer.Overrides(meta) {
@@ -48,7 +49,8 @@ func (d *tokenDraft) withholdCustomer(creator request.Profile) (_ request.Profil
 	}
 	d.rq.Node.Store.View(func(m *fsm.Machine) {
 		budgets := m.TokenBudgets()
-		withheld = len(budgets.Plans()) > 0 && budgets.Chain(d.rq.Caller.Budget, 0).Customer() == nil
+		withheld = m.Enforces(fsm.SwitchCustomerNames) && len(budgets.Plans()) > 0 &&
+			budgets.Chain(d.rq.Caller.Budget, 0).Customer() == nil
 	})
 	if withheld {
 		meta := maps.Clone(noCustomer.Meta)

@@ -34,6 +34,25 @@ func TestOutsiderCannotClaimACustomer(t *testing.T) {
 	wantCustomer(s.ChildOf(s.ChildOf(staff, obj{"meta": later}), obj{"meta": later}), "")
 }
 
+func TestCustomerIsAMereLabelWithoutTheSwitch(t *testing.T) {
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	s.Post(rootID, "sys/grove/switches/customer-names", obj{"enforce": false}).Want(204)
+	staff := s.TokenWithPolicy(`path "auth/token/create*" { capabilities = ["update"] }`)
+	s.Post(rootID, "sys/grove/plans/free", obj{"requests": 100})
+	s.Post(rootID, "auth/token/roles/shop", obj{"allowed_policies": "shop", "orphan": true, "key_plan": "free"})
+	s.Post(rootID, "auth/token/roles/plain", obj{})
+	createBy(s, staff, "create/shop", obj{"meta": obj{"customer": "acme"}})
+	for _, kind := range []string{"service", "batch"} {
+		for _, route := range []string{"create", "create-orphan", "create/plain"} {
+			for _, name := range []string{"acme", "other"} {
+				token := createBy(s, staff, route, obj{"meta": obj{"customer": name}, "type": kind})
+				s.Post(token, "sys/grove/authorize", obj{"path": "app/a", "capability": "read"}).Is("data.token.meta.customer", name)
+			}
+		}
+	}
+}
+
 func TestOnlyTheTokensOfACustomerShowItsName(t *testing.T) {
 	s := apitest.NewServer(t, apitest.AllEngines)
 	s.RaiseClusterVersion()

@@ -11,8 +11,9 @@ import (
 // CustomerNamesSwitch returns the row of fsm.SwitchCustomerNames in the table of switches.
 func CustomerNamesSwitch() request.Switch {
 	return request.Switch{
-		Name:     fsm.SwitchCustomerNames,
-		On:       "Applications see the name of a customer only for the tokens of that customer.",
+		Name: fsm.SwitchCustomerNames,
+		On: "Applications see the name of a customer only for the tokens of that customer. " +
+			"Naming a customer in a new token needs sudo or a role with key_plan.",
 		Off:      "Applications see the metadata key customer of every token, also if no plan counts its requests.",
 		Affected: visitForeignCustomers,
 	}

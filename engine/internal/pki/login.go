@@ -5,17 +5,21 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
-// RevocationKey returns the storage key with which a mount that has the key of a CA marks it as revoked.
-func (*Engine) RevocationKey(ca engine.CertificateRef) string {
-	return revokedPrefix + idOfDigest(ca.Digest)
+// trustedBelowWarning accompanies the revocation of a CA.
+const trustedBelowWarning = "An entry of the login method cert that has a certificate below this authority " +
+	"still accepts it: revoke that certificate too, or delete the entry."
+
+// RevocationKeys returns the storage keys that mark a certificate as revoked: by a mount with its own
+// key, and by a mount with the key of its issuer.
+func (*Engine) RevocationKeys(c engine.CertificateRef) []string {
+	return []string{revokedPrefix + idOfDigest(c.Digest), revokedBySignerEntry(c)}
 }
 
-// HasKeyOf reports whether the mount has the key for an engine.Certificate.Issuer.
-func (e *Engine) HasKeyOf(rq *engine.Request, signer string) bool {
-	a, err := e.authority(rq)
-	return err == nil && a.hasKeyOf(signerID(signer))
+func revokedBySignerEntry(c engine.CertificateRef) string {
+	return revokedPrefix + idOf(c.Digest[:], c.Signature[:])
 }
 
 func (a *authority) hasKeyOf(signer signerID) bool {
@@ -32,14 +36,16 @@ func (a *authority) recordOfReceived(c *x509.Certificate, signer signerID) engin
 	return record
 }
 
-// IssuerNamed returns the CA for an engine.Certificate.Issuer, if the mount still has it.
-func (e *Engine) IssuerNamed(rq *engine.Request, signer string) (ca engine.CertificateRef, found bool) {
-	if a, err := e.authority(rq); err == nil {
-		if i := a.issuerFor(signerID(signer)); i != nil {
-			return engine.CertificateRefOf(i.cert), true
-		}
+// recordRevocation revokes a certificate. Logins ignore a row that was stored without the issuer's key,
+// and rows never change, so a later revocation with the key leaves a mark.
+func (a *authority) recordRevocation(rq *engine.Request, c *x509.Certificate, signer signerID) (token.Instant, error) {
+	record := a.recordOfReceived(c, signer)
+	stored, found := rq.Certificates.Find(record.Serial)
+	at, err := rq.Certificates.RevokeCertificate(record)
+	if err == nil && found && stored.Role == engine.KeylessRole && a.hasKeyOf(signer) {
+		err = rq.Storage.Save(revokedBySignerEntry(engine.CertificateRefOf(c)), at.Time().Unix())
 	}
-	return ca, false
+	return at, err
 }
 
 func loginBar(rq *engine.Request, asOwner bool) engine.LoginBar {

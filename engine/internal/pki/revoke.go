@@ -43,10 +43,14 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 		if isExpired(rq, c) {
 			return &engine.Response{Warnings: []string{"The certificate has expired, so it needs no revocation."}}, nil
 		}
-		at, err := rq.Certificates.RevokeCertificate(a.recordOfReceived(c, signer))
+		at, err := a.recordRevocation(rq, c, signer)
 		data := map[string]any{"state": "revoked"}
 		addRevocationTime(data, at.Time())
-		return &engine.Response{Data: data, Warnings: a.crlWarnings(signer)}, err
+		warnings := a.crlWarnings(signer)
+		if c.IsCA {
+			warnings = append(warnings, trustedBelowWarning)
+		}
+		return &engine.Response{Data: data, Warnings: warnings}, err
 	}
 }
 
@@ -157,7 +161,8 @@ func revokeIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.
 	case parent == nil:
 		rs.Warnings = []string{"This mount cannot sign for the parent of the issuer: revoke its certificate there, too."}
 	case !isExpired(rq, i.cert):
-		_, err = rq.Certificates.RevokeCertificate(recordOf(i.cert, parent.signer, namesOf(i.cert)))
+		_, err = a.recordRevocation(rq, i.cert, parent.signer)
 	}
+	rs.Warnings = append(rs.Warnings, trustedBelowWarning)
 	return rs, err
 }

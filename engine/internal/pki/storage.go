@@ -24,7 +24,7 @@ const (
 	issuerPrefix   = storage.KeptPrefix + "issuer/"
 	keyPrefix      = storage.KeptPrefix + "key/"
 	// revokedPrefix holds the times at which issuers were revoked. They outlast the issuers, which a
-	// restore or an import can bring back.
+	// restore or an import can bring back. It also holds the marks of recordRevocation.
 	revokedPrefix = fsm.EndedIssuerPrefix
 )
 
