@@ -49,7 +49,11 @@ func measureUndo(ctx context.Context, l *lab) (*table, error) {
 		return nil, err
 	}
 	began := time.Now()
-	calm, err := timed(func() error { return teams[0].undo(ctx, others.nodes[0], c.Root) })
+	var calm float64
+	err = l.profiled(ctx, targetOf(c), "undo", func() (err error) {
+		calm, err = timed(func() error { return teams[0].undo(ctx, others.nodes[0], c.Root) })
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
