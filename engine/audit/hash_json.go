@@ -20,12 +20,12 @@ func (h *hasher) appendHashedJSON(out, data []byte, limit int) ([]byte, error) {
 		switch c := data[0]; {
 		case c == '"':
 			token = data[:stringEnd(data)]
-			if isKey := len(data) > len(token) && data[len(token)] == ':'; !isKey || len(token) >= minKeyText {
+			if isKey := len(data) > len(token) && data[len(token)] == ':'; !isKey || h.stored || len(token) >= minKeyText {
 				var err error
 				if value, err = unquote(token); err != nil {
 					return nil, err
 				}
-				if isKey && !IsKeyText(string(value)) {
+				if isKey && !h.hidesName(string(value), startsWithBlank(data[len(token)+1:])) {
 					value = nil
 				}
 			}
@@ -43,6 +43,15 @@ func (h *hasher) appendHashedJSON(out, data []byte, limit int) ([]byte, error) {
 		}
 	}
 	return out, nil
+}
+
+// startsWithBlank reports whether data starts with a JSON string for which isBlank holds.
+func startsWithBlank(data []byte) bool {
+	if len(data) < 2 || data[0] != '"' || !bytes.ContainsAny(data[1:2], `"=\`) {
+		return false
+	}
+	text, _ := unquote(data[:stringEnd(data)]) // the caller meets the same error
+	return isBlank(string(text))
 }
 
 // stringEnd returns the length of the JSON string at the start of data, with its quotes.

@@ -47,6 +47,7 @@ type hasher struct {
 	saltID    string     // see Trail.Device
 	raw       bool       // log_raw: disables hashing
 	accessors bool       // hmac_accessor: also hash accessors
+	stored    bool       // see forStoredData
 	keyed     *sync.Pool // of *keyedHash; resetting one is cheaper than creating one
 }
 
@@ -94,7 +95,7 @@ func (h *hasher) data(m map[string]any, plain []string) map[string]any {
 		if slices.Contains(plain, k) {
 			out[k] = e
 		} else {
-			out[h.name(k)] = h.value(e)
+			out[h.name(k, e)] = h.value(e)
 		}
 	}
 	return out
@@ -128,7 +129,7 @@ func (h *hasher) value(e any) any {
 	case map[string]string:
 		out := make(map[string]string, len(e))
 		for k, s := range e { // order: fills a map
-			out[h.name(k)] = h.text(s)
+			out[h.name(k, s)] = h.text(s)
 		}
 		return out
 	}

@@ -40,7 +40,7 @@ func (h *hasher) outcome(o *Outcome) *Outcome {
 	}
 	out := *o
 	if out.WrappedValue = nil; !h.raw {
-		out.WrappedValue, _ = h.appendHashedJSON(nil, o.WrappedValue, maxData) // nil if it is too long
+		out.WrappedValue, _ = h.forStoredData(true).appendHashedJSON(nil, o.WrappedValue, maxData) // nil if it is too long
 	}
 	return &out
 }

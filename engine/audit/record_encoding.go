@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 
 	table "github.com/tokengrove/grove/fsm/audit"
@@ -101,7 +102,7 @@ func recycleLine(b []byte) {
 func (f *format) request(r *Record, hs []table.Header) *Request {
 	q := *r.Request
 	q.ClientToken, q.ClientTokenAccessor = f.text(q.ClientToken), f.accessor(q.ClientTokenAccessor)
-	q.Data, q.Headers = f.data(q.Data, r.PlainRequest), f.headers(hs, r.Headers)
+	q.Data, q.Headers = f.forStoredData(hasStoredData(&q)).data(q.Data, r.PlainRequest), f.headers(hs, r.Headers)
 	f.hashNames(q.Data, r.SecretNames)
 	boundRequest(&q, r)
 	return &q
@@ -112,7 +113,7 @@ func (f *format) request(r *Record, hs []table.Header) *Request {
 func (f *format) appendResponse(out []byte, r *Record) ([]byte, error) {
 	data := r.Response.Data
 	if bytes.HasPrefix(r.ResponseJSON, []byte(`{"`)) {
-		if !f.raw && !f.elides(r) && len(r.PlainResponse) == 0 {
+		if !f.raw && !f.elides(r) && len(r.PlainResponse) == 0 && !listsSubkeys(r.Request) {
 			if out, err := f.appendHashedResponse(out, r); !errors.Is(err, errTooLong) {
 				return out, err
 			}
@@ -139,7 +140,8 @@ func (f *format) appendHashedResponse(out []byte, r *Record) (_ []byte, err erro
 		out, p.Auth = append(append(append(out, `"auth":`...), auth...), ','), nil
 	}
 	// shortenMap overestimates sizes, so it decides about data that comes near the bound.
-	if out, err = f.appendHashedJSON(append(out, `"data":`...), r.ResponseJSON, r.dataLimit()/4); err != nil {
+	h := f.forStoredData(hasStoredData(r.Request))
+	if out, err = h.appendHashedJSON(append(out, `"data":`...), r.ResponseJSON, r.dataLimit()/4); err != nil {
 		return nil, err
 	}
 	rest, err := json.Marshal(p)
@@ -161,7 +163,11 @@ func (f *format) response(r *Record, data map[string]any) *Response {
 	if f.elides(r) {
 		data = elideList(data)
 	}
-	p.Auth, p.Data, p.WrapInfo = f.auth(p.Auth), f.data(data, r.PlainResponse), f.wrapInfo(p.WrapInfo)
+	p.Auth, p.WrapInfo = f.auth(p.Auth), f.wrapInfo(p.WrapInfo)
+	p.Data = f.forStoredData(hasStoredData(r.Request)).data(data, r.PlainResponse)
+	if names, ok := data["subkeys"].(map[string]any); ok && listsSubkeys(r.Request) && !slices.Contains(r.PlainResponse, "subkeys") {
+		f.hashNames(p.Data["subkeys"].(map[string]any), slices.Collect(maps.Keys(names)))
+	}
 	p.Outcome = f.outcome(p.Outcome)
 	boundResponse(&p, r)
 	return &p

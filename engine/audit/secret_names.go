@@ -36,15 +36,41 @@ func IsKeyText(name string) bool {
 
 var usualName = regexp.MustCompile(`^[\pL\d_.\[\]-]{1,64}$`)
 
+func isBlank(text string) bool { return strings.Trim(text, "=\r\n") == "" }
+
 // IsStrayText reports whether a field of a form or query was probably not meant as one: its name is
 // unusual, or its value is at most the padding of base64.
 func IsStrayText(name string, value any) bool {
 	text, isText := value.(string)
-	return isText && (strings.Trim(text, "=\r\n") == "" || !usualName.MatchString(name))
+	return isText && (isBlank(text) || !usualName.MatchString(name))
 }
 
-func (h *hasher) name(name string) string {
-	if IsKeyText(name) {
+// forStoredData returns a hasher for data that a client has stored. Any such data may have come from a form.
+func (h hasher) forStoredData(stored bool) *hasher {
+	h.stored = stored
+	return &h
+}
+
+// hasStoredData reports whether the request or its response may have a secret with the client's own names.
+// Writes and reads hash the same names, so that their records can be compared.
+func hasStoredData(q *Request) bool {
+	return q != nil && q.Operation != "list" &&
+		(q.Type == "kv" || q.Type == "cubbyhole" || q.Path == "sys/wrapping/unwrap")
+}
+
+// listsSubkeys reports whether the response has stored names without the values that tell the stray ones.
+func listsSubkeys(q *Request) bool {
+	return q != nil && q.KVVersion == 2 && strings.HasPrefix(strings.TrimPrefix(q.Path, q.Point), "subkeys/")
+}
+
+// hidesName reports whether a name is hashed. blank is the result of isBlank for its value.
+func (h *hasher) hidesName(name string, blank bool) bool {
+	const usuallyBlank = "deletion_time" // in the metadata of a version
+	return IsKeyText(name) || h.stored && (blank && name != usuallyBlank || !usualName.MatchString(name))
+}
+
+func (h *hasher) name(name string, value any) string {
+	if text, isText := value.(string); h.hidesName(name, isText && isBlank(text)) {
 		return h.text(name)
 	}
 	return name

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -31,12 +30,11 @@ type policyUsage struct {
 	wire.PolicyHolders
 	policy         string
 	users          []string // descriptions for a warning
-	heldWith       map[string]bool
-	entries, bytes int // read so far
+	entries, bytes int      // read so far
 }
 
 func findPolicyHolders(rq *request.Context, name string) (*policyUsage, error) {
-	u := &policyUsage{policy: name, heldWith: map[string]bool{}}
+	u := &policyUsage{policy: name}
 	state, err := rq.Node.Store.Freeze()
 	if u.Incomplete = err != nil; err == nil {
 		u.addTokens(state, rq.State.Now, u.addIdentities(state.Identities()))
@@ -51,8 +49,6 @@ func readPolicyHolders(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	delete(u.heldWith, u.policy)
-	u.HeldWith = wire.OrEmpty(slices.Sorted(maps.Keys(u.heldWith)))
 	for _, list := range []*wire.CountedNames{&u.Groups, &u.Entities, &u.Members, &u.Roles} {
 		list.Names = wire.OrEmpty(slices.Sorted(slices.Values(list.Names)))
 	}
@@ -81,20 +77,7 @@ func (u *policyUsage) spend(size int) bool {
 	return within
 }
 
-// holds reports whether a list has the policy, and then notes its other policies.
-func (u *policyUsage) holds(policies []string) bool {
-	found := slices.Contains(policies, u.policy)
-	if found {
-		u.addHeldWith(policies)
-	}
-	return found
-}
-
-func (u *policyUsage) addHeldWith(policies []string) {
-	for _, name := range policies {
-		u.heldWith[name] = true
-	}
-}
+func (u *policyUsage) holds(policies []string) bool { return slices.Contains(policies, u.policy) }
 
 // addTokens counts the tokens that list the policy, or belong to one of the owners.
 func (u *policyUsage) addTokens(state *fsm.Frozen, now token.Instant, owners map[identity.ID]bool) {
@@ -102,7 +85,6 @@ func (u *policyUsage) addTokens(state *fsm.Frozen, now token.Instant, owners map
 		u.Incomplete = true
 		return
 	}
-	related := maps.Clone(owners)
 	for rec := range state.TokensWithLogin(now, func(token.Login) bool { return true }) {
 		var owner identity.ID
 		if rec.Login.Entity != "" {
@@ -110,24 +92,15 @@ func (u *policyUsage) addTokens(state *fsm.Frozen, now token.Instant, owners map
 		}
 		switch {
 		case u.holds(rec.Policies):
-			u.Tokens, related[owner] = u.Tokens+1, true
+			u.Tokens++
 		case owners[owner] && !rec.HasPolicy(policy.Root):
 			u.IdentityTokens++
-			u.addHeldWith(rec.Policies)
 		}
 	}
-	u.addIdentityPolicies(state.Identities(), related)
 	if n := u.Tokens + u.IdentityTokens; n == 1 {
 		u.users = slices.Insert(u.users, 0, "1 token")
 	} else if n > 1 {
 		u.users = slices.Insert(u.users, 0, fmt.Sprintf("%d tokens", n))
-	}
-}
-
-// addIdentityPolicies notes the policies of some entities and of their groups.
-func (u *policyUsage) addIdentityPolicies(state *identity.Frozen, entities map[identity.ID]bool) {
-	if state.Len() <= maxUsageTokens {
-		u.addHeldWith(state.PoliciesOf(entities))
 	}
 }
 

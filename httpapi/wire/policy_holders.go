@@ -8,7 +8,6 @@ type PolicyHolders struct {
 	Entities       CountedNames `json:"entities"`
 	Members        CountedNames `json:"members"` // entities that have the policy only through groups
 	Roles          CountedNames `json:"roles"`
-	HeldWith       []string     `json:"held_with"` // the other policies of the holders
 	Incomplete     bool         `json:"incomplete"`
 }
 

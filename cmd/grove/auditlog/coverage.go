@@ -65,7 +65,7 @@ func (c *Coverage) add(r *Record) bool {
 			c.nodes[string(r.node)] = map[string]*series{}
 		}
 		s = new(series)
-		s.start, _ = time.Parse(time.RFC3339Nano, string(r.start)) // zero stands for an unknown time
+		s.start = ParseTime(r.start) // zero stands for an unknown time
 		c.nodes[string(r.node)][string(r.start)] = s
 	}
 	return s.add(r.sequence, r.Time)

@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog/internal/jsonwalk"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Record is a record whose main members are located. It is valid until the visitor returns.
@@ -39,9 +41,7 @@ var ErrDamaged = errors.New("the record is damaged")
 
 // Decode decodes the text of a record. The result has a Request and an Auth.
 func Decode(text []byte) (*audit.Entry, error) {
-	e, d := new(audit.Entry), json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	err := d.Decode(e)
+	e, err := decodeJSON[audit.Entry](text)
 	_, partial := errors.AsType[*json.UnmarshalTypeError](err) // a collector has changed a type: the rest is usable
 	if err != nil && !partial || e.Request == nil {
 		return nil, ErrDamaged
@@ -50,6 +50,34 @@ func Decode(text []byte) (*audit.Entry, error) {
 		e.Auth = audit.Anonymous()
 	}
 	return e, nil
+}
+
+// DecodeOrigin decodes Record.Origin.
+func DecodeOrigin(text []byte) (token.Trail, error) {
+	trail, err := decodeJSON[token.Trail](text)
+	return *trail, err
+}
+
+// stepTime matches the times in an origin.
+var stepTime = regexp.MustCompile(`("(?:time|latest)":\s*")(\d{4}-[^"\\]+)`)
+
+// decodeJSON accepts the times of an origin in all forms of ParseTime.
+func decodeJSON[T audit.Entry | token.Trail](text []byte) (*T, error) {
+	decode := func(text []byte) (*T, error) {
+		v, d := new(T), json.NewDecoder(bytes.NewReader(text))
+		d.UseNumber()
+		return v, d.Decode(v)
+	}
+	if v, err := decode(text); err == nil {
+		return v, nil
+	}
+	return decode(stepTime.ReplaceAllFunc(text, func(member []byte) []byte {
+		parts := stepTime.FindSubmatch(member)
+		if t := ParseTime(parts[2]); !t.IsZero() {
+			return t.AppendFormat(bytes.Clone(parts[1]), time.RFC3339Nano)
+		}
+		return member
+	}))
 }
 
 // IsResponse reports whether r is the record of a response.

@@ -14,11 +14,13 @@ var descriptions = map[string]string{
 		"and print them in the order of time. " +
 		"The server hashes the accessor as its devices do; the token need not be alive. The file - is standard input.",
 	"incident report": "List the secrets that a source and its descendants have read and that nobody has changed since, " +
-		"the keys that they have used, and their changes. Name an incident or a source, and then the audit files " +
+		"the keys that they have used, their changes, and their ways back in. " +
+		"Name an incident or a source, and then the audit files " +
 		"of all nodes, folders with them, or - for standard input. The report names the nodes and times that they lack.",
 	"policy usage": "Show who holds a policy, also through entities and groups. With audit files, folders with them, or - " +
 		"for standard input, also show which rules were used, and a narrower policy, which -field=narrower_policy prints " +
-		"alone. With -draft, the exit code is 2 if the draft would or might refuse a recorded request.",
+		"alone. With -draft, the exit code is 2 if the draft would or might refuse a recorded request, " +
+		"or if the files lack a node or have no request of a holder.",
 
 	"auth disable": "Disable a login method. All its tokens are revoked, with their descendants and leases, " +
 		"and its users and roles are deleted.",

@@ -66,7 +66,10 @@ func buildIncidentReport(s *session, source *incidentSource, args []string) (*in
 		return nil, errors.New("want the audit files of all nodes, a folder with them, or - for standard input")
 	}
 	var resolved struct {
-		Source        struct{ Selector token.Source }
+		Source struct {
+			Selector   token.Source
+			Kind, Name string
+		}
 		WithoutOrigin map[string]int `json:"without_origin"`
 	}
 	now := time.Now()
@@ -78,11 +81,20 @@ func buildIncidentReport(s *session, source *incidentSource, args []string) (*in
 		return nil, err
 	}
 	nodes, warnings := s.memberIDs()
+	var accessors []string
+	var hashErr error
+	if resolved.Source.Kind == "token" && accessorPattern.MatchString(resolved.Source.Name) {
+		accessors, hashErr = new(whoFlags).namesOf(s, resolved.Source.Name)
+	}
 	r := &incidentReport{LiveWithoutOrigin: resolved.WithoutOrigin}
 	return r, s.withAuditFiles(names, func(files *auditlog.Files) (err error) {
-		q := exposure.Query{Source: resolved.Source.Selector, Nodes: nodes, Now: now}
+		q := exposure.Query{Source: resolved.Source.Selector, Accessors: accessors, Nodes: nodes, Now: now}
 		if r.Report, err = exposure.Build(s.ctx, files, q); err == nil {
 			r.Warnings = append(r.Warnings, warnings...)
+			if hashErr != nil && r.NoOrigin.Requests > 0 {
+				r.Warnings = append(r.Warnings, "cannot hash the accessor with sys/audit and sys/audit-hash, "+
+					"so the token's own requests without an origin are left out")
+			}
 		}
 		return err
 	})
@@ -97,15 +109,39 @@ func (r *incidentReport) printTables(s *session) error {
 	for _, c := range r.Changes {
 		changes.add(auditTime(c.Time), c.Kind, c.Operation+" "+c.Path, changeResult(&c), c.RequestID, c.Detail)
 	}
+	ways, logins := r.wayTables()
 	return errors.Join(
 		s.printLine("Requests of the source: %d (%d refused or failed)%s", r.Requests, r.Refused, auditPeriod(r.Period)),
-		s.printLine("Secrets that were read, and changed or moved since: %d", len(r.Changed)),
-		writeTitledTables(s.env.Stdout, r.secretTable(), keys, changes, gapTable(r.Gaps), r.noOriginTable()))
+		writeTitledTables(s.env.Stdout, exposedSecretTable("Secrets to rotate", r.Secrets),
+			exposedSecretTable("Secrets changed or moved since (an edit of a part of a field counts too)", r.Changed),
+			keys, changes, ways, logins, gapTable(r.Gaps), r.noOriginTable()))
 }
 
-func (r *incidentReport) secretTable() *titledTable {
-	t := newTitledTable("Secrets to rotate", "Path,Kind,State,Reads,Last read,Detail")
-	for _, s := range r.Secrets {
+func (r *incidentReport) wayTables() (ways, logins *titledTable) {
+	ways = newTitledTable("Ways back in", "Path,Kind,Since,Logins,Remedy")
+	logins = newTitledTable("Logins that may have used them", "Way,Login,Address,Count,Last,Follow up")
+	for _, w := range r.WaysBackIn {
+		ways.add(w.Path, string(w.Kind), auditTime(w.Since), strconv.Itoa(w.Logins), w.Remedy)
+		for _, c := range w.Clients {
+			logins.add(w.Path, c.Path, c.Address, strconv.Itoa(c.Logins), auditTime(c.Last), followUpCommand(c))
+		}
+	}
+	return ways, logins
+}
+
+// followUpCommand returns the command that shows what is left of some logins. A thief may have chosen the path.
+func followUpCommand(c *exposure.LoginClient) string {
+	flag, value := "owner", c.EntityID
+	if value == "" {
+		flag, value = "path", c.Path
+	}
+	since := c.First.Add(-time.Minute) // a token is older than its record
+	return fmt.Sprintf("grove incident show -%s='%s' -since=%s", flag, strings.ReplaceAll(value, "'", `'\''`), auditTime(since))
+}
+
+func exposedSecretTable(title string, secrets []exposure.Secret) *titledTable {
+	t := newTitledTable(title, "Path,Kind,State,Reads,Last read,Detail")
+	for _, s := range secrets {
 		t.add(s.Path, string(s.Kind), string(s.State), countWithUnanswered(s.Reads, s.Unanswered), auditTime(s.Last), s.Detail)
 	}
 	return t

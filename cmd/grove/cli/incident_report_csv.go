@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,9 +20,13 @@ type reportRow struct {
 }
 
 func (r *incidentReport) rows() (rows []reportRow) {
-	for _, s := range r.Secrets {
+	for i, s := range slices.Concat(r.Secrets, r.Changed) {
+		section := "secret"
+		if i >= len(r.Secrets) {
+			section = "changed secret"
+		}
 		rows = append(rows, reportRow{
-			section: "secret", kind: string(s.Kind), name: s.Path, operation: "read", state: string(s.State),
+			section: section, kind: string(s.Kind), name: s.Path, operation: "read", state: string(s.State),
 			count: strconv.Itoa(s.Reads + s.Unanswered), period: s.Period, detail: s.Detail,
 		})
 	}
@@ -36,6 +41,18 @@ func (r *incidentReport) rows() (rows []reportRow) {
 			section: "change", kind: c.Kind, name: c.Path, operation: c.Operation, state: changeResult(&c), count: "1",
 			period: auditlog.Period{First: c.Time, Last: c.Time}, detail: c.Detail, requestID: c.RequestID,
 		})
+	}
+	for _, w := range r.WaysBackIn {
+		rows = append(rows, reportRow{
+			section: "way back in", kind: string(w.Kind), name: w.Path, count: strconv.Itoa(w.Logins),
+			period: auditlog.Period{First: w.Since}, detail: w.Remedy,
+		})
+		for _, c := range w.Clients {
+			rows = append(rows, reportRow{
+				section: "login", kind: string(w.Kind), name: w.Path, operation: c.Path, count: strconv.Itoa(c.Logins),
+				period: c.Period, detail: "from " + c.Address + "; " + followUpCommand(c),
+			})
+		}
 	}
 	for _, g := range r.Gaps {
 		rows = append(rows, reportRow{

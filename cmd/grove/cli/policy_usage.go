@@ -80,7 +80,7 @@ func buildPolicyUsage(s *session, q policyusage.Query, names []string) (*policyU
 		return r, nil
 	}
 	nodes, warnings := s.memberIDs()
-	q.Nodes, q.HeldWith = nodes, r.Holders.HeldWith
+	q.Nodes = nodes
 	return r, s.withAuditFiles(names, func(files *auditlog.Files) (err error) {
 		if r.Usage, err = policyusage.Analyze(s.ctx, files, q); err == nil {
 			r.Warnings = append(r.Warnings, warnings...)
@@ -90,11 +90,16 @@ func buildPolicyUsage(s *session, q policyusage.Query, names []string) (*policyU
 }
 
 func (r *policyUsageReport) draftError() error {
-	if r.Usage == nil || r.Draft == nil || r.Draft.Refused+r.Draft.Uncertain == 0 {
-		return nil
+	switch {
+	case r.Usage == nil || r.Draft == nil:
+	case r.Draft.Refused+r.Draft.Uncertain > 0:
+		return process.Exit(2, fmt.Errorf("the draft would refuse %d of the recorded requests, and might refuse %d",
+			r.Draft.Refused, r.Draft.Uncertain))
+	case r.Inconclusive:
+		return process.Exit(2, errors.New("the files cannot test the draft: want records of every node, "+
+			"and at least one request of a holder"))
 	}
-	return process.Exit(2, fmt.Errorf("the draft would refuse %d of the recorded requests, and might refuse %d",
-		r.Draft.Refused, r.Draft.Uncertain))
+	return nil
 }
 
 func (r *policyUsageReport) print(s *session) error {

@@ -67,7 +67,6 @@ routes:
       entities: (object) The same for the entities that list it.
       members: (object) The same for the further members of those groups and of their subgroups.
       roles: (object) The same for token roles, and for the roles and users of login methods.
-      held_with: (list of string) The other policies of all these holders.
       incomplete: (boolean) The cluster has more than 1,048,576 tokens or entities, or more than 65,536 roles
         and users, so holders may be missing.
 

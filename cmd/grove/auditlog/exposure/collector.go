@@ -3,13 +3,13 @@ package exposure
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 // collector gathers the requests of the source in the first pass.
@@ -18,6 +18,10 @@ type collector struct {
 	since   time.Time
 	report  Report
 	history *history
+	ways    waysBackIn
+
+	accessors []string
+	leftOut   [beforeSince + 1]int // the requests of others, by their descent
 
 	pending  map[string][]byte // request records without a response so far, by ID
 	answered map[string]bool
@@ -25,9 +29,11 @@ type collector struct {
 	callers  map[string]*Caller
 }
 
-func newCollector(s token.Source) *collector {
+func newCollector(q Query) *collector {
+	s := q.Source
 	c := &collector{
 		matcher: newSourceMatcher(s), history: newHistory(), report: Report{Changes: []Change{}},
+		ways: waysBackIn{}, accessors: q.Accessors,
 		pending: map[string][]byte{}, answered: map[string]bool{},
 		keys: map[[2]string]KeyUse{}, callers: map[string]*Caller{},
 	}
@@ -41,10 +47,16 @@ func (c *collector) visit(r *auditlog.Record) error {
 	if r.Time.Before(c.since) || !r.IsResponse() && string(r.Type) != "request" {
 		return nil
 	}
-	switch d := c.matcher.descentOf(r.Origin); {
+	d := c.matcher.descentOf(r.Origin)
+	if d == unknownOrigin && slices.Contains(c.accessors, string(r.Accessor)) {
+		d = descendant
+	}
+	switch {
 	case d != descendant && c.pending[string(r.ID)] == nil: // the caller may have ended before the response
-		if d == unknownOrigin && r.HasCaller && r.IsResponse() && !r.Repeated {
-			c.addUnknownCaller(r)
+		if r.HasCaller && r.IsResponse() && !r.Repeated {
+			if c.leftOut[d]++; d == unknownOrigin {
+				c.addUnknownCaller(r)
+			}
 		}
 	case r.IsResponse():
 		return c.add(r.Text)
@@ -79,6 +91,7 @@ func (c *collector) add(record []byte) error {
 		return err
 	}
 	c.history.addOwn(x) // also a repeated one, which may have the hashes of another device
+	c.ways.add(x)
 	if c.answered[x.ID] {
 		return nil
 	}
@@ -127,4 +140,21 @@ func (c *collector) finish() *Report {
 		r.NoOrigin.Callers = append(r.NoOrigin.Callers, *c.callers[name])
 	}
 	return r
+}
+
+// warnings names the reasons for which the report may lack requests that the files have.
+func (c *collector) warnings() []string {
+	all := []string{}
+	if c.report.Requests == 0 {
+		all = append(all, "the files have no request of this source: check its spelling, the time and the files")
+	}
+	if n := c.leftOut[damagedOrigin]; n > 0 {
+		all = append(all, fmt.Sprintf("requests that are left out because their origin cannot be decoded: %d; "+
+			"use the files as the devices wrote them", n))
+	}
+	if n := c.leftOut[beforeSince]; n > 0 {
+		all = append(all, fmt.Sprintf("later requests that are left out because their credential came from the source "+
+			"before %s: %d; an earlier -since includes them", formatTime(c.since), n))
+	}
+	return all
 }

@@ -20,6 +20,8 @@ type content struct {
 // knowledge is what the source has learned about a family of secrets.
 type knowledge struct {
 	values  []values
+	read    map[recordedValue]bool // the values that it has not merely written
+	texts   map[string]bool        // of all fields that it knows; all families share the map
 	seen    map[recordedValue]bool
 	unknown bool // it has learned a value that the files do not show
 	certain bool // one of its reads has a response
@@ -29,6 +31,14 @@ type knowledge struct {
 func (k *knowledge) learn(v values) {
 	if k.unknown = k.unknown || len(v) == 0; len(v) > 0 && !k.seen[v[0]] {
 		k.values, k.seen[v[0]] = append(k.values, v), true
+		v.fields(func(_, text string) { k.texts[text] = true })
+	}
+}
+
+func (k *knowledge) learnByReading(v values) {
+	k.learn(v)
+	for _, form := range v {
+		k.read[form] = true
 	}
 }
 
@@ -47,10 +57,11 @@ type trackedSecret struct {
 // judge replays the events, and returns the secrets that need a rotation and those that do not.
 func judge(events []*event, n *names) (exposed, changed []Secret) {
 	secrets, families := map[string]*trackedSecret{}, map[string]*knowledge{}
+	texts := map[string]bool{}
 	for name, kind := range n.kinds {
 		family := n.family(name)
 		if families[family] == nil {
-			families[family] = &knowledge{seen: map[recordedValue]bool{}}
+			families[family] = &knowledge{seen: map[recordedValue]bool{}, read: map[recordedValue]bool{}, texts: texts}
 		}
 		secrets[name] = &trackedSecret{Secret: Secret{Kind: kind, Path: name}, content: new(content), family: families[family]}
 	}
@@ -130,11 +141,11 @@ func (s *trackedSecret) addRead(e *event) {
 	s.family.certain, s.family.readAs = s.family.certain || e.certain, cmp.Or(s.family.readAs, s.Path)
 	if s.wasRead = true; e.oldVersion {
 		s.exists = s.exists || e.certain
-		s.family.learn(e.values)
+		s.family.learnByReading(e.values)
 		return
 	}
 	s.content.read, s.content.values = true, e.values.union(s.content.values)
-	if s.family.learn(s.content.values); e.certain {
+	if s.family.learnByReading(s.content.values); e.certain {
 		s.replace(s.content)
 	}
 }
@@ -170,7 +181,7 @@ func (s *trackedSecret) conclude() bool {
 	s.Detail = strings.TrimSuffix("read as "+s.family.readAs+"; "+s.Detail, "; ")
 	// The copy of a folder does not tell whether the secret was in it.
 	isCopy := s.family.readAs != "" && (s.exists || s.content.read) && !s.deleted
-	return (s.wasRead || isCopy) && s.movedTo == "" && s.State != Changed
+	return (s.wasRead || isCopy) && s.movedTo == "" && (s.wasRead || s.State != Changed)
 }
 
 // compare judges the present value by what the source knows.
@@ -191,18 +202,29 @@ func (s *trackedSecret) compare() (State, string) {
 	case len(c.values) == 0:
 		return Unknown, "the files do not show the present value"
 	}
+	return s.compareFields()
+}
+
+func (s *trackedSecret) compareFields() (State, string) {
 	known, comparable := map[string]bool{}, !s.family.unknown
 	for _, v := range s.family.values {
 		comparable = s.content.values.compare(v, known) && comparable
+	}
+	s.content.values.fields(func(name, text string) { known[name] = known[name] || s.family.texts[text] })
+	removed, removal := map[string]bool{}, ""
+	if s.content.values.addRemoved(slices.Collect(maps.Keys(s.family.read)), removed); len(removed) > 0 {
+		removal = "removed without a new value: " + joinSome(slices.Sorted(maps.Keys(removed)))
 	}
 	kept := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(field string) bool { return !known[field] })
 	switch {
 	case len(kept) > 0 && len(kept) == len(known):
 		return Unchanged, "written again with values that the source knows"
 	case len(kept) > 0:
-		return PartlyChanged, "still known: " + joinSome(kept)
+		return PartlyChanged, strings.TrimSuffix("still known: "+joinSome(kept)+"; "+removal, "; ")
 	case !comparable:
 		return Unknown, "written at " + formatTime(s.content.written) + ", but the records cannot be compared"
+	case removal != "":
+		return Deleted, removal
 	}
 	return Changed, "at " + formatTime(s.content.written)
 }

@@ -1,11 +1,13 @@
 // Package exposure finds in audit files what the descendants of a source have read, used and changed.
 //
-// Contract: a secret counts as changed only if the records prove that its present value shares nothing with
-// a value that the source has read or written. The result does not depend on the order of the files, or on
+// Contract: every secret that the source has read is in the report. It counts as changed only if each field that
+// was read has a new value, and no field has a value that the source knows from any secret.
+// The result does not depend on the order of the files, or on
 // repeated records. Memory grows only with the requests of the source and the writes to its secrets.
 //
 // The first pass collects the requests of the source. A second one collects what others have done to those
-// secrets. It is repeated if it finds that they have further names.
+// secrets. It is repeated if it finds that they have further names. If the source has prepared ways back in,
+// a last pass finds the logins there.
 package exposure
 
 import (
@@ -19,8 +21,10 @@ import (
 // Query selects the requests of a report.
 type Query struct {
 	Source token.Source
-	Nodes  []string  // the members of the cluster, whose records the files should have
-	Now    time.Time // up to which they should have them; may be zero
+	// Accessors has the recorded forms of the accessor of a source that is a token, for records without origins.
+	Accessors []string
+	Nodes     []string  // the members of the cluster, whose records the files should have
+	Now       time.Time // up to which they should have them; may be zero
 }
 
 // Report is the result of Build.
@@ -29,14 +33,15 @@ type Report struct {
 	Refused  int `json:"refused"`  // or failed, among them
 	auditlog.Period
 
-	Secrets  []Secret               `json:"secrets"` // to rotate
-	Changed  []Secret               `json:"changed"` // read, and changed or moved away since
-	Keys     []KeyUse               `json:"keys"`
-	Changes  []Change               `json:"changes"`
-	Gaps     []auditlog.Gap         `json:"gaps"`
-	NoOrigin NoOrigin               `json:"no_origin"`
-	Files    []auditlog.FileSummary `json:"files"`
-	Warnings []string               `json:"warnings"`
+	Secrets    []Secret               `json:"secrets"` // to rotate
+	Changed    []Secret               `json:"changed"` // read, and changed or moved away since
+	Keys       []KeyUse               `json:"keys"`
+	Changes    []Change               `json:"changes"`
+	WaysBackIn []*WayBackIn           `json:"ways_back_in"`
+	Gaps       []auditlog.Gap         `json:"gaps"`
+	NoOrigin   NoOrigin               `json:"no_origin"`
+	Files      []auditlog.FileSummary `json:"files"`
+	Warnings   []string               `json:"warnings"`
 }
 
 // SecretKind tells how a secret is rotated.
@@ -56,12 +61,12 @@ const (
 // State tells what has become of a secret since the source has read it.
 type State string
 
-// The states. Only the last two need no action.
+// The states. The last two are those of Report.Changed.
 const (
 	Unchanged     State = "unchanged"
 	PartlyChanged State = "partly changed"
 	SetBySource   State = "set by the source"
-	Deleted       State = "deleted" // in Grove, which does not end the value elsewhere
+	Deleted       State = "deleted" // wholly or a field, which does not end the value elsewhere
 	Unknown       State = "unknown"
 	Changed       State = "changed"
 	Moved         State = "moved" // its new name has a row of its own
@@ -122,7 +127,7 @@ func Build(ctx context.Context, files *auditlog.Files, q Query) (*Report, error)
 	if err := files.KeepStreams(); err != nil {
 		return nil, err
 	}
-	c := newCollector(q.Source)
+	c := newCollector(q)
 	sum, err := files.Scan(ctx, auditlog.Visitor{Record: c.visit})
 	if err == nil {
 		err = sum.RequireRecords()
@@ -132,7 +137,7 @@ func Build(ctx context.Context, files *auditlog.Files, q Query) (*Report, error)
 	}
 	r := c.finish()
 	r.Files, r.Gaps = sum.Files, sum.Gaps(q.Nodes, c.since, q.Now)
-	r.Warnings = append([]string{}, auditlog.Problems(sum.Files)...)
+	r.Warnings = append(c.warnings(), auditlog.Problems(sum.Files)...)
 	names, err := c.history.complete(ctx, files)
 	if err != nil {
 		return nil, err
@@ -141,5 +146,8 @@ func Build(ctx context.Context, files *auditlog.Files, q Query) (*Report, error)
 		r.Warnings = append(r.Warnings, "the secrets were copied or moved too often to follow all their names")
 	}
 	r.Secrets, r.Changed = judge(c.history.sorted(), names)
+	if r.WaysBackIn, err = c.ways.findLogins(ctx, files, &q.Source); err != nil {
+		return nil, err
+	}
 	return r, nil
 }

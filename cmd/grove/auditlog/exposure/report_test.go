@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -109,7 +110,25 @@ func TestReportHasExactlyTheSecretsThatAreStillKnown(t *testing.T) {
 		{"read again", "kv/a unchanged", func(s *theft) { s.steal("a"); s.rotate("a"); s.steal("a") }},
 		{"rolled back", "kv/a unchanged", func(s *theft) { s.steal("a"); s.rotate("a"); s.write(root, "a", "u1", "p1") }},
 		{"one field patched", "kv/a partly changed", func(s *theft) { s.steal("a"); s.patch(obj{"user": "u2"}) }},
-		{"all fields patched", "kv/a changed", func(s *theft) { s.steal("a"); s.patch(obj{"user": nil}); s.patch(obj{"password": 7}) }},
+		{"all fields patched", "kv/a changed", func(s *theft) { s.steal("a"); s.patch(obj{"user": "u2"}); s.patch(obj{"password": 7}) }},
+		{"field removed", "kv/a deleted", func(s *theft) { s.steal("a"); s.patch(obj{"user": "u2", "password": nil}) }},
+		{"field emptied", "kv/a deleted", func(s *theft) { s.steal("a"); s.write(root, "a", "u2", "") }},
+		{"planted field removed", "kv/a changed", func(s *theft) {
+			s.steal("a")
+			s.Post(s.thief, "kv/data/a", obj{"data": obj{"planted": "x"}}).Want(200)
+			s.rotate("a")
+		}},
+		{"value of another stolen secret", "kv/a partly changed, kv/b unchanged", func(s *theft) {
+			s.write(root, "b", "u3", "p2")
+			s.steal("a")
+			s.steal("b")
+			s.rotate("a")
+		}},
+		{"field with a hashed name rotated", "v1/a changed", func(s *theft) {
+			s.Post(root, "v1/a", obj{"api key": "p1"})
+			s.Get(s.thief, "v1/a")
+			s.Post(root, "v1/a", obj{"api key": "p2"})
+		}},
 		{"changed by the thief", "kv/a set by the source", func(s *theft) { s.steal("a"); s.write(s.thief, "a", "u2", "p2") }},
 		{"deleted", "kv/a deleted", func(s *theft) { s.steal("a"); s.Delete(root, "kv/metadata/a") }},
 		{"old version", "kv/a changed", func(s *theft) { s.rotate("a"); s.steal("a?version=1") }},
@@ -236,6 +255,35 @@ func TestOtherSecretsAndLateClocks(t *testing.T) {
 		if r := build(t, firstToken, c.lines); states(r) != c.want || r.NoOrigin.Requests != len(c.lines)-1 {
 			t.Errorf("%s: got %+v, want %s and the other requests without an origin", c.lines, r, c.want)
 		}
+	}
+}
+
+func TestRewrittenTimesAreReadOrWarnedOf(t *testing.T) {
+	s := newTheft(t)
+	s.steal("a")
+	text := strings.Join(s.lines(), "")
+	rewritten := regexp.MustCompile(`(\d)T(\d\d:[\d:.]+)Z`).ReplaceAllString(text, "$1 $2+0000")
+	if got, want := build(t, s.query, []string{rewritten}), build(t, s.query, s.lines()); states(got) != states(want) || len(got.Warnings) > 0 {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	r := build(t, s.query, []string{strings.ReplaceAll(text, `,"time":"`, `,"time":"x`)})
+	if got := fmt.Sprint(r.Warnings); !strings.Contains(got, "cannot be decoded") || !strings.Contains(got, "no request") {
+		t.Errorf("got %s, want warnings of the origins and of the empty report", got)
+	}
+}
+
+func TestRecordWithoutOriginMatchesByAccessor(t *testing.T) {
+	old := strings.Replace(response(1, 5, "read", "kv/a", "p"), "origin", "other", 1)
+	if r := build(t, Query{Source: firstToken.Source, Accessors: []string{"1"}}, []string{old}); states(r) != "kv/a unchanged" {
+		t.Errorf("got %+v, want kv/a", r)
+	}
+}
+
+func TestRequestsOfEarlierLoginsAreCounted(t *testing.T) {
+	read := strings.Replace(response(1, 5, "read", "kv/a", "p"), `"unknown"`, `"login","path":"auth/a/login"`, 1)
+	r := build(t, Query{Source: token.Source{Method: "auth/a", Since: 1}}, []string{read})
+	if got := fmt.Sprint(r.Warnings); !strings.Contains(got, "1; an earlier -since") {
+		t.Errorf("got %s, want a warning of one request", got)
 	}
 }
 

@@ -2,10 +2,10 @@ package exposure
 
 import (
 	"bytes"
-	"encoding/json"
 	"regexp"
 	"slices"
 
+	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -16,6 +16,8 @@ const (
 	unrelated descent = iota
 	descendant
 	unknownOrigin
+	damagedOrigin
+	beforeSince // a descendant of the source without its time
 )
 
 // sourceMatcher judges the origins in records, and decodes few of them.
@@ -52,12 +54,17 @@ func (m *sourceMatcher) descentOf(origin []byte) descent {
 	if cached || !slices.ContainsFunc(m.hints, func(hint []byte) bool { return bytes.Contains(origin, hint) }) {
 		return d
 	}
-	var trail token.Trail
-	switch err := json.Unmarshal(origin, &trail); {
+	timeless := m.source
+	timeless.Since = 0
+	switch trail, err := auditlog.DecodeOrigin(origin); {
 	case err == nil && m.source.Covers(trail):
 		d = descendant
-	case err != nil || !trail.IsComplete() || m.source.Undecided(trail):
+	case err != nil:
+		d = damagedOrigin
+	case !trail.IsComplete() || m.source.Undecided(trail):
 		d = unknownOrigin
+	case timeless.Covers(trail):
+		d = beforeSince
 	}
 	if len(m.cache) == maxCachedOrigins {
 		clear(m.cache)

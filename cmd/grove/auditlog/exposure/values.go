@@ -83,6 +83,26 @@ func (v values) compare(other values, known map[string]bool) (comparable bool) {
 	return comparable
 }
 
+// fields yields the fields in all forms of v.
+func (v values) fields(yield func(name, text string)) {
+	for _, form := range v {
+		eachField("", decodeValue(form.json.Value()), yield)
+	}
+}
+
+// addRemoved adds the names of the fields that have a value in old, and none in v.
+func (v values) addRemoved(old values, removed map[string]bool) {
+	v.pairs(old, func(_ string, own, old map[string]any) {
+		present := map[string]bool{}
+		eachField("", own, func(name, _ string) { present[name] = true })
+		eachField("", old, func(name, _ string) {
+			if !present[name] {
+				removed[name] = true
+			}
+		})
+	})
+}
+
 // eachField yields the texts and numbers at any depth. Empty texts and flags are no secrets.
 func eachField(name string, value any, yield func(name, text string)) {
 	switch value := value.(type) {

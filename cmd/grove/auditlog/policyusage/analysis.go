@@ -20,6 +20,7 @@ import (
 type analysis struct {
 	reviewed, draft *policy.Policy
 	cluster         *cluster
+	conditional     []policy.Rule
 	replays         map[replayKey]*acl.Replay
 
 	usage    Usage
@@ -43,10 +44,7 @@ func newAnalysis(q Query) (*analysis, error) {
 		a.draft = new(*q.Draft)
 		acl.Activate(a.draft, a.reviewed.Templates != nil && a.reviewed.Templates.AllowSlashes)
 	}
-	a.cluster.policy(policy.Default) // logins add it
-	for _, name := range q.HeldWith {
-		a.cluster.policy(name)
-	}
+	a.conditional = a.cluster.conditionalRules()
 	return a, a.cluster.err
 }
 

@@ -59,14 +59,16 @@ func (c *cluster) policy(name string) *policy.Policy {
 	return p
 }
 
-// rulesExcept returns the rules of all other policies that have been read, in no order.
-func (c *cluster) rulesExcept(name string) (rules []policy.Rule) {
-	for _, p := range c.policies {
-		if p != nil && p.Name != name {
+// conditionalRules returns the rules with conditions of all policies.
+func (c *cluster) conditionalRules() (rules []policy.Rule) {
+	var list struct{ Keys []string }
+	c.read("sys/policy", &list)
+	for _, name := range list.Keys {
+		if p := c.policy(name); p != nil {
 			rules = append(rules, p.Rules...)
 		}
 	}
-	return rules
+	return slices.DeleteFunc(rules, func(r policy.Rule) bool { return !isConditional(&r) })
 }
 
 // object returns an empty object if there is none.

@@ -5,47 +5,42 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/httpapi/acl"
 )
 
-// narrow reduces each rule to its used capabilities. Only the most specific rule decides about a path, so
-// an unused rule stays, without capabilities, if a broader grant would take its place. No pattern is made more
-// specific, because it could then outrank a deny.
-func narrow(p *policy.Policy, used []policy.Capability, others []policy.Rule) (rules []policy.Rule) {
-	all := slices.Concat(p.Rules, others)
-	own := all[:len(p.Rules)]
-	for i := range own {
-		if !limitsRouteWithoutGrant(&own[i]) {
-			own[i].Capabilities &= used[i] | policy.Deny
+// narrow removes unused capabilities, and keeps every pattern with its conditions. The same pattern therefore
+// decides about each request as before, whichever policies a token has besides. conditional has the rules
+// with conditions of all policies.
+func narrow(p *policy.Policy, used []policy.Capability, conditional []policy.Rule) (rules []policy.Rule) {
+	const writing = policy.Create | policy.Update // the repetition of a write needs the other one
+	for i, r := range p.Rules {
+		keep := used[i] | restrictingCapabilities(&r, conditional)
+		if used[i]&writing != 0 {
+			keep |= writing
 		}
-	}
-	// A list passes over the rules that lack the capability, and would get the sudo or the wrapping of another.
-	for changed := true; changed; {
-		changed = false
-		for i := range own {
-			if lost := p.Rules[i].Capabilities &^ own[i].Capabilities; lost&hiddenGrants(all, i)&policy.List != 0 {
-				own[i].Capabilities, changed = own[i].Capabilities|policy.List, true
-			}
-		}
-	}
-	for i, r := range own {
-		switch {
-		case r.IsTemplate() && !p.TemplatesActive() && r.Capabilities != policy.Deny: // a write would activate it
-		case r.Capabilities != 0 || hiddenGrants(all, i) != 0:
+		r.Capabilities &= keep
+		// An inactive template has no effect, and a write would activate it.
+		if !r.IsTemplate() || p.TemplatesActive() || r.Capabilities == policy.Deny {
 			rules = append(rules, r)
 		}
 	}
 	return rules
 }
 
-// hiddenGrants returns the capabilities of the rules that rule i may hide or restrict.
-func hiddenGrants(rules []policy.Rule, i int) (grants policy.Capability) {
-	for j := range rules {
-		if more := rules[j].Capabilities &^ (grants | policy.Deny); j != i && more != 0 && mayHide(&rules[i], &rules[j]) {
-			grants |= more
-		}
+// restrictingCapabilities returns the capabilities whose removal from r could allow a request.
+func restrictingCapabilities(r *policy.Rule, conditional []policy.Rule) policy.Capability {
+	keep, isPattern := policy.Deny, r.Glob || r.Segments || r.IsTemplate()
+	if isPattern { // a list passes over a pattern without the capability, and gets the sudo of a broader one
+		keep |= policy.List
 	}
-	return grants
+	// Conditions restrict a request that needs no grant only if the rule grants it; see acl.ACL.Forbids.
+	switch {
+	case !slices.ContainsFunc(conditional, func(other policy.Rule) bool { return mayMerge(r, &other) }):
+	case mayOverlap(r, &policy.Rule{Path: "sys/grove/", Glob: true}):
+		keep |= everything &^ policy.Sudo
+	case isPattern || strings.Contains(r.Path, "/metadata"):
+		keep |= reading
+	}
+	return keep
 }
 
 func isConditional(r *policy.Rule) bool {
@@ -53,29 +48,9 @@ func isConditional(r *policy.Rule) bool {
 		len(r.AllowedParameters)+len(r.DeniedParameters)+len(r.RequiredParameters) > 0
 }
 
-// limitsRouteWithoutGrant reports whether r may put conditions on a request that needs no grant of its own.
-// Those hold only for the capabilities of the rule; see acl.ACL.Forbids.
-func limitsRouteWithoutGrant(r *policy.Rule) bool {
-	return isConditional(r) &&
-		(mayOverlap(r, &policy.Rule{Path: "sys/", Glob: true}) || strings.Contains(r.Path, "/metadata"))
-}
-
-// compoundRoutes maps the routes that respect the rules of another path to that path; see acl.ACL.Withholds.
-var compoundRoutes = strings.NewReplacer("/detailed-metadata", "/metadata", "sys/grove/switches/", "sys/grove/")
-
-// mayHide reports whether other could grant more without r.
-func mayHide(r, other *policy.Rule) bool {
-	if compound := compoundRoutes.Replace(other.Path); compound != other.Path &&
-		mayOverlap(r, &policy.Rule{Path: compound, Glob: other.Glob}) {
-		return true
-	}
-	// A longer text before the first wildcard has priority, and a final slash may not count.
-	literal := len(other.Path)
-	if i := strings.IndexAny(other.Path, "+{"); i >= 0 {
-		literal = i
-	}
-	outranks := !r.IsTemplate() && literal > len(r.Path)+len("/") && !strings.HasPrefix(other.Path, acl.ExternalPrefix)
-	return !outranks && mayOverlap(r, other)
+// mayMerge reports whether two rules may have the same pattern, and so share their conditions.
+func mayMerge(a, b *policy.Rule) bool {
+	return a.Glob == b.Glob && (strings.EqualFold(a.Path, b.Path) || (a.IsTemplate() || b.IsTemplate()) && mayOverlap(a, b))
 }
 
 // mayOverlap reports whether some path may match both rules, in any case and with or without a final slash.

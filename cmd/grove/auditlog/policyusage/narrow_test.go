@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,7 +49,7 @@ func TestNarrowerPolicyIsNeverWiderAndKeepsWhatWasUsed(t *testing.T) {
 		return d.Allowed && (d.Sudo || !r.NeedsSudo)
 	}
 	for seed := range *seeds {
-		random, mount := rand.New(rand.NewPCG(seed, 0)), []string{"kv", "app", "sys"}[seed%3]
+		random, mount := rand.New(rand.NewPCG(seed, 0)), []string{"kv", "app", "sys/grove"}[seed%3]
 		p, other := parse(t, randomPolicy(random, mount)), parse(t, randomPolicy(random, mount))
 		var requests []acl.Recorded
 		for path := range strings.FieldsSeq("/a /abc /z /a/ /a/a /a/abc /abc/a /abc/abc /z/a /a/z /a/a/z /abc/a/") {
@@ -66,15 +67,29 @@ func TestNarrowerPolicyIsNeverWiderAndKeepsWhatWasUsed(t *testing.T) {
 				replay.Uses(id, &requests[i], func(rule int, c policy.Capability) { used[rule] |= c })
 			}
 		}
-		text, err := render(narrow(p, used, other.Rules))
+		var conditional []policy.Rule // only requests without a grant depend on the knowledge of other policies
+		if mount == "sys/grove" {
+			conditional = slices.DeleteFunc(slices.Concat(p.Rules, other.Rules), func(r policy.Rule) bool { return !isConditional(&r) })
+		}
+		text, err := render(narrow(p, used, conditional))
 		if err != nil {
 			t.Fatalf("%s: %v", p.Text, err)
 		}
 		after := acl.Compile([]policy.Policy{*parse(t, text), *other}).For(id)
 		for i, r := range requests {
+			if mount == "sys/grove" && before.Forbids(r.Request) && !after.Forbids(r.Request) {
+				t.Fatalf("seed %d: %+v is no longer forbidden\n%s\nwith\n%s\nbecame\n%s", seed, r, p.Text, other.Text, text)
+			}
 			if got := allows(after, &r); got && !allows(before, &r) || !got && sent[i] {
 				t.Fatalf("seed %d: %+v is allowed: %v, want the opposite\n%s\nwith\n%s\nbecame\n%s", seed, r, got, p.Text, other.Text, text)
 			}
 		}
+	}
+}
+
+func TestFirstWriteCanBeRepeated(t *testing.T) {
+	p := parse(t, `path "kv/a" { capabilities = ["create", "update", "read", "list"] }`)
+	if got := narrow(p, []policy.Capability{policy.Create}, nil)[0].Capabilities; got != policy.Create|policy.Update {
+		t.Errorf("got %v, want create and update", acl.CapabilityNames(got))
 	}
 }

@@ -1,7 +1,7 @@
 // Package policyusage finds in audit files which rules of a policy were used.
 //
 // Contract: package acl makes all decisions, with the present policies and entities. The narrower policy allows
-// nothing that the present one refuses, alone or together with the policies that its holders have.
+// nothing that the present one refuses, alone or together with other policies.
 package policyusage
 
 import (
@@ -22,12 +22,11 @@ type Reader func(path string, into any) (found bool, err error)
 
 // Query names a policy.
 type Query struct {
-	Name     string
-	Draft    *policy.Policy // may be nil
-	HeldWith []string       // the other policies of its present holders
-	Nodes    []string       // the members of the cluster
-	Now      time.Time
-	Read     Reader
+	Name  string
+	Draft *policy.Policy // may be nil
+	Nodes []string       // the members of the cluster
+	Now   time.Time
+	Read  Reader
 }
 
 // Usage is the result of Analyze.
@@ -40,8 +39,10 @@ type Usage struct {
 	Narrower    string `json:"narrower_policy"`
 	Draft       *Draft `json:"draft,omitempty"`
 
-	Gaps     []auditlog.Gap `json:"gaps"`
-	Warnings []string       `json:"warnings"`
+	// Inconclusive reports that the files lack a whole node, or have no request of a holder.
+	Inconclusive bool           `json:"inconclusive"`
+	Gaps         []auditlog.Gap `json:"gaps"`
+	Warnings     []string       `json:"warnings"`
 }
 
 // Rule tells how one rule was used. The requests of a deny are those that it has refused.
@@ -99,9 +100,7 @@ func Analyze(ctx context.Context, files *auditlog.Files, q Query) (*Usage, error
 		u.Warnings = append(u.Warnings, fmt.Sprintf("the present policies and entities no longer allow %d of the "+
 			"recorded requests, so no draft is tested with those", u.Unexplained))
 	}
-	if u.Requests == 0 {
-		u.Warnings = append(u.Warnings, "the files have no request of a holder, so all rules seem unused")
-	}
+	u.checkCoverage()
 	used := make([]policy.Capability, len(u.Rules))
 	for i := range u.Rules {
 		r, rule := &u.Rules[i], &a.reviewed.Rules[i]
@@ -111,10 +110,24 @@ func Analyze(ctx context.Context, files *auditlog.Files, q Query) (*Usage, error
 	if q.Draft != nil {
 		u.Draft = a.sortedDraft()
 	}
-	if u.Narrower, err = render(narrow(a.reviewed, used, a.cluster.rulesExcept(q.Name))); err != nil {
+	if u.Narrower, err = render(narrow(a.reviewed, used, a.conditional)); err != nil {
 		u.Narrower, u.Warnings = a.reviewed.Text, append(u.Warnings, "the policy is not narrowed: "+err.Error())
 	}
 	return u, nil
+}
+
+// checkCoverage warns if rules may seem unused only because records are missing.
+func (u *Usage) checkCoverage() {
+	if u.Inconclusive = u.Requests == 0; u.Inconclusive {
+		u.Warnings = append(u.Warnings, "the files have no request of a holder, so all rules seem unused")
+	}
+	for _, g := range u.Gaps {
+		if g.Reason == auditlog.NoRecords || g.Reason == auditlog.Missing {
+			u.Inconclusive = u.Inconclusive || g.Reason == auditlog.NoRecords
+			u.Warnings = append(u.Warnings, fmt.Sprintf("rules that were used on %s may seem unused: %s", g.Node, g.Reason))
+		}
+	}
+	u.Warnings = slices.Compact(u.Warnings)
 }
 
 func (a *analysis) sortedDraft() *Draft {

@@ -18,6 +18,7 @@ path "kv/bob/locked" { capabilities = ["deny"] }
 path "app/shop/*" { capabilities = ["read", "update"] }
 path "app/shop/admin/*" { capabilities = ["patch"] }
 path "sys/audit" { capabilities = ["read", "sudo"] }
+path "sys/grove/own/*" { capabilities = ["update"] }
 path "unused/*" { capabilities = ["read"] }`
 
 func TestUsageOfAPolicyThatASubgroupInherits(t *testing.T) {
@@ -31,14 +32,12 @@ func TestUsageOfAPolicyThatASubgroupInherits(t *testing.T) {
 	s.Post(root, "sys/mounts/kv", obj{"type": "kv"}).Want(204)
 	s.CreateBob("people")
 	s.Put(root, "sys/policies/acl/team", obj{"policy": teamPolicy})
+	s.Put(root, "sys/policies/acl/idle", obj{"policy": `path "sys/grove/own/*" { capabilities = ["read"] required_parameters = ["x"] }`})
 	login := s.Login("people", "pw").Want(200)
-	inner := s.Post(root, "identity/group", obj{"name": "inner", "policies": "extra", "member_entity_ids": login.Text("auth.entity_id")})
+	inner := s.Post(root, "identity/group", obj{"name": "inner", "member_entity_ids": login.Text("auth.entity_id")})
 	s.Post(root, "identity/group", obj{"name": "outer", "policies": "team", "member_group_ids": inner.Text("data.id")}).Want(200)
-	holders := s.Get(root, "sys/grove/policy-holders/Team").Is("data.tokens", 0).Is("data.identity_tokens", 1).
+	s.Get(root, "sys/grove/policy-holders/Team").Is("data.tokens", 0).Is("data.identity_tokens", 1).
 		Is("data.groups.names", []any{"outer"}).Is("data.members.count", 1)
-	if got := fmt.Sprint(holders.At("data.held_with")); !strings.Contains(got, "extra") {
-		t.Errorf("held with %s, want extra among them", got)
-	}
 	bob := login.Text("auth.client_token")
 	s.Post(bob, "kv/bob/a", obj{"color": "red"}).Want(204)
 	s.Get(bob, "kv/bob/locked").Want(403)
@@ -66,11 +65,11 @@ func TestUsageOfAPolicyThatASubgroupInherits(t *testing.T) {
 	for _, r := range u.Rules {
 		got = append(got, fmt.Sprint(r.Used, r.Requests))
 	}
-	if want := []string{"[create] 1", "[deny] 1", "[read] 1", "[] 0", "[read sudo] 1", "[] 0"}; !slices.Equal(got, want) || u.Unexplained > 0 {
+	if want := []string{"[create] 1", "[deny] 1", "[read] 1", "[] 0", "[read sudo] 1", "[] 0", "[] 0"}; !slices.Equal(got, want) || u.Unexplained > 0 {
 		t.Errorf("got %q and %d unexplained requests, want %q and none", got, u.Unexplained, want)
 	}
-	if strings.Contains(u.Narrower, "unused/") || !strings.Contains(u.Narrower, "app/shop/admin/") {
-		t.Errorf("got %s, want only the unused rule that hides a broader one", u.Narrower)
+	if !strings.Contains(u.Narrower, "unused/*\" {\n  capabilities = []") || !strings.Contains(u.Narrower, "sys/grove/own/*\" {\n  capabilities = [\"update") {
+		t.Errorf("got %s, want an empty rule for unused/, and the grant on which another policy has conditions", u.Narrower)
 	}
 	for _, c := range []struct {
 		old, new           string
@@ -86,6 +85,14 @@ func TestUsageOfAPolicyThatASubgroupInherits(t *testing.T) {
 	} {
 		if d := analyze(strings.Replace(u.Narrower, c.old, c.new, 1)).Draft; d.Refused != c.refused || d.Uncertain != c.uncertain {
 			t.Errorf("%+v: got %+v", c, d)
+		}
+	}
+}
+
+func TestFilesWithoutANodeOrAHolderAreInconclusive(t *testing.T) {
+	for _, u := range []Usage{{}, {Requests: 1, Gaps: []auditlog.Gap{{Node: "n3", Reason: auditlog.NoRecords}}}} {
+		if u.checkCoverage(); !u.Inconclusive || len(u.Warnings) != 1 {
+			t.Errorf("got %+v, want it inconclusive, with a warning", u)
 		}
 	}
 }
