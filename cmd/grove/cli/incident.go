@@ -133,7 +133,7 @@ func (f *endFlags) run(s *session, args []string) error {
 		return err
 	}
 	return printDecoded(s.print, a, func(in wire.Incident) error {
-		lines := []output.Line{{Text: "Success! Ended " + wire.CountsText(in.Ended) + ", and all batch tokens of the source."}}
+		lines := []output.Line{{Text: "Success! Ended " + wire.CountsText(in.Ended) + ", and the batch tokens traced to the source."}}
 		if in.Ended.Leases > 0 {
 			lines = append(lines, output.Line{
 				Text: "Grove now removes the leased users. To see what is left: grove read sys/grove/revocations",

@@ -69,7 +69,7 @@ objects:
   - name: beyond_reach
     summary: Something that an incident does not stop.
     fields:
-      kind: (string) One of `undecided`, `login`, `untraced_login`, `without_origin`, `jwt`,
+      kind: (string) One of `undecided`, `undecided_batch`, `login`, `untraced_login`, `without_origin`, `jwt`,
         `certificate`, `unstored_certificate`, `root_certificate`, `lease` and `secret`.
       count: (integer; optional) Their number, if Grove knows it.
       text: (string) Where and for how long they work.

@@ -19,6 +19,8 @@ func beyondReach(rq *request.Context, found *fsm.Descendants, undecided uint64) 
 	add(undecided > 0, "undecided", undecided, fmt.Sprintf("Credentials whose origins are too long to tell whether they "+
 		"descend from the source keep working: %d. End a suspicious one with a further incident that starts at an ID "+
 		"from its origin.", undecided))
+	add(true, "undecided_batch", 0, "If the source has a long origin itself, like a service that often replaces its "+
+		"own secret ID, further hops can hide it in a batch token. Then also end its login method.")
 	add(true, "login", 0, "Logins with a role ID alone, with a password that the thief has set or read, or with a "+
 		"no_store certificate start a new origin, and keep working. Change what the report lists. Then end their "+
 		"tokens, starting with `grove incident show -method=METHOD -since=TIME`.")

@@ -419,6 +419,14 @@ func TestLoginWithRoleIDAloneIsBeyondReach(t *testing.T) {
 	}
 }
 
+func TestBatchTokensWithLongOriginsAreNamedWithoutAnyStoredOne(t *testing.T) {
+	t.Parallel()
+	got := newScene(t).show(obj{"method": "staff"}).BeyondReach
+	if !slices.ContainsFunc(got, func(b wire.BeyondReach) bool { return b.Kind == "undecided_batch" }) {
+		t.Errorf("got %+v, want the kind undecided_batch", got)
+	}
+}
+
 func TestCapitalsDoNotEvadeAPath(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
