@@ -7,10 +7,7 @@ import (
 )
 
 var layout = &storage.Layout{Objects: []storage.Object{
-	{
-		Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex,
-		Generated: []string{"role_id", "padded_role_id", "hmac_key"},
-	},
+	{Prefix: "role/", Class: storage.Credential, Policies: true, RolePath: "role/", LowerCase: true, IndexKey: roleIndex},
 	{Prefix: "role_id/", Class: storage.Auxiliary},
 	// A new secret ID comes with the deletion of expired ones, and must not hold with that.
 	{Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex, SecretID: describeSecret},

@@ -3,6 +3,6 @@ package userpass
 import "github.com/tokengrove/grove/fsm/storage"
 
 var layout = &storage.Layout{Objects: []storage.Object{
-	{Prefix: "user/", Class: storage.Credential, Policies: true, Path: "users/", Users: true},
+	{Prefix: "user/", Class: storage.Credential, Policies: true, Path: "users/"},
 	{Prefix: "deleted/", Class: storage.Revocation, Tombstone: true},
 }, StoredNames: map[string]string{"password_hash": "hash"}}

@@ -51,13 +51,8 @@ type Object struct {
 	Issued    bool // a new entry never holds, not even with another write
 	// Path replaces Prefix in the API, for objects without a RolePath; see APIPath.
 	Path string
-	// Users marks entries that have the names of their aliases, and without which those cannot log in.
-	Users bool
-	// Generated has the JSON fields that differ when the same request creates the object in two mounts.
-	Generated []string
-	// SpareKey is set for entries that only give a name to key material. It returns the key under which an
-	// undo stores the entry if its name is taken.
-	SpareKey func(entry []byte) string
+	// NamesKey marks entries that only give a name to key material.
+	NamesKey bool
 	// Tombstone marks what the deletion of another object leaves behind. An undo of that deletion removes
 	// the entry, or empties it if it is Kept.
 	Tombstone bool

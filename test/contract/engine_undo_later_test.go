@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -10,29 +11,19 @@ import (
 func newUserpassMount(t *testing.T) *engineMount {
 	m := newEngineMount(t, "userpass", registeredEngines()["userpass"])
 	m.write("users/amy", userPassword)
-	m.write("users/bob", userPassword)
 	return m
 }
 
 var userPassword = obj{"password": "a-long-password"}
 
-func (m *engineMount) moveAway() {
-	m.Post(apitest.RootID, "sys/remount", obj{"from": m.path, "to": "auth/other"}).Want(200)
-}
-
 func TestALoginMethodStaysAwayWithoutItsMFA(t *testing.T) {
 	m := newUserpassMount(t)
 	const enforcement = "identity/mfa/login-enforcement/e"
 	method := m.Post(apitest.RootID, "identity/mfa/method/totp", obj{"issuer": "x"}).Text("data.method_id")
-	enforce := func() {
-		accessor := m.Get(apitest.RootID, m.sysPath).Text("data.accessor")
-		m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_accessors": accessor})
-	}
-	enforce()
+	accessor := m.Get(apitest.RootID, m.sysPath).Text("data.accessor")
+	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_accessors": accessor})
 	id := m.mistake("DELETE", m.sysPath, nil)
-	m.Post(apitest.RootID, m.sysPath, obj{"type": "userpass"})
-	enforce()
-	m.moveAway()
+	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_accessors": []string{}, "auth_method_types": "ldap"})
 	if m.wantAway(id, "refused"); len(m.Store.Leader.UndoneRequests()) > 0 {
 		t.Error("the request counts as undone, although nothing has returned")
 	}
@@ -42,25 +33,34 @@ func TestALoginMethodStaysAwayWithoutItsMFA(t *testing.T) {
 	}
 }
 
-func TestRestrictionsInAReplacementHold(t *testing.T) {
-	for _, offboards := range []bool{false, true} {
-		m := newUserpassMount(t)
-		amy := m.write("login/amy", userPassword).Text("auth.client_token")
-		bob := m.write("login/bob", userPassword).Text("auth.client_token")
-		id := m.mistake("DELETE", m.sysPath, nil)
-		m.Post(apitest.RootID, m.sysPath, obj{"type": "userpass"})
-		changed, status := obj{"password": "another-password"}, 200
-		if m.write("users/amy", changed); offboards {
-			entity := m.write("login/amy", changed).Text("auth.entity_id")
-			m.Post(apitest.RootID, "sys/grove/entities/"+entity+"/offboard", obj{"disable": true}).Want(200)
-			status = 403
-		}
-		m.moveAway()
-		m.undo(id)
-		m.Post("", m.path+"login/amy", userPassword).Want(400)
-		m.Get(amy, "auth/token/lookup-self").Want(status)
-		m.write("login/bob", userPassword)
-		m.Get(bob, "auth/token/lookup-self").Want(200)
+func TestAReplacedLoginMethodReturnsOnlyByRecovery(t *testing.T) {
+	for _, fate := range []string{"stays", "moved", "disabled"} {
+		t.Run(fate, func(t *testing.T) {
+			m := newUserpassMount(t)
+			amy := m.write("login/amy", userPassword).Text("auth.client_token")
+			id := m.mistake("DELETE", m.sysPath, nil)
+			m.Post(apitest.RootID, m.sysPath, obj{"type": "userpass"})
+			to := m.path
+			switch fate {
+			case "stays":
+				to = "auth/former/"
+			case "moved":
+				m.Post(apitest.RootID, "sys/remount", obj{"from": m.path, "to": "auth/other"}).Want(200)
+			case "disabled":
+				m.Delete(apitest.RootID, m.sysPath).Want(204)
+			}
+			m.wantAway(id, "name_taken")
+			for _, flag := range []string{"skip_groups", "dry_run", "revive_credentials"} {
+				a := m.Post(apitest.RootID, "sys/storage/raft/archive/recover/mount",
+					obj{"index": m.moment.Index(), "path": m.path, "to": to, flag: true})
+				if text := fmt.Sprint(a.Body); !strings.Contains(text, "another login method has had this path") {
+					t.Errorf("with %s: got %s, want a notice of the replacement", flag, text)
+				}
+			}
+			m.Post("", to+"login/amy", userPassword).Want(200)
+			m.wantAway(id, "name_taken")
+			m.Get(amy, "auth/token/lookup-self").Want(403)
+		})
 	}
 }
 
@@ -90,21 +90,6 @@ func TestSecretIDsThatLaterRequestsHaveMissed(t *testing.T) {
 				m.Post("", m.path+"login", obj{"role_id": "id", "secret_id": "honest"}).Want(tc.honest)
 			})
 		}
-	}
-}
-
-func TestARoleReturnsIfItsReplacementHasTheSameSettings(t *testing.T) {
-	for policy, status := range map[string]int{"wide": 200, "narrow": 400} {
-		m := newEngineMount(t, "approle", registeredEngines()["approle"])
-		m.write("role/web", obj{"role_id": "id", "token_policies": "wide"})
-		m.write("role/web/custom-secret-id", obj{"secret_id": "secret"})
-		id := m.mistake("DELETE", m.sysPath, nil)
-		m.Post(apitest.RootID, m.sysPath, obj{"type": "approle"})
-		m.write("role/web", obj{"token_policies": policy})
-		m.moveAway()
-		m.undo(id)
-		m.checkIndexes()
-		m.Post("", m.path+"login", obj{"role_id": "id", "secret_id": "secret"}).Want(status)
 	}
 }
 
@@ -147,29 +132,22 @@ func TestSecretsThatLaterRequestsHaveMissed(t *testing.T) {
 	}
 }
 
-func TestATransitKeyReturnsBesideItsSuccessor(t *testing.T) {
-	for _, successorStays := range []bool{true, false} {
-		m := newEngineMount(t, "transit", registeredEngines()["transit"])
-		encrypt := func() obj {
-			ciphertext := m.write("encrypt/k", obj{"plaintext": "YQ=="}).Text("data.ciphertext")
-			m.write("keys/k/config", obj{"deletion_allowed": true})
-			return obj{"ciphertext": ciphertext}
-		}
-		older := encrypt()
-		id := m.mistake("DELETE", m.path+"keys/k", nil)
-		newer := encrypt()
-		if !successorStays {
-			m.delete("keys/k")
-		}
-		r := m.undo(id)
-		if len(r.Returned) != 1 {
-			t.Fatalf("got %+v, want one key", r)
-		}
-		if m.write("decrypt/"+strings.TrimPrefix(r.Returned[0].Names[0], "m/keys/"), older); successorStays {
-			m.write("decrypt/k", newer)
-		}
-		if r := m.undo(id); len(r.AlreadyBack) != 1 {
-			t.Errorf("second undo: got %+v, want the key to be back", r)
-		}
+func TestATransitKeyReturnsOnlyUnderItsName(t *testing.T) {
+	m := newEngineMount(t, "transit", registeredEngines()["transit"])
+	encrypt := func() obj {
+		ciphertext := m.write("encrypt/k", obj{"plaintext": "YQ=="}).Text("data.ciphertext")
+		m.write("keys/k/config", obj{"deletion_allowed": true})
+		return obj{"ciphertext": ciphertext}
 	}
+	older := encrypt()
+	first := m.mistake("DELETE", m.path+"keys/k", nil)
+	newer := encrypt()
+	m.wantAway(first, "name_taken")
+	second := m.Delete(apitest.RootID, m.path+"keys/k").Header.Get("X-Grove-Request-Id")
+	m.undo(first)
+	m.write("decrypt/k", older)
+	m.wantAway(second, "name_taken")
+	m.delete("keys/k")
+	m.undo(second)
+	m.write("decrypt/k", newer)
 }

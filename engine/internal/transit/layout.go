@@ -3,7 +3,7 @@ package transit
 import "github.com/tokengrove/grove/fsm/storage"
 
 var layout = &storage.Layout{Objects: []storage.Object{
-	{Prefix: namePrefix, Class: storage.Kept, Path: "keys/", SpareKey: restoredNameKey},
+	{Prefix: namePrefix, Class: storage.Kept, Path: "keys/", NamesKey: true},
 	{Prefix: settingsPrefix, Class: storage.Kept},
 	{Prefix: versionPrefix, Class: storage.Kept},
 	{Prefix: deletedPrefix, Class: storage.Kept, Tombstone: true},
@@ -14,8 +14,3 @@ var layout = &storage.Layout{Objects: []storage.Object{
 
 // KeyFolders returns the prefixes with one entry for each key, and for each version of a key.
 func (*backend) KeyFolders() (keys, versions string) { return namePrefix, versionPrefix }
-
-func restoredNameKey(folder []byte) string {
-	_, restored := namesOf(string(folder))
-	return namePrefix + restored
-}

@@ -65,11 +65,16 @@ func (data *recoveredMount) plan(
 		return nil, err
 	}
 	rq.Warn("the tokens and leases of %s stay revoked", mt.Path)
-	if mt.Auth() {
-		err = confirm(rq, "revive_credentials", "the users, roles and secret IDs of "+mt.Path+" can log in again")
-	}
+	revival := "the users, roles and secret IDs of " + mt.Path + " can log in again"
 	mt.Path = data.Path
 	p := rw.PlanMount(mt)
+	if p.Replaced {
+		revival = "another login method has had this path, and what was done to its users (offboardings, groups, MFA) " +
+			"does not apply to the recovered one: " + revival
+	}
+	if mt.Auth() {
+		err = confirm(rq, "revive_credentials", revival)
+	}
 	if err := cmp.Or(err, completeGroupAliases(rq, p, groups)); err != nil {
 		return nil, err
 	}

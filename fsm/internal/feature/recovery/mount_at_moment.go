@@ -16,16 +16,33 @@ import (
 type rewind struct {
 	restore.Part
 	disabledMounts ordered.Tree[*MountContent]
+	departed       []mount.Mount // the mounts that were disabled or moved, with their former paths
 }
 
 // noteDisabling implements Hooks.BeforeLaterCommand.
 func noteDisabling(p core.Past, c core.Command) {
 	rw := restore.PartOf[rewind](p)
-	if c, disables := c.(*core.DisableMount); disables && rw.Config.Mode == restore.RewindForRecovery {
+	if rw.Config.Mode != restore.RewindForRecovery {
+		return
+	}
+	switch c := c.(type) {
+	case *core.DisableMount:
 		if mt, enabled := rw.History.Mounts.Get(c.Path); enabled {
 			rw.disabledMounts = ordered.Put(rw.disabledMounts, mt.UUID, new(contentOf(rw.History, mt)), 0)
+			rw.departed = append(rw.departed, mt)
+		}
+	case *core.MoveMount:
+		if mt, enabled := rw.History.Mounts.Get(c.From); enabled {
+			rw.departed = append(rw.departed, mt)
 		}
 	}
+}
+
+// isReplaced reports whether another mount has had the path of mt since the moment.
+func (rw *rewind) isReplaced(mt mount.Mount) bool {
+	present, _ := rw.History.Mounts.Get(mt.Path)
+	replaces := func(other mount.Mount) bool { return other.Path == mt.Path && other.UUID != mt.UUID }
+	return replaces(present) || slices.ContainsFunc(rw.departed, replaces)
 }
 
 // MountPlan is the recovery of a mount from a moment. It is valid as long as its Rewind is.
@@ -40,13 +57,16 @@ type MountPlan struct {
 	SkippedQuotas []string
 	// Refusal tells why the mount must not return yet, or is "".
 	Refusal string
+	// Replaced reports that another mount has had its path since the moment.
+	Replaced bool
 
 	present *core.Machine
 }
 
 // PlanMount plans the recovery of a mount of Rewind.Result. mt has its new path.
 func PlanMount(rw *restore.Rewind, mt mount.Mount) *MountPlan {
-	last := ordered.At(restore.PartOf[rewind](rw).disabledMounts, mt.UUID)
+	notes := restore.PartOf[rewind](rw)
+	last := ordered.At(notes.disabledMounts, mt.UUID)
 	if last == nil {
 		last = new(contentOf(rw.Past, rw.Past.Mounts.MountByUUID(mt.UUID)))
 	}
@@ -55,6 +75,7 @@ func PlanMount(rw *restore.Rewind, mt mount.Mount) *MountPlan {
 	for i := range p.GroupAliases {
 		p.GroupAliases[i].Key = identity.ID{}
 	}
+	p.Replaced = notes.isReplaced(last.Mount) || notes.isReplaced(rw.Past.Mounts.MountByUUID(mt.UUID))
 	p.takeData(rw.Past)
 	p.listReverted(last, core.LayoutOf(rw.Past.Mounts.Layouts, &mt))
 	p.dropQuotas(func(kind *namedKind, name string) bool {

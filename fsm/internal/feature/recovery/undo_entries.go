@@ -111,7 +111,7 @@ func (l *entryLoss) followWrite(u *undoNotes, t *core.Transact, w *core.Write) {
 	switch o := l.layout.Find(w.Key); {
 	case w.Kind == core.WriteDeletePrefix:
 		l.before.Walk(w.Key, end)
-	case o.SpareKey != nil: // it may name other key material; the end of the lost one deletes further entries
+	case o.NamesKey: // it may name other key material; the end of the lost one deletes further entries
 	case w.Kind == core.WriteDelete && o.NameField != "":
 		l.later[w.Key] = deletedAgain
 		l.later[o.Prefix+storage.Field[string](u.storage.Find(w.Key).Value, o.NameField)] = deletedAgain
@@ -132,7 +132,7 @@ func (l *entryLoss) isObject(key string) bool {
 		slices.Contains([]storage.Class{storage.Definition, storage.Credential, storage.Revocation, storage.Kept}, o.Class)
 }
 
-func (l *entryLoss) isName(key string) bool { return l.layout.Find(key).SpareKey != nil }
+func (l *entryLoss) isName(key string) bool { return l.layout.Find(key).NamesKey }
 
 // things returns a thing for each of the keys that is an object. A name stands for all its key material.
 func (l *entryLoss) things(v verdict, keys []string) (things []restore.Thing) {

@@ -18,6 +18,10 @@ import (
 
 var editedSince = verdict{restore.AwayUnknown, "Its settings were changed again since, and stay as they are."}
 
+var keyNameTaken = verdict{restore.AwayTaken, "A new key has its name. To decrypt the older data, stop the clients that " +
+	"encrypt, delete the new key, and undo again. To get the new key back, delete the older one and undo the deletion " +
+	"of the new one, while the archive still has that request."}
+
 // entryPlan judges an entryLoss by the present storage of its mount.
 type entryPlan struct {
 	*entryLoss
@@ -43,14 +47,12 @@ func (l *entryLoss) plan(u *undoNotes) (things []restore.Thing) {
 			v = cmp.Or(v, l.missed[key], l.missed[l.secondKey(key)])
 		}
 	}
-	takenName := p.useSpareName()
-	l = p.entryLoss
 	v = cmp.Or(v, p.judgeObject())
 	things = l.things(v, l.deleted)
 	source := p.present
 	switch v {
 	case returns:
-		things, source = append(p.planObject(things), takenName...), l.before
+		things, source = p.planObject(things), l.before
 	case alreadyBack:
 		v = returns
 	}
@@ -60,28 +62,6 @@ func (l *entryLoss) plan(u *undoNotes) (things []restore.Thing) {
 		}
 	}
 	return append(things, p.planIssued(v)...)
-}
-
-// useSpareName changes the plan for key material whose name is taken, and lists that name. Both keys may
-// have encrypted data, so neither can give way.
-func (p *entryPlan) useSpareName() []restore.Thing {
-	i := slices.IndexFunc(p.deleted, p.isName)
-	if i < 0 {
-		return nil
-	}
-	key := p.deleted[i]
-	own, other := p.before.Find(key), p.present.Find(key)
-	spare := p.layout.Find(key).SpareKey(own.Value)
-	if taken := other.Version != 0 && !bytes.Equal(other.Value, own.Value); !taken && !bytes.Equal(p.present.Find(spare).Value, own.Value) {
-		return nil
-	}
-	renamed := *p.entryLoss
-	renamed.before, renamed.deleted = p.before.Delete(key).Put(spare, own), slices.Clone(p.deleted)
-	renamed.deleted[i], p.entryLoss = spare, &renamed
-	name := p.thing(verdict{restore.AwayTaken, "A new key keeps this name. Decrypt the older data with " +
-		p.thing(returns, spare).Name + ", and check which policies cover that name."}, key)
-	name.Kind = "key_name"
-	return []restore.Thing{name}
 }
 
 func (p *entryPlan) judgeObject() (v verdict) {
@@ -118,6 +98,8 @@ func (p *entryPlan) judgeEntry(key string) verdict {
 		})
 	}
 	switch {
+	case taken && o.NamesKey:
+		return keyNameTaken
 	case taken:
 		return verdict{restore.AwayTaken, "Another " + entryKind(&p.mount, key) + " has its name by now."}
 	case p.later[key] != returns || p.later[p.secondKey(key)] != returns: // nothing returns twice

@@ -24,7 +24,9 @@ func (u *undoNotes) missIn(mt *mount.Mount, c core.Command) (miss RecordMiss, ok
 
 // endedByStep is the verdict on the target of the current command.
 func (u *undoNotes) endedByStep() verdict {
-	return verdict{restore.AwayEnded, "The later request " + u.Step.Request + " would have ended it too."}
+	return verdict{restore.AwayEnded, "The later request " + u.Step.Request + " would have ended it too. " +
+		"If it was not meant to, run: grove undo " + u.Step.Request + " && grove undo " + u.Config.Before +
+		" (if its mount has returned without it, use `grove operator archive recover`, or write it again)"}
 }
 
 // selection returns the secrets that a miss in a KV mount names. A miss of some versions names their secret.

@@ -25,7 +25,7 @@ type mountLoss struct {
 	accounts laterAccounts
 	layout   storage.Layout
 
-	replacements  []*replacement
+	replaced      bool // another mount has had its path while it was away
 	missed        missedEntries
 	missedSecrets map[string]verdict // by selection
 	unrepeated    []restore.Thing    // the other misses
@@ -49,7 +49,9 @@ func (l *mountLoss) follow(u *undoNotes, c core.Command) {
 	if c.Kind() == core.KindDisableMount && u.disabled.UUID == mt.UUID { // it was back, so this content is outdated
 		l.ended[mountName(mt.Path)] = true
 	}
-	l.followReplacements(u, c)
+	if _, taken := u.History.Mounts.Get(mt.Path); taken && !isEnabled(u.History, mt.UUID) {
+		l.replaced = true
+	}
 	if miss, ok := u.missIn(mt, c); ok {
 		l.followMiss(u, &miss)
 	}
@@ -77,10 +79,25 @@ func (l *mountLoss) followMiss(u *undoNotes, miss *RecordMiss) {
 	}
 }
 
+func (l *mountLoss) isReplacedLogin() bool { return l.replaced && l.content.Mount.Auth() }
+
+// IsLoginReplaced reports whether the request of a rewind has disabled a login method whose path another one
+// has had since. Accounts have other entities there, so the method and its tokens would escape later restrictions.
+func IsLoginReplaced(rw *restore.Rewind) bool {
+	return slices.ContainsFunc(restore.PartOf[undoNotes](rw).losses, func(l loss) bool {
+		disabled, ok := l.(*mountLoss)
+		return ok && disabled.isReplacedLogin()
+	})
+}
+
 func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
-	p := mountReturn{mountLoss: l, u: u, MountContent: l.content, away: map[string]verdict{}}
+	p := mountReturn{mountLoss: l, u: u, MountContent: l.content}
 	mt := &p.Mount
 	switch {
+	case l.isReplacedLogin():
+		p.verdict = verdict{restore.AwayTaken, "Another login method has had its path, and the restrictions made there " +
+			"would not apply to this one. Keep the new method, or move it away and try: " +
+			"grove operator archive recover mount -dry-run -before=" + u.Config.Before + " " + mt.Path}
 	case isEnabled(u.History, mt.UUID):
 		p.verdict = alreadyBack
 	case l.ended[mountName(mt.Path)]:
@@ -88,8 +105,9 @@ func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
 	case mount.CheckPath(mt.Path, "", u.History.Mounts.Enabled) != nil:
 		p.verdict = verdict{restore.AwayTaken, "Another mount is at its path. Move that one away, and undo again."}
 	default:
-		for _, r := range l.replacements {
-			p.judgeReplacement(r)
+		if l.replaced {
+			v := verdict{restore.Outside, "Another mount has had this path. Repeat the edits that have restricted access there."}
+			p.lost = append(p.lost, v.on("replacement", mt.Path))
 		}
 		if reason := p.escapedMFA(u.History); reason != "" {
 			p.verdict = verdict{restore.AwayRefused, "Its " + reason + "."}
@@ -118,8 +136,7 @@ type mountReturn struct {
 	u       *undoNotes
 	verdict verdict
 	names   []string
-	away    map[string]verdict // by key: the entries that a replacement keeps away
-	lost    []restore.Thing    // the parts that do not return
+	lost    []restore.Thing // the parts that do not return
 }
 
 // judgeData takes the data from the Rewind, which has repeated the deletions in a replacement of the mount.
@@ -146,12 +163,12 @@ func (p *mountReturn) judgeData() {
 	})
 }
 
-// judgeByName applies the misses and the replacements. An Issued entry stays away with its role.
+// judgeByName applies the misses. An Issued entry stays away with its role.
 func (p *mountReturn) judgeByName(o storage.Object, key string, entry []byte) verdict {
 	if !isSeparable(o) {
 		return returns
 	}
-	v := cmp.Or(p.missed.judge(o, key, entry), p.away[key])
+	v := p.missed.judge(o, key, entry)
 	for _, role := range p.layout.Objects {
 		if o.Issued && role.RolePath != "" {
 			v = cmp.Or(v, p.judgeByName(role, role.Prefix+path.Dir(key[len(o.Prefix):]), nil))

@@ -23,9 +23,6 @@ func EndedNames(_ *core.Machine, c core.Command) (names []string) {
 	if p, ends := endedSecrets(c); ends {
 		return []string{dataName(p.UUID, p.Name)}
 	}
-	if _, bars := barredEntity(c); bars {
-		return []string{anyLoginRule}
-	}
 	switch c := c.(type) {
 	case *loginmfa.PutMFAEnforcement, *loginmfa.DeleteMFAEnforcement:
 		return []string{anyLoginRule}
@@ -33,6 +30,8 @@ func EndedNames(_ *core.Machine, c core.Command) (names []string) {
 		return []string{missName(c.Path)}
 	case *core.DisableMount:
 		return []string{mountName(c.Path)}
+	case *core.MoveMount: // a replacement may have come and gone since the plan
+		return []string{mountName(c.From)}
 	case *entity.DeleteGroupAlias:
 		return []string{groupAliasName(c.ID)}
 	}

@@ -30,6 +30,8 @@ type losses struct {
 	// Only a restore to a moment has these fields. The second one is an index of the first, made on demand.
 	atMoment          *forest.LiveView
 	accessorsAtMoment map[token.Accessor]bool
+
+	replaced bool // see followReplacement
 }
 
 // lostToken is a token that the request has ended. The copy has it as long as it may return.
@@ -45,11 +47,6 @@ func (l *losses) beforeCommand(c core.Command) {
 	if l.Config.Mode == restore.RewindForRestore && l.atMoment == nil {
 		_, at := l.Moment()
 		l.atMoment = l.Past.Tokens.Forest.Freeze().LiveView(at)
-	}
-	if c, ok := c.(*core.MoveMount); ok && l.Config.Mode == restore.RewindForUndo {
-		// Moving a younger mount ends no token of the copy, even if it has the path of their login method.
-		moved, _ := l.History.Mounts.Get(c.From)
-		l.Step.Undone = l.Step.Undone || l.Past.Mounts.MountByUUID(moved.UUID).Path == ""
 	}
 	if l.Config.Mode != restore.RewindForUndo || !l.IsMistake() {
 		return
@@ -112,6 +109,7 @@ func (l *losses) afterCommand(c core.Command, r *core.Result) {
 		l.followOwners(c)
 	}
 	l.followLimits(c)
+	l.followReplacement()
 	if c, ok := c.(*recovery.RecordMiss); ok && !l.Step.Undone {
 		l.followMiss(c)
 	}
@@ -160,6 +158,19 @@ func (l *losses) followLimits(c core.Command) {
 		c.Apply(past, &core.ApplyContext{Index: past.Index(), At: past.Meta.At, Caller: caller})
 	case *core.AddCeilings:
 		l.ceilingsAdded = true
+	}
+}
+
+// followReplacement keeps the tokens of a replaced login method away, even if a recovery returns the method.
+func (l *losses) followReplacement() {
+	if l.replaced || !recovery.IsLoginReplaced(l.Rewind) {
+		return
+	}
+	l.replaced = true
+	for _, t := range l.tokens {
+		if t.verdict.isOpen() {
+			t.verdict = loginReplaced
+		}
 	}
 }
 

@@ -32,6 +32,7 @@ var (
 	unsettled    = away(restore.AwayUnknown, "its parent was revoked alone, and it does not store what it inherits")
 	noCeilings   = away(restore.AwayUnknown, "the delegation switch was turned on since, and it may lack its ceilings")
 
+	loginReplaced      = away(restore.AwayTaken, "another login method has had the path of its own: log in again")
 	revokedAtOldServer = away(restore.Outside, "it was adopted, and its revocation is passed on to the old server")
 )
 
