@@ -25,7 +25,7 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 			"reach the archive: run `grove operator archive enable -has-standby` there")
 	}
 	if c.Role.Follows() {
-		a.warnOfMissingSeal(rq)
+		a.warnOfMissingSeal(rq.Warn)
 	}
 	site := cmp.Or(st.Site, new(fsm.StandbySite))
 	return wire.System(wire.ArchiveStatus{

@@ -51,7 +51,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	a.warnOfStandby(rq)
-	a.warnOfMissingSeal(rq)
+	a.warnOfMissingSeal(rq.Advise)
 	if begins {
 		rq.Warn("this standby accepts its earlier root tokens only while it can read the archive. A promotion without " +
 			"the store needs a new one: get it from `grove operator generate-root` here")
@@ -104,22 +104,25 @@ func (a *API) warnOfStandby(rq *request.Context) {
 		rq.Warn("%v", readErr)
 	}
 	if st.Site != nil {
-		warnOfLacks(rq, st.Site.Lacks)
+		warnOfLacks(rq.Advise, st.Site.Lacks)
 	}
 }
 
+// warner is Context.Warn, or Context.Advise for a route whose success is a 204.
+type warner func(format string, args ...any)
+
 // warnOfMissingSeal warns a standby that stores the keys of the primary beside its copy of the archive.
-func (a *API) warnOfMissingSeal(rq *request.Context) {
+func (a *API) warnOfMissingSeal(warn warner) {
 	if a.Cluster.Status().Seal.Stored == "" {
-		rq.Warn("this node of the standby has NO SEAL, so its data directory reveals all secrets of the primary, " +
+		warn("this node of the standby has NO SEAL, so its data directory reveals all secrets of the primary, " +
 			"even if the primary has a seal: add a seal block to each node here")
 	}
 }
 
 // warnOfLacks names the settings of the other site that end with a promotion of this one.
-func warnOfLacks(rq *request.Context, lacks fsm.SiteSettings) {
+func warnOfLacks(warn warner, lacks fsm.SiteSettings) {
 	if text := describeSettings(lacks).String(); text != "" {
-		rq.Warn("THIS SITE LACKS %s of the other one. A promotion does not bring them along: set them up here", text)
+		warn("THIS SITE LACKS %s of the other one. A promotion does not bring them along: set them up here", text)
 	}
 }
 
@@ -179,7 +182,7 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 			"A standby with another seal needs the keys too, in `grove operator standby follow -keys-file=-`")
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
-	warnOfLacks(rq, p.Lacks)
+	warnOfLacks(rq.Warn, p.Lacks)
 	return wire.System(wire.Promotion{
 		Replaced: p.Primary, Last: describeMoment(p.Last), Complete: p.Complete,
 		MissingSeconds: p.Missing.Round(time.Millisecond).Seconds(), VerifiedIndex: p.Verified,
