@@ -13,6 +13,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"math/big"
+	"path"
 	"testing"
 	"time"
 
@@ -157,7 +158,7 @@ func TestCleanUpChangesNoVerdict(t *testing.T) {
 				}
 				wantVerdict()
 				for _, mount := range mounts {
-					c.Delete(rootID, mount+"/root").Want(200)
+					c.Delete(rootID, path.Join(mount, "root")).Want(200)
 					wantVerdict()
 					c.Delete(rootID, "sys/mounts/"+mount).Want(204)
 					wantVerdict()

@@ -21,13 +21,15 @@ func TestALoginMethodStaysAwayWithoutItsMFA(t *testing.T) {
 	const enforcement = "identity/mfa/login-enforcement/e"
 	method := m.Post(apitest.RootID, "identity/mfa/method/totp", obj{"issuer": "x"}).Text("data.method_id")
 	accessor := m.Get(apitest.RootID, m.sysPath).Text("data.accessor")
-	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_accessors": accessor})
+	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_accessors": accessor}).Want(204)
 	id := m.mistake("DELETE", m.sysPath, nil)
-	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_accessors": []string{}, "auth_method_types": "ldap"})
+	m.Post(apitest.RootID, "sys/auth/other", obj{"type": "userpass"}).Want(204)
+	accessor = m.Get(apitest.RootID, "sys/auth/other").Text("data.accessor")
+	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_accessors": accessor}).Want(204)
 	if m.wantAway(id, "refused"); len(m.Store.Leader.UndoneRequests()) > 0 {
 		t.Error("the request counts as undone, although nothing has returned")
 	}
-	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_types": "userpass"})
+	m.Post(apitest.RootID, enforcement, obj{"mfa_method_ids": method, "auth_method_types": "userpass"}).Want(204)
 	if r := m.undo(id); len(r.Returned) == 0 {
 		t.Errorf("got %+v, want the mount", r)
 	}
