@@ -148,7 +148,7 @@ func exposedSecretTable(title string, secrets []exposure.Secret) *titledTable {
 }
 
 func (r *incidentReport) noOriginTable() *titledTable {
-	t, others := newTitledTable("Too old to have an origin", "Credential,Count,Accessor"), r.NoOrigin.Requests
+	t, others := newTitledTable("Too old to have an origin, or undecided", "Credential,Count,Accessor"), r.NoOrigin.Requests
 	for _, kind := range slices.Sorted(maps.Keys(r.LiveWithoutOrigin)) {
 		if n := r.LiveWithoutOrigin[kind]; n > 0 {
 			t.add("alive, of the kind "+kind, strconv.Itoa(n), "")
