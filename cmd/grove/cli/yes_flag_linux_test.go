@@ -50,10 +50,10 @@ func TestASwitchChecksTheOtherSiteAndAsks(t *testing.T) {
 	t.Parallel()
 	a, s := newArchiveLab(t), startDevServer(t)
 	b := &archiveLab{T: t, addr: s.addrs[0], root: s.root}
-	keysOfA, keysOfB := a.rekeyToFile(), b.rekeyToFile()
+	a.run("write sys/storage/raft/snapshot-auto/config/daily interval=24h storage_type=local path_prefix=" + t.TempDir())
+	keysOfA, keysOfB := a.rekeyToFile(), b.rekeyToFile() // returns when the archive has the schedule too
 	tokenFile := filepath.Join(cmdtest.WriteFiles(t, map[string]string{"token": b.root + "\n"}), "token")
 	toB := "operator standby switch " + b.addr + " -standby-token-file=" + tokenFile
-	a.run("write sys/storage/raft/snapshot-auto/config/daily interval=24h storage_type=local path_prefix=" + t.TempDir())
 	a.refuses("not a standby", toB)
 	a.refuses("want https://", "operator standby switch b.example.com")
 	a.refuses("one root token", toB+" -standby-token-file=")
