@@ -361,3 +361,8 @@ func (n *Node) StallSnapshots() (release func()) {
 	u.Watch = func(write func() error) error { return watch(func() error { <-released; return write() }) }
 	return sync.OnceFunc(func() { close(released) })
 }
+
+// BackupsThrough returns a service for the replays of n, which reaches the cluster through node.
+func BackupsThrough(n *Node, node backup.Node) *backup.Service {
+	return backup.New(backup.Config{Logger: n.cfg.Logger, Node: node, Replica: n.replica})
+}

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
@@ -37,5 +40,35 @@ func TestUndoAtAFollowerOutlastsTheLeader(t *testing.T) {
 	r, err := followers[0].Undo(ctx, fsm.UndoRequest{ID: "mistake", Admit: afterReplay})
 	if err != nil || len(r.Returned) != 1 || !slices.Equal(r.Returned[0].Names, []string{"lost1", "lost2"}) {
 		t.Errorf("got %+v, %v; want the tokens back that only the mistake has revoked", r, err)
+	}
+}
+
+// laggingLeader lets a flush succeed without the newest entries, like a leader that has not applied them yet.
+type laggingLeader struct {
+	backup.Node
+	lags bool
+}
+
+func (l *laggingLeader) FlushArchive(ctx context.Context) error {
+	if l.lags {
+		l.lags = false
+		return nil
+	}
+	return l.Node.FlushArchive(ctx)
+}
+
+func TestUndoTakesALaggingLeaderForNoGap(t *testing.T) {
+	t.Parallel()
+	n := startArchived(t, harness.Options{Nodes: 1}).Leader()
+	apply(t, n, &fsm.CreateToken{Token: token.Record{
+		Hash: token.Hash{9}, Accessor: "lost", Type: token.Service, Path: "auth/lost/login", TTL: time.Hour,
+	}})
+	mistake, _ := fsm.NewForRequest("mistake", &fsm.RevokeToken{Target: fsm.Target{Accessor: "lost"}})
+	apply(t, n, mistake)
+	leader := &laggingLeader{Node: n}
+	lag := func() error { leader.lags = true; return nil }
+	r, err := cluster.BackupsThrough(n.Node, leader).Undo(ctx, fsm.UndoRequest{ID: "mistake", Admit: lag})
+	if err != nil || len(r.Returned) != 1 {
+		t.Errorf("got %+v, %v; want the token back", r, err)
 	}
 }

@@ -133,6 +133,9 @@ func (c *Cursor) Advance(ctx context.Context, to Target, h Hooks) error {
 	return c.advance(ctx, to, h, true)
 }
 
+// SpanEnded reports whether Advance has stopped at a gap or a restore, instead of at the end of the archive.
+func (c *Cursor) SpanEnded() bool { return c.next != nil }
+
 // Poll applies the entries that have arrived. It takes a missing object for the end of the archive, which
 // saves listings.
 func (c *Cursor) Poll(ctx context.Context) error { return c.advance(ctx, Target{}, Hooks{}, false) }

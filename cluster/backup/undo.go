@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,9 @@ import (
 
 // undoPause is the time between two rounds of an undo.
 const undoPause = 100 * time.Millisecond
+
+// maxFlushes bounds the wait for a leader that is behind this node.
+const maxFlushes = 50
 
 // Undo copies what one request has ended from the archive into the present state. It works on any member,
 // and can be repeated after any error.
@@ -74,16 +78,35 @@ func (c *undoCluster) flush() error {
 	c.cfg.Replica.View(func(m *fsm.Machine) {
 		c.cluster, c.version, c.undone = m.ClusterIdentity(), m.StateVersion(), m.UndoneRequests()
 	})
+	return c.flushLeader()
+}
+
+func (c *undoCluster) flushLeader() error {
 	if err := c.cfg.Node.FlushArchive(c.ctx); err != nil {
 		return fsm.Errorf(fsm.Unavailable, "an undo needs all writes since its request: %v", err)
 	}
 	return nil
 }
 
+// advance leads the cursor to the replica's index, or to the end of its span. A flush covers what the leader has
+// applied, and a follower can apply an entry before its leader does. So an early end of the archive is no gap.
+func (c *undoCluster) advance() error {
+	for range maxFlushes {
+		err := c.cursor.Advance(c.ctx, archive.Target{}, archive.Hooks{})
+		if err != nil || c.cursor.SpanEnded() || c.cursor.Machine().Index() >= c.version.Index {
+			return err
+		}
+		if err := cmp.Or(c.Pause(), c.flushLeader()); err != nil {
+			return err
+		}
+	}
+	return fsm.Errorf(fsm.Unavailable, "the archive still lacks the writes after %v: repeat the undo", c.cursor.Moment())
+}
+
 func (c *undoCluster) CatchUp() error {
 	err := c.flush()
 	if err == nil {
-		err = c.cursor.Advance(c.ctx, archive.Target{}, archive.Hooks{})
+		err = c.advance()
 	}
 	m := c.cursor.Machine()
 	switch _, damaged := errors.AsType[*archive.DamageError](err); {

@@ -139,6 +139,8 @@ type body struct {
 		Source   struct{ Selector token.Source }
 		SecretID string `json:"secret_id"`
 
+		StaysAway []struct{ Reason, Detail string } `json:"stays_away"` // of an undo
+
 		// Fields of the transit engine.
 		Ciphertext string
 		Plaintext  []byte

@@ -55,6 +55,9 @@ func (it *item) undo(ctx context.Context, id string) bool {
 		it.gate.RUnlock()
 		if r.answered() {
 			o.Number, o.Return, o.Outcome, o.Answer = it.number.Add(1), it.cfg.Clock.Now(), r.outcome, r.answer
+			for _, away := range r.body.Data.StaysAway { // explains a violation
+				o.Answer.Error += away.Reason + ": " + away.Detail + "; "
+			}
 			it.cfg.Writer.Operation(o)
 			return r.outcome == history.Applied
 		}
