@@ -57,14 +57,33 @@ func (l *laggingLeader) FlushArchive(ctx context.Context) error {
 	return l.Node.FlushArchive(ctx)
 }
 
-func TestUndoTakesALaggingLeaderForNoGap(t *testing.T) {
-	t.Parallel()
+// startWithMistake returns a node whose request "mistake" has revoked a token.
+func startWithMistake(t *testing.T) *harness.Node {
 	n := startArchived(t, harness.Options{Nodes: 1}).Leader()
 	apply(t, n, &fsm.CreateToken{Token: token.Record{
 		Hash: token.Hash{9}, Accessor: "lost", Type: token.Service, Path: "auth/lost/login", TTL: time.Hour,
 	}})
 	mistake, _ := fsm.NewForRequest("mistake", &fsm.RevokeToken{Target: fsm.Target{Accessor: "lost"}})
 	apply(t, n, mistake)
+	return n
+}
+
+func TestUndoAsksForARepeatAfterARotationOfTheSealKey(t *testing.T) {
+	t.Parallel()
+	n := startWithMistake(t)
+	ask := fsm.UndoRequest{ID: "mistake", Admit: sync.OnceValue(func() error { return n.RotateSealKey(ctx, false) })}
+	r, err := n.Undo(ctx, ask)
+	if e, ok := errors.AsType[*fsm.Error](err); !ok || e.Code != fsm.Unavailable {
+		t.Errorf("got %+v, %v; want an error that clients retry", r, err)
+	}
+	if r, err = n.Undo(ctx, ask); err != nil || len(r.Returned) != 1 {
+		t.Errorf("the repeat: got %+v, %v; want the token back", r, err)
+	}
+}
+
+func TestUndoTakesALaggingLeaderForNoGap(t *testing.T) {
+	t.Parallel()
+	n := startWithMistake(t)
 	leader := &laggingLeader{Node: n}
 	lag := func() error { leader.lags = true; return nil }
 	r, err := cluster.BackupsThrough(n.Node, leader).Undo(ctx, fsm.UndoRequest{ID: "mistake", Admit: lag})

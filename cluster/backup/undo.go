@@ -110,6 +110,8 @@ func (c *undoCluster) CatchUp() error {
 	}
 	m := c.cursor.Machine()
 	switch _, damaged := errors.AsType[*archive.DamageError](err); {
+	case errors.Is(err, archive.ErrLocked): // the replay has only the keys from its start
+		return fsm.Errorf(fsm.Unavailable, "repeat the undo if the seal key was rotated meanwhile: %v", err)
 	case damaged:
 		return fsm.BrokenLog(fmt.Sprintf("the writes since the request are unknown: %v", err))
 	case err != nil:
