@@ -30,10 +30,10 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C kills the process
 	env := &process.Env{
-		Version: version, Program: filepath.Base(os.Args[0]), Getenv: os.Getenv,
+		Version: version, Program: filepath.Base(os.Args[0]), Getenv: os.Getenv, Environ: os.Environ,
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		StdoutIsTerminal: isTerminal(os.Stdout), StderrIsTerminal: isTerminal(os.Stderr),
-		NotifyHangup: hangup, PrepareServer: prepareServer,
+		Notify: notify, NotifyHangup: hangup, PrepareServer: prepareServer,
 	}
 	os.Exit(cli.Run(ctx, os.Args[1:], env))
 }
@@ -41,6 +41,16 @@ func main() {
 func isTerminal(f *os.File) bool {
 	st, err := f.Stat()
 	return err == nil && st.Mode()&os.ModeCharDevice != 0
+}
+
+func notify(signals ...os.Signal) <-chan os.Signal {
+	c := make(chan os.Signal, len(signals))
+	for _, sig := range signals {
+		if !signal.Ignored(sig) {
+			signal.Notify(c, sig)
+		}
+	}
+	return c
 }
 
 func hangup() <-chan os.Signal {

@@ -22,6 +22,11 @@ type Env struct {
 	Getenv           func(string) string
 	StdoutIsTerminal bool
 	StderrIsTerminal bool
+	// Environ, if set, returns all environment variables as NAME=VALUE.
+	Environ func() []string
+	// Notify, if set, catches signals from now on and returns the channel that receives them. Signals that
+	// the process was started to ignore, as by nohup, stay ignored.
+	Notify func(...os.Signal) <-chan os.Signal
 	// NotifyHangup, if set, starts catching SIGHUP and returns the channel that receives it.
 	NotifyHangup func() <-chan os.Signal
 	// PrepareServer, if set, applies the process-wide settings of a server.

@@ -1,0 +1,10 @@
+//go:build !unix
+
+package child
+
+import "os"
+
+// ForwardedSignals returns the signals that a supervisor catches and passes to Forward.
+func ForwardedSignals() []os.Signal { return []os.Signal{os.Interrupt} }
+
+func sentByTerminal(sig os.Signal) bool { return sig == os.Interrupt }
