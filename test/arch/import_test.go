@@ -39,6 +39,9 @@ const (
 	fsmTestLayer = "fsm/internal/fsmtest" // only tests import it
 )
 
+// agentFolder holds the agent. Only the command line imports it, so the server cannot depend on it.
+const agentFolder = "cmd/grove/internal/agent"
+
 // tokenTypes is a leaf that the other leaves may import, for its ID types.
 const tokenTypes = "fsm/token"
 
@@ -174,8 +177,10 @@ var libraries = map[string][]string{
 	"google.golang.org/protobuf": {"cmd/grove/keyservice"},
 	// Logins and pages in a browser.
 	"github.com/chromedp": {"tests"},
-	// Compatibility with the public client; the errors of a transit seal.
-	"github.com/hashicorp/vault/api": {"cmd/grove/keyservice"},
+	// Compatibility with the public client; the errors of a transit seal; the lifetime watcher of the agent.
+	"github.com/hashicorp/vault/api": {"cmd/grove/keyservice", "cmd/grove/internal"},
+	// The template language of the agent's files.
+	"github.com/hashicorp/consul-template": {agentFolder},
 	// Vault's own clients of key services, so that its seal blocks and credentials work unchanged.
 	"github.com/hashicorp/go-kms-wrapping": {"cmd/grove/keyservice"},
 	// The messages of Cloud KMS, for a server on loopback.
@@ -251,6 +256,7 @@ var importRule = rule{
 		{"snapshot/a.go", `import "github.com/tokengrove/grove/test/sim"`},
 		{"engine/a.go", `import "github.com/tokengrove/grove/cluster"`},
 		{"cmd/grove/a.go", `import "github.com/tokengrove/grove/test/sim"`},
+		{"cmd/grove/server/a.go", `import "github.com/tokengrove/grove/cmd/grove/internal/agent"`},
 		{"util/a.go", `import "github.com/tokengrove/grove/fsm"`},
 	},
 	good: []snippet{
@@ -270,6 +276,8 @@ var importRule = rule{
 func mayImport(from, to string) bool {
 	a, b := layer(from), layer(to)
 	switch {
+	case strings.HasPrefix(to+"/", agentFolder+"/"):
+		return from == "cmd/grove/cli" || strings.HasPrefix(from+"/", agentFolder+"/")
 	case from == "fsm/role" && to == "fsm/budget": // a role holds the limits of its tokens' budgets
 		return true
 	case from == "fsm/leasecount" && (to == "fsm/quota" || to == "fsm/identity"): // it counts by scope and by entity ID
