@@ -22,7 +22,13 @@ type TokenParams struct {
 	Type        string        `json:"token_type,omitempty"` // "": default
 	// AliasMetadata is added to the custom metadata of the alias by each login.
 	AliasMetadata map[string]string `json:"alias_metadata,omitempty"`
+	// BindCertificate binds each token to the client certificate of its login.
+	BindCertificate bool `json:"token_bind_certificate,omitempty"`
 }
+
+// BindCertificateField is the request field of TokenParams.BindCertificate. Vault lacks it, so a read
+// shows it only if it is set.
+const BindCertificateField = "token_bind_certificate"
 
 // TokenGroup defines the request fields of TokenParams.
 var TokenGroup = Group{Title: "Issued tokens", Fields: []Field{
@@ -40,6 +46,8 @@ var TokenGroup = Group{Title: "Issued tokens", Fields: []Field{
 		Help: "Number of requests that a token can make. Unlimited by default."},
 	{Name: "token_bound_cidrs", Kind: Strings,
 		Help: "Networks from which tokens can be used, such as 10.0.0.0/8."},
+	{Name: BindCertificateField, Kind: Boolean,
+		Help: "Each token works only with the key of the client certificate for which it was issued."},
 	{Name: "token_no_default_policy", Kind: Boolean,
 		Help: "Tokens do not get the default policy automatically."},
 	{Name: "token_type", Kind: Text, Default: "default", Choices: []string{"default", "service", "batch"},
@@ -67,6 +75,7 @@ func (p *TokenParams) Update(v Values) error {
 	Set(v, "token_period", &p.Period)
 	Set(v, "token_ttl", &p.TTL)
 	Set(v, "token_no_default_policy", &p.NoDefault)
+	Set(v, BindCertificateField, &p.BindCertificate)
 	Set(v, "token_policies", &p.Policies)
 	Set(v, "alias_metadata", &p.AliasMetadata)
 	return p.updateTypeAndUses(v)
@@ -135,6 +144,9 @@ func (p *TokenParams) Show(data map[string]any) {
 		"token_no_default_policy": p.NoDefault,
 		"token_type":              kind, "alias_metadata": meta,
 	})
+	if p.BindCertificate {
+		data[BindCertificateField] = true
+	}
 }
 
 // RenewalTTLs returns the TTLs that apply to a renewal.

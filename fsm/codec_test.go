@@ -72,6 +72,8 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&core.ResizeBudget{WarnPercent: new(uint8(1)), KeptPeriods: new(uint8(2))}, "\x07\x01\x08\x02"},
 		{&core.CreateToken{Token: token.Record{Login: token.Login{Origin: "o"}}}, "\x15\xa1\x18\x30\x61o"},
 		{&leases.ChangeCertificates{Origin: "o"}, "\x18\x1e\x61o"},
+		{&core.CreateToken{Token: token.Record{Constraints: token.Constraints{Audience: []string{"a"}}.Pack()}}, "\x18\x39\x6b0,0,1,1,a0,"},
+		{&core.PutRole{Role: role.Role{TokenBindCertificate: true}}, "\x18\x39\xf5"},
 		{&core.CreateToken{Customer: 7}, "\x0b\x07"},
 		{&apikey.ImportKeys{Keys: []apikey.ImportedKey{{Accessor: "a", Customer: 9}}}, "\x61a\x0b\x09"},
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ManagedKeys: []string{"k"}}}}, "\x0d\x81\x61k"},

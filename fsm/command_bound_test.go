@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
+	"github.com/tokengrove/grove/fsm/internal/feature/binding"
 	"github.com/tokengrove/grove/fsm/internal/feature/customer"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
@@ -149,6 +150,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{apikey.KindRotateToken, func(c *largeState) core.Command {
 		return c.Rotation(fsmtest.NthHash(7), fsmtest.NthHash(3*fsmtest.Million))
 	}},
+	{binding.KindReportBindingRefusal, func(*largeState) core.Command { return &binding.ReportBindingRefusal{Token: "root"} }},
 	{core.KindRecordSelfRevocation, func(*largeState) core.Command { return &core.RecordSelfRevocation{Key: fsmtest.NthHash(7)} }},
 	{core.KindRevokeKey, func(c *largeState) core.Command {
 		return &core.RevokeKey{Caller: c.As(c.Root), Key: fsmtest.NthHash(7)}

@@ -260,6 +260,7 @@ const (
 	NotFound                 = core.NotFound
 	OutcomeUnknown           = core.OutcomeUnknown
 	OwnTreeVersion           = core.OwnTreeVersion
+	ConstraintsVersion       = core.ConstraintsVersion
 	OriginVersion            = core.OriginVersion
 	ProofVersion             = core.ProofVersion
 	QuotaVersion             = core.QuotaVersion

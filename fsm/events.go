@@ -6,7 +6,7 @@ func EventTypes() []EventType {
 		EventTokenCreated, EventTokenRenewed, EventTokenUsedUp, EventTokenRevoked, EventTokenExpired, EventTokenLocked,
 		EventTokenUnlocked,
 		EventBudgetLow, EventBudgetExhausted, EventBudgetChanged,
-		EventTokenRotated, EventKeyRevoked,
+		EventTokenRotated, EventKeyRevoked, EventBindingRefused,
 		EventLeaseIssued, EventLeaseRenewed, EventLeaseRevoking, EventLeaseFailed, EventLeaseParked, EventLeaseRevoked,
 		EventCertificateIssued, EventCertificateRevoked,
 		EventPolicyChanged, EventLeaderChanged,

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
+	"github.com/tokengrove/grove/fsm/internal/feature/binding"
 	"github.com/tokengrove/grove/fsm/internal/feature/customer"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
@@ -598,3 +599,9 @@ const (
 	MaxRecoveredBytes     = recovery.MaxRecoveredBytes
 	RowsPerRecoveredWrite = recovery.RowsPerRecoveredWrite
 )
+
+// ReportBindingRefusal is the command of package binding.
+type ReportBindingRefusal = binding.ReportBindingRefusal
+
+// EventBindingRefused reports the use of a bound token without its key.
+const EventBindingRefused = binding.EventBindingRefused

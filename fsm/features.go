@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
+	"github.com/tokengrove/grove/fsm/internal/feature/binding"
 	"github.com/tokengrove/grove/fsm/internal/feature/customer"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
@@ -47,6 +48,7 @@ var features = []core.Feature{
 	incident.Feature,
 	recovery.Feature,
 	undo.Feature,
+	binding.Feature,
 }
 
 var registry = core.NewRegistry(features...)

@@ -43,6 +43,7 @@ func (w *Writer) Record(k byte, rec *token.Record) {
 	w.Text(32, string(rec.Hint))
 	w.Bool(34, rec.TrackUsage)
 	w.Text(50, rec.FullName)
+	w.Text(57, string(rec.Constraints))
 	w.EndMap(outer)
 }
 
@@ -113,6 +114,8 @@ func (r *Reader) record(rec *token.Record, shared *SharedFields) {
 			rec.TrackUsage = r.Bool()
 		case 50:
 			rec.FullName = r.Text()
+		case 57:
+			rec.Constraints = token.PackedConstraints(r.Text())
 		default:
 			r.ok = false
 		}

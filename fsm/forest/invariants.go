@@ -45,6 +45,7 @@ func (f *Forest) ContentChecks() []func() error {
 		{"revoked sets", f.SetRevocations().check},
 		{"requests", f.queue.checkRequests},
 		{"footprint", f.checkFootprint},
+		{"constraints", f.checkConstraints},
 	})
 }
 

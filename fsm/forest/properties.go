@@ -12,9 +12,9 @@ import (
 //
 //	flags byte | type byte | long accessor | policies | display name | role | meta |
 //	CIDRs | varint TTL | varint explicit max | varint period | uvarint uses | limits | inherited |
-//	hint | full name | login
+//	hint | full name | constraints | login
 //
-// limits, inherited, hint and full name are present if their flags are set. inherited consists of a
+// The parts from limits to constraints are present if their flags are set. inherited consists of a
 // display name and meta. The login is optional; see appendLogin. Texts and lists start with their length
 // as a uvarint. meta is a list of keys and values, sorted by key. The encoding is never on disk.
 // The ID of a budget follows at the very end; see flagBudget.
@@ -135,7 +135,7 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	flags |= bit(rec.Hint != "") * flagHint
 	flags |= bit(rec.TrackUsage) * flagTrackUsage
 	flags |= bit(rec.FullName != "") * flagFullName
-	b = append(b, byte(flags), byte(rec.Type))
+	b = append(b, byte(flags), byte(rec.Type)|byte(bit(rec.Constraints != "")*typeFlagConstraints))
 	long := ""
 	if len(rec.Accessor) > token.AccessorLength {
 		long = string(rec.Accessor)
@@ -161,6 +161,9 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	}
 	if rec.FullName != "" {
 		b = appendText(b, rec.FullName)
+	}
+	if rec.Constraints != "" {
+		b = appendText(b, string(rec.Constraints))
 	}
 	if rec.Login == (token.Login{Origin: rec.Login.Origin}) { // see originTable
 		return b
@@ -214,7 +217,7 @@ func (p *properties) copyTo(rec *token.Record) {
 	flags := d.byte()
 	rec.Renewable, rec.Settled = flags&flagRenewable != 0, flags&flagSettled != 0
 	rec.TrackUsage = flags&flagTrackUsage != 0
-	rec.Type = token.Type(d.byte())
+	rec.Type = token.Type(d.byte() &^ typeFlagConstraints)
 	if long := d.text(); long != "" {
 		rec.Accessor = token.Accessor(long)
 	}
@@ -238,6 +241,9 @@ func (p *properties) copyTo(rec *token.Record) {
 	}
 	if flags&flagFullName != 0 {
 		rec.FullName = d.text()
+	}
+	if p.hasConstraints() {
+		rec.Constraints = token.PackedConstraints(d.text())
 	}
 	rec.Login = d.login()
 }

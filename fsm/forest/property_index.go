@@ -126,6 +126,15 @@ func (p *properties) login() decoder {
 	if p.index != nil {
 		return decoder{p.withoutBudget(), p.index.login}
 	}
+	d := p.afterFullName()
+	if p.hasConstraints() {
+		d.text()
+	}
+	return d
+}
+
+// afterFullName returns a decoder whose next text holds the constraints, if there are any.
+func (p *properties) afterFullName() decoder {
 	d := p.afterHint()
 	if p.text[0]&flagFullName != 0 {
 		d.text()

@@ -460,3 +460,12 @@ const (
 	InvalidNoticeSubject      Reason = 1707
 	CertificatesFull          Reason = 1720
 )
+
+// The reasons of bindings, audiences and actors.
+const (
+	ConstraintsUnsupported Reason = 1970
+	InvalidConstraints     Reason = 1971
+	BindingDiffers         Reason = 1972
+	AudienceExceedsCreator Reason = 1973
+	ActorsDiffer           Reason = 1974
+)

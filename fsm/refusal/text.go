@@ -462,6 +462,12 @@ var texts = map[Reason]string{
 	MountStillEnding: "the leases or certificates of the disabled mount are still being revoked: " +
 		"try again when sys/grove/revocations no longer lists them",
 
+	ConstraintsUnsupported: "bindings, audiences and actors need cluster version %d: finish the upgrade of all servers first",
+	InvalidConstraints:     "a token may have %d audiences and %d actors, each of 1 to %d bytes without control characters",
+	BindingDiffers:         "the caller is bound to a client certificate, so it can obtain only tokens that are bound to the same key",
+	AudienceExceedsCreator: "the caller has an audience, so it can obtain only tokens with that audience or a part of it",
+	ActorsDiffer:           "the caller has a chain of actors, so it can obtain only tokens that keep this chain",
+
 	CertificatesUnsupported: "certificates need cluster version %d",
 	InvalidCertificate: "a stored certificate needs an issuer, an expiry after 1970 and a serial number of 1 to %d bytes, " +
 		"and may have %d bytes with its names",

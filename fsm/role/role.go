@@ -47,6 +47,9 @@ type Role struct {
 	// Budget is opened for each token of the role.
 	Budget     budget.Limits `cbor:"30,keyasint,omitzero"`
 	TrackUsage UsageTracking `cbor:"34,keyasint,omitempty"`
+
+	// TokenBindCertificate binds each token of the role to a client certificate.
+	TokenBindCertificate bool `cbor:"57,keyasint,omitempty"`
 }
 
 // HasKeyFields reports whether one of the fields for API keys is set.

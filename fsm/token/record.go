@@ -43,6 +43,8 @@ type Record struct {
 	// FullName is set if DisplayName, which has only ASCII characters, has lost letters of the chosen
 	// name. It is only shown to people.
 	FullName string `cbor:"50,keyasint,omitempty"`
+	// Constraints hold the binding, the audience and the actors.
+	Constraints PackedConstraints `cbor:"57,keyasint,omitempty"`
 }
 
 // Orphan reports whether the token has no parent.
@@ -70,7 +72,7 @@ func (r *Record) Size() int {
 	for k, v := range r.Meta { // order: a sum
 		n += len(k) + len(v)
 	}
-	n += len(r.Limits) + len(r.FullName)
+	n += len(r.Limits) + len(r.FullName) + len(r.Constraints)
 	for _, c := range r.BoundCIDRs {
 		n += len(c)
 	}

@@ -124,6 +124,13 @@ func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, e
 	if err := checkLoginToken(&rec); err != nil {
 		return rec, err
 	}
+	if l.BindCertificate {
+		binding, err := request.RequireCertificate(rq)
+		if err != nil {
+			return rec, err
+		}
+		rec.Constraints = token.Constraints{Binding: binding}.Pack()
+	}
 	at := &rq.Mount.Request.Mount
 	g, ok := fsm.TTLRules{
 		TTL: l.TTL, Period: l.Period, ExplicitMax: l.ExplicitMax, Default: at.DefaultTTL,

@@ -24,6 +24,7 @@ func StrangerAdmission(rate RateCounter) Admission {
 // nothing. t is nil if the token is not alive.
 func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
 	a := Admission{Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr, Waived: SetOf(waived...)}
+	a.Certificate = (*requestCertificate)(rq.Input.HTTP)
 	if t != nil {
 		a.Token, a.Status = &t.Record, &t.Status
 	}
@@ -36,7 +37,8 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 	rq := g.rq
 	a := Admission{
 		Token: &rq.Caller, Status: &rq.Auth.Status, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr,
-		Waived: SetOf(WrappingGate), // its policy confines a wrapping token
+		Certificate: (*requestCertificate)(rq.Input.HTTP),
+		Waived:      SetOf(WrappingGate), // its policy confines a wrapping token
 	}
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
 	if len(a.Status.Locks) > 0 && !a.Status.Contained() && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||
@@ -52,9 +54,18 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 	return a
 }
 
+// pass is Admission.Pass for a real use of the token. It must not be called inside Store.View.
+func (g Gatekeeper) pass(a Admission) (Gate, error) {
+	gate, err := a.Pass()
+	if gate == BindingGate {
+		g.reportBindingRefusal(a)
+	}
+	return gate, err
+}
+
 // Admit passes the gates for a token other than the caller, and records its use.
 func (g Gatekeeper) Admit(a Admission) (Gate, error) {
-	gate, err := a.Pass()
+	gate, err := g.pass(a)
 	if gate == NoGate {
 		g.recordUse(a)
 	}
@@ -65,7 +76,7 @@ func (g Gatekeeper) Admit(a Admission) (Gate, error) {
 // token counts as used if the request is its holder's, whatever it may do.
 func (g Gatekeeper) AdmitRequest(a Admission) (err error) {
 	rq := g.rq
-	rq.Auth.RefusedBy, err = a.Pass()
+	rq.Auth.RefusedBy, err = g.pass(a)
 	if gate := rq.Auth.RefusedBy; gate == NoGate || gates[gate].counted == Caller {
 		g.recordUse(a)
 	}
@@ -173,7 +184,7 @@ func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admissi
 		}
 		a.Rate = rate
 		adjust(&a)
-		if rq.Auth.RefusedBy, err = a.Pass(); err == nil || rq.State.BarrierPassed {
+		if rq.Auth.RefusedBy, err = g.pass(a); err == nil || rq.State.BarrierPassed {
 			return err
 		}
 		if err := rq.Barrier(); err != nil {

@@ -95,7 +95,7 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 		BoundCIDRs: rec.BoundCIDRs,
 		Created:    rec.Created, TTL: rec.TTL, Role: rec.Role, Issued: at, Login: login, Settled: rec.Settled,
 		Inherited: rec.Inherited,
-		Budget:    rec.Budget,
+		Budget:    rec.Budget, Constraints: rec.Constraints,
 	})
 	if err != nil {
 		return "", err

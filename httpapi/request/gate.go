@@ -2,6 +2,7 @@ package request
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -22,6 +23,8 @@ const (
 	TokenGate
 	WrappingGate
 	AddressGate
+	BindingGate
+	AudienceGate
 	EntityGate
 	LockGate
 	PolicyGate
@@ -44,6 +47,8 @@ var gates = [...]struct {
 	TokenGate:    {name: "token", check: checkToken, counted: Stranger},
 	WrappingGate: {name: "wrapping", check: checkWrapping, counted: Stranger},
 	AddressGate:  {name: "address", check: checkAddress, counted: Stranger},
+	BindingGate:  {name: "binding", check: checkBinding, counted: Stranger},
+	AudienceGate: {name: "audience", check: checkAudience, counted: Stranger},
 	EntityGate:   {name: "entity", check: checkEntity, counted: Stranger},
 	LockGate:     {name: "lock", check: checkLocks, counted: Stranger},
 	PolicyGate:   {name: "policy", check: checkPolicy, counted: Caller, charged: true},
@@ -104,8 +109,13 @@ type Admission struct {
 	Now    token.Instant
 	// Address is that of the client, with a port. Via is that of a sender that reports the client's
 	// address and is not trusted to, or nil.
-	Address    string
-	Via        *string
+	Address string
+	Via     *string
+	// Certificate is that of the client, and may be nil.
+	Certificate CertificateSource
+	// Audience reports whether a name stands for the service that receives the token. It is nil for
+	// Grove's own API, at which a token of any audience is renewed, exchanged and revoked.
+	Audience   func(name string) bool
 	Permission Permission
 	Rate       RateCounter // nil if the request is not counted
 	Cost       uint64      // the units that each budget of the token must have left
@@ -156,6 +166,37 @@ func checkAddress(a Admission) error {
 	cidrs := a.Token.BoundCIDRs
 	if !engine.AddressAllowed(cidrs, a.Address) || a.Via != nil && !engine.AddressAllowed(cidrs, *a.Via) {
 		return apierror.ErrPermissionDenied
+	}
+	return nil
+}
+
+// The refusals of BindingGate and AudienceGate.
+var (
+	ErrUnbound = apierror.New(http.StatusForbidden,
+		"permission denied: the token is bound to a client certificate, and the request has none with that key")
+	ErrWrongAudience = apierror.New(http.StatusForbidden, "permission denied: the token has another audience")
+)
+
+func checkBinding(a Admission) error {
+	if key := a.Token.Constraints.Binding().Key; key != "" && key != a.presented().Key {
+		return ErrUnbound
+	}
+	return nil
+}
+
+func (a Admission) presented() token.Binding {
+	if a.Certificate == nil {
+		return token.Binding{}
+	}
+	return a.Certificate.Presented()
+}
+
+func checkAudience(a Admission) error {
+	if a.Audience == nil {
+		return nil
+	}
+	if names := a.Token.Constraints.Audience(); len(names) > 0 && !slices.ContainsFunc(names, a.Audience) {
+		return ErrWrongAudience
 	}
 	return nil
 }

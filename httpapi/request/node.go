@@ -112,6 +112,7 @@ type Node struct {
 	memoryRefusals atomic.Uint64
 	limitRefusals  atomic.Uint64
 	gateRefusals   gateRefusals
+	bindingReports bindingReports
 	mfaCounts      mfaCounts
 	keyPrefixes    atomic.Pointer[keyPrefixes]
 	cachedHasher   atomic.Pointer[tokencrypto.Hasher]

@@ -45,6 +45,8 @@ func (rq *Context) GuardCredentials(target func(*identity.Store) (identity.Entit
 func (rq *Context) LoginBar(asOwner bool) engine.LoginBar {
 	c, enforced := &rq.Caller, rq.Node.Enforces(fsm.SwitchSignedLogins)
 	switch {
+	case c.Constraints != "" && (asOwner || !isOnlyBoundLogin(c)): // a login would shed them
+		return engine.BarAll
 	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c), !enforced && !c.Limits.Narrowed():
 		return engine.NoBar
 	case enforced && rq.callerIsLimited(), hasOwner(c) && (asOwner || rq.isGrantedByTemplate()):
@@ -57,12 +59,20 @@ func (rq *Context) LoginBar(asOwner bool) engine.LoginBar {
 // isLogin includes an adopted login, which has only its path.
 func isLogin(c *token.Record) bool { return c.FromLogin() || !strings.HasPrefix(c.Path, TokenMount) }
 
+// isOnlyBoundLogin reports whether c is a login without other constraints than a binding. Such a token
+// must be able to renew the certificate with which it logs in.
+func isOnlyBoundLogin(c *token.Record) bool {
+	return isLogin(c) && c.Constraints == token.Constraints{Binding: c.Constraints.Binding()}.Pack()
+}
+
 func hasOwner(c *token.Record) bool {
 	return c.Login.Entity != "" || c.Login.Creators != "" || c.Login.Issuers != ""
 }
 
 // isConfined reports whether a token has a limit that sudo does not lift.
-func isConfined(c *token.Record) bool { return c.Limits.Narrowed() || c.Budget != 0 || c.UseLimited() }
+func isConfined(c *token.Record) bool {
+	return c.Limits.Narrowed() || c.Budget != 0 || c.UseLimited() || c.Constraints != ""
+}
 
 // callerIsLimited also counts the rights of creators, and the addresses of a role, which children inherit.
 // The addresses of a login are no limit of its children.

@@ -15,6 +15,7 @@ func (w Wrapper) countsFor() fsm.WrapHolder {
 	}
 	h := fsm.WrapHolder{Login: rq.Caller.Login.ForWrapping(), Budget: rq.Caller.Budget, Decided: rq.State.Version}
 	h.Login.Origin = rq.Origins().stored(rq.Origins().Caller())
+	h.Constraints = rq.Caller.Constraints
 	if !rq.Auth.Decision.Sudo {
 		account := rq.Node.RateLimits.AccountOf(rq)
 		h.Login.Account = token.Account{Token: account.Token, Tree: account.Tree}.Pack()
@@ -32,6 +33,9 @@ func (w Wrapper) CountAs(replaced *token.Record) {
 	if c := &w.pending.command; c.CountsFor != (fsm.WrapHolder{}) {
 		c.CountsFor.Login, c.CountsFor.Budget = replaced.Login, replaced.Budget
 		c.CountsFor.Login.Origin = w.rq.Origins().stored(w.rq.Origins().rewrapped(replaced))
+		if c.CountsFor.Constraints.CheckWithin(replaced.Constraints) != nil {
+			c.CountsFor.Constraints = replaced.Constraints // apply compares them with the caller's
+		}
 	}
 }
 

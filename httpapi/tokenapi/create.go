@@ -25,7 +25,7 @@ var createFields = engine.Fields{
 	"renewable": engine.Boolean, "ttl": engine.Text, "lease": engine.Text, "explicit_max_ttl": engine.Text,
 	"period": engine.Text, "type": engine.Text, "num_uses": engine.Integer,
 	"entity_alias": engine.Text, "track_usage": engine.Boolean, "require_customer_budget": engine.Boolean,
-}.With(narrowingFields)
+}.With(narrowingFields).With(constraintFields)
 
 func createToken(rq *request.Context) (*wire.Response, error) { return create(rq, nil, false) }
 
@@ -54,6 +54,8 @@ type tokenDraft struct {
 	customer token.BudgetID  // 0 unless the role has a plan
 	// ownCustomer is the name of the creator's customer, if the role has no plan.
 	ownCustomer string
+	// asked holds the constraints that the request adds. Those of rec include the creator's.
+	asked token.Constraints
 }
 
 // draftToken describes the token that a request to path asks for, without its ID. The checks run in
@@ -66,7 +68,7 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 		d.checkKind, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies,
 		d.refuseRootBatch, d.chooseParent, d.narrow,
 		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.withholdIssuer, d.inheritLimits,
-		d.bindToCreator,
+		d.bindToCreator, d.constrain,
 		d.inheritProof, d.chooseUsageTracking, d.inheritCustomer,
 	} {
 		if err := step(); err != nil {
@@ -114,9 +116,11 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 }
 
 func (d *tokenDraft) command() *fsm.CreateToken {
-	return &fsm.CreateToken{
+	c := &fsm.CreateToken{
 		Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated, Budgets: d.budgets, Customer: d.customer,
 	}
+	c.Token.Constraints = d.asked.Pack()
+	return c
 }
 
 // createWrapped renders the response before it proposes. This is safe because apply changes none of

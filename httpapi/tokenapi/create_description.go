@@ -24,7 +24,7 @@ func describeLimits(rq *request.Context, rs *wire.Response, rec *token.Record, i
 	}
 	rs.Data = &wire.NewTokenLimits{
 		BoundCIDRs: rec.BoundCIDRs, Budget: wire.NewBudget(budgets), Limits: rq.Node.ShownLimits(rec),
-		NumUses: rec.NumUses,
+		NumUses: rec.NumUses, Constraints: wire.NewConstraints(rec.Constraints),
 	}
 	return rs
 }

@@ -45,7 +45,7 @@ var RoleSchema = &engine.Schema{
 				Help: "Ends the path of the tokens, so that they can be revoked by prefix."},
 		}},
 		engine.TokenGroup.Only("token_period", "token_explicit_max_ttl", "token_num_uses", "token_bound_cidrs",
-			"token_no_default_policy"),
+			engine.BindCertificateField, "token_no_default_policy"),
 		keyGroup,
 		roleBudgetGroup,
 		usageGroup,
@@ -127,6 +127,9 @@ func (ro *tokenRole) show() map[string]any {
 	if ro.TokenNumUses > 0 {
 		data["token_num_uses"] = ro.TokenNumUses
 	}
+	if ro.TokenBindCertificate {
+		data[engine.BindCertificateField] = true
+	}
 	ro.showKeyFields(data)
 	return data
 }
@@ -140,7 +143,7 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	}
 	for _, step := range []func(*request.Context, *tokenRole) error{
 		setPlain, setPolicies, setType, setTokenFields, checkStoredType, setCIDRs, setKeyPlan, setKeyFields,
-		setTimes, setRoleBudget, setUsageTracking,
+		setTimes, setRoleBudget, setUsageTracking, setRoleBinding,
 	} {
 		if err := step(rq, ro); err != nil {
 			return nil, err

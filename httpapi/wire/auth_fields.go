@@ -23,9 +23,10 @@ type Auth struct {
 	MFARequirement   *MFARequirement   `json:"mfa_requirement"`
 	NumUses          uint32            `json:"num_uses"`
 	// These fields appear only in audit records.
-	DisplayName string             `json:"-"`
-	Created     token.Instant      `json:"-"` // 0 if the response was rendered before apply
-	Limits      token.PackedLimits `json:"-"`
+	DisplayName string                  `json:"-"`
+	Created     token.Instant           `json:"-"` // 0 if the response was rendered before apply
+	Limits      token.PackedLimits      `json:"-"`
+	Constraints token.PackedConstraints `json:"-"`
 }
 
 // NewAuth describes a token. id is "" if the request named the token by its accessor.
@@ -35,7 +36,7 @@ func NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *Auth {
 		ClientToken: id, Accessor: rec.Accessor, Policies: policies, TokenPolicies: policies, Metadata: rec.Meta,
 		LeaseDuration: Seconds(ttl), Renewable: rec.Renewable, EntityID: rec.Login.Entity,
 		TokenType: rec.Type.String(), Orphan: rec.Orphan(), NumUses: rec.NumUses,
-		DisplayName: rec.DisplayName, Created: rec.Created, Limits: rec.Limits,
+		DisplayName: rec.DisplayName, Created: rec.Created, Limits: rec.Limits, Constraints: rec.Constraints,
 	}
 }
 

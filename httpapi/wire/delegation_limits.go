@@ -42,6 +42,7 @@ const DescribeHeader = "X-Grove-Describe"
 
 // NewTokenLimits holds the fields of a lookup that restrict a token beyond its policies and its TTL.
 type NewTokenLimits struct {
+	Constraints
 	BoundCIDRs []string `json:"bound_cidrs,omitempty"`
 	Budget     *Budget  `json:"budget,omitempty"`
 	Limits     *Limits  `json:"limits,omitempty"`

@@ -254,6 +254,7 @@ func (w *jsonWriter) token(d *TokenData) {
 	w.begin('{')
 	w.name("accessor")
 	w.text(string(d.Accessor))
+	w.constraints(&d.Constraints)
 	if len(d.BoundCIDRs) > 0 {
 		w.name("bound_cidrs")
 		w.texts(d.BoundCIDRs)

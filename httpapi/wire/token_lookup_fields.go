@@ -9,7 +9,8 @@ import (
 
 // TokenData is the data of a token lookup. The fields are in alphabetical order, as in Vault.
 type TokenData struct {
-	Accessor         token.Accessor    `json:"accessor"`
+	Accessor token.Accessor `json:"accessor"`
+	Constraints
 	BoundCIDRs       []string          `json:"bound_cidrs,omitempty"`
 	Budget           *Budget           `json:"budget,omitempty"`
 	CreationTime     int64             `json:"creation_time"`
@@ -59,6 +60,7 @@ func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData 
 		Role: rec.Role,
 		TTL:  RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
 	}
+	d.Constraints = NewConstraints(rec.Constraints)
 	d.TrackUsage, d.FullName = rec.TrackUsage, rec.FullName
 	d.Creators, d.Issuers = entityIDs(rec.Login.Creators), entityIDs(rec.Login.Issuers)
 	if rec.Path != RootTokenPath {

@@ -241,6 +241,7 @@ func (g *generator) create() fsm.Command {
 	g.addOptionalFields(&c.Token)
 	g.addInheritance(&c.Token)
 	g.addNarrowing(&c.Token)
+	g.addConstraints(&c.Token)
 	g.addUsageTracking(&c.Token)
 	return c
 }

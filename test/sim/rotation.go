@@ -62,6 +62,8 @@ func (m *model) rotate(c *fsm.RotateToken, caller *modelToken) fsm.Code {
 		return fsm.Invalid
 	case n == nil:
 		return fsm.NotFound
+	case !mayObtain(caller, n.rec.Constraints):
+		return fsm.Invalid
 	}
 	k := &n.keys
 	switch overlaps := m.at < k.previousEnd; {

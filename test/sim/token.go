@@ -64,7 +64,8 @@ func (m *model) create(c *fsm.CreateToken, caller *modelToken) (fsm.Code, *token
 	if m.stage != raised && (c.Token.Settled || c.Token.Inherited != nil) {
 		return fsm.Invalid, nil
 	}
-	if caller != nil && !mayCreateChild(caller, c) {
+	n := &modelToken{rec: c.Token}
+	if !m.constrainNew(&n.rec, caller) || caller != nil && !mayCreateChild(caller, c) {
 		return fsm.Invalid, nil
 	}
 	if m.quotaRefusesToken(&c.Token) {
@@ -76,7 +77,6 @@ func (m *model) create(c *fsm.CreateToken, caller *modelToken) (fsm.Code, *token
 	if old := m.accessors[c.Token.Accessor]; old != nil && old.alive(m.at) {
 		return fsm.Invalid, nil
 	}
-	n := &modelToken{rec: c.Token}
 	m.noteMaker(n, caller)
 	if !c.Token.Orphan() {
 		n.parent = caller

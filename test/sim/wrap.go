@@ -34,6 +34,9 @@ func (g *generator) wrapCommand() fsm.Command {
 			w.CountsFor = fsm.WrapHolder{
 				Login: n.rec.Login.ForWrapping(), Decided: revokedpath.Version{Index: math.MaxUint64},
 			}
+			if g.count%4 != 0 {
+				w.CountsFor.Constraints = n.rec.Constraints
+			}
 		}
 	}
 	if inner == nil {
@@ -67,7 +70,8 @@ func isWrappingToken(n *modelToken) bool {
 // wrap applies a command with a wrapped response. The wrapping token is revoked if the command
 // fails or is stale.
 func (m *model) wrap(w *fsm.Wrap) outcome {
-	if w.TTL <= 0 || m.stage != raised && w.CountsFor != (fsm.WrapHolder{}) {
+	if w.TTL <= 0 || m.stage != raised && w.CountsFor != (fsm.WrapHolder{}) ||
+		!mayObtain(m.find(fsm.Target{Token: w.Creator}), w.CountsFor.Constraints) {
 		return outcome{code: fsm.Invalid, uses: -1}
 	}
 	n := &modelToken{
@@ -75,7 +79,7 @@ func (m *model) wrap(w *fsm.Wrap) outcome {
 			Hash: w.Hash, Accessor: w.Accessor, Type: token.Service, Path: w.Path, Policies: []string{policy.Wrapping},
 			NumUses: 1, UsesLeft: 1,
 			TTL: w.TTL, LeaseTTL: w.TTL, ExplicitMax: w.TTL, Created: m.at, Deadline: m.at.Add(w.TTL),
-			Login: w.CountsFor.Login,
+			Login: w.CountsFor.Login, Constraints: w.CountsFor.Constraints,
 		},
 		cubbyhole: map[string]string{fsm.WrappedResponseKey: string(w.Content)},
 	}

@@ -49,6 +49,8 @@ type BatchToken struct {
 
 	// Budget is that of the creator, from TokenBudgetVersion on.
 	Budget token.BudgetID `cbor:"20,keyasint,omitempty"`
+	// Constraints are as in token.Record, from ConstraintsVersion on.
+	Constraints token.PackedConstraints `cbor:"57,keyasint,omitempty"`
 }
 
 // EncodeBatchToken returns the bytes to seal.
@@ -109,7 +111,7 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 		Role:       b.Role,
 		BoundCIDRs: b.BoundCIDRs, Created: b.Created, TTL: b.TTL, Deadline: b.deadline(), Login: b.Login,
 		Settled: b.Settled, Inherited: b.Inherited, Limits: b.Limits,
-		Budget: b.Budget,
+		Budget: b.Budget, Constraints: b.Constraints,
 	}
 	if b.Parent != "" {
 		rec.Parent = token.Hash{1}

@@ -64,6 +64,7 @@ type EventDetail struct {
 	Term   uint64 `json:"term,omitempty"`
 
 	Incident string `json:"incident,omitempty"`
+	Address  string `json:"remote_address,omitempty"`
 	Customer string `json:"customer,omitempty"`
 	Plan     string `json:"plan,omitempty"`
 
@@ -77,7 +78,7 @@ type EventDetail struct {
 func (e *Event) Size() int {
 	if d := e.Detail; d != nil {
 		return e.Token.Size() + len(d.Prefix) + len(d.Filter) + len(d.Lock) + len(d.Lease) + len(d.Policy) +
-			len(d.Serial) + len(d.IssuedAt) + len(d.Customer) + len(d.Plan)
+			len(d.Serial) + len(d.IssuedAt) + len(d.Customer) + len(d.Plan) + len(d.Address)
 	}
 	return e.Token.Size()
 }

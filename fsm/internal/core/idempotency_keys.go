@@ -176,6 +176,9 @@ func (d *Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.I
 	a.Result.Index = min(a.Result.Index, d.meta.Index)
 	if r.AfterDeath != nil {
 		a.Caller.BoundCIDRs = r.AfterDeath.BoundCIDRs
+		if usedUp := r.AfterDeath.Token; usedUp != nil {
+			a.Caller.Constraints = usedUp.Constraints
+		}
 	} else {
 		a.Caller = d.tokens.Forest.Record(d.tokens.Forest.Find(caller))
 	}

@@ -100,6 +100,9 @@ func (c *PutRole) Apply(m *Machine, _ *ApplyContext) Result {
 	if c.Role.TrackUsage != role.UsageAuto && !m.Meta.Supports(UsageVersion) {
 		return Refuse(Invalid, refusal.UsageUnsupported, UsageVersion)
 	}
+	if c.Role.TokenBindCertificate && !m.Meta.Supports(ConstraintsVersion) {
+		return Refuse(Invalid, refusal.ConstraintsUnsupported, ConstraintsVersion)
+	}
 	PutCounted(&m.Rules.roles, c.Role.Name, c.Role, role.Footprint)
 	return m.Rules.BumpEpoch(RoleKey(c.Role.Name))
 }

@@ -35,3 +35,6 @@ const UndoVersion = 8
 
 // OriginVersion is the cluster version from which credentials record their origin.
 const OriginVersion = 8
+
+// ConstraintsVersion is the cluster version from which tokens may have token.Constraints.
+const ConstraintsVersion = 8

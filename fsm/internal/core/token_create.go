@@ -29,6 +29,7 @@ const TokenMount = "auth/token/"
 
 // CreateToken adds a token. The proposer has generated its hash and accessor. Parent is the caller
 // or zero. Apply sets Created, Deadline, UsesLeft, LeaseTTL, and the inherited entities and limits.
+// Token.Constraints holds only those that the caller asks for; see token.PackedConstraints.Derive.
 type CreateToken struct {
 	Caller Caller       `cbor:"1,keyasint,omitzero"`
 	Token  token.Record `cbor:"2,keyasint"`
@@ -106,6 +107,9 @@ func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 	if rec.Login.Origin != "" && !m.Meta.Supports(OriginVersion) {
 		return Refuse(Invalid, refusal.OriginsUnsupported, OriginVersion)
 	}
+	if r, ok := m.Tokens.assignConstraints(&rec, x); !ok {
+		return r
+	}
 	if !m.Meta.Supports(FullNameVersion) {
 		rec.FullName = ""
 	}
@@ -137,6 +141,22 @@ func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 	}
 	m.Meta.Events.AddToken(EventTokenCreated, "", m.Tokens.Forest.Token(ref))
 	return Result{Token: &rec}
+}
+
+// assignConstraints adds the constraints of the caller to rec. Neither sudo nor a role lifts them.
+func (ts *Tokens) assignConstraints(rec *token.Record, x *ApplyContext) (r Result, ok bool) {
+	if rec.Constraints != "" && !ts.Meta.Supports(ConstraintsVersion) {
+		return Refuse(Invalid, refusal.ConstraintsUnsupported, ConstraintsVersion), false
+	}
+	var inherited token.PackedConstraints
+	if x.Caller != 0 {
+		inherited = ts.Forest.Token(x.Caller).Constraints()
+	}
+	var err error
+	if rec.Constraints, err = inherited.Derive(rec.Constraints); err != nil {
+		return RefuseFor(Invalid, err), false
+	}
+	return r, true
 }
 
 // deadlineOf returns the deadline of a token that is created at the given time, 0 if it has none.

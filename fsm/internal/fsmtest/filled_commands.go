@@ -77,8 +77,8 @@ func Fill(v reflect.Value, n *int) {
 // TestInheritanceBytes, TestDialectBytes and TestLaterFieldBytes cover them.
 var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[holder.RevokeOwn](): {"Unadopted", "UsedUp", "Selection"},
-	reflect.TypeFor[token.Record]():     {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName"},
-	reflect.TypeFor[core.BatchToken]():  {"Settled", "Inherited", "Limits", "Elevated", "Budget"},
+	reflect.TypeFor[token.Record]():     {"Settled", "Inherited", "Limits", "Budget", "Hint", "TrackUsage", "FullName", "Constraints"},
+	reflect.TypeFor[core.BatchToken]():  {"Settled", "Inherited", "Limits", "Elevated", "Budget", "Constraints"},
 
 	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound", "Origin"},
 	reflect.TypeFor[policy.Policy]():      {"Templates"},
@@ -120,7 +120,7 @@ var laterFields = map[reflect.Type][]string{
 
 	reflect.TypeFor[core.CreateToken]():   {"Budgets", "Customer"},
 	reflect.TypeFor[apikey.ImportedKey](): {"Customer", "FullName"},
-	reflect.TypeFor[role.Role]():          {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TrackUsage", "KeyActsForCreator", "KeyPlan", "KeyKnownCustomersOnly"},
+	reflect.TypeFor[role.Role]():          {"Budget", "KeyPrefix", "KeyTTL", "KeyMaxTTL", "KeyDisableLeakReports", "TokenBindCertificate", "TrackUsage", "KeyActsForCreator", "KeyPlan", "KeyKnownCustomersOnly"},
 }
 
 // firstKindWith maps types that were added to records to the first command kind that carries them.

@@ -126,7 +126,7 @@ func (c *AdoptToken) check(m *core.Machine, rec *token.Record) (r core.Result, o
 		r = core.Refuse(core.Forbidden, refusal.AdoptionEnded)
 	case rec.HasPolicy(policy.Root) || rec.UseLimited() || rec.Deadline <= now || rec.Deadline.Sub(now) > core.MaxLife ||
 		!rec.Orphan() || rec.Login != token.Login{Entity: rec.Login.Entity} || rec.Inherited != nil || rec.Hint != "" ||
-		rec.TrackUsage || rec.FullName != "":
+		rec.TrackUsage || rec.FullName != "" || rec.Constraints != "":
 		r = core.Refuse(core.Forbidden, refusal.NotAdoptable)
 	case a.Has(rec.Accessor) || a.Bars(rec.Hash) || revokedBeforeAdoption(m, c, rec, min(c.issued(), now)):
 		r = core.Refuse(core.Forbidden, refusal.AdoptionBarred)

@@ -50,6 +50,11 @@ func (c *RotateToken) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.Refuse(core.NotFound, refusal.TokenNotFound)
 	}
 	rec := ts.Forest.Record(ref)
+	if x.Caller != 0 { // the caller obtains the new key
+		if err := rec.Constraints.CheckWithin(ts.Forest.Token(x.Caller).Constraints()); err != nil {
+			return core.RefuseFor(core.Invalid, err)
+		}
+	}
 	rec.Hint = c.Hint
 	if m.Meta.Supports(core.LineageVersion) && x.Caller != 0 {
 		rec.Login.Issuers = rec.Login.IssuersWith(ts.Forest.Token(x.Caller).Login())

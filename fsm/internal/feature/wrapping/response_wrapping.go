@@ -49,6 +49,8 @@ type WrapHolder struct {
 	Budget token.BudgetID `cbor:"2,keyasint,omitempty"`
 	// Decided is the version of the state at which the creator was alive.
 	Decided revokedpath.Version `cbor:"3,keyasint,omitzero"`
+	// Constraints are those of the wrapping token, which must keep those of its creator.
+	Constraints token.PackedConstraints `cbor:"4,keyasint,omitempty"`
 }
 
 func (*Wrap) Kind() core.Kind         { return KindWrap }
@@ -114,10 +116,15 @@ func (c *Wrap) createToken(m *core.Machine, x *core.ApplyContext) core.Result {
 	case !m.Tokens.Budgets.Table.Has(holder.Budget):
 		holder.Budget = 0 // it has ended with the last use of the creator
 	}
+	if creator := m.Tokens.FindLive(core.Target{Token: c.Creator}); creator != 0 {
+		if err := holder.Constraints.CheckWithin(m.Tokens.Forest.Token(creator).Constraints()); err != nil {
+			return core.RefuseFor(core.Invalid, err)
+		}
+	}
 	create := core.CreateToken{Token: token.Record{
 		Hash: c.Hash, Accessor: c.Accessor, Type: token.Service, Path: c.Path, Policies: []string{policy.Wrapping},
 		NumUses: 1, TTL: c.TTL, ExplicitMax: c.TTL,
-		Login: holder.Login,
+		Login: holder.Login, Constraints: holder.Constraints,
 	}}
 	insert := func() core.Result { return create.Insert(m, &core.ApplyContext{Index: x.Index, At: x.At}) }
 	if r := m.Tokens.Budgets.Create(&create.Token, holder.Budget, nil, insert); r.Code != 0 {

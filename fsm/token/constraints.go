@@ -1,0 +1,159 @@
+package token
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// Bounds of the Constraints of one token.
+const (
+	MaxAudience       = 16
+	MaxActors         = 8
+	MaxConstraintText = 512 // bytes of one audience or actor
+)
+
+// Binding ties a token to a client certificate (RFC 8705). Both fields are SHA-256 digests in unpadded
+// base64url.
+type Binding struct {
+	// Key is the digest of the SubjectPublicKeyInfo. Only this field is compared, so a certificate that
+	// is renewed for the same key keeps working.
+	Key string
+	// Thumbprint is the digest of the certificate, which OAuth calls x5t#S256.
+	Thumbprint string
+}
+
+// digestLength is the length of each field of a Binding.
+const digestLength = 43
+
+// NewBinding returns the binding to a certificate. Both arguments are in DER.
+func NewBinding(publicKeyInfo, certificate []byte) Binding {
+	key, thumbprint := sha256.Sum256(publicKeyInfo), sha256.Sum256(certificate)
+	var encoded [2 * digestLength]byte
+	base64.RawURLEncoding.Encode(encoded[:], key[:])
+	base64.RawURLEncoding.Encode(encoded[digestLength:], thumbprint[:])
+	both := string(encoded[:])
+	return Binding{Key: both[:digestLength], Thumbprint: both[digestLength:]}
+}
+
+// IsZero reports whether b names no certificate.
+func (b Binding) IsZero() bool { return b == Binding{} }
+
+// Constraints say who may present a token, at which services, and on whose behalf. They never change,
+// and pass to every token that is made from the token, whatever the rights of its creator are.
+type Constraints struct {
+	Binding Binding
+	// Audience names the services that may accept the token. If it is empty, all may.
+	Audience []string
+	// Actors is the chain of delegation (RFC 8693), oldest first.
+	Actors []string
+}
+
+// PackedConstraints is the stored form of Constraints, "" for none. The layout is on disk and on the
+// wire, with the texts and lists of PackedLimits:
+//
+//	key (text) | thumbprint (text) | audience (sorted list) | actors (list)
+type PackedConstraints string
+
+// Pack returns the stored form of c.
+func (c Constraints) Pack() PackedConstraints {
+	if c.Binding.IsZero() && len(c.Audience)+len(c.Actors) == 0 {
+		return ""
+	}
+	var w packer
+	w.text(c.Binding.Key)
+	w.text(c.Binding.Thumbprint)
+	w.list(slices.Compact(slices.Sorted(slices.Values(c.Audience))))
+	w.list(c.Actors)
+	return PackedConstraints(w.String())
+}
+
+// Unpack decodes p. Its texts share the memory of p, and its lists are new.
+func (p PackedConstraints) Unpack() Constraints {
+	r := unpacker{rest: string(p)}
+	return Constraints{Binding: r.binding(), Audience: r.list(), Actors: r.list()}
+}
+
+func (r *unpacker) binding() Binding { return Binding{Key: r.text(), Thumbprint: r.text()} }
+
+// Binding returns Constraints.Binding. It does not allocate.
+func (p PackedConstraints) Binding() Binding {
+	r := unpacker{rest: string(p)}
+	return r.binding()
+}
+
+// Audience returns Constraints.Audience, sorted.
+func (p PackedConstraints) Audience() []string { return p.Unpack().Audience }
+
+// Actors returns Constraints.Actors.
+func (p PackedConstraints) Actors() []string { return p.Unpack().Actors }
+
+// Validate returns a refusal unless p is a result of Pack, and within the bounds.
+func (p PackedConstraints) Validate() error {
+	if p == "" {
+		return nil
+	}
+	c := p.Unpack()
+	if c.Pack() != p || !c.Binding.IsZero() && !(isDigest(c.Binding.Key) && isDigest(c.Binding.Thumbprint)) ||
+		!areNames(c.Audience, MaxAudience) || !areNames(c.Actors, MaxActors) {
+		return refusal.New(refusal.InvalidConstraints, MaxAudience, MaxActors, MaxConstraintText)
+	}
+	return nil
+}
+
+func isDigest(text string) bool {
+	digest, err := base64.RawURLEncoding.DecodeString(text)
+	return err == nil && len(text) == digestLength && len(digest) == sha256.Size
+}
+
+func areNames(names []string, most int) bool {
+	return len(names) <= most && !slices.ContainsFunc(names, func(s string) bool {
+		return s == "" || len(s) > MaxConstraintText || !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl)
+	})
+}
+
+// Derive returns the constraints of a token whose creator has p. The creator may ask for a binding
+// with its own key, for a part of its audience, and for further actors.
+func (p PackedConstraints) Derive(asked PackedConstraints) (PackedConstraints, error) {
+	if asked == "" {
+		return p, nil
+	}
+	if err := asked.Validate(); err != nil {
+		return "", err
+	}
+	creator, c := p.Unpack(), asked.Unpack()
+	c.Binding, c.Actors = cmp.Or(c.Binding, creator.Binding), append(creator.Actors, c.Actors...)
+	if len(c.Audience) == 0 {
+		c.Audience = creator.Audience
+	}
+	derived := c.Pack()
+	if err := cmp.Or(derived.Validate(), derived.CheckWithin(p)); err != nil {
+		return "", err
+	}
+	return derived, nil
+}
+
+// CheckWithin returns a refusal unless p keeps the key and the actors of creator, and its audience or
+// a part of that.
+func (p PackedConstraints) CheckWithin(creator PackedConstraints) error {
+	if creator == "" || p == creator {
+		return nil
+	}
+	c, outer := p.Unpack(), creator.Unpack()
+	isOutside := func(name string) bool { return !slices.Contains(outer.Audience, name) }
+	switch {
+	case !outer.Binding.IsZero() && c.Binding.Key != outer.Binding.Key:
+		return refusal.New(refusal.BindingDiffers)
+	case len(outer.Audience) > 0 && (len(c.Audience) == 0 || slices.ContainsFunc(c.Audience, isOutside)):
+		return refusal.New(refusal.AudienceExceedsCreator)
+	case len(c.Actors) < len(outer.Actors) || !slices.Equal(c.Actors[:len(outer.Actors)], outer.Actors):
+		return refusal.New(refusal.ActorsDiffer)
+	}
+	return nil
+}

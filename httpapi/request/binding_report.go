@@ -1,0 +1,64 @@
+package request
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// In each window, a node reports a token once, and a key at most maxReportsOfKey times. One holder
+// therefore cannot hide the theft of other tokens by making children.
+const (
+	bindingReportWindow = time.Minute
+	maxBindingReports   = 64
+	maxReportsOfKey     = 4
+
+	bindingReportTimeout = time.Second
+)
+
+// bindingReports bounds the log entries that thieves can cause.
+type bindingReports struct {
+	mu    sync.Mutex
+	start token.Instant
+	count int
+	byKey map[string][]token.Hash
+}
+
+// allow reports whether a refusal of rec becomes an event, and counts it if so.
+func (r *bindingReports) allow(rec *token.Record, now token.Instant) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byKey == nil || now.Sub(r.start) >= bindingReportWindow {
+		r.start, r.count, r.byKey = now, 0, map[string][]token.Hash{}
+	}
+	key := rec.Constraints.Binding().Key
+	reported := r.byKey[key]
+	if r.count == maxBindingReports || len(reported) == maxReportsOfKey || slices.Contains(reported, rec.Hash) {
+		return false
+	}
+	r.count, r.byKey[key] = r.count+1, append(reported, rec.Hash)
+	return true
+}
+
+// reportBindingRefusal causes the event for a token that BindingGate has refused. A client cannot
+// prevent the event by disconnecting.
+func (g Gatekeeper) reportBindingRefusal(a Admission) {
+	n := g.rq.Node
+	if !n.bindingReports.allow(a.Token, a.Now) || !n.IsPrimary() {
+		return
+	}
+	c := &fsm.ReportBindingRefusal{Token: a.Token.Accessor, OtherKey: !a.presented().IsZero()}
+	if client, err := netip.ParseAddrPort(a.Address); err == nil {
+		c.Address = client.Addr().WithZone("").String()
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(g.rq.Ctx), bindingReportTimeout)
+	defer cancel()
+	if _, err := n.Store.Propose(ctx, c); err != nil {
+		n.Log.Warn("failed to report the use of a bound token without its key", "address", c.Address, "error", err)
+	}
+}

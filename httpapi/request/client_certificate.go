@@ -1,0 +1,104 @@
+package request
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// ConstraintsFeature is needed by a request that asks for token.Constraints.
+var ConstraintsFeature = Feature{Name: "bindings, audiences and actors", Plural: true, Since: fsm.ConstraintsVersion}
+
+// CertificateSource tells which certificate a client has presented. Only a bound token causes a call.
+type CertificateSource interface {
+	// Presented returns zero if there is no certificate.
+	Presented() token.Binding
+}
+
+// PresentedCertificate is a CertificateSource whose certificate is known.
+type PresentedCertificate token.Binding
+
+func (c PresentedCertificate) Presented() token.Binding { return token.Binding(c) }
+
+type requestCertificate http.Request
+
+func (r *requestCertificate) Presented() token.Binding { return ClientCertificate((*http.Request)(r)) }
+
+type certificateKey struct{}
+
+// WithCertificate returns a context whose requests have the certificate of source, and not that of
+// their connection.
+func WithCertificate(ctx context.Context, source CertificateSource) context.Context {
+	return context.WithValue(ctx, certificateKey{}, source)
+}
+
+// ClientCertificate returns the certificate whose key the client has proved in a TLS handshake, with
+// this node or with a trusted proxy. Its issuer and dates do not matter. The result is zero without one.
+func ClientCertificate(r *http.Request) token.Binding {
+	if source, ok := r.Context().Value(certificateKey{}).(CertificateSource); ok {
+		return source.Presented()
+	}
+	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+		return token.Binding{}
+	}
+	return BindingTo(r.TLS.PeerCertificates[0])
+}
+
+// BindingTo returns the binding to a certificate.
+func BindingTo(c *x509.Certificate) token.Binding {
+	return token.NewBinding(c.RawSubjectPublicKeyInfo, c.Raw)
+}
+
+var errNoCertificate = apierror.BadRequest("the token must be bound to a client certificate, but the request has " +
+	"none: connect over TLS with a client certificate, which may be self-signed")
+
+// RequireCertificate returns the binding for a new token of the client, or a refusal.
+func RequireCertificate(rq *Context) (token.Binding, error) {
+	b := ClientCertificate(rq.Input.HTTP)
+	switch {
+	case ConstraintsFeature.Missing(rq.Node):
+		return b, ConstraintsFeature.Refusal()
+	case b.IsZero():
+		return b, errNoCertificate
+	}
+	return b, nil
+}
+
+// maxCertificateText bounds the input of ParseCertificate, in bytes.
+const maxCertificateText = 64 << 10
+
+var errCertificateForm = errors.New("want a certificate in PEM or in base64, which may be URL-escaped")
+
+// ParseCertificate reads the first certificate of a file or of a proxy's header. It accepts PEM, base64
+// of DER and the form of RFC 9440, each of which may be URL-escaped.
+func ParseCertificate(text string) (*x509.Certificate, error) {
+	if len(text) > maxCertificateText {
+		return nil, fmt.Errorf("a certificate may have %d bytes, this one has %d", maxCertificateText, len(text))
+	}
+	if plain, err := url.PathUnescape(text); err == nil {
+		text = plain
+	}
+	// Proxies replace the line ends of PEM with spaces, which encoding/pem refuses.
+	if _, body, isPEM := strings.Cut(text, "-----BEGIN CERTIFICATE-----"); isPEM {
+		text, _, _ = strings.Cut(body, "-----END CERTIFICATE-----")
+	}
+	text, _, _ = strings.Cut(text, ",") // Traefik appends the chain
+	der, err := base64.StdEncoding.DecodeString(strings.Trim(strings.Join(strings.Fields(text), ""), ":"))
+	if err != nil || len(der) == 0 {
+		return nil, errCertificateForm
+	}
+	c, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errCertificateForm, err)
+	}
+	return c, nil
+}

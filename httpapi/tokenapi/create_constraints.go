@@ -1,0 +1,63 @@
+package tokenapi
+
+import (
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// constraintFields are the fields with which a creator asks for token.Constraints.
+var constraintFields = engine.Fields{
+	"bind_certificate": engine.Boolean, "bound_certificate": engine.Text, "audience": engine.Array,
+}
+
+// constrain gives the token the constraints of its creator, its role and the request. Apply does that
+// again for a service token. An empty value is refused, as in narrow.
+func (d *tokenDraft) constrain() (err error) {
+	rq := d.rq
+	if d.asked.Binding, err = d.chooseBinding(); err != nil {
+		return err
+	}
+	if rq.Fields.Has("audience") {
+		if d.asked.Audience = rq.Fields.Strings("audience"); len(d.asked.Audience) == 0 ||
+			len(d.asked.Audience) > token.MaxAudience {
+			return apierror.BadRequest("field audience: want 1 to %d names, or leave the field out", token.MaxAudience)
+		}
+	}
+	asked := d.asked.Pack()
+	if asked != "" && request.ConstraintsFeature.Missing(rq.Node) {
+		return request.ConstraintsFeature.Refusal()
+	}
+	if d.rec.Constraints, err = rq.Caller.Constraints.Derive(asked); err != nil {
+		return apierror.BadRequest("%v", err)
+	}
+	return nil
+}
+
+// chooseBinding returns the binding that the request or the role asks for, or zero.
+func (d *tokenDraft) chooseBinding() (none token.Binding, err error) {
+	fields := d.rq.Fields
+	switch own, named := fields.Boolean("bind_certificate"), fields.Has("bound_certificate"); {
+	case own && named:
+		return none, apierror.BadRequest("send either bind_certificate or bound_certificate")
+	case named:
+		c, err := request.ParseCertificate(fields.Text("bound_certificate"))
+		if err != nil {
+			return none, apierror.BadRequest("field bound_certificate: %.300v", err)
+		}
+		return request.BindingTo(c), nil
+	case own, d.role != nil && d.role.TokenBindCertificate:
+		return request.RequireCertificate(d.rq)
+	}
+	return none, nil
+}
+
+// setRoleBinding reads the field token_bind_certificate of a role.
+func setRoleBinding(rq *request.Context, ro *tokenRole) error {
+	engine.Set(rq.Fields, engine.BindCertificateField, &ro.TokenBindCertificate)
+	if ro.TokenBindCertificate && request.ConstraintsFeature.Missing(rq.Node) {
+		return request.ConstraintsFeature.Refusal()
+	}
+	return nil
+}
