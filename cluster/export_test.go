@@ -364,5 +364,5 @@ func (n *Node) StallSnapshots() (release func()) {
 
 // BackupsThrough returns a service for the replays of n, which reaches the cluster through node.
 func BackupsThrough(n *Node, node backup.Node) *backup.Service {
-	return backup.New(backup.Config{Logger: n.cfg.Logger, Node: node, Replica: n.replica})
+	return backup.New(backup.Config{Logger: n.cfg.Logger, Node: node, Replica: n.replica, HoldsSealKey: n.sealKeys.holds})
 }

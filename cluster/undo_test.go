@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -89,5 +90,66 @@ func TestUndoTakesALaggingLeaderForNoGap(t *testing.T) {
 	r, err := cluster.BackupsThrough(n.Node, leader).Undo(ctx, fsm.UndoRequest{ID: "mistake", Admit: lag})
 	if err != nil || len(r.Returned) != 1 {
 		t.Errorf("got %+v, %v; want the token back", r, err)
+	}
+}
+
+// leaderBehindFreeze has not applied the last entry of the state that Freeze returns, until its second flush.
+type leaderBehindFreeze struct {
+	backup.Node
+	flushes int
+}
+
+func (l *leaderBehindFreeze) Freeze() (*fsm.Frozen, error) {
+	f, err := l.Node.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	m, err := f.Thaw()
+	if err != nil {
+		return nil, err
+	}
+	m.Advance(m.Index() + 1)
+	return m.Freeze(), nil
+}
+
+func (l *leaderBehindFreeze) FlushArchive(ctx context.Context) (err error) {
+	if l.flushes++; l.flushes == 2 {
+		_, err = l.Propose(ctx, &fsm.Tick{})
+	}
+	return errors.Join(err, l.Node.FlushArchive(ctx))
+}
+
+// readBeforeMistake replays the archive as a recovery does.
+func readBeforeMistake(svc *backup.Service) error {
+	ask := fsm.ArchiveRewind{Point: fsm.RestorePoint{Before: "mistake"}, Mode: fsm.RewindForRecovery}
+	return svc.ReadMoment(ctx, ask, func(*fsm.Rewind) error { return nil })
+}
+
+func TestRecoveryTakesALaggingLeaderForNoGap(t *testing.T) {
+	t.Parallel()
+	n := startWithMistake(t)
+	if err := readBeforeMistake(cluster.BackupsThrough(n.Node, &leaderBehindFreeze{Node: n})); err != nil {
+		t.Error(err)
+	}
+}
+
+// rotatingNode rotates the seal key right after each opening of the archive.
+type rotatingNode struct{ *harness.Node }
+
+func (n rotatingNode) OpenArchive(ctx context.Context, access fsm.ArchiveAccess) (*archive.Archive, error) {
+	a, err := n.Node.OpenArchive(ctx, access)
+	return a, errors.Join(err, n.RotateSealKey(ctx, false), n.FlushArchive(ctx))
+}
+
+func TestFirstReplayAsksForARepeatAfterARotationOfTheSealKey(t *testing.T) {
+	t.Parallel()
+	n := startWithMistake(t)
+	svc := cluster.BackupsThrough(n.Node, rotatingNode{n})
+	_, err := svc.Undo(ctx, fsm.UndoRequest{ID: "mistake"})
+	for name, err := range map[string]error{"undo": err, "recovery": readBeforeMistake(svc)} {
+		if e, ok := errors.AsType[*fsm.Error](err); !ok || e.Code != fsm.Unavailable {
+			t.Errorf("%s: got %v, want an error that clients retry", name, err)
+		}
+		checkError(t, err, "rotated meanwhile")
 	}
 }

@@ -72,6 +72,9 @@ type Archive struct {
 	// SkipStateHashes makes cursors ignore the primary's consistency checks, each of which reads the whole state.
 	// The objects are authenticated all the same.
 	SkipStateHashes bool
+	// HoldsKey, unless it is nil, reports whether the reader's node has a seal key by now. An object with such a
+	// key is not damaged: the archive must be opened again.
+	HoldsKey func(keyring.SealID) bool
 
 	store  Store
 	shares []shamir.Share

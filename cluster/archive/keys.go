@@ -257,6 +257,9 @@ func (a *Archive) keyOf(ctx context.Context, name string, data []byte) (seal.Key
 	if key, ok := a.known(id); ok || err != nil {
 		return key, err
 	}
+	if a.HoldsKey != nil && a.HoldsKey(id) {
+		return seal.Key{}, errors.New("the seal key was rotated meanwhile: repeat the request")
+	}
 	return seal.Key{}, a.damage(name, lockedError(fmt.Errorf("its seal key is %x, so the known keys are too old, "+
 		"the object is altered, or the store has lost a file %s", id,
 		a.store.URL(fmt.Sprintf("%s/%x-key-*", keyFolder, id))), problems))

@@ -78,7 +78,10 @@ func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) 
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := r.reach(ctx, present); err != nil {
+	if err = r.awaitLeader(ctx, svc.cfg.Node, present); err == nil {
+		err = r.reach(ctx, present)
+	}
+	if err != nil {
 		r.archive.Close()
 		return nil, nil, err
 	}
@@ -92,8 +95,8 @@ func (svc *Service) startReplay(ctx context.Context, ask fsm.ArchiveRewind) (r *
 	if ask.Access.Location.IsZero() {
 		r.flushed = svc.cfg.Node.FlushArchive(ctx)
 	}
-	if r.archive, err = svc.cfg.Node.OpenArchive(ctx, ask.Access); err != nil {
-		return nil, archiveError(err)
+	if r.archive, err = svc.openArchive(ctx, ask.Access); err != nil {
+		return nil, err
 	}
 	var own fsm.ClusterIdentity
 	svc.cfg.Replica.View(func(m *fsm.Machine) { own = m.ClusterIdentity() })
@@ -222,6 +225,18 @@ func (r *replay) continueWith(m *fsm.Machine, end fsm.ArchiveMoment) error {
 func (r *replay) leadsTo(present *fsm.Frozen) bool {
 	h, id := present.Header(), r.history.ClusterIdentity()
 	return !r.ended && id.ClusterID == h.ClusterID && id.Salt == h.Salt
+}
+
+// awaitLeader lets the leader archive the entries of the state present. If it cannot, reach reports a gap.
+func (r *replay) awaitLeader(ctx context.Context, n Node, present *fsm.Frozen) (err error) {
+	if r.flushed != nil || !r.ask.Access.Location.IsZero() || r.ask.Mode == fsm.RewindExactly {
+		return nil
+	}
+	r.flushed = flushUntil(ctx, n, func() bool {
+		err = r.catchUp(ctx)
+		return err != nil || r.damaged || !r.leadsTo(present) || r.history.Index() >= present.Index()
+	})
+	return archiveError(err)
 }
 
 // reach makes the history include the state present of its own cluster. If the archive lacks some of

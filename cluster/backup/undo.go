@@ -5,18 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
-
-// undoPause is the time between two rounds of an undo.
-const undoPause = 100 * time.Millisecond
-
-// maxFlushes bounds the wait for a leader that is behind this node.
-const maxFlushes = 50
 
 // Undo copies what one request has ended from the archive into the present state. It works on any member,
 // and can be repeated after any error.
@@ -29,9 +22,9 @@ func (svc *Service) Undo(ctx context.Context, ask fsm.UndoRequest) (report fsm.U
 	if err := c.flush(); err != nil {
 		return report, archiveError(err)
 	}
-	a, err := svc.cfg.Node.OpenArchive(ctx, fsm.ArchiveAccess{})
+	a, err := svc.openArchive(ctx, fsm.ArchiveAccess{})
 	if err != nil {
-		return report, archiveError(err)
+		return report, err
 	}
 	defer a.Close()
 	a.SkipStateHashes = true // an outage lasts as long as this replay, and drills compare them
@@ -78,29 +71,19 @@ func (c *undoCluster) flush() error {
 	c.cfg.Replica.View(func(m *fsm.Machine) {
 		c.cluster, c.version, c.undone = m.ClusterIdentity(), m.StateVersion(), m.UndoneRequests()
 	})
-	return c.flushLeader()
-}
-
-func (c *undoCluster) flushLeader() error {
 	if err := c.cfg.Node.FlushArchive(c.ctx); err != nil {
 		return fsm.Errorf(fsm.Unavailable, "an undo needs all writes since its request: %v", err)
 	}
 	return nil
 }
 
-// advance leads the cursor to the replica's index, or to the end of its span. A flush covers what the leader has
-// applied, and a follower can apply an entry before its leader does. So an early end of the archive is no gap.
-func (c *undoCluster) advance() error {
-	for range maxFlushes {
-		err := c.cursor.Advance(c.ctx, archive.Target{}, archive.Hooks{})
-		if err != nil || c.cursor.SpanEnded() || c.cursor.Machine().Index() >= c.version.Index {
-			return err
-		}
-		if err := cmp.Or(c.Pause(), c.flushLeader()); err != nil {
-			return err
-		}
-	}
-	return fsm.Errorf(fsm.Unavailable, "the archive still lacks the writes after %v: repeat the undo", c.cursor.Moment())
+// advance leads the cursor to the replica's index, or to the end of its span.
+func (c *undoCluster) advance() (err error) {
+	flushed := flushUntil(c.ctx, c.cfg.Node, func() bool {
+		err = c.cursor.Advance(c.ctx, archive.Target{}, archive.Hooks{})
+		return err != nil || c.cursor.SpanEnded() || c.cursor.Machine().Index() >= c.version.Index
+	})
+	return cmp.Or(err, flushed)
 }
 
 func (c *undoCluster) CatchUp() error {
@@ -110,8 +93,6 @@ func (c *undoCluster) CatchUp() error {
 	}
 	m := c.cursor.Machine()
 	switch _, damaged := errors.AsType[*archive.DamageError](err); {
-	case errors.Is(err, archive.ErrLocked): // the replay has only the keys from its start
-		return fsm.Errorf(fsm.Unavailable, "repeat the undo if the seal key was rotated meanwhile: %v", err)
 	case damaged:
 		return fsm.BrokenLog(fmt.Sprintf("the writes since the request are unknown: %v", err))
 	case err != nil:
@@ -128,11 +109,4 @@ func (c *undoCluster) Propose(command fsm.Command) (fsm.Result, error) {
 	return c.cfg.Node.Propose(c.ctx, command)
 }
 
-func (c *undoCluster) Pause() error {
-	select {
-	case <-time.After(undoPause):
-		return nil
-	case <-c.ctx.Done():
-		return fsm.Errorf(fsm.Unavailable, "the undo has not finished in time: repeat it")
-	}
-}
+func (c *undoCluster) Pause() error { return pauseReplay(c.ctx) }
