@@ -13,9 +13,9 @@ var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: "secret_id/", Class: storage.Credential, Issued: true, IndexKey: secretIndex, SecretID: describeSecret},
 	{Prefix: "accessor/", Class: storage.Credential, Issued: true},
 	{Prefix: "barred/", Class: storage.Auxiliary},
-	{Prefix: "destroyed/", Class: storage.Revocation},
+	{Prefix: "destroyed/", Class: storage.Revocation, BarsAdoption: true},
 	{Prefix: "barred_key/", Class: storage.Auxiliary},
-	{Prefix: "deleted/", Class: storage.Revocation, Tombstone: true},
+	{Prefix: "deleted/", Class: storage.Revocation, Tombstone: true, BarsAdoption: true},
 }, StoredNames: map[string]string{
 	"bind_secret_id": "unbound", "bound_cidr_list": "secret_id_bound_cidrs", "role_id": "padded_role_id",
 }}

@@ -4,5 +4,5 @@ import "github.com/tokengrove/grove/fsm/storage"
 
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: "user/", Class: storage.Credential, Policies: true, Path: "users/"},
-	{Prefix: "deleted/", Class: storage.Revocation, Tombstone: true},
+	{Prefix: "deleted/", Class: storage.Revocation, Tombstone: true, BarsAdoption: true},
 }, StoredNames: map[string]string{"password_hash": "hash"}}

@@ -98,6 +98,9 @@ func (t *Table) Add(n Entry) {
 	}
 }
 
+// ClearEntries removes all entries, and keeps the lost ranges.
+func (t *Table) ClearEntries() { *t = Table{lostRanges: t.lostRanges} }
+
 // put appends an entry.
 func (t *Table) put(n Entry) {
 	t.number++

@@ -56,6 +56,8 @@ type Object struct {
 	// Tombstone marks what the deletion of another object leaves behind. An undo of that deletion removes
 	// the entry, or empties it if it is Kept.
 	Tombstone bool
+	// BarsAdoption marks the records of ended credentials that the old server of a migration may still accept.
+	BarsAdoption bool
 	// An undo reads these JSON fields. AccountField names an outside account whose password Grove sets.
 	// CounterField grows with every write of the entry.
 	AccountField, CounterField string

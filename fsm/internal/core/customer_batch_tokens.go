@@ -88,18 +88,9 @@ func (p *revokedPaths) OnlyJoins() (joins revokedPaths) {
 	return joins
 }
 
-// keepJoins repeats the joins since the snapshot. They get the earliest possible version, because the
-// table is sorted by version and the offboardings follow.
+// keepJoins repeats the joins since the snapshot.
 func (p *revokedPaths) keepJoins(mg *RestoreMerge) {
-	version := mg.SnapshotVersion
-	version.Index++
-	if all := p.All(); len(all) > 0 && version.Before(all[len(all)-1].Version) {
-		version = all[len(all)-1].Version
-	}
-	for _, e := range mg.Present.RevokedPaths.All() {
-		if isJoin(e) && mg.SnapshotVersion.Before(e.Version) {
-			e.Version = version
-			p.revoke(e, &mg.Restored.Meta)
-		}
-	}
+	p.keep(slices.DeleteFunc(mg.Present.RevokedPaths.All(), func(e revokedpath.Entry) bool {
+		return !isJoin(e) || !mg.SnapshotVersion.Before(e.Version)
+	}), &mg.Restored.Meta)
 }

@@ -110,7 +110,7 @@ func (a *IdentityArea) Merge(mg *RestoreMerge) {
 		mg.Kept.Add(changeOfDisabledEntity, RestoreKeeps, name)
 	}
 	if a.Meta.Supports(CreatorVersion) {
-		mg.keepOffboardings(stamp)
+		mg.KeepOffboardings(stamp)
 	}
 	if !mg.Preview {
 		a.Store.KeepRetired(present)

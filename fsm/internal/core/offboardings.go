@@ -47,17 +47,18 @@ func (m *Machine) OffboardedSince(l token.Login, v revokedpath.Version) bool {
 // changeOfOffboarding is the kind of the offboardings in the report of a restore.
 const changeOfOffboarding = "offboarding"
 
-// keepOffboardings repeats the offboardings since the snapshot. An entity that was also deleted
+// KeepOffboardings repeats the offboardings since the snapshot. An entity that was also deleted
 // returns disabled.
-func (mg *RestoreMerge) keepOffboardings(stamp identity.Stamp) {
+func (mg *RestoreMerge) KeepOffboardings(stamp identity.Stamp) {
 	m, offboarded := mg.Restored, map[string]bool{}
+	var entries []revokedpath.Entry
 	for _, entry := range mg.Present.RevokedPaths.All() {
 		id, ofEntity := strings.CutPrefix(entry.Prefix, ownerPrefix)
 		if !ofEntity || !mg.SnapshotVersion.Before(entry.Version) {
 			continue
 		}
 		offboarded[id] = true
-		m.RevokedPaths.revoke(entry, &m.Meta)
+		entries = append(entries, entry)
 		e, stored := m.Identities().OfToken(id)
 		if !stored {
 			continue
@@ -68,6 +69,7 @@ func (mg *RestoreMerge) keepOffboardings(stamp identity.Stamp) {
 		}
 	}
 	if len(offboarded) > 0 {
+		m.RevokedPaths.keep(entries, &m.Meta)
 		m.Tokens.revokeOwnedBy(offboarded)
 		m.Dedup.Answers.DropAllUsedUp() // their stored answers may contain secrets of these entities
 	}

@@ -1,6 +1,10 @@
 package core
 
-import "github.com/tokengrove/grove/fsm/revokedpath"
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/revokedpath"
+)
 
 // revokedPaths holds the source paths whose batch tokens are revoked. A copy is immutable.
 type revokedPaths struct{ revokedpath.Table }
@@ -11,6 +15,19 @@ func (p *revokedPaths) revoke(e revokedpath.Entry, md *Metadata) {
 		p.MergeLargestMount()
 	}
 	p.Add(e)
+}
+
+// keep adds entries of another state with their own versions, which the next restore compares with its snapshot.
+func (p *revokedPaths) keep(entries []revokedpath.Entry, md *Metadata) {
+	if len(entries) == 0 {
+		return
+	}
+	entries = append(p.All(), entries...)
+	slices.SortStableFunc(entries, func(a, b revokedpath.Entry) int { return a.Version.Compare(b.Version) })
+	p.ClearEntries()
+	for _, e := range entries {
+		p.revoke(e, md)
+	}
 }
 
 func (p *revokedPaths) Check(m *Machine) error { return p.Table.Check(m.StateVersion()) }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/revokedpath"
@@ -183,6 +184,8 @@ func (rw *Rewind) Continue(m *core.Machine, demoted bool) (gap, ok bool) {
 	rw.followHistory()
 	if gap {
 		keepRenewals(rw.Past, m, h.Meta.At+1)
+		lost := core.RestoreMerge{Restored: rw.Past, Present: m, SnapshotVersion: h.StateVersion()}
+		rw.ChangeIdentities(func(_ *identity.Store, stamp identity.Stamp) { lost.KeepOffboardings(stamp) })
 	} else {
 		rw.noteDroppedRenewals()
 	}

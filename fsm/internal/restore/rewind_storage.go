@@ -51,7 +51,7 @@ func (rw *Rewind) KeepWrites(t *core.Transact, before storage.Store, isLogin boo
 			ordered.At(rw.momentStorage, mt.UUID).Find(w.Key).Version != 0 {
 			effect |= recreatesEntry
 		}
-		if k := classifyWrite(&mt, layout.Find(w.Key).Class, effect); k != "" {
+		if k := classifyWrite(&mt, layout.Find(w.Key), effect); k != "" {
 			kind, key = k, w.Key
 		}
 	}
@@ -114,7 +114,8 @@ func (rw *Rewind) writesForCopy(l storage.Layout, s storage.Store, all []core.Wr
 }
 
 // classifyWrite returns the kind of a write that must hold, and "" for any other.
-func classifyWrite(mt *mount.Mount, class storage.Class, effect storageEffect) LaterChangeKind {
+func classifyWrite(mt *mount.Mount, o storage.Object, effect storageEffect) LaterChangeKind {
+	class := o.Class
 	editsHold := class == storage.Credential || mt.Auth()
 	deletionsHold := class == storage.Definition || editsHold
 	switch {
@@ -122,6 +123,8 @@ func classifyWrite(mt *mount.Mount, class storage.Class, effect storageEffect) L
 		return LaterUse
 	case effect&createsEntry != 0 && class == storage.Revocation:
 		return LaterRevocation
+	case effect == deletesEntry && o.BarsAdoption:
+		return "" // this gives access, so it holds only with a write of its object
 	case effect == deletesEntry && (deletionsHold || class == storage.Kept):
 		return LaterDeletion
 	case effect == changesEntry && editsHold, effect&recreatesEntry != 0 && deletionsHold:

@@ -8,8 +8,10 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -25,6 +27,31 @@ func cutOff(m *core.Machine, mt mount.Mount, _ string) {
 	if mt.Auth() && holdsAdoption(m) {
 		Of(m).put(Adoption{Accessor: cutoffKey(mt.Type, mt.Path), Deadline: m.Meta.At})
 	}
+}
+
+// cutOffRemovedMounts replaces the bars that a restore to a moment removes together with their login method. A
+// method without bars needs no cutoff, so its migration can start again.
+func cutOffRemovedMounts(rw *restore.Part) {
+	if !holdsAdoption(rw.Past) {
+		return
+	}
+	present, restored := &rw.History.Mounts, rw.Past.Mounts.UUIDs()
+	for _, mt := range ordered.All(present.Enabled) {
+		if mt.Auth() && !restored[mt.UUID] &&
+			hasBars(core.LayoutOf(rw.Past.Mounts.Layouts, &mt), ordered.At(present.Stores, mt.UUID)) {
+			cutOff(rw.Past, mt, "")
+			rw.Changes.Add("adoption_at_mount", core.RestoreRemoves, mt.Path)
+		}
+	}
+}
+
+func hasBars(l storage.Layout, s storage.Store) (found bool) {
+	for _, o := range l.Objects {
+		if o.BarsAdoption {
+			s.Walk(o.Prefix, func(string, storage.Entry) bool { found = true; return false })
+		}
+	}
+	return found
 }
 
 // MountEnded returns the last time at which a login method of that type has left the path, 0 if

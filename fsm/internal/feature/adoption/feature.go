@@ -2,7 +2,10 @@
 // this cluster, or that a revocation covers, is never adopted afterwards.
 package adoption
 
-import "github.com/tokengrove/grove/fsm/internal/core"
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+)
 
 // The kinds of the commands; see core.Kind.
 const (
@@ -23,5 +26,6 @@ var Feature = core.Feature{
 		h.RevokingUnknown.Add(oweUnknown)
 		h.RevokingMatches.Add(barMatching)
 		h.MountLeft.Add(cutOff)
+		h.MomentMerged.Add(restore.With(cutOffRemovedMounts))
 	},
 }

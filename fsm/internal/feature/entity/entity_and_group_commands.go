@@ -97,9 +97,10 @@ func (c *DeleteEntities) Apply(m *core.Machine, _ *core.ApplyContext) core.Resul
 }
 
 func (c *DeleteEntities) GoingBack(m *core.Machine) core.Outcome {
-	var deleted []string // with the merged ones
+	var deleted []deletedEntity
 	for _, id := range c.IDs[:min(len(c.IDs), identity.MaxBatch)] {
-		deleted = append(deleted, m.Identities().AllIDs(id.String())...)
+		e, _ := m.Identities().Entity(id)
+		deleted = append(deleted, deletedEntity{id, m.Identities().AllIDs(id.String()), e.Disabled})
 	}
 	return restore.Keep(core.RemovalsHold, func(rw *rewind) { rw.keepEntityDeletions(deleted, c.Name) })
 }

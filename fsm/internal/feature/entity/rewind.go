@@ -68,12 +68,38 @@ func (rw *rewind) lostEntity(name string) (identity.Entity, bool) {
 	return e, stored && !survives
 }
 
+// deletedEntity describes an entity of the history just before its deletion.
+type deletedEntity struct {
+	id       identity.ID
+	allIDs   []string // with the merged ones
+	disabled bool
+}
+
+// keepDisablingOf lets a disabling that holds outlast the deletion of its entity. An entity that the copy loses
+// or lacks leaves an offboarding, because a later restore of a snapshot would otherwise bring it back enabled.
+func (rw *rewind) keepDisablingOf(d deletedEntity) {
+	if holds, noted := ordered.Get(rw.disabled, string(d.id[:])); !holds && (noted || !d.disabled) {
+		return
+	}
+	for _, text := range d.allIDs {
+		if e, stored := rw.Past.Identities().OfToken(text); stored && rw.Step.Undone {
+			rw.disabled = ordered.Put(rw.disabled, string(e.ID[:]), true, 0)
+		} else if id, ok := identity.ParseID(text); ok {
+			rw.Past.RecordOffboarding(id, &e)
+		}
+	}
+}
+
 // keepEntityDeletions deletes the entities of the step from the copy. name may be "".
-func (rw *rewind) keepEntityDeletions(deleted []string, name string) {
+func (rw *rewind) keepEntityDeletions(entities []deletedEntity, name string) {
 	var ids []identity.ID
-	var names []string
+	var names, deleted []string
 	if e, lost := rw.lostEntity(name); lost {
-		deleted = append(deleted, e.ID.String())
+		entities = append(entities, deletedEntity{id: e.ID, allIDs: []string{e.ID.String()}})
+	}
+	for _, d := range entities {
+		rw.keepDisablingOf(d)
+		deleted = append(deleted, d.allIDs...)
 	}
 	for _, id := range deleted {
 		if e, stored := rw.Past.Identities().OfToken(id); stored && e.ID.String() == id && !slices.Contains(ids, e.ID) {

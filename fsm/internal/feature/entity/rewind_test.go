@@ -32,3 +32,46 @@ func TestRewindKeepsAnEntityDisabled(t *testing.T) {
 		})
 	}
 }
+
+func TestSnapshotAfterARewindKeepsADeletedEntityDisabled(t *testing.T) {
+	for name, tc := range map[string]struct {
+		younger, enabled, gap bool
+		undo                  []string
+		wantAlive             bool
+	}{
+		"entity of the moment":            {},
+		"younger entity":                  {younger: true},
+		"younger entity, deletion undone": {younger: true, undo: []string{"delete"}},
+		"enabling undone":                 {enabled: true, undo: []string{"enable"}},
+		"in a gap":                        {gap: true},
+		"enabled again":                   {enabled: true, wantAlive: true},
+		"disabling undone":                {undo: []string{"disable"}, wantAlive: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := fsmtest.NewRightsFixture(t)
+			h, id := b.LogIn(b.Mount, "bob")
+			rw := b.MarkMoment(restore.RewindConfig{Undo: tc.undo})
+			if tc.younger {
+				h, id = b.LogIn(b.Mount, "eve")
+			}
+			saved := b.Clone()
+			if tc.gap {
+				b.SnapshotAndRestore()
+			}
+			b.MustApply(b.ForRequest("disable", &entity.PutEntity{Change: identity.EntityChange{ID: id, Disabled: new(true)}}))
+			if tc.enabled {
+				b.MustApply(b.ForRequest("enable", &entity.PutEntity{Change: identity.EntityChange{ID: id, Disabled: new(false)}}))
+			}
+			b.MustApply(b.ForRequest("delete", &entity.DeleteEntities{IDs: []identity.ID{id}}))
+			if tc.gap {
+				rw.Continue(b.M, false)
+			}
+			b.Rewind(rw)
+			b.Restore(saved, 10)
+			b.WantAlive(tc.wantAlive, h)
+			if e, _ := b.M.Identities().Entity(id); e.Disabled == tc.wantAlive {
+				t.Errorf("got disabled %v, want the opposite", e.Disabled)
+			}
+		})
+	}
+}
