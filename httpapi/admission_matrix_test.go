@@ -34,6 +34,9 @@ batch, dead parent   | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A -
 used up              | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
 replaced key         | token   | 403 - A n  | 401 - A n  | 403 - A n | 403 - A - | =        | =
 wrong address        | address | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+bound                | -       | =          | =          | =         | =         | =        | =
+bound, other key     | binding | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+batch, bound, no key | binding | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 entity disabled      | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 entity deleted       | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 locked               | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
@@ -66,6 +69,9 @@ batch, dead parent   | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 400 - - 
 used up              | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | =          | 403 - - - | no - - -   | no - - -  | 400 - - - | 404 - - -
 replaced key         | 401 - A n | 401 - A n | 401 - A n | 403 - A n  | 403 - A n  | 403 - - - | no - - -   | =         | 400 - - - | =
 wrong address        | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | =         | =         | =
+bound                | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
+bound, other key     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | =         | =
+batch, bound, no key | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | =         | .
 entity disabled      | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 entity deleted       | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 locked               | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
@@ -245,7 +251,7 @@ func TestOrderOfGates(t *testing.T) {
 	for gate := range request.Gates {
 		names = append(names, gate.String())
 	}
-	if got, want := strings.Join(names, " "), "token wrapping address entity lock policy rate budget"; got != want {
+	if got, want := strings.Join(names, " "), "token wrapping address binding audience entity lock policy rate budget"; got != want {
 		t.Fatalf("the gates are %q, want %q", got, want)
 	}
 	// Each further defect is one that an earlier gate refuses.

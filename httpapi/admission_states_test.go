@@ -39,6 +39,7 @@ import (
 type tokenState struct {
 	fields obj // of the token's creation
 	enter  func(s *matrixServer)
+	bound  bool // the client has a certificate, to which the token is bound
 }
 
 var batchFields = obj{"type": "batch", "num_uses": 0, "budget_requests": nil}
@@ -46,21 +47,24 @@ var batchFields = obj{"type": "batch", "num_uses": 0, "budget_requests": nil}
 // tokenStates holds the rows. Unless fields say otherwise, the token may do everything, has uses and
 // a budget, is bound to a network, and is the child of a person's token.
 var tokenStates = map[string]tokenState{
-	"valid":              {},
-	"previous key":       {enter: func(s *matrixServer) { s.rotate("1h") }},
-	"batch":              {fields: batchFields},
-	"missing":            {enter: func(s *matrixServer) { s.token = "" }},
-	"unknown":            {enter: func(s *matrixServer) { s.token = "hvs.unknown" }},
-	"expired":            {enter: func(s *matrixServer) { s.Clock = s.Clock.Add(31 * time.Second) }},
-	"revoked":            {enter: func(s *matrixServer) { s.revoke(s.token) }},
-	"parent revoked":     {enter: func(s *matrixServer) { s.revoke(s.parent) }},
-	"batch, dead parent": {fields: batchFields, enter: func(s *matrixServer) { s.revoke(s.parent) }},
-	"used up":            {fields: obj{"num_uses": 2}}, // see earlierRequests
-	"replaced key":       {enter: func(s *matrixServer) { s.rotate("0s") }},
-	"wrong address":      {enter: func(s *matrixServer) { s.Remote = "198.51.100.7:1" }},
-	"entity disabled":    {enter: func(s *matrixServer) { s.Post(rootID, s.entityPath, obj{"disabled": true}).Want(204) }},
-	"entity deleted":     {enter: func(s *matrixServer) { s.Delete(rootID, s.entityPath).Want(204) }},
-	"locked":             {enter: func(s *matrixServer) { s.LockTeam().Want(200) }},
+	"valid":                {},
+	"previous key":         {enter: func(s *matrixServer) { s.rotate("1h") }},
+	"batch":                {fields: batchFields},
+	"missing":              {enter: func(s *matrixServer) { s.token = "" }},
+	"unknown":              {enter: func(s *matrixServer) { s.token = "hvs.unknown" }},
+	"expired":              {enter: func(s *matrixServer) { s.Clock = s.Clock.Add(31 * time.Second) }},
+	"revoked":              {enter: func(s *matrixServer) { s.revoke(s.token) }},
+	"parent revoked":       {enter: func(s *matrixServer) { s.revoke(s.parent) }},
+	"batch, dead parent":   {fields: batchFields, enter: func(s *matrixServer) { s.revoke(s.parent) }},
+	"used up":              {fields: obj{"num_uses": 2}}, // see earlierRequests
+	"replaced key":         {enter: func(s *matrixServer) { s.rotate("0s") }},
+	"wrong address":        {enter: func(s *matrixServer) { s.Remote = "198.51.100.7:1" }},
+	"bound":                {bound: true},
+	"bound, other key":     {bound: true, enter: func(s *matrixServer) { s.TLS = newClientTLS(s.T) }},
+	"batch, bound, no key": {bound: true, fields: batchFields, enter: func(s *matrixServer) { s.TLS = nil }},
+	"entity disabled":      {enter: func(s *matrixServer) { s.Post(rootID, s.entityPath, obj{"disabled": true}).Want(204) }},
+	"entity deleted":       {enter: func(s *matrixServer) { s.Delete(rootID, s.entityPath).Want(204) }},
+	"locked":               {enter: func(s *matrixServer) { s.LockTeam().Want(200) }},
 	"locked by holder": {enter: func(s *matrixServer) {
 		s.Post(s.parent, "sys/grove/own/locks/a", obj{"accessor": s.accessor}).Want(200)
 	}},
@@ -120,6 +124,9 @@ func newMatrixServer(t *testing.T, state string) *matrixServer {
 	s.Post(rootID, "sys/grove/gateways/envoy", obj{"preset": "envoy", "trusted_addresses": "192.0.2.1,198.51.100.7"}).Want(204)
 	s.Post(rootID, "identity/oidc/key/k", obj{"algorithm": "EdDSA", "allowed_client_ids": "*"}).Want(204)
 	s.Post(rootID, "identity/oidc/role/r", obj{"key": "k"}).Want(204)
+	if tokenStates[state].bound {
+		s.TLS = newClientTLS(t)
+	}
 	s.createToken(tokenStates[state].fields)
 	s.Post(rootID, "sys/quotas/config", obj{
 		"enable_rate_limit_audit_logging": true, "enable_rate_limit_response_headers": true, "rate_limit_exempt_paths": "nothing",
@@ -149,6 +156,7 @@ func (s *matrixServer) createToken(fields obj) {
 	s.parent, s.entityPath = person.Text("auth.client_token"), "identity/entity/id/"+person.Text("auth.entity_id")
 	body := apitest.Merged(obj{
 		"ttl": "30s", "num_uses": 9, "budget_requests": 9, "no_default_policy": true, "meta": obj{"team": "a"},
+		"bind_certificate": s.TLS != nil,
 	}, fields)
 	maps.DeleteFunc(body, func(_ string, v any) bool { return v == nil })
 	made := s.Post(s.parent, "auth/token/create", body).Want(200)
@@ -386,7 +394,7 @@ var otherEntrances = map[string]func(s *matrixServer) observation{
 	"page": func(s *matrixServer) observation {
 		return withStatus(s.observe(func() *apitest.Response {
 			r := httptest.NewRequest("GET", "/ui/", nil)
-			r.RemoteAddr = s.Remote
+			r.RemoteAddr, r.TLS = s.Remote, s.TLS
 			if err := s.Handler.(httpapi.Handler).CheckToken(r, s.token); err != nil {
 				return &apitest.Response{Status: apierror.From(err).Status}
 			}

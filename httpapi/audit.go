@@ -233,6 +233,7 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL),
 		c.Type.String()
 	out.Origin, out.Creators = rq.Origins().Caller(), strings.Fields(c.Login.Creators)
+	out.SetConstraints(c.Constraints)
 	out.SetOwner(rq.Node.Owner(c.Login.Owner()).Brief())
 	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits),
 		rq.Auth.Decision.RefusedByLimits && !allowed
@@ -342,6 +343,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 	if rs.Auth != nil && rs.Auth.MFARequirement == nil {
 		out.Auth = auditIssuedToken(rs.Auth)
 		out.Auth.Limits = auditedLimits(rq.Node, rs.Auth.Limits)
+		out.Auth.SetConstraints(rs.Auth.Constraints)
 		out.Auth.SetOwner(rq.Node.Owner(rs.Auth.EntityID).Brief())
 	}
 	return out

@@ -82,7 +82,7 @@
 //	decode    method, path, headers, body; a large body passes the gates first
 //	slot      the only thing that a request holds before the gates
 //	repeat    a stored response for its Idempotency-Key ends the request
-//	gates     token, wrapping, address, entity, lock, policy, rate, budget
+//	gates     token, wrapping, address, binding, audience, entity, lock, policy, rate, budget
 //	turns     a log index, a slot for a large list, a turn for costly work
 //	audit     the request record
 //	wait      Operation.Await

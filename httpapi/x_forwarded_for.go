@@ -7,10 +7,13 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 const forwardedFor = "X-Forwarded-For"
@@ -27,6 +30,8 @@ type Proxies struct {
 	// that have it but do not come from a trusted proxy. If such a request is accepted, its client
 	// is the peer of the connection.
 	RejectNotPresent, RejectNotAuthorized bool
+	// CertificateHeader carries the certificate of the client, for bound tokens. It may be "".
+	CertificateHeader string
 }
 
 // Validate checks the configuration.
@@ -58,6 +63,7 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 		if fromGateway {
 			r = gatewayapi.WithPeer(r)
 		}
+		r = p.forwardCertificate(r)
 		f := p.identify(r)
 		if f != nil && (fromGateway || f == errNotForwarded && r.URL.Path == "/v1/sys/health") {
 			r.Header.Del(forwardedFor)
@@ -73,6 +79,24 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 		// A write error only means that the client has disconnected.
 		json.NewEncoder(w).Encode(map[string][]string{"errors": f.Messages})
 	})
+}
+
+// forwardCertificate gives a forwarded request the certificate in the header, or none. The proxy's own
+// certificate must not count, because all its clients would share that key.
+func (p *Proxies) forwardCertificate(r *http.Request) *http.Request {
+	if p.CertificateHeader == "" && r.Header.Get(forwardedFor) == "" || !p.Include(r.RemoteAddr) {
+		return r
+	}
+	values := r.Header.Values(p.CertificateHeader)
+	parse := func() token.Binding {
+		if len(values) == 1 { // a second one may come from the client
+			if c, err := request.ParseCertificate(values[0]); err == nil {
+				return request.BindingTo(c)
+			}
+		}
+		return token.Binding{}
+	}
+	return r.WithContext(request.WithCertificate(r.Context(), request.CertificateFunc(sync.OnceValue(parse))))
 }
 
 // identify sets r.RemoteAddr to the client's address, or returns the reason to refuse r.

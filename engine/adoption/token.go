@@ -41,8 +41,11 @@ type Token struct {
 	TTL              int64             `json:"ttl"`
 
 	// Only another Grove has these restrictions.
-	Budget *struct{} `json:"budget"`
-	Limits Limits    `json:"limits"`
+	Budget   *struct{} `json:"budget"`
+	Limits   Limits    `json:"limits"`
+	Binding  *struct{} `json:"binding"`
+	Audience []string  `json:"audience"`
+	Actors   []string  `json:"actors"`
 
 	// Deadline is ExpireTime by the local clock, 0 if the token never expires.
 	Deadline token.Instant `json:"-"`
@@ -99,6 +102,8 @@ func (t *Token) Command(h token.Hash) (*fsm.AdoptToken, error) {
 		return nil, errors.New("the token is locked at the old server")
 	case t.Budget != nil || t.Limits.Addresses || t.Limits.MaxDepth != nil || len(t.Limits.Rules) > 0:
 		return nil, errors.New("tokens with a budget or with limits are not adopted")
+	case t.Binding != nil || len(t.Audience)+len(t.Actors) > 0:
+		return nil, errors.New("tokens with a binding, an audience or actors are not adopted")
 	case t.entityInactive:
 		return nil, errors.New("the entity of the token is disabled or deleted at the old server")
 	}

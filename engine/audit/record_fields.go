@@ -20,6 +20,9 @@ type Entry struct {
 // Auth describes the token of a request or, in a response, the token that was issued.
 type Auth struct {
 	Accessor         string            `json:"accessor,omitempty"`
+	Actors           []string          `json:"actors,omitempty"`
+	Audience         []string          `json:"audience,omitempty"`
+	Binding          *Binding          `json:"binding,omitempty"`
 	Budget           string            `json:"budget,omitempty"` // ID of the nearest token budget
 	ClientToken      string            `json:"client_token,omitempty"`
 	Creators         []string          `json:"creators,omitempty"` // the other entities for which the token counts

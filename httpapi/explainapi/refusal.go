@@ -72,8 +72,8 @@ func (q *question) firstRefusal() *Refusal {
 	}
 }
 
-// admission returns the terms on which the request would pass the gates. The address from which it
-// would come is unknown.
+// admission returns the terms on which the request would pass the gates. The address and the
+// certificate of its client are unknown.
 func (q *question) admission() request.Admission {
 	asked := q.asked
 	if q.ignoresToken() {
@@ -87,7 +87,7 @@ func (q *question) admission() request.Admission {
 	asked.State.BarrierPassed = true // the pipeline would pass one before it refuses
 	a := asked.Gatekeeper().CallerAdmission(q.route)
 	a.Permission, a.Rate = q, q
-	a.Waived |= request.SetOf(request.AddressGate)
+	a.Waived |= request.SetOf(request.AddressGate, request.BindingGate)
 	return a
 }
 

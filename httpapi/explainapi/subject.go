@@ -49,13 +49,21 @@ func findSubject(rq *request.Context) (*subject, error) {
 		}
 	}
 	warnOfWithheldPolicies(rq, &s.policies)
-	s.warnOfAddresses(rq)
+	s.warnOfUntestedGates(rq)
 	return s, nil
 }
 
-func (s *subject) warnOfAddresses(rq *request.Context) {
+// warnOfUntestedGates names the conditions that an explanation assumes to hold.
+func (s *subject) warnOfUntestedGates(rq *request.Context) {
 	if cidrs := s.Record.BoundCIDRs; len(cidrs) > 0 {
 		rq.Warn("the token works only from %s", strings.Join(cidrs, ", "))
+	}
+	c := s.Record.Constraints.Unpack()
+	if !c.Binding.IsZero() {
+		rq.Warn("the token works only with a client certificate whose public key has the SHA-256 %s", c.Binding.Key)
+	}
+	if len(c.Audience) > 0 {
+		rq.Warn("other services accept the token only for the audience %s", strings.Join(c.Audience, ", "))
 	}
 }
 

@@ -190,7 +190,7 @@ func (q *question) answerHolder() *HolderAnswer {
 			"or has not reported them: log in again")
 	}
 	if d.limits {
-		q.subject.warnOfAddresses(q.rq)
+		q.subject.warnOfUntestedGates(q.rq)
 	}
 	return h
 }

@@ -495,7 +495,7 @@ var definitions = [numberOfIDs]Definition{
 	GateRefusals: {
 		Name: "grove_gate_refusals_total", Type: Counter, Labels: []string{"gate"},
 		Help:    "Requests to this node that a gate of the admission has refused.",
-		Details: "The gates are token, wrapping, address, entity, lock, policy, rate and budget.",
+		Details: "The gates are token, wrapping, address, binding, audience, entity, lock, policy, rate and budget.",
 	},
 	RateQuotaRefusals: {
 		Name: "grove_rate_quota_refusals_total", Type: Counter, Labels: []string{"quota"},

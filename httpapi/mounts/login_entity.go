@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/tokengrove/grove/engine"
@@ -44,13 +45,16 @@ var errClaimOutdated = errors.New("the entity of the login has changed")
 // claimAndIssue makes one attempt to issue the token. A batch token may need no log entry, so its
 // entity must be read after a read barrier. So must the origin of a client certificate.
 func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error) {
-	if !rq.State.BarrierPassed && (isBatchLogin(rq, l) || mayNeedPasscodes(rq) || len(l.Chain) > 0) {
+	// The first step of MFA would spend the credentials. The refusal shows that they are right, so it
+	// needs the current lockouts.
+	_, errBinding := loginBinding(rq, l)
+	if !rq.State.BarrierPassed && (isBatchLogin(rq, l) || mayNeedPasscodes(rq) || len(l.Chain) > 0 || errBinding != nil) {
 		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}
 	}
 	claim, err := claimEntity(rq, l)
-	switch {
+	switch err = cmp.Or(err, errBinding); {
 	case errors.Is(err, request.ErrEntityDisabled) && !rq.State.BarrierPassed:
 		return nil, errClaimOutdated
 	case err != nil && l.CountedAs != "" && enginecall.LockedOut(rq, l.CountedAs):

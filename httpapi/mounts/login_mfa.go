@@ -140,6 +140,9 @@ func completeLogin(rq *request.Context, requestID string, codes passcode.Codes) 
 		return nil, err
 	}
 	p.describeForAudit(rq, nil)
+	if _, err := loginBinding(rq, &p.Login); err != nil { // before a passcode is spent
+		return nil, err
+	}
 	if p.Login.InDirectory && !p.Login.NotRenewable {
 		if err := p.checkDirectory(rq); err != nil {
 			return nil, err

@@ -124,13 +124,11 @@ func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, e
 	if err := checkLoginToken(&rec); err != nil {
 		return rec, err
 	}
-	if l.BindCertificate {
-		binding, err := request.RequireCertificate(rq)
-		if err != nil {
-			return rec, err
-		}
-		rec.Constraints = token.Constraints{Binding: binding}.Pack()
+	binding, err := loginBinding(rq, l)
+	if err != nil {
+		return rec, err
 	}
+	rec.Constraints = token.Constraints{Binding: binding}.Pack()
 	at := &rq.Mount.Request.Mount
 	g, ok := fsm.TTLRules{
 		TTL: l.TTL, Period: l.Period, ExplicitMax: l.ExplicitMax, Default: at.DefaultTTL,
@@ -142,6 +140,14 @@ func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, e
 	rq.WarnCapped(g.Asked, g.Max, g.PeriodCapped)
 	rec.TTL = g.TTL
 	return rec, nil
+}
+
+// loginBinding returns the binding that the role of a login asks for, or zero.
+func loginBinding(rq *request.Context, l *engine.Login) (token.Binding, error) {
+	if !l.BindCertificate {
+		return token.Binding{}, nil
+	}
+	return request.RequireCertificate(rq)
 }
 
 // checkLoginToken refuses a token that an auth method must not issue.

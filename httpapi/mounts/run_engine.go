@@ -16,6 +16,9 @@ import (
 
 // runEngine runs an engine's handler and commits its result.
 func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Response, error) {
+	if rq.Fields.Boolean(engine.BindCertificateField) && request.ConstraintsFeature.Missing(rq.Node) {
+		return nil, request.ConstraintsFeature.Refusal() // an older node would issue unbound tokens
+	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
 	defer cancel()
 	call := enginecall.Request(rq)

@@ -2,13 +2,16 @@ package request
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -29,6 +32,11 @@ type PresentedCertificate token.Binding
 
 func (c PresentedCertificate) Presented() token.Binding { return token.Binding(c) }
 
+// CertificateFunc is a CertificateSource that computes the certificate on demand.
+type CertificateFunc func() token.Binding
+
+func (f CertificateFunc) Presented() token.Binding { return f() }
+
 type requestCertificate http.Request
 
 func (r *requestCertificate) Presented() token.Binding { return ClientCertificate((*http.Request)(r)) }
@@ -47,10 +55,25 @@ func ClientCertificate(r *http.Request) token.Binding {
 	if source, ok := r.Context().Value(certificateKey{}).(CertificateSource); ok {
 		return source.Presented()
 	}
-	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+	return peerCertificate(r.TLS)
+}
+
+// ConnectionContext is an http.Server.ConnContext that hashes the certificate of a connection at most once.
+func ConnectionContext(ctx context.Context, c net.Conn) context.Context {
+	secured, ok := c.(*tls.Conn)
+	if !ok {
+		return ctx
+	}
+	return WithCertificate(ctx, CertificateFunc(sync.OnceValue(func() token.Binding {
+		return peerCertificate(new(secured.ConnectionState()))
+	})))
+}
+
+func peerCertificate(state *tls.ConnectionState) token.Binding {
+	if state == nil || len(state.PeerCertificates) == 0 {
 		return token.Binding{}
 	}
-	return BindingTo(r.TLS.PeerCertificates[0])
+	return BindingTo(state.PeerCertificates[0])
 }
 
 // BindingTo returns the binding to a certificate.

@@ -99,6 +99,9 @@ func (im *keyImport) draftTemplate() error {
 	case !ro.Orphan:
 		return apierror.BadRequest("the role %s needs orphan=true: "+
 			"otherwise all imported keys would end with your token", name)
+	case ro.TokenBindCertificate:
+		return apierror.BadRequest("the role %s has token_bind_certificate, which would bind all imported keys "+
+			"to your certificate: use another role", name)
 	case len(ro.AllowedPolicies) == 0 && len(rq.Fields.Strings("policies")) == 0:
 		return apierror.BadRequest("the role %s has no allowed_policies, so name the policies of the keys: "+
 			"otherwise they would get yours", name)

@@ -25,8 +25,10 @@ func TestClusterGuide(t *testing.T) {
 	p.RunScript("until grove status -health -ca-cert=ca.crt -address=https://" + network + "1:8200; do sleep 0.1; done\n")
 	p.Follow()
 
-	certificates := c.OpenPage("docs/login/cert.md")
-	certificates.Env = append(certificates.Env,
-		"VAULT_ADDR="+p.Variable("VAULT_ADDR"), "VAULT_TOKEN="+p.Variable("VAULT_TOKEN"), "VAULT_CACERT="+filepath.Join(p.Dir, "ca.crt"))
-	certificates.Follow()
+	for _, name := range []string{"docs/login/cert.md", "docs/bound-tokens.md"} { // they need TLS
+		certificates := c.OpenPage(name)
+		certificates.Env = append(certificates.Env,
+			"VAULT_ADDR="+p.Variable("VAULT_ADDR"), "VAULT_TOKEN="+p.Variable("VAULT_TOKEN"), "VAULT_CACERT="+filepath.Join(p.Dir, "ca.crt"))
+		certificates.Follow()
+	}
 }

@@ -57,6 +57,7 @@ var experiments = []experiment{
 	{"locks", performancePage, measureLocks},
 	{"incident", performancePage, measureIncident},
 	{"delegation", performancePage, measureDelegation},
+	{"binding", performancePage, measureBinding},
 	{"budgets", performancePage, measureBudgets},
 	{"identities", performancePage, measureIdentities},
 	{"audit-report", performancePage, measureAuditReport},

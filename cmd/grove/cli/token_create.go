@@ -23,6 +23,7 @@ type createFlags struct {
 	uses, count        int
 	budget             *budgetFlags
 	narrow             *narrowFlags
+	constraints        *constraintFlags
 	changed            func(flag string) bool
 }
 
@@ -52,6 +53,7 @@ func newTokenCreate(env *process.Env) *cobra.Command {
 	fl.IntVar(&f.count, "count", 1, "create this many tokens with the same properties, and print one in each line")
 	f.budget = addBudgetFlags(fl, "budget-")
 	f.narrow = addNarrowFlags(fl)
+	f.constraints = addConstraintFlags(fl)
 	f.changed = fl.Changed
 	return c
 }
@@ -85,6 +87,9 @@ func (f *createFlags) body() (map[string]any, error) {
 	body := map[string]any{}
 	f.budget.addTo(body)
 	f.narrow.addTo(body)
+	if err := f.constraints.addTo(body); err != nil {
+		return nil, err
+	}
 	for field, v := range f.texts {
 		if *v != "" {
 			body[field] = *v

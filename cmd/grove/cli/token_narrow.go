@@ -41,7 +41,8 @@ func (f *narrowFlags) addTo(body map[string]any) {
 	}
 }
 
-var ignoredNarrowing = regexp.MustCompile(`unrecognized parameters: \[[^]]*\b(allow|deny|bound_cidrs|max_depth)\b`)
+var ignoredNarrowing = regexp.MustCompile(
+	`unrecognized parameters: \[[^]]*\b(allow|deny|bound_cidrs|max_depth|bind_certificate|bound_certificate|audience)\b`)
 
 // refuseIgnoredNarrowing withholds a new token if the server has ignored its limits, as releases
 // before 0.5.0 do.

@@ -10,7 +10,7 @@ var (
 	// descriptiveFields only describe a role or a configuration.
 	descriptiveFields = []string{"name", "key", "status", "token_reviewer_jwt_set"}
 	// omittedFields are those that Vault shows only while they have a value.
-	omittedFields = []string{"token_bound_cidrs", "token_num_uses", "audience", "value"}
+	omittedFields = []string{"token_bound_cidrs", "token_bind_certificate", "token_num_uses", "audience", "value"}
 	// deprecatedFields have a twin with the prefix token_, which they also set.
 	deprecatedFields = []string{"policies", "ttl", "max_ttl", "explicit_max_ttl", "period", "bound_cidrs", "num_uses"}
 )

@@ -38,6 +38,7 @@ func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 		"x_forwarded_for_authorized_addrs": &l.Proxies.Addresses, "x_forwarded_for_hop_skips": &l.Proxies.HopSkips,
 		"x_forwarded_for_reject_not_present":       &l.Proxies.RejectNotPresent,
 		"x_forwarded_for_reject_not_authorized":    &l.Proxies.RejectNotAuthorized,
+		"x_forwarded_for_client_cert_header":       &l.Proxies.CertificateHeader,
 		"proxy_protocol_behavior":                  &l.ProxyProtocol.Behavior,
 		"proxy_protocol_authorized_addrs":          &l.ProxyProtocol.Authorized,
 		"max_request_size":                         &l.Requests.MaxBody,

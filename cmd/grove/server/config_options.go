@@ -32,7 +32,7 @@ var (
 	}
 	ignoredListener = []string{
 		"tls_prefer_server_cipher_suites",
-		"x_forwarded_for_client_cert_header", "x_forwarded_for_client_cert_header_decoders", "max_request_duration",
+		"x_forwarded_for_client_cert_header_decoders", "max_request_duration",
 		"max_request_json_complexity", "max_request_json_memory", "max_request_json_strings", "max_json_depth",
 		"max_json_token", "max_token_header_size",
 		"max_json_string_value_length", "max_json_object_entry_count", "max_json_array_element_count",

@@ -82,7 +82,7 @@ func (l *listenerTLS) load() error {
 		MinVersion: max(tlsVersions[o.MinVersion], tls.VersionTLS12), MaxVersion: tlsVersions[o.MaxVersion],
 		CipherSuites: suites,
 		Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"},
-		ClientAuth: tls.RequestClientCert, // verified later by the login method "cert"
+		ClientAuth: tls.RequestClientCert, // for bound tokens and the login method "cert", which verifies it
 	}
 	var cas *x509.CertPool
 	if o.ClientCAFile != "" {

@@ -66,7 +66,7 @@ func eventStyle(eventType string) output.Style {
 		return output.Green
 	case "token.revoked", "token.key_revoked":
 		return output.Red
-	case "token.locked", "leader.changed":
+	case "token.locked", "token.binding_refused", "leader.changed":
 		return output.Yellow
 	}
 	return output.Plain

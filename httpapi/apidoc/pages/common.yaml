@@ -80,6 +80,8 @@ parameters:
   token_num_uses: (default 0) The number of requests that a token can make. 0 means no limit.
   token_bound_cidrs: The networks from which the tokens can be used, such as `10.0.0.0/8`. By
     default, they work from everywhere.
+  token_bind_certificate: Binds each token to the [key of a client certificate](../bound-tokens.md), and
+    refuses a request for a token without one. A read shows the field only if it is set.
   token_no_default_policy: Keeps Grove from adding the policy `default` to the tokens.
   token_type: The type of the tokens. With `default`, the `token_type` of the mount decides. Batch
     tokens are not stored, and cannot be renewed or revoked individually.

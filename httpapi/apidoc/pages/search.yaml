@@ -342,7 +342,7 @@ objects:
       time: (time) The time of that log entry.
       type: (string) One of `token.created`, `token.renewed`, `token.used_up`, `token.revoked`,
         `token.expired`, `token.locked`, `token.unlocked`, `token.rotated`, `token.key_revoked`,
-        `lease.issued`, `lease.renewed`,
+        `token.binding_refused`, `lease.issued`, `lease.renewed`,
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `certificate.issued`,
         `certificate.revoked`, `policy.changed`,
         `budget.low`, `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded`, `incident.changed` and
@@ -359,6 +359,7 @@ objects:
         their own.
       count: (integer; optional) The number of tokens of a mass revocation. For a prefix, it
         excludes their descendants.
+      remote_address: (string; optional) The client that has used a [bound token](../bound-tokens.md) without its key.
       serial_number: (string; optional) The serial number of a certificate.
       request_path: (string; optional) The path of the request that has stored that certificate.
       budget: (string; optional) The ID of the token budget that is low, exhausted or changed.

@@ -53,6 +53,12 @@ routes:
       deny: Patterns of paths that the token and all tokens that it makes may not use.
       bound_cidrs: The addresses or networks from which the token and all tokens that it makes work.
         They must be within those of the creator or the role.
+      bind_certificate: Binds the token to the key of this request's client certificate. See
+        [Bound tokens](../bound-tokens.md).
+      bound_certificate: A certificate in PEM, to whose key the token is bound. A bound creator can name
+        only its own key.
+      audience: Up to 16 names of the [services that may accept the token](../bound-tokens.md#audience-and-actors).
+        They must be among the creator's, if it has any, which are also the default.
       max_depth: (type integer) The number of generations that may follow the token, orphans included.
         With 0, it cannot create tokens. By default, there is no limit.
       display_name: A name for lists and audit records. Grove puts `token-` before it, and replaces
@@ -202,6 +208,7 @@ routes:
     echo: true
     data:
       name: (string) The name of the role.
+      token_bind_certificate: (boolean; optional) Whether its tokens are bound to a client certificate.
       token_bound_cidrs: (list of string; optional) The networks, if the role has any.
       token_num_uses: (integer; optional) The number of uses, if the role limits it.
       token_budget_requests: (integer; optional) The requests of each token's budget, if the role has one.
@@ -300,6 +307,10 @@ objects:
         in the response to the last use.
       budget: (token_budget; optional) The budget that the token spends, after this request.
       bound_cidrs: (list of string; optional) The networks from which the token works.
+      binding: (map of string; optional) The `public_key_sha256` and the `certificate_sha256` of the client
+        certificate to which the token is [bound](../bound-tokens.md), in unpadded base64url.
+      audience: (list of string; optional) The services that may accept the token.
+      actors: (list of string; optional) The chain of delegation, oldest first.
       limits: (token_limits; optional) What restricts the token beyond its policies.
       ttl: (seconds) The remaining lifetime, or 0 if the token never expires.
       expire_time: (time or null) The time at which the token expires.

@@ -93,6 +93,7 @@ var fieldTitles = map[string]string{
 	"secret_id_num_uses":                       "Logins with each secret ID",
 	"secret_id_ttl":                            "Lifetime of secret IDs",
 	"tls_skip_verify":                          "Do not verify the server",
+	"token_bind_certificate":                   "Only with the client certificate",
 	"token_bound_cidrs":                        "Only from these networks",
 	"token_budget_kept_periods":                "Closed periods to keep",
 	"token_budget_refill":                      "Refill of the budget",

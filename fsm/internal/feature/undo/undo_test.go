@@ -122,6 +122,19 @@ func TestChildWaitsForTheUndoOfItsParent(t *testing.T) {
 	s.wantUndo("again", "1 token returned")
 }
 
+func TestTokensReturnWithTheirConstraints(t *testing.T) {
+	s := newSite(t)
+	want := token.Constraints{Binding: token.NewBinding(nil, nil), Audience: []string{"a"}, Actors: []string{"x"}}.Pack()
+	parent := s.CreateToken(s.Root, func(r *token.Record) { r.Constraints = want })
+	child := s.CreateToken(parent, nil)
+	s.send("mistake", revoke(parent))
+	s.wantUndo("mistake", "2 token returned")
+	s.SnapshotAndRestore()
+	if got := fsmtest.MustLookup(s.Fixture, child).Constraints; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestUsesOfTheMistakeStaySpent(t *testing.T) {
 	s := newSite(t)
 	h := s.CreateToken(s.Root, func(r *token.Record) { r.NumUses = 2 })
