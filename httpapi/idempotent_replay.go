@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -43,6 +44,9 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	k := rq.Idempotency
 	rq.Node.Store.View(rq.ReadClock)
 	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Path, Data: rq.Input.Data}
+	if x := rq.Input.Exchange; x != nil { // its scope and its actor are not among the fields
+		in.Path += fmt.Sprintf("?%x", x.Constraints.Pack())
+	}
 	if err := k.DeriveKeys(rq.Input.Token, rq.State.Cluster.Salt, in); err != nil {
 		return nil, true, err
 	}

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/oauthapi"
-	"github.com/tokengrove/grove/httpapi/passcode"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -11,6 +10,9 @@ import (
 // serveOAuthClient turns the credentials of a client into a login. Unless that login is the answer,
 // the request goes on with its token.
 func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
+	if oauthapi.IsExchange(p.rq) {
+		return p.serveExchange()
+	}
 	rq, slots := p.rq, p.router.limits.requestSlots
 	if rq.Input.Token == "" {
 		slots = p.router.limits.quickLoginSlots
@@ -40,10 +42,6 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 		p.rq.Auth.RefusedBy, p.rq.Outcome.RateCounted = rq.Auth.RefusedBy, rq.Outcome.RateCounted
 		return nil, err
 	}
-	if rs.Auth.MFARequirement != nil {
-		return nil, passcode.Denied("the login needs an MFA passcode, and OAuth2 has no second step: " +
-			"send it in the header X-Vault-MFA")
-	}
 	p.rq.Outcome.Index = rq.Outcome.Index
-	return rs.Auth, nil
+	return oauthapi.CompletedLogin(rs, nil)
 }

@@ -78,6 +78,11 @@ func (p *pipeline) serve() (*wire.Response, error) {
 	if err := p.admitDecoded(); err != nil {
 		return nil, err
 	}
+	return p.enter()
+}
+
+// enter leads a decoded request through the entrance of its route.
+func (p *pipeline) enter() (*wire.Response, error) {
 	switch rt := p.route; {
 	case rt != nil && rt.Entrance.IsOpen():
 		return p.serveOpen(openEntrances[rt.Entrance])

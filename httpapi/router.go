@@ -52,6 +52,7 @@ type router struct {
 type staticRoute struct {
 	handler                   http.Handler
 	unauthenticated, streamed bool
+	route                     *request.Route // nil for combined requests
 }
 
 // New returns the handler of the whole API, which is a Handler.
@@ -137,7 +138,7 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 				ro.patternStarts = append(ro.patternStarts, start)
 			}
 		} else {
-			ro.static[path] = staticRoute{h, rt.Entrance.IsOpen(), rt.Has(request.Streamed)}
+			ro.static[path] = staticRoute{h, rt.Entrance.IsOpen(), rt.Has(request.Streamed), rt}
 		}
 		if strings.HasPrefix(rt.Path, request.WellKnown) {
 			ro.static["/"+rt.Path] = ro.static[path]

@@ -45,7 +45,11 @@ func issueLoginToken(
 			rec.Login.Entity, claim = "", nil
 		}
 	}
-	if rec.Login.Proof = proofOf(l, claim, &rec, methods); rec.Type == token.Batch {
+	rec.Login.Proof = proofOf(l, claim, &rec, methods)
+	if err := applyExchange(rq, claim, &rec); err != nil {
+		return nil, err
+	}
+	if rec.Type == token.Batch {
 		return finishBatchLogin(rq, l, claim, &rec)
 	}
 	return finishServiceLogin(rq, l, claim, rec)

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/passcode"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -39,15 +40,9 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 	if err := rq.Barrier(); err != nil {
 		return nil, err
 	}
-	mount := clientMount(rq)
-	if !isAppRoleMount(rq, mount) {
-		return nil, invalidClient("no AppRole method is enabled at the approle_mount of sys/grove/oauth2/config")
-	}
 	rq.Input.EphemeralLogin = rq.Path != request.OAuthTokenPath
-	auth, err := login("auth/"+mount+"/login", map[string]any{"role_id": id, "secret_id": secret})
+	auth, err := logInClient(rq, id, secret, login)
 	switch {
-	case apierror.IsRefusal(err) && apierror.From(err).Status != http.StatusTooManyRequests:
-		return nil, invalidClient(apierror.From(err).Error())
 	case err != nil:
 		return nil, err
 	case rq.Input.EphemeralLogin:
@@ -60,6 +55,30 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 	return &wire.Response{PlainBody: body}, nil
 }
 
+func logInClient(rq *request.Context, id, secret string, login Login) (*wire.Auth, error) {
+	mount := clientMount(rq)
+	if !isAppRoleMount(rq, mount) {
+		return nil, invalidClient("no AppRole method is enabled at the approle_mount of sys/grove/oauth2/config")
+	}
+	auth, err := login("auth/"+mount+"/login", map[string]any{"role_id": id, "secret_id": secret})
+	if isFinalRefusal(err) {
+		return nil, invalidClient(apierror.From(err).Error())
+	}
+	return auth, err
+}
+
+// CompletedLogin returns the token in the response to a login, and refuses a login that needs a second step.
+func CompletedLogin(rs *wire.Response, err error) (*wire.Auth, error) {
+	if err != nil {
+		return nil, err
+	}
+	if rs.Auth.MFARequirement != nil {
+		return nil, passcode.Denied("the login needs an MFA passcode, and OAuth2 has no second step: " +
+			"send it in the header X-Vault-MFA")
+	}
+	return rs.Auth, nil
+}
+
 // checkRequest refuses a malformed request before its login consumes a use of the secret ID.
 func checkRequest(rq *request.Context) error {
 	form := engine.Values(rq.Input.Data)
@@ -70,12 +89,13 @@ func checkRequest(rq *request.Context) error {
 		return apierror.BadRequest("OAuth2 responses cannot be wrapped")
 	case form.Has("dry_run") || rq.Input.HTTP.URL.Query().Has("dry_run"):
 		return apierror.BadRequest("OAuth2 has no dry_run: use auth/token/revoke")
-	case rq.Path != request.OAuthTokenPath:
+	case rq.Path != request.OAuthTokenPath, IsExchange(rq):
 		return nil
 	case form.Text("grant_type") == "":
 		return apierror.BadRequest("the body needs grant_type=%s", grantType)
 	case form.Text("grant_type") != grantType:
-		return newError(http.StatusBadRequest, "unsupported_grant_type", "the only grant_type is "+grantType)
+		return newError(http.StatusBadRequest, "unsupported_grant_type",
+			"grant_type must be "+grantType+" or "+exchangeGrant)
 	case form.Has("scope") && form["scope"] != "":
 		return newError(http.StatusBadRequest, "invalid_scope",
 			"omit scope: the token gets the policies of its AppRole")

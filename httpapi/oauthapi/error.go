@@ -36,6 +36,15 @@ var errTwoMethods = apierror.BadRequest("use only one of Basic authentication, c
 // error_description.
 var notInDescription = regexp.MustCompile(`^\d errors? occurred:|\t\*|[^ -~]|["\\]`)
 
+func describeError(err error) string {
+	return strings.TrimSpace(notInDescription.ReplaceAllString(apierror.From(err).Error(), ""))
+}
+
+// isFinalRefusal reports whether err is a refusal that waiting does not end.
+func isFinalRefusal(err error) bool {
+	return apierror.IsRefusal(err) && apierror.From(err).Status != http.StatusTooManyRequests
+}
+
 // WriteError sends an error in the format of RFC 6749, 5.2, and returns its status.
 func WriteError(w http.ResponseWriter, rq *request.Context, err error) int {
 	status, code := classify(rq, err)
@@ -50,9 +59,8 @@ func WriteError(w http.ResponseWriter, rq *request.Context, err error) int {
 		h.Set("Retry-After", apierror.DefaultRetryAfter)
 	}
 	apierror.From(err).SetRetryAfter(w.Header())
-	description := strings.TrimSpace(notInDescription.ReplaceAllString(apierror.From(err).Error(), ""))
 	rq.Responder().Write(w, &wire.Response{
-		Status: status, PlainBody: map[string]string{"error": code, "error_description": description},
+		Status: status, PlainBody: map[string]string{"error": code, "error_description": describeError(err)},
 	})
 	return status
 }

@@ -30,7 +30,9 @@ func (a *api) oauthRoutes() []request.Route {
 		},
 		{
 			Path: request.OAuthTokenPath, Entrance: request.ByOAuthClient,
-			Ops: request.Ops{acl.Update: request.Read(refuseBearer)},
+			SingleFields: []string{"subject_token", "actor_token"},
+			PlainFields:  []string{"subject_token_type", "scope", "audience", "resource", "mount", "role"},
+			Ops:          request.Ops{acl.Update: request.Read(refuseBearer)},
 		},
 	}
 }

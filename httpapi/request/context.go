@@ -75,6 +75,8 @@ type Input struct {
 	Token   token.ID
 	Part    Part          // nil for a single request
 	WrapTTL time.Duration // positive if the response must be wrapped
+	// Exchange is nil unless the request is the creation or the login of a token exchange.
+	Exchange *Exchange
 	// EphemeralLogin makes a login issue a batch token that serves only this request, and never
 	// reaches the client.
 	EphemeralLogin bool

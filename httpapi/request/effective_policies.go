@@ -16,12 +16,21 @@ import (
 // files from building an ACL.
 //
 // withheld lists the further policies of the groups that grant nothing to the token; see
-// fsm.Machine.WithholdGroups. The token may do only what it could do both with and without them, so
-// their denies hold.
+// fsm.Machine.WithholdGroups. It also lists those outside of the token's scope. The token may do only
+// what it could do both with and without them, so their denies hold.
 //
 // The function runs under the state machine's lock for every request. Callers must not modify the
 // results.
 func effectivePolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
+	names, withheld = unscopedPolicies(m, rec)
+	names, outside := splitByScope(names, rec.Constraints.Scope())
+	if len(outside) > 0 {
+		withheld = wire.Union(withheld, outside)
+	}
+	return names, withheld
+}
+
+func unscopedPolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
 	e, ok := m.Identities().OfToken(rec.Login.Entity)
 	if !ok || rec.HasPolicy(policy.Root) { // root is never combined with another policy
 		return rec.Policies, nil

@@ -138,7 +138,7 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 	}
 	n.Store.View(func(m *fsm.Machine) {
 		if e, ok := m.Identities().OfToken(rec.Login.Entity); ok {
-			names = provenPolicies(m, &e, rec.Login.Proof)
+			names = WithinScope(provenPolicies(m, &e, rec.Login.Proof), rec.Constraints.Scope())
 		}
 	})
 	return names

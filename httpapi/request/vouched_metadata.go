@@ -67,6 +67,7 @@ func (n *Node) Vouched(rec *token.Record) token.Record {
 
 func (p Profile) replaceIn(rec token.Record) token.Record {
 	rec.DisplayName, rec.Meta = p.DisplayName, p.Meta
+	rec.Policies = WithinScope(rec.Policies, rec.Constraints.Scope())
 	return rec
 }
 
@@ -184,12 +185,13 @@ func foldKey(key string) string {
 }
 
 // VouchedOwner returns the owner of a token for a system that may decide by it. As with policies, a
-// token with inline rules shows no groups, and no token shows a group that grants nothing to it.
+// token with inline rules or a scope shows no groups, and no token shows a group that grants
+// nothing to it.
 func (n *Node) VouchedOwner(rec *token.Record) (owner fsm.Owner) {
 	if rec.Login.Entity != "" {
 		n.Store.View(func(m *fsm.Machine) { owner = m.ProvenOwner(rec.Login) })
 	}
-	if rec.Limits.Summary().RuleSets > 0 {
+	if rec.Limits.Summary().RuleSets > 0 || len(rec.Constraints.Scope()) > 0 {
 		owner.Groups = nil
 	}
 	return owner

@@ -16,6 +16,9 @@ import (
 // is Vault's order, and it is visible in error messages.
 func (d *tokenDraft) choosePolicies() error {
 	rq, caller := d.rq, &d.rq.Caller
+	if x := rq.Input.Exchange; x != nil && len(x.Constraints.Scope) > 0 {
+		return d.chooseScopedPolicies(x.Constraints.Scope)
+	}
 	asked := rq.Fields.Strings("policies")
 	if len(asked) > request.MaxPolicyNames {
 		return apierror.BadRequest("field policies: at most %d are allowed", request.MaxPolicyNames)

@@ -1,0 +1,58 @@
+package request
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Exchange holds the terms that a token exchange adds to the creation or the login that serves it.
+// They only take rights away.
+type Exchange struct {
+	Constraints token.Constraints
+	// End is the latest end of a login's token, or zero.
+	End time.Time
+}
+
+// ExchangeError refuses an exchange that asks for more than its subject has.
+type ExchangeError struct {
+	Code  string // of OAuth2
+	cause *apierror.Error
+}
+
+func (e *ExchangeError) Error() string { return e.cause.Error() }
+func (e *ExchangeError) Unwrap() error { return e.cause }
+
+func exceedsSubject(code, format string, args ...any) error {
+	return &ExchangeError{code, apierror.New(http.StatusBadRequest, fmt.Sprintf(format, args...))}
+}
+
+// Check refuses the exchange unless a subject with these policies and this audience covers it.
+func (x *Exchange) Check(policies, audience []string) error {
+	for _, name := range x.Constraints.Scope {
+		if !slices.Contains(policies, name) && !slices.Contains(policies, policy.Root) {
+			return exceedsSubject("invalid_scope", "the subject lacks the policy %.64s: "+
+				"scope takes some of its policies, separated by spaces: %s", name, ListNames(policies))
+		}
+	}
+	for _, name := range x.Constraints.Audience {
+		if len(audience) > 0 && !slices.Contains(audience, name) {
+			return exceedsSubject("invalid_target", "the subject is not meant for %.200s: "+
+				"an exchange can only narrow its audience: %s", name, ListNames(audience))
+		}
+	}
+	return nil
+}
+
+// Constrain adds the terms to the constraints of a new token.
+func (x *Exchange) Constrain(rec *token.Record) (err error) {
+	if rec.Constraints, err = rec.Constraints.Derive(x.Constraints.Pack()); err != nil {
+		return apierror.BadRequest("%v", err)
+	}
+	return nil
+}

@@ -1,0 +1,51 @@
+package httpapi
+
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/oauthapi"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// serveExchange serves a token exchange. Its subrequests pass the gates. An exchange that is refused
+// before any of them was counted counts as the request of a stranger.
+func (p *pipeline) serveExchange() (*wire.Response, error) {
+	rq := p.rq
+	if err := p.acquireSlot(p.router.limits.quickLoginSlots); err != nil {
+		return nil, err
+	}
+	rs, err := oauthapi.Exchange(rq, p.serveSubrequest)
+	if apierror.IsRefusal(err) && rq.Auth.RefusedBy == request.NoGate {
+		err = cmp.Or(p.admitStranger(), err)
+	}
+	return p.audit.recordResponse(rs, err)
+}
+
+// serveSubrequest implements oauthapi.Subrequest with a pipeline of its own.
+func (p *pipeline) serveSubrequest(rt *request.Route, in request.Input) (*wire.Response, *request.Context, error) {
+	p.releaseSlot() // no request waits for a slot while it holds one
+	outer := p.rq
+	in.HTTP, in.Writer = outer.Input.HTTP, outer.Input.Writer
+	inner := p.router.newPipeline(in.Writer, in.HTTP, cmp.Or(rt, p.router.static["/v1/"+in.Path].route))
+	rq := inner.rq
+	inner.begin, rq.State.BarrierPassed = p.begin, outer.State.BarrierPassed
+	rq.Input, rq.Op, rq.Path = in, acl.Update, in.Path
+	defer inner.releaseSlot()
+	defer rq.Pacer().EndTurn()
+	defer rq.Responder().Release()
+	rs, err := inner.enter()
+	if rq.Caller.TrackUsage {
+		inner.countUsage(err)
+	}
+	o := &outer.Outcome
+	outer.Auth.RefusedBy, o.RateLimited = rq.Auth.RefusedBy, rq.Outcome.RateLimited
+	o.RateCounted, o.Decided = o.RateCounted || rq.Outcome.RateCounted, o.Decided || rq.Outcome.Decided
+	o.Index = max(o.Index, rq.Outcome.Index)
+	if rq.Idempotency != nil && rq.Idempotency.Replayed {
+		in.Writer.Header().Set("Idempotency-Replayed", "true")
+	}
+	return rs, rq, err
+}
