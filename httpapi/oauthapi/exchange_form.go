@@ -70,6 +70,11 @@ func parseExchange(body map[string]any, query url.Values) (*exchangeForm, error)
 	if f.scope, err = parseScope(v.Text("scope")); err != nil {
 		return nil, err
 	}
+	for _, name := range []string{"audience", "resource"} {
+		if text, _ := body[name].(string); text != "" && len(v.Strings(name)) == 0 {
+			return nil, newError(http.StatusBadRequest, "invalid_target", name+" is blank: name a service, or leave it out")
+		}
+	}
 	f.audience, err = parseTargets(v.Strings("audience"), v.Strings("resource"))
 	return f, err
 }

@@ -19,6 +19,7 @@ func TestGuides(t *testing.T) {
 		"docs/customers.md":         nil,
 		"docs/creators.md":          nil,
 		"docs/delegation.md":        nil,
+		"docs/token-exchange.md":    {"jq"},
 		"docs/switches.md":          nil,
 		"docs/policies.md":          nil,
 		"docs/authentication.md":    nil,

@@ -10,6 +10,7 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/client"
 	"github.com/zitadel/oidc/v3/pkg/client/rp"
 	"github.com/zitadel/oidc/v3/pkg/client/rs"
+	"github.com/zitadel/oidc/v3/pkg/client/tokenexchange"
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
@@ -81,6 +82,19 @@ func useOAuthLibrary(c *cluster) {
 	}
 	wantActive(true)
 	check(rp.RevokeToken(ctx, party, issued.AccessToken, "access_token"))
+	wantActive(false)
+
+	c.Write("sys/policies/acl/creator", map[string]any{"policy": `path "auth/token/create" { capabilities = ["update"] }`})
+	source := c.AwaitStatus(200, c.Nodes[1], "POST", "auth/token/create", c.Root,
+		map[string]any{"policies": []string{"creator", "oauth"}}).Text("auth", "client_token")
+	exchanger, err := tokenexchange.NewTokenExchangerClientCredentials(ctx, base+issuerPath, "shop", secret)
+	check(err)
+	exchanged, err := tokenexchange.ExchangeToken(ctx, exchanger, source, oidc.AccessTokenType, "", "",
+		[]string{"https://billing.example/"}, []string{"shop", "ledger"}, []string{"default", "oauth"}, oidc.AccessTokenType)
+	check(err)
+	issued.AccessToken = exchanged.AccessToken
+	wantActive(true)
+	check(rp.RevokeToken(ctx, party, source, "access_token"))
 	wantActive(false)
 }
 

@@ -28,23 +28,40 @@ routes:
     echo: true
 
   - route: POST sys/grove/oauth2/token
-    summary: Issues a token to a client (RFC 6749, client credentials).
+    summary: Issues a token to a client (RFC 6749), or in exchange for another token (RFC 8693).
+    description: An exchange needs no client credentials. A Grove token as its subject creates a child,
+      and needs `update` on `auth/token/create`. A JWT as its subject logs in.
     access: credentials
     body: form
     parameters:
-      grant_type: (direct; type string; required) It must be `client_credentials`.
+      grant_type: (direct; type string; required) It is `client_credentials` or
+        `urn:ietf:params:oauth:grant-type:token-exchange`.
       client_id: (direct; type string) The role ID of the client, unless it uses Basic
         authentication.
       client_secret: (direct; type string) A secret ID of the client, unless it uses Basic
         authentication.
-      scope: (direct; type string; compat) It is refused, because the token gets the policies of the
-        role.
+      scope: (direct; type string) The policies of the subject that an exchange keeps, separated by
+        spaces. `client_credentials` refuses it, because that token gets the policies of the role.
+      subject_token: (direct; type string) The Grove token or the JWT to exchange.
+      subject_token_type: (direct; type string) Its type, `urn:ietf:params:oauth:token-type:` followed
+        by `access_token`, `jwt` or `id_token`.
+      actor_token: (direct; type string) The Grove token of the party that acts for the subject. Without
+        it, the actor is the authenticated client, if there is one.
+      actor_token_type: (direct; type string) It must be the type `access_token` if there is an
+        `actor_token`.
+      requested_token_type: (direct; type string) It can only be the type `access_token`.
+      audience: (direct; type string) A service that may accept the exchanged token. It may be repeated.
+      resource: (direct; type string) An audience that is an absolute URI. It may be repeated.
+      mount: (direct; type string) The login method for a JWT, `jwt` by default. It may be in the query.
+      role: (direct; type string) The role of that login. It may be in the query.
     plain:
       access_token: (string) The token.
       token_type: (string) It is always `Bearer`.
+      issued_token_type: (string; optional) The type `access_token`, after an exchange.
       expires_in: (seconds) The lifetime of the token.
       scope: (string; optional) Its policies, separated by spaces.
     errors:
+      400: The subject, the actor, the scope or the audience of an exchange was refused.
       401: The credentials are missing or wrong.
     example: {grant_type: client_credentials, client_id: shop, client_secret: <client secret>}
 
