@@ -206,11 +206,12 @@ func TestAdmissionOfRoutes(t *testing.T) {
 	})
 }
 
-// TestAdmissionOfOtherEntrances: the entrances of entranceMatrix do as it says.
+// TestAdmissionOfOtherEntrances: the entrances of entranceMatrix and exchangeMatrix do as these say.
 func TestAdmissionOfOtherEntrances(t *testing.T) {
 	t.Parallel()
 	m := parseMatrix(entranceMatrix)
 	forEachState(t, m, func(t *testing.T, s *matrixServer, state string) {
+		s.checkExchange(t, state)
 		for column, cell := range m[state] {
 			if column == "state" || cell == "." {
 				continue

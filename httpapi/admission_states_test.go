@@ -306,7 +306,7 @@ func (s *matrixServer) observe(send func() *apitest.Response) (o observation) {
 		uses = min(uses, 1) // the request has ended its token
 	}
 	o.charge = cmp.Or(strings.Repeat("U", uses-usesLeft)+strings.Repeat("B", units-unitsLeft), "-")
-	o.rate, o.audit = s.countOf(o), s.auditOf(o)
+	o.rate, o.audit = s.countOf(o), describeRecords(s.newRecords(), o)
 	if s.Store.Index != s.start {
 		s.Store.Truncate(s.start)
 	}
@@ -362,9 +362,9 @@ func (s *matrixServer) newRecords() (records []auditRecord) {
 	return records
 }
 
-// auditOf describes the records of a request. Both records of a refusal must have its reason.
-func (s *matrixServer) auditOf(o observation) string {
-	switch r := s.newRecords(); {
+// describeRecords describes the records of a request. Both records of a refusal must have its reason.
+func describeRecords(r []auditRecord, o observation) string {
+	switch {
 	case len(r) == 0:
 		return "-"
 	case len(r) != 2 || r[0].Type != "request" || r[1].Type != "response":

@@ -468,4 +468,6 @@ const (
 	BindingDiffers         Reason = 1972
 	AudienceExceedsCreator Reason = 1973
 	ActorsDiffer           Reason = 1974
+	InvalidScope           Reason = 2000
+	ScopeExceedsCreator    Reason = 2001
 )

@@ -467,6 +467,8 @@ var texts = map[Reason]string{
 	BindingDiffers:         "the caller is bound to a client certificate, so it can obtain only tokens that are bound to the same key",
 	AudienceExceedsCreator: "the caller has an audience, so it can obtain only tokens with that audience or a part of it",
 	ActorsDiffer:           "the caller has a chain of actors, so it can obtain only tokens that keep this chain",
+	InvalidScope:           "a scope has at most %d policies, whose names are printable and have at most %d bytes",
+	ScopeExceedsCreator:    "the caller has a scope, so it can obtain only tokens with that scope or a part of it",
 
 	CertificatesUnsupported: "certificates need cluster version %d",
 	InvalidCertificate: "a stored certificate needs an issuer, an expiry after 1970 and a serial number of 1 to %d bytes, " +

@@ -16,7 +16,8 @@ import (
 const (
 	MaxAudience       = 16
 	MaxActors         = 8
-	MaxConstraintText = 512 // bytes of one audience or actor
+	MaxScope          = 64
+	MaxConstraintText = 512 // bytes of one name
 )
 
 // Binding ties a token to a client certificate (RFC 8705). Both fields are SHA-256 digests in unpadded
@@ -53,17 +54,20 @@ type Constraints struct {
 	Audience []string
 	// Actors is the chain of delegation (RFC 8693), oldest first.
 	Actors []string
+	// Scope names the only policies that grant to the token, including those of its entity. If it is
+	// empty, all do.
+	Scope []string
 }
 
 // PackedConstraints is the stored form of Constraints, "" for none. The layout is on disk and on the
 // wire, with the texts and lists of PackedLimits:
 //
-//	key (text) | thumbprint (text) | audience (sorted list) | actors (list)
+//	key (text) | thumbprint (text) | audience (sorted list) | actors (list) | scope (sorted list, if any)
 type PackedConstraints string
 
 // Pack returns the stored form of c.
 func (c Constraints) Pack() PackedConstraints {
-	if c.Binding.IsZero() && len(c.Audience)+len(c.Actors) == 0 {
+	if c.Binding.IsZero() && len(c.Audience)+len(c.Actors)+len(c.Scope) == 0 {
 		return ""
 	}
 	var w packer
@@ -71,13 +75,16 @@ func (c Constraints) Pack() PackedConstraints {
 	w.text(c.Binding.Thumbprint)
 	w.list(slices.Compact(slices.Sorted(slices.Values(c.Audience))))
 	w.list(c.Actors)
+	if len(c.Scope) > 0 {
+		w.list(slices.Compact(slices.Sorted(slices.Values(c.Scope))))
+	}
 	return PackedConstraints(w.String())
 }
 
 // Unpack decodes p. Its texts share the memory of p, and its lists are new.
 func (p PackedConstraints) Unpack() Constraints {
 	r := unpacker{rest: string(p)}
-	return Constraints{Binding: r.binding(), Audience: r.list(), Actors: r.list()}
+	return Constraints{Binding: r.binding(), Audience: r.list(), Actors: r.list(), Scope: r.list()}
 }
 
 func (r *unpacker) binding() Binding { return Binding{Key: r.text(), Thumbprint: r.text()} }
@@ -94,6 +101,14 @@ func (p PackedConstraints) Audience() []string { return p.Unpack().Audience }
 // Actors returns Constraints.Actors.
 func (p PackedConstraints) Actors() []string { return p.Unpack().Actors }
 
+// Scope returns Constraints.Scope, sorted. Every request calls it.
+func (p PackedConstraints) Scope() []string {
+	if p == "" {
+		return nil
+	}
+	return p.Unpack().Scope
+}
+
 // Validate returns a refusal unless p is a result of Pack, and within the bounds.
 func (p PackedConstraints) Validate() error {
 	if p == "" {
@@ -103,6 +118,9 @@ func (p PackedConstraints) Validate() error {
 	if c.Pack() != p || !c.Binding.IsZero() && !(isDigest(c.Binding.Key) && isDigest(c.Binding.Thumbprint)) ||
 		!areNames(c.Audience, MaxAudience) || !areNames(c.Actors, MaxActors) {
 		return refusal.New(refusal.InvalidConstraints, MaxAudience, MaxActors, MaxConstraintText)
+	}
+	if !areNames(c.Scope, MaxScope) {
+		return refusal.New(refusal.InvalidScope, MaxScope, MaxConstraintText)
 	}
 	return nil
 }
@@ -119,7 +137,7 @@ func areNames(names []string, most int) bool {
 }
 
 // Derive returns the constraints of a token whose creator has p. The creator may ask for a binding
-// with its own key, for a part of its audience, and for further actors.
+// with its own key, for a part of its audience and its scope, and for further actors.
 func (p PackedConstraints) Derive(asked PackedConstraints) (PackedConstraints, error) {
 	if asked == "" {
 		return p, nil
@@ -132,6 +150,9 @@ func (p PackedConstraints) Derive(asked PackedConstraints) (PackedConstraints, e
 	if len(c.Audience) == 0 {
 		c.Audience = creator.Audience
 	}
+	if len(c.Scope) == 0 {
+		c.Scope = creator.Scope
+	}
 	derived := c.Pack()
 	if err := cmp.Or(derived.Validate(), derived.CheckWithin(p)); err != nil {
 		return "", err
@@ -139,21 +160,28 @@ func (p PackedConstraints) Derive(asked PackedConstraints) (PackedConstraints, e
 	return derived, nil
 }
 
-// CheckWithin returns a refusal unless p keeps the key and the actors of creator, and its audience or
-// a part of that.
+// CheckWithin returns a refusal unless p keeps the key and the actors of creator, and its audience and
+// scope or a part of them.
 func (p PackedConstraints) CheckWithin(creator PackedConstraints) error {
 	if creator == "" || p == creator {
 		return nil
 	}
 	c, outer := p.Unpack(), creator.Unpack()
-	isOutside := func(name string) bool { return !slices.Contains(outer.Audience, name) }
 	switch {
 	case !outer.Binding.IsZero() && c.Binding.Key != outer.Binding.Key:
 		return refusal.New(refusal.BindingDiffers)
-	case len(outer.Audience) > 0 && (len(c.Audience) == 0 || slices.ContainsFunc(c.Audience, isOutside)):
+	case exceeds(c.Scope, outer.Scope):
+		return refusal.New(refusal.ScopeExceedsCreator)
+	case exceeds(c.Audience, outer.Audience):
 		return refusal.New(refusal.AudienceExceedsCreator)
 	case len(c.Actors) < len(outer.Actors) || !slices.Equal(c.Actors[:len(outer.Actors)], outer.Actors):
 		return refusal.New(refusal.ActorsDiffer)
 	}
 	return nil
+}
+
+// exceeds reports whether names covers more than outer. An empty list covers everything.
+func exceeds(names, outer []string) bool {
+	isOutside := func(name string) bool { return !slices.Contains(outer, name) }
+	return len(outer) > 0 && (len(names) == 0 || slices.ContainsFunc(names, isOutside))
 }

@@ -185,6 +185,9 @@ func (q *question) answerHolder() *HolderAnswer {
 	if d.rules && a.Allowed && conditional && len(q.asked.Input.Data) == 0 {
 		q.rq.Warn("the rule restricts parameters or wrapping: ask again with those of your request")
 	}
+	if d.rules && !a.Allowed {
+		warnOfScope(q.rq, &q.subject.policies)
+	}
 	if d.rules && !a.Allowed && len(q.subject.policies.WithheldNames) > 0 {
 		q.rq.Warn("the token lacks the policies of some groups, because its login has not shown their passcode " +
 			"or has not reported them: log in again")

@@ -20,6 +20,9 @@ func withheldGroupObstacle(q *question) *Refusal {
 		x.Rules = q.readable(x.Rules)
 		r := &Refusal{Kind: WithheldGroup, Policies: limit.Names, Rules: x.Rules}
 		r.Message = "a group that grants nothing to this token still restricts it"
+		if len(q.subject.policies.Scope) > 0 {
+			r.Message = "a policy outside of the token's scope still restricts it"
+		}
 		if i := slices.IndexFunc(x.Rules, func(m acl.MatchedRule) bool { return m.Decides }); i >= 0 && !x.Allowed {
 			r.Message += fmt.Sprintf(": see the rule for %s in the policy %s, line %d",
 				x.Rules[i].Pattern, x.Rules[i].Policy, x.Rules[i].Line)
@@ -31,9 +34,16 @@ func withheldGroupObstacle(q *question) *Refusal {
 
 // warnOfWithheldPolicies names the policies of the entity's groups that the token does not have.
 func warnOfWithheldPolicies(rq *request.Context, p *request.TokenPolicies) {
+	warnOfScope(rq, p)
 	if len(p.WithheldNames) > 0 {
 		rq.Warn("the token lacks the policies %s of its entity's groups, "+
 			"because its login has not shown the passcode that they "+
 			"require, or has not reported those groups: log in again", request.ListNames(p.WithheldNames))
+	}
+}
+
+func warnOfScope(rq *request.Context, p *request.TokenPolicies) {
+	if len(p.Scope) > 0 {
+		rq.Warn("only the policies of the token's scope grant anything to it: %s", request.ListNames(p.Scope))
 	}
 }

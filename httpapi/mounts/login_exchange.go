@@ -10,7 +10,7 @@ import (
 )
 
 // applyExchange narrows the token of a login that serves a token exchange.
-func applyExchange(rq *request.Context, claim *request.EntityClaim, rec *token.Record) error {
+func applyExchange(rq *request.Context, claim *request.EntityClaim, rec *token.Record) (err error) {
 	x := rq.Input.Exchange
 	if x == nil {
 		return nil
@@ -25,5 +25,8 @@ func applyExchange(rq *request.Context, claim *request.EntityClaim, rec *token.R
 		}
 		rec.TTL, rec.ExplicitMax = min(rec.TTL, left), request.MinNonZero(rec.ExplicitMax, left)
 	}
-	return x.Constrain(rec)
+	if rec.Constraints, err = rec.Constraints.Derive(x.Constraints.Pack()); err != nil {
+		return apierror.BadRequest("%v", err)
+	}
+	return nil
 }

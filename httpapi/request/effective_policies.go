@@ -222,6 +222,8 @@ type TokenPolicies struct {
 	// creator; see effectivePolicies.
 	Withheld      []TokenPolicies
 	WithheldNames []string
+	// Scope is that of the token. WithheldNames lacks the policies outside of it.
+	Scope []string
 }
 
 // TokenPolicies returns the policies from which TokenACL compiles the ACL of a token.
@@ -233,7 +235,8 @@ func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 			Names: r.names, existing: loaded.own.list, values: entityValues(m, rec, true), Rules: loaded.rules,
 		}
 		p.Ceilings, p.Withheld = p.describe(loaded.ceilings, creator), p.describe(loaded.withheld, creator)
-		p.WithheldNames = r.withheld
+		p.Scope = rec.Constraints.Scope()
+		p.WithheldNames = WithinScope(r.withheld, p.Scope)
 	})
 	return p
 }

@@ -48,11 +48,3 @@ func (x *Exchange) Check(policies, audience []string) error {
 	}
 	return nil
 }
-
-// Constrain adds the terms to the constraints of a new token.
-func (x *Exchange) Constrain(rec *token.Record) (err error) {
-	if rec.Constraints, err = rec.Constraints.Derive(x.Constraints.Pack()); err != nil {
-		return apierror.BadRequest("%v", err)
-	}
-	return nil
-}

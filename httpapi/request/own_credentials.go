@@ -26,7 +26,7 @@ var errOwnCredentials = apierror.New(http.StatusForbidden,
 func (rq *Context) GuardCredentials(target func(*identity.Store) (identity.Entity, bool)) error {
 	c := &rq.Caller
 	switch {
-	case isLogin(c), !hasOwner(c):
+	case isOnlyBoundLogin(c), !hasOwner(c):
 	case rq.Auth.Decision.Sudo && !isConfined(c):
 	case rq.callerIsLimited() && target != nil && rq.callerComesFrom(target):
 		return errOwnCredentials

@@ -65,8 +65,8 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 		Type: token.Service, Parent: rq.Caller.Hash, Path: path,
 	}}
 	for _, step := range []func() error{
-		d.checkKind, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames, d.choosePolicies,
-		d.refuseRootBatch, d.chooseParent, d.narrow,
+		d.checkKind, d.checkExchange, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames,
+		d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
 		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.withholdIssuer, d.inheritLimits,
 		d.bindToCreator, d.constrain,
 		d.inheritProof, d.chooseUsageTracking, d.inheritCustomer,

@@ -25,6 +25,9 @@ func (d *tokenDraft) constrain() (err error) {
 			return apierror.BadRequest("field audience: want 1 to %d names, or leave the field out", token.MaxAudience)
 		}
 	}
+	if x := rq.Input.Exchange; x != nil {
+		d.asked = x.Constraints
+	}
 	asked := d.asked.Pack()
 	if asked != "" && request.ConstraintsFeature.Missing(rq.Node) {
 		return request.ConstraintsFeature.Refusal()

@@ -7,6 +7,7 @@ type Constraints struct {
 	Actors   []string `json:"actors,omitempty"`
 	Audience []string `json:"audience,omitempty"`
 	Binding  Binding  `json:"binding,omitzero"`
+	Scope    []string `json:"scope,omitempty"`
 }
 
 // Binding shows a token.Binding.
@@ -18,7 +19,7 @@ type Binding struct {
 // NewConstraints describes the constraints of a token.
 func NewConstraints(packed token.PackedConstraints) Constraints {
 	c := packed.Unpack()
-	return Constraints{Actors: c.Actors, Audience: c.Audience, Binding: Binding(c.Binding)}
+	return Constraints{Actors: c.Actors, Audience: c.Audience, Binding: Binding(c.Binding), Scope: c.Scope}
 }
 
 // constraints writes the fields of c into the current object.
@@ -39,5 +40,9 @@ func (w *jsonWriter) constraints(c *Constraints) {
 		w.name("certificate_sha256")
 		w.text(c.Binding.Thumbprint)
 		w.end('}')
+	}
+	if len(c.Scope) > 0 {
+		w.name("scope")
+		w.texts(c.Scope)
 	}
 }
