@@ -66,12 +66,12 @@ func metadata(pathOfIssuer string) request.Handler {
 			"introspection_endpoint": endpoints + "introspect",
 			"revocation_endpoint":    endpoints + "revoke",
 
-			"grant_types_supported":    []string{grantType},
+			"grant_types_supported":    []string{grantType, exchangeGrant},
 			"response_types_supported": []string{"id_token"},
 			"subject_types_supported":  []string{"public"},
 
 			"id_token_signing_alg_values_supported":         idtoken.Algorithms,
-			"token_endpoint_auth_methods_supported":         methods,
+			"token_endpoint_auth_methods_supported":         append(methods, "none"),
 			"introspection_endpoint_auth_methods_supported": methods,
 			"revocation_endpoint_auth_methods_supported":    methods,
 		}}, err
