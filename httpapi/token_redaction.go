@@ -235,6 +235,7 @@ func (m *tokenMask) auth(a *audit.Auth) {
 	if slices.ContainsFunc(a.Policies, m.isToken) {
 		a.Policies, a.TokenPolicies = maskEach(a.Policies, m.text), maskEach(a.TokenPolicies, m.text)
 	}
+	a.Scope = maskEach(a.Scope, m.text)
 	a.Actors, a.Audience = maskEach(a.Actors, m.text), maskEach(a.Audience, m.text)
 	if a.Limits != nil {
 		limits := *a.Limits

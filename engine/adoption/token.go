@@ -46,6 +46,7 @@ type Token struct {
 	Binding  *struct{} `json:"binding"`
 	Audience []string  `json:"audience"`
 	Actors   []string  `json:"actors"`
+	Scope    []string  `json:"scope"`
 
 	// Deadline is ExpireTime by the local clock, 0 if the token never expires.
 	Deadline token.Instant `json:"-"`
@@ -102,8 +103,8 @@ func (t *Token) Command(h token.Hash) (*fsm.AdoptToken, error) {
 		return nil, errors.New("the token is locked at the old server")
 	case t.Budget != nil || t.Limits.Addresses || t.Limits.MaxDepth != nil || len(t.Limits.Rules) > 0:
 		return nil, errors.New("tokens with a budget or with limits are not adopted")
-	case t.Binding != nil || len(t.Audience)+len(t.Actors) > 0:
-		return nil, errors.New("tokens with a binding, an audience or actors are not adopted")
+	case t.Binding != nil || len(t.Audience)+len(t.Actors)+len(t.Scope) > 0:
+		return nil, errors.New("tokens with a binding, an audience, a scope or actors are not adopted")
 	case t.entityInactive:
 		return nil, errors.New("the entity of the token is disabled or deleted at the old server")
 	}

@@ -8,10 +8,10 @@ type Binding struct {
 	Key        string `json:"public_key_sha256"`
 }
 
-// SetConstraints adds the binding, the audience and the actors of the token.
+// SetConstraints adds the binding, the audience, the scope and the actors of the token.
 func (a *Auth) SetConstraints(packed token.PackedConstraints) {
 	c := packed.Unpack()
-	if a.Actors, a.Audience = c.Actors, c.Audience; !c.Binding.IsZero() {
+	if a.Actors, a.Audience, a.Scope = c.Actors, c.Audience, c.Scope; !c.Binding.IsZero() {
 		a.Binding = &Binding{Thumbprint: c.Binding.Thumbprint, Key: c.Binding.Key}
 	}
 }

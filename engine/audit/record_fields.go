@@ -40,6 +40,7 @@ type Auth struct {
 	Policies         []string          `json:"policies,omitempty"`
 	PolicyResults    *PolicyResults    `json:"policy_results,omitempty"`
 	RemainingUses    uint32            `json:"remaining_uses,omitempty"`
+	Scope            []string          `json:"scope,omitempty"`
 	TokenPolicies    []string          `json:"token_policies,omitempty"`
 	Issue
 }

@@ -56,6 +56,7 @@ func boundAuth(a *Auth) {
 	a.Policies, a.TokenPolicies = shortenTexts(a.Policies, maxTexts), shortenTexts(a.TokenPolicies, maxTexts)
 	a.IdentityPolicies = shortenTexts(a.IdentityPolicies, maxTexts)
 	a.Limits = a.Limits.bounded()
+	a.Scope = shortenTexts(a.Scope, maxTexts)
 	a.Actors, a.Audience = shortenTexts(a.Actors, maxTexts), shortenTexts(a.Audience, maxTexts)
 	a.Groups = shortenTexts(a.Groups, maxTexts)
 	if results := a.PolicyResults; results != nil && len(results.GrantingPolicies) > 0 {

@@ -21,7 +21,7 @@ func (p *Printer) NewToken(a *client.Response) error {
 	limits, _ := data["limits"].(map[string]any)
 	budget, _ := data["budget"].(map[string]any)
 	rows := slices.Concat(limitRows(limits), BudgetRows(budget))
-	for _, key := range []string{"actors", "audience", "binding", "bound_cidrs", "num_uses"} {
+	for _, key := range []string{"actors", "audience", "binding", "bound_cidrs", "num_uses", "scope"} {
 		if data[key] != nil {
 			rows = append(rows, Row{key, data[key]})
 		}

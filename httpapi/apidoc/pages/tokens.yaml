@@ -311,6 +311,8 @@ objects:
         certificate to which the token is [bound](../bound-tokens.md), in unpadded base64url.
       audience: (list of string; optional) The services that may accept the token.
       actors: (list of string; optional) The chain of delegation, oldest first.
+      scope: (list of string; optional) The only policies that grant anything to the token, after an
+        [exchange](../token-exchange.md).
       limits: (token_limits; optional) What restricts the token beyond its policies.
       ttl: (seconds) The remaining lifetime, or 0 if the token never expires.
       expire_time: (time or null) The time at which the token expires.
