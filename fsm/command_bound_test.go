@@ -243,6 +243,19 @@ var workCases = append(mfaWorkCases(), []workCase{
 		}
 		return step
 	}},
+	{undo.KindReturnChildren, func(c *largeState) core.Command {
+		names, f := fsmtest.Numbered("returned", undo.MaxStepTokens), c.M.Tokens.Forest
+		parent, child := token.Accessor(names[0]), token.Accessor(names[1])
+		for i, name := range fsmtest.Numbered("moved", undo.MaxMovedTokens-1) {
+			rec := token.Record{
+				Hash: fsmtest.NthHash(9*fsmtest.Million + len(names) + i), Accessor: token.Accessor(name), Type: token.Service, Path: "auth/returned",
+			}
+			if _, err := f.Insert(&rec, f.FindAccessor(child)); err != nil {
+				c.Fatal(err)
+			}
+		}
+		return &undo.ReturnChildren{Basis: undo.Basis{Seen: c.M.StateVersion()}, Parent: parent, Attach: []token.Accessor{child}}
+	}},
 	{recovery.KindRecordMiss, func(*largeState) core.Command {
 		return &recovery.RecordMiss{Target: recovery.MissedPath, Path: "a/b", Seen: 1 << 62}
 	}},

@@ -15,10 +15,11 @@ type (
 	UndoReport  = restore.UndoReport
 	UndoGroup   = restore.UndoGroup
 
-	BeginUndo    = undo.BeginUndo
-	FinishUndo   = undo.FinishUndo
-	ReturnTokens = undo.ReturnTokens
-	RecordMiss   = recovery.RecordMiss
+	BeginUndo      = undo.BeginUndo
+	FinishUndo     = undo.FinishUndo
+	ReturnChildren = undo.ReturnChildren
+	ReturnTokens   = undo.ReturnTokens
+	RecordMiss     = recovery.RecordMiss
 )
 
 // The targets of a RecordMiss.

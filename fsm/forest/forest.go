@@ -201,7 +201,7 @@ func (f *Forest) NextDeadline() token.Instant { return f.deadlines.next() }
 // Len returns the number of tokens, including dead ones that are not reclaimed.
 func (f *Forest) Len() int { return f.nodes.count }
 
-// Created returns the number of tokens that were ever inserted.
+// Created returns the number of tokens that were ever inserted, or moved by Attach.
 func (f *Forest) Created() uint64 { return f.nextSeq - 1 }
 
 // Walk yields every token, dead or alive. The order differs between replicas and must not reach a

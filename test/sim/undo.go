@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // undoCluster implements fsm.UndoCluster at the end of a run. The model knows no undo, so package twin
@@ -16,15 +18,18 @@ import (
 type undoCluster struct {
 	*run
 	history *fsm.Machine
+	// orphaned has the tokens that the steps have named as descendants of a token that was revoked alone.
+	orphaned map[token.Accessor]bool
 }
 
-// undo undoes the last entry with the request "r1". No token that lives may change.
+// undo undoes the last entry with the request "r1". No token that lives may change, unless the request
+// has cut it off from its ancestors.
 func (r *run) undo() error {
 	first := len(r.log) - 1
 	for first > 0 && !fsm.EntryHasRequest(r.log[first], "r1") {
 		first--
 	}
-	c := undoCluster{r, fsm.New()}
+	c := undoCluster{r, fsm.New(), map[token.Accessor]bool{}}
 	before, err := restore(r.before)
 	if err = cmp.Or(err, c.replayTo(first)); err != nil || first == 0 || before.ClusterVersion() < fsm.UndoVersion {
 		return err
@@ -38,7 +43,7 @@ func (r *run) undo() error {
 	}
 	for _, a := range before.Freeze().Accessors(r.model.at) {
 		want, _ := before.LookupAccessor(a, r.model.at)
-		if got, _ := r.machine.LookupAccessor(a, r.model.at); !reflect.DeepEqual(got, want) {
+		if got, _ := r.machine.LookupAccessor(a, r.model.at); !c.orphaned[a] && !reflect.DeepEqual(got, want) {
 			return fmt.Errorf("token %s is %+v, and was %+v", a, got, want)
 		}
 	}
@@ -58,6 +63,11 @@ func (c undoCluster) CatchUp() error { return c.replayTo(len(c.log)) }
 
 // Propose also applies the entry to a replica that has restored the previous index.
 func (c undoCluster) Propose(command fsm.Command) (none fsm.Result, err error) {
+	if step, ok := command.(*fsm.ReturnChildren); ok {
+		for _, a := range slices.Concat(step.Attach, step.Revoke) {
+			c.orphaned[a] = true
+		}
+	}
 	it, err := item(0, command)
 	if err != nil {
 		return none, err

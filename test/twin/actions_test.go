@@ -76,7 +76,7 @@ func (s *subject) String() string {
 func (w *twins) newSubject() *subject {
 	s, n := &subject{now: w.now, name: pick(w, names...), flag: w.IntN(2) == 0}, len(w.script)
 	s.old.Accessor = "none"
-	if from := pick(w, w.tokens, w.lost); len(from) > 0 {
+	if from := pick(w, w.tokens, slices.Concat(w.lost, w.orphaned)); len(from) > 0 {
 		s.old = pick(w, from...)
 	} else if len(w.tokens) > 0 {
 		s.old = pick(w, w.tokens...)

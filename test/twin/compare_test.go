@@ -23,6 +23,9 @@ type tokenView struct {
 func (w *twins) viewOf(m *fsm.Machine, h token.Hash) (v tokenView, locked bool) {
 	status := m.Tokens().Status(h, w.now)
 	v.Record, _ = m.Lookup(h, w.now)
+	if w.isOrphaned(h) { // it stores the origin that its twin derives
+		v.Record.Login.Origin = ""
+	}
 	if v.LastUsed, v.Budgets = status.LastUsed, status.Budgets; status.Rotation != nil {
 		v.Keys = *status.Rotation
 		v.Keys.Epoch = 0
@@ -52,7 +55,7 @@ func (w *twins) wantNoMoreThanTwin(tokens []token.Record) {
 			w.failf("%s differs from its twin:\n got %+v\nwant %+v", t.Accessor, got, want)
 		}
 		// A lost token can miss the end of a holder's lock.
-		if locked != twinLocked && (twinLocked || !w.isLost(t.Hash)) {
+		if locked != twinLocked && (twinLocked || !w.isLost(t.Hash) && !w.isOrphaned(t.Hash)) {
 			w.failf("%s is locked: %v, unlike its twin", t.Accessor, locked)
 		}
 	}
@@ -61,7 +64,7 @@ func (w *twins) wantNoMoreThanTwin(tokens []token.Record) {
 func (w *twins) wantEqual() {
 	w.wantNoMoreThanTwin(w.tokens)
 	for _, t := range w.tokens {
-		if w.twin.Tokens().IsAlive(t.Hash, w.now) && !w.mistaken.Tokens().IsAlive(t.Hash, w.now) && !(w.doubtful && w.isLost(t.Hash)) {
+		if w.twin.Tokens().IsAlive(t.Hash, w.now) && !w.mistaken.Tokens().IsAlive(t.Hash, w.now) && !(w.doubtful && (w.isLost(t.Hash) || w.isOrphaned(t.Hash))) {
 			w.failf("%s stays away, and its twin works", t.Accessor)
 		}
 	}

@@ -26,6 +26,10 @@ var plantedBugs = []struct{ name, file, old, new string }{
 	{"entity-enabled-again", "owners.go", "if c.Disable && !l.Step.Undone", "if !PLANTED && c.Disable && !l.Step.Undone"},
 	{"replaced-key-works", "../../core/token_return.go", "if keys != nil {", "if !PLANTED && keys != nil {"},
 	{"child-escapes-lock", "../../core/token_return.go", "if l.Descendants &&", "if !PLANTED && l.Descendants &&"},
+	{"children-stay-orphans", "child_steps.go", "case !d.isChild:", "case PLANTED || !d.isChild:"},
+	{"orphan-outlives-parent", "child_steps.go", "case past == 0:", "case !PLANTED && past == 0:"},
+	{"orphan-escapes-filter", "orphaned_tree.go", "&& readsAncestors(f)", "&& !PLANTED && readsAncestors(f)"},
+	{"orphan-escapes-lock", "../../core/token_return.go", "if l.Descendants {", "if !PLANTED && l.Descendants {"},
 	{"later-filter-forgotten", "../../restore/rewind_tokens.go", "|| len(rw.Revived) == 0", "|| PLANTED || len(rw.Revived) == 0"},
 }
 
@@ -66,12 +70,14 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		return finding
 	}
 	for _, b := range plantedBugs {
-		finding := play(b.name, "-twin.seeds=10000")
-		if seed, _, found := strings.Cut(finding, ":"); !found {
-			t.Errorf("%s: no seed finds it", b.name)
-		} else if control := play("", "-twin.seeds=1", "-twin.seed="+seed); control != "" {
-			t.Errorf("without a bug: seed %s", control)
-		}
-		t.Logf("%s: seed %s", b.name, finding)
+		t.Run(b.name, func(t *testing.T) {
+			finding := play(b.name, "-twin.seeds=10000")
+			if seed, _, found := strings.Cut(finding, ":"); !found {
+				t.Errorf("%s: no seed finds it", b.name)
+			} else if control := play("", "-twin.seeds=1", "-twin.seed="+seed); control != "" {
+				t.Errorf("without a bug: seed %s", control)
+			}
+			t.Logf("%s: seed %s", b.name, finding)
+		})
 	}
 }

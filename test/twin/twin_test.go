@@ -30,10 +30,11 @@ type twins struct {
 	script         []string       // for the report of a failure
 	counts         map[string]int // of accepted actions and of verdicts, over all seeds
 
-	before *fsm.Frozen // the state before the mistake, nil until then
-	log    [][]byte    // of the mistaken machine since
-	tokens []token.Record
-	lost   []token.Record // by the mistake
+	before   *fsm.Frozen // the state before the mistake, nil until then
+	log      [][]byte    // of the mistaken machine since
+	tokens   []token.Record
+	lost     []token.Record // by the mistake
+	orphaned []token.Record // the descendants of a token that the mistake has revoked alone
 	// doubtful reports a request whose effect on the lost tokens Grove cannot tell, so that they may stay away.
 	doubtful bool
 }
@@ -101,6 +102,9 @@ func (w *twins) play(n int, actions []action) {
 		w.now = w.now.Add(pick(w, time.Millisecond, time.Second, time.Second, 5*time.Second, 30*time.Second))
 		a, s := pick(w, actions...), w.newSubject()
 		c := a.command(w.mistaken, s)
+		if w.dependsOnOrphaning(c, s) {
+			continue
+		}
 		r := w.apply(w.mistaken, c)
 		w.script = append(w.script, fmt.Sprintf("%s %v %s", a.name, s, r.Message))
 		if !hasEffect(c, &r) {
@@ -113,6 +117,9 @@ func (w *twins) play(n int, actions []action) {
 		}
 		if r.Token != nil && r.Token.Hash == s.fresh.Hash {
 			w.tokens = append(w.tokens, *r.Token)
+			if w.isOrphaned(r.Token.Parent) {
+				w.orphaned = append(w.orphaned, *r.Token)
+			}
 		}
 	}
 }
@@ -131,6 +138,9 @@ func hasEffect(c fsm.Command, r *fsm.Result) bool {
 // makeMistake sends one request of up to three commands to only one machine.
 func (w *twins) makeMistake() {
 	w.before = w.mistaken.Freeze()
+	if w.IntN(5) == 0 && w.orphanByMistake() {
+		return
+	}
 	for range pick(w, 1, 1, 2, 3) {
 		a, s := pick(w, pick(w, mistakes, mistakes, mistakes, objectMistakes)...), w.newSubject()
 		c, err := fsm.NewForRequest(mistakeID, a.command(w.mistaken, s))

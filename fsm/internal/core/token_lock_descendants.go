@@ -12,7 +12,7 @@ import (
 // trees once, as a revocation does. That set stays correct as long as the lock exists:
 //   - The filter reads only fields that never change.
 //   - A covered token cannot create children, and a later match is locked from its creation on.
-//   - ReturnToken adds a token that an undo brings back below a locked one.
+//   - ReturnToken and AttachTree add the tokens that an undo brings back below a locked one.
 //   - RevokeOrphan refuses a covered token, so no token leaves a covered tree.
 //
 // The set is therefore derived from the state, and snapshots do not contain it.

@@ -51,3 +51,16 @@ func (m *Machine) ReturnToken(rec *token.Record, parent forest.Ref, keys *Rotati
 	}
 	return ref, Result{}
 }
+
+// AttachTree is forest.Forest.Attach with the locks that cover descendants.
+func (ts *Tokens) AttachTree(tree []forest.Ref, parent forest.Ref) bool {
+	var locks []*forest.Lock
+	ts.FilterLocks = slices.Clone(ts.FilterLocks)
+	for i, l := range ts.FilterLocks {
+		if l.Descendants {
+			ts.FilterLocks[i] = new(*l)
+			locks = append(locks, &ts.FilterLocks[i].Selector)
+		}
+	}
+	return ts.Forest.Attach(tree, parent, locks, new(ts.subject(parent, ts.Meta.At)).LockedBy)
+}

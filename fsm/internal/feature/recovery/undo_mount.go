@@ -94,12 +94,12 @@ func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
 	p := mountReturn{mountLoss: l, u: u, MountContent: l.content}
 	mt := &p.Mount
 	switch {
+	case isEnabled(u.History, mt.UUID):
+		p.verdict = alreadyBack
 	case l.isReplacedLogin():
 		p.verdict = verdict{restore.AwayTaken, "Another login method has had its path, and the restrictions made there " +
 			"would not apply to this one. Keep the new method, or move it away and try: " +
 			"grove operator archive recover mount -dry-run -before=" + u.Config.Before + " " + mt.Path}
-	case isEnabled(u.History, mt.UUID):
-		p.verdict = alreadyBack
 	case l.ended[mountName(mt.Path)]:
 		p.verdict = verdict{restore.AwayEnded, "A later request has disabled this path too. Recover the mount instead."}
 	case mount.CheckPath(mt.Path, "", u.History.Mounts.Enabled) != nil:

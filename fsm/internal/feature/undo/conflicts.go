@@ -77,7 +77,7 @@ func endedNames(m *core.Machine, c core.Command) (names []string, known bool) {
 		}
 	case *incident.PutIncident:
 		return nil, !c.End
-	case *incident.EndCredentials:
+	case *incident.EndCredentials, *ReturnChildren:
 		names = []string{anyOrphaning}
 	case *core.DisableMount:
 		names = []string{pathName(c.Path)}

@@ -28,14 +28,17 @@ const (
 	KindReturnTokens   core.Kind = 502
 	KindReturnCustomer core.Kind = 503
 	KindFinishUndo     core.Kind = 504
+	KindReturnChildren core.Kind = 570
 )
 
 var needsUndo = core.Since(core.UndoVersion, refusal.UndoUnsupported)
 
 // Feature describes this package to the core.
 var Feature = core.Feature{
-	Commands: []core.Command{new(BeginUndo), new(UndoStep), new(ReturnTokens), new(ReturnCustomer), new(FinishUndo)},
-	Areas:    func() []core.Area { return []core.Area{new(Watch), new(UndoneRequests)} },
+	Commands: []core.Command{
+		new(BeginUndo), new(UndoStep), new(ReturnTokens), new(ReturnCustomer), new(FinishUndo), new(ReturnChildren),
+	},
+	Areas: func() []core.Area { return []core.Area{new(Watch), new(UndoneRequests)} },
 	AddHooks: func(h *core.Hooks) {
 		h.AdmitProposal.Add(repeatOvertaken)
 		h.BeforeCommand.Add(watchCommand)

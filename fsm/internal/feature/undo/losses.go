@@ -22,6 +22,7 @@ type losses struct {
 	ended    token.Instant // the time of the last one
 	tokens   []*lostToken  // parents before their children
 	byHash   map[token.Hash]*lostToken
+	orphaned orphanedTree
 	owners   []lostOwner
 	outside  ordered.Tree[restore.Thing] // by kind and name
 	// ceilingsAdded reports that the children of earlier releases have got their ceilings since.
@@ -94,8 +95,11 @@ func (l *losses) afterCommand(c core.Command, r *core.Result) {
 	if r.Code != 0 {
 		return
 	}
-	if step, ok := c.(*ReturnTokens); ok {
+	switch step := c.(type) {
+	case *ReturnTokens:
 		l.followReturn(step, []outcome(r.Report))
+	case *ReturnChildren:
+		l.followAttachment(step, []outcome(r.Report))
 	}
 	if l.Config.Mode != restore.RewindForUndo {
 		return
@@ -105,8 +109,12 @@ func (l *losses) afterCommand(c core.Command, r *core.Result) {
 		l.addLostTokens()
 		l.addLostOwner(c)
 		l.addOutside(c)
+		if c, ok := c.(*core.RevokeOrphan); ok {
+			l.addOrphanedTree(c)
+		}
 	} else {
 		l.followOwners(c)
+		l.followOrphanedTree(c)
 	}
 	l.followLimits(c)
 	l.followReplacement()
@@ -193,7 +201,9 @@ func (l *losses) followEnding(source *token.Source) {
 	for _, t := range l.tokens {
 		ref := l.Past.Tokens.FindLive(core.Target{Token: t.hash})
 		if ref != 0 && t.verdict.isOpen() && source.Covers(l.Past.Tokens.Forest.Token(ref).Trail()) {
-			t.verdict = verdicts[sourceEnded]
+			if t.verdict = verdicts[sourceEnded]; t == l.orphaned.parent {
+				l.KeepOrphaning(core.Target{Accessor: t.accessor}) // the incident judges each child by itself
+			}
 		}
 	}
 }

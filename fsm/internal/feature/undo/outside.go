@@ -40,13 +40,6 @@ func (l *losses) addOutside(c core.Command) {
 		case e.Type != core.EventTokenRevoked:
 		case e.Cause == core.CausePrefix && core.IsAtOrBelow(e.Detail.Prefix, "auth"):
 			add("batch_tokens", e.Detail.Prefix, unstored)
-		case e.Cause == core.CauseOrphan:
-			view, parent := l.Past.Tokens.Forest.LiveView(now), l.Past.Tokens.Forest.FindAccessor(e.Token.Accessor())
-			for ref := range view.Tokens {
-				if parent != 0 && view.Parent(ref) == parent {
-					add("orphan", string(view.Accessor(ref)), "it stays an orphan, and no longer ends with its former parent")
-				}
-			}
 		}
 	}
 }

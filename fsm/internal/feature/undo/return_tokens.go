@@ -31,7 +31,7 @@ const (
 	sourceEnded   outcome = 8
 )
 
-// CauseUndo is the cause in the event of a returned token.
+// CauseUndo is the cause in the events of an undo.
 const CauseUndo = "undo"
 
 func (*ReturnTokens) Kind() core.Kind                  { return KindReturnTokens }

@@ -132,7 +132,10 @@ func (u *Undo) playRound() (open int, err error) {
 	if open, err = u.returnObjects(basis); err != nil || open > 0 { // tokens need their login method
 		return open + len(l.tokens), err
 	}
-	return u.returnTokens(basis)
+	if open, err = u.returnTokens(basis); err != nil || open > 0 {
+		return open, err
+	}
+	return u.returnChildren(basis)
 }
 
 func (u *Undo) begin() error {
@@ -213,6 +216,11 @@ func (u *Undo) report(ifOpen verdict) restore.UndoReport {
 			v = endedAgain
 		}
 		r.Add(v.about("token", string(t.accessor)))
+	}
+	for _, d := range l.orphaned.descendants {
+		if !d.verdict.isOpen() {
+			r.Add(d.verdict.about("child_token", string(d.accessor)))
+		}
 	}
 	for _, t := range ordered.All(l.outside) {
 		r.Add(t)

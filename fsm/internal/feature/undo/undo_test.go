@@ -192,12 +192,57 @@ func TestCustomerReturnsWithItsUsageBeforeItsKeys(t *testing.T) {
 	}
 }
 
-func TestOrphansAreListed(t *testing.T) {
+func revokeAlone(h token.Hash) core.Command { return &core.RevokeOrphan{Target: core.Target{Token: h}} }
+
+func TestOrphansEndWithTheirReturnedParent(t *testing.T) {
+	for _, restored := range []bool{false, true} {
+		s := newSite(t)
+		parent := s.CreateToken(s.Root, nil)
+		child := s.CreateToken(parent, nil)
+		rw := s.MarkMoment(restore.RewindConfig{})
+		s.send("mistake", revokeAlone(parent))
+		young := s.send("create", s.CreateCommand(child, nil)).Token.Hash
+		s.wantUndo("mistake", "1 token returned", "1 child_token returned")
+		s.wantUndo("mistake", "1 token back", "1 child_token back")
+		if restored {
+			s.Rewind(rw)
+		}
+		s.WantAlive(true, parent, child)
+		s.MustApply(revoke(parent))
+		s.WantAlive(false, child, young)
+	}
+}
+
+func TestOrphansOfAParentThatStaysAway(t *testing.T) {
+	for survives, later := range map[bool]func(token.Hash) core.Command{false: revoke, true: revokeAlone} {
+		s := newSite(t)
+		parent := s.CreateToken(s.Root, nil)
+		child := s.CreateToken(parent, nil)
+		s.send("mistake", revokeAlone(parent))
+		if _, err := s.Propose(s.ForRequest("later", later(parent))); err != nil {
+			t.Fatal(err)
+		}
+		s.wantUndo("mistake", "1 token ended", "1 child_token ended")
+		s.WantAlive(survives, child)
+	}
+}
+
+func TestLargeTreeStaysAnOrphanUntilItShrinks(t *testing.T) {
 	s := newSite(t)
 	parent := s.CreateToken(s.Root, nil)
+	child, f := s.CreateToken(parent, nil), s.M.Tokens.Forest
 	s.CreateToken(parent, nil)
-	s.send("mistake", &core.RevokeOrphan{Target: core.Target{Token: parent}})
-	s.wantUndo("mistake", "1 token returned", "1 orphan outside")
+	leaf := fsmtest.MustLookup(s.Fixture, child)
+	for i, name := range fsmtest.Numbered("leaf", undo.MaxMovedTokens) {
+		leaf.Hash, leaf.Accessor = fsmtest.NthHash(fsmtest.Million+i), token.Accessor(name)
+		if _, err := f.Insert(&leaf, f.Find(child)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.send("mistake", revokeAlone(parent))
+	s.wantUndo("mistake", "1 token returned", "1 child_token returned", "1 child_token refused")
+	s.send("shrink", revoke(leaf.Hash))
+	s.wantUndo("mistake", "1 child_token returned", "1 token back", "1 child_token back")
 }
 
 func TestOtherRevocationsDelayNoStep(t *testing.T) {
@@ -253,4 +298,19 @@ func TestIncidentsKeepTokensAway(t *testing.T) {
 		s.send("release", &incident.ReleaseIncident{Name: "i"})
 		s.wantUndo("mistake", "1 token "+want[1])
 	}
+}
+
+func TestChildThatAnIncidentSparesOutlivesItsFormerParent(t *testing.T) {
+	s := newSite(t)
+	parent := s.CreateToken(s.Root, nil)
+	child := s.CreateToken(parent, nil)
+	stepOf := func(h token.Hash) []token.StepID {
+		return []token.StepID{token.StepIDOf(fsmtest.MustLookup(s.Fixture, h).Accessor)}
+	}
+	source := token.Source{Tokens: stepOf(parent), Spared: stepOf(child)}
+	s.send("mistake", revokeAlone(parent))
+	s.send("incident", &incident.PutIncident{Name: "i", Source: source, End: true})
+	s.send("later", revoke(parent))
+	s.wantUndo("mistake", "1 token ended", "1 child_token ended")
+	s.WantAlive(true, child)
 }

@@ -1,6 +1,8 @@
 package undo
 
 import (
+	"fmt"
+
 	"github.com/tokengrove/grove/fsm/internal/restore"
 )
 
@@ -34,7 +36,19 @@ var (
 
 	loginReplaced      = away(restore.AwayTaken, "another login method has had the path of its own: log in again")
 	revokedAtOldServer = away(restore.Outside, "it was adopted, and its revocation is passed on to the old server")
+
+	revokedByUndo = away(restore.AwayEnded, "the undo revokes it, because it would have ended since below its former parent")
+	treeTooLarge  = away(restore.AwayRefused,
+		fmt.Sprintf("it works, but stays an orphan: an undo moves trees of at most %d tokens", MaxMovedTokens))
 )
+
+// staysOrphan returns the verdict of a child whose former parent is missing.
+func staysOrphan(parent verdict) verdict {
+	if parent == cameBack || parent == alreadyBack {
+		parent = endedAgain
+	}
+	return away(parent.away, "it works, but stays an orphan, because its former parent stays away")
+}
 
 // verdicts has those of the final outcomes.
 var verdicts = map[outcome]verdict{

@@ -1,0 +1,49 @@
+package forest
+
+import "slices"
+
+// Attach makes an orphan the newest child of parent. Both must be alive, and tree is the result of
+// SubtreesWithin for the orphan. Its tokens keep their Refs and their order, but get new creation
+// numbers, because children must follow their parents. The covered sets of locks are updated in place.
+// inherits tells which of them lock the parent.
+//
+// Attach returns false and changes nothing if parent is in the tree, or while a revocation still
+// depends on the old links or numbers.
+func (f *Forest) Attach(tree []Ref, parent Ref, locks []*Lock, inherits func(*Lock) bool) bool {
+	top := tree[0]
+	if f.nodes.get(top).parent != 0 || slices.ContainsFunc(tree, func(r Ref) bool {
+		return r == parent || f.revoked.has(r) || f.paths.isDead(f.nodes.get(r).path)
+	}) {
+		return false
+	}
+	new(f.unfrozen()).SortByCreation(tree)
+	f.nodes.linkChild(parent, top)
+	f.owners.remove(top)
+	f.owners.update(top, f.owners.entityOf(top))
+	for _, r := range tree {
+		before, above := *f.nodes.get(r), f.Parent(r)
+		f.renumber(r)
+		for _, l := range locks {
+			if l.Covered.has(r, &before) || r == top && inherits(l) || above != 0 && l.Covered.has(above, f.nodes.get(above)) {
+				*l = l.Covering(f.Token(r))
+			}
+		}
+	}
+	if f.MayBeCovered(parent) {
+		f.HintLock(nil, tree)
+	}
+	return true
+}
+
+// renumber makes r the newest token. A running Census counts it as removed and inserted.
+func (f *Forest) renumber(r Ref) {
+	n := f.nodes.mutable(r)
+	if n.state == Active {
+		f.notifyActive(r, -1)
+		defer f.notifyActive(r, 1)
+	}
+	f.paths.removeToken(r)
+	n.seq = f.nextSeq
+	f.nextSeq++
+	f.paths.addToken(n.path, r)
+}
