@@ -28,6 +28,7 @@ func TestGuides(t *testing.T) {
 		"docs/login/approle.md":     nil,
 		"docs/kv.md":                {"openssl"},
 		"docs/recover.md":           {"openssl"},
+		"docs/run.md":               nil,
 		"docs/backups.md":           nil,
 		"docs/point-in-time.md":     nil,
 		"docs/audit.md":             nil,

@@ -127,6 +127,7 @@ func topLevelCommands() commandTable {
 		"print":       newPrintGroup,
 		"quota":       newQuota,
 		"read":        newRead,
+		"run":         newRun,
 		"secrets":     newSecretsGroup,
 		"server":      server.NewCommand,
 		"ssh":         newSSH,

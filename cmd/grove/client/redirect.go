@@ -9,6 +9,11 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
+// RoundTrip lets another client use this one's connections, headers and rules for redirects.
+func (c *Client) RoundTrip(rq *http.Request) (*http.Response, error) {
+	return c.send(c.http, rq.Clone(rq.Context()))
+}
+
 // send sends a request and follows at most one redirect, with the same method and body. net/http
 // would turn a redirected write into a GET, which succeeds without writing.
 func (c *Client) send(h *http.Client, rq *http.Request) (*http.Response, error) {

@@ -34,9 +34,8 @@ var (
 	shellExample = regexp.MustCompile(`(?:#.*\n)*(?:[^#\n].*\n|\n)+`)
 )
 
-// OpenPage reads a page, such as "docs/search.md". Its examples reach the first node with the root
-// token. replacements are pairs of a text on the page, such as a URL, and the text to use instead.
-func (c *Driver) OpenPage(name string, replacements ...string) *Page {
+// NewPage returns a page without examples, whose scripts reach the first node with the root token.
+func (c *Driver) NewPage() *Page {
 	c.T.Helper()
 	bin, err := Build()
 	if err != nil {
@@ -47,6 +46,14 @@ func (c *Driver) OpenPage(name string, replacements ...string) *Page {
 		"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "HOME=" + p.Dir, "TZ=UTC",
 		"VAULT_ADDR=" + c.Nodes[0].URL, "VAULT_TOKEN=" + c.Root,
 	}
+	return p
+}
+
+// OpenPage reads a page, such as "docs/search.md". Its examples reach the first node with the root
+// token. replacements are pairs of a text on the page, such as a URL, and the text to use instead.
+func (c *Driver) OpenPage(name string, replacements ...string) *Page {
+	c.T.Helper()
+	p := c.NewPage()
 	text := strings.NewReplacer(replacements...).Replace(cmdtest.ReadFile(c.T, filepath.Join(repositoryRoot(), name)))
 	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 		p.Examples = append(p.Examples, shellExample.FindAllString(block[1], -1)...)

@@ -100,15 +100,9 @@ func (p *Process) ExitCode() int {
 		return exitCannotRun
 	}
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return SignalExitCode(status.Signal())
+		return exitSignalBase + int(status.Signal())
 	}
 	return state.ExitCode()
-}
-
-// SignalExitCode returns the exit code that a shell reports for a program that sig has ended.
-func SignalExitCode(sig os.Signal) int {
-	number, _ := sig.(syscall.Signal)
-	return exitSignalBase + int(number)
 }
 
 // Signal sends a signal, unless the program has ended.

@@ -1,0 +1,37 @@
+package run
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Variable is an environment variable whose value is a field of a secret. The caller always chooses the
+// name, so that the writer of a secret cannot set a variable such as LD_PRELOAD.
+type Variable struct{ Name, Path, Field string }
+
+var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+
+// ParseVariables parses texts of the form NAME=PATH#FIELD. The last # ends the path.
+func ParseVariables(texts []string) ([]Variable, error) {
+	var variables []Variable
+	for _, text := range texts {
+		name, source, _ := strings.Cut(text, "=")
+		end := strings.LastIndexByte(source, '#')
+		switch {
+		case end <= 0 || end == len(source)-1:
+			return nil, fmt.Errorf("%q: want NAME=PATH#FIELD, for example API_KEY=secret/shop#key", text)
+		case !variableName.MatchString(name):
+			return nil, fmt.Errorf("%q: a name has only letters, digits and _, and does not start with a digit", text)
+		case settingName(name) == "TOKEN":
+			return nil, fmt.Errorf("%q: %s holds the command's token, so choose another name", text, name)
+		case slices.ContainsFunc(variables, func(v Variable) bool { return v.Name == name }):
+			return nil, fmt.Errorf("%q: %s is set twice", text, name)
+		case source[end-1] == '/': // an unset variable in secret/team/$NAME must not select the secret team
+			return nil, fmt.Errorf("%q: the path ends in a slash: name a secret, not a folder", text)
+		}
+		variables = append(variables, Variable{name, source[:end], source[end+1:]})
+	}
+	return variables, nil
+}
