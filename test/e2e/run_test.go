@@ -109,7 +109,7 @@ func TestRunOutcomes(t *testing.T) {
 		{`grove run -- grove token revoke -self >/dev/null 2>&1`, 0, ""},
 		{`env -u VAULT_ADDR grove run -address=$VAULT_ADDR -- printenv VAULT_ADDR`, 0, c.Nodes[0].URL + "\n"},
 		{`GROVE_TOKEN=$VAULT_TOKEN COPY="a $VAULT_TOKEN" grove run -- env | grep -F "$VAULT_TOKEN"`, 1, "variable COPY"},
-		{`grove run -- sh -c 'grove token create; exit 7'`, 7, "token_accessor"},
+		{`grove run -- sh -c 'grove token create -ttl=1h; exit 7'`, 7, "token_accessor"},
 		{`grove run -- sh -c 'kill -KILL $$'`, 137, ""},
 		{`grove run -- absent`, 127, "not found"},
 		{`grove run -- ./plain`, 126, "permission denied"},

@@ -3,6 +3,7 @@ package e2etest
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,11 +26,17 @@ type Driver struct {
 	T *testing.T
 }
 
+var prebuilt = flag.String("e2e.binary", "", "absolute path of a grove binary to test instead of building one")
+
 // Build compiles the server once for all tests of a package, and returns the path of the binary.
 var Build = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "grove-e2e")
 	if err != nil {
 		return "", err
+	}
+	if *prebuilt != "" {
+		link := filepath.Join(dir, "grove")
+		return link, os.Symlink(*prebuilt, link)
 	}
 	return grovetest.Build(dir, "-tags="+buildTags)
 })

@@ -39,7 +39,7 @@ func TestRevealsToken(t *testing.T) {
 		{"USER", long, long, true},
 		{"COPY", "root\n", "root", true},
 		{"HEADER", "Bearer root", "root", true},
-		{"HOME", "/root", "root", false},
+		{"PATH", "/opt/dev/bin", "dev", false},
 		{"USER", "root", "root", false},
 		{"EMPTY", "", "", false},
 	} {
