@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
+	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/testservices"
 )
 
@@ -217,4 +218,29 @@ path "database/creds/app" { capabilities = ["read"] }`})
 	}
 	c.AwaitStatus(403, leader, "POST", "auth/token/lookup", c.Root, map[string]any{"token": token})
 	c.Await("the users are gone", func() bool { return db.Roles("v-") == 0 })
+}
+
+func TestRunWithBoundToken(t *testing.T) {
+	t.Parallel()
+	bin, err := e2etest.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)
+	nodes, err := grovetest.New(bin, t.TempDir(), 1, grovetest.Options{CertificateFile: cert, KeyFile: key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nodes.Kill)
+	c := &e2etest.Driver{Cluster: nodes, T: t}
+	c.Restart(c.Nodes...)
+	c.Initialize()
+	c.NewPage().RunChecked(fmt.Sprintf(`tls="-address=%s -ca-cert=%s -client-cert=%[2]s -client-key=%s"
+VAULT_TOKEN=$(grove token create $tls -bind-certificate -ttl=1h -field=token)
+grove run $tls -policy=default -- grove token lookup 2>warnings   # prints: token-run
+test ! -s warnings
+grove run $tls -- env -u VAULT_CLIENT_CERT -u VAULT_CLIENT_KEY grove token lookup   # refused: 403
+child=$(grove run $tls -- printenv VAULT_TOKEN)
+VAULT_TOKEN=$child grove token lookup $tls   # refused: 403
+`, c.Nodes[0].TLSURL(), cert, key))
 }

@@ -1,7 +1,7 @@
 // Package child starts and supervises the one program that `grove run` or the agent serves.
 //
-// The program shares the process group and the terminal of its supervisor, so that it can prompt, and
-// job control treats both as one job. Exit codes follow the conventions of the shell.
+// By default, the program shares the process group and the terminal of its supervisor, so that it can
+// prompt, and job control treats both as one job. Exit codes are those of a shell.
 package child
 
 import (
@@ -31,12 +31,15 @@ type Command struct {
 	Env            []string // the whole environment as NAME=VALUE; the last value of a name counts
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
+	// OwnGroup starts a process group, which gets all signals. Its programs cannot read from a terminal.
+	OwnGroup bool
 }
 
 // Process is a program that has started. Its methods are safe for concurrent use.
 type Process struct {
-	cmd  *exec.Cmd
-	done chan struct{}
+	cmd      *exec.Cmd
+	ownGroup bool
+	done     chan struct{}
 }
 
 // Find returns the error that Start would return for a program that is missing or not executable.
@@ -61,10 +64,13 @@ func Start(c Command) (*Process, error) {
 	cmd.Env = append([]string{}, c.Env...) // nil would pass on the supervisor's environment
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
 	cmd.WaitDelay = time.Second // a descendant may keep the pipe of a stream that is no file
+	if c.OwnGroup {
+		cmd.SysProcAttr = newGroup()
+	}
 	if err := cmd.Start(); err != nil {
 		return nil, startError(c.Args[0], err)
 	}
-	p := &Process{cmd: cmd, done: make(chan struct{})}
+	p := &Process{cmd: cmd, ownGroup: c.OwnGroup, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		_ = cmd.Wait() // ExitCode has the result
@@ -106,12 +112,20 @@ func (p *Process) ExitCode() int {
 }
 
 // Signal sends a signal, unless the program has ended.
-func (p *Process) Signal(sig os.Signal) { _ = p.cmd.Process.Signal(sig) }
+func (p *Process) Signal(sig os.Signal) {
+	select {
+	case <-p.done:
+	default:
+		if !p.ownGroup || !signalGroup(p.cmd.Process.Pid, sig) {
+			_ = p.cmd.Process.Signal(sig)
+		}
+	}
+}
 
 // Forward passes on a signal that the supervisor has received, unless the terminal has sent it to the
 // program too. Many programs skip their clean-up at a second interrupt.
 func (p *Process) Forward(sig os.Signal) {
-	if !sentByTerminal(sig) {
+	if p.ownGroup || !sentByTerminal(sig) {
 		p.Signal(sig)
 	}
 }
@@ -119,9 +133,19 @@ func (p *Process) Forward(sig os.Signal) {
 // Stop sends a signal, kills the program if it still runs after grace, and waits for its end.
 func (p *Process) Stop(sig os.Signal, grace time.Duration) {
 	p.Signal(sig)
+	timeout := time.After(grace)
 	select {
 	case <-p.done:
-	case <-time.After(grace):
+		// A shell ends at once, while the program that it has started may still hold a port.
+		for p.ownGroup && groupRuns(p.cmd.Process.Pid) {
+			select {
+			case <-time.After(20 * time.Millisecond):
+			case <-timeout:
+				signalGroup(p.cmd.Process.Pid, os.Kill)
+				return
+			}
+		}
+	case <-timeout:
 		p.Signal(os.Kill)
 		<-p.done
 	}

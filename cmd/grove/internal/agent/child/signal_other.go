@@ -2,9 +2,18 @@
 
 package child
 
-import "os"
+import (
+	"os"
+	"syscall"
+)
 
 // ForwardedSignals returns the signals that a supervisor catches and passes to Forward.
 func ForwardedSignals() []os.Signal { return []os.Signal{os.Interrupt} }
 
 func sentByTerminal(sig os.Signal) bool { return sig == os.Interrupt }
+
+func newGroup() *syscall.SysProcAttr { return nil }
+
+func signalGroup(int, os.Signal) bool { return false }
+
+func groupRuns(int) bool { return false }

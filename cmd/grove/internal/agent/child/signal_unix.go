@@ -31,3 +31,18 @@ func sentByTerminal(sig os.Signal) bool {
 	foreground, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
 	return err == nil && foreground == syscall.Getpgrp()
 }
+
+func newGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+
+// signalGroup reports whether a process of the group has received the signal.
+func signalGroup(group int, sig os.Signal) bool {
+	number, ok := sig.(syscall.Signal)
+	return ok && syscall.Kill(-group, number) == nil
+}
+
+// groupRuns reports whether a group whose leader has ended still has a process. The first process of a
+// container inherits such orphans, and must collect them.
+func groupRuns(group int) bool {
+	_, _ = syscall.Wait4(-group, nil, syscall.WNOHANG, nil)
+	return signalGroup(group, syscall.Signal(0))
+}
