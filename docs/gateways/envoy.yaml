@@ -29,6 +29,7 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz
                       transport_api_version: V3
+                      include_peer_certificate: true
                       status_on_error: {code: ServiceUnavailable}
                       grpc_service:
                         envoy_grpc: {cluster_name: grove}

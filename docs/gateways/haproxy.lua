@@ -37,6 +37,8 @@ core.register_action("grove", { "http-req" }, function(txn, gateway)
   headers["x-real-ip"] = { txn.sf:src() }
   headers["x-forwarded-for"] = { txn.sf:src() }
   headers["x-request-id"] = { txn.sf:uuid() }
+  local certificate = txn.sf:ssl_c_der()
+  headers["x-forwarded-tls-client-cert"] = certificate ~= "" and { txn.sc:base64(certificate) } or nil
 
   local answer = core.httpclient():get({
     url = "http://grove/v1/sys/grove/authorize/" .. gateway,

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -28,20 +30,41 @@ const (
 	briefCaller   = "caller"
 )
 
+// Peer describes the sender of a token.
+type Peer struct {
+	// Address is the zero value if it is unknown.
+	Address netip.Addr
+	// Certificate is nil unless the sender has proved that it has the key, as in a TLS handshake.
+	Certificate *x509.Certificate
+}
+
+func (p Peer) rawCertificate() []byte {
+	if p.Certificate == nil {
+		return nil
+	}
+	return p.Certificate.Raw
+}
+
 // question is the body of a request to sys/grove/authorize.
 type question struct {
 	path, capability string
-	from             netip.Addr
+	from             Peer
 }
 
 // encode returns the body with a new request ID.
-func (q question) encode(gateway string) []byte {
+func (q question) encode(gateway, audience string) []byte {
 	b := make([]byte, 0, len(q.path)+len(gateway)+160)
 	b = appendJSONString(append(b, `{"path":`...), q.path)
 	b = appendJSONString(append(b, `,"capability":`...), q.capability)
-	b = appendJSONString(append(b, `,"client_address":`...), q.from.String())
+	b = appendJSONString(append(b, `,"client_address":`...), q.from.Address.String())
 	if gateway != "" {
 		b = appendJSONString(append(b, `,"gateway":`...), gateway)
+	}
+	if audience != "" {
+		b = appendJSONString(append(b, `,"audience":`...), audience)
+	}
+	if raw := q.from.rawCertificate(); raw != nil {
+		b = appendJSONString(append(b, `,"client_certificate":`...), base64.StdEncoding.EncodeToString(raw))
 	}
 	return append(appendJSONString(append(b, `,"charge":true,"request_id":`...), rand.Text()), '}')
 }
@@ -68,7 +91,8 @@ type Caller struct {
 
 // Allowed reports whether a token is valid and has a capability on a path, such as "read" on
 // "app/shop/orders/7". A positive answer consumes one use of a use-limited token. Tokens that are bound
-// to a network are refused; see AllowedFrom. An error means that Grove has not decided.
+// to a network or a certificate are refused; see AllowedFrom and AllowedFor. An error means that Grove
+// has not decided.
 //
 // With a cache, revocations, new locks and changes of policies take effect within a second, also
 // if the network fails. A token's expiry takes effect at once, that of an ancestor when the leader
@@ -82,13 +106,25 @@ func (c *Client) Allowed(ctx context.Context, token, capability, path string) (b
 // AllowedFrom is Allowed for a token that came from an address. The token's bound CIDRs must
 // include that address, and also the service's own unless Config.Gateway trusts the service.
 func (c *Client) AllowedFrom(ctx context.Context, from netip.Addr, token, capability, path string) (bool, error) {
+	_, allowed, err := c.check(ctx, Peer{Address: from}, token, capability, path, briefDecision)
+	return allowed, err
+}
+
+// AllowedFor is AllowedFrom for a sender that may have a certificate, which needs Config.Gateway.
+func (c *Client) AllowedFor(ctx context.Context, from Peer, token, capability, path string) (bool, error) {
+	if from.Certificate != nil && c.config.Gateway == "" {
+		return false, errNeedsGateway
+	}
+	if !from.Address.IsValid() {
+		from.Address = netip.IPv4Unspecified()
+	}
 	_, allowed, err := c.check(ctx, from, token, capability, path, briefDecision)
 	return allowed, err
 }
 
 // check returns no Caller for an invalid token, and need not return one for briefDecision.
 func (c *Client) check(
-	ctx context.Context, from netip.Addr, token, capability, path, brief string,
+	ctx context.Context, from Peer, token, capability, path, brief string,
 ) (_ *Caller, allowed bool, err error) {
 	if token == "" || len(token) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
 		return nil, false, nil
@@ -101,7 +137,9 @@ func (c *Client) check(
 	cached := c.config.CacheSize > 0
 	if cached {
 		brief = "" // an entry needs the type and the limits of the token
-		key = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s", token, capability, path, from))
+		// The audience is the same in all questions of a client.
+		key = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s %s", token, capability, path, from.Address,
+			from.rawCertificate()))
 		var found bool
 		if entry, found = c.cache.get(key); found {
 			return entry.caller, entry.allowed, nil
@@ -122,8 +160,8 @@ func (c *Client) check(
 // authorize asks Grove. The decision about an invalid token is the zero value.
 func (c *Client) authorize(ctx context.Context, token, brief string, q question) (d decision, err error) {
 	rs, err := c.call(ctx, request{
-		method: http.MethodPost, path: authorizePath, token: token, brief: brief, body: q.encode(c.config.Gateway),
-		repeatUntil: time.Now().Add(chargeWindow),
+		method: http.MethodPost, path: authorizePath, token: token, brief: brief,
+		body: q.encode(c.config.Gateway, c.config.Audience), repeatUntil: time.Now().Add(chargeWindow),
 	})
 	switch {
 	case statusOf(err) == http.StatusUnauthorized:

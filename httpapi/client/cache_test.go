@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net/http"
@@ -179,5 +180,24 @@ func TestCacheIsBounded(t *testing.T) {
 			t.Errorf("got %d changes, want at most %d", got, maxChanges)
 		}
 		n.expectCached(false)
+	})
+}
+
+func TestDecisionsAreCachedByCertificate(t *testing.T) {
+	withCache(t, "one token", func(t *testing.T, n *fakeNode) {
+		holder, other := &x509.Certificate{Raw: []byte("holder")}, &x509.Certificate{Raw: []byte("other")}
+		if _, err := n.client.AllowedFor(t.Context(), Peer{Certificate: holder}, "token", "read", "app/a"); err != errNeedsGateway {
+			t.Errorf("got %v without a gateway, want %v", err, errNeedsGateway)
+		}
+		n.client.config.Gateway = "shop"
+		for i, step := range []struct {
+			certificate *x509.Certificate
+			questions   int
+		}{{holder, 1}, {holder, 1}, {nil, 2}, {other, 3}, {holder, 3}} {
+			_, err := n.client.AllowedFor(t.Context(), Peer{Certificate: step.certificate}, "token", "read", "app/a")
+			if err != nil || n.questions != step.questions {
+				t.Errorf("check %d: got %d questions and %v, want %d", i+1, n.questions, err, step.questions)
+			}
+		}
 	})
 }

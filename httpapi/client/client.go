@@ -11,6 +11,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,6 +36,9 @@ const (
 // ErrOutcomeUnknown marks a failed write that may have been applied.
 var ErrOutcomeUnknown = errors.New("whether the write was applied is unknown")
 
+var errNeedsGateway = errors.New(
+	"grove: a caller's certificate needs a Gateway whose trusted_addresses include this service")
+
 // Config configures a Client.
 type Config struct {
 	// Addresses are the URLs of nodes of one cluster, such as "https://grove-1:8200".
@@ -47,6 +51,13 @@ type Config struct {
 	// Gateway optionally names a gateway whose trusted_addresses include this service; see
 	// AllowedFrom.
 	Gateway string
+	// Audience is the name of this service; "" means the audience of Gateway. A token that has an audience
+	// is refused unless that includes the name.
+	Audience string
+	// CallerCertificate returns the certificate whose key the sender of a request has proved, or nil.
+	// Without it, Require refuses tokens that are bound to a certificate. PeerCertificate suits a service
+	// that no proxy precedes. It needs Gateway.
+	CallerCertificate func(*http.Request) *x509.Certificate
 	// Combine sends concurrent checks and token operations together, which saves most of their cost. A lone
 	// call does not wait for others.
 	Combine bool
@@ -67,6 +78,8 @@ func (c Config) Validate() error {
 		return errors.New("grove: CacheSize and Timeout must not be negative")
 	case c.CacheSize > 0 && c.Token == "":
 		return errors.New("grove: CacheSize needs a Token that may read sys/grove/events")
+	case c.CallerCertificate != nil && c.Gateway == "":
+		return errNeedsGateway
 	}
 	for _, address := range c.Addresses {
 		u, err := url.Parse(address)

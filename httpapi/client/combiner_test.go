@@ -145,7 +145,7 @@ func TestCombinedCheckReadsABriefAnswer(t *testing.T) {
 			var others sync.WaitGroup
 			others.Go(func() { createConcurrently(t, c, maxExchanges, "") })
 			synctest.Wait()
-			caller, allowed, err := c.check(t.Context(), netip.IPv4Unspecified(), "key", "read", "app/a", tc.brief)
+			caller, allowed, err := c.check(t.Context(), Peer{Address: netip.IPv4Unspecified()}, "key", "read", "app/a", tc.brief)
 			if others.Wait(); err != nil || allowed != tc.allowed || cmp.Or(caller, &Caller{}).Accessor != tc.accessor {
 				t.Errorf("%s: got %v, %v, %v, want the accessor %q and %v", tc.response, caller, allowed, err, tc.accessor, tc.allowed)
 			}

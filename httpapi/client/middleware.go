@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log"
@@ -22,8 +23,8 @@ var wildcard = regexp.MustCompile(`^\{[\pL\d_]+(\.\.\.)?\}$`)
 
 // Require returns a handler that passes a request on to next only if its token has a capability on a path.
 // The token comes from the header X-Vault-Token or "Authorization: Bearer". The check is that of
-// AllowedFrom, with the address in RemoteAddr, and CallerOf tells next who has called. Rate limit
-// quotas tell the addresses apart only with Config.Gateway.
+// AllowedFor, with the address in RemoteAddr and Config.CallerCertificate. CallerOf tells next who has
+// called. Rate limit quotas tell the addresses apart only with Config.Gateway.
 //
 // A segment {name} of path stands for the wildcard of that name in the pattern of an http.ServeMux, and a
 // last segment {name...} may have slashes. Register the handler at the mux, or else it has no such values.
@@ -47,7 +48,7 @@ func (c *Client) Require(capability, path string, next http.Handler) http.Handle
 			http.Error(w, "invalid path", http.StatusBadRequest)
 			return
 		}
-		caller, allowed, err := c.check(r.Context(), remoteAddress(r), tokenOf(r), capability, path, briefCaller)
+		caller, allowed, err := c.check(r.Context(), c.peerOf(r), tokenOf(r), capability, path, briefCaller)
 		switch {
 		case statusOf(err) == http.StatusTooManyRequests:
 			if e, ok := errors.AsType[throttledError](err); ok {
@@ -132,6 +133,23 @@ func tokenOf(r *http.Request) (token string) {
 		token = other
 	}
 	return token
+}
+
+// PeerCertificate returns the client's certificate of the TLS connection of r, or nil. The server must
+// ask for one, at least with tls.RequestClientCert.
+func PeerCertificate(r *http.Request) *x509.Certificate {
+	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+		return nil
+	}
+	return r.TLS.PeerCertificates[0]
+}
+
+func (c *Client) peerOf(r *http.Request) Peer {
+	p := Peer{Address: remoteAddress(r)}
+	if c.config.CallerCertificate != nil {
+		p.Certificate = c.config.CallerCertificate(r)
+	}
+	return p
 }
 
 // remoteAddress returns an address that no bound token admits, if the client's is unknown.

@@ -84,6 +84,7 @@ func requestHeaders(attributes *authv3.AttributeContext) http.Header {
 	h.Set(gatewayapi.EnvoyHost, original.GetHost())
 	h.Set(gatewayapi.EnvoyURI, original.GetPath())
 	h.Set(gatewayapi.EnvoySource, attributes.GetSource().GetAddress().GetSocketAddress().GetAddress())
+	h.Set(gatewayapi.EnvoyCertificate, attributes.GetSource().GetCertificate())
 	h.Set(gatewayapi.EnvoyRequestID, original.GetId())
 	// The protocol allows the ID to be a copy of X-Request-Id, which the client may have chosen.
 	if slices.Contains(h["X-Request-Id"], original.GetId()) {

@@ -98,3 +98,18 @@ func TestUnreadableMessagesAreDenied(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyEnvoyNamesTheCertificate(t *testing.T) {
+	for _, want := range []string{"", "of the connection"} {
+		got := requestHeaders(&authv3.AttributeContext{
+			Source:      &authv3.AttributeContext_Peer{Certificate: want},
+			Destination: &authv3.AttributeContext_Peer{Certificate: "of Envoy"},
+			Request: &authv3.AttributeContext_Request{Http: &authv3.AttributeContext_HttpRequest{
+				Headers: map[string]string{gatewayapi.EnvoyCertificate: "of a header"},
+			}},
+		})[gatewayapi.EnvoyCertificate]
+		if len(got) != 1 || got[0] != want {
+			t.Errorf("got the certificates %q, want %q", got, want)
+		}
+	}
+}

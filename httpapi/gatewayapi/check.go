@@ -49,6 +49,8 @@ type Check struct {
 	gateway     *gateway // nil if the request names none
 	questions   []question
 	client      netip.Addr // as reported by the peer; zero if unknown
+	certificate reportedCertificate
+	audience    string // as named by a service
 	requestID   string
 	charge      bool
 	cost        uint64 // for a token with a budget
@@ -117,6 +119,10 @@ func (c *Check) refusalOf(err error) error {
 		return errInvalidToken
 	case request.AddressGate:
 		return errWrongAddress
+	case request.BindingGate:
+		return errWrongCertificate
+	case request.AudienceGate:
+		return errWrongAudience
 	case request.EntityGate, request.LockGate:
 		if !rq.Auth.Status.OnlyHeld() {
 			return lockError(&rq.Auth.Status)
@@ -183,6 +189,9 @@ func (c *Check) admission() (request.Admission, error) {
 	}
 	rq.Caller, rq.Auth.Status = t.Record, t.Status
 	a.Permission = c
+	if rq.Caller.Constraints != "" {
+		c.setConstraints(&a)
+	}
 	if len(rq.Caller.BoundCIDRs) > 0 {
 		a.Address, a.Via = c.addresses()
 	}
@@ -284,13 +293,16 @@ func (c *Check) AuditData() (data map[string]any, plain []string) {
 	if c.rq.Caller.Budget != 0 {
 		data["cost"] = c.cost
 	}
+	if c.audience != "" {
+		data["audience"] = c.audience
+	}
 	if c.preflight {
 		data["preflight"] = true
 	}
 	if c.FromGateway() && c.gateway != nil && len(c.questions) == 0 {
 		data["original_request"] = c.gateway.describeRequest(c.rq.Input.HTTP.Header)
 	}
-	return data, []string{"questions", "gateway", "request_id", "client_address", "original_request"}
+	return data, []string{"questions", "gateway", "request_id", "client_address", "audience", "original_request"}
 }
 
 // GrantsAny reports whether the policies of rec allow one of the questions.

@@ -10,7 +10,7 @@ var Schema = &engine.Schema{
 	Groups: []engine.Group{
 		{Title: "Proxy", Fields: []engine.Field{
 			{Name: "preset", Kind: engine.Text,
-				Choices: []string{presetNginx, presetIngressNginx, "haproxy", "traefik", "caddy", presetEnvoy},
+				Choices: []string{presetNginx, presetIngressNginx, "haproxy", presetTraefik, "caddy", presetEnvoy},
 				Help:    "The kind of proxy. For any other, leave this empty and name its headers below."},
 			{Name: "path_prefix", Kind: engine.Text,
 				Help: "Policies see the path of a request below this prefix. A new gateway has app/NAME. " +
@@ -24,6 +24,8 @@ var Schema = &engine.Schema{
 					"groups or meta.KEY."},
 			{Name: "trusted_addresses", Kind: engine.Strings,
 				Help: "The networks from which the proxy connects. Without any, every address may ask."},
+			{Name: "audience", Kind: engine.Text,
+				Help: "The name of the application. A token that has an audience is refused unless it includes this name."},
 		}},
 		{Title: "Headers of the proxy", Advanced: true, Fields: []engine.Field{
 			{
@@ -37,6 +39,9 @@ var Schema = &engine.Schema{
 					"The proxy must overwrite it."},
 			{Name: "client_address_header", Kind: engine.Text,
 				Help: "Holds the client's address, for tokens that are bound to networks. It needs trusted addresses."},
+			{Name: "client_certificate_header", Kind: engine.Text,
+				Help: "Holds the client's certificate, for tokens that are bound to one. It needs trusted addresses, " +
+					"and the proxy must overwrite it."},
 		}},
 		{Title: "Special requests", Advanced: true, Fields: []engine.Field{
 			{

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -27,6 +28,7 @@ const (
 const (
 	presetNginx        = "nginx"
 	presetIngressNginx = "ingress-nginx"
+	presetTraefik      = "traefik"
 	presetEnvoy        = "envoy"
 )
 
@@ -70,26 +72,37 @@ type gateway struct {
 	AllowEncodedSlash bool     `json:"allow_encoded_slash,omitempty"`
 	ExtraMethods      []string `json:"extra_methods,omitempty"`
 
+	// These keys are absent unless they are set: see request.ConstraintsFeature.
+	ClientCertificateHeader string `json:"client_certificate_header,omitempty"`
+	Audience                string `json:"audience,omitempty"`
+
 	headers []responseHeader // of ResponseHeaders
 }
 
 // presets holds default header names in the order of headerFields. The HTTP presets have none for
-// the request ID and the client's address: unless the gateway overwrites these, a client sets them.
-var presets = map[string][5]string{
+// the request ID and the client's address and certificate: unless the gateway overwrites these, a
+// client sets them.
+var presets = map[string][6]string{
 	"":                 {},
 	presetIngressNginx: {"X-Original-Method", "", urlHeader},
 	presetNginx:        {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
 	"haproxy":          {"X-Original-Method", "X-Original-Host", "X-Original-URI"},
-	"traefik":          {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
+	presetTraefik:      {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
 	"caddy":            {"X-Forwarded-Method", "X-Forwarded-Host", "X-Forwarded-Uri"},
-	presetEnvoy:        {EnvoyMethod, EnvoyHost, EnvoyURI, EnvoyRequestID, EnvoySource},
+	presetEnvoy:        {EnvoyMethod, EnvoyHost, EnvoyURI, EnvoyRequestID, EnvoySource, EnvoyCertificate},
 }
 
-var headerFields = [5]string{"method_header", "host_header", "uri_header", "request_id_header", "client_address_header"}
+var headerFields = [6]string{
+	"method_header", "host_header", "uri_header", "request_id_header", "client_address_header",
+	"client_certificate_header",
+}
 
 // headerNames returns the fields of g in the order of headerFields.
-func (g *gateway) headerNames() [5]*string {
-	return [5]*string{&g.MethodHeader, &g.HostHeader, &g.URIHeader, &g.RequestIDHeader, &g.ClientAddressHeader}
+func (g *gateway) headerNames() [6]*string {
+	return [6]*string{
+		&g.MethodHeader, &g.HostHeader, &g.URIHeader, &g.RequestIDHeader, &g.ClientAddressHeader,
+		&g.ClientCertificateHeader,
+	}
 }
 
 // CheckName returns an error if name cannot be the name of a gateway.
@@ -130,15 +143,19 @@ func (g *gateway) validate() error {
 	case g.Preset == "" && (g.MethodHeader == "" || g.URIHeader == "" ||
 		g.HostHeader == "" && strings.Contains(g.PathPrefix, hostVariable)):
 		return errors.New("set preset (" + presetNames + "), or method_header, uri_header and, for {host}, host_header")
-	case g.Preset == presetEnvoy && g.MethodHeader+g.HostHeader+g.URIHeader != "":
-		return errors.New("the preset envoy takes no method_header, host_header or uri_header: " +
-			"Envoy's message has these values")
+	case g.Preset == presetEnvoy && g.MethodHeader+g.HostHeader+g.URIHeader+g.ClientCertificateHeader != "":
+		return errors.New("the preset envoy takes no method_header, host_header, uri_header or " +
+			"client_certificate_header: Envoy's message has these values")
 	case !strings.HasPrefix(prefix, acl.ExternalPrefix) || len(prefix) > maxText ||
 		policycheck.ValidatePath(prefix) != nil || strings.ContainsAny(prefix, "{}*+"):
 		return fmt.Errorf("path_prefix %.64q: want a path below app/ without wildcards and under %d bytes, "+
 			"such as app/shop or app/{host}", g.PathPrefix, maxText)
 	case g.ClientAddressHeader != "" && len(g.TrustedAddresses) == 0:
 		return errors.New("client_address_header needs trusted_addresses, the addresses of the gateway")
+	case g.ClientCertificateHeader != "" && len(g.TrustedAddresses) == 0:
+		return errors.New("client_certificate_header needs trusted_addresses, the addresses of the gateway")
+	case len(g.Audience) > token.MaxConstraintText:
+		return fmt.Errorf("audience has at most %d bytes", token.MaxConstraintText)
 	}
 	return g.validateLists()
 }

@@ -22,6 +22,8 @@ const (
 	EnvoyURI       = ":path"
 	EnvoyRequestID = ":id"
 	EnvoySource    = ":source"
+	// EnvoyCertificate has the certificate of the client's connection to Envoy.
+	EnvoyCertificate = ":certificate"
 	// EnvoyRefusal has the reason why the listener could not read the message.
 	EnvoyRefusal = ":refusal"
 )
@@ -56,6 +58,8 @@ func (c *Check) applyGateway() (err error) {
 		// Envoy passes on the client's headers, which another preset would trust.
 		c.client = netip.Addr{}
 		return forbidden("the preset envoy and the ext_authz listener work only with each other")
+	case c.audience != "" && c.gateway.Audience != "" && c.audience != c.gateway.Audience:
+		return forbidden("the check and its gateway name different audiences: omit one")
 	}
 	return err
 }
@@ -69,6 +73,7 @@ func (c *Check) readHeaders(r *http.Request) error {
 	c.questions, questionErr = g.questions(h)
 	c.requestID, idErr = g.requestID(h)
 	c.client, clientErr = g.clientAddress(h)
+	c.certificate = g.clientCertificate(h)
 	c.rq.Input.Token, tokenErr = g.findToken(r, query)
 	c.preflight = g.AllowPreflight && len(c.questions) == 1 && isPreflight(h.Get(g.MethodHeader), h)
 	c.charge = g.Charge && !c.preflight

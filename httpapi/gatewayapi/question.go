@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"net/http"
 	"net/netip"
 
@@ -24,6 +25,7 @@ const (
 var checkFields = engine.Fields{
 	"path": engine.Text, "capability": engine.Text, "charge": engine.Boolean, "cost": engine.Integer,
 	"request_id": engine.Text, "client_address": engine.Text, "gateway": engine.Text,
+	"client_certificate": engine.Text, "audience": engine.Text,
 }
 
 // question asks for one capability on one path, and holds the answer.
@@ -61,7 +63,7 @@ func (c *Check) ReadFields() error {
 	switch {
 	case len(unknown) > 0:
 		return apierror.BadRequest("unknown field %.64q: want path and capability or questions, and charge, cost, "+
-			"request_id, client_address, gateway", unknown[0])
+			"request_id, client_address, client_certificate, audience, gateway", unknown[0])
 	case rq.Op == acl.Update && rq.Input.HTTP.URL.RawQuery != "":
 		return apierror.BadRequest("a POST takes its fields in the body, not in the query")
 	case rq.Input.WrapTTL > 0:
@@ -76,7 +78,7 @@ func (c *Check) ReadFields() error {
 			return apierror.BadRequest("client_address %.64q is not an IP address", text)
 		}
 	}
-	if err := c.readCost(fields); err != nil {
+	if err := cmp.Or(c.readCost(fields), c.readConstraints(fields)); err != nil {
 		return err
 	}
 	return c.readQuestions(list, fields)

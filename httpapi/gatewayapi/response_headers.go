@@ -39,6 +39,7 @@ type tokenData struct {
 	Budget      *wire.Budget      `json:"budget,omitempty"`
 	Limits      *wire.Limits      `json:"limits,omitempty"`
 	fsm.Owner
+	wire.Constraints
 }
 
 // briefDecision is the whole body for a part of a combined request that asks for a short form.
@@ -73,7 +74,7 @@ func (c *Check) Response() *wire.Response {
 			Type: rec.Type.String(), Limited: rec.UseLimited(), UsesLeft: rec.UsesLeft,
 			BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs),
 			Owner:      c.rq.Node.VouchedOwner(&rec), Limits: c.rq.Node.ShownLimits(&rec),
-			Budget: wire.NewBudget(c.rq.Auth.Status.Budgets),
+			Budget: wire.NewBudget(c.rq.Auth.Status.Budgets), Constraints: wire.NewConstraints(rec.Constraints),
 		}
 		d.Token.ExpireTime = wire.TimeOrNull(rec.Deadline)
 	}

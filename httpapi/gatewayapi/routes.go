@@ -30,6 +30,9 @@ type gatewayData struct {
 	AllowPreflight    bool     `json:"allow_preflight"`
 	AllowEncodedSlash bool     `json:"allow_encoded_slash"`
 	ExtraMethods      []string `json:"extra_methods"`
+
+	ClientCertificateHeader string `json:"client_certificate_header"`
+	Audience                string `json:"audience"`
 }
 
 // Routes returns the routes that configure gateways.
@@ -56,7 +59,9 @@ func readGateway(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := &gatewayData{g, g.AllowPreflight, g.AllowEncodedSlash, wire.OrEmpty(g.ExtraMethods)}
+	data := &gatewayData{
+		g, g.AllowPreflight, g.AllowEncodedSlash, wire.OrEmpty(g.ExtraMethods), g.ClientCertificateHeader, g.Audience,
+	}
 	return wire.System(data), nil
 }
 
@@ -81,6 +86,9 @@ func writeGateway(rq *request.Context) (*wire.Response, error) {
 	}
 	if slices.ContainsFunc(g.ResponseHeaders, isOwnerField) && ownerHeaderFeature.Missing(rq.Node) {
 		return nil, ownerHeaderFeature.Refusal()
+	}
+	if g.ClientCertificateHeader+g.Audience != "" && request.ConstraintsFeature.Missing(rq.Node) {
+		return nil, request.ConstraintsFeature.Refusal()
 	}
 	g.warnOfClientValues(rq)
 	value, err := json.Marshal(&g)
@@ -117,6 +125,7 @@ func refuseUnknownFields(rq *request.Context) error {
 func (g *gateway) update(fields engine.Values) {
 	engine.Set(fields, "preset", &g.Preset)
 	engine.Set(fields, "path_prefix", &g.PathPrefix)
+	engine.Set(fields, "audience", &g.Audience)
 	engine.Set(fields, "charge", &g.Charge)
 	engine.Set(fields, "trusted_addresses", &g.TrustedAddresses)
 	engine.Set(fields, "token_from", &g.TokenFrom)

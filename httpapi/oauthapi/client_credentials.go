@@ -46,7 +46,7 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 	case err != nil:
 		return nil, err
 	case rq.Input.EphemeralLogin:
-		rq.Input.Token = auth.ClientToken
+		rq.Input.Token, rq.Input.OAuthClient = auth.ClientToken, id
 		rq.Input.HTTP.Header.Del("Idempotency-Key") // keys belong to a token, and this one is new
 		return nil, nil
 	}

@@ -74,6 +74,7 @@ func metadata(pathOfIssuer string) request.Handler {
 			"token_endpoint_auth_methods_supported":         append(methods, "none"),
 			"introspection_endpoint_auth_methods_supported": methods,
 			"revocation_endpoint_auth_methods_supported":    methods,
+			"tls_client_certificate_bound_access_tokens":    true,
 		}}, err
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func (a *api) identityTokenRoutes() []request.Route {
-	fields := engine.Fields{"token": engine.Text, "client_id": engine.Text}
+	fields := bindingFields.With(engine.Fields{"token": engine.Text, "client_id": engine.Text})
 	return []request.Route{
 		{
 			Path: identityPath + "token/{name}",
@@ -97,7 +97,11 @@ func earliestDeadline(rq *request.Context, rec *token.Record) (deadline token.In
 }
 
 func (a *api) introspectIdentityToken(rq *request.Context) (*wire.Response, error) {
-	_, err := a.verifyIdentityToken(rq, rq.Fields.Text("client_id"))
+	server, err := readResourceServer(rq, "client_id")
+	if err != nil {
+		return nil, err
+	}
+	_, err = a.verifyIdentityToken(rq, server)
 	if apierror.IsRefusal(err) {
 		return &wire.Response{PlainBody: map[string]any{"active": false, "error": err.Error()}}, nil
 	}
@@ -105,8 +109,8 @@ func (a *api) introspectIdentityToken(rq *request.Context) (*wire.Response, erro
 }
 
 // verifyIdentityToken returns the claims of the JWT in the field "token". It returns a refusal if
-// the JWT is invalid, or if its subject is dead, locked or disabled.
-func (a *api) verifyIdentityToken(rq *request.Context, audience string) (map[string]any, error) {
+// the JWT is invalid, or if its subject is dead, locked, disabled or not for the server.
+func (a *api) verifyIdentityToken(rq *request.Context, server *resourceServer) (map[string]any, error) {
 	keys, err := a.cache.Keys(rq.Node.Settings())
 	if err != nil {
 		return nil, err
@@ -115,11 +119,11 @@ func (a *api) verifyIdentityToken(rq *request.Context, audience string) (map[str
 	if err != nil {
 		return nil, err
 	}
-	claims, err := keys.Verify(rq.Fields.Text("token"), base+issuerPath, audience, rq.State.Now)
+	claims, err := keys.Verify(rq.Fields.Text("token"), base+issuerPath, server.named, rq.State.Now)
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
-	if err := checkSubject(rq, claims); err != nil {
+	if err := server.checkSubject(rq, claims); err != nil {
 		return nil, err
 	}
 	return claims, nil

@@ -17,12 +17,14 @@ import (
 
 func (a *api) oauthRoutes() []request.Route {
 	fields := engine.Fields{"token": engine.Text, "token_type_hint": engine.Text}
-	introspection := request.Query(fields.With(engine.Fields{"client_address": engine.Text, "scope": engine.Text}),
-		linearizable(a.introspect))
+	introspection := request.Query(fields.With(bindingFields).With(engine.Fields{
+		"client_address": engine.Text, "scope": engine.Text, "audience": engine.Text,
+	}), linearizable(a.introspect))
 	return []request.Route{
 		{
 			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient,
-			SingleFields: []string{"token", "scope"}, Ops: request.Ops{acl.Update: introspection},
+			SingleFields: []string{"token", "scope", "audience", "client_certificate", "verifies_cnf"},
+			Ops:          request.Ops{acl.Update: introspection},
 		},
 		{
 			Path: oauthPath + "revoke", Entrance: request.ByOAuthClient, SingleFields: []string{"token"},
@@ -66,15 +68,19 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	server, err := readResourceServer(rq, "audience")
+	if err != nil {
+		return nil, err
+	}
 	t, err := inspectField(rq)
 	if err != nil {
 		return nil, err
 	}
 	var claims map[string]any
-	if t != nil && isActive(rq, t, address) {
+	if t != nil && server.isActive(rq, t, address) {
 		claims = describe(rq, new(rq.Tokens().VouchedWithPolicies(&t.Record, token.ID(rq.Fields.Text("token")))))
 	} else if looksLikeJWT(rq.Fields.Text("token")) {
-		if claims, err = a.verifyIdentityToken(rq, ""); err != nil && !apierror.IsRefusal(err) {
+		if claims, err = a.verifyIdentityToken(rq, server); err != nil && !apierror.IsRefusal(err) {
 			return nil, err
 		}
 	}
@@ -86,17 +92,16 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 		return &wire.Response{PlainBody: map[string]any{"active": false}}, nil
 	}
 	claims["active"] = true
+	server.confirm(claims)
 	return &wire.Response{PlainBody: claims}, nil
 }
 
 // isActive reports whether a live token is valid for a bearer at address, and records the use if
 // so. A token with bound CIDRs needs an address, because OAuth2 clients would not check them.
-// Introspection spends nothing, but a token whose budget is empty is inactive.
-func isActive(rq *request.Context, t *request.InspectedToken, address string) bool {
+func (s *resourceServer) isActive(rq *request.Context, t *request.InspectedToken, address string) bool {
 	a := t.Admission(rq, request.PolicyGate)
-	a.Address, a.Cost = net.JoinHostPort(address, "0"), 1
-	gate, _ := rq.Gatekeeper().Admit(a)
-	return gate == request.NoGate
+	a.Address = net.JoinHostPort(address, "0")
+	return s.admit(rq, a) == request.NoGate
 }
 
 // describe returns the members of the introspection response for an active token.
@@ -116,6 +121,11 @@ func describe(rq *request.Context, rec *token.Record) map[string]any {
 	if limits := rq.Node.ShownLimits(rec); limits != nil {
 		claims["limits"] = limits
 	}
+	constraints := rec.Constraints.Unpack()
+	setConstraintClaims(claims, constraints)
+	if len(constraints.Audience) > 0 {
+		claims["aud"] = constraints.Audience
+	}
 	if rec.UseLimited() {
 		claims["num_uses"] = rec.UsesLeft
 	}
@@ -132,7 +142,8 @@ func setOwner(claims map[string]any, o fsm.Owner) {
 	}
 }
 
-// revoke implements RFC 7009. An unknown token is no error.
+// revoke implements RFC 7009. An unknown token is no error. Neither a binding nor an audience keeps a
+// client from ending a token that has leaked.
 func revoke(rq *request.Context) (*wire.Response, error) {
 	id := token.ID(rq.Fields.Text("token"))
 	if _, err := rq.Tokens().BarAdoption(id); err != nil {

@@ -50,6 +50,9 @@ func callerClaims(
 	if err != nil {
 		return nil, err
 	}
+	if err := inheritConstraints(rq, claims, role.ClientID); err != nil {
+		return nil, err
+	}
 	if rq.LoginBar(true) == engine.BarAll {
 		rq.Warn("This identity token cannot log in at Grove, because the login would escape the limits of your token. " +
 			"Other systems accept it.")
@@ -70,36 +73,39 @@ func callerClaims(
 
 // checkSubject returns a refusal if the token or the entity behind verified claims may not be used.
 // The claims tell their kind of subject, because the configuration may have changed since.
-func checkSubject(rq *request.Context, claims map[string]any) error {
+func (s *resourceServer) checkSubject(rq *request.Context, claims map[string]any) error {
 	if err := checkOrigin(rq, claims); err != nil {
 		return err
+	}
+	if claims["aud"] != s.clientID {
+		s.clientID = "" // a JWT is for only one of its token's audiences
 	}
 	subject, _ := claims["sub"].(string)
 	accessor, ofEntity := claims[idtoken.AccessorClaim].(string)
 	if !ofEntity {
-		return checkToken(rq, token.Accessor(subject))
+		return s.checkToken(rq, token.Accessor(subject))
 	}
 	var standing identity.Standing
 	rq.Node.Store.View(func(m *fsm.Machine) { standing = m.Identities().Standing(subject) })
 	if standing != identity.Active {
 		return apierror.BadRequest("the subject's entity is disabled or deleted")
 	}
-	if err := checkBatchToken(rq, claims); err != nil || accessor == "" {
+	if err := s.checkBatchToken(rq, claims); err != nil || accessor == "" {
 		return err
 	}
-	return checkToken(rq, token.Accessor(accessor))
+	return s.checkToken(rq, token.Accessor(accessor))
 }
 
 // checkBatchToken admits the batch token behind the claims, if there is one. The claims of release
 // 0.5.0 have no origin, and do not name that token. Those of a batch child even equal those of its
 // parent. Any revocation or lock that could apply to such a token therefore counts.
-func checkBatchToken(rq *request.Context, claims map[string]any) error {
+func (s *resourceServer) checkBatchToken(rq *request.Context, claims map[string]any) error {
 	if reference, ok := claims[idtoken.BatchClaim].(string); ok {
 		t, err := rq.BatchTokens().Resolve(reference)
 		if err != nil {
 			return err
 		}
-		return admitSubject(rq, t)
+		return s.admitSubject(rq, t)
 	}
 	if _, ok := claims[idtoken.OriginClaim]; ok {
 		return nil
@@ -137,22 +143,25 @@ func checkOrigin(rq *request.Context, claims map[string]any) error {
 }
 
 // checkToken admits the service token behind a signed token.
-func checkToken(rq *request.Context, accessor token.Accessor) error {
+func (s *resourceServer) checkToken(rq *request.Context, accessor token.Accessor) error {
 	t, err := rq.Tokens().Inspect("", accessor)
 	if err != nil {
 		return err
 	}
-	return admitSubject(rq, t)
+	return s.admitSubject(rq, t)
 }
 
 // admitSubject returns a refusal unless t may be used. t is nil for a dead token. The bearer of a
 // signed token is not bound to the addresses of t.
-func admitSubject(rq *request.Context, t *request.InspectedToken) error {
+func (s *resourceServer) admitSubject(rq *request.Context, t *request.InspectedToken) error {
 	a := t.Admission(rq, request.AddressGate, request.PolicyGate)
-	a.Cost = 1
-	switch gate, _ := rq.Gatekeeper().Admit(a); gate {
+	switch s.admit(rq, a) {
 	case request.NoGate:
 		return nil
+	case request.BindingGate:
+		return apierror.BadRequest("the subject's token is bound to a key: send a client_certificate that has it")
+	case request.AudienceGate:
+		return apierror.BadRequest("the subject's token has an audience: name it as client_id")
 	case request.EntityGate:
 		return apierror.BadRequest("the entity of the subject's token is disabled or deleted")
 	case request.LockGate:

@@ -80,6 +80,8 @@ type Input struct {
 	// EphemeralLogin makes a login issue a batch token that serves only this request, and never
 	// reaches the client.
 	EphemeralLogin bool
+	// OAuthClient is the client ID that such a login has authenticated.
+	OAuthClient string
 }
 
 // Authorization holds the inputs and the result of the admission.

@@ -98,6 +98,20 @@ func (a *Authority) Issue(name string, change ...func(c *x509.Certificate)) *tls
 	}
 }
 
+// Reissue creates another certificate for the key of old, as a renewal does.
+func (a *Authority) Reissue(old *tls.Certificate) *tls.Certificate {
+	a.t.Helper()
+	template := *old.Leaf
+	template.SerialNumber = nil // a random one
+	der, err := x509.CreateCertificate(rand.Reader, &template, a.Cert, old.Leaf.PublicKey, a.key)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	renewed := &tls.Certificate{Certificate: append([][]byte{der}, a.Chain...), PrivateKey: old.PrivateKey}
+	renewed.Leaf = State(a.t, renewed).PeerCertificates[0]
+	return renewed
+}
+
 // PEM returns the CA certificate in PEM.
 func (a *Authority) PEM() string { return PEM(a.Cert) }
 

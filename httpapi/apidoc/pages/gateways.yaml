@@ -31,6 +31,11 @@ routes:
         seconds consumes no further use.
       client_address: The IP address of the service's client. A token that is bound to networks must
         allow it, and the address of the service too.
+      client_certificate: The certificate of the service's client, in PEM or as DER in base64. A token
+        that is bound to a certificate needs it. It counts only with a `gateway` that has
+        `trusted_addresses`.
+      audience: The name of the service; by default the `audience` of `gateway`. A token that has an
+        audience is refused unless that includes the name.
       gateway: The name of a gateway whose `trusted_addresses` include the service. The token then
         needs to allow only `client_address`.
     response: The status is 200 if the capability is granted. The headers `X-Grove-Accessor` and
@@ -38,7 +43,7 @@ routes:
     data:
       allowed: (boolean) It is true.
     errors:
-      401: The token is missing, has ended, or is locked.
+      401: The token is missing, has ended, is locked, or is for another certificate or audience.
       403: The token's policies do not grant the capability.
     example: {path: app/shop/orders/7, capability: read}
 
@@ -60,7 +65,7 @@ routes:
       token: (authorized_token) The token.
       index: (integer) The log index of the state that decided.
     errors:
-      401: The token is missing, has ended, or is locked.
+      401: The token is missing, has ended, is locked, or is for another certificate or audience.
     example: {questions: [{path: app/shop/orders/7, capability: read}, {path: app/shop/orders/7, capability: delete}]}
 
   - route: POST sys/grove/gateways/{name}
@@ -90,8 +95,12 @@ routes:
         seconds consumes no further use.
       client_address_header: The header with the address of the client. Tokens that are bound to
         networks need it.
+      client_certificate_header: The header with the TLS certificate of the client, as percent-encoded
+        PEM or as DER in base64. Tokens that are bound to a certificate need it.
+      audience: The name of the application. A token that has an audience is refused unless that
+        includes the name.
       trusted_addresses: The networks from which the proxy connects. By default, any address may
-        ask. `client_address_header` needs this parameter.
+        ask. `client_address_header` and `client_certificate_header` need this parameter.
       method_header: The header with the method of the client's request. By default, the preset
         names it.
       host_header: The header with its host. By default, the preset names it.
@@ -124,7 +133,8 @@ routes:
     response: The status is 200 if the request is allowed. The body is empty, and the
       `response_headers` of the gateway describe the token.
     errors:
-      401: The token is missing, has ended, or is locked, or the request has two different tokens.
+      401: The token is missing, has ended, is locked, or is for another certificate or audience, or
+        the request has two different tokens.
       403: The token's policies do not allow the request, the gateway is unknown, a header is
         missing or repeated, or the path is ambiguous.
     headers: {Authorization: Bearer <token>, X-Original-Method: GET, X-Original-URI: /orders/7}

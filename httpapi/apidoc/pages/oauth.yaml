@@ -13,6 +13,10 @@ intro: |
   locks.
 parameters:
   token_type_hint: (compat) It has no effect.
+  client_certificate: The TLS certificate of the token's bearer, in PEM or as DER in base64. A token
+    that is bound to another key is inactive.
+  verifies_cnf: States that the service itself compares `cnf` with the bearer's certificate (RFC 8705).
+    A bound token is inactive without this or `client_certificate`. It may be in the query.
 routes:
   - route: POST sys/grove/oauth2/config
     summary: Chooses the AppRole mount that authenticates OAuth2 clients.
@@ -76,6 +80,8 @@ routes:
       scope: The scopes that the token must have, separated by spaces. A token that lacks one is
         inactive. The scopes of a token are its policies, with those of its entity and groups. A
         `scope` in the query counts too.
+      audience: The name of the service; by default its client ID. A token that has an audience is
+        inactive unless that includes the name. It may be in the query.
       client_address: The IP address of the token's bearer. A token that is bound to networks is
         inactive without it.
       client_id: (direct; type string) The role ID of the client, unless it uses Basic
@@ -96,6 +102,10 @@ routes:
       exp: (integer; optional) The time at which the token or one of its ancestors expires.
       num_uses: (integer; optional) The remaining uses of a use-limited token.
       limits: (token_limits; optional) Its limits. With inline rules, it has no scope and no groups.
+      cnf: (any; optional) For a bound token, an object with `x5t#S256`. That is the thumbprint of
+        `client_certificate`, or else of the certificate with which the token was obtained.
+      aud: (any; optional) The audience, as a list. For an identity token it is a string.
+      act: (any; optional) An object with the current actor in `sub`, and the previous one in `act`.
       "*": (any) The claims of an identity token.
     errors:
       401: The caller's credentials are missing or wrong, or its token lacks the capability.
@@ -223,7 +233,8 @@ routes:
       locked.
     parameters:
       token: (required) The identity token.
-      client_id: The audience that the token must have. By default, any is accepted.
+      client_id: The audience that the token must have. By default, any is accepted, unless the token
+        that has fetched it has an audience.
     plain:
       active: (boolean) Whether the identity token is valid.
       error: (string; optional) The reason if it is not.
@@ -260,6 +271,7 @@ objects:
       token_endpoint: (string) The address at which clients obtain tokens.
       introspection_endpoint: (string) The address at which they check tokens.
       revocation_endpoint: (string) The address at which they revoke tokens.
+      tls_client_certificate_bound_access_tokens: (boolean) It is true (RFC 8705).
       "*": (list of string) The supported grants, algorithms and ways to authenticate, in fields
         whose names end with `_supported`.
   - name: oauth_error

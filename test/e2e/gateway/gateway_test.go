@@ -96,7 +96,7 @@ func testGateway(t *testing.T, example, program string) {
 func (c *cluster) openGatewaysPage(replacements ...string) *e2etest.Page {
 	p := c.OpenPage("docs/gateways.md", replacements...)
 	p.Run("# Protect a shop")
-	for _, other := range append([]string{"# nginx", "# HAProxy", "# Caddy", "# Traefik", "# Envoy", "# In another terminal"}, optionExamples...) {
+	for _, other := range append([]string{"# nginx", "# HAProxy", "# Caddy", "# Traefik", "# Envoy", "# In another terminal", "# Admit bound"}, optionExamples...) {
 		p.Example(other)
 	}
 	return p

@@ -1,0 +1,79 @@
+package oauthapi
+
+import (
+	"cmp"
+	"net/url"
+	"strconv"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// bindingFields are the parameters by which an introspection can accept a bound token.
+var bindingFields = engine.Fields{"client_certificate": engine.Text, "verifies_cnf": engine.Boolean}
+
+// resourceServer holds the statements of the service that introspects a token. With the zero value,
+// every token with a binding or an audience is inactive, because much software reads only "active".
+type resourceServer struct {
+	named       string        // the audience that the request names
+	clientID    string        // the audience if it names none
+	certificate token.Binding // of the token's bearer
+	verifiesCnf bool          // the service compares "cnf" with the bearer's certificate itself
+
+	keyMatched bool // admit has accepted a bound token for certificate
+}
+
+// readResourceServer reads the statements of a request, whose parameter audienceField names an
+// audience. The query counts too, because many gateways can configure only the URL.
+func readResourceServer(rq *request.Context, audienceField string) (*resourceServer, error) {
+	s := &resourceServer{
+		named: rq.Fields.Text(audienceField), clientID: rq.Input.OAuthClient,
+		verifiesCnf: rq.Fields.Boolean("verifies_cnf"),
+	}
+	if text := rq.Fields.Text("client_certificate"); text != "" {
+		certificate, err := request.ParseCertificate(text)
+		if err != nil {
+			return nil, apierror.BadRequest("client_certificate: %v", err)
+		}
+		s.certificate = request.BindingTo(certificate)
+	}
+	return s, s.readQuery(rq.Input.HTTP.URL.Query())
+}
+
+func (s *resourceServer) readQuery(query url.Values) (err error) {
+	for _, name := range query["audience"] {
+		if s.named = cmp.Or(s.named, name); s.named != name {
+			return apierror.BadRequest("the request names different audiences: send one")
+		}
+	}
+	if query.Has("verifies_cnf") {
+		if s.verifiesCnf, err = strconv.ParseBool(query.Get("verifies_cnf")); err != nil {
+			return apierror.BadRequest("verifies_cnf must be true or false")
+		}
+	}
+	return nil
+}
+
+// admit passes the gates for an introspected token. The certificate of the connection never counts,
+// because it is the service's. Introspection spends nothing, but needs a unit in the token's budgets.
+func (s *resourceServer) admit(rq *request.Context, a request.Admission) request.Gate {
+	a.Cost, a.Certificate = 1, request.PresentedCertificate(s.certificate)
+	a.Audience = func(name string) bool { return name == cmp.Or(s.named, s.clientID) }
+	if s.verifiesCnf && s.certificate.IsZero() {
+		a.Waived |= request.SetOf(request.BindingGate)
+	}
+	gate, _ := rq.Gatekeeper().Admit(a)
+	if gate == request.NoGate && !s.certificate.IsZero() && !a.Token.Constraints.Binding().IsZero() {
+		s.keyMatched = true
+	}
+	return gate
+}
+
+// confirm makes "cnf" name the bearer's certificate if that has the token's key. It may be a renewed one.
+func (s *resourceServer) confirm(claims map[string]any) {
+	if s.keyMatched {
+		claims[confirmationClaim] = confirmation{Thumbprint: s.certificate.Thumbprint}
+	}
+}
