@@ -37,6 +37,9 @@ wrong address        | address | 403 - A t  | 401 - A t  | 403 - A t | 403 - A -
 bound                | -       | =          | =          | =         | =         | =        | =
 bound, other key     | binding | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 batch, bound, no key | binding | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+audience             | -       | =          | =          | =         | =         | =        | =
+other audience       | -       | =          | =          | =         | =         | =        | =
+audience not named   | -       | =          | =          | =         | =         | =        | =
 entity disabled      | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 entity deleted       | entity  | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 locked               | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
@@ -72,6 +75,9 @@ wrong address        | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A 
 bound                | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
 bound, other key     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | =         | =
 batch, bound, no key | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | =         | .
+audience             | =         | =         | =         | =          | =          | =         | =          | =         | =         | =
+other audience       | 401 - A t | 401 - A t | 401 - A t | =          | =          | =         | no - - -   | no - - -  | =         | =
+audience not named   | 401 - A t | 401 - A t | 401 - A t | =          | =          | =         | no - - -   | no - - -  | =         | =
 entity disabled      | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 entity deleted       | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 locked               | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -

@@ -3,11 +3,13 @@ package httpapi_test
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -62,6 +64,9 @@ var tokenStates = map[string]tokenState{
 	"bound":                {bound: true},
 	"bound, other key":     {bound: true, enter: func(s *matrixServer) { s.TLS = newClientTLS(s.T) }},
 	"batch, bound, no key": {bound: true, fields: batchFields, enter: func(s *matrixServer) { s.TLS = nil }},
+	"audience":             {fields: obj{"audience": "shop"}, enter: func(s *matrixServer) { s.nameAudience("shop") }},
+	"other audience":       {fields: obj{"audience": "shop"}, enter: func(s *matrixServer) { s.nameAudience("billing") }},
+	"audience not named":   {fields: obj{"audience": "shop"}},
 	"entity disabled":      {enter: func(s *matrixServer) { s.Post(rootID, s.entityPath, obj{"disabled": true}).Want(204) }},
 	"entity deleted":       {enter: func(s *matrixServer) { s.Delete(rootID, s.entityPath).Want(204) }},
 	"locked":               {enter: func(s *matrixServer) { s.LockTeam().Want(200) }},
@@ -91,6 +96,7 @@ type matrixServer struct {
 
 	token, accessor, parent, entityPath string
 	signed                              string // an identity token of the token
+	audience                            string // that gateways and services name
 
 	start     uint64         // the log index to which each request is rolled back
 	remaining map[string]int // of each count, at its last request
@@ -121,9 +127,10 @@ func newMatrixServer(t *testing.T, state string) *matrixServer {
 		s.Post(rootID, strings.Replace("sys/mounts/"+path, "mounts/auth/", "auth/", 1), obj{"type": kind}).Want(204)
 	}
 	s.Post(rootID, "sys/grove/gateways/nginx", obj{"preset": "nginx", "client_address_header": "X-Real-Ip", "trusted_addresses": "192.0.2.1,198.51.100.7"}).Want(204)
+	s.Post(rootID, "sys/grove/gateways/nginx", obj{"client_certificate_header": "X-Cert"}).Want(204)
 	s.Post(rootID, "sys/grove/gateways/envoy", obj{"preset": "envoy", "trusted_addresses": "192.0.2.1,198.51.100.7"}).Want(204)
 	s.Post(rootID, "identity/oidc/key/k", obj{"algorithm": "EdDSA", "allowed_client_ids": "*"}).Want(204)
-	s.Post(rootID, "identity/oidc/role/r", obj{"key": "k"}).Want(204)
+	s.Post(rootID, "identity/oidc/role/r", obj{"key": "k", "client_id": "shop"}).Want(204)
 	if tokenStates[state].bound {
 		s.TLS = newClientTLS(t)
 	}
@@ -379,13 +386,21 @@ func describeRecords(r []auditRecord, o observation) string {
 
 // otherEntrances sends the request of each column of entranceMatrix.
 var otherEntrances = map[string]func(s *matrixServer) observation{
-	"check": func(s *matrixServer) observation { return s.try("GET", apitest.ChargeOrder+"1", nil) },
+	"check": func(s *matrixServer) observation {
+		path := apitest.ChargeOrder + "1&audience=" + s.audience
+		if s.TLS != nil {
+			path += "&gateway=nginx&client_address=" + s.host() + "&client_certificate=" + url.QueryEscape(s.certificate())
+		}
+		return s.try("GET", path, nil)
+	},
 	"gateway": func(s *matrixServer) observation {
-		return s.try("GET", apitest.AuthorizePath+"/nginx", nil, "X-Original-Method", "GET", "X-Original-URI", "/a", "X-Real-Ip", s.host())
+		return s.try("GET", apitest.AuthorizePath+"/nginx", nil, "X-Original-Method", "GET", "X-Original-URI", "/a", "X-Real-Ip", s.host(),
+			"X-Cert", s.certificate())
 	},
 	"envoy": func(s *matrixServer) observation { // as package extauthz sends it
 		return s.try("GET", apitest.AuthorizePath+"/envoy", nil,
-			gatewayapi.EnvoyRequestID, "1", gatewayapi.EnvoyHost, "shop", gatewayapi.EnvoyMethod, "GET", gatewayapi.EnvoyURI, "/a", gatewayapi.EnvoySource, s.host())
+			gatewayapi.EnvoyRequestID, "1", gatewayapi.EnvoyHost, "shop", gatewayapi.EnvoyMethod, "GET", gatewayapi.EnvoyURI, "/a", gatewayapi.EnvoySource, s.host(),
+			gatewayapi.EnvoyCertificate, s.certificate())
 	},
 	"large body": func(s *matrixServer) observation {
 		return s.try("POST", "kv/large", obj{"a": strings.Repeat("a", 2*limit.SmallBody)})
@@ -402,10 +417,12 @@ var otherEntrances = map[string]func(s *matrixServer) observation{
 		}))
 	},
 	"introspect": func(s *matrixServer) observation {
-		return s.ask("sys/grove/oauth2/introspect", obj{"token": s.token, "client_address": s.host()}, "active")
+		return s.ask("sys/grove/oauth2/introspect", obj{
+			"token": s.token, "client_address": s.host(), "client_certificate": s.certificate(), "audience": s.audience,
+		}, "active")
 	},
 	"signed": func(s *matrixServer) observation {
-		return s.ask("identity/oidc/introspect", obj{"token": s.signed}, "active")
+		return s.ask("identity/oidc/introspect", obj{"token": s.signed, "client_certificate": s.certificate(), "client_id": s.audience}, "active")
 	},
 	"explain": func(s *matrixServer) observation {
 		return s.ask("sys/grove/explain", obj{"token": s.token, "path": "sys/mounts", "capability": "read"}, "data.allowed")
@@ -416,6 +433,21 @@ var otherEntrances = map[string]func(s *matrixServer) observation{
 }
 
 func (s *matrixServer) host() string { return s.Remote[:strings.IndexByte(s.Remote, ':')] }
+
+// certificate returns that of the client, as a gateway or a service reports it.
+func (s *matrixServer) certificate() string {
+	if s.TLS == nil {
+		return ""
+	}
+	return base64.StdEncoding.EncodeToString(s.TLS.PeerCertificates[0].Raw)
+}
+
+func (s *matrixServer) nameAudience(name string) {
+	s.audience = name
+	for _, gateway := range []string{"nginx", "envoy"} {
+		s.Post(rootID, "sys/grove/gateways/"+gateway, obj{"audience": name}).Want(204)
+	}
+}
 
 func (s *matrixServer) try(method, path string, body any, headers ...string) observation {
 	return withStatus(s.observe(func() *apitest.Response { return s.Call(method, s.token, path, body, headers...) }))

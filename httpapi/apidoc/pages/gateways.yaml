@@ -153,6 +153,10 @@ objects:
       budget: (token_budget; optional) The budget that the token spends, after this check.
       expire_time: (time or null) The time at which the token expires.
       bound_cidrs: (list of string) The networks from which it works.
+      binding: (map of string; optional) Its [binding](../bound-tokens.md), as in a lookup.
+      audience: (list of string; optional) The services that may accept it.
+      actors: (list of string; optional) The chain of delegation, oldest first.
+      scope: (list of string; optional) The only policies that grant it anything, after an exchange.
       limits: (token_limits; optional) Its limits. With inline rules, it shows no policies and groups.
       entity_id: (string; optional) The ID of its entity, after any merge.
       owner: (string; optional) The name of that entity.

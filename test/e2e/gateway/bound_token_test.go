@@ -2,9 +2,11 @@ package gateway
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -32,6 +34,7 @@ type boundShop struct {
 	*cluster
 	api, token string
 	dir, site  string // the folder of the servers' files, and their certificate with its key
+	caFile     string
 	holder     *tls.Certificate
 	senders    []sender
 }
@@ -71,10 +74,12 @@ func startBoundShop(t *testing.T) *boundShop {
 	}
 	ca := testservices.NewAuthority(t, "clients", time.Now())
 	s := &boundShop{api: fmt.Sprint("https://127.0.0.1:", port), dir: t.TempDir(), holder: ca.Issue("holder")}
-	cert, key := cmdtest.WriteCert(t, s.dir, 1)
-	s.site = filepath.Join(s.dir, "site.pem")
+	cert, key := testservices.Files(t, ca.Issue("site", func(c *x509.Certificate) {
+		c.DNSNames, c.IPAddresses, c.ExtKeyUsage = []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1)}, nil
+	}))
+	s.site, s.caFile = filepath.Join(s.dir, "site.pem"), filepath.Join(s.dir, "clients-ca.pem")
 	cmdtest.WriteFile(t, s.site, cmdtest.ReadFile(t, cert)+cmdtest.ReadFile(t, key))
-	cmdtest.WriteFile(t, filepath.Join(s.dir, "clients-ca.pem"), ca.PEM())
+	cmdtest.WriteFile(t, s.caFile, ca.PEM())
 	s.cluster = start(t, 1, fmt.Sprintf("listener \"tcp\" {\naddress = \"127.0.0.1:%d\"\ntls_cert_file = %q\ntls_key_file = %q\n}", port, cert, key))
 	s.openGatewaysPage()
 	s.Write("sys/policies/acl/jwt", map[string]any{"policy": `path "identity/oidc/token/shop" { capabilities = ["read"] }`})
@@ -98,7 +103,7 @@ func (s *boundShop) in(t *testing.T) *cluster {
 }
 
 func (s *boundShop) vaultClient(t *testing.T, certificate *tls.Certificate, token string) *api.Client {
-	config, files := api.DefaultConfig(), &api.TLSConfig{CACert: s.site}
+	config, files := api.DefaultConfig(), &api.TLSConfig{CACert: s.caFile}
 	if config.Address = s.api; certificate != nil {
 		files.ClientCert, files.ClientKey = testservices.Files(t, certificate)
 	}
@@ -115,7 +120,7 @@ func (s *boundShop) vaultClient(t *testing.T, certificate *tls.Certificate, toke
 
 // curl sends the token, and returns the status. That is "000" without an answer.
 func (s *boundShop) curl(t *testing.T, certificate *tls.Certificate, args ...string) string {
-	args = append(args, "-s", "-m", "60", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "--cacert", s.site, "-H", bearer(s.token))
+	args = append(args, "-4s", "-m", "60", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "--cacert", s.caFile, "-H", bearer(s.token))
 	if certificate != nil {
 		cert, key := testservices.Files(t, certificate)
 		args = append(args, "--cert", cert, "--key", key)
@@ -142,7 +147,7 @@ func (s *boundShop) testVaultClient(t *testing.T) {
 	for _, from := range s.senders {
 		c := s.vaultClient(t, from.certificate, s.token)
 		for path, body := range map[string]map[string]any{
-			"auth/token/lookup-self": nil, "auth/token/renew-self": nil, "cubbyhole/a": {"a": "b"},
+			"sys/capabilities-self": {"path": "a"}, "auth/token/renew-self": nil, "cubbyhole/a": {"a": "b"},
 		} {
 			_, err := c.Logical().Write(path, body)
 			refusal, refused := errors.AsType[*api.ResponseError](err)
@@ -212,7 +217,7 @@ func (s *boundShop) testJWT(t *testing.T) {
 	c.Write("identity/oidc/role/shop", map[string]any{"key": "k", "client_id": "shop"})
 	c.Write("sys/auth/jwt", map[string]any{"type": "jwt"})
 	c.Write("auth/jwt/config", map[string]any{
-		"jwks_url": s.api + "/v1/identity/oidc/.well-known/keys", "jwks_ca_pem": cmdtest.ReadFile(t, filepath.Join(s.dir, "cert.pem")),
+		"jwks_url": s.api + "/v1/identity/oidc/.well-known/keys", "jwks_ca_pem": cmdtest.ReadFile(t, s.caFile),
 		"jwt_supported_algs": "ES256",
 	})
 	c.Write("auth/jwt/role/r", map[string]any{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "shop"})
@@ -253,7 +258,7 @@ func (s *boundShop) startTLSGateway(t *testing.T, name, line string) (address st
 	p.Env = append(p.Env, "PATH="+filepath.Dir(program)+":"+p.Variable("PATH"))
 	p.Run("# Admit bound")
 	p.Start("# " + name)
-	address = fmt.Sprint("https://127.0.0.1:", port)
-	poll.Until(t, "the gateway serves", func() bool { return s.curl(t, nil, address) == "401" })
+	address = fmt.Sprint("https://localhost:", port)
+	poll.Until(t, "the gateway serves", func() bool { return s.curl(t, nil, address) != "000" })
 	return address
 }
