@@ -103,6 +103,7 @@ type commandTable map[string]func(*process.Env) *cobra.Command
 
 func topLevelCommands() commandTable {
 	return commandTable{
+		"agent":       newAgent,
 		"audit":       newAuditGroup,
 		"auth":        newAuthGroup,
 		"bench":       newBench,

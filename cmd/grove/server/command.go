@@ -138,7 +138,7 @@ func announceReady(env *process.Env, in *instance, storage *storageBlock) {
 	if env.OnReady != nil {
 		env.OnReady(in.addrs, "")
 	}
-	if err := notifySystemd(env, "READY=1"); err != nil {
+	if err := process.NotifySystemd(env, "READY=1"); err != nil {
 		in.log.Warn("cannot report readiness to systemd", "error", err)
 	}
 }

@@ -61,14 +61,14 @@ func waitForKeyService(ctx context.Context, env *process.Env, c *nodeConfig) err
 	}
 	defer stop()
 	// Without readiness, systemd would end the process at its start timeout.
-	if err := notifySystemd(env, "READY=1\nSTATUS=sealed: waiting for the key service"); err != nil {
+	if err := process.NotifySystemd(env, "READY=1\nSTATUS=sealed: waiting for the key service"); err != nil {
 		c.api.Logger.Warn("cannot report readiness to systemd", "error", err)
 	}
 	err = <-done
 	c.loading = &loadingHandler{
 		sealed: u.handler(stored != "", func() string { return "the node has opened its keys, and loads its state" }),
 	}
-	_ = notifySystemd(env, "STATUS=") // a failure has been logged above
+	_ = process.NotifySystemd(env, "STATUS=") // a failure has been logged above
 	return err
 }
 

@@ -94,7 +94,7 @@ func (r *shamirRunner) runSealed(ctx context.Context, w *keyWait) error {
 	log.Info("this node is sealed: run `grove operator unseal` with its keys", "api", r.gate.front.addrs,
 		"threshold", w.Progress().Threshold)
 	// Without readiness, systemd would end the process at its start timeout.
-	if err := notifySystemd(r.env, "READY=1\nSTATUS=sealed: waiting for unseal keys"); err != nil {
+	if err := process.NotifySystemd(r.env, "READY=1\nSTATUS=sealed: waiting for unseal keys"); err != nil {
 		log.Warn("cannot report readiness to systemd", "error", err)
 	}
 	for {
@@ -151,7 +151,7 @@ func (r *shamirRunner) awaitCatchUp(ctx context.Context, in *instance, shares []
 	case <-time.After(catchUpWait):
 	case <-ctx.Done():
 	}
-	_ = notifySystemd(r.env, "STATUS=") // runSealed has logged a failure
+	_ = process.NotifySystemd(r.env, "STATUS=") // runSealed has logged a failure
 }
 
 // waitAndStop stops the node when ctx ends or the node fails.
@@ -162,7 +162,7 @@ func (r *shamirRunner) waitAndStop(ctx context.Context, in *instance) error {
 			if r.gate.isSealed() {
 				return in.stop()
 			}
-			return errors.Join(notifySystemd(r.env, "STOPPING=1"), in.stop())
+			return errors.Join(process.NotifySystemd(r.env, "STOPPING=1"), in.stop())
 		case err := <-in.failed:
 			return errors.Join(fmt.Errorf("node %s failed and is stopping: %w", in.node.ID(), err), in.stop())
 		case err := <-r.gate.front.failed:

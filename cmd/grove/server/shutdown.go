@@ -56,7 +56,7 @@ func waitAndStop(
 	for {
 		select {
 		case <-ctx.Done():
-			return errors.Join(notifySystemd(env, "STOPPING=1"), stopAll(ins))
+			return errors.Join(process.NotifySystemd(env, "STOPPING=1"), stopAll(ins))
 		case err := <-failed:
 			return errors.Join(err, stopAll(ins))
 		case <-hangup:

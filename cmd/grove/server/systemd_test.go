@@ -24,7 +24,7 @@ func TestNotify(t *testing.T) {
 	env := func(socket string) *process.Env {
 		return &process.Env{Getenv: func(k string) string { return map[string]string{"NOTIFY_SOCKET": socket}[k] }}
 	}
-	if err := notifySystemd(env(name), "READY=1"); err != nil {
+	if err := process.NotifySystemd(env(name), "READY=1"); err != nil {
 		t.Fatal(err)
 	}
 	conn.SetReadDeadline(time.Now().Add(cmdtest.Timeout))
@@ -32,10 +32,10 @@ func TestNotify(t *testing.T) {
 	if n, err := conn.Read(b); err != nil || string(b[:n]) != "READY=1" {
 		t.Errorf("systemd was told %q, %v", b[:n], err)
 	}
-	if err := notifySystemd(env(""), "READY=1"); err != nil {
+	if err := process.NotifySystemd(env(""), "READY=1"); err != nil {
 		t.Errorf("without systemd: %v", err)
 	}
-	if err := notifySystemd(env(name+"gone"), "READY=1"); err == nil {
+	if err := process.NotifySystemd(env(name+"gone"), "READY=1"); err == nil {
 		t.Error("no error for a missing socket")
 	}
 }

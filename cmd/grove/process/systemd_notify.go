@@ -1,18 +1,16 @@
-package server
+package process
 
 import (
 	"fmt"
 	"net"
 	"time"
-
-	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
 // notifyTimeout bounds the wait for a socket whose queue is full.
 const notifyTimeout = 5 * time.Second
 
-// notifySystemd sends a state such as "READY=1" to systemd, if systemd started the process.
-func notifySystemd(env *process.Env, state string) error {
+// NotifySystemd sends a state such as "READY=1" to systemd, if systemd started the process.
+func NotifySystemd(env *Env, state string) error {
 	name := env.Getenv("NOTIFY_SOCKET")
 	if name == "" {
 		return nil

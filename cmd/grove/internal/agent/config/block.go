@@ -1,0 +1,212 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/consul-template/signals"
+
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// findings collects the results of reading all blocks, so that one start names every problem.
+type findings struct {
+	blocks   []*block
+	warnings []string
+	errors   []error
+}
+
+// block reads the options of one block. Reading removes an option, so the unknown ones remain.
+type block struct {
+	found *findings
+	path  string // with a final dot
+	label string
+	items []item
+}
+
+func (f *findings) newBlock(path string, items []item) *block {
+	b := &block{found: f, path: path, items: items}
+	f.blocks = append(f.blocks, b)
+	return b
+}
+
+func (f *findings) warnOfUnread() {
+	for _, b := range f.blocks {
+		for _, it := range b.items {
+			b.warn(it.key, "the agent has no such option here, and ignores it")
+		}
+	}
+}
+
+func (b *block) warn(key, reason string) {
+	if warning := b.path + key + ": " + reason; !slices.Contains(b.found.warnings, warning) {
+		b.found.warnings = append(b.found.warnings, warning)
+	}
+}
+
+func (b *block) fail(key, format string, args ...any) {
+	b.found.errors = append(b.found.errors, fmt.Errorf("%s%s: %s", b.path, key, fmt.Sprintf(format, args...)))
+}
+
+func (b *block) remove(keys ...string) (removed []item) {
+	b.items = slices.DeleteFunc(b.items, func(it item) bool {
+		matches := slices.Contains(keys, strings.ToLower(it.key))
+		if matches {
+			removed = append(removed, it)
+		}
+		return matches
+	})
+	return removed
+}
+
+func (b *block) has(key string) bool {
+	return slices.ContainsFunc(b.items, func(it item) bool { return strings.EqualFold(it.key, key) })
+}
+
+// ignore warns of options that the agent can safely do without.
+func (b *block) ignore(reason string, keys ...string) {
+	for _, it := range b.remove(keys...) {
+		b.warn(it.key, "ignored, because "+reason)
+	}
+}
+
+// refuseUnread makes errors of the remaining options with a prefix.
+func (b *block) refuseUnread(prefix string) {
+	for _, it := range b.items {
+		if strings.HasPrefix(it.key, prefix) {
+			b.fail(it.key, "the agent has no such option, and cannot safely ignore it")
+		}
+	}
+}
+
+func (b *block) blocks(keys ...string) (blocks []*block) {
+	for _, it := range b.remove(keys...) {
+		if !it.isBlock {
+			b.fail(it.key, "want a block in braces")
+			continue
+		}
+		blocks = append(blocks, b.found.newBlock(b.path+it.key+".", it.items))
+	}
+	return blocks
+}
+
+// merged joins all blocks of a name. The result is empty if there are none.
+func (b *block) merged(key string) *block {
+	var items []item
+	for _, part := range b.blocks(key) {
+		items, part.items = append(items, part.items...), nil
+	}
+	return b.found.newBlock(b.path+key+".", items)
+}
+
+// labeled returns the blocks that are written as `key "label" {}` or as `key { type = "label" }`.
+func (b *block) labeled(keys ...string) (blocks []*block) {
+	for _, outer := range b.blocks(keys...) {
+		blocks = append(blocks, outer.unwrapLabels()...)
+	}
+	return blocks
+}
+
+func (b *block) unwrapLabels() (blocks []*block) {
+	isOption := func(it item) bool { return !it.isBlock || it.key == "config" }
+	if len(b.items) == 0 || slices.ContainsFunc(b.items, isOption) || b.label != "" && b.label != "sink" {
+		b.label = cmp.Or(b.text("type"), b.label)
+		return []*block{b}
+	}
+	for _, it := range b.items {
+		inner := b.found.newBlock(b.path, it.items)
+		inner.label = it.key
+		blocks = append(blocks, inner.unwrapLabels()...)
+	}
+	b.items = nil
+	return blocks
+}
+
+func (b *block) list(keys ...string) (texts []string) {
+	for _, it := range b.remove(keys...) {
+		if it.isBlock {
+			b.fail(it.key, "want a value, not a block")
+		}
+		texts = append(texts, it.text)
+	}
+	return texts
+}
+
+// text returns the last value of an option, or "".
+func (b *block) text(keys ...string) string {
+	if texts := b.list(keys...); len(texts) > 0 {
+		return texts[len(texts)-1]
+	}
+	return ""
+}
+
+func (b *block) required(key string) string {
+	text := b.text(key)
+	if text == "" {
+		b.fail(key, "this option is required")
+	}
+	return text
+}
+
+// choice returns one of the allowed values, by default the first.
+func (b *block) choice(key string, allowed ...string) string {
+	text := cmp.Or(b.text(key), allowed[0])
+	if !slices.Contains(allowed, text) {
+		b.fail(key, "got %q, want one of %s", text, strings.Join(allowed, ", "))
+	}
+	return text
+}
+
+func convert[T any](b *block, key string, fallback T, want string, parse func(string) (T, error)) T {
+	text := b.text(key)
+	if text == "" {
+		return fallback
+	}
+	value, err := parse(text)
+	if err != nil {
+		b.fail(key, "got %q, want %s", text, want)
+		return fallback
+	}
+	return value
+}
+
+func (b *block) boolean(key string, fallback bool) bool {
+	return convert(b, key, fallback, "true or false", strconv.ParseBool)
+}
+
+func (b *block) integer(key string) int { return convert(b, key, 0, "an integer", strconv.Atoi) }
+
+func (b *block) signal(key string, fallback os.Signal) os.Signal {
+	return convert(b, key, fallback, "a signal such as SIGTERM", signals.Parse)
+}
+
+// duration returns fallback for a duration that is missing or zero.
+func (b *block) duration(key string, fallback time.Duration) time.Duration {
+	d := convert(b, key, 0, "a duration such as 30s", process.ParseDuration)
+	if d < 0 {
+		b.fail(key, "must not be negative")
+	}
+	return cmp.Or(d, fallback)
+}
+
+// mode reads "0640", 0640 and the 416 of JSON alike. A number beyond 0777, such as 640, can only
+// mean octal digits.
+func (b *block) mode(key string) (mode fs.FileMode) {
+	for _, it := range b.remove(key) {
+		n, err := strconv.ParseUint(it.text, 10, 9)
+		if !it.isNumber || err != nil {
+			n, err = strconv.ParseUint(cmp.Or(it.text, "0"), 8, 9)
+		}
+		if err != nil || it.isBlock {
+			b.fail(key, `got %q, want permissions such as "0640"`, it.text)
+		}
+		mode = fs.FileMode(n)
+	}
+	return mode
+}

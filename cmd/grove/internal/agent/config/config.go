@@ -1,0 +1,145 @@
+// Package config reads the configuration files of Vault's agent, in HCL or JSON.
+//
+// Every option is applied or named: in a warning if the agent is safe without it, and otherwise in
+// an error.
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/cmd/grove/logfile"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// Config is the content of all files, with the defaults filled in.
+type Config struct {
+	// Variables holds the options that an environment variable overrides, by the name of that variable.
+	Variables     map[string]string
+	Retries       int
+	NoKeepAlives  bool
+	ExitAfterAuth bool
+	PIDFile       string
+	LogFile       logfile.Config
+
+	Method    *Method // nil without auto_auth
+	Sinks     []Sink
+	Rendering Rendering
+	Exec      *Exec // nil without exec
+	Proxy     Proxy
+
+	Warnings []string
+}
+
+const defaultRetries = 12
+
+// Load reads files, and the .hcl and .json files of folders. Templates, sinks and listeners add up,
+// and of other options the last one counts.
+func Load(paths []string) (*Config, error) {
+	var all []item
+	for _, path := range paths {
+		for _, file := range filesAt(path) {
+			text, err := textfile.Read(file)
+			if err != nil {
+				return nil, err
+			}
+			items, err := parse(text)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", file, err)
+			}
+			all = append(all, items...)
+		}
+	}
+	return decode(all)
+}
+
+func filesAt(path string) (files []string) {
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return []string{path} // a file, or reading it reports the error
+	}
+	for _, e := range entries {
+		if ext := filepath.Ext(e.Name()); !e.IsDir() && e.Name()[0] != '.' && (ext == ".hcl" || ext == ".json") {
+			files = append(files, filepath.Join(path, e.Name()))
+		}
+	}
+	return files
+}
+
+func decode(items []item) (*Config, error) {
+	var found findings
+	root := found.newBlock("", items)
+	c := &Config{
+		Variables: map[string]string{
+			"VAULT_LOG_LEVEL": root.text("log_level"), "VAULT_LOG_FORMAT": root.text("log_format"),
+		},
+		NoKeepAlives:  len(root.list("disable_keep_alives", "disable_idle_connections")) > 0,
+		ExitAfterAuth: root.boolean("exit_after_auth", false),
+		PIDFile:       root.text("pid_file"),
+		LogFile: logfile.Config{
+			Path: root.text("log_file"), MaxBytes: int64(root.integer("log_rotate_bytes")),
+			MaxAge: root.duration("log_rotate_duration", 0), MaxFiles: root.integer("log_rotate_max_files"),
+		},
+		Rendering: decodeRendering(root),
+		Exec:      decodeExec(root),
+		Proxy:     decodeProxy(root),
+	}
+	c.decodeServer(root.merged("vault"))
+	if root.has("auto_auth") {
+		c.Method, c.Sinks = decodeAutoAuth(root.merged("auto_auth"))
+	}
+	root.ignore("the agent has no metrics", "telemetry")
+	root.ignore("it belongs into the block auto_auth", "sink", "sinks")
+	if err := errors.Join(found.errors...); err != nil {
+		return nil, err
+	}
+	found.warnOfUnread()
+	c.Warnings = found.warnings
+	return c, c.validate()
+}
+
+func (c *Config) decodeServer(b *block) {
+	for option, variable := range map[string]string{
+		"address": "ADDR", "ca_cert": "CACERT", "ca_path": "CAPATH", "client_cert": "CLIENT_CERT",
+		"client_key": "CLIENT_KEY", "tls_server_name": "TLS_SERVER_NAME", "namespace": "NAMESPACE",
+	} {
+		c.Variables["VAULT_"+variable] = b.text(option)
+	}
+	c.Variables["VAULT_SKIP_VERIFY"] = strconv.FormatBool(b.boolean("tls_skip_verify", false))
+	c.Retries = max(cmp.Or(b.merged("retry").integer("num_retries"), defaultRetries), 0)
+}
+
+// CheckNamespace refuses every namespace but the root.
+func CheckNamespace(name string) error {
+	if ns := strings.Trim(name, "/ "); ns != "" && ns != "root" {
+		return fmt.Errorf("namespace %q: Grove has only the root namespace", name)
+	}
+	return nil
+}
+
+func (c *Config) validate() error {
+	needsToken := len(c.Rendering.Templates) > 0 || c.Exec != nil || c.Proxy.AddsToken
+	wraps := c.Method != nil && c.Method.WrapTTL > 0
+	switch {
+	case c.Method == nil && needsToken:
+		return errors.New("templates, exec and use_auto_auth_token need the block auto_auth")
+	case c.Method == nil && len(c.Proxy.Listeners) == 0:
+		return errors.New("the configuration has neither auto_auth nor a listener")
+	case c.Method != nil && !needsToken && len(c.Sinks) == 0:
+		return errors.New("auto_auth needs a sink inside of its block, a template, or use_auto_auth_token")
+	case wraps && (needsToken || len(c.Sinks) != 1 || c.Sinks[0].WrapTTL > 0):
+		return errors.New("auto_auth.method.wrap_ttl hides the token from the agent, so it allows only one sink " +
+			"without wrap_ttl, and no templates or use_auto_auth_token: set wrap_ttl on the sink instead")
+	}
+	for _, t := range c.Rendering.Templates {
+		if t.Variable != "" && c.Exec == nil {
+			return errors.New("env_template needs the block exec")
+		}
+	}
+	return nil
+}

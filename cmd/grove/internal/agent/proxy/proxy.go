@@ -1,0 +1,215 @@
+// Package proxy serves the agent's listeners. It forwards requests to the server, adds the agent's
+// token where the configuration says so, and caches leases.
+package proxy
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/vault/api"
+
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
+	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
+)
+
+// Config connects the listeners to the rest of the agent.
+type Config struct {
+	config.Proxy
+	Server  *upstream.Server
+	Retries int // of a request for which no connection could be opened
+	Log     hclog.Logger
+	// Token waits for the first login and returns the current token, or "" if ctx ends first.
+	Token func(ctx context.Context) string
+	Quit  func()
+}
+
+const (
+	// maxBuffered is the largest body that the proxy holds for a retry or the cache. Larger ones stream.
+	maxBuffered = 256 << 10
+	// loginWait lets an application start together with its agent.
+	loginWait = 10 * time.Second
+)
+
+// Proxy handles the requests of all listeners.
+type Proxy struct {
+	cfg     Config
+	reverse httputil.ReverseProxy
+	cache   leaseCache
+}
+
+// New returns a Proxy, which the caller must close.
+func New(c Config) *Proxy {
+	p := &Proxy{cfg: c, cache: leaseCache{server: c.Server, log: c.Log, entries: map[cacheKey]*cacheEntry{}}}
+	p.reverse = httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(c.Server.URL)
+			r.Out.Header.Del("Accept-Encoding") // the proxy reads some responses
+		},
+		Transport: p,
+		ErrorLog:  c.Log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			respondWithError(w, http.StatusBadGateway, "the agent cannot forward the request: "+err.Error())
+		},
+	}
+	return p
+}
+
+// Close stops renewing the cached leases.
+func (p *Proxy) Close() { p.cache.close() }
+
+// Serve serves a listener until ctx ends, and then gives its requests a moment to finish.
+func (p *Proxy) Serve(ctx context.Context, l net.Listener, c config.Listener) error {
+	server := &http.Server{
+		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.handle(w, r, &c) }),
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute, ErrorLog: p.reverse.ErrorLog,
+	}
+	defer server.Close()
+	ended := make(chan error, 1)
+	go func() { ended <- server.Serve(l) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
+	defer cancel()
+	_ = server.Shutdown(grace) // Close ends the remaining requests
+	<-ended
+	return nil
+}
+
+func (p *Proxy) handle(w http.ResponseWriter, r *http.Request, l *config.Listener) {
+	quits := r.URL.Path == "/agent/v1/quit" && l.AllowsQuit
+	clears := r.URL.Path == "/agent/v1/cache-clear"
+	switch {
+	case l.RequiresHeader && !quits && r.Header.Get(api.RequestHeaderName) != "true":
+		respondWithError(w, http.StatusPreconditionFailed, "missing '"+api.RequestHeaderName+"' header")
+	case l.MetricsOnly, strings.HasPrefix(r.URL.Path, "/agent/") && !quits && !clears:
+		respondWithError(w, http.StatusNotFound, "this listener of the agent has no such route")
+	case (quits || clears) && r.Method != http.MethodPost && r.Method != http.MethodPut:
+		respondWithError(w, http.StatusMethodNotAllowed, "this route needs the method POST")
+	case quits:
+		p.cfg.Quit()
+	case clears:
+		p.clearCache(w, r)
+	default:
+		p.reverse.ServeHTTP(w, r)
+	}
+}
+
+func (p *Proxy) clearCache(w http.ResponseWriter, r *http.Request) {
+	var request struct{ Type string }
+	if json.NewDecoder(io.LimitReader(r.Body, maxBuffered)).Decode(&request) != nil || request.Type != "all" {
+		respondWithError(w, http.StatusBadRequest, `want {"type": "all"}; to drop one lease or token, revoke it`)
+		return
+	}
+	p.cache.clear()
+}
+
+func respondWithError(w http.ResponseWriter, status int, message string) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	json.NewEncoder(w).Encode(api.ErrorResponse{Errors: []string{message}})
+}
+
+// RoundTrip implements http.RoundTripper for the reverse proxy, whose copy of the request it changes.
+func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
+	hasCredential := r.Header.Get(api.AuthHeaderName) != "" || r.Header.Get("Authorization") != ""
+	if !p.cfg.AddsToken || hasCredential && !p.cfg.ForcesToken {
+		return p.forward(r)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), loginWait)
+	defer cancel()
+	token := p.cfg.Token(ctx)
+	if token == "" {
+		return nil, errors.New("it has not logged in yet, and its log has the cause")
+	}
+	r.Header.Del("Authorization")
+	r.Header.Set(api.AuthHeaderName, token)
+	response, err := p.forward(r)
+	if err == nil && strings.Contains(path.Clean(r.URL.Path), "/auth/token/") {
+		hideToken(response, token)
+	}
+	return response, err
+}
+
+// hideToken blanks the agent's token in the response to a lookup or a renewal.
+func hideToken(response *http.Response, token string) {
+	body, whole := peek(&response.Body)
+	if !whole {
+		return
+	}
+	for _, field := range []string{`"id":"`, `"client_token":"`} {
+		body = bytes.ReplaceAll(body, []byte(field+token+`"`), []byte(field+`"`))
+	}
+	response.Body.Close()
+	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	response.Header.Del("Content-Length")
+}
+
+func (p *Proxy) forward(r *http.Request) (*http.Response, error) {
+	body, whole := peek(&r.Body)
+	if !whole {
+		return p.cfg.Server.RoundTrip(r)
+	}
+	if !p.cfg.Caches {
+		return p.send(r, body)
+	}
+	key := keyOf(r, body)
+	if response := p.cache.find(r, key); response != nil {
+		return response, nil
+	}
+	response, err := p.send(r, body)
+	if err == nil {
+		p.cache.add(r, key, response)
+	}
+	return response, err
+}
+
+// send repeats only a request that cannot have reached the server.
+func (p *Proxy) send(r *http.Request, body []byte) (*http.Response, error) {
+	for retry := 0; ; retry++ {
+		attempt := r.Clone(r.Context())
+		if r.Body != nil {
+			attempt.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+			attempt.Body, _ = attempt.GetBody()
+		}
+		response, err := p.cfg.Server.RoundTrip(attempt)
+		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" || retry >= p.cfg.Retries ||
+			!keepalive.Pause(r.Context(), upstream.Backoff(retry, 100*time.Millisecond, time.Second)) {
+			return response, err
+		}
+	}
+}
+
+// peek reads the start of a body, and leaves all of it to be read again.
+func peek(body *io.ReadCloser) (start []byte, whole bool) {
+	if *body == nil {
+		return nil, true
+	}
+	start, err := io.ReadAll(io.LimitReader(*body, maxBuffered+1))
+	rest := io.Reader(*body)
+	if err != nil {
+		rest = failedReader{err}
+	}
+	*body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(start), rest), *body}
+	return start, err == nil && len(start) <= maxBuffered
+}
+
+type failedReader struct{ err error }
+
+func (r failedReader) Read([]byte) (int, error) { return 0, r.err }

@@ -1,0 +1,225 @@
+package render
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/consul-template/dependency"
+	"github.com/hashicorp/consul-template/template"
+	"github.com/hashicorp/vault/api"
+
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
+)
+
+const filePollInterval = 2 * time.Second
+
+// execution is one run of one template. Its methods replace the functions of consul-template that
+// read secrets and files, or write files.
+type execution struct {
+	*session
+	ctx      context.Context
+	template *config.Template
+
+	outputs  []output // of writeToFile
+	values   []string // of all secrets, which an error must not quote
+	inputErr error
+}
+
+// errInTemplate marks a failure of the template itself, which a retry with the same inputs repeats.
+var errInTemplate = errors.New("cannot evaluate the template")
+
+func (e *execution) execute() ([]byte, error) {
+	t := e.template
+	parsed, err := template.NewTemplate(&template.NewTemplateInput{
+		Source: t.Source, Contents: t.Contents, ReaderFunc: os.ReadFile, ErrMissingKey: t.ErrorOnMissingKey,
+		LeftDelim: t.LeftDelimiter, RightDelim: t.RightDelimiter, FunctionDenylist: t.DeniedFunctions,
+		ExtFuncMap: map[string]any{
+			"secret": e.secret, "secrets": e.secrets, "pkiCert": e.pkiCert, "file": e.file, "writeToFile": e.writeToFile,
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	result, err := parsed.Execute(&template.ExecuteInput{Brain: template.NewBrain(), Env: e.Variables})
+	switch {
+	case e.inputErr != nil:
+		return nil, e.inputErr
+	case err != nil:
+		return nil, fmt.Errorf("%w: %s", errInTemplate, e.redact(err.Error()))
+	case result.Missing.Len() > 0:
+		return nil, fmt.Errorf("%w: the agent does not query Consul or Nomad: %s", errInTemplate, result.Missing)
+	}
+	return result.Output, nil
+}
+
+func (e *execution) redact(text string) string {
+	slices.SortFunc(e.values, func(a, b string) int { return len(b) - len(a) })
+	var pairs []string
+	for _, value := range e.values {
+		if value != "" {
+			pairs = append(pairs, strconv.Quote(value), "[redacted]", value, "[redacted]")
+		}
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// fetch returns the response to a path with KEY=VALUE arguments. Equal requests in one scope share it.
+func (e *execution) fetch(scope, target string, args []string) (*api.Secret, error) {
+	if target = strings.Trim(strings.TrimSpace(target), "/"); target == "" {
+		return nil, errors.New("the path is empty")
+	}
+	var data map[string]any
+	if len(args) > 0 {
+		data = map[string]any{}
+	}
+	for _, arg := range args {
+		if key, value, ok := strings.Cut(arg, "="); ok {
+			data[strings.TrimSpace(key)] = strings.TrimSpace(value)
+		} else if arg != "" {
+			return nil, fmt.Errorf("got %q, want KEY=VALUE", arg)
+		}
+	}
+	key := fmt.Sprintf("secret %q %q %#v", scope, target, data)
+	secret, err := loadInput(e.ctx, e.inputs, key, func() (*api.Secret, waitFunc, error) {
+		secret, err := e.request(e.ctx, target, data)
+		secret = cmp.Or(secret, &api.Secret{}) // a write may have no response
+		for _, warning := range secret.Warnings {
+			e.Log.Warn("the server warns", "path", target, "warning", warning)
+		}
+		return secret, func(ctx context.Context) { e.waitForSecret(ctx, target, secret) }, err
+	})
+	e.values, e.inputErr = append(e.values, stringsIn(secret.Data)...), err
+	return secret, err
+}
+
+func (e *execution) secret(target string, args ...string) (*dependency.Secret, error) {
+	s, err := e.fetch("", target, args)
+	if err != nil {
+		return nil, err
+	}
+	result := &dependency.Secret{
+		RequestID: s.RequestID, LeaseID: s.LeaseID, LeaseDuration: s.LeaseDuration, Renewable: s.Renewable,
+		Data: cloneObject(s.Data), Warnings: s.Warnings,
+	}
+	if a := s.Auth; a != nil {
+		e.values = append(e.values, a.ClientToken)
+		result.Auth = &dependency.SecretAuth{
+			ClientToken: a.ClientToken, Accessor: a.Accessor, Policies: a.Policies, Metadata: a.Metadata,
+			LeaseDuration: a.LeaseDuration, Renewable: a.Renewable,
+		}
+	}
+	return result, nil
+}
+
+// cloneObject copies nested maps, which functions such as mergeMap change.
+func cloneObject(object map[string]any) map[string]any {
+	clone := make(map[string]any, len(object))
+	for key, value := range object {
+		if inner, ok := value.(map[string]any); ok {
+			value = cloneObject(inner)
+		}
+		clone[key] = value
+	}
+	return clone
+}
+
+// pkiCert does not reuse the certificate in the destination, as consul-template does: that one may be
+// tied to an earlier token.
+func (e *execution) pkiCert(target string, args ...string) (dependency.PemEncoded, error) {
+	s, err := e.fetch(e.template.Name(), target, append(args, "")) // a write, also without arguments
+	if err != nil {
+		return dependency.PemEncoded{}, err
+	}
+	lines := func(field string) []string {
+		texts := stringsIn(s.Data[field])
+		for i := range texts {
+			texts[i] = strings.TrimSpace(texts[i]) + "\n"
+		}
+		return texts
+	}
+	pems := dependency.PemEncoded{
+		Cert: cmp.Or(lines("certificate")...), Key: cmp.Or(lines("private_key")...), CA: cmp.Or(lines("issuing_ca")...),
+		CAChain: slices.Compact(append(lines("issuing_ca"), lines("ca_chain")...)),
+	}
+	if pems.Cert = firstCertificate.FindString(pems.Cert); pems.Cert == "" {
+		return pems, fmt.Errorf("the response of %s has no certificate in PEM", target)
+	}
+	return pems, nil
+}
+
+// firstCertificate leaves out the key and the authorities of the format pem_bundle.
+var firstCertificate = regexp.MustCompile("-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n")
+
+func (e *execution) secrets(folder string) (names []string, _ error) {
+	if folder = strings.Trim(strings.TrimSpace(folder), "/"); folder == "" {
+		return nil, nil
+	}
+	names, e.inputErr = loadInput(e.ctx, e.inputs, "list "+folder, func() ([]string, waitFunc, error) {
+		names, err := e.list(e.ctx, folder)
+		return names, func(ctx context.Context) { keepalive.Pause(ctx, e.StaticInterval) }, err
+	})
+	return names, e.inputErr
+}
+
+func (e *execution) file(path string) (text string, _ error) {
+	if path = strings.TrimSpace(path); path == "" {
+		return "", nil
+	}
+	if err := checkSandbox(e.template.Sandbox, path); err != nil {
+		return "", err
+	}
+	text, e.inputErr = loadInput(e.ctx, e.inputs, "file "+path, func() (string, waitFunc, error) {
+		content, err := os.ReadFile(path)
+		return string(content), func(ctx context.Context) {
+			for keepalive.Pause(ctx, filePollInterval) {
+				if now, _ := os.ReadFile(path); !slices.Equal(now, content) {
+					return
+				}
+			}
+		}, err
+	})
+	return text, e.inputErr
+}
+
+func checkSandbox(sandbox, path string) error {
+	if sandbox == "" {
+		return nil
+	}
+	root, rootErr := filepath.EvalSymlinks(sandbox)
+	target, err := filepath.EvalSymlinks(path)
+	if err = errors.Join(rootErr, err); err != nil {
+		return err
+	}
+	if below, err := filepath.Rel(root, target); err != nil || !filepath.IsLocal(below) {
+		return fmt.Errorf("%s is outside of sandbox_path", path)
+	}
+	return nil
+}
+
+// writeToFile takes optional flags and then the content. The file is written with the destination.
+func (e *execution) writeToFile(path, user, group, permissions string, args ...string) (string, error) {
+	mode, err := strconv.ParseUint(permissions, 8, 9)
+	if err != nil || len(args) == 0 {
+		return "", errors.New(`want a path, a user, a group, permissions such as "0640", and the content`)
+	}
+	flags, content := strings.Join(args[:len(args)-1], ","), args[len(args)-1]
+	if strings.Contains(flags, "newline") {
+		content += "\n"
+	}
+	e.outputs = append(e.outputs, output{
+		File:    config.File{Path: path, Mode: fs.FileMode(mode), User: user, Group: group, CreateDirs: true},
+		content: []byte(content), appends: strings.Contains(flags, "append"),
+	})
+	return "", nil
+}

@@ -1,0 +1,107 @@
+package agent
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
+	"github.com/tokengrove/grove/cmd/grove/logfile"
+	"github.com/tokengrove/grove/cmd/grove/process"
+)
+
+// Options hold the flags. A flag overrides the environment, which overrides the files.
+type Options struct {
+	ConfigPaths             []string
+	Address, DefaultAddress string
+	Namespace               string
+	ExitAfterAuth           *bool // nil: as in the files
+	LogLevel, LogFormat     string
+	LogFile                 logfile.Config
+	// LoadTLS reads the TLS files that the flags or the variables of env name.
+	LoadTLS func(env *process.Env) (*tls.Config, error)
+}
+
+// settings are the files with the flags and the environment applied.
+type settings struct {
+	*config.Config
+	env      *process.Env // in which the options of the files stand in for unset variables
+	address  string
+	logLevel hclog.Level
+	logJSON  bool
+}
+
+func loadSettings(env *process.Env, o Options) (*settings, error) {
+	c, err := config.Load(o.ConfigPaths)
+	if err != nil {
+		return nil, err
+	}
+	s := &settings{Config: c, env: new(*env)}
+	overrides := cmp.Or(c.Method, &config.Method{}).Variables
+	s.env.Getenv = func(name string) string { return cmp.Or(overrides[name], env.Getenv(name), c.Variables[name]) }
+	s.address = cmp.Or(s.env.Setting(o.Address, "ADDR"), o.DefaultAddress)
+	s.ExitAfterAuth = *cmp.Or(o.ExitAfterAuth, &c.ExitAfterAuth)
+	if text := env.Setting("", "MAX_RETRIES"); text != "" {
+		if s.Retries, err = strconv.Atoi(text); err != nil {
+			return nil, fmt.Errorf("MAX_RETRIES=%q: want a number", text)
+		}
+	}
+	for _, t := range c.Rendering.Templates {
+		if _, err := os.Stat(t.Source); t.Source != "" && err != nil {
+			return nil, fmt.Errorf("template.source: %w", err)
+		}
+	}
+	return s, cmp.Or(config.CheckNamespace(s.env.Setting(o.Namespace, "NAMESPACE")), s.applyLogOptions(o))
+}
+
+func (s *settings) applyLogOptions(o Options) error {
+	level := strings.ToLower(strings.TrimSpace(s.env.Setting(o.LogLevel, "LOG_LEVEL")))
+	aliases := map[string]string{"": "info", "notice": "info", "warning": "warn", "err": "error"}
+	if s.logLevel = hclog.LevelFromString(cmp.Or(aliases[level], level)); s.logLevel == hclog.NoLevel {
+		return fmt.Errorf("log level %q: want trace, debug, info, warn or error", level)
+	}
+	format := strings.ToLower(cmp.Or(s.env.Setting(o.LogFormat, "LOG_FORMAT"), "standard"))
+	if s.logJSON = format == "json"; !s.logJSON && format != "standard" {
+		return fmt.Errorf("log format %q: want standard or json", format)
+	}
+	flags, file := o.LogFile, s.LogFile
+	s.LogFile = logfile.Config{
+		Path: cmp.Or(flags.Path, file.Path), MaxBytes: cmp.Or(flags.MaxBytes, file.MaxBytes),
+		MaxAge: cmp.Or(flags.MaxAge, file.MaxAge), MaxFiles: cmp.Or(flags.MaxFiles, file.MaxFiles),
+	}
+	if info, err := os.Stat(s.LogFile.Path); err == nil && info.IsDir() || strings.HasSuffix(s.LogFile.Path, "/") {
+		s.LogFile.Path = filepath.Join(s.LogFile.Path, "agent.log")
+	}
+	return nil
+}
+
+func (s *settings) connect(o Options, log hclog.Logger) (*upstream.Server, error) {
+	text := cmp.Or(s.env.Setting("", "CLIENT_TIMEOUT"), "60s")
+	timeout, err := process.ParseDuration(text)
+	if err != nil || timeout < 0 {
+		return nil, fmt.Errorf("CLIENT_TIMEOUT=%q: want a duration, for example 60s", text)
+	}
+	return upstream.New(upstream.Config{
+		Address: s.address, Proxy: s.env.Setting(s.env.Setting("", "PROXY_ADDR"), "HTTP_PROXY"),
+		Timeout: timeout, NoKeepAlives: s.NoKeepAlives, Log: log,
+		LoadTLS: func() (*tls.Config, error) { return o.LoadTLS(s.env) },
+	})
+}
+
+// connectionVariables tell templates and their commands how to reach the server.
+func (s *settings) connectionVariables() []string {
+	variables := []string{"VAULT_ADDR=" + s.address}
+	for _, name := range []string{"CACERT", "CAPATH", "CLIENT_CERT", "CLIENT_KEY", "TLS_SERVER_NAME", "SKIP_VERIFY"} {
+		if value := s.env.Setting("", name); value != "" && value != "false" {
+			variables = append(variables, "VAULT_"+name+"="+value)
+		}
+	}
+	return variables
+}
