@@ -12,6 +12,7 @@ func TestGuides(t *testing.T) {
 	for name, programs := range map[string][]string{
 		"docs/tokens.md":            nil,
 		"docs/api-keys.md":          nil,
+		"docs/agent.md":             nil,
 		"docs/quotas.md":            nil,
 		"docs/budgets.md":           nil,
 		"docs/certificates.md":      nil,

@@ -94,7 +94,7 @@ func decode(items []item) (*Config, error) {
 		c.Method, c.Sinks = decodeAutoAuth(root.merged("auto_auth"))
 	}
 	root.ignore("the agent has no metrics", "telemetry")
-	root.ignore("it belongs into the block auto_auth", "sink", "sinks")
+	root.ignore("it belongs in the block auto_auth", "sink", "sinks")
 	if err := errors.Join(found.errors...); err != nil {
 		return nil, err
 	}

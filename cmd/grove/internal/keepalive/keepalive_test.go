@@ -1,0 +1,67 @@
+package keepalive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+)
+
+// tokenServer renews a token with a TTL of a minute. From the 10th second, it fails for a while.
+type tokenServer struct {
+	maxTTL, failsUntil int // seconds
+	status             int
+	message            string
+	start              time.Time
+}
+
+func (s tokenServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	age := int(time.Since(s.start).Seconds())
+	status, body := 200, fmt.Sprintf(`{"auth":{"renewable":true,"lease_duration":%d}}`, min(60, s.maxTTL-age))
+	if age >= 10 && age < s.failsUntil {
+		status, body = s.status, fmt.Sprintf(`{"errors":[%q]}`, s.message)
+	}
+	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
+}
+
+func TestKeep(t *testing.T) {
+	const never = 9999
+	for name, c := range map[string]struct {
+		maxTTL, failsUntil, status int
+		message                    string
+		want                       error
+		from, to                   float64 // seconds
+	}{
+		"no maximum":        {never, 0, 0, "", context.DeadlineExceeded, 600, 600},
+		"maximum":           {200, 0, 0, "", ErrExpiring, 180, 181},
+		"maximum of a TTL":  {60, 0, 0, "", ErrExpiring, 40, 45},
+		"short outage":      {never, 56, 503, "no leader", context.DeadlineExceeded, 600, 600},
+		"long outage":       {never, never, 503, "no leader", ErrEnded, 60, 62},
+		"revocation":        {never, never, 403, "permission denied: invalid token", ErrEnded, 40, 45},
+		"no right to renew": {never, never, 403, "permission denied", ErrExpiring, 40, 45},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := tokenServer{c.maxTTL, c.failsUntil, c.status, c.message, time.Now()}
+				client, err := api.NewClient(&api.Config{Address: "http://localhost", HttpClient: &http.Client{Transport: server}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+				defer cancel()
+				token := &api.Secret{Auth: &api.SecretAuth{ClientToken: "t", Renewable: true, LeaseDuration: 60}}
+				err = Keep(ctx, client, token, func(error) {})
+				if age := time.Since(server.start).Seconds(); !errors.Is(err, c.want) || age < c.from || age > c.to {
+					t.Errorf("got %v after %v s, want %v after %v to %v s", err, age, c.want, c.from, c.to)
+				}
+			})
+		})
+	}
+}
