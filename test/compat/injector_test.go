@@ -9,11 +9,11 @@ import (
 // The command and the configuration have the form that vault-k8s gives to its containers. The method
 // is AppRole, because the container has no API of Kubernetes.
 const (
-	injectorCommand = "echo ${VAULT_CONFIG?} | base64 -d > /home/vault/config.json && vault agent -config=/home/vault/config.json"
+	injectorCommand = "echo ${VAULT_CONFIG?} | base64 -d > $HOME/config.json && vault agent -config=$HOME/config.json"
 	injectorConfig  = `{"auto_auth":{"method":{"type":"approle","mount_path":"auth/approle","config":{"role":"shop",
-	"role_id_file_path":"/tmp/role","secret_id_file_path":"/tmp/secret","remove_secret_id_file_after_reading":"false"}},
-	"sink":[{"type":"file","config":{"path":"/home/vault/.vault-token"}}]},
-	"exit_after_auth":%t,"pid_file":"/home/vault/.pid","vault":{"address":"http://127.0.0.1:8200"},
+	"role_id_file_path":"/vault/data/role","secret_id_file_path":"/vault/data/secret","remove_secret_id_file_after_reading":"false"}},
+	"sink":[{"type":"file","config":{"path":"%[2]s/.vault-token"}}]},
+	"exit_after_auth":%[1]t,"pid_file":"%[2]s/.pid","vault":{"address":"http://127.0.0.1:8200"},
 	"template":[{"destination":"/vault/secrets/shop","left_delimiter":"{{","right_delimiter":"}}","perms":"0440",
 	"contents":"{{ with secret \"secret/shop\" }}{{ range $k, $v := .Data }}{{ $k }}: {{ $v }}\n{{ end }}{{ end }}",
 	"command":"pkill -HUP not-yet-started"}],
@@ -29,10 +29,10 @@ func TestAgentRunsWithTheArgumentsOfTheInjector(t *testing.T) {
 		echo 'path "secret/data/shop" { capabilities = ["read"] }' | vault policy write shop -
 		vault auth enable approle
 		vault write auth/approle/role/shop token_policies=shop role_id=shop
-		echo shop >/tmp/role
-		vault write -f -field=secret_id auth/approle/role/shop/secret-id >/tmp/secret`)
+		echo shop >/vault/data/role
+		vault write -f -field=secret_id auth/approle/role/shop/secret-id >/vault/data/secret`)
 	inject := func(isInit bool) {
-		config := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, injectorConfig, isInit))
+		config := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, injectorConfig, isInit, c.sh("echo ~vault")))
 		c.docker("exec", fmt.Sprint("--detach=", !isInit), "--user=100:1000", "-e", "VAULT_CONFIG="+config,
 			"-e", "VAULT_LOG_LEVEL=info", "-e", "VAULT_LOG_FORMAT=standard", c.id, "/bin/sh", "-ec", injectorCommand)
 	}
@@ -42,6 +42,6 @@ func TestAgentRunsWithTheArgumentsOfTheInjector(t *testing.T) {
 	inject(false)
 	c.await("curl -fs http://127.0.0.1:8100/v1/secret/data/shop | grep hello")
 	c.sh("/bin/sleep 0 && /bin/vault token revoke -address=http://127.0.0.1:8200 -self") // the hook preStop
-	c.sh("test -s /home/vault/.pid; curl -fs -X POST http://127.0.0.1:8100/agent/v1/quit")
-	c.await("test ! -e /home/vault/.pid")
+	c.sh("test -s ~vault/.pid; curl -fs -X POST http://127.0.0.1:8100/agent/v1/quit")
+	c.await("test ! -e ~vault/.pid")
 }

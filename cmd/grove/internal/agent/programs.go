@@ -19,12 +19,12 @@ const stopGrace = 30 * time.Second
 
 // startProgram starts a program, through the shell if the command is one string with spaces.
 func (a *agent) startProgram(command, env []string, stdin io.Reader) (*child.Process, error) {
-	args, _, err := ctchild.CommandPrep(command)
+	args, inShell, err := ctchild.CommandPrep(command)
 	if err != nil {
 		return nil, fmt.Errorf("command %q needs a shell; write it as a list of arguments: %w", command, err)
 	}
 	return child.Start(child.Command{
-		Args: args, Env: env, Stdin: stdin, Stdout: a.env.Stdout, Stderr: a.env.Stderr,
+		Args: args, Env: env, Stdin: stdin, Stdout: a.env.Stdout, Stderr: a.env.Stderr, OwnGroup: inShell,
 	})
 }
 
