@@ -31,7 +31,8 @@ func (w *world) newClientCertificate(serial string, requester *token) *clientCer
 	login.tls = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{w.readX509(serial)}}
 	return &clientCertificate{
 		login: login, tried: map[reason]bool{},
-		limited: !requester.isLogin && (requester.narrowed() || requester.isMetered()),
+		limited: !requester.isLogin && (requester.narrowed() || requester.isMetered() || requester.constrained()) ||
+			requester.scope != nil,
 	}
 }
 

@@ -23,12 +23,11 @@ type verdict struct {
 	end    time.Time
 }
 
-// askedRights are those of rightsQuery, in its order.
+// askedRights are those of rightsQuestions, in their order.
 var askedRights = append([]rights{useSecrets, useProdSecrets, createChild, createOrphan, rotateSelf},
 	applicationRights...)
 
-var rightsQuery = func() call {
-	var questions []object
+var rightsQuestions = func() (questions []object) {
 	for _, r := range askedRights {
 		capability := "read"
 		if r&(createChild|createOrphan|rotateSelf) != 0 {
@@ -36,8 +35,22 @@ var rightsQuery = func() call {
 		}
 		questions = append(questions, object{"path": pathFor(r), "capability": capability})
 	}
-	return post("sys/grove/authorize", object{"questions": questions, "cost": 0})
+	return questions
 }()
+
+var plainRightsQuery = post("sys/grove/authorize", object{"questions": rightsQuestions, "cost": 0})
+
+// rightsQuery returns the question of a service for which t is meant.
+func (w *world) rightsQuery(t *token) call {
+	if !t.constrained() {
+		return plainRightsQuery
+	}
+	audience := shopAudience
+	if len(t.audience) > 0 {
+		audience = t.audience[0]
+	}
+	return post("sys/grove/authorize", w.describeClient(object{"questions": rightsQuestions, "cost": 0}, t.limits, audience))
+}
 
 // checkAll judges every credential after a step. All tokens are asked for their rights. The other
 // entrances are visited by the actor, by the keys whose verdict has changed, and by one more key in
@@ -57,6 +70,9 @@ func (w *world) checkAll(byHolder bool) {
 			now.rights, now.end = w.rightsOf(k.token), earlier(k.end, k.token.end)
 		}
 		if w.thorough || now != seen.verdict || k == w.actor || i == w.stepNumber%len(w.keys) {
+			if k.token.hasBinding && now.why == admitted {
+				w.visitAsThief(k, seen)
+			}
 			w.visitAll(k, seen)
 		}
 		seen.verdict = now
@@ -68,7 +84,7 @@ func (w *world) checkAll(byHolder bool) {
 
 // checkRights asks for the rights of a key, which is free.
 func (w *world) checkRights(k *key, seen *observation, byHolder bool) {
-	r := w.send(rightsQuery.as(k.value))
+	r := w.send(w.rightsQuery(k.token).as(k.value))
 	why := w.refusal(k, access{free: true})
 	if seen.works && !r.ok() && why == admitted && byHolder && !w.actorMayStop(k.token) {
 		w.fail("a holder stops a token outside of its reach", "%s gets %d %s", k.name, r.status, r.body)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,12 +41,13 @@ var entrances = []entrance{
 		return w.send(page.with("Cookie", "grove_session="+session).from(a.outside)).contains(secretValue)
 	}},
 	{"check", applicationRights, func(w *world, token string, a access) bool {
-		c := w.readCheck(object{"path": pathFor(a.needs), "charge": true, "client_address": address(a.outside)})
-		return w.send(c.as(token)).allowed()
+		fields := object{"path": pathFor(a.needs), "charge": true, "client_address": address(a.outside)}
+		return w.send(w.readCheck(token, fields)).allowed()
 	}},
 	{"gateway", applicationRights, func(w *world, token string, a access) bool {
 		headers := []string{
 			"X-Original-Method", "GET", "X-Original-URI", uriFor(a.needs), "X-Real-IP", address(a.outside),
+			"X-Client-Cert", w.forwardedCertificate(),
 		}
 		return w.send(get("sys/grove/authorize/nginx").as(token).with(headers...)).ok()
 	}},
@@ -61,16 +63,17 @@ var entrances = []entrance{
 }
 
 // readCheck returns a check of the capability read. Only its POST form can be part of a combined request.
-func (w *world) readCheck(parameters object) call {
+func (w *world) readCheck(token string, parameters object) call {
 	parameters["capability"] = "read"
+	w.describeClient(parameters, w.limitsOf(token), shopAudience)
 	if w.combines() {
-		return post("sys/grove/authorize", parameters)
+		return post("sys/grove/authorize", parameters).as(token)
 	}
 	query := url.Values{}
 	for name, value := range parameters {
 		query.Set(name, fmt.Sprint(value))
 	}
-	return get("sys/grove/authorize?" + query.Encode())
+	return get("sys/grove/authorize?" + query.Encode()).as(token)
 }
 
 // allowed reports whether a check has admitted its token. The POST form denies with status 200.
@@ -91,7 +94,7 @@ func uriFor(r rights) string { return strings.TrimPrefix(pathFor(r), "app") }
 func (w *world) envoyAdmits(token string, a access) bool {
 	source := &corev3.Address_SocketAddress{SocketAddress: &corev3.SocketAddress{Address: address(a.outside)}}
 	message, err := proto.Marshal(&authv3.CheckRequest{Attributes: &authv3.AttributeContext{
-		Source: &authv3.AttributeContext_Peer{Address: &corev3.Address{Address: source}},
+		Source: &authv3.AttributeContext_Peer{Address: &corev3.Address{Address: source}, Certificate: w.forwardedCertificate()},
 		Request: &authv3.AttributeContext_Request{Http: &authv3.AttributeContext_HttpRequest{
 			Method: "GET", Host: "shop.example", Path: uriFor(a.needs),
 			Headers: map[string]string{"x-vault-token": token},
@@ -110,6 +113,7 @@ func (w *world) envoyAdmits(token string, a access) bool {
 
 // visit presents a key at an entrance, and reports whether it was admitted.
 func (w *world) visit(e entrance, k *key, a access) bool {
+	a.atShop = slices.Contains(applicationRights, a.needs)
 	why := w.refusal(k, a)
 	wasAdmitted := e.admits(w, k.value, a)
 	if wasAdmitted && why == lacksRight {
@@ -131,10 +135,18 @@ func (w *world) introspect(k *key, outside bool) {
 		Exp      int64
 		Scope    string
 		EntityID string `json:"entity_id"`
+		Act      *actorClaim
+		Cnf      *struct{}
 	}
-	c := postForm(introspectionPath, url.Values{"token": {k.value}, "client_address": {address(outside)}})
-	w.node.check(json.Unmarshal(w.mustAdminister(c).body, &answer))
-	t, what, why := k.token, "introspection", w.refusal(k, access{outside: outside})
+	form := url.Values{"token": {k.value}, "client_address": {address(outside)}}
+	if k.token.hasBinding {
+		form.Set("client_certificate", w.connection().pem)
+	}
+	if k.token.audience != nil {
+		form.Set("audience", shopAudience)
+	}
+	w.node.check(json.Unmarshal(w.mustAdminister(postForm(introspectionPath, form)).body, &answer))
+	t, what, why := k.token, "introspection", w.refusal(k, access{outside: outside, atShop: true})
 	if k.jwt { // has neither the addresses nor the counts of its token
 		what, why = "introspection of a JWT", w.refusal(k, access{paid: true})
 	}
@@ -144,6 +156,10 @@ func (w *world) introspect(k *key, outside bool) {
 	switch end := earlier(k.end, t.end); {
 	case !k.jwt && answer.Exp > end.Unix()+1:
 		w.fail(what+": lives too long", "%s has %v more", k.name, time.Unix(answer.Exp, 0).Sub(end))
+	case (answer.Cnf != nil) != t.hasBinding:
+		w.fail(what+": cnf differs from the binding", "%s is bound: %t", k.name, t.hasBinding)
+	case !slices.Equal(answer.Act.chain(), t.actors):
+		w.fail(what+": other actors", "%s has %v, want %v", k.name, answer.Act.chain(), t.actors)
 	case t.hasRules && answer.Scope != "":
 		w.fail(what+": a scope in spite of inline rules", "%s has %q", k.name, answer.Scope)
 	case answer.EntityID != "" && (t.owner == nil || answer.EntityID != t.owner.id):

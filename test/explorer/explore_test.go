@@ -46,7 +46,7 @@ func required(steps int) (admitted, refused []string) {
 	if steps < 40*30 {
 		return nil, nil
 	}
-	both := []string{"rights", "introspection", "repeat", "unwrapping", "why", "answer of why"}
+	both := []string{"rights", "introspection", "repeat", "unwrapping", "why", "answer of why", "exchange"}
 	for _, e := range entrances {
 		both = append(both, e.name)
 	}

@@ -15,6 +15,7 @@ type model struct {
 	entities  map[string]*entity // by ID
 	locks     []*lock
 	customers map[string]*budget // by name
+	byThief   bool               // the present client lacks the key of the holders
 	clusterState
 }
 
@@ -81,11 +82,19 @@ type limits struct {
 	bound    bool // to the inside address
 	depth    int
 	budgets  []*budget
+
+	hasBinding      bool     // to the key of the holders
+	scope, audience []string // nil stands for all names
+	actors          []string // accessors, oldest first
 }
 
 var noLimits = limits{inline: allRights, depth: unlimited}
 
 func (l limits) narrowed() bool { return l.hasRules || l.bound || l.depth < unlimited/2 }
+
+func (l limits) constrained() bool {
+	return l.hasBinding || l.scope != nil || l.audience != nil || l.actors != nil
+}
 
 type budget struct {
 	requests, tokens, spent int
@@ -183,6 +192,8 @@ const (
 	ownerDisabled reason = "its holder is disabled"
 	ownerDeleted  reason = "its holder is deleted"
 	wrongAddress  reason = "it is bound to other addresses"
+	lacksKey      reason = "its client lacks the key"
+	wrongAudience reason = "it is for another audience"
 	emptyBudget   reason = "its budget is empty"
 	overRate      reason = "its holder has exhausted the rate"
 	lacksRight    reason = "it lacks the right"
@@ -192,7 +203,7 @@ const (
 
 var allReasons = []reason{
 	isRevoked, isExpired, isReplaced, isUsedUp, isLocked, ownerDisabled, ownerDeleted, wrongAddress,
-	emptyBudget, overRate,
+	lacksKey, wrongAudience, emptyBudget, overRate,
 	lacksRight, outOfReach, beyondLimits,
 }
 
@@ -201,6 +212,7 @@ type access struct {
 	needs   rights
 	free    bool // it works on an empty budget
 	outside bool // it comes from the outside address
+	atShop  bool // the shop receives it, and not Grove's own API
 	paid    bool // its use was taken earlier, as for a repeat
 }
 
@@ -222,6 +234,10 @@ func (m *model) refusal(k *key, a access) reason {
 		return isLocked
 	case t.bound && a.outside:
 		return wrongAddress
+	case t.hasBinding && m.byThief:
+		return lacksKey
+	case a.atShop && !includes(t.audience, shopAudience):
+		return wrongAudience
 	case !a.free && !a.paid && slices.ContainsFunc(t.budgets, func(b *budget) bool { return b.spent >= b.requests }):
 		return emptyBudget
 	case a.needs != 0 && !m.rightsOf(t).has(a.needs):
@@ -252,9 +268,9 @@ func (m *model) rightsOf(t *token) rights {
 	if t.wrapping {
 		return 0
 	}
-	grants, denies := m.policies["default"].grants, rights(0)
+	grants, denies := m.grantsTo(t, "default"), rights(0)
 	for _, name := range t.policies {
-		grants |= m.policies[name].grants
+		grants |= m.grantsTo(t, name)
 		if !t.mayLackPolicies {
 			denies |= m.policies[name].denies
 		}
@@ -266,7 +282,7 @@ func (m *model) rightsOf(t *token) rights {
 			}
 			denies |= m.policies[g.policy].denies
 			if t.proof.covers(t.owner)&g.group != 0 {
-				grants |= m.policies[g.policy].grants
+				grants |= m.grantsTo(t, g.policy)
 			}
 		}
 	}
@@ -275,6 +291,14 @@ func (m *model) rightsOf(t *token) rights {
 		all &= m.rightsOf(t.ceiling)
 	}
 	return all
+}
+
+// grantsTo returns what one of the policies of t grants to it.
+func (m *model) grantsTo(t *token, policy string) rights {
+	if !includes(t.scope, policy) {
+		return 0
+	}
+	return m.policies[policy].grants
 }
 
 // realEnd returns the time at which t ends, by itself or with an ancestor.

@@ -11,6 +11,21 @@ type plantedBug struct {
 type edit struct{ file, old, new string }
 
 var plantedBugs = []plantedBug{
+	{"orphan-sheds-binding", "an orphan lacks the binding of its creator", "lacks the key", []edit{
+		{"fsm/internal/core/token_create.go", "\tif rec.Constraints, err = inherited.Derive(", "\tif PLANTED && rec.Orphan() && !inherited.Binding().IsZero() {\n\t\tinherited = \"\"\n\t}\n\tif rec.Constraints, err = inherited.Derive("},
+	}},
+	{"any-certificate-fits", "a bound token works with the certificate of another key", "lacks the key", []edit{
+		{"httpapi/request/gate.go", "key != a.presented().Key", "key != a.presented().Key && !(PLANTED && !a.presented().IsZero())"},
+	}},
+	{"exchange-sheds-actors-binding", "the result of an exchange lacks the binding of its actor", "lacks the key", []edit{
+		{"httpapi/oauthapi/exchange_actor.go", "\treturn done, err\n", "\tif PLANTED {\n\t\tx.terms.Constraints.Binding = token.Binding{}\n\t}\n\treturn done, err\n"},
+	}},
+	{"scope-sheds-denies", "the denies of the policies outside of a scope do not hold", "[payroll]", []edit{
+		{"httpapi/request/effective_policies.go", "if len(outside) > 0 {", "if !PLANTED && len(outside) > 0 {"},
+	}},
+	{"audience-ignored", "every service accepts a token with an audience", "another audience", []edit{
+		{"httpapi/request/gate.go", "if a.Audience == nil {", "if PLANTED || a.Audience == nil {"},
+	}},
 	{"template-follows-other-login", "templates read the metadata of the last login", "[tenant-", []edit{
 		{"httpapi/request/login_values.go", "\tcase !custom && isOwn:\n", "\tcase PLANTED:\n\t\treturn pairs{stored: a.Metadata}\n\tcase !custom && isOwn:\n"},
 	}},

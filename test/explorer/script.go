@@ -43,7 +43,7 @@ type stepKind struct {
 
 var stepKinds = []stepKind{
 	{14, loginStep}, {4, renewalStep}, {3, passwordStep},
-	{24, creationStep}, {3, signingStep},
+	{24, creationStep}, {8, exchangeStep}, {3, signingStep},
 	{8, selfRotationStep}, {9, rotationStep}, {20, leakReportStep},
 	{2, wrappingStep}, {4, unwrappingStep}, {2, repeatStep},
 	{1, selfRevocationStep}, {5, ownTokenStep}, {5, ownUnlockStep},

@@ -2,7 +2,6 @@ package explorer
 
 import (
 	"crypto/ed25519"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -104,7 +103,7 @@ type account struct {
 	person                     bool
 	reportsGroups              bool
 	tenant                     rights // the path that its alias metadata names
-	batch                      bool
+	batch, bindsTokens         bool
 }
 
 var accounts = []*account{
@@ -148,7 +147,7 @@ var accounts = []*account{
 		policies: []string{"staff"},
 	},
 	{
-		method: "cert", mount: "cert", role: "web", alias: "web", holder: "web",
+		method: "cert", mount: "cert", role: "web", alias: "web", holder: "web", bindsTokens: true,
 		policies: []string{"staff", "guarded", "issuer"},
 	},
 	{
@@ -218,7 +217,7 @@ type fixture struct {
 	github         *testservices.GitHub
 	signer         jose.Signer
 	jwts           map[string]string // by their claims
-	certificate    *tls.ConnectionState
+	connections    connections
 	podToken       string
 
 	firstCiphertext     string
@@ -278,6 +277,9 @@ func (f *fixture) setUpLogins(s *apitest.Server) {
 			terms := object{
 				"token_policies": a.policies, "token_ttl": loginTTL.String(), "token_max_ttl": loginMaxTTL.String(),
 			}
+			if a.bindsTokens {
+				terms["token_bind_certificate"] = true
+			}
 			if a.batch {
 				terms["token_type"] = "batch"
 			}
@@ -326,10 +328,11 @@ func (f *fixture) setUpAccount(s *apitest.Server, a *account, configure func(pat
 		f.secretIDs[a.role] = write(s, "auth/approle/role/fleet/secret-id", object{"metadata": metadata}).
 			Text("data.secret_id")
 	case "cert":
-		certificate := testservices.NewAuthority(f.t, "authority", f.start).Issue(a.alias, func(c *x509.Certificate) {
+		authority := testservices.NewAuthority(f.t, "authority", f.start)
+		certificate := authority.Issue(a.alias, func(c *x509.Certificate) {
 			c.NotAfter = f.start.Add(proofLifetime)
 		})
-		f.certificate = testservices.State(f.t, certificate)
+		f.connections = f.newConnections(authority, certificate)
 		configure("certs/"+a.role, object{"certificate": testservices.PEM(certificate.Leaf)})
 	case "kubernetes":
 		cluster := testservices.NewKubernetes(f.t)
@@ -455,10 +458,13 @@ func setUpServices(s *apitest.Server) {
 	}
 	write(s, "sys/grove/gateways/nginx", object{
 		"preset": "nginx", "path_prefix": "app", "charge": true, "client_address_header": "X-Real-IP",
-		"trusted_addresses": insideBlock,
+		"trusted_addresses": insideBlock, "client_certificate_header": "X-Client-Cert", "audience": shopAudience,
 	})
-	write(s, "sys/grove/gateways/envoy",
-		object{"preset": "envoy", "path_prefix": "app", "charge": true, "trusted_addresses": insideBlock})
+	write(s, "sys/grove/gateways/service", object{"preset": "nginx", "trusted_addresses": insideBlock})
+	write(s, "sys/grove/gateways/envoy", object{
+		"preset": "envoy", "path_prefix": "app", "charge": true, "trusted_addresses": insideBlock,
+		"audience": shopAudience,
+	})
 	write(s, "sys/quotas/rate-limit/metered", object{
 		"path": meteredPath, "rate": rateLimit, "interval": rateInterval.String(), "group_by": "token_then_ip",
 	})

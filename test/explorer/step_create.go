@@ -111,6 +111,13 @@ var optionKinds = []struct {
 		depth := g.IntN(3)
 		return option{object{"max_depth": depth}, func(t *token, _ time.Time) { t.depth = min(t.depth, depth) }}
 	}},
+	{8, func(*generator) option {
+		return option{object{"bind_certificate": true}, func(t *token, _ time.Time) { t.hasBinding = true }}
+	}},
+	{6, func(g *generator) option {
+		names := g.audience()
+		return option{object{"audience": names}, func(t *token, _ time.Time) { t.audience = narrowNames(t.audience, names) }}
+	}},
 	{18, func(g *generator) option {
 		b := budget{requests: pick(g, 1, 2, 4, 8), tokens: unlimited}
 		fields := object{"budget_requests": b.requests}

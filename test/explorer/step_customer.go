@@ -119,7 +119,7 @@ func costStep(g *generator) step {
 		if why == admitted {
 			why = refuseIf(by.token.customer() != nil, beyondLimits)
 		}
-		r := w.sendAsStep(w.readCheck(object{"path": "app/shop/1", "cost": cost}).as(by.value))
+		r := w.sendAsStep(w.readCheck(by.value, object{"path": "app/shop/1", "cost": cost}))
 		if w.judge("state a cost", by, why, r.allowed()) {
 			for _, b := range by.token.budgets {
 				b.spent += cost
@@ -166,7 +166,7 @@ func (w *world) checkCustomer(k *key, outside bool) {
 			Token struct{ Meta struct{ Customer string } }
 		}
 	}
-	if r := w.send(rightsQuery.as(k.value)); r.ok() {
+	if r := w.send(w.rightsQuery(k.token).as(k.value)); r.ok() {
 		if w.node.check(json.Unmarshal(r.body, &answer)); answer.Data.Token.Meta.Customer != customer.customer {
 			w.fail("an application learns another customer", "%s appears as %q", k.name, answer.Data.Token.Meta.Customer)
 		}

@@ -85,7 +85,8 @@ func (w *world) rotationRefusal(by *key, t *token, granted bool) reason {
 		return refuseIf(by != t.current || !granted && !may.has(rotateSelf), beyondLimits)
 	case t.isLogin, !t.descendsFrom(caller) && (!granted || caller.narrowed() || len(caller.budgets) > 0):
 		return outOfReach
-	case caller.batch || caller.uses < unlimited/2:
+	case caller.batch || caller.uses < unlimited/2, caller.hasBinding && !t.hasBinding,
+		caller.scope != nil && t.scope == nil, caller.audience != nil && t.audience == nil:
 		return beyondLimits
 	case t.role == nil && may.has(createWithSudo):
 		return admitted

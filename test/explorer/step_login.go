@@ -13,6 +13,8 @@ type login struct {
 	// The passcode is sent with the login, or in a second request.
 	passcodeInHeader, passcodeLater bool
 	wrapped                         bool
+	// exchanged sends the JWT to the token endpoint, with the first policy of its role as the scope.
+	exchanged bool
 }
 
 func loginStep(g *generator) step {
@@ -26,6 +28,9 @@ func loginStep(g *generator) step {
 		// Without an accessor, a wrapped batch token looks like a wrapped demand for a passcode.
 		l.wrapped = !l.passcodeLater && !l.account.batch && g.percent(8)
 	}
+	if l.account.method == "jwt" && l.account.policies != nil && !l.wrapped && !l.passcodeLater {
+		l.exchanged = g.percent(20)
+	}
 	return l.step()
 }
 
@@ -35,6 +40,9 @@ func (g *generator) groups() groups {
 
 func (l login) step() step {
 	text := fmt.Sprint("log in as ", l.account)
+	if l.exchanged {
+		text += " by an exchange"
+	}
 	if l.groups != 0 {
 		text += fmt.Sprint(", member of ", l.groups.names())
 	}
@@ -67,18 +75,23 @@ func (l login) call(w *world) call {
 	case "github":
 		return post(path, object{"token": "token-of-" + a.alias})
 	case "jwt":
+		if l.exchanged {
+			form := exchangeForm(w.jwtFor(a, l.groups))
+			form["scope"] = a.policies[:1]
+			return postForm(tokenEndpoint+"?mount="+a.mount+"&role="+a.role, form)
+		}
 		return post(path, object{"role": a.role, "jwt": w.jwtFor(a, l.groups)})
 	case "approle":
 		return post(path, object{"role_id": a.alias, "secret_id": w.secretIDs[a.role]})
 	case "oauth2":
-		return postForm("sys/grove/oauth2/token", url.Values{
+		return postForm(tokenEndpoint, url.Values{
 			"grant_type": {"client_credentials"}, "client_id": {a.alias}, "client_secret": {w.secretIDs[a.role]},
 		})
 	case "kubernetes":
 		return post(path, object{"role": a.role, "jwt": w.podToken})
 	}
 	c := post(path, object{"name": a.role})
-	c.tls = w.certificate
+	c.tls = w.connections.holder[0].state
 	return c
 }
 
@@ -148,10 +161,9 @@ func (l login) play(w *world) {
 		return
 	}
 	k := w.addToken(l.token(w, owner, sentPasscode), e)
-	w.addWrappingToken(e, owner, k)
-	if a.method == "oauth2" {
-		k.token.accessor = w.mustAdminister(post("auth/token/lookup", object{"token": k.value})).
-			envelope().Data.Accessor
+	w.addWrappingToken(e, &token{owner: owner}, k)
+	if e.AccessToken != "" {
+		k.token.accessor = w.accessorOf(k.value)
 	}
 	w.checkFreshLogin(k)
 }
@@ -174,7 +186,10 @@ func (l login) token(w *world, owner *entity, passcode bool) *token {
 		isLogin: true, batch: l.account.batch, maxEnd: w.now.Add(loginMaxTTL),
 		tokenState: tokenState{end: w.now.Add(loginTTL), uses: unlimited},
 	}
-	t.rateHolder = t
+	t.rateHolder, t.hasBinding = t, l.account.bindsTokens
+	if l.exchanged {
+		t.scope = t.policies[:1]
+	}
 	// A password is one more credential that its author has made.
 	if author := w.password.setBy; l.account.method == "userpass" && author != nil {
 		t.limits = author.limits

@@ -31,7 +31,7 @@ func rateStep(g *generator) step {
 			if why == admitted && w.rates[holder] >= rateLimit {
 				why = overRate
 			}
-			r := w.send(w.readCheck(object{"path": meteredPath, "cost": 0}).as(by.value))
+			r := w.send(w.readCheck(by.value, object{"path": meteredPath, "cost": 0}))
 			if !w.judge("ask under a rate limit", by, why, r.allowed()) {
 				break
 			}
@@ -128,7 +128,7 @@ func (w *world) holdWait(k *key, meanwhile func()) (delivered bool) {
 		meanwhile()
 		w.mustAdminister(post(path, object{"data": object{"value": news}}))
 	}
-	w.node.http.ServeHTTP(r, get(path+"?after_version=1&wait=5s").as(k.value).request(context.Background()))
+	w.node.http.ServeHTTP(r, w.connect(get(path+"?after_version=1&wait=5s")).as(k.value).request(context.Background()))
 	return r.contains(news)
 }
 
@@ -148,6 +148,6 @@ func (w *world) holdStream(k *key, meanwhile func()) (delivered bool) {
 			cancel()
 		}
 	}
-	w.node.http.ServeHTTP(r, get("sys/grove/events?types=token.created").as(k.value).request(ctx))
+	w.node.http.ServeHTTP(r, w.connect(get("sys/grove/events?types=token.created")).as(k.value).request(ctx))
 	return news != "" && r.contains(news)
 }

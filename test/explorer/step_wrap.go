@@ -54,7 +54,7 @@ func (w *world) rewrap(k *key) {
 	r := w.sendAsStep(post("sys/wrapping/rewrap", object{"token": k.value}).as(root))
 	if w.judge("rewrap", k, why, r.ok()) {
 		k.token.spend(access{})
-		w.addWrappingToken(r.envelope(), k.token.owner, k.content)
+		w.addWrappingToken(r.envelope(), k.token, k.content)
 	}
 }
 

@@ -107,7 +107,7 @@ func (w *world) send(c call) *reply {
 	default:
 		h = combined.Handler{Next: h, Neighbours: neighbours}
 	}
-	r := serve(h, c)
+	r := serve(h, w.connect(c))
 	if r.status >= http.StatusInternalServerError {
 		w.fail("the server fails", "%s: %d %s", c.path, r.status, r.body)
 	}
@@ -184,11 +184,13 @@ func (w *world) addToken(t *token, e envelope) *key {
 const wrapTTL = 30 * time.Minute
 
 // addWrappingToken records the wrapping token of a response, if it has one.
-func (w *world) addWrappingToken(e envelope, owner *entity, content *key) {
+func (w *world) addWrappingToken(e envelope, maker *token, content *key) {
 	if e.WrapInfo.Token != "" {
 		t := &token{
-			owner: owner, wrapping: true, limits: noLimits, tokenState: tokenState{end: w.now.Add(wrapTTL), uses: 1},
+			owner: maker.owner, wrapping: true, limits: noLimits,
+			tokenState: tokenState{end: w.now.Add(wrapTTL), uses: 1},
 		}
+		t.hasBinding = maker.hasBinding
 		w.tokens = append(w.tokens, t)
 		w.addKey("w", &key{value: e.WrapInfo.Token, token: t, content: content})
 	}
@@ -270,7 +272,7 @@ func (w *world) perform(a *action) bool {
 	if hadEffect && a.effect != nil {
 		obtained = a.effect(e)
 	}
-	w.addWrappingToken(e, a.by.token.owner, obtained)
+	w.addWrappingToken(e, a.by.token, obtained)
 	return true
 }
 
