@@ -25,6 +25,9 @@ var bugs = []bug{
 	}
 	return t.Index != 0 && index > t.Index ||`},
 	}},
+	{"child-sheds-binding", "apply gives a token only the constraints that its creator asks for", []string{"P23"}, []edit{
+		{"fsm/internal/core/token_create.go", "\tif rec.Constraints, err = inherited.Derive(", "\tif PLANTED {\n\t\tinherited = \"\"\n\t}\n\tif rec.Constraints, err = inherited.Derive("},
+	}},
 	{"secret-id-hides-thief", "the login with a secret ID does not continue its origin", []string{"P22"}, []edit{
 		{"httpapi/mounts/login_origin.go", `if l.Origin == "" &&`, `if (PLANTED || l.Origin == "") &&`},
 	}},

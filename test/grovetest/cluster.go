@@ -39,8 +39,9 @@ func Build(dir string, args ...string) (string, error) {
 
 // Options holds extra lines for the nodes' configuration files.
 type Options struct {
-	Storage []string // lines of the storage block
-	Server  []string
+	Storage  []string // lines of the storage block
+	Server   []string
+	Listener string // lines of the listener without TLS
 	// CertificateFile and KeyFile add a listener with TLS; see Node.TLSURL.
 	CertificateFile, KeyFile string
 	// Hosts places the first nodes. All others run on loopback.
@@ -107,7 +108,7 @@ listener "tcp" {
   address         = "%[8]s:%[1]d"
   cluster_address = "%[8]s:%[2]d"
   tls_disable     = true
-}
+`+c.options.Listener+`}
 storage "raft" {
   path    = %[3]q
   node_id = %[4]q

@@ -22,6 +22,8 @@
 //	     tolerance, or a run with sick spells has not judged these
 //	P22  a thief's credential worked while it was contained or ended, a bystander's stopped, or the
 //	     report differed from the secrets that were read
+//	P23  a bound token, or one that was made from it, worked without its key or after the revocation
+//	     of its source, or was refused with its key
 //
 // Further promises have names:
 //

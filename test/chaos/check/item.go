@@ -11,6 +11,7 @@ import (
 // promises has the promise of each topic.
 var promises = map[history.Topic]string{
 	history.NarrowedTokens:  "delegation",
+	history.BoundTokens:     "P23",
 	history.ImportedKeys:    "import",
 	history.Passcode:        "mfa",
 	history.ContainedLogin:  "P22",

@@ -23,6 +23,10 @@ var itemCases = []itemCase{
 	{history.NarrowedTokens, itemMisused, nil, "delegation: requests outside of their rules or their depth"},
 	{history.NarrowedTokens, itemEnded, nil, "delegation: requests after their creator was disabled"},
 
+	{history.BoundTokens, itemValid, nil, "binding: requests of bound and exchanged tokens with their key"},
+	{history.BoundTokens, itemMisused, nil, "binding: requests without their key"},
+	{history.BoundTokens, itemEnded, nil, "binding: requests after the revocation of their source"},
+
 	{history.ImportedKeys, itemValid, nil, "import: requests with a key of an acknowledged import"},
 	{history.ImportedKeys, itemExists, nil, "import: imports of keys that another one had created"},
 	{history.ImportedKeys, itemEnded, nil, "import: requests with a revoked key"},

@@ -25,8 +25,7 @@ const configuration = `
 listener "tcp" {
   address         = "0.0.0.0:8200"
   cluster_address = "0.0.0.0:8201"
-  tls_disable     = true
-}
+  tls_disable     = true` + target.ProxyOptions + `}
 storage "raft" {
   path               = "/data"
   snapshot_threshold = 4000

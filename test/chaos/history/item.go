@@ -10,6 +10,9 @@ const (
 	// NarrowedTokens are a token with inline rules, and its children, orphans and batch tokens. They
 	// end when the entity of their creator is disabled.
 	NarrowedTokens Topic = "narrowed-tokens"
+	// BoundTokens are a token that is bound to a key, the result of its exchange, and that token's
+	// descendants. They end with the first one. A request without the key is a misuse.
+	BoundTokens Topic = "bound-tokens"
 	// ImportedKeys are the keys of one import. They end with their revocation.
 	ImportedKeys Topic = "imported-keys"
 	// Passcode is a TOTP passcode, which has one use. A login without it is a misuse.

@@ -126,7 +126,8 @@ func (l *Load) row(ctx context.Context, node int, accessor string) (row history.
 		return row, false, err
 	}
 	d := r.body.Data
-	if d.Path == "auth/token/root" || d.Entity != "" || d.Budget != nil || d.Meta[itemMetaKey] != "" {
+	if d.Path == "auth/token/root" || d.Entity != "" || d.Budget != nil || d.Meta[itemMetaKey] != "" ||
+		d.Audience != nil { // an exchange sets no metadata
 		return row, false, nil
 	}
 	row = history.Row{Node: node, Accessor: accessor, Left: d.NumUses, Orphan: d.Orphan}

@@ -117,6 +117,7 @@ type body struct {
 		Path     string            `json:"path"`
 		Entity   string            `json:"entity_id"`
 		Keys     listedKeys        `json:"keys"`
+		Audience []string          `json:"audience"`
 		Budget   *struct{}         `json:"budget"`
 
 		Results  []struct{ Status, Accessor string } // of an import
@@ -158,6 +159,8 @@ type body struct {
 			Value uint64 `json:"value,string"`
 		}
 	} `json:"data"`
+	AccessToken    string   `json:"access_token"`
+	OAuthError     string   `json:"error_description"`
 	Errors         []string `json:"errors"`
 	UnhealthyCause string   `json:"unhealthy_cause"`
 }
@@ -217,7 +220,7 @@ func (r *response) answered() bool {
 // token returns the token that the request has obtained, or "".
 func (r *response) token() string {
 	if r.body.Auth == nil {
-		return ""
+		return r.body.AccessToken
 	}
 	return r.body.Auth.ClientToken
 }
@@ -254,7 +257,7 @@ func parseResponse(status int, text []byte) response {
 			return failed(history.Unknown, int32(status), "the response is not JSON:  "+err.Error())
 		}
 	}
-	r.answer.Error = strings.Join(r.body.Errors, "; ")
+	r.answer.Error = strings.Join(r.body.Errors, "; ") + r.body.OAuthError
 	switch {
 	case status < 300:
 		r.outcome = history.Applied

@@ -226,7 +226,7 @@ func (l *Load) Run(ctx context.Context) {
 	start(func(c *client, ctx context.Context) { l.decryptions = c.playRounds(ctx, (*client).encryptText) })
 	start((*client).watchBackups)
 	for _, rounds := range [][]round{
-		{(*client).delegate}, {(*client).importKeys}, {(*client).showPasscode},
+		{(*client).delegate}, {(*client).bindTokens}, {(*client).importKeys}, {(*client).showPasscode},
 		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},
 		{l.pki.play}, {l.ssh.play}, {(*client).stealLogin},
 	} {

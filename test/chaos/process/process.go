@@ -25,8 +25,9 @@ type Cluster struct{ cluster *grovetest.Cluster }
 // restarts load them.
 func New(bin, dir string, env []string) (*Cluster, error) {
 	c, err := grovetest.New(bin, dir, size, grovetest.Options{
-		Storage: []string{"snapshot_threshold = 400", `snapshot_interval = "2s"`, "trailing_logs = 100"},
-		Server:  []string{fmt.Sprintf("max_stale_age = %q", target.StaleAge)},
+		Storage:  []string{"snapshot_threshold = 400", `snapshot_interval = "2s"`, "trailing_logs = 100"},
+		Listener: target.ProxyOptions,
+		Server:   []string{fmt.Sprintf("max_stale_age = %q", target.StaleAge)},
 	})
 	if err != nil {
 		return nil, err

@@ -125,3 +125,13 @@ func (l *Log) Close() {
 		l.end(e)
 	}
 }
+
+// CertificateHeader is the header in which the load reports a client certificate.
+const CertificateHeader = "X-Client-Cert"
+
+// ProxyOptions are the lines of a listener that trusts the load as a load balancer.
+const ProxyOptions = `
+  x_forwarded_for_authorized_addrs   = "0.0.0.0/0"
+  x_forwarded_for_reject_not_present = false
+  x_forwarded_for_client_cert_header = "` + CertificateHeader + `"
+`
