@@ -58,7 +58,7 @@ var plantedBugs = []plantedBug{
 		{"httpapi/quotaapi/rate_limit_holder.go", "found.id != found.own && !f.node", "PLANTED || found.id != found.own && !f.node"},
 	}},
 	{"agent-changes-password", "a limited token sets its owner's password, and logs in without limits", "changes the password", []edit{
-		{"httpapi/request/own_credentials.go", "case isLogin(c), !hasOwner(c):", "case PLANTED, isLogin(c), !hasOwner(c):"},
+		{"httpapi/request/own_credentials.go", "case isOnlyBoundLogin(c), !hasOwner(c):", "case PLANTED, isOnlyBoundLogin(c), !hasOwner(c):"},
 	}},
 	{"agent-certificate-logs-in", "the certificate of a limited token logs in", "log in with an issued certificate", []edit{
 		{"engine/cert/login.go", ".HasBar(engine.BarAll) {", ".HasBar(engine.BarAll) && !PLANTED {"},
