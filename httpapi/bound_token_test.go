@@ -130,7 +130,8 @@ func TestLoginWithoutCertificateSpendsNoSecretID(t *testing.T) {
 func TestMissingCertificateConfirmsNoPasswordDuringALockout(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewLockServer(t)
-	s.CreateBob("people", obj{"token_bind_certificate": true, "password": "right"})
+	s.CreateBob("people")
+	s.Post(rootID, "auth/people/users/bob", obj{"token_bind_certificate": true, "password": "right"}).Want(204)
 	s.Login("people", "right").Refused(400, lacksCertificate)
 	for range 5 {
 		s.Login("people", "wrong")

@@ -30,11 +30,13 @@ type CertificateSource interface {
 // PresentedCertificate is a CertificateSource whose certificate is known.
 type PresentedCertificate token.Binding
 
+// Presented implements CertificateSource.
 func (c PresentedCertificate) Presented() token.Binding { return token.Binding(c) }
 
 // CertificateFunc is a CertificateSource that computes the certificate on demand.
 type CertificateFunc func() token.Binding
 
+// Presented implements CertificateSource.
 func (f CertificateFunc) Presented() token.Binding { return f() }
 
 type requestCertificate http.Request
