@@ -206,6 +206,7 @@ func TestOnlyTrustedProxiesPassACertificate(t *testing.T) {
 		"RFC 9440":                 {trusted, header, ":" + der + ":", nil, 200},
 		"direct client":            {other, header, "", holder, 200},
 		"untrusted sender":         {other, header, der, nil, 403},
+		"appended to a forged one": {trusted, header, der + ", other", nil, 403},
 		"no option":                {trusted, "", der, holder, 403},
 		"certificate of the proxy": {trusted, header, "", holder, 403},
 	} {

@@ -89,7 +89,7 @@ func (p *Proxies) forwardCertificate(r *http.Request) *http.Request {
 	}
 	values := r.Header.Values(p.CertificateHeader)
 	parse := func() token.Binding {
-		if len(values) == 1 { // a second one may come from the client
+		if len(values) == 1 && !strings.Contains(values[0], ",") { // the client may have sent one of several
 			if c, err := request.ParseCertificate(values[0]); err == nil {
 				return request.BindingTo(c)
 			}

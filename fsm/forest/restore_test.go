@@ -174,6 +174,7 @@ func TestRowKeepsEveryFieldOfTheRecord(t *testing.T) {
 	root := plainRecord(0, "p", 0)
 	root.Hash = rec.Parent
 	parent := mustInsert(t, f, root, 0)
+	rec.Constraints = token.Constraints{Audience: []string{"a"}}.Pack()
 	rec.UsesLeft = rec.NumUses
 	r := mustInsert(t, f, &rec, parent)
 	sameRecord(t, f.Record(r), rec)

@@ -35,6 +35,8 @@ func TestSignInWithToken(t *testing.T) {
 	s.api("PUT", "sys/grove/locks/audit", obj{"filter": `meta.team == "a"`, "reason": "under review"})
 	u := s.visit()
 	for token, reason := range map[string]string{
+		s.issueToken(obj{"bound_certificate": testservices.NewAuthority(t, "client", time.Now()).PEM()}): "your browser has not presented",
+
 		"no-such-token":                             "not valid",
 		s.issueToken(obj{"num_uses": 1}):            "limited number of uses",
 		s.issueToken(obj{"num_uses": 50}):           "limited number of uses",

@@ -40,6 +40,8 @@ func (s Session) endedBy(err error) error {
 		return &sessionEnded{"Your token is locked" + lock}
 	case strings.HasPrefix(err.Error(), "permission denied: invalid token: the checksum"):
 		return &sessionEnded{"This key has a typing error. Copy it again."}
+	case strings.HasPrefix(err.Error(), "permission denied: the token is bound to a client certificate"):
+		return &sessionEnded{"This token is bound to a client certificate, which your browser has not presented."}
 	case err.Error() != "permission denied: invalid token":
 		return nil
 	case s.Name == "":
