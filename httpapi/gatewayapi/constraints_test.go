@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/test/testservices"
@@ -104,4 +105,23 @@ func TestAudienceOfChecks(t *testing.T) {
 	long := obj{"audience": strings.Repeat("a", 513)}
 	check(s, id, long).Refused(400, "at most")
 	s.Post(rootID, apitest.ShopGateway, long).Refused(400, "at most")
+}
+
+func TestMissingKeyIsAnEventThatNamesTheClient(t *testing.T) {
+	t.Parallel()
+	const client = "203.0.113.9"
+	s := apitest.NewServer(t).OpenShop(obj{"client_address_header": "X-Real-Ip", "trusted_addresses": "192.0.2.1"})
+	pem := testservices.NewAuthority(t, "holder", s.Clock).PEM()
+	for entrance, ask := range map[string]func(id string){
+		"gateway": func(id string) { s.ThroughGateway(id, "GET", "/a", "X-Real-Ip", client).Want(401) },
+		"service": func(id string) { check(s, id, obj{"gateway": "shop", "client_address": client}).Want(401) },
+		"introspection": func(id string) {
+			s.Post(rootID, "sys/grove/oauth2/introspect", obj{"token": id, "client_address": client}).Is("active", false)
+		},
+	} {
+		ask(s.ShopToken(obj{"bound_certificate": pem}))
+		if e := s.Store.Leader.Events()[0]; e.Type != fsm.EventBindingRefused || e.Detail.Address != client {
+			t.Errorf("%s: got the event %+v with %+v, want a refusal of %s", entrance, e, e.Detail, client)
+		}
+	}
 }

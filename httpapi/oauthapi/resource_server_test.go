@@ -86,3 +86,19 @@ func TestIntrospectionOfAudiences(t *testing.T) {
 	s.Post(rootID, "identity/oidc/introspect", obj{"token": shopJWT}).Is("active", false)
 	introspectJWT(s, shopJWT).Is("active", true)
 }
+
+func TestCurrentActorIsOutermost(t *testing.T) {
+	t.Parallel()
+	s := newExchangeServer(t)
+	s.Post(rootID, "identity/oidc/config", obj{"issuer": "https://grove.example"}).Want(200)
+	s.Post(rootID, "identity/oidc/key/k", obj{"algorithm": "EdDSA", "allowed_client_ids": "*"}).Want(204)
+	s.Post(rootID, "identity/oidc/role/r", obj{"key": "k"}).Want(204)
+	s.Put(rootID, "sys/policies/acl/signer", obj{"policy": `
+		path "auth/token/create"     { capabilities = ["update"] }
+		path "identity/oidc/token/r" { capabilities = ["read"] }`}).Want(204)
+	actor := s.Token(obj{"policies": "default"})
+	id := s.exchange(s.exchange(s.Token(obj{"policies": "signer"}), ""), withActor+actor)
+	want := obj{"sub": s.lookUp(actor).Text("data.accessor"), "act": obj{"sub": "client:shop"}}
+	s.OAuth("introspect", "token="+id).Is("act", want)
+	s.OAuth("introspect", "token="+s.IdentityToken(id)).Is("act", want).Is("grove_no_login", true)
+}
