@@ -58,8 +58,8 @@ func TestHiddenPoliciesAdoptOnlyWhatWasCopied(t *testing.T) {
 
 func TestTokenWithLimitsIsNotAdopted(t *testing.T) {
 	p := newFullPair(t)
-	p.Get(p.oldToken(obj{"max_depth": 0}), lookupSelf).Want(403)
 	p.Get(p.oldToken(obj{"audience": "shop"}), lookupSelf).Want(403)
+	p.Get(p.oldToken(obj{"max_depth": 0}), lookupSelf).Want(403)
 	p.Get(root, adoptionPath).Is("data.node_last_problem", "tokens with a budget or with limits are not adopted")
 }
 
