@@ -26,6 +26,7 @@ sections:
       SKIP_VERIFY: With `true`, the server's certificate is not verified, which exposes the token to
         attackers.
       AGENT_ADDR: The address of an agent or proxy, which is used instead of `GROVE_ADDR`.
+      AGENT_CONFIG_PATH: The configuration of `grove agent`, if it has no `-config`.
       PROXY_ADDR: The URL of an HTTP proxy for all requests.
       HTTP_PROXY: The same, if `GROVE_PROXY_ADDR` is not set.
       CLIENT_TIMEOUT: The longest time for one request, such as `90s`.

@@ -22,7 +22,8 @@ func newAgent(env *process.Env) *cobra.Command {
 	}
 	connection.Register(c)
 	f := c.Flags()
-	f.StringArrayVar(&o.ConfigPaths, "config", nil, "configuration file in HCL or JSON, or a folder of them; repeatable")
+	f.StringArrayVar(&o.ConfigPaths, "config", nil,
+		"configuration file in HCL or JSON, or a folder of them; repeatable; also GROVE_AGENT_CONFIG_PATH")
 	exit := f.Bool("exit-after-auth", false, "exit when all sinks and templates are written")
 	f.StringVar(&o.LogLevel, "log-level", "", "trace, debug, info, warn or error; also GROVE_LOG_LEVEL or VAULT_LOG_LEVEL")
 	f.StringVar(&o.LogFormat, "log-format", "", "standard or json; also GROVE_LOG_FORMAT or VAULT_LOG_FORMAT")
@@ -33,6 +34,9 @@ func newAgent(env *process.Env) *cobra.Command {
 	f.StringVar(&o.Namespace, "namespace", "", "only root is accepted, because Grove has no namespaces")
 	f.Lookup("namespace").Hidden = true
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if path := env.Setting("", "AGENT_CONFIG_PATH"); path != "" && len(o.ConfigPaths) == 0 {
+			o.ConfigPaths = []string{path}
+		}
 		if len(o.ConfigPaths) == 0 {
 			return errors.New("name a configuration with -config=FILE; `grove run` needs no file")
 		}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -173,8 +174,12 @@ func (a *agent) startDelivery(ctx context.Context) {
 func (a *agent) expectDelivery() func() {
 	a.undelivered.Add(1)
 	return sync.OnceFunc(func() {
-		if a.undelivered.Add(-1) == 0 && a.ExitAfterAuth && a.Exec == nil {
+		switch {
+		case a.undelivered.Add(-1) > 0:
+		case a.ExitAfterAuth && a.Exec == nil:
 			a.stop(errFinished)
+		default:
+			debug.FreeOSMemory() // an idle process would keep the garbage of its start
 		}
 	})
 }

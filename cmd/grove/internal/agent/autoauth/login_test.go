@@ -1,0 +1,53 @@
+package autoauth
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
+)
+
+func TestEachLoginSendsTheNewestCredential(t *testing.T) {
+	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		fmt.Fprintf(w, `{"auth":{"client_token":%q},"data":%s}`, r.URL.Path, body)
+	}))
+	defer echo.Close()
+	server, err := upstream.New(upstream.Config{
+		Address: echo.URL, LoadTLS: func() (*tls.Config, error) { return &tls.Config{}, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, removes := range map[config.MethodType]bool{config.JWT: true, config.Kubernetes: false} {
+		file := filepath.Join(t.TempDir(), "jwt")
+		a := New(&config.Method{
+			Type: kind, MountPath: "auth/ci", Role: "shop", Credential: config.Credential{Path: file, Remove: removes},
+		}, server, hclog.NewNullLogger())
+		if _, err := a.login(t.Context()); err == nil {
+			t.Errorf("%s: got no error for a missing file", kind)
+		}
+		for _, jwt := range []string{"first", "second"} {
+			cmdtest.WriteFile(t, file, jwt+"\n")
+			for range 2 {
+				got, err := a.login(t.Context())
+				if err != nil || got.Auth.ClientToken != "/v1/auth/ci/login" || got.Data["jwt"] != jwt || got.Data["role"] != "shop" {
+					t.Fatalf("%s: got %+v, %v, want a login with %s", kind, got, err, jwt)
+				}
+			}
+			if _, err := os.Stat(file); os.IsNotExist(err) != removes {
+				t.Errorf("%s: got %v for the file, want its removal to be %t", kind, err, removes)
+			}
+		}
+	}
+}
