@@ -45,7 +45,10 @@ func loadSettings(env *process.Env, o Options) (*settings, error) {
 	}
 	s := &settings{Config: c, env: new(*env)}
 	overrides := cmp.Or(c.Method, &config.Method{}).Variables
-	s.env.Getenv = func(name string) string { return cmp.Or(overrides[name], env.Getenv(name), c.Variables[name]) }
+	s.env.Getenv = func(name string) string { // Setting asks for GROVE_ first, and for VAULT_ last
+		return cmp.Or(overrides[strings.TrimPrefix(name, "GROVE_")], env.Getenv(name),
+			c.Variables[strings.TrimPrefix(name, "VAULT_")])
+	}
 	s.address = cmp.Or(s.env.Setting(o.Address, "ADDR"), o.DefaultAddress)
 	s.ExitAfterAuth = *cmp.Or(o.ExitAfterAuth, &c.ExitAfterAuth)
 	if text := env.Setting("", "MAX_RETRIES"); text != "" {

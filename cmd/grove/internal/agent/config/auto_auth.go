@@ -91,8 +91,8 @@ func decodeMethod(b *block) *Method {
 	case Cert:
 		m.Role = c.text("name")
 		m.Variables = map[string]string{
-			"GROVE_CACERT": c.text("ca_cert"), "GROVE_CLIENT_CERT": c.text("client_cert"),
-			"GROVE_CLIENT_KEY": c.text("client_key"),
+			"CACERT": c.text("ca_cert"), "CLIENT_CERT": c.text("client_cert"),
+			"CLIENT_KEY": c.text("client_key"),
 		}
 		c.remove("reload", "reload_period") // the agent always rereads the files
 	case JWT:

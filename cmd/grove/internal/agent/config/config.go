@@ -19,7 +19,7 @@ import (
 
 // Config is the content of all files, with the defaults filled in.
 type Config struct {
-	// Variables holds the options that an environment variable overrides, by the name of that variable.
+	// Variables holds the options that an environment variable overrides, by its name without VAULT_.
 	Variables     map[string]string
 	Retries       int
 	NoKeepAlives  bool
@@ -76,7 +76,7 @@ func decode(items []item) (*Config, error) {
 	root := found.newBlock("", items)
 	c := &Config{
 		Variables: map[string]string{
-			"VAULT_LOG_LEVEL": root.text("log_level"), "VAULT_LOG_FORMAT": root.text("log_format"),
+			"LOG_LEVEL": root.text("log_level"), "LOG_FORMAT": root.text("log_format"),
 		},
 		NoKeepAlives:  len(root.list("disable_keep_alives", "disable_idle_connections")) > 0,
 		ExitAfterAuth: root.boolean("exit_after_auth", false),
@@ -108,9 +108,9 @@ func (c *Config) decodeServer(b *block) {
 		"address": "ADDR", "ca_cert": "CACERT", "ca_path": "CAPATH", "client_cert": "CLIENT_CERT",
 		"client_key": "CLIENT_KEY", "tls_server_name": "TLS_SERVER_NAME", "namespace": "NAMESPACE",
 	} {
-		c.Variables["VAULT_"+variable] = b.text(option)
+		c.Variables[variable] = b.text(option)
 	}
-	c.Variables["VAULT_SKIP_VERIFY"] = strconv.FormatBool(b.boolean("tls_skip_verify", false))
+	c.Variables["SKIP_VERIFY"] = strconv.FormatBool(b.boolean("tls_skip_verify", false))
 	c.Retries = max(cmp.Or(b.merged("retry").integer("num_retries"), defaultRetries), 0)
 }
 
