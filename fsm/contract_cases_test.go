@@ -75,7 +75,8 @@ func (s *contractTable) addUndo(t *testing.T) {
 	s.changes("undo_watch", &BeginUndo{}).exception = []contractWay{wayAtPrimary} // no plan outlasts a promotion
 	s.changes("undo_watch_names", &BeginUndo{}, &RecordMiss{Target: MissedPath, Path: "a/b"}).exception = []contractWay{wayAtPrimary}
 	s.changes("undone_requests", &FinishUndo{Request: "r"})
-	s.takes("tokens.Record.Accessor", &BeginUndo{}, s.create("a", ""), &ReturnChildren{Basis: basis, Revoke: []token.Accessor{"a"}})
+	s.takes("tokens.Record.Parent", &BeginUndo{}, s.create("a", ""), s.create("b", ""),
+		&ReturnChildren{Basis: basis, Parent: "a", Attach: []token.Accessor{"b"}})
 	s.grants("roles", &BeginUndo{}, step, &DeleteRole{Name: "r"})
 	s.add(effectGivesAgain, "tokens.Record.Accessor", &BeginUndo{}, s.create("a", ""), &RevokeToken{Target: Target{Accessor: "a"}},
 		&ReturnTokens{Basis: basis, Ended: s.soon, Tokens: []undo.ReturningToken{{Record: s.record("a")}}})

@@ -22,6 +22,9 @@ type (
 	RecordMiss     = recovery.RecordMiss
 )
 
+// UndoChildToken is the UndoGroup.Kind of the descendants of a token that was revoked alone.
+const UndoChildToken = restore.ChildToken
+
 // The targets of a RecordMiss.
 const (
 	MissedPath        = recovery.MissedPath

@@ -44,10 +44,10 @@ func writeUndoHeaders(w http.ResponseWriter, rq *request.Context) {
 	if rq.Input.Data["dry_run"] == true && rq.Auth.Decision.Allowed && !rq.Node.Archives() {
 		state = wire.UndoNoArchive
 	}
-	if state == "" {
-		return
+	if state != "" {
+		w.Header().Set(wire.UndoHeader, string(state))
 	}
-	if w.Header().Set(wire.UndoHeader, string(state)); state != wire.UndoNoArchive {
+	if state != "" && state != wire.UndoNoArchive || rq.Outcome.ArchivedRevocation {
 		w.Header().Set(wire.RequestIDHeader, rq.ID())
 	}
 }

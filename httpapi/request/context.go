@@ -155,6 +155,8 @@ type Outcome struct {
 	EngineMemo engine.Memo
 	// Undo is "" unless the request has ended something.
 	Undo wire.UndoState
+	// ArchivedRevocation also holds if no token has ended. Such a request holds against the undo of an earlier one.
+	ArchivedRevocation bool
 
 	// RateLimited reports that a rate limit quota has refused the request, which is not charged.
 	RateLimited     bool

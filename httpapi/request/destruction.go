@@ -152,7 +152,11 @@ func (rq *Context) withRequestID(c, inner fsm.Command, d destruction) (fsm.Comma
 
 // offerUndo sets Outcome.Undo after the proposed command c has succeeded.
 func (rq *Context) offerUndo(c fsm.Command, d destruction, r *fsm.Result) {
-	switch named, _ := c.(*fsm.ForRequest); {
+	named, _ := c.(*fsm.ForRequest)
+	if d.subject == fsm.EndsTokens && r.Code == 0 && rq.HasToken() && named != nil && named.Note != nil {
+		rq.Outcome.ArchivedRevocation = true
+	}
+	switch {
 	case d.subject == 0, r.Code != 0, d.subject == fsm.EndsTokens && r.Count == 0:
 	case !rq.HasToken(): // a stranger must not learn whether a reported key was alive
 	case named != nil && named.Note != nil:

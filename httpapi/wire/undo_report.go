@@ -39,6 +39,7 @@ func (r *UndoReport) Rows(names int) (rows []UndoRow) {
 	} else {
 		add("Returned", r.Returned)
 	}
+	add("Still works without its former ancestors", r.StillDetached)
 	add("Already back", r.AlreadyBack)
 	add("Stays away", r.StaysAway)
 	add("Stays as it is", r.Outside)
@@ -46,15 +47,26 @@ func (r *UndoReport) Rows(names int) (rows []UndoRow) {
 }
 
 // Shortfall says why the undo is no success, or is "". Things that the rule keeps away are no shortfall, unless
-// nothing else is back.
+// nothing else is back. A revoke-orphan is also undone when its children have ended like their parent.
 func (r *UndoReport) Shortfall() string {
+	hasChildren := slices.ContainsFunc(r.StaysAway, func(g fsm.UndoGroup) bool { return g.Kind == fsm.UndoChildToken })
 	switch {
+	case len(r.StillDetached) > 0:
+		return "the undo is incomplete, because some tokens still work without their former ancestors"
 	case len(r.Returned)+len(r.AlreadyBack)+len(r.StaysAway)+len(r.Outside) == 0:
 		return "" // such as a repeated revocation, which now keeps nothing away
-	case len(r.Returned)+len(r.AlreadyBack) == 0:
+	case len(r.Returned)+len(r.AlreadyBack) == 0 && !hasChildren:
 		return "nothing of this request can return"
 	case slices.ContainsFunc(r.StaysAway, func(g fsm.UndoGroup) bool { return g.Reason == "refused" || g.Reason == "unknown" }):
 		return "the undo is incomplete, because some things are refused or uncertain"
 	}
 	return ""
+}
+
+// RevokeCommand returns the shell command that revokes the tokens of WouldHaveEnded, "" if there are none.
+func (r *UndoReport) RevokeCommand() string {
+	if r.WouldHaveEnded == "" {
+		return ""
+	}
+	return "grove undo -dry-run -field=would_have_ended " + r.Request + " | xargs -r -n1 grove token revoke -accessor"
 }

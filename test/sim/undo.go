@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"reflect"
-	"slices"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -64,7 +63,7 @@ func (c undoCluster) CatchUp() error { return c.replayTo(len(c.log)) }
 // Propose also applies the entry to a replica that has restored the previous index.
 func (c undoCluster) Propose(command fsm.Command) (none fsm.Result, err error) {
 	if step, ok := command.(*fsm.ReturnChildren); ok {
-		for _, a := range slices.Concat(step.Attach, step.Revoke) {
+		for _, a := range step.Attach {
 			c.orphaned[a] = true
 		}
 	}

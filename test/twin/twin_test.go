@@ -54,7 +54,7 @@ func TestTwins(t *testing.T) {
 			}
 		}
 		for range 2 {
-			w.undo(contested)
+			w.followAdvice(w.undo(contested))
 			w.wantEqual()
 			w.play(6, everything)
 		}

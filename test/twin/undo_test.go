@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // undoMode tells what happens to an undo.
@@ -28,7 +30,7 @@ type busyCluster struct {
 	history *fsm.Machine
 }
 
-func (w *twins) undo(mode undoMode) {
+func (w *twins) undo(mode undoMode) fsm.UndoReport {
 	w.script = append(w.script, "UNDO "+string(mode))
 	history, err := w.before.Thaw()
 	w.check(err)
@@ -45,6 +47,22 @@ func (w *twins) undo(mode undoMode) {
 		if err == nil {
 			w.counts[g.Kind+" "+cmp.Or(string(g.Reason), "returned")] += g.Count
 		}
+	}
+	return report
+}
+
+// followAdvice revokes the tokens that the report names. An undo without StillDetached can report success.
+func (w *twins) followAdvice(r fsm.UndoReport) {
+	for a := range strings.FieldsSeq(r.WouldHaveEnded) {
+		if len(r.StillDetached) == 0 {
+			w.failf("the undo reports success, but advises to revoke %s", a)
+		}
+		w.script = append(w.script, "ADVICE revoke "+a)
+		w.counts["advice"]++
+		w.apply(w.mistaken, &fsm.RevokeToken{Target: fsm.Target{Accessor: token.Accessor(a)}})
+	}
+	if r.WouldHaveEnded != "" && w.undo(dryRun).WouldHaveEnded != "" {
+		w.failf("the undo has further advice after the first was followed")
 	}
 }
 
@@ -72,7 +90,12 @@ func (c busyCluster) Propose(command fsm.Command) (r fsm.Result, err error) {
 		c.mistaken, err = c.mistaken.Freeze().Thaw()
 		c.check(err)
 	}
+	isDead := func(t token.Record) bool { return !c.mistaken.Tokens().IsAlive(t.Hash, c.now) }
+	working := slices.DeleteFunc(slices.Clone(c.tokens), isDead)
 	r = c.apply(c.mistaken, command)
+	if i := slices.IndexFunc(working, isDead); i >= 0 {
+		c.failf("%T has ended %s", command, working[i].Accessor)
+	}
 	c.script = append(c.script, fmt.Sprintf("STEP %T stale=%v %q %s", command, r.Stale, r.Report, r.Message))
 	c.wantNoMoreThanTwin(c.lost)
 	return r, nil

@@ -146,6 +146,10 @@ func formatUndo(r *wire.UndoReport) string {
 	if more := len(rows) - undoRows; more > 0 {
 		lines = append(lines, fmt.Sprintf("-dry-run -format=json shows the further groups (%d).", more))
 	}
+	if command := r.RevokeCommand(); command != "" {
+		lines = append(lines, "An undo ends no token. To revoke those that would have ended, with their leases and tied certificates, run:",
+			"    "+command)
+	}
 	switch {
 	case r.DryRun:
 		lines = append(lines, "Dry run: "+cmp.Or(r.Shortfall(), "nothing was changed")+".")

@@ -35,6 +35,7 @@ func TestExitCodeOfUndo(t *testing.T) {
 	for data, want := range map[string]int{
 		back: 0, `"already_back":[{"count":1}]`: 0, back + `,"stays_away":[{"reason":"ended"}]`: 0,
 		back + `,"stays_away":[{"reason":"refused"}]`: 2, `"stays_away":[{"reason":"name_taken"}]`: 2, ``: 0,
+		back + `,"still_detached":[{"count":1}]`: 2, `"stays_away":[{"kind":"child_token","reason":"ended"}]`: 0,
 	} {
 		f := newFakeServer(t, func(_ int, w http.ResponseWriter) { fmt.Fprintf(w, `{"data":{%s}}`, data) })
 		for _, format := range []string{"-format=table", "-format=json"} {

@@ -382,14 +382,30 @@ func (rw *Rewind) MatchRevived(text string, d filter.Dialect) (refs []forest.Ref
 // command in entries that are lost.
 func (rw *Rewind) keepDeaths() {
 	rw.reviveExpired()
-	var dead []forest.Ref
+	rw.Step = rewindStep{}
+	isDead := func(ref forest.Ref) bool {
+		return rw.Revived[rw.Past.Tokens.Forest.Token(ref).Hash()] != revivedToken && rw.findInHistory(ref) == 0
+	}
+	dead := slices.DeleteFunc(rw.pastTokens(), func(ref forest.Ref) bool { return !isDead(ref) })
+	if len(dead) > 0 && rw.keepOrphanings(isDead) {
+		dead = slices.DeleteFunc(rw.pastTokens(), func(ref forest.Ref) bool { return !isDead(ref) })
+	}
+	rw.EndTrees(LaterRevocation, "", dead...)
+}
+
+// keepOrphanings ends a dead token alone if one of its children lives in the history, as after a restore
+// that has dropped the undo of a RevokeOrphan. It reports whether there was such a token.
+func (rw *Rewind) keepOrphanings(isDead func(forest.Ref) bool) bool {
+	var parents []token.Accessor
 	for _, ref := range rw.pastTokens() {
-		if rw.Revived[rw.Past.Tokens.Forest.Token(ref).Hash()] != revivedToken && rw.findInHistory(ref) == 0 {
-			dead = append(dead, ref)
+		if parent := rw.Past.Tokens.Forest.Parent(ref); parent != 0 && isDead(parent) && rw.findInHistory(ref) != 0 {
+			parents = append(parents, rw.AccessorOf(parent))
 		}
 	}
-	rw.Step = rewindStep{}
-	rw.EndTrees(LaterRevocation, "", dead...)
+	for _, a := range parents {
+		rw.KeepOrphaning(core.Target{Accessor: a})
+	}
+	return len(parents) > 0
 }
 
 // keepTokenStates takes the deaths, uses and keys of the tokens from the history, where no log tells them.

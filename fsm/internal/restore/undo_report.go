@@ -24,14 +24,18 @@ type Absence string
 
 // The reasons.
 const (
-	AwayExpired Absence = "expired"
-	AwayEnded   Absence = "ended" // a later command would have ended it too
-	AwayTaken   Absence = "name_taken"
-	AwayUnknown Absence = "unknown"
-	AwayRefused Absence = "refused" // by something present, such as a quota
-	AlreadyBack Absence = "already_back"
-	Outside     Absence = "outside" // the end has had its effect outside of the cluster
+	AwayExpired   Absence = "expired"
+	AwayEnded     Absence = "ended" // a later command would have ended it too
+	AwayTaken     Absence = "name_taken"
+	AwayUnknown   Absence = "unknown"
+	AwayRefused   Absence = "refused" // by something present, such as a quota
+	AlreadyBack   Absence = "already_back"
+	Outside       Absence = "outside"        // the end has had its effect outside of the cluster
+	StillDetached Absence = "still_detached" // a token works without its former ancestors
 )
+
+// ChildToken is the kind of the descendants of a token that was revoked alone.
+const ChildToken = "child_token"
 
 // UndoReport lists all that a request has ended. The JSON names are part of the API.
 type UndoReport struct {
@@ -42,6 +46,11 @@ type UndoReport struct {
 	AlreadyBack []UndoGroup `json:"already_back"`
 	StaysAway   []UndoGroup `json:"stays_away"`
 	Outside     []UndoGroup `json:"outside"`
+	// StillDetached has the working tokens that the undo of a RevokeOrphan cannot put back.
+	StillDetached []UndoGroup `json:"still_detached,omitempty"`
+	// WouldHaveEnded has the accessors of all trees among them that live only because of the request. Spaces
+	// separate them, so that a shell can pass them on, and an audit record needs only one hash.
+	WouldHaveEnded string `json:"would_have_ended,omitempty"`
 }
 
 // UndoGroup holds the things of one kind with the same verdict.
@@ -69,6 +78,8 @@ func (r *UndoReport) Add(t Thing) {
 		list = &r.AlreadyBack
 	case Outside:
 		list = &r.Outside
+	case StillDetached:
+		list = &r.StillDetached
 	default:
 		reason = t.Away
 	}

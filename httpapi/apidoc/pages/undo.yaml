@@ -32,6 +32,8 @@ routes:
       already_back: (list of undo_group) The things that were back before.
       stays_away: (list of undo_group) The things that do not return.
       outside: (list of undo_group) The effects that no undo takes back, such as revoked leases.
+      still_detached: (list of undo_group; optional) The tokens that still work without their former ancestors.
+      would_have_ended: (string; optional) The accessors of all trees that work only because of the request, separated by spaces.
     errors:
       400: The cluster has no archive, or the ID is malformed.
       404: The archive has no such request.

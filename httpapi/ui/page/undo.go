@@ -19,7 +19,7 @@ type undoOffer struct {
 
 // read takes the offer of a response, if it has one.
 func (o *undoOffer) read(h http.Header) {
-	if id := h.Get(wire.RequestIDHeader); id != "" {
+	if id := h.Get(wire.RequestIDHeader); id != "" && h.Get(wire.UndoHeader) != "" {
 		*o = undoOffer{id, wire.UndoState(h.Get(wire.UndoHeader)) == wire.UndoAvailable}
 	}
 }

@@ -39,9 +39,10 @@ type losses struct {
 type lostToken struct {
 	hash      token.Hash
 	accessor  token.Accessor
-	unsettled bool    // it reads its inherited metadata from its parent
-	seen      uint64  // the index of the plan of its last step
-	verdict   verdict // zero while that is open
+	parent    token.Accessor // before the request
+	unsettled bool           // it reads its inherited metadata from its parent
+	seen      uint64         // the index of the plan of its last step
+	verdict   verdict        // zero while that is open
 }
 
 func (l *losses) beforeCommand(c core.Command) {
@@ -49,6 +50,7 @@ func (l *losses) beforeCommand(c core.Command) {
 		_, at := l.Moment()
 		l.atMoment = l.Past.Tokens.Forest.Freeze().LiveView(at)
 	}
+	l.noteSecondOrphaning(c)
 	if l.Config.Mode != restore.RewindForUndo || !l.IsMistake() {
 		return
 	}
@@ -67,6 +69,8 @@ func (l *losses) observeRemovals() {
 		l.Past.Areas.RemoveToken(h)
 		if t := l.byHash[h]; t != nil && t.verdict.isOpen() {
 			t.verdict = l.endedByStep()
+		} else if d := l.orphaned.children[h]; d != nil {
+			d.endedBy = l.Step.Request
 		}
 	})
 	past, present := &l.Past.Tokens.Budgets.Table, &l.History.Tokens.Budgets.Table
@@ -139,6 +143,9 @@ func (l *losses) addLostTokens() {
 	for _, ref := range f.LiveView(0).SortByCreation(refs) {
 		rec := f.Record(ref)
 		t := &lostToken{hash: rec.Hash, accessor: rec.Accessor, unsettled: rec.DependsOnParent()}
+		if parent := f.Parent(ref); parent != 0 {
+			t.parent = l.AccessorOf(parent)
+		}
 		if adopted.Has(rec.Accessor) && (adopted.Active(l.ended) || adopted.IsAttached(rec.Accessor)) {
 			t.verdict = revokedAtOldServer
 		}
@@ -203,6 +210,7 @@ func (l *losses) followEnding(source *token.Source) {
 		if ref != 0 && t.verdict.isOpen() && source.Covers(l.Past.Tokens.Forest.Token(ref).Trail()) {
 			if t.verdict = verdicts[sourceEnded]; t == l.orphaned.parent {
 				l.KeepOrphaning(core.Target{Accessor: t.accessor}) // the incident judges each child by itself
+				l.orphaned.repeated = true
 			}
 		}
 	}
@@ -218,6 +226,9 @@ func (l *losses) followReturn(step *ReturnTokens, outcomes []outcome) {
 		}
 		if t := l.byHash[rec.Hash]; t != nil && t.accessor == rec.Accessor && t.verdict.isOpen() {
 			t.verdict = alreadyBack
+		}
+		if p := l.orphaned.parent; p != nil && p.accessor == step.Tokens[i].FormerParent {
+			l.addYoungDescendant(rec.Accessor, true)
 		}
 		if l.Past.Tokens.Forest.FindAccessor(rec.Accessor) != 0 {
 			delete(l.Revived, rec.Hash)

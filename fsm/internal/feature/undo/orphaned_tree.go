@@ -20,18 +20,33 @@ type orphanedTree struct {
 	descendants []*descendant // parents before their children
 	// detached has those that no undo has attached again.
 	detached map[token.Accessor]*descendant
+	children map[token.Hash]*descendant
+	// repeated reports that a later request would have made orphans of the children too.
+	repeated bool
 }
 
 // descendant is a token of an orphanedTree. The report lists it if it has a verdict.
 type descendant struct {
 	accessor token.Accessor
 	isChild  bool
+	endedBy  string // the request that has ended a child in the copy
 	verdict  verdict
 }
 
-func (o *orphanedTree) add(a token.Accessor, isChild bool) {
-	d := &descendant{accessor: a, isChild: isChild}
-	o.descendants, o.detached[a] = append(o.descendants, d), d
+func (o *orphanedTree) add(t forest.Token, isChild bool) {
+	d := &descendant{accessor: new(t.Copy()).Accessor(), isChild: isChild}
+	o.descendants, o.detached[d.accessor] = append(o.descendants, d), d
+	if isChild {
+		o.children[t.Hash()] = d
+	}
+}
+
+func (l *losses) noteSecondOrphaning(c core.Command) {
+	if c, ok := c.(*core.RevokeOrphan); ok && l.orphaned.parent != nil && !l.Step.Undone {
+		if ref, replaced := l.FindPast(c.Target); ref != 0 && replaced == nil && l.AccessorOf(ref) == l.orphaned.parent.accessor {
+			l.orphaned.repeated = true
+		}
+	}
 }
 
 func (l *losses) addOrphanedTree(c *core.RevokeOrphan) {
@@ -40,10 +55,12 @@ func (l *losses) addOrphanedTree(c *core.RevokeOrphan) {
 	if top == 0 {
 		return
 	}
-	l.orphaned = orphanedTree{parent: l.byHash[f.Token(top).Hash()], detached: map[token.Accessor]*descendant{}}
+	l.orphaned = orphanedTree{
+		parent: l.byHash[f.Token(top).Hash()], detached: map[token.Accessor]*descendant{}, children: map[token.Hash]*descendant{},
+	}
 	tree, _ := f.SubtreesWithin([]forest.Ref{top}, f.Len())
 	for _, ref := range tree[1:] {
-		l.orphaned.add(l.AccessorOf(ref), f.Parent(ref) == top)
+		l.orphaned.add(f.Token(ref), f.Parent(ref) == top)
 	}
 }
 
@@ -55,7 +72,7 @@ func (l *losses) followOrphanedTree(c core.Command) {
 	}
 	for _, e := range l.StepEvents() {
 		if e.Type == core.EventTokenCreated && l.orphaned.detached[e.Token.Parent()] != nil {
-			l.addYoungDescendant(e.Token.Accessor())
+			l.addYoungDescendant(e.Token.Accessor(), false)
 		}
 	}
 	if l.Step.Undone {
@@ -75,13 +92,37 @@ func (l *losses) followOrphanedTree(c core.Command) {
 	}
 }
 
-// addYoungDescendant skips a token that a quota of the copy refuses. That token shares the fate of its parent.
-func (l *losses) addYoungDescendant(a token.Accessor) {
-	if ref := findLive(l.History, a); ref != 0 && l.orphaned.detached[a] == nil {
-		o := new(CopyToken(l.History, ref, l.Past.Tokens.Budgets.Table.Has)).insert(l.Past)
-		if o == returned || o == parentMissing {
-			l.orphaned.add(a, false)
+// addYoungDescendant adds a token that is new, or that another undo has returned or attached. If a quota
+// of the copy refuses the token, it shares the fate of its present parent, or is listed as an orphan.
+func (l *losses) addYoungDescendant(a token.Accessor, isChild bool) {
+	ref := findLive(l.History, a)
+	if ref == 0 || l.orphaned.detached[a] != nil {
+		return
+	}
+	if findLive(l.Past, a) == 0 {
+		t := CopyToken(l.History, ref, l.Past.Tokens.Budgets.Table.Has)
+		if p := l.orphaned.parent; isChild && !l.orphaned.repeated {
+			t.Parent, t.Record.Parent = p.accessor, p.hash
 		}
+		if o := t.insert(l.Past); o != returned && o != parentMissing {
+			if isChild {
+				l.orphaned.descendants = append(l.orphaned.descendants, &descendant{accessor: a, verdict: notFollowed})
+			}
+			return
+		}
+	}
+	l.orphaned.add(l.History.Tokens.Forest.Token(ref), isChild)
+}
+
+// addAttachedTree follows a tree that another undo has put below a detached token.
+func (l *losses) addAttachedTree(top, parent token.Accessor) {
+	f := l.History.Tokens.Forest
+	if ref := findLive(l.Past, top); ref != 0 && findLive(l.Past, parent) == 0 {
+		l.Past.Tokens.Forest.Revoke(ref)
+	}
+	tree, _ := f.SubtreesWithin([]forest.Ref{findLive(l.History, top)}, f.Len())
+	for _, ref := range tree {
+		l.addYoungDescendant(new(f.Token(ref).Copy()).Accessor(), false)
 	}
 }
 
@@ -141,6 +182,9 @@ func (l *losses) followAttachment(step *ReturnChildren, outcomes []outcome) {
 	f := l.Past.Tokens.Forest
 	for i, o := range outcomes {
 		a := step.Attach[i]
+		if o == returned && l.orphaned.detached[step.Parent] != nil {
+			l.addAttachedTree(a, step.Parent)
+		}
 		top := findLive(l.Past, a)
 		if o != returned || top == 0 {
 			continue

@@ -14,31 +14,25 @@ type ReturnChildren struct {
 	Ended  token.Instant    `cbor:"2,keyasint"` // the time of the undone request
 	Parent token.Accessor   `cbor:"3,keyasint"`
 	Attach []token.Accessor `cbor:"4,keyasint,omitempty"` // orphans that become children of Parent
-	Revoke []token.Accessor `cbor:"5,keyasint,omitempty"` // tokens that live only because of the request
 }
 
 // The bounds of a ReturnChildren. A tree moves in one step, because its parts would otherwise escape its top.
 const (
-	maxStepChildren = 256    // in both lists
+	maxStepChildren = 256    // in Attach
 	MaxMovedTokens  = 10_000 // in the trees of Attach
 )
 
 func (*ReturnChildren) Kind() core.Kind         { return KindReturnChildren }
 func (*ReturnChildren) Needs() core.Requirement { return needsUndo }
 
-// GoingBack keeps the revocations. losses.followAttachment repeats the rest.
+// GoingBack leaves the repetition to losses.followAttachment.
 func (*ReturnChildren) GoingBack(*core.Machine) core.Outcome { return core.TokensHold }
 
 func (c *ReturnChildren) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	if len(c.Attach)+len(c.Revoke) > maxStepChildren {
+	if len(c.Attach) > maxStepChildren {
 		return core.Refuse(core.Invalid, refusal.InvalidRecovery)
 	} else if c.Basis.isOutdated(m) {
 		return core.Result{Stale: true}
-	}
-	for _, a := range c.Revoke {
-		if ref := findLive(m, a); ref != 0 {
-			m.RevokeTree(ref, CauseUndo)
-		}
 	}
 	outcomes, room := make([]outcome, len(c.Attach)), MaxMovedTokens
 	for i, a := range c.Attach {

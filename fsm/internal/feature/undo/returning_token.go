@@ -27,6 +27,8 @@ type ReturningToken struct {
 	// CustomerSince tells the customer from a later one with its name.
 	Customer      token.BudgetID `cbor:"8,keyasint,omitempty"`
 	CustomerSince token.Instant  `cbor:"9,keyasint,omitempty"`
+	// FormerParent was revoked alone while the token was away. The undo of that request attaches the token.
+	FormerParent token.Accessor `cbor:"10,keyasint,omitempty"`
 }
 
 // CopyToken reads a token of m. It leaves out the budgets that exist at the destination.

@@ -70,6 +70,7 @@ func (s *tokenSteps) add(t *lostToken, past *forest.LiveView) {
 	case next.Parent == "" && t.unsettled:
 		t.verdict = unsettled
 	case next.Parent == "":
+		next.FormerParent = t.parent
 	case !s.Past.EnforcesCeilings() && (s.ceilingsAdded || s.History.EnforcesCeilings()):
 		t.verdict = noCeilings
 	default:

@@ -202,26 +202,28 @@ func (u *Undo) report(ifOpen verdict) restore.UndoReport {
 		Request: u.ask.ID, DryRun: u.ask.DryRun, Time: at.Time().UTC(),
 		Returned: none, AlreadyBack: none, StaysAway: none, Outside: none,
 	}
+	add := func(t restore.Thing) {
+		if ifOpen != contended && (t.Away == restore.AlreadyBack || t.Away == restore.StillDetached) {
+			t = ifOpen.about(t.Kind, t.Name) // the log is broken, so the history is not the present
+		}
+		r.Add(t)
+	}
 	for _, t := range u.objects {
 		if back := u.back[[2]string{t.Kind, t.Name}]; back && t.Away != "" {
 			t = cameBack.about(t.Kind, t.Name)
 		} else if !back && t.Away == "" {
 			t = ifOpen.about(t.Kind, t.Name)
 		}
-		r.Add(t)
+		add(t)
 	}
 	for _, t := range l.tokens {
 		v := cmp.Or(t.verdict, ifOpen)
 		if v == alreadyBack && l.History.Tokens.FindLive(core.Target{Accessor: t.accessor}) == 0 {
 			v = endedAgain
 		}
-		r.Add(v.about("token", string(t.accessor)))
+		add(v.about("token", string(t.accessor)))
 	}
-	for _, d := range l.orphaned.descendants {
-		if !d.verdict.isOpen() {
-			r.Add(d.verdict.about("child_token", string(d.accessor)))
-		}
-	}
+	r.WouldHaveEnded = l.reportDescendants(add)
 	for _, t := range ordered.All(l.outside) {
 		r.Add(t)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,22 +78,24 @@ func (s *site) CatchUp() error {
 func (*site) Pause() error { return nil }
 
 // wantUndo undoes a request, after a dry run that must report the same.
-func (s *site) wantUndo(id string, want ...string) {
+func (s *site) wantUndo(id string, want ...string) (r restore.UndoReport) {
 	s.Helper()
 	for _, dry := range []bool{true, false} {
 		s.history = fsmtest.RestoreFrozen(s.T, s.base)
 		u, _ := undo.New(s.history, undo.Request{ID: id, Run: fmt.Sprint(s.Index), DryRun: dry, Now: s.At}, *undo.Undone(s.M))
-		r, err := u.Run(s)
+		var err error
+		r, err = u.Run(s)
 		var got []string
-		for i, list := range [][]restore.UndoGroup{r.Returned, r.AlreadyBack, r.StaysAway, r.Outside} {
+		for i, list := range [][]restore.UndoGroup{r.Returned, r.AlreadyBack, r.StaysAway, r.Outside, r.StillDetached} {
 			for _, g := range list {
-				got = append(got, fmt.Sprint(g.Count, " ", g.Kind, " ", []string{"returned", "back", string(g.Reason), "outside"}[i]))
+				got = append(got, fmt.Sprint(g.Count, " ", g.Kind, " ", []string{"returned", "back", string(g.Reason), "outside", "detached"}[i]))
 			}
 		}
 		if err != nil || !slices.Equal(got, want) {
 			s.Fatalf("undo of %s, dry run %v: got %q, %v; want %q\n%+v", id, dry, got, err, want, r)
 		}
 	}
+	return r
 }
 
 func revoke(h token.Hash) core.Command { return &core.RevokeToken{Target: core.Target{Token: h}} }
@@ -222,7 +225,12 @@ func TestOrphansOfAParentThatStaysAway(t *testing.T) {
 		if _, err := s.Propose(s.ForRequest("later", later(parent))); err != nil {
 			t.Fatal(err)
 		}
-		s.wantUndo("mistake", "1 token ended", "1 child_token ended")
+		r := s.wantUndo("mistake", "1 token ended", "1 child_token detached")
+		s.WantAlive(true, child)
+		for a := range strings.FieldsSeq(r.WouldHaveEnded) {
+			s.send("advice", &core.RevokeToken{Target: core.Target{Accessor: token.Accessor(a)}})
+			s.wantUndo("mistake", "1 token ended", "1 child_token ended")
+		}
 		s.WantAlive(survives, child)
 	}
 }
@@ -240,7 +248,7 @@ func TestLargeTreeStaysAnOrphanUntilItShrinks(t *testing.T) {
 		}
 	}
 	s.send("mistake", revokeAlone(parent))
-	s.wantUndo("mistake", "1 token returned", "1 child_token returned", "1 child_token refused")
+	s.wantUndo("mistake", "1 token returned", "1 child_token returned", "1 child_token detached")
 	s.send("shrink", revoke(leaf.Hash))
 	s.wantUndo("mistake", "1 child_token returned", "1 token back", "1 child_token back")
 }
@@ -311,6 +319,67 @@ func TestChildThatAnIncidentSparesOutlivesItsFormerParent(t *testing.T) {
 	s.send("mistake", revokeAlone(parent))
 	s.send("incident", &incident.PutIncident{Name: "i", Source: source, End: true})
 	s.send("later", revoke(parent))
-	s.wantUndo("mistake", "1 token ended", "1 child_token ended")
+	s.wantUndo("mistake", "1 token ended", "1 child_token detached")
 	s.WantAlive(true, child)
+}
+
+func TestNestedMistakesAreUndoneInAnyOrder(t *testing.T) {
+	for name, end := range map[string]func(token.Hash) core.Command{"tree": revoke, "alone": revokeAlone} {
+		orders := [][]string{{"top", "middle"}, {"middle", "top"}}
+		for _, sent := range orders {
+			for _, undone := range orders {
+				t.Run(fmt.Sprint(name, sent, undone), func(t *testing.T) {
+					s := newSite(t)
+					top := s.CreateToken(s.Root, nil)
+					middle := s.CreateToken(top, nil)
+					leaf := s.CreateToken(middle, nil)
+					for _, id := range sent {
+						s.send(id, map[string]core.Command{"top": revokeAlone(top), "middle": end(middle)}[id])
+					}
+					run := func(id string) string {
+						s.history = fsmtest.RestoreFrozen(t, s.base)
+						u, _ := undo.New(s.history, undo.Request{ID: id, Run: fmt.Sprint(s.Index)}, *undo.Undone(s.M))
+						r, err := u.Run(s)
+						if err != nil {
+							t.Fatal(err)
+						}
+						return fmt.Sprint(r.StaysAway)
+					}
+					if strings.Contains(run(undone[0])+run(undone[1]), "grove undo middle && grove undo top") {
+						run("top")
+					}
+					s.WantAlive(true, top, middle, leaf)
+					s.MustApply(revoke(top))
+					s.WantAlive(false, middle, leaf)
+				})
+			}
+		}
+	}
+}
+
+func TestRestoreAcrossADroppedUndo(t *testing.T) {
+	for alone, end := range map[bool]func(token.Hash) core.Command{false: revoke, true: revokeAlone} {
+		s := newSite(t)
+		parent := s.CreateToken(s.Root, nil)
+		child := s.CreateToken(parent, nil)
+		s.At = s.At.Add(time.Second)
+		s.send("mistake", end(parent))
+		first := s.MarkMoment(restore.RewindConfig{})
+		s.wantUndo("mistake", map[bool][]string{false: {"2 token returned"}, true: {"1 token returned", "1 child_token returned"}}[alone]...)
+		s.broken = undo.BrokenLog("a restore")
+		s.wantUndo("mistake", map[bool][]string{false: {"2 token unknown"}, true: {"1 token unknown", "1 child_token unknown"}}[alone]...)
+		s.history, s.broken = fsmtest.RestoreFrozen(t, s.base), nil
+		second, err := restore.NewRewind(s.history, restore.RewindConfig{})
+		if err = cmp.Or(err, s.CatchUp()); err != nil {
+			t.Fatal(err)
+		}
+		s.Rewind(first)
+		second.Continue(s.M, false)
+		s.Rewind(second)
+		s.WantAlive(false, parent)
+		s.WantAlive(alone, child)
+		if got := *undo.Undone(s.M); len(got) > 0 {
+			t.Errorf("got the undone requests %q, want none", got)
+		}
+	}
 }

@@ -37,17 +37,20 @@ var (
 	loginReplaced      = away(restore.AwayTaken, "another login method has had the path of its own: log in again")
 	revokedAtOldServer = away(restore.Outside, "it was adopted, and its revocation is passed on to the old server")
 
-	revokedByUndo = away(restore.AwayEnded, "the undo revokes it, because it would have ended since below its former parent")
-	treeTooLarge  = away(restore.AwayRefused,
-		fmt.Sprintf("it works, but stays an orphan: an undo moves trees of at most %d tokens", MaxMovedTokens))
+	wouldHaveEnded  = away(restore.StillDetached, "it works only because of the request: below its former parent, it would have ended since")
+	parentStaysAway = away(restore.StillDetached, "it works as an orphan, because its former parent stays away")
+	notFollowed     = away(restore.StillDetached, "another undo has returned it as an orphan, and Grove cannot tell whether it would have ended")
+	treeTooLarge    = away(restore.StillDetached, fmt.Sprintf("it works as an orphan, because its tree has more than %d tokens: "+
+		"revoke or lock it separately from its former parent, or shrink it and repeat the undo", MaxMovedTokens))
 )
 
-// staysOrphan returns the verdict of a child whose former parent is missing.
-func staysOrphan(parent verdict) verdict {
-	if parent == cameBack || parent == alreadyBack {
-		parent = endedAgain
+// endedChild names the order of the undos, because the undo of the later request alone returns an orphan.
+func (l *losses) endedChild(d *descendant, parentIsBack bool) verdict {
+	if d.endedBy == "" || !parentIsBack {
+		return away(restore.AwayEnded, "it has ended since")
 	}
-	return away(parent.away, "it works, but stays an orphan, because its former parent stays away")
+	return away(restore.AwayEnded, "a later request has ended it as an orphan; if that was a mistake too, "+
+		"it returns below its parent only in this order: grove undo "+d.endedBy+" && grove undo "+l.Config.Before)
 }
 
 // verdicts has those of the final outcomes.
