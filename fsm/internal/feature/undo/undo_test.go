@@ -331,7 +331,7 @@ func TestNestedMistakesAreUndoneInAnyOrder(t *testing.T) {
 				t.Run(fmt.Sprint(name, sent, undone), func(t *testing.T) {
 					s := newSite(t)
 					top := s.CreateToken(s.Root, nil)
-					middle := s.CreateToken(top, nil)
+					middle := s.CreateToken(top, func(r *token.Record) { r.Settled = true })
 					leaf := s.CreateToken(middle, nil)
 					for _, id := range sent {
 						s.send(id, map[string]core.Command{"top": revokeAlone(top), "middle": end(middle)}[id])

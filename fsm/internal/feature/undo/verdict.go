@@ -31,7 +31,7 @@ var (
 	parentEnded  = away(restore.AwayEnded, "its parent has ended")
 	ownerDeleted = away(restore.AwayEnded, "its entity was deleted")
 	contended    = away(restore.AwayUnknown, "other requests that may concern it kept arriving: repeat the undo")
-	unsettled    = away(restore.AwayUnknown, "its parent was revoked alone, and it does not store what it inherits")
+	unsettled    = away(restore.AwayUnknown, "its parent was revoked alone, and it does not store what it inherits: undo that revocation first")
 	noCeilings   = away(restore.AwayUnknown, "the delegation switch was turned on since, and it may lack its ceilings")
 
 	loginReplaced      = away(restore.AwayTaken, "another login method has had the path of its own: log in again")
