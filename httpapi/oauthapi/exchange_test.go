@@ -2,6 +2,7 @@ package oauthapi_test
 
 import (
 	"crypto/ed25519"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
@@ -14,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/engine/jwt"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 const (
@@ -145,6 +147,26 @@ func TestExchangedJWTEndsWithTheJWT(t *testing.T) {
 	s.Clock = s.Clock.Add(601 * time.Second)
 	s.Get(id, "auth/token/lookup-self").Want(403)
 	s.OAuth("token", form).Want(400)
+}
+
+func TestExchangeKeepsBindings(t *testing.T) {
+	t.Parallel()
+	s := newExchangeServer(t)
+	certificate := &x509.Certificate{Raw: []byte("certificate"), RawSubjectPublicKeyInfo: []byte("key")}
+	holder := &tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}}
+	s.TLS = holder
+	bound := s.ChildOf(s.user, obj{"bind_certificate": true})
+	for _, form := range []string{
+		exchangeOf(bound), exchangeOf(s.user) + withActor + bound, exchangeOf(s.signJWT(nil)) + withActor + bound,
+		exchangeOf(s.signJWT(obj{"cnf": obj{"x5t#S256": request.BindingTo(certificate).Thumbprint}})),
+	} {
+		s.TLS = holder
+		id := s.OAuth("token", form).Want(200).Text("access_token")
+		s.Get(id, "auth/token/lookup-self").Want(200)
+		s.TLS = nil
+		s.Get(id, "auth/token/lookup-self").Refused(403, "client certificate")
+		s.OAuth("token", form).Want(400)
+	}
 }
 
 func TestRepeatedExchange(t *testing.T) {

@@ -25,7 +25,10 @@ type ExchangeError struct {
 	cause *apierror.Error
 }
 
+// Error returns the description.
 func (e *ExchangeError) Error() string { return e.cause.Error() }
+
+// Unwrap returns the error with its HTTP status.
 func (e *ExchangeError) Unwrap() error { return e.cause }
 
 func exceedsSubject(code, format string, args ...any) error {

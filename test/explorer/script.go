@@ -46,7 +46,7 @@ var stepKinds = []stepKind{
 	{24, creationStep}, {8, exchangeStep}, {3, signingStep},
 	{8, selfRotationStep}, {9, rotationStep}, {20, leakReportStep},
 	{2, wrappingStep}, {4, unwrappingStep}, {2, repeatStep},
-	{1, selfRevocationStep}, {5, ownTokenStep}, {5, ownUnlockStep},
+	{1, selfRevocationStep}, {5, ownTokenStep}, {20, ownUnlockStep},
 	{5, spendingStep}, {3, rateStep}, {3, folderStep}, {2, listStep}, {2, openRequestStep},
 	{3, transitStep}, {9, certificateStep}, {2, certificateRevocationStep}, {3, issuerRotationStep},
 	{2, planStep}, {4, joiningStep}, {3, costStep}, {4, previousKeyStep},

@@ -48,7 +48,7 @@ func (x exchange) play(w *world, by *key) {
 	form, actor := exchangeForm(by.value), w.usable(x.actor)
 	form["scope"], form["audience"] = []string{strings.Join(x.scope, " ")}, x.audience
 	t := creation{}.token(&w.model, by.token, false)
-	t.ceiling, t.rateHolder, t.end = by.token, by.token.rateHolder, w.now.Add(time.Hour) // in spite of sudo
+	t.ceiling, t.end = by.token, w.now.Add(time.Hour) // the ceiling holds in spite of sudo
 	t.scope, t.audience = narrowNames(t.scope, x.scope), narrowNames(t.audience, x.audience)
 	why := w.creationRefusal(by.token, t, creation{})
 	if actor != nil {

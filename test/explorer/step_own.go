@@ -63,12 +63,16 @@ func ownUnlockStep(g *generator) step {
 	if len(locks) == 0 {
 		return step{}
 	}
-	name, atToken := pick(g, locks...).name, g.percent(50)
+	target, actor := pick(g, locks...), g.actor(manageOwn)
+	if target.holder != nil && g.percent(70) {
+		actor = target.holder.current.name
+	}
+	name, atToken := target.name, g.percent(50)
 	text := "lifts " + name + " as its own"
 	if atToken {
 		text = "lifts the locks of the token that has " + name
 	}
-	return holderStep(g.actor(manageOwn), text, func(w *world, by *key) {
+	return holderStep(actor, text, func(w *world, by *key) {
 		named := w.lockNamed(name)
 		if named == nil {
 			return
