@@ -167,6 +167,24 @@ func TestUseWithoutTheKeyIsABoundedEvent(t *testing.T) {
 	wantReports(1, id)
 }
 
+func TestLeakReportDoesNotEndABoundKey(t *testing.T) {
+	t.Parallel()
+	s, _ := newBoundRoot(t)
+	holder := s.TLS
+	s.Post(rootID, "auth/token/roles/r", obj{"key_prefix": "acme_live_", "token_bind_certificate": true})
+	previous := s.Post(rootID, "auth/token/create/r", obj{"ttl": "8h"}).Want(200).Text("auth.client_token")
+	present := s.Post(previous, "sys/grove/keys/rotate-self", obj{"overlap": "1h"}).Want(200).Text("auth.client_token")
+	for _, key := range []string{previous, present} {
+		s.TLS, s.Clock = nil, s.Clock.Add(time.Minute)
+		s.Post("", "sys/grove/keys/report-leak", obj{"token": key}).Want(204)
+		if e := s.Store.Leader.Events()[0]; e.Type != fsm.EventBindingRefused || e.Detail.Address != "192.0.2.1" {
+			t.Errorf("got the event %+v, want %s from the reporter", e, fsm.EventBindingRefused)
+		}
+		s.TLS = holder
+		s.Get(key, "auth/token/lookup-self").Want(200)
+	}
+}
+
 func TestConstraintsAreShown(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewAuditedServer(t)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -122,5 +123,6 @@ func refuseParameter(name string, done *request.Context, err error) error {
 	case request.AddressGate:
 		return apierror.BadRequest("%s is bound to other addresses", name)
 	}
-	return apierror.BadRequest("%s: %s", name, describeError(err))
+	return apierror.BadRequest("%s: %s", name,
+		strings.Replace(describeError(err), "permission denied ", "permission denied: ", 1))
 }

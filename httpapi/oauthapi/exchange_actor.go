@@ -16,12 +16,17 @@ var actorRoute = &request.Route{
 	Path: request.OAuthTokenPath, Entrance: request.ByToken, Ops: request.Ops{acl.Update: request.Read(checkActor)},
 }
 
+// checkActor refuses tokens that are made to be handed to another party, which would act under the name
+// of their sender.
 func checkActor(rq *request.Context) (*wire.Response, error) {
-	switch {
+	switch c := rq.Caller.Constraints; {
 	case rq.Caller.HasPolicy(policy.Wrapping):
 		return nil, apierror.BadRequest("a wrapping token cannot act")
-	case len(rq.Caller.Constraints.Actors()) > 0: // its holder would hide behind the subject of that token
+	case len(c.Actors()) > 0:
 		return nil, apierror.BadRequest("the token acts for another party: send the actor's own token")
+	case len(c.Audience()) > 0, len(c.Scope()) > 0, rq.Caller.Limits.Narrowed():
+		return nil, apierror.BadRequest("a token that is narrowed by an audience, a scope, inline rules, " +
+			"addresses or a depth cannot act: send the actor's own token")
 	case actorName(rq) == "":
 		return nil, apierror.BadRequest("a batch token has no accessor to name the actor: use a service token")
 	}

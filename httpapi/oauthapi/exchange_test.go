@@ -138,6 +138,48 @@ func TestExchangeRecordsOnlyVerifiedActors(t *testing.T) {
 	s.WantUses(actor, 3)
 }
 
+func TestReceiverCannotActAsItsSender(t *testing.T) {
+	t.Parallel()
+	s := newExchangeServer(t)
+	forBilling := s.exchange(s.user, "&audience=billing", "Authorization", "")
+	for _, received := range []string{
+		forBilling, s.ChildOf(forBilling, obj{"no_parent": true}),
+		s.exchange(s.user, "&scope=orders", "Authorization", ""),
+		s.ChildOf(s.user, obj{"audience": "billing"}), s.ChildOf(s.user, obj{"allow": "read:app/orders/1"}),
+	} {
+		for status, a := range map[int]*apitest.Response{
+			400: s.OAuth("token", exchangeOf(s.user)+withActor+received),
+			401: s.OAuth("token", exchangeOf(s.user), "Authorization", "Bearer "+received),
+		} {
+			if a.Status != status || !strings.Contains(a.Raw, "cannot act") {
+				t.Errorf("got %d %s, want %d and a refusal of the actor", a.Status, a.Raw, status)
+			}
+		}
+	}
+}
+
+func TestRenewalDoesNotExtendAnExchangedToken(t *testing.T) {
+	t.Parallel()
+	s := newExchangeServer(t)
+	id := s.exchange(rootID, "&scope=default")
+	s.Post(id, "auth/token/renew-self", obj{"increment": "700h"}).Want(200)
+	s.Clock = s.Clock.Add(time.Hour + time.Second)
+	s.Get(id, "auth/token/lookup-self").Want(403)
+}
+
+func TestScopeHidesGroupsFromJWTs(t *testing.T) {
+	t.Parallel()
+	s, id, entity := logIn(t)
+	s.Put(rootID, "sys/policies/acl/signer", obj{"policy": `path "identity/oidc/token/r" { capabilities = ["read"] }
+		path "auth/token/create" { capabilities = ["update"] }`}).Want(204)
+	s.Post(rootID, "identity/group", obj{"name": "staff", "member_entity_ids": entity, "policies": "signer"}).Want(200)
+	s.Post(rootID, "identity/oidc/role/r", obj{"template": `{"groups": {{identity.entity.groups.names}}}`}).Want(204)
+	for scope, groups := range map[string]arr{"": {"staff"}, "signer": {}} {
+		child := s.OAuth("token", exchangeOf(id)+"&scope="+scope, "Authorization", "").Want(200).Text("access_token")
+		introspect(s, s.IdentityToken(child)).Is("groups", groups)
+	}
+}
+
 func TestExchangedJWTEndsWithTheJWT(t *testing.T) {
 	t.Parallel()
 	s := newExchangeServer(t)

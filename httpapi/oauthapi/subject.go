@@ -44,6 +44,9 @@ func callerClaims(
 	case !ofEntity && rq.Caller.Type == token.Batch:
 		return nil, apierror.BadRequest("a batch token has no accessor to be the subject: use a service token")
 	}
+	if len(rq.Caller.Constraints.Scope()) > 0 { // as in an introspection
+		entity.HideGroups()
+	}
 	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)
 	claims, err := role.ClaimsWithEntity(new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
 		rq.State.Now, expiry)

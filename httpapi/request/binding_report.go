@@ -45,6 +45,18 @@ func (r *bindingReports) allow(rec *token.Record, now token.Instant) bool {
 	return true
 }
 
+// ReportBoundLeak treats the leak report of a live, bound token as a use without a certificate. It
+// ignores other tokens.
+func (g Gatekeeper) ReportBoundLeak(h token.Hash) {
+	rq := g.rq
+	var rec token.Record
+	var alive bool
+	rq.Node.Store.View(func(m *fsm.Machine) { rec, alive = m.Lookup(h, rq.State.Now) })
+	if alive && !rec.Constraints.Binding().IsZero() {
+		g.reportBindingRefusal(Admission{Token: &rec, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr})
+	}
+}
+
 // reportBindingRefusal causes the event for a token that BindingGate has refused. A client cannot
 // prevent the event by disconnecting.
 func (g Gatekeeper) reportBindingRefusal(a Admission) {

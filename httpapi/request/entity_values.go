@@ -44,6 +44,9 @@ func (n *Node) EntityValues(rec *token.Record) *EntityValues {
 	return v
 }
 
+// HideGroups makes the selectors of groups find none.
+func (v *EntityValues) HideGroups() { v.groups = nil }
+
 // ID returns the ID of the entity, or of the one into which it was merged. It is "" for no entity.
 func (v *EntityValues) ID() string {
 	if named, _ := identity.ParseID(v.id); v.entity.ID.IsZero() || named == v.entity.ID {

@@ -28,6 +28,7 @@ func reportLeak(rq *request.Context) (*wire.Response, error) {
 	found, accepted := rq.KeyResolver().FindRevoked(id), false
 	rq.Node.Store.View(func(m *fsm.Machine) { accepted = m.AcceptsLeakReport(found.Token, rq.State.Now) })
 	if !accepted {
+		rq.Gatekeeper().ReportBoundLeak(found.Token)
 		if rq.Node.KeyCounts.LeaksIgnored.Add(1); !rq.Node.Archives() {
 			return nil, nil
 		}

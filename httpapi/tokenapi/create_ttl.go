@@ -33,6 +33,9 @@ func (d *tokenDraft) parseTTLs() error {
 	if err != nil {
 		return err
 	}
+	if rq.Input.Exchange != nil { // the receiver must not extend the token
+		rec.ExplicitMax = rec.TTL
+	}
 	d.period, d.explicitMax = rec.Period, rec.ExplicitMax
 	if d.role != nil {
 		d.explicitMax = d.minWithRole("Explicit max TTL", d.explicitMax, d.role.explicitMax())

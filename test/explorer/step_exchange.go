@@ -50,10 +50,14 @@ func (x exchange) play(w *world, by *key) {
 	t := creation{}.token(&w.model, by.token, false)
 	t.ceiling, t.end = by.token, w.now.Add(time.Hour) // the ceiling holds in spite of sudo
 	t.scope, t.audience = narrowNames(t.scope, x.scope), narrowNames(t.audience, x.audience)
+	t.maxEnd = t.end
 	why := w.creationRefusal(by.token, t, creation{})
 	if actor != nil {
 		form["actor_token"], form["actor_token_type"] = []string{actor.value}, []string{accessTokenType}
 		t.actors, t.hasBinding = append(slices.Clone(t.actors), actor.token.accessor), t.hasBinding || actor.token.hasBinding
+		if a := actor.token; why == admitted {
+			why = refuseIf(a.narrowed() || a.scope != nil || a.audience != nil || a.actors != nil, beyondLimits)
+		}
 		if why == admitted {
 			why = w.refusal(actor, access{outside: x.outside})
 		}

@@ -152,6 +152,9 @@ func leakReportStep(g *generator) step {
 			w.fail("a leak report is refused", "%s: %s", k.name, w.outcome)
 		}
 		w.tally.count("report a leak", admitted, true)
+		if k.token.hasBinding {
+			return
+		}
 		// The thief also has every key that the leaked one has obtained by rotating itself.
 		for _, other := range w.keys {
 			if other.followsFrom(k) {

@@ -128,6 +128,7 @@ func newTokenReportLeak(env *process.Env) *cobra.Command {
 			if _, err := s.put("reporting a leaked key", keysPath+"report-leak", body); err != nil {
 				return err
 			}
-			return s.printLine("Success! The key is revoked, if it existed and its role accepts reports.")
+			return s.printLine("Success! The key is revoked, if it existed and its role accepts reports. " +
+				"A key that is bound to a certificate stays valid.")
 		})
 }

@@ -69,10 +69,11 @@ func (r *Rotation) OutlivesKey(caller token.Hash) bool {
 }
 
 // AcceptsLeakReport reports whether the token h is alive, and anyone may revoke it with its key.
+// A copy of a bound key gives no access, so it must not give the power to cause an outage.
 func (m *Machine) AcceptsLeakReport(h token.Hash, now token.Instant) bool {
 	rec, alive := m.Lookup(h, now)
 	ro, _ := m.Rules.Role(rec.Role)
-	return alive && rec.Hint != "" && !ro.KeyDisableLeakReports
+	return alive && rec.Hint != "" && !ro.KeyDisableLeakReports && rec.Constraints.Binding().IsZero()
 }
 
 // OutlivesKey reports whether the token stays alive if caller revokes its key; see RevokeKey.

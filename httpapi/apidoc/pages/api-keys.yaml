@@ -64,7 +64,7 @@ routes:
   - route: POST sys/grove/keys/report-leak
     summary: Revokes an API key for anyone who has found it.
     description: The response is the same whether or not the key was alive, and whether or not its
-      role accepts reports.
+      role accepts reports. A key that is bound to a client certificate stays valid.
     parameters:
       token: (required) The key, which must have a prefix and a checksum.
     errors:

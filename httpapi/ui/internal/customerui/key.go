@@ -114,12 +114,13 @@ func showLeakOutcome(c *page.Context, body map[string]any) error {
 		switch err := c.Write(page.Path(lookupPath), body, &alive); {
 		case err == nil:
 			return c.RedirectWithFlash("/ui/tokens/"+string(alive.Accessor), "The key still works.",
-				"Its role ignores reports of leaks, so revoke it here")
+				"Its role ignores reports of leaks, or it is bound to a certificate, so revoke it here")
 		case err.Error() == "bad token":
 			return c.RedirectWithFlash(leakURL, "The key is reported, and does not work.")
 		}
 	}
-	return c.RedirectWithFlash(leakURL, "The key is reported. It has ended, unless its role ignores reports of leaks.")
+	return c.RedirectWithFlash(leakURL,
+		"The key is reported. It has ended, unless its role ignores reports of leaks or it is bound to a certificate.")
 }
 
 // joinForm is the dot of join.html.
