@@ -171,8 +171,9 @@ func TestLeakReportDoesNotEndABoundKey(t *testing.T) {
 	t.Parallel()
 	s, _ := newBoundRoot(t)
 	holder := s.TLS
+	s.Put(rootID, "sys/policies/acl/rotate", obj{"policy": `path "sys/grove/keys/rotate-self" { capabilities = ["update"] }`})
 	s.Post(rootID, "auth/token/roles/r", obj{"key_prefix": "acme_live_", "token_bind_certificate": true})
-	previous := s.Post(rootID, "auth/token/create/r", obj{"ttl": "8h"}).Want(200).Text("auth.client_token")
+	previous := s.Post(rootID, "auth/token/create/r", obj{"ttl": "8h", "policies": "rotate"}).Want(200).Text("auth.client_token")
 	present := s.Post(previous, "sys/grove/keys/rotate-self", obj{"overlap": "1h"}).Want(200).Text("auth.client_token")
 	for _, key := range []string{previous, present} {
 		s.TLS, s.Clock = nil, s.Clock.Add(time.Minute)
