@@ -467,7 +467,7 @@ var texts = map[Reason]string{
 	BindingDiffers:         "the caller is bound to a client certificate, so it can obtain only tokens that are bound to the same key",
 	AudienceExceedsCreator: "the caller has an audience, so it can obtain only tokens with that audience or a part of it",
 	ActorsDiffer:           "the caller has a chain of actors, so it can obtain only tokens that keep this chain",
-	InvalidScope:           "a scope has at most %d policies, whose names are printable and have at most %d bytes",
+	InvalidScope:           "a scope has at most %d policies, with printable names of at most %d bytes, and can shrink %d times",
 	ScopeExceedsCreator:    "the caller has a scope, so it can obtain only tokens with that scope or a part of it",
 
 	CertificatesUnsupported: "certificates need cluster version %d",

@@ -17,6 +17,7 @@ const (
 	MaxAudience       = 16
 	MaxActors         = 8
 	MaxScope          = 64
+	MaxWiderScopes    = 4
 	MaxConstraintText = 512 // bytes of one name
 )
 
@@ -57,12 +58,15 @@ type Constraints struct {
 	// Scope names the only policies that grant to the token, including those of its entity. If it is
 	// empty, all do.
 	Scope []string
+	// WiderScopes are the scopes that Scope has replaced, oldest first. Each must still allow a request:
+	// the most specific rule decides, so fewer policies can grant more. Only Derive sets the field.
+	WiderScopes [][]string
 }
 
 // PackedConstraints is the stored form of Constraints, "" for none. The layout is on disk and on the
 // wire, with the texts and lists of PackedLimits:
 //
-//	key (text) | thumbprint (text) | audience (sorted list) | actors (list) | scope (sorted list, if any)
+//	key (text) | thumbprint (text) | audience (sorted list) | actors (list) | scope, wider scopes (sorted lists, if any)
 type PackedConstraints string
 
 // Pack returns the stored form of c.
@@ -77,6 +81,9 @@ func (c Constraints) Pack() PackedConstraints {
 	w.list(c.Actors)
 	if len(c.Scope) > 0 {
 		w.list(slices.Compact(slices.Sorted(slices.Values(c.Scope))))
+		for _, wider := range c.WiderScopes {
+			w.list(wider)
+		}
 	}
 	return PackedConstraints(w.String())
 }
@@ -84,7 +91,23 @@ func (c Constraints) Pack() PackedConstraints {
 // Unpack decodes p. Its texts share the memory of p, and its lists are new.
 func (p PackedConstraints) Unpack() Constraints {
 	r := unpacker{rest: string(p)}
-	return Constraints{Binding: r.binding(), Audience: r.list(), Actors: r.list(), Scope: r.list()}
+	c := Constraints{Binding: r.binding(), Audience: r.list(), Actors: r.list(), Scope: r.list()}
+	for wider := r.list(); len(wider) > 0; wider = r.list() {
+		c.WiderScopes = append(c.WiderScopes, wider)
+	}
+	return c
+}
+
+// Scopes returns WiderScopes and then Scope, or nil if the token has no scope.
+func (p PackedConstraints) Scopes() [][]string {
+	if p == "" {
+		return nil
+	}
+	c := p.Unpack()
+	if len(c.Scope) == 0 {
+		return nil
+	}
+	return append(c.WiderScopes, c.Scope)
 }
 
 func (r *unpacker) binding() Binding { return Binding{Key: r.text(), Thumbprint: r.text()} }
@@ -119,8 +142,10 @@ func (p PackedConstraints) Validate() error {
 		!areNames(c.Audience, MaxAudience) || !areNames(c.Actors, MaxActors) {
 		return refusal.New(refusal.InvalidConstraints, MaxAudience, MaxActors, MaxConstraintText)
 	}
-	if !areNames(c.Scope, MaxScope) {
-		return refusal.New(refusal.InvalidScope, MaxScope, MaxConstraintText)
+	for i, scope := range p.Scopes() {
+		if i > MaxWiderScopes || !areNames(scope, MaxScope) {
+			return refusal.New(refusal.InvalidScope, MaxScope, MaxConstraintText, MaxWiderScopes)
+		}
 	}
 	return nil
 }
@@ -150,8 +175,10 @@ func (p PackedConstraints) Derive(asked PackedConstraints) (PackedConstraints, e
 	if len(c.Audience) == 0 {
 		c.Audience = creator.Audience
 	}
-	if len(c.Scope) == 0 {
-		c.Scope = creator.Scope
+	if len(c.Scope) == 0 || slices.Equal(c.Scope, creator.Scope) {
+		c.Scope, c.WiderScopes = creator.Scope, creator.WiderScopes
+	} else {
+		c.WiderScopes = p.Scopes()
 	}
 	derived := c.Pack()
 	if err := cmp.Or(derived.Validate(), derived.CheckWithin(p)); err != nil {
@@ -167,10 +194,11 @@ func (p PackedConstraints) CheckWithin(creator PackedConstraints) error {
 		return nil
 	}
 	c, outer := p.Unpack(), creator.Unpack()
+	scopes, kept := p.Scopes(), creator.Scopes()
 	switch {
 	case !outer.Binding.IsZero() && c.Binding.Key != outer.Binding.Key:
 		return refusal.New(refusal.BindingDiffers)
-	case exceeds(c.Scope, outer.Scope):
+	case exceeds(c.Scope, outer.Scope), len(scopes) < len(kept), !slices.EqualFunc(scopes[:len(kept)], kept, slices.Equal):
 		return refusal.New(refusal.ScopeExceedsCreator)
 	case exceeds(c.Audience, outer.Audience):
 		return refusal.New(refusal.AudienceExceedsCreator)

@@ -138,6 +138,41 @@ func TestExchangeRecordsOnlyVerifiedActors(t *testing.T) {
 	s.WantUses(actor, 3)
 }
 
+func TestNothingFromAScopedTokenExceedsIt(t *testing.T) {
+	t.Parallel()
+	s := newExchangeServer(t)
+	for name, rule := range map[string]string{
+		"a": `path "app/*" { capabilities = ["read"] }`,
+		"b": `path "app/x/*" { capabilities = ["deny"] }`,
+		"c": `path "app/x/y" { capabilities = ["read"] }`,
+	} {
+		s.Put(rootID, "sys/policies/acl/"+name, obj{"policy": rule + ` path "auth/token/create" { capabilities = ["update"] }`})
+	}
+	s.Post(rootID, "auth/jwt/role/user", obj{"role_type": "jwt", "token_policies": "a,b,c"})
+	reads := func(id, path string) bool {
+		return id != "" && s.Get(id, "sys/grove/authorize?capability=read&path="+path).Status < 300
+	}
+	subsets := []string{"a", "b", "c", "a+b", "a+c", "b+c", "a+b+c"}
+	for _, subject := range []string{s.Token(obj{"policies": arr{"a", "b", "c"}}), s.signJWT(nil)} {
+		for _, outer := range subsets {
+			parent := s.exchange(subject, "&scope="+outer)
+			for _, inner := range subsets {
+				exchanged, _ := s.OAuth("token", exchangeOf(parent)+"&scope="+inner).At("access_token").(string)
+				child, _ := s.Post(parent, "auth/token/create", obj{"policies": strings.Split(inner, "+")}).
+					At("auth.client_token").(string)
+				if strings.Contains(outer, inner) && (exchanged == "" || child == "") {
+					t.Errorf("the scope %s cannot shrink to %s", outer, inner)
+				}
+				for _, path := range []string{"app/z", "app/x/z", "app/x/y"} {
+					if (reads(exchanged, path) || reads(child, path)) && !reads(parent, path) {
+						t.Errorf("%s reads %s, and its parent with the scope %s does not", inner, path, outer)
+					}
+				}
+			}
+		}
+	}
+}
+
 func TestReceiverCannotActAsItsSender(t *testing.T) {
 	t.Parallel()
 	s := newExchangeServer(t)

@@ -171,6 +171,10 @@ func appendCacheKey(b []byte, r *rights) []byte {
 		return b
 	}
 	b = appendNames(appendNames(b, r.withheld), r.creatorWithheld)
+	b = binary.AppendUvarint(b, uint64(len(r.scopes)))
+	for _, scope := range r.scopes {
+		b = appendNames(appendNames(b, scope), r.unscoped)
+	}
 	return append(appendNames(strconv.AppendBool(b, r.ceilings), r.creatorNames), r.limits...)
 }
 

@@ -55,6 +55,9 @@ type rights struct {
 	// limits is "" unless it has inline rules, or ceilings that are enforced.
 	limits   token.PackedLimits
 	ceilings bool // they are enforced
+	// scopes has the token's scope and those of its ancestors, and unscoped its names without any of them.
+	scopes   [][]string
+	unscoped []string
 	// creator is the entity of ceilings that do not have the token's own. The other fields are the proof
 	// of its login and its identity policies.
 	creator                       string
@@ -67,7 +70,10 @@ func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0
 
 // effectiveRights adds the limits of a token to its effectivePolicies.
 func effectiveRights(m *fsm.Machine, rec *token.Record, anyCase int) rights {
-	r := rights{anyCase: anyCase}
+	r := rights{anyCase: anyCase, scopes: rec.Constraints.Scopes()}
+	if r.scopes != nil {
+		r.unscoped, _ = unscopedPolicies(m, rec)
+	}
 	if r.names, r.withheld = effectivePolicies(m, rec); rec.Limits == "" {
 		return r
 	}
@@ -123,7 +129,19 @@ func (r *rights) load(m *fsm.Machine) *loadedRights {
 			l.withheld = append(l.withheld, loadedCeiling{loadPolicies(m, wire.Union(names, withheld)), ofCreator})
 		}
 	}
+	// addScoped adds the policies that applied to each ancestor with a scope.
+	addScoped := func(names []string, ofCreator bool) {
+		if r.scopes != nil && !ofCreator {
+			names = wire.Union(names, r.unscoped)
+		}
+		for _, scope := range r.scopes {
+			if within := WithinScope(names, scope); ofCreator || !slices.Equal(within, r.names) {
+				l.withheld = append(l.withheld, loadedCeiling{loadPolicies(m, within), ofCreator})
+			}
+		}
+	}
 	addWithheld(r.names, r.withheld, false)
+	addScoped(nil, false)
 	for i := 0; r.ceilings && i < len(limits.Ceilings); i++ {
 		c, added, withheld := limits.Ceilings[i], r.names, r.withheld
 		if c.OfCreator {
@@ -132,6 +150,7 @@ func (r *rights) load(m *fsm.Machine) *loadedRights {
 		names := wire.Union(c.Policies, added)
 		l.ceilings = append(l.ceilings, loadedCeiling{loadPolicies(m, names), c.OfCreator})
 		addWithheld(names, withheld, c.OfCreator)
+		addScoped(names, c.OfCreator)
 	}
 	return l
 }

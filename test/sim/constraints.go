@@ -20,6 +20,9 @@ func (m *model) constrainNew(rec *token.Record, caller *modelToken) bool {
 	if asked.Audience != nil {
 		c.Audience = asked.Audience
 	}
+	if asked.Scope != nil && !slices.Equal(asked.Scope, c.Scope) {
+		c.Scope, c.WiderScopes = asked.Scope, c.Pack().Scopes()
+	}
 	c.Actors = append(c.Actors, asked.Actors...)
 	rec.Constraints = c.Pack()
 	return len(c.Actors) <= token.MaxActors && mayObtain(caller, rec.Constraints)
@@ -40,7 +43,15 @@ func mayObtain(caller *modelToken, packed token.PackedConstraints) bool {
 		}
 	}
 	return (own.Binding.Key == "" || own.Binding.Key == c.Binding.Key) &&
+		(own.Scope == nil || len(c.Scope) <= len(own.Scope)) && strings.HasPrefix(scopeChain(c), scopeChain(own)) &&
 		strings.HasPrefix(strings.Join(c.Actors, ""), strings.Join(own.Actors, ""))
+}
+
+func scopeChain(c token.Constraints) (chain string) {
+	for _, scope := range c.Pack().Scopes() {
+		chain += strings.Join(scope, ",") + ";"
+	}
+	return chain
 }
 
 // addConstraints constrains a sixth of the tokens after the upgrade, and a few too early.
@@ -50,6 +61,7 @@ func (g *generator) addConstraints(rec *token.Record) {
 	}
 	c := token.Constraints{
 		Audience: oneOf(g, [][]string{nil, {"a"}, {"b"}, {"a", "b"}}),
+		Scope:    oneOf(g, [][]string{nil, nil, {"p"}, {"p", "q"}}),
 		Actors:   oneOf(g, [][]string{nil, {"x"}, {"y", "x", "y", "x", "y"}}),
 	}
 	if n := byte(g.r.IntN(8)); n < 4 {
