@@ -111,6 +111,9 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 }
 
 func showRevokedOrphan(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
+	if r.Code == fsm.NotFound && rq.Node.OffersUndo() { // the miss counts against the undo of an earlier request
+		rq.Outcome.ArchivedRevocation = true
+	}
 	return showRevoked(rq, r, asInvalid(err))
 }
 

@@ -98,3 +98,14 @@ func TestNoNoteBeforeTheUpgrade(t *testing.T) {
 	s.WantNotInLog("delete policy")
 	s.Get(root, list).Refused(400, "cluster version 8")
 }
+
+func TestARepeatedRevocationHasAnID(t *testing.T) {
+	s := newServer(t, fsm.UndoVersion)
+	for _, path := range []string{"auth/token/revoke", "auth/token/revoke-orphan"} {
+		body := obj{"token": s.Token(nil)}
+		s.Post(root, path, body).Want(204)
+		if s.Post(root, path, body).HasHeader(wire.UndoHeader).Header.Get(wire.RequestIDHeader) == "" {
+			t.Errorf("%s: got no %s for the repeat, want one", path, wire.RequestIDHeader)
+		}
+	}
+}
