@@ -21,7 +21,7 @@ const (
 	// claimWait is the time in which a running primary finds a claim and stops, or renews its own. It has a step
 	// to spare for the requests to the store and the change of the role.
 	claimWait = claimCheckInterval + stepInterval
-	// longSwitch exceeds the time between the two commands of a planned switch.
+	// longSwitch exceeds the time between the two commands of a planned switchover.
 	longSwitch = time.Hour
 )
 
@@ -127,7 +127,7 @@ func (p *promotion) run(ctx context.Context) error {
 	return p.install(ctx, setup, claimed)
 }
 
-// lacksNoWrite reports whether the promotion is the second half of a planned switch.
+// lacksNoWrite reports whether the promotion is the second half of a planned switchover.
 func (p *promotion) lacksNoWrite(ctx context.Context, t archive.Tenure) bool {
 	if len(p.report.Warnings) > 0 || !p.endsWithDemotion(1) {
 		return false

@@ -220,7 +220,7 @@ var examples = map[string]string{
 	"operator standby demote":          "grove operator standby demote",
 	"operator standby promote":         "grove operator standby promote",
 	"operator standby rejoin":          "grove operator standby rejoin -keys-file=-",
-	"operator standby switch":          "grove operator standby switch -standby-token-file=- https://grove.b.example.com:8200",
+	"operator standby switchover":      "grove operator standby switchover -standby-token-file=- https://grove.b.example.com:8200",
 	"operator standby revoke-roots":    "grove operator standby revoke-roots -self",
 	"operator standby status":          "grove operator standby status",
 	"operator archive timelines":       "grove operator archive timelines s3://backups/archive -keys-file=-",

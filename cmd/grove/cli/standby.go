@@ -17,9 +17,9 @@ import (
 const standbyPath = "sys/storage/raft/standby/"
 
 func newOperatorStandby(env *process.Env) *cobra.Command {
-	return group("standby", "Follow the archive at a second site, and switch between the sites",
+	return group("standby", "Follow the archive at a second site, and fail over to it",
 		newStandbyFollow(env), newStandbyStatus(env), newStandbyPromote(env), newStandbyDemote(env),
-		newStandbySwitch(env), newStandbyRejoin(env), newStandbyRevokeRoots(env))
+		newStandbySwitchover(env), newStandbyRejoin(env), newStandbyRevokeRoots(env))
 }
 
 func newStandbyFollow(env *process.Env) *cobra.Command {

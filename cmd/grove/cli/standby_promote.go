@@ -26,7 +26,7 @@ func newStandbyPromote(env *process.Env) *cobra.Command {
 		})
 	c.Long = "Make this standby the primary. Afterwards the tokens of the old primary work here, " +
 		"and those of the standby do not. The archive then needs the unseal keys or the seal of this cluster. " +
-		"If the primary still works, use `grove operator standby switch`, which loses no write."
+		"If the primary still works, use `grove operator standby switchover`, which loses no write."
 	c.Flags().BoolVar(&force, "force", false,
 		"if the archive is damaged or unreachable, use the state that the standby has")
 	yes.register(c)
@@ -65,7 +65,7 @@ func describeLoss(st *wire.ArchiveStatus, now time.Time) string {
 		verdict = "THE PRIMARY SEEMS TO BE RUNNING."
 	}
 	return fmt.Sprintf("Lost are all writes after %s, %v ago, also revocations.\n%s\n"+
-		"If it works, run `grove operator standby switch` there, which loses nothing.",
+		"If it works, run `grove operator standby switchover` there, which loses nothing.",
 		last.Format(time.RFC3339), age.Round(time.Second), verdict)
 }
 

@@ -34,7 +34,7 @@ func newStandbyRejoin(env *process.Env) *cobra.Command {
 			}
 			return s.printLine("Success! This cluster is a standby, and ready for a promotion.")
 		})
-	c.Long = "Run this command against the old primary after a switch or a promotion. It lets the cluster follow its " +
+	c.Long = "Run this command against the old primary after a switchover or a promotion. It lets the cluster follow its " +
 		"successor, rotates its seal key, which the promotion has locked out, and waits until it is ready. " +
 		"Unless both sites have the same seal, -keys-file must give the unseal keys of the new primary. " +
 		"All nodes must be running. The command can be repeated."

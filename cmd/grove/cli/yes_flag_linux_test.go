@@ -46,16 +46,16 @@ func TestRestoresAskOnceAtATerminal(t *testing.T) {
 	l.refuses("needs -hold-again -revert-rules:", "operator archive restore -timeline=1 -end -yes")
 }
 
-func TestASwitchChecksTheOtherSiteAndAsks(t *testing.T) {
+func TestASwitchoverChecksTheOtherSiteAndAsks(t *testing.T) {
 	t.Parallel()
 	a, s := newArchiveLab(t), startDevServer(t)
 	b := &archiveLab{T: t, addr: s.addrs[0], root: s.root}
 	a.run("write sys/storage/raft/snapshot-auto/config/daily interval=24h storage_type=local path_prefix=" + t.TempDir())
 	keysOfA, keysOfB := a.rekeyToFile(), b.rekeyToFile() // returns when the archive has the schedule too
 	tokenFile := filepath.Join(cmdtest.WriteFiles(t, map[string]string{"token": b.root + "\n"}), "token")
-	toB := "operator standby switch " + b.addr + " -standby-token-file=" + tokenFile
+	toB := "operator standby switchover " + b.addr + " -standby-token-file=" + tokenFile
 	a.refuses("not a standby", toB)
-	a.refuses("want https://", "operator standby switch b.example.com")
+	a.refuses("want https://", "operator standby switchover b.example.com")
 	a.refuses("one root token", toB+" -standby-token-file=")
 	b.refuses("knows of no successor", "operator standby rejoin")
 	b.run("operator standby follow -force" + keysOfA + a.folder)
@@ -63,7 +63,7 @@ func TestASwitchChecksTheOtherSiteAndAsks(t *testing.T) {
 	const lacks = "the audit devices file/ and the snapshot schedules daily"
 	b.prints("operator standby status", lacks, "Copy On .* ends at")
 	b.prints("read -format=json "+archivePath+"status", "NO SEAL")
-	a.refuses("generate-root", "operator standby switch", b.addr)
+	a.refuses("generate-root", "operator standby switchover", b.addr)
 	b.answers("no", "operator standby promote", "Lost are all writes after", lacks)
 	a.answers("no", "operator standby demote", "NO SITE SERVES")
 	a.answers("no", toB, lacks)
@@ -76,10 +76,10 @@ func TestASwitchChecksTheOtherSiteAndAsks(t *testing.T) {
 	a.prints(toB, "already the primary")
 
 	b.root = a.root
-	b.refuses("Nothing was changed", "operator standby switch", a.addr)
+	b.refuses("Nothing was changed", "operator standby switchover", a.addr)
 	a.refuses("-keys-file", "operator standby rejoin")
 	a.prints("operator standby rejoin"+keysOfB, "ready for a promotion")
-	b.run("operator standby demote") // as if a switch was interrupted
-	b.prints("operator standby switch "+a.addr, "May Be Missing +nothing")
+	b.run("operator standby demote") // as if a switchover was interrupted
+	b.prints("operator standby switchover "+a.addr, "May Be Missing +nothing")
 	a.wantWorking(true, token)
 }

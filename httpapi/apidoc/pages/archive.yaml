@@ -1,5 +1,5 @@
 title: The archive and the standby
-summary: Keep every write in S3 or a folder, follow it at a second site, and switch between the sites.
+summary: Keep every write in S3 or a folder, follow it at a second site, and fail over to it.
 intro: |
   The leader of a *primary* copies its log to the [archive](../archive.md) every second. A
   [standby](../standby.md) is a cluster that reads the archive and serves no client. It answers only
@@ -111,7 +111,7 @@ routes:
   - route: POST sys/storage/raft/standby/demote
     summary: Stops this primary from serving, and makes it a standby once the archive has every write.
     description: The role is `demoting` until then, which usually takes a second. The primary cannot tell whether a
-      standby is ready, so read the status of that site first, as `grove operator standby switch` does.
+      standby is ready, so read the status of that site first, as `grove operator standby switchover` does.
     permission: It needs a root token.
     errors:
       400: The archive cannot be written now. The cluster goes on serving.

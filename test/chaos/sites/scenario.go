@@ -40,7 +40,7 @@ const (
 	Leases    = "leases"    // the promoted site ends the leases of the old one
 	Keys      = "keys"      // the keys of the old site do not open the writes of the promoted one
 	Copy      = "copy"      // a standby that restarts without the store keeps its state
-	Switch    = "switch"    // a planned switch loses nothing
+	Switch    = "switch"    // a planned switchover loses nothing
 )
 
 const (
@@ -270,13 +270,13 @@ func (s *scenario) operate(ctx context.Context, at *site, input string, args ...
 	return string(out), nil
 }
 
-// changeBack is a planned switch under load.
+// changeBack is a planned switchover under load.
 func (s *scenario) changeBack(ctx context.Context) error {
 	load := startLoad(ctx, s.b, s.token)
 	defer load.stop()
 	task.Sleep(ctx, phase/2)
 	begin := time.Now()
-	report, err := s.operate(ctx, s.b, "", "switch", "-format=json", s.a.nodes[0].URL)
+	report, err := s.operate(ctx, s.b, "", "switchover", "-format=json", s.a.nodes[0].URL)
 	if err != nil || !strings.Contains(report, `"complete": true`) {
 		return violated(Switch, "the switch answers %s, %v", report, err)
 	}

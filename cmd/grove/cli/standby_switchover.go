@@ -15,16 +15,16 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// siteSwitch holds the flags of `grove operator standby switch`. The command line leads the switch, because the
+// siteSwitchover holds the flags of `grove operator standby switchover`. The command line leads the switchover, because the
 // sites have no connection to each other.
-type siteSwitch struct {
+type siteSwitchover struct {
 	tokenFile string
 	yes       yesFlag
 }
 
-func newStandbySwitch(env *process.Env) *cobra.Command {
-	f := &siteSwitch{}
-	c := clientCommand(env, "switch STANDBY_ADDRESS", "Check the standby, and hand over to it without losing a write",
+func newStandbySwitchover(env *process.Env) *cobra.Command {
+	f := &siteSwitchover{}
+	c := clientCommand(env, "switchover STANDBY_ADDRESS", "Check the standby, and hand over to it without losing a write",
 		cobra.ExactArgs(1), f.run)
 	c.Long = "Run this command against the primary, with a root token. It checks that the standby at the given address " +
 		"follows this cluster and can be promoted, demotes the primary, and promotes the standby. Clients get a 503 in " +
@@ -36,20 +36,20 @@ func newStandbySwitch(env *process.Env) *cobra.Command {
 	return c
 }
 
-func (f *siteSwitch) run(s *session, args []string) error {
+func (f *siteSwitchover) run(s *session, args []string) error {
 	if s.client.PrintsOnly() {
-		return errors.New("a switch takes several requests: print those of `standby demote` and `standby promote`")
+		return errors.New("a switchover takes several requests: print those of `standby demote` and `standby promote`")
 	}
 	s.client = s.client.Preparatory()
 	standby, err := f.connect(s, args[0])
 	if err != nil {
 		return err
 	}
-	if hasSwitched(s, standby) {
+	if hasSwitchedOver(s, standby) {
 		return s.printLine("The cluster at %s is already the primary, and nothing was changed. "+
 			"`grove operator standby status` tells whether this site is ready as its standby.", args[0])
 	}
-	own, theirs, err := checkSwitch(s, standby)
+	own, theirs, err := checkSwitchover(s, standby)
 	if err != nil {
 		return process.Exit(2, fmt.Errorf("nothing was changed: %w", err))
 	}
@@ -59,7 +59,7 @@ func (f *siteSwitch) run(s *session, args []string) error {
 		if err := s.mustConfirm("Stop serving at "+s.client.Addr+", and promote the standby?", "nothing was changed"); err != nil {
 			return err
 		}
-		if own, _, err = checkSwitch(s, standby); err != nil { // the answer may have taken long
+		if own, _, err = checkSwitchover(s, standby); err != nil { // the answer may have taken long
 			return process.Exit(2, fmt.Errorf("nothing was changed: %w", err))
 		}
 	}
@@ -75,14 +75,14 @@ func (f *siteSwitch) run(s *session, args []string) error {
 	}
 	if err != nil {
 		return process.Exit(2, fmt.Errorf("%w\n\nNO SITE SERVES unless %s has the role primary. Repeat this command, "+
-			"or call the switch off with `grove operator standby promote` at %s", err, args[0], s.client.Addr))
+			"or call the switchover off with `grove operator standby promote` at %s", err, args[0], s.client.Addr))
 	}
 	s.warn("Point the clients to %s. Then run `grove operator standby rejoin` at %s.", args[0], s.client.Addr)
 	return nil
 }
 
-// hasSwitched reports whether the cluster of s already follows the target, and that one serves.
-func hasSwitched(s, target *session) bool {
+// hasSwitchedOver reports whether the cluster of s already follows the target, and that one serves.
+func hasSwitchedOver(s, target *session) bool {
 	own, err := s.readArchiveStatus()
 	if err != nil || !follows(own) {
 		return false
@@ -95,7 +95,7 @@ func hasSwitched(s, target *session) bool {
 }
 
 // awaitLastWrite waits until the standby has read the demotion. A standby that reads a replica of the store passes
-// checkSwitch, and may still lack it. checked is the status of the primary at that check.
+// checkSwitchover, and may still lack it. checked is the status of the primary at that check.
 func awaitLastWrite(primary, standby *session, checked wire.ArchiveStatus) error {
 	if err := standby.catchUp(); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (s *session) catchUp() error {
 }
 
 // connect returns a session with the standby.
-func (f *siteSwitch) connect(s *session, address string) (*session, error) {
+func (f *siteSwitchover) connect(s *session, address string) (*session, error) {
 	if u, err := url.Parse(address); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("the address of the standby is %q: want https://host:port or http://host:port", address)
 	}
@@ -145,7 +145,7 @@ func (s *session) atSite(address, token string) *session {
 	return &standby
 }
 
-func (f *siteSwitch) readToken(s *session) (token string, err error) {
+func (f *siteSwitchover) readToken(s *session) (token string, err error) {
 	switch {
 	case !s.flags.Changed("standby-token-file"):
 		return s.client.Token, nil
@@ -163,15 +163,15 @@ func (f *siteSwitch) readToken(s *session) (token string, err error) {
 	return strings.TrimSpace(token), err
 }
 
-// checkSwitch returns the status of both sites, and an error if the promotion of the standby is likely to fail.
-func checkSwitch(primary, standby *session) (own, theirs wire.ArchiveStatus, err error) {
+// checkSwitchover returns the status of both sites, and an error if the promotion of the standby is likely to fail.
+func checkSwitchover(primary, standby *session) (own, theirs wire.ArchiveStatus, err error) {
 	switch own, err = primary.readArchiveStatus(); {
 	case err != nil:
 		return own, theirs, err
 	case !own.Enabled:
 		return own, theirs, errors.New("this cluster has no archive: see `grove operator archive enable`")
 	case own.ClusterID == "":
-		return own, theirs, errors.New("this server is too old for a switch: use `standby demote` and `standby promote`")
+		return own, theirs, errors.New("this server is too old for a switchover: use `standby demote` and `standby promote`")
 	case follows(own) && own.Primary != "" && own.Primary != own.ClusterID:
 		return own, theirs, fmt.Errorf("the cluster at %s has the role %s: run the command against the primary",
 			primary.client.Addr, own.Role)
@@ -203,7 +203,7 @@ func newStandbyDemote(env *process.Env) *cobra.Command {
 		cobra.NoArgs, func(s *session, _ []string) error {
 			if !s.client.PrintsOnly() {
 				s.warn("After a demotion, NO SITE SERVES until one is promoted. This command cannot tell whether a " +
-					"standby is ready: `grove operator standby switch` checks that first.")
+					"standby is ready: `grove operator standby switchover` checks that first.")
 			}
 			if yes.asks(s) {
 				if err := s.mustConfirm("Stop serving at "+s.client.Addr+"?", "nothing was changed"); err != nil {
@@ -215,7 +215,7 @@ func newStandbyDemote(env *process.Env) *cobra.Command {
 			}
 			return s.printLine("Success! The archive has every write. Promote the other site now.")
 		})
-	c.Long = "The first half of `grove operator standby switch`, for an operator who cannot reach both sites. " +
+	c.Long = "The first half of `grove operator standby switchover`, for an operator who cannot reach both sites. " +
 		"No site serves until `grove operator standby promote`. " +
 		"Keep this cluster running until then, so that it can confirm that no write is missing."
 	yes.register(c)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestASwitchPromotesNoStandbyThatLacksTheDemotion(t *testing.T) {
+func TestASwitchoverPromotesNoStandbyThatLacksTheDemotion(t *testing.T) {
 	t.Parallel()
 	var demoted atomic.Bool
 	site := func(id string) string {
@@ -30,7 +30,7 @@ func TestASwitchPromotesNoStandbyThatLacksTheDemotion(t *testing.T) {
 		t.Cleanup(s.Close)
 		return s.URL
 	}
-	if r := runAt(t, site("a"), "operator", "standby", "switch", site("b")); r.code != 2 || !strings.Contains(r.errOut, "lacks the last writes") {
+	if r := runAt(t, site("a"), "operator", "standby", "switchover", site("b")); r.code != 2 || !strings.Contains(r.errOut, "lacks the last writes") {
 		t.Errorf("got %+v, want a refusal that names the missing writes", r)
 	}
 }
