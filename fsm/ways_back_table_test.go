@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// waysBackRows selects the cases of the contract that the runbooks show, by their names.
+// waysBackRows selects the cases of the contract that the manual shows, by their names.
 var waysBackRows = []struct{ change, contractCase string }{
 	{"a new token", "CreateToken changes tokens"},
 	{"the renewal of a token that survives", "RenewToken changes tokens"},
@@ -39,13 +39,13 @@ var waysBackRows = []struct{ change, contractCase string }{
 	{"new unseal keys", "PutUnsealKeys changes unseal_keys"},
 }
 
-// TestGoldenTableOfWaysBack derives the table of the runbooks from what TestGoingBackContract verifies.
+// TestGoldenTableOfWaysBack derives the table of the manual from what TestGoingBackContract verifies.
 func TestGoldenTableOfWaysBack(t *testing.T) {
-	const page = "../docs/runbooks.md"
+	const page = "../docs/backups.md"
 	base, cases := contractCases(t, contractState{contractRegistry.NewMachine().Freeze()})
 	m := base.thaw(t)
 	kept, whose := map[bool]string{true: "kept", false: "lost"}, map[bool]string{true: "primary", false: "site"}
-	table := "| a later change | [restore to a moment](point-in-time.md) | [restore of a snapshot](backups.md#restore) | " +
+	table := "| a later change | [point-in-time restore](point-in-time.md) | [restore of a snapshot](backups.md#restore) | " +
 		"[promotion](standby.md) |\n|---|---|---|---|\n"
 	for _, row := range waysBackRows {
 		i := slices.IndexFunc(cases, func(c *contractCase) bool { return c.name() == row.contractCase })
