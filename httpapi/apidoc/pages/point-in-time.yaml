@@ -73,7 +73,7 @@ routes:
 
   - route: POST sys/storage/raft/archive/recover/mount
     summary: Enables a disabled mount again, with its settings, its content and its quotas.
-    description: The later changes that [hold after a restore](../point-in-time.md#what-still-holds)
+    description: The later changes that [hold after a restore](../backups.md#what-a-restore-keeps)
       hold here too. The tokens and leases of the mount stay revoked.
     permission: It needs a root token.
     parameters:
@@ -131,7 +131,7 @@ routes:
     summary: Restores the whole cluster to a moment, and begins a new timeline.
     description: |
       Everything that was created after the moment is gone, and later revocations, rotations, disables,
-      changed credentials and spent uses [still hold](../point-in-time.md#what-still-holds). A new
+      changed credentials and spent uses [still hold](../backups.md#what-a-restore-keeps). A new
       cluster names the location of the archive and its keys.
     permission: It needs a root token, except for a dry run without a location and keys.
     parameters:

@@ -172,7 +172,7 @@ routes:
   - route: POST auth/token/revoke-self
     summary: Revokes the calling token with all its descendants.
     description: A dead token gets a 403. In a cluster with an archive, it then
-      [stays dead](../point-in-time.md#what-still-holds) after a restore to a moment, and an address that sends more such
+      [stays dead](../backups.md#what-a-restore-keeps) after a restore to a moment, and an address that sends more such
       requests than `login_rate` allows gets a 429.
 
   - route: POST auth/token/revoke-accessor
