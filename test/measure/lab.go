@@ -24,11 +24,12 @@ type lab struct {
 	only     []string // loads as WORKLOAD-CLIENTS, or parts of the names of trials; empty: all
 	undoWait time.Duration
 	undoRate int
+	soak     time.Duration
 	parallel int // trials at a time
 
 	grove, peer, previous, etcd string // binaries
 	profiles                    string // the folder for CPU profiles; "": none
-	logs                        string // the folder for the logs of trials; "": none
+	logs                        string // the folder for the logs and raw results; "": none
 
 	requestRates  map[load][]throughput // of measureRequests, in the order of its columns
 	busyFailovers failovers             // of measureFailover

@@ -31,7 +31,7 @@ type experiment struct {
 // longExperiments run only if the caller names them.
 var longExperiments = []string{
 	"sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
-	"undo", "costs", "estimates", "model",
+	"undo", "costs", "estimates", "model", "soak",
 }
 
 const (
@@ -67,6 +67,7 @@ var experiments = []experiment{
 	{"undo", performancePage, measureUndo},
 	{"idle-archive", performancePage, measureIdleArchive},
 	{"idle", performancePage, measureIdle},
+	{"soak", performancePage, measureSoak},
 	{"costs", capacityPage, measureCosts},
 	{"estimates", capacityPage, measureEstimates},
 	{"model", capacityPage, measureModel},
@@ -104,7 +105,8 @@ func run(ctx context.Context, args []string) (err error) {
 	flags.StringVar(&l.etcd, "etcd", "", "binary of etcd, for the experiment sick-node")
 	flags.IntVar(&l.parallel, "parallel", 6,
 		"clusters of Grove that sick-node and slow-failover run side by side; other products run 1.5 times as many")
-	flags.StringVar(&l.logs, "logs", "", "folder for the logs and the requests of sick-node and slow-failover")
+	flags.StringVar(&l.logs, "logs", "",
+		"folder for the logs and the raw results of sick-node, slow-failover and soak")
 	flags.Func("only", "a `load` of the experiment requests, such as create-32, or a part of the name of a trial, "+
 		"such as grove/leader/sync-2s; may be repeated", func(name string) error {
 		l.only = append(l.only, name)
@@ -112,10 +114,11 @@ func run(ctx context.Context, args []string) (err error) {
 	})
 	flags.DurationVar(&l.undoWait, "undo-wait", 10*time.Minute, "time between the mistake and its undo")
 	flags.IntVar(&l.undoRate, "undo-rate", 500, "requests a second of the other clients in the experiment undo")
+	flags.DurationVar(&l.soak, "soak", time.Hour, "length of the experiment soak")
 	write := flags.Bool("write", false, "replace the tables in the manual")
 	flags.Parse(args)
-	if l.rounds < 1 || l.parallel < 1 || l.undoRate < 1 || l.duration <= 0 || l.size < 1000 {
-		return errors.New("-n, -parallel and -undo-rate must be at least 1, -d positive, and -size at least 1000")
+	if l.rounds < 1 || l.parallel < 1 || l.undoRate < 1 || l.duration <= 0 || l.soak <= 0 || l.size < 1000 {
+		return errors.New("-n, -parallel and -undo-rate must be at least 1, -d and -soak positive, and -size at least 1000")
 	}
 	selected, err := selectExperiments(flags.Args())
 	if err != nil {

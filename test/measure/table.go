@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ type table struct {
 	header  []string
 	rows    [][]string
 	caption string // the settings of the run, in sentences
+	plot    string // SVG that is stored beside the page; "": none
 }
 
 func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
@@ -36,6 +38,9 @@ func replaceTable(page, name string, t *table) (string, error) {
 	if !hasBegin || !hasEnd {
 		return "", fmt.Errorf("the page lacks the lines %q and %q", begin, end)
 	}
+	if t.plot != "" {
+		begin += fmt.Sprintf("![The figures of the following table over time](%s.svg)\n\n", name)
+	}
 	return before + begin + t.String() + end + after, nil
 }
 
@@ -47,6 +52,11 @@ func writeTable(path, name string, t *table) error {
 	page, err := replaceTable(string(old), name, t)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
+	}
+	if t.plot != "" {
+		if err := os.WriteFile(filepath.Join(filepath.Dir(path), name+".svg"), []byte(t.plot), 0o644); err != nil {
+			return err
+		}
 	}
 	return os.WriteFile(path, []byte(page), 0o644)
 }
