@@ -24,7 +24,7 @@ const (
 // The log and the archive grow and shrink in cycles, which take minutes to days by default. Two quarters
 // are comparable only if each spans several cycles.
 var (
-	soakStorage = []string{"snapshot_threshold = 4096", "trailing_logs = 16384"}
+	soakStorage = []string{"snapshot_threshold = 1024", "trailing_logs = 4096"}
 	soakArchive = []string{"base_interval=3m", "retention=6m"}
 )
 

@@ -21,23 +21,25 @@ type soakFigure struct {
 }
 
 var soakFigures = []soakFigure{
-	{"live heap, MB", meanOfEachNode(func(s nodeSize) float64 { return s.heap / 1e6 })},
-	{"resident memory, MB", meanOfEachNode(func(s nodeSize) float64 { return s.resident / 1e6 })},
-	{"goroutines", meanOfEachNode(func(s nodeSize) float64 { return s.goroutines })},
-	{"open files", meanOfEachNode(func(s nodeSize) float64 { return s.files })},
-	{"data directory, MB", meanOfEachNode(func(s nodeSize) float64 { return s.data / 1e6 })},
+	// A collection during a snapshot finds its buffers alive, and that value stands until the next collection.
+	{"live heap, MB", ofEachNode(samples.median, func(s nodeSize) float64 { return s.heap / 1e6 })},
+	{"resident memory, MB", ofEachNode(samples.mean, func(s nodeSize) float64 { return s.resident / 1e6 })},
+	{"goroutines", ofEachNode(samples.mean, func(s nodeSize) float64 { return s.goroutines })},
+	{"open files", ofEachNode(samples.mean, func(s nodeSize) float64 { return s.files })},
+	{"data directory, MB", ofEachNode(samples.mean, func(s nodeSize) float64 { return s.data / 1e6 })},
 	{"99th percentile, ms", func(h soakHistory) []float64 { return []float64{h.latency(99)} }},
 }
 
-func meanOfEachNode(field func(nodeSize) float64) func(soakHistory) []float64 {
-	return func(h soakHistory) []float64 {
-		means := make([]float64, len(h[0].nodes))
-		for _, sample := range h {
-			for i, size := range sample.nodes {
-				means[i] += field(size) / float64(len(h))
+func ofEachNode(summary func(samples) float64, field func(nodeSize) float64) func(soakHistory) []float64 {
+	return func(h soakHistory) (summaries []float64) {
+		for node := range h[0].nodes {
+			var values samples
+			for _, sample := range h {
+				values.add(field(sample.nodes[node]))
 			}
+			summaries = append(summaries, summary(values))
 		}
-		return means
+		return summaries
 	}
 }
 
@@ -96,7 +98,8 @@ func (h soakHistory) caption() string {
 		cores += size.cpuSeconds / end.elapsed.Seconds()
 	}
 	return fmt.Sprintf("In %v, %d clients sent %s requests, with %s errors. The nodes used %.2f of a core together. "+
-		"Sizes are the means of each node's samples, and the percentile covers all requests of a quarter.",
+		"Each node has one value: the median for the heap, which includes stacks and globals, and otherwise the mean. "+
+		"The percentile covers all requests of a quarter.",
 		end.elapsed.Round(time.Second), soakClients, count(requests), count(errors), cores)
 }
 

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	soakClients = 30
-	soakPace    = 150 * time.Millisecond // between two requests of one client
+	soakClients = 18
+	soakPace    = 200 * time.Millisecond // between two requests of one client
 	soakTimeout = 30 * time.Second       // of one request
 
 	soakPolicy = `
@@ -84,8 +84,8 @@ type soakClient struct {
 }
 
 func (c *soakClient) run(ctx context.Context) {
-	// The offset spreads the clients over the steps of a job, and over the time between two steps.
-	if sleep(ctx, time.Duration(c.number)*(soakPace+soakPace/soakClients)) != nil {
+	// All clients send at the same moments, so their writes share log entries, but each is at another step of its job.
+	if sleep(ctx, time.Duration(c.number)*soakPace) != nil {
 		return
 	}
 	c.http, c.pace = http.Client{Transport: new(http.Transport), Timeout: soakTimeout}, time.NewTicker(soakPace)

@@ -71,6 +71,14 @@ func (s samples) median() float64 {
 	return (sorted[(len(s)-1)/2] + sorted[len(s)/2]) / 2
 }
 
+func (s samples) mean() float64 {
+	var sum float64
+	for _, v := range s {
+		sum += v
+	}
+	return sum / float64(len(s))
+}
+
 // ratio formats the quotient of two medians.
 func ratio(a, b samples) string { return fmt.Sprintf("%.2f", a.median()/b.median()) }
 
