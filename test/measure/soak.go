@@ -98,7 +98,7 @@ func (l *lab) startSoakCluster(ctx context.Context) (*soakCluster, error) {
 // watchSoak takes the samples of the whole run. Only the end of a node aborts it: other failures are counted.
 func (l *lab) watchSoak(ctx context.Context, c *soakCluster, outcomes *soakOutcomes) (soakHistory, error) {
 	var history soakHistory
-	start := time.Now()
+	start := time.Now().Add(soakPace / 2) // between two bursts of requests
 	for i := 1; i <= soakSamples; i++ {
 		if err := sleep(ctx, time.Until(start.Add(l.soak/soakSamples*time.Duration(i)))); err != nil {
 			return nil, err
