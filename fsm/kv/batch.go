@@ -18,7 +18,7 @@ func (b *batch) add(c change) {
 
 // finish applies the pending changes and returns the result.
 func (b *batch) finish() pages {
-	b.buffer = b.rows.updateWith(b.buffer, b.pending)
+	b.buffer = b.rows.byKey.UpdateWith(b.buffer, b.pending, b.rows.count)
 	b.pending = b.pending[:0]
 	return b.rows
 }

@@ -32,7 +32,7 @@ func (t Table) Import(name string, s Secret, custom, v *Version) (Table, error) 
 	}
 	t = t.PutMetadata(name, s, custom)
 	if v != nil {
-		t.rows.update([]change{{Row: v.row(name)}})
+		t.rows.update(put(v.row(name)))
 	}
 	return t, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/internal/paged"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -143,7 +144,7 @@ func (v *Version) row(name string) Row {
 type headerReader struct{ rest string }
 
 func (h *headerReader) number() (n uint64) {
-	n, h.rest, _ = cutUvarint(h.rest)
+	n, h.rest, _ = paged.CutUvarint(h.rest)
 	return n
 }
 
@@ -192,7 +193,7 @@ func (u *Usage) add(r *Row, factor int) {
 		u.Versions += factor
 	}
 	memory := rowBytes + footprint.Text(len(r.Key)+len(r.Header)+len(r.Payload))
-	if len(r.Payload) > maxInline {
+	if len(r.Payload) > paged.MaxInline {
 		memory += footprint.TreeEntry + len(r.Key)
 	}
 	u.Memory += factor * memory

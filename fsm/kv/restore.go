@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/internal/paged"
 )
 
 // Rows yields all rows in the order of their keys.
@@ -23,7 +23,7 @@ func (b *Builder) Add(r Row) error {
 		return fmt.Errorf("row %q of a secret after row %q", r.Key, b.lastKey)
 	}
 	b.lastKey = r.Key
-	b.batch.add(change{Row: r})
+	b.batch.add(put(r))
 	return nil
 }
 
@@ -43,9 +43,9 @@ func (t Table) Check() (err error) {
 		return err
 	case c.incomplete():
 		return fmt.Errorf("secret %q lacks version %d", c.name, c.next)
-	case c.usage != t.rows.usage || c.large != ordered.Len(t.rows.large):
+	case c.usage != t.rows.usage || c.large != t.rows.byKey.LargeLen():
 		return fmt.Errorf("the rows have %+v and %d large payloads, counted %+v and %d",
-			c.usage, c.large, t.rows.usage, ordered.Len(t.rows.large))
+			c.usage, c.large, t.rows.usage, t.rows.byKey.LargeLen())
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (c *checker) incomplete() bool { return c.name != "" && c.next <= c.secret.
 
 func (c *checker) add(r *Row) error {
 	c.usage.add(r, 1)
-	if len(r.Payload) > maxInline {
+	if len(r.Payload) > paged.MaxInline {
 		c.large++
 	}
 	name, number := splitKey(r.Key)

@@ -27,12 +27,12 @@ func (t Table) ReturnVersion(name string, r Row, oldest uint64) (Table, bool) {
 	case v.Number == CustomMetadata || !v.isCanonical(name, &r):
 		return t, false
 	case stored && present.Created == v.Created:
-		t.rows.update([]change{{Row: r}})
+		t.rows.update(put(r))
 	case v.Number+1 == s.first():
 		if s.Oldest = v.Number; v.Number == 1 && oldest == 0 {
 			s.Oldest = 0
 		}
-		t.rows.update([]change{{Row: s.row(name)}, {Row: r}})
+		t.rows.update(put(s.row(name)), put(r))
 	default:
 		return t, false
 	}

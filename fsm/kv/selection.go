@@ -93,7 +93,7 @@ func (t Table) Only(s Selection, keep func(name string) bool) Table {
 	var b batch
 	t.selected(s, func(r Row) bool {
 		if name, _ := splitKey(r.Key); keep(name) {
-			b.add(change{Row: r})
+			b.add(put(r))
 		}
 		return true
 	})
@@ -154,7 +154,7 @@ func (t Table) copyRows(source Table, from, to Selection, bindings string, edit 
 			}
 			r = v.row(from.Rename(name, to))
 		}
-		b.add(change{Row: r})
+		b.add(put(r))
 		return complete
 	})
 	if !complete || bindings != "" {

@@ -58,7 +58,7 @@ func (t Table) DropOldest(name string) Table {
 	s, _ := t.Secret(name)
 	oldest := s.first()
 	s.Oldest = oldest + 1
-	t.rows.update([]change{{Row: s.row(name)}, {Row{Key: versionKey(name, oldest)}, true}})
+	t.rows.update(put(s.row(name)), remove(versionKey(name, oldest)))
 	return t
 }
 
@@ -74,14 +74,14 @@ func (t Table) AddVersion(name string, s Secret, v *Version) Table {
 	changes := make([]change, 1, 3)
 	if limit := uint64(settings.MaxVersions); s.Current-s.Oldest >= limit {
 		if last := s.Current - limit; last == s.first() {
-			changes = append(changes, change{Row{Key: versionKey(name, last)}, true})
+			changes = append(changes, remove(versionKey(name, last)))
 		} else if last > 0 { // the limit was lowered
 			t.rows.removeRange(versionKey(name, 1), versionKey(name, last+1))
 		}
 		s.Oldest = s.Current - limit + 1
 	}
-	changes[0].Row = s.row(name)
-	t.rows.update(append(changes, change{Row: v.row(name)}))
+	changes[0] = put(s.row(name))
+	t.rows.update(append(changes, put(v.row(name)))...)
 	return t
 }
 
@@ -89,7 +89,7 @@ func (t Table) AddVersion(name string, s Secret, v *Version) Table {
 func (t Table) Replace(name string, v *Version) Table {
 	v.Number = 1
 	s := Secret{Created: v.Created, Updated: v.Created, Current: 1, Oldest: 1} // as Vault shows it after an upgrade
-	t.rows.update([]change{{Row: s.row(name)}, {Row: v.row(name)}})
+	t.rows.update(put(s.row(name)), put(v.row(name)))
 	return t
 }
 
@@ -99,10 +99,11 @@ func (t Table) PutMetadata(name string, s Secret, custom *Version) Table {
 	changes := make([]change, 1, 2)
 	if custom != nil {
 		s.HasCustomMetadata = custom.Sealed != ""
-		changes = append(changes, change{custom.row(name), !s.HasCustomMetadata})
+		changes = append(changes, put(custom.row(name)))
+		changes[1].Remove = !s.HasCustomMetadata
 	}
-	changes[0].Row = s.row(name)
-	t.rows.update(changes)
+	changes[0] = put(s.row(name))
+	t.rows.update(changes...)
 	return t
 }
 
@@ -132,7 +133,7 @@ func (t Table) ChangeVersions(name string, a Action, numbers []uint64, now token
 		case a == Destroy:
 			v.Destroyed, v.Sealed, v.Binding = true, "", ""
 		}
-		b.add(change{Row: v.row(name)})
+		b.add(put(v.row(name)))
 	}
 	return Table{t.Config, b.finish()}
 }

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -16,50 +15,6 @@ var binding = strings.Repeat("b", BindingBytes)
 func write(t Table, name, sealed string) Table {
 	s, _ := t.Secret(name)
 	return t.AddVersion(name, s, &Version{Created: 1_800_000_000e9, Sealed: sealed, Binding: binding, Accessor: "123456789012345678901234", Actor: "token"})
-}
-
-func TestPagesAgreeWithAMap(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	var p pages
-	model := map[string]Row{}
-	for round := range 400 {
-		before, rowsBefore := p, len(model)
-		changed := map[string]change{}
-		for range 1 + r.IntN(30) {
-			key := fmt.Sprintf("%03d", r.IntN(400))
-			size := []int{0, 5, 300, maxInline, maxInline + 1, 3 * maxPage}[r.IntN(6)]
-			changed[key] = change{Row{key, fmt.Sprint(round), strings.Repeat("p", size)}, r.IntN(400) < round}
-		}
-		var changes []change
-		for _, key := range slices.Sorted(maps.Keys(changed)) {
-			c := changed[key]
-			if changes, model[key] = append(changes, c), c.Row; c.remove {
-				delete(model, key)
-			}
-		}
-		p.update(changes)
-		if n := r.IntN(4000); n < 400 {
-			from, to := fmt.Sprintf("%03d", n), fmt.Sprintf("%03d", n+r.IntN(100))
-			p.removeRange(from, to)
-			maps.DeleteFunc(model, func(key string, _ Row) bool { return from <= key && key < to })
-		}
-		from := fmt.Sprintf("%03d", r.IntN(400))
-		var want []Row
-		for _, key := range slices.Sorted(maps.Keys(model)) {
-			if got, _ := p.get([]byte(key)); got != model[key] {
-				t.Fatalf("round %d: row %s is %.40q, want %.40q", round, key, got, model[key])
-			}
-			if key >= from {
-				want = append(want, model[key])
-			}
-		}
-		if got := slices.Collect(func(yield func(Row) bool) { p.from(from, yield) }); !slices.Equal(got, want) {
-			t.Fatalf("round %d: %d rows from %s, want %d", round, len(got), from, len(want))
-		}
-		if n := len(slices.Collect(Table{rows: before}.Rows)); n != rowsBefore {
-			t.Fatalf("round %d: the earlier pages have %d rows now, want %d", round, n, rowsBefore)
-		}
-	}
 }
 
 func TestList(t *testing.T) {

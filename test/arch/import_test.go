@@ -48,6 +48,9 @@ const tokenTypes = "fsm/token"
 // orderedMap is a container that all leaves may use.
 const orderedMap = "fsm/ordered"
 
+// pagedMap is the container for tables with millions of rows.
+const pagedMap = "fsm/internal/paged"
+
 // footprints estimates the memory that the leaves count against the budget.
 const footprints = "fsm/footprint"
 
@@ -282,6 +285,8 @@ func mayImport(from, to string) bool {
 		return true
 	case from == "fsm/leasecount" && (to == "fsm/quota" || to == "fsm/identity"): // it counts by scope and by entity ID
 		return true
+	case to == pagedMap:
+		return a == "fsm/*" || a == "fsm/internal/*"
 	case a == "fsm/*":
 		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter
 	case a == featureLayer && b == featureLayer:

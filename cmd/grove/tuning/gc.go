@@ -10,9 +10,9 @@ import (
 
 // The heap may grow by minHeadroom between collections, or by 1/headroomShare of the live heap if
 // that is more. With a fixed percentage, a small heap is collected many times a second, or a large
-// heap doubles. Tokens lie in pages without pointers, so they are cheap to collect. Certificates and
-// secrets have pointers, so each byte to scan earns scanHeadroom bytes, up to the size of the heap
-// and 1/memoryShare of the memory.
+// heap doubles. Tokens, secrets and certificates lie in pages without pointers, so they are cheap to
+// collect. Leases and entities have pointers, so each byte to scan earns scanHeadroom bytes, up to the
+// size of the heap and 1/memoryShare of the memory.
 const (
 	minHeadroom   = 96 << 20
 	headroomShare = 8

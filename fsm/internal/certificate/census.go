@@ -1,8 +1,9 @@
 package certificate
 
 import (
+	"strings"
+
 	"github.com/tokengrove/grove/fsm/leasecount"
-	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // Watch implements leasecount.TieTable.
@@ -18,29 +19,30 @@ func (t *Table) notify(c *Record, h *Holder, n int) {
 func counts(c *Record, h *Holder) bool { return h.Ended == 0 && c.Lease() == "" }
 
 func tieOf(c *Record, h *Holder) leasecount.Tie {
-	return leasecount.Tie{Key: c.tieKey(), Holder: h.Number, Subject: leasecount.Subject{Path: c.Path(), Entity: h.Entity}}
+	subject := leasecount.Subject{Path: strings.Clone(c.Path()), Entity: h.Entity}
+	return leasecount.Tie{Key: c.tieKey(), Holder: h.Number, Subject: subject}
 }
 
 // StartCensus implements leasecount.TieTable.
-func (t *Table) StartCensus() leasecount.TieCensus { return &census{table: t, ties: t.ties} }
+func (t *Table) StartCensus() leasecount.TieCensus { return &census{table: t, start: t.store} }
 
 type census struct {
 	table *Table
-	ties  ordered.Tree[*Record] // at the start
-	after string                // the ties up to this key are visited
+	start store
+	after string // the ties up to this key are visited
 }
 
 func (s *census) Awaits(t leasecount.Tie) bool {
-	return t.Key > s.after && ordered.At(s.ties, t.Key) != nil
+	return t.Key > s.after && s.start.ties.Has(t.Key)
 }
 
 func (s *census) Step(limit int, visit func(leasecount.Tie)) {
-	for c := range below(s.ties, "", s.after) {
+	for c := range s.start.byTie("", s.after) {
 		if limit--; limit < 0 {
 			return
 		}
 		s.after = c.tieKey()
-		if h := s.table.Holder(c.Holder()); ordered.At(s.table.ties, s.after) != nil && counts(c, &h) {
+		if h := s.table.Holder(c.Holder()); s.table.ties.Has(s.after) && counts(c, &h) {
 			visit(tieOf(c, &h))
 		}
 	}

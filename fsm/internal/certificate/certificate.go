@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/paged"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -91,20 +92,15 @@ func (r *Row) ID() ID {
 	return SerialID(r.Mount, string(r.Serial))
 }
 
-// Record is the stored form of a Row, without Row.Listed. Its methods do not allocate, except for Row.
+// Record is the stored form of a Row, without Row.Listed. Each lookup returns a new Record, so callers
+// compare IDs and not pointers. The texts that its methods return share the memory of a page, except
+// for those of Row.
 //
-//	┌────────┬──────────┬────┬────────┬───────┬───────────────────────┬───────┐
-//	│ holder │ NotAfter │ ID │ Stored │ Owner │ texts, each after its │ Bytes │
-//	│   8    │    8     │    │   8    │  16   │ length as a uvarint   │       │
-//	└────────┴──────────┴────┴────────┴───────┴───────────────────────┴───────┘
-//	                    └ID ─┘
-//	         └─ expiry key ──┘
-//	└─────── tie key ────────┘
-type Record struct {
-	data       string
-	idEnd, end uint32 // end is that of the texts
-	origin     token.Origin
-}
+//	key   NotAfter:8 | ID
+//	body  Holder:8 | Stored:8 | Owner:16 | start of Origin:4 | start of Bytes:4 | texts | Origin | Bytes
+//
+// Each of the texts follows its length as a uvarint.
+type Record struct{ key, body string }
 
 // The order of the texts of a Record. The other names follow the common name.
 const (
@@ -118,42 +114,65 @@ const (
 	commonNameText = 7
 )
 
+const numberBytes = 8
+
+// The positions in the body of a Record.
 const (
-	numberBytes = 8
-	idStart     = 2 * numberBytes
+	storedStart  = 8
+	ownerStart   = 16
+	offsetsStart = 32
+	textsStart   = 40
 )
 
 func pack(r *Row) *Record {
-	b := make([]byte, 0, len(r.Bytes)+256)
-	b = append(appendNumber(appendNumber(b, r.Holder), uint64(r.NotAfter)), r.ID()...)
-	idEnd := len(b)
-	b = append(appendNumber(b, uint64(r.Stored)), r.Owner[:]...)
+	b := make([]byte, 0, 2048)
+	b = append(appendNumber(appendNumber(b, r.Holder), uint64(r.Stored)), r.Owner[:]...)[:textsStart]
 	texts := []string{
 		string(r.Serial), r.Issuer, r.Role, r.Path, string(r.Accessor), r.Lease, string(r.Account), r.CommonName,
 	}
 	for _, text := range append(texts, r.Names...) {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
-	return &Record{data: string(append(b, r.Bytes...)), idEnd: uint32(idEnd), end: uint32(len(b)), origin: r.Origin}
+	binary.BigEndian.PutUint64(b[offsetsStart:], uint64(len(b))<<32|uint64(len(b)+len(r.Origin)))
+	b = append(append(b, r.Origin...), r.Bytes...)
+	return &Record{key: numberKey(uint64(r.NotAfter)) + string(r.ID()), body: string(b)}
+}
+
+// sections returns the parts of the body that have no fixed length.
+func (c *Record) sections() (texts string, origin token.Origin, bytes string) {
+	offsets := numberAt(c.body[offsetsStart:])
+	originStart, bytesStart := offsets>>32, uint32(offsets)
+	return c.body[textsStart:originStart], token.Origin(c.body[originStart:bytesStart]), c.body[bytesStart:]
+}
+
+func (c *Record) origin() token.Origin {
+	_, origin, _ := c.sections()
+	return origin
+}
+
+func (c *Record) bytes() string {
+	_, _, bytes := c.sections()
+	return bytes
 }
 
 func appendNumber(b []byte, n uint64) []byte { return binary.BigEndian.AppendUint64(b, n) }
 func numberKey(n uint64) string              { return string(appendNumber(nil, n)) }
 func numberAt(key string) uint64             { return binary.BigEndian.Uint64([]byte(key[:numberBytes])) }
 
-func (c *Record) tieKey() string { return c.data[:c.idEnd] }
+// tieKey is the holder and the ExpiryKey. It is on disk, in PathRevocation.After.
+func (c *Record) tieKey() string { return c.body[:numberBytes] + c.key }
 
 // ExpiryKey orders the certificates by NotAfter, and then by ID.
-func (c *Record) ExpiryKey() string { return c.data[numberBytes:c.idEnd] }
+func (c *Record) ExpiryKey() string { return c.key }
 
 // ID returns the ID of the certificate.
-func (c *Record) ID() ID { return ID(c.data[idStart:c.idEnd]) }
+func (c *Record) ID() ID { return ID(c.key[numberBytes:]) }
 
 // Holder returns Row.Holder.
-func (c *Record) Holder() uint64 { return numberAt(c.data) }
+func (c *Record) Holder() uint64 { return numberAt(c.body) }
 
 // NotAfter returns Row.NotAfter.
-func (c *Record) NotAfter() token.Instant { return token.Instant(numberAt(c.data[numberBytes:])) }
+func (c *Record) NotAfter() token.Instant { return token.Instant(numberAt(c.key)) }
 
 // Expired reports whether the last second of the certificate has passed.
 func (c *Record) Expired(now token.Instant) bool { return c.NotAfter().Add(lastSecond) <= now }
@@ -167,11 +186,11 @@ func (c *Record) Mount() string {
 // IsIssuer returns Row.IsIssuer.
 func (c *Record) IsIssuer() bool { return strings.HasPrefix(string(c.ID()[len(c.Mount()):]), ofIssuer) }
 
-func (c *Record) stored() token.Instant { return token.Instant(numberAt(c.data[c.idEnd:])) }
+func (c *Record) stored() token.Instant { return token.Instant(numberAt(c.body[storedStart:])) }
 
 // Owner returns Row.Owner.
 func (c *Record) Owner() (id identity.ID) {
-	copy(id[:], c.data[c.idEnd+numberBytes:])
+	copy(id[:], c.body[ownerStart:])
 	return id
 }
 
@@ -212,11 +231,10 @@ func (c *Record) text(i int) (text string) {
 }
 
 func (c *Record) textsFrom(first int, yield func(string) bool) {
-	rest := c.data[int(c.idEnd)+numberBytes+len(identity.ID{}) : c.end]
+	rest, _, _ := c.sections()
 	for i := 0; rest != ""; i++ {
-		length, n := binary.Uvarint([]byte(rest[:min(len(rest), binary.MaxVarintLen32)]))
-		text := rest[n : n+int(length)]
-		if rest = rest[n+int(length):]; i >= first && !yield(text) {
+		length, after, _ := paged.CutUvarint(rest)
+		if rest = after[length:]; i >= first && !yield(after[:length]) {
 			return
 		}
 	}
@@ -224,7 +242,10 @@ func (c *Record) textsFrom(first int, yield func(string) bool) {
 
 // Row unpacks the record. Row.Listed is 0.
 func (c *Record) Row() Row {
-	var texts []string
+	bytes := c.bytes()
+	own := c.key + c.body[:len(c.body)-len(bytes)] // a copy, so that the row does not keep the page alive
+	c = &Record{own[:len(c.key)], own[len(c.key):]}
+	texts := make([]string, 0, commonNameText+2)
 	c.textsFrom(0, func(s string) bool {
 		texts = append(texts, s)
 		return true
@@ -233,18 +254,18 @@ func (c *Record) Row() Row {
 		Description: Description{
 			Serial: []byte(texts[serialText]), Issuer: texts[issuerText], Role: texts[roleText],
 			CommonName: texts[commonNameText], Names: texts[commonNameText+1:], NotAfter: c.NotAfter(),
-			Bytes: []byte(c.data[c.end:]),
+			Bytes: []byte(bytes),
 		},
-		Mount: c.Mount(), IsIssuer: c.IsIssuer(), Stored: token.Instant(numberAt(c.data[c.idEnd:])),
+		Mount: c.Mount(), IsIssuer: c.IsIssuer(), Stored: c.stored(),
 		Path: texts[pathText], Accessor: token.Accessor(texts[accessorText]), Owner: c.Owner(),
-		Holder: c.Holder(), Lease: texts[leaseText], Account: token.Accessor(texts[accountText]), Origin: c.origin,
+		Holder: c.Holder(), Lease: texts[leaseText], Account: token.Accessor(texts[accountText]), Origin: c.origin(),
 	}
 }
 
 // footprint includes a third index entry, for the tie or the revocation, so that revoking needs no room.
 func (c *Record) footprint() int {
-	return footprint.Text(len(c.data)+len(c.origin)) + 3*indexBytes + recordBytes
+	return footprint.Text(len(c.key)+len(c.body)-(textsStart-offsetsStart)) + 3*indexBytes + recordBytes
 }
 
-// The memory of an entry of an index whose key and value are shared, and that of a Record.
+// The estimates for an entry of an index and for the rest of a Record. Replicated results depend on them.
 const indexBytes, recordBytes = 80, 24

@@ -20,8 +20,8 @@
 //
 // # Memory
 //
-// A certificate is one string, and the keys of all indexes are parts of it; see Record. It never
-// changes: a revocation adds an entry to a list.
+// Certificates, their indexes and the revocation lists lie in pages without pointers, so that they add
+// little work for the garbage collector. A Record never changes: a revocation adds an entry to a list.
 //
 // # Invariants
 //

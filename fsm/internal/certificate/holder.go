@@ -2,6 +2,7 @@ package certificate
 
 import (
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/paged"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -76,18 +77,18 @@ func (t *Table) tie(c *Record) {
 	h := t.Holder(c.Holder())
 	h.Ties++
 	t.putHolder(h)
-	t.ties = ordered.Put(t.ties, c.tieKey(), c, 0)
+	t.ties.Put(paged.Row{Key: c.tieKey()})
 	t.notify(c, &h, 1)
 }
 
 // untie removes the tie of a certificate, if it has one, and the holder with its last tie.
 func (t *Table) untie(c *Record) {
-	if c.Holder() == 0 || ordered.At(t.ties, c.tieKey()) == nil {
+	if c.Holder() == 0 || !t.ties.Has(c.tieKey()) {
 		return
 	}
 	h := t.Holder(c.Holder())
 	t.notify(c, &h, -1)
-	t.ties = ordered.Delete(t.ties, c.tieKey())
+	t.ties.Delete(c.tieKey())
 	if h.Ties--; h.Ties > 0 {
 		t.putHolder(h)
 		return

@@ -50,7 +50,7 @@ func (v *View) ListVersions(yield func(ListVersion) bool) {
 }
 
 // Records yields all certificates and issuers, sorted by ID.
-func (v *View) Records(yield func(*Record) bool) { below(v.byID, "", "")(yield) }
+func (v *View) Records(yield func(*Record) bool) { v.byID("", "")(yield) }
 
 // Rows yields the rows of Records.
 func (v *View) Rows(yield func(Row) bool) {
@@ -132,10 +132,11 @@ func (t *Table) RaiseVersions(other *View, mounts map[string]bool, now token.Ins
 func (t *Table) Check() error {
 	var ties, listed, bytes int
 	tiesOf, shares := map[uint64]int{}, map[Requester]int64{}
-	for c := range t.Records {
-		isListed, isTied := t.Listed(c) != 0, ordered.At(t.ties, c.tieKey()) == c
-		if ordered.At(t.byExpiry, c.ExpiryKey()) != c || isTied != (c.Holder() != 0 && !isListed) {
-			return fmt.Errorf("certificate %q: the indexes by expiry or of ties are wrong", c.ID())
+	for c := range t.ByExpiry {
+		isListed, isTied := t.Listed(c) != 0, c.Holder() != 0 && t.ties.Has(c.tieKey())
+		indexed, _ := t.ids.Get(string(c.ID()))
+		if indexed.Header != c.key[:numberBytes] || isTied != (c.Holder() != 0 && !isListed) {
+			return fmt.Errorf("certificate %q: the indexes by ID or of ties are wrong", c.ID())
 		}
 		if isTied {
 			ties++
@@ -146,9 +147,8 @@ func (t *Table) Check() error {
 		bytes += c.footprint()
 		shares[c.requester()] += int64(c.footprint())
 	}
-	if ordered.Len(t.byExpiry) != t.Len() || ties != t.Ties() || listed != t.ListedLen() ||
-		bytes != ordered.Weight(t.byID) ||
-		!maps.Equal(shares, t.shares) {
+	if t.ids.Len() != t.Len() || ties != t.Ties() || listed != t.ListedLen() ||
+		bytes != t.bytes || !maps.Equal(shares, t.shares) {
 		return fmt.Errorf("%d certificates, %d tied and %d listed, disagree with their indexes or counts",
 			t.Len(), ties, listed)
 	}

@@ -46,7 +46,7 @@ func (v *View) PathRevokedAt(c *Record) token.Instant {
 func (t *Table) sweepPaths(now token.Instant, visits int) int {
 	for path, p := range ordered.All(t.paths) {
 		after := string(p.After)
-		for c := range below(t.ties, "", after) {
+		for c := range t.byTie("", after) {
 			if visits <= 0 {
 				p.After = []byte(after)
 				t.paths = ordered.Put(t.paths, path, p, 0)
@@ -99,7 +99,7 @@ func (t *Table) RemoveMount(uuid string) {
 		}
 	}
 	if t.HasMount(uuid) {
-		t.removedMounts = ordered.Put(t.removedMounts, uuid, struct{}{}, 0)
+		t.removedMounts = ordered.Put(t.removedMounts, strings.Clone(uuid), struct{}{}, 0)
 		t.sweptMounts = ordered.Delete(t.sweptMounts, uuid)
 	}
 }
@@ -141,7 +141,7 @@ func (t *Table) sweepMounts(now token.Instant, visits int) {
 		if !started {
 			after = ""
 		}
-		for c := range below(t.byID, uuid+"\x00", after) {
+		for c := range t.byID(uuid+"\x00", after) {
 			if visits <= 0 {
 				return
 			}
@@ -164,7 +164,7 @@ func (t *Table) sweepMounts(now token.Instant, visits int) {
 
 // forgetEmptyMount deletes the lists of a swept mount after its last certificate.
 func (t *Table) forgetEmptyMount(uuid string) {
-	if _, swept := ordered.Get(t.sweptMounts, uuid); swept && !hasPrefix(t.byID, uuid+"\x00") {
+	if _, swept := ordered.Get(t.sweptMounts, uuid); swept && !t.hasRecords(uuid) {
 		t.lists, _ = ordered.Cut(t.lists, uuid+"\x00")
 		t.sweptMounts = ordered.Delete(t.sweptMounts, uuid)
 	}

@@ -3,6 +3,7 @@ package certificate
 import (
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/paged"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
@@ -49,7 +50,7 @@ func (t *Table) addToShare(c *Record, bytes int) {
 // Footprint returns the estimated memory of the table.
 func (t *Table) Footprint() int {
 	const shareBytes, holderBytes, listBytes = 72, 3 * footprint.TreeEntry, 3 * footprint.TreeEntry
-	return ordered.Weight(t.byID) + len(t.shares)*shareBytes +
+	return t.bytes + len(t.shares)*shareBytes +
 		ordered.Len(t.holders)*holderBytes + ordered.Len(t.lists)*listBytes
 }
 
@@ -62,8 +63,7 @@ func (t *Table) Add(r Row) {
 
 func (t *Table) insert(r *Row) *Record {
 	c := pack(r)
-	t.byID = ordered.Put(t.byID, string(c.ID()), c, c.footprint())
-	t.byExpiry = ordered.Put(t.byExpiry, c.ExpiryKey(), c, 0)
+	t.put(c)
 	t.addToShare(c, c.footprint())
 	return c
 }
@@ -76,11 +76,11 @@ func (t *Table) Remove(id ID, now token.Instant) {
 	}
 	if t.Listed(c) != 0 {
 		l := t.List(c.Mount(), c.Issuer())
-		l.entries = ordered.Delete(l.entries, c.Serial())
+		l.entries.Delete(c.Serial())
 		t.changeList(IssuerID(c.Mount(), c.Issuer()), l, now)
 	}
 	t.untie(c)
-	t.byID, t.byExpiry = ordered.Delete(t.byID, string(id)), ordered.Delete(t.byExpiry, c.ExpiryKey())
+	t.delete(c)
 	t.addToShare(c, -c.footprint())
 	t.forgetEmptyMount(c.Mount())
 }
@@ -100,7 +100,7 @@ func (t *Table) Revoke(c *Record, at, now token.Instant) {
 
 func (t *Table) listWith(c *Record, revokedAt token.Instant) List {
 	l := t.List(c.Mount(), c.Issuer())
-	l.entries = ordered.Put(l.entries, c.Serial(), Entry{revokedAt, c.NotAfter()}, 0)
+	l.entries.Put(paged.Row{Key: c.Serial(), Header: Entry{revokedAt, c.NotAfter()}.pack()})
 	return l
 }
 
@@ -121,7 +121,7 @@ func (t *Table) Pending() bool {
 func (t *Table) Reclaim(now token.Instant, limit int) {
 	for _, number := range ordered.All(t.ended) {
 		ended := t.Holder(number).Ended
-		for c := range below(t.ties, numberKey(number), "") {
+		for c := range t.byTie(numberKey(number), "") {
 			if limit--; limit < 0 {
 				return
 			}

@@ -5,15 +5,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/internal/paged"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // View is the part of a Table that readers need. A copy is immutable.
 type View struct {
-	byID, byExpiry ordered.Tree[*Record]
-	ties           ordered.Tree[*Record] // the tied certificates that are not listed, by Record.tieKey
-	lists          ordered.Tree[List]    // by IssuerID
+	store
+	lists ordered.Tree[List] // by IssuerID
 
 	holders    ordered.Tree[Holder] // by number
 	numbers    ordered.Tree[uint64] // by the hashes of the tokens that are not removed
@@ -33,39 +33,50 @@ type View struct {
 type List struct {
 	// Version is the time of the last change, unless that would not have increased it.
 	Version token.Instant
-	entries ordered.Tree[Entry] // by serial
+	entries paged.Map // by serial
 }
 
 // Entry is a revoked certificate.
 type Entry struct{ RevokedAt, NotAfter token.Instant }
 
+func (e Entry) pack() string { return numberKey(uint64(e.RevokedAt)) + numberKey(uint64(e.NotAfter)) }
+
+func unpackEntry(s string) Entry {
+	return Entry{token.Instant(numberAt(s)), token.Instant(numberAt(s[numberBytes:]))}
+}
+
 // Len returns the number of entries.
-func (l List) Len() int { return ordered.Len(l.entries) }
+func (l List) Len() int { return l.entries.Len() }
 
 // All yields the entries in the order of their serials.
-func (l List) All(yield func(serial string, e Entry) bool) { ordered.From(l.entries, "", yield) }
+func (l List) All(yield func(serial string, e Entry) bool) { l.from("", yield) }
+
+func (l List) from(serial string, yield func(string, Entry) bool) {
+	l.entries.From(serial, func(r paged.Row) bool { return yield(r.Key, unpackEntry(r.Header)) })
+}
 
 // Len returns the number of certificates and issuers, including those that await Reclaim.
-func (v *View) Len() int { return ordered.Len(v.byID) }
+func (v *View) Len() int { return v.records.Len() }
 
 // Ties returns the number of tied certificates that are in no revocation list.
-func (v *View) Ties() int { return ordered.Len(v.ties) }
+func (v *View) Ties() int { return v.ties.Len() }
 
 // Tied yields the certificates that Ties counts.
-func (v *View) Tied(yield func(*Record) bool) { below(v.ties, "", "")(yield) }
+func (v *View) Tied(yield func(*Record) bool) { v.byTie("", "")(yield) }
 
 // ListedLen returns the number of entries in all revocation lists.
 func (v *View) ListedLen() int { return ordered.Weight(v.lists) }
 
 // Find returns a certificate, even if it has expired, or nil.
-func (v *View) Find(id ID) *Record { return ordered.At(v.byID, string(id)) }
+func (v *View) Find(id ID) *Record { return v.find(id) }
 
 // Mounts yields the UUIDs of the mounts with certificates or issuers, also those of removed mounts.
 func (v *View) Mounts(yield func(uuid string) bool) {
 	for from, more := "", true; more; {
 		more = false
-		ordered.From(v.byID, from, func(_ string, c *Record) bool {
-			from, more = c.Mount()+"\x01", yield(c.Mount())
+		v.ids.From(from, func(r paged.Row) bool {
+			mount, _, _ := strings.Cut(r.Key, "\x00")
+			from, more = mount+"\x01", yield(mount)
 			return false
 		})
 	}
@@ -81,16 +92,19 @@ func (v *View) Listed(c *Record) token.Instant {
 	if c.IsIssuer() {
 		return 0
 	}
-	return ordered.At(v.List(c.Mount(), c.Issuer()).entries, c.Serial()).RevokedAt
+	if r, ok := v.List(c.Mount(), c.Issuer()).entries.Get(c.Serial()); ok {
+		return unpackEntry(r.Header).RevokedAt
+	}
+	return 0
 }
 
 // Roots yields the certificates that a mount has both as a self-signed issuer and under their serial,
 // in the second form.
 func (v *View) Roots(mount string) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
-		for issuer := range below(v.byID, mount+ofIssuer, "") {
+		for issuer := range v.byID(mount+ofIssuer, "") {
 			c := v.Find(SerialID(mount, issuer.Serial()))
-			if c != nil && c.Issuer() == issuer.Issuer() && c.data[c.end:] == issuer.data[issuer.end:] && !yield(c) {
+			if c != nil && c.Issuer() == issuer.Issuer() && c.bytes() == issuer.bytes() && !yield(c) {
 				return
 			}
 		}
@@ -99,14 +113,16 @@ func (v *View) Roots(mount string) iter.Seq[*Record] {
 
 // Serials returns at most limit serials of a mount's unexpired certificates, starting behind after.
 func (v *View) Serials(mount, after string, limit int, now token.Instant) (serials []string) {
-	for c := range below(v.byID, string(SerialID(mount, "")), after) {
+	prefix := string(SerialID(mount, ""))
+	rowsBelow(v.ids, prefix, after, func(r paged.Row) bool {
 		if len(serials) == limit {
-			break
+			return false
 		}
-		if !c.Expired(now) {
-			serials = append(serials, c.Serial())
+		if token.Instant(numberAt(r.Header)).Add(lastSecond) > now {
+			serials = append(serials, r.Key[len(prefix):])
 		}
-	}
+		return true
+	})
 	return serials
 }
 
@@ -114,7 +130,7 @@ func (v *View) Serials(mount, after string, limit int, now token.Instant) (seria
 func (v *View) ListedSerials(mount, after string, limit int, now token.Instant) (serials []string) {
 	for l := range v.Lists(mount) {
 		n := 0
-		ordered.From(l.entries, after+"\x00", func(serial string, e Entry) bool {
+		l.from(after+"\x00", func(serial string, e Entry) bool {
 			if e.NotAfter.Add(lastSecond) > now {
 				serials, n = append(serials, serial), n+1
 			}
@@ -129,15 +145,17 @@ func (v *View) ListedSerials(mount, after string, limit int, now token.Instant) 
 func (v *View) Lists(mount string) iter.Seq[List] { return below(v.lists, mount+ofIssuer, "") }
 
 // OfMount yields the certificates and issuers of a mount, sorted by ID.
-func (v *View) OfMount(mount string) iter.Seq[*Record] { return below(v.byID, mount+"\x00", "") }
+func (v *View) OfMount(mount string) iter.Seq[*Record] { return v.byID(mount+"\x00", "") }
 
 // HasMount reports whether a mount has certificates, issuers or lists.
 func (v *View) HasMount(mount string) bool {
-	return hasPrefix(v.byID, mount+"\x00") || hasPrefix(v.lists, mount+"\x00")
+	return v.hasRecords(mount) || hasPrefix(v.lists, mount+"\x00")
 }
 
 // ByExpiry yields the certificates and issuers in the order of Record.ExpiryKey.
-func (v *View) ByExpiry(yield func(*Record) bool) { below(v.byExpiry, "", "")(yield) }
+func (v *View) ByExpiry(yield func(*Record) bool) {
+	v.records.From("", func(r paged.Row) bool { return yield(recordOf(r)) })
+}
 
 // NextExpiry returns the earliest NotAfter, 0 if there is no certificate.
 func (v *View) NextExpiry() token.Instant {

@@ -165,13 +165,13 @@ func (s *search) findLeases() {
 }
 
 func (s *search) findCertificates(f *core.Frozen) {
-	view, roots, issuers := &s.certificates, map[*certificate.Record]bool{}, map[string]bool{}
+	view, roots, issuers := &s.certificates, map[certificate.ID]bool{}, map[string]bool{}
 	for mt := range f.Mounts {
 		for root := range view.Roots(mt.UUID) {
-			roots[root] = true
+			roots[root.ID()] = true
 		}
 	}
-	for c := range view.Records {
+	for c := range view.ByExpiry {
 		if c.IsIssuer() {
 			issuers[c.Serial()] = true
 		}
@@ -182,7 +182,7 @@ func (s *search) findCertificates(f *core.Frozen) {
 	for c := range view.Records {
 		switch {
 		case c.IsIssuer() || c.Expired(s.Now) || status.RevokedAt(c) != 0:
-		case roots[c]:
+		case roots[c.ID()]:
 			if s.Source.Covers(c.Trail()) {
 				s.Roots++
 			}

@@ -248,7 +248,7 @@ func (cs *Certificates) Check(m *core.Machine) error {
 		}
 	}
 	mounts := m.Mounts.UUIDs()
-	for c := range cs.Table.Records {
+	for c := range cs.Table.ByExpiry {
 		if mounts[c.Mount()] == cs.Table.IsRemoved(c.Mount()) {
 			return fmt.Errorf("certificate %q: its mount must be either enabled or removed", c.ID())
 		}

@@ -191,9 +191,12 @@ func (p *mountReturn) dropMissedSecrets() {
 // ending of the incident must find and revoke them.
 func (p *mountReturn) listEndedCertificates() {
 	view := leases.CertificatesOf(p.u.Past).Table.View
-	roots := slices.Collect(view.Roots(p.Mount.UUID))
+	roots := map[string]bool{}
+	for root := range view.Roots(p.Mount.UUID) {
+		roots[root.Serial()] = true
+	}
 	for _, row := range p.Certificates {
-		if r := view.Find(row.ID()); r != nil && !r.IsIssuer() && !slices.Contains(roots, r) {
+		if r := view.Find(row.ID()); r != nil && !r.IsIssuer() && !roots[r.Serial()] {
 			if v := judgeOrigin(p.u, r.Trail()); v != returns {
 				p.lost = append(p.lost, v.on("certificate", leases.SerialText(r.Serial())))
 			}

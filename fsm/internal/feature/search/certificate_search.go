@@ -81,12 +81,12 @@ func (s *Search) SelectCertificates(
 	q CertificateQuery, status *leases.CertificateStatus,
 ) iter.Seq2[*certificate.Record, string] {
 	q.Name = strings.ToLower(q.Name)
-	paths, roots := map[string]string{}, map[*certificate.Record]bool{}
+	paths, roots := map[string]string{}, map[certificate.ID]bool{}
 	for path, mt := range ordered.All(s.mounts) {
 		if q.Mount == "" || q.Mount == path {
 			paths[mt.UUID] = path
 			for root := range s.certificates.Roots(mt.UUID) {
-				roots[root] = true
+				roots[root.ID()] = true
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (s *Search) SelectCertificates(
 				return
 			}
 			path := paths[c.Mount()]
-			if path != "" && !c.Expired(s.Env.Now) && q.matches(c) && !roots[c] &&
+			if path != "" && !c.Expired(s.Env.Now) && q.matches(c) && !roots[c.ID()] &&
 				(q.Revoked == nil || *q.Revoked == (status.RevokedAt(c) != 0)) && !yield(c, path) {
 				return
 			}
