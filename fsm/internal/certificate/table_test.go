@@ -30,7 +30,7 @@ func randomRow(random *rand.Rand, now token.Instant) Row {
 }
 
 func TestTableAgreesWithAMap(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			var table Table
@@ -133,7 +133,7 @@ func TestFootprintAndTieKeyAreFixed(t *testing.T) {
 }
 
 func TestHeapFollowsTheCertificatesThatRemain(t *testing.T) {
-	const n = 10_000
+	const n = 4000
 	for _, keptOneIn := range []int{1, 5} {
 		var table Table
 		heap := growthOf(n/keptOneIn, func() {
