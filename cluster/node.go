@@ -36,6 +36,7 @@ type Node struct {
 	identity *identityStore
 	peers    *peerNetwork
 	reporter *infoReporter
+	details  detailSource
 	health   *health.Monitor
 	pauses   health.PauseDetector
 

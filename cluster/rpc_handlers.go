@@ -21,6 +21,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallDemote:     n.raft.RequireMember(n.members.ServeDemote),
 		rpc.CallStepDown:   n.raft.RequireMember(n.transfer.serveStepDown),
 		rpc.CallInfo:       n.reporter.serveInfo,
+		rpc.CallDetails:    n.serveDetails,
 		rpc.CallRotate:     n.raft.RequireMember(n.ca.serveRotate),
 		rpc.CallTrust:      n.raft.RequireMember(n.ca.serveTrust),
 		rpc.CallAuthority:  n.ca.serveAuthority,

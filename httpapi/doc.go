@@ -25,6 +25,7 @@
 //	sealedapi     the answers of a node that waits for its key service
 //	combinedapi   many requests in one exchange; it lies below internal
 //	switchapi     the table of switches; it lies below internal
+//	diagnoseapi   the checks of `grove operator diagnose`; it lies below internal
 //	undoapi       the undo of one request; it lies below internal
 //	journalapi    the list of destructive requests; it lies below internal
 //	recoveryapi   policies, roles and mounts from the archive; it lies below internal

@@ -340,6 +340,7 @@ var accesses = []access{
 	{"GET sys/grove/delegation/affected", ``, 403, 403, 403},
 	{"GET sys/grove/memory", ``, 403, 403, 403},
 	{"POST sys/grove/memory", `{"budget":"auto"}`, 403, 403, 403},
+	{"GET sys/grove/diagnose", ``, 403, 403, 403},
 	{"GET sys/grove/stats", ``, 403, 403, 403},
 	{"GET sys/grove/check", ``, 403, 403, 403},
 	{"POST sys/grove/check", ``, 403, 403, 403},

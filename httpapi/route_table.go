@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/identityapi"
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/diagnoseapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/journalapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
@@ -41,6 +42,7 @@ func routeTable(
 	routes = append(routes, migration.Routes()...)
 	routes = append(routes, tokenapi.DelegationRoutes()...)
 	routes = append(routes, switchapi.Routes(switchTable())...)
+	routes = append(routes, diagnoseapi.Routes(cluster.Cluster)...)
 	routes = append(routes, kvapi.Routes()...)
 	routes = append(routes, quotaapi.Routes()...)
 	routes = append(routes, tokenapi.BudgetRoutes()...)

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/diagnoseapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/kvapi"
@@ -84,8 +85,10 @@ func New(cfg Config) (http.Handler, error) {
 	node.RateLimits = ro.rates
 	migration := migrationapi.New()
 	node.Adopter = migration
+	var diagnosis diagnoseapi.Metrics
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) {
 		cluster.CollectMetrics(node, yield)
+		diagnosis.Collect(node, cfg.Cluster, yield)
 		migration.CollectMetrics(node, yield)
 		ro.rates.CollectMetrics(yield)
 		collectGateMetrics(node, yield)

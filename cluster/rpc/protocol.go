@@ -37,6 +37,7 @@ const (
 
 	CallGatherUses byte = 26
 	CallRateCounts byte = 27
+	CallDetails    byte = 28
 
 	CallLeaderDied byte = 50
 	CallSurvey     byte = 51

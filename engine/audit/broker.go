@@ -157,6 +157,17 @@ func (b *Broker) Works() bool {
 		slices.ContainsFunc(s.devices, func(d *device) bool { return d.writer.works() })
 }
 
+// Failing returns the paths of the devices that do not work now. It does not wait.
+func (b *Broker) Failing() (paths []string) {
+	s := b.current.Load()
+	for _, enabled := range s.table.Devices {
+		if !slices.ContainsFunc(s.devices, func(d *device) bool { return d.Path == enabled.Path && d.writer.works() }) {
+			paths = append(paths, enabled.Path)
+		}
+	}
+	return paths
+}
+
 // CheckDisable returns an error if the device at path works, and would leave only devices that fail.
 func (b *Broker) CheckDisable(path string) error {
 	var working, failing []string

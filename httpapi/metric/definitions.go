@@ -64,6 +64,7 @@ const (
 	StateAge
 	Healthy
 	UnhealthyCause
+	DiagnoseSeverity
 	DiskSync
 	ClockSkew
 	AuditFailures
@@ -371,6 +372,11 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_unhealthy_cause", Type: Gauge, Labels: []string{"cause"},
 		Help:    "It is 1 for the cause that keeps this node from serving.",
 		Details: "A healthy node does not have it. The label is the `unhealthy_cause` of `sys/health`.",
+	},
+	DiagnoseSeverity: {
+		Name: "grove_diagnose_severity", Type: Gauge, Labels: []string{"check"},
+		Help:    "Result of a check of the whole cluster: 0 passed, 1 warning, 2 incomplete, 3 critical.",
+		Details: "It is up to a minute old. `grove operator diagnose` prints the [findings](../monitoring.md#findings).",
 	},
 	DiskSync: {
 		Name: "grove_disk_sync_seconds", Type: Gauge,

@@ -43,12 +43,13 @@ tests:
       - {series: 'grove_revocations{job="g",instance="a",state="parked"}', values: 2x1500}
       - {series: 'grove_backup_schedule_failures{job="g",instance="a",schedule="s"}', values: 3x1500}
       - {series: 'grove_archive_drill_failures{job="g",instance="a"}', values: 1x1500}
+      - {series: 'grove_diagnose_severity{job="g",instance="a",check="seal"}', values: 3x1500}
       - {series: 'grove_cluster_version{job="g",instance="a"}', values: 4x1500}
       - {series: 'grove_max_cluster_version{job="g",instance="a"}', values: 5x1500}
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 1450m
-        exp_samples: [{labels: "{}", value: 20}]
+        exp_samples: [{labels: "{}", value: 21}]
   - name: all targets disappear
     interval: 1m
     input_series:

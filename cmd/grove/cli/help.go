@@ -175,6 +175,7 @@ var examples = map[string]string{
 	"lease renew":  "grove lease renew database/creds/app/NQsGPYMXUxOH4h1yE8Tqn2TZ",
 	"lease revoke": "grove lease revoke -prefix database/creds/app",
 
+	"operator diagnose":                  "grove operator diagnose -skip=archive,drill",
 	"operator check":                     "grove operator check",
 	"operator generate-root":             "grove operator generate-root -data-dir=/var/lib/grove",
 	"operator switch affected":           "grove operator switch affected creators",

@@ -221,6 +221,7 @@ func newOperatorGroup(env *process.Env) *cobra.Command {
 		newOperatorStandby(env),
 		newOperatorRotateSealKey(env),
 		newOperatorCheck(env),
+		newOperatorDiagnose(env),
 		newOperatorMemory(env),
 		newOperatorSwitch(env),
 		newOperatorDelegation(env),

@@ -95,6 +95,9 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 		return err
 	}
 	warnings = append(warnings, c.review(time.Now())...)
+	if c.sealType() == "" {
+		warnings = append(warnings, c.describeDisk())
+	}
 	limitMemory(log)
 	nc.fitMemory(tuning.Memory())
 	nc.cluster.Now = clock(env, log)

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -126,6 +127,13 @@ func authoritiesProblem(authorities []*x509.Certificate, now time.Time) (first s
 // certificateEnds returns the ends of the certificates that the node presents now, by their use.
 func (in *instance) certificateEnds() map[string]time.Time {
 	ends := in.node.CertificateEnds()
+	maps.Copy(ends, in.listenerCertificateEnds())
+	return ends
+}
+
+// listenerCertificateEnds returns the earliest end in each file of certificates.
+func (in *instance) listenerCertificateEnds() map[string]time.Time {
+	ends := map[string]time.Time{}
 	listeners := in.tlsListeners
 	if in.gate != nil {
 		listeners = slices.Concat(listeners, in.gate.front.tlsListeners)

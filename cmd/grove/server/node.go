@@ -114,6 +114,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	in.node.SetEventSink(in.events)
 	in.auditBroker.SetNode(in.node.ID())
 	in.node.SetAuditProbe(in.auditBroker)
+	in.reportDetails(c)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
 	c.api.Voters, c.api.History, c.api.Health = in.node, in.node, in.node
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node,

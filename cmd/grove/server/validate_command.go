@@ -25,32 +25,14 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			"For storage in Consul, a database or a bucket, it prints the configuration that replaces the file.",
 		Example: "  grove validate /etc/grove",
 		RunE: func(_ *cobra.Command, args []string) error {
-			c, warnings, err := loadConfig(args, env)
+			c, _, warnings, err := validateConfig(args, env)
 			if unsupported, ok := errors.AsType[*unsupportedStorageError](err); ok {
 				return printReplacement(env, unsupported)
 			}
 			if err != nil {
 				return err
 			}
-			if err := cmp.Or(c.Seal.validate(), c.Seal.checkStored(c.Storage.Path)); err != nil {
-				return err
-			}
-			nc, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{
-				Output: env.Stderr, Level: hclog.Warn, DisableTime: true,
-			}))
-			if err != nil {
-				return err
-			}
-			if _, err := c.initializePlan(); err != nil {
-				return err
-			}
-			if err := nc.cluster.Validate(); err != nil {
-				return fmt.Errorf("configuration: %w", err)
-			}
-			if _, err := newLogger(env.Stderr, c.LogLevel, c.LogFormat); err != nil {
-				return err
-			}
-			for _, w := range append(warnings, c.review(time.Now())...) {
+			for _, w := range warnings {
 				if _, err := fmt.Fprintln(env.Stderr, "Warning:", w); err != nil {
 					return err
 				}
@@ -62,6 +44,33 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			return err
 		},
 	}
+}
+
+// validateConfig reads a configuration as a starting server does, and returns it with its warnings.
+func validateConfig(paths []string, env *process.Env) (*config, *nodeConfig, []string, error) {
+	c, warnings, err := loadConfig(paths, env)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if err := cmp.Or(c.Seal.validate(), c.Seal.checkStored(c.Storage.Path)); err != nil {
+		return nil, nil, nil, err
+	}
+	nc, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{
+		Output: env.Stderr, Level: hclog.Warn, DisableTime: true,
+	}))
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if _, err := c.initializePlan(); err != nil {
+		return nil, nil, nil, err
+	}
+	if err := nc.cluster.Validate(); err != nil {
+		return nil, nil, nil, fmt.Errorf("configuration: %w", err)
+	}
+	if _, err := newLogger(env.Stderr, c.LogLevel, c.LogFormat); err != nil {
+		return nil, nil, nil, err
+	}
+	return c, nc, append(warnings, c.review(time.Now())...), nil
 }
 
 // printReplacement prints the configuration that replaces a file, and returns the command's error.

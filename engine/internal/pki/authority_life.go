@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"crypto/x509"
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
@@ -22,6 +23,20 @@ func (e *Engine) ResolveIssuers(rq *engine.Request, ref string) (signers []strin
 		}
 	}
 	return signers, nil
+}
+
+// ActiveIssuers visits the issuers that the mount is set to issue with, including expired ones.
+func (e *Engine) ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error {
+	a, err := loadAuthority(tx)
+	if err != nil {
+		return err
+	}
+	for _, i := range a.Issuers {
+		if i.key != nil && i.RevokedAt == 0 && slices.Contains(i.Usage, usageIssuing) {
+			visit(string(i.ID), i.cert)
+		}
+	}
+	return nil
 }
 
 func (a *authority) workingIssuers() (working certlife.Issuers) {

@@ -110,6 +110,15 @@ routes:
       Points: (list of object) It is always empty.
     example: {format: prometheus}
 
+  - route: GET sys/grove/diagnose
+    summary: Checks all nodes and the settings of the cluster, and returns what needs an operator.
+    description: The status is 200 even with findings, so look at `severity`. The node also answers
+      without a quorum, and waits up to three seconds for the other members.
+    data:
+      severity: (string) The worst result of a check, from `ok` over `warning` and `unknown` to `critical`.
+      findings: (list of diagnosis_finding) The findings, with the critical ones first.
+      checks: (list of diagnosis_check) The result of each check.
+
   - route: GET sys/grove/stats
     summary: Returns the figures that `grove top` shows. They are cheap enough to read every second.
     parameters:
@@ -153,6 +162,24 @@ routes:
     errors:
       503: A CPU profile or a trace is already running on this node.
 objects:
+  - name: diagnosis_finding
+    summary: One thing that needs an operator.
+    fields:
+      check: (string) The name of the check.
+      severity: (string) It is `warning` or `critical`.
+      nodes: (list of string; optional) The nodes that it concerns, unless that is the whole cluster.
+      problem: (string) The state that the check has found.
+      consequence: (string) The harm that it can do.
+      advice: (string) The remedy.
+      commands: (list of string) The commands of the remedy. Replace their words in capitals.
+
+  - name: diagnosis_check
+    summary: The result of one check.
+    fields:
+      name: (string) The name of the check.
+      severity: (string) It is `ok`, `warning`, `unknown` or `critical`.
+      incomplete: (string; optional) The reason why the check could not run, or not for all nodes.
+
   - name: activity
     summary: The activity that one node has sampled since its start. Each list has one element for
       each step, oldest first, which is null if the node has no sample of that step.

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
 // tokensPerPage is small, because each row takes calls for its usage.
@@ -26,6 +27,7 @@ type home struct {
 	Secrets       []readableSecret
 	Credentials   []credential
 	CanCreate     bool
+	Diagnosis     *diagnosis.Report // nil if the user may not read it, or browses tokens
 }
 
 // tokenTable is one page of the user's tokens.
@@ -42,7 +44,10 @@ func showHome(c *page.Context) (err error) {
 		return err
 	}
 	h.Self.ID = "" // must never reach a page
-	can := c.CanEach(page.Need(ownTokensPath, "read"), needCreate)
+	can := c.CanEach(page.Need(ownTokensPath, "read"), needCreate, needDiagnosis)
+	if can[2] && h.Search == "" && h.Below == "" && c.Query("after") == "" {
+		h.Diagnosis = readDiagnosis(c)
+	}
 	if can[0] && h.Self.Accessor != "" {
 		if h.Tokens, err = readTokenTable(c, h.Search, h.Below); err != nil {
 			return err

@@ -36,7 +36,7 @@ func showCleanup(c *page.Context) error {
 		url.Values{"limit": {"50"}, "state": {q.State}, "after": {c.Query("after")}}, q); err != nil {
 		return err
 	}
-	needs := []page.Permission{needList("")}
+	needs := []page.Permission{needList(tokenFolder)}
 	for _, row := range q.Cleanups {
 		path := cleanupPath(row.ID).String()
 		needs = append(needs, page.Need(path+"/retry", "update", "sudo"), page.Need(path+"/force", "update", "sudo"))

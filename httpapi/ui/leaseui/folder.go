@@ -2,6 +2,7 @@ package leaseui
 
 import (
 	"cmp"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -38,6 +39,9 @@ func showFolder(c *page.Context) error {
 		f.Prefix, path = prefix+"/", path.JoinNested(prefix)
 	}
 	names, err := c.List(path.Sudo())
+	if f.Prefix == "" && page.Status(err) == http.StatusForbidden && c.Can(needList(tokenFolder)) {
+		names, err = topFolders(c)
+	}
 	if err != nil {
 		return err
 	}
@@ -61,6 +65,23 @@ func showFolder(c *page.Context) error {
 		Template: "folder", Title: cmp.Or(f.Prefix, "Leases"), Data: f, Crumbs: crumbsAbove(c, f.Prefix),
 		Assets: assets, Found: len(f.Entries) > 0,
 	})
+}
+
+// tokenFolder has the leases of tokens.
+const tokenFolder = "auth/"
+
+// topFolders stands in for the list of the top folder. A rule for "*" grants all lists but that one, because
+// the policy default has an exact rule for its path.
+func topFolders(c *page.Context) ([]string, error) {
+	var counted struct{ Counts map[string]int }
+	err := c.Read(page.Path(countPath), nil, &counted)
+	names := []string{tokenFolder}
+	for mount := range counted.Counts {
+		if !strings.HasPrefix(mount, tokenFolder) {
+			names = append(names, mount)
+		}
+	}
+	return names, page.Ignore(err, http.StatusForbidden)
 }
 
 // selectPage keeps the names that contain the search, folders first, starting at the name from.

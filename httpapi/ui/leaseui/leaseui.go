@@ -6,6 +6,7 @@
 package leaseui
 
 import (
+	"cmp"
 	"embed"
 	"html/template"
 	"strings"
@@ -43,7 +44,10 @@ var (
 func Family() page.Family {
 	return page.Family{
 		Name: "leases", Files: files, Funcs: template.FuncMap{"folderURL": folderURL},
-		Links: []page.Link{{Group: page.SecretsGroup, Label: "Leases", URL: listURL, Icon: "lease", Needs: needList("")}},
+		Links: []page.Link{{
+			Group: page.SecretsGroup, Label: "Leases", URL: listURL, Icon: "lease",
+			Needs: needList(""), Or: []page.Permission{needList(tokenFolder)},
+		}},
 		Routes: []page.Route{
 			{Path: listURL, Get: showFolder, Post: page.QueryForm(showFolder)},
 			{Path: leaseURL, Get: showLease, Post: renewLease},
@@ -79,7 +83,8 @@ func crumbsAbove(c *page.Context, path string) (crumbs []page.Crumb) {
 		if path == "" {
 			label = "Leases"
 		}
-		all, needs = append(all, page.Crumb{Label: label, URL: folderURL(path)}), append(needs, needList(path))
+		all = append(all, page.Crumb{Label: label, URL: folderURL(path)})
+		needs = append(needs, needList(cmp.Or(path, tokenFolder)))
 	}
 	for i, allowed := range c.CanEach(needs...) {
 		if allowed {

@@ -154,6 +154,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has given up revoking {{ $value }} leases."
           description: Their database users still exist. Mend the cause and retry the revocations.
+      - alert: GroveNeedsAttention
+        # The delay lets a rolling restart pass. The urgent causes have rules of their own.
+        expr: max by (job, check) (grove_diagnose_severity) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} does not pass the check {{ $labels.check }}."
+          description: The command grove operator diagnose shows the finding and its remedy.
       - alert: GroveUpgradeUnfinished
         expr: max by (job) (grove_max_cluster_version) > max by (job) (grove_cluster_version > 0)
         for: 1d

@@ -1,0 +1,8 @@
+//go:build !(linux || darwin || freebsd)
+
+package disk
+
+import "errors"
+
+// FreeSpace is not available on this system.
+func FreeSpace(string) (int64, error) { return 0, errors.ErrUnsupported }

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/detach"
+	"github.com/tokengrove/grove/internal/diagnosis"
+)
+
+const freeSpaceTimeout = time.Second
+
+// detailSource gathers the details of this node for a diagnosis.
+type detailSource struct {
+	server atomic.Pointer[func() diagnosis.Details] // nil while the server starts
+	calls  detach.Detacher
+}
+
+// SetServerDetails sets the source of the facts about this node's listeners and audit devices.
+func (n *Node) SetServerDetails(source func() diagnosis.Details) { n.details.server.Store(&source) }
+
+// MemberFacts asks all members at once, until ctx ends. It needs no quorum.
+func (n *Node) MemberFacts(ctx context.Context) []diagnosis.Node {
+	servers := n.Status().Servers
+	facts := make([]diagnosis.Node, len(servers))
+	var calls sync.WaitGroup
+	for i, s := range servers {
+		calls.Go(func() { facts[i] = n.fetchFacts(ctx, s) })
+	}
+	calls.Wait()
+	return facts
+}
+
+func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) diagnosis.Node {
+	in, err := n.peers.info.Fetch(ctx, s.ID, s.Address)
+	if err != nil || in.Member.ID != s.ID {
+		return diagnosis.Node{ID: s.ID, Voter: s.Voter, Silent: true}
+	}
+	facts := diagnosis.Node{
+		ID: s.ID, Voter: s.Voter, Release: in.Member.Version, ClockSkew: s.Skew,
+		Cause: string(in.Problem.Cause), Reason: in.Problem.Reason,
+	}
+	member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)}
+	var details diagnosis.Details
+	if out, err := n.callMember(ctx, member, rpc.CallDetails, nil); err == nil && json.Unmarshal(out, &details) == nil {
+		facts.Details = &details
+	}
+	return facts
+}
+
+func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
+	server := n.details.server.Load()
+	if from := rpc.CallerOf(ctx); server == nil || from != "" && !n.raft.HasServer(from) {
+		return nil, rpc.RefusedError("this node is starting, or the caller is not a member of the cluster")
+	}
+	d, seal, archive := (*server)(), n.sealMigration.current(), n.LocalArchiveStatus()
+	d.Time, d.Seal, d.SealPending, d.SealFailure = n.Now(), seal.Stored, seal.Pending, seal.Failure
+	if archive.Node != "" {
+		d.RunsArchive, d.ArchiveLag, d.ArchiveError = true, archive.Lag, archive.Error
+	}
+	n.View(func(m *fsm.Machine) { d.StateBytes = m.MemoryUsed() })
+	var err error
+	d.DiskFree, err = detach.Call(ctx, n.details.calls.At("the data directory"), freeSpaceTimeout,
+		func(context.Context) (int64, error) { return disk.FreeSpace(n.cfg.DataDir) })
+	if err != nil {
+		d.DiskError = err.Error()
+	}
+	return json.Marshal(d)
+}

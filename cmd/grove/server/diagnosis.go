@@ -1,0 +1,69 @@
+package server
+
+import (
+	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/diagnosis"
+)
+
+// plainListeners returns the addresses of the listeners that serve clients without TLS.
+func (c *nodeConfig) plainListeners() (addresses []string) {
+	for _, l := range c.listeners {
+		if l.tls == nil && !bool(l.metricsOnly) {
+			addresses = append(addresses, l.address)
+		}
+	}
+	return addresses
+}
+
+// reportDetails lets the node describe its listeners and audit devices in a diagnosis.
+func (in *instance) reportDetails(c *nodeConfig) {
+	plain := c.plainListeners()
+	in.node.SetServerDetails(func() diagnosis.Details {
+		return diagnosis.Details{
+			PlainListeners: plain, CertificateEnds: in.listenerCertificateEnds(), FailingAudit: in.auditBroker.Failing(),
+		}
+	})
+}
+
+// DiagnoseConfig runs the checks that need only the configuration of a node. It starts, writes and sends nothing.
+func DiagnoseConfig(paths []string, env *process.Env) *diagnosis.Report {
+	command := "grove validate"
+	for _, path := range paths {
+		command += " " + diagnosis.ShellWord(path)
+	}
+	finding := func(severity diagnosis.Severity, problem, consequence string) diagnosis.Finding {
+		return diagnosis.Finding{
+			Severity: severity, Problem: problem, Consequence: consequence,
+			Advice: "Correct the configuration, and check it again.", Commands: []string{command},
+		}
+	}
+	report := diagnosis.NewReport()
+	c, nc, warnings, err := validateConfig(paths, env)
+	if err != nil {
+		report.Add("configuration", "", finding(diagnosis.Critical, err.Error(), "The node does not start."))
+		report.Add("seal", "the configuration is invalid")
+		report.Add("tls", "the configuration is invalid")
+		return report
+	}
+	var found []diagnosis.Finding
+	for _, w := range warnings {
+		found = append(found, finding(diagnosis.Warning, w, "The node starts, but may not work as you expect."))
+	}
+	node := diagnosis.Node{Details: &diagnosis.Details{Seal: c.sealType(), PlainListeners: nc.plainListeners()}}
+	report.Add("configuration", "", found...)
+	report.Add("seal", "", diagnosis.CheckSeal(node)...)
+	report.Add("tls", "", diagnosis.CheckTLS(node)...)
+	return report
+}
+
+// sealType returns the type of the configured seal, or "".
+func (c *config) sealType() string {
+	switch {
+	case c.Seal.wantsUnsealKeys():
+		return fsm.ShamirSeal
+	case c.Seal.active != nil:
+		return c.Seal.active.Type()
+	}
+	return ""
+}

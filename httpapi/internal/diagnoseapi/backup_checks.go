@@ -1,0 +1,101 @@
+package diagnoseapi
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/diagnosis"
+)
+
+const (
+	maxBackupAge = 26 * time.Hour      // as in the alert rule
+	maxDrillAge  = 30 * 24 * time.Hour // without a schedule
+)
+
+// describeLast says when the last backup or drill succeeded.
+func describeLast(what string, at token.Instant) string {
+	if at == 0 {
+		return "The cluster has had no " + what + "."
+	}
+	return "The last " + what + " was on " + diagnosis.FormatTime(at.Time()) + "."
+}
+
+func checkBackups(f *facts) (found []diagnosis.Finding) {
+	if f.lastBackup == 0 || f.now.Sub(f.lastBackup) > maxBackupAge {
+		found = append(found, diagnosis.Finding{
+			Severity:    diagnosis.Critical,
+			Problem:     describeLast("backup", f.lastBackup),
+			Consequence: "If the nodes' disks are lost, no snapshot has the present tokens and secrets.",
+			Advice:      "Schedule daily snapshots into a folder that all nodes share, or into S3.",
+			Commands: []string{"grove write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 " +
+				"storage_type=local path_prefix=FOLDER"},
+		})
+	}
+	for _, s := range f.schedules {
+		if s.Failures > 0 {
+			found = append(found, diagnosis.Finding{
+				Severity:    diagnosis.Warning,
+				Problem:     "The snapshot schedule " + s.Name + " fails: " + s.Last.Error,
+				Consequence: "A restore would lose all writes since its last good snapshot.",
+				Advice:      "Repair the folder or the bucket. The leader then tries again within minutes.",
+				Commands:    []string{"grove operator raft snapshot schedules"},
+			})
+		}
+	}
+	if f.snapshotKeys.NeedsSealKey() {
+		found = append(found, diagnosis.Finding{
+			Severity:    diagnosis.Warning,
+			Problem:     "Neither a seal nor unseal keys open the snapshots.",
+			Consequence: "A new cluster cannot decrypt the secrets in a backup unless you have saved the seal key.",
+			Advice:      "Create unseal keys with a root token, store them, and save a new snapshot.",
+			Commands:    []string{"grove operator rekey"},
+		})
+	}
+	return found
+}
+
+func checkArchive(f *facts) []diagnosis.Finding {
+	if f.archive.Enabled() {
+		return nil
+	}
+	return []diagnosis.Finding{{
+		Severity:    diagnosis.Warning,
+		Problem:     "The cluster has no archive.",
+		Consequence: "There is no point-in-time recovery and no undo, and a restore loses all writes since its snapshot.",
+		Advice:      "Enable the archive in a folder that all nodes share, or at an s3:// address.",
+		Commands:    []string{"grove operator archive enable LOCATION"},
+	}}
+}
+
+func lacksArchiveStatus(f *facts) error {
+	runsArchive := func(n diagnosis.Node) bool { return n.Details != nil && n.Details.RunsArchive }
+	if f.archive.Enabled() && !slices.ContainsFunc(f.nodes, runsArchive) {
+		return errors.New("no leader reports the progress of the archive")
+	}
+	return nil
+}
+
+func checkDrill(f *facts) []diagnosis.Finding {
+	switch d := f.archive.Drills; {
+	case d.Failures > 0:
+		return []diagnosis.Finding{{
+			Severity:    diagnosis.Critical,
+			Problem:     "The last drill has failed: " + d.Last.Error,
+			Consequence: "A real restore from the archive may fail too.",
+			Advice:      "Remove that cause, and repeat the drill.",
+			Commands:    []string{"grove operator archive drill"},
+		}}
+	case d.Good.End == 0 || f.now.Sub(d.Good.End) > cmp.Or(2*d.Interval, maxDrillAge):
+		return []diagnosis.Finding{{
+			Severity:    diagnosis.Warning,
+			Problem:     describeLast("restore drill", d.Good.End),
+			Consequence: "Nothing shows that a restore works, or how long it takes.",
+			Advice:      "With the archive enabled, let the leader run a drill now and then once a day.",
+			Commands:    []string{"grove operator archive drill -every=24h"},
+		}}
+	}
+	return nil
+}

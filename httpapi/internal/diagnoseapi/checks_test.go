@@ -1,0 +1,98 @@
+package diagnoseapi
+
+import (
+	"crypto/x509"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/diagnosis"
+)
+
+// soundFacts describes a cluster that lacks only an archive.
+func soundFacts() *facts {
+	now := token.InstantOf(time.Date(2027, 1, 15, 8, 0, 0, 0, time.UTC))
+	f := &facts{now: now, lastBackup: now, auditDevices: make([]audit.Device, 2)}
+	f.archive.Drills.Good.End = now
+	for _, id := range []string{"a", "b", "c"} {
+		details := &diagnosis.Details{Time: now.Time(), Seal: "transit", DiskFree: 2 << 30}
+		f.nodes = append(f.nodes, diagnosis.Node{ID: id, Voter: true, Details: details})
+	}
+	return f
+}
+
+func severityOf(f *facts, name string) diagnosis.Severity {
+	for _, c := range judge(f).Checks {
+		if c.Name == name {
+			return c.Severity
+		}
+	}
+	return ""
+}
+
+// TestChecks has the cases that need days or broken machines. The others are in test/e2e.
+func TestChecks(t *testing.T) {
+	const day, warning, unknown, critical = 24 * time.Hour, diagnosis.Warning, diagnosis.Unknown, diagnosis.Critical
+	for name, c := range map[string]struct {
+		check  string
+		want   diagnosis.Severity
+		change func(*facts)
+	}{
+		"two releases":    {"releases", warning, func(f *facts) { f.nodes[2].Release = "0.6.0" }},
+		"earlier release": {"seal", unknown, func(f *facts) { f.nodes[2].Details = nil }},
+		"no members":      {"quorum", unknown, func(f *facts) { f.nodes = nil }},
+		"non-voter":       {"quorum", warning, func(f *facts) { f.nodes[2].Voter = false }},
+		"sick majority":   {"quorum", critical, func(f *facts) { f.nodes[1].Silent, f.nodes[2].Cause = true, "disk_failed" }},
+		"slow clock":      {"clocks", warning, func(f *facts) { f.nodes[2].ClockSkew = -3 * time.Second }},
+		"failing seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealFailure = "refused" }},
+		"pending seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealPending = "refused" }},
+		"plain listener":  {"tls", critical, func(f *facts) { f.nodes[2].Details.PlainListeners = []string{":8200"} }},
+		"small disk":      {"disk", warning, func(f *facts) { f.nodes[2].Details.StateBytes = 1 << 30 }},
+		"hanging disk":    {"disk", critical, func(f *facts) { f.nodes[2].Details.DiskError = "timeout" }},
+		"old backup":      {"backups", critical, func(f *facts) { f.now = f.now.Add(2 * day) }},
+		"old drill":       {"drill", warning, func(f *facts) { f.now = f.now.Add(31 * day) }},
+		"missed drills":   {"drill", warning, func(f *facts) { f.now, f.archive.Drills.Interval = f.now.Add(3*day), day }},
+		"parked lease":    {"revocations", critical, func(f *facts) { f.metrics.Revocations.Parked = 1 }},
+		"expired issuer":  {"issuers", critical, func(f *facts) { f.issuers = []issuer{{certificate: new(x509.Certificate)}} }},
+		"failed scan":     {"root-tokens", unknown, func(f *facts) { f.rootErr = errors.New("closed") }},
+		"old state":       {"root-tokens", unknown, func(f *facts) { f.stale = true }},
+		"standby":         {"root-tokens", "", func(f *facts) { f.archive.Role = fsm.RoleStandby }},
+	} {
+		f := soundFacts()
+		before := severityOf(f, c.check)
+		c.change(f)
+		if after := severityOf(f, c.check); before != diagnosis.OK || after != c.want {
+			t.Errorf("%s: got %q and then %q, want ok and then %q", name, before, after, c.want)
+		}
+		for _, found := range judge(f).Findings {
+			if found.Consequence == "" || found.Advice == "" || len(found.Commands) == 0 {
+				t.Errorf("%s: got %+v, want a consequence, advice and a command", name, found)
+			}
+		}
+	}
+}
+
+func TestCommandsQuoteNames(t *testing.T) {
+	f := soundFacts()
+	f.issuers = []issuer{{mount: "amy's $ca/", certificate: new(x509.Certificate)}}
+	if got, want := checkIssuers(f)[0].Commands[0], `'amy'\''s $ca/config/issuers'`; !strings.Contains(got, want) {
+		t.Errorf("got %s, want it to contain %s", got, want)
+	}
+}
+
+func TestManualListsAllChecks(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/monitoring.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range checks {
+		if !strings.Contains(string(manual), "| `"+c.name+"` |") {
+			t.Errorf("docs/monitoring.md has no row for the check %s", c.name)
+		}
+	}
+}

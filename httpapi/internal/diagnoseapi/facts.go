@@ -1,0 +1,113 @@
+package diagnoseapi
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/diagnosis"
+)
+
+const (
+	memberTimeout = 3 * time.Second
+	// maxStateAge is the age beyond which the local replica proves nothing about the cluster.
+	maxStateAge = 10 * time.Second
+	rootFilter  = `"root" in policies`
+)
+
+// facts is the input of all checks.
+type facts struct {
+	now   token.Instant
+	nodes []diagnosis.Node
+	stale bool // the fields below may be out of date
+
+	auditDevices []audit.Device
+	lastBackup   token.Instant
+	schedules    []fsm.Schedule
+	snapshotKeys fsm.SnapshotKeys
+	archive      fsm.ArchiveConfig
+	switchesOff  []fsm.Switch
+	memory       fsm.MemoryStatus
+	metrics      fsm.Metrics
+
+	rootTokens         int
+	issuers            []issuer
+	rootErr, issuerErr error
+}
+
+// issuer is a certificate authority with which a mount issues certificates.
+type issuer struct {
+	mount, id   string
+	certificate *x509.Certificate
+}
+
+// issuingEngine is a secrets engine whose authorities expire.
+type issuingEngine interface {
+	ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error
+}
+
+func gather(ctx context.Context, n *request.Node, c Cluster) *facts {
+	f := &facts{now: n.LocalInstant()}
+	if members, ok := c.(memberAsker); ok {
+		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+		defer cancel()
+		f.nodes = members.MemberFacts(ctx)
+	}
+	st := c.Status()
+	f.stale = st.StateAge > maxStateAge || st.LacksLeader(time.Now())
+	n.Store.View(f.readSettings)
+	state, err := n.Store.Freeze()
+	if err != nil {
+		f.rootErr, f.issuerErr = err, err
+		return f
+	}
+	f.rootTokens, f.rootErr = countRootTokens(state, f.now)
+	f.readIssuers(n, state)
+	return f
+}
+
+func (f *facts) readSettings(m *fsm.Machine) {
+	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = m.Audit().Devices, m.SnapshotKeys(), m.Memory(), m.Metrics()
+	f.lastBackup, f.schedules = m.Maintenance().LastBackup(), m.Maintenance().Schedules()
+	f.archive = m.Maintenance().Archive()
+	for _, s := range fsm.Switches() {
+		if !m.Enforces(s) {
+			f.switchesOff = append(f.switchesOff, s)
+		}
+	}
+}
+
+// countRootTokens is the only work that grows with the number of tokens.
+func countRootTokens(state *fsm.Frozen, now token.Instant) (int, error) {
+	roots, err := filter.Parse(rootFilter)
+	if err != nil {
+		return 0, err
+	}
+	return state.CountMatches(roots, now)
+}
+
+// readIssuers asks the engines, because the table of certificates forgets an issuer when it expires.
+func (f *facts) readIssuers(n *request.Node, state *fsm.Frozen) {
+	for mt, store := range state.Mounts {
+		t := n.Engines.Secrets[mt.Type]
+		if t == nil {
+			continue
+		}
+		if e, ok := t.Engine.(issuingEngine); ok {
+			err := e.ActiveIssuers(engine.NewTx(store), func(id string, c *x509.Certificate) {
+				f.issuers = append(f.issuers, issuer{mt.Path, id, c})
+			})
+			if err != nil {
+				n.Log.Warn("cannot read the issuers of a mount", "mount", mt.Path, "error", err)
+				f.issuerErr = fmt.Errorf("the issuers of %s cannot be read: see the node's log", mt.Path)
+			}
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package diagnoseapi
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/internal/diagnosis"
+)
+
+func checkHealth(nodes []diagnosis.Node) []diagnosis.Finding {
+	return checkEach(nodes, diagnosis.CheckHealth)
+}
+
+func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
+	var voters, healthy int
+	for _, n := range nodes {
+		if n.Voter {
+			voters++
+			if !n.Silent && n.Cause == "" {
+				healthy++
+			}
+		}
+	}
+	needed := voters/2 + 1
+	f := diagnosis.Finding{
+		Severity:    diagnosis.Warning,
+		Problem:     fmt.Sprintf("The quorum needs %d of %d voters, and has %d in good health.", needed, voters, healthy),
+		Consequence: "The failure of one node stops the cluster.",
+		Advice:      "Start or repair the other voters, and restart no healthy one meanwhile.",
+		Commands:    []string{diagnosis.StartCommand},
+	}
+	switch {
+	case healthy > needed:
+		return nil
+	case healthy < needed:
+		f.Severity, f.Consequence = diagnosis.Critical, "Without a quorum, the cluster serves no client."
+	case voters < 3:
+		f.Problem = "The cluster has fewer than three voters."
+		f.Advice = "Start further nodes with retry_join and an empty data directory."
+	}
+	return []diagnosis.Finding{f}
+}
+
+func checkReleases(nodes []diagnosis.Node) []diagnosis.Finding {
+	var releases []string
+	for _, n := range nodes {
+		if !n.Silent && !slices.Contains(releases, n.Release) {
+			releases = append(releases, n.Release)
+		}
+	}
+	if len(releases) < 2 {
+		return nil
+	}
+	return []diagnosis.Finding{{
+		Severity:    diagnosis.Warning,
+		Problem:     "The nodes run different releases: " + strings.Join(releases, ", ") + ".",
+		Consequence: "New features and protections start only when all nodes are upgraded.",
+		Advice:      "Find the older nodes, and upgrade one after the other.",
+		Commands:    []string{"grove operator members"},
+	}}
+}

@@ -1,0 +1,130 @@
+package diagnoseapi
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/diagnosis"
+)
+
+// issuerNotice is the time before its end from which an issuer is reported. A short-lived one is reported in
+// the last third of its life.
+const issuerNotice = 30 * 24 * time.Hour
+
+func checkMemory(f *facts) []diagnosis.Finding {
+	m := f.memory
+	if m.Level() == fsm.MemoryOK {
+		return nil
+	}
+	found := diagnosis.Finding{
+		Severity:    diagnosis.Warning,
+		Problem:     fmt.Sprintf("The cluster uses %d%% of its memory budget of %s.", m.Percent(), fsm.FormatBytes(m.Limit())),
+		Consequence: "A full cluster refuses new tokens and secrets.",
+		Advice:      "Give the nodes more memory, or find out what uses it and delete that.",
+		Commands:    []string{"grove read sys/grove/memory"},
+	}
+	if m.Level() == fsm.MemoryFull {
+		found.Severity = diagnosis.Critical
+	}
+	if m.Configured != 0 && m.Configured < m.Automatic {
+		found.Advice = "Raise the budget to what the memory of the nodes supports."
+		found.Commands = []string{"grove write sys/grove/memory budget=auto"}
+	}
+	return []diagnosis.Finding{found}
+}
+
+func checkAuditDevices(f *facts) []diagnosis.Finding {
+	switch len(f.auditDevices) {
+	case 0:
+		return []diagnosis.Finding{{
+			Severity:    diagnosis.Critical,
+			Problem:     "No audit device is enabled.",
+			Consequence: "After an incident, nothing shows who has read or changed what.",
+			Advice:      "Enable a device.",
+			Commands:    []string{"grove audit enable file file_path=/var/log/grove/audit.log"},
+		}}
+	case 1:
+		second := "grove audit enable -path=second file file_path=stdout"
+		if f.auditDevices[0].Options["file_path"] == "stdout" {
+			second = "grove audit enable -path=second-file file file_path=/var/log/grove/audit.log"
+		}
+		return []diagnosis.Finding{{
+			Severity:    diagnosis.Warning,
+			Problem:     "Only one audit device is enabled.",
+			Consequence: "A node refuses all requests while that device fails.",
+			Advice:      "Enable a second device that does not depend on the same disk or receiver.",
+			Commands:    []string{second},
+		}}
+	}
+	return nil
+}
+
+func checkRootTokens(f *facts) []diagnosis.Finding {
+	if f.rootTokens == 0 {
+		return nil
+	}
+	problem := "A root token is alive."
+	if f.rootTokens > 1 {
+		problem = fmt.Sprintf("%d root tokens are alive.", f.rootTokens)
+	}
+	return []diagnosis.Finding{{
+		Severity:    diagnosis.Warning,
+		Problem:     problem,
+		Consequence: "Its holder may do everything, without a login or a second factor.",
+		Advice:      "Give administrators a login, and then revoke each root token. Its children end with it.",
+		Commands:    []string{"grove token list -filter='" + rootFilter + "'", "grove token revoke -accessor ACCESSOR"},
+	}}
+}
+
+func checkSwitches(f *facts) (found []diagnosis.Finding) {
+	for _, s := range f.switchesOff {
+		name := string(s)
+		found = append(found, diagnosis.Finding{
+			Severity:    diagnosis.Warning,
+			Problem:     "The switch " + name + " is off.",
+			Consequence: "The cluster keeps a looser rule of an earlier release.",
+			Advice:      "When all nodes are upgraded, review what the stricter rule affects, and turn it on.",
+			Commands:    []string{"grove operator switch affected " + name, "grove operator switch enable " + name},
+		})
+	}
+	return found
+}
+
+func checkRevocations(f *facts) (found []diagnosis.Finding) {
+	add := func(severity diagnosis.Severity, state string, count int) {
+		if count > 0 {
+			found = append(found, diagnosis.Finding{
+				Severity:    severity,
+				Problem:     fmt.Sprintf("Revocations of leases have failed (%d %s).", count, state),
+				Consequence: "Their database users or other resources still exist.",
+				Advice:      "Read the errors, remove their cause, and retry each revocation.",
+				Commands: []string{
+					"grove read -format=json sys/grove/revocations state=" + state,
+					"grove write -f sys/grove/revocations/LEASE_ID/retry",
+				},
+			})
+		}
+	}
+	add(diagnosis.Critical, "parked", f.metrics.Revocations.Parked)
+	add(diagnosis.Warning, "retrying", f.metrics.Revocations.Retrying)
+	return found
+}
+
+func checkIssuers(f *facts) (found []diagnosis.Finding) {
+	for _, i := range f.issuers {
+		c, now := i.certificate, f.now.Time()
+		if c.NotAfter.Sub(now) >= min(issuerNotice, c.NotAfter.Sub(c.NotBefore)/3) {
+			continue
+		}
+		e := diagnosis.Expiry(fmt.Sprintf("The issuer %.64q of %s", c.Subject.CommonName, i.mount), c.NotAfter, now)
+		e.Consequence = "An expired authority issues nothing, and clients refuse all certificates below it."
+		e.Advice = "Create the next issuer. When clients trust it, make it the default, and retire this one."
+		e.Commands = []string{
+			"grove write " + diagnosis.ShellWord(i.mount+"config/issuers") + " default=NEXT_ISSUER",
+			"grove patch " + diagnosis.ShellWord(i.mount+"issuer/"+i.id) + " usage=crl-signing,ocsp-signing",
+		}
+		found = append(found, e)
+	}
+	return found
+}

@@ -1,0 +1,38 @@
+package diagnosis
+
+import "time"
+
+// Node holds the facts about one member.
+type Node struct {
+	ID        string
+	Voter     bool
+	Silent    bool // it has not answered, so the further fields are unset
+	Release   string
+	ClockSkew time.Duration
+	// Cause and Reason say why the node cannot serve. They are empty for a healthy one.
+	Cause, Reason string
+	// Details is nil if the node is silent, is starting, or runs an earlier release.
+	Details *Details
+}
+
+// Details are the facts that a node gathers only for a diagnosis.
+type Details struct {
+	Time time.Time `json:"time"`
+	// Seal is the type of the seal that encrypts the node's keys, or "".
+	Seal        string `json:"seal"`
+	SealPending string `json:"seal_pending"`
+	SealFailure string `json:"seal_failure"`
+
+	PlainListeners  []string             `json:"plain_listeners"`  // the addresses without TLS
+	CertificateEnds map[string]time.Time `json:"certificate_ends"` // of the listeners, by file
+	FailingAudit    []string             `json:"failing_audit"`    // the paths of devices
+
+	StateBytes int64  `json:"state_bytes"`
+	DiskFree   int64  `json:"disk_free"`
+	DiskError  string `json:"disk_error"` // why DiskFree is unknown
+
+	// RunsArchive is set on the node that writes or follows the archive.
+	RunsArchive  bool          `json:"runs_archive"`
+	ArchiveLag   time.Duration `json:"archive_lag"`
+	ArchiveError string        `json:"archive_error"`
+}

@@ -1,0 +1,210 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"time"
+)
+
+// The limits of time equal those of the alert rules.
+const (
+	maxClockSkew      = 2 * time.Second
+	certificateNotice = 7 * 24 * time.Hour
+	maxArchiveLag     = time.Minute
+	// diskReserve is twice the largest log. A node also needs room to write one snapshot and to receive one.
+	diskReserve = 1 << 30
+)
+
+// Commands for a node of the Debian package.
+const (
+	StartCommand   = "sudo systemctl start grove"
+	LogCommand     = "sudo journalctl -u grove -n 50"
+	restartCommand = "sudo systemctl restart grove"
+	reloadCommand  = "sudo systemctl reload grove"
+	diskCommand    = "df -h /var/lib/grove"
+)
+
+// CauseSealed is the Cause of a node that waits for unseal keys, and CauseKeyService that of one that waits
+// for its key service. The other causes are those of sys/health.
+const (
+	CauseSealed     = "sealed"
+	CauseKeyService = "key_service"
+)
+
+// remedy returns the advice and the command for a cause.
+func remedy(cause string) (advice, command string) {
+	switch cause {
+	case CauseSealed:
+		return "Send the node enough unseal keys, one with each call.", "grove operator unseal"
+	case CauseKeyService:
+		return "Restore the node's access to its key service. It then unseals itself.", LogCommand
+	case "uninitialized":
+		return "If the cluster exists, let the node join it. Otherwise initialize one node.", "grove operator init"
+	case "removed":
+		return "Stop the node, empty its data directory, and start it.", StartCommand
+	case "no_quorum", "no_leader", "cut_off":
+		return "Start the voters that are down, and repair the network between the cluster ports.", StartCommand
+	case "disk_failed", "disk_slow":
+		return "Free or replace the disk of the data directory.", diskCommand
+	case "audit":
+		return "Repair the disk or the receiver of the audit device that the log names.", LogCommand
+	case "archive":
+		return "Restore the node's access to the archive.", "grove operator archive status"
+	}
+	return "If this lasts, check that the other nodes run, and read the node's log.", LogCommand
+}
+
+// CheckHealth finds a node that does not serve.
+func CheckHealth(n Node) []Finding {
+	f := Finding{Severity: Critical, Consequence: "Its clients get errors, and it cannot stand in for another node."}
+	switch {
+	case n.Silent:
+		f.Problem, f.Commands = "The node does not answer.", []string{StartCommand}
+		f.Advice = "Start or unseal it, or repair its network. If it is lost for good, replace or remove it."
+	case n.Cause != "":
+		advice, command := remedy(n.Cause)
+		f.Problem = fmt.Sprintf("The node cannot serve (%s): %s.", n.Cause, n.Reason)
+		f.Advice, f.Commands = advice, []string{command}
+	default:
+		return nil
+	}
+	return []Finding{f}
+}
+
+// CheckClock finds a wrong clock.
+func CheckClock(n Node) []Finding {
+	if n.ClockSkew.Abs() <= maxClockSkew {
+		return nil
+	}
+	return []Finding{{
+		Severity:    Warning,
+		Problem:     fmt.Sprintf("The clock differs from those of the voters by %s.", n.ClockSkew.Abs().Round(time.Second)),
+		Consequence: "Tokens expire early or late on this node.",
+		Advice:      "Synchronize the clock.",
+		Commands:    []string{"sudo timedatectl set-ntp true"},
+	}}
+}
+
+// CheckSeal finds keys in clear, and a seal that would not open them. Like the checks below, it needs n.Details.
+func CheckSeal(n Node) []Finding {
+	switch d := n.Details; {
+	case d.SealFailure != "":
+		return []Finding{{
+			Severity:    Critical,
+			Problem:     "The key service fails: " + d.SealFailure,
+			Consequence: "The node may stay sealed at its next start.",
+			Advice:      "Repair the service or the node's credentials. Restart no node until the status shows no failure.",
+			Commands:    []string{"grove operator seal-status"},
+		}}
+	case d.SealPending != "":
+		return []Finding{{
+			Severity:    Critical,
+			Problem:     "The change of the seal is unfinished: " + d.SealPending,
+			Consequence: "The configured seal does not protect the data directory yet.",
+			Advice:      "Remove that cause, and keep any earlier seal until every node is done.",
+			Commands:    []string{"grove operator seal-status"},
+		}}
+	case d.Seal == "":
+		return []Finding{{
+			Severity:    Critical,
+			Problem:     "The data directory has no seal.",
+			Consequence: "A stolen disk or a copy of it reveals every stored secret, and lets the thief join the cluster.",
+			Advice:      "Add a seal block to the configuration, and restart one node after the other.",
+			Commands:    []string{restartCommand},
+		}}
+	}
+	return nil
+}
+
+// CheckTLS finds listeners without TLS, and certificates near their end.
+func CheckTLS(n Node) (found []Finding) {
+	for _, address := range n.Details.PlainListeners {
+		f := Finding{
+			Severity:    Critical,
+			Problem:     "The listener " + address + " has no TLS.",
+			Consequence: "Anyone on the network path can read tokens, passwords and secrets.",
+			Advice:      "Replace tls_disable by tls_cert_file and tls_key_file, and restart one node after the other.",
+			Commands:    []string{restartCommand},
+		}
+		if host, _, _ := net.SplitHostPort(address); host == "localhost" || net.ParseIP(host).IsLoopback() {
+			f.Severity, f.Problem = Warning, "A listener on loopback has no TLS."
+			f.Consequence = "Tokens and secrets travel in clear within the machine."
+		}
+		if !slices.ContainsFunc(found, f.sameProblem) {
+			found = append(found, f)
+		}
+	}
+	for _, file := range slices.Sorted(maps.Keys(n.Details.CertificateEnds)) {
+		if end := n.Details.CertificateEnds[file]; end.Sub(n.Details.Time) < certificateNotice {
+			f := Expiry("The certificate "+file, end, n.Details.Time)
+			f.Consequence = "Clients refuse to connect to a node with an expired certificate."
+			f.Advice, f.Commands = "Replace the certificate and its key, and reload the node.", []string{reloadCommand}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// Expiry returns a finding with the severity and the problem of a certificate near or after its end.
+func Expiry(subject string, end, now time.Time) Finding {
+	if end.After(now) {
+		return Finding{Severity: Warning, Problem: subject + " expires on " + FormatTime(end) + "."}
+	}
+	return Finding{Severity: Critical, Problem: subject + " expired on " + FormatTime(end) + "."}
+}
+
+// FormatTime returns a time for the text of a finding.
+func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02 at 15:04 UTC") }
+
+// CheckAudit finds audit devices that fail.
+func CheckAudit(n Node) (found []Finding) {
+	for _, path := range n.Details.FailingAudit {
+		found = append(found, Finding{
+			Severity:    Critical,
+			Problem:     "The audit device " + path + " fails.",
+			Consequence: "Its trail has a gap, and the node refuses requests while no device works.",
+			Advice:      "Repair its disk or its receiver, and let the node open it again.",
+			Commands:    []string{reloadCommand},
+		})
+	}
+	return found
+}
+
+// CheckDisk finds a data directory without room for the log and the snapshots.
+func CheckDisk(n Node) []Finding {
+	f := Finding{
+		Severity:    Critical,
+		Consequence: "A node that cannot write stops serving.",
+		Advice:      "Free, enlarge or replace the disk. Delete nothing in the data directory.",
+		Commands:    []string{diskCommand},
+	}
+	switch d, needed := n.Details, diskReserve+2*n.Details.StateBytes; {
+	case d.DiskError != "":
+		f.Problem = "The disk does not report its free space: " + d.DiskError
+	case d.DiskFree < needed:
+		f.Severity = Warning
+		f.Problem = fmt.Sprintf("The disk has %d MiB free, and should have %d MiB.", d.DiskFree>>20, needed>>20)
+	default:
+		return nil
+	}
+	return []Finding{f}
+}
+
+// CheckArchive finds a node that fails to write or to follow the archive.
+func CheckArchive(n Node) []Finding {
+	d := n.Details
+	if d.ArchiveError == "" && d.ArchiveLag <= maxArchiveLag {
+		return nil
+	}
+	return []Finding{{
+		Severity: Critical,
+		Problem: fmt.Sprintf("The archive lags by %s: %s", d.ArchiveLag.Round(time.Second),
+			cmp.Or(d.ArchiveError, "the store is slow.")),
+		Consequence: "The loss of the primary site would lose more than seconds of writes.",
+		Advice:      "Repair the store, or the node's access to it. The node then catches up by itself.",
+		Commands:    []string{"grove operator archive status"},
+	}}
+}
