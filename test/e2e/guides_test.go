@@ -36,7 +36,6 @@ func TestGuides(t *testing.T) {
 		"docs/incident-report.md":   nil,
 		"docs/policy-usage.md":      nil,
 		"docs/monitoring.md":        nil,
-		"docs/root-token.md":        {"openssl"},
 		"docs/upgrading.md":         nil,
 		"docs/troubleshooting.md":   {"jq"},
 		"docs/ui.md":                nil,

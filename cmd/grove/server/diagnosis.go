@@ -9,7 +9,7 @@ import (
 // plainListeners returns the addresses of the listeners that serve clients without TLS.
 func (c *nodeConfig) plainListeners() (addresses []string) {
 	for _, l := range c.listeners {
-		if l.tls == nil && !bool(l.metricsOnly) {
+		if l.tls == nil && !l.metricsOnly.Enabled {
 			addresses = append(addresses, l.address)
 		}
 	}
