@@ -30,7 +30,7 @@ func TestClusterGuide(t *testing.T) {
 	p.Follow()
 	p.RunChecked(`grove list sys/leases/lookup # prints: auth/
 VAULT_TOKEN=$(cat grove-token)
-grove token renew -field=token_duration # prints: 24h
+grove token renew -field=token_duration # prints: 86400
 curl -sS --cacert ca.crt -H "X-Vault-Token: $VAULT_TOKEN" "$VAULT_ADDR/v1/sys/metrics" # prints: grove_diagnose_severity
 VAULT_TOKEN=$(cd grove1 && grove operator generate-root -config=. -field=token)
 `)

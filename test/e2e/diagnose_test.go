@@ -90,6 +90,7 @@ func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	o.WantOutput(node, 1, "CRITICAL  audit: No audit device", "operator", "diagnose")
 	o.WantOutput(node, 2, "warning", "operator", "diagnose", "-skip=seal,audit,backups,nodes,quorum", "-field=severity")
 	o.WantOutput(node, 1, "the checks are quorum,", "operator", "diagnose", "-skip=sael")
+	o.WantOutput(node, 0, "sudo", "operator", "diagnose", "-output-policy")
 	o.shell.RunChecked("VAULT_TOKEN=wrong grove operator diagnose # refused: read and sudo\n")
 
 	o.mend("No audit device", "mkdir log", "/var/log/grove", dir+"/log")
@@ -187,6 +188,7 @@ func TestDiagnoseAdviceMendsTheNodes(t *testing.T) {
 	if err := os.WriteFile(last.Config(), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	o.WantOutput(last, 2, "tls: The certificate", "operator", "diagnose", "-config="+last.Config())
 	last.Kill()
 	o.Restart(last)
 	o.systemctl["reload"] = func() { last.Signal(syscall.SIGHUP) }

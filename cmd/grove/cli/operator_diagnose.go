@@ -61,7 +61,7 @@ func (f *diagnoseFlags) diagnose(s *session) (*diagnosis.Report, error) {
 		return report, f.skipChecks(report)
 	}
 	a, err := s.get("asking for the diagnosis", diagnosePath)
-	if exit, ok := errors.AsType[*process.ExitError](err); ok && exit.Code != 0 {
+	if exit, ok := errors.AsType[*process.ExitError](err); ok && exit.Code != 0 && !s.client.PrintsOnly() {
 		return s.diagnoseFromStatus(err), nil
 	} else if err != nil {
 		return nil, err

@@ -131,13 +131,17 @@ func (in *instance) certificateEnds() map[string]time.Time {
 	return ends
 }
 
-// listenerCertificateEnds returns the earliest end in each file of certificates.
 func (in *instance) listenerCertificateEnds() map[string]time.Time {
-	ends := map[string]time.Time{}
 	listeners := in.tlsListeners
 	if in.gate != nil {
 		listeners = slices.Concat(listeners, in.gate.front.tlsListeners)
 	}
+	return earliestEnds(listeners)
+}
+
+// earliestEnds returns the earliest end in each file of certificates.
+func earliestEnds(listeners []*listenerTLS) map[string]time.Time {
+	ends := map[string]time.Time{}
 	for _, l := range listeners {
 		for _, der := range l.current.Load().Certificates[0].Certificate {
 			cert, err := x509.ParseCertificate(der)

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/internal/diagnosis"
@@ -50,7 +52,15 @@ func DiagnoseConfig(paths []string, env *process.Env) *diagnosis.Report {
 	for _, w := range warnings {
 		found = append(found, finding(diagnosis.Warning, w, "The node starts, but may not work as you expect."))
 	}
-	node := diagnosis.Node{Details: &diagnosis.Details{Seal: c.sealType(), PlainListeners: nc.plainListeners()}}
+	var secured []*listenerTLS
+	for _, l := range nc.listeners {
+		if l.tls != nil {
+			secured = append(secured, l.tls)
+		}
+	}
+	node := diagnosis.Node{Details: &diagnosis.Details{
+		Time: time.Now(), Seal: c.sealType(), PlainListeners: nc.plainListeners(), CertificateEnds: earliestEnds(secured),
+	}}
 	report.Add("configuration", "", found...)
 	report.Add("seal", "", diagnosis.CheckSeal(node)...)
 	report.Add("tls", "", diagnosis.CheckTLS(node)...)
