@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
@@ -180,6 +181,15 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		}
 	}
 	return n.forwarder.Propose(ctx, c)
+}
+
+// ProposeAll is Propose for independent commands that should share a log entry. Each has its own result
+// and error. A command with a filter belongs to Propose, which scans the tokens beforehand.
+func (n *Node) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, []error) {
+	if n.raft.Get() == nil {
+		return make([]fsm.Result, len(commands)), slices.Repeat([]error{localraft.NoClusterError()}, len(commands))
+	}
+	return n.forwarder.ProposeAll(ctx, commands)
 }
 
 // Barrier returns when the local replica has every write that any node acknowledged before the

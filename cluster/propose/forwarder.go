@@ -103,24 +103,58 @@ func NewForwarder(cfg ForwarderConfig) (*Forwarder, error) {
 
 // Propose sends c and waits for its outcome.
 func (f *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	k, body, err := fsm.EncodeCommand(c)
+	p, err := newProposal(c, time.Now())
+	if err == nil {
+		err = f.enqueue(p)
+	}
 	if err != nil {
 		return fsm.Result{}, err
-	}
-	if len(body) > maxCommand {
-		return fsm.Result{}, fsm.Errorf(fsm.Invalid, "a command of %d bytes is too large", len(body))
-	}
-	p := &proposal{item: fsm.Item{Kind: k, Body: body}, start: time.Now(), done: make(chan proposalResult, 1)}
-	if !f.enqueue(p) {
-		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "this node is overloaded: too many commands are waiting")
 	}
 	return f.waitForResult(ctx, p)
 }
 
+// ProposeAll sends the commands and waits for the outcome of each. It encodes all of them before it
+// queues the first, so that they usually share a batch.
+func (f *Forwarder) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, []error) {
+	results, errs := make([]fsm.Result, len(commands)), make([]error, len(commands))
+	proposals, start := make([]*proposal, len(commands)), time.Now()
+	for i, c := range commands {
+		proposals[i], errs[i] = newProposal(c, start)
+	}
+	for i, p := range proposals {
+		if errs[i] == nil {
+			errs[i] = f.enqueue(p)
+		}
+	}
+	for i, p := range proposals {
+		if errs[i] == nil {
+			results[i], errs[i] = f.waitForResult(ctx, p)
+		}
+	}
+	return results, errs
+}
+
+func newProposal(c fsm.Command, start time.Time) (*proposal, error) {
+	k, body, err := fsm.EncodeCommand(c)
+	if err != nil {
+		return nil, err
+	}
+	if len(body) > maxCommand {
+		return nil, fsm.Errorf(fsm.Invalid, "a command of %d bytes is too large", len(body))
+	}
+	return &proposal{item: fsm.Item{Kind: k, Body: body}, start: start, done: make(chan proposalResult, 1)}, nil
+}
+
 // waitForResult waits for the outcome of p. It checks the leader timeout itself, because p can be
-// stuck in the queue behind batches with later deadlines.
+// stuck in the queue behind batches with later deadlines. Timeouts count from the start of p, so those
+// of ProposeAll do not add up.
 func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result, error) {
-	t := time.NewTimer(f.cfg.Raft.Scale(leadership.WaitTimeout + leadership.DefaultProbeTimeout))
+	select {
+	case a := <-p.done: // needs no timer
+		return a.result, a.err
+	default:
+	}
+	t := time.NewTimer(f.cfg.Raft.Scale(leadership.WaitTimeout+leadership.DefaultProbeTimeout) - time.Since(p.start))
 	defer t.Stop()
 	for {
 		select {
@@ -148,19 +182,17 @@ func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result,
 // Overdue returns a number that grows while a command has been waiting for five seconds or more.
 func (f *Forwarder) Overdue() uint64 { return f.overdue.Load() }
 
-func (f *Forwarder) enqueue(p *proposal) bool {
+func (f *Forwarder) enqueue(p *proposal) error {
 	size := int64(len(p.item.Body))
-	if f.queuedBytes.Add(size) > queueBytes {
-		f.queuedBytes.Add(-size)
-		return false
+	if f.queuedBytes.Add(size) <= queueBytes {
+		select {
+		case f.queue <- p:
+			return nil
+		default:
+		}
 	}
-	select {
-	case f.queue <- p:
-		return true
-	default:
-		f.queuedBytes.Add(-size)
-		return false
-	}
+	f.queuedBytes.Add(-size)
+	return fsm.Errorf(fsm.Unavailable, "this node is overloaded: too many commands are waiting")
 }
 
 // abandon stops waiting for p. The error is Unavailable if no leader can have accepted p, and

@@ -59,7 +59,7 @@ func (s *session) replaceID(old fsm.SessionID) error {
 func (s *session) prepareBatch(batch []*proposal, numbered fsm.SessionID) ([]*proposal, fsm.Group) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := fsm.Group{Session: numbered}
+	g := fsm.Group{Session: numbered, Items: make([]fsm.Item, 0, len(batch))}
 	fresh := numbered == fsm.SessionID{}
 	if fresh {
 		g.Session = s.id

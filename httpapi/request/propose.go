@@ -11,6 +11,19 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
+// proposer replicates commands; see Store.Propose.
+type proposer interface {
+	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
+}
+
+// proposer returns the store, or the Part that proposes together with the rest of its combined request.
+func (rq *Context) proposer() proposer {
+	if part, ok := rq.Input.Part.(proposer); ok {
+		return part
+	}
+	return rq.Node.Store
+}
+
 // CommandCaller returns the Caller field for a command. It omits a batch token, which Propose
 // attaches separately.
 func (rq *Context) CommandCaller() fsm.Caller {

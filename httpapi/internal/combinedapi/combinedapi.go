@@ -3,8 +3,9 @@
 //
 // Contract: the combined request has no caller, no rights and no effect of its own. Each part goes
 // through the router like a single request from the same connection, with its own token, slot, gates,
-// charge and audit records. The parts run concurrently, so their commands share log entries. They also
-// share their first read barrier, which starts after the whole body has arrived.
+// charge and audit records. The parts run concurrently. Their first commands are proposed together, and
+// each has its own outcome. They also share their first read barrier, which starts after the whole body has
+// arrived.
 package combinedapi
 
 import (
@@ -39,6 +40,7 @@ func Serve(node *request.Node, router http.Handler, w http.ResponseWriter, r *ht
 	ex := &exchange{
 		node: node, router: router, w: w, r: r, header: sharedHeader(r.Header),
 		specs: specs, responses: make([][]byte, len(specs)),
+		commands: newCommandBatch(node.Store, len(specs), maxGathering),
 	}
 	defer node.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
 	ex.runParts()
@@ -63,6 +65,7 @@ type exchange struct {
 	responses [][]byte     // in the order of specs
 	started   atomic.Int64 // counts the specs that workers have taken
 	workers   sync.WaitGroup
+	commands  *commandBatch
 
 	barrierMu   sync.Mutex // held during the barrier
 	barrierDone bool
@@ -94,6 +97,7 @@ func (ex *exchange) runParts() {
 			}
 		}
 		ex.responses[i] = p.serve(&ex.specs[i])
+		ex.commands.finishPart()
 	}
 }
 

@@ -2,6 +2,7 @@ package combinedapi
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
@@ -82,6 +84,11 @@ func (p *part) SharedBarrier() (passed bool, err error) {
 	}
 	p.passedBarrier = true
 	return true, p.exchange.barrier()
+}
+
+// Propose replaces Store.Propose for the request.
+func (p *part) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	return p.exchange.commands.propose(ctx, c)
 }
 
 func (p *part) RefuseToWait() error {
