@@ -39,9 +39,23 @@ func startRace(nodes []*cluster.Node, clients int, hs []token.Hash) *useRace {
 	return r
 }
 
-// use reports whether the token may have uses left.
+// use reports whether the token may have uses left. Every second token gets three commands at once.
 func (r *useRace) use(n *cluster.Node, h token.Hash, at int) bool {
-	res, err := n.Propose(ctx, &fsm.UseToken{Caller: fsm.Caller{Token: h, Epoch: 1}})
+	c := &fsm.UseToken{Caller: fsm.Caller{Token: h, Epoch: 1}}
+	if at%2 == 0 {
+		res, err := n.Propose(ctx, c)
+		return r.count(at, res, err)
+	}
+	results, errs := n.ProposeAll(ctx, []fsm.Command{c, c, c})
+	left := true
+	for i := range results {
+		left = r.count(at, results[i], errs[i]) && left
+	}
+	return left
+}
+
+// count records the outcome of one use, and reports whether the token may have uses left.
+func (r *useRace) count(at int, res fsm.Result, err error) bool {
 	var e *fsm.Error
 	switch {
 	case err == nil && res.Code == 0:
@@ -277,7 +291,11 @@ func TestNoQuorumIsRefusedInTime(t *testing.T) {
 	tick := time.NewTicker(150 * time.Millisecond)
 	defer tick.Stop()
 	for range 16 {
-		wg.Add(2)
+		wg.Add(3)
+		go ask("the last of many writes", func() error {
+			_, errs := last.ProposeAll(ctx, slices.Repeat([]fsm.Command{&fsm.Tick{}}, 8))
+			return errs[7]
+		})
 		go ask("a write", func() error {
 			_, err := last.Propose(ctx, newToken(c, 0))
 			return err

@@ -255,10 +255,10 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 // combinedHandler returns the handler that serves and times combined requests. Each part is also timed
 // under its own route.
 func (ro *router) combinedHandler(metrics *metric.Registry) http.HandlerFunc {
-	timer := metrics.RouteTimer(combinedapi.Path)
+	timer, pool := metrics.RouteTimer(combinedapi.Path), combinedapi.NewWorkerPool()
 	return func(w http.ResponseWriter, r *http.Request) {
 		begin, status := time.Now(), http.StatusOK
-		if err := combinedapi.Serve(ro.node, ro, w, r); err != nil {
+		if err := combinedapi.Serve(ro.node, ro, pool, w, r); err != nil {
 			e := apierror.From(err)
 			ro.writeError(w, e)
 			status = e.Status

@@ -75,6 +75,17 @@ func (s *Store) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	return rs[0], nil
 }
 
+// ProposeAll proposes the commands concurrently.
+func (s *Store) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, []error) {
+	results, errs := make([]fsm.Result, len(commands)), make([]error, len(commands))
+	var proposing sync.WaitGroup
+	for i, c := range commands {
+		proposing.Go(func() { results[i], errs[i] = s.Propose(ctx, c) })
+	}
+	proposing.Wait()
+	return results, errs
+}
+
 // FailNext makes the next proposal fail with err.
 func (s *Store) FailNext(err error) {
 	s.ProposeError = func() error {

@@ -32,15 +32,15 @@ func Routes() []request.Route {
 
 // Serve answers a combined request, and passes each of its parts to router. It returns an error if it has
 // run no part and sent nothing.
-func Serve(node *request.Node, router http.Handler, w http.ResponseWriter, r *http.Request) error {
+func Serve(node *request.Node, router http.Handler, pool *WorkerPool, w http.ResponseWriter, r *http.Request) error {
 	specs, err := decode(w, r)
 	if err != nil {
 		return err
 	}
 	ex := &exchange{
-		node: node, router: router, w: w, r: r, header: sharedHeader(r.Header),
+		node: node, router: router, pool: pool, w: w, r: r, header: sharedHeader(r.Header),
 		specs: specs, responses: make([][]byte, len(specs)),
-		commands: newCommandBatch(node.Store, len(specs), maxGathering),
+		commands: newCommandBatch(node.Store, len(specs)),
 	}
 	defer node.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
 	ex.runParts()
@@ -57,6 +57,7 @@ func Serve(node *request.Node, router http.Handler, w http.ResponseWriter, r *ht
 type exchange struct {
 	node   *request.Node
 	router http.Handler
+	pool   *WorkerPool
 	w      http.ResponseWriter
 	r      *http.Request
 	header http.Header // of the parts, which only read it
@@ -90,10 +91,7 @@ func (ex *exchange) runParts() {
 		}
 		if p == nil {
 			if p = newPart(ex); i+1 < len(ex.specs) {
-				ex.workers.Go(func() {
-					growStack(i)
-					ex.runParts()
-				})
+				ex.pool.start(&ex.workers, ex.runParts)
 			}
 		}
 		ex.responses[i] = p.serve(&ex.specs[i])
@@ -116,16 +114,4 @@ func (ex *exchange) barrier() error {
 func (ex *exchange) awaitBarrier() {
 	ex.barrierMu.Lock()
 	defer ex.barrierMu.Unlock()
-}
-
-// growStack gives a new goroutine the stack of a request in one step, while there are no frames to move.
-// Growing it step by step copies the frames of the handlers each time.
-//
-//go:noinline
-func growStack(i int) byte {
-	if i >= 0 {
-		return 0 // before the frame is cleared
-	}
-	var frame [10 << 10]byte
-	return frame[-i]
 }

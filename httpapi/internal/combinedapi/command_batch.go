@@ -23,7 +23,6 @@ type batchStore interface {
 // would spread over several log entries, and the response would wait for the last of these.
 type commandBatch struct {
 	store    request.Store
-	patience time.Duration // maxGathering, except in tests
 	complete chan struct{} // closed when no part is missing
 
 	mu       sync.Mutex
@@ -36,8 +35,8 @@ type commandBatch struct {
 	errs     []error
 }
 
-func newCommandBatch(store request.Store, parts int, patience time.Duration) *commandBatch {
-	return &commandBatch{store: store, patience: patience, missing: parts, complete: make(chan struct{})}
+func newCommandBatch(store request.Store, parts int) *commandBatch {
+	return &commandBatch{store: store, missing: parts, complete: make(chan struct{})}
 }
 
 // propose is Store.Propose for a part. A command goes alone if the batch has left, or if it needs a
@@ -95,7 +94,7 @@ func (b *commandBatch) send(ctx context.Context, store batchStore) {
 	defer b.answered.Done()
 	select {
 	case <-b.complete:
-	case <-time.After(b.patience):
+	case <-time.After(maxGathering):
 	}
 	b.mu.Lock()
 	b.sent = true
