@@ -16,6 +16,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cli"
 	"github.com/tokengrove/grove/cmd/grove/process"
@@ -33,7 +34,7 @@ func main() {
 		Version: version, Program: filepath.Base(os.Args[0]), Getenv: os.Getenv, Environ: os.Environ,
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		StdoutIsTerminal: isTerminal(os.Stdout), StderrIsTerminal: isTerminal(os.Stderr),
-		Notify: notify, NotifyHangup: hangup, PrepareServer: prepareServer,
+		Notify: notify, NotifyHangup: hangup, PrepareServer: prepareServer, ExitByInterrupt: exitByInterrupt,
 	}
 	os.Exit(cli.Run(ctx, os.Args[1:], env))
 }
@@ -57,6 +58,17 @@ func hangup() <-chan os.Signal {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGHUP)
 	return c
+}
+
+func exitByInterrupt() {
+	self, err := os.FindProcess(os.Getpid())
+	if err != nil || self.Pid == 1 { // the first process of a container cannot end by its own signal
+		return
+	}
+	signal.Reset(os.Interrupt)
+	if self.Signal(os.Interrupt) == nil {
+		time.Sleep(time.Second) // another thread may receive the signal
+	}
 }
 
 func prepareServer() {

@@ -129,6 +129,12 @@ func TestRunOutcomes(t *testing.T) {
 			t.Errorf("%s: got code %d and %q, want %d and %q", tc.script, code, got, tc.code, tc.output)
 		}
 	}
+	for script, want := range map[string]string{"kill -INT $$": "signal: interrupt", "exit 130": "exit status 130"} {
+		j := c.startJob(p, "exec grove run -- sh -c '"+script+"'")
+		if j.finish(); j.ProcessState.String() != want {
+			t.Errorf("%s: got %v, want %s", script, j.ProcessState, want)
+		}
+	}
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGUSR1} {
 		j := c.startJob(p, fmt.Sprintf(`exec grove run -- bash -c 'trap "n=\$((n+1)); echo caught \$n" %d
 echo ready; while read -t 0.1; (($? > 128)); do :; done; grove token lookup && exit 9'`, sig))

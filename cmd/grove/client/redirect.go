@@ -9,8 +9,10 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// RoundTrip lets another client use this one's connections, headers and rules for redirects.
+// RoundTrip lets another client use this one's transport, headers and rules for redirects. It serves
+// rare, urgent requests, and so avoids idle connections, which may have gone silent.
 func (c *Client) RoundTrip(rq *http.Request) (*http.Response, error) {
+	c.http.CloseIdleConnections()
 	return c.send(c.http, rq.Clone(rq.Context()))
 }
 

@@ -29,6 +29,9 @@ type Env struct {
 	Notify func(...os.Signal) <-chan os.Signal
 	// NotifyHangup, if set, starts catching SIGHUP and returns the channel that receives it.
 	NotifyHangup func() <-chan os.Signal
+	// ExitByInterrupt, if set, ends the process by SIGINT, and returns if that is impossible. After any
+	// ordinary exit, a shell takes Ctrl-C as handled and continues its script.
+	ExitByInterrupt func()
 	// PrepareServer, if set, applies the process-wide settings of a server.
 	PrepareServer func()
 	// OnReady, if set, is called when a server is ready. Only tests set it.

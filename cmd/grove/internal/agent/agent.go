@@ -138,6 +138,11 @@ func (a *agent) startListeners(ctx context.Context, p *proxy.Proxy) error {
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", c.Address, err)
 		}
+		if isAddressOf(a.address, l.Addr()) {
+			l.Close()
+			return fmt.Errorf("%s is the agent's own listener: name the server in -address, VAULT_ADDR "+
+				"or the block vault, of which the first that is set counts", a.address)
+		}
 		a.log.Info("listening", "address", l.Addr().String())
 		a.start(func() error { return p.Serve(ctx, l, c) })
 	}
@@ -153,7 +158,8 @@ func (a *agent) startDelivery(ctx context.Context) {
 	rendered := a.expectDelivery()
 	renderer := &render.Renderer{
 		Rendering: a.Rendering, Retries: a.Retries, Variables: a.connectionVariables(), Log: a.log, Reload: a.reload,
-		RunCommand: func(c *config.Command) { a.runCommand(ctx, c) },
+		ExitOnSyntaxError: a.ExitAfterAuth,
+		RunCommand:        func(c *config.Command) { a.runCommand(ctx, c) },
 		OnComplete: func(variables []string) {
 			replace(a.variables, variables)
 			rendered()

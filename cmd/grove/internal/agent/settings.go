@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -107,4 +109,21 @@ func (s *settings) connectionVariables() []string {
 		}
 	}
 	return variables
+}
+
+// isAddressOf reports whether the URL of a server leads to a listener. It resolves no names.
+func isAddressOf(address string, listener net.Addr) bool {
+	tcp, ok := listener.(*net.TCPAddr)
+	if !ok {
+		return address == "unix://"+listener.String()
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Port() != strconv.Itoa(tcp.Port) {
+		return false
+	}
+	ip := net.ParseIP(u.Hostname())
+	if u.Hostname() == "localhost" || ip.IsUnspecified() {
+		ip = net.IPv4(127, 0, 0, 1)
+	}
+	return ip.Equal(tcp.IP) || ip.IsLoopback() && tcp.IP.IsUnspecified()
 }

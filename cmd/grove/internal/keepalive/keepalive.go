@@ -65,6 +65,15 @@ func Terms(s *api.Secret) (ttl time.Duration, renewable bool) {
 type lifetime struct {
 	ttl time.Duration
 	end time.Time
+
+	unanswered int // renewals in a row
+}
+
+var errUnanswered = errors.New("the server has not answered the renewal")
+
+// renewalTimeout leaves time for further attempts, and grows so that a slow server can answer one.
+func (l *lifetime) renewalTimeout() time.Duration {
+	return max(l.ttl/20, time.Second) << min(l.unanswered, 4)
 }
 
 func (l *lifetime) untilReplacement() time.Duration { return time.Until(l.end) - l.ttl/3 }
@@ -76,6 +85,15 @@ func (l *lifetime) watch(ctx context.Context, client *api.Client, secret *api.Se
 	client = client.WithResponseCallbacks(func(r *api.Response) {
 		if r.StatusCode == http.StatusForbidden {
 			denied <- r.Error()
+		}
+	})
+	timeout := time.NewTimer(l.renewalTimeout())
+	defer timeout.Stop()
+	sent := make(chan struct{}, 1)
+	client = client.WithRequestCallbacks(func(*api.Request) {
+		select {
+		case sent <- struct{}{}:
+		default:
 		}
 	})
 	watcher, err := client.NewLifetimeWatcher(&api.LifetimeWatcherInput{
@@ -91,10 +109,18 @@ func (l *lifetime) watch(ctx context.Context, client *api.Client, secret *api.Se
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(time.Until(l.end)):
-			return errors.New("the server has not answered the renewal")
+			return errUnanswered
+		case <-sent:
+			timeout.Reset(l.renewalTimeout())
+		case <-timeout.C: // the watcher cannot cancel its request, which ends with the client's timeout
+			l.unanswered++
+			return errUnanswered
 		case err := <-denied:
 			return err
 		case renewal := <-watcher.RenewCh():
+			if timeout.Stop(); len(sent) > 0 {
+				<-sent
+			}
 			if !l.extend(renewal.Secret) {
 				return nil
 			}
@@ -113,7 +139,7 @@ func (l *lifetime) watch(ctx context.Context, client *api.Client, secret *api.Se
 // extend records a renewal, and reports whether a further one can gain time.
 func (l *lifetime) extend(renewal *api.Secret) bool {
 	ttl, renewable := Terms(renewal)
-	l.ttl, l.end = max(l.ttl, ttl), time.Now().Add(ttl)
+	l.ttl, l.end, l.unanswered = max(l.ttl, ttl), time.Now().Add(ttl), 0
 	return renewable && ttl == l.ttl
 }
 

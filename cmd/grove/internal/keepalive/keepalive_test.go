@@ -17,7 +17,7 @@ import (
 // tokenServer renews a token with a TTL of a minute. From the 10th second, it fails for a while.
 type tokenServer struct {
 	maxTTL, failsUntil int // seconds
-	status             int
+	status             int // 0: no answer for a minute
 	message            string
 	start              time.Time
 }
@@ -26,6 +26,10 @@ func (s tokenServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	age := int(time.Since(s.start).Seconds())
 	status, body := 200, fmt.Sprintf(`{"auth":{"renewable":true,"lease_duration":%d}}`, min(60, s.maxTTL-age))
 	if age >= 10 && age < s.failsUntil {
+		if s.status == 0 {
+			Pause(r.Context(), time.Minute)
+			return nil, io.EOF
+		}
 		status, body = s.status, fmt.Sprintf(`{"errors":[%q]}`, s.message)
 	}
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
@@ -43,6 +47,7 @@ func TestKeep(t *testing.T) {
 		"maximum":           {200, 0, 0, "", ErrExpiring, 180, 181},
 		"maximum of a TTL":  {60, 0, 0, "", ErrExpiring, 40, 45},
 		"short outage":      {never, 56, 503, "no leader", context.DeadlineExceeded, 600, 600},
+		"silent connection": {never, 46, 0, "", context.DeadlineExceeded, 600, 600},
 		"long outage":       {never, never, 503, "no leader", ErrEnded, 60, 62},
 		"revocation":        {never, never, 403, "permission denied: invalid token", ErrEnded, 40, 45},
 		"no right to renew": {never, never, 403, "permission denied", ErrExpiring, 40, 45},

@@ -22,6 +22,11 @@ import (
 // checkInterval bounds the time in which an idle agent notices a revocation or a new token file.
 const checkInterval = 30 * time.Second
 
+const (
+	shortLogins       = 3
+	shortLoginTimeout = 5 * time.Second
+)
+
 // Authenticator logs in with one method.
 type Authenticator struct {
 	method *config.Method
@@ -41,7 +46,7 @@ func New(method *config.Method, server *upstream.Server, log hclog.Logger) *Auth
 // with wrap_ttl logs in once, and delivers the wrapping information as JSON.
 func (a *Authenticator) Run(ctx context.Context, deliver func(token string)) error {
 	for current := ""; ; {
-		secret, err := a.loginWithRetries(ctx)
+		secret, err := a.loginWithRetries(ctx, current != "")
 		if err != nil {
 			return err
 		}
@@ -64,9 +69,16 @@ func (a *Authenticator) Run(ctx context.Context, deliver func(token string)) err
 	}
 }
 
-func (a *Authenticator) loginWithRetries(ctx context.Context) (*api.Secret, error) {
+// loginWithRetries starts with short attempts if a token is about to expire. The first login gets the
+// client's whole timeout, because its credential may work only once.
+func (a *Authenticator) loginWithRetries(ctx context.Context, urgent bool) (*api.Secret, error) {
 	for retry := 0; ; retry++ {
-		secret, err := a.login(ctx)
+		attempt, cancel := ctx, func() {}
+		if urgent && !a.method.ExitOnError && retry < shortLogins {
+			attempt, cancel = context.WithTimeout(ctx, shortLoginTimeout<<retry)
+		}
+		secret, err := a.login(attempt)
+		cancel()
 		if err == nil {
 			return secret, nil
 		}

@@ -55,6 +55,13 @@ func (a *Authenticator) readCredential(c config.Credential) (string, error) {
 		if last := a.credentials[c.Path]; last != "" {
 			return last, nil
 		}
+		if c.Remove {
+			option := "remove_secret_id_file_after_reading"
+			if a.method.Type == config.JWT {
+				option = "remove_jwt_after_reading"
+			}
+			return "", fmt.Errorf("%s is missing or empty; the agent removes this file unless %s is false", c.Path, option)
+		}
 		return "", fmt.Errorf("%s is missing or empty", c.Path)
 	}
 	if err != nil {

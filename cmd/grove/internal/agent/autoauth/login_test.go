@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -34,8 +35,8 @@ func TestEachLoginSendsTheNewestCredential(t *testing.T) {
 		a := New(&config.Method{
 			Type: kind, MountPath: "auth/ci", Role: "shop", Credential: config.Credential{Path: file, Remove: removes},
 		}, server, hclog.NewNullLogger())
-		if _, err := a.login(t.Context()); err == nil {
-			t.Errorf("%s: got no error for a missing file", kind)
+		if _, err := a.login(t.Context()); err == nil || strings.Contains(err.Error(), "remove_jwt") != removes {
+			t.Errorf("%s: got %v for a missing file, want an error that explains any removal", kind, err)
 		}
 		for _, jwt := range []string{"first", "second"} {
 			cmdtest.WriteFile(t, file, jwt+"\n")

@@ -111,6 +111,11 @@ func (p *Process) ExitCode() int {
 	return state.ExitCode()
 }
 
+// Interrupted waits for the end of the program and reports whether SIGINT ended it.
+func (p *Process) Interrupted() bool {
+	return p.ExitCode() == exitSignalBase+int(syscall.SIGINT) && !p.cmd.ProcessState.Exited()
+}
+
 // Signal sends a signal, unless the program has ended.
 func (p *Process) Signal(sig os.Signal) {
 	select {

@@ -39,6 +39,8 @@ type execution struct {
 // errInTemplate marks a failure of the template itself, which a retry with the same inputs repeats.
 var errInTemplate = errors.New("cannot evaluate the template")
 
+var errSyntax = fmt.Errorf("%w: invalid syntax", errInTemplate)
+
 func (e *execution) execute() ([]byte, error) {
 	t := e.template
 	parsed, err := template.NewTemplate(&template.NewTemplateInput{
@@ -55,6 +57,8 @@ func (e *execution) execute() ([]byte, error) {
 	switch {
 	case e.inputErr != nil:
 		return nil, e.inputErr
+	case err != nil && strings.HasPrefix(err.Error(), "parse: "):
+		return nil, fmt.Errorf("%w: %w", errSyntax, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %s", errInTemplate, e.redact(err.Error()))
 	case result.Missing.Len() > 0:
@@ -74,8 +78,26 @@ func (e *execution) redact(text string) string {
 	return strings.NewReplacer(pairs...).Replace(text)
 }
 
-// fetch returns the response to a path with KEY=VALUE arguments. Equal requests in one scope share it.
-func (e *execution) fetch(scope, target string, args []string) (*api.Secret, error) {
+// keyFunc returns the key of a request among the inputs.
+type keyFunc func(target string, data map[string]any) string
+
+func secretKey(target string, data map[string]any) string {
+	return fmt.Sprintf("secret %q %#v", target, data)
+}
+
+// certificateKey stays the same when arguments change, as in consul-template: a command that prepares
+// the next CSR must not cause a new certificate. Calls that differ within a pass get different keys.
+func (e *execution) certificateKey(target string, data map[string]any) string {
+	group := fmt.Sprintf("certificate %q %q %#v", e.template.Name(), target, data["common_name"])
+	call := secretKey(target, data)
+	if !slices.Contains(e.certificateCalls[group], call) {
+		e.certificateCalls[group] = append(e.certificateCalls[group], call)
+	}
+	return fmt.Sprint(group, slices.Index(e.certificateCalls[group], call))
+}
+
+// fetch returns the response to a path with KEY=VALUE arguments. Requests with the same key share it.
+func (e *execution) fetch(key keyFunc, target string, args []string) (*api.Secret, error) {
 	if target = strings.Trim(strings.TrimSpace(target), "/"); target == "" {
 		return nil, errors.New("the path is empty")
 	}
@@ -90,8 +112,7 @@ func (e *execution) fetch(scope, target string, args []string) (*api.Secret, err
 			return nil, fmt.Errorf("got %q, want KEY=VALUE", arg)
 		}
 	}
-	key := fmt.Sprintf("secret %q %q %#v", scope, target, data)
-	secret, err := loadInput(e.ctx, e.inputs, key, func() (*api.Secret, waitFunc, error) {
+	secret, err := loadInput(e.ctx, e.inputs, key(target, data), func() (*api.Secret, waitFunc, error) {
 		secret, err := e.request(e.ctx, target, data)
 		secret = cmp.Or(secret, &api.Secret{}) // a write may have no response
 		for _, warning := range secret.Warnings {
@@ -104,7 +125,7 @@ func (e *execution) fetch(scope, target string, args []string) (*api.Secret, err
 }
 
 func (e *execution) secret(target string, args ...string) (*dependency.Secret, error) {
-	s, err := e.fetch("", target, args)
+	s, err := e.fetch(secretKey, target, args)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +158,7 @@ func cloneObject(object map[string]any) map[string]any {
 // pkiCert does not reuse the certificate in the destination, as consul-template does: that one may be
 // tied to an earlier token.
 func (e *execution) pkiCert(target string, args ...string) (dependency.PemEncoded, error) {
-	s, err := e.fetch(e.template.Name(), target, append(args, "")) // a write, also without arguments
+	s, err := e.fetch(e.certificateKey, target, append(args, "")) // a write, also without arguments
 	if err != nil {
 		return dependency.PemEncoded{}, err
 	}
@@ -176,6 +197,9 @@ func (e *execution) file(path string) (text string, _ error) {
 	if path = strings.TrimSpace(path); path == "" {
 		return "", nil
 	}
+	if i := indexOfOutput(e.outputs, resolveLinks(path)); i >= 0 {
+		return e.readBack(e.outputs[i])
+	}
 	if err := checkSandbox(e.template.Sandbox, path); err != nil {
 		return "", err
 	}
@@ -190,6 +214,17 @@ func (e *execution) file(path string) (text string, _ error) {
 		}, err
 	})
 	return text, e.inputErr
+}
+
+// readBack returns the content that a file of writeToFile is going to have.
+func (e *execution) readBack(o output) (string, error) {
+	if o.appends { // reveals the present content
+		if err := checkSandbox(e.template.Sandbox, o.Path); err != nil {
+			return "", err
+		}
+	}
+	content, err := o.wholeContent()
+	return string(content), err
 }
 
 func checkSandbox(sandbox, path string) error {
@@ -209,7 +244,7 @@ func checkSandbox(sandbox, path string) error {
 
 // writeToFile takes optional flags and then the content. The file is written with the destination.
 func (e *execution) writeToFile(path, user, group, permissions string, args ...string) (string, error) {
-	mode, err := strconv.ParseUint(permissions, 8, 9)
+	mode, err := strconv.ParseUint(permissions, 8, 32)
 	if err != nil || len(args) == 0 {
 		return "", errors.New(`want a path, a user, a group, permissions such as "0640", and the content`)
 	}
@@ -217,9 +252,11 @@ func (e *execution) writeToFile(path, user, group, permissions string, args ...s
 	if strings.Contains(flags, "newline") {
 		content += "\n"
 	}
-	e.outputs = append(e.outputs, output{
-		File:    config.File{Path: path, Mode: fs.FileMode(mode), User: user, Group: group, CreateDirs: true},
-		content: []byte(content), appends: strings.Contains(flags, "append"),
+	e.outputs = addOutput(e.outputs, output{
+		File: config.File{
+			Path: resolveLinks(path), Mode: fs.FileMode(mode).Perm(), User: user, Group: group, CreateDirs: true,
+		},
+		content: []byte(content), appends: strings.Contains(flags, "append"), mayOverwrite: true,
 	})
 	return "", nil
 }

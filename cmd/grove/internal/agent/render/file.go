@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/hashicorp/consul-template/renderer"
+	"github.com/hashicorp/consul-template/template"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
 )
@@ -49,11 +52,23 @@ type output struct {
 	content  []byte
 	appends  bool
 	commands []*config.Command
+
+	mayOverwrite bool // in place, if the file cannot be replaced
+}
+
+func indexOfOutput(outputs []output, path string) int {
+	absolute := func(path string) string {
+		if abs, err := filepath.Abs(path); err == nil {
+			return abs
+		}
+		return path
+	}
+	return slices.IndexFunc(outputs, func(o output) bool { return absolute(o.Path) == absolute(path) })
 }
 
 // addOutput joins the outputs for one path, so that each file is replaced once.
 func addOutput(outputs []output, next output) []output {
-	i := slices.IndexFunc(outputs, func(o output) bool { return o.Path == next.Path })
+	i := indexOfOutput(outputs, next.Path)
 	if i < 0 {
 		return append(outputs, next)
 	}
@@ -65,13 +80,61 @@ func addOutput(outputs []output, next output) []output {
 	return outputs
 }
 
-func (o output) write() (changed bool, err error) {
-	if o.appends && !isDevice(o.Path) {
-		existing, err := os.ReadFile(o.Path)
-		if err != nil && !errors.Is(err, os.ErrNotExist) || bytes.HasSuffix(existing, o.content) {
-			return false, err
-		}
-		o.content = append(existing, o.content...)
+// wholeContent includes the text that an output appends to. A repeated pass appends nothing.
+func (o output) wholeContent() ([]byte, error) {
+	if !o.appends || isDevice(o.Path) {
+		return o.content, nil
 	}
-	return WriteFile(o.File, o.content)
+	existing, err := os.ReadFile(o.Path)
+	if errors.Is(err, os.ErrNotExist) {
+		return o.content, nil
+	}
+	if err != nil || bytes.HasSuffix(existing, o.content) {
+		return existing, err
+	}
+	return append(existing, o.content...), nil
+}
+
+func (o output) write() (changed bool, err error) {
+	content, err := o.wholeContent()
+	if err != nil {
+		return false, err
+	}
+	changed, err = WriteFile(o.File, content)
+	if o.mayOverwrite && (errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS)) {
+		return true, overwrite(o.File, content) // a mounted file, or one in a folder that is not writable
+	}
+	return changed, err
+}
+
+// overwrite writes a file in place with consul-template's own writeToFile, which is not exported.
+func overwrite(f config.File, content []byte) error {
+	call, err := template.NewTemplate(&template.NewTemplateInput{
+		Contents:   fmt.Sprintf(`{{ writeToFile %q %q %q "%o" content }}`, f.Path, f.User, f.Group, f.Mode),
+		ExtFuncMap: map[string]any{"content": func() string { return string(content) }},
+	})
+	if err == nil {
+		_, err = call.Execute(nil)
+	}
+	return err
+}
+
+// resolveLinks returns the file that opening path would write, also if that file does not exist yet.
+func resolveLinks(path string) string {
+	const maxLinks = 40 // as in Linux
+	for range maxLinks {
+		target, err := os.Readlink(path)
+		if err != nil || isDevice(path) {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			folder, err := filepath.EvalSymlinks(filepath.Dir(path))
+			if err != nil {
+				break
+			}
+			target = filepath.Join(folder, target)
+		}
+		path = target
+	}
+	return path
 }

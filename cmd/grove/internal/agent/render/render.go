@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,12 +30,17 @@ type Renderer struct {
 	Retries   int      // before exit_on_retry_failure applies
 	Variables []string // NAME=VALUE for the function env, besides the environment
 	Log       hclog.Logger
+	// ExitOnSyntaxError ends Run if a template cannot be parsed.
+	ExitOnSyntaxError bool
 	// Reload starts a pass, which reads the sources of the templates again.
 	Reload <-chan struct{}
 	// RunCommand runs the command of a changed file, and waits for it.
 	RunCommand func(*config.Command)
-	// OnComplete gets the NAME=VALUE of all env_templates after each pass without a failure.
+	// OnComplete gets the NAME=VALUE of all env_templates after the first pass without a failure, and
+	// from then on whenever they all work.
 	OnComplete func(variables []string)
+
+	completed atomic.Bool
 }
 
 // session is the work of a Renderer with one token.
@@ -43,6 +49,8 @@ type session struct {
 	client  *api.Client
 	inputs  *inputs
 	devices map[string][]byte // the last output for each destination that cannot be read back
+
+	certificateCalls map[string][]string // of this pass; see certificateKey
 }
 
 // Run requests every secret anew with the client's token, and renders until ctx ends or
@@ -57,11 +65,13 @@ func (r *Renderer) Run(ctx context.Context, client *api.Client) error {
 			return ctx.Err()
 		case err == nil:
 			retry, retries = nil, 0
+		case r.ExitOnSyntaxError && errors.Is(err, errSyntax):
+			return err
 		case r.ExitOnRetryFailure && (retries >= r.Retries || errors.Is(err, errInTemplate)):
 			return fmt.Errorf("exit_on_retry_failure: %w", err)
 		case retry == nil:
 			pause := upstream.Backoff(retries, 250*time.Millisecond, time.Minute)
-			r.Log.Error("cannot render, and keeps the previous content",
+			r.Log.Error("cannot render; keeping the previous content",
 				"retry_in", pause.Round(time.Millisecond).String(), "error", err)
 			retry = time.After(pause)
 		}
@@ -78,16 +88,28 @@ func (r *Renderer) Run(ctx context.Context, client *api.Client) error {
 
 func (s *session) renderAll(ctx context.Context) error {
 	s.inputs.startPass()
+	s.certificateCalls = map[string][]string{}
 	outputs, variables, err := s.evaluate(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if err = errors.Join(err, s.publish(outputs)); err != nil {
-		return err
+	if err = errors.Join(err, s.publish(outputs)); err == nil {
+		s.inputs.dropUnused()
+		s.completed.Store(true)
 	}
-	s.inputs.dropUnused()
-	s.OnComplete(variables)
-	return nil
+	if s.completed.Load() && len(variables) == s.countVariables() {
+		s.OnComplete(variables)
+	}
+	return err
+}
+
+func (r *Renderer) countVariables() (n int) {
+	for _, t := range r.Templates {
+		if t.Variable != "" {
+			n++
+		}
+	}
+	return n
 }
 
 // evaluate returns the results of the templates that work, and the errors of the others.

@@ -2,9 +2,11 @@ package render
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -20,7 +22,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
 )
 
-// database issues numbered users with renewable leases, and has no other path.
+// database issues numbered users with renewable leases, and numbered certificates.
 type database struct {
 	users atomic.Int32
 	down  atomic.Bool
@@ -34,6 +36,8 @@ func (d *database) RoundTrip(r *http.Request) (*http.Response, error) {
 		status, body = 503, `{"errors":["no leader"]}`
 	case r.URL.Path == "/v1/db/creds/app":
 		body = fmt.Sprintf(lease, d.users.Add(1))
+	case r.URL.Path == "/v1/pki/sign/app":
+		body = fmt.Sprintf(`{"data":{"certificate":"-----BEGIN CERTIFICATE-----%d-----END CERTIFICATE-----"}}`, d.users.Add(1))
 	case r.URL.Path != "/v1/sys/leases/renew":
 		status, body = 404, `{"errors":[]}`
 	}
@@ -91,5 +95,98 @@ func TestExitOnRetryFailureNamesTheCause(t *testing.T) {
 				t.Errorf("%s: got %v, want %q", text, err, want)
 			}
 		})
+	}
+}
+
+func TestNextCSRWaitsUntilTheCertificateIsDue(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		const call = `{{ pkiCert "pki/sign/app" (print "csr=" (file "csr")) }}`
+		var db database
+		r, client := newRenderer(t, &db, call+call+`{{ pkiCert "pki/sign/app" "csr=other" }}`)
+		r.StaticInterval, r.Templates[0].Command.Args = time.Minute, []string{"prepare"}
+		r.RunCommand = func(*config.Command) { cmdtest.WriteFile(t, "csr", fmt.Sprint(db.users.Load())) }
+		r.RunCommand(nil)
+		go r.Run(t.Context(), client)
+		for _, want := range []int32{2, 4} {
+			if keepalive.Pause(t.Context(), 45*time.Second); db.users.Load() != want {
+				t.Fatalf("got %d certificates, want %d", db.users.Load(), want)
+			}
+		}
+	})
+}
+
+func TestWriteToFileFollowsLinksAndIsReadBack(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(os.Symlink("real", "inner"), os.Symlink("inner", "link")); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"created", "replaced"} {
+		synctest.Test(t, func(t *testing.T) {
+			r, client := newRenderer(t, &database{}, `{{ writeToFile "link" "" "" "2600" "`+want+`" }}{{ file "./link" }}`)
+			go r.Run(t.Context(), client)
+			synctest.Wait()
+			for _, path := range []string{"real", r.Templates[0].Destination.Path} {
+				if got := cmdtest.ReadFile(t, path); got != want {
+					t.Errorf("%s: got %q, want %q", path, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestWriteToFileInAFolderThatIsNotWritable(t *testing.T) {
+	if os.Getuid() == 0 {
+		t.Skip("ROOT MAY WRITE TO EVERY FOLDER: WRITING IN PLACE IS NOT TESTED")
+	}
+	dir := t.TempDir()
+	o := output{File: config.File{Path: dir + "/key", Mode: 0o600}, content: []byte("{{ new"), mayOverwrite: true}
+	cmdtest.WriteFile(t, o.Path, "the old content")
+	os.Chmod(dir, 0o500)
+	defer os.Chmod(dir, 0o700)
+	for _, want := range []bool{true, false} {
+		changed, err := o.write()
+		if got := cmdtest.ReadFile(t, o.Path); err != nil || changed != want || got != string(o.content) {
+			t.Errorf("got %q, %t, %v, want %q, %t", got, changed, err, o.content, want)
+		}
+	}
+}
+
+func TestBrokenFileDelaysOnlyTheFirstVariables(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		r, client := newRenderer(t, &database{}, userTemplate, `{{ file "input" }}`)
+		var got string
+		r.Templates[0].Variable, r.OnComplete = "U", func(variables []string) { got = variables[0] }
+		wantAfterLogin := func(want string) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			if r.Run(ctx, client); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		wantAfterLogin("")
+		cmdtest.WriteFile(t, "input", "text")
+		wantAfterLogin("U=user2")
+		os.Remove("input")
+		wantAfterLogin("U=user3")
+	})
+}
+
+func TestExitOnSyntaxError(t *testing.T) {
+	r, client := newRenderer(t, &database{}, "{{ bad")
+	r.ExitOnSyntaxError = true
+	ctx, cancel := context.WithTimeout(t.Context(), cmdtest.Timeout)
+	defer cancel()
+	if err := r.Run(ctx, client); !errors.Is(err, errSyntax) {
+		t.Errorf("got %v, want %v", err, errSyntax)
+	}
+}
+
+func TestSecretMayHaveTheNameOfASection(t *testing.T) {
+	for route, want := range map[string]string{"kv/data": "kv/data/data", "kv/data/a": "kv/data/a", "kv/a": "kv/data/a"} {
+		if got := kvRoute("kv/", route, "data"); got != want {
+			t.Errorf("%s: got %s, want %s", route, got, want)
+		}
 	}
 }

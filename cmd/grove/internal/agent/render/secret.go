@@ -54,7 +54,7 @@ func (s *session) list(ctx context.Context, folder string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	secret, err := s.client.Logical().ListWithContext(ctx, kvRoute(mount, folder, "metadata"))
+	secret, err := s.client.Logical().ListWithContext(ctx, kvRoute(mount, folder+"/", "metadata"))
 	if err != nil || secret == nil {
 		return nil, err
 	}
@@ -77,10 +77,10 @@ func (s *session) kvMount(ctx context.Context, route string) (string, error) {
 	return mount, nil
 }
 
-// kvRoute inserts the first section after the mount, unless the path names one of the sections.
+// kvRoute inserts the first section after the mount, unless the path leads into one of the sections.
 func kvRoute(mount, route string, sections ...string) string {
 	rest := strings.TrimPrefix(route+"/", mount)
-	if first, _, _ := strings.Cut(rest, "/"); mount == "" || slices.Contains(sections, first) {
+	if first, below, _ := strings.Cut(rest, "/"); mount == "" || below != "" && slices.Contains(sections, first) {
 		return route
 	}
 	return path.Join(mount, sections[0], rest)

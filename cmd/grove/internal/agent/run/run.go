@@ -44,21 +44,38 @@ type Job struct {
 // Run runs the command to its end, and returns an error that carries its exit code. ctx can only prevent
 // the start: afterwards the command receives the signals, and decides when to end.
 func (j *Job) Run(ctx context.Context, env *process.Env) error {
+	var interrupts <-chan os.Signal
+	if env.Notify != nil {
+		interrupts = env.Notify(os.Interrupt)
+	}
+	p, err := j.runWithTree(ctx, env)
+	interrupted := len(interrupts) > 0
+	if err == nil {
+		interrupted, err = p.Interrupted(), process.Exit(p.ExitCode(), nil)
+	}
+	if interrupted && env.ExitByInterrupt != nil {
+		env.ExitByInterrupt()
+	}
+	return err
+}
+
+// runWithTree returns the ended command after the revocation of its credentials.
+func (j *Job) runWithTree(ctx context.Context, env *process.Env) (*child.Process, error) {
 	if err := child.Find(j.Args[0]); err != nil {
-		return err
+		return nil, err
 	}
 	tree, err := newTree(ctx, j)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer tree.close()
 	token, err := tree.commandToken(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	secrets, err := tree.readVariables(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	return supervise(ctx, env, child.Command{
 		Args: j.Args, Env: append(j.environment(env, token), secrets...),
@@ -66,25 +83,25 @@ func (j *Job) Run(ctx context.Context, env *process.Env) error {
 	})
 }
 
-func supervise(ctx context.Context, env *process.Env, command child.Command) error {
+func supervise(ctx context.Context, env *process.Env, command child.Command) (*child.Process, error) {
 	var signals <-chan os.Signal
 	if env.Notify != nil {
 		signals = env.Notify(child.ForwardedSignals()...)
 		env.Notify(syscall.SIGPIPE) // a warning that nobody reads must not prevent the revocation
 	}
 	if ctx.Err() != nil {
-		return errors.New("interrupted before the command started")
+		return nil, errors.New("interrupted before the command started")
 	}
 	p, err := child.Start(command)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for {
 		select {
 		case sig := <-signals:
 			p.Forward(sig)
 		case <-p.Done():
-			return process.Exit(p.ExitCode(), nil)
+			return p, nil
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (t *tree) keepAlive(name string, secret *api.Secret) {
 	t.renewals.Go(func() {
 		var once sync.Once
 		err := keepalive.Keep(t.renewing, t.renewer, secret, func(err error) {
-			once.Do(func() { t.job.Warn("cannot renew %s, and keeps trying: %v", name, err) })
+			once.Do(func() { t.job.Warn("cannot renew %s; retrying: %v", name, err) })
 		})
 		switch {
 		case t.renewing.Err() != nil:

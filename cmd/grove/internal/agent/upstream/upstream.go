@@ -78,7 +78,7 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	s.client, err = api.NewClient(&api.Config{Address: c.Address, Timeout: c.Timeout, HttpClient: &http.Client{
-		Transport:     s,
+		Transport:     &freshTransport{server: s},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}})
 	return s, err
@@ -134,7 +134,7 @@ func (s *Server) currentTransport() *http.Transport {
 	defer s.mu.Unlock()
 	if time.Since(s.loaded) >= reloadInterval {
 		if err := s.loadTLS(); err != nil {
-			s.cfg.Log.Warn("cannot reread the TLS files, and keeps their previous content", "error", err)
+			s.cfg.Log.Warn("cannot reread the TLS files; keeping their previous content", "error", err)
 		}
 	}
 	return s.transport

@@ -3,6 +3,7 @@ package upstream
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -44,5 +45,26 @@ func TestRenewedClientCertificateReplacesOpenConnections(t *testing.T) {
 	wantSerial("2")
 	if got := s.TLSChanges(); got != 1 {
 		t.Errorf("got %d changes, want 1", got)
+	}
+}
+
+func TestOwnRequestAvoidsAnIdleConnection(t *testing.T) {
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("From", r.RemoteAddr)
+	}))
+	defer peer.Close()
+	s, err := New(Config{Address: peer.URL, LoadTLS: func() (*tls.Config, error) { return &tls.Config{}, nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	forwarded, err := (&http.Client{Transport: s}).Get(peer.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	io.Copy(io.Discard, forwarded.Body)
+	own, err := s.Client("").Logical().ReadRaw("x")
+	if err != nil || own.Header.Get("From") == forwarded.Header.Get("From") {
+		t.Errorf("got %v, %v, want an answer on a new connection", own, err)
 	}
 }
