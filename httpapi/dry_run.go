@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // dryRunNames are the accepted spellings of dry_run. Ignoring a near miss would revoke tokens.
@@ -19,7 +19,7 @@ var dryRunNames = []string{"dry_run", "dry-run", "dryrun", "dryRun"}
 
 // destructivePaths matches the updates that destroy something and have no dry run. Like deletions,
 // they refuse dry_run. For other operations it is user data or an unknown field.
-var destructivePaths = regexp.MustCompile(
+var destructivePaths = lazyregexp.New(
 	`^sys/(remount$|rotate|step-down$|grove/|storage/|wrapping/(un|re)wrap$)|^auth/.*/destroy$`)
 
 // routeDryRun replaces the route of a dry run by one that only reads, so that the handler that

@@ -4,12 +4,12 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // cleanRedirect returns the redirect target for a path with empty or dot segments, or "" if the
@@ -57,7 +57,7 @@ func (ro *router) answerUncleanPath(w http.ResponseWriter, r *http.Request, to s
 	}
 }
 
-var apiPrefix = regexp.MustCompile(`^/+v1/+`)
+var apiPrefix = lazyregexp.New(`^/+v1/+`)
 
 var errUncleanPath = apierror.New(http.StatusBadRequest,
 	`the path has a doubled slash or a segment "." or "..", and nothing was done: check it for an empty name`)

@@ -2,11 +2,11 @@ package httpapi
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // tokenPathPrefixes start the paths in which a client may send a token by mistake, most often in the
@@ -18,7 +18,7 @@ var tokenPathPrefixes = []string{
 }
 
 // expectedSegment matches an accessor, a word of a route such as "report-leak", and an empty segment.
-var expectedSegment = regexp.MustCompile(fmt.Sprintf(`^([[:alnum:]]{%d}|[a-z-]{0,16})$`, token.AccessorLength))
+var expectedSegment = lazyregexp.New(fmt.Sprintf(`^([[:alnum:]]{%d}|[a-z-]{0,16})$`, token.AccessorLength))
 
 // maxRecordedSegments bounds the lookups for one path. No route has that many after its prefix.
 const maxRecordedSegments = 4

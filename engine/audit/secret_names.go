@@ -1,9 +1,9 @@
 package audit
 
 import (
-	"regexp"
 	"strings"
-	"sync"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // A body such as that of `curl --data @key.pem` is a form, and its text becomes the name of a field.
@@ -35,8 +35,7 @@ func IsKeyText(name string) bool {
 	return strings.Contains(name, "-----")
 }
 
-// usualName is compiled at its first use, because that takes 2 MB, which every command would pay.
-var usualName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\d_.\[\]-]{1,64}$`) })
+var usualName = lazyregexp.New(`^[\pL\d_.\[\]-]{1,64}$`)
 
 func isBlank(text string) bool { return strings.Trim(text, "=\r\n") == "" }
 
@@ -44,7 +43,7 @@ func isBlank(text string) bool { return strings.Trim(text, "=\r\n") == "" }
 // unusual, or its value is at most the padding of base64.
 func IsStrayText(name string, value any) bool {
 	text, isText := value.(string)
-	return isText && (isBlank(text) || !usualName().MatchString(name))
+	return isText && (isBlank(text) || !usualName.MatchString(name))
 }
 
 // forStoredData returns a hasher for data that a client has stored. Any such data may have come from a form.
@@ -68,7 +67,7 @@ func listsSubkeys(q *Request) bool {
 // hidesName reports whether a name is hashed. blank is the result of isBlank for its value.
 func (h *hasher) hidesName(name string, blank bool) bool {
 	const usuallyBlank = "deletion_time" // in the metadata of a version
-	return IsKeyText(name) || h.stored && (blank && name != usuallyBlank || !usualName().MatchString(name))
+	return IsKeyText(name) || h.stored && (blank && name != usuallyBlank || !usualName.MatchString(name))
 }
 
 func (h *hasher) name(name string, value any) string {

@@ -2,22 +2,22 @@ package database
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // passwordPatterns match a password in a connection string, as their second group: in a URL, in a
 // MySQL DSN, in a query, and in a list of keywords. url.Parse would reject {{username}}.
 var passwordPatterns = []struct {
-	*regexp.Regexp
+	*lazyregexp.Regexp
 	decode func(string) (string, error)
 }{
-	{regexp.MustCompile(`(^[\w+]+://[^:/?#]*:)([^/?#]+)(@)`), url.PathUnescape},
-	{regexp.MustCompile(`(^[^:/\s]*:)(/?[^/].*)(@(?:tcp[46]?|unix)\(|@/\w*$)`), verbatim},
-	{regexp.MustCompile(`(?i)([?&]\w*password=)([^&]+)()`), url.QueryUnescape},
-	{regexp.MustCompile(`(?i)((?:^|\s)\w*password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)()`), unquoteKeyword},
+	{lazyregexp.New(`(^[\w+]+://[^:/?#]*:)([^/?#]+)(@)`), url.PathUnescape},
+	{lazyregexp.New(`(^[^:/\s]*:)(/?[^/].*)(@(?:tcp[46]?|unix)\(|@/\w*$)`), verbatim},
+	{lazyregexp.New(`(?i)([?&]\w*password=)([^&]+)()`), url.QueryUnescape},
+	{lazyregexp.New(`(?i)((?:^|\s)\w*password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)()`), unquoteKeyword},
 }
 
 // maskPasswords hides literal passwords in a connection string, and keeps {{password}}.
@@ -35,8 +35,8 @@ func maskPasswords(text string) string {
 }
 
 var (
-	otherPassword = regexp.MustCompile(`(?i)\wpassword\s*=`) // such as sslpassword
-	escapedByte   = regexp.MustCompile(`\\(.)`)
+	otherPassword = lazyregexp.New(`(?i)\wpassword\s*=`) // such as sslpassword
+	escapedByte   = lazyregexp.New(`\\(.)`)
 )
 
 // cutPassword replaces the literal password of a connection string with {{password}}, and returns it decoded.

@@ -6,12 +6,12 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"strings"
 	"text/template"
 	"text/template/parse"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 )
 
 // wideFormat matches printf verbs whose width could produce very large output.
-var wideFormat = regexp.MustCompile(`%[^a-zA-Z%]*(\d{3}|\*)`)
+var wideFormat = lazyregexp.New(`%[^a-zA-Z%]*(\d{3}|\*)`)
 
 // templateData is the input of a username_template.
 type templateData struct{ DisplayName, RoleName string }

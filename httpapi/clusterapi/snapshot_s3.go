@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
 	"unicode"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	validBucket = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$`)
-	validRegion = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+	validBucket = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$`)
+	validRegion = lazyregexp.New(`^[A-Za-z0-9_-]{1,64}$`)
 )
 
 // readS3Fields completes a schedule that saves in a bucket.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -47,9 +47,9 @@ const (
 )
 
 var (
-	namePattern   = regexp.MustCompile(`^[\w-]+$`)
-	sourcePattern = regexp.MustCompile(`^(bearer|(header|cookie|query):[\w.-]+)$`)
-	fieldPattern  = regexp.MustCompile(`^(display_name|accessor|policies|entity_id|owner|groups|meta\.[\w.-]+)$`)
+	namePattern   = lazyregexp.New(`^[\w-]+$`)
+	sourcePattern = lazyregexp.New(`^(bearer|(header|cookie|query):[\w.-]+)$`)
+	fieldPattern  = lazyregexp.New(`^(display_name|accessor|policies|entity_id|owner|groups|meta\.[\w.-]+)$`)
 )
 
 // gateway is the configuration of a gateway. Its JSON form is stored: never rename a key. In the

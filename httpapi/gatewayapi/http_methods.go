@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 var methodCapabilities = map[string]string{
@@ -16,7 +16,7 @@ var methodCapabilities = map[string]string{
 	"DELETE": "delete",
 }
 
-var extraMethodPattern = regexp.MustCompile(`^[A-Z][A-Z-]{0,31}:(create|read|update|patch|delete|list)$`)
+var extraMethodPattern = lazyregexp.New(`^[A-Z][A-Z-]{0,31}:(create|read|update|patch|delete|list)$`)
 
 // validateExtraMethods checks the entries of extra_methods.
 func validateExtraMethods(entries []string) error {

@@ -3,16 +3,16 @@ package gatewayapi
 import (
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // urlHeader is the header in which ingress-nginx sends the original request as an absolute URL.
 const urlHeader = "X-Original-Url"
 
-var hostPattern = regexp.MustCompile(`^([\w-]+(?:\.[\w-]+)*|\[[[:xdigit:]:.]+\])\.?(?::\d+)?$`)
+var hostPattern = lazyregexp.New(`^([\w-]+(?:\.[\w-]+)*|\[[[:xdigit:]:.]+\])\.?(?::\d+)?$`)
 
 // target is the resource that a request names. Path and query are not decoded.
 type target struct {

@@ -3,12 +3,12 @@ package gatewayapi
 import (
 	"errors"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // encodedSlash stands for a slash inside a segment of a policy path. It has no other meaning there,
@@ -17,10 +17,10 @@ const encodedSlash = "%2F"
 
 var (
 	// escapePattern matches what a server would decode in a second pass.
-	escapePattern = regexp.MustCompile(`%([[:xdigit:]]{2}|[uU][[:xdigit:]]{4})`)
+	escapePattern = lazyregexp.New(`%([[:xdigit:]]{2}|[uU][[:xdigit:]]{4})`)
 	// riskyEscapes match a slash, IIS's %u, and the starts of overlong forms of ASCII in UTF-8.
-	riskyEscapes       = regexp.MustCompile(`(?i)%2f|%u[[:xdigit:]]{4}|%c[01]|%(e0|f[08c])%80`)
-	repeatedSlashes    = regexp.MustCompile(`//+`)
+	riskyEscapes       = lazyregexp.New(`(?i)%2f|%u[[:xdigit:]]{4}|%c[01]|%(e0|f[08c])%80`)
+	repeatedSlashes    = lazyregexp.New(`//+`)
 	keepEncodedSlashes = strings.NewReplacer("%2F", "%252F", "%2f", "%252F")
 )
 

@@ -2,18 +2,19 @@ package keyimport
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 var (
 	// endStem matches anywhere in a simplified header.
-	endStem = regexp.MustCompile(`revo[kc]|delet|disabl|enabl|expir|suspen|deactiv|inactiv|isactive|archiv|invalid|isvalid|valid(to|until|thr|till)|` +
+	endStem = lazyregexp.New(`revo[kc]|delet|disabl|enabl|expir|suspen|deactiv|inactiv|isactive|archiv|invalid|isvalid|valid(to|until|thr|till)|` +
 		`notafter|cancel|remov|terminat|destroy|purg|tombston|deadline|lifetime|maxage|compromis|(black|deny|block)list|enddate|endtime|status`)
 	// endWord matches the words that are also parts of harmless ones, as in last_activity.
-	endWord = regexp.MustCompile(`\b(active|valid|validity|state|until|till|exp|ttl|ends?|ended|blocked|locked|banned|paused|frozen|retired|leaked|` +
+	endWord = lazyregexp.New(`\b(active|valid|validity|state|until|till|exp|ttl|ends?|ended|blocked|locked|banned|paused|frozen|retired|leaked|` +
 		`alive|dead|live|closed|trashed|discarded|withdrawn|rotated|replaced|sunset|void|voided)\b`)
-	wordBorder = regexp.MustCompile(`([a-z0-9])([A-Z])|[^A-Za-z0-9]`)
+	wordBorder = lazyregexp.New(`([a-z0-9])([A-Z])|[^A-Za-z0-9]`)
 )
 
 // checkUnknown refuses a header without a meaning that looks like a state or a deadline. Ignoring its

@@ -3,11 +3,12 @@ package keyimport
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // DateOrder says which of day and month comes first in a date that ends with its year. Without an
@@ -40,7 +41,7 @@ var (
 	}
 	neverWords = []string{"never", "none", "null", "infinity"}
 	// yearLast matches a date that needs a DateOrder.
-	yearLast = regexp.MustCompile(`^(\d\d?)([./-])(\d\d?)[./-](\d{4}|\d\d\b)`)
+	yearLast = lazyregexp.New(`^(\d\d?)([./-])(\d\d?)[./-](\d{4}|\d\d\b)`)
 )
 
 // yearFirst rewrites a date that ends with its year. It returns other texts as they are.

@@ -2,17 +2,17 @@ package keyimport
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 
+	"github.com/tokengrove/grove/internal/lazyregexp"
 	"github.com/tokengrove/grove/internal/spreadsheet"
 )
 
 var (
 	// textFormula matches ="TEXT", with which exports keep a spreadsheet from converting a cell.
-	textFormula = regexp.MustCompile(`^=\s*"((?:[^"]|"")*)"$`)
+	textFormula = lazyregexp.New(`^=\s*"((?:[^"]|"")*)"$`)
 	// otherGuard matches what a spreadsheet does not show as it is, although a key could start with it.
-	otherGuard = regexp.MustCompile(`^'|^=.*["'(]`)
+	otherGuard = lazyregexp.New(`^'|^=.*["'(]`)
 
 	errGuardedKey = errors.New("the key starts with an apostrophe or is a formula, as in a file for spreadsheets: " +
 		"remove that, or use JSON lines if it is a part of the key")

@@ -3,12 +3,12 @@ package oauthapi
 import (
 	"errors"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // oauthError is an API error with an error code of OAuth2.
@@ -34,7 +34,7 @@ var errTwoMethods = apierror.BadRequest("use only one of Basic authentication, c
 
 // notInDescription matches the frame of apierror.Multi, and the characters that RFC 6749 forbids in
 // error_description.
-var notInDescription = regexp.MustCompile(`^\d errors? occurred:|\t\*|[^ -~]|["\\]`)
+var notInDescription = lazyregexp.New(`^\d errors? occurred:|\t\*|[^ -~]|["\\]`)
 
 func describeError(err error) string {
 	return strings.TrimSpace(notInDescription.ReplaceAllString(apierror.From(err).Error(), ""))

@@ -8,7 +8,6 @@ package oauthapi
 import (
 	"encoding/json"
 	"path"
-	"regexp"
 	"slices"
 
 	"github.com/tokengrove/grove/engine/idtoken"
@@ -18,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -37,7 +37,7 @@ func Routes() []request.Route {
 		roleRoutes())
 }
 
-var validName = regexp.MustCompile(`^\w([\w.-]{0,126}\w)?$`)
+var validName = lazyregexp.New(`^\w([\w.-]{0,126}\w)?$`)
 
 // collection returns the routes of the settings below prefix, which is also their path below
 // identity/.

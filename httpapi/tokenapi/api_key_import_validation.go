@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // This file validates one key of an import. No error quotes a value: in a file with shifted columns,
@@ -144,7 +144,7 @@ func (im *keyImport) hashOf(in *wire.ImportKey) (h token.Hash, err error) {
 
 // passwordHash matches the start of a salted hash in the formats of crypt, Django and Werkzeug. As a
 // key, it would work for everyone who has seen the old database.
-var passwordHash = regexp.MustCompile(`^(\$(2[abxy]?|[156y]|argon2(i|d|id)|scrypt|pbkdf2[\w-]*)\$|(pbkdf2_\w+|bcrypt\w*|argon2|scrypt)\$|(pbkdf2|scrypt):)`)
+var passwordHash = lazyregexp.New(`^(\$(2[abxy]?|[156y]|argon2(i|d|id)|scrypt|pbkdf2[\w-]*)\$|(pbkdf2_\w+|bcrypt\w*|argon2|scrypt)\$|(pbkdf2|scrypt):)`)
 
 func checkImportedValue(key string) error {
 	var seen [128]bool

@@ -2,7 +2,6 @@ package tokenapi
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 var createFields = engine.Fields{
@@ -249,7 +249,7 @@ func (d *tokenDraft) applyRole() error {
 	return nil
 }
 
-var notInDisplayNames = regexp.MustCompile(`[^a-zA-Z0-9-]`)
+var notInDisplayNames = lazyregexp.New(`[^a-zA-Z0-9-]`)
 
 // displayNameOf returns the display name of a token for which its creator has chosen a name.
 func displayNameOf(name string) string {
@@ -278,7 +278,7 @@ func fullNameOf(rq *request.Context, name string) string {
 const maxNameWords = 8
 
 // keyLike matches a generated token without the punctuation around it.
-var keyLike = regexp.MustCompile(`\w[\w.-]*[\w-]`)
+var keyLike = lazyregexp.New(`\w[\w.-]*[\w-]`)
 
 // withoutLiveToken returns name, or "" if one of its words is a token that audit devices would not
 // recognize in a display name.

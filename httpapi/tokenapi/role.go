@@ -2,7 +2,6 @@ package tokenapi
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // RoleSchema defines the fields of a token role.
@@ -160,7 +160,7 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	return nil, err
 }
 
-var pathSuffix = regexp.MustCompile(`\w[\w-.]+\w`)
+var pathSuffix = lazyregexp.New(`\w[\w-.]+\w`)
 
 func setPlain(rq *request.Context, ro *tokenRole) error {
 	engine.Set(rq.Fields, "orphan", &ro.Orphan)

@@ -10,9 +10,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // The types of blocks. Those of the other forms of a private key end with PrivateKey.
@@ -31,12 +32,12 @@ var (
 	errDisabled = errors.New("every PEM block is disabled, by text before its BEGIN or by an unknown label")
 
 	// usualLabel matches the labels that programs write. People disable a block with any other.
-	usualLabel = regexp.MustCompile(`(?i)^((X\.?509 |TRUSTED )?CERTIFICATE|(NEW )?CERTIFICATE REQUEST|(X509 )?CRL|` +
+	usualLabel = lazyregexp.New(`(?i)^((X\.?509 |TRUSTED )?CERTIFICATE|(NEW )?CERTIFICATE REQUEST|(X509 )?CRL|` +
 		`((RSA|DSA|EC|ECDSA|ED25519|ENCRYPTED) )?(PRIVATE|PUBLIC) KEY|PKCS ?#?7( SIGNED DATA)?|CMS|PKCS12)$`)
 	// marginPattern matches what may stand before a block on its line. Other text comments it out.
-	marginPattern = regexp.MustCompile(`^[\s\p{Zs}\x{feff}\x{200b}"',\[]*$`)
-	labelPattern  = regexp.MustCompile(`^[\w #.]{0,40}$`)
-	headerPattern = regexp.MustCompile(`(?m)^.*:.*$`)
+	marginPattern = lazyregexp.New(`^[\s\p{Zs}\x{feff}\x{200b}"',\[]*$`)
+	labelPattern  = lazyregexp.New(`^[\w #.]{0,40}$`)
+	headerPattern = lazyregexp.New(`(?m)^.*:.*$`)
 	// escapedBreaks undoes the escapes that remain when a value is copied out of JSON.
 	escapedBreaks = strings.NewReplacer(`\n`, "\n", `\r`, "\n", "\r", "\n")
 )

@@ -6,8 +6,9 @@ package spreadsheet
 import (
 	"bytes"
 	"encoding/csv"
-	"regexp"
 	"strings"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // ContentType is the media type of the files.
@@ -24,12 +25,12 @@ func NewWriter(file *bytes.Buffer) *csv.Writer {
 var (
 	// staysText matches the cells that no spreadsheet converts: those that start with a letter, times
 	// in RFC 3339, UUIDs and accessors.
-	staysText = regexp.MustCompile(
+	staysText = lazyregexp.New(
 		`^(?:$|\pL|\d{4}-\d\d-\d\dT[\d:]{8}Z$|[[:xdigit:]]{8}(?:-[[:xdigit:]]+){4}$|[[:alnum:]]{24}$)`)
 	// convertedAnyway matches the exceptions: numbers, truth values and dates such as "Mar 1".
-	convertedAnyway = regexp.MustCompile(`(?i)^(?:\d+(?:e\d+)?|true|false|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[-./, ]*\d[-./,\d ]*)$`)
+	convertedAnyway = lazyregexp.New(`(?i)^(?:\d+(?:e\d+)?|true|false|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[-./, ]*\d[-./,\d ]*)$`)
 	// innerFormula matches the start of a formula in a spreadsheet that splits lines at semicolons.
-	innerFormula = regexp.MustCompile(`;([\s"]*[-+=@])`)
+	innerFormula = lazyregexp.New(`;([\s"]*[-+=@])`)
 )
 
 // Text marks a printable text with an apostrophe where a spreadsheet would take it for a formula, a

@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,11 +16,12 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 var (
-	accessorPattern   = regexp.MustCompile(`^[0-9A-Za-z]{24}(\.\w+)?$`)
-	auditedHMACFormat = regexp.MustCompile(`^hmac-sha256:[0-9a-f]{64}$`)
+	accessorPattern   = lazyregexp.New(`^[0-9A-Za-z]{24}(\.\w+)?$`)
+	auditedHMACFormat = lazyregexp.New(`^hmac-sha256:[0-9a-f]{64}$`)
 )
 
 // whoFlags are the flags of `grove audit who`.

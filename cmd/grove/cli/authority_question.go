@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/internal/lazyregexp"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -24,7 +24,7 @@ type authorityChange struct {
 }
 
 // authorityRoute matches the method and the path of the requests that may be an authorityChange.
-var authorityRoute = regexp.MustCompile(
+var authorityRoute = lazyregexp.New(
 	`^(PUT|DELETE) (.+?)/(?:issuer/([^/]+)(/revoke)?|(root|root/replace|config/ca|config/issuers|` +
 		`(?:root/generate|root/rotate|issuers/generate/root)/[^/]+|intermediate/set-signed|` +
 		`issuers/import(?:/[^/]+)?|revoke|revoke-with-key))$`)

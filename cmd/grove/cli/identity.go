@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // The paths below which aliases lie by their ID.
@@ -87,7 +87,7 @@ type identityAlias struct {
 	MountPath     string `json:"mount_path"`
 }
 
-var identityIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var identityIDPattern = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // lookUpIdentity returns the object that the criteria select, or nil. Names travel in the body, so
 // a name with slashes or dots cannot select another route.
@@ -154,7 +154,7 @@ func (s *session) findIdentityID(kind identityKind, arg string) (string, error) 
 	return o.ID, nil
 }
 
-var methodAccessorPattern = regexp.MustCompile(`^auth_\w+_[0-9a-f]{8}$`)
+var methodAccessorPattern = lazyregexp.New(`^auth_\w+_[0-9a-f]{8}$`)
 
 // methodAccessor returns the accessor of the login method with that path or accessor.
 func (s *session) methodAccessor(method string) (string, error) {

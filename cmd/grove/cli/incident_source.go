@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -139,7 +139,7 @@ func searchOf(change map[string]any, stored *wire.Incident) map[string]any {
 	return body
 }
 
-var incidentNamePattern = regexp.MustCompile(`^[\w.-]{1,64}$`)
+var incidentNamePattern = lazyregexp.New(`^[\w.-]{1,64}$`)
 
 // checkIncidentName accepts the names that stay below incidentsPath. Its error does not repeat the
 // argument, which may be a token.

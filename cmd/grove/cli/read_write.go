@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,15 +14,16 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // trimPath removes surrounding spaces and slashes from a path argument.
 func trimPath(arg string) string { return strings.Trim(strings.TrimSpace(arg), "/") }
 
 var (
-	builtInRoute = regexp.MustCompile(`^(sys|auth|identity)(/|$)`)
+	builtInRoute = lazyregexp.New(`^(sys|auth|identity)(/|$)`)
 	// freelyNamedRoute matches the built-in routes whose final name may end in a space.
-	freelyNamedRoute = regexp.MustCompile(`^identity/(entity|group)/name/|^sys/(mounts|auth|audit|audit-hash|` +
+	freelyNamedRoute = lazyregexp.New(`^identity/(entity|group)/name/|^sys/(mounts|auth|audit|audit-hash|` +
 		`policies/password|(leases/)?revoke-(prefix|force)|grove/(own/)?locks|grove/notices|` +
 		`storage/raft/snapshot-auto/\w+)/`)
 )

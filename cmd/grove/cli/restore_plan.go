@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // A plan leaves room for its command and its question on a screen of 24 lines.
@@ -70,10 +70,10 @@ type restorePlan struct {
 }
 
 // alarm matches the warnings that a plan repeats in full. It has rows of its own for the others.
-var alarm = regexp.MustCompile(`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|THE END OF|the last write|the leader runs)`)
+var alarm = lazyregexp.New(`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|THE END OF|the last write|the leader runs)`)
 
 // gapWarning matches the warnings of a dry run that has passed a gap.
-var gapWarning = regexp.MustCompile(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)
+var gapWarning = lazyregexp.New(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)
 
 // showPlan prints the response of a dry run as a plan. If the command asks next, the plan goes with the question.
 func (s *session) showPlan(a *client.Response, asks bool) (p restorePlan, err error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,10 +12,11 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // setupName matches the names that fit a policy, a mount, a role and the prefix of a key alike.
-var setupName = regexp.MustCompile(`^[a-z][a-z0-9]{1,15}$`)
+var setupName = lazyregexp.New(`^[a-z][a-z0-9]{1,15}$`)
 
 // setupNameArg accepts the one name that all objects of a setup get.
 func setupNameArg(_ *cobra.Command, args []string) error {

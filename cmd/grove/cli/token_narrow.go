@@ -2,12 +2,12 @@ package cli
 
 import (
 	"errors"
-	"regexp"
 
 	"github.com/spf13/pflag"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // narrowFlags are the flags of `grove token create` that take rights away.
@@ -41,7 +41,7 @@ func (f *narrowFlags) addTo(body map[string]any) {
 	}
 }
 
-var ignoredNarrowing = regexp.MustCompile(
+var ignoredNarrowing = lazyregexp.New(
 	`unrecognized parameters: \[[^]]*\b(allow|deny|bound_cidrs|max_depth|bind_certificate|bound_certificate|audience)\b`)
 
 // refuseIgnoredNarrowing withholds a new token if the server has ignored its limits, as releases

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strconv"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // treeStats is the response of sys/grove/forest. It lists the largest branches instead of the top
@@ -64,7 +64,7 @@ func newTokenTree(env *process.Env) *cobra.Command {
 	return c
 }
 
-var accessorForm = regexp.MustCompile(fmt.Sprintf(`^[0-9A-Za-z]{%d}$`, token.AccessorLength))
+var accessorForm = lazyregexp.New(fmt.Sprintf(`^[0-9A-Za-z]{%d}$`, token.AccessorLength))
 
 // accessorOf returns arg, or its accessor if arg is a token. Proxies log URLs, so a token must not
 // appear in one. A custom token ID has no prefix, so arg is a token unless it matches accessorForm.

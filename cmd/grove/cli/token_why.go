@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/httpapi/explainapi"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 func newTokenWhy(env *process.Env) *cobra.Command {
@@ -76,8 +76,8 @@ var (
 		http.MethodGet: "read", "LIST": "list", http.MethodPut: explainapi.Write, http.MethodPost: explainapi.Write,
 		http.MethodPatch: "patch", http.MethodDelete: "delete",
 	}
-	loginPath = regexp.MustCompile(`^auth/.+/login(/|$)`)
-	shellWord = regexp.MustCompile(`^\w[\w./@:+=-]*$`)
+	loginPath = lazyregexp.New(`^auth/.+/login(/|$)`)
+	shellWord = lazyregexp.New(`^\w[\w./@:+=-]*$`)
 )
 
 // whyHint returns the command that explains the refusal in err, or "" if it would add nothing.

@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -88,7 +88,7 @@ func (s *session) readKeyMaterial(arg string) ([]byte, error) {
 }
 
 // hexKey matches 16 bytes or more. Most such texts are valid base64 too, but of another key.
-var hexKey = regexp.MustCompile(`^(?i)((0x|\\x)?[0-9a-f]{2}[:,]?){16,}$`)
+var hexKey = lazyregexp.New(`^(?i)((0x|\\x)?[0-9a-f]{2}[:,]?){16,}$`)
 
 func decodeKeyMaterial(text string) ([]byte, error) {
 	if strings.Contains(text, "-----BEGIN") {

@@ -2,13 +2,14 @@ package migrate
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // In a namespace of OpenBao, the IDs of entities, groups and aliases are a UUID, a dot and the ID of the
 // namespace. Grove keeps the UUID, so this file hides the suffix from the rest of the package.
-var suffixedID = regexp.MustCompile(`^([0-9a-f-]{36})(\.\w+)$`)
+var suffixedID = lazyregexp.New(`^([0-9a-f-]{36})(\.\w+)$`)
 
 // findIDSuffix reads the suffix from the lists of the old server, and reports its loss.
 func (m *migration) findIDSuffix() error {

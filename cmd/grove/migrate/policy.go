@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -33,7 +34,7 @@ path "sys/grove/own/*" {
 // policyFields are the fields of a policy that come along, or that only describe it.
 var policyFields = []string{"policy", slashesField, wildcardsField, "name", "version", "modified"}
 
-var aliasTemplate = regexp.MustCompile(regexp.QuoteMeta(aliasPrefix) + `[^.\s}]+`)
+var aliasTemplate = lazyregexp.New(regexp.QuoteMeta(aliasPrefix) + `[^.\s}]+`)
 
 // listPolicies comes before the login methods, whose changes may be withheld because of a policy.
 func (m *migration) listPolicies() error {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // rehearse writes an object to the server for rehearsals, and returns how it reads back.
@@ -42,7 +42,7 @@ const ignoredWarning = "Endpoint ignored these unrecognized parameters"
 
 var (
 	// adviceTexts match the warnings of settings that have the same effect at the old server.
-	adviceTexts = regexp.MustCompile(strings.Join([]string{
+	adviceTexts = lazyregexp.New(strings.Join([]string{
 		`^path "`, `^this policy has no path`, `^further warnings`, `^there are too many rules`,
 		`^the text has the control`,                                    // policies
 		`is greater than (the|system)`, `does not specify an audience`, // roles
@@ -51,7 +51,7 @@ var (
 		`^The quota is stored`, `^only a final \*`, // quotas
 	}, "|"))
 	// groveTexts match those warnings of a policy's rules that are about Grove.
-	groveTexts = regexp.MustCompile(`in Grove|is not a selector|does not match yet`)
+	groveTexts = lazyregexp.New(`in Grove|is not a selector|does not match yet`)
 )
 
 func isAdvice(warning string) bool {
@@ -59,7 +59,7 @@ func isAdvice(warning string) bool {
 }
 
 // restrictingName matches the names of settings that restrict something, as Vault chooses them.
-var restrictingName = regexp.MustCompile(`bound|bind|allowed|deny|denied|requir|cidr|mfa|` +
+var restrictingName = lazyregexp.New(`bound|bind|allowed|deny|denied|requir|cidr|mfa|` +
 	`restrict|approv|control_group|max_age|max_ttl|num_uses|enforce|template_claims`)
 
 // unknownFields returns the sorted fields of old that have a value, and for which known is false.

@@ -3,9 +3,10 @@ package migrate
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // The settings whose changes can be judged. A run that withholds grants applies no other change.
@@ -17,11 +18,11 @@ var (
 	tightIfSet   = []string{"token_no_default_policy", "bind_secret_id", "deny_null_bind", "starttls"}
 	tightIfUnset = []string{"renewable", "orphan", "insecure_tls", "user_lockout_disable", slashesField}
 	// capName matches the limits for which 0 means none, and limitName also those for which it means a default.
-	capName   = regexp.MustCompile(`max_ttl$|num_uses$|^secret_id_ttl$`)
-	limitName = regexp.MustCompile(`ttl$|num_uses$|period$|^user_lockout_threshold$`)
+	capName   = lazyregexp.New(`max_ttl$|num_uses$|^secret_id_ttl$`)
+	limitName = lazyregexp.New(`ttl$|num_uses$|period$|^user_lockout_threshold$`)
 	// admittingName matches the settings that decide who may log in. Without a value they admit everybody,
 	// except for addingLists, which admit nothing, and replacingSettings, which admit other clients.
-	admittingName     = regexp.MustCompile(`(^|_)bound_|^allowed_|^certificate$|^jwt_validation_pubkeys$`)
+	admittingName     = lazyregexp.New(`(^|_)bound_|^allowed_|^certificate$|^jwt_validation_pubkeys$`)
 	addingLists       = []string{"allowed_policies_glob", "allowed_entity_aliases", "allowed_redirect_uris"}
 	replacingSettings = []string{"bound_audiences", "bound_claims_type", "certificate", "jwt_validation_pubkeys"}
 )

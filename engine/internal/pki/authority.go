@@ -6,12 +6,12 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
-	"regexp"
 	"slices"
 	"sync/atomic"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -262,8 +262,8 @@ func (k *key) open(rq *engine.Request) (crypto.Signer, error) {
 }
 
 var (
-	namePattern = regexp.MustCompile(`^\w([\w.-]{0,126}\w)?$`)
-	idPattern   = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	namePattern = lazyregexp.New(`^\w([\w.-]{0,126}\w)?$`)
+	idPattern   = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
 
 // checkName checks the optional name of an issuer or a key. taken tells whether another one has it.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 const (
@@ -107,8 +107,8 @@ func resolveIssuer(rq *engine.Request, ref string) (*authority, *issuer, error) 
 }
 
 var (
-	issuerName = regexp.MustCompile(`^\w([\w.-]{0,126}\w)?$`)
-	uuidForm   = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	issuerName = lazyregexp.New(`^\w([\w.-]{0,126}\w)?$`)
+	uuidForm   = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
 
 // saveIssuer stores an issuer under a name, unless the name could be mistaken for another reference.

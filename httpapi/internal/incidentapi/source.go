@@ -2,7 +2,6 @@ package incidentapi
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // source is a token.Source with its name for people. The zero value means none.
@@ -166,7 +166,7 @@ const wrappingAdvice = "the content of a wrapping token does not descend from it
 const stepNames = "the accessor of a token or of a secret ID, or an id of 16 hexadecimal digits from an origin"
 
 // accessorFormat matches the accessors of tokens, with the namespace of an adopted one, and of secret IDs.
-var accessorFormat = regexp.MustCompile(`^([0-9A-Za-z]{24}(\.[0-9A-Za-z]{1,16})?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+var accessorFormat = lazyregexp.New(`^([0-9A-Za-z]{24}(\.[0-9A-Za-z]{1,16})?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
 func parseStepID(text string) (id token.StepID, ok bool) {
 	if accessorFormat.MatchString(text) {

@@ -9,10 +9,10 @@ import (
 	"embed"
 	"fmt"
 	"html/template"
-	"regexp"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 //go:embed templates assets
@@ -86,7 +86,7 @@ func condition(field, operator, value string) string {
 	return fmt.Sprintf("%s %s %q", field, operator, value)
 }
 
-var plainKey = regexp.MustCompile(`^[\w-]+$`)
+var plainKey = lazyregexp.New(`^[\w-]+$`)
 
 // metaField returns the field of a filter that reads a metadata key.
 func metaField(key string) string {

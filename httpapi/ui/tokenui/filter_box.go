@@ -3,13 +3,13 @@ package tokenui
 import (
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // filterBox is the input field for a filter.
@@ -66,10 +66,10 @@ func (filterBox) Fields() (string, error) {
 
 var (
 	// filterWord matches a string, a name, an operator or another character.
-	filterWord = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|` + "`[^`]*`" + `|[\pL\w./:+-]+|[=!<>]+|\S`)
+	filterWord = lazyregexp.New(`"(?:[^"\\]|\\.)*"|` + "`[^`]*`" + `|[\pL\w./:+-]+|[=!<>]+|\S`)
 
-	errorAtCharacter = regexp.MustCompile(`^syntax error at character (\d+)`)
-	errorAtWord      = regexp.MustCompile(`^(?:unknown field|value|the field) ("(?:[^"\\]|\\.)*"|\w+)`)
+	errorAtCharacter = lazyregexp.New(`^syntax error at character (\d+)`)
+	errorAtWord      = lazyregexp.New(`^(?:unknown field|value|the field) ("(?:[^"\\]|\\.)*"|\w+)`)
 )
 
 // locateError returns the start and end of the bytes that a message of filter.Parse refers to, or

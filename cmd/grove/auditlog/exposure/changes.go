@@ -2,9 +2,10 @@ package exposure
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // typedRoute returns the type of the mount, a space, and the path within the mount. All login
@@ -21,7 +22,7 @@ func typedRoute(x *exchange) string {
 
 // notChanges matches the writes that only ask something, or make or renew a credential with an origin. Any
 // other write is a change, so a new route cannot be missing from the report.
-var notChanges = regexp.MustCompile(`^(?:cubbyhole .*` +
+var notChanges = lazyregexp.New(`^(?:cubbyhole .*` +
 	`|auth (?:login|create|create-orphan|(?:lookup|renew)(?:-self|-accessor)?|revoke-self|oidc)(?:/.*)?` +
 	`|auth role/[^/]+/(?:secret-id|custom-secret-id|secret-id(?:-accessor)?/lookup)` +
 	`|sys (?:wrapping|tools|capabilities[a-z-]*|audit-hash|internal|renew|leases/(?:lookup|renew)|mfa/validate)(?:/.*)?` +
@@ -32,22 +33,22 @@ var notChanges = regexp.MustCompile(`^(?:cubbyhole .*` +
 // changeKinds names the changes. The first match counts.
 var changeKinds = []struct {
 	kind    string
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 }{
-	{"secret", regexp.MustCompile(`^kv |^sys grove/(kv/|migration/secret)|^database rotate-`)},
-	{"policy", regexp.MustCompile(`^sys (polic(y|ies)/|grove/(switches|delegation))`)},
-	{"audit", regexp.MustCompile(`^sys (audit|config/auditing)/`)},
-	{"mount", regexp.MustCompile(`^sys (auth/|mounts/|remount)`)},
-	{"MFA", regexp.MustCompile(`^identity mfa/`)},
-	{"group", regexp.MustCompile(`^identity group|^auth (groups|map/teams)/|^sys grove/migration/group`)},
-	{"user", regexp.MustCompile(`^auth (map/)?users/|^sys locked-users/`)},
-	{"entity", regexp.MustCompile(`^identity (entity|alias)|^sys grove/(entities|migration/entity)`)},
-	{"role", regexp.MustCompile(`^\S+ (oidc/|static-)?roles?/|^auth certs/`)},
-	{"lock", regexp.MustCompile(`^sys grove/(own/)?(locks|incidents)/`)},
-	{"revocation", regexp.MustCompile(`^(auth|sys|pki|ssh) (.*/)?revoke`)},
-	{"login method", regexp.MustCompile(`^auth `)},
-	{"key", regexp.MustCompile(`^(transit|pki|ssh) |^identity oidc/key/`)},
-	{"cluster", regexp.MustCompile(`^sys (storage/|rotate|rekey|generate-root|seal|grove/(join-token|unseal|rotate-))`)},
+	{"secret", lazyregexp.New(`^kv |^sys grove/(kv/|migration/secret)|^database rotate-`)},
+	{"policy", lazyregexp.New(`^sys (polic(y|ies)/|grove/(switches|delegation))`)},
+	{"audit", lazyregexp.New(`^sys (audit|config/auditing)/`)},
+	{"mount", lazyregexp.New(`^sys (auth/|mounts/|remount)`)},
+	{"MFA", lazyregexp.New(`^identity mfa/`)},
+	{"group", lazyregexp.New(`^identity group|^auth (groups|map/teams)/|^sys grove/migration/group`)},
+	{"user", lazyregexp.New(`^auth (map/)?users/|^sys locked-users/`)},
+	{"entity", lazyregexp.New(`^identity (entity|alias)|^sys grove/(entities|migration/entity)`)},
+	{"role", lazyregexp.New(`^\S+ (oidc/|static-)?roles?/|^auth certs/`)},
+	{"lock", lazyregexp.New(`^sys grove/(own/)?(locks|incidents)/`)},
+	{"revocation", lazyregexp.New(`^(auth|sys|pki|ssh) (.*/)?revoke`)},
+	{"login method", lazyregexp.New(`^auth `)},
+	{"key", lazyregexp.New(`^(transit|pki|ssh) |^identity oidc/key/`)},
+	{"cluster", lazyregexp.New(`^sys (storage/|rotate|rekey|generate-root|seal|grove/(join-token|unseal|rotate-))`)},
 }
 
 // changeKind returns "" if the request is no change.
@@ -83,15 +84,15 @@ func changeDetail(x *exchange) string {
 
 // keyUses matches the requests that use a key, with templates for the key and the operation.
 var keyUses = []struct {
-	pattern        *regexp.Regexp
+	pattern        *lazyregexp.Regexp
 	key, operation string
 }{
-	{regexp.MustCompile(`^transit (encrypt|decrypt|rewrap|sign|verify|hmac|datakey/[^/]+)/([^/]+).*`), "keys/$2", "$1"},
-	{regexp.MustCompile(`^transit keys/([^/]+)/csr$`), "keys/$1", "csr"},
-	{regexp.MustCompile(`^pki (issuer/[^/]+)/((?:issue|sign).*)`), "$1", "$2"},
-	{regexp.MustCompile(`^(?:pki|ssh) (issue|sign|sign-verbatim)/(.+)`), "roles/$2", "$1"},
-	{regexp.MustCompile(`^pki (?:root/)?(sign-.*)`), "issuer/default", "$1"},
-	{regexp.MustCompile(`^identity oidc/token/(.+)`), "oidc/role/$1", "sign"},
+	{lazyregexp.New(`^transit (encrypt|decrypt|rewrap|sign|verify|hmac|datakey/[^/]+)/([^/]+).*`), "keys/$2", "$1"},
+	{lazyregexp.New(`^transit keys/([^/]+)/csr$`), "keys/$1", "csr"},
+	{lazyregexp.New(`^pki (issuer/[^/]+)/((?:issue|sign).*)`), "$1", "$2"},
+	{lazyregexp.New(`^(?:pki|ssh) (issue|sign|sign-verbatim)/(.+)`), "roles/$2", "$1"},
+	{lazyregexp.New(`^pki (?:root/)?(sign-.*)`), "issuer/default", "$1"},
+	{lazyregexp.New(`^identity oidc/token/(.+)`), "oidc/role/$1", "sign"},
 }
 
 // usedKey returns the path of the key that a request uses, or of the role that selects it.

@@ -2,9 +2,10 @@ package exposure
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // action is what a request does to a secret.
@@ -68,7 +69,7 @@ var kvActions = map[string]action{
 }
 
 // versionedRoute recognizes KV version 2 in the records of earlier releases.
-var versionedRoute = regexp.MustCompile(`^(data|metadata|subkeys|delete|undelete|destroy)/`)
+var versionedRoute = lazyregexp.New(`^(data|metadata|subkeys|delete|undelete|destroy)/`)
 
 func (e *event) describeKV(x *exchange) {
 	section, name, data := "data", x.route, x.Data
@@ -89,7 +90,7 @@ func (e *event) describeKV(x *exchange) {
 }
 
 // restorePaths matches the routes that can bring back an earlier value.
-var restorePaths = regexp.MustCompile(`^sys/(grove/(undo/.*|migration/secret)|` +
+var restorePaths = lazyregexp.New(`^sys/(grove/(undo/.*|migration/secret)|` +
 	`storage/raft/(snapshot(-force)?|standby/promote|archive/(restore|recover/(secrets|mount))))$`)
 
 func (e *event) describeSystemWrite(x *exchange) {
@@ -115,22 +116,22 @@ func (e *event) describeSystemWrite(x *exchange) {
 
 // otherEvents matches the operation, a space and the typedRoute. The first match counts.
 var otherEvents = []struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	action  action
 	kind    SecretKind
 	path    string // a template for the path within the mount
 }{
-	{regexp.MustCompile(`^read database static-creds/(.+)`), readSecret, DatabasePassword, "static-creds/$1"},
-	{regexp.MustCompile(`^update database rotate-role/(.+)`), rotateSecret, DatabasePassword, "static-creds/$1"},
-	{regexp.MustCompile(`^delete database static-roles/(.+)`), deleteSecret, DatabasePassword, "static-creds/$1"},
-	{regexp.MustCompile(`^read transit export/(public-key|certificate-chain)/`), noAction, "", ""},
-	{regexp.MustCompile(`^read transit (?:(?:byok-)?export/[^/]+|backup)/([^/]+).*`), readSecret, TransitKey, "keys/$1"},
-	{regexp.MustCompile(`^update transit keys/([^/]+)/rotate$`), rotateSecret, TransitKey, "keys/$1"},
-	{regexp.MustCompile(`^delete transit keys/([^/]+)$`), deleteSecret, TransitKey, "keys/$1"},
-	{regexp.MustCompile(`^update pki (\w+/(?:generate|rotate)/(?:\w+/)?exported)$`), readSecret, CAKey, "$1"},
-	{regexp.MustCompile(`^read sys (storage/raft/snapshot)$`), readSecret, Snapshot, "$1"},
-	{regexp.MustCompile(`^read cubbyhole (.+)`), readSecret, Cubbyhole, "$1"},
-	{regexp.MustCompile(`^(?:create|update) cubbyhole (.+)`), writeSecret, Cubbyhole, "$1"},
+	{lazyregexp.New(`^read database static-creds/(.+)`), readSecret, DatabasePassword, "static-creds/$1"},
+	{lazyregexp.New(`^update database rotate-role/(.+)`), rotateSecret, DatabasePassword, "static-creds/$1"},
+	{lazyregexp.New(`^delete database static-roles/(.+)`), deleteSecret, DatabasePassword, "static-creds/$1"},
+	{lazyregexp.New(`^read transit export/(public-key|certificate-chain)/`), noAction, "", ""},
+	{lazyregexp.New(`^read transit (?:(?:byok-)?export/[^/]+|backup)/([^/]+).*`), readSecret, TransitKey, "keys/$1"},
+	{lazyregexp.New(`^update transit keys/([^/]+)/rotate$`), rotateSecret, TransitKey, "keys/$1"},
+	{lazyregexp.New(`^delete transit keys/([^/]+)$`), deleteSecret, TransitKey, "keys/$1"},
+	{lazyregexp.New(`^update pki (\w+/(?:generate|rotate)/(?:\w+/)?exported)$`), readSecret, CAKey, "$1"},
+	{lazyregexp.New(`^read sys (storage/raft/snapshot)$`), readSecret, Snapshot, "$1"},
+	{lazyregexp.New(`^read cubbyhole (.+)`), readSecret, Cubbyhole, "$1"},
+	{lazyregexp.New(`^(?:create|update) cubbyhole (.+)`), writeSecret, Cubbyhole, "$1"},
 }
 
 func (e *event) describeOther(x *exchange) {

@@ -2,11 +2,11 @@ package exposure
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // descent is the relation of a caller to the source.
@@ -30,7 +30,7 @@ type sourceMatcher struct {
 const maxCachedOrigins = 4096
 
 // verbatimStart matches a beginning of a name that an origin neither escapes nor cuts.
-var verbatimStart = regexp.MustCompile(`^[\w/.@-]{0,64}`)
+var verbatimStart = lazyregexp.New(`^[\w/.@-]{0,64}`)
 
 func newSourceMatcher(s token.Source) *sourceMatcher {
 	m := &sourceMatcher{source: s, cache: map[string]descent{}, hints: [][]byte{[]byte(`\`), []byte("lossy")}}

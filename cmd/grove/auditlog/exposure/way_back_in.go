@@ -1,9 +1,10 @@
 package exposure
 
 import (
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // WayBackIn is something that the source has read or set up, and that may allow a login with a new origin.
@@ -47,14 +48,14 @@ var remedies = map[WayKind]string{
 // of a login method concerns all of its logins. The groups are the object and its name.
 var wayRoutes = []struct {
 	kind    WayKind
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 }{
-	{RoleID, regexp.MustCompile(`^read auth (role/([^/]+)/role-id)`)},
-	{User, regexp.MustCompile(`^write auth ((?:map/)?users/([^/]+))`)},
-	{LoginRole, regexp.MustCompile(`^write auth ((?:role|certs)/([^/]+))`)},
-	{LoginMethod, regexp.MustCompile(`^write auth ()()`)},
-	{JWT, regexp.MustCompile(`^read identity (oidc/token/(.+))`)},
-	{Certificate, regexp.MustCompile(`^write pki ((?:issuer/[^/]+/)?(?:issue|sign|sign-verbatim)/(.+))`)},
+	{RoleID, lazyregexp.New(`^read auth (role/([^/]+)/role-id)`)},
+	{User, lazyregexp.New(`^write auth ((?:map/)?users/([^/]+))`)},
+	{LoginRole, lazyregexp.New(`^write auth ((?:role|certs)/([^/]+))`)},
+	{LoginMethod, lazyregexp.New(`^write auth ()()`)},
+	{JWT, lazyregexp.New(`^read identity (oidc/token/(.+))`)},
+	{Certificate, lazyregexp.New(`^write pki ((?:issuer/[^/]+/)?(?:issue|sign|sign-verbatim)/(.+))`)},
 }
 
 // wayOf returns nil if the request prepares no login.

@@ -2,7 +2,6 @@ package policyusage
 
 import (
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // question is one decision that a request has asked of the policies.
@@ -51,7 +51,7 @@ func questionsOf(e *audit.Entry) []question {
 }
 
 // sudoAreas matches the paths whose handlers treat callers with sudo differently.
-var sudoAreas = regexp.MustCompile(`^(sys|auth|identity)/`)
+var sudoAreas = lazyregexp.New(`^(sys|auth|identity)/`)
 
 func questionsOfCheck(e *audit.Entry) (all []question) {
 	list, _ := e.Request.Data["questions"].([]any)
@@ -78,17 +78,17 @@ const (
 
 // consultations lists the routes whose handlers ask the policies about further paths.
 var consultations = []struct {
-	route        *regexp.Regexp
+	route        *lazyregexp.Regexp
 	prefix       string
 	capabilities policy.Capability
 }{
-	{regexp.MustCompile(`^sys/grove/(keys/rotate$|key-import/|customer|own/.*/rotate$)`), "auth/token/", everything},
-	{regexp.MustCompile(`^sys/grove/own/`), "sys/grove/own/entity", policy.Read},
-	{regexp.MustCompile(`^sys/grove/(explain|why|policy-check)$`), "sys/", policy.Read},
-	{regexp.MustCompile(`^sys/grove/switches/`), "sys/grove/delegation", everything},
-	{regexp.MustCompile(`^sys/quotas/[^/]+/$`), "sys/quotas/", policy.Read},
-	{regexp.MustCompile(`^sys/mounts/(sys|identity|cubbyhole)/tune$`), "sys/audit/", policy.Sudo},
-	{regexp.MustCompile(`^(sys/grove/oauth2/config|identity/oidc/role/)`), "identity/oidc/key/", everything},
+	{lazyregexp.New(`^sys/grove/(keys/rotate$|key-import/|customer|own/.*/rotate$)`), "auth/token/", everything},
+	{lazyregexp.New(`^sys/grove/own/`), "sys/grove/own/entity", policy.Read},
+	{lazyregexp.New(`^sys/grove/(explain|why|policy-check)$`), "sys/", policy.Read},
+	{lazyregexp.New(`^sys/grove/switches/`), "sys/grove/delegation", everything},
+	{lazyregexp.New(`^sys/quotas/[^/]+/$`), "sys/quotas/", policy.Read},
+	{lazyregexp.New(`^sys/mounts/(sys|identity|cubbyhole)/tune$`), "sys/audit/", policy.Sudo},
+	{lazyregexp.New(`^(sys/grove/oauth2/config|identity/oidc/role/)`), "identity/oidc/key/", everything},
 }
 
 // consultedAreas returns rules for the further paths that a request may have needed. Its record does not list them.
