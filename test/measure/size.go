@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,7 +20,6 @@ const tokensPerOwner = 20
 type sizeFigures struct{ restart, snapshot, resident samples }
 
 // measureSize times restarts and snapshots of one node with -size tokens and with ten times as many.
-// With -previous, that build writes the state and restarts first, and this build takes over its files.
 func measureSize(ctx context.Context, l *lab) (*table, error) {
 	t := &table{
 		header: []string{
@@ -29,67 +27,47 @@ func measureSize(ctx context.Context, l *lab) (*table, error) {
 		},
 		caption: fmt.Sprintf("The figures are medians of %d rounds.", l.rounds),
 	}
-	if l.previous != "" {
-		t.header = append(t.header, "restart of the previous build", "its memory, a token", "ratio of the restarts")
-	}
 	for _, tokens := range []int{l.size, 10 * l.size} {
-		f, previous, err := l.measureOneSize(ctx, tokens)
+		f, err := l.measureOneSize(ctx, tokens)
 		if err != nil {
 			return nil, err
 		}
-		row := []string{
-			count(tokens), millis(f.restart.median()), millis(f.snapshot.median()), count(f.resident.median()) + " B",
-		}
-		if l.previous != "" {
-			row = append(row, millis(previous.restart.median()), count(previous.resident.median())+" B",
-				ratio(f.restart, previous.restart))
-		}
-		t.add(row...)
+		t.add(count(tokens), millis(f.restart.median()), millis(f.snapshot.median()), count(f.resident.median())+" B")
 	}
 	return t, nil
 }
 
-func (l *lab) measureOneSize(ctx context.Context, tokens int) (f, previous sizeFigures, err error) {
+func (l *lab) measureOneSize(ctx context.Context, tokens int) (f sizeFigures, err error) {
 	defer l.stopServers()
-	c, err := l.startCluster(ctx, cmp.Or(l.previous, l.grove), 1)
+	c, err := l.startCluster(ctx, l.grove, 1)
 	if err == nil {
 		err = fillByRestore(ctx, c, tokens)
 	}
 	if err != nil {
-		return f, previous, err
+		return f, err
 	}
 	c.Kill()
 	debug.FreeOSMemory()
-	for i := 0; i < l.rounds && l.previous != "" && err == nil; i++ {
-		err = previous.addRestart(ctx, c, tokens)
-		c.Kill()
-	}
-	c.Nodes[0].Binary = l.grove
 	for i := 0; i < l.rounds && err == nil; i++ {
 		err = f.addRound(ctx, c, tokens)
 	}
-	return f, previous, err
+	return f, err
 }
 
-// addRound starts a node, downloads a snapshot, and kills the node.
+// addRound starts a node, reads its memory, downloads a snapshot, and kills the node.
 func (f *sizeFigures) addRound(ctx context.Context, c *grovetest.Cluster, tokens int) error {
 	defer c.Kill()
-	if err := f.addRestart(ctx, c, tokens); err != nil {
-		return err
-	}
-	saved, err := timed(func() error { return snapshotRequest(ctx, c, http.MethodGet, nil, io.Discard) })
-	f.snapshot.add(saved)
-	return err
-}
-
-// addRestart starts a node and reads its memory.
-func (f *sizeFigures) addRestart(ctx context.Context, c *grovetest.Cluster, tokens int) error {
 	started, err := timed(func() error { return restart(ctx, c, c.Nodes[0]) })
 	if err != nil {
 		return err
 	}
 	resident, err := residentBytes(c.Nodes[0].PID())
+	if err != nil {
+		return err
+	}
+	saved, err := timed(func() error { return snapshotRequest(ctx, c, http.MethodGet, nil, io.Discard) })
 	f.restart.add(started)
+	f.snapshot.add(saved)
 	f.resident.add(float64(resident) / float64(tokens))
 	return err
 }
