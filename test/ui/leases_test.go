@@ -32,6 +32,7 @@ func TestLeasesAreBrowsedRenewedAndRevoked(t *testing.T) {
 	s.api("PUT", "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["read", "list", "sudo"] }`})
 	administrator := s.api("POST", "auth/token/create", obj{"policies": []string{"all"}}).Text("auth", "client_token")
 	s.signIn(administrator).get("/ui/leases").want(200, "prefix=auth", "hook/", ">27<")
+	s.api("POST", "auth/token/revoke", obj{"token": administrator}) // it has a lease too
 	first := u.get("/ui/leases?prefix=hook/leases").want(200, "27 leases", "Showing 25")
 	if got := strings.Count(u.get(first.linkTo("Next")).Body, "/ui/leases/lease?id="); got != 2 {
 		t.Errorf("the second page has %d leases, want 2", got)
