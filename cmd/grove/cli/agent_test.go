@@ -214,7 +214,9 @@ func agentForwards(c *agentCase) {
 	if again := c.post(create, 200); again != first {
 		c.Errorf("got %s, want the cached %s", again, first)
 	}
-	c.post(create, 412, "X-Vault-Request", "")
+	if got := c.post(create, 412, "X-Vault-Request", ""); !strings.HasPrefix(got, `{"errors":`) {
+		c.Errorf("got %s, want an error in the form of the API", got)
+	}
 	c.post(create, 403, "X-Vault-Token", "another")
 	c.grove("token", "revoke", regexp.MustCompile(`"client_token":"(.+?)"`).FindStringSubmatch(first)[1])
 	if c.post(create, 200) == first {

@@ -120,7 +120,7 @@ func (p *Proxy) clearCache(w http.ResponseWriter, r *http.Request) {
 func respondWithError(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(api.ErrorResponse{Errors: []string{message}})
+	json.NewEncoder(w).Encode(map[string][]string{"errors": {message}})
 }
 
 // RoundTrip implements http.RoundTripper for the reverse proxy, whose copy of the request it changes.
