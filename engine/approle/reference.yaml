@@ -51,7 +51,7 @@ routes:
         role.
       num_uses: The number of logins with it. By default, and at most, it is the
         `secret_id_num_uses` of the role.
-      metadata: Metadata for its tokens, as a text that holds a JSON object or pairs such as
+      metadata: Metadata for its tokens, as a text that contains a JSON object or pairs such as
         `a=1,b=2`.
       cidr_list: The networks from which it can log in. They must lie within those of the role.
       token_bound_cidrs: The networks from which its tokens can be used. They must lie within those

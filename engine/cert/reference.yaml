@@ -1,7 +1,7 @@
 title: Certificate login method
 intro: |
   A client presents its certificate in the TLS handshake of the login. Grove compares it with the
-  trusted *entries* of the mount. An entry holds certificate authorities or individual client
+  trusted *entries* of the mount. An entry contains certificate authorities or individual client
   certificates, and can restrict the names that a certificate must have. Clients must reach Grove's
   own TLS listener, because a proxy that terminates TLS removes the certificate.
 routes:

@@ -14,7 +14,7 @@ type Response struct {
 	// Fields are those of data in the envelope, or those of the body if Plain is true.
 	Fields []Field
 	Plain  bool
-	// Issues is "auth", "lease" or "wrap_info" if the envelope holds a token or a lease.
+	// Issues is "auth", "lease" or "wrap_info" if the envelope contains a token or a lease.
 	Issues     string
 	Content    []string // the media types other than JSON
 	MayBeEmpty bool     // the status can also be 204
@@ -191,7 +191,7 @@ func (r *Response) Sentences(link func(object string) string) string {
 	case r.Issues == "lease":
 		text = "The envelope describes the lease in `lease_id`, `lease_duration` and `renewable`."
 	case r.Issues != "":
-		text = "The envelope holds the token in " + link(r.Issues) + "."
+		text = "The envelope contains the token in " + link(r.Issues) + "."
 	case r.Status == http.StatusNoContent:
 		text = "The status is 204, without a body."
 	case r.Echo != nil:

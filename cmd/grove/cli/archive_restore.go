@@ -83,7 +83,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 		cobra.MaximumNArgs(1), f.run)
 	c.Long = "Replace the state of the running cluster with that at a moment of the archive. " +
 		"Everything that was created or written later is lost, but stays in the archive. " +
-		"Later revocations, rotations, disables, changed credentials and spent uses still hold, " +
+		"Later revocations, rotations, disables, changed credentials and spent uses stay in effect, " +
 		"unless -undo names them. So do renewals and the passwords of databases. " +
 		"At a terminal, the command shows its plan and asks once. To take back one request, use `grove undo`. " +
 		"On a new cluster, name the location of the archive and its keys, and add -force. " + locationHelp
@@ -97,9 +97,9 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.revertRules, "revert-rules", false,
 		"go on although that undoes later edits of policies, roles and groups, which may have taken access away")
 	c.Flags().StringVar(&f.listFrom, "list-from", "", "in a dry run, list the later changes from the one with this name on")
-	c.Flags().BoolVar(&f.holdAgain, "hold-again", false, "go on although changes hold that an earlier restore has undone")
+	c.Flags().BoolVar(&f.holdAgain, "hold-again", false, "go on although changes return that an earlier restore has undone")
 	c.Flags().BoolVar(&f.keepUnlisted, "keep-unlisted", false,
-		"go on although more later changes hold than the dry run lists")
+		"go on although more later changes stay in effect than the dry run lists")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")
 	f.planFlags.register(c)
 	return c

@@ -17,7 +17,7 @@ var descriptions = map[string]string{
 		"the keys that they have used, their changes, and their ways back in. " +
 		"Name an incident or a source, and then the audit files " +
 		"of all nodes, folders with them, or - for standard input. The report names the nodes and times that they lack.",
-	"policy usage": "Show who holds a policy, also through entities and groups. With audit files, folders with them, or - " +
+	"policy usage": "Show who has a policy, also through entities and groups. With audit files, folders with them, or - " +
 		"for standard input, also show which rules were used, and a narrower policy, which -field=narrower_policy prints " +
 		"alone. With -draft, the exit code is 2 if the draft would or might refuse a recorded request, " +
 		"or if the files lack a node or have no request of a holder.",
@@ -197,9 +197,9 @@ var descriptions = map[string]string{
 
 	"operator switch affected": "List the stored tokens, roles and other objects for which a switch makes a " +
 		"difference, each with that difference.",
-	"operator switch disable": "Turn a switch off, so that its rule no longer holds and the cluster behaves as " +
+	"operator switch disable": "Turn a switch off, so that its rule no longer applies and the cluster behaves as " +
 		"earlier releases do.",
-	"operator switch enable": "Turn a switch on. Its rule then holds for the existing tokens too, " +
+	"operator switch enable": "Turn a switch on. Its rule then applies to the existing tokens too, " +
 		"so run `grove operator switch affected` first.",
 	"operator switch list": "List the switches with their state. A new cluster has all of them on, " +
 		"and an upgrade adds new ones in the state off.",

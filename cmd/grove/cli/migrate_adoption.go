@@ -32,7 +32,7 @@ func newMigrateAdopt(env *process.Env) *cobra.Command {
 
 During the adoption, a revocation in Grove also revokes the matching tokens at the old server, with their
 children and leases. Earlier revocations of many tokens end nothing there: they only bar their matches,
-and hold the tokens that may descend from them.`
+and suspend the tokens that may descend from them.`
 	f.register(c)
 	c.Flags().StringVar(&f.duration, "for", "", "how long tokens are adopted, such as 168h")
 	c.Flags().StringVar(&f.checkInterval, "check-interval", "1m",

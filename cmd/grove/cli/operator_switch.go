@@ -16,7 +16,7 @@ const switchesPath = "sys/grove/switches"
 
 func newOperatorSwitch(env *process.Env) *cobra.Command {
 	return group("switch", "Turn on the stricter rules of later releases in an upgraded cluster",
-		clientCommand(env, "list", "List the switches, and what holds now", cobra.NoArgs, listSwitches),
+		clientCommand(env, "list", "List the switches, and what applies now", cobra.NoArgs, listSwitches),
 		newSwitchAffected(env),
 		clientCommand(env, "enable NAME", "Enforce the rule of a switch, also for existing tokens",
 			cobra.ExactArgs(1), setSwitch(true)),

@@ -28,7 +28,7 @@ type policyUsageReport struct {
 
 func newPolicyUsage(env *process.Env) *cobra.Command {
 	var draftFile string
-	c := clientCommand(env, "usage NAME [FILE…]", "Show who holds a policy, and which rules audit files show in use",
+	c := clientCommand(env, "usage NAME [FILE…]", "Show who has a policy, and which rules audit files show in use",
 		cobra.MinimumNArgs(1), func(s *session, args []string) (err error) {
 			q, files := policyusage.Query{Name: policyName(args[0]), Now: time.Now(), Read: s.readInto}, args[1:]
 			switch hasDraft := s.flags.Changed("draft"); {

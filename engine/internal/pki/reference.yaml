@@ -1,6 +1,6 @@
 title: PKI engine
 intro: |
-  A PKI mount is a certificate authority. It holds **issuers**, which are CA certificates with
+  A PKI mount is a certificate authority. It stores **issuers**, which are CA certificates with
   their keys, and **roles**, which say what certificates a caller can get. The [guide](../pki.md)
   sets one up and explains [how names are checked](../pki.md#how-names-are-checked).
 
@@ -462,7 +462,7 @@ routes:
     parameters:
       serial_number: The serial number of a stored certificate.
       certificate: The certificate in PEM, in place of `serial_number`. It need not be stored.
-    response: For an expired certificate, the response has only a warning. The same holds for an unknown
+    response: For an expired certificate, the response has only a warning. The same applies to an unknown
       serial number of 17 to 20 bytes, unless Grove can tell that it is no expired certificate of this mount.
     data:
       state: (string) Always `revoked`.

@@ -11,7 +11,7 @@ parameters:
   padding_scheme: (compat) With `pkcs1v15`, an RSA key with `allow_pkcs1v15_decryption` also decrypts that padding.
   decrypt_padding_scheme: (compat) As `padding_scheme` of a decryption.
   associated_data: Data in base64 that the ciphertext is bound to. A decryption needs the same data.
-  batch_input: Up to 10,000 items, each of which is served like a request. An item holds the fields
+  batch_input: Up to 10,000 items, each of which is served like a request. An item contains the fields
     with the data, `context`, `associated_data` and `key_version`, and may have a `reference` for its
     result. Of these, only `key_version` also counts beside the batch. Policies judge each item.
   partial_failure_response_code: (default 400) The status of a batch in which some items, but not
@@ -62,7 +62,7 @@ objects:
       exportable: (boolean) Whether the secret key can be exported.
       allow_plaintext_backup: (boolean) Whether the key can be backed up.
       deletion_allowed: (boolean) Whether the key can be deleted.
-      soft_deleted: (boolean) Whether the key is switched off.
+      soft_deleted: (boolean) Whether the key is turned off.
       imported_key: (boolean) Whether all versions were imported.
       imported_key_allow_rotation: (boolean; optional) Whether Grove may rotate the imported key.
       restore_info: (object; optional) The `time` of the last restore, and the latest `version` in
@@ -239,12 +239,12 @@ routes:
     example: {min_available_version: 2}
 
   - route: DELETE keys/{name}/soft-delete
-    summary: Switches a key off, and keeps its versions.
+    summary: Turns a key off, and keeps its versions.
     data:
       +: transit_key
 
   - route: POST keys/{name}/soft-delete-restore
-    summary: Switches a key on again.
+    summary: Turns a key on again.
     data:
       +: transit_key
 

@@ -45,7 +45,7 @@ intro: |
 
   ## Responses
 
-  Most responses are an [envelope](#envelope), whose `data` holds the result. The examples omit
+  Most responses are an [envelope](#envelope), whose `data` contains the result. The examples omit
   `request_id`, `mount_type` and the empty fields of the envelope. Some routes below `sys/` also
   repeat the fields of `data` beside it, for old clients. A write without a result answers 204, or
   200 with an envelope if it has `warnings`.

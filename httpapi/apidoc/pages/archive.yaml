@@ -73,7 +73,7 @@ routes:
       role: (string) One of `primary`, `demoting`, `standby`, and `replaced` for a standby that was the
         primary until another cluster was promoted.
       role_since: (string) The time at which the role began.
-      successor: (string) On a former primary, the ID of the first cluster that it has seen claim the archive.
+      successor: (string) On a former primary, the ID of the first cluster whose timeline marker it has seen.
       node: (string) The ID of the leader, which reports the following fields.
       timeline: (integer) The timeline of the last moment in the archive, or of the one that a standby has
         reached. It is 0 until the leader knows it.
@@ -144,14 +144,14 @@ routes:
 
   - route: POST sys/storage/raft/standby/promote
     summary: Makes this standby the primary.
-    description: It claims the archive, which stops the old primary, reads it to the end, and replaces
-      its own state. It first gives the old primary three seconds to find the claim, or a demoted one up to six
+    description: It fences the old primary with a timeline marker, reads the archive to the end, and replaces
+      its own state. It first gives the old primary three seconds to find the marker, or a demoted one up to six
       to answer it.
       Afterwards only the tokens of the old primary work, and only the keys of this cluster open its writes. A former
       primary keeps its own state if that is newer than the archive.
     permission: It needs a root token.
     parameters:
-      force: Uses the newest state that a node of the standby has if the archive is damaged or unreachable. If the claim
+      force: Uses the newest state that a node of the standby has if the archive is damaged or unreachable. If the marker
         fails, this cluster turns `has_standby` off and keeps trying, and the old primary serves until then.
     data:
       replaced_cluster_id: (string) The ID of the old primary.

@@ -203,7 +203,7 @@ routes:
 
   - route: GET sys/grove/memory
     summary: Reports the memory budget of the state, and what uses it.
-    description: Every node holds the whole state in memory, so the cluster has one budget. When it
+    description: Every node keeps the whole state in memory, so the cluster has one budget. When it
       is used up, new tokens and data get a 503, while lookups, renewals and revocations go on.
     data:
       +: memory

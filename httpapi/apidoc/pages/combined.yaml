@@ -18,7 +18,7 @@ routes:
     summary: Runs up to 256 independent requests, each with its own token and its own response.
     description: The parts run concurrently, in no order, and one may fail while the others succeed. Each
       passes the same gates as a single request, and has its own charge, quota and audit records. The
-      token in the header is ignored, and all other headers hold for every part. The body has at most 64 KiB.
+      token in the header is ignored, and all other headers apply to every part. The body has at most 64 KiB.
     parameters:
       requests: (required; direct; type objects) The parts. Each has a `path`, a `token`, and optionally a
         `body` and an `idempotency_key`. The path is `sys/grove/authorize`, or one of `lookup`, `lookup-self`,

@@ -1,7 +1,7 @@
 title: Customers and plans
 summary: Give all keys of a customer one budget and one rate, and read the usage of a month.
 intro: |
-  A *plan* holds limits, and a *customer* is a named budget on a plan. A token role with `key_plan`
+  A *plan* sets limits, and a *customer* is a named budget on a plan. A token role with `key_plan`
   puts each key into the budget of its customer. The [guide](../customers.md) takes a shop from its
   first plan to its invoices. The token of a customer can change neither plans nor customers.
 routes:

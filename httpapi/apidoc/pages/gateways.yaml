@@ -105,7 +105,7 @@ routes:
         names it.
       host_header: The header with its host. By default, the preset names it.
       uri_header: The header with its path and query. By default, the preset names it. Only
-        `X-Original-URL` may hold an absolute URL.
+        `X-Original-URL` may contain an absolute URL.
       allow_preflight: Admits the CORS preflight requests of browsers, which carry no token.
       allow_encoded_slash: Admits `%2F` in paths if the policies allow every reading of it.
       extra_methods: Further HTTP methods with the capability that each needs, such as

@@ -8,7 +8,7 @@ intro: |
   A path is the mount and the name, without `data/` or `metadata/`. With a final slash it names a
   folder, and without one a single secret.
 
-  The routes need no grant of their own, but a deny of them holds. Each secret costs one request in
+  The routes need no grant of their own, but a deny of them applies. Each secret costs one request in
   uses, budgets and rate limits. The token needs the rights with which it could do the same by single
   requests, and an error names the first one that is missing:
 

@@ -38,7 +38,7 @@ routes:
       revoked_by_old_server: (integer) How many of them ended because the old server no longer had them.
       last_check: (time or null) The start of the last complete check. Every earlier revocation at
         the old server has arrived.
-      check_error: (string) Why the last check failed or left the hold in place, or an empty text.
+      check_error: (string) Why the last check failed or left `hold` set, or an empty text.
       only_issued_after: (time or null) If set, only later tokens are adopted, because the
         revocations before this time are not all known.
       hold: (boolean) Whether revocations wait for the old server, so that tokens with a parent there
@@ -53,7 +53,7 @@ routes:
       that had a parent.
     parameters:
       detach: Lets the adopted tokens outlive their parents at the old server, also if the adoption has
-        ended before. The [guide](../migration.md#tokens-with-a-parent) says what holds without it.
+        ended before. The [guide](../migration.md#tokens-with-a-parent) says what applies without it.
 
   - route: DELETE sys/grove/migration/hold
     summary: Adopts tokens with a parent again, although revocations have not reached the old server.
@@ -70,7 +70,7 @@ routes:
       users: (dependents) Users whose password was not adopted.
       secret_ids: (dependents) Secret IDs of the old server that were not adopted.
       suspended_tokens: (dependents) Adopted tokens that may descend from a revoked one. After the end,
-        they are refused until a check has confirmed them or the hold is released.
+        they are refused until a check has confirmed them or `hold` is cleared.
       tokens_with_unknown_parent: (dependents) Adopted tokens that had a parent at the old server. After
         the end, their deadlines are final, and they are suspended with a possible ancestor.
       detached: (boolean) Whether those tokens may outlive their parents instead.

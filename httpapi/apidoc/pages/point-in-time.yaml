@@ -73,8 +73,8 @@ routes:
 
   - route: POST sys/storage/raft/archive/recover/mount
     summary: Enables a disabled mount again, with its settings, its content and its quotas.
-    description: The later changes that [hold after a restore](../backups.md#what-a-restore-keeps)
-      hold here too. The tokens and leases of the mount stay revoked.
+    description: The later changes that [stay in effect after a restore](../backups.md#what-a-restore-keeps)
+      do so here too. The tokens and leases of the mount stay revoked.
     permission: It needs a root token.
     parameters:
       path: (required) The path of the mount at the moment, such as `shop/` or `auth/userpass/`.
@@ -131,33 +131,33 @@ routes:
     summary: Restores the whole cluster to a moment, and begins a new timeline.
     description: |
       Everything that was created after the moment is gone, and later revocations, rotations, disables,
-      changed credentials and spent uses [still hold](../backups.md#what-a-restore-keeps). A new
+      changed credentials and spent uses [stay in effect](../backups.md#what-a-restore-keeps). A new
       cluster names the location of the archive and its keys.
     permission: It needs a root token, except for a dry run without a location and keys.
     parameters:
       end: The moment is the end of the archive, or of `timeline`.
-      undo: The later changes that do not hold. Each is named by its `name`, by the ID of its request,
+      undo: The later changes to undo. Each is named by its `name`, by the ID of its request,
         or by the accessor of the token that made it.
       force: Allows the archive of another cluster.
       revert_rules: Accepts that the restore undoes the edits in `reverted_rules`.
       list_from: The name of the change with which `later_changes` begins. Only a dry run takes it.
       hold_again: Accepts that changes return which an earlier restore has undone.
-      keep_unlisted: Accepts that the changes which `later_unlisted` counts hold.
+      keep_unlisted: Accepts that the changes which `later_unlisted` counts stay in effect.
     data:
       +: restore_report
       later_changes: (list of later_change) The changes after the moment that take access away. Of each kind, it has the
-        first 1,000 that hold, and up to 1,000 more that are undone or end several tokens.
-      later_kept: (integer) The number of such changes that hold.
+        first 1,000 that stay in effect, and up to 1,000 more that are undone or end several tokens.
+      later_kept: (integer) The number of such changes that stay in effect.
       later_undone: (integer) The number of those that are undone.
       later_next: (string) The `list_from` that continues the list, or an empty text at its end.
-      later_unlisted: (integer) The number of changes from `list_from` on that hold and do not fit into the list,
+      later_unlisted: (integer) The number of changes from `list_from` on that stay in effect and do not fit into the list,
         except for revocations.
-      later_held_again: (list of string) The names of the first 1,000 changes that hold although an earlier restore
+      later_held_again: (list of string) The names of the first 1,000 changes that apply although an earlier restore
         has undone them by name, except for revocations and uses.
       needs_hold_again: (boolean) Whether there are such changes, or others may return that an earlier restore has dropped.
       needs: (list of string; optional) In a dry run, the fields that the restore needs among `force`, `allow_gaps`,
         `hold_again`, `keep_unlisted` and `revert_rules`, whether the request has them or not.
-      later_uses: (integer) The number of requests whose spent uses hold. They are not listed.
+      later_uses: (integer) The number of requests whose uses stay spent. They are not listed.
       reverted_rules: (list of object) The later edits that the restore undoes, although they may have
         taken access away. They have the form of `changes`.
       tokens_returned_since_end: (integer; optional) On a cluster with other tokens, the number of tokens that

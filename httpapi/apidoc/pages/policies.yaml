@@ -168,8 +168,8 @@ routes:
     data:
       name: (string) The name of the switch.
       enforce: (boolean) Whether the switch is on.
-      "on": (string) What holds while it is on.
-      "off": (string) What holds while it is off.
+      "on": (string) The behavior while it is on.
+      "off": (string) The behavior while it is off.
     errors:
       404: There is no such switch. The message lists the names.
 

@@ -7,7 +7,7 @@ intro: |
   A token without a parent is an *orphan*.
 
   Each token has an *accessor*, a public name with which operators can look it up, renew it and
-  revoke it, but not use it. This holds for *service tokens*, the default type. A *batch token*
+  revoke it, but not use it. This applies to *service tokens*, the default type. A *batch token*
   carries its own data and is not stored, so it has no accessor and cannot be renewed or revoked
   individually.
 parameters:

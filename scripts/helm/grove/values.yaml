@@ -31,7 +31,7 @@ clusterKey:
   # A secret whose entry `key` admits nodes to the cluster. By default, the chart creates one.
   existingSecret: ""
 
-# Kubernetes refuses an upgrade that changes these values. To grow a volume, edit its claim.
+# Kubernetes refuses an upgrade that changes these values. To grow a volume, edit its PersistentVolumeClaim.
 storage:
   size: 10Gi
   # By default, the volumes have the default storage class.
