@@ -79,6 +79,7 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ManagedKeys: []string{"k"}}}}, "\x0d\x81\x61k"},
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ListedType: "kv"}}}, "\x0e\x62kv"},
 		{&entity.PutEntityAlias{Change: identity.AliasChange{NewID: identity.ID{7}}}, "\x09\x50\x07"},
+		{&entity.PutGroup{IfVersion: 7}, "\x03\x07"},
 		{&entity.PutGroupAlias{Change: identity.GroupAliasChange{NewID: identity.ID{7}}}, "\x08\x50\x07"},
 		{&adoption.ConfigureAdoption{Config: adoption.AdoptionConfig{Namespace: "n", ClientCert: "c", SealedKey: "k"}}, "\x06\x61n\x07\x61c\x08\x61k"},
 		{&site.PutUnsealKeys{Replaces: members.JoinHash{7}}, "\x03\x58\x20\x07"},

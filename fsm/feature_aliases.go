@@ -541,6 +541,7 @@ const (
 	KindPruneEntities     = entity.KindPruneEntities
 	KindPutEntity         = entity.KindPutEntity
 	KindPutEntityAlias    = entity.KindPutEntityAlias
+	GroupCASVersion       = entity.GroupCASVersion
 	KindPutGroup          = entity.KindPutGroup
 	KindPutGroupAlias     = entity.KindPutGroupAlias
 	MinUnusedTime         = entity.MinUnusedTime

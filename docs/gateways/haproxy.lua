@@ -8,6 +8,9 @@ local variables = {
   ["x-ratelimit-limit"] = "txn.grove_rate_limit",
   ["x-ratelimit-remaining"] = "txn.grove_rate_remaining",
   ["x-ratelimit-reset"] = "txn.grove_rate_reset",
+  ["x-budget-limit"] = "txn.grove_budget_limit",
+  ["x-budget-remaining"] = "txn.grove_budget_remaining",
+  ["x-budget-reset"] = "txn.grove_budget_reset",
 }
 
 -- Grove receives the client's headers, except those that describe its connection or its body.

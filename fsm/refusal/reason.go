@@ -461,6 +461,11 @@ const (
 	CertificatesFull          Reason = 1720
 )
 
+// GroupCASUnsupported is the reason for a conditional write of a group before its cluster version.
+const (
+	GroupCASUnsupported Reason = 2020
+)
+
 // The reasons of bindings, audiences and actors.
 const (
 	ConstraintsUnsupported Reason = 1970

@@ -462,6 +462,8 @@ var texts = map[Reason]string{
 	MountStillEnding: "the leases or certificates of the disabled mount are still being revoked: " +
 		"try again when sys/grove/revocations no longer lists them",
 
+	GroupCASUnsupported: "conditional writes of groups need cluster version %d: finish the upgrade of all servers first",
+
 	ConstraintsUnsupported: "bindings, audiences and actors need cluster version %d: finish the upgrade of all servers first",
 	InvalidConstraints:     "a token may have %d audiences and %d actors, each of 1 to %d bytes without control characters",
 	BindingDiffers:         "the caller is bound to a client certificate, so it can obtain only tokens that are bound to the same key",

@@ -107,7 +107,7 @@ func (w *response) Write(b []byte) (int, error) { return w.body.Write(b) }
 // approval sets the configured X-Grove-* headers, and removes all others that the client has sent.
 func (w *response) approval(sent http.Header) *authv3.CheckResponse {
 	ok := &authv3.OkHttpResponse{
-		Headers: w.headerOptions(gatewayapi.IsGroveHeader), ResponseHeadersToAdd: w.headerOptions(isRateHeader),
+		Headers: w.headerOptions(gatewayapi.IsGroveHeader), ResponseHeadersToAdd: w.headerOptions(isLimitHeader),
 	}
 	for name := range sent {
 		if gatewayapi.IsGroveHeader(name) && w.header[name] == nil {
@@ -123,8 +123,10 @@ func (w *response) approval(sent http.Header) *authv3.CheckResponse {
 // denialHeaders are the headers of a denial that reach the client.
 var denialHeaders = []string{"Cache-Control", "Content-Type", "Retry-After", "Www-Authenticate"}
 
-// isRateHeader reports whether a header describes a rate limit. These reach the client, too.
-func isRateHeader(name string) bool { return strings.HasPrefix(name, "X-Ratelimit-") }
+// isLimitHeader reports whether a header describes a rate limit or a budget. These reach the client, too.
+func isLimitHeader(name string) bool {
+	return strings.HasPrefix(name, "X-Ratelimit-") || strings.HasPrefix(name, "X-Budget-")
+}
 
 func (w *response) denial() *authv3.CheckResponse {
 	code := codes.PermissionDenied
@@ -134,7 +136,7 @@ func (w *response) denial() *authv3.CheckResponse {
 	denied := &authv3.DeniedHttpResponse{
 		Status: &typev3.HttpStatus{Code: typev3.StatusCode(w.status)}, Body: w.body.String(),
 		Headers: w.headerOptions(func(name string) bool {
-			return slices.Contains(denialHeaders, name) || isRateHeader(name)
+			return slices.Contains(denialHeaders, name) || isLimitHeader(name)
 		}),
 	}
 	return &authv3.CheckResponse{

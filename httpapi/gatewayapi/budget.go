@@ -3,6 +3,9 @@ package gatewayapi
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/http"
+	"strconv"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -69,4 +72,25 @@ func (c *Check) spendBudget() error {
 // batch token has no accessor.
 func (c *Check) budgetReceiptKey(key receipt.Key, h token.Hash) receipt.Key {
 	return sha256.Sum256(fmt.Appendf(nil, "%s %s %d", key[:], h[:], c.cost))
+}
+
+// setBudgetHeaders describes the budget with the fewest requests left. The names lack HeaderPrefix,
+// because these headers are for the gateway's client and not for the application.
+func (c *Check) setBudgetHeaders(h http.Header) {
+	var tightest *budget.Budget
+	for i := range c.rq.Auth.Status.Budgets {
+		b := &c.rq.Auth.Status.Budgets[i]
+		if b.Limits.Requests > 0 && (tightest == nil || b.RequestsLeft() <= tightest.RequestsLeft()) {
+			tightest = b
+		}
+	}
+	if tightest == nil {
+		return
+	}
+	h["X-Budget-Limit"] = []string{strconv.FormatUint(tightest.Limits.Requests, 10)}
+	h["X-Budget-Remaining"] = []string{strconv.FormatUint(tightest.RequestsLeft(), 10)}
+	if tightest.RefillAt != 0 {
+		wait := max(0, tightest.RefillAt.Time().Sub(c.rq.State.Now.Time()))
+		h["X-Budget-Reset"] = []string{strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)}
+	}
 }

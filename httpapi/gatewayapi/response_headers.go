@@ -93,6 +93,9 @@ func (c *Check) briefDecision(form request.Brief) *briefDecision {
 // SetHeaders describes the token of a successful check, or sets the challenge of a 401 (RFC 6750).
 // Empty values are set too, so that a gateway overwrites forged headers.
 func (c *Check) SetHeaders(h http.Header, err error) {
+	if c.FromGateway() && (err == nil || apierror.From(err).Status == http.StatusTooManyRequests) {
+		c.setBudgetHeaders(h)
+	}
 	switch {
 	case err == nil && c.rq.Op == acl.Read:
 		headers := defaultHeaders

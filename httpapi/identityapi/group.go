@@ -2,6 +2,7 @@ package identityapi
 
 import (
 	"cmp"
+	"net/http"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -24,7 +25,10 @@ func groupRoutes() []request.Route {
 		listRoute("identity/group/id/", listGroups),
 		{
 			Path: "identity/group/id/{id}",
-			Ops:  request.Ops{acl.Read: request.Read(readGroup), acl.Update: put, acl.Delete: write(nil, deleteGroup)},
+			Ops: request.Ops{
+				acl.Read: request.Read(readGroup), acl.Delete: write(nil, deleteGroup),
+				acl.Update: write(groupFields.With(engine.Fields{"cas": engine.Integer}), putGroup),
+			},
 		},
 		listRoute("identity/group/name/", listGroupNames),
 		{Path: "identity/group/name/" + nameVar, Canonicalize: canonicalName, Ops: request.Ops{
@@ -53,15 +57,43 @@ func putGroup(rq *request.Context) (*wire.Response, error) {
 	if err := readGroupFields(rq, &c); err != nil {
 		return nil, err
 	}
+	version, err := expectedVersion(rq, c.ID)
+	if err != nil {
+		return nil, err
+	}
+	joining := joiningEntities(rq, &c)
 	var data map[string]any
 	if t.created {
 		data = map[string]any{"id": t.id.String(), "name": *t.name}
 	}
-	rs, err := propose(rq, &fsm.PutGroup{Caller: rq.CommandCaller(), Change: c}, data)
+	rs, err := propose(rq, &fsm.PutGroup{Caller: rq.CommandCaller(), Change: c, IfVersion: version}, data)
 	if err == nil {
 		adviseOfMissingPolicies(rq, c.Policies)
+		adviseOfMissingSecrets(rq, c.ID, joining)
 	}
 	return rs, err
+}
+
+// expectedVersion checks the field "cas", and returns the condition for the command.
+func expectedVersion(rq *request.Context, id identity.ID) (uint64, error) {
+	if !rq.Fields.Has("cas") {
+		return 0, nil
+	}
+	if err := rq.RequireBarrier(); err != nil {
+		return 0, err
+	}
+	var g *identity.Group
+	rq.Node.Store.View(func(m *fsm.Machine) { g = m.Identities().Group(id) })
+	switch {
+	case g == nil: // the command is refused
+		return 0, nil
+	case int64(g.Version) != rq.Fields.Integer("cas"):
+		return 0, apierror.New(http.StatusConflict, "cas is not the modify_index of the group: read the group again")
+	case !rq.Node.SupportsVersion(fsm.GroupCASVersion):
+		rq.Advise("Until all servers are upgraded, simultaneous changes of one group can overwrite each other")
+		return 0, nil
+	}
+	return g.Version, nil
 }
 
 // readGroupFields adds the type, the policies and the members to c, and validates it.

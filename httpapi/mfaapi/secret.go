@@ -112,6 +112,13 @@ func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Respons
 
 func destroySecret(rq *request.Context) (*wire.Response, error) {
 	return changeSecret(rq, func(method, entity string) fsm.Command {
+		state := rq.Node.MFA()
+		for _, s := range state.SecretsOf(entity) {
+			if other, _ := state.Method(s.Method); s.Method != method {
+				rq.Advise("The entity still has a secret for the MFA method %q: if its phone is lost, reset that too",
+					other.Label())
+			}
+		}
 		return &fsm.DestroyMFASecret{Caller: rq.CommandCaller(), Method: method, Entity: entity}
 	})
 }

@@ -132,10 +132,20 @@ func (c *Challenge) checkUsable(rq *request.Context, codes Codes) error {
 		})
 		if !usable {
 			rq.RecordMFA(worst.result)
-			return Denied("failed to satisfy enforcement %s: %s", e.Name, worst.reason)
+			return Denied("failed to satisfy enforcement %s: %s%s", e.Name, worst.reason, c.unusedSecret(&e, codes))
 		}
 	}
 	return nil
+}
+
+// unusedSecret returns a hint for a user who has named the wrong one of several methods, or "".
+func (c *Challenge) unusedSecret(e *mfa.Enforcement, codes Codes) string {
+	for _, s := range c.State.SecretsOf(c.Entity) {
+		if m, _ := c.State.Method(s.Method); len(e.Methods) > 1 && slices.Contains(e.Methods, m.ID) && codes.of(&m) == "" {
+			return fmt.Sprintf("; your passcode of the method %q is accepted", m.Label())
+		}
+	}
+	return ""
 }
 
 // obstacle is the reason why the passcode for a method is not compared.

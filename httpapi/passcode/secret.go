@@ -53,7 +53,7 @@ func sealContext(s *mfa.Secret) []byte { return []byte("totp\x00" + s.Method + "
 
 // Describe returns the response that hands a key to an authenticator app.
 func Describe(rq *request.Context, key totp.Key, method *mfa.Method, entity string) (*wire.Response, error) {
-	url, err := key.URL(method.Issuer, accountLabel(rq, entity))
+	url, err := key.URL(method.Issuer, accountLabel(rq, entity)+labelSuffix(rq.Node.MFA(), method, entity))
 	var image []byte
 	if err == nil && method.QRSize > 0 {
 		image, err = totp.PNG(url, int(method.QRSize))
@@ -78,6 +78,21 @@ func accountLabel(rq *request.Context, id string) string {
 			break
 		}
 	}
-	// Apps split the label at a colon, and a long one makes the QR code too dense to scan.
+	return labelText(name)
+}
+
+// labelSuffix names the method if the entity has another key of the same issuer, which an app would
+// overwrite.
+func labelSuffix(state fsm.MFA, method *mfa.Method, entity string) string {
+	for _, s := range state.SecretsOf(entity) {
+		if other, _ := state.Method(s.Method); other.ID != method.ID && strings.EqualFold(other.Issuer, method.Issuer) {
+			return " (" + labelText(method.Label()) + ")"
+		}
+	}
+	return ""
+}
+
+// labelText cleans a name. Apps split a label at a colon, and a long one makes the QR code too dense.
+func labelText(name string) string {
 	return fmt.Sprintf("%.64s", strings.NewReplacer(":", " ", "/", " ").Replace(name))
 }

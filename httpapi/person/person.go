@@ -19,13 +19,6 @@ import (
 	"time"
 )
 
-// API sends a request, and decodes the data of the response into out, which may be nil. It returns
-// ErrNotFound for a 404.
-type API func(method, path string, body map[string]any, out any) error
-
-// ErrNotFound is the error of an API for an object that does not exist.
-var ErrNotFound = errors.New("not found")
-
 // Refusal is an error in a Request. Nothing was changed.
 type Refusal string
 
@@ -55,7 +48,7 @@ type Result struct {
 	// authenticator app. Neither can be read again.
 	Password string `json:"password,omitempty" yaml:",omitempty"`
 	URL      string `json:"url,omitempty" yaml:",omitempty"`
-	// Notes describe what existed already.
+	// Notes describe what existed already, and what keeps the login from working as requested.
 	Notes []string `json:"notes,omitempty" yaml:",omitempty"`
 }
 
@@ -63,11 +56,13 @@ type entity struct {
 	ID, Name  string
 	Disabled  bool
 	LastLogin *time.Time `json:"last_login_time"`
+	Groups    []string   `json:"group_ids"`
+	Merged    []string   `json:"merged_entity_ids"`
 }
 
 type group struct {
 	ID, Name, Type string
-	Members        []string `json:"member_entity_ids"`
+	Members
 }
 
 // addition is one run of Add.
@@ -77,10 +72,14 @@ type addition struct {
 	result Result
 
 	accessor     string // of the login method
+	methodType   string
+	listed       bool   // the sign-in page offers the login method
+	existed      bool   // the person could log in before this run
 	accountPath  string // "" if the login method stores no accounts
 	needsAccount bool
-	entity       entity // zero until it exists
-	mfaMethod    string // ID
+	entity       entity            // zero until it exists
+	mfaMethod    string            // ID
+	mfaNames     map[string]string // of all methods, by ID
 }
 
 // Add adds a person, or completes an earlier run.
@@ -88,7 +87,7 @@ func Add(api API, r Request) (Result, error) {
 	a := &addition{Request: r, api: api}
 	for _, step := range []func() error{
 		a.checkNames, a.findMethod, a.findAccount, a.findEntity, a.checkGroups, a.findMFAMethod,
-		a.createEntity, a.joinGroups, a.enroll, a.createAccount,
+		a.createEntity, a.enroll, a.joinGroups, a.reviewPasscodes, a.createAccount,
 	} {
 		if err := step(); err != nil {
 			return a.result, err
@@ -117,12 +116,18 @@ var userName = regexp.MustCompile(`^\w([\w.-]*\w)?$`)
 const maxPassword = 72
 
 func (a *addition) findMethod() error {
-	var methods map[string]struct{ Type, Accessor string }
+	var methods map[string]struct {
+		Type, Accessor string
+		Config         struct {
+			Visibility string `json:"listing_visibility"`
+		}
+	}
 	if err := a.api(http.MethodGet, "sys/auth", nil, &methods); err != nil {
 		return err
 	}
 	m, ok := methods[a.Method+"/"]
-	switch a.accessor = m.Accessor; {
+	a.accessor, a.methodType, a.listed = m.Accessor, m.Type, m.Config.Visibility == "unauth"
+	switch {
 	case !ok:
 		return refuse("no login method has the path %q: enable it first", a.Method)
 	case m.Type == "token" || m.Type == "approle":
@@ -171,6 +176,7 @@ func (a *addition) findEntity() error {
 	hasAccount := a.accountPath != "" && !a.needsAccount
 	// An interrupted run leaves an entity that it has not named yet.
 	unfinished := generatedName.MatchString(a.entity.Name) && a.entity.LastLogin == nil && !hasAccount
+	a.existed = named.ID != "" && !a.needsAccount
 	switch e := a.entity; {
 	case named.ID != "" && named.ID != e.ID:
 		return refuse("the entity %q exists, and does not have the account %s:%s: choose another name, or "+
@@ -207,32 +213,23 @@ func (a *addition) readGroup(name string) (g group, err error) {
 	return g, nil
 }
 
+// checkGroups keeps a person from getting the groups that are meant for a namesake. Until the first login,
+// a request with exactly the same name continues the setup.
 func (a *addition) checkGroups() error {
 	for _, name := range a.Groups {
-		if _, err := a.readGroup(name); err != nil {
+		switch g, err := a.readGroup(name); {
+		case err != nil:
 			return err
+		case !a.existed || slices.Contains(g.MemberEntityIDs, a.entity.ID):
+		case a.entity.LastLogin != nil || a.entity.Name != a.Name:
+			return refuse("the person %q exists, and would get the group %q: choose another name and account, or "+
+				"add the member to the group itself (grove identity group add) if it is the same person", a.entity.Name, g.Name)
+		default:
+			a.note("Warning: no new person was added. The existing %q has joined the group %q. If you meant "+
+				"somebody else, remove that membership.", a.entity.Name, g.Name)
 		}
 	}
 	return nil
-}
-
-func (a *addition) findMFAMethod() error {
-	if a.Passcodes == "" {
-		return nil
-	}
-	var list struct {
-		Methods map[string]struct{ Name string } `json:"key_info"`
-	}
-	if err := a.api("LIST", "identity/mfa/method/totp", nil, &list); err != nil && !errors.Is(err, ErrNotFound) {
-		return err
-	}
-	for id, m := range list.Methods {
-		if id == a.Passcodes || m.Name == a.Passcodes {
-			a.mfaMethod = id
-			return nil
-		}
-	}
-	return refuse("no MFA method is named %q: create it first", a.Passcodes)
 }
 
 // createEntity creates the entity together with its alias, by which a repeat recognizes it.
@@ -256,36 +253,23 @@ func (a *addition) createEntity() error {
 		}
 		a.entity.Name = a.Name
 	}
-	a.result = Result{EntityID: a.entity.ID, Name: a.entity.Name, Account: a.Account, Method: a.Method}
+	a.result = Result{EntityID: a.entity.ID, Name: a.entity.Name, Account: a.Account, Method: a.Method, Notes: a.result.Notes}
 	return nil
 }
 
-// joinGroups reads each group again, because the API replaces the whole list of members.
 func (a *addition) joinGroups() error {
 	for _, name := range a.Groups {
 		g, err := a.readGroup(name)
-		if err == nil && !slices.Contains(g.Members, a.entity.ID) {
-			body := map[string]any{"member_entity_ids": append(g.Members, a.entity.ID)}
-			err = a.api(http.MethodPost, "identity/group/id/"+g.ID, body, nil)
-		}
 		if err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-func (a *addition) enroll() error {
-	if a.mfaMethod == "" {
-		return nil
-	}
-	var key struct{ URL string }
-	body := map[string]any{"method_id": a.mfaMethod, "entity_id": a.entity.ID}
-	if err := a.api(http.MethodPost, "identity/mfa/method/totp/admin-generate", body, &key); err != nil {
-		return err
-	}
-	if a.result.URL = key.URL; key.URL == "" {
-		a.note("The person has a key for an authenticator app already. If it is lost, reset it and repeat this step.")
+		change := MemberChange{Group: g.ID, IDs: []string{a.entity.ID}}
+		if _, _, err := change.Apply(a.api, func() (m Members, err error) {
+			err = a.api(http.MethodPost, "identity/lookup/group", map[string]any{"id": g.ID}, &m)
+			return m, err
+		}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -301,6 +285,10 @@ func (a *addition) createAccount() error {
 	password := cmp.Or(a.Password, rand.Text())
 	if err := a.api(http.MethodPost, a.accountPath, map[string]any{"password": password}, nil); err != nil {
 		return err
+	}
+	if !a.listed {
+		a.note("The sign-in page of the web interface does not offer this login method. To change that, run: "+
+			"grove auth tune -listing-visibility=unauth %s", a.Method)
 	}
 	if a.Password == "" {
 		a.result.Password = password

@@ -26,11 +26,12 @@ func newServer(t *testing.T) (*apitest.Server, person.API) {
 	s.Post(root, "identity/group", obj{"name": "directory", "type": "external"}).Want(200)
 	s.Post(root, "identity/mfa/method/totp", obj{"method_name": "app", "issuer": "Example"}).Want(200)
 	return s, func(method, path string, body map[string]any, out any) error {
+		if method == "LIST" {
+			path, body = path+"?"+person.Query(body).Encode(), nil
+		}
 		switch got := s.Call(method, root, path, body); {
-		case got.Status == 404:
-			return person.ErrNotFound
 		case got.Status >= 400:
-			return fmt.Errorf("%s: %s", path, got.Raw)
+			return person.WithStatus(got.Status, fmt.Errorf("%s: %s", path, got.Raw))
 		case got.Status == 204:
 			return nil
 		default:
@@ -110,6 +111,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		"belongs to the":       {Name: "amy", Account: "Here"},
 		"rename that entity":   {Name: "Sam Newhire", Account: "sam"},
 		"its holder would get": {Name: "Kim Newhire", Account: "kim"},
+		"would get the group":  {Name: "here", Groups: []string{"team"}},
 		"is disabled":          {Name: "left"},
 		"has logged in before": {Name: "gone"},
 	} {
@@ -117,6 +119,45 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		_, err := person.Add(api, r)
 		if _, refused := errors.AsType[person.Refusal](err); !refused || !strings.Contains(err.Error(), want) || s.Store.Index != before {
 			t.Errorf("%+v: got %v and %d writes, want the refusal %q and none", r, err, s.Store.Index-before, want)
+		}
+	}
+}
+
+func TestAMemberWhoJoinsBetweenReadAndWriteStays(t *testing.T) {
+	t.Parallel()
+	s, api := newServer(t)
+	add := func(api person.API, name string) {
+		if _, err := person.Add(api, person.Request{Name: name, Method: "github", Groups: []string{"team"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add(func(method, path string, body map[string]any, out any) error {
+		if strings.HasPrefix(path, "identity/group/id/") {
+			add(api, "bob")
+		}
+		return api(method, path, body, out)
+	}, "amy")
+	g := s.Get(root, "identity/group/name/team")
+	if got := g.At("data.member_entity_ids").([]any); len(got) != 2 {
+		t.Errorf("got the members %v, want two", got)
+	}
+}
+
+func TestNotesCompareTheKeyWithTheEnforcements(t *testing.T) {
+	t.Parallel()
+	s, api := newServer(t)
+	s.Post(root, "identity/mfa/login-enforcement/team", obj{
+		"mfa_method_ids":     s.List(root, "identity/mfa/method/totp").At("data.keys"),
+		"identity_group_ids": s.Get(root, "identity/group/name/team").Text("data.id"),
+	}).Want(204)
+	for want, r := range map[string]person.Request{
+		"no enforcement requires": {Name: "amy", Passcodes: "app"},
+		"must still enroll":       {Name: "bob", Groups: []string{"team"}},
+		"[]":                      {Name: "cy", Groups: []string{"team"}, Passcodes: "app"},
+	} {
+		r.Method = "github"
+		if got, err := person.Add(api, r); err != nil || !strings.Contains(fmt.Sprint(got.Notes), want) {
+			t.Errorf("%+v: got %q and %v, want %q", r, got.Notes, err, want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
@@ -71,12 +72,11 @@ func (k identityKind) argument() string      { return strings.ToUpper(string(k))
 
 // identityObject holds the fields of an entity or a group that commands act on.
 type identityObject struct {
-	ID, Name, Type  string
-	Metadata        map[string]string
-	Aliases         []identityAlias // of an entity
-	Alias           identityAlias   // of an external group
-	MemberEntityIDs []string        `json:"member_entity_ids"`
-	MemberGroupIDs  []string        `json:"member_group_ids"`
+	ID, Name, Type string
+	Metadata       map[string]string
+	Aliases        []identityAlias // of an entity
+	Alias          identityAlias   // of an external group
+	person.Members
 
 	response *client.Response
 }

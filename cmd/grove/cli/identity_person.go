@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -80,17 +79,22 @@ func (f *personFlags) complete(s *session, name string) error {
 func (s *session) personAPI(method, path string, body map[string]any, out any) (err error) {
 	var a *client.Response
 	if method == "LIST" {
-		a, err = s.list("listing "+path, path, nil)
+		a, err = s.list("listing "+path, path, person.Query(body))
 	} else {
 		a, err = s.query("adding the person", method, path, body)
 	}
-	switch {
-	case hasStatus(err, http.StatusNotFound):
-		return person.ErrNotFound
-	case err != nil || out == nil || a.Data() == nil:
-		return err
+	if err != nil || out == nil || a.Data() == nil {
+		return personError(err)
 	}
 	return a.DecodeData(out)
+}
+
+// personError returns err as a person.API does.
+func personError(err error) error {
+	if refused, ok := errors.AsType[*client.APIError](err); ok {
+		return person.WithStatus(refused.Status, err)
+	}
+	return err
 }
 
 func (s *session) printPerson(p person.Result, complete bool) error {

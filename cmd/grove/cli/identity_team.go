@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,14 +39,55 @@ func newIdentityAddTeam(env *process.Env) *cobra.Command {
 			if err := s.runSetup(s.teamSteps(name, cmp.Or(issuer, name))); err != nil {
 				return err
 			}
+			if err := s.finishTeam(); err != nil {
+				return err
+			}
 			return s.printLine("Success! Add each member with: grove identity add-person PERSON -group=%s -passcodes=%[1]s", name)
 		})
 	c.Long = "Enable the login method userpass, and create a KV engine, a policy, a group, an MFA method and a login " +
 		"enforcement that are all called NAME. The members of the group need a passcode to log in. They share " +
-		"NAME/shared/, and each has the folder NAME/home/PERSON/. The command changes no existing object, so it is " +
-		"safe to repeat."
+		"NAME/shared/, and each has the folder NAME/home/PERSON/. All teams then accept each other's " +
+		"passcodes, so a person needs one authenticator, and the sign-in page offers userpass. The command changes " +
+		"nothing else that exists, so it is safe to repeat."
 	c.Flags().StringVar(&issuer, "issuer", "", "name of your organization in authenticator apps (default: NAME)")
 	return c
+}
+
+// finishTeam adapts the objects that all teams share. The team works without that, so a missing right
+// gives a warning.
+func (s *session) finishTeam() error {
+	for _, step := range []struct {
+		run         func() error
+		consequence string
+	}{
+		{s.offerUserpass, "the sign-in page does not offer userpass"},
+		{s.shareAuthenticators, "a member of several teams needs a key for each"},
+	} {
+		if err := step.run(); hasStatus(err, http.StatusForbidden) {
+			s.warn("Warning: %s. Repeat the command with a token that may change that.", step.consequence)
+		} else if err != nil {
+			return fmt.Errorf("%w\n\nThe setup is not complete, and it is safe to repeat the command", err)
+		}
+	}
+	return nil
+}
+
+// offerUserpass lists userpass on the sign-in page, unless an operator has hidden it.
+func (s *session) offerUserpass() error {
+	mount, err := s.mountFinder("sys/auth", "userpass")()
+	config, _ := mount["config"].(map[string]any)
+	switch visibility := config["listing_visibility"]; {
+	case err != nil || visibility == "unauth":
+		return err
+	case visibility == "hidden":
+		s.warn("Warning: the sign-in page hides userpass. To offer it, run: grove auth tune -listing-visibility=unauth userpass")
+		return nil
+	}
+	body := map[string]any{"listing_visibility": "unauth"}
+	if _, err := s.query("tuning userpass", http.MethodPost, "sys/auth/userpass/tune", body); err != nil {
+		return err
+	}
+	return s.printLine("The sign-in page now offers userpass.")
 }
 
 // teamSteps creates the policy before the KV engine. An engine that exists without that policy holds the
@@ -96,7 +138,13 @@ func (s *session) enforcementStep(name string) setupStep {
 		title: "the login enforcement " + name, path: enforcementsPath + name, body: map[string]any{}, complete: complete,
 		fits: func(stored map[string]any) bool {
 			want := map[string]any{}
-			return complete(want) == nil && hasValues(want)(stored)
+			if complete(want) != nil {
+				return false
+			}
+			accepted, _ := stored["mfa_method_ids"].([]any) // also those of other teams
+			own := want["mfa_method_ids"].([]any)[0]
+			delete(want, "mfa_method_ids")
+			return slices.Contains(accepted, own) && hasValues(want)(stored)
 		},
 	}
 }

@@ -85,6 +85,28 @@ add-team hr → Kept the login method userpass
 add-person eve -group=sales -passcodes=sales → otpauth://totp/sales:eve`)
 }
 
+func TestTeamsShareOneAuthenticator(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewLockServer(t)
+	s.Post(apitest.RootID, "sys/auth/userpass", apitest.Obj{"type": "userpass"}).Want(204)
+	runScript(t, s, "identity", `add-team red -issuer=X → now offers userpass
+add-team blue -issuer=X → The team red now accepts
+add-team red → Kept the login enforcement red
+add-person amy -group=blue -passcodes=blue → otpauth://totp/X:amy?
+!add-person Amy -group=red → would get the group
+add-person amy -group=red -passcodes=red → already, of the MFA method "blue"
+group add red amy → has 1 member (before: 1)
+entity create bob → id
+group add red bob → cannot log in`)
+	runScript(t, s, "mfa", `reset red amy → still has a secret for the MFA method "blue"
+enroll red amy → X:amy%20%28red%29
+method write blue issuer=X enable_self_enrollment=true → Success`)
+	runScript(t, s, "identity", "add-team green → Success")
+	if got := s.Get(apitest.RootID, "identity/mfa/login-enforcement/green").At("data.mfa_method_ids").([]any); len(got) != 2 {
+		t.Errorf("got the methods %v, want the two without self-enrollment", got)
+	}
+}
+
 func TestThePolicyOfATeamOpensNothingForOthersThatListIt(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewLockServer(t)

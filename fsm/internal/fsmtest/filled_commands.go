@@ -101,6 +101,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[entity.DeleteEntities](): {"Name"},
 	reflect.TypeFor[entity.DeleteGroup]():    {"Name"},
 	reflect.TypeFor[entity.PutEntityAlias](): {"Repeats"},
+	reflect.TypeFor[entity.PutGroup]():       {"IfVersion"},
 	reflect.TypeFor[entity.PutGroupAlias]():  {"Repeats"},
 
 	reflect.TypeFor[kvstore.DeleteSecrets](): {"Extra"},

@@ -154,6 +154,10 @@ routes:
       type: It must be the type that the group has.
       member_entity_ids: All entities of an internal group.
       member_group_ids: All groups in an internal group.
+      cas: The `modify_index` that the group must have. It keeps two writers from overwriting each
+        other's members.
+    errors:
+      409: The `modify_index` of the group differs from `cas`.
     example: {member_group_ids: [<ID of an external group>]}
 
   - route: POST identity/group-alias

@@ -36,9 +36,9 @@ func (k kind) addAlias(c *page.Context, o *object) error {
 	case other.ID != "" && other.ID != o.ID && k == entities:
 		return page.Errorf(http.StatusConflict,
 			"This account belongs to %s. Merge that entity into this one, which also takes its tokens along.",
-			other.Name)
+			other.Label())
 	case other.ID != "" && other.ID != o.ID:
-		return page.Errorf(http.StatusConflict, "The group %s is linked to this name already.", other.Name)
+		return page.Errorf(http.StatusConflict, "The group %s is linked to this name already.", other.Label())
 	}
 	return c.Write(page.Path(k.aliasPath()), map[string]string{
 		"canonical_id": o.ID, "mount_accessor": accessor, "name": name,

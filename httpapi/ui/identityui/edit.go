@@ -42,7 +42,7 @@ func (k kind) edit(c *page.Context, o *object) error {
 	}
 	stored := map[string]any{"name": o.Name, "policies": o.Policies, "metadata": metadata}
 	e := &editor{Kind: k, ID: o.ID, Form: form.New(objectSchema, "", stored)}
-	return e.serve(c, page.View{Title: "Edit " + o.Name, Crumbs: k.crumbs(o)})
+	return e.serve(c, page.View{Title: "Edit " + o.Label(), Crumbs: k.crumbs(o)})
 }
 
 func (e *editor) serve(c *page.Context, v page.View) error {
@@ -97,10 +97,10 @@ func (k kind) checkNameIsFree(c *page.Context, name string) error {
 func (k kind) delete(c *page.Context, o *object) error {
 	if !c.Posted() {
 		data := map[string]any{"Kind": k, "Object": o}
-		return c.Render(page.View{Template: "delete", Title: "Delete " + o.Name + "?", Crumbs: k.crumbs(o), Data: data})
+		return c.Render(page.View{Template: "delete", Title: "Delete " + o.Label() + "?", Crumbs: k.crumbs(o), Data: data})
 	}
 	if err := c.Delete(k.path(o.ID)); err != nil {
 		return err
 	}
-	return c.RedirectWithFlash(k.URL, "Deleted "+o.Name+".")
+	return c.RedirectWithFlash(k.URL, "Deleted "+o.Label()+".")
 }

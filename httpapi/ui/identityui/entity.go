@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const ownersPath = "sys/grove/entities"
@@ -42,6 +43,17 @@ type entityPage struct {
 	Can      struct{ Edit, Delete, Alias, Merge, Offboard, Search bool }
 	Form     url.Values // of a refused change
 	Err      error
+}
+
+// GroupPolicies returns the policies of the entity's groups, if the page has all of those groups.
+func (p *entityPage) GroupPolicies() (names []string) {
+	if p.Groups.Shown() < p.Groups.Count {
+		return nil
+	}
+	for _, g := range p.Groups.Groups {
+		names = wire.Union(names, g.Policies)
+	}
+	return names
 }
 
 func showEntity(c *page.Context) error {
@@ -84,7 +96,7 @@ func renderEntity(c *page.Context, o *object, refusal error) (err error) {
 		return err
 	}
 	return c.Render(page.View{
-		Template: "entity", Title: o.Name, Crumbs: entities.crumbs(nil), Data: p,
+		Template: "entity", Title: o.Label(), Crumbs: entities.crumbs(nil), Data: p,
 		Status: page.Status(refusal), Assets: assets,
 	})
 }
@@ -123,12 +135,12 @@ func merge(c *page.Context, into *object) (err error) {
 	if from != nil && err == nil && c.Posted() {
 		if err = c.Write(page.Path(mergePath),
 			map[string]any{"to_entity_id": into.ID, "from_entity_ids": []string{from.ID}}, nil); err == nil {
-			return c.RedirectWithFlash(entities.URL+"/"+into.ID, "Merged "+from.Name+" into this entity.")
+			return c.RedirectWithFlash(entities.URL+"/"+into.ID, "Merged "+from.Label()+" into this entity.")
 		}
 	}
 	data := map[string]any{"Into": into, "From": from, "Text": text, "Err": err}
 	return c.Render(page.View{
-		Template: "merge", Title: "Merge into " + into.Name, Crumbs: entities.crumbs(into), Data: data,
+		Template: "merge", Title: "Merge into " + into.Label(), Crumbs: entities.crumbs(into), Data: data,
 		Status: page.Status(err), Assets: assets,
 		Found: from != nil && err == nil,
 	})

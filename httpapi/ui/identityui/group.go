@@ -2,8 +2,8 @@ package identityui
 
 import (
 	"net/url"
-	"slices"
 
+	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
@@ -54,13 +54,13 @@ func changeGroup(c *page.Context, g *object) (err error) {
 	var done string
 	switch action := c.Form("action"); action {
 	case "add-entity":
-		done, err = "Added the member.", entities.addMember(c, g, g.MemberEntityIDs)
+		done, err = "Added the member.", entities.addMember(c, g)
 	case "add-group":
-		done, err = "Added the subgroup.", groups.addMember(c, g, g.MemberGroupIDs)
+		done, err = "Added the subgroup.", groups.addMember(c, g)
 	case "remove-entity":
-		done, err = "Removed the member.", entities.writeMembers(c, g, without(g.MemberEntityIDs, c.Form("id")))
+		done, err = "Removed the member.", entities.changeMember(c, g, c.Form("id"), true)
 	case "remove-group":
-		done, err = "Removed the subgroup.", groups.writeMembers(c, g, without(g.MemberGroupIDs, c.Form("id")))
+		done, err = "Removed the subgroup.", groups.changeMember(c, g, c.Form("id"), true)
 	case "add-alias":
 		done, err = "Linked the group. Users become members at their next login.", groups.addAlias(c, g)
 	case "remove-alias":
@@ -74,20 +74,23 @@ func changeGroup(c *page.Context, g *object) (err error) {
 	return c.RedirectWithFlash(groups.URL+"/"+g.ID, done)
 }
 
-// without returns a copy of ids that lacks one of them. It is not nil, which the API would ignore.
-func without(ids []string, id string) []string {
-	return slices.DeleteFunc(append([]string{}, ids...), func(other string) bool { return other == id })
-}
-
-func (k kind) addMember(c *page.Context, g *object, members []string) error {
+func (k kind) addMember(c *page.Context, g *object) error {
 	member, err := k.find(c, c.Form(k.Noun))
 	if err != nil {
 		return err
 	}
-	return k.writeMembers(c, g, append(without(members, member.ID), member.ID))
+	return k.changeMember(c, g, member.ID, false)
 }
 
-// writeMembers replaces the members of this kind.
-func (k kind) writeMembers(c *page.Context, g *object, ids []string) error {
-	return c.Write(groups.path(g.ID), map[string][]string{"member_" + k.Noun + "_ids": ids}, nil)
+// changeMember adds or removes a member of this kind.
+func (k kind) changeMember(c *page.Context, g *object, id string, remove bool) error {
+	change := person.MemberChange{Group: g.ID, IDs: []string{id}, Subgroups: k.Noun == groups.Noun, Remove: remove}
+	_, _, err := change.Apply(func(_, _ string, body map[string]any, _ any) error {
+		err := c.Write(groups.path(g.ID), body, nil)
+		return person.WithStatus(page.Status(err), err)
+	}, func() (m person.Members, err error) {
+		err = c.Read(groups.path(g.ID), nil, &m)
+		return m, err
+	})
+	return err
 }

@@ -41,7 +41,7 @@ func (k kind) aliasPath() string           { return "identity/" + k.Noun + "-ali
 func (k kind) crumbs(o *object) []page.Crumb {
 	crumbs := []page.Crumb{{Label: k.Title, URL: k.URL}}
 	if o != nil {
-		crumbs = append(crumbs, page.Crumb{Label: o.Name, URL: k.URL + "/" + o.ID})
+		crumbs = append(crumbs, page.Crumb{Label: o.Label(), URL: k.URL + "/" + o.ID})
 	}
 	return crumbs
 }
@@ -129,6 +129,11 @@ func (k kind) find(c *page.Context, entered string) (*object, error) {
 		by = "id"
 	}
 	o, err := k.lookUp(c, map[string]string{by: text})
+	if err == nil && o.ID == "" {
+		if alias := c.AliasLookup(text); alias != nil {
+			o, err = k.lookUp(c, alias)
+		}
+	}
 	if err == nil && o.ID == "" {
 		return nil, page.Errorf(http.StatusBadRequest, "No %s has the name or ID %q.", k.Noun, text)
 	}

@@ -51,7 +51,7 @@ func (k kind) findMatches(c *page.Context, text string) (matches []page.Match, e
 	var l listing
 	err = c.Read(page.Path(k.searchPath()), url.Values{"search": {text}, "limit": {strconv.Itoa(page.MaxMatches)}}, &l)
 	for _, o := range append(l.Entities, l.Groups...) {
-		matches = append(matches, page.Match{Name: o.Name, Kind: form.Label(k.Noun), URL: k.URL + "/" + o.ID})
+		matches = append(matches, page.Match{Name: o.Label(), Kind: form.Label(k.Noun), URL: k.URL + "/" + o.ID})
 	}
 	return matches, err
 }

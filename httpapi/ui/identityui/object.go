@@ -1,9 +1,9 @@
 package identityui
 
 import (
-	"cmp"
-	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
 )
 
 // object is an entity or a group, as a read or a search describes it.
@@ -33,14 +33,7 @@ type object struct {
 // External reports whether a login method decides about the members of a group.
 func (o *object) External() bool { return o.Type == "external" }
 
-// alias is an account or a group at a login method.
-type alias struct {
-	ID, Name      string
-	MountAccessor string `json:"mount_accessor"`
-	MountPath     string `json:"mount_path"`
-}
+// Label returns the name under which pages show the object.
+func (o object) Label() string { return page.EntityLabel(o.Name, o.Aliases) }
 
-// Method returns the path of the login method, or its accessor if it was disabled.
-func (a alias) Method() string {
-	return cmp.Or(strings.TrimSuffix(strings.TrimPrefix(a.MountPath, "auth/"), "/"), a.MountAccessor)
-}
+type alias = page.Alias

@@ -57,7 +57,7 @@ func offboard(c *page.Context) (err error) {
 	}
 	p.Warnings = warnings
 	return c.Render(page.View{
-		Template: "offboard", Title: "Offboard " + p.Entity.Name, Crumbs: entities.crumbs(p.Entity), Data: p,
+		Template: "offboard", Title: "Offboard " + p.Entity.Label(), Crumbs: entities.crumbs(p.Entity), Data: p,
 		Status: page.Status(p.Err), Assets: assets,
 	})
 }

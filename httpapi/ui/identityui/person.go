@@ -94,14 +94,13 @@ func (f *personForm) readChoices(c *page.Context) {
 func personAPI(c *page.Context) person.API {
 	return func(method, path string, body map[string]any, out any) error {
 		call := page.Call{Method: method, Path: page.Path(path)}
-		if body != nil {
+		if method == "LIST" {
+			call.Query = person.Query(body)
+		} else if body != nil {
 			call.Body = body
 		}
 		_, err := c.Fetch(call, out)
-		if page.Status(err) == http.StatusNotFound {
-			return person.ErrNotFound
-		}
-		return err
+		return person.WithStatus(page.Status(err), err)
 	}
 }
 

@@ -88,6 +88,11 @@ func entityID(c *page.Context, text string) (string, error) {
 		return entityID(c, trimmed)
 	}
 	if err == nil && entity.ID == "" {
+		if alias := c.AliasLookup(text); alias != nil {
+			err = c.Write(page.Path("identity/lookup/entity"), alias, &entity)
+		}
+	}
+	if err == nil && entity.ID == "" {
 		err = page.Errorf(http.StatusNotFound, "No entity has this name.")
 	}
 	return entity.ID, err

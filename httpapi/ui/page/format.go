@@ -17,6 +17,7 @@ func sharedFuncs(a *assets) template.FuncMap {
 	return template.FuncMap{
 		"text":     fullText,
 		"short":    shortText,
+		"entity":   entityText,
 		"plain":    func(v any) string { return Plain(fmt.Sprint(v)) },
 		"truncate": truncate,
 		"date":     func(t any) template.HTML { return timeElement(t, "date") },

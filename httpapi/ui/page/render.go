@@ -65,7 +65,7 @@ func (c *Context) render(t *templates, v View) error {
 	}
 	field := fmt.Appendf(nil, `<input type="hidden" name="csrf" value="%s">`, c.newFormToken())
 	c.send(cmp.Or(v.Status, http.StatusOK), "text/html; charset=utf-8",
-		bytes.ReplaceAll(c.withUndoNote(html.Bytes()), []byte(formTokenMark), field))
+		bytes.ReplaceAll(c.withUndoNote(c.nameEntities(html.Bytes())), []byte(formTokenMark), field))
 	return nil
 }
 

@@ -50,9 +50,9 @@ func describeBudgets(c *page.Context, b *wire.Budget) (views []budgetView) {
 // readStatus adds the budgets and the standing of the entity. A lookup has them, and a lineage does not.
 func (p *tokenPage) readStatus(c *page.Context) error {
 	t := &p.Lineage.Token
-	if t.Budget == nil && t.BudgetID != "" || !p.Own && p.Lineage.Denied == nil {
+	if t.Budget == nil && t.BudgetID != "" || (!p.Own || t.EntityID != "") && p.Lineage.Denied == nil {
 		looked, err := lookUp(c, t.Accessor)
-		t.Budget, t.standing = looked.Budget, looked.standing
+		t.Budget, t.standing, t.IdentityPolicies = looked.Budget, looked.standing, looked.IdentityPolicies
 		if page.Status(err) == http.StatusForbidden && t.BudgetID != "" {
 			err = c.Read(page.Path(budgetsPath, t.BudgetID).Sudo(), nil, &t.Budget)
 		}

@@ -78,6 +78,7 @@ func testGateway(t *testing.T, example, program string) {
 	g.checkBoundTokens()
 	g.checkThreeUses()
 	g.checkRevocation()
+	g.checkBudget(example == "# nginx" || example == "# HAProxy")
 	g.checkRateLimit(example == "# nginx" || example == "# HAProxy")
 	if example != "# Traefik" { // it has no request IDs
 		g.checkLostAnswer()

@@ -53,6 +53,7 @@ func TestRecipesPage(t *testing.T) {
 	if len(members) != 2 {
 		t.Fatalf("got the credentials %q, want those of two members", members)
 	}
+	p.Run("# Join a second team")
 	login := c.Expect(200, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": members[0][1]})
 	amy := c.Expect(200, nd, "POST", "sys/mfa/validate", "", map[string]any{
 		"mfa_request_id": login.Text("auth", "mfa_requirement", "mfa_request_id"),
@@ -61,6 +62,7 @@ func TestRecipesPage(t *testing.T) {
 	for folder, status := range map[string]int{"shared": 200, "home/amy": 200, "home/bob": 403} {
 		c.Expect(status, nd, "POST", "team/data/"+folder+"/mail", amy, map[string]any{"data": map[string]any{"a": "b"}})
 	}
+	c.Expect(200, nd, "POST", "ops/data/shared/mail", amy, map[string]any{"data": map[string]any{"a": "b"}})
 	c.Expect(204, nd, "POST", "auth/userpass/users/amy/password", amy, map[string]any{"password": "chosen"})
 
 	p.Run("# Factory")

@@ -210,15 +210,27 @@ func (c *DeleteEntityAlias) GoingBack(m *core.Machine) core.Outcome { return ali
 type PutGroup struct {
 	Caller core.Caller          `cbor:"1,keyasint"`
 	Change identity.GroupChange `cbor:"2,keyasint"`
+	// IfVersion is the version that the group must have, or 0 for any.
+	IfVersion uint64 `cbor:"3,keyasint,omitempty"`
 }
 
 func (*PutGroup) Kind() core.Kind                    { return KindPutGroup }
 func (c *PutGroup) Sender() core.Caller              { return c.Caller }
 func (c *PutGroup) Growth(*core.Machine) core.Growth { return growthOfWrite(c.Change.Create) }
-func (*PutGroup) Needs() core.Requirement            { return needsIdentity }
 
-// Conflicts reports that the name of a new group exists by now, which makes the request an update.
+func (c *PutGroup) Needs() core.Requirement {
+	if c.IfVersion != 0 {
+		return needsGroupCAS
+	}
+	return needsIdentity
+}
+
+// Conflicts reports that the group has another version, or that the name of a new group exists by now,
+// which makes the request an update.
 func (c *PutGroup) Conflicts(m *core.Machine) bool {
+	if g := m.Entities.Store.Group(c.Change.ID); g != nil && c.IfVersion != 0 {
+		return g.Version != c.IfVersion
+	}
 	return c.Change.Create && c.Change.Name != nil && m.Entities.Store.GroupByName(*c.Change.Name) != nil
 }
 

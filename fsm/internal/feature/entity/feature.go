@@ -39,3 +39,8 @@ var Feature = core.Feature{
 }
 
 var needsIdentity = core.Since(core.IdentityVersion, refusal.IdentityUnsupported)
+
+// GroupCASVersion is the cluster version from which PutGroup may have IfVersion.
+const GroupCASVersion = 8
+
+var needsGroupCAS = core.Since(GroupCASVersion, refusal.GroupCASUnsupported)

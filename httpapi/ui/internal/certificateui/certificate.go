@@ -31,6 +31,8 @@ type certificate struct {
 	EntityID                             string `json:"entity_id"`
 	Bytes                                []byte `json:"certificate"`
 	Dependents                           string `json:"-"` // of a CA
+	// Signed is the record of an issuer at the mount that has signed it, which can revoke it.
+	Signed *certificate `json:"-"`
 }
 
 // Name returns the name under which the pages show the certificate.

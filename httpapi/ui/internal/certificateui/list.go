@@ -1,9 +1,11 @@
 package certificateui
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,6 +37,31 @@ type listing struct {
 	Certificates []*certificate
 	Count        int
 	Next         string
+}
+
+// foldIssuers shows a CA once. A search finds it as an issuer, and as a certificate of the mount that
+// has signed it. Both expire together, so they are neighbors. The count of a search with several pages
+// stays that of the API, so that all pages agree.
+func (l *listing) foldIssuers() {
+	all := slices.Clone(l.Certificates)
+	l.Certificates = slices.DeleteFunc(l.Certificates, func(c *certificate) bool {
+		i := slices.IndexFunc(all, func(issuer *certificate) bool {
+			return issuer.IsIssuer && issuer.Serial == c.Serial && issuer.CommonName == c.CommonName &&
+				issuer.Expires.Equal(c.Expires)
+		})
+		if c.IsIssuer || i < 0 {
+			return false
+		}
+		issuer := all[i]
+		issuer.Owner, issuer.EntityID, issuer.Revoked = c.Owner, c.EntityID, cmp.Or(issuer.Revoked, c.Revoked)
+		if c.Mount != issuer.Mount || c.Issuer != issuer.Issuer {
+			issuer.Signed = c
+		}
+		return true
+	})
+	if l.Count == len(all) {
+		l.Count = len(l.Certificates)
+	}
 }
 
 // listPage is the content of the list.
@@ -70,6 +97,7 @@ func showList(c *page.Context) error {
 	if p.Err != nil && page.Status(p.Err) != http.StatusBadRequest {
 		return p.Err
 	}
+	p.foldIssuers()
 	p.FirstURL, p.NextURL = catalog.PageLinks(c, listURL, "after", p.Next)
 	return c.Render(page.View{
 		Template: "list", Title: "Certificates", Data: p, Found: p.Count > 0, Status: page.Status(p.Err),
