@@ -48,6 +48,7 @@ func adviseOfMissingSecrets(rq *request.Context, group identity.ID, joining []id
 		return
 	}
 	state, login := rq.Node.MFA(), &mfa.Login{Groups: groupWithAncestors(rq, group)}
+	var lacking, enforcements []string
 	for name, e := range state.Enforcements {
 		if !e.Selects(login) {
 			continue
@@ -57,10 +58,14 @@ func adviseOfMissingSecrets(rq *request.Context, group identity.ID, joining []id
 				_, enrolled := state.Secret(method, id.String())
 				return enrolled || state.MaySelfEnroll(method, id.String())
 			}) {
-				rq.Advise("The new member %s cannot log in: it has no passcode that the MFA enforcement %q accepts. "+
-					"Run grove mfa enroll, or repeat grove identity add-team if it has the key of another team", id, name)
+				lacking, enforcements = append(lacking, id.String()), append(enforcements, name)
 			}
 		}
+	}
+	if len(lacking) > 0 {
+		rq.Advise("New members cannot log in, because they have no passcode for the MFA enforcement %s: %s. "+
+			"Run grove mfa enroll, or repeat grove identity add-team if they have the key of another team",
+			request.QuoteNames(mfa.SortedSet(enforcements)), request.ListNames(mfa.SortedSet(lacking)))
 	}
 }
 

@@ -112,15 +112,24 @@ func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Respons
 
 func destroySecret(rq *request.Context) (*wire.Response, error) {
 	return changeSecret(rq, func(method, entity string) fsm.Command {
-		state := rq.Node.MFA()
-		for _, s := range state.SecretsOf(entity) {
-			if other, _ := state.Method(s.Method); s.Method != method {
-				rq.Advise("The entity still has a secret for the MFA method %q: if its phone is lost, reset that too",
-					other.Label())
-			}
-		}
+		adviseOfOtherSecrets(rq, method, entity)
 		return &fsm.DestroyMFASecret{Caller: rq.CommandCaller(), Method: method, Entity: entity}
 	})
+}
+
+// adviseOfOtherSecrets names the keys that a lost phone may have too.
+func adviseOfOtherSecrets(rq *request.Context, method, entity string) {
+	state := rq.Node.MFA()
+	var others []string
+	for _, s := range state.SecretsOf(entity) {
+		if m, _ := state.Method(s.Method); m.ID != method {
+			others = append(others, m.Label())
+		}
+	}
+	if len(others) > 0 {
+		rq.Advise("The entity still has a secret for the MFA method %s: if its phone is lost, reset that too",
+			request.QuoteNames(others))
+	}
 }
 
 func unlockSecret(rq *request.Context) (*wire.Response, error) {

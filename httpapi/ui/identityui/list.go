@@ -1,6 +1,7 @@
 package identityui
 
 import (
+	"maps"
 	"net/url"
 	"strconv"
 	"strings"
@@ -31,12 +32,28 @@ func (l *listing) Shown() int { return len(l.Entities) + len(l.Groups) }
 func (k kind) search(c *page.Context, query url.Values, cursor string) (l listing, err error) {
 	query.Set("limit", strconv.Itoa(pageSize))
 	query.Set("after", c.Query(cursor))
-	if err := c.Read(page.Path(k.searchPath()), query, &l); err != nil {
+	if err := k.readMatches(c, query, &l); err != nil {
 		return l, err
 	}
 	l.FirstURL, l.NextURL = catalog.PageLinks(c, "", cursor, l.Next)
 	l.Search = query.Get("search")
 	return l, nil
+}
+
+// readMatches also finds a label of the form METHOD:NAME, which the API does not search.
+func (k kind) readMatches(c *page.Context, query url.Values, l *listing) error {
+	err := c.Read(page.Path(k.searchPath()), query, l)
+	if err != nil || l.Count > 0 {
+		return err
+	}
+	if alias := c.AliasLookup(query.Get("search")); alias != nil {
+		if o, err := k.lookUp(c, alias); err == nil && o.ID != "" {
+			query = maps.Clone(query)
+			query.Set("search", o.ID)
+			return c.Read(page.Path(k.searchPath()), query, l)
+		}
+	}
+	return nil
 }
 
 // searchRelated is search for a part of a page, which stays empty if the user may not search.
@@ -49,7 +66,7 @@ func (k kind) searchRelated(c *page.Context, query url.Values, cursor string) (l
 // findMatches implements page.Finder.
 func (k kind) findMatches(c *page.Context, text string) (matches []page.Match, err error) {
 	var l listing
-	err = c.Read(page.Path(k.searchPath()), url.Values{"search": {text}, "limit": {strconv.Itoa(page.MaxMatches)}}, &l)
+	err = k.readMatches(c, url.Values{"search": {text}, "limit": {strconv.Itoa(page.MaxMatches)}}, &l)
 	for _, o := range append(l.Entities, l.Groups...) {
 		matches = append(matches, page.Match{Name: o.Label(), Kind: form.Label(k.Noun), URL: k.URL + "/" + o.ID})
 	}

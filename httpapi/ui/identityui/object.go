@@ -19,12 +19,10 @@ type object struct {
 	Aliases            []alias
 	MergedIDs          []string `json:"merged_entity_ids"`
 
-	// These fields belong to a group. A search has the numbers of members, and a read their IDs.
+	// These fields belong to a group. Only a search has the numbers of members.
 	Type               string
 	Alias              alias
 	Members, Subgroups int
-	MemberEntityIDs    []string `json:"member_entity_ids"`
-	MemberGroupIDs     []string `json:"member_group_ids"`
 
 	// Inherited is set in a search by membership if that exists only through a subgroup.
 	Inherited bool

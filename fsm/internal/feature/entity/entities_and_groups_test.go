@@ -326,3 +326,12 @@ func TestOwnersOfAUserAreFoundInAnyCase(t *testing.T) {
 		t.Errorf("got the owners %q, want %q", got, want)
 	}
 }
+
+func TestOnlyOneWriteOfAGroupVersionApplies(t *testing.T) {
+	b, _ := fsmtest.NewIdentityFixture(t)
+	id := fsmtest.IDOf("team")
+	b.MustApply(&entity.PutGroup{Change: identity.GroupChange{ID: id, Create: true}})
+	write := &entity.PutGroup{Change: identity.GroupChange{ID: id, Members: &[]identity.ID{}}, IfVersion: 1}
+	b.MustApply(write)
+	b.WantStale(write)
+}
