@@ -26,6 +26,9 @@ func TestPagesNamePeople(t *testing.T) {
 	viewer.get(token).want(200, entity).wantNo("userpass:ops", "on-call")
 	viewer.get("/ui/tokens").want(200).wantNo("userpass:ops")
 
+	for range 8 { // with fewer trees, the page draws them and lists no owners
+		s.api("POST", "auth/token/create-orphan", obj{})
+	}
 	pages := map[string]string{
 		"token": token, "tokens": "/ui/tokens", "trees": "/ui/trees?group_by=owner", "group": group,
 		"entities": "/ui/entities?search=userpass:ops", "entity": "/ui/entities/" + entity, "secrets": "/ui/mfa/secrets?id=" + method,

@@ -53,6 +53,9 @@ func (p *tokenPage) readStatus(c *page.Context) error {
 	if t.Budget == nil && t.BudgetID != "" || (!p.Own || t.EntityID != "") && p.Lineage.Denied == nil {
 		looked, err := lookUp(c, t.Accessor)
 		t.Budget, t.standing, t.IdentityPolicies = looked.Budget, looked.standing, looked.IdentityPolicies
+		if page.Status(err) == http.StatusNotFound && p.Lineage.Denied == nil { // it has a lineage, so it exists
+			err = page.Errorf(http.StatusForbidden, "You may look up only your own tokens.")
+		}
 		if page.Status(err) == http.StatusForbidden && t.BudgetID != "" {
 			err = c.Read(page.Path(budgetsPath, t.BudgetID).Sudo(), nil, &t.Budget)
 		}
