@@ -27,6 +27,7 @@ type personForm struct {
 	person.Request
 	OtherGroups                        string
 	Methods, OfferedGroups, MFAMethods []string
+	Notes                              []string // of a run that has generated no credentials; too long for a flash
 	Err                                error
 }
 
@@ -41,7 +42,9 @@ func addPerson(c *page.Context) error {
 		if refusal, ok := errors.AsType[person.Refusal](err); ok {
 			err = page.Errorf(http.StatusBadRequest, "%s%s.", strings.ToUpper(string(refusal[:1])), refusal[1:])
 		}
-		if f.Err = err; err == nil || added.URL != "" { // a repeat cannot show the key again
+		if f.Err = err; err == nil && added.Password+added.URL == "" && len(added.Notes) > 0 {
+			f.Notes = added.Notes
+		} else if err == nil || added.URL != "" { // a repeat cannot show the key again
 			return showAddedPerson(c, added, err)
 		}
 	}
@@ -108,7 +111,7 @@ func personAPI(c *page.Context) person.API {
 func showAddedPerson(c *page.Context, p person.Result, failure error) error {
 	next := entities.URL + "/" + p.EntityID
 	if p.Password == "" && p.URL == "" {
-		return c.RedirectWithFlash(next, strings.Join(append([]string{"The person is added."}, p.Notes...), " "))
+		return c.RedirectWithFlash(next, "The person is added.")
 	}
 	s := page.Secret{
 		Title: "Credentials of " + p.Name, Next: next, Warnings: p.Notes,
