@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/engine"
 )
 
 // Response describes the successful response of an operation.
@@ -145,7 +147,8 @@ func (b *builder) addEcho(op *Operation, r *Response) {
 			r.Omitted = append(r.Omitted, p.Name)
 		default:
 			r.Fields = append(r.Fields, Field{
-				Name: p.Name, Type: parseType(echoedTypes[p.Type]), Text: p.Meaning(), Optional: p.Compat, Echoed: true,
+				Name: p.Name, Type: parseType(echoedTypes[p.Type]), Text: p.Meaning(), Echoed: true,
+				Optional: p.Compat || p.Name == engine.BindCertificateField,
 			})
 		}
 	}
