@@ -106,7 +106,7 @@ intro: |
     token with limited uses. A 500 or 503 is never stored. A request that was refused before it
     reached the log is judged again.
   - A token that has spent its last use still gets its stored responses, until its deadline or until
-    it, an ancestor or its path is revoked. Filters and locks do not see such a token.
+    it, an ancestor or its path is revoked. Revocations by filter and locks apply to such a token too.
   - A token can have 1,000 keys with 4 MiB of responses. Beyond that, the request gets a 429 and
     consumes no use.
 
