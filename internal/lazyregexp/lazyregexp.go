@@ -22,6 +22,9 @@ func New(pattern string) *Regexp {
 	return r
 }
 
+// String returns the pattern.
+func (r *Regexp) String() string { return r.compiled().String() }
+
 // MatchString calls [regexp.Regexp.MatchString].
 func (r *Regexp) MatchString(s string) bool { return r.compiled().MatchString(s) }
 

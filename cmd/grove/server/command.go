@@ -95,9 +95,6 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 		return err
 	}
 	warnings = append(warnings, c.review(time.Now())...)
-	if c.sealType() == "" {
-		warnings = append(warnings, c.describeDisk())
-	}
 	limitMemory(log)
 	nc.fitMemory(tuning.Memory())
 	nc.cluster.Now = clock(env, log)
@@ -127,6 +124,9 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 		return errors.Join(err, in.stop())
 	}
 	defer removePID()
+	if c.sealType() == "" {
+		log.Warn(c.describeDisk())
+	}
 	announceReady(env, in, c.Storage)
 	return waitAndStop(ctx, env, hangup, func() { logFile.Reopen(); f.reload(env, in, log) }, in)
 }
