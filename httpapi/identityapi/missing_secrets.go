@@ -64,7 +64,7 @@ func adviseOfMissingSecrets(rq *request.Context, group identity.ID, joining []id
 	}
 	if len(lacking) > 0 {
 		rq.Advise("New members cannot log in, because they have no passcode for the MFA enforcement %s: %s. "+
-			"Run grove mfa enroll, or repeat grove identity add-team if they have the key of another team",
+			"Run grove mfa enroll for each",
 			request.QuoteNames(mfa.SortedSet(enforcements)), request.ListNames(mfa.SortedSet(lacking)))
 	}
 }

@@ -53,7 +53,6 @@ func writeEnforcement(rq *request.Context) (*wire.Response, error) {
 			return nil, random.Err
 		}
 	}
-	before := e
 	e.Methods = mfa.SortedSet(rq.Fields.Strings("mfa_method_ids"))
 	if err := updateTargets(rq, &e); err != nil {
 		return nil, err
@@ -62,9 +61,7 @@ func writeEnforcement(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	_, err := rq.Propose(&fsm.PutMFAEnforcement{Caller: rq.CommandCaller(), Enforcement: e})
-	onlyAddsMethods := slices.Equal(before.Groups, e.Groups) && len(e.Methods) > len(before.Methods) &&
-		slices.Equal(e.Methods, mfa.SortedSet(slices.Concat(before.Methods, e.Methods)))
-	if err == nil && len(e.Groups) > 0 && !onlyAddsMethods && rq.Node.SupportsVersion(fsm.ProofVersion) {
+	if err == nil && len(e.Groups) > 0 && rq.Node.SupportsVersion(fsm.ProofVersion) {
 		rq.Advise("The groups of this enforcement grant their policies only to tokens whose login has shown one " +
 			"of its passcodes: " +
 			"their members may have to log in again")

@@ -3,12 +3,15 @@ package mfaapi
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/passcode"
+	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -102,7 +105,30 @@ func putMethod(rq *request.Context, old *mfa.Method) error {
 	if err := m.Check(); err != nil {
 		return apierror.BadRequest("%v", err)
 	}
-	return rq.Commit(&fsm.PutMFAMethod{Caller: rq.CommandCaller(), Method: m})
+	if shared, taken := passcode.FindMethod(rq.Node.MFA(), m.Name); taken && shared.Name == person.TeamMethod &&
+		shared.ID != m.ID && shared.Name != m.Name {
+		return apierror.BadRequest("the name %q stands for the MFA method %q: write that method to change it for "+
+			"all who share it, or choose another name", m.Name, shared.Label())
+	}
+	err := rq.Commit(&fsm.PutMFAMethod{Caller: rq.CommandCaller(), Method: m})
+	if err == nil && m.SelfEnrollment {
+		adviseOfSelfEnrollment(rq, m.ID)
+	}
+	return err
+}
+
+// adviseOfSelfEnrollment names the enforcements that accept a method with self-enrollment.
+func adviseOfSelfEnrollment(rq *request.Context, method string) {
+	var names []string
+	for name, e := range rq.Node.MFA().Enforcements {
+		if slices.Contains(e.Methods, method) {
+			names = append(names, name)
+		}
+	}
+	if len(names) > 0 {
+		rq.Advise("With self-enrollment, the password of a person without a key is enough to pass these "+
+			"enforcements: %s", request.QuoteNames(names))
+	}
 }
 
 func deleteMethod(rq *request.Context) (*wire.Response, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/passcode"
+	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -35,7 +36,7 @@ func callerEntity(rq *request.Context) (string, error) {
 // namedMethod returns the method of the field method_id, which may also hold a name.
 func namedMethod(rq *request.Context) (mfa.Method, error) {
 	text := rq.Fields.Text("method_id")
-	m, exists := rq.Node.MFA().Method(text)
+	m, exists := passcode.FindMethod(rq.Node.MFA(), text)
 	switch {
 	case text == "":
 		return m, apierror.BadRequest("missing method ID: set method_id")
@@ -112,14 +113,17 @@ func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Respons
 
 func destroySecret(rq *request.Context) (*wire.Response, error) {
 	return changeSecret(rq, func(method, entity string) fsm.Command {
-		adviseOfOtherSecrets(rq, method, entity)
+		adviseOfReset(rq, method, entity)
 		return &fsm.DestroyMFASecret{Caller: rq.CommandCaller(), Method: method, Entity: entity}
 	})
 }
 
-// adviseOfOtherSecrets names the keys that a lost phone may have too.
-func adviseOfOtherSecrets(rq *request.Context, method, entity string) {
+// adviseOfReset warns if there is no key to destroy, and names the keys that a lost phone may have too.
+func adviseOfReset(rq *request.Context, method, entity string) {
 	state := rq.Node.MFA()
+	if _, exists := state.Secret(method, entity); !exists {
+		rq.Advise(person.NothingDestroyed + ": the entity has no secret for this MFA method")
+	}
 	var others []string
 	for _, s := range state.SecretsOf(entity) {
 		if m, _ := state.Method(s.Method); m.ID != method {
@@ -127,7 +131,7 @@ func adviseOfOtherSecrets(rq *request.Context, method, entity string) {
 		}
 	}
 	if len(others) > 0 {
-		rq.Advise("The entity still has a secret for the MFA method %s: if its phone is lost, reset that too",
+		rq.Advise(person.OtherSecrets+" for the MFA method %s: if its phone is lost, reset that too",
 			request.QuoteNames(others))
 	}
 }

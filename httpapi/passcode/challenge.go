@@ -34,10 +34,18 @@ func Denied(format string, args ...any) error {
 	return apierror.New(http.StatusForbidden, apierror.Multi("permission denied", fmt.Sprintf(format, args...)))
 }
 
-// Constraints lists the methods that satisfy each enforcement.
+// Constraints lists the methods that satisfy each enforcement. The first team stands for all, because
+// the command lines of Vault and OpenBao prompt only if there is one constraint.
 func (c *Challenge) Constraints() map[string]wire.MFAConstraint {
 	all := make(map[string]wire.MFAConstraint, len(c.Enforcements))
+	hasTeam := false
 	for _, e := range c.Enforcements {
+		if isTeam(c.State, &e) {
+			if hasTeam {
+				continue
+			}
+			hasTeam = true
+		}
 		var choices []wire.MFAMethod
 		for _, id := range e.Methods {
 			m, _ := c.State.Method(id)
@@ -55,7 +63,7 @@ func (c *Challenge) Constraints() map[string]wire.MFAConstraint {
 // SelfEnroll describes the key that the entity gets if it completes the login with one of the key's
 // passcodes. Every call for one login and method gives the same key.
 func (c *Challenge) SelfEnroll(rq *request.Context, idOrName string) (*wire.Response, error) {
-	m, _ := c.State.Method(idOrName)
+	m, _ := FindMethod(c.State, idOrName)
 	switch {
 	case !slices.Contains(c.methods(), m.ID):
 		return nil, apierror.BadRequest("this login does not ask for the MFA method %.128q", idOrName)
@@ -92,6 +100,7 @@ func (c *Challenge) methods() []string {
 // Verify returns an error unless the passcodes satisfy all enforcements. They are then used up, and
 // the request is completed. methods lists those whose passcodes have counted.
 func (c *Challenge) Verify(rq *request.Context, codes Codes) (methods []string, err error) {
+	codes = codes.resolveTeams(c.State)
 	if err := c.checkUsable(rq, codes); err != nil {
 		return nil, err
 	}
@@ -132,20 +141,10 @@ func (c *Challenge) checkUsable(rq *request.Context, codes Codes) error {
 		})
 		if !usable {
 			rq.RecordMFA(worst.result)
-			return Denied("failed to satisfy enforcement %s: %s%s", e.Name, worst.reason, c.unusedSecret(&e, codes))
+			return Denied("failed to satisfy enforcement %s: %s", e.Name, worst.reason)
 		}
 	}
 	return nil
-}
-
-// unusedSecret returns a hint for a user who has named the wrong one of several methods, or "".
-func (c *Challenge) unusedSecret(e *mfa.Enforcement, codes Codes) string {
-	for _, s := range c.State.SecretsOf(c.Entity) {
-		if m, _ := c.State.Method(s.Method); len(e.Methods) > 1 && slices.Contains(e.Methods, m.ID) && codes.of(&m) == "" {
-			return fmt.Sprintf("; your passcode of the method %q is accepted", m.Label())
-		}
-	}
-	return ""
 }
 
 // obstacle is the reason why the passcode for a method is not compared.
@@ -170,8 +169,8 @@ func (c *Challenge) findObstacle(rq *request.Context, id string, codes Codes) *o
 	case !enrolled && !c.State.MaySelfEnroll(id, c.Entity):
 		return &obstacle{
 			request.MFAUnusable,
-			fmt.Sprintf("the entity %s has no secret for the MFA method %q: ask an administrator for one",
-				c.Entity, m.Label()),
+			fmt.Sprintf("the entity %s (%q) has no secret for the MFA method %q: ask an administrator for one",
+				c.Entity, accountLabel(rq, c.Entity), m.Label()),
 			false,
 		}
 	case s.Lockout.Active(rq.State.Now):

@@ -1,7 +1,6 @@
 package person
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"net/http"
@@ -20,15 +19,25 @@ func (a *addition) findMFAMethod() error {
 	if err := a.api("LIST", "identity/mfa/method/totp", nil, &list); err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
-	a.mfaNames = map[string]string{}
+	var shared string
 	for id, m := range list.Methods {
-		a.mfaNames[id] = cmp.Or(m.Name, id)
+		if m.Name == TeamMethod {
+			shared = id
+		}
 		if id == a.Passcodes || m.Name == a.Passcodes {
 			a.mfaMethod = id
 		}
 	}
 	if a.mfaMethod != "" {
 		return nil
+	}
+	shares, err := SharesMethod(a.api, a.Passcodes, shared)
+	if errors.Is(err, errDenied) && slices.Contains(a.Groups, a.Passcodes) {
+		shares, err = true, nil // adding a person needs no right to enforcements; reviewPasscodes warns
+	}
+	if shares || err != nil {
+		a.mfaMethod = shared
+		return err
 	}
 	return refuse("no MFA method is named %q: create it first", a.Passcodes)
 }
@@ -74,39 +83,18 @@ func (a *addition) enrolledIn(methods []string) (string, error) {
 	return "", nil
 }
 
-// equivalentKey returns the method of a key of the person that is accepted wherever the requested method
-// is, or "".
-func (a *addition) equivalentKey() (string, error) {
-	all, err := a.enforcements()
-	all = slices.DeleteFunc(all, func(e mfa.Enforcement) bool { return !slices.Contains(e.Methods, a.mfaMethod) })
-	if len(all) == 0 {
-		return "", err
-	}
-	return a.enrolledIn(slices.DeleteFunc(slices.Clone(all[0].Methods), func(method string) bool {
-		return slices.ContainsFunc(all, func(e mfa.Enforcement) bool { return !slices.Contains(e.Methods, method) })
-	}))
-}
-
 // enroll runs before the person joins a group that could require the key.
 func (a *addition) enroll() error {
 	if a.mfaMethod == "" {
 		return nil
 	}
-	method, err := a.equivalentKey()
-	if err != nil && !errors.Is(err, errDenied) {
+	var key struct{ URL string }
+	body := map[string]any{"method_id": a.mfaMethod, "entity_id": a.entity.ID}
+	if err := a.api(http.MethodPost, "identity/mfa/method/totp/admin-generate", body, &key); err != nil {
 		return err
 	}
-	var key struct{ URL string }
-	if method == "" {
-		method = a.mfaMethod
-		body := map[string]any{"method_id": method, "entity_id": a.entity.ID}
-		if err := a.api(http.MethodPost, "identity/mfa/method/totp/admin-generate", body, &key); err != nil {
-			return err
-		}
-	}
 	if a.result.URL = key.URL; key.URL == "" {
-		a.note("The person has a key for an authenticator app already, of the MFA method %q. If it is lost, "+
-			"reset it and repeat this step.", a.mfaNames[method])
+		a.note("The person has a key for an authenticator app already. If it is lost, reset it and repeat this step.")
 	}
 	return nil
 }

@@ -77,9 +77,8 @@ type addition struct {
 	existed      bool   // the person could log in before this run
 	accountPath  string // "" if the login method stores no accounts
 	needsAccount bool
-	entity       entity            // zero until it exists
-	mfaMethod    string            // ID
-	mfaNames     map[string]string // of all methods, by ID
+	entity       entity // zero until it exists
+	mfaMethod    string // ID
 }
 
 // Add adds a person, or completes an earlier run.
@@ -223,7 +222,7 @@ func (a *addition) checkGroups() error {
 		case !a.existed || slices.Contains(g.MemberEntityIDs, a.entity.ID):
 		case a.entity.LastLogin != nil || a.entity.Name != a.Name:
 			return refuse("the person %q exists, and would get the group %q: choose another name and account, or "+
-				"add the member to the group itself (grove identity group add) if it is the same person", a.entity.Name, g.Name)
+				"if it is the same person, first run: grove identity group add %[2]q %[1]q", a.entity.Name, g.Name)
 		default:
 			a.note("Warning: no new person was added. The existing %q has joined the group %q. If you meant "+
 				"somebody else, remove that membership.", a.entity.Name, g.Name)

@@ -29,7 +29,7 @@ func newIdentityAddPerson(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.Account, "account", "", "name of the account at the login method (default: NAME)")
 	fl.StringVar(&f.Method, "method", "userpass", "path of the login method")
 	fl.StringArrayVar(&f.Groups, "group", nil, "internal group to join; repeatable")
-	fl.StringVar(&f.Passcodes, "passcodes", "", "MFA method for which to generate a key")
+	fl.StringVar(&f.Passcodes, "passcodes", "", "MFA method or team for which to generate a key")
 	fl.BoolVar(&f.askPassword, "ask-password", false, "read the password from the terminal or from standard input")
 	return c
 }
@@ -81,7 +81,7 @@ func (s *session) personAPI(method, path string, body map[string]any, out any) (
 	if method == "LIST" {
 		a, err = s.list("listing "+path, path, person.Query(body))
 	} else {
-		a, err = s.query("adding the person", method, path, body)
+		a, err = s.query("requesting "+path, method, path, body)
 	}
 	if err != nil || out == nil || a.Data() == nil {
 		return personError(err)

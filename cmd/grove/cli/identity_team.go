@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/httpapi/person"
 )
 
 // teamPolicy returns the policy of a team. Its paths take the engine from the metadata of the group, so they
@@ -36,38 +36,43 @@ func newIdentityAddTeam(env *process.Env) *cobra.Command {
 			if name == "auth" || name == "app" {
 				return process.Exit(2, fmt.Errorf("the path %s/ is reserved: choose another name", name))
 			}
-			if err := s.runSetup(s.teamSteps(name, cmp.Or(issuer, name))); err != nil {
-				return err
-			}
-			if err := s.finishTeam(); err != nil {
+			if err := s.addTeam(name, issuer); err != nil {
 				return err
 			}
 			return s.printLine("Success! Add each member with: grove identity add-person PERSON -group=%s -passcodes=%[1]s", name)
 		})
-	c.Long = "Enable the login method userpass, and create a KV engine, a policy, a group, an MFA method and a login " +
+	c.Long = "Enable the login method userpass, and create a KV engine, a policy, a group and a login " +
 		"enforcement that are all called NAME. The members of the group need a passcode to log in. They share " +
-		"NAME/shared/, and each has the folder NAME/home/PERSON/. All teams then accept each other's " +
-		"passcodes, so a person needs one authenticator, and the sign-in page offers userpass. The command changes " +
-		"nothing else that exists, so it is safe to repeat."
-	c.Flags().StringVar(&issuer, "issuer", "", "name of your organization in authenticator apps (default: NAME)")
+		"NAME/shared/, and each has the folder NAME/home/PERSON/. Teams share the MFA method " + person.TeamMethod +
+		", so a person needs one authenticator. If a method called NAME exists, the team uses that one. The " +
+		"command offers userpass on the sign-in page and changes nothing else that exists, so it is safe to repeat."
+	c.Flags().StringVar(&issuer, "issuer", "", "name of your organization in authenticator apps, set by the first team (default: NAME)")
 	return c
 }
 
-// finishTeam adapts the objects that all teams share. The team works without that, so a missing right
-// gives a warning.
-func (s *session) finishTeam() error {
-	for _, step := range []struct {
-		run         func() error
-		consequence string
-	}{
-		{s.offerUserpass, "the sign-in page does not offer userpass"},
-		{s.shareAuthenticators, "a member of several teams needs a key for each"},
-	} {
-		if err := step.run(); hasStatus(err, http.StatusForbidden) {
-			s.warn("Warning: %s. Repeat the command with a token that may change that.", step.consequence)
-		} else if err != nil {
-			return fmt.Errorf("%w\n\nThe setup is not complete, and it is safe to repeat the command", err)
-		}
+func (s *session) addTeam(name, issuer string) error {
+	methodName := name
+	method, err := s.findMFAMethod(name)
+	if err == nil && method == nil {
+		methodName = person.TeamMethod
+		method, err = s.findMFAMethod(methodName)
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.runSetup(s.teamSteps(name, methodName, cmp.Or(issuer, name))); err != nil {
+		return err
+	}
+	if method != nil && issuer != "" && method["issuer"] != issuer {
+		s.warn("Warning: the MFA method %s keeps its issuer %q.", methodName, method["issuer"])
+	}
+	if method["enable_self_enrollment"] == true {
+		s.warn("Warning: the MFA method %s allows self-enrollment, so a member without a key needs only a password.", methodName)
+	}
+	if err := s.offerUserpass(); hasStatus(err, http.StatusForbidden) {
+		s.warn("Warning: the sign-in page does not offer userpass. Repeat the command with a token that may change that.")
+	} else if err != nil {
+		return fmt.Errorf("%w\n\nThe setup is not complete, and it is safe to repeat the command", err)
 	}
 	return nil
 }
@@ -92,7 +97,7 @@ func (s *session) offerUserpass() error {
 
 // teamSteps creates the policy before the KV engine. An engine that exists without that policy holds the
 // secrets of others, so it does not fit.
-func (s *session) teamSteps(name, issuer string) []setupStep {
+func (s *session) teamSteps(name, method, issuer string) []setupStep {
 	policy := policyStep(name, teamPolicy(name))
 	return []setupStep{
 		{
@@ -116,17 +121,17 @@ func (s *session) teamSteps(name, issuer string) []setupStep {
 			body: map[string]any{"policies": []any{name}, "metadata": map[string]any{"engine": name}},
 		},
 		{
-			title: "the MFA method " + name, path: totpPath, body: map[string]any{"method_name": name, "issuer": issuer},
-			find: func() (map[string]any, error) { return s.findMFAMethod(name) }, fits: hasValues(nil),
+			title: "the MFA method " + method, path: totpPath, body: map[string]any{"method_name": method, "issuer": issuer},
+			find: func() (map[string]any, error) { return s.findMFAMethod(method) }, fits: hasValues(nil),
 		},
-		s.enforcementStep(name),
+		s.enforcementStep(name, method),
 	}
 }
 
 // enforcementStep requires the MFA method of a team from its group.
-func (s *session) enforcementStep(name string) setupStep {
+func (s *session) enforcementStep(name, method string) setupStep {
 	complete := func(body map[string]any) error {
-		methods, methodsErr := s.mfaMethodIDs(name)
+		methods, methodsErr := s.mfaMethodIDs(method)
 		groups, groupsErr := s.identityIDs("group", name)
 		if err := cmp.Or(methodsErr, groupsErr); err != nil {
 			return err
@@ -138,13 +143,7 @@ func (s *session) enforcementStep(name string) setupStep {
 		title: "the login enforcement " + name, path: enforcementsPath + name, body: map[string]any{}, complete: complete,
 		fits: func(stored map[string]any) bool {
 			want := map[string]any{}
-			if complete(want) != nil {
-				return false
-			}
-			accepted, _ := stored["mfa_method_ids"].([]any) // also those of other teams
-			own := want["mfa_method_ids"].([]any)[0]
-			delete(want, "mfa_method_ids")
-			return slices.Contains(accepted, own) && hasValues(want)(stored)
+			return complete(want) == nil && hasValues(want)(stored)
 		},
 	}
 }

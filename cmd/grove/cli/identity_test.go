@@ -90,20 +90,36 @@ func TestTeamsShareOneAuthenticator(t *testing.T) {
 	s := apitest.NewLockServer(t)
 	s.Post(apitest.RootID, "sys/auth/userpass", apitest.Obj{"type": "userpass"}).Want(204)
 	runScript(t, s, "identity", `add-team red -issuer=X → now offers userpass
-add-team blue -issuer=X → The team red now accepts
+add-team blue -issuer=Y → all-teams keeps its issuer "X"
 add-team red → Kept the login enforcement red
 add-person amy -group=blue -passcodes=blue → otpauth://totp/X:amy?
-!add-person Amy -group=red → would get the group
-add-person amy -group=red -passcodes=red → already, of the MFA method "blue"
-group add red amy → has 1 member (before: 1)
+!add-person Amy -group=red → grove identity group add "red" "amy"
+group add red amy → has 1 member
+add-person Amy -group=red -passcodes=red → authenticator app already
+!add-person cy -passcodes=none → No MFA method
 entity create bob → id
 group add red bob → cannot log in`)
-	runScript(t, s, "mfa", `reset red amy → still has a secret for the MFA method "blue"
-enroll red amy → X:amy%20%28red%29
-method write blue issuer=X enable_self_enrollment=true → Success`)
-	runScript(t, s, "identity", "add-team green → Success")
-	if got := s.Get(apitest.RootID, "identity/mfa/login-enforcement/green").At("data.mfa_method_ids").([]any); len(got) != 2 {
-		t.Errorf("got the methods %v, want the two without self-enrollment", got)
+	s.Post(apitest.RootID, "auth/userpass/users/amy/password", apitest.Obj{"password": "pw"}).Want(204)
+	login := s.Post("", "auth/userpass/login/amy", apitest.Obj{"password": "pw"}).Want(200)
+	if got := login.At("auth.mfa_requirement.mfa_constraints").(map[string]any); len(got) != 1 {
+		t.Errorf("got the constraints %v, want one for both teams", got)
+	}
+	runScript(t, s, "mfa", `entities red → amy
+method write own issuer=X → Success
+!reset own amy → still has a secret for the MFA method "all-teams"
+reset red amy → Destroyed
+reset blue amy → Nothing to reset
+enroll red amy → X:amy?
+enroll own amy → X:amy%20%28own%29
+!method delete red → enforcement
+!method write blue issuer=X enable_self_enrollment=true → stands for the MFA method "all-teams"
+method write all-teams issuer=X enable_self_enrollment=true → enforcements: "blue", "red"`)
+	runScript(t, s, "identity", `add-team own → Kept the MFA method own
+add-team green → allows self-enrollment`)
+	for _, team := range []string{"red", "own", "green"} {
+		if got := s.Get(apitest.RootID, enforcementsPath+team).At("data.mfa_method_ids").([]any); len(got) != 1 {
+			t.Errorf("%s: got the methods %v, want one", team, got)
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/engine/totp"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/httpapi/person"
 )
 
 func isUUID(text string) bool {
@@ -128,9 +129,15 @@ func secretCommand(env *process.Env, name, short, verb, done string) *cobra.Comm
 		if err != nil {
 			return err
 		}
-		if _, err := s.put("changing the secret", totpPath+"/"+verb,
-			map[string]any{"method_id": args[0], "entity_id": entities[0]}); err != nil {
+		a, err := s.put("changing the secret", totpPath+"/"+verb, map[string]any{"method_id": args[0], "entity_id": entities[0]})
+		if err != nil {
 			return err
+		}
+		if advice := strings.Join(a.Advice, "\n"); strings.Contains(advice, person.NothingDestroyed) {
+			if strings.Contains(advice, person.OtherSecrets) {
+				return process.Exit(2, fmt.Errorf("the keys of %s still work: reset the methods that the warning names", args[1]))
+			}
+			return s.printLine("Nothing to reset: %s has no secret.", args[1])
 		}
 		return s.printLine("Success! %s: %s", done, args[1])
 	})
@@ -142,6 +149,7 @@ func newMFAReset(env *process.Env) *cobra.Command {
 	c.Long = "Destroy the TOTP secret of an entity, for example after the loss of a phone. " +
 		"If the method allows self-enrollment, the next login with the " +
 		"entity's credentials can get a new one; run `grove mfa enroll` at once to prevent that. " +
+		"The command fails if the entity has secrets only for other methods. " +
 		"METHOD and ENTITY are names or IDs."
 	return c
 }

@@ -187,6 +187,7 @@ objects:
       mfa_request_id: (string) Identifies the login at `sys/mfa/validate`. It has several hundred
         characters, and must be kept as secret as the password.
       mfa_constraints: (map of mfa_constraint) One entry for each enforcement, by its name.
+        Of those that name only the method `all-teams`, the first stands for all.
   - name: mfa_constraint
     summary: The ways to satisfy one enforcement.
     fields:
