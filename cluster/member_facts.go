@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +66,9 @@ func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
 	d.Time, d.Seal, d.SealPending, d.SealFailure = n.Now(), seal.Stored, seal.Pending, seal.Failure
 	if archive.Node != "" {
 		d.RunsArchive, d.ArchiveLag, d.ArchiveError = true, archive.Lag, archive.Error
+	}
+	if archive.Site != nil {
+		d.SiteLacks = slices.Concat(archive.Site.Lacks.AuditDevices, archive.Site.Lacks.SnapshotSchedules)
 	}
 	n.View(func(m *fsm.Machine) { d.StateBytes = m.MemoryUsed() })
 	var err error

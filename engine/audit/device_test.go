@@ -130,6 +130,22 @@ func TestRotation(t *testing.T) {
 	}
 }
 
+func TestDeletedFileIsCreatedAgain(t *testing.T) {
+	file := t.TempDir() + "/audit.log"
+	broker := newBroker(t, Config{}, fileAt("f/", file))
+	for range 3 {
+		if err := broker.Write(sample("request")); err != nil {
+			t.Fatal(err)
+		}
+		if got := len(entries(t, read(t, file))); got != 1 {
+			t.Fatalf("got %d records, want 1", got)
+		}
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // A write fails if the only device is full, and succeeds once there is a second device.
 func TestFullDisk(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {

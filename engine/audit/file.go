@@ -41,6 +41,8 @@ type file struct {
 	mode os.FileMode // 0 keeps the mode of an existing file
 	out  *os.File
 	in   *os.File // read handle; nil unless the file is regular and readable
+	// named is set if the file had a name when it was opened. The file behind /dev/stdout may have none.
+	named bool
 }
 
 func (f *file) open() error {
@@ -60,7 +62,7 @@ func (f *file) open() error {
 		}
 		return fmt.Errorf("unable to open %q for writing: %w", f.path, err)
 	}
-	f.out = out
+	f.out, f.named = out, !isDeleted(out)
 	f.openReader()
 	return nil
 }
@@ -95,6 +97,9 @@ func (f *file) chmod(out *os.File) error {
 // write appends b. A killed writer or a full disk can leave a partial line at the end of the file.
 // The first line of b then merges with it and cannot be parsed, so it is written again.
 func (f *file) write(b []byte) (int, error) {
+	if f.named && isDeleted(f.out) { // the writer then opens the path again
+		return 0, fmt.Errorf("%q was deleted", f.path)
+	}
 	n, err := f.out.Write(b)
 	first := b[:bytes.IndexByte(b, '\n')+1]
 	for last := n; last >= len(first) && f.continuesPartialLine(last); {

@@ -25,7 +25,11 @@ type Details struct {
 
 	PlainListeners  []string             `json:"plain_listeners"`  // the addresses without TLS
 	CertificateEnds map[string]time.Time `json:"certificate_ends"` // of the listeners, by file
+	ReloadErrors    []string             `json:"reload_errors"`    // of the listeners
 	FailingAudit    []string             `json:"failing_audit"`    // the paths of devices
+
+	AuditDirectory string `json:"audit_directory"`
+	DataDirectory  string `json:"data_directory"`
 
 	StateBytes int64  `json:"state_bytes"`
 	DiskFree   int64  `json:"disk_free"`
@@ -35,4 +39,6 @@ type Details struct {
 	RunsArchive  bool          `json:"runs_archive"`
 	ArchiveLag   time.Duration `json:"archive_lag"`
 	ArchiveError string        `json:"archive_error"`
+	// SiteLacks names the audit devices and snapshot schedules of the primary that a standby lacks.
+	SiteLacks []string `json:"site_lacks"`
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -42,13 +43,13 @@ func remedy(cause string) (advice, command string) {
 	case CauseKeyService:
 		return "Restore the node's access to its key service. It then unseals itself.", LogCommand
 	case "uninitialized":
-		return "If the cluster exists, let the node join it. Otherwise initialize one node.", "grove operator init"
+		return "The log says why the node has not joined. Only a new cluster needs `grove operator init`.", LogCommand
 	case "removed":
-		return "Stop the node, empty its data directory, and start it.", StartCommand
+		return "If the node should return, stop it, move its data directory aside, and start it.", LogCommand
 	case "no_quorum", "no_leader", "cut_off":
-		return "Start the voters that are down, and repair the network between the cluster ports.", StartCommand
+		return "Start the voters that are down, and repair the network between the cluster ports.", LogCommand
 	case "disk_failed", "disk_slow":
-		return "Free or replace the disk of the data directory.", diskCommand
+		return "Free or replace the disk. Delete nothing in the data directory.", diskCommand
 	case "audit":
 		return "Repair the disk or the receiver of the audit device that the log names.", LogCommand
 	case "archive":
@@ -62,7 +63,7 @@ func CheckHealth(n Node) []Finding {
 	f := Finding{Severity: Critical, Consequence: "Its clients get errors, and it cannot stand in for another node."}
 	switch {
 	case n.Silent:
-		f.Problem, f.Commands = "The node does not answer.", []string{StartCommand}
+		f.Problem, f.Commands = "The node does not answer.", []string{LogCommand, StartCommand}
 		f.Advice = "Start or unseal it, or repair its network. If it is lost for good, replace or remove it."
 	case n.Cause != "":
 		advice, command := remedy(n.Cause)
@@ -137,6 +138,15 @@ func CheckTLS(n Node) (found []Finding) {
 			found = append(found, f)
 		}
 	}
+	for _, failure := range n.Details.ReloadErrors {
+		found = append(found, Finding{
+			Severity:    Critical,
+			Problem:     "The last reload of a listener has failed: " + failure,
+			Consequence: "The node keeps its earlier certificate, and may not serve after a restart.",
+			Advice:      "Repair the files, and reload the node.",
+			Commands:    []string{reloadCommand},
+		})
+	}
 	for _, file := range slices.Sorted(maps.Keys(n.Details.CertificateEnds)) {
 		if end := n.Details.CertificateEnds[file]; end.Sub(n.Details.Time) < certificateNotice {
 			f := Expiry("The certificate "+file, end, n.Details.Time)
@@ -193,18 +203,27 @@ func CheckDisk(n Node) []Finding {
 	return []Finding{f}
 }
 
-// CheckArchive finds a node that fails to write or to follow the archive.
-func CheckArchive(n Node) []Finding {
+// CheckArchive finds a node that fails to write or to follow the archive, and a standby that lacks settings.
+func CheckArchive(n Node) (found []Finding) {
 	d := n.Details
-	if d.ArchiveError == "" && d.ArchiveLag <= maxArchiveLag {
-		return nil
+	if len(d.SiteLacks) > 0 {
+		found = append(found, Finding{
+			Severity:    Warning,
+			Problem:     "This site lacks audit devices or snapshot schedules of the primary: " + strings.Join(d.SiteLacks, ", "),
+			Consequence: "A promotion does not bring them along.",
+			Advice:      "Set them up here under the same names.",
+			Commands:    []string{"grove operator standby status"},
+		})
 	}
-	return []Finding{{
+	if d.ArchiveError == "" && d.ArchiveLag <= maxArchiveLag {
+		return found
+	}
+	return append(found, Finding{
 		Severity: Critical,
 		Problem: fmt.Sprintf("The archive lags by %s: %s", d.ArchiveLag.Round(time.Second),
 			cmp.Or(d.ArchiveError, "the store is slow.")),
 		Consequence: "The loss of the primary site would lose more than seconds of writes.",
 		Advice:      "Repair the store, or the node's access to it. The node then catches up by itself.",
 		Commands:    []string{"grove operator archive status"},
-	}}
+	})
 }

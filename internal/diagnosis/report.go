@@ -34,7 +34,8 @@ type Finding struct {
 	Problem     string   `json:"problem"`
 	Consequence string   `json:"consequence"`
 	Advice      string   `json:"advice"`
-	// Commands follow the advice. The operator replaces their words in capitals.
+	// Commands follow the advice. The operator replaces their words in capitals. Operators paste them, so
+	// none may overwrite, delete or end anything that the finding or an earlier command has not shown.
 	Commands []string `json:"commands"`
 }
 
@@ -51,6 +52,8 @@ type Report struct {
 	Severity Severity  `json:"severity"`
 	Findings []Finding `json:"findings"` // the most urgent first
 	Checks   []Check   `json:"checks"`
+	// Omitted names the checks that do not apply to a standby.
+	Omitted []string `json:"omitted,omitempty"`
 }
 
 // NewReport returns a report without checks.

@@ -11,10 +11,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/internal/diagnosis"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
+	"github.com/tokengrove/grove/test/transittest"
 )
 
 const staticSeal = `seal "static" {
@@ -72,10 +74,16 @@ func (o *operator) mend(text, repair string, replacements ...string) {
 	for _, command := range f.Commands {
 		if rest, ok := strings.CutPrefix(command, "sudo systemctl "); ok {
 			o.systemctl[strings.TrimSuffix(rest, " grove")]()
-		} else {
+		} else if command != diagnosis.LogCommand {
 			o.run(strings.NewReplacer(replacements...).Replace(command))
 		}
 	}
+	o.awaitEnd(text)
+}
+
+// awaitEnd waits until a complete diagnosis lacks a finding.
+func (o *operator) awaitEnd(text string) {
+	o.T.Helper()
 	o.Await("the end of the finding "+text, func() bool {
 		r := o.diagnose()
 		return len(r.Incomplete()) == 0 && !slices.ContainsFunc(r.Findings, withProblem(text))
@@ -84,25 +92,33 @@ func (o *operator) mend(text, repair string, replacements ...string) {
 
 func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	t.Parallel()
-	o := newOperator(start(t, 1))
+	o := newOperator(start(t, 1, "allow_audit_log_raw = true"))
 	node, dir := o.Nodes[0], o.shell.Dir
 	o.systemctl["reload"] = func() { node.Signal(syscall.SIGHUP) }
 	o.WantOutput(node, 1, "CRITICAL  audit: No audit device", "operator", "diagnose")
 	o.WantOutput(node, 2, "warning", "operator", "diagnose", "-skip=seal,audit,backups,nodes,quorum", "-field=severity")
 	o.WantOutput(node, 1, "the checks are quorum,", "operator", "diagnose", "-skip=sael")
 	o.WantOutput(node, 0, "sudo", "operator", "diagnose", "-output-policy")
-	o.shell.RunChecked("VAULT_TOKEN=wrong grove operator diagnose # refused: read and sudo\n")
+	o.shell.RunChecked("VAULT_TOKEN=wrong grove operator diagnose # refused: 403: permission denied; the checks need\n")
 
-	o.mend("No audit device", "mkdir log", "/var/log/grove", dir+"/log")
+	o.run("grove audit enable file file_path=discard; grove audit enable -path=null file file_path=/dev/null")
+	o.mend("No audit device", "mkdir log", "=/audit.log", "="+dir+"/log/audit.log")
 	o.mend("Only one audit device", "")
+	o.mend("discards its records", "grove audit disable file; grove audit disable null")
+	o.run("grove audit enable -path=raw file file_path=stdout log_raw=true")
+	o.mend("has log_raw", "grove audit disable raw")
+	o.run("rm log/audit.log; grove token lookup; grep lookup-self log/audit.log")
 	o.run("mv log log.away; touch log")
 	node.Signal(syscall.SIGHUP)
-	o.mend("device file/ fails", "rm log; mv log.away log")
+	o.mend("device file-2/ fails", "rm log; mv log.away log")
 
 	o.mend("no backup", "mkdir backups", "FOLDER", dir+"/backups")
 	o.run("touch blocked; grove write sys/storage/raft/snapshot-auto/config/other interval=1h " +
 		"storage_type=local path_prefix=$PWD/blocked")
 	o.mend("schedule other fails", "rm blocked; mkdir blocked")
+	const schedule = "grove write sys/storage/raft/snapshot-auto/config/other interval=1h storage_type=local path_prefix="
+	o.run(schedule + node.Data() + "/backups")
+	o.mend("into a data directory", schedule+"$PWD/blocked")
 	o.mend("no archive", "mkdir store; ln -s store archive", "LOCATION", dir+"/archive/grove")
 	o.mend("no restore drill", "")
 	o.run("touch file; ln -sfn file archive; grove write cubbyhole/a b=c")
@@ -116,14 +132,18 @@ func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	o.run(`for n in 1 2 3; do printf %0400000d 0 | grove write cubbyhole/$n value=-; done
 grove write sys/grove/memory budget=1MiB`)
 	o.mend("memory budget", "")
-	o.run("grove secrets enable pki; grove write pki/root/generate/internal common_name=Old key_type=ec ttl=10s")
-	o.mend(`issuer "Old"`, "grove write pki/root/rotate/internal common_name=New issuer_name=new key_type=ec ttl=48h",
-		"NEXT_ISSUER", "new")
+	o.run("grove secrets enable pki; grove write pki/root/generate/internal common_name=Old issuer_name=old key_type=ec ttl=10s")
+	o.mend(`issuer "Old"`, `grove write pki/root/rotate/internal common_name=New issuer_name=new key_type=ec ttl=48h
+grove write pki/config/issuers default=new
+grove patch pki/issuer/old usage=crl-signing,ocsp-signing`)
 
 	o.run(`echo 'path "*" { capabilities = ["read", "update", "sudo"] }' | grove policy write admin -
 root=$(grove token lookup -field=accessor)
 VAULT_TOKEN=$(grove token create -orphan -policy=admin -field=token)`)
-	o.mend("root token", "", "ACCESSOR", "$root")
+	child := o.Create(node, o.Root, map[string]any{"policies": []string{"default"}})
+	o.run(strings.ReplaceAll(strings.Join(o.awaitFinding("root token").Commands, "\n"), "ACCESSOR", "$root"))
+	o.Expect(200, node, "GET", "auth/token/lookup-self", child, nil)
+	o.mend("root token", "", "ACCESSOR", "$root", " -dry-run", "")
 }
 
 func TestDiagnoseAdviceMendsARevocation(t *testing.T) {
@@ -135,15 +155,24 @@ func TestDiagnoseAdviceMendsARevocation(t *testing.T) {
 		}
 	}))
 	t.Cleanup(receiver.Close)
-	o := newOperator(start(t, 1))
+	now := time.Now()
+	c, setClock := startAt(t, now)
+	o := newOperator(c)
 	o.Write("sys/mounts/hook", map[string]any{"type": "webhook"})
 	o.Write("hook/config", map[string]any{"allowed_urls": receiver.URL})
 	id := o.Write("hook/leases", map[string]any{"url": receiver.URL, "ttl": "1h"}).Text("lease_id")
 	broken.Store(true)
 	o.run("grove lease revoke " + id)
-	// The commands come before the repair, after which an automatic retry could remove the revocation first.
-	o.run(strings.ReplaceAll(strings.Join(o.awaitFinding("1 retrying").Commands, "\n"), "LEASE_ID", id))
+	o.awaitFinding("1 retrying")
+	o.Await("the retries are used up", func() bool {
+		r := o.Expect(200, o.Nodes[0], "GET", "sys/grove/revocations/"+id, o.Root, nil)
+		now = now.Add(15 * time.Minute) // beyond the longest backoff
+		setClock(now)
+		o.Write("cubbyhole/wake", map[string]any{"a": "b"}) // an idle leader polls less often
+		return r.Text("data", "state") == "parked"
+	})
 	broken.Store(false)
+	o.mend("1 parked", "", "LEASE_ID", id)
 	o.AwaitStatus(404, o.Nodes[0], "GET", "sys/grove/revocations/"+id, o.Root, nil)
 	if r := o.diagnose(); !slices.Contains(r.Passed(), "revocations") {
 		t.Errorf("got %+v, want no finding of revocations", r)
@@ -159,7 +188,7 @@ func TestDiagnoseAdviceMendsTheNodes(t *testing.T) {
 	o.WantOutput(first, 1, "does not start", "operator", "diagnose", "-config=missing.hcl")
 	o.WantOutput(first, 1, "UNKNOWN", "operator", "diagnose")
 	o.Restart(first)
-	o.mend("uninitialized", "", "grove operator init", "VAULT_TOKEN=$(grove operator init -field=root_token)")
+	o.mend("uninitialized", "VAULT_TOKEN=$(grove operator init -field=root_token)")
 	o.Root = o.shell.Variable("VAULT_TOKEN")
 	if log := cmdtest.ReadFile(t, first.Log()); !strings.Contains(log, "there is no seal") {
 		t.Errorf("got no warning of the missing seal in\n%s", log)
@@ -176,6 +205,7 @@ func TestDiagnoseAdviceMendsTheNodes(t *testing.T) {
 	}
 	o.Nodes[1].Kill()
 	o.awaitFinding("no_quorum")
+	o.awaitFinding("this node reaches 1")
 	o.WantOutput(first, 1, "no quorum confirms", "operator", "diagnose")
 	o.mend("does not answer", "")
 
@@ -193,6 +223,9 @@ func TestDiagnoseAdviceMendsTheNodes(t *testing.T) {
 	o.Restart(last)
 	o.systemctl["reload"] = func() { last.Signal(syscall.SIGHUP) }
 	o.mend("tls.crt expires", certify+"90")
+	o.run("mv tls.crt good.crt")
+	last.Signal(syscall.SIGHUP)
+	o.mend("last reload", "mv good.crt tls.crt")
 	for _, text := range []string{"has no seal", "has no TLS"} {
 		o.Await("only two nodes with the finding "+text, func() bool {
 			nodes := o.awaitFinding(text).Nodes
@@ -209,4 +242,77 @@ func TestDiagnoseAdviceUnsealsANode(t *testing.T) {
 	o.run(`grove operator init -key-shares=1 -key-threshold=1 >init.txt
 VAULT_TOKEN=$(awk '/Root Token/ {print $4}' init.txt)`)
 	o.mend("0 of 1 unseal keys", `awk '/^Unseal Key/ {print $4}' init.txt >key`, "unseal", "unseal @key")
+}
+
+func TestDiagnoseAdviceMendsAClockAndARelease(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	last := c.Nodes[2]
+	setClock := shiftClock(t, last, time.Now().Add(time.Minute))
+	c.Restart(c.Nodes...)
+	c.Initialize()
+	o := newOperator(c)
+	if got := o.awaitFinding("clock differs").Nodes; !slices.Contains(got, last.Name) {
+		t.Errorf("got a wrong clock on %v, want %s", got, last.Name)
+	}
+	setClock(time.Now()) // in place of NTP
+	o.awaitEnd("clock differs")
+
+	if got := o.shell.RunScript(o.awaitFinding("different releases").Commands[0] + "\n"); !strings.Contains(got, "-chaos") {
+		t.Errorf("got %s, want the release of each node", got)
+	}
+	last.Kill()
+	last.Binary = c.Nodes[0].Binary
+	o.Restart(last)
+	o.awaitEnd("different releases")
+}
+
+func TestDiagnoseAdviceMendsOldBackupsAndDrills(t *testing.T) {
+	t.Parallel()
+	c, setClock := startAt(t, time.Now().Add(-31*24*time.Hour))
+	o := newOperator(c)
+	t.Cleanup(o.Kill) // before the folders are removed
+	const daily = "sys/storage/raft/snapshot-auto/config/daily"
+	o.run("mkdir backups; grove write " + daily + " interval=24h retain=90 storage_type=local path_prefix=$PWD/backups")
+	o.run("grove operator rekey; grove operator archive enable $PWD/archive; grove operator archive drill")
+	o.awaitEnd("no backup")
+	o.run("mv backups away; touch backups")
+	setClock(time.Now())
+	o.mend("last backup was on", "rm backups; mv away backups", "FOLDER", "$PWD/backups")
+	o.WantOutput(o.Nodes[0], 0, "90", "read", "-field=retain", daily)
+	o.mend("last restore drill was on", "")
+}
+
+func TestDiagnoseAdviceMendsTheSeal(t *testing.T) {
+	t.Parallel()
+	o, service := newOperator(start(t, 1)), transittest.Start(t)
+	node := o.Nodes[0]
+	service.GrantSeconds(1)
+	const spoil, repair = "echo dead >token", "echo " + transittest.Token + " >token"
+	block := strings.Replace(service.Block(false), transittest.Token, "file://"+o.shell.Dir+"/token", 1)
+	if err := node.PrependConfig(block); err != nil {
+		t.Fatal(err)
+	}
+	o.systemctl["restart"] = func() { node.Kill(); o.Restart(node) }
+	o.mend("has no seal", spoil)
+	// The status command fails until the node has tried again.
+	o.mend("seal is unfinished", repair, "seal-status", "seal-status || test $? = 2")
+	o.run(spoil)
+	o.mend("key service fails", repair)
+	service.Stop()
+	o.systemctl["restart"]()
+	o.awaitFinding("waits for its key service")
+	service.Resume()
+	o.awaitEnd("key service")
+}
+
+func TestDiagnoseAdviceMendsAStandby(t *testing.T) {
+	t.Parallel()
+	primary, standby := newOperator(start(t, 1, staticSeal)), newOperator(start(t, 1, staticSeal))
+	t.Cleanup(primary.Kill) // before the archive is removed
+	schedule := "grove write sys/storage/raft/snapshot-auto/config/daily interval=24h storage_type=local path_prefix=$PWD"
+	primary.run(schedule + "; grove operator archive enable $PWD/archive")
+	standby.run("grove operator standby follow -force " + primary.shell.Dir + "/archive")
+	standby.mend("of the primary: daily", schedule)
+	standby.WantOutput(standby.Nodes[0], 2, "checks passed", "operator", "diagnose", "-skip=audit,nodes,quorum,drill")
 }

@@ -4,46 +4,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
-	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
-	"github.com/tokengrove/grove/test/grovetest"
 )
-
-// startAt starts one node whose clock runs from the given time. setClock moves the clock forward.
-func startAt(t *testing.T, at time.Time) (c *cluster, setClock func(time.Time)) {
-	t.Helper()
-	dir := t.TempDir()
-	bin, err := grovetest.Build(dir, "-tags=chaos", "-ldflags=-s")
-	if err != nil {
-		t.Fatal(err)
-	}
-	offset := filepath.Join(dir, "offset")
-	writeOffset := func(to time.Time) {
-		cmdtest.WriteFile(t, offset+".new", time.Until(to).String())
-		if err := os.Rename(offset+".new", offset); err != nil { // never an empty file
-			t.Fatal(err)
-		}
-	}
-	writeOffset(at)
-	c = &cluster{e2etest.NewOf(t, bin, 1)}
-	c.Nodes[0].Env = []string{"GROVE_TEST_CLOCK_OFFSET_FILE=" + offset}
-	c.Restart(c.Nodes...)
-	c.Initialize()
-	return c, func(to time.Time) {
-		writeOffset(to)
-		c.Await("the clock has moved", func() bool {
-			a, _ := e2etest.Call(c.Nodes[0], "GET", "sys/health", "", nil) // no body after an error
-			now, _ := a.Body["server_time_utc"].(float64)
-			return int64(now) >= to.Unix()
-		})
-	}
-}
 
 // TestSearchPage runs every command of the guides to searches, locks and events, and checks its effect.
 func TestSearchPage(t *testing.T) {

@@ -79,7 +79,7 @@ func (f *diagnoseFlags) skipChecks(report *diagnosis.Report) error {
 		names = append(names, c.Name)
 	}
 	for _, name := range f.skip {
-		if !slices.Contains(names, name) {
+		if !slices.Contains(names, name) && !slices.Contains(report.Omitted, name) {
 			return fmt.Errorf("-skip: there is no check %q; the checks are %s", name, strings.Join(names, ", "))
 		}
 		report.Skip(name)
@@ -92,7 +92,8 @@ func (s *session) diagnoseFromStatus(failure error) *diagnosis.Report {
 	reason := failure.Error()
 	var node diagnosis.Node
 	if refusal, answered := errors.AsType[*client.APIError](failure); answered {
-		reason = fmt.Sprintf("the node answers %d: %s", refusal.Status, strings.Join(refusal.Messages, "; "))
+		text := strings.TrimPrefix(strings.Join(refusal.Messages, "; "), "1 error occurred:\n\t*")
+		reason = fmt.Sprintf("the node answers %d: %s", refusal.Status, strings.TrimSpace(text))
 		node.Cause, node.Reason = s.readUnhealthyCause()
 	}
 	switch {

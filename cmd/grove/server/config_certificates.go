@@ -127,16 +127,16 @@ func authoritiesProblem(authorities []*x509.Certificate, now time.Time) (first s
 // certificateEnds returns the ends of the certificates that the node presents now, by their use.
 func (in *instance) certificateEnds() map[string]time.Time {
 	ends := in.node.CertificateEnds()
-	maps.Copy(ends, in.listenerCertificateEnds())
+	maps.Copy(ends, earliestEnds(in.allTLSListeners()))
 	return ends
 }
 
-func (in *instance) listenerCertificateEnds() map[string]time.Time {
+func (in *instance) allTLSListeners() []*listenerTLS {
 	listeners := in.tlsListeners
 	if in.gate != nil {
 		listeners = slices.Concat(listeners, in.gate.front.tlsListeners)
 	}
-	return earliestEnds(listeners)
+	return listeners
 }
 
 // earliestEnds returns the earliest end in each file of certificates.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"path/filepath"
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/process"
@@ -20,11 +21,21 @@ func (c *nodeConfig) plainListeners() (addresses []string) {
 
 // reportDetails lets the node describe its listeners and audit devices in a diagnosis.
 func (in *instance) reportDetails(c *nodeConfig) {
-	plain := c.plainListeners()
+	fixed := diagnosis.Details{PlainListeners: c.plainListeners()}
+	// Abs fails only without a working directory. The folders then stay unknown.
+	fixed.DataDirectory, _ = filepath.Abs(c.cluster.DataDir)
+	if c.permissions != nil && c.permissions.Directory != "" {
+		fixed.AuditDirectory, _ = filepath.Abs(c.permissions.Directory)
+	}
 	in.node.SetServerDetails(func() diagnosis.Details {
-		return diagnosis.Details{
-			PlainListeners: plain, CertificateEnds: in.listenerCertificateEnds(), FailingAudit: in.auditBroker.Failing(),
+		d, listeners := fixed, in.allTLSListeners()
+		d.CertificateEnds, d.FailingAudit = earliestEnds(listeners), in.auditBroker.Failing()
+		for _, l := range listeners {
+			if err := l.failure.Load(); err != nil {
+				d.ReloadErrors = append(d.ReloadErrors, (*err).Error())
+			}
 		}
+		return d
 	})
 }
 

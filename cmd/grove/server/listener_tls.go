@@ -61,6 +61,7 @@ type listenerTLS struct {
 	options tlsBlock
 	opened  fileDigests // taken before the first load
 	current atomic.Pointer[tls.Config]
+	failure atomic.Pointer[error] // of the last reload; nil after a success
 }
 
 // load reads the certificate, key and client CAs. After an error the previous configuration stays

@@ -64,8 +64,10 @@ func (l *listenerTLS) reloadWhenChanged(done <-chan struct{}, log hclog.Logger) 
 // reload loads the files again and logs the outcome.
 func (l *listenerTLS) reload(log hclog.Logger) {
 	if err := l.load(); err != nil {
+		l.failure.Store(&err)
 		log.Error("cannot reload certificates, keeping the current ones", "error", err)
 		return
 	}
+	l.failure.Store(nil)
 	log.Info("reloaded certificate and client CAs", "file", l.options.CertFile)
 }

@@ -3,45 +3,81 @@ package diagnoseapi
 import (
 	"cmp"
 	"errors"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
 const (
-	maxBackupAge = 26 * time.Hour      // as in the alert rule
-	maxDrillAge  = 30 * 24 * time.Hour // without a schedule
+	listSchedules = "grove operator raft snapshot schedules"
+
+	backupGrace = 2 * time.Hour       // as in the alert rule
+	maxDrillAge = 30 * 24 * time.Hour // without a schedule
 )
 
 // describeLast says when the last backup or drill succeeded.
 func describeLast(what string, at token.Instant) string {
 	if at == 0 {
-		return "The cluster has had no " + what + "."
+		return "The cluster knows of no " + what + "."
 	}
 	return "The last " + what + " was on " + diagnosis.FormatTime(at.Time()) + "."
 }
 
-func checkBackups(f *facts) (found []diagnosis.Finding) {
-	if f.lastBackup == 0 || f.now.Sub(f.lastBackup) > maxBackupAge {
-		found = append(found, diagnosis.Finding{
-			Severity:    diagnosis.Critical,
-			Problem:     describeLast("backup", f.lastBackup),
-			Consequence: "If the nodes' disks are lost, no snapshot has the present tokens and secrets.",
-			Advice:      "Schedule daily snapshots into a folder that all nodes share, or into S3.",
-			Commands: []string{"grove write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 " +
-				"storage_type=local path_prefix=FOLDER"},
-		})
+func checkBackupAge(f *facts) []diagnosis.Finding {
+	found := diagnosis.Finding{
+		Severity:    diagnosis.Critical,
+		Problem:     describeLast("backup", f.lastBackup),
+		Consequence: "If the nodes' disks are lost, no snapshot has the present tokens and secrets.",
+		Advice:      "Schedule daily snapshots into an empty folder that all nodes share, or into S3.",
+		Commands: []string{"grove write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 " +
+			"storage_type=local path_prefix=FOLDER"},
 	}
+	interval := 24 * time.Hour
+	if len(f.schedules) > 0 { // the command above could replace one, and its retention would delete backups
+		found.Advice, found.Commands = "Find out why no schedule succeeds, and remove that cause.", []string{listSchedules}
+		shortest := slices.MinFunc(f.schedules, func(a, b fsm.Schedule) int { return cmp.Compare(a.Interval, b.Interval) })
+		interval = max(interval, shortest.Interval)
+	}
+	if f.lastBackup != 0 && f.now.Sub(f.lastBackup)-backupGrace <= interval {
+		return nil
+	}
+	return []diagnosis.Finding{found}
+}
+
+// inDataDirectory reports whether a folder is in the data directory of a node. It follows no links.
+func (f *facts) inDataDirectory(folder string) bool {
+	return slices.ContainsFunc(f.nodes, func(n diagnosis.Node) bool {
+		if n.Details == nil {
+			return false
+		}
+		rest, err := filepath.Rel(n.Details.DataDirectory, folder)
+		return err == nil && filepath.IsLocal(rest)
+	})
+}
+
+func checkBackups(f *facts) []diagnosis.Finding {
+	found := checkBackupAge(f)
 	for _, s := range f.schedules {
+		if s.S3 == nil && f.inDataDirectory(s.PathPrefix) {
+			found = append(found, diagnosis.Finding{
+				Severity:    diagnosis.Warning,
+				Problem:     "The snapshot schedule " + s.Name + " writes into a data directory.",
+				Consequence: "Its snapshots are lost together with the node's disk.",
+				Advice:      "Write the schedule again with its present settings and a path_prefix on another disk.",
+				Commands:    []string{"grove read " + diagnosis.ShellWord("sys/storage/raft/snapshot-auto/config/"+s.Name)},
+			})
+		}
 		if s.Failures > 0 {
 			found = append(found, diagnosis.Finding{
 				Severity:    diagnosis.Warning,
 				Problem:     "The snapshot schedule " + s.Name + " fails: " + s.Last.Error,
 				Consequence: "A restore would lose all writes since its last good snapshot.",
 				Advice:      "Repair the folder or the bucket. The leader then tries again within minutes.",
-				Commands:    []string{"grove operator raft snapshot schedules"},
+				Commands:    []string{listSchedules},
 			})
 		}
 	}
@@ -50,8 +86,9 @@ func checkBackups(f *facts) (found []diagnosis.Finding) {
 			Severity:    diagnosis.Warning,
 			Problem:     "Neither a seal nor unseal keys open the snapshots.",
 			Consequence: "A new cluster cannot decrypt the secrets in a backup unless you have saved the seal key.",
-			Advice:      "Create unseal keys with a root token, store them, and save a new snapshot.",
-			Commands:    []string{"grove operator rekey"},
+			Advice: "Create unseal keys with a root token, store them, and save a new snapshot. " +
+				"They replace any keys that only admit nodes.",
+			Commands: []string{"grove operator rekey"},
 		})
 	}
 	return found
@@ -89,12 +126,16 @@ func checkDrill(f *facts) []diagnosis.Finding {
 			Commands:    []string{"grove operator archive drill"},
 		}}
 	case d.Good.End == 0 || f.now.Sub(d.Good.End) > cmp.Or(2*d.Interval, maxDrillAge):
+		advice, command := "let the leader run a drill now and then once a day.", "grove operator archive drill -every=24h"
+		if d.Interval != 0 {
+			advice, command = "run a drill now. The schedule stays as it is.", "grove operator archive drill"
+		}
 		return []diagnosis.Finding{{
 			Severity:    diagnosis.Warning,
 			Problem:     describeLast("restore drill", d.Good.End),
 			Consequence: "Nothing shows that a restore works, or how long it takes.",
-			Advice:      "With the archive enabled, let the leader run a drill now and then once a day.",
-			Commands:    []string{"grove operator archive drill -every=24h"},
+			Advice:      "With the archive enabled, " + advice,
+			Commands:    []string{command},
 		}}
 	}
 	return nil

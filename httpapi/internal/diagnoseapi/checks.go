@@ -52,6 +52,7 @@ func judge(f *facts) *diagnosis.Report {
 	report := diagnosis.NewReport()
 	for _, c := range checks {
 		if c.primaryOnly && f.archive.Role != fsm.RolePrimary {
+			report.Omitted = append(report.Omitted, c.name)
 			continue
 		}
 		if found, err := c.run(f); err != nil {

@@ -35,7 +35,7 @@ func severityOf(f *facts, name string) diagnosis.Severity {
 	return ""
 }
 
-// TestChecks has the cases that need days or broken machines. The others are in test/e2e.
+// TestChecks covers the severities. The tests in test/e2e provoke the findings on real nodes.
 func TestChecks(t *testing.T) {
 	const day, warning, unknown, critical = 24 * time.Hour, diagnosis.Warning, diagnosis.Unknown, diagnosis.Critical
 	for name, c := range map[string]struct {
@@ -74,6 +74,18 @@ func TestChecks(t *testing.T) {
 				t.Errorf("%s: got %+v, want a consequence, advice and a command", name, found)
 			}
 		}
+	}
+}
+
+func TestSchedulesAreRespected(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	f := soundFacts()
+	f.now, f.schedules, f.archive.Drills.Interval = f.now.Add(week), []fsm.Schedule{{Interval: week}}, time.Hour
+	if got := checkBackups(f); got != nil {
+		t.Errorf("got %+v, want no finding within the interval", got)
+	}
+	if got := checkDrill(f)[0].Commands[0]; strings.Contains(got, "-every") {
+		t.Errorf("got %s, want a command that keeps the schedule", got)
 	}
 }
 

@@ -13,10 +13,13 @@ func checkHealth(nodes []diagnosis.Node) []diagnosis.Finding {
 }
 
 func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
-	var voters, healthy int
+	var voters, answering, healthy int
 	for _, n := range nodes {
 		if n.Voter {
 			voters++
+			if !n.Silent {
+				answering++
+			}
 			if !n.Silent && n.Cause == "" {
 				healthy++
 			}
@@ -34,6 +37,9 @@ func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
 	case healthy > needed:
 		return nil
 	case healthy < needed:
+		if answering < needed { // the survivors are unhealthy for that very reason
+			f.Problem = fmt.Sprintf("The quorum needs %d of %d voters, and this node reaches %d.", needed, voters, answering)
+		}
 		f.Severity, f.Consequence = diagnosis.Critical, "Without a quorum, the cluster serves no client."
 	case voters < 3:
 		f.Problem = "The cluster has fewer than three voters."

@@ -34,32 +34,6 @@ func checkMemory(f *facts) []diagnosis.Finding {
 	return []diagnosis.Finding{found}
 }
 
-func checkAuditDevices(f *facts) []diagnosis.Finding {
-	switch len(f.auditDevices) {
-	case 0:
-		return []diagnosis.Finding{{
-			Severity:    diagnosis.Critical,
-			Problem:     "No audit device is enabled.",
-			Consequence: "After an incident, nothing shows who has read or changed what.",
-			Advice:      "Enable a device.",
-			Commands:    []string{"grove audit enable file file_path=/var/log/grove/audit.log"},
-		}}
-	case 1:
-		second := "grove audit enable -path=second file file_path=stdout"
-		if f.auditDevices[0].Options["file_path"] == "stdout" {
-			second = "grove audit enable -path=second-file file file_path=/var/log/grove/audit.log"
-		}
-		return []diagnosis.Finding{{
-			Severity:    diagnosis.Warning,
-			Problem:     "Only one audit device is enabled.",
-			Consequence: "A node refuses all requests while that device fails.",
-			Advice:      "Enable a second device that does not depend on the same disk or receiver.",
-			Commands:    []string{second},
-		}}
-	}
-	return nil
-}
-
 func checkRootTokens(f *facts) []diagnosis.Finding {
 	if f.rootTokens == 0 {
 		return nil
@@ -72,8 +46,9 @@ func checkRootTokens(f *facts) []diagnosis.Finding {
 		Severity:    diagnosis.Warning,
 		Problem:     problem,
 		Consequence: "Its holder may do everything, without a login or a second factor.",
-		Advice:      "Give administrators a login, and then revoke each root token. Its children end with it.",
-		Commands:    []string{"grove token list -filter='" + rootFilter + "'", "grove token revoke -accessor ACCESSOR"},
+		Advice: "Give administrators a login, and replace the tokens that would end with each root token. " +
+			"Then repeat the last command without -dry-run.",
+		Commands: []string{"grove token list -filter='" + rootFilter + "'", "grove token revoke -dry-run -accessor ACCESSOR"},
 	}}
 }
 
@@ -119,10 +94,11 @@ func checkIssuers(f *facts) (found []diagnosis.Finding) {
 		}
 		e := diagnosis.Expiry(fmt.Sprintf("The issuer %.64q of %s", c.Subject.CommonName, i.mount), c.NotAfter, now)
 		e.Consequence = "An expired authority issues nothing, and clients refuse all certificates below it."
-		e.Advice = "Create the next issuer. When clients trust it, make it the default, and retire this one."
+		e.Advice = "Create the next issuer. When clients trust it, let it replace this one as the default and in roles. " +
+			"Then patch this one with usage=crl-signing,ocsp-signing, which ends its issuing."
 		e.Commands = []string{
-			"grove write " + diagnosis.ShellWord(i.mount+"config/issuers") + " default=NEXT_ISSUER",
-			"grove patch " + diagnosis.ShellWord(i.mount+"issuer/"+i.id) + " usage=crl-signing,ocsp-signing",
+			"grove read " + diagnosis.ShellWord(i.mount+"config/issuers"),
+			"grove read " + diagnosis.ShellWord(i.mount+"issuer/"+i.id),
 		}
 		found = append(found, e)
 	}
