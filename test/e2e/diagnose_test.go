@@ -99,7 +99,7 @@ func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	o.WantOutput(node, 2, "warning", "operator", "diagnose", "-skip=seal,audit,backups,nodes,quorum", "-field=severity")
 	o.WantOutput(node, 1, "the checks are quorum,", "operator", "diagnose", "-skip=sael")
 	o.WantOutput(node, 0, "sudo", "operator", "diagnose", "-output-policy")
-	o.shell.RunChecked("VAULT_TOKEN=wrong grove operator diagnose # refused: 403: permission denied; the checks need\n")
+	o.shell.RunChecked("VAULT_TOKEN=wrong grove operator diagnose # refused: 403: permission denied, invalid token; the checks need\n")
 
 	o.run("grove audit enable file file_path=discard; grove audit enable -path=null file file_path=/dev/null")
 	o.mend("No audit device", "mkdir log", "=/audit.log", "="+dir+"/log/audit.log")
@@ -294,9 +294,8 @@ func TestDiagnoseAdviceMendsTheSeal(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.systemctl["restart"] = func() { node.Kill(); o.Restart(node) }
-	o.mend("has no seal", spoil)
-	// The status command fails until the node has tried again.
-	o.mend("seal is unfinished", repair, "seal-status", "seal-status || test $? = 2")
+	o.mend("has no seal", repair)
+	o.awaitEnd("seal is unfinished")
 	o.run(spoil)
 	o.mend("key service fails", repair)
 	service.Stop()
@@ -304,6 +303,26 @@ func TestDiagnoseAdviceMendsTheSeal(t *testing.T) {
 	o.awaitFinding("waits for its key service")
 	service.Resume()
 	o.awaitEnd("key service")
+}
+
+func TestDiagnoseAdviceFinishesASeal(t *testing.T) {
+	t.Parallel()
+	o := newOperator(start(t, 1))
+	node := o.Nodes[0]
+	o.run(`grove operator rekey -key-shares=1 -key-threshold=1 | awk '/Key 1:/ {print $NF}' >key`)
+	if err := node.PrependConfig("seal \"shamir\" {}\n"); err != nil {
+		t.Fatal(err)
+	}
+	node.Kill()
+	o.Restart(node)
+	o.awaitFinding("unseal -migrate")
+	o.AwaitVoters(1)
+	o.run("grove operator unseal -migrate @key")
+	o.awaitFinding("until the node is restarted")
+	node.Kill()
+	o.Restart(node)
+	o.mend("0 of 1 unseal keys", "", "unseal", "unseal @key")
+	o.awaitEnd("seal")
 }
 
 func TestDiagnoseAdviceMendsAStandby(t *testing.T) {

@@ -92,7 +92,10 @@ func (s *session) diagnoseFromStatus(failure error) *diagnosis.Report {
 	reason := failure.Error()
 	var node diagnosis.Node
 	if refusal, answered := errors.AsType[*client.APIError](failure); answered {
-		text := strings.TrimPrefix(strings.Join(refusal.Messages, "; "), "1 error occurred:\n\t*")
+		text := strings.Join(refusal.Messages, "; ")
+		if _, list, ok := strings.Cut(text, " occurred:\n\t*"); ok { // Vault's list of errors
+			text = strings.ReplaceAll(list, "\n\t*", ",")
+		}
 		reason = fmt.Sprintf("the node answers %d: %s", refusal.Status, strings.TrimSpace(text))
 		node.Cause, node.Reason = s.readUnhealthyCause()
 	}

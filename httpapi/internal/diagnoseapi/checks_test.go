@@ -80,7 +80,8 @@ func TestChecks(t *testing.T) {
 func TestSchedulesAreRespected(t *testing.T) {
 	const week = 7 * 24 * time.Hour
 	f := soundFacts()
-	f.now, f.schedules, f.archive.Drills.Interval = f.now.Add(week), []fsm.Schedule{{Interval: week}}, time.Hour
+	f.now, f.archive.Drills.Interval = f.now.Add(week), time.Hour
+	f.schedules = []fsm.Schedule{{Interval: week, PathPrefix: "/backups"}}
 	if got := checkBackups(f); got != nil {
 		t.Errorf("got %+v, want no finding within the interval", got)
 	}
