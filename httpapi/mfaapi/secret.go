@@ -33,7 +33,8 @@ func callerEntity(rq *request.Context) (string, error) {
 	return e.ID.String(), nil
 }
 
-// namedMethod returns the method of the field method_id, which may also hold a name.
+// namedMethod returns the method of the field method_id, which may also hold a name. It refuses the name of a
+// team: a policy that allows only that value would reach the keys of all teams.
 func namedMethod(rq *request.Context) (mfa.Method, error) {
 	text := rq.Fields.Text("method_id")
 	m, exists := passcode.FindMethod(rq.Node.MFA(), text)
@@ -42,6 +43,9 @@ func namedMethod(rq *request.Context) (mfa.Method, error) {
 		return m, apierror.BadRequest("missing method ID: set method_id")
 	case !exists:
 		return m, apierror.BadRequest("the MFA method %.128q does not exist", text)
+	}
+	if _, isMethod := rq.Node.MFA().Method(text); !isMethod {
+		return m, apierror.BadRequest("%q %s", text, person.NamesTeam)
 	}
 	return m, nil
 }

@@ -16,6 +16,9 @@ const (
 	OtherSecrets     = "The entity still has a secret"
 )
 
+// NamesTeam is part of the error for a request that has the name of a team in place of its method.
+const NamesTeam = "is a team: set method_id to " + TeamMethod + ", which all teams share"
+
 // SharesMethod reports whether the enforcement of a team names only the method with that ID.
 func SharesMethod(api API, team, id string) (bool, error) {
 	if id == "" || !userName.MatchString(team) {

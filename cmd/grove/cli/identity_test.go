@@ -104,6 +104,10 @@ group add red bob → cannot log in`)
 	if got := login.At("auth.mfa_requirement.mfa_constraints").(map[string]any); len(got) != 1 {
 		t.Errorf("got the constraints %v, want one for both teams", got)
 	}
+	amy := s.Get(apitest.RootID, "identity/entity/name/amy").At("data.id")
+	for _, verb := range []string{"admin-destroy", "admin-generate"} {
+		s.Post(apitest.RootID, totpPath+"/"+verb, apitest.Obj{"method_id": "red", "entity_id": amy}).Want(400)
+	}
 	runScript(t, s, "mfa", `entities red → amy
 method write own issuer=X → Success
 !reset own amy → still has a secret for the MFA method "all-teams"
@@ -111,7 +115,7 @@ reset red amy → Destroyed
 reset blue amy → Nothing to reset
 enroll red amy → X:amy?
 enroll own amy → X:amy%20%28own%29
-!method delete red → enforcement
+!method delete red → MFA method is named "red"
 !method write blue issuer=X enable_self_enrollment=true → stands for the MFA method "all-teams"
 method write all-teams issuer=X enable_self_enrollment=true → enforcements: "blue", "red"`)
 	runScript(t, s, "identity", `add-team own → Kept the MFA method own

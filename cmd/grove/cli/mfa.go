@@ -14,7 +14,6 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
-	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -63,7 +62,7 @@ func (s *session) printKeyInfo(a *client.Response, columns []column) error {
 	return s.printColumns(rows, columns)
 }
 
-// mfaMethodIDs returns the IDs of methods that are given by ID, name or team. IDs need no request.
+// mfaMethodIDs returns the IDs of methods that are given by ID or name. Only names need the list.
 func (s *session) mfaMethodIDs(methods ...string) (ids []string, err error) {
 	var list struct {
 		Methods map[string]struct{ Name string } `json:"key_info"`
@@ -83,11 +82,7 @@ func (s *session) mfaMethodIDs(methods ...string) (ids []string, err error) {
 	}
 	for _, m := range methods {
 		if byName[m] == "" && !isUUID(m) {
-			shared := byName[person.TeamMethod]
-			if shares, err := person.SharesMethod(s.personAPI, m, shared); !shares {
-				return nil, cmp.Or(err, process.Exit(2, fmt.Errorf("no MFA method is named %q: see grove mfa method list", m)))
-			}
-			byName[m] = shared
+			return nil, process.Exit(2, fmt.Errorf("no MFA method is named %q: see grove mfa method list", m))
 		}
 		ids = append(ids, cmp.Or(byName[m], m))
 	}

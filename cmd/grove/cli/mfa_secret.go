@@ -58,6 +58,31 @@ func (s *session) identityIDs(kind string, texts ...string) (ids []string, err e
 	return ids, nil
 }
 
+// putSecret sends a request about a key. If its method_id is a team, it asks again for the shared method, so
+// that the caller's policies decide about that name.
+func (s *session) putSecret(doing, path string, body map[string]any) (*client.Response, error) {
+	a, err := s.put(doing, path, body)
+	if err == nil || !strings.Contains(err.Error(), person.NamesTeam) {
+		return a, err
+	}
+	body["method_id"] = person.TeamMethod
+	return s.put(doing, path, body)
+}
+
+// methodOrTeamIDs is mfaMethodIDs for one name, which may also be that of a team.
+func (s *session) methodOrTeamIDs(name string) ([]string, error) {
+	ids, err := s.mfaMethodIDs(name)
+	if err == nil {
+		return ids, nil
+	}
+	if shared, _ := s.mfaMethodIDs(person.TeamMethod); shared != nil {
+		if shares, _ := person.SharesMethod(s.personAPI, name, shared[0]); shares {
+			return shared, nil
+		}
+	}
+	return nil, err
+}
+
 func newMFAEnroll(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "enroll METHOD [ENTITY]", "Generate the secret for an authenticator app",
 		cobra.RangeArgs(1, 2), func(s *session, args []string) error {
@@ -69,7 +94,7 @@ func newMFAEnroll(env *process.Env) *cobra.Command {
 			if len(entities) > 0 {
 				path, body["entity_id"] = totpPath+"/admin-generate", entities[0]
 			}
-			a, err := s.put("generating the secret", path, body)
+			a, err := s.putSecret("generating the secret", path, body)
 			switch {
 			case err != nil:
 				return err
@@ -129,7 +154,8 @@ func secretCommand(env *process.Env, name, short, verb, done string) *cobra.Comm
 		if err != nil {
 			return err
 		}
-		a, err := s.put("changing the secret", totpPath+"/"+verb, map[string]any{"method_id": args[0], "entity_id": entities[0]})
+		a, err := s.putSecret("changing the secret", totpPath+"/"+verb,
+			map[string]any{"method_id": args[0], "entity_id": entities[0]})
 		if err != nil {
 			return err
 		}
@@ -164,7 +190,7 @@ func newMFAEntities(env *process.Env) *cobra.Command {
 	var locked bool
 	c := clientCommand(env, "entities METHOD", "List the entities that have a secret",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
-			ids, err := s.mfaMethodIDs(args[0])
+			ids, err := s.methodOrTeamIDs(args[0])
 			if err != nil {
 				return err
 			}
