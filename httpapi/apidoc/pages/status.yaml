@@ -118,7 +118,7 @@ routes:
       severity: (string) The worst result of a check, from `ok` over `warning` and `unknown` to `critical`.
       findings: (list of diagnosis_finding) The findings, with the critical ones first.
       checks: (list of diagnosis_check) The result of each check.
-      omitted: (list of string) The checks that do not apply. Only a standby has this field.
+      omitted: (list of string; optional) The checks that do not apply. Only a standby has this field.
 
   - route: GET sys/grove/stats
     summary: Returns the figures that `grove top` shows. They are cheap enough to read every second.
