@@ -29,17 +29,20 @@ const staticSeal = `seal "static" {
 type operator struct {
 	*cluster
 	shell *e2etest.Page
+	flags string // of the diagnosis
 	// systemctl stands in for the service manager, by verb.
 	systemctl map[string]func()
 }
 
-func newOperator(c *cluster) *operator { return &operator{c, c.NewPage(), map[string]func(){}} }
+func newOperator(c *cluster) *operator {
+	return &operator{cluster: c, shell: c.NewPage(), systemctl: map[string]func(){}}
+}
 
 func (o *operator) run(script string) { o.T.Helper(); o.shell.RunScript(script + "\n") }
 
 func (o *operator) diagnose() (r diagnosis.Report) {
 	o.T.Helper()
-	out := o.shell.RunScript("grove operator diagnose -format=json || true\n")
+	out := o.shell.RunScript("grove operator diagnose -format=json " + o.flags + " 2>/dev/null || true\n")
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
 		o.T.Fatalf("%v: %s", err, out)
 	}
@@ -132,10 +135,6 @@ func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	o.run(`for n in 1 2 3; do printf %0400000d 0 | grove write cubbyhole/$n value=-; done
 grove write sys/grove/memory budget=1MiB`)
 	o.mend("memory budget", "")
-	o.run("grove secrets enable pki; grove write pki/root/generate/internal common_name=Old issuer_name=old key_type=ec ttl=10s")
-	o.mend(`issuer "Old"`, `grove write pki/root/rotate/internal common_name=New issuer_name=new key_type=ec ttl=48h
-grove write pki/config/issuers default=new
-grove patch pki/issuer/old usage=crl-signing,ocsp-signing`)
 
 	o.run(`echo 'path "*" { capabilities = ["read", "update", "sudo"] }' | grove policy write admin -
 root=$(grove token lookup -field=accessor)
@@ -281,6 +280,43 @@ func TestDiagnoseAdviceMendsOldBackupsAndDrills(t *testing.T) {
 	o.mend("last backup was on", "rm backups; mv away backups", "FOLDER", "$PWD/backups")
 	o.WantOutput(o.Nodes[0], 0, "90", "read", "-field=retain", daily)
 	o.mend("last restore drill was on", "")
+}
+
+func TestDiagnoseAdviceMendsIssuersAndMissedDrills(t *testing.T) {
+	t.Parallel()
+	var uploading atomic.Bool
+	bucket := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		uploading.Store(true)
+		<-t.Context().Done()
+	}))
+	t.Cleanup(bucket.Close)
+	c, setClock := startAt(t, time.Now().Add(-72*time.Hour))
+	o := newOperator(c)
+	t.Cleanup(o.Kill) // before the archive is removed
+	o.run(`for ttl in 48h 96h; do
+  grove secrets enable -path=pki-$ttl pki
+  grove write pki-$ttl/root/generate/internal common_name=Old issuer_name=old key_type=ec ttl=$ttl
+done
+grove operator rekey; grove operator archive enable $PWD/archive; grove operator archive drill -every=12h`)
+	o.awaitEnd("drill")
+	// The leader starts no scheduled drill while the upload of a snapshot hangs.
+	o.run("grove write sys/storage/raft/snapshot-auto/config/s3 interval=24h storage_type=aws-s3 path_prefix=grove " +
+		"aws_s3_bucket=backups aws_s3_region=us-east-1 aws_s3_force_path_style=true " +
+		"aws_access_key_id=id aws_secret_access_key=secret aws_s3_endpoint=" + bucket.URL)
+	o.Await("the upload hangs", uploading.Load)
+	setClock(time.Now())
+	o.wantFinding("last restore drill was on", diagnosis.Warning, "The schedule stays")
+	o.mend("drill", "")
+	o.WantOutput(o.Nodes[0], 0, "43200", "operator", "archive", "drill", "-status", "-field=interval")
+
+	o.wantFinding("pki-48h/ expired on", diagnosis.Critical, "Create the next issuer")
+	o.wantFinding("pki-96h/ expires on", diagnosis.Warning, "Create the next issuer")
+	for _, mount := range []string{"pki-48h", "pki-96h"} {
+		o.mend(mount, "pki="+mount+`
+grove write $pki/root/rotate/internal common_name=New issuer_name=new key_type=ec ttl=48h
+grove write $pki/config/issuers default=new
+grove patch $pki/issuer/old usage=crl-signing,ocsp-signing`)
+	}
 }
 
 func TestDiagnoseAdviceMendsTheSeal(t *testing.T) {

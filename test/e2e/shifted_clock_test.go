@@ -30,7 +30,7 @@ func shiftClock(t *testing.T, node *grovetest.Node, at time.Time) (set func(time
 		t.Fatal(err)
 	}
 	offset := filepath.Join(t.TempDir(), "offset")
-	node.Binary, node.Env = bin, []string{"GROVE_TEST_CLOCK_OFFSET_FILE=" + offset}
+	node.Binary, node.Env = bin, []string{"GROVE_TEST_CLOCK_OFFSET_FILE=" + offset, "AWS_EC2_METADATA_DISABLED=true"}
 	set = func(to time.Time) {
 		cmdtest.WriteFile(t, offset+".new", time.Until(to).String())
 		if err := os.Rename(offset+".new", offset); err != nil { // never an empty file
