@@ -37,7 +37,7 @@ type Node struct {
 	identity *identityStore
 	peers    *peerNetwork
 	reporter *infoReporter
-	details  detailSource
+	details  *detailSource
 	health   *health.Monitor
 	pauses   health.PauseDetector
 
@@ -100,7 +100,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: &cfg, tasks: task.NewGroup(), identity: &identityStore{cfg: &cfg, current: id}, peers: new(peerNetwork),
-		audit: new(auditProber),
+		audit: new(auditProber), details: new(detailSource),
 	}
 	if err := n.loadCredentials(id); err != nil {
 		return nil, err
