@@ -10,8 +10,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/passcode"
-	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -104,11 +102,6 @@ func putMethod(rq *request.Context, old *mfa.Method) error {
 	engine.Set(f, "qr_size", &m.QRSize)
 	if err := m.Check(); err != nil {
 		return apierror.BadRequest("%v", err)
-	}
-	if shared, taken := passcode.FindMethod(rq.Node.MFA(), m.Name); taken && shared.Name == person.TeamMethod &&
-		shared.ID != m.ID && shared.Name != m.Name {
-		return apierror.BadRequest("the name %q stands for the MFA method %q: write that method to change it for "+
-			"all who share it, or choose another name", m.Name, shared.Label())
 	}
 	err := rq.Commit(&fsm.PutMFAMethod{Caller: rq.CommandCaller(), Method: m})
 	if err == nil && m.SelfEnrollment {

@@ -9,7 +9,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/passcode"
-	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -33,19 +32,15 @@ func callerEntity(rq *request.Context) (string, error) {
 	return e.ID.String(), nil
 }
 
-// namedMethod returns the method of the field method_id, which may also hold a name. It refuses the name of a
-// team: a policy that allows only that value would reach the keys of all teams.
+// namedMethod returns the method of the field method_id, which may also hold a name.
 func namedMethod(rq *request.Context) (mfa.Method, error) {
 	text := rq.Fields.Text("method_id")
-	m, exists := passcode.FindMethod(rq.Node.MFA(), text)
+	m, exists := rq.Node.MFA().Method(text)
 	switch {
 	case text == "":
 		return m, apierror.BadRequest("missing method ID: set method_id")
 	case !exists:
 		return m, apierror.BadRequest("the MFA method %.128q does not exist", text)
-	}
-	if _, isMethod := rq.Node.MFA().Method(text); !isMethod {
-		return m, apierror.BadRequest("%q %s", text, person.NamesTeam)
 	}
 	return m, nil
 }
@@ -126,7 +121,7 @@ func destroySecret(rq *request.Context) (*wire.Response, error) {
 func adviseOfReset(rq *request.Context, method, entity string) {
 	state := rq.Node.MFA()
 	if _, exists := state.Secret(method, entity); !exists {
-		rq.Advise(person.NothingDestroyed + ": the entity has no secret for this MFA method")
+		rq.Advise("Nothing was destroyed: the entity has no secret for this MFA method")
 	}
 	var others []string
 	for _, s := range state.SecretsOf(entity) {
@@ -135,7 +130,7 @@ func adviseOfReset(rq *request.Context, method, entity string) {
 		}
 	}
 	if len(others) > 0 {
-		rq.Advise(person.OtherSecrets+" for the MFA method %s: if its phone is lost, reset that too",
+		rq.Advise("The entity still has a secret for the MFA method %s: if its phone is lost, reset that too",
 			request.QuoteNames(others))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/person"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -34,13 +35,14 @@ func Denied(format string, args ...any) error {
 	return apierror.New(http.StatusForbidden, apierror.Multi("permission denied", fmt.Sprintf(format, args...)))
 }
 
-// Constraints lists the methods that satisfy each enforcement. The first team stands for all, because
-// the command lines of Vault and OpenBao prompt only if there is one constraint.
+// Constraints lists the methods that satisfy each enforcement. Teams that share their method count
+// as one, because the command lines of Vault and OpenBao prompt only if there is one constraint.
 func (c *Challenge) Constraints() map[string]wire.MFAConstraint {
 	all := make(map[string]wire.MFAConstraint, len(c.Enforcements))
+	shared, _ := c.State.Method(person.TeamMethod)
 	hasTeam := false
 	for _, e := range c.Enforcements {
-		if isTeam(c.State, &e) {
+		if slices.Equal(e.Methods, []string{shared.ID}) {
 			if hasTeam {
 				continue
 			}
@@ -63,7 +65,7 @@ func (c *Challenge) Constraints() map[string]wire.MFAConstraint {
 // SelfEnroll describes the key that the entity gets if it completes the login with one of the key's
 // passcodes. Every call for one login and method gives the same key.
 func (c *Challenge) SelfEnroll(rq *request.Context, idOrName string) (*wire.Response, error) {
-	m, _ := FindMethod(c.State, idOrName)
+	m, _ := c.State.Method(idOrName)
 	switch {
 	case !slices.Contains(c.methods(), m.ID):
 		return nil, apierror.BadRequest("this login does not ask for the MFA method %.128q", idOrName)
@@ -100,7 +102,6 @@ func (c *Challenge) methods() []string {
 // Verify returns an error unless the passcodes satisfy all enforcements. They are then used up, and
 // the request is completed. methods lists those whose passcodes have counted.
 func (c *Challenge) Verify(rq *request.Context, codes Codes) (methods []string, err error) {
-	codes = codes.resolveTeams(c.State)
 	if err := c.checkUsable(rq, codes); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,10 @@ import (
 	"github.com/tokengrove/grove/fsm/mfa"
 )
 
+// TeamMethod is the name of the MFA method that new teams share once an operator has written it. No team
+// has this name, because of the dash.
+const TeamMethod = "all-teams"
+
 func (a *addition) findMFAMethod() error {
 	if a.Passcodes == "" {
 		return nil
@@ -19,27 +23,13 @@ func (a *addition) findMFAMethod() error {
 	if err := a.api("LIST", "identity/mfa/method/totp", nil, &list); err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
-	var shared string
 	for id, m := range list.Methods {
-		if m.Name == TeamMethod {
-			shared = id
-		}
 		if id == a.Passcodes || m.Name == a.Passcodes {
 			a.mfaMethod = id
+			return nil
 		}
 	}
-	if a.mfaMethod != "" {
-		return nil
-	}
-	shares, err := SharesMethod(a.api, a.Passcodes, shared)
-	if errors.Is(err, errDenied) && slices.Contains(a.Groups, a.Passcodes) {
-		shares, err = true, nil // adding a person needs no right to enforcements; reviewPasscodes warns
-	}
-	if shares || err != nil {
-		a.mfaMethod = shared
-		return err
-	}
-	return refuse("no MFA method is named %q: create it first", a.Passcodes)
+	return refuse("no MFA method is named %q: choose one from grove mfa method list, or create it first", a.Passcodes)
 }
 
 // enforcements returns all login enforcements, sorted by name.

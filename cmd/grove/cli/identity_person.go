@@ -29,7 +29,7 @@ func newIdentityAddPerson(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.Account, "account", "", "name of the account at the login method (default: NAME)")
 	fl.StringVar(&f.Method, "method", "userpass", "path of the login method")
 	fl.StringArrayVar(&f.Groups, "group", nil, "internal group to join; repeatable")
-	fl.StringVar(&f.Passcodes, "passcodes", "", "MFA method or team for which to generate a key")
+	fl.StringVar(&f.Passcodes, "passcodes", "", "MFA method for which to generate a key")
 	fl.BoolVar(&f.askPassword, "ask-password", false, "read the password from the terminal or from standard input")
 	return c
 }

@@ -36,32 +36,40 @@ func newIdentityAddTeam(env *process.Env) *cobra.Command {
 			if name == "auth" || name == "app" {
 				return process.Exit(2, fmt.Errorf("the path %s/ is reserved: choose another name", name))
 			}
-			if err := s.addTeam(name, issuer); err != nil {
-				return err
-			}
-			return s.printLine("Success! Add each member with: grove identity add-person PERSON -group=%s -passcodes=%[1]s", name)
+			return s.addTeam(name, issuer)
 		})
 	c.Long = "Enable the login method userpass, and create a KV engine, a policy, a group and a login " +
 		"enforcement that are all called NAME. The members of the group need a passcode to log in. They share " +
-		"NAME/shared/, and each has the folder NAME/home/PERSON/. Teams share the MFA method " + person.TeamMethod +
-		", so a person needs one authenticator. If a method called NAME exists, the team uses that one. The " +
+		"NAME/shared/, and each has the folder NAME/home/PERSON/. The team uses the MFA method NAME, or else " +
+		person.TeamMethod + ". If neither exists, the command creates NAME. Write " + person.TeamMethod + " first, so " +
+		"that a person needs one authenticator for all teams. The " +
 		"command offers userpass on the sign-in page and changes nothing else that exists, so it is safe to repeat."
-	c.Flags().StringVar(&issuer, "issuer", "", "name of your organization in authenticator apps, set by the first team (default: NAME)")
+	c.Flags().StringVar(&issuer, "issuer", "", "name of your organization in authenticator apps, for a new MFA method (default: NAME)")
 	return c
 }
 
-func (s *session) addTeam(name, issuer string) error {
-	methodName := name
-	method, err := s.findMFAMethod(name)
-	if err == nil && method == nil {
-		methodName = person.TeamMethod
-		method, err = s.findMFAMethod(methodName)
+// findTeamMethod returns the name of a team's MFA method, and the method if it exists. Only an operator
+// creates the shared method, because the right to reset its keys reaches the members of all teams.
+func (s *session) findTeamMethod(team string) (string, map[string]any, error) {
+	for _, name := range []string{team, person.TeamMethod} {
+		if method, err := s.findMFAMethod(name); method != nil || err != nil {
+			return name, method, err
+		}
 	}
+	return team, nil, nil
+}
+
+func (s *session) addTeam(name, issuer string) error {
+	methodName, method, err := s.findTeamMethod(name)
 	if err != nil {
 		return err
 	}
 	if err := s.runSetup(s.teamSteps(name, methodName, cmp.Or(issuer, name))); err != nil {
 		return err
+	}
+	if method == nil {
+		s.warn("This team has its own authenticator keys. For one authenticator in all teams, write the MFA method "+
+			"%s before you add teams, or move them to it later.", person.TeamMethod)
 	}
 	if method != nil && issuer != "" && method["issuer"] != issuer {
 		s.warn("Warning: the MFA method %s keeps its issuer %q.", methodName, method["issuer"])
@@ -74,7 +82,8 @@ func (s *session) addTeam(name, issuer string) error {
 	} else if err != nil {
 		return fmt.Errorf("%w\n\nThe setup is not complete, and it is safe to repeat the command", err)
 	}
-	return nil
+	return s.printLine("Success! Add each member with: grove identity add-person PERSON -group=%s -passcodes=%s",
+		name, methodName)
 }
 
 // offerUserpass lists userpass on the sign-in page, unless an operator has hidden it.

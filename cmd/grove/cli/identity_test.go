@@ -85,17 +85,36 @@ add-team hr → Kept the login method userpass
 add-person eve -group=sales -passcodes=sales → otpauth://totp/sales:eve`)
 }
 
+func TestTeamsHaveTheirOwnMethodsWithoutTheSharedOne(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewLockServer(t)
+	runScript(t, s, "identity", `add-team red -issuer=X → write the MFA method all-teams
+add-team blue -issuer=X → -passcodes=blue
+add-person amy -group=red -passcodes=red → X:amy?
+group add blue amy → cannot log in`)
+	runScript(t, s, "mfa", `reset blue amy → still has a secret for the MFA method "red"
+enroll blue amy → X:amy%20%28blue%29
+method write blue issuer=Y → Success
+enforcement write staff -method=red -auth-path=userpass → Success
+enforcement delete blue → Success
+method delete blue → Success
+entities red → amy
+method write all-teams issuer=X → Success`)
+	runScript(t, s, "identity", "add-team red → -passcodes=red")
+}
+
 func TestTeamsShareOneAuthenticator(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewLockServer(t)
 	s.Post(apitest.RootID, "sys/auth/userpass", apitest.Obj{"type": "userpass"}).Want(204)
+	runScript(t, s, "mfa", "method write all-teams issuer=X → Success")
 	runScript(t, s, "identity", `add-team red -issuer=X → now offers userpass
 add-team blue -issuer=Y → all-teams keeps its issuer "X"
-add-team red → Kept the login enforcement red
-add-person amy -group=blue -passcodes=blue → otpauth://totp/X:amy?
+add-team red → -passcodes=all-teams
+add-person amy -group=blue -passcodes=all-teams → otpauth://totp/X:amy?
 !add-person Amy -group=red → grove identity group add "red" "amy"
 group add red amy → has 1 member
-add-person Amy -group=red -passcodes=red → authenticator app already
+add-person Amy -group=red -passcodes=all-teams → authenticator app already
 !add-person cy -passcodes=none → No MFA method
 entity create bob → id
 group add red bob → cannot log in`)
@@ -108,15 +127,15 @@ group add red bob → cannot log in`)
 	for _, verb := range []string{"admin-destroy", "admin-generate"} {
 		s.Post(apitest.RootID, totpPath+"/"+verb, apitest.Obj{"method_id": "red", "entity_id": amy}).Want(400)
 	}
-	runScript(t, s, "mfa", `entities red → amy
+	runScript(t, s, "mfa", `entities all-teams → amy
 method write own issuer=X → Success
-!reset own amy → still has a secret for the MFA method "all-teams"
-reset red amy → Destroyed
-reset blue amy → Nothing to reset
-enroll red amy → X:amy?
+reset own amy → still has a secret for the MFA method "all-teams"
+!reset red amy → does not exist
+reset all-teams amy → Destroyed
+reset all-teams amy → Nothing was destroyed
+enroll all-teams amy → X:amy?
 enroll own amy → X:amy%20%28own%29
 !method delete red → MFA method is named "red"
-!method write blue issuer=X enable_self_enrollment=true → stands for the MFA method "all-teams"
 method write all-teams issuer=X enable_self_enrollment=true → enforcements: "blue", "red"`)
 	runScript(t, s, "identity", `add-team own → Kept the MFA method own
 add-team green → allows self-enrollment`)

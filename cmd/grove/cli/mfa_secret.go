@@ -20,7 +20,6 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/engine/totp"
 	"github.com/tokengrove/grove/fsm/identity"
-	"github.com/tokengrove/grove/httpapi/person"
 )
 
 func isUUID(text string) bool {
@@ -58,31 +57,6 @@ func (s *session) identityIDs(kind string, texts ...string) (ids []string, err e
 	return ids, nil
 }
 
-// putSecret sends a request about a key. If its method_id is a team, it asks again for the shared method, so
-// that the caller's policies decide about that name.
-func (s *session) putSecret(doing, path string, body map[string]any) (*client.Response, error) {
-	a, err := s.put(doing, path, body)
-	if err == nil || !strings.Contains(err.Error(), person.NamesTeam) {
-		return a, err
-	}
-	body["method_id"] = person.TeamMethod
-	return s.put(doing, path, body)
-}
-
-// methodOrTeamIDs is mfaMethodIDs for one name, which may also be that of a team.
-func (s *session) methodOrTeamIDs(name string) ([]string, error) {
-	ids, err := s.mfaMethodIDs(name)
-	if err == nil {
-		return ids, nil
-	}
-	if shared, _ := s.mfaMethodIDs(person.TeamMethod); shared != nil {
-		if shares, _ := person.SharesMethod(s.personAPI, name, shared[0]); shares {
-			return shared, nil
-		}
-	}
-	return nil, err
-}
-
 func newMFAEnroll(env *process.Env) *cobra.Command {
 	c := clientCommand(env, "enroll METHOD [ENTITY]", "Generate the secret for an authenticator app",
 		cobra.RangeArgs(1, 2), func(s *session, args []string) error {
@@ -94,7 +68,7 @@ func newMFAEnroll(env *process.Env) *cobra.Command {
 			if len(entities) > 0 {
 				path, body["entity_id"] = totpPath+"/admin-generate", entities[0]
 			}
-			a, err := s.putSecret("generating the secret", path, body)
+			a, err := s.put("generating the secret", path, body)
 			switch {
 			case err != nil:
 				return err
@@ -154,16 +128,9 @@ func secretCommand(env *process.Env, name, short, verb, done string) *cobra.Comm
 		if err != nil {
 			return err
 		}
-		a, err := s.putSecret("changing the secret", totpPath+"/"+verb,
-			map[string]any{"method_id": args[0], "entity_id": entities[0]})
-		if err != nil {
+		body := map[string]any{"method_id": args[0], "entity_id": entities[0]}
+		if _, err := s.put("changing the secret", totpPath+"/"+verb, body); err != nil {
 			return err
-		}
-		if advice := strings.Join(a.Advice, "\n"); strings.Contains(advice, person.NothingDestroyed) {
-			if strings.Contains(advice, person.OtherSecrets) {
-				return process.Exit(2, fmt.Errorf("the keys of %s still work: reset the methods that the warning names", args[1]))
-			}
-			return s.printLine("Nothing to reset: %s has no secret.", args[1])
 		}
 		return s.printLine("Success! %s: %s", done, args[1])
 	})
@@ -175,7 +142,7 @@ func newMFAReset(env *process.Env) *cobra.Command {
 	c.Long = "Destroy the TOTP secret of an entity, for example after the loss of a phone. " +
 		"If the method allows self-enrollment, the next login with the " +
 		"entity's credentials can get a new one; run `grove mfa enroll` at once to prevent that. " +
-		"The command fails if the entity has secrets only for other methods. " +
+		"The command warns if there was no secret, and if the entity has secrets for other methods. " +
 		"METHOD and ENTITY are names or IDs."
 	return c
 }
@@ -190,7 +157,7 @@ func newMFAEntities(env *process.Env) *cobra.Command {
 	var locked bool
 	c := clientCommand(env, "entities METHOD", "List the entities that have a secret",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
-			ids, err := s.methodOrTeamIDs(args[0])
+			ids, err := s.mfaMethodIDs(args[0])
 			if err != nil {
 				return err
 			}

@@ -57,7 +57,7 @@ func TestRecipesPage(t *testing.T) {
 	login := c.Expect(200, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": members[0][1]})
 	amy := c.Expect(200, nd, "POST", "sys/mfa/validate", "", map[string]any{
 		"mfa_request_id": login.Text("auth", "mfa_requirement", "mfa_request_id"),
-		"mfa_payload":    map[string]any{"team": []string{totptest.Scan(t, members[0][2]).Code(time.Now())}},
+		"mfa_payload":    map[string]any{"all-teams": []string{totptest.Scan(t, members[0][2]).Code(time.Now())}},
 	}).Text("auth", "client_token")
 	for folder, status := range map[string]int{"shared": 200, "home/amy": 200, "home/bob": 403} {
 		c.Expect(status, nd, "POST", "team/data/"+folder+"/mail", amy, map[string]any{"data": map[string]any{"a": "b"}})
