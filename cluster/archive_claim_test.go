@@ -219,7 +219,7 @@ func TestAClaimThatTheStoreRefusesIsReported(t *testing.T) {
 			store.ServeHTTP(w, r)
 		}
 	}).Leader()
-	harness.Await(t, "the error", func() bool { return strings.Contains(n.LocalArchiveStatus().Error, "storing the claim") })
+	harness.Await(t, "the error", func() bool { return strings.Contains(n.LocalArchiveStatus().Error, "storing the timeline marker") })
 	_, err := n.UnlockArchive(ctx, fsm.ArchiveAccess{})
 	checkError(t, err, "a promotion must be able to write")
 	accepts.Store(true)

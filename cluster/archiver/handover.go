@@ -69,5 +69,5 @@ func (p *promotion) confirmDemotion(ctx context.Context, own archive.Tenure) err
 			return nil
 		}
 	}
-	return fmt.Errorf("the demoted cluster %s has not answered the claim within %v", ended.Cluster, handoverWait)
+	return fmt.Errorf("the demoted cluster %s has not answered the timeline marker within %v", ended.Cluster, handoverWait)
 }

@@ -79,7 +79,7 @@ func (p *promotion) run(ctx context.Context) error {
 	}
 	tenure, claimed, err := p.stopPrimary(ctx)
 	if err != nil {
-		return rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the claim, the primary stops nevertheless", err))
+		return rpc.RefusedError(fmt.Sprintf("%v. If the store has taken the timeline marker, the primary stops nevertheless", err))
 	}
 	primaryStops := time.Now().Add(claimWait)
 	if read, err := p.attempt(ctx, incomplete, p.readAll); err != nil {

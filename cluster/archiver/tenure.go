@@ -16,7 +16,7 @@ import (
 func (s *Service) tenure(c fsm.ArchiveConfig) (archive.Tenure, error) {
 	key, err := s.cfg.Keyring.Open(c.Tenure.ClaimKey, []byte(fsm.ArchiveClaimKeyContext))
 	if err != nil || len(key) != seal.KeyLength {
-		return archive.Tenure{}, errors.Join(errors.New("the claim key of the archive cannot be decrypted"), err)
+		return archive.Tenure{}, errors.Join(errors.New("the key for the archive's timeline markers cannot be decrypted"), err)
 	}
 	return archive.Tenure{Cluster: s.clusterID(), Since: c.Tenure.Since, ClaimKey: seal.Key(key)}, nil
 }
@@ -63,9 +63,9 @@ func (s *Service) confirmTenure(
 		err = s.takeOver(ctx, a, t)
 	}
 	if err != nil {
-		return fmt.Errorf("this cluster has claimed the archive, but cannot continue it: %w", err)
+		return fmt.Errorf("this cluster has written its timeline marker, but cannot continue the archive: %w", err)
 	}
-	s.cfg.Logger.Warn("claimed the archive, which did not show the promotion of this cluster")
+	s.cfg.Logger.Warn("wrote a timeline marker to the archive, which did not show the promotion of this cluster")
 	return nil
 }
 

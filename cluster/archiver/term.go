@@ -145,7 +145,7 @@ func (t *term) step(ctx context.Context) (err error) {
 		if failure := t.claimFailure.Load(); err != nil {
 			t.claimFailure.Store(nil) // it may be of the same outage
 		} else if failure != nil && *failure != nil {
-			st.Error = fmt.Sprintf("storing the claim of this cluster: %v", *failure)
+			st.Error = fmt.Sprintf("storing the timeline marker of this cluster: %v", *failure)
 		}
 	case t.follower != nil:
 		err = t.follower.step(ctx, t.config)

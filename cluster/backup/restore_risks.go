@@ -50,13 +50,13 @@ func risksOfChanges(rewound *fsm.RestoreReport, ask fsm.ArchiveRestore) (all []r
 	}
 	if text := later.DescribeUnlisted(); text != "" {
 		all = append(all, risk{"keep_unlisted", ask.KeepUnlisted, fmt.Sprintf("%s. Read them in a dry run with "+
-			"-list-from=%s, undo those that must not hold, and accept the others with -keep-unlisted "+
+			"-list-from=%s, undo those that must not stay, and accept the others with -keep-unlisted "+
 			"(keep_unlisted=true)", text, later.Next)})
 	}
 	if len(later.Rules) > 0 {
 		all = append(all, risk{"revert_rules", ask.RevertRules, fmt.Sprintf("the restore would undo later edits, and "+
 			"give back any access that they have taken away: %s. Check a dry run, accept that with -revert-rules "+
-			"(revert_rules=true), and afterwards repeat the edits that must hold", fsm.SummarizeChanges(later.Rules))})
+			"(revert_rules=true), and afterwards repeat the edits that you still need", fsm.SummarizeChanges(later.Rules))})
 	}
 	return all
 }

@@ -155,7 +155,7 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	data["reverted_rules"] = append([]fsm.RestoreChange{}, l.Rules...)
 	if len(l.Rules) > 0 {
 		rq.Warn("EARLIER RULES APPLY AGAIN, and give back any access that a later edit has taken away; "+
-			"repeat the edits that must hold: %s", fsm.SummarizeChanges(l.Rules))
+			"repeat the edits that you still need: %s", fsm.SummarizeChanges(l.Rules))
 	}
 	if end := l.AgainstEnd; end != nil {
 		data["tokens_returned_since_end"] = end.Returned
@@ -163,8 +163,8 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 			end.Returned, end.Lost, cmp.Or(fsm.SummarizeChanges(end.Effects.Changes), "none"))
 	}
 	if l.Kept+l.Undone > 0 {
-		rq.Warn("of the later revocations, deletions and other changes that take access away, %d still hold and "+
-			"%d are undone; to undo one that holds, add its name to undo, or give its request to `grove undo`",
+		rq.Warn("of the later revocations, deletions and other changes that take access away, %d are kept and "+
+			"%d are undone; to undo one that is kept, add its name to undo, or give its request to `grove undo`",
 			l.Kept, l.Undone)
 	}
 	if l.Next != "" {
@@ -180,6 +180,6 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	}
 	if l.Gaps > 0 {
 		rq.Warn("THE ARCHIVE LACKS WRITES after the moment, and what they have done is undone. Only their revocations " +
-			"of tokens hold, but not for tokens that a mistake or another restore has ended too: those WORK AGAIN")
+			"of tokens are kept, but not for tokens that a mistake or another restore has ended too: those WORK AGAIN")
 	}
 }

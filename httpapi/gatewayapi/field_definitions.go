@@ -30,17 +30,17 @@ var Schema = &engine.Schema{
 		{Title: "Headers of the proxy", Advanced: true, Fields: []engine.Field{
 			{
 				Name: "method_header", Kind: engine.Text,
-				Help: "Holds the method of the client's request. By default, the preset names it.",
+				Help: "Contains the method of the client's request. By default, the preset names it.",
 			},
-			{Name: "host_header", Kind: engine.Text, Help: "Holds its host. By default, the preset names it."},
-			{Name: "uri_header", Kind: engine.Text, Help: "Holds its path and query. By default, the preset names it."},
+			{Name: "host_header", Kind: engine.Text, Help: "Contains its host. By default, the preset names it."},
+			{Name: "uri_header", Kind: engine.Text, Help: "Contains its path and query. By default, the preset names it."},
 			{Name: "request_id_header", Kind: engine.Text,
-				Help: "Holds the proxy's ID of the request, so that a repeated check is charged once. " +
+				Help: "Contains the proxy's ID of the request, so that a repeated check is charged once. " +
 					"The proxy must overwrite it."},
 			{Name: "client_address_header", Kind: engine.Text,
-				Help: "Holds the client's address, for tokens that are bound to networks. It needs trusted addresses."},
+				Help: "Contains the client's address, for tokens that are bound to networks. It needs trusted addresses."},
 			{Name: "client_certificate_header", Kind: engine.Text,
-				Help: "Holds the client's certificate, for tokens that are bound to one. It needs trusted addresses, " +
+				Help: "Contains the client's certificate, for tokens that are bound to one. It needs trusted addresses, " +
 					"and the proxy must overwrite it."},
 		}},
 		{Title: "Special requests", Advanced: true, Fields: []engine.Field{

@@ -77,7 +77,7 @@ func TestFiltersSelectByOwnerAndGroup(t *testing.T) {
 	o.count(`owner == "amy"`).Is("data.count", 0).Warns(`no owner has the name or ID "amy"`)
 	o.count(`owner == ""`).Refused(400, "want a name or an ID")
 	o.count(`group matches "a"`).Refused(400, "allows only these operators")
-	o.Post(root, "sys/grove/tokens/revoke", obj{"filter": `group != "shpo"`}).Refused(400, "would hold for every token")
+	o.Post(root, "sys/grove/tokens/revoke", obj{"filter": `group != "shpo"`}).Refused(400, "would match every token")
 	o.Post(root, "sys/grove/tokens/revoke", obj{"filter": `group == "checkout"`}).Is("data.tokens", 2)
 }
 

@@ -60,7 +60,7 @@ func (s Selection) checkOwners(f *filter.Filter) error {
 	for _, c := range rq.Node.UnknownOwners(f) {
 		if rq.Op == acl.Update && f.Negates(c) {
 			return apierror.BadRequest("invalid filter: no %s has the name or ID %.64q, "+
-				"so its negation would hold for every token", c.Name, c.Value)
+				"so its negation would match every token", c.Name, c.Value)
 		}
 		rq.Warn("no %s has the name or ID %.64q", c.Name, c.Value)
 	}

@@ -97,7 +97,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&f.revertRules, "revert-rules", false,
 		"go on although that undoes later edits of policies, roles and groups, which may have taken access away")
 	c.Flags().StringVar(&f.listFrom, "list-from", "", "in a dry run, list the later changes from the one with this name on")
-	c.Flags().BoolVar(&f.holdAgain, "hold-again", false, "go on although changes return that an earlier restore has undone")
+	c.Flags().BoolVar(&f.holdAgain, "hold-again", false, "accept that this restore brings back changes that an earlier one undid")
 	c.Flags().BoolVar(&f.keepUnlisted, "keep-unlisted", false,
 		"go on although more later changes stay in effect than the dry run lists")
 	c.Flags().BoolVar(&f.force, "force", false, "allow the archive of another cluster")

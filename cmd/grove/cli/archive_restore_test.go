@@ -489,7 +489,7 @@ func TestASecondRestoreNeedsOnlyTheUndoOfTheFirst(t *testing.T) {
 	l.run("write auth/userpass/users/admin password=of-an-intruder")
 	undo := " -undo=" + l.lastRequest("auth/userpass/users/admin")
 	l.run(restore + undo)
-	l.refuses("would hold again (1)", restore)
+	l.refuses("would apply again (1)", restore)
 	l.run(restore + undo)
 }
 

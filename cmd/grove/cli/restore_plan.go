@@ -243,8 +243,8 @@ func (p *restorePlan) laterRows() (rows []string) {
 var riskNotes = map[string]string{
 	"force":         "Needs -force: the state is that of ANOTHER CLUSTER.",
 	"allow_gaps":    "Needs -allow-gaps: THE ARCHIVE LACKS WRITES, so revoked tokens may work again.",
-	"hold_again":    "Needs -hold-again: changes may return that an earlier restore has undone.",
-	"keep_unlisted": "Needs -keep-unlisted: more changes hold than -details lists at once.",
+	"hold_again":    "Needs -hold-again: it may bring back changes that an earlier restore undid.",
+	"keep_unlisted": "Needs -keep-unlisted: more changes are kept than -details lists at once.",
 	"revert_rules":  "Needs -revert-rules: the undone edits may have taken access away.",
 }
 

@@ -79,7 +79,7 @@ func (s *session) undoRequest(id string, dryRun, yes bool) error {
 }
 
 // confirmUndo shows the plan and asks. It does so even if nothing would return, because an undone
-// revocation no longer holds against the undo of an earlier one.
+// revocation no longer limits the undo of an earlier one.
 func (s *session) confirmUndo(id string) error {
 	preview := *s
 	preview.client = s.client.ForPreparation()
@@ -155,7 +155,7 @@ func formatUndo(r *wire.UndoReport) string {
 		lines = append(lines, "Dry run: "+cmp.Or(r.Shortfall(), "nothing was changed")+".")
 	case r.Shortfall() != "":
 	case len(rows) == 0:
-		lines = append(lines, "Success! The request had ended nothing, and no longer holds against the undo of an earlier one.")
+		lines = append(lines, "Success! The request had ended nothing, and no longer limits the undo of an earlier one.")
 	case len(r.StaysAway)+len(r.Outside) > 0:
 		lines = append(lines, "Success! The request is undone, except for what stays.")
 	default:

@@ -142,7 +142,7 @@ func (c *config) reviewListeners() (warnings []string) {
 		switch p := l.ProxyProtocol; {
 		case p.Behavior == useAlways:
 			warn("with proxy_protocol_behavior = %q, "+
-				"everyone who reaches this address can claim any client address: prefer %q", useAlways, allowAuthorized)
+				"everyone who reaches this address can forge any client address: prefer %q", useAlways, allowAuthorized)
 		case p.Behavior == "" && len(p.Authorized) > 0:
 			warn("proxy_protocol_authorized_addrs has no effect without proxy_protocol_behavior")
 		}

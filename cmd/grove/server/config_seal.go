@@ -192,7 +192,7 @@ func (c *config) describeDisk() string {
 	text := fmt.Sprintf("with the seal %q, a stolen disk reveals names, policies and the metadata of tokens, "+
 		"but no secret or key.", c.Seal.active.Type())
 	if c.Seal.active.Type() == "static" || c.SealKeyFile != "" || c.Join.Key != "" || c.Join.KeyFile != "" {
-		text += " That holds only if the static key, the seal key file and the cluster key are not on the same disk."
+		text += " That is true only if the static key, the seal key file and the cluster key are not on the same disk."
 	}
 	return text
 }

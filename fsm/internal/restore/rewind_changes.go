@@ -209,7 +209,7 @@ func (l *LaterChanges) DescribeUnlisted() string {
 	if l.Unlisted == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the list lacks later changes that hold (%d), such as passwords, rotations or deletions, and "+
+	return fmt.Sprintf("the list lacks later changes that are kept (%d), such as passwords, rotations or deletions, and "+
 		"an intruder may have made them", l.Unlisted)
 }
 

@@ -57,7 +57,7 @@ func (rw *Rewind) noteEarlierRestore(r core.LastRestore) {
 // DescribeHeldAgain returns the risks that only ArchiveRestore.HoldAgain accepts, "" if there is none.
 func (l *LaterChanges) DescribeHeldAgain() (text string) {
 	if l.HeldAgainCount > 0 {
-		text = fmt.Sprintf("an earlier restore has undone later changes that would hold again (%d): repeat its -undo, "+
+		text = fmt.Sprintf("an earlier restore undid changes that this one would apply again (%d): repeat the earlier -undo, "+
 			"or undo the first %d with -undo=%s; ", l.HeldAgainCount, len(l.HeldAgain), strings.Join(l.HeldAgain, ","))
 	}
 	if l.MayReturn {
