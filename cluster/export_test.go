@@ -366,3 +366,28 @@ func (n *Node) StallSnapshots() (release func()) {
 func BackupsThrough(n *Node, node backup.Node) *backup.Service {
 	return backup.New(backup.Config{Logger: n.cfg.Logger, Node: node, Replica: n.replica, HoldsSealKey: n.sealKeys.holds})
 }
+
+// StallFreeSpace blocks the queries of the disk's free space until release is called. No diagnosis may be running.
+func (n *Node) StallFreeSpace() (release func()) {
+	query, released := n.details.freeSpace, make(chan struct{})
+	n.details.freeSpace = func(dir string) (int64, error) { <-released; return query(dir) }
+	return sync.OnceFunc(func() { close(released) })
+}
+
+// AgeArchive moves the time at which this leader's archive was last complete into the past. Shifting the clock
+// cannot do that, because the lag is measured with the monotonic one.
+func (n *Node) AgeArchive(by time.Duration) {
+	field := reflect.ValueOf(n.archiver).Elem().FieldByName("term")
+	term := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).MethodByName("Load").Call(nil)[0].Interface()
+	mu, caughtUp := privateField[sync.Mutex](term, "mu"), privateField[time.Time](term, "caughtUp")
+	mu.Lock()
+	defer mu.Unlock()
+	*caughtUp = caughtUp.Add(-by)
+}
+
+// StallSchedules blocks the calls to the folders of automatic snapshots until release is called.
+func (n *Node) StallSchedules() (release func()) {
+	mu := privateField[sync.Mutex](n.backup, "calls", "mu")
+	mu.Lock()
+	return mu.Unlock
+}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/internal/detach"
@@ -21,29 +21,44 @@ const freeSpaceTimeout = time.Second
 
 // detailSource gathers the details of this node for a diagnosis.
 type detailSource struct {
-	server atomic.Pointer[func() diagnosis.Details] // nil while the server starts
-	calls  detach.Detacher
+	server    atomic.Pointer[func() diagnosis.Details] // nil while the server starts
+	calls     detach.Detacher
+	freeSpace func(dir string) (int64, error)
 }
 
 // SetServerDetails sets the source of the facts about this node's listeners and audit devices.
 func (n *Node) SetServerDetails(source func() diagnosis.Details) { n.details.server.Store(&source) }
 
-// MemberFacts asks all members at once, until ctx ends. It needs no quorum.
+// MemberFacts asks this node and all members at once, until ctx ends. It needs no quorum.
 func (n *Node) MemberFacts(ctx context.Context) []diagnosis.Node {
-	servers := n.Status().Servers
+	st := n.Status()
+	servers := st.Servers
+	if st.IsRemoved() { // no member would report that
+		servers = append(servers, fsm.Server{ID: st.NodeID})
+	}
 	facts := make([]diagnosis.Node, len(servers))
+	infos := make([]nodeinfo.Info, len(servers))
 	var calls sync.WaitGroup
 	for i, s := range servers {
-		calls.Go(func() { facts[i] = n.fetchFacts(ctx, s) })
+		calls.Go(func() { facts[i], infos[i] = n.fetchFacts(ctx, s) })
 	}
 	calls.Wait()
+	// A node that was unreachable during its removal still has a configuration with itself.
+	removed := slices.ContainsFunc(infos, func(in nodeinfo.Info) bool {
+		return in.Leader != "" && in.Leader == in.Member.ClusterAddr && !slices.Contains(in.Servers, st.NodeID)
+	})
+	for i := range facts {
+		if f := &facts[i]; removed && f.ID == st.NodeID {
+			f.Voter, f.Cause, f.Reason = false, string(fsm.CauseRemoved), "the leader does not list this node as a member"
+		}
+	}
 	return facts
 }
 
-func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) diagnosis.Node {
+func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) (diagnosis.Node, nodeinfo.Info) {
 	in, err := n.peers.info.Fetch(ctx, s.ID, s.Address)
 	if err != nil || in.Member.ID != s.ID {
-		return diagnosis.Node{ID: s.ID, Voter: s.Voter, Silent: true}
+		return diagnosis.Node{ID: s.ID, Voter: s.Voter, Silent: true}, nodeinfo.Info{}
 	}
 	facts := diagnosis.Node{
 		ID: s.ID, Voter: s.Voter, Release: in.Member.Version, ClockSkew: s.Skew,
@@ -54,7 +69,7 @@ func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) diagnosis.Node {
 	if out, err := n.callMember(ctx, member, rpc.CallDetails, nil); err == nil && json.Unmarshal(out, &details) == nil {
 		facts.Details = &details
 	}
-	return facts
+	return facts, in
 }
 
 func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
@@ -73,7 +88,7 @@ func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
 	n.View(func(m *fsm.Machine) { d.StateBytes = m.MemoryUsed() })
 	var err error
 	d.DiskFree, err = detach.Call(ctx, n.details.calls.At("the data directory"), freeSpaceTimeout,
-		func(context.Context) (int64, error) { return disk.FreeSpace(n.cfg.DataDir) })
+		func(context.Context) (int64, error) { return n.details.freeSpace(n.cfg.DataDir) })
 	if err != nil {
 		d.DiskError = err.Error()
 	}

@@ -100,7 +100,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: &cfg, tasks: task.NewGroup(), identity: &identityStore{cfg: &cfg, current: id}, peers: new(peerNetwork),
-		audit: new(auditProber), details: new(detailSource),
+		audit: new(auditProber), details: &detailSource{freeSpace: disk.FreeSpace},
 	}
 	if err := n.loadCredentials(id); err != nil {
 		return nil, err

@@ -146,3 +146,15 @@ func TestAutomaticSnapshotsFail(t *testing.T) {
 		return slices.Contains(fileNames(t, dir), filepath.Base(s.status().Good.File))
 	})
 }
+
+func TestADrillDoesNotWaitForASnapshot(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	defer c.Any().StallSchedules()()
+	(&scheduledCluster{t, c.Cluster}).put(fsm.Schedule{PathPrefix: t.TempDir()})
+	apply(t, c.Any(), &fsm.ScheduleDrills{Interval: time.Hour})
+	harness.Await(t, "the drill", func() (ended bool) {
+		c.Any().View(func(m *fsm.Machine) { ended = m.Maintenance().Archive().Drills.Last.End != 0 })
+		return ended
+	})
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/seal"
+	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/token"
@@ -126,20 +127,16 @@ func verifyReplica(ctx context.Context, m *fsm.Machine, keys []seal.Key, run *fs
 	return nil
 }
 
-// startDueDrill starts the scheduled drill if its time has come. It does not wait, because a drill may
-// take longer than the interval of a snapshot.
-func (svc *Service) startDueDrill(ctx context.Context) {
-	var d fsm.Drills
-	svc.cfg.Replica.View(func(m *fsm.Machine) { d = m.Maintenance().Archive().Drills })
-	if d.Interval == 0 || token.InstantOf(svc.cfg.Now()) < d.Next() || !svc.drillSem.TryAcquire() {
-		return
-	}
-	if !svc.cfg.Tasks.Go(func() {
-		defer svc.drillSem.Release()
-		if _, err := svc.Drill(ctx, fsm.DrillRequest{AllObjects: d.AllObjects}); err != nil {
-			svc.cfg.Logger.Debug("postponed a drill of the archive", "error", err)
+// runScheduledDrills runs each drill when it is due, until ctx ends.
+func (svc *Service) runScheduledDrills(ctx context.Context) {
+	for ctx.Err() == nil {
+		var d fsm.Drills
+		svc.cfg.Replica.View(func(m *fsm.Machine) { d = m.Maintenance().Archive().Drills })
+		if d.Interval != 0 && token.InstantOf(svc.cfg.Now()) >= d.Next() {
+			if _, err := svc.Drill(ctx, fsm.DrillRequest{AllObjects: d.AllObjects}); err != nil {
+				svc.cfg.Logger.Debug("postponed a drill of the archive", "error", err)
+			}
 		}
-	}) {
-		svc.drillSem.Release()
+		task.Sleep(ctx, task.UntilTick(scheduleCheckInterval))
 	}
 }

@@ -92,7 +92,6 @@ type Service struct {
 	relaySem   task.Semaphore  // uploads from other nodes
 	restoreSem task.Semaphore  // restores on the leader
 	previewSem task.Semaphore  // previews and replays, each of which holds further states in memory
-	drillSem   task.Semaphore  // the scheduled drill
 	scheduleMu sync.Mutex      // held while this node takes automatic snapshots
 	calls      detach.Detacher // to the folders and buckets of schedules
 
@@ -105,7 +104,6 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg,
 		saveSem: make(task.Semaphore, maxSaves), uploadSem: make(task.Semaphore, 2),
 		relaySem: make(task.Semaphore, 1), restoreSem: make(task.Semaphore, 1), previewSem: make(task.Semaphore, 1),
-		drillSem: make(task.Semaphore, 1),
 	}
 }
 

@@ -22,14 +22,16 @@ import (
 )
 
 const (
-	// scheduleCheckInterval is how often the leader checks whether an automatic snapshot is due.
+	// scheduleCheckInterval is how often the leader checks whether an automatic snapshot or a drill is due.
 	scheduleCheckInterval = time.Second
 	// scheduleTimeFormat is the time format in file names. It sorts chronologically.
 	scheduleTimeFormat = "20060102T150405.000000000Z"
 )
 
-// RunSchedules takes the automatic snapshots, one at a time, and starts the drills while this node leads.
+// RunSchedules takes the automatic snapshots, one at a time, and runs the drills while this node leads.
+// Neither waits for the other, because either store may hang.
 func (svc *Service) RunSchedules(ctx context.Context) {
+	svc.cfg.Tasks.Go(func() { svc.runScheduledDrills(ctx) })
 	svc.scheduleMu.Lock() // the loop of an earlier term may still be writing
 	defer svc.scheduleMu.Unlock()
 	for ctx.Err() == nil {
@@ -38,7 +40,6 @@ func (svc *Service) RunSchedules(ctx context.Context) {
 				svc.takeScheduledSnapshot(ctx, s)
 			}
 		}
-		svc.startDueDrill(ctx)
 		task.Sleep(ctx, task.UntilTick(scheduleCheckInterval))
 	}
 }

@@ -48,12 +48,18 @@ func remedy(cause string) (advice, command string) {
 		return "If the node should return, stop it, move its data directory aside, and start it.", LogCommand
 	case "no_quorum", "no_leader", "cut_off":
 		return "Start the voters that are down, and repair the network between the cluster ports.", LogCommand
-	case "disk_failed", "disk_slow":
+	case "starting", "behind":
+		return "If the node does not catch up, relieve its disk and its processors, " +
+			"and repair the network between the cluster ports.", LogCommand
+	case "disk_slow":
+		return "Move other work off the disk, or replace it with a faster one.", "vmstat 1 5"
+	case "disk_failed":
 		return "Free or replace the disk. Delete nothing in the data directory.", diskCommand
 	case "audit":
 		return "Repair the disk or the receiver of the audit device that the log names.", LogCommand
 	case "archive":
-		return "Restore the node's access to the archive.", "grove operator archive status"
+		return "Restore the node's access to the archive. If the status reports lost writes, follow its instructions.",
+			"grove operator archive status"
 	}
 	return "If this lasts, check that the other nodes run, and read the node's log.", LogCommand
 }
@@ -223,7 +229,7 @@ func CheckArchive(n Node) (found []Finding) {
 		Problem: fmt.Sprintf("The archive lags by %s: %s", d.ArchiveLag.Round(time.Second),
 			cmp.Or(d.ArchiveError, "the store is slow.")),
 		Consequence: "The loss of the primary site would lose more than seconds of writes.",
-		Advice:      "Repair the store, or the node's access to it. The node then catches up by itself.",
+		Advice:      "Repair the store or the node's access to it, unless the error names another remedy.",
 		Commands:    []string{"grove operator archive status"},
 	})
 }

@@ -113,12 +113,12 @@ func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	o.run("rm log/audit.log; grove token lookup; grep lookup-self log/audit.log")
 	o.run("mv log log.away; touch log")
 	node.Signal(syscall.SIGHUP)
-	o.mend("device file-2/ fails", "rm log; mv log.away log")
+	o.mend("The audit device file-2/ fails", "rm log; mv log.away log")
 
 	o.mend("no backup", "mkdir backups", "FOLDER", dir+"/backups")
 	o.run("touch blocked; grove write sys/storage/raft/snapshot-auto/config/other interval=1h " +
 		"storage_type=local path_prefix=$PWD/blocked")
-	o.mend("schedule other fails", "rm blocked; mkdir blocked")
+	o.mend("The snapshot schedule other fails", "rm blocked; mkdir blocked")
 	const schedule = "grove write sys/storage/raft/snapshot-auto/config/other interval=1h storage_type=local path_prefix="
 	o.run(schedule + node.Data() + "/backups")
 	o.mend("into a data directory", schedule+"$PWD/blocked")
@@ -131,7 +131,7 @@ func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	o.mend("drill has failed", "")
 
 	o.run("grove operator switch disable delegation")
-	o.mend("switch delegation", "")
+	o.mend("The switch delegation is off", "")
 	o.run(`for n in 1 2 3; do printf %0400000d 0 | grove write cubbyhole/$n value=-; done
 grove write sys/grove/memory budget=1MiB`)
 	o.mend("memory budget", "")
@@ -162,7 +162,7 @@ func TestDiagnoseAdviceMendsARevocation(t *testing.T) {
 	id := o.Write("hook/leases", map[string]any{"url": receiver.URL, "ttl": "1h"}).Text("lease_id")
 	broken.Store(true)
 	o.run("grove lease revoke " + id)
-	o.awaitFinding("1 retrying")
+	o.awaitFinding("Revocations of leases have failed (1 retrying)")
 	o.Await("the retries are used up", func() bool {
 		r := o.Expect(200, o.Nodes[0], "GET", "sys/grove/revocations/"+id, o.Root, nil)
 		now = now.Add(15 * time.Minute) // beyond the longest backoff
@@ -187,7 +187,7 @@ func TestDiagnoseAdviceMendsTheNodes(t *testing.T) {
 	o.WantOutput(first, 1, "does not start", "operator", "diagnose", "-config=missing.hcl")
 	o.WantOutput(first, 1, "UNKNOWN", "operator", "diagnose")
 	o.Restart(first)
-	o.mend("uninitialized", "VAULT_TOKEN=$(grove operator init -field=root_token)")
+	o.mend("cannot serve (uninitialized)", "VAULT_TOKEN=$(grove operator init -field=root_token)")
 	o.Root = o.shell.Variable("VAULT_TOKEN")
 	if log := cmdtest.ReadFile(t, first.Log()); !strings.Contains(log, "there is no seal") {
 		t.Errorf("got no warning of the missing seal in\n%s", log)
@@ -198,13 +198,13 @@ func TestDiagnoseAdviceMendsTheNodes(t *testing.T) {
 	o.AwaitVoters(3)
 
 	last.Kill()
-	o.awaitFinding("has 2 in good health")
+	o.awaitFinding("The quorum needs 2 of 3 voters, and has 2 in good health")
 	if r := o.diagnose(); slices.Contains(r.Passed(), "disk") {
 		t.Errorf("got %+v, want an incomplete check of the disks", r)
 	}
 	o.Nodes[1].Kill()
-	o.awaitFinding("no_quorum")
-	o.awaitFinding("this node reaches 1")
+	o.awaitFinding("cannot serve (no_quorum)")
+	o.awaitFinding("The quorum needs 2 of 3 voters, and this node reaches 1")
 	o.WantOutput(first, 1, "no quorum confirms", "operator", "diagnose")
 	o.mend("does not answer", "")
 
@@ -225,6 +225,7 @@ func TestDiagnoseAdviceMendsTheNodes(t *testing.T) {
 	o.run("mv tls.crt good.crt")
 	last.Signal(syscall.SIGHUP)
 	o.mend("last reload", "mv good.crt tls.crt")
+	o.awaitFinding("has no TLS")
 	for _, text := range []string{"has no seal", "has no TLS"} {
 		o.Await("only two nodes with the finding "+text, func() bool {
 			nodes := o.awaitFinding(text).Nodes
@@ -282,33 +283,15 @@ func TestDiagnoseAdviceMendsOldBackupsAndDrills(t *testing.T) {
 	o.mend("last restore drill was on", "")
 }
 
-func TestDiagnoseAdviceMendsIssuersAndMissedDrills(t *testing.T) {
+func TestDiagnoseAdviceMendsIssuers(t *testing.T) {
 	t.Parallel()
-	var uploading atomic.Bool
-	bucket := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		uploading.Store(true)
-		<-t.Context().Done()
-	}))
-	t.Cleanup(bucket.Close)
 	c, setClock := startAt(t, time.Now().Add(-72*time.Hour))
 	o := newOperator(c)
-	t.Cleanup(o.Kill) // before the archive is removed
 	o.run(`for ttl in 48h 96h; do
   grove secrets enable -path=pki-$ttl pki
   grove write pki-$ttl/root/generate/internal common_name=Old issuer_name=old key_type=ec ttl=$ttl
-done
-grove operator rekey; grove operator archive enable $PWD/archive; grove operator archive drill -every=12h`)
-	o.awaitEnd("drill")
-	// The leader starts no scheduled drill while the upload of a snapshot hangs.
-	o.run("grove write sys/storage/raft/snapshot-auto/config/s3 interval=24h storage_type=aws-s3 path_prefix=grove " +
-		"aws_s3_bucket=backups aws_s3_region=us-east-1 aws_s3_force_path_style=true " +
-		"aws_access_key_id=id aws_secret_access_key=secret aws_s3_endpoint=" + bucket.URL)
-	o.Await("the upload hangs", uploading.Load)
+done`)
 	setClock(time.Now())
-	o.wantFinding("last restore drill was on", diagnosis.Warning, "The schedule stays")
-	o.mend("drill", "")
-	o.WantOutput(o.Nodes[0], 0, "43200", "operator", "archive", "drill", "-status", "-field=interval")
-
 	o.wantFinding("pki-48h/ expired on", diagnosis.Critical, "Create the next issuer")
 	o.wantFinding("pki-96h/ expires on", diagnosis.Warning, "Create the next issuer")
 	for _, mount := range []string{"pki-48h", "pki-96h"} {
@@ -351,6 +334,7 @@ func TestDiagnoseAdviceFinishesASeal(t *testing.T) {
 	}
 	node.Kill()
 	o.Restart(node)
+	o.awaitFinding("seal is unfinished")
 	o.awaitFinding("unseal -migrate")
 	o.AwaitVoters(1)
 	o.run("grove operator unseal -migrate @key")
@@ -368,6 +352,7 @@ func TestDiagnoseAdviceMendsAStandby(t *testing.T) {
 	schedule := "grove write sys/storage/raft/snapshot-auto/config/daily interval=24h storage_type=local path_prefix=$PWD"
 	primary.run(schedule + "; grove operator archive enable $PWD/archive")
 	standby.run("grove operator standby follow -force " + primary.shell.Dir + "/archive")
+	standby.awaitFinding("This site lacks")
 	standby.mend("of the primary: daily", schedule)
 	standby.WantOutput(standby.Nodes[0], 2, "checks passed", "operator", "diagnose", "-skip=audit,nodes,quorum,drill")
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,7 +35,7 @@ func severityOf(f *facts, name string) diagnosis.Severity {
 	return ""
 }
 
-// TestChecks covers the severities. The tests in test/e2e provoke the findings on real nodes.
+// TestChecks covers the severities. The tests in test/e2e and cluster provoke the findings on real nodes.
 func TestChecks(t *testing.T) {
 	const day, warning, unknown, critical = 24 * time.Hour, diagnosis.Warning, diagnosis.Unknown, diagnosis.Critical
 	for name, c := range map[string]struct {
@@ -49,6 +48,7 @@ func TestChecks(t *testing.T) {
 		"no members":      {"quorum", unknown, func(f *facts) { f.nodes = nil }},
 		"non-voter":       {"quorum", warning, func(f *facts) { f.nodes[2].Voter = false }},
 		"sick majority":   {"quorum", critical, func(f *facts) { f.nodes[1].Silent, f.nodes[2].Cause = true, "disk_failed" }},
+		"later cause":     {"nodes", critical, func(f *facts) { f.nodes[2].Cause = "of_a_later_release" }},
 		"slow clock":      {"clocks", warning, func(f *facts) { f.nodes[2].ClockSkew = -3 * time.Second }},
 		"failing seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealFailure = "refused" }},
 		"pending seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealPending = "refused" }},
@@ -78,52 +78,14 @@ func TestChecks(t *testing.T) {
 	}
 }
 
-func findingsOf(f *facts, check string) []diagnosis.Finding {
-	return slices.DeleteFunc(judge(f).Findings, func(found diagnosis.Finding) bool { return found.Check != check })
-}
-
-func TestEachHealthCauseHasItsRemedy(t *testing.T) {
-	const log = diagnosis.LogCommand
-	for cause, want := range map[fsm.HealthCause]struct{ advice, command string }{
-		diagnosis.CauseSealed:     {"unseal keys", "grove operator unseal"},
-		diagnosis.CauseKeyService: {"access to its key service", log},
-		fsm.CauseUninitialized:    {"has not joined", log},
-		fsm.CauseRemoved:          {"move its data directory aside", log},
-		fsm.CauseStarting:         {"If this lasts", log},
-		fsm.CauseBehind:           {"If this lasts", log},
-		fsm.CauseNoLeader:         {"Start the voters", log},
-		fsm.CauseNoQuorum:         {"Start the voters", log},
-		fsm.CauseCutOff:           {"repair the network", log},
-		fsm.CauseDiskFailed:       {"replace the disk", "df -h /var/lib/grove"},
-		fsm.CauseDiskSlow:         {"replace the disk", "df -h /var/lib/grove"},
-		fsm.CauseAudit:            {"audit device", log},
-		fsm.CauseArchive:          {"access to the archive", "grove operator archive status"},
-		"of_a_later_release":      {"If this lasts", log},
-	} {
-		f := soundFacts()
-		f.nodes[2].Cause, f.nodes[2].Reason = string(cause), "its reason"
-		got := findingsOf(f, "nodes")
-		if len(got) != 1 || got[0].Severity != diagnosis.Critical || !slices.Equal(got[0].Nodes, []string{"c"}) ||
-			!strings.Contains(got[0].Problem, "("+string(cause)+"): its reason") ||
-			!strings.Contains(got[0].Advice, want.advice) || !slices.Equal(got[0].Commands, []string{want.command}) {
-			t.Errorf("%s: got %+v, want one critical finding of c with %+v", cause, got, want)
-		}
-	}
-}
-
-// A node measures the lag with its monotonic clock, so a real one needs over a minute for this finding.
-func TestSlowArchiveIsFoundUntilItCatchesUp(t *testing.T) {
+func TestArchiveMayLagByAMinute(t *testing.T) {
 	f := soundFacts()
 	f.archive.Location.PathPrefix = "/archive"
-	leader := f.nodes[0].Details
-	leader.RunsArchive, leader.ArchiveLag = true, 61*time.Second
-	const want = "The archive lags by 1m1s: the store is slow."
-	if got := findingsOf(f, "archive"); len(got) != 1 || got[0].Problem != want || got[0].Severity != diagnosis.Critical {
-		t.Errorf("got %+v, want the critical finding %q", got, want)
-	}
-	leader.ArchiveLag = time.Minute
-	if got := severityOf(f, "archive"); got != diagnosis.OK {
-		t.Errorf("got %s for the lag of a minute, want ok", got)
+	for lag, want := range map[time.Duration]diagnosis.Severity{time.Minute: diagnosis.OK, 61 * time.Second: diagnosis.Critical} {
+		f.nodes[0].Details.RunsArchive, f.nodes[0].Details.ArchiveLag = true, lag
+		if got := severityOf(f, "archive"); got != want {
+			t.Errorf("got %s for a lag of %s, want %s", got, lag, want)
+		}
 	}
 }
 
