@@ -3,6 +3,8 @@ package cluster_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +20,51 @@ func awaitCopy(t *testing.T, index uint64, nodes ...*harness.Node) {
 			site := n.LocalArchiveStatus().Site
 			return site != nil && site.Copies[0].Last.Index >= index
 		})
+	}
+}
+
+// forcePromotion promotes a standby, checks that it can read the secrets, and returns its leader. After an
+// election has interrupted it, it does what the error advises: it promotes again unless the cluster is the primary.
+func forcePromotion(c *harness.Cluster) (leader *harness.Node) {
+	c.T.Helper()
+	harness.Await(c.T, "the promotion", func() (promoted bool) {
+		if leader = c.Leader(); leader.Barrier(ctx) != nil {
+			return false
+		}
+		leader.View(func(m *fsm.Machine) { promoted = m.Maintenance().Archive().Role == fsm.RolePrimary })
+		if promoted {
+			return true
+		}
+		term := leader.Status().Term
+		p, err := leader.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
+		if p.Restore.Unreadable || err != nil && c.Leader().Status().Term == term {
+			c.T.Fatalf("got %+v, %v, want the secrets of the primary, or an election", p, err)
+		} else if err != nil {
+			c.T.Log("an election has interrupted the promotion:", err)
+		}
+		return false
+	})
+	return leader
+}
+
+func TestAForcedPromotionCanBeRepeatedAfterAnElection(t *testing.T) {
+	t.Parallel()
+	var standby *harness.Cluster
+	var interrupted atomic.Bool
+	standby = startWith(t, harness.Options{Nodes: 3, Logged: func(n *harness.Node, message string) {
+		if strings.HasPrefix(message, "restoring a snapshot: it replaces") && !interrupted.Swap(true) {
+			standby.Isolate(n)
+		}
+	}})
+	c := startArchived(t, harness.Options{Nodes: 1})
+	initUnsealKeys(t, c.follow(standby.Leader()))
+	kept, end := create(c.Cluster, c.Any(), 0), c.write()
+	c.flush()
+	awaitCopy(t, end.index, standby.Nodes...)
+	c.Nodes[0].Kill()
+	c.interruptStore()
+	if found := hasToken(forcePromotion(standby), kept); !found || !interrupted.Load() {
+		t.Errorf("got the primary's token: %t, an interruption: %t, want both", found, interrupted.Load())
 	}
 }
 
@@ -54,9 +101,9 @@ func TestAStandbySurvivesARestartWithoutThePrimaryAndTheStore(t *testing.T) {
 					return st.Last.Index >= end.index && st.Lag >= age && st.Site.Copies[0].Lag >= age
 				})
 			}
-			leader := standby.Leader()
-			if p, err := leader.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || p.Restore.Unreadable || !hasToken(leader, kept) {
-				t.Fatalf("got %+v, %v, want the tokens and the secrets of the primary", p, err)
+			leader := forcePromotion(standby)
+			if !hasToken(leader, kept) {
+				t.Fatal("the promoted cluster lacks a token of the primary")
 			}
 			harness.Await(t, "the deletion of the copy", func() bool {
 				left, _ := os.ReadDir(filepath.Join(leader.Dir(), archiver.CopyFolder))
