@@ -347,8 +347,11 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	for c.write().index <= lost.index+2 {
 	}
 	wantServing(t, n)
+	o := newOperator(c.Cluster, n)
 	resume()
 	awaitRefusal(t, n, "writes that its cluster has lost")
+	o.wantFinding("writes that its cluster has lost", "follow its instructions", n)
+	o.wantFinding("archive enable -take-over", "another remedy", n)
 	checkError(t, n.FlushArchive(ctx), "writes of this cluster that its log lacks")
 	resume = c.interruptStore()
 	changeArchive(t, n, func(c *fsm.ArchiveConfig) { c.Retention *= 2 })
@@ -366,6 +369,7 @@ func TestAClusterFromAnOlderDiskDoesNotContinueTheArchive(t *testing.T) {
 	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
 	c.wantRestorable(1, lost)
 	c.wantRestorable(2, after)
+	o.awaitPassed("nodes", "archive")
 }
 
 func TestAClusterFromAnOlderDiskIsPromotedWithTheStateOfTheArchive(t *testing.T) {
@@ -468,6 +472,7 @@ func TestAPrimaryWithStopAfterNeedsTheArchive(t *testing.T) {
 	t.Parallel()
 	c := startArchived(t, harness.Options{Nodes: 1})
 	n := c.Leader()
+	o := newOperator(c.Cluster, n)
 	apply(t, n, &fsm.PutArchive{Config: fsm.ArchiveConfig{
 		Revision: 1, Location: c.location, Retention: time.Hour, BaseInterval: time.Hour,
 		HasStandby: true, StopAfter: fsm.MinArchiveStopAfter,
@@ -476,7 +481,9 @@ func TestAPrimaryWithStopAfterNeedsTheArchive(t *testing.T) {
 	resume := c.interruptStore()
 	harness.Await(t, "a refusal", func() bool { return n.CheckServing(ctx) != nil })
 	awaitUnhealthy(t, n, fsm.CauseArchive)
+	o.wantFinding("cannot serve (archive)", "Restore the node's access to the archive", n)
 	resume()
+	o.awaitPassed("nodes", "archive")
 	harness.Await(t, "service", func() bool { return n.CheckServing(ctx) == nil })
 }
 

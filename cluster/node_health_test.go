@@ -45,10 +45,12 @@ func TestFailedDisksAreNamed(t *testing.T) {
 	t.Parallel()
 	c := startWith(t, harness.Options{Nodes: 3, Multiplier: 1})
 	leader, followers := c.Lineup()
+	o := newOperator(c, leader)
 	followers[0].FailWrites(true)
 	create(c, leader, 0)
 	awaitUnhealthy(t, followers[0], fsm.CauseDiskFailed)
 	checkError(t, followers[0].CheckHealth(ctx), "could not write its log")
+	o.wantFinding("cannot serve (disk_failed)", "replace the disk", followers[0])
 
 	followers[1].FailWrites(true)
 	harness.Await(t, "a write ends with the cause", func() bool {
@@ -56,7 +58,9 @@ func TestFailedDisksAreNamed(t *testing.T) {
 		return err != nil && strings.Contains(err.Error(), "1 of 3 voters can write their logs")
 	})
 	harness.Await(t, "the common outage", func() bool { return followers[0].Status().CommonOutage })
-	for _, n := range c.Nodes {
-		n.Kill()
+	o.wantFinding("has 0 in good health", "repair the")
+	for _, n := range followers {
+		n.FailWrites(false)
 	}
+	o.awaitPassed("nodes", "quorum")
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/tokengrove/grove/test/harness"
 )
 
-func TestTheArchiveMovesAwayFromAFolderThatHangs(t *testing.T) {
-	t.Parallel()
-	c := startArchived(t, harness.Options{Nodes: 1})
+// stallStore puts a pipe in the place of the next object, so that the leader waits until resume is called.
+func (c *archivedCluster) stallStore() (resume func()) {
+	t := c.t
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	objects, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/*"))
 	last := objects[len(objects)-1]
@@ -25,17 +25,26 @@ func TestTheArchiveMovesAwayFromAFolderThatHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	number, _ := strconv.Atoi(filepath.Base(last))
-	for os.IsExist(os.Link(pipe, fmt.Sprintf("%s/%0*d", filepath.Dir(last), len(filepath.Base(last)), number))) {
+	next := func() string { return fmt.Sprintf("%s/%0*d", filepath.Dir(last), len(filepath.Base(last)), number) }
+	for os.IsExist(os.Link(pipe, next())) {
 		number++
 	}
 	c.write()
-	harness.Await(t, "a read of the next object, which never ends", func() bool {
+	harness.Await(t, "a read of the next object", func() bool {
 		writer, err := os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0) // fails without a reader
 		if err == nil {
 			t.Cleanup(func() { writer.Close() })
+			resume = func() { os.Remove(next()); writer.Close() }
 		}
 		return err == nil
 	})
+	return resume
+}
+
+func TestTheArchiveMovesAwayFromAFolderThatHangs(t *testing.T) {
+	t.Parallel()
+	c := startArchived(t, harness.Options{Nodes: 1})
+	c.stallStore()
 	c.archiveTo(fsm.ArchiveLocation{PathPrefix: t.TempDir()})
 }
 

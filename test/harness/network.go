@@ -60,6 +60,16 @@ func (c *Cluster) CutInbound(n *Node) {
 	c.closeCutLinks()
 }
 
+// CutOutbound cuts the links that n dials. The other nodes still reach it.
+func (c *Cluster) CutOutbound(n *Node) {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	for _, other := range c.Nodes {
+		c.net.cut[[2]string{n.Name, other.addr}] = other != n
+	}
+	c.closeCutLinks()
+}
+
 // closeCutLinks needs the lock of the network.
 func (c *Cluster) closeCutLinks() {
 	for conn, link := range c.net.conns {
@@ -91,6 +101,15 @@ func (c *Cluster) Heal() {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	c.net.cut = map[[2]string]bool{}
+}
+
+// HealOutbound restores the links that n dials.
+func (c *Cluster) HealOutbound(n *Node) {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	for _, other := range c.Nodes {
+		delete(c.net.cut, [2]string{n.Name, other.addr})
+	}
 }
 
 // errCut is the error of dialing over a cut link.

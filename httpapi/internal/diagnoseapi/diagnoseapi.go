@@ -2,7 +2,7 @@
 //
 // Contract: a diagnosis changes nothing, needs no quorum, and waits at most memberTimeout for other nodes. It
 // first gathers facts, and then judges them without I/O. A new check needs a line in checks and in
-// docs/monitoring.md.
+// docs/monitoring.md. A new finding needs a test on real nodes: see TestEachFindingIsProvoked.
 package diagnoseapi
 
 import (
