@@ -147,6 +147,8 @@ func (s *OldServer) AdmitSecretID(ctx context.Context, mount string, l engine.Ap
 // Bounds of one call of SpendUses.
 const (
 	maxSpentUses = 256
+	// spendingTime excludes the slowest login. Otherwise one pause of either server would leave uses at the
+	// old server, without which the secret ID would then fail.
 	spendingTime = 3 * time.Second
 )
 
@@ -169,9 +171,16 @@ func (s *OldServer) SpendUses(
 	if err = countLeft(); err == nil && uses.Left > 0 {
 		err = s.AdmitSecretID(ctx, mount, l, true)
 	}
-	for end := s.now().Add(spendingTime); err == nil && uses.Left > 0 && uses.Spent < maxSpentUses && s.now().Before(end); {
+	var total, slowest time.Duration
+	for err == nil && uses.Left > 0 && uses.Spent < maxSpentUses && total-slowest < spendingTime {
+		start := s.now()
 		if err = s.loginAs(ctx, mount, l); err == nil {
 			uses.Spent, uses.Left = uses.Spent+1, uses.Left-1
+		}
+		took := s.now().Sub(start)
+		total, slowest = total+took, max(slowest, took)
+		if end, ok := ctx.Deadline(); ok && time.Until(end) < min(2*slowest, requestTimeout) {
+			break // a cancelled login may cost a use
 		}
 	}
 	switch {

@@ -16,7 +16,9 @@ import (
 const (
 	// moveTime is how long a login keeps others from moving uses. Only a failed node needs all of it.
 	moveTime = 15 * time.Second
-	movePoll = 20 * time.Millisecond
+	// storeTime is the last part of moveTime, which is left for storing the spent uses.
+	storeTime = 3 * time.Second
+	movePoll  = 20 * time.Millisecond
 )
 
 // moveUses fetches uses for a secret ID that has none left in Grove. It never returns nil: the login
@@ -35,11 +37,11 @@ func (r *role) moveUses(ctx context.Context, rq *engine.Request, sum string, s *
 	// A client that hangs up must not take the uses along.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTime)
 	defer cancel()
+	spending, cancel := context.WithTimeout(ctx, moveTime-storeTime)
+	defer cancel()
 	if err := rq.OldServer.Commit(ctx, rq.Storage); err != nil {
 		return err
 	}
-	spending, cancel := context.WithTimeout(ctx, moveTime/2)
-	defer cancel()
 	uses, failure := rq.OldServer.SpendUses(spending, r.oldLogin(rq), s.Unmoved)
 	if err := r.finishMove(ctx, rq, sum, s.MoveEnds, uses); err != nil {
 		return err
