@@ -48,7 +48,7 @@ func (u *UsedUp) At() token.Instant { return u.at }
 
 // Table holds the receipts of all tokens. The zero value is empty.
 type Table struct {
-	queue  []Receipt // in time order; frozen copies share the elements
+	queue  queue // in time order
 	times  map[Key]token.Instant
 	usedUp ordered.Tree[*UsedUp] // tokens that are not revoked, by hashKey and by accessorKey
 	bytes  int
@@ -82,7 +82,7 @@ func (t *Table) Add(k Key, at token.Instant, usedUp *UsedUp) {
 }
 
 // Footprint returns the estimated memory of all receipts.
-func (t *Table) Footprint() int { return t.bytes + len(t.queue)*receiptBytes } // with spare capacity
+func (t *Table) Footprint() int { return t.bytes + t.queue.len()*receiptBytes } // with spare capacity
 
 // Trim evicts the oldest receipts while Footprint exceeds limit, at most trimStep of them. A limit
 // of 0 evicts nothing.
@@ -108,7 +108,8 @@ func (t *Table) push(r Receipt) {
 	if t.times == nil {
 		t.times = map[Key]token.Instant{}
 	}
-	t.queue, t.times[r.Key] = append(t.queue, r), r.At
+	t.queue.push(r)
+	t.times[r.Key] = r.At
 	t.bytes += r.Bytes
 	if u := r.UsedUp; u != nil {
 		u.at = r.At
@@ -139,13 +140,13 @@ func (t *Table) RevokeAll() { t.usedUp = ordered.Tree[*UsedUp]{} }
 
 // DropExpired deletes at most limit expired receipts.
 func (t *Table) DropExpired(now token.Instant, limit int) {
-	for ; limit > 0 && len(t.queue) > 0 && t.queue[0].At.Add(Lifetime) <= now; limit-- {
+	for ; limit > 0 && t.queue.len() > 0 && t.queue.at(0).At.Add(Lifetime) <= now; limit-- {
 		t.dropOldest()
 	}
 }
 
 func (t *Table) dropOldest() {
-	r := &t.queue[0]
+	r := t.queue.at(0)
 	if t.times[r.Key] == r.At { // an expired key may have been charged again
 		delete(t.times, r.Key)
 	}
@@ -153,7 +154,7 @@ func (t *Table) dropOldest() {
 		t.Revoke(token.Hash{}, r.UsedUp.Record.Accessor)
 	}
 	t.bytes -= r.Bytes
-	if t.queue = t.queue[1:]; len(t.queue) == 0 {
+	if t.queue.dropOldest(); t.queue.len() == 0 {
 		*t = Table{}
 	}
 }
@@ -162,7 +163,8 @@ func (t *Table) dropOldest() {
 func (t *Table) Freeze() iter.Seq[Receipt] {
 	frozen := Table{queue: t.queue, usedUp: t.usedUp}
 	return func(yield func(Receipt) bool) {
-		for _, r := range frozen.queue {
+		for i := range frozen.queue.len() {
+			r := *frozen.queue.at(i)
 			if r.UsedUp != nil && frozen.UsedUp(r.UsedUp.Record.Hash) != r.UsedUp {
 				r.UsedUp = nil
 			}

@@ -171,8 +171,9 @@ func (c *Client) authorize(ctx context.Context, token, brief string, q question)
 	case rs.brief != nil:
 		return *rs.brief, nil
 	}
-	if err := json.Unmarshal(rs.Data, &d); err != nil {
+	var full decision
+	if err := json.Unmarshal(rs.Data, &full); err != nil {
 		return d, fmt.Errorf("grove: answer of sys/grove/authorize: %w", err)
 	}
-	return d, nil
+	return full, nil
 }

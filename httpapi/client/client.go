@@ -309,11 +309,12 @@ func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response
 }
 
 func decodeBody(answer *http.Response, into any) error {
-	body, err := io.ReadAll(http.MaxBytesReader(nil, answer.Body, maxResponse))
-	if err != nil {
+	const maxPresized = 1 << 20
+	body := bytes.NewBuffer(make([]byte, 0, min(max(0, answer.ContentLength), maxPresized)+bytes.MinRead))
+	if _, err := body.ReadFrom(http.MaxBytesReader(nil, answer.Body, maxResponse)); err != nil {
 		return err
 	}
-	return json.Unmarshal(body, into)
+	return json.Unmarshal(body.Bytes(), into)
 }
 
 // pause waits for d, and reports false if ctx ends first.

@@ -8,36 +8,56 @@ const (
 	maxPlainFields = 8
 )
 
-// readPlainObject decodes an object whose values are booleans or ASCII texts without escapes, such as the
-// body of an encryption or a check. encoding/json scans such texts three times. For any other body, ok is
-// false and the caller asks encoding/json; FuzzPlainObject holds the two to the same result.
+// readPlainObject decodes an object of booleans, ASCII texts without escapes, and lists or objects of
+// such texts, such as the body of a check or a creation. encoding/json scans these three times. For any other
+// body, ok is false and the caller asks encoding/json; FuzzPlainObject compares the two.
 func readPlainObject(body []byte) (object map[string]any, ok bool) {
 	if len(body) > maxPlainObject {
 		return nil, false
 	}
-	rest := string(body) // the names and texts share this copy
+	object, _, ok = cutPlainObject(string(body), false) // the names and texts share this copy
+	return object, ok
+}
+
+func cutPlainObject(s string, nested bool) (object map[string]any, rest string, ok bool) {
 	object = map[string]any{}
 	for separator := "{"; len(object) < maxPlainFields; separator = "," {
 		var name string
-		if name, rest, ok = cutPlainText(rest, separator); ok {
-			object[name], rest, ok = cutPlainValue(rest)
+		if name, s, ok = cutPlainText(s, separator); ok {
+			object[name], s, ok = cutPlainValue(s, nested)
 		}
-		if !ok || strings.HasPrefix(rest, "}") {
-			return object, ok
+		if rest, closed := strings.CutPrefix(s, "}"); closed || !ok {
+			return object, rest, ok
 		}
 	}
-	return nil, false
+	return nil, "", false
 }
 
-// cutPlainValue reads a colon and a text or a boolean.
-func cutPlainValue(s string) (v any, rest string, ok bool) {
-	if rest, ok = strings.CutPrefix(s, ":true"); ok {
-		return true, rest, true
-	}
-	if rest, ok = strings.CutPrefix(s, ":false"); ok {
-		return false, rest, true
+// cutPlainValue reads a colon and a value.
+func cutPlainValue(s string, nested bool) (v any, rest string, ok bool) {
+	switch {
+	case strings.HasPrefix(s, ":true"):
+		return true, s[len(":true"):], true
+	case strings.HasPrefix(s, ":false"):
+		return false, s[len(":false"):], true
+	case strings.HasPrefix(s, ":["):
+		return cutPlainList(s[1:])
+	case strings.HasPrefix(s, ":{") && !nested:
+		return cutPlainObject(s[1:], true)
 	}
 	return cutPlainText(s, ":")
+}
+
+func cutPlainList(s string) (list []any, rest string, ok bool) {
+	for separator := "["; len(list) < maxPlainFields; separator = "," {
+		var text string
+		text, s, ok = cutPlainText(s, separator)
+		list = append(list, text)
+		if rest, closed := strings.CutPrefix(s, "]"); closed || !ok {
+			return list, rest, ok
+		}
+	}
+	return nil, "", false
 }
 
 // cutPlainText reads a separator, perhaps one space, and a quoted text.

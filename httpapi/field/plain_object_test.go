@@ -13,6 +13,8 @@ func FuzzPlainObject(f *testing.F) {
 		`{"a":true,"b":false}`: true, `{"a":truer}`: false, `{"a":true`: false,
 		`{}`: false, `{"a"}`: false, `{"a":"b",}`: false, `{"a":"b"`: false, `{"a":"b\""}`: false, `{"a":"é"}`: false,
 		`{"a":1}`: false, `{"a","b"}`: false, `{"a":"b":"c"}`: false, "{\"a\":\"\n\"}": false, `{"a":"b`: false,
+		`{"a":["b", "c"],"d":{"e":"f","g":["h"]}}`: true, `{"a":{"b":"c"},"a":{"d":"e"}}`: true,
+		`{"a":[]}`: false, `{"a":["b",]}`: false, `{"a":["b"}`: false, `{"a":{"b":"c"}`: false, `{"a":{"b":{"c":"d"}}}`: false,
 	} {
 		if _, got := readPlainObject([]byte(body)); got != want {
 			f.Errorf("%s: got %v, want %v", body, got, want)

@@ -1,8 +1,6 @@
 package gatewayapi
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -10,8 +8,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/budget"
-	"github.com/tokengrove/grove/fsm/receipt"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
@@ -66,12 +62,6 @@ func (c *Check) spendBudget() error {
 	}
 	rq.Meter().UpdateCaller(&r)
 	return err
-}
-
-// budgetReceiptKey extends the key of a receipt by the cost, and by the hash of the token, because a
-// batch token has no accessor.
-func (c *Check) budgetReceiptKey(key receipt.Key, h token.Hash) receipt.Key {
-	return sha256.Sum256(fmt.Appendf(nil, "%s %s %d", key[:], h[:], c.cost))
 }
 
 // setBudgetHeaders describes the budget with the fewest requests left. The names lack HeaderPrefix,

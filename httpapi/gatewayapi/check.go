@@ -8,8 +8,6 @@ package gatewayapi
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -263,18 +261,6 @@ func (c *Check) Charge() error {
 		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
 	}
 	return nil
-}
-
-// receiptKey covers the questions, so that a request ID pays for nothing else.
-func (c *Check) receiptKey(rec *token.Record) receipt.Key {
-	b := fmt.Appendf(nil, "%q %q %q", string(rec.Accessor), c.gatewayName, c.requestID)
-	for _, q := range c.questions {
-		b = fmt.Appendf(b, " %s %q", q.Capability, q.Path)
-	}
-	if rec.Budget != 0 {
-		return c.budgetReceiptKey(sha256.Sum256(b), rec.Hash)
-	}
-	return sha256.Sum256(b)
 }
 
 // AuditData returns the request data for audit records, and its keys that are not hashed. It omits

@@ -11,9 +11,11 @@ import (
 
 // MountTTLs returns the effective default and maximum TTL of the mount at path.
 func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
-	var mt mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Get(path) })
-	return EffectiveTTLs(&mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		mt, _ := m.MountTable().Get(path)
+		defaultTTL, maxTTL = EffectiveTTLs(&mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+	})
+	return defaultTTL, maxTTL
 }
 
 // EffectiveTTLs returns the TTLs of a mount, using the system's values where it has none.

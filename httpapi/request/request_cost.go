@@ -108,12 +108,13 @@ func (mt Meter) UpdateCaller(r *fsm.Result) {
 // budgetGainsRoom reports whether r is a refusal for lack of room in a budget, and that room is
 // there now. Dead tokens count until they are audited and reclaimed, so it waits for that: a client
 // that has just revoked a token can create the next one, or delete its customer.
-func (mt Meter) budgetGainsRoom(r *fsm.Result) (room bool) {
-	rq := mt.rq
+func (mt Meter) budgetGainsRoom(r *fsm.Result) bool {
+	if r.Refusal == nil { // before the variables that the view moves to the heap
+		return false
+	}
+	rq, at, room := mt.rq, r.At, false
 	id, hasRoom := rq.Caller.Budget, func(c budget.Chain) bool { return c.Full() == nil }
 	switch {
-	case r.Refusal == nil:
-		return false
 	case r.Refusal.Reason == refusal.CustomerHasKeys:
 		id = token.ParseBudgetID(r.Refusal.Args[1])
 		hasRoom = func(c budget.Chain) bool { return len(c) == 0 || c[0].Tokens == 0 }
@@ -128,7 +129,7 @@ func (mt Meter) budgetGainsRoom(r *fsm.Result) (room bool) {
 		rq.Node.Store.WaitIndex(ctx, index) == nil; {
 		rq.Node.Store.View(func(m *fsm.Machine) {
 			room = hasRoom(m.TokenBudgets().Chain(id, 0))
-			pending, index = m.Tokens().HasDead(r.At), m.Index()+1
+			pending, index = m.Tokens().HasDead(at), m.Index()+1
 		})
 	}
 	return room
