@@ -253,7 +253,7 @@ func (f *Forwarder) sendBatches(batch []*proposal) {
 
 // collectBatch takes proposals up to the limits of a batch.
 func (f *Forwarder) collectBatch(first *proposal) []*proposal {
-	f.window.Open(int(f.answered.Swap(0)), batchWindow)
+	f.window.Open(min(int(f.answered.Swap(0)), minPipelinedItems), batchWindow)
 	defer f.window.Close()
 	batch, size := []*proposal{first}, len(first.item.Body)
 	for len(batch) < batchItems && size < batchBytes && (len(f.queue) > 0 || f.window.Missing(len(batch)) > 0) {

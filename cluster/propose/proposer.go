@@ -21,9 +21,10 @@ import (
 const (
 	// entriesInFlight limits the leader's unfinished log entries. An entry with fewer than
 	// minPipelinedItems commands waits for the previous one, because two small entries cost every
-	// node two disk syncs instead of one.
+	// node two disk syncs instead of one. A larger one leaves at once, or the processors would idle
+	// while all callers wait for the same entry.
 	entriesInFlight   = 4
-	minPipelinedItems = 256
+	minPipelinedItems = 96
 	// entryWindow is the longest time for which an entry waits for returning callers; see task.Window.
 	entryWindow = 2 * time.Millisecond
 	// entryItems and entryBytes bound one log entry.

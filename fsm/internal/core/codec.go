@@ -149,6 +149,7 @@ type decodeBuffer struct {
 	uses     []UseToken
 	renews   []RenewToken
 	revokes  []RevokeToken
+	spends   []SpendBudget
 }
 
 // decodeEntry decodes all bodies of an entry before any command is applied, so that a corrupt body
@@ -186,6 +187,9 @@ func (b *decodeBuffer) newFastCommand(r *Registry, k Kind) FastCommand {
 	case KindRevokeToken:
 		b.revokes = append(b.revokes, RevokeToken{})
 		return &b.revokes[len(b.revokes)-1]
+	case KindSpendBudget:
+		b.spends = append(b.spends, SpendBudget{})
+		return &b.spends[len(b.spends)-1]
 	}
 	if TraitsOf(r.commands[k]).CopiesTexts {
 		return r.NewCommand(k).(FastCommand)
@@ -195,11 +199,12 @@ func (b *decodeBuffer) newFastCommand(r *Registry, k Kind) FastCommand {
 
 // reset releases the memory that the commands refer to.
 func (b *decodeBuffer) reset() {
-	clear(b.commands)
-	clear(b.creates)
-	clear(b.uses)
-	clear(b.renews)
-	clear(b.revokes)
-	b.commands, b.creates, b.uses, b.renews, b.revokes = b.commands[:0], b.creates[:0], b.uses[:0], b.renews[:0],
-		b.revokes[:0]
+	*b = decodeBuffer{
+		emptied(b.commands), emptied(b.creates), emptied(b.uses), emptied(b.renews), emptied(b.revokes), emptied(b.spends),
+	}
+}
+
+func emptied[T any](s []T) []T {
+	clear(s)
+	return s[:0]
 }

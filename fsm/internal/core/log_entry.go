@@ -173,7 +173,7 @@ func (r *reader) group() Group {
 	copy(g.Session[:], r.readBytes(len(g.Session)))
 	g.Low = r.uvarint()
 	n := r.count(4)
-	g.Items = make([]Item, 0, min(n, 64))
+	g.Items = make([]Item, 0, min(n, 512))
 	for i := 0; i < n && r.err == nil; i++ {
 		it := Item{Seq: r.uvarint()}
 		if p := r.readBytes(2); p != nil {

@@ -24,6 +24,10 @@ import (
 // Path is the path of the route.
 const Path = "sys/grove/requests"
 
+// partsPerStarter is the number of parts for which another worker starts at once. Go runs the successor of
+// a worker on the same processor, so a single first worker would leave the others idle.
+const partsPerStarter = 32
+
 // Routes declares the route for the reference. It has no handler, because Serve runs outside of the
 // route table.
 func Routes() []request.Route {
@@ -43,6 +47,9 @@ func Serve(node *request.Node, router http.Handler, pool *WorkerPool, w http.Res
 		commands: newCommandBatch(node.Store, len(specs)),
 	}
 	defer node.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
+	for range len(specs) / partsPerStarter {
+		pool.start(&ex.workers, ex.runParts)
+	}
 	ex.runParts()
 	ex.workers.Wait()
 	body := joinResponses(ex.responses)
@@ -87,7 +94,7 @@ func (ex *exchange) runParts() {
 		ex.awaitBarrier()
 		i := int(ex.started.Add(1)) - 1
 		if i >= len(ex.specs) {
-			return
+			break
 		}
 		if p == nil {
 			if p = newPart(ex); i+1 < len(ex.specs) {
@@ -96,6 +103,9 @@ func (ex *exchange) runParts() {
 		}
 		ex.responses[i] = p.serve(&ex.specs[i])
 		ex.commands.finishPart()
+	}
+	if p != nil {
+		p.recycle()
 	}
 }
 

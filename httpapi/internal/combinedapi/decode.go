@@ -1,6 +1,7 @@
 package combinedapi
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -85,7 +86,8 @@ func decode(w http.ResponseWriter, r *http.Request) ([]spec, error) {
 	if err != nil {
 		return nil, err
 	}
-	var body combinedRequest
+	expected := min(bytes.Count(text, []byte(`"token"`)), client.MaxCombinedRequests)
+	body := combinedRequest{make(specList, 0, expected)}
 	// The bodies of the parts may have whatever that of a single request may.
 	err = json.Unmarshal(text, &body, json.RejectUnknownMembers(true),
 		jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))

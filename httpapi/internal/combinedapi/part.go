@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -52,10 +53,21 @@ type part struct {
 	costly        bool
 }
 
+// recycledParts keeps parts with their buffers, because each write needs a worker of its own.
+var recycledParts = sync.Pool{New: func() any { return &part{header: http.Header{}} }}
+
 func newPart(ex *exchange) *part {
-	p := &part{exchange: ex, request: *ex.r, header: http.Header{}}
+	p := recycledParts.Get().(*part)
+	p.exchange, p.request = ex, *ex.r
 	p.request.URL, p.request.Body, p.request.ContentLength = &p.url, http.NoBody, 0
 	return p
+}
+
+func (p *part) recycle() {
+	if cap(p.body) <= smallResponse {
+		*p = part{header: p.header, body: p.body}
+		recycledParts.Put(p)
+	}
 }
 
 // serve runs the request that s describes, and returns its element of the combined response.
