@@ -97,7 +97,7 @@ func (f *file) chmod(out *os.File) error {
 // write appends b. A killed writer or a full disk can leave a partial line at the end of the file.
 // The first line of b then merges with it and cannot be parsed, so it is written again.
 func (f *file) write(b []byte) (int, error) {
-	if f.named && isDeleted(f.out) { // the writer then opens the path again
+	if f.named && !surelyLinked(f.out) && isDeleted(f.out) { // the writer then opens the path again
 		return 0, fmt.Errorf("%q was deleted", f.path)
 	}
 	n, err := f.out.Write(b)

@@ -37,11 +37,12 @@ func (f *format) head(r *Record, hs []table.Header) (h head, err error) {
 		}
 	}
 	h = head{format: f, authSource: r.Auth, requestSource: r.Request}
-	if r.Auth != nil {
-		h.auth, err = json.Marshal(f.auth(r.Auth))
+	auth := f.auth(r.Auth)
+	if auth != nil {
+		h.auth, err = json.Marshal(auth)
 	}
 	if r.Request != nil && err == nil {
-		h.request, err = json.Marshal(f.request(r, hs))
+		h.request, err = json.Marshal(f.request(r, auth, hs))
 	}
 	h.auth, h.request = f.hashIDs(h.auth), f.hashIDs(h.request)
 	r.heads.cached = append(r.heads.cached, h)
@@ -99,9 +100,14 @@ func recycleLine(b []byte) {
 	}
 }
 
-func (f *format) request(r *Record, hs []table.Header) *Request {
+// request returns the hashed request. It reuses the hashes of auth, the hashed r.Auth, unless that is nil.
+func (f *format) request(r *Record, auth *Auth, hs []table.Header) *Request {
 	q := *r.Request
-	q.ClientToken, q.ClientTokenAccessor = f.text(q.ClientToken), f.accessor(q.ClientTokenAccessor)
+	if auth != nil && q.ClientToken == r.Auth.ClientToken && q.ClientTokenAccessor == r.Auth.Accessor {
+		q.ClientToken, q.ClientTokenAccessor = auth.ClientToken, auth.Accessor
+	} else {
+		q.ClientToken, q.ClientTokenAccessor = f.text(q.ClientToken), f.accessor(q.ClientTokenAccessor)
+	}
 	q.Data, q.Headers = f.forStoredData(hasStoredData(&q)).data(q.Data, r.PlainRequest), f.headers(hs, r.Headers)
 	f.hashNames(q.Data, r.SecretNames)
 	boundRequest(&q, r)

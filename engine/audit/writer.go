@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -159,8 +160,11 @@ func (w *writer) rejectQueued() {
 
 // collectLines returns first and further queued lines, until their size reaches writeBytes.
 func (w *writer) collectLines(first line) []line {
-	ls, size := []line{first}, len(first.b)
-	for !w.sink.oneLinePerWrite() && size < writeBytes {
+	if w.sink.oneLinePerWrite() {
+		return []line{first}
+	}
+	ls, size := append(make([]line, 0, 1+len(w.lines)), first), len(first.b)
+	for size < writeBytes {
 		select {
 		case l := <-w.lines:
 			ls, size = append(ls, l), size+len(l.b)
@@ -287,10 +291,15 @@ func (w *writer) submit(l line) (ok bool) {
 	}
 }
 
+// timers saves await the allocations of a timer. Reset discards an earlier expiry.
+var timers = sync.Pool{New: func() any { return time.NewTimer(time.Hour) }}
+
 // await waits for the result of l until the write timeout. If submit found the queue full, await
 // queues l first.
 func (w *writer) await(l line, submitted bool) error {
-	t := time.NewTimer(w.timeout - time.Since(l.queued))
+	t := timers.Get().(*time.Timer)
+	t.Reset(w.timeout - time.Since(l.queued))
+	defer timers.Put(t)
 	defer t.Stop()
 	if !submitted {
 		select {
