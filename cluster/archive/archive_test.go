@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/s3test"
 )
 
@@ -237,6 +238,25 @@ func TestPruningKeepsTheMomentsWithinTheRetention(t *testing.T) {
 			t.Errorf("%d objects remain, want a key file, a base and two of the chain", got)
 		}
 	})
+}
+
+func TestVerifyTellsAnUnfinishedPruningFromALoss(t *testing.T) {
+	t.Parallel()
+	h := startHistory(t, folderStore(t.TempDir()))
+	h.ship(1)
+	h.ship(1)
+	h.shipWithBase(1)
+	h.ship(1)
+	cut := must(h.archive.listBases(t.Context()))[1]
+	for number := uint64(1); number <= cut.number; number++ {
+		h.check(h.store.Delete(t.Context(), chainName(number)))
+		for keep, lost := range map[token.Instant]bool{cut.at: number == cut.number, cut.at - 1: number != cut.number-1} {
+			_, err := h.archive.VerifyRetained(t.Context(), func() token.Instant { return keep })
+			if (err != nil) != lost {
+				t.Errorf("without %d objects, keeping %v: got %v, want a loss: %v", number, keep, err, lost)
+			}
+		}
+	}
 }
 
 func TestPruningDoesNotRelyOnADamagedBase(t *testing.T) {

@@ -8,11 +8,18 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Verify reads every key file, chain object and base, and returns their number and the first damage.
 // It replays nothing.
 func (a *Archive) Verify(ctx context.Context) (objects int, err error) {
+	return a.VerifyRetained(ctx, func() token.Instant { return 0 })
+}
+
+// VerifyRetained is Verify for an archive that is pruned up to the moment that keep returns. Only that
+// moment tells an unfinished Prune from the loss of the first objects.
+func (a *Archive) VerifyRetained(ctx context.Context, keep func() token.Instant) (objects int, err error) {
 	if objects, err = a.VerifyKeys(ctx); err != nil {
 		return objects, err
 	}
@@ -21,7 +28,7 @@ func (a *Archive) Verify(ctx context.Context) (objects int, err error) {
 		if err != nil {
 			return objects, err
 		}
-		chain, err := a.verifyChain(ctx, first)
+		chain, err := a.verifyChain(ctx, first, keep())
 		if errors.Is(err, errMissing) {
 			if now, listErr := a.firstNumber(ctx); listErr == nil && now > first {
 				continue // the primary is pruning
@@ -49,12 +56,26 @@ func (a *Archive) VerifyKeys(ctx context.Context) (objects int, err error) {
 	return objects, nil
 }
 
-func (a *Archive) verifyChain(ctx context.Context, first uint64) (objects int, err error) {
+// skipPruned returns the first object with a base if an unfinished Prune explains the start of the
+// chain, and otherwise first.
+func (a *Archive) skipPruned(ctx context.Context, first uint64, bases []baseName, keep token.Instant) uint64 {
+	for _, b := range bases {
+		if bases[0].number < first && first <= b.number && b.at <= keep {
+			if o, err := a.readObject(ctx, b.number); err != nil || o.Base == b.String() {
+				return b.number // the caller reads it again, and reports an error
+			}
+		}
+	}
+	return first
+}
+
+func (a *Archive) verifyChain(ctx context.Context, first uint64, keep token.Instant) (objects int, err error) {
 	bases, err1 := a.listBases(ctx)
 	last, err2 := a.lastNumber(ctx)
 	if err := cmp.Or(err1, err2); err != nil || last == 0 {
 		return 0, err
 	}
+	first = a.skipPruned(ctx, first, bases, keep)
 	var good fsm.ArchiveMoment
 	o, err := a.readObject(ctx, first)
 	if err == nil && o.Base == "" { // pruning ends at an object with a base

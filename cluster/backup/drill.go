@@ -88,7 +88,13 @@ func (svc *Service) drill(ctx context.Context, ask fsm.DrillRequest, writes bool
 		run.Compared = present.Index()
 	}
 	if ask.AllObjects {
-		objects, err := a.Verify(ctx)
+		retention := c.Machine().Maintenance().Archive().Retention
+		objects, err := a.VerifyRetained(ctx, func() token.Instant {
+			if retention == 0 || !ask.Access.Location.IsZero() || ask.Point != (fsm.RestorePoint{}) {
+				return 0 // the present retention is unknown
+			}
+			return token.InstantOf(svc.cfg.Now().Add(-retention))
+		})
 		run.Objects = uint64(objects)
 		return err
 	}
