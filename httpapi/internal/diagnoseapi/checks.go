@@ -108,6 +108,8 @@ func lacksDetails(f *facts) error {
 	switch {
 	case len(f.nodes) == 0:
 		return errNoMembers
+	case f.removed:
+		return errors.New("the members do not report to a removed node: ask one of them")
 	case len(ids) > 0:
 		return fmt.Errorf("there is no report from %s, which may be down or run an earlier release", strings.Join(ids, ", "))
 	}

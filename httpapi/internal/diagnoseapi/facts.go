@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -24,9 +25,10 @@ const (
 
 // facts is the input of all checks.
 type facts struct {
-	now   token.Instant
-	nodes []diagnosis.Node
-	stale bool // the fields below may be out of date
+	now     token.Instant
+	nodes   []diagnosis.Node
+	removed bool // this node is no member any more
+	stale   bool // the fields below may be out of date
 
 	auditDevices []audit.Device
 	lastBackup   token.Instant
@@ -61,7 +63,10 @@ func gather(ctx context.Context, n *request.Node, c Cluster) *facts {
 		f.nodes = members.MemberFacts(ctx)
 	}
 	st := c.Status()
-	f.stale = st.StateAge > maxStateAge || st.LacksLeader(time.Now())
+	f.removed = st.IsRemoved() || slices.ContainsFunc(f.nodes, func(n diagnosis.Node) bool {
+		return n.ID == st.NodeID && n.Cause == string(fsm.CauseRemoved)
+	})
+	f.stale = f.removed || st.StateAge > maxStateAge || st.LacksLeader(time.Now())
 	n.Store.View(f.readSettings)
 	state, err := n.Store.Freeze()
 	if err != nil {
