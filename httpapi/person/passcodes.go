@@ -23,13 +23,17 @@ func (a *addition) findMFAMethod() error {
 	if err := a.api("LIST", "identity/mfa/method/totp", nil, &list); err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
+	advice := "choose one from grove mfa method list, or create it first"
 	for id, m := range list.Methods {
 		if id == a.Passcodes || m.Name == a.Passcodes {
 			a.mfaMethod = id
 			return nil
 		}
+		if m.Name == TeamMethod {
+			advice = "choose " + TeamMethod + ", which teams share, or another one from grove mfa method list"
+		}
 	}
-	return refuse("no MFA method is named %q: choose one from grove mfa method list, or create it first", a.Passcodes)
+	return refuse("no MFA method is named %q: %s", a.Passcodes, advice)
 }
 
 // enforcements returns all login enforcements, sorted by name.

@@ -25,6 +25,7 @@ func TestFormAddsAPerson(t *testing.T) {
 		path "sys/auth" { capabilities = ["read"] }
 		path "auth/staff/users/*" { capabilities = ["read"] }`))
 	partial.post(form, zoe).want(200, "The account was not created", "QR code of the key").wantNo("Password")
-	root.post(form, zoe).want(200, "Credentials of", "Password", "has a key for an authenticator app already").wantNo("QR code")
+	root.post(form, zoe).want(200, "Credentials of", "Password", "has a key for an authenticator app already", "no enforcement").
+		wantNo("QR code", "</strong> Warning:")
 	root.post(form, zoe).want(200, "keeps its password", "team")
 }

@@ -81,6 +81,8 @@ type request struct {
 	path   string // below /v1/
 	query  url.Values
 	body   map[string]any // nil: none
+	// success is an optional line that precedes the warnings, so that those are read last.
+	success string
 }
 
 // do sends a request and prints the response's warnings. If the response is wrapped, the command
@@ -89,6 +91,9 @@ func (s *session) do(r request) (*client.Response, error) {
 	a, err := s.call(r)
 	if exit, ok := errors.AsType[*process.ExitError](err); ok {
 		return a, process.Exit(exit.Code, fmt.Errorf("error %s: %w", r.action, exit.Err))
+	}
+	if err == nil && r.success != "" && a.WrapInfo() == nil {
+		err = s.printLine("%s", r.success)
 	}
 	if err == nil {
 		err = errors.Join(s.print.Warnings(a.Fields), s.print.Advice(a.Advice))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
 
@@ -103,6 +104,22 @@ method write all-teams issuer=X → Success`)
 	runScript(t, s, "identity", "add-team red → -passcodes=red")
 }
 
+func TestMFAResetEndsWithItsWarnings(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewLockServer(t)
+	runScript(t, s, "mfa", "method write app issuer=X → Success")
+	runScript(t, s, "identity", "entity create amy → id")
+	server := httptest.NewServer(s.Handler)
+	defer server.Close()
+	vars := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": apitest.RootID}
+	var out strings.Builder
+	env := &process.Env{Stdout: &out, Stderr: &out, Getenv: func(k string) string { return vars[k] }}
+	code := Run(t.Context(), []string{"mfa", "reset", "app", "amy"}, env)
+	if _, rest, _ := strings.Cut(out.String(), "Success!"); code != 0 || !strings.Contains(rest, "Nothing was destroyed") {
+		t.Errorf("got %d and %q, want success and then the warning", code, &out)
+	}
+}
+
 func TestTeamsShareOneAuthenticator(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewLockServer(t)
@@ -116,6 +133,7 @@ add-person amy -group=blue -passcodes=all-teams → otpauth://totp/X:amy?
 group add red amy → has 1 member
 add-person Amy -group=red -passcodes=all-teams → authenticator app already
 !add-person cy -passcodes=none → No MFA method
+!add-person cy -passcodes=red → choose all-teams
 entity create bob → id
 group add red bob → cannot log in`)
 	s.Post(apitest.RootID, "auth/userpass/users/amy/password", apitest.Obj{"password": "pw"}).Want(204)

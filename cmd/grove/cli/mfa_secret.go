@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"net/url"
 	"os"
 	"strconv"
@@ -129,10 +130,11 @@ func secretCommand(env *process.Env, name, short, verb, done string) *cobra.Comm
 			return err
 		}
 		body := map[string]any{"method_id": args[0], "entity_id": entities[0]}
-		if _, err := s.put("changing the secret", totpPath+"/"+verb, body); err != nil {
-			return err
-		}
-		return s.printLine("Success! %s: %s", done, args[1])
+		_, err = s.do(request{
+			action: "changing the secret", method: http.MethodPut, path: totpPath + "/" + verb, body: body,
+			success: fmt.Sprintf("Success! %s: %s", done, args[1]),
+		})
+		return err
 	})
 }
 

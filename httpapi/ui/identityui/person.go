@@ -114,8 +114,11 @@ func showAddedPerson(c *page.Context, p person.Result, failure error) error {
 		return c.RedirectWithFlash(next, "The person is added.")
 	}
 	s := page.Secret{
-		Title: "Credentials of " + p.Name, Next: next, Warnings: p.Notes,
+		Title: "Credentials of " + p.Name, Next: next,
 		Facts: []page.Fact{{Label: "Login method", Text: p.Method}, {Label: "Account", Text: p.Account}},
+	}
+	for _, note := range p.Notes {
+		s.Warnings = append(s.Warnings, strings.TrimPrefix(note, "Warning: ")) // the page has its own label
 	}
 	if failure != nil {
 		s.Next, s.Warnings = personURL, []string{
