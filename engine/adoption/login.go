@@ -159,6 +159,7 @@ func (s *OldServer) SpendUses(
 	ctx context.Context, mount string, l engine.AppRoleLogin, most uint32,
 ) (uses engine.SpentUses, err error) {
 	uses.Left = most
+	began := s.now()
 	countLeft := func() error {
 		terms, err := s.LookupSecretID(ctx, mount, l.Role, l.RoleID, l.SecretID)
 		if err == nil {
@@ -172,16 +173,21 @@ func (s *OldServer) SpendUses(
 		err = s.AdmitSecretID(ctx, mount, l, true)
 	}
 	var total, slowest time.Duration
+	preparation := s.now().Sub(began)
 	for err == nil && uses.Left > 0 && uses.Spent < maxSpentUses && total-slowest < spendingTime {
+		// A cancelled login may cost a use, so none starts that is likely to outlast ctx.
+		if end, ok := ctx.Deadline(); ok && time.Until(end) < min(max(preparation/2, 2*slowest), requestTimeout) {
+			if uses.Spent == 0 {
+				err = errors.New("the old server is too slow for moving the uses of a secret ID")
+			}
+			break
+		}
 		start := s.now()
 		if err = s.loginAs(ctx, mount, l); err == nil {
 			uses.Spent, uses.Left = uses.Spent+1, uses.Left-1
 		}
 		took := s.now().Sub(start)
 		total, slowest = total+took, max(slowest, took)
-		if end, ok := ctx.Deadline(); ok && time.Until(end) < min(2*slowest, requestTimeout) {
-			break // a cancelled login may cost a use
-		}
 	}
 	switch {
 	case errors.Is(err, errAddress):

@@ -17,19 +17,22 @@ import (
 
 func TestOneCallSpendsABoundedNumberOfUses(t *testing.T) {
 	for name, c := range map[string]struct {
-		each, second time.Duration // of the logins
-		deadline     time.Duration
-		most, want   uint32
+		each, second     time.Duration // of the logins
+		lookup, deadline time.Duration
+		most, want       uint32
 	}{
-		"a fast server":   {most: 300, want: 256},
-		"a slow server":   {each: time.Second, most: 300, want: 4},
-		"one long pause":  {each: time.Millisecond, second: 4400 * time.Millisecond, most: 7, want: 7},
-		"a near deadline": {each: 3 * time.Second, deadline: requestTimeout, most: 7, want: 1},
+		"a fast server":       {most: 300, want: 256},
+		"a slow server":       {each: time.Second, most: 300, want: 4},
+		"one long pause":      {each: time.Millisecond, second: 4400 * time.Millisecond, most: 7, want: 7},
+		"a near deadline":     {each: 3 * time.Second, deadline: requestTimeout, most: 7, want: 1},
+		"no time for a login": {lookup: 10 * time.Second, deadline: requestTimeout, most: 7, want: 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var logins, elapsed atomic.Int64
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if strings.HasSuffix(r.URL.Path, "/login") {
+				if strings.HasSuffix(r.URL.Path, "/lookup") {
+					elapsed.Add(int64(c.lookup))
+				} else if strings.HasSuffix(r.URL.Path, "/login") {
 					if elapsed.Add(int64(c.each)); logins.Add(1) == 2 {
 						elapsed.Add(int64(c.second))
 					}
@@ -48,7 +51,7 @@ func TestOneCallSpendsABoundedNumberOfUses(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.deadline, time.Hour))
 			defer cancel()
 			got, err := old.SpendUses(ctx, "auth/approle/", engine.AppRoleLogin{Role: "r", RoleID: "id", SecretID: "s"}, c.most)
-			if want := (engine.SpentUses{Spent: c.want, Left: c.most - c.want}); err != nil || got != want {
+			if want := (engine.SpentUses{Spent: c.want, Left: c.most - c.want}); (err != nil) != (c.want == 0) || got != want {
 				t.Errorf("got %+v, %v, want %+v", got, err, want)
 			}
 		})
