@@ -55,6 +55,7 @@ type writer struct {
 	reopenCh  chan struct{}
 	quit      chan struct{}
 	stopped   chan struct{} // closed when run has returned
+	timers    sync.Pool     // for await; Reset discards an earlier expiry
 	busySince atomic.Int64  // start of the current sink call in Unix nanoseconds; 0 if idle
 	overran   atomic.Bool   // the last sink call has ended too late
 	broken    atomic.Bool   // the last sink call has failed or overrun, and not because of its record
@@ -73,6 +74,7 @@ func startWriter(s sink, timeout time.Duration, report func(error), testLine fun
 		lines: make(chan line, queueLines), reopenCh: make(chan struct{}, 1),
 		quit: make(chan struct{}), stopped: make(chan struct{}),
 	}
+	w.timers.New = func() any { return time.NewTimer(timeout) }
 	w.reopen()
 	go w.run()
 	return w
@@ -291,15 +293,12 @@ func (w *writer) submit(l line) (ok bool) {
 	}
 }
 
-// timers saves await the allocations of a timer. Reset discards an earlier expiry.
-var timers = sync.Pool{New: func() any { return time.NewTimer(time.Hour) }}
-
 // await waits for the result of l until the write timeout. If submit found the queue full, await
 // queues l first.
 func (w *writer) await(l line, submitted bool) error {
-	t := timers.Get().(*time.Timer)
+	t := w.timers.Get().(*time.Timer)
 	t.Reset(w.timeout - time.Since(l.queued))
-	defer timers.Put(t)
+	defer w.timers.Put(t)
 	defer t.Stop()
 	if !submitted {
 		select {
