@@ -37,16 +37,20 @@ func (f *format) head(r *Record, hs []table.Header) (h head, err error) {
 		}
 	}
 	h = head{format: f, authSource: r.Auth, requestSource: r.Request}
-	auth := f.auth(r.Auth)
+	buffer := lineBuffers.Get().(*[]byte)
+	defer lineBuffers.Put(buffer)
+	w, auth := jsonWriter{b: (*buffer)[:0]}, f.auth(r.Auth)
 	if auth != nil {
-		h.auth, err = json.Marshal(auth)
+		w.auth(auth)
+		h.auth, w.b = f.hashIDs(bytes.Clone(w.b)), w.b[:0]
 	}
-	if r.Request != nil && err == nil {
-		h.request, err = json.Marshal(f.request(r, auth, hs))
+	if r.Request != nil {
+		request := f.request(r, auth, hs)
+		w.request(&request)
+		h.request = f.hashIDs(bytes.Clone(w.b))
 	}
-	h.auth, h.request = f.hashIDs(h.auth), f.hashIDs(h.request)
 	r.heads.cached = append(r.heads.cached, h)
-	return h, err
+	return h, w.err
 }
 
 // line encodes r with the device's prefix and a final newline. The JSON is identical to the output
@@ -101,7 +105,7 @@ func recycleLine(b []byte) {
 }
 
 // request returns the hashed request. It reuses the hashes of auth, the hashed r.Auth, unless that is nil.
-func (f *format) request(r *Record, auth *Auth, hs []table.Header) *Request {
+func (f *format) request(r *Record, auth *Auth, hs []table.Header) Request {
 	q := *r.Request
 	if auth != nil && q.ClientToken == r.Auth.ClientToken && q.ClientTokenAccessor == r.Auth.Accessor {
 		q.ClientToken, q.ClientTokenAccessor = auth.ClientToken, auth.Accessor
@@ -111,7 +115,7 @@ func (f *format) request(r *Record, auth *Auth, hs []table.Header) *Request {
 	q.Data, q.Headers = f.forStoredData(hasStoredData(&q)).data(q.Data, r.PlainRequest), f.headers(hs, r.Headers)
 	f.hashNames(q.Data, r.SecretNames)
 	boundRequest(&q, r)
-	return &q
+	return q
 }
 
 // appendResponse appends the "response" object. It decodes r.ResponseJSON only if the data needs more

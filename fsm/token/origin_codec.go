@@ -96,9 +96,11 @@ type stepJSON struct {
 	Lossy bool      `json:"lossy,omitempty"`
 }
 
-// MarshalJSON writes a stepJSON without reflection, because every audited request has several steps.
-func (s Step) MarshalJSON() ([]byte, error) {
-	b := appendJSONText(append(make([]byte, 0, 256), `{"kind":`...), string(s.Kind))
+func (s Step) MarshalJSON() ([]byte, error) { return s.AppendJSON(make([]byte, 0, 256)), nil }
+
+// AppendJSON appends a stepJSON without reflection, because every audited request has several steps.
+func (s Step) AppendJSON(b []byte) []byte {
+	b = AppendJSONText(append(b, `{"kind":`...), string(s.Kind))
 	if s.ID != 0 {
 		b = append(s.ID.appendTo(append(b, `,"id":"`...)), '"')
 	}
@@ -107,7 +109,7 @@ func (s Step) MarshalJSON() ([]byte, error) {
 	}
 	text := func(name, value string) {
 		if value != "" {
-			b = appendJSONText(append(b, name...), value)
+			b = AppendJSONText(append(b, name...), value)
 		}
 	}
 	text(`,"path":`, s.Path)
@@ -116,12 +118,21 @@ func (s Step) MarshalJSON() ([]byte, error) {
 	if s.Lossy {
 		b = append(b, `,"lossy":true`...)
 	}
-	return append(b, '}'), nil
+	return append(b, '}')
 }
 
-func appendJSONText(b []byte, text string) []byte {
+// plainInJSON marks the bytes that encoding/json never escapes.
+var plainInJSON = func() (plain [256]bool) {
+	for c := ' '; c <= '~'; c++ {
+		plain[c] = !strings.ContainsRune(`"\<>&`, c)
+	}
+	return plain
+}()
+
+// AppendJSONText appends a text as encoding/json writes it.
+func AppendJSONText(b []byte, text string) []byte {
 	for _, c := range []byte(text) {
-		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+		if !plainInJSON[c] {
 			quoted, _ := json.Marshal(text) // a text cannot fail
 			return append(b, quoted...)
 		}

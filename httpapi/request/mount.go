@@ -19,12 +19,13 @@ const (
 )
 
 // MountOf returns the mount that serves a path, the zero Mount if none does.
-func (n *Node) MountOf(path string) (found mount.Mount) {
+func (n *Node) MountOf(path string) mount.Mount {
 	for _, mt := range builtinMounts {
 		if strings.HasPrefix(path, mt.Path) {
 			return withAuditKeys(mt, n.Settings())
 		}
 	}
+	var found mount.Mount
 	n.Store.View(func(m *fsm.Machine) { found, _ = m.MountTable().Containing(path) })
 	return found
 }

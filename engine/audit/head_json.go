@@ -1,0 +1,170 @@
+package audit
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// jsonWriter writes the "auth" and "request" objects as encoding/json does, but without reflection for their
+// usual fields, because every request has both. TestHeadEqualsEncodingJSON fails if a field is missing here.
+// The methods with a name omit an empty value.
+type jsonWriter struct {
+	b   []byte
+	err error
+}
+
+func (w *jsonWriter) auth(a *Auth) {
+	w.raw("{")
+	w.text("accessor", a.Accessor)
+	w.texts("actors", a.Actors)
+	w.texts("audience", a.Audience)
+	w.reflected("binding", a.Binding, a.Binding != nil)
+	w.text("budget", a.Budget)
+	w.text("client_token", a.ClientToken)
+	w.texts("creators", a.Creators)
+	w.text("display_name", a.DisplayName)
+	w.text("entity_id", a.EntityID)
+	w.texts("groups", a.Groups)
+	w.number("groups_omitted", int64(a.GroupsOmitted))
+	w.texts("identity_policies", a.IdentityPolicies)
+	w.reflected("limits", a.Limits, a.Limits != nil)
+	w.texts("locks", a.Locks)
+	w.pairs("metadata", a.Metadata)
+	w.number("num_uses", int64(a.NumUses))
+	if len(a.Origin) > 0 {
+		writeList(w.key("origin"), a.Origin, func(l token.Line) {
+			writeList(w, l, func(s token.Step) { w.b = s.AppendJSON(w.b) })
+		})
+	}
+	w.text("owner", a.Owner)
+	w.texts("policies", a.Policies)
+	if a.PolicyResults != nil {
+		w.key("policy_results").policyResults(a.PolicyResults)
+	}
+	w.number("remaining_uses", int64(a.RemainingUses))
+	w.texts("scope", a.Scope)
+	w.texts("token_policies", a.TokenPolicies)
+	w.text("token_issue_time", a.TokenIssueTime)
+	w.number("token_ttl", a.TokenTTL)
+	w.text("token_type", a.TokenType)
+	w.raw("}")
+}
+
+func (w *jsonWriter) policyResults(r *PolicyResults) {
+	w.b = strconv.AppendBool(append(w.b, `{"allowed":`...), r.Allowed)
+	if len(r.GrantingPolicies) > 0 {
+		writeList(w.key("granting_policies"), r.GrantingPolicies, func(p Policy) {
+			w.raw("{")
+			w.text("name", p.Name)
+			w.text("namespace_id", p.NamespaceID)
+			w.key("type").quote(p.Type)
+			w.raw("}")
+		})
+	}
+	w.reflected("refused_by_limits", true, r.RefusedByLimits)
+	w.raw("}")
+}
+
+func (w *jsonWriter) request(q *Request) {
+	w.raw("{")
+	w.text("client_certificate_serial_number", q.ClientCertificateSerialNumber)
+	w.text("client_id", q.ClientID)
+	w.text("client_token", q.ClientToken)
+	w.text("client_token_accessor", q.ClientTokenAccessor)
+	w.reflected("data", q.Data, len(q.Data) > 0)
+	w.reflected("headers", q.Headers, len(q.Headers) > 0)
+	w.text("id", q.ID)
+	w.number("kv_version", int64(q.KVVersion))
+	w.text("mount_accessor", q.Mount.Accessor)
+	w.text("mount_class", q.Mount.Class)
+	w.text("mount_point", q.Mount.Point)
+	w.text("mount_running_version", q.Mount.RunningVersion)
+	w.text("mount_type", q.Mount.Type)
+	if q.Namespace != nil {
+		w.key("namespace").raw("{")
+		w.text("id", q.Namespace.ID)
+		w.text("path", q.Namespace.Path)
+		w.raw("}")
+	}
+	w.text("operation", q.Operation)
+	w.text("path", q.Path)
+	w.text("remote_address", q.RemoteAddress)
+	w.number("remote_port", int64(q.RemotePort))
+	w.number("wrap_ttl", q.WrapTTL)
+	w.raw("}")
+}
+
+func (w *jsonWriter) raw(s string)   { w.b = append(w.b, s...) }
+func (w *jsonWriter) quote(s string) { w.b = token.AppendJSONText(w.b, s) }
+
+// separate writes a comma, unless an object or a list has just begun.
+func (w *jsonWriter) separate() {
+	if last := w.b[len(w.b)-1]; last != '{' && last != '[' {
+		w.raw(",")
+	}
+}
+
+// key starts a member whose name needs no escapes.
+func (w *jsonWriter) key(name string) *jsonWriter {
+	w.separate()
+	w.b = append(append(append(w.b, '"'), name...), `":`...)
+	return w
+}
+
+func (w *jsonWriter) text(name, value string) {
+	if value != "" {
+		w.key(name).quote(value)
+	}
+}
+
+func (w *jsonWriter) number(name string, value int64) {
+	if value != 0 {
+		w.b = strconv.AppendInt(w.key(name).b, value, 10)
+	}
+}
+
+func (w *jsonWriter) texts(name string, values []string) {
+	if len(values) > 0 {
+		writeList(w.key(name), values, w.quote)
+	}
+}
+
+func (w *jsonWriter) pairs(name string, values map[string]string) {
+	if len(values) == 0 {
+		return
+	}
+	keys := make([]string, 0, 8)
+	for k := range values { // order: sorted below
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	w.key(name).raw("{")
+	for _, k := range keys {
+		w.separate()
+		w.quote(k)
+		w.raw(":")
+		w.quote(values[k])
+	}
+	w.raw("}")
+}
+
+// reflected leaves a value to encoding/json.
+func (w *jsonWriter) reflected(name string, value any, present bool) {
+	if present {
+		text, err := json.Marshal(value)
+		w.b, w.err = append(w.key(name).b, text...), cmp.Or(w.err, err)
+	}
+}
+
+func writeList[T any](w *jsonWriter, list []T, write func(T)) {
+	w.raw("[")
+	for _, element := range list {
+		w.separate()
+		write(element)
+	}
+	w.raw("]")
+}
