@@ -26,6 +26,6 @@ func TestFormAddsAPerson(t *testing.T) {
 		path "auth/staff/users/*" { capabilities = ["read"] }`))
 	partial.post(form, zoe).want(200, "The account was not created", "QR code of the key").wantNo("Password")
 	root.post(form, zoe).want(200, "Credentials of", "Password", "has a key for an authenticator app already", "no enforcement").
-		wantNo("QR code", "</strong> Warning:")
+		wantNo("QR code", "Warning: no enforcement")
 	root.post(form, zoe).want(200, "keeps its password", "team")
 }
