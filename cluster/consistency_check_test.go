@@ -33,6 +33,25 @@ func TestReplicasAreEqual(t *testing.T) {
 	})
 }
 
+func TestAHangingDiskDoesNotPreventTheCheckOfTheOthers(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	sick := c.Followers()[0]
+	_, release := sick.StallDisk()
+	defer release()
+	var r fsm.CheckReport
+	harness.Await(t, "a check without the hanging node", func() bool { // an election fails a check
+		var err error
+		r, err = c.Leader().CheckReplicas(ctx)
+		return err == nil && r.Hash != "" && !r.OK()
+	})
+	for _, n := range r.Nodes {
+		if got, want := n.State == fsm.CheckUnreachable, n.ID == sick.Name; got != want {
+			t.Errorf("got %+v, want only %s unreachable", n, sick.Name)
+		}
+	}
+}
+
 // TestDivergedReplicaStops: one replica silently loses a token. The next checkpoint stops that
 // node, even if it is the leader, and the others continue.
 func TestDivergedReplicaStops(t *testing.T) {

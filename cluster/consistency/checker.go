@@ -189,7 +189,8 @@ func (cc *Checker) fetchStateHash(ctx context.Context, s raft.Server, index uint
 	}
 }
 
-// ServeHash returns the local hash at an index, or rpc.ErrBusy if it is not ready yet.
+// ServeHash returns the local hash at an index, or rpc.ErrBusy if it is not ready yet. A replica that
+// does not reach the index in time refuses, or one hanging disk would prevent the comparison of the others.
 func (cc *Checker) ServeHash(ctx context.Context, arg []byte) ([]byte, error) {
 	if len(arg) != 8 {
 		return nil, rpc.RefusedError("malformed hash request")
@@ -198,7 +199,7 @@ func (cc *Checker) ServeHash(ctx context.Context, arg []byte) ([]byte, error) {
 	defer cancel()
 	index := binary.BigEndian.Uint64(arg)
 	if err := cc.cfg.Replica.WaitForIndex(ctx, index); err != nil {
-		return nil, rpc.ErrBusy
+		return nil, rpc.RefusedError("it has not applied the checkpoint within " + hashTimeout.String())
 	}
 	return cc.cfg.Replica.HashAt(ctx, index)
 }
