@@ -85,7 +85,6 @@ func unpackStep(rest string) Step {
 	}
 }
 
-// stepJSON is a Step in audit records and responses.
 type stepJSON struct {
 	Kind  StepKind  `json:"kind"`
 	ID    StepID    `json:"id,omitzero"`
@@ -96,6 +95,7 @@ type stepJSON struct {
 	Lossy bool      `json:"lossy,omitempty"`
 }
 
+// MarshalJSON returns a stepJSON, which is the form of a Step in audit records and responses.
 func (s Step) MarshalJSON() ([]byte, error) { return s.AppendJSON(make([]byte, 0, 256)), nil }
 
 // AppendJSON appends a stepJSON without reflection, because every audited request has several steps.

@@ -99,7 +99,7 @@ func TestManyUsesMoveInPortions(t *testing.T) {
 	id, _ := p.oldSecretID(obj{"num_uses": 10})
 	p.before = func(r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/login") {
-			p.advance(time.Second) // so a portion has three uses
+			p.advance(1500 * time.Millisecond) // so a portion has three uses: the slowest, and two in three seconds
 		}
 	}
 	wantUses := func(s *apitest.Server, n int) {
