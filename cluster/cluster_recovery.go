@@ -69,7 +69,7 @@ func (rc *recovery) recoverCluster(
 	if err := raft.RecoverCluster(c, scratch, truncatedLog{store, last}, store, snaps, trans, to); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
-	if err := errors.Join(rc.advanceTerm(store, to), clearConflict(rc.cfg.DataDir)); err != nil {
+	if err := errors.Join(rc.advanceTerm(store, to), clearConflicts(rc.cfg.DataDir)); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
 	if err := errors.Join(os.Remove(file), disk.SyncDir(filepath.Dir(file))); err != nil {

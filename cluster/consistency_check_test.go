@@ -122,3 +122,27 @@ func TestCheckNamesDivergedNode(t *testing.T) {
 	}
 	awaitFailure(t, bad, "diverged")
 }
+
+// TestDivergedNodeStaysDown: a supervisor's restart must not let the wrong state serve until the next check.
+func TestDivergedNodeStaysDown(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3)
+	create(c, c.Nodes[0], 0)
+	bad := c.Followers()[0]
+	waitForMembership(t, bad.Node)
+	gone, err := bad.Diverge()
+	if err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "a check with the diverged node", func() bool { // an election fails a check
+		_, err := c.Leader().CheckReplicas(ctx)
+		return err == nil
+	})
+	awaitFailure(t, bad, "diverged")
+	bad.Kill()
+	checkOpenFails(t, cluster.Config{DataDir: bad.Dir()}, "the replica has diverged", "an empty one")
+
+	bad.Wipe()
+	bad.Start()
+	awaitTokens(t, bad, gone)
+}

@@ -13,7 +13,8 @@ import (
 // dataDirEntries are the files and folders that a node keeps in its data directory. Set-up scripts
 // put others there, often as root.
 var dataDirEntries = []string{
-	"acknowledged", "credentials.json", "grove.json", "log-conflict", "raft", "raft.db", "snapshots", "standby", "wal",
+	"acknowledged", "credentials.json", "grove.json", "raft", "raft.db", "snapshots", "standby", "wal",
+	logConflict.file, stateConflict.file,
 }
 
 // restrictDataDir makes the data directory accessible to this user only. If the directory itself

@@ -105,7 +105,7 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 		Logger: rr.cfg.Logger, Raft: rr.raft, Replica: rr.replica, DataDir: rr.cfg.DataDir,
 		FirstIndex: store.FirstIndex, CandidacyError: rr.votes.candidacyError, Compared: rr.votes.missing.compared,
 		CheckCandidate: rr.votes.checkCandidate, Acknowledgements: rr.acks, GetLog: store.GetLog,
-		OnConflict: rr.stopOnConflict, Disk: store,
+		OnConflict: func(cause error) { logConflict.stop(rr.replica, rr.cfg.DataDir, cause) }, Disk: store,
 	})
 	rr.replica.SetOnProgress(trans.OnProgress)
 	store.SetHooks(raftlog.Hooks{

@@ -127,6 +127,7 @@ func (n *Node) wireLocalState(l net.Listener) {
 	n.raft = localraft.New(localraft.Config{Tasks: n.tasks, Self: self, Multiplier: n.cfg.Multiplier})
 	n.replica = replica.New(replica.Config{
 		Logger: n.cfg.Logger, DataDir: n.cfg.DataDir, Closing: n.tasks.Done(), Spawn: n.tasks.Go,
+		OnDivergence: func(cause error) { stateConflict.stop(n.replica, n.cfg.DataDir, cause) },
 	})
 }
 

@@ -1,7 +1,7 @@
 // Package consistency detects diverged replicas. The leader proposes a checkpoint, at which each
 // replica freezes its state and hashes it in the background. The leader then proposes the
-// majority's hash. A replica with a different hash stops, even if it was down during the check.
-// Without a majority the leader only logs an alarm.
+// majority's hash. A replica with a different hash stops. One that replays many checkpoints skips
+// most of them, and relies on the next. Without a majority the leader only logs an alarm.
 package consistency
 
 import (

@@ -26,6 +26,8 @@ type Config struct {
 	Closing <-chan struct{}
 	// Spawn starts background work and reports whether it did. The default is a go statement.
 	Spawn func(func()) bool
+	// OnDivergence must stop the replica, whose state hash differs from the majority's. The default is Fail.
+	OnDivergence func(cause error)
 }
 
 // Replica is the local state machine with its lock. Raft calls ApplyBatch, Snapshot and Restore
@@ -55,8 +57,12 @@ func New(cfg Config) *Replica {
 	r := &Replica{cfg: cfg, machine: fsm.New(), failed: make(chan error, 1), stopped: make(chan struct{})}
 	r.applied.signal = make(chan struct{}, 1)
 	r.snapshots.writing = make(chan struct{}, 1)
+	if cfg.OnDivergence == nil {
+		cfg.OnDivergence = r.Fail
+	}
 	r.hasher = &stateHasher{
-		fail: r.Fail, spawn: cfg.Spawn, closing: cfg.Closing, running: map[uint64]bool{}, hashDone: make(chan struct{}),
+		fail: cfg.OnDivergence, spawn: cfg.Spawn, closing: cfg.Closing,
+		running: map[uint64]bool{}, hashDone: make(chan struct{}),
 	}
 	r.SetRestoreHooks(func(raftlog.Position) error { return nil }, new(snapshotstore.Uncommitted))
 	return r

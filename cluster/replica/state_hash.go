@@ -115,9 +115,8 @@ func (h *stateHasher) checkDivergence() {
 	for _, v := range h.verdicts {
 		for _, o := range h.hashes {
 			if o.Index == v.Index && o.Hash != v.Hash {
-				h.fail(fmt.Errorf("at index %d its state hash is %x, but the majority of the voters has %x: the "+
-					"replica has diverged; keep its data directory to find out why, and join again with an empty one",
-					v.Index, o.Hash, v.Hash))
+				h.fail(fmt.Errorf("at index %d its state hash is %x, but the majority of the voters has %x: "+
+					"the replica has diverged", v.Index, o.Hash, v.Hash))
 				return
 			}
 		}
