@@ -22,6 +22,9 @@ func showCheckReport(rq *request.Context, report fsm.CheckReport, err error) (*w
 	if err != nil {
 		return nil, err
 	}
+	if len(report.Nodes) == 0 {
+		rq.Warn("this leader has not compared the nodes yet: run grove operator check")
+	}
 	nodes := []map[string]any{}
 	for _, n := range report.Nodes {
 		nodes = append(nodes, map[string]any{

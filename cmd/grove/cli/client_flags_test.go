@@ -116,9 +116,11 @@ func TestLimits(t *testing.T) {
 	over := make(chan struct{})
 	slow := newFakeServer(t, func(int, http.ResponseWriter) { <-over })
 	t.Cleanup(func() { close(over) }) // before the server is closed
-	r = runCLI(t.Context(), map[string]string{"VAULT_ADDR": slow.URL, "VAULT_CLIENT_TIMEOUT": "10ms"}, "", "token", "lookup")
-	if r.code != 2 || !strings.Contains(r.errOut, "Client.Timeout exceeded") {
-		t.Errorf("a server that does not answer: %+v", r)
+	for _, args := range [][]string{{"token", "lookup"}, {"operator", "check", "-last"}} {
+		r = runCLI(t.Context(), map[string]string{"VAULT_ADDR": slow.URL, "VAULT_CLIENT_TIMEOUT": "10ms"}, "", args...)
+		if r.code != 2 || !strings.Contains(r.errOut, "Client.Timeout exceeded") {
+			t.Errorf("%v at a server that does not answer: %+v", args, r)
+		}
 	}
 	for _, name := range []string{"MAX_RETRIES", "CLIENT_TIMEOUT", "DISABLE_REDIRECTS"} {
 		if r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": f.URL, "VAULT_" + name: "x"}, "", "token", "lookup"); r.code != 1 || !strings.Contains(r.errOut, name+`="x"`) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
@@ -183,7 +184,9 @@ func newOperatorCheck(env *process.Env) *cobra.Command {
 }
 
 func (s *session) checkReplicas(method string) error {
-	s.client.DisableTimeout() // the server limits the duration
+	if method != http.MethodGet {
+		s.client.ExtendTimeout(rpc.CheckTimeout)
+	}
 	a, err := s.do(request{action: "checking the replicas", method: method, path: "sys/grove/check"})
 	if err != nil {
 		return err

@@ -57,9 +57,6 @@ func (c *Client) SetHeader(name, value string) {
 	c.header = header
 }
 
-// DisableTimeout lets later requests take any amount of time.
-func (c *Client) DisableTimeout() { c.http.Timeout = 0 }
-
 // ExtendTimeout lets later requests take longer by d.
 func (c *Client) ExtendTimeout(d time.Duration) { c.http.Timeout += d }
 
