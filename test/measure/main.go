@@ -31,7 +31,7 @@ type experiment struct {
 // longExperiments run only if the caller names them.
 var longExperiments = []string{
 	"sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
-	"undo", "costs", "estimates", "model", "soak",
+	"undo", "costs", "estimates", "model", "soak", "aging",
 }
 
 const (
@@ -68,6 +68,7 @@ var experiments = []experiment{
 	{"idle-archive", performancePage, measureIdleArchive},
 	{"idle", performancePage, measureIdle},
 	{"soak", performancePage, measureSoak},
+	{"aging", performancePage, measureAging},
 	{"costs", capacityPage, measureCosts},
 	{"estimates", capacityPage, measureEstimates},
 	{"model", capacityPage, measureModel},

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -47,14 +46,7 @@ func measureSoak(ctx context.Context, l *lab) (*table, error) {
 		return nil, err
 	}
 	var outcomes soakOutcomes
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for i := range soakClients {
-		client := &soakClient{number: i, cluster: c, outcomes: &outcomes}
-		clients.Go(func() { client.run(ctx) })
-	}
+	defer c.startLoad(ctx, soakPace, &outcomes)()
 	history, err := l.watchSoak(ctx, c, &outcomes)
 	if err != nil {
 		return nil, err

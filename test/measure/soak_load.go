@@ -83,12 +83,26 @@ type soakClient struct {
 	err  error // the first of the current job, whose other requests are then skipped
 }
 
-func (c *soakClient) run(ctx context.Context) {
+// startLoad starts all clients, each of which sends one request in every pace. stop waits for their end.
+func (c *soakCluster) startLoad(ctx context.Context, pace time.Duration, outcomes *soakOutcomes) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var clients sync.WaitGroup
+	for i := range soakClients {
+		client := &soakClient{number: i, cluster: c, outcomes: outcomes}
+		clients.Go(func() { client.run(ctx, pace) })
+	}
+	return func() {
+		cancel()
+		clients.Wait()
+	}
+}
+
+func (c *soakClient) run(ctx context.Context, pace time.Duration) {
 	// All clients send at the same moments, so their writes share log entries, but each is at another step of its job.
-	if sleep(ctx, time.Duration(c.number)*soakPace) != nil {
+	if sleep(ctx, time.Duration(c.number)*pace) != nil {
 		return
 	}
-	c.http, c.pace = http.Client{Transport: new(http.Transport), Timeout: soakTimeout}, time.NewTicker(soakPace)
+	c.http, c.pace = http.Client{Transport: new(http.Transport), Timeout: soakTimeout}, time.NewTicker(pace)
 	defer c.pace.Stop()
 	for job := c.number; ctx.Err() == nil; job++ {
 		// All names are new, so a cache or a table of interned texts that never forgets shows as growth.
