@@ -240,6 +240,12 @@ func TestAStandbyFollowsAnArchiveThatHasBegunAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	kept := create(c.Cluster, b, 0)
+	// The shipper may have continued its old chain in the new archive, without a base. The routes for a take-over
+	// and a demotion mend that with these two steps.
+	changeArchive(t, b, func(*fsm.ArchiveConfig) {})
+	if err := b.VerifyArchive(ctx); err != nil {
+		t.Fatal(err)
+	}
 	demote(t, b)
 	shareKeys(t, b, a)
 	if _, err := a.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil || !hasToken(a, kept) {
