@@ -1,6 +1,6 @@
-# The static binary, its configuration, certificate authorities and an empty folder for its state;
-# nothing else, and no base image. scripts/image builds dist/grove before, and copies the machine's
-# authorities to scripts/compose/image/etc/ssl/certs/ca-certificates.crt.
+# The static binary, its configuration, certificate authorities and empty folders for its volumes;
+# nothing else, and no base image. scripts/image builds dist/grove before, makes the folders, and copies
+# the machine's authorities to scripts/compose/image/etc/ssl/certs/ca-certificates.crt.
 FROM scratch
 ARG VERSION
 LABEL org.opencontainers.image.title="Grove" org.opencontainers.image.version="$VERSION"

@@ -1,6 +1,6 @@
-# Three nodes on one machine, and two more with --profile five. scripts/image builds the image and
-# writes .env, with the cluster key that lets the nodes into one cluster; then `docker-compose up -d`
-# (v1.28 or later) or `docker compose up -d`. scripts/up does all of that, and makes the cluster.
+# Three nodes on one machine, and two more in the profile five. scripts/up builds the image, starts them and
+# makes the cluster. It keeps the project, its size, its TLS and the cluster key in .env, which
+# `docker-compose` (v1.28 or later) and `docker compose` read too. docs/compose.md is the guide.
 #
 # Links between nodes are mutual TLS, always. The API is plain HTTP, and therefore published on
 # loopback only; scripts/compose/tls.yml is the variant with TLS.
@@ -26,64 +26,73 @@ x-node: &node
   stop_grace_period: 30s # to hand over leadership and answer what is under way
   restart: unless-stopped
 
+x-environment: &environment
+  GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY:?run scripts/image first, it writes .env}
+  GROVE_ADDR: http://127.0.0.1:8200 # for the command line in the container
+
+# All nodes share these volumes, because the leader writes there.
+x-shared:
+  - &backups backups:/var/backups/grove
+  - &archive archive:/mnt/archive/grove
+
 services:
   grove1:
     <<: *node
     build: .
     hostname: grove1
     environment:
+      <<: *environment
       GROVE_RAFT_NODE_ID: grove1
       GROVE_API_ADDR: http://grove1:8200
       GROVE_CLUSTER_ADDR: http://grove1:8201
-      GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY:?run scripts/image first, it writes .env}
     ports: ["127.0.0.1:${GROVE_PORT1:-8200}:8200"]
-    volumes: ["grove1:/data"]
+    volumes: ["grove1:/data", "grove1-audit:/var/log/grove", *backups, *archive]
 
   grove2:
     <<: *node
     hostname: grove2
     environment:
+      <<: *environment
       GROVE_RAFT_NODE_ID: grove2
       GROVE_API_ADDR: http://grove2:8200
       GROVE_CLUSTER_ADDR: http://grove2:8201
-      GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY}
     ports: ["127.0.0.1:${GROVE_PORT2:-8210}:8200"]
-    volumes: ["grove2:/data"]
+    volumes: ["grove2:/data", "grove2-audit:/var/log/grove", *backups, *archive]
 
   grove3:
     <<: *node
     hostname: grove3
     environment:
+      <<: *environment
       GROVE_RAFT_NODE_ID: grove3
       GROVE_API_ADDR: http://grove3:8200
       GROVE_CLUSTER_ADDR: http://grove3:8201
-      GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY}
     ports: ["127.0.0.1:${GROVE_PORT3:-8220}:8200"]
-    volumes: ["grove3:/data"]
+    volumes: ["grove3:/data", "grove3-audit:/var/log/grove", *backups, *archive]
 
   grove4:
     <<: *node
     profiles: [five]
     hostname: grove4
     environment:
+      <<: *environment
       GROVE_RAFT_NODE_ID: grove4
       GROVE_API_ADDR: http://grove4:8200
       GROVE_CLUSTER_ADDR: http://grove4:8201
-      GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY}
     ports: ["127.0.0.1:${GROVE_PORT4:-8230}:8200"]
-    volumes: ["grove4:/data"]
+    volumes: ["grove4:/data", "grove4-audit:/var/log/grove", *backups, *archive]
 
   grove5:
     <<: *node
     profiles: [five]
     hostname: grove5
     environment:
+      <<: *environment
       GROVE_RAFT_NODE_ID: grove5
       GROVE_API_ADDR: http://grove5:8200
       GROVE_CLUSTER_ADDR: http://grove5:8201
-      GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY}
     ports: ["127.0.0.1:${GROVE_PORT5:-8240}:8200"]
-    volumes: ["grove5:/data"]
+    volumes: ["grove5:/data", "grove5-audit:/var/log/grove", *backups, *archive]
 
 volumes:
   grove1:
@@ -91,3 +100,10 @@ volumes:
   grove3:
   grove4:
   grove5:
+  grove1-audit:
+  grove2-audit:
+  grove3-audit:
+  grove4-audit:
+  grove5-audit:
+  backups:
+  archive:

@@ -78,7 +78,7 @@ run_plan() {
 	done
 	[ $# -gt 0 ] || set -- "${plan[@]}"
 	for row; do
-		case $row in *e2e* | *long* | *install* | *readme* | *chaos*) start_docker ;; esac
+		case $row in *e2e* | *long* | *install* | *readme* | *compose* | *chaos*) start_docker ;; esac
 		# shellcheck disable=SC2086
 		run_row $row
 	done

@@ -35,7 +35,7 @@ type addressKeeper struct {
 
 // run returns when ctx ends.
 func (k *addressKeeper) run(ctx context.Context) {
-	for k.incomplete = true; ctx.Err() == nil; {
+	for k.incomplete = true; ctx.Err() == nil && !k.votes.superseded.Load(); {
 		_, hasLeader, _ := k.leader.Current()
 		waits := k.duplicates.problem().Exists()
 		misplaced := string(k.raft.ConfiguredAddress(raft.ServerID(k.raft.ID()))) != k.raft.Addr()
@@ -75,7 +75,7 @@ func (k *addressKeeper) rejoin(ctx context.Context) {
 		}
 	}
 	k.duplicates.ask(ctx, string(newest.Addresses[raft.ServerID(k.raft.ID())]))
-	if !newest.Leads() {
+	if k.checkSucceededByCopy(newest); k.votes.superseded.Load() || !newest.Leads() {
 		return
 	}
 	var refused rpc.RefusedError
@@ -114,12 +114,7 @@ func (k *addressKeeper) announceTo(ctx context.Context, leader nodeinfo.Info) er
 // after it has replicated its admission.
 func (k *addressKeeper) succeedDuplicate(ctx context.Context, leader nodeinfo.Info) error {
 	if !k.successor {
-		incarnation, err := randomID(k.cfg.Rand)
-		if err != nil {
-			return err
-		}
-		err = k.identity.update(func(id *identity) { id.Incarnation = incarnation })
-		if err = errors.Join(err, k.peers.tls.Reincarnate(incarnation)); err != nil {
+		if err := renewIncarnation(k.identity, k.peers); err != nil {
 			return err
 		}
 		k.successor = true

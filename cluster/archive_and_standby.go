@@ -19,7 +19,7 @@ import (
 func (n *Node) newArchiver() *archiver.Service {
 	return archiver.New(archiver.Config{
 		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Proposer: n.proposer,
-		DataDir: n.cfg.DataDir, Now: n.cfg.Now,
+		DataDir: n.cfg.Lock, Now: n.Now, RealNow: n.RealNow,
 		Keyring: n.keys.keyring, SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, GivenSealKey: n.cfg.SealKey,
 		Openers: n.archiveOpeners, CallMember: n.callMember,
 		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {

@@ -12,9 +12,21 @@ import (
 func (n *Node) SetLayouts(l storage.Layouts) { n.backup.SetLayouts(l) }
 
 // SaveSnapshot exports a state that contains every write acknowledged before the call. See
-// backup.Service.Save.
+// backup.Service.Save. A cluster that has lost writes refuses, because the file could replace one that has them.
 func (n *Node) SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error) {
+	if n.archiver.HasLostWrites() {
+		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "nothing was saved, because the archive has writes "+
+			"that this cluster has lost: see `grove operator archive status`")
+	}
 	return n.backup.Save(ctx)
+}
+
+// checkAcceptsClients returns the error that a client's request would get from this node now.
+func (n *Node) checkAcceptsClients(ctx context.Context) error {
+	if err := n.CheckHealth(ctx); err != nil {
+		return err
+	}
+	return n.AdmitRequest(ctx)
 }
 
 // RestoreSnapshot replaces the state of the whole cluster with a snapshot. After an Invalid or

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // A rotation replaces the cluster's CA without downtime, in three log entries. The leader proposes
@@ -35,7 +37,7 @@ import (
 // server that is down blocks the rotation until it returns or is removed, because it would be
 // locked out otherwise.
 
-// caService rotates the cluster's certificate authority (CA), and issues and renews certificates.
+// caService rotates the cluster's certificate authority (CA), and issues certificates.
 type caService struct {
 	cfg       *Config
 	tasks     *task.Group
@@ -46,6 +48,9 @@ type caService struct {
 	members   *membership.Service
 	admission *admissionService
 	proposer  *propose.Proposer
+	now       func() time.Time // decides the expiry of join tokens
+	// timeInDoubt is Node.TimeInDoubt.
+	timeInDoubt func() (time.Duration, token.Instant)
 
 	enrollSem task.Semaphore // limits concurrent enrollments
 }
@@ -79,14 +84,14 @@ func (ca *caService) serveRotate(ctx context.Context, _ []byte) ([]byte, error) 
 	case s.Bundle.Version != t.Version:
 		return nil, rpc.ErrBusy // this node has not completed the last step yet
 	}
-	return nil, ca.addAuthority(ctx, t, s)
+	return nil, ca.addAuthority(ctx, t, s, ca.cfg.Now())
 }
 
 // addAuthority generates a CA and proposes to trust it in addition to the signing one. The key is
 // only in memory until the leader has completed that step. If the leader crashes before, the next
 // leader generates another CA. The caller holds the join lock.
-func (ca *caService) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.State) error {
-	a, err := pki.NewAuthority(ca.cfg.Rand, s.Name.Cluster, ca.cfg.Now())
+func (ca *caService) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.State, now time.Time) error {
+	a, err := s.Bundle.Issuing().Successor(ca.cfg.Rand, s.Name.Cluster, now)
 	if err != nil {
 		return err
 	}
@@ -108,7 +113,7 @@ func (ca *caService) proposeTrust(ctx context.Context, t fsm.Trust) error {
 }
 
 // advanceRotation proposes the next step of a rotation if every server is ready for it, and starts
-// a rotation if the CA expires soon. It runs on the leader. seen holds the latest reports.
+// a rotation if the CA needs renewal. It runs on the leader. seen holds the latest reports.
 func (ca *caService) advanceRotation(ctx context.Context, r *raft.Raft, seen map[raft.ServerID]nodeinfo.Info) {
 	if !ca.members.JoinLock().TryLock() {
 		return // a node is joining and may not be ready
@@ -118,14 +123,17 @@ func (ca *caService) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 	if s.Bundle.Version != t.Version {
 		return
 	}
+	servers := r.GetConfiguration().Configuration().Servers
 	if len(t.Authorities) < 2 {
-		if ca.cfg.Now().After(s.Bundle.Issuing().Certificate.NotAfter.Add(-authorityMargin)) {
-			ca.cfg.Logger.Info("the cluster CA expires soon, starting a rotation")
-			ca.logRetry(ca.addAuthority(ctx, t, s))
+		old := s.Bundle.Issuing().Certificate
+		if now, due := renewalTime(old.NotBefore, old.NotAfter.Add(-authorityMargin), servers, seen); due {
+			ca.cfg.Logger.Info("the cluster CA is outside its lifetime or near its end, starting a rotation",
+				"not_before", old.NotBefore, "not_after", old.NotAfter)
+			ca.logRetry(ca.addAuthority(ctx, t, s, now))
 		}
 		return
 	}
-	if len(laggingServers(t, s, r.GetConfiguration().Configuration().Servers, seen)) > 0 {
+	if len(laggingServers(t, s, servers, seen)) > 0 {
 		return
 	}
 	next := fsm.Trust{Version: t.Version + 1, Authorities: t.Authorities, Issuer: 1}
@@ -135,6 +143,32 @@ func (ca *caService) advanceRotation(ctx context.Context, r *raft.Raft, seen map
 	ca.cfg.Logger.Info("advancing the CA rotation", "version", next.Version, "authorities", len(next.Authorities),
 		"issuer", next.Issuer)
 	ca.logRetry(ca.proposeTrust(ctx, next))
+}
+
+// renewalTime returns a time before from or after until, if the clocks of a majority of all voters are
+// at least that far outside this period. A minority of wrong clocks therefore starts no rotation.
+func renewalTime(from, until time.Time, servers []raft.Server, seen map[raft.ServerID]nodeinfo.Info) (time.Time, bool) {
+	var clocks []int64
+	voters := 0
+	for _, sv := range servers {
+		if sv.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if in, ok := seen[sv.ID]; ok {
+			clocks = append(clocks, in.Clock)
+		}
+	}
+	majority := voters/2 + 1
+	if len(clocks) < majority {
+		return time.Time{}, false
+	}
+	slices.Sort(clocks)
+	if early := time.Unix(0, clocks[majority-1]); early.Before(from) {
+		return early, true
+	}
+	late := time.Unix(0, clocks[len(clocks)-majority])
+	return late, late.After(until)
 }
 
 func (ca *caService) logRetry(err error) {
@@ -256,7 +290,7 @@ func (ca *caService) fetchAuthorityKey(t fsm.Trust, s *peertls.State, a pki.Auth
 		ca.cfg.Logger.Warn("the key of the new CA was lost with a former leader, generating another CA")
 		ca.members.JoinLock().Lock()
 		defer ca.members.JoinLock().Unlock()
-		if err := ca.addAuthority(ctx, t, s); err != nil {
+		if err := ca.addAuthority(ctx, t, s, ca.cfg.Now()); err != nil {
 			return a, err
 		}
 	}
@@ -297,11 +331,6 @@ func (ca *caService) serveAuthority(ctx context.Context, arg []byte) ([]byte, er
 	}
 	return nil, rpc.RefusedError("this node does not hold the key of that CA")
 }
-
-// certificateCheckInterval is how often a node checks its certificate. It is short because peers
-// refuse a certificate that was issued while the clock was ahead, as soon as the clock is
-// corrected.
-const certificateCheckInterval = 10 * time.Second
 
 // RotateCA starts a rotation of the cluster's CA, which continues in the background. It does
 // nothing if a rotation is in progress.

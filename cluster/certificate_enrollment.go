@@ -234,7 +234,7 @@ func (ca *caService) issueCertificate(
 	if s.Bundle.Version < ca.agreedTrust().Version {
 		return nil, rpc.ErrBusy // this node has not completed the last rotation step yet
 	}
-	return s.Grant(ca.cfg.Rand, node, key, ca.cfg.Now(), ca.cfg.Tune.CertificateLife)
+	return s.Grant(ca.cfg.Rand, node, key)
 }
 
 // useJoinToken consumes the token that the peer presented, and binds it to the hash of the node's
@@ -245,10 +245,19 @@ func (ca *caService) useJoinToken(ctx context.Context, st tls.ConnectionState, n
 		return rpc.RefusedError(err.Error())
 	}
 	c := &fsm.UseJoinToken{Hash: pki.HashKey(key), Node: node}
-	known := false
-	ca.replica.View(func(m *fsm.Machine) { _, known = m.Membership().JoinToken(c.Hash, token.InstantOf(ca.cfg.Now())) })
+	now := token.InstantOf(ca.now())
+	pause, _ := ca.timeInDoubt()
+	var known, certain bool
+	ca.replica.View(func(m *fsm.Machine) {
+		_, known = m.Membership().JoinToken(c.Hash, now)
+		_, certain = m.Membership().JoinToken(c.Hash, now.Add(pause))
+	})
 	if !known { // an unknown token must not cause a log entry
 		return rpc.RefusedError(fsm.UnknownJoinToken)
+	}
+	if !certain { // not a refusal, so the node tries again
+		return errors.New("the join token may have expired while the cluster was off, and the clocks of the " +
+			"voters disagree: correct the clock that sys/health names, or start the other voters")
 	}
 	_, err = ca.proposer.Apply(ctx, c)
 	var refused *fsm.Error

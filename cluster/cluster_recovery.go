@@ -34,30 +34,51 @@ import (
 // nodes led, and must not reuse them, because a lost disk may reappear.
 const recoveryTermIncrement = 1_000_000
 
+var errNothingToRecover = errors.New("this node has no data to recover. " +
+	"Delete the file so that the node joins as a new member")
+
+// requestedMembers returns the validated content of peers.json, and whether the file exists.
+func (rc *recovery) requestedMembers() (to raft.Configuration, requested bool, err error) {
+	b, err := rc.readPeersFile()
+	if errors.Is(err, fs.ErrNotExist) {
+		return to, false, nil
+	}
+	if err == nil && rc.identity.current.Bootstrapping {
+		err = errNothingToRecover
+	}
+	if err == nil {
+		to, err = parsePeers(b, raft.ServerID(rc.raft.ID()))
+	}
+	if err == nil {
+		err = checkOwnAddress(to.Servers, rc.raft.ID(), rc.raft.Addr())
+	}
+	if err != nil {
+		return to, false, rc.refuseRecovery(err)
+	}
+	return to, true, nil
+}
+
+func (rc *recovery) refuseRecovery(why error) error {
+	return fmt.Errorf("nothing was recovered: %s: %w", peersFile(rc.cfg.DataDir), why)
+}
+
 // recoverCluster makes the servers in peers.json the Raft configuration, if the file exists. It
-// deletes the file last, so a crash repeats the recovery. The caller holds the identity lock, and
-// Raft is not running yet.
+// gives up lost entries only when the recovery has succeeded, and deletes the file last, so a crash
+// repeats the recovery. The caller holds the identity lock, and Raft is not running yet.
 func (rc *recovery) recoverCluster(
 	c *raft.Config, store *raftlog.Store, snaps raft.SnapshotStore, trans raft.Transport,
 ) error {
 	file := peersFile(rc.cfg.DataDir)
-	b, err := rc.readPeersFile()
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	to, requested, err := rc.requestedMembers()
+	if err != nil || !requested {
+		return err
 	}
-	var to raft.Configuration
+	last, err := rc.lastConfigurationIndex(store, snaps)
 	if err == nil {
-		to, err = parsePeers(b, c.LocalID)
-	}
-	var last uint64
-	if err == nil {
-		last, err = rc.lastConfigurationIndex(store, snaps)
-	}
-	if err == nil {
-		err = rc.checkOwnAddress(to.Servers)
+		err = keepSetAside(rc.cfg)
 	}
 	if err != nil {
-		return fmt.Errorf("nothing was recovered: %s: %w", file, err)
+		return rc.refuseRecovery(err)
 	}
 	rc.cfg.Logger.Warn("recovering the Raft configuration from peers.json", "file", file, "servers", to.Servers)
 	// The node's own replica later starts from the snapshot that this temporary one writes. RecoverCluster
@@ -69,7 +90,7 @@ func (rc *recovery) recoverCluster(
 	if err := raft.RecoverCluster(c, scratch, truncatedLog{store, last}, store, snaps, trans, to); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
-	if err := errors.Join(rc.advanceTerm(store, to), clearConflicts(rc.cfg.DataDir)); err != nil {
+	if err := errors.Join(rc.advanceTerm(store, to), clearConflicts(rc.cfg.DataDir), store.GiveUpMissing()); err != nil {
 		return fmt.Errorf("recovering with %s: %w", file, err)
 	}
 	if err := errors.Join(os.Remove(file), disk.SyncDir(filepath.Dir(file))); err != nil {
@@ -93,8 +114,8 @@ func (rc *recovery) lastConfigurationIndex(store *raftlog.Store, snaps raft.Snap
 	if err != nil {
 		return 0, err
 	}
-	if rc.identity.current.Bootstrapping || last == 0 && len(kept) == 0 {
-		return 0, errors.New("this node has no data to recover. Delete the file so that the node joins as a new member")
+	if last == 0 && len(kept) == 0 {
+		return 0, errNothingToRecover
 	}
 	var snapshot uint64
 	if len(kept) > 0 {
@@ -150,15 +171,15 @@ const peersFormatHint = `The file has every server that is to be a member: [{"id
 // checkOwnAddress refuses a list that gives this node a port other than its cluster port, such as
 // the API port. Peers could not reach it. Hosts are not compared, because a host can have several
 // names.
-func (rc *recovery) checkOwnAddress(servers []raft.Server) error {
-	_, port, err := net.SplitHostPort(rc.raft.Addr())
+func checkOwnAddress(servers []raft.Server, id, addr string) error {
+	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return fmt.Errorf("the cluster address of this node: %w", err)
 	}
 	for _, s := range servers {
-		if _, p, _ := net.SplitHostPort(string(s.Address)); string(s.ID) == rc.raft.ID() && p != port {
+		if _, p, _ := net.SplitHostPort(string(s.Address)); string(s.ID) == id && p != port {
 			return fmt.Errorf("the address of this node, %s, is %s in the list, but its cluster address is %s. %s",
-				s.ID, s.Address, rc.raft.Addr(), peersFormatHint)
+				s.ID, s.Address, addr, peersFormatHint)
 		}
 	}
 	return nil

@@ -25,6 +25,9 @@ import (
 type Config struct {
 	// DataDir holds all files of the node. It is created if necessary.
 	DataDir string
+	// Lock is the result of LockDataDir for DataDir, if the caller reads the directory before Open. By
+	// default, Open locks the directory.
+	Lock *DataDirLock
 	// NodeID is the node's permanent name. The default is the ID stored in DataDir, or a random
 	// one.
 	NodeID string
@@ -40,7 +43,7 @@ type Config struct {
 	// Multiplier scales the election and leader timeouts. The default, 1, suits a LAN.
 	Multiplier float64
 	Logger     hclog.Logger
-	// Now is the clock that stamps entries. The default is time.Now.
+	// Now is the local wall clock. The default is time.Now.
 	Now func() time.Time
 	// Rand generates IDs and keys. The default is crypto/rand.
 	Rand io.Reader
@@ -104,15 +107,14 @@ type Tuning struct {
 	Dial func(addr string, timeout time.Duration) (net.Conn, error)
 	// NoGossip disables memberlist.
 	NoGossip bool
-	// CertificateLife is the validity of a node certificate, which is renewed after two thirds of
-	// it. Default: 30 days.
+	// CertificateLife has no effect: the certificate of a node lasts as long as its authority.
 	CertificateLife time.Duration
 	// CheckInterval is how often the leader compares the replicas if the state has changed.
 	// Default: 1 minute.
 	CheckInterval time.Duration
 	// UseInterval is how often the leader writes the last use of tokens. Default: 1 minute.
 	UseInterval time.Duration
-	// ClockSkew is how far a leader's clock may be from the voters' median. Default: 10 s.
+	// ClockSkew is the largest difference between clocks that agree. Default: 10 s.
 	ClockSkew time.Duration
 	// ProbeTimeout is how long a member may take to answer a probe. It can be long if all nodes
 	// share a machine, where a dead node refuses connections immediately. Default: 0.3 s times
@@ -190,7 +192,6 @@ func (t *Tuning) setDefaults() {
 	t.CheckInterval = cmp.Or(t.CheckInterval, time.Minute)
 	t.AddressTakeoverDelay = cmp.Or(t.AddressTakeoverDelay, time.Minute)
 	t.ClockSkew = cmp.Or(t.ClockSkew, clockskew.DefaultLimit)
-	t.CertificateLife = cmp.Or(t.CertificateLife, 30*24*time.Hour)
 }
 
 // automatic reports whether the node can look for its cluster without an operator.

@@ -146,3 +146,38 @@ func TestDivergedNodeStaysDown(t *testing.T) {
 	bad.Start()
 	awaitTokens(t, bad, gone)
 }
+
+// TestCopyOfADivergedLeaderIsNoWitness: a returning node gets the leader's snapshot, and restarts.
+func TestCopyOfADivergedLeaderIsNoWitness(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{TrailingLogs: 1, CheckInterval: time.Hour}})
+	leader, followers := c.Lineup()
+	sound, returning := followers[0], followers[1]
+	awaitTokens(t, leader, create(c, leader, 0))
+	returning.Kill()
+	if _, err := leader.Diverge(); err != nil {
+		t.Fatal(err)
+	}
+	for range 5 {
+		awaitTokens(t, leader, create(c, leader, 0))
+	}
+	if err := leader.TakeSnapshot(); err != nil {
+		t.Fatal(err)
+	}
+	returning.Start()
+	awaitTokens(t, returning, create(c, sound, 0))
+	returning.Kill()
+	returning.Start()
+	awaitTokens(t, returning, create(c, sound, 0))
+	var r fsm.CheckReport
+	harness.Await(t, "a check", func() (ok bool) { // an election fails a check
+		var err error
+		r, err = sound.CheckReplicas(ctx)
+		return err == nil
+	})
+	for _, n := range r.Nodes {
+		if r.OK() || n.ID == sound.Name && n.State == fsm.CheckMismatch {
+			t.Errorf("got %+v, want a failed check that does not blame %s", r, sound.Name)
+		}
+	}
+}

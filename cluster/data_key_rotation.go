@@ -15,6 +15,7 @@ import (
 
 // dataKeyRotator rotates the data keys and checks that this node can decrypt them.
 type dataKeyRotator struct {
+	now      func() time.Time // cluster time
 	cfg      *Config
 	tasks    *task.Group
 	replica  *replica.Replica
@@ -60,7 +61,7 @@ func (kr *dataKeyRotator) newDataKeyReason() string {
 		return "the keyring is empty"
 	case r.Last().Seal != kr.peers.tls.SealKeys().Following(r).Current.ID():
 		return "the last key is sealed under another seal key"
-	case r.Due(token.InstantOf(kr.cfg.Now())):
+	case r.Due(token.InstantOf(kr.now())):
 		return "the last key is older than the rotation interval"
 	}
 	return ""

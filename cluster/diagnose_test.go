@@ -29,7 +29,15 @@ type operator struct {
 	last string // the last response
 }
 
+// newOperator is operatorAt for a cluster whose nodes are all healthy.
 func newOperator(c *harness.Cluster, at *harness.Node) *operator {
+	c.T.Helper()
+	o := operatorAt(c, at)
+	o.awaitPassed("nodes")
+	return o
+}
+
+func operatorAt(c *harness.Cluster, at *harness.Node) *operator {
 	c.T.Helper()
 	command := newToken(c, 0)
 	command.Token.Hash, command.Token.Policies = token.Salt{}.Hash(operatorToken), []string{policy.Root}
@@ -41,7 +49,6 @@ func newOperator(c *harness.Cluster, at *harness.Node) *operator {
 		}
 	})
 	o.connect(at)
-	o.awaitPassed("nodes")
 	return o
 }
 
@@ -212,7 +219,7 @@ func TestDiagnoseAdviceMendsAHangingDisk(t *testing.T) {
 	_, releaseWrites := n.StallDisk()
 	defer releaseWrites()
 	c.Nodes[0].Propose(ctx, &fsm.Tick{}) // if it fails, the election writes
-	o.wantFinding("free space: the data directory does not answer", "replace the disk", n)
+	o.wantFinding("does not report its free space: the data directory does not answer", "replace the disk", n)
 	releaseQueries()
 	releaseWrites()
 	o.awaitPassed("nodes")

@@ -60,7 +60,7 @@ func (rc *recovery) requiredDiskKey() seal.DiskKey {
 
 // finishRewrite cleans up after a crash in a diskRewriter.
 func finishRewrite(dir string) error {
-	if err := errors.Join(disk.FinishReplacements(dir), snapshotstore.FinishRewrite(dir)); err != nil {
+	if err := errors.Join(raftlog.FinishRewrite(dir), snapshotstore.FinishRewrite(dir)); err != nil {
 		return fmt.Errorf("finishing an interrupted rewrite of the log and the snapshots: %w", err)
 	}
 	return nil

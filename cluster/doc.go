@@ -39,7 +39,9 @@
 //	propose        the write path: forwarding, group commit, sessions
 //	leadership     the current leader, and waiting for one
 //	slowleader     detection of a leader that is slower than its followers (below internal)
-//	clockskew      detection of wrong clocks
+//	memory         the account for the states of undos, restores and checks (below internal)
+//	clockskew      a node's cluster time, and the detection of wrong clocks
+//	clustertime    the rules of cluster time
 //	nodeinfo       the report that a node gives about itself
 //	gossip         address hints through memberlist
 //	rafttransport  Raft's transport, with fixes for the library

@@ -55,15 +55,14 @@ func TestCloneWaitsForTheRemoval(t *testing.T) {
 	waitForMembership(t, clone)
 	awaitRemoved(t, member.Node)
 
-	clone.Close() // the removed process must not stand in for its successor
-	member.Kill()
-	member.Start()
-	awaitRemoved(t, member.Node)
-	for proto, err := range c.Leader().DialAll(member.Name, addr) {
+	other := survivors(c, member)[0]
+	waitForMembership(t, other)
+	for proto, err := range other.DialAll("", addr) {
 		if err == nil {
-			t.Errorf("%s: the leader accepts the removed process", proto)
+			t.Errorf("%s: a member accepts the removed process", proto)
 		}
 	}
+	awaitSuperseded(t, member.Node)
 }
 
 func awaitRemoved(t *testing.T, n *cluster.Node) {
@@ -110,7 +109,23 @@ func TestSoleVoterFindsItsLeadingCopy(t *testing.T) {
 	clone := openNode(t, cluster.Config{DataDir: copyData(t, original)})
 	waitForMembership(t, clone)
 	api.node.Store(clone)
-	awaitDuplicate(t, openNode(t, cfg), clone.Addr())
+	cfg.Join.HTTP = api.Client() // other tests close the connections of the default transport
+	// A node asks once for each start, and leads if no answer comes in time, as on a busy machine.
+	var n *cluster.Node
+	for range 3 {
+		if n != nil {
+			n.Close()
+		}
+		n = openNode(t, cfg)
+		harness.Await(t, "the original leads or waits", func() bool {
+			st := n.Status()
+			return st.IsLeader || st.Fault.Cause == fsm.CauseDuplicate
+		})
+		if !n.Status().IsLeader {
+			break
+		}
+	}
+	awaitDuplicate(t, n, clone.Addr())
 }
 
 // TestOriginalWaitsAfterItsCloneHasTakenOver: the restart of a clone takes the place of a stopped

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/peertls"
@@ -127,15 +128,6 @@ func (n *Node) Enroll(ctx context.Context, api, token string) error {
 	}
 	return n.joiner.requestCertificate(ctx, p, new(candidate), by)
 }
-
-// SampleClocks samples the clocks of the other voters now, and returns how many are still unknown.
-func (n *Node) SampleClocks() int {
-	n.clocks.Sample(n.tasks.Context())
-	return n.clocks.Unsampled()
-}
-
-// CampaignAnyway is for how long a node that must not lead waits for another leader.
-const CampaignAnyway = campaignAnyway * localraft.ElectionTimeout
 
 // StallDisk blocks log writes until release is called. It returns the last index on disk, which can
 // be ahead of Raft's.
@@ -367,6 +359,21 @@ func (n *Node) StallSnapshots() (release func()) {
 // BackupsThrough returns a service for the replays of n, which reaches the cluster through node.
 func BackupsThrough(n *Node, node backup.Node) *backup.Service {
 	return backup.New(backup.Config{Logger: n.cfg.Logger, Node: node, Replica: n.replica, HoldsSealKey: n.sealKeys.holds})
+}
+
+// BackupsWithMemoryFor returns a backup service whose memory is full after it has measured its heap that often.
+func BackupsWithMemoryFor(n *Node, measurements int) *backup.Service {
+	const bytes = 1 << 40
+	heap := func(bool) int64 {
+		if measurements--; measurements < -1 { // the first one precedes the work
+			return bytes
+		}
+		return 0
+	}
+	return backup.New(backup.Config{
+		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Now: n.Now, HoldsSealKey: n.sealKeys.holds,
+		Memory: memory.NewAccount(memory.Config{Bytes: bytes, Heap: heap}),
+	})
 }
 
 // StallFreeSpace blocks the queries of the disk's free space until release is called. No diagnosis may be running.

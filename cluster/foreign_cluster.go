@@ -33,7 +33,7 @@ const (
 // foreignListing is the proof that another cluster lists this node as a member.
 type foreignListing struct {
 	api, cluster string
-	founded      token.Instant
+	founded      time.Time // by the monotonic clock, because either cluster may have had a wrong date
 	confirmed    time.Time
 }
 
@@ -41,11 +41,14 @@ type foreignListing struct {
 type foreignClusterWatch struct {
 	joiner  *joiner
 	replica *replica.Replica
+	now     func() time.Time // cluster time
 	// informed is closed after the first round, or after firstRoundWait.
 	informed chan struct{}
 
 	found   atomic.Pointer[map[string]string] // the IDs of other clusters, by API address
 	listing atomic.Pointer[foreignListing]    // of the oldest cluster that lists this node, or nil
+	// unreadable holds the errors of the addresses that answer, but not with the status of a node.
+	unreadable atomic.Pointer[map[string]string]
 }
 
 // run asks the addresses until ctx ends.
@@ -69,11 +72,18 @@ func (w *foreignClusterWatch) run(ctx context.Context) {
 // checkAddresses runs one round. It reports whether every address has named a leader.
 func (w *foreignClusterWatch) checkAddresses(ctx context.Context) (settled bool) {
 	j, own := w.joiner, w.joiner.identity.clusterID()
-	found, asked := map[string]string{}, map[string]bool{}
+	found, unreadable, asked := map[string]string{}, map[string]string{}, map[string]bool{}
+	query := j.askAddress
+	if others, _ := j.raft.OtherVoters(); len(others) == 0 { // as the founder of a second cluster is
+		query = j.searchAddress
+	}
 	var answers, leaders int
-	for api, p := range j.queryJoinAddresses(ctx, j.cfg.Join.currentAddresses(ctx)) {
+	for api, p := range j.queryJoinAddresses(ctx, j.cfg.Join.currentAddresses(ctx), query) {
 		if answers++; p.Leader != "" && p.ClusterID != "" {
 			leaders++
+		}
+		if p.unreadable != nil {
+			unreadable[api] = p.unreadable.Error()
 		}
 		if p.ClusterID == "" || p.ClusterID == own {
 			continue
@@ -91,6 +101,7 @@ func (w *foreignClusterWatch) checkAddresses(ctx context.Context) (settled bool)
 		}
 	}
 	w.found.Store(&found)
+	w.unreadable.Store(&unreadable)
 	if l := w.listing.Load(); l != nil && time.Since(l.confirmed) > listingLifetime {
 		w.listing.Store(nil)
 	}
@@ -100,17 +111,17 @@ func (w *foreignClusterWatch) checkAddresses(ctx context.Context) (settled bool)
 // updateListing asks the leader of another cluster whether it lists this node.
 func (w *foreignClusterWatch) updateListing(ctx context.Context, api, leader string) {
 	answer, err := w.joiner.queryMembership(ctx, leader)
-	switch known := w.listing.Load(); {
+	switch known, founded := w.listing.Load(), time.Now().Add(-answer.Age); {
 	case err != nil:
 		w.joiner.cfg.Logger.Debug("failed to ask another cluster whether it lists this node", "address", api,
 			"error", err)
 	case answer.Cluster == w.joiner.identity.clusterID(): // the API has named the wrong leader
-	case !answer.Listed || answer.Founded == 0:
+	case !answer.Listed || answer.Age == 0:
 		if known != nil && known.cluster == answer.Cluster {
 			w.listing.Store(nil)
 		}
-	case known == nil || known.cluster == answer.Cluster || answer.Founded < known.founded:
-		w.listing.Store(&foreignListing{api, answer.Cluster, answer.Founded, time.Now()})
+	case known == nil || known.cluster == answer.Cluster || founded.Before(known.founded):
+		w.listing.Store(&foreignListing{api, answer.Cluster, founded, time.Now()})
 	}
 }
 
@@ -147,9 +158,10 @@ func (w *foreignClusterWatch) fault() fsm.HealthProblem {
 	if l == nil {
 		return fsm.HealthProblem{}
 	}
-	var second bool
+	second, now := false, w.now()
 	w.replica.View(func(m *fsm.Machine) {
-		second = m.Maintenance().LastRestore().StoreEpoch == 0 && l.founded < foundingTime(m)
+		own := ageOf(m, now)
+		second = m.Maintenance().LastRestore().StoreEpoch == 0 && own != 0 && own < time.Since(l.founded)
 	})
 	if !second {
 		return fsm.HealthProblem{}
@@ -158,6 +170,14 @@ func (w *foreignClusterWatch) fault() fsm.HealthProblem {
 		"init has created a second cluster on this node, which the older cluster %s at %s lists as its member. "+
 			"To return, check with `grove status -address=%[2]s` that the older cluster serves. "+
 			"Then stop this node, move its data directory aside, and start it", l.cluster, l.api)}
+}
+
+// ageOf returns how long the cluster has existed at a cluster time, and 0 only before Init.
+func ageOf(m *fsm.Machine, now time.Time) time.Duration {
+	if founded := foundingTime(m); founded != 0 {
+		return max(1, token.InstantOf(now).Sub(founded))
+	}
+	return 0
 }
 
 // foundingTime returns when the cluster made its first data key, which Init does. If a restore has

@@ -49,15 +49,17 @@ func TestSecondCluster(t *testing.T) {
 		bySeal bool
 		edit   func(*cluster.Config) // of the node that is initialized anew
 		stops  bool
+		ages   time.Duration // that node after its init
 	}{
-		"the cluster key is proved":      {stops: true},
-		"the seal is proved":             {bySeal: true, stops: true},
-		"the seal is proved, but no key": {true, func(c *cluster.Config) { c.Join.Key = otherKey }, true},
-		"the cluster keys differ":        {edit: func(c *cluster.Config) { c.Join.Key = otherKey }},
-		"the node has no secret":         {edit: func(c *cluster.Config) { c.Join.Key = "" }},
-		"the node has another ID":        {edit: func(c *cluster.Config) { c.NodeID = "n3" }},
-		"the node has another address":   {edit: func(c *cluster.Config) { c.Advertise.Cluster = "127.0.0.1:2" }},
-		"the node's cluster is the older one": {edit: func(c *cluster.Config) {
+		"the cluster key is proved":           {stops: true},
+		"the seal is proved":                  {bySeal: true, stops: true},
+		"the seal is proved, but no key":      {bySeal: true, edit: func(c *cluster.Config) { c.Join.Key = otherKey }, stops: true},
+		"the cluster keys differ":             {edit: func(c *cluster.Config) { c.Join.Key = otherKey }},
+		"the node has no secret":              {edit: func(c *cluster.Config) { c.Join.Key = "" }},
+		"the node has another ID":             {edit: func(c *cluster.Config) { c.NodeID = "n3" }},
+		"the node has another address":        {edit: func(c *cluster.Config) { c.Advertise.Cluster = "127.0.0.1:2" }},
+		"the node's cluster is the older one": {ages: time.Hour},
+		"the node's clock is behind": {stops: true, edit: func(c *cluster.Config) {
 			c.Now = func() time.Time { return time.Now().Add(-time.Hour) }
 		}},
 	} {
@@ -86,12 +88,15 @@ func TestSecondCluster(t *testing.T) {
 			lost.Close()
 
 			api.node.Store(nil)
+			var shift atomic.Int64
 			c = config("n2")
+			c.Now = func() time.Time { return time.Now().Add(time.Duration(shift.Load())) }
 			if c.Advertise.Cluster = lost.Addr(); tc.edit != nil {
 				tc.edit(&c)
 			}
 			n := openNode(t, c)
 			initAtOnce(t, n, "second")
+			shift.Store(int64(tc.ages))
 			api.node.Store(older)
 			harness.Await(t, "the node finds the other cluster", func() bool {
 				return n.CheckJoinAddresses() == 1 && (!tc.stops || n.CheckHealth(ctx) != nil)
@@ -172,5 +177,17 @@ func TestMemberStartsBesideAnotherCluster(t *testing.T) {
 	lead(n.Node, 0)
 	o := newOperator(a, n)
 	lead(b.Nodes[0].Node, 1)
-	o.wantFinding("belongs to another cluster", "Correct retry_join", n)
+	o.wantFinding("belongs to another cluster", "If this node belongs there", n)
+}
+
+func TestDiagnoseFindsAJoinAddressThatIsNoNode(t *testing.T) {
+	t.Parallel()
+	c, other := start(t, 1), httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	written := create(c, c.Nodes[0], 0)
+	n, addr := c.Nodes[0], c.Nodes[0].Addr()
+	n.Kill()
+	n.Node = openNode(t, cluster.Config{DataDir: n.Dir(), ClusterAddr: addr, Join: cluster.Join{Addresses: []string{other.URL}}})
+	awaitTokens(t, n, written)
+	operatorAt(c, n).wantFinding("does not answer as a node", "Correct the address", n)
 }

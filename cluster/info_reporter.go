@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
@@ -31,12 +32,17 @@ type infoReporter struct {
 	acks     *rafttransport.Acknowledgements
 	seal     *sealMigration
 	health   *health.Monitor
+	clocks   *clockskew.Monitor
+	lacksLog func() bool
 	process  string // see nodeinfo.Info.Process
 }
 
 // serveInfo returns this node's Info and records addr as the caller's address.
 func (ir *infoReporter) serveInfo(ctx context.Context, addr []byte) ([]byte, error) {
 	// FetchAt and nodes of release 495c6f6 send no address.
+	if len(addr) > 0 && ir.lacksLog() { // it must not pass for the member whose place it waits for
+		return nil, rpc.RefusedError("this node has no log, and waits for its admission")
+	}
 	if from := rpc.CallerOf(ctx); from != "" && len(addr) > 0 {
 		ir.peers.port.SetAddress(raft.ServerID(from), raft.ServerAddress(addr))
 	}
@@ -48,7 +54,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 		Member: ir.raft.Self(), NonVoter: ir.identity.nonVoter(),
 		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
 		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
-		Clock: ir.cfg.Now().UnixNano(), ClusterVersion: fsm.ClusterVersion,
+		Clock: ir.cfg.Now().UnixNano(), Time: new(ir.clocks.Report()), ClusterVersion: fsm.ClusterVersion,
 		Memory: ir.cfg.Memory, Seal: ir.seal.current(), Problem: ir.health.Verdict().Health,
 		Process: ir.process, Reported: ir.peers.port.ReportedAddresses(),
 	}
@@ -75,6 +81,7 @@ func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 	p := nodeinfo.LogProgress{
 		Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions(),
 		Stored: ir.acks.Committed(), Disk: ir.raft.Store().Latency(time.Now()),
+		DiskFull: ir.raft.Store().Full(), Copied: ir.replica.IsUnconfirmedCopy(),
 	}
 	p.LastTerm = localraft.LastLogTerm(r)
 	if last := r.LastContact(); r.State() != raft.Leader && !last.IsZero() {

@@ -57,7 +57,7 @@ func (n *Node) addFirstDataKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c, err := n.sealKeys.wrappedKeyUpdate()
+	c, err := n.sealKeys.wrappedKeyUpdate(ctx)
 	if c == nil {
 		return err
 	}
@@ -79,6 +79,9 @@ func (n *Node) proposeAndWait(ctx context.Context, c fsm.Command) error {
 // bootstrap makes this node the only voter of a new cluster and returns the cluster ID. After a
 // crash it resumes with the ID of the first attempt.
 func (rr *raftRunner) bootstrap(cluster string) (string, error) {
+	if err := rr.identity.checkDataDir(); err != nil {
+		return "", err
+	}
 	rr.identity.mu.Lock()
 	defer rr.identity.mu.Unlock()
 	switch {
@@ -103,8 +106,15 @@ func (rr *raftRunner) bootstrap(cluster string) (string, error) {
 
 // HasCluster reports whether the node that owns dir has created or joined a cluster. It is false
 // for a directory that Open would refuse as damaged.
-func HasCluster(dir string) bool {
-	var id identity
-	b, err := os.ReadFile(identityFile(dir))
-	return err == nil && json.Unmarshal(b, &id) == nil && id.ClusterID != ""
+func HasCluster(dir string) bool { return storedClusterID(dir) != "" }
+
+// storedClusterID returns the cluster that the identity file in dir names, or "".
+func storedClusterID(dir string) string { return storedIdentity(dir).ClusterID }
+
+// storedIdentity returns the unverified content of the identity file in dir, or the zero value.
+func storedIdentity(dir string) (id identity) {
+	if b, err := os.ReadFile(identityFile(dir)); err != nil || json.Unmarshal(b, &id) != nil {
+		return identity{}
+	}
+	return id
 }

@@ -75,16 +75,18 @@ func (j *joiner) awaitRivals(ctx context.Context) error {
 // answer are ignored: at the first init the other nodes may not be running.
 func (j *joiner) checkNoExistingCluster(ctx context.Context) (rival string, err error) {
 	own := j.claim.current()
-	for api, p := range j.queryJoinAddresses(ctx, j.cfg.Join.currentAddresses(ctx)) {
+	for api, p := range j.queryJoinAddresses(ctx, j.cfg.Join.currentAddresses(ctx), j.searchAddress) {
 		switch {
-		case p.Initialized:
+		case p.Initialized, p.unreadable != nil && !p.untrusted && j.healthShowsCluster(ctx, api):
 			return "", fsm.Errorf(fsm.Invalid, "retry_join names %s, which is in a cluster: this node should join it. "+
 				"To create a separate cluster, remove the address from the configuration", api)
-		case p.untrusted != nil:
+		case p.untrusted:
 			return "", fsm.Errorf(fsm.Invalid,
 				"retry_join names %s, and this node cannot ask it whether there is a cluster to join: %v. "+
-					"Set its CA with leader_ca_cert_file, or remove the address from the configuration",
-				api, p.untrusted)
+					"Correct leader_ca_cert_file or leader_client_cert_file, or remove the address from the configuration",
+				api, p.unreadable)
+		case p.unreadable != nil: // it may be the Vault that this cluster replaces
+			j.cfg.Logger.Warn("init ignores a retry_join address that does not answer as a node", "error", p.unreadable)
 		case p.InitClaim == "" || p.InitClaim == own: // the address may be another name of this node
 		case p.InitClaim < own:
 			return "", errRivalInit(api)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
@@ -39,6 +40,9 @@ type joiner struct {
 
 	duplicates *duplicateGuard
 	expelled   atomic.Bool // a member has said that this node was removed or replaced
+	// lacksLog is true while a member without a log waits for its admission.
+	lacksLog            atomic.Bool
+	askedAcrossRotation atomic.Bool
 
 	requestMu  sync.Mutex // held while an operator's join request is served
 	background backgroundJoin
@@ -84,7 +88,7 @@ func (j *joiner) restartMember() error {
 	if err == nil && !bootstrapping {
 		j.tasks.Go(func() {
 			j.askForLeadingCopy(j.tasks.Context())
-			j.votes.compareLogWithMembers(j.raft.Get())
+			j.compareLogWithMembers(j.raft.Get())
 		})
 	}
 	return err
@@ -175,6 +179,9 @@ func (j *joiner) join(ctx context.Context, req joinRequest) error {
 				"joining: %s is in cluster %s, but the data directory of this node belongs to cluster %s",
 				req.api, p.ClusterID, own)
 		}
+		if err := j.identity.checkDataDir(); err != nil {
+			return err
+		}
 		found := j.candidates.add(req, p.ClusterID)
 		fresh := !req.keepCredentials && (enroll || j.peers.tls.ClusterID() != p.ClusterID)
 		if fresh {
@@ -225,6 +232,7 @@ func (j *joiner) completeJoin(cluster string, admitted uint64, nonVoter bool) er
 		j.votes.joinIndex.Store(admitted)
 	}
 	j.duplicates.resume()
+	j.lacksLog.Store(false)
 	if j.raft.Get() != nil {
 		return nil
 	}
@@ -308,15 +316,27 @@ func (j *joiner) hasConfiguration() bool {
 	return r != nil && len(r.GetConfiguration().Configuration().Servers) > 0
 }
 
+// problem returns why a node that does not run Raft has not joined, if it knows a reason.
+func (j *joiner) problem() fsm.HealthProblem {
+	if p := j.duplicates.problem(); p.Exists() || !j.lacksLog.Load() {
+		return p
+	}
+	return fsm.HealthProblem{Cause: fsm.CauseStarting, Reason: "this node has no log, or has set a superseded one " +
+		"aside, and waits for a leader to admit it through retry_join or `grove operator raft join`. " +
+		"If it has logged damaged or missing files, you can also put them back and restart it. " +
+		"If the other nodes have no quorum, " + health.RecoveryAdvice + ". Do not list this node in that file"}
+}
+
 // rejoinWithoutLog joins again with an empty log.
 func (j *joiner) rejoinWithoutLog() {
+	j.lacksLog.Store(true)
 	if !j.cfg.Join.automatic() {
-		j.cfg.Logger.Error("this node has no log: it was lost or never received. "+
+		j.cfg.Logger.Error("this node has no log: it was superseded, lost or never received. "+
 			"Without retry_join the node cannot rejoin automatically: use `grove operator raft join`",
 			"cluster", j.identity.current.ClusterID)
 		return
 	}
-	j.cfg.Logger.Warn("this node has no log: it was lost or never received. Rejoining the cluster",
+	j.cfg.Logger.Warn("this node has no log: it was superseded, lost or never received. Rejoining the cluster",
 		"cluster", j.identity.current.ClusterID)
 	j.tasks.Go(j.retryJoin)
 }

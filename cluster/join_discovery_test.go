@@ -1,9 +1,12 @@
 package cluster_test
 
 import (
+	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -117,4 +120,56 @@ func TestInitWaitsForARivalThatAskedFirst(t *testing.T) {
 			t.Errorf("after %s: got %v and the claim %q, want a refusal: %v", outcome, err, st.InitClaim, refused)
 		}
 	}
+}
+
+// TestInitFindsAMemberBehindABalancer: two of three connections reach an empty node.
+func TestInitFindsAMemberBehindABalancer(t *testing.T) {
+	t.Parallel()
+	type memberKey struct{}
+	var connections atomic.Int32
+	balancer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"node_id":"other","initialized":%v}`, r.Context().Value(memberKey{}))
+	}))
+	balancer.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+		return context.WithValue(ctx, memberKey{}, connections.Add(1)%3 == 0)
+	}
+	balancer.Start()
+	defer balancer.Close()
+	for _, apiAddr := range []string{"", balancer.URL} {
+		c := cluster.Config{Join: cluster.Join{Addresses: []string{balancer.URL}}}
+		c.Advertise.API = apiAddr
+		// Retry, because the member must answer in time.
+		harness.Await(t, "init is refused", func() bool {
+			connections.Store(0)
+			return isRefusal(openNode(t, c).Init(ctx, harness.Genesis("new")), fsm.Invalid, "which is in a cluster")
+		})
+	}
+}
+
+func TestInitBesideAnAddressThatRefusesTheQuestion(t *testing.T) {
+	t.Parallel()
+	for health, refused := range map[string]bool{
+		`{"initialized":true,"version":"1.21.1+grove.0.7.0"}`:  true,
+		`{"initialized":false,"version":"1.21.1+grove.0.7.0"}`: false,
+		`{"initialized":true,"version":"1.21.1"}`:              false, // a Vault
+	} {
+		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if w.WriteHeader(http.StatusBadRequest); r.URL.Path == "/v1/sys/health" {
+				io.WriteString(w, health)
+			}
+		}))
+		defer other.Close()
+		harness.Await(t, fmt.Sprintf("init beside %s is refused: %v", health, refused), func() bool {
+			n := openNode(t, cluster.Config{Join: cluster.Join{Addresses: []string{other.URL}}})
+			return (n.Init(ctx, harness.Genesis("new")) != nil) == refused
+		})
+	}
+	mutual := httptest.NewUnstartedServer(http.NotFoundHandler())
+	mutual.Config.ErrorLog, mutual.TLS = log.New(io.Discard, "", 0), &tls.Config{ClientAuth: tls.RequireAnyClientCert}
+	mutual.StartTLS()
+	defer mutual.Close()
+	harness.Await(t, "init is refused beside a node that requires a certificate", func() bool {
+		n := openNode(t, cluster.Config{Join: cluster.Join{Addresses: []string{mutual.URL}, HTTP: mutual.Client()}})
+		return isRefusal(n.Init(ctx, harness.Genesis("new")), fsm.Invalid, "leader_client_cert_file")
+	})
 }

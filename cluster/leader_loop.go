@@ -8,10 +8,10 @@ import (
 
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/task"
-	"github.com/tokengrove/grove/fsm"
 )
 
 // leaderLoop starts the leader's background work after an election, and stops it when leadership
@@ -20,12 +20,15 @@ type leaderLoop struct {
 	cfg      *Config
 	tasks    *task.Group
 	replica  *replica.Replica
+	raft     *localraft.Handle
 	leader   *leadership.Tracker
 	clocks   *clockskew.Monitor
 	proposer *propose.Proposer
 
 	// onElected runs from the election on, because a slow leader may never become ready.
 	onElected func(ctx context.Context)
+	// onCaughtUp runs when the new leader has applied its whole log, before it serves.
+	onCaughtUp func()
 	// onReady starts further work when this node is ready to lead. ctx ends with the leadership.
 	onReady func(ctx context.Context, r *raft.Raft)
 }
@@ -96,11 +99,9 @@ func (l *leaderLoop) startLeadership(r *raft.Raft) context.CancelFunc {
 // the node becomes ready for a past term, which is harmless.
 func (l *leaderLoop) establishLeadership(ctx context.Context, r *raft.Raft) {
 	term := r.CurrentTerm()
-	if l.clocks.Unsampled() > 0 {
-		l.clocks.Sample(ctx) // before the first entry is stamped
-	}
+	l.clocks.Wake() // time may have stood still under a leader of an earlier release
 	for {
-		_, err := l.proposer.Apply(ctx, &fsm.Tick{})
+		err := l.commitFirstEntry(ctx, r)
 		if err == nil {
 			break
 		}
@@ -110,9 +111,25 @@ func (l *leaderLoop) establishLeadership(ctx context.Context, r *raft.Raft) {
 			return
 		}
 	}
+	l.onCaughtUp()
 	l.leader.SetReady(term)
 	l.leader.Update(r, time.Now())
 	l.cfg.Logger.Info("this node is now the leader", "term", term)
 	l.tasks.Go(func() { l.runExpiry(ctx) })
 	l.onReady(ctx, r)
+}
+
+// commitFirstEntry commits the Tick that begins a term. A node that has just started first needs the
+// time, which follows from the whole log and from the clocks of the voters.
+func (l *leaderLoop) commitFirstEntry(ctx context.Context, r *raft.Raft) error {
+	if !l.clocks.Clock().Compared() {
+		if err := l.raft.WaitForFuture(r.Barrier(0)); err != nil {
+			return err
+		}
+		l.replica.CommitRestore() // the barrier is committed, and so is the snapshot before it
+		if err := l.clocks.Sync(ctx); err != nil {
+			return err
+		}
+	}
+	return l.proposer.BeginTerm(ctx)
 }

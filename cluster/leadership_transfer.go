@@ -260,11 +260,15 @@ const transferTimeout = 3 * time.Second
 // shutdown, it saves clients the wait for an election timeout. The node stays a member.
 func (n *Node) Yield(ctx context.Context) {
 	r, err := n.raft.Leading()
-	if err != nil || localraft.CountVoters(r) < 2 {
+	if err != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.raft.Scale(transferTimeout))
 	defer cancel()
+	if localraft.CountVoters(r) < 2 {
+		n.stamp(ctx) // a successor would do so with its first entry
+		return
+	}
 	if err := n.transfer.transferLeadership(ctx); err != nil {
 		n.cfg.Logger.Warn("failed to transfer leadership", "error", err)
 		return

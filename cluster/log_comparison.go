@@ -93,6 +93,18 @@ func (l *memberLogs) record(id raft.ServerID, in nodeinfo.Info, err error, now t
 	}
 }
 
+// allAnswered reports whether every other voter has reported its log.
+func (l *memberLogs) allAnswered() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, v := range l.voters { // order: any
+		if v.end == nil {
+			return false
+		}
+	}
+	return true
+}
+
 // runsRaft reports whether the node of a report has opened its log.
 func runsRaft(in nodeinfo.Info) bool { return len(in.Servers) > 0 }
 
@@ -149,19 +161,27 @@ func (g *voteGuard) checkCandidate(end raftlog.Position) error {
 // compareLogWithMembers asks the other members about their logs until the node has caught up. Until
 // each of them has answered or timed out once, and the node has looked for a duplicate, it does not vote.
 // It also accepts no entries, because they would distort the comparison.
-func (g *voteGuard) compareLogWithMembers(r *raft.Raft) {
+func (j *joiner) compareLogWithMembers(r *raft.Raft) {
+	g := j.votes
 	voters, _ := g.raft.OtherVoters()
 	g.members.begin(voters, g.raft.Scale(localraft.ElectionTimeout), time.Now())
 	defer g.members.end()
-	var firstRound, watchers sync.WaitGroup
+	var firstRound, watchers, search sync.WaitGroup
+	// If a member is missing, one that knows a successor of this directory may be elsewhere.
+	searching, stopSearch := context.WithTimeout(g.tasks.Context(), g.cfg.Tune.ProbeTimeout)
+	defer stopSearch()
+	search.Go(func() { j.newMemberSearch().followHints(searching) })
 	for _, s := range g.raft.Servers() {
 		if string(s.ID) != g.raft.ID() {
 			firstRound.Add(1)
-			watchers.Go(func() { g.watchMember(g.tasks.Context(), r, s, sync.OnceFunc(firstRound.Done)) })
+			watchers.Go(func() { j.watchMember(g.tasks.Context(), r, s, sync.OnceFunc(firstRound.Done)) })
 		}
 	}
 	g.duplicates.askFormerAddresses(g.tasks.Context())
-	firstRound.Wait()
+	if firstRound.Wait(); g.members.allAnswered() {
+		stopSearch()
+	}
+	search.Wait()
 	g.missing.comparing.Store(false)
 	close(g.missing.compared)
 	g.duplicates.recordAddress()
@@ -169,15 +189,15 @@ func (g *voteGuard) compareLogWithMembers(r *raft.Raft) {
 }
 
 // watchMember polls one member until this node has caught up. It calls asked after each attempt.
-func (g *voteGuard) watchMember(ctx context.Context, r *raft.Raft, s raft.Server, asked func()) {
+func (j *joiner) watchMember(ctx context.Context, r *raft.Raft, s raft.Server, asked func()) {
+	g := j.votes
 	longestPause, compared := g.raft.Scale(localraft.ElectionTimeout), false
 	for pause := longestPause / 8; ; pause = min(2*pause, longestPause) {
 		in, err := g.peers.info.Fetch(ctx, string(s.ID), string(s.Address))
 		g.members.record(s.ID, in, err, time.Now())
 		if err == nil && !compared {
-			if g.missing.comparing.Load() { // later, addressKeeper does that
-				g.duplicates.askAddressKnownBy(ctx, in)
-			}
+			g.duplicates.askAddressKnownBy(ctx, in)
+			j.checkSucceededByCopy(in)
 			g.detectOlderCopy(r, in)
 			compared = true
 		}

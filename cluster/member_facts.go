@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/internal/detach"
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
@@ -63,12 +64,13 @@ func (n *Node) MemberFacts(ctx context.Context) []diagnosis.Node {
 }
 
 func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) (diagnosis.Node, nodeinfo.Info) {
+	asked := time.Now()
 	in, err := n.peers.info.Fetch(ctx, s.ID, s.Address)
 	if err != nil {
 		return diagnosis.Node{ID: s.ID, Voter: s.Voter, Silent: true}, nodeinfo.Info{}
 	}
 	facts := diagnosis.Node{
-		ID: s.ID, Voter: s.Voter, Release: in.Member.Version, ClockSkew: s.Skew,
+		ID: s.ID, Voter: s.Voter, Release: in.Member.Version, ClockSkew: n.clocks.SkewOf(token.Instant(in.Clock), asked),
 		Cause: string(in.Problem.Cause), Reason: in.Problem.Reason,
 	}
 	member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)}
@@ -85,15 +87,27 @@ func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
 		return nil, rpc.RefusedError("this node is starting, or the caller is not a member of the cluster")
 	}
 	d, seal, archive := (*server)(), n.sealMigration.current(), n.LocalArchiveStatus()
-	d.Time, d.Seal, d.SealPending, d.SealFailure = n.Now(), seal.Stored, seal.Pending, seal.Failure
+	d.Time, d.Seal, d.SealPending, d.SealFailure = n.RealNow(), seal.Stored, seal.Pending, seal.Failure
+	if s := n.peers.tls.Current(); s != nil {
+		authority := s.Bundle.Issuing().Certificate
+		d.AuthorityStart, d.AuthorityEnd = authority.NotBefore, authority.NotAfter
+	}
 	d.ForeignClusters = n.foreign.foreignClusters()
+	others, _ := n.raft.OtherVoters()
+	d.SoleVoter = len(others) == 0
+	if unreadable := n.foreign.unreadable.Load(); unreadable != nil {
+		d.UnreadableJoinAddresses = *unreadable
+	}
 	if archive.Node != "" {
 		d.RunsArchive, d.ArchiveLag, d.ArchiveError = true, archive.Lag, archive.Error
 	}
 	if archive.Site != nil {
 		d.SiteLacks = slices.Concat(archive.Site.Lacks.AuditDevices, archive.Site.Lacks.SnapshotSchedules)
 	}
-	n.View(func(m *fsm.Machine) { d.StateBytes = m.MemoryUsed() })
+	d.FormerSeals = seal.Former
+	n.View(func(m *fsm.Machine) {
+		d.StateBytes, d.SealOtherKey = m.MemoryUsed(), seal.HasOtherKeyThan(m.Keyring().Wrapped)
+	})
 	var err error
 	d.DiskFree, err = detach.Call(ctx, n.details.calls.At("the data directory"), freeSpaceTimeout,
 		func(context.Context) (int64, error) { return n.details.freeSpace(n.cfg.DataDir) })

@@ -3,12 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/nodeinfo"
-	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/pki"
 )
 
 // memberSearch is one attempt to find the other members, which may have new addresses. It treats every
@@ -20,12 +21,20 @@ type memberSearch struct {
 	mu      sync.Mutex
 	visited map[string]bool
 	reports map[string]nodeinfo.Info // by ID
+	// named holds the addresses that retry_join has named as members, and foreign those with another authority.
+	named, foreign []string
+}
+
+func (j *joiner) newMemberSearch() *memberSearch {
+	return &memberSearch{
+		joiner: j, visited: map[string]bool{"": true}, reports: map[string]nodeinfo.Info{},
+	}
 }
 
 // findMembers returns the reports of the other members that answer, by ID, and whether one of the
 // configuration is missing. From then on the node reaches them where they are.
 func (j *joiner) findMembers(ctx context.Context) (reports map[string]nodeinfo.Info, incomplete bool) {
-	s := &memberSearch{joiner: j, visited: map[string]bool{"": true}, reports: map[string]nodeinfo.Info{}}
+	s := j.newMemberSearch()
 	for _, member := range s.missing() {
 		s.calls.Go(func() {
 			s.record(j.peers.info.Fetch(ctx, string(member.ID), string(member.Address)))
@@ -55,10 +64,21 @@ func (s *memberSearch) followHints(ctx context.Context) {
 			// A node without a leader causes an error, and may not have applied its cluster's ID yet.
 			if p, _ := j.locateCluster(ctx, api); p.Initialized && (p.ClusterID == "" || p.ClusterID == j.identity.clusterID()) {
 				s.visit(ctx, p.Address, p.Leader)
+				s.note(&s.named, p.Leader)
 			}
 		})
 	}
 	s.calls.Wait()
+	if i := slices.IndexFunc(s.named, func(addr string) bool { return slices.Contains(s.foreign, addr) }); i >= 0 {
+		j.askAcrossRotation(ctx, s.named[i])
+	}
+}
+
+// note adds an address to one of the lists of s.
+func (s *memberSearch) note(list *[]string, addr string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	*list = append(*list, addr)
 }
 
 // visit asks who is at each address, and goes on to the addresses that this member knows.
@@ -73,6 +93,9 @@ func (s *memberSearch) visit(ctx context.Context, addrs ...string) {
 		s.visited[addr] = true
 		s.calls.Go(func() {
 			in, err := j.peers.info.FetchAt(ctx, addr)
+			if errors.Is(err, pki.ErrForeignPeer) {
+				s.note(&s.foreign, addr)
+			}
 			if !s.record(in, err) {
 				return
 			}
@@ -84,9 +107,6 @@ func (s *memberSearch) visit(ctx context.Context, addrs ...string) {
 
 // record notes the result of a call, and reports whether it is the answer of another member.
 func (s *memberSearch) record(in nodeinfo.Info, err error) bool {
-	if errors.Is(err, peertls.ErrReplaced) {
-		s.joiner.markExpelled(err)
-	}
 	if err != nil || in.Member.ID == s.joiner.raft.ID() {
 		return false
 	}
@@ -122,7 +142,7 @@ func (j *joiner) askForLeadingCopy(ctx context.Context) {
 	if others, _ := j.raft.OtherVoters(); len(others) > 0 {
 		return
 	}
-	for _, p := range j.queryJoinAddresses(ctx, j.cfg.Join.Addresses) {
+	for _, p := range j.queryJoinAddresses(ctx, j.cfg.Join.Addresses, j.askAddress) {
 		if p.isMember(j.raft.ID()) && p.Leader == p.Address {
 			j.duplicates.ask(ctx, p.Address)
 		}

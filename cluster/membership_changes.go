@@ -47,6 +47,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
 	}
+	if n.joiner.votes.superseded.Load() {
+		return fsm.Errorf(fsm.Invalid, "%v, and its successor stays a member", ErrSuperseded)
+	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	_, err := n.leader.Call(ctx, rpc.CallLeave, []byte(n.raft.ID()))

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 // A member of one cluster can ask the leader of another whether that one lists it. The query replaces
@@ -25,15 +25,18 @@ const tagMembershipQuery byte = 9
 
 // membershipQuery names a node and its cluster address.
 type membershipQuery struct {
-	ID      string `json:"id"`
-	Address string `json:"address"`
+	ID          string `json:"id"`
+	Address     string `json:"address"`
+	Incarnation string `json:"birth,omitempty"`
 }
 
 // membershipAnswer is the leader's answer to a membershipQuery.
 type membershipAnswer struct {
 	Cluster string        `json:"cluster"`
-	Founded token.Instant `json:"founded"` // see foundingTime
+	Age     time.Duration `json:"age"` // see ageOf
 	Listed  bool          `json:"listed"`
+	// Replaced means that another data directory has succeeded the one that asks.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // queryMembership asks the leader at addr whether it lists this node. It fails unless the leader proves
@@ -41,7 +44,7 @@ type membershipAnswer struct {
 func (j *joiner) queryMembership(ctx context.Context, addr string) (answer membershipAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	query, err := json.Marshal(membershipQuery{ID: j.raft.ID(), Address: j.raft.Addr()})
+	query, err := json.Marshal(membershipQuery{ID: j.raft.ID(), Address: j.raft.Addr(), Incarnation: j.identity.incarnation()})
 	if err != nil {
 		return answer, err
 	}
@@ -77,8 +80,10 @@ func (ca *caService) answerMembershipQuery(ctx context.Context, frame []byte, st
 	}
 	s, known := localraft.FindServer(ca.raft.Get(), raft.ServerID(query.ID))
 	answer := membershipAnswer{Listed: known && string(s.Address) == query.Address}
+	now := ca.now()
 	ca.replica.View(func(m *fsm.Machine) {
-		answer.Cluster, answer.Founded = m.ClusterIdentity().ClusterID, foundingTime(m)
+		answer.Cluster, answer.Age = m.ClusterIdentity().ClusterID, ageOf(m, now)
+		answer.Replaced = m.Membership().IncarnationReplaced(query.ID, query.Incarnation)
 	})
 	return json.Marshal(answer)
 }

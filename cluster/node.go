@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/archiver"
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/clockskew"
@@ -16,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/internal/ceremony"
 	"github.com/tokengrove/grove/cluster/internal/health"
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/internal/slowleader"
 	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
@@ -41,6 +41,7 @@ type Node struct {
 	details  *detailSource
 	health   *health.Monitor
 	pauses   health.PauseDetector
+	memory   *memory.Account
 
 	// Raft and leadership.
 	raft        *localraft.Handle
@@ -51,6 +52,7 @@ type Node struct {
 	slowLeader  *slowleader.Monitor
 	transfer    *leaderTransfer
 	clocks      *clockskew.Monitor
+	deadlines   *deadlineSet // see NoteDeadline
 
 	// Writes.
 	forwarder *propose.Forwarder
@@ -67,6 +69,7 @@ type Node struct {
 
 	// Membership and keys.
 	joiner    *joiner
+	replaced  *replacedList
 	foreign   *foreignClusterWatch
 	members   *membership.Service
 	ca        *caService
@@ -88,10 +91,28 @@ type Node struct {
 }
 
 // Open starts a node. An existing member resumes. A new node waits for Init or Join, or joins
-// automatically if Config.Join has addresses. Open fails if the data directory belongs to another
-// node or is not writable, if the address is in use, or if Unseal fails.
+// automatically if Config.Join has addresses. Open fails if the data directory is in use, belongs to
+// another node or has files that this process cannot use, if the address is in use, or if Unseal fails.
 func Open(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if err := cfg.lockDataDir(); err != nil {
+		return nil, err
+	}
+	n, err := openLocked(cfg)
+	if err != nil {
+		return nil, errors.Join(cfg.Lock.TranslateError(err), cfg.Lock.Close())
+	}
+	return n, nil
+}
+
+func openLocked(cfg Config) (*Node, error) {
+	if err := prepareFiles(&cfg); err != nil {
+		return nil, err
+	}
+	superseded, err := finishSuperseded(&cfg)
+	if err != nil {
 		return nil, err
 	}
 	if err := Unseal(context.Background(), cfg.DataDir, cfg.Seal); err != nil {
@@ -103,27 +124,31 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: &cfg, tasks: task.NewGroup(), identity: &identityStore{cfg: &cfg, current: id}, peers: new(peerNetwork),
-		audit: new(auditProber), details: &detailSource{freeSpace: disk.FreeSpace},
+		deadlines: newDeadlineSet(), audit: new(auditProber), details: &detailSource{freeSpace: disk.FreeSpace},
 	}
 	if err := n.loadCredentials(id); err != nil {
 		return nil, err
 	}
-	if err := restrictDataDir(&cfg); err != nil {
-		return nil, err
+	// After a crash before this step, the members tell the node again.
+	if superseded && n.peers.tls.Current() != nil {
+		if err := renewIncarnation(n.identity, n.peers); err != nil {
+			return nil, err
+		}
 	}
 	l, err := net.Listen("tcp", cfg.ClusterAddr)
 	if err != nil {
 		return nil, fmt.Errorf("cluster address: %w", err)
 	}
-	disk.RemoveLeftovers(cfg.DataDir, backup.SpoolPattern, archive.TempPattern, "*"+disk.TempPattern)
 	n.sealMigration = newSealMigration(n.tasks.Context(), n.cfg, n.peers.tls)
 	if err := n.startComponents(l); err != nil {
 		l.Close()
 		return nil, err
 	}
 	n.tasks.Go(func() { n.sealMigration.checkService(n.tasks.Context()) })
+	n.tasks.Go(n.stopWhenDataDirIsLost)
 	if err := n.joiner.startOrJoin(); err != nil {
-		n.Close()
+		n.tasks.Stop()
+		n.shutdown()
 		return nil, err
 	}
 	return n, nil
@@ -135,14 +160,11 @@ func (n *Node) ID() string { return n.raft.ID() }
 // Addr returns the advertised cluster address.
 func (n *Node) Addr() string { return n.raft.Addr() }
 
-// Now returns the time for expiry decisions. It is the local clock, corrected while that differs
-// from the other voters' clocks by more than max_clock_skew.
-func (n *Node) Now() time.Time { return n.clocks.Now() }
-
 // Keys returns the keyring that encrypts and decrypts secrets on this node.
 func (n *Node) Keys() *seal.Keyring { return n.keys.keyring }
 
-// Failed delivers an error when the replica can no longer be trusted. The process must then exit.
+// Failed delivers an error when the replica can no longer be trusted. The process must then exit,
+// unless the error is ErrSuperseded.
 func (n *Node) Failed() <-chan error { return n.replica.Failed() }
 
 // View runs f with a consistent view of the local state machine. f must not block or retain m.
@@ -175,8 +197,8 @@ func (n *Node) Freeze() (*fsm.Frozen, error) {
 // or Invalid for a command that is too large or too expensive). A refusal by the state machine is
 // part of the Result.
 func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if n.raft.Get() == nil {
-		return fsm.Result{}, localraft.NoClusterError()
+	if err := n.checkWritable(); err != nil {
+		return fsm.Result{}, err
 	}
 	if request := fsm.PreselectionOf(c); request != "" {
 		if err := n.preselect.Run(ctx, request); err != nil {
@@ -189,8 +211,8 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // ProposeAll is Propose for independent commands that should share a log entry. Each has its own result
 // and error. A command with a filter belongs to Propose, which scans the tokens beforehand.
 func (n *Node) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, []error) {
-	if n.raft.Get() == nil {
-		return make([]fsm.Result, len(commands)), slices.Repeat([]error{localraft.NoClusterError()}, len(commands))
+	if err := n.checkWritable(); err != nil {
+		return make([]fsm.Result, len(commands)), slices.Repeat([]error{err}, len(commands))
 	}
 	return n.forwarder.ProposeAll(ctx, commands)
 }
@@ -207,6 +229,9 @@ func (n *Node) Barrier(ctx context.Context) error {
 	if err == nil {
 		n.replica.NoteCommitted(index)
 		err = n.waitIndexUnless(ctx, index, n.checkReplication)
+	}
+	if err == nil {
+		err = n.clocks.Sync(ctx)
 	}
 	switch {
 	case err == nil:
@@ -257,9 +282,10 @@ func (n *Node) WaitForChange(ctx context.Context, index uint64) {
 	_ = n.replica.WaitForIndex(ctx, index+1) // the only error is that of ctx
 }
 
-// failureToStore returns the error of the disk that keeps an entry out of the local log, or nil.
+// failureToStore returns the error of the disk that keeps an entry out of the local log, or nil. A stall
+// that a quorum shares is no such error.
 func (n *Node) failureToStore(index uint64) error {
-	if r := n.raft.Get(); r == nil || r.LastIndex() >= index {
+	if n.raft.Get() == nil || n.raft.LastIndex() >= index || n.health.SharesDiskFault() && !n.health.Verdict().Stranded {
 		return nil
 	}
 	return n.raft.Store().Failure()
@@ -275,6 +301,11 @@ func (n *Node) Close() error {
 	if !n.tasks.Stop() {
 		return nil
 	}
+	return errors.Join(n.shutdown(), n.cfg.Lock.Close())
+}
+
+// shutdown closes the connections and the log of a node whose tasks were told to stop.
+func (n *Node) shutdown() error {
 	n.peers.close()
 	return n.runner.shutdown()
 }

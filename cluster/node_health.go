@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archiver"
 	"github.com/tokengrove/grove/cluster/internal/health"
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -27,14 +28,20 @@ func (n *Node) newHealthMonitor() *health.Monitor {
 }
 
 // CheckHealth returns an *fsm.Error with code Unavailable if this node knows that a new request would
-// wait in vain. It returns nil during an ordinary election. Audit devices and the archive refuse requests
-// by themselves.
+// wait in vain. It returns nil during an ordinary election, and if the disks of a quorum stall or fail: reads
+// need no disk, and Propose judges the writes. Audit devices and the archive refuse requests by themselves.
 func (n *Node) CheckHealth(ctx context.Context) error {
+	if n.joiner.votes.superseded.Load() {
+		return fsm.Errorf(fsm.Unavailable, "%v: the node is about to rejoin", ErrSuperseded)
+	}
 	if n.raft.Get() == nil {
 		return nil
 	}
 	foreign := n.foreign.refusal(ctx, n.freshness.confirmed())
-	if err := refusalFor(cmp.Or(n.joiner.duplicates.problem(), foreign, n.diskFault())); err != nil {
+	if err := refusalFor(cmp.Or(n.joiner.duplicates.problem(), foreign)); err != nil || n.health.SharesDiskFault() {
+		return err
+	}
+	if err := refusalFor(n.diskFault()); err != nil {
 		return err
 	}
 	return refusalFor(n.health.Refusal(ctx))
@@ -59,6 +66,17 @@ func (n *Node) checkStranded() error {
 	}
 	if v := n.health.Verdict(); v.Stranded {
 		return refusalFor(v.Fault)
+	}
+	return nil
+}
+
+// checkWritable returns an error if a new write cannot succeed. Refused here, it is certainly not applied.
+func (n *Node) checkWritable() error {
+	if n.raft.Get() == nil {
+		return localraft.NoClusterError()
+	}
+	if n.health.SharesDiskFault() {
+		return n.checkStranded()
 	}
 	return nil
 }

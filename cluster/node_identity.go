@@ -39,6 +39,8 @@ type identity struct {
 	JoinIndex uint64 `json:"admitted_at,omitempty"`
 	// ClusterAddr is the advertised cluster address at the last start that found no duplicate.
 	ClusterAddr string `json:"cluster_address,omitempty"`
+	// PastAddrs holds the last cluster addresses with which Raft has started, separated by spaces.
+	PastAddrs string `json:"past_cluster_addresses,omitempty"`
 	// APIAddr is the advertised API address at the last start.
 	APIAddr string `json:"api_address,omitempty"`
 	// NonVoter is true if an operator joined the node as a permanent non-voter.
@@ -67,9 +69,6 @@ func identityFile(dir string) string { return filepath.Join(dir, "grove.json") }
 
 // loadIdentity reads or creates the identity of dir. wanted is the configured node ID, if any.
 func loadIdentity(dir, wanted string, random io.Reader) (identity, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return identity{}, fmt.Errorf("data directory: %w", err)
-	}
 	b, err := os.ReadFile(identityFile(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return newIdentity(dir, wanted, random)
@@ -83,7 +82,8 @@ func loadIdentity(dir, wanted string, random io.Reader) (identity, error) {
 		err = fmt.Errorf("its checksum is %s, not %s", sum, stored)
 	}
 	if err != nil {
-		return id, fmt.Errorf("data directory: %s is damaged: %w. %s", identityFile(dir), err, disk.SetAsideAdvice)
+		return id, fmt.Errorf("data directory: %s is damaged: %w. Put the file back, if you can. %s",
+			identityFile(dir), err, disk.SetAsideAdvice)
 	}
 	return id, id.validate(dir, wanted)
 }
@@ -127,7 +127,7 @@ func newIdentity(dir, wanted string, random io.Reader) (identity, error) {
 	id := identity{Format: formatVersion, NodeID: wanted}
 	if hasLog(dir) {
 		return id, fmt.Errorf("data directory %s has a Raft log, but no %s: it is incomplete, "+
-			"or not a Grove data directory. %s", dir, identityFile(dir), disk.SetAsideAdvice)
+			"or not a Grove data directory. Put the file back, if you can. %s", dir, identityFile(dir), disk.SetAsideAdvice)
 	}
 	var err error
 	if id.Incarnation, err = randomID(random); err == nil && id.NodeID == "" {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -50,9 +51,10 @@ func TestDamagedIdentity(t *testing.T) {
 func TestRemoveLeftovers(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	dir, key := n.cfg.DataDir, "credentials.json"+strings.Replace(disk.TempPattern, "*", "1", 1)
-	for _, name := range []string{"upload-1.tmp", key, "snapshots/2-9-1.tmp", "credentials.json.bak"} {
-		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
+	dir, key := n.cfg.Lock.ConfiguredPath(), "credentials.json"+strings.Replace(disk.TempPattern, "*", "1", 1)
+	for _, name := range []string{"upload-12345.tmp", key, "snapshots/2-9-10000.tmp/state.bin", "credentials.json.bak"} {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -63,8 +65,8 @@ func TestRemoveLeftovers(t *testing.T) {
 	open := func() (*Node, error) {
 		return Open(Config{DataDir: dir, ClusterAddr: "127.0.0.1:0", Tune: Tuning{NoGossip: true}})
 	}
-	if _, err := open(); err == nil || !is("snapshots/2-9-1.tmp") {
-		t.Errorf("a second process: %v, the snapshot is there: %t", err, is("snapshots/2-9-1.tmp"))
+	if _, err := open(); err == nil || !is("snapshots/2-9-10000.tmp") {
+		t.Errorf("a second process: %v, the snapshot is there: %t", err, is("snapshots/2-9-10000.tmp"))
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
@@ -74,7 +76,7 @@ func TestRemoveLeftovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	for name, want := range map[string]bool{"upload-1.tmp": false, key: false, "snapshots/2-9-1.tmp": false, "credentials.json.bak": true, "credentials.json": true} {
+	for name, want := range map[string]bool{"upload-12345.tmp": false, key: false, "snapshots/2-9-10000.tmp": false, "credentials.json.bak": true, "credentials.json": true} {
 		if is(name) != want {
 			t.Errorf("%s is there: %t, want %t", name, !want, want)
 		}

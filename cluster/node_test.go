@@ -146,7 +146,7 @@ func TestDataDirectoryIsPrivate(t *testing.T) {
 	}
 	create(c, n, 0)
 	check("first start")
-	for _, name := range []string{"", "grove.json", "snapshots", "wal"} {
+	for _, name := range []string{"", "credentials.json", "grove.json", "snapshots", "wal"} {
 		if err := os.Chmod(filepath.Join(n.Dir(), name), 0o755); err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -78,15 +77,10 @@ func TestCertificatesOfMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	// the same names, another authority
-	rogue, err := pki.Bootstrap(rand.Reader, own.Name, time.Now(), time.Hour, seal.Key{})
+	rogue, err := pki.Bootstrap(rand.Reader, own.Name, time.Now(), seal.Key{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	late, err := own.Bundle.Issuing().Issue(rand.Reader, own.Name, own.Certificate.PublicKey.(ed25519.PublicKey), time.Now().Add(-3*time.Hour), time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	expired := tls.Certificate{Certificate: [][]byte{late.Raw}, PrivateKey: own.Key}
 	tls12 := insecureClientConfig(peertls.ProtoCalls, own.TLS())
 	tls12.MaxVersion = tls.VersionTLS12
 	two := insecureClientConfig(peertls.ProtoCalls, own.TLS())
@@ -106,7 +100,6 @@ func TestCertificatesOfMembers(t *testing.T) {
 		"its own certificate":             {insecureClientConfig(peertls.ProtoCalls, bare), false},
 		"another cluster":                 {insecureClientConfig(peertls.ProtoCalls, other.peers.tls.Current().TLS()), false},
 		"another authority of that name":  {insecureClientConfig(peertls.ProtoCalls, rogue.TLS()), false},
-		"an expired certificate":          {insecureClientConfig(peertls.ProtoCalls, expired), false},
 		"TLS 1.2":                         {tls12, false},
 		"no protocol":                     {none, false},
 		"two protocols":                   {two, false},
@@ -174,7 +167,7 @@ func TestSessionsAreResumed(t *testing.T) {
 	if !resumed() {
 		t.Error("the second link was not resumed")
 	}
-	c, err := n.peers.tls.Current().Renew(rand.Reader, time.Now(), time.Hour)
+	c, err := n.peers.tls.Current().Renew(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,49 +179,54 @@ func TestSessionsAreResumed(t *testing.T) {
 	}
 }
 
-// TestRenewal: a running node renews its certificate before it expires, and a starting node renews
-// an expired one.
-func TestRenewal(t *testing.T) {
+// TestCertificateWithDatesOfItsOwn: members accept a certificate as release 0.7.0 issues it at any date.
+// A node replaces its own at the start, because members of that release would refuse it.
+func TestCertificateWithDatesOfItsOwn(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	open := func(now func() time.Time) *Node {
-		n, err := Open(Config{DataDir: dir, NodeID: "n", ClusterAddr: "127.0.0.1:0", Now: now, Tune: Tuning{NoGossip: true, CertificateLife: 3 * time.Second}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return n
+	for name, years := range map[string]int{"expired": -50, "not yet valid": 50} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newSingleNode(t)
+			c := *n.peers.tls.Current().Credentials
+			by, template := c.Bundle.Issuing(), *c.Certificate
+			template.NotBefore, template.NotAfter = time.Now().AddDate(years, 0, 0), time.Now().AddDate(years, 1, 0)
+			der, err := x509.CreateCertificate(rand.Reader, &template, by.Certificate, c.Key.Public(), by.Key)
+			if err == nil {
+				c.Certificate, err = x509.ParseCertificate(der)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := dialWithConfig(n, insecureClientConfig(peertls.ProtoCalls, c.TLS())); err != nil {
+				t.Errorf("a link with the certificate: %v", err)
+			}
+			dir := n.cfg.Lock.ConfiguredPath()
+			n.Close()
+			if err := c.Save(dir); err != nil {
+				t.Fatal(err)
+			}
+			wrongClock := func() time.Time { return template.NotBefore }
+			n, err = Open(Config{DataDir: dir, ClusterAddr: "127.0.0.1:0", Now: wrongClock, Tune: Tuning{NoGossip: true}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer n.Close()
+			roots := x509.NewCertPool()
+			roots.AddCert(by.Certificate)
+			if _, err := n.peers.tls.Current().Certificate.Verify(x509.VerifyOptions{Roots: roots}); err != nil {
+				t.Errorf("a member that checks dates refuses the renewed certificate: %v", err)
+			}
+		})
 	}
-	n := open(nil)
-	if _, err := n.runner.bootstrap("one"); err != nil {
-		t.Fatal(err)
-	}
-	first := n.peers.tls.Current().Certificate
-	poll.Until(t, "the running node renews", func() bool { return n.peers.tls.Current().Certificate.NotAfter.After(first.NotAfter) })
-	second := n.peers.tls.Current().Certificate
-	n.Close()
-	n = open(func() time.Time { return time.Now().Add(48 * time.Hour) })
-	defer n.Close()
-	if third := n.peers.tls.Current().Certificate; third.NotAfter.Sub(second.NotAfter) < 47*time.Hour {
-		t.Errorf("the certificate was not renewed at the start: until %v", third.NotAfter)
-	}
-	var err error
-	// Retry, because the short-lived certificate may have expired again.
-	poll.Until(t, "a link with the renewed certificate", func() bool {
-		_, err = n.peers.port.Dial(peertls.ProtoCalls, anyoneAt(n.Addr()), time.Minute)
-		if err != nil {
-			t.Log(err)
-		}
-		return err == nil
-	})
 }
 
-// TestCredentialsAtStart: a node does not start with keys that others can read, with a damaged
-// file, with another node's, or without one.
+// TestCredentialsAtStart: a node does not start with a damaged file, with another node's, or
+// without one.
 func TestCredentialsAtStart(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
 	n.Close()
-	dir, id := n.cfg.DataDir, n.ID()
+	dir, id := n.cfg.Lock.ConfiguredPath(), n.ID()
 	name := filepath.Join(dir, "credentials.json")
 	good, err := os.ReadFile(name)
 	if err != nil {
@@ -248,13 +246,6 @@ func TestCredentialsAtStart(t *testing.T) {
 		if err := os.WriteFile(name, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if err := os.Chmod(name, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	refused("readable for all", "mode 0644")
-	if err := os.Chmod(name, 0o600); err != nil {
-		t.Fatal(err)
 	}
 	write(good[:len(good)/2])
 	refused("cut off", "is damaged")

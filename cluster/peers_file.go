@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/gossip"
 )
 
@@ -34,6 +35,39 @@ func PeersChecksum(dir string) string {
 
 func peersChecksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
+// Peer is an entry of raft/peers.json.
+type Peer struct {
+	ID       string `json:"id"`
+	Address  string `json:"address"`
+	NonVoter bool   `json:"non_voter"`
+}
+
+// WritePeers writes raft/peers.json into the data directory of a stopped node, and returns its checksum. It
+// refuses a list with which the node would not start.
+func WritePeers(dir string, peers []Peer) (checksum string, err error) {
+	content, err := json.Marshal(peers)
+	if err != nil {
+		return "", err
+	}
+	return peersChecksum(content), withStoppedNode(dir, func(path string) error {
+		id := storedIdentity(path)
+		if id.ClusterID == "" || !hasLog(path) {
+			return fmt.Errorf("%s has no data of a cluster to recover: write the list only on the survivors", dir)
+		}
+		members, err := parsePeers(content, raft.ServerID(id.NodeID))
+		if err == nil && id.ClusterAddr != "" {
+			err = checkOwnAddress(members.Servers, id.NodeID, id.ClusterAddr)
+		}
+		if err == nil {
+			err = disk.MkdirAll(filepath.Dir(peersFile(path)))
+		}
+		if err != nil {
+			return err
+		}
+		return disk.WriteFile(peersFile(path), content)
+	})
+}
+
 // readPeersFile returns the content of peers.json. On a sealed node it must be the confirmed one.
 func (rc *recovery) readPeersFile() ([]byte, error) {
 	b, err := os.ReadFile(peersFile(rc.cfg.DataDir))
@@ -45,11 +79,7 @@ func (rc *recovery) readPeersFile() ([]byte, error) {
 
 // parsePeers parses peers.json in Vault's format. The list must contain a voter and this node.
 func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) {
-	var peers []struct {
-		ID       raft.ServerID      `json:"id"`
-		Address  raft.ServerAddress `json:"address"`
-		NonVoter bool               `json:"non_voter"`
-	}
+	var peers []Peer
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err = d.Decode(&peers); err == nil {
@@ -58,7 +88,7 @@ func parsePeers(b []byte, self raft.ServerID) (c raft.Configuration, err error) 
 		}
 	}
 	for _, p := range peers {
-		s := raft.Server{ID: p.ID, Address: p.Address}
+		s := raft.Server{ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Address)}
 		if p.NonVoter {
 			s.Suffrage = raft.Nonvoter
 		}

@@ -103,7 +103,7 @@ func newRaftOnlyNode(b *testing.B, name string, founder **pki.Credentials) *Node
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { n.Close() })
-	c, err := pki.Bootstrap(n.cfg.Rand, pki.Name{Cluster: "bare", Node: name}, n.cfg.Now(), n.cfg.Tune.CertificateLife, seal.Key{})
+	c, err := pki.Bootstrap(n.cfg.Rand, pki.Name{Cluster: "bare", Node: name}, n.cfg.Now(), seal.Key{})
 	if *founder == nil {
 		*founder = c
 	} else if err == nil {
@@ -132,7 +132,7 @@ func issueTestCredentials(founder *pki.Credentials, name string, cfg *Config) (*
 	if err != nil {
 		return nil, err
 	}
-	grant, err := founder.Grant(cfg.Rand, node, key, cfg.Now(), cfg.Tune.CertificateLife)
+	grant, err := founder.Grant(cfg.Rand, node, key)
 	if err != nil {
 		return nil, err
 	}

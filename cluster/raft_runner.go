@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -31,8 +30,11 @@ type raftRunner struct {
 	identity *identityStore
 	recovery *recovery
 	votes    *voteGuard
+	replaced *replacedList
 	acks     *rafttransport.Acknowledgements
 	yield    func(context.Context) // Node.Yield
+	// sharesStall is raftlog.Hooks.SharesStall.
+	sharesStall func() bool
 
 	// onStart starts the loops that need a running Raft. notify is Raft's NotifyCh.
 	onStart   func(r *raft.Raft, notify <-chan bool)
@@ -40,7 +42,8 @@ type raftRunner struct {
 }
 
 // resume starts Raft on an existing log, and reports whether the node is still creating its
-// cluster. If it is not, Raft receives no requests until it has asked the members about its log.
+// cluster. If it is not, Raft receives no requests until it has asked the members about its log. It never
+// receives one from a directory that the snapshot or the log shows to be replaced.
 func (rr *raftRunner) resume(store *raftlog.Store) (bootstrapping bool, err error) {
 	rr.identity.mu.Lock()
 	defer rr.identity.mu.Unlock()
@@ -48,7 +51,15 @@ func (rr *raftRunner) resume(store *raftlog.Store) (bootstrapping bool, err erro
 		rr.votes.missing.comparing.Store(true)
 		rr.votes.missing.compared = make(chan struct{})
 	}
-	return bootstrapping, rr.startRaft(store)
+	release := rr.peers.port.HoldRaftConnections()
+	defer release()
+	if err := rr.startRaft(store); err != nil {
+		return bootstrapping, err
+	}
+	if err = rr.replaced.addLogged(store); err != nil {
+		rr.peers.port.Suspend(true)
+	}
+	return bootstrapping, err
 }
 
 // startRaft starts Raft, as the only voter if the node is bootstrapping. If store is nil, it opens
@@ -89,17 +100,14 @@ func (rr *raftRunner) startRaft(store *raftlog.Store) error {
 // prepareDataDir records the node's addresses and opens the snapshot store. A former cluster address
 // stays until duplicateGuard has asked there.
 func (rr *raftRunner) prepareDataDir() (*snapshotstore.Store, error) {
-	if id := rr.identity.current; id.ClusterAddr == "" || id.APIAddr != rr.raft.Self().APIAddr {
-		id.ClusterAddr, id.APIAddr = cmp.Or(id.ClusterAddr, rr.raft.Addr()), rr.raft.Self().APIAddr
+	id := rr.identity.current.withPastAddr(rr.raft.Addr())
+	id.ClusterAddr, id.APIAddr = cmp.Or(id.ClusterAddr, rr.raft.Addr()), rr.raft.Self().APIAddr
+	if id != rr.identity.current {
 		if err := rr.identity.saveLocked(id); err != nil {
 			return nil, err
 		}
 	}
-	snaps, err := snapshotstore.Open(rr.cfg.DataDir, 2, rr.peers.tls.DiskKey(), rr.cfg.Logger)
-	if err == nil { // the libraries create world-readable files
-		err = disk.RestrictContent(rr.cfg.DataDir, dataDirEntries)
-	}
-	return snaps, err
+	return snapshotstore.Open(rr.cfg.DataDir, 2, rr.peers.tls.DiskKey(), rr.cfg.Logger)
 }
 
 // newTransport creates the Raft transport and connects it to the replica and the log store.
@@ -114,8 +122,9 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 	rr.replica.SetOnProgress(trans.OnProgress)
 	store.SetHooks(raftlog.Hooks{
 		CheckVote: rr.votes.checkVote, BeforeAppend: trans.BeforeAppend, OnDamaged: rr.stopIfUnapplied,
-		Closing: rr.tasks.Done(), Candidate: rr.raft,
-		OnOverdue: func() { rr.tasks.Go(func() { rr.yield(rr.tasks.Context()) }) },
+		Closing: rr.tasks.Done(), Candidate: rr.raft, TranslateError: rr.cfg.Lock.TranslateError,
+		SharesStall: rr.sharesStall,
+		OnOverdue:   func() { rr.tasks.Go(func() { rr.yield(rr.tasks.Context()) }) },
 		OnEntriesLost: func() {
 			rr.replica.Stop(errors.New("a write to the log failed, and raft expects its entries: restart the process"))
 		},
@@ -231,6 +240,6 @@ func (rr *raftRunner) stopIfUnapplied(index uint64) (stopped bool) {
 		return false
 	}
 	rr.replica.Stop(fmt.Errorf("entry %d of the log in %s is damaged, and was not applied yet. Start the node again: "+
-		"it repairs the log", index, filepath.Join(rr.cfg.DataDir, "wal")))
+		"it repairs the log", index, raftlog.Dir(rr.cfg.Lock.ConfiguredPath())))
 	return true
 }

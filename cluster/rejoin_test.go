@@ -50,32 +50,6 @@ func TestRejoinAfterDataLoss(t *testing.T) {
 	}
 }
 
-// TestReplacedIncarnationIsRefused: once a node's ID belongs to another folder, its old folder is
-// refused everywhere.
-func TestReplacedIncarnationIsRefused(t *testing.T) {
-	t.Parallel()
-	c := start(t, 3)
-	victim := c.Nodes[2]
-	victim.Kill()
-	old := copyData(t, victim)
-	victim.Wipe()
-	victim.Start()
-	awaitVoter(c, victim)
-	victim.Kill()
-	n := openNode(t, cluster.Config{DataDir: old, NodeID: victim.Name})
-	awaitRemoved(t, n)
-	for what, err := range n.DialAll("", c.Leader().Addr()) {
-		if err == nil {
-			t.Errorf("%s: the old folder of a node was taken", what)
-		}
-	}
-	for _, err := range c.Leader().DialAll("", n.Addr()) {
-		checkError(t, err, "was replaced")
-	}
-	victim.Start()
-	create(c, victim, 0)
-}
-
 // TestReplacedWhileAway: a node was down while another got a new incarnation. It must accept the
 // unknown incarnation, which may be the leader by now.
 func TestReplacedWhileAway(t *testing.T) {

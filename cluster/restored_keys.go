@@ -64,7 +64,7 @@ func (kr *dataKeyRotator) addOwnDataKey(m *fsm.Machine, inherited bool) error {
 	if err != nil {
 		return fmt.Errorf("adding a data key: %w", err)
 	}
-	k.Installed = token.InstantOf(kr.cfg.Now())
+	k.Installed = token.InstantOf(kr.now())
 	m.AdoptKeys(ring.With(k).Keys, ring)
 	return nil
 }

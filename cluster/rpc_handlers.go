@@ -39,6 +39,8 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallGatherUses: n.uses.ServeGather,
 		rpc.CallRateCounts: n.rates.serveCounts,
 
+		rpc.CallCompareClocks: n.clocks.ServeWake,
+
 		rpc.CallArchiveStatus:  n.raft.RequireMember(n.serveArchiveStatus),
 		rpc.CallFlushArchive:   n.raft.RequireMember(n.serveFlushArchive),
 		rpc.CallVerifyArchive:  n.raft.RequireMember(n.serveVerifyArchive),
@@ -52,6 +54,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallStoreSealKey:    n.sealKeys.serveStore,
 		rpc.CallFetchSealKey:    n.sealKeys.serveFetch,
 		rpc.CallActivateSealKey: n.sealKeys.serveActivate,
+		rpc.CallCheckSeal:       n.sealKeys.serveCheck,
 		rpc.CallSealStatus:      n.raft.RequireMember(n.sealKeys.serveStatus),
 
 		rpc.CallRestoreMoment: n.raft.RequireMember(n.backup.ServeRestoreMoment),

@@ -2,11 +2,13 @@ package cluster_test
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -157,4 +159,71 @@ func TestADrillDoesNotWaitForASnapshot(t *testing.T) {
 		c.Any().View(func(m *fsm.Machine) { ended = m.Maintenance().Archive().Drills.Last.End != 0 })
 		return ended
 	})
+}
+
+func (s *scheduledCluster) awaitFolderProblem(want bool) {
+	s.Helper()
+	harness.Await(s, fmt.Sprint("a problem with the folder: ", want), func() bool {
+		now := s.status()
+		return now.FolderProblem() != "" == want
+	})
+}
+
+// TestAScheduleReportsAnotherFolder mounts and unmounts a share by changing a link.
+func TestAScheduleReportsAnotherFolder(t *testing.T) {
+	t.Parallel()
+	share, bare, dir := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "backups")
+	s := &scheduledCluster{t, start(t, 3)}
+	mount := func(target string) {
+		if err := errors.Join(os.Symlink(target, dir+".new"), os.Rename(dir+".new", dir)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mount(share)
+	s.put(fsm.Schedule{PathPrefix: dir})
+	harness.Await(t, "a second node sees the folder", func() bool {
+		status := s.status()
+		folders := status.Folders()
+		return len(folders) == 1 && folders[0].Shared
+	})
+	mount(bare)
+	s.awaitFolderProblem(true)
+	s.nextRun()
+	s.awaitFolderProblem(true)
+	mount(share)
+	s.awaitFolderProblem(false)
+	s.nextRun()
+	mount(bare) // it has snapshots of the first outage
+	s.awaitFolderProblem(true)
+	s.put(fsm.Schedule{PathPrefix: dir})
+	s.nextRun()
+	if now := s.status(); now.FolderProblem() != "" {
+		t.Errorf("got %q after the schedule was written again, want no problem", now.FolderProblem())
+	}
+}
+
+func TestAClusterThatHasLostWritesTakesNoSnapshot(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	var paused atomic.Bool
+	c := startArchived(t, harness.Options{Nodes: 1, Logged: func(_ *harness.Node, message string) {
+		if strings.HasPrefix(message, "automatic snapshots pause") {
+			paused.Store(true)
+		}
+	}})
+	s := &scheduledCluster{t, c.Cluster}
+	n := c.returnToOlderDisk(func() { c.write() }, func() {})
+	awaitRefusal(t, n, "writes that its cluster has lost")
+	_, err := n.SaveSnapshot(ctx)
+	checkError(t, err, "nothing was saved")
+
+	s.put(fsm.Schedule{PathPrefix: dir})
+	harness.Await(t, "the pause", paused.Load)
+	if names := fileNames(t, dir); len(names) > 0 {
+		t.Errorf("got %q, want no snapshot", names)
+	}
+	if err := prepareArchive(n, fsm.ArchiveAccess{Location: c.location}, true); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, "a snapshot once it serves", func() bool { return s.status().Good.Index != 0 })
 }

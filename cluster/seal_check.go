@@ -3,11 +3,17 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm"
 )
+
+// sealCheckVersion is the cluster version from which all members answer rpc.CallCheckSeal.
+const sealCheckVersion = 9
 
 // sealFailureLogInterval is how often the log repeats a failure of the key service.
 const sealFailureLogInterval = 10 * time.Minute
@@ -24,10 +30,7 @@ func (sm *sealMigration) checkService(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		failure := ""
-		if serviceErr := new(seal.ServiceError); errors.As(err, &serviceErr) {
-			failure = serviceErr.Summary()
-		}
+		failure := summarizeFailure(err)
 		switch before := sm.setFailure(failure); {
 		case err != nil && (failure != before || time.Since(logged) > sealFailureLogInterval):
 			logged = time.Now()
@@ -38,6 +41,52 @@ func (sm *sealMigration) checkService(ctx context.Context) {
 		}
 		task.Sleep(ctx, next)
 	}
+}
+
+// summarizeFailure describes an error of Keeper.Check. It returns "" for nil.
+func summarizeFailure(err error) string {
+	if serviceErr := new(seal.ServiceError); errors.As(err, &serviceErr) {
+		return serviceErr.Summary()
+	}
+	return ""
+}
+
+// serveCheck tests the key service of this node for the leader.
+func (s *sealKeyService) serveCheck(ctx context.Context, _ []byte) ([]byte, error) {
+	if err := s.checkCaller(ctx); err != nil {
+		return nil, err
+	}
+	return nil, s.checkService(ctx, nil)
+}
+
+// checkService tests the key service now, because the last periodic check may precede a change of its key.
+func (s *sealKeyService) checkService(ctx context.Context, _ []byte) error {
+	if s.cfg.Seal.Type() == "" {
+		return nil
+	}
+	if _, err := s.cfg.Seal.Check(ctx); err != nil {
+		s.cfg.Logger.Error("the check of the seal has failed before a rotation of the seal key", "error", err)
+		return rpc.RefusedError(summarizeFailure(err))
+	}
+	return nil
+}
+
+// checkServices fails unless the key service of each member opens its stored keys.
+func (s *sealKeyService) checkServices(ctx context.Context, members []fsm.MemberSeal) error {
+	var version uint32
+	s.replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+	if version >= sealCheckVersion {
+		return s.callEveryMember(ctx, rpc.CallCheckSeal, nil, s.checkService)
+	}
+	for _, m := range members {
+		if m.ID != s.raft.ID() && m.Seal.Failure != "" {
+			return fmt.Errorf("%s: %s", m.ID, m.Seal.Failure)
+		}
+	}
+	if err := s.checkService(ctx, nil); err != nil {
+		return fmt.Errorf("%s: %w", s.raft.ID(), err)
+	}
+	return nil
 }
 
 // setFailure stores the result of a check, and returns the previous one.

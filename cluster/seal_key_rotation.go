@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/tokengrove/grove/cluster/leadership"
@@ -35,6 +36,8 @@ type sealKeyService struct {
 	leader   *leadership.Tracker
 	members  *membership.Service
 	proposer *propose.Proposer
+	// migration holds the status of this node's seal.
+	migration *sealMigration
 	// callMembers returns the first successful answer of another member.
 	callMembers func(ctx context.Context, kind byte, arg []byte) ([]byte, error)
 	// waitIndex returns when the local replica has applied a log index.
@@ -160,11 +163,26 @@ func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKe
 		return nil, fmt.Errorf("snapshots carry it under a seal %q, but the leader %s has no seal block",
 			r.Wrapped.Type, s.raft.ID())
 	}
-	for _, m := range s.memberSeals(ctx) {
+	members := s.memberSeals(ctx)
+	for _, m := range members {
 		if !m.Reachable {
 			return nil, fmt.Errorf("every member must store the new key, and %s does not answer: start it, "+
 				"or remove it from the cluster", m.ID)
 		}
+	}
+	if err := s.checkServices(ctx, members); err != nil {
+		return nil, fmt.Errorf("the seal of every member must open its stored keys: %w. Put the right key back, or "+
+			"repair the service. If the key is lost, restart nothing, run `grove operator rekey`, and save a snapshot", err)
+	}
+	if s.isOutvoted(ctx, r) {
+		return nil, fmt.Errorf("new snapshots would need the seal of the leader %s, which differs from that of the "+
+			"other members: give all members one seal, and see `grove operator seal-status`", s.raft.ID())
+	}
+	st := fsm.SealStatus{WrappedBy: r.Wrapped.Type, Members: members}
+	if differing, _ := st.Differing(); len(differing) > 0 &&
+		slices.ContainsFunc(members, func(m fsm.MemberSeal) bool { return m.Seal.Former != "" }) {
+		return nil, fmt.Errorf("the seal of %s differs from that of the other members, and a rotation would end the way "+
+			"back: give all members one seal, and see `grove operator seal-status`", strings.Join(differing, ", "))
 	}
 	// A person who has once unwrapped the present envelope key must not get the new seal key.
 	if err := s.cfg.Seal.Renew(ctx); err != nil {
@@ -198,8 +216,7 @@ func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKe
 func (s *sealKeyService) distribute(ctx context.Context, key seal.Key) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	store := func(_ context.Context, key []byte) error { return s.storePending(key) }
-	if err := s.callEveryMember(ctx, rpc.CallStoreSealKey, key[:], store); err != nil {
+	if err := s.callEveryMember(ctx, rpc.CallStoreSealKey, key[:], s.storeNewKey); err != nil {
 		return fmt.Errorf("a member has not stored the new key: %w", err)
 	}
 	return nil
@@ -210,7 +227,15 @@ func (s *sealKeyService) serveStore(ctx context.Context, key []byte) ([]byte, er
 	if err := s.checkCaller(ctx); err != nil {
 		return nil, err
 	}
-	return nil, s.storePending(key)
+	return nil, s.storeNewKey(ctx, key)
+}
+
+// storeNewKey stores the key of a rotation, which the former seals of this node must never open.
+func (s *sealKeyService) storeNewKey(ctx context.Context, key []byte) error {
+	if err := s.endFormerSeals(ctx); err != nil {
+		return rpc.RefusedError(err.Error())
+	}
+	return s.storePending(key)
 }
 
 // checkCaller refuses a removed node, whose certificate stays valid for weeks.
@@ -273,8 +298,8 @@ func (s *sealKeyService) followRotationStep(ctx context.Context) error {
 	return s.peers.tls.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.Following(r) })
 }
 
-// publishWrappedKey keeps the wrapped seal key of the state under the leader's seal. It runs while
-// this node leads.
+// publishWrappedKey keeps the wrapped seal key of the state under the leader's seal, unless that is
+// outvoted. It runs while this node leads.
 func (s *sealKeyService) publishWrappedKey(ctx context.Context) {
 	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
 		if err := s.updateWrappedKey(ctx); err != nil && ctx.Err() == nil {
@@ -284,7 +309,7 @@ func (s *sealKeyService) publishWrappedKey(ctx context.Context) {
 }
 
 func (s *sealKeyService) updateWrappedKey(ctx context.Context) error {
-	c, err := s.wrappedKeyUpdate()
+	c, err := s.wrappedKeyUpdate(ctx)
 	if c != nil {
 		_, err = s.proposer.Apply(ctx, c)
 	}
@@ -292,16 +317,20 @@ func (s *sealKeyService) updateWrappedKey(ctx context.Context) error {
 }
 
 // wrappedKeyUpdate returns the command that puts the seal key under this node's envelope key, or
-// nil if none is needed. A node without any seal block leaves the wrapped key alone, because it may
-// only be the last one of a rolling restart that adds the seal.
-func (s *sealKeyService) wrappedKeyUpdate() (*fsm.PutWrappedSealKey, error) {
+// nil if none is needed. A node without any seal block leaves the wrapped key of another cluster's
+// snapshot alone, because restored secrets may need it.
+func (s *sealKeyService) wrappedKeyUpdate(ctx context.Context) (*fsm.PutWrappedSealKey, error) {
 	r, supported := s.ring()
 	keeper, id := s.cfg.Seal, r.Last().Seal
+	current := r.Wrapped.ID == id && keeper.HasKeyOf(r.Wrapped.EnvelopeKey)
+	if keeper.Type() == "" {
+		current = r.Wrapped.IsZero() || !keeper.IsRemoving() && !s.holds(r.Wrapped.ID)
+	}
 	switch {
-	case supported && keeper.IsRemoving() && !r.Wrapped.IsZero():
-		return new(fsm.PutWrappedSealKey), nil
-	case !supported || keeper.Type() == "" || r.Wrapped.ID == id && keeper.HasKeyOf(r.Wrapped.EnvelopeKey):
+	case !supported || current || s.isOutvoted(ctx, r):
 		return nil, nil
+	case keeper.Type() == "":
+		return new(fsm.PutWrappedSealKey), nil
 	}
 	key, held := s.peers.tls.SealKeys().Find(id)
 	if !held {
@@ -355,6 +384,9 @@ func (s *sealKeyService) serveStatus(ctx context.Context, _ []byte) ([]byte, err
 	st := fsm.SealStatus{Members: s.memberSeals(ctx)}
 	st.WrapFailed = s.updateWrappedKey(ctx) != nil
 	r, _ := s.ring()
+	for i := range st.Members { // the wrapped key may be new
+		st.Members[i].OtherKey = st.Members[i].Seal.HasOtherKeyThan(r.Wrapped)
+	}
 	st.KeyID, st.Rotated, st.WrappedBy = r.Last().Seal, r.SealKey.Installed, r.Wrapped.Type
 	return json.Marshal(st)
 }
@@ -363,11 +395,14 @@ func (s *sealKeyService) serveStatus(ctx context.Context, _ []byte) ([]byte, err
 func (s *sealKeyService) memberSeals(ctx context.Context) []fsm.MemberSeal {
 	servers := s.raft.Servers()
 	members := make([]fsm.MemberSeal, len(servers))
+	r, _ := s.ring()
 	var asking sync.WaitGroup
 	for i, sv := range servers {
 		asking.Go(func() {
 			in, err := s.peers.info.Fetch(ctx, string(sv.ID), string(sv.Address))
-			members[i] = fsm.MemberSeal{ID: string(sv.ID), Reachable: err == nil, Seal: in.Seal}
+			members[i] = fsm.MemberSeal{
+				ID: string(sv.ID), Reachable: err == nil, Seal: in.Seal, OtherKey: in.Seal.HasOtherKeyThan(r.Wrapped),
+			}
 		})
 	}
 	asking.Wait()

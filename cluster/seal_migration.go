@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ const sealRetryInterval = 5 * time.Second
 const (
 	pendingStart   = "the node has not stored its keys under the configured seal yet"
 	pendingUpgrade = "the keys stay in clear until all servers run a release that supports seals"
+	pendingQuorum  = "the keys stay in clear until the node has caught up with a leader"
 	pendingKeys    = "the node takes up the seal \"shamir\" when it gets the unseal keys with `grove operator " +
 		"unseal -migrate`"
 	pendingFiles   = "the log and the snapshots stay in clear until the node is restarted, or sealed and unsealed"
@@ -48,6 +50,9 @@ type sealMigration struct {
 
 	mu     sync.Mutex
 	status fsm.NodeSeal
+	// compared is the digest of the wrapped seal key in the last comparison with the snapshot seal.
+	compared   string
+	comparedAt time.Time
 }
 
 // newSealMigration starts the migration of a node whose credentials are loaded.
@@ -61,9 +66,11 @@ func newSealMigration(ctx context.Context, cfg *Config, store *peertls.Store) *s
 	switch {
 	case store.Current() == nil:
 		sm.status.Stored = sm.status.Configured // Unseal, InitSealed or the join provides the key
+	case cfg.Seal.WantsUnsealKeys() && len(cfg.Seal.KeySets()) == 0:
+		sm.status.Pending = pendingKeys
 	case cfg.Seal.WantsUnsealKeys():
-		if sm.status.Stored != fsm.ShamirSeal {
-			sm.status.Pending = pendingKeys
+		if sm.status.Stored != fsm.ShamirSeal { // the unseal keys have opened the node as a former seal
+			sm.attempt(ctx)
 		}
 	case sm.status.Stored != "":
 		sm.attempt(ctx) // the node has just needed a key service anyway
@@ -75,7 +82,7 @@ func newSealMigration(ctx context.Context, cfg *Config, store *peertls.Store) *s
 
 // run completes the migration. Keys in clear stay so during a rolling upgrade, because the previous
 // release could not read the file after a rollback.
-func (sm *sealMigration) run(ctx context.Context, r *replica.Replica) {
+func (sm *sealMigration) run(ctx context.Context, r *replica.Replica, prepareFirstSeal func(context.Context) error) {
 	if sm.cfg.Seal.WantsUnsealKeys() {
 		return // shamirSeal stores the credentials
 	}
@@ -85,6 +92,9 @@ func (sm *sealMigration) run(ctx context.Context, r *replica.Replica) {
 		if status.Stored == "" && version < fsm.SealVersion {
 			sm.setPending(pendingUpgrade)
 			task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval))
+		} else if status.Stored == "" && prepareFirstSeal(ctx) != nil {
+			sm.setPending(pendingQuorum)
+			task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval))
 		} else if !sm.attempt(ctx) {
 			task.Sleep(ctx, sealRetryInterval)
 		}
@@ -93,7 +103,7 @@ func (sm *sealMigration) run(ctx context.Context, r *replica.Replica) {
 
 // attempt stores the credentials with a new envelope key, and reports whether that succeeded.
 func (sm *sealMigration) attempt(ctx context.Context) bool {
-	before := sm.current()
+	before, envelope := sm.current(), pki.Envelope(sm.cfg.DataDir)
 	err := sm.cfg.Seal.Renew(ctx)
 	if err == nil {
 		err = sm.store.Rewrite()
@@ -109,8 +119,12 @@ func (sm *sealMigration) attempt(ctx context.Context) bool {
 	sm.mu.Lock()
 	sm.status.Stored, sm.status.Pending = before.Configured, ""
 	sm.mu.Unlock()
-	sm.cfg.Logger.Info("stored the keys as the configuration says", "seal", sealName(before.Configured),
-		"previous_seal", sealName(before.Stored))
+	log := sm.cfg.Logger.With("seal", sealName(before.Configured), "previous_seal", sealName(before.Stored))
+	log.Info("stored the keys as the configuration says")
+	if before.Stored != before.Configured || envelope != nil && sm.cfg.Seal.HasFormerKey(envelope.WrappedKey) {
+		log.Warn("the seal of this node has changed. If that is a mistake, put the former configuration back. "+
+			"Former seals open the node until `grove operator rotate-seal-key`", "former_seals", sm.current().Former)
+	}
 	return true
 }
 
@@ -145,5 +159,9 @@ func (sm *sealMigration) setPending(reason string) {
 func (sm *sealMigration) current() fsm.NodeSeal {
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
-	return sm.status
+	st := sm.status
+	if st.Stored != "" {
+		st.Former = strings.Join(sm.cfg.Seal.FormerSeals(), ", ")
+	}
+	return st
 }

@@ -20,7 +20,8 @@ import (
 // its cluster. A node takes up that seal only with the keys in hand: at Init, when it joins, or when
 // an operator gives them for a migration. So keys that nobody has kept never lock a disk.
 type shamirSeal struct {
-	node *Node
+	node   *Node
+	former *formerUnsealKeys
 	// keys are those of a migration, or of an unfinished rekey.
 	keys seal.Collector
 
@@ -86,6 +87,9 @@ func (s *shamirSeal) isCurrent() bool {
 
 // follow stores the credentials under the present unseal keys, if they are under others.
 func (s *shamirSeal) follow(ctx context.Context) error {
+	if s.former.inUse() {
+		return s.former.refresh(ctx)
+	}
 	if !s.inUse() {
 		return nil
 	}

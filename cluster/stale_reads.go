@@ -111,6 +111,9 @@ func (n *Node) refresh(leaderCtx context.Context) error {
 	if err := n.replica.WaitForIndex(ctx, index); err != nil {
 		return err
 	}
+	if err := n.clocks.Sync(ctx); err != nil {
+		return err
+	}
 	n.freshness.confirm(requested)
 	return nil
 }

@@ -3,13 +3,11 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/raftlog"
@@ -17,10 +15,14 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// A node with damaged files repairs itself if other nodes have the lost data. It deletes the
-// unreadable parts, starts, and catches up like any follower. The cluster relies on every entry
+// A node with damaged files repairs itself if other nodes have the lost data. It sets those
+// files aside, starts, and catches up like any follower. The cluster relies on every entry
 // that the node has acknowledged, so the node neither votes nor leads until it has them again (see
 // voteGuard). A leader elected without its vote has all committed entries.
+//
+// A repair also sets aside the intact files that depend on a damaged one: the rest of its snapshot, and the
+// log after it. If that happens on a majority, no leader can supply them. Each start therefore judges the
+// files in their places together with those that are set aside, so returning the damaged file is enough.
 
 // recovery repairs the data directory before Raft starts.
 type recovery struct {
@@ -37,38 +39,43 @@ type recovery struct {
 // bootstrapping node may be empty.
 func (rc *recovery) openLog() (*raftlog.Store, error) {
 	dir := rc.cfg.DataDir
-	if _, err := rc.readPeersFile(); errors.Is(err, errPeersUnconfirmed) {
+	_, recovering, err := rc.requestedMembers() // an invalid file must change nothing
+	if err != nil {
 		return nil, err
 	}
 	votes, err := raftlog.OpenStable(dir)
-	if _, noFile := os.Stat(peersFile(dir)); errors.Is(err, raftlog.ErrDamaged) && noFile == nil {
+	if recovering && errors.Is(err, raftlog.ErrDamaged) {
 		rc.cfg.Logger.Warn("raft.db is damaged. Recreating it, "+
 			"because a recovery with peers.json discards earlier votes", "error", err)
-		if err = os.Remove(filepath.Join(dir, "raft.db")); err == nil {
+		if err = datadir.SetAside(dir, "raft.db"); err == nil {
 			votes, err = raftlog.OpenStable(dir)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	// The library leaves unfinished snapshots behind. No other process is writing one, because
-	// raft.db is locked now.
-	disk.RemoveLeftovers(dir, "snapshots/*.tmp")
-	store, err := rc.repairLog(votes)
+	store, err := rc.repairLog(votes, recovering)
 	if store == nil {
 		return nil, errors.Join(err, votes.Close())
 	}
 	return store, err
 }
 
-// repairLog deletes damaged files and opens the log after the latest readable snapshot.
-func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
+// repairLog sets damaged files aside, and opens the log after the latest readable snapshot.
+func (rc *recovery) repairLog(votes *raftlog.Stable, recovering bool) (*raftlog.Store, error) {
 	if err := finishRewrite(rc.cfg.DataDir); err != nil {
 		return nil, err
 	}
 	votes.SetSegmentSize(rc.cfg.Tune.SegmentBytes)
 	votes.SetKey(rc.requiredDiskKey())
 	votes.AcceptKey(rc.tls.DiskKey())
+	batches, err := batchesOfThisLog(rc.cfg.DataDir)
+	if err == nil {
+		err = snapshotstore.PutBack(rc.cfg.DataDir, batches)
+	}
+	if err != nil {
+		return nil, err
+	}
 	snapshots, err := snapshotstore.Inspect(rc.cfg.DataDir, rc.requiredDiskKey(), rc.cfg.Logger)
 	if err == nil {
 		err = snapshots.DiscardInterrupted(votes)
@@ -77,48 +84,87 @@ func (rc *recovery) repairLog(votes *raftlog.Stable) (*raftlog.Store, error) {
 		return nil, err
 	}
 	latest := snapshots.Latest()
-	found, err := votes.Inspect(latest.Index)
+	found, err := rc.inspectLog(votes, latest.Index, batches)
 	if err != nil {
 		return nil, fmt.Errorf("inspecting the log: %w", err)
 	}
 	empty := found.Last+latest.Index == 0 && !rc.identity.isBootstrapping()
 	damage := append(snapshots.Damage, found.Damage...)
-	if err := rc.checkRepairable(votes, found, latest, errors.Join(damage...), empty); err != nil {
+	if recovering {
+		err = rc.checkRecoverable(found, datadir.JoinInLine(damage...), empty)
+	} else {
+		err = rc.checkRepairable(votes, found, latest, datadir.JoinInLine(damage...), empty)
+	}
+	if err != nil {
 		return nil, err
 	}
 	for _, err := range damage {
 		rc.cfg.Logger.Error("the data directory is damaged. "+
-			"Deleting the unreadable data and fetching it from the other nodes", "error", err)
+			"Setting the unusable data aside and fetching it from the other nodes", "error", err)
 	}
-	if err := snapshots.DeleteDamaged(); err != nil || empty {
+	if err := snapshots.SetDamagedAside(); err != nil || empty {
 		return nil, err
 	}
 	store, err := rc.openInspectedLog(votes, found, snapshots)
 	if err != nil {
 		return nil, err
 	}
-	rc.votes.setMissingEntries(found.Missing)
+	if !recovering {
+		rc.votes.setMissingEntries(found.Missing)
+	}
 	return store, nil
 }
 
+// inspectLog inspects the log. If entries are missing, it first puts back intact files that an earlier start
+// has set aside.
+func (rc *recovery) inspectLog(votes *raftlog.Stable, snapshot uint64, batches []string) (*raftlog.Recovery, error) {
+	found, err := votes.Inspect(snapshot)
+	if err != nil || found.Missing == (raftlog.Position{}) || len(batches) == 0 {
+		return found, err
+	}
+	batch, err := found.PutBack(batches, snapshot)
+	if err != nil || batch == "" {
+		return found, err
+	}
+	rc.cfg.Logger.Info("the missing files are back, so the node uses the log that it had set aside", "folder", batch)
+	return votes.Inspect(snapshot)
+}
+
+// lostDataAdvice names the remedies for data that no other node has.
+const lostDataAdvice = "Put the damaged or missing files back, or restore a backup " +
+	"(docs/backups.md, \"Restoring on a new cluster\")"
+
+// checkRecoverable returns an error if a recovery has no data to begin with. By writing peers.json an
+// operator accepts the loss of votes and entries.
+func (rc *recovery) checkRecoverable(found *raftlog.Recovery, damage error, empty bool) error {
+	if empty && damage != nil {
+		return rc.refuseRecovery(fmt.Errorf("%w. This node has no data to recover, so delete peers.json. "+
+			"If no other node has the data: %s", damage, lostDataAdvice))
+	}
+	if empty {
+		return rc.refuseRecovery(errNothingToRecover)
+	}
+	if found.Missing != (raftlog.Position{}) {
+		rc.cfg.Logger.Warn("log entries are lost. Continuing without them, because peers.json requests a recovery",
+			"last_entry", found.Last, "lost_until", found.Missing.Index)
+	}
+	return nil
+}
+
 // checkRepairable returns an error if this node has lost data that no other node can supply: its
-// votes, or the only copy of some entries. By writing peers.json an operator accepts that loss.
+// votes, or the only copy of some entries.
 func (rc *recovery) checkRepairable(
 	votes *raftlog.Stable, found *raftlog.Recovery, latest raft.SnapshotMeta, damage error, empty bool,
 ) error {
-	_, err := os.Stat(peersFile(rc.cfg.DataDir))
-	switch missing := found.Missing != (raftlog.Position{}); {
-	case err == nil && missing:
-		rc.cfg.Logger.Warn("log entries are lost. Continuing without them, because peers.json requests a recovery",
-			"last_entry", found.Last, "lost_until", found.Missing.Index)
-		return found.GiveUpMissing()
-	case err == nil:
-		return nil
-	case missing && !rc.othersHaveLog(found, latest):
-		return fmt.Errorf("%w. No other node has the log entries from %d to %d. To continue without them, "+
-			"list this node in %s as the only member "+
-			"(docs/cluster.md, \"Losing the majority\")",
-			damage, max(found.Last, latest.Index)+1, found.Missing.Index, peersFile(rc.cfg.DataDir))
+	switch {
+	case found.Missing != (raftlog.Position{}) && !rc.othersHaveLog(found, latest):
+		err := fmt.Errorf("%w. No other node has the log entries from %d to %d. %s",
+			damage, max(found.Last, latest.Index)+1, found.Missing.Index, lostDataAdvice)
+		if empty { // a recovery would have nothing to begin with
+			return err
+		}
+		return fmt.Errorf("%w. To continue without those entries, list this node in %s as the only member "+
+			"(docs/cluster.md, \"Losing the majority\")", err, peersFile(rc.cfg.DataDir))
 	case empty || rc.identity.isBootstrapping():
 		return nil
 	}

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -160,7 +161,7 @@ func TestDamagedLogIsNoOlderCopy(t *testing.T) {
 }
 
 // TestOnlyNodeWithDamagedLog: a single node with a damaged log refuses to start. The error names
-// the file and a remedy that works.
+// the file and a remedy that works. An invalid peers.json gives up nothing.
 func TestOnlyNodeWithDamagedLog(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
@@ -170,22 +171,156 @@ func TestOnlyNodeWithDamagedLog(t *testing.T) {
 	n.Kill()
 	damageLatest(t, n)
 	checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, filepath.Join(n.Dir(), "wal"), filepath.Join(n.Dir(), "raft", "peers.json"))
+	damaged := readFile(t, n.Dir(), firstSegment)
+	for _, invalid := range []string{`[{"id":"n1","address":`, `[{"id":"n2","address":"a:1"}]`, `[{"id":"n1","address":"a:1"}]`} {
+		writePeers(t, n.Dir(), invalid)
+		checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, "nothing was recovered")
+	}
+	n.Wipe("raft/peers.json")
+	checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, "No other node has the log entries")
+	if readFile(t, n.Dir(), firstSegment) != damaged {
+		t.Error("a refused recovery has changed the log")
+	}
 	writePeers(t, n.Dir(), `[{"id":"n1","address":"`+addr+`"}]`)
 	restartAlone(t, n)
+	n.Kill() // the next start must not miss the entries again
+	restartAlone(t, n)
 	create(c, n, 0)
+	readFile(t, n.Dir(), "set-aside/kept-1/"+firstSegment) // nothing has replaced its entries
+}
+
+// TestMissingSegmentReturnsOnAllNodes: each node has set the rest of its log aside, so none can lead
+// unless it takes that log back.
+func TestMissingSegmentReturnsOnAllNodes(t *testing.T) {
+	t.Parallel()
+	c := startWith(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{SegmentBytes: 64 << 10}})
+	for _, path := range []string{"a", "b", "c"} { // each fills a segment
+		apply(t, c.Leader(), &fsm.WriteCubbyhole{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Path: path, Value: make([]byte, 64<<10)})
+	}
+	last := create(c, c.Leader(), 0)
+	for _, n := range c.Nodes {
+		awaitTokens(t, n, last)
+	}
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	for _, n := range c.Nodes {
+		segments, _ := filepath.Glob(filepath.Join(n.Dir(), "wal", "*.wal"))
+		if len(segments) < 3 {
+			t.Fatalf("got the segments %q, want at least three", segments)
+		}
+		missing := segments[len(segments)-2]
+		if err := os.Rename(missing, missing+".away"); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			n.Start()
+			n.Kill()
+		}
+		if batches, _ := filepath.Glob(filepath.Join(n.Dir(), "set-aside", "*")); len(batches) != 1 {
+			t.Errorf("got %q after two starts, want one batch", batches)
+		}
+		if err := os.Rename(missing+".away", missing); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	for _, n := range c.Nodes {
+		awaitTokens(t, n, last)
+		create(c, n, 0)
+	}
+}
+
+// TestSnapshotFileReturnsOnAllNodes: each node has set the other files of its snapshots aside, so none
+// can lead unless it takes them back.
+func TestSnapshotFileReturnsOnAllNodes(t *testing.T) {
+	t.Parallel()
+	cut := func(name string) error { return os.Truncate(name, 10) }
+	for name, tc := range map[string]struct {
+		file   string
+		damage func(name string) error
+	}{
+		"missing state":    {"state.bin", os.Remove},
+		"cut state":        {"state.bin", cut},
+		"missing metadata": {"meta.json", os.Remove},
+		"cut checksum":     {"meta.checksum", func(name string) error { return os.Truncate(name, 2) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startWith(t, harness.Options{Nodes: 3, Tune: manySnapshots})
+			createAll(c, 40, 0)
+			last := create(c, c.Leader(), 0)
+			awaitSnapshots(c)
+			for _, n := range c.Nodes {
+				n.Kill()
+			}
+			for _, n := range c.Nodes {
+				intact := map[string]string{}
+				files, _ := filepath.Glob(filepath.Join(n.Dir(), "snapshots", "*[0-9]", tc.file))
+				for _, file := range files {
+					intact[file] = readFile(t, filepath.Dir(file), tc.file)
+					if err := tc.damage(file); err != nil {
+						t.Fatal(err)
+					}
+				}
+				n.Start()
+				n.Kill()
+				for file, content := range intact {
+					err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(content), 0o600))
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			for _, n := range c.Nodes {
+				n.Start()
+			}
+			for _, n := range c.Nodes {
+				awaitTokens(t, n, last)
+			}
+		})
+	}
 }
 
 // TestOnlyNodeWithoutSnapshots: the log is intact, but the lost snapshot held the entries before
-// it.
+// it. A recovery has nothing to begin with, so the errors name the files and other remedies.
 func TestOnlyNodeWithoutSnapshots(t *testing.T) {
 	t.Parallel()
 	c := startWith(t, harness.Options{Nodes: 1, Tune: manySnapshots})
 	n := c.Nodes[0]
 	createAll(c, 40, 0)
 	awaitSnapshots(c)
+	addr, cfg := n.Addr(), cluster.Config{DataDir: n.Dir()}
 	n.Kill()
-	n.Wipe("snapshots")
-	checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, filepath.Join(n.Dir(), "snapshots")+": damaged", "peers.json")
+	states, _ := filepath.Glob(filepath.Join(n.Dir(), "snapshots", "*[0-9]", "state.bin"))
+	for _, state := range states {
+		if err := os.Truncate(state, 10); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := tryOpen(t, cfg)
+	checkError(t, err, states[0], "files back", "restore a backup")
+	if err != nil && (strings.Contains(err.Error(), "peers.json") || strings.Contains(err.Error(), "\n")) {
+		t.Errorf("got %v, want one line, and no advice to recover", err)
+	}
+	writePeers(t, n.Dir(), `[{"id":"n1","address":"`+addr+`"}]`)
+	cfg.ClusterAddr = addr
+	checkOpenFails(t, cfg, "nothing was recovered", states[0], "files back", "restore a backup")
+	n.Wipe("raft/peers.json", "snapshots")
+	checkOpenFails(t, cfg, filepath.Join(n.Dir(), "snapshots")+": damaged", "files back", "restore a backup")
+}
+
+// TestMissingFileMayBePutBack: a node that cannot start without a file offers the remedy that loses nothing.
+func TestMissingFileMayBePutBack(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{"grove.json", "raft.db"} {
+		n := start(t, 1).Nodes[0]
+		n.Kill()
+		n.Wipe(file)
+		checkOpenFails(t, cluster.Config{DataDir: n.Dir()}, file, "Put the file back")
+	}
 }
 
 // TestLeaderOutlastsAStalledConfiguration: the write of a configuration must not fail, so the leader keeps

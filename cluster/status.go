@@ -32,7 +32,7 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 	}
 	r := n.raft.Get()
 	if r == nil {
-		st.Fault = n.joiner.duplicates.problem()
+		st.Fault = n.joiner.problem()
 		return st
 	}
 	if st.Initialized = !n.identity.isBootstrapping(); st.Initialized {
@@ -46,19 +46,21 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 		st.LastContact = r.LastContact()
 	}
 	st.Applied, st.Lagging = n.replica.Applied(), n.replica.Lagging()
+	st.DiskFull = n.raft.Store().Full()
 	st.Committed = max(r.CommitIndex(), st.Applied)
 	st.Leader, st.Fault = n.leaderMember(id, addr), n.localFault()
 	st.Lagging = st.Lagging || health.WasBehind(&st, time.Now())
 	f := r.GetConfiguration()
 	st.ConfigIndex = f.Index()
-	skews := n.clocks.SkewByNode(f.Configuration().Servers)
+	skews := n.clocks.Skews()
+	st.ClockWarning, st.ClockOffset = skews.Warning, max(0, n.Calendar().Offset())
 	for _, s := range f.Configuration().Servers {
 		if string(s.ID) == st.NodeID && n.joiner.expelled.Load() { // the node will never get the entry that says so
 			continue
 		}
 		sv := fsm.Server{
 			ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter,
-			Leader: s.ID == id && id != "", Skew: skews[string(s.ID)],
+			Leader: s.ID == id && id != "", Skew: skews.ByNode[string(s.ID)],
 		}
 		if st.IsLeader && sv.ID != n.raft.ID() {
 			sv.LastSeen = n.members.Reports().LastSeen(sv.ID)

@@ -19,22 +19,29 @@ const expiryPause = 500 * time.Millisecond
 const firstReclaimPause = 100 * time.Millisecond
 
 // runExpiry expires tokens and leases and drives the reclaiming of dead tokens while this node
-// leads. It sleeps until the next deadline or the next applied entry.
+// leads. It also keeps the log's time and calendar current. It sleeps until the next deadline or the next
+// applied entry.
 func (l *leaderLoop) runExpiry(ctx context.Context) {
 	pause := firstReclaimPause
 	for ctx.Err() == nil {
-		var next, lease, lock, certificate, policy token.Instant
-		var pending bool
+		var next, lease, lock, certificate, policy, stamp token.Instant
+		var pending, hasCalendar bool
+		clock := l.clocks.Clock()
 		l.replica.View(func(m *fsm.Machine) {
 			next, lease, pending = m.Tokens().NextDeadline(), m.Leases().NextDeadline(), m.ReclaimPending()
 			lock, certificate = m.Tokens().NextLockDeadline(), m.Certificates().NextDeadline()
-			policy = m.Rules().NextDeadline()
+			policy, hasCalendar = m.Rules().NextDeadline(), m.ClusterVersion() >= fsm.CalendarVersion
+			if interval := clock.StampInterval(); interval > 0 {
+				stamp = m.Now(0).Add(interval)
+			}
 		})
-		now := token.InstantOf(l.cfg.Now())
+		now := token.InstantOf(l.clocks.Now())
 		wait := min(timeUntil(next, now), timeUntil(lease, now), timeUntil(lock, now), timeUntil(certificate, now))
-		wait = min(wait, timeUntil(policy, now))
+		wait = min(wait, timeUntil(policy, now), timeUntil(stamp, now))
 		var err error
-		switch {
+		switch era, unlogged := clock.UnloggedEra(); {
+		case unlogged && hasCalendar:
+			_, err = l.proposer.Apply(ctx, &fsm.BeginEra{Era: era})
 		case timeUntil(next, now) == 0:
 			_, err = l.proposer.Apply(ctx, &fsm.ExpireTokens{Limit: expireLimit})
 		case wait == 0:
@@ -75,6 +82,7 @@ func (l *leaderLoop) sleepUntilApplied(ctx context.Context, d time.Duration) {
 	select {
 	case <-t.C:
 	case <-l.replica.AppliedSignal():
+	case <-l.clocks.Changed():
 	case <-ctx.Done():
 	}
 }

@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
-	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/raftlog"
@@ -20,15 +20,15 @@ type voteGuard struct {
 	peers     *peerNetwork
 	raft      *localraft.Handle
 	leader    *leadership.Tracker
-	clocks    *clockskew.Monitor
 	identity  *identityStore
 	freshness *freshness
 
 	duplicates *duplicateGuard
 
-	joinIndex atomic.Uint64 // the leader's last index when it admitted this node
-	missing   missingEntries
-	members   memberLogs
+	superseded atomic.Bool   // see joiner.supersede
+	joinIndex  atomic.Uint64 // the leader's last index when it admitted this node
+	missing    missingEntries
+	members    memberLogs
 }
 
 const (
@@ -43,9 +43,6 @@ const (
 func (g *voteGuard) ineligibleReason() string {
 	if g.raft.Get() == nil {
 		return "" // the store is not open either
-	}
-	if err := g.clocks.Check(); err != nil {
-		return err.Error()
 	}
 	if wait := g.raft.Store().Backoff(time.Now()); wait > 0 {
 		return "it could not write its log, and does not stand for election for another " +
@@ -79,15 +76,20 @@ func (g *voteGuard) caughtUpSinceJoin() bool {
 }
 
 // mayVote reports whether the node may vote. A node that has lost acknowledged entries must wait
-// until it has them again, or it could elect a leader that lacks them. A duplicate never votes.
+// until it has them again, or it could elect a leader that lacks them. A duplicate or a superseded
+// directory never votes.
 func (g *voteGuard) mayVote() bool {
-	return g.caughtUpSinceJoin() && g.hasAcknowledgedEntries() && g.duplicates.found.Load() == nil
+	return g.caughtUpSinceJoin() && g.hasAcknowledgedEntries() && g.duplicates.found.Load() == nil &&
+		!g.superseded.Load()
 }
 
 // checkVote returns an error if mayVote is false.
 func (g *voteGuard) checkVote() error {
 	if g.mayVote() {
 		return nil
+	}
+	if g.superseded.Load() {
+		return fmt.Errorf("this node does not vote: %w", ErrSuperseded)
 	}
 	if g.duplicates.found.Load() != nil {
 		return errors.New("this process does not vote: another one runs as the same node")

@@ -13,8 +13,10 @@ import (
 
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/clockskew"
+	"github.com/tokengrove/grove/cluster/clustertime"
 	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/gossip"
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/internal/slowleader"
 	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
@@ -37,10 +39,10 @@ import (
 // loadCredentials reads the node's TLS credentials, if it has any.
 func (n *Node) loadCredentials(id identity) (err error) {
 	n.peers.tls, err = peertls.Load(peertls.Config{
-		DataDir: n.cfg.DataDir, Now: n.cfg.Now, Rand: n.cfg.Rand, CertificateLife: n.cfg.Tune.CertificateLife,
+		DataDir: n.cfg.DataDir, Now: n.cfg.Now, Rand: n.cfg.Rand,
 		ClusterKey: n.cfg.Join.Key, SealKey: n.cfg.SealKey, Seal: n.cfg.Seal,
-		CheckIncarnation: func(name pki.Name) error { return n.members.CheckIncarnation(name) },
-		MemberProof:      func(proto string) (pki.Proof, error) { return n.admission.memberProof(proto) },
+		IsReplaced:  n.isReplaced,
+		MemberProof: func(proto string) (pki.Proof, error) { return n.admission.memberProof(proto) },
 	}, peertls.Owner{NodeID: id.NodeID, ClusterID: id.ClusterID, Bootstrapping: id.Bootstrapping})
 	if err != nil {
 		return err
@@ -68,7 +70,6 @@ func (n *Node) startComponents(l net.Listener) error {
 	n.tasks.Go(func() { n.peers.port.Serve(serve) })
 	n.proposer.Start()
 	n.tasks.Go(n.forwarder.Run)
-	n.tasks.Go(n.ca.renewCertificates)
 	return nil
 }
 
@@ -80,11 +81,15 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(func() { n.leaderLoop.watchLeadership(r, latest) })
 	n.tasks.Go(func() { n.runner.stopWhenBroken(r) })
 	n.tasks.Go(func() { n.runner.limitLogSize(r, n.raft.Store()) })
-	n.tasks.Go(func() { n.clocks.Run(n.transfer.transferLeadership) })
+	n.tasks.Go(n.clocks.Run)
+	n.tasks.Go(n.stampDeadlines)
+	n.tasks.Go(n.scanDeadlines)
 	campaign := n.runner.transport.Campaign
 	n.tasks.Go(func() { n.leaderDeath.run(n.tasks.Context(), campaign) })
 	n.tasks.Go(func() { (&addressKeeper{joiner: n.joiner}).run(n.tasks.Context()) })
 	n.tasks.Go(n.keepFresh)
+	n.tasks.Go(func() { n.replaced.run(n.tasks.Context()) })
+	n.tasks.Go(func() { n.deleteSetAside(n.tasks.Context()) })
 	n.tasks.Go(n.runner.verifyClusterID)
 	n.tasks.Go(func() { n.foreign.run(n.tasks.Context()) })
 	n.tasks.Go(n.ca.followRotation)
@@ -92,10 +97,13 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(n.health.Run)
 	n.tasks.Go(func() { n.pauses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.sealKeys.followRotation(n.tasks.Context()) })
-	n.tasks.Go(func() { n.sealMigration.run(n.tasks.Context(), n.replica) })
+	n.tasks.Go(func() { n.sealMigration.run(n.tasks.Context(), n.replica, n.shamirSeal.former.prepareFirstSeal) })
+	n.tasks.Go(func() { n.sealKeys.watchSnapshotSeal(n.tasks.Context()) })
+	n.tasks.Go(func() { n.shamirSeal.former.run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.shamirSeal.run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.usage.Run(n.tasks.Context()) })
+	n.tasks.Go(func() { n.backup.WatchFolders(n.tasks.Context()) })
 	n.tasks.Go(func() { n.archiver.WatchClaims(n.tasks.Context()) })
 	n.tasks.Go(func() { n.archiver.KeepCopy(n.tasks.Context()) })
 	n.tasks.Go(func() { n.archiver.LogAfterUnloggedTokens(n.tasks.Context()) })
@@ -128,8 +136,11 @@ func (n *Node) wireLocalState(l net.Listener) {
 		Sealed: n.cfg.Seal.WantsUnsealKeys() || len(n.cfg.Seal.KeySets()) > 0,
 	}
 	n.raft = localraft.New(localraft.Config{Tasks: n.tasks, Self: self, Multiplier: n.cfg.Multiplier})
+	n.memory = memory.NewAccount(memory.Config{Node: self.ID, Bytes: n.cfg.Memory})
 	n.replica = replica.New(replica.Config{
 		Logger: n.cfg.Logger, DataDir: n.cfg.DataDir, Closing: n.tasks.Done(), Spawn: n.tasks.Go,
+		MakeRoom:     n.memory.MakeRoom,
+		OnTime:       func(log clustertime.Log) { n.clocks.Follow(log) },
 		OnDivergence: func(cause error) { stateConflict.stop(n.replica, n.cfg.DataDir, cause) },
 	})
 }
@@ -138,6 +149,7 @@ func (n *Node) wirePeers(l net.Listener) {
 	n.peers.port = peertls.NewPort(peertls.PortConfig{
 		Logger: n.cfg.Logger, Tasks: n.tasks, TLS: n.peers.tls,
 		Advertised: n.raft.Addr(), Dial: n.cfg.Tune.Dial, ConfiguredAddress: n.raft.ConfiguredAddress,
+		OnReplaced: func(by pki.Name) { n.joiner.onReplaced(by) },
 	}, l)
 	n.peers.rpc = rpc.New(rpc.Config{Logger: n.cfg.Logger, Tasks: n.tasks, Dial: n.peers.port.Dial})
 	n.peers.info = nodeinfo.New(nodeinfo.Config{
@@ -151,13 +163,13 @@ func (n *Node) wirePeers(l net.Listener) {
 }
 
 func (n *Node) wireRequestPath() (err error) {
+	n.health = n.newHealthMonitor()
 	n.leader = leadership.New(leadership.Config{
 		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Info: n.peers.info, CheckStranded: n.checkStranded,
-		RPC: n.peers.rpc,
+		RPC: n.peers.rpc, DisksStalledWithin: n.health.SharedDiskFaultWithin,
 	})
-	n.health = n.newHealthMonitor()
 	n.clocks = clockskew.New(clockskew.Config{
-		Logger: n.cfg.Logger, Tasks: n.tasks, Raft: n.raft, Info: n.peers.info,
+		Logger: n.cfg.Logger, Tasks: n.tasks, Raft: n.raft, Info: n.peers.info, RPC: n.peers.rpc,
 		Now: n.cfg.Now, Limit: n.cfg.Tune.ClockSkew,
 	})
 	n.reads = &readIndexer{
@@ -166,7 +178,8 @@ func (n *Node) wireRequestPath() (err error) {
 	n.reads.requests = task.NewCoalescer(n.tasks, n.reads.fetchReadIndex)
 	n.reads.confirmations = task.NewCoalescer(n.tasks, n.reads.confirmLeadership)
 	n.proposer = propose.NewProposer(propose.ProposerConfig{
-		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Clocks: n.clocks, Now: n.cfg.Now,
+		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Stamp: n.clocks.Stamp,
+		CheckRoom: func(size int) error { return n.members.CheckRoom(size) },
 	})
 	n.forwarder, err = propose.NewForwarder(propose.ForwarderConfig{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
@@ -207,24 +220,25 @@ func (n *Node) wireServices() {
 	n.checker = consistency.New(consistency.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer,
-		CheckInterval: n.cfg.Tune.CheckInterval,
+		Memory: n.memory, CheckInterval: n.cfg.Tune.CheckInterval,
 	})
 	n.ca = &caService{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
-		leader: n.leader, members: n.members, proposer: n.proposer,
+		leader: n.leader, members: n.members, proposer: n.proposer, now: n.Now, timeInDoubt: n.TimeInDoubt,
 		enrollSem: make(task.Semaphore, maxEnrollments),
 	}
 	n.keys = &dataKeyRotator{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, proposer: n.proposer,
-		keyring: seal.NewWithKeys(n.View, n.peers.tls.SealKeys, n.cfg.Rand),
+		now: n.Now, keyring: seal.NewWithKeys(n.View, n.peers.tls.SealKeys, n.cfg.Rand),
 	}
 	n.admission = newAdmissionService(n.cfg, n.replica, n.keys.keyring)
 	n.ca.admission = n.admission
 	n.sealKeys = &sealKeyService{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
 		members: n.members, proposer: n.proposer, callMembers: n.ca.callMembers, waitIndex: n.WaitIndex,
+		migration: n.sealMigration,
 	}
-	n.shamirSeal = &shamirSeal{node: n}
+	n.shamirSeal = &shamirSeal{node: n, former: &formerUnsealKeys{node: n}}
 	n.restoreUnsealer = &restoreUnsealer{node: n}
 	n.ceremonies = n.newCeremonyStore()
 	n.archiver = n.newArchiver()
@@ -245,9 +259,9 @@ func (n *Node) newUseCollector() *lastuse.Collector {
 
 func (n *Node) newBackupService() *backup.Service {
 	return backup.New(backup.Config{
-		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft,
+		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft, Memory: n.memory,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.keys.keyring,
-		Now: n.cfg.Now, ConfirmLeadership: n.reads.confirmations.Get,
+		Now: n.Now, Calendar: n.Calendar, ConfirmLeadership: n.reads.confirmations.Get, CheckServing: n.checkAcceptsClients,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
 		AdoptKeys: n.sealKeys.adoptKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
 		CompleteKeys: n.keys.completeRestoredKeys, HoldsSealKey: n.sealKeys.holds, DiskKey: n.peers.tls.DiskKey,
@@ -260,18 +274,19 @@ func (n *Node) wireLifecycle() {
 	}
 	votes := &voteGuard{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
-		clocks: n.clocks, identity: n.identity, freshness: &n.freshness, duplicates: duplicates,
+		identity: n.identity, freshness: &n.freshness, duplicates: duplicates,
 	}
 	acks := rafttransport.NewAcknowledgements(n.raft)
 	votes.joinIndex.Store(n.identity.current.JoinIndex)
 	n.reporter = &infoReporter{
 		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft,
 		members: n.members, identity: n.identity, votes: votes, acks: acks, seal: n.sealMigration, health: n.health,
-		process: rand.Text(),
+		clocks: n.clocks, process: rand.Text(), lacksLog: func() bool { return n.joiner.lacksLog.Load() },
 	}
+	n.replaced = &replacedList{cfg: n.cfg, replica: n.replica, peers: n.peers, freshness: &n.freshness}
 	n.leaderLoop = &leaderLoop{
-		cfg: n.cfg, tasks: n.tasks, replica: n.replica, leader: n.leader, clocks: n.clocks,
-		proposer: n.proposer, onReady: n.startLeaderLoops,
+		cfg: n.cfg, tasks: n.tasks, replica: n.replica, raft: n.raft, leader: n.leader, clocks: n.clocks,
+		proposer: n.proposer, onReady: n.startLeaderLoops, onCaughtUp: n.replaced.update,
 		onElected: func(ctx context.Context) {
 			n.raft.TriggerHeartbeats()
 			n.slowLeader.Lead(ctx)
@@ -281,9 +296,9 @@ func (n *Node) wireLifecycle() {
 	rc := &recovery{cfg: n.cfg, tasks: n.tasks, raft: n.raft, identity: n.identity, votes: votes, tls: n.peers.tls}
 	n.runner = &raftRunner{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft,
-		identity: n.identity, recovery: rc, votes: votes, acks: acks,
+		identity: n.identity, recovery: rc, votes: votes, acks: acks, replaced: n.replaced,
 		onStart: n.startRaftLoops,
-		yield:   n.Yield,
+		yield:   n.Yield, sharesStall: n.health.SharesDiskFault,
 	}
 	n.joiner = &joiner{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
@@ -291,6 +306,6 @@ func (n *Node) wireLifecycle() {
 		reporter: n.reporter, duplicates: duplicates, candidates: newCandidateList(),
 		sealCalls: rate.NewLimiter(rate.Every(offerInterval), sealCallBurst),
 	}
-	n.foreign = &foreignClusterWatch{joiner: n.joiner, replica: n.replica, informed: make(chan struct{})}
+	n.foreign = &foreignClusterWatch{joiner: n.joiner, replica: n.replica, now: n.Now, informed: make(chan struct{})}
 	n.peers.rpc.Register(n.handlers())
 }

@@ -53,7 +53,7 @@ type Certificate struct {
 	CommonName string
 	Names      []string
 	// NotAfter ends in the year 2262, so an engine must cap a later expiry before it converts it.
-	NotAfter token.Instant
+	NotAfter token.Date
 	// Bytes is the public encoding, such as DER. With the names, it may have 64 KiB.
 	Bytes []byte
 	// Tied revokes the certificate when the caller's token ends. The request fails for a batch
@@ -75,8 +75,9 @@ type StoredCertificate struct {
 
 // RevokedCertificate is an entry of a revocation list.
 type RevokedCertificate struct {
-	Serial              Serial
-	RevokedAt, NotAfter token.Instant
+	Serial    Serial
+	RevokedAt token.Instant
+	NotAfter  token.Date
 }
 
 // RevocationList is an immutable view of the revoked certificates of one issuer. A certificate

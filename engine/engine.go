@@ -137,8 +137,10 @@ type Request struct {
 	Mount   Mount
 	Values         // the fields that were sent
 	Path    string // below the mount
-	Now     token.Instant
-	Client  Client
+	// Now is cluster time, like all stored instants. Calendar converts them to real time and back.
+	Now      token.Instant
+	Calendar token.Calendar
+	Client   Client
 	// Locked reports whether an alias is locked out after too many failed logins. Call it before
 	// checking credentials.
 	Locked func(alias string) bool
@@ -159,6 +161,8 @@ type Request struct {
 	// Makers returns the trail of the caller for a credential that the engine stores itself, or nil while the
 	// cluster records no origins. It is nil outside of the requests of clients.
 	Makers func(kind token.StepKind) (token.Trail, error)
+	// Deadlines serves NoteDeadline and CheckDeadline. It is nil outside of the requests of clients.
+	Deadlines Deadlines
 	// OldServer is that of a migration. It is nil outside of the requests of clients.
 	OldServer OldServer
 	// Certificates are those that the mount has issued. It is nil outside of the requests of clients.
@@ -297,6 +301,12 @@ type RenewalTTLs struct {
 	// User is set by a method that has just asked its directory. Otherwise the groups of the entity
 	// stay as the last login has left them.
 	User *DirectoryUser
+}
+
+// Directory is a Method whose users can log in under several names.
+type Directory interface {
+	// AliasOf returns the alias that a login with name would get, or "" if that is unknown without a password.
+	AliasOf(ctx context.Context, rq *Request, name string) (string, error)
 }
 
 // DirectoryUser is the Login.Alias of a user with the current Login.Groups.

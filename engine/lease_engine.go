@@ -53,6 +53,13 @@ type Targeted interface {
 	Target(l *Lease) string
 }
 
+// Pooled is implemented by lease engines whose services have a setting for the number of connections.
+type Pooled interface {
+	// Connections returns how many concurrent calls of Revoke the service of a lease takes, or 0 for the
+	// default of eight. rq is as for Revoke. Connections must not call the service.
+	Connections(rq *Request, l *Lease) int
+}
+
 // Secret describes a lease to issue and its external resource.
 type Secret struct {
 	// TTL and MaxTTL are the requested TTLs. The mount's TTLs supply the defaults and the limit.

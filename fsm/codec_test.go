@@ -119,6 +119,7 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&adoption.UpdateAdopted{Swept: 9, Own: []token.Hash{{7}}}, "\x06\x09\x07\x81"},
 		{&adoption.UpdateAdopted{OwnBarred: true}, "\x08\xf5"},
 		{&site.PutSchedule{Schedule: site.Schedule{S3: &site.S3Target{Bucket: "b"}}}, "\x01\x61b"},
+		{&site.PutSchedule{Schedule: site.Schedule{FolderList: &[]site.ScheduleFolder{{Node: "n"}}, FolderRevision: 7}}, "\x0b\x81\xa2\x01\x61n\x03\x00\x0c\x07"},
 	} {
 		kind, body, err := fsmtest.Registry.EncodeCommand(c.command)
 		if err != nil || !bytes.Contains(body, []byte(c.want)) {

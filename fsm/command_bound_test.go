@@ -139,6 +139,7 @@ type workCase struct {
 var workCases = append(mfaWorkCases(), []workCase{
 	{core.KindInitialize, func(*largeState) core.Command { return &core.Initialize{ClusterID: "again"} }},
 	{core.KindOpenSession, func(*largeState) core.Command { return &core.OpenSession{Session: core.SessionID{0xff}, Node: "n1"} }},
+	{core.KindBeginEra, func(*largeState) core.Command { return &core.BeginEra{Era: token.Era{Offset: time.Hour}} }},
 	{core.KindTick, func(*largeState) core.Command { return &core.Tick{} }},
 	{core.KindSetClusterVersion, func(*largeState) core.Command { return &core.SetClusterVersion{Version: core.ClusterVersion} }},
 	{members.KindAnnounceMember, func(*largeState) core.Command { return &members.AnnounceMember{Member: members.Member{ID: "n1"}} }},
@@ -367,6 +368,10 @@ var workCases = append(mfaWorkCases(), []workCase{
 		return &site.PutArchive{Caller: c.As(c.Root), Config: fsmtest.FolderArchive}
 	}},
 	{site.KindRecordSnapshot, func(*largeState) core.Command { return &site.RecordSnapshot{Name: "s"} }},
+	{site.KindRecordFolders, func(c *largeState) core.Command {
+		s, _ := site.Of(c.M).Schedule("s")
+		return &site.RecordFolders{Name: "s", Revision: s.FolderRevision}
+	}},
 	{site.KindDeleteSchedule, func(c *largeState) core.Command { return &site.DeleteSchedule{Caller: c.As(c.Root), Name: "s"} }},
 	{notice.KindPutNotice, func(c *largeState) core.Command {
 		return &notice.PutNotice{Caller: c.As(c.Root), Notice: notice.Notice{Name: "n", Before: time.Hour}}

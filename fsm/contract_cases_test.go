@@ -52,6 +52,8 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	s.changes("header.ClusterID", initialize).bare = true
 	s.changes("header.Version", initialize, upgrade).bare = true
 	s.changes("header.At", &Tick{}).exception = exceptLatest
+	// A promotion would adapt a larger offset to the clocks of the standby.
+	s.changes("calendar", &BeginEra{Era: token.Era{From: contractStart, Offset: time.Millisecond}}).exception = exceptFromPrimary
 
 	s.addWrappers(t)
 	s.addUndo(t)
@@ -464,7 +466,8 @@ func (s *contractTable) addSite() {
 	s.eachChanges("memory_budget", &DeriveMemoryBudget{Bytes: 1 << 30, Node: "n"}, &PutMemoryBudget{Bytes: 1 << 31})
 	s.eachChanges("automatic_snapshots",
 		&PutSchedule{Schedule: Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "/s", FilePrefix: "s"}},
-		&RecordSnapshot{Name: "s", Run: SnapshotRun{Error: "e"}}, &DeleteSchedule{Name: "s"})
+		&RecordSnapshot{Name: "s", Run: SnapshotRun{Error: "e"}},
+		&RecordFolders{Name: "s", Revision: 1, Folders: []ScheduleFolder{{Node: "n", Newest: 1}}}, &DeleteSchedule{Name: "s"})
 	s.changes("archive.Location", s.archive(1, "/b"))
 	s.changes("archive.Drills", &RecordDrill{Run: DrillRun{Error: "e"}})
 	s.changes("archive.Drills", &ScheduleDrills{Interval: time.Hour}).exception = exceptFromPrimary

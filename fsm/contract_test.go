@@ -202,6 +202,9 @@ func (c contractCase) goBack(
 		site.MergePromoted(m, present, Succession{Complete: true})
 	case wayAtPrimary:
 		primary := contractState{present.Freeze()}.thaw(t)
+		if _, err := m.Apply(m.Index()+1, AppendEntry(nil, Entry{At: primary.Meta.At})); err != nil { // as before any restore
+			t.Fatal(err)
+		}
 		m.Advance(primary.Index()) // or the merge would lower the versions of entries
 		site.MergePromoted(primary, m, Succession{Complete: true})
 		return primary

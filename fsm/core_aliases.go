@@ -113,6 +113,7 @@ type (
 	TTLRules             = core.TTLRules
 	Target               = core.Target
 	Tick                 = core.Tick
+	BeginEra             = core.BeginEra
 	TokenBudgets         = core.TokenBudgets
 	TokenDeath           = core.TokenDeath
 	TokenRowDecoder      = core.TokenRowDecoder
@@ -229,6 +230,7 @@ const (
 	KindTuneMount            = core.KindTuneMount
 	KindUseToken             = core.KindUseToken
 	LineageVersion           = core.LineageVersion
+	CalendarVersion          = core.CalendarVersion
 	PolicyOptionsVersion     = core.PolicyOptionsVersion
 	MaxBatchBytes            = core.MaxBatchBytes
 	MaxBatchPath             = core.MaxBatchPath
@@ -288,6 +290,7 @@ const (
 	RowHolderLock            = core.RowHolderLock
 	RowKeyring               = core.RowKeyring
 	RowLastRestore           = core.RowLastRestore
+	RowCalendar              = core.RowCalendar
 	RowLock                  = core.RowLock
 	RowLostRange             = core.RowLostRange
 	RowMemoryBudget          = core.RowMemoryBudget

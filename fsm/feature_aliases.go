@@ -136,12 +136,14 @@ type (
 	PutUnsealKeys     = site.PutUnsealKeys
 	PutWrappedSealKey = site.PutWrappedSealKey
 	RecordDrill       = site.RecordDrill
+	RecordFolders     = site.RecordFolders
 	RecordSnapshot    = site.RecordSnapshot
 	RestorePoint      = site.RestorePoint
 	RotateSealKey     = site.RotateSealKey
 	S3Target          = site.S3Target
 	Schedule          = site.Schedule
 	ScheduleDrills    = site.ScheduleDrills
+	ScheduleFolder    = site.ScheduleFolder
 	ShareFingerprint  = site.ShareFingerprint
 	SnapshotRun       = site.SnapshotRun
 	StateHash         = site.StateHash
@@ -187,6 +189,7 @@ const (
 	RowSchedule            = site.RowSchedule
 	RowUnsealKeys          = site.RowUnsealKeys
 	S3Version              = site.S3Version
+	ScheduleFoldersVersion = site.ScheduleFoldersVersion
 	SealVersion            = site.SealVersion
 	SnapshotReadVersion    = site.SnapshotReadVersion
 	UnsealVersion          = site.UnsealVersion
@@ -416,6 +419,7 @@ type (
 	LeaseQuotaStatus       = leases.LeaseQuotaStatus
 	LeaseQuotas            = leases.LeaseQuotas
 	LeaseRevocation        = leases.LeaseRevocation
+	FrozenRevocationQueue  = leases.FrozenQueue
 	Leases                 = leases.Leases
 	NewCertificate         = leases.NewCertificate
 	PutLeaseQuota          = leases.PutLeaseQuota

@@ -42,6 +42,9 @@ func (f *Frozen) CustomerKeys(
 	apikey.CustomerKeys(f.core, now, visit)
 }
 
+// Calendar translates the instants of the state to real time.
+func (f *Frozen) Calendar() token.Calendar { return f.core.Calendar() }
+
 // LastRestore returns the last restore, zero if there was none.
 func (f *Frozen) LastRestore() LastRestore { return f.core.LastRestore() }
 

@@ -101,7 +101,7 @@ func Switches() []Switch { return core.Switches() }
 func CostOf(c Command) uint64 { return core.CostOf(c) }
 
 // RefuseSpending returns the refusal by a budget that has less than cost units left.
-func RefuseSpending(b *budget.Budget, cost uint64, now token.Instant) Result {
+func RefuseSpending(b *budget.Budget, cost uint64, now token.Date) Result {
 	return core.RefuseSpending(b, cost, now)
 }
 

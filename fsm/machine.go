@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -93,6 +94,12 @@ func (m *Machine) Check() error { return m.core.Check() }
 // Checks returns the parts of Check.
 func (m *Machine) Checks() []func() error { return m.core.Checks() }
 
+// CheckTokenIndexes is one bounded step of a check of the indexes that a snapshot does not contain. The first
+// step starts at 0. Each returns the start of the next, or 0 after the last one or an error.
+func (m *Machine) CheckTokenIndexes(from forest.Ref) (next forest.Ref, err error) {
+	return m.core.Tokens.Forest.CheckIndexes(from)
+}
+
 // Index returns the last log index that was applied or passed.
 func (m *Machine) Index() uint64 { return m.core.Index() }
 
@@ -107,6 +114,9 @@ func (m *Machine) ClusterIdentity() ClusterIdentity { return m.core.ClusterIdent
 
 // Now returns the time for a read.
 func (m *Machine) Now(local token.Instant) token.Instant { return m.core.Now(local) }
+
+// Calendar translates the instants of the state to real time.
+func (m *Machine) Calendar() token.Calendar { return m.core.Calendar() }
 
 // Lookup returns the live token with hash h.
 func (m *Machine) Lookup(h token.Hash, now token.Instant) (token.Record, bool) {

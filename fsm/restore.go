@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"time"
+
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/token"
@@ -33,6 +35,12 @@ func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 // uses it to keep the time short for which it reads now.
 func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
 	return restore.Merge(m.core, now.core, core.Way{Preview: true})
+}
+
+// Aging returns how much earlier than by real time the deadlines of m would end in the cluster with the state now,
+// whose cluster time is at.
+func (m *Machine) Aging(now *Machine, at token.Instant) time.Duration {
+	return restore.Aging(m.core, now.core, at)
 }
 
 // DescribeRestore completes the report of MergeClusterState or MergeConfiguration by comparing m, their

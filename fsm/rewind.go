@@ -17,6 +17,11 @@ func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 	return &Rewind{rw}, err
 }
 
+// RewindNotesMemory returns the most memory that a Rewind of m needs beside the copies of the state.
+func (m *Machine) RewindNotesMemory() int64 {
+	return int64(m.core.Tokens.Forest.Len()) * restore.NoteBytes
+}
+
 // Continue replaces the history with m, the next state that the log does not lead to.
 func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 	return rw.core.Continue(m.core, site.Of(rw.core.History).Archive().Role == RoleDemoting)

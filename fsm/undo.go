@@ -35,7 +35,7 @@ const (
 	MissedSecrets     = recovery.MissedSecrets
 	MissedKeys        = recovery.MissedKeys
 	MissedPreviousKey = recovery.MissedPreviousKey
-	MissedEntity      = recovery.MissedEntity
+	MissedIdentity    = recovery.MissedIdentity
 )
 
 // NewUndo observes history, a private machine before the first entry of the request. undone comes from

@@ -18,6 +18,7 @@ address | 400 - A t  | 400 - A t
 binding | 400 - A t  | 400 - A t
 entity  | 400 - A t  | 400 - A t
 lock    | 400 - A t  | 400 - A t
+clock   | 503 - A t  | 503 - A t
 policy  | 400 UB H t | ok UB H t
 rate    | 429 - - t  | 429 - - t
 budget  | 429 - H t  | 429 - H t

@@ -47,6 +47,7 @@ locked by holder     | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A -
 contained            | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 batch, locked parent | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
 batch, contained     | lock    | 403 - A t  | 401 - A t  | 403 - A t | 403 - A - | =        | =
+in doubt             | clock   | 503 - A t  | 503 - A t  | 503 - A t | 503 - A - | =        | =
 policy withdrawn     | policy  | 403 UB H t | 401 UB H t | =         | =         | =        | =
 narrowed             | policy  | 403 UB H t | 401 UB H t | =         | =         | =        | =
 over rate            | rate    | 429 - - t  | 429 - - t  | 429 - - t | 429 - - t | =        | =
@@ -85,6 +86,7 @@ locked by holder     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A 
 contained            | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 403 - A t  | 403 - - - | no - - -   | no - - -  | no - - -  | no - - -
 batch, locked parent | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | no - - -  | .
 batch, contained     | 401 - A t | 401 - A t | 401 - A t | 403 - A t  | 400 - - n  | 403 - - - | no - - -   | .         | no - - -  | .
+in doubt             | 503 - A t | 503 - A t | 503 - A t | 503 - A t  | 503 - A t  | 503 - - - | 503 - - -  | 503 - - - | no - - -  | no - - -
 policy withdrawn     | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | =          | =         | =          | =         | no - - -  | no - - -
 narrowed             | 403 - H t | 403 - H t | 403 - H t | 403 - H t  | .          | =         | =          | .         | no - - -  | no - - -
 over rate            | 429 - - t | 429 - - t | 429 - - t | 429 - - t  | =          | =         | =          | =         | no - - -  | no - - -
@@ -177,6 +179,7 @@ func (m matrix) expected(state string, r *routeRequest, status int) outcome {
 		}
 	}
 	if gate == "policy" && r.entrance == request.ByToken || state == "narrowed" && is(aboutItself) ||
+		gate == "clock" && r.line == "POST auth/token/revoke-self" ||
 		gate == "rate" && exempt || state == "customer over rate" && is(freeReads) ||
 		gate == "budget" && (is(revocations) || is(renewals) || is(freeReads)) {
 		want = parseOutcome(m["valid"][column])
@@ -258,13 +261,13 @@ func TestOrderOfGates(t *testing.T) {
 	for gate := range request.Gates {
 		names = append(names, gate.String())
 	}
-	if got, want := strings.Join(names, " "), "token wrapping address binding audience entity lock policy rate budget"; got != want {
+	if got, want := strings.Join(names, " "), "token wrapping address binding audience entity lock clock policy rate budget"; got != want {
 		t.Fatalf("the gates are %q, want %q", got, want)
 	}
 	// Each further defect is one that an earlier gate refuses.
 	s := newMatrixServer(t, "empty budget")
 	for _, step := range []struct{ state, gate string }{
-		{"valid", "budget"}, {"policy withdrawn", "policy"}, {"locked", "lock"}, {"contained", "lock"}, {"entity disabled", "entity"},
+		{"valid", "budget"}, {"policy withdrawn", "policy"}, {"in doubt", "clock"}, {"locked", "lock"}, {"contained", "lock"}, {"entity disabled", "entity"},
 		{"wrong address", "address"}, {"revoked", "token"},
 	} {
 		s.enter(step.state)

@@ -76,6 +76,7 @@ var tokenStates = map[string]tokenState{
 	"batch, locked parent": {fields: batchFields, enter: func(s *matrixServer) { s.LockTeam().Want(200) }},
 	"contained":            {enter: (*matrixServer).containParent},
 	"batch, contained":     {fields: batchFields, enter: (*matrixServer).containParent},
+	"in doubt":             {enter: func(s *matrixServer) { s.Store.Pause, s.Store.Resumed = time.Minute, token.InstantOf(s.Clock) }},
 	"policy withdrawn":     {enter: func(s *matrixServer) { s.Delete(rootID, "sys/policies/acl/all").Want(204) }},
 	"narrowed":             {fields: obj{"allow": "read:nothing"}},
 	"over rate":            {enter: (*matrixServer).exhaustRate},

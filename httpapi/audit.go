@@ -34,11 +34,14 @@ var (
 // auditTrail writes the request record and the response record of one request.
 type auditTrail struct {
 	rq                 *request.Context
-	requestRecord      *audit.Record // nil until it is written
+	requestRecord      *audit.Record // nil until it is submitted
 	recordedEvaluation int           // rq.Auth.Evaluations at the time of requestRecord
 	usesLeft           uint32        // of the caller, before this request was charged
 	declaredErr        error         // of enableDeclaredDevices; final for this request
 	failed             bool          // no device has accepted the request record
+	// changesNothing lets a request go on while its request record is pending. One wait then serves both records.
+	changesNothing bool
+	pending        audit.Pending
 
 	mask  tokenMask
 	route *request.Route    // nil until it is known
@@ -67,22 +70,34 @@ func (t *auditTrail) recordRequest(err error) error {
 	if e := t.enableDeclaredDevices(); e != nil {
 		return e
 	}
+	if t.requestRecord == nil && rq.IsAudited() {
+		rq.Node.SyncAudit(rq.State.AuditTable)
+		r := t.newRecord(err)
+		r.Type = "request"
+		t.requestRecord, t.recordedEvaluation, t.pending = r, rq.Auth.Evaluations, rq.Node.Audit.Submit(r)
+	}
+	if t.changesNothing && err == nil && !t.failed {
+		return nil
+	}
+	return t.awaitRequestRecord(err)
+}
+
+// awaitRequestRecord returns an error if no device has accepted the request record. err is as in recordRequest.
+func (t *auditTrail) awaitRequestRecord(err error) error {
+	if e := t.pending.Wait(); e != nil {
+		t.rq.Node.Log.Error("failed to audit request", "path", recordedPath(t.rq), "error", e)
+		t.failed = true
+	}
 	if t.failed {
 		return t.refuseUnrecorded(err)
 	}
-	if t.requestRecord != nil || !rq.IsAudited() {
-		return nil
-	}
-	rq.Node.SyncAudit(rq.State.AuditTable)
-	r := t.newRecord(err)
-	r.Type = "request"
-	if e := rq.Node.Audit.Write(r); e != nil {
-		rq.Node.Log.Error("failed to audit request", "path", recordedPath(rq), "error", e)
-		t.failed = true
-		return t.refuseUnrecorded(err)
-	}
-	t.requestRecord, t.recordedEvaluation = r, rq.Auth.Evaluations
 	return nil
+}
+
+// isFreeSelfLookup reports whether a request only reads its own token, and pays nothing.
+func isFreeSelfLookup(rq *request.Context, rt *request.Route) bool {
+	return rt != nil && rt.Path == "auth/token/lookup-self" && !rq.Caller.UseLimited() && rq.Caller.Budget == 0 &&
+		rq.Input.WrapTTL == 0 && rq.Idempotency == nil && !rq.Input.EphemeralLogin
 }
 
 // healthPaths are the routes with a token that tell an operator why nodes do not serve.
@@ -133,9 +148,13 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	// For a login, the record shows the new token as the caller.
 	if in := r.Response.Auth; in != nil && rq.Caller.Hash.IsZero() {
 		known := *in
-		known.PolicyResults, known.Origin, r.Auth = r.Auth.PolicyResults, t.mask.origin(rq.Origins().Caller()), &known
+		known.PolicyResults, known.Origin, r.Auth = r.Auth.PolicyResults, t.mask.origin(rq.Origins().CallerInRealTime()), &known
 	}
-	if e := rq.Node.Audit.Write(r); e != nil {
+	response := rq.Node.Audit.Submit(r)
+	if e := t.awaitRequestRecord(err); e != nil {
+		return nil, e
+	}
+	if e := response.Wait(); e != nil {
 		rq.Node.Log.Error("failed to audit response", "path", recordedPath(rq), "error", e)
 		return nil, errResponseNotAudited
 	}
@@ -228,11 +247,11 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 		TokenPolicies: c.Policies, RemainingUses: t.usesLeft, PolicyResults: &audit.PolicyResults{Allowed: allowed},
 	}
 	if out.EntityID, out.IdentityPolicies = c.Login.Entity, rq.Node.IdentityPolicies(c); len(out.IdentityPolicies) > 0 {
-		out.Policies = wire.Union(c.Policies, out.IdentityPolicies)
+		out.Policies = rq.Node.PolicyUnion(c.Policies, out.IdentityPolicies)
 	}
-	out.TokenIssueTime, out.TokenTTL, out.TokenType = c.Created.Time().Format(time.RFC3339), wire.Seconds(c.TTL),
+	out.TokenIssueTime, out.TokenTTL, out.TokenType = rq.Time(c.Created).Format(time.RFC3339), wire.Seconds(c.TTL),
 		c.Type.String()
-	out.Origin, out.Creators = rq.Origins().Caller(), strings.Fields(c.Login.Creators)
+	out.Origin, out.Creators = rq.Origins().CallerInRealTime(), strings.Fields(c.Login.Creators)
 	out.SetConstraints(c.Constraints)
 	out.SetOwner(rq.Node.Owner(c.Login.Owner()).Brief())
 	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits),
@@ -266,13 +285,27 @@ func auditError(err error) (plain string, data map[string]any) {
 
 // grantingPolicies returns each policy of the caller that allows the request on its own.
 func (t *auditTrail) grantingPolicies() (out []audit.Policy) {
-	rq := t.rq
-	for _, name := range rq.Node.PolicyNames(&rq.Caller) {
+	for _, name := range t.matchingPolicies() {
 		if name == policy.Root || t.grants(name) {
 			out = append(out, audit.Policy{Name: name, NamespaceID: "root", Type: "acl"})
 		}
 	}
 	return out
+}
+
+// matchingPolicies returns the sorted policies of the caller that may allow the request. The ACL that has
+// decided it knows those with a rule for the path, so the cost does not grow with the others.
+func (t *auditTrail) matchingPolicies() (names []string) {
+	switch rq := t.rq; {
+	case t.check != nil:
+		names = t.check.AppendMatchingPolicies(nil)
+	case rq.Auth.DecidedBy != nil && rq.Op != acl.Help:
+		names = rq.Auth.DecidedBy.AppendMatchingPolicies(nil, rq.Path)
+	default:
+		return rq.Node.PolicyNames(&rq.Caller)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // grants reports whether a token that has only the named policy could make the request.
@@ -290,7 +323,10 @@ func clientID(rq *request.Context) string {
 	if rq.Caller.Hash.IsZero() {
 		return ""
 	}
-	names := slices.Sorted(slices.Values(rq.Caller.Policies))
+	names := rq.Caller.Policies
+	if !slices.IsSorted(names) {
+		names = slices.Sorted(slices.Values(names))
+	}
 	sum := sha256.Sum256([]byte(strings.Join(names, "\x7f") + "\x00root"))
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
@@ -341,7 +377,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 		out.Secret = &audit.Secret{LeaseID: rs.Lease.ID}
 	}
 	if rs.Auth != nil && rs.Auth.MFARequirement == nil {
-		out.Auth = auditIssuedToken(rs.Auth)
+		out.Auth = auditIssuedToken(rq.Calendar(), rs.Auth)
 		out.Auth.Limits = auditedLimits(rq.Node, rs.Auth.Limits)
 		out.Auth.SetConstraints(rs.Auth.Constraints)
 		out.Auth.SetOwner(rq.Node.Owner(rs.Auth.EntityID).Brief())
@@ -350,7 +386,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 }
 
 // auditIssuedToken describes the token that a response issues or renews.
-func auditIssuedToken(au *wire.Auth) *audit.Auth {
+func auditIssuedToken(calendar token.Calendar, au *wire.Auth) *audit.Auth {
 	out := &audit.Auth{
 		Accessor: string(au.Accessor), ClientToken: string(au.ClientToken), DisplayName: au.DisplayName,
 		EntityID: au.EntityID, Metadata: au.Metadata,
@@ -359,7 +395,7 @@ func auditIssuedToken(au *wire.Auth) *audit.Auth {
 	}
 	out.TokenTTL, out.TokenType = au.LeaseDuration, au.TokenType
 	if au.Created != 0 {
-		out.TokenIssueTime = au.Created.Time().Format(time.RFC3339)
+		out.TokenIssueTime = calendar.Time(au.Created).Format(time.RFC3339)
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,6 +48,39 @@ func TestAuditRecord(t *testing.T) {
 }
 
 // TestAuditDenial: a denial is recorded with its reason, and before it is charged.
+func TestAuditNamesEachGrantingPolicyAtAConstantCost(t *testing.T) {
+	t.Parallel()
+	r := apitest.NewAuditedServer(t)
+	write := func(name, path, capability string) string {
+		r.Put(rootID, "sys/policies/acl/"+name, obj{"policy": fmt.Sprintf("path %q { capabilities = [%q] }", path, capability)}).Want(204)
+		return name
+	}
+	few := []string{write("exact", "sys/mounts", "read"), write("other", "sys/+", "update"), write("wide", "sys/*", "read")}
+	many := slices.Clone(few)
+	for i := range 50 {
+		many = append(many, write(fmt.Sprint("p", i), fmt.Sprint("app/", i), "read"))
+	}
+	r.Enable("f", r.File)
+	for _, path := range []string{"sys/mounts", apitest.AuthorizePath + "?capability=read&path=sys/mounts"} {
+		var views [2]int
+		for i, policies := range [][]string{few, many} {
+			id := r.Token(obj{"policies": policies})
+			r.Get(id, path).Want(200)
+			r.Store.BeforeView = func() { views[i]++ }
+			r.Get(id, path).Want(200)
+			r.Store.BeforeView = nil
+			record, _ := r.Last()
+			want := "[map[name:exact namespace_id:root type:acl] map[name:wide namespace_id:root type:acl]]"
+			if got := fmt.Sprint(record["auth.policy_results.granting_policies"]); got != want {
+				t.Errorf("%s: got the granting policies %s, want %s", path, got, want)
+			}
+		}
+		if views[0] != views[1] {
+			t.Errorf("%s: got %d views of the state for many policies, want %d as for a few", path, views[1], views[0])
+		}
+	}
+}
+
 func TestAuditDenial(t *testing.T) {
 	t.Parallel()
 	r := apitest.NewAuditedServer(t)
@@ -89,7 +123,9 @@ func TestAuditFailureRefusesRequests(t *testing.T) {
 	commands := len(r.Store.Log)
 	for range 2 {
 		r.Post(rootID, "auth/token/create", obj{}).Refused(500, "1 error occurred:\n\t* internal error\n\n").HasHeader("X-Grove-No-Effect", "true")
-		r.Get(rootID, "auth/token/lookup-self").Refused(500, "internal error")
+		r.Get(rootID, "auth/token/lookup-self").Refused(500, "internal error").HasHeader("X-Grove-No-Effect", "true")
+		r.Get(rootID, apitest.ReadOrder).Refused(500, "internal error")
+		r.Get(limited, apitest.ReadOrder+"&charge=true").Refused(500, "internal error")
 		r.Get(limited, "auth/token/lookup-self").Refused(500, "internal error")
 		r.Get(limited, "sys/mounts").Refused(500, "internal error")
 		r.Delete(rootID, "sys/audit/full").Refused(500, "internal error")

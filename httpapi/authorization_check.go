@@ -84,6 +84,7 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 	if err := p.decideInTurn(check); err != nil {
 		return nil, err
 	}
+	p.audit.changesNothing = !check.MayCharge()
 	if err := p.audit.recordRequest(nil); err != nil {
 		return nil, err
 	}

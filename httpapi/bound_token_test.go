@@ -265,7 +265,7 @@ func TestOnlyTrustedProxiesPassACertificate(t *testing.T) {
 		"escaped PEM":              {trusted, header, url.PathEscape(text), nil, 200},
 		"PEM with spaces":          {trusted, header, strings.ReplaceAll(text, "\n", " "), nil, 200},
 		"RFC 9440":                 {trusted, header, ":" + der + ":", nil, 200},
-		"direct client":            {other, header, "", holder, 200},
+		"unlisted proxy":           {other, header, "", holder, 403},
 		"untrusted sender":         {other, header, der, nil, 403},
 		"appended to a forged one": {trusted, header, der + ", other", nil, 403},
 		"no option":                {trusted, "", der, holder, 403},

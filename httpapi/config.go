@@ -81,10 +81,12 @@ type Operations struct {
 	RootKeyFile string
 	// SealRootKey, if set, turns the key into the content of RootKeyFile.
 	SealRootKey func(key []byte) ([]byte, error)
-	Seals       Seals
-	Admission   Admission
-	UnsealKeys  UnsealKeys
-	Ceremonies  Ceremonies // nil keeps each attempt at its node
+	// WriteRootKey, if set, writes RootKeyFile in place of os.WriteFile, which follows links.
+	WriteRootKey func(file string, content []byte) error
+	Seals        Seals
+	Admission    Admission
+	UnsealKeys   UnsealKeys
+	Ceremonies   Ceremonies // nil keeps each attempt at its node
 	// SealNode makes the node refuse further requests and wait for unseal keys. It does not block.
 	SealNode func()
 	Peers    Peers // nil makes the node count requests by itself
@@ -95,8 +97,8 @@ type Config struct {
 	Store   Store
 	Cluster Cluster
 	Operations
-	Logger hclog.Logger // nil discards the log
-	Now    func() time.Time
+	Logger hclog.Logger     // nil discards the log
+	Now    func() time.Time // cluster time; nil: the method Now of Store if it has one, or else time.Now
 	Rand   io.Reader
 	// DefaultTTL and MaxTTL are the system-wide lease TTLs. Both default to 768 h.
 	DefaultTTL, MaxTTL time.Duration
@@ -159,6 +161,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Now == nil {
 		c.Now = time.Now
+		if clock, ok := c.Store.(interface{ Now() time.Time }); ok {
+			c.Now = clock.Now
+		}
 	}
 	if c.Rand == nil {
 		c.Rand = rand.Reader

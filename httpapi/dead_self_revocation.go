@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -34,7 +35,27 @@ func (p *pipeline) isDeadSelfRevocation(err error) bool {
 		return false
 	}
 	e, applied := errors.AsType[*fsm.Error](err)
-	return p.rq.Auth.RefusedBy == request.TokenGate || applied && e.Code == fsm.Forbidden
+	return p.rq.Auth.RefusedBy == request.TokenGate || applied && e.Code == fsm.Forbidden || p.lacksOnlyItsEntity()
+}
+
+// lacksOnlyItsEntity reports whether the caller is refused for a deleted entity, which an undo may bring back. A
+// locked token may not revoke itself in any case.
+func (p *pipeline) lacksOnlyItsEntity() bool {
+	auth := &p.rq.Auth
+	return auth.RefusedBy == request.EntityGate && auth.Status.Entity == identity.Deleted && len(auth.Status.Locks) == 0
+}
+
+// selfRevocation returns the command that keeps the refused key from working again.
+func (p *pipeline) selfRevocation() fsm.Command {
+	rq := p.rq
+	key := rq.KeyResolver().KeyHash(rq.Input.Token)
+	if !p.lacksOnlyItsEntity() {
+		return &fsm.RecordSelfRevocation{Key: key, StoreEpoch: rq.State.Version.Restores}
+	}
+	if found := rq.KeyResolver().FindRevoked(rq.Input.Token); found.Replaced == nil {
+		return &fsm.RevokeToken{Target: found.Target()}
+	}
+	return &fsm.RevokeKey{Key: key}
 }
 
 // recordSelfRevocation logs a revoke-self, and then returns its refusal. Clients take that answer
@@ -45,9 +66,7 @@ func (p *pipeline) recordSelfRevocation(refusal error) error {
 	if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.Now()) {
 		return errTooManyDeadRevocations
 	}
-	var c fsm.Command = &fsm.RecordSelfRevocation{
-		Key: rq.KeyResolver().KeyHash(rq.Input.Token), StoreEpoch: rq.State.Version.Restores,
-	}
+	c := p.selfRevocation()
 	err := p.audit.recordRequest(refusal)
 	if err == nil && rq.IsAudited() {
 		c, err = fsm.NewForRequest(rq.ID(), c)

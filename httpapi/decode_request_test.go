@@ -31,8 +31,12 @@ func TestRestrictionInTheQueryOfAWriteIsRefused(t *testing.T) {
 		"sys/policies/acl/a?ttl=1h", "sys/policies/acl/a?cas=0", "sys/policy/a?expiration=1900000000",
 		"auth/token/create?num_uses=1", "auth/token/create?policies=a", "secret/data/a?cas=7",
 		"auth/token/roles/a?token_bound_cidrs=10.0.0.0/8", "auth/token/roles/a?token_strictly_bind_ip=true",
+		"auth/token/create?renewable=false", "auth/token/create?lease=1m", "auth/token/create?period=1m",
+		"auth/token/create?audience=shop", "auth/token/create?ttl=1m;a=b", "identity/entity/name/amy?disabled=true",
 	} {
 		s.Post(rootID, target, obj{"policy": "# empty", "data": obj{}}).Refused(400, "would have no effect")
 	}
+	s.Post(rootID, "auth/token/create?num_uses=1", obj{"num_uses": 0}).Refused(400, "would have no effect")
+	s.Post(rootID, "auth/token/create?ttl=60s&policies=a&renewable=true&display_name=x", obj{"ttl": "1m", "policies": []string{"a"}}).Want(200)
 	s.Post(rootID, "secret/data/a?cas=0", obj{"data": obj{}, "options": obj{"cas": 0}}).Want(200)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
@@ -68,9 +69,11 @@ func (p *pipeline) resolve(rt *request.Route) (request.Operation, error) {
 	return op, field.RefuseDryRun(values)
 }
 
-// mayWrite goes by the method too, because a request can have an effect without a command.
+// mayWrite goes by the method too, because a request can have an effect without a command. Reading a
+// wrapped response spends its token.
 func mayWrite(rq *request.Context, op *request.Operation) bool {
-	return op.Write || rq.Op != acl.Read && rq.Op != acl.List && rq.Op != request.Head
+	return op.Write || rq.Op != acl.Read && rq.Op != acl.List && rq.Op != request.Head ||
+		rq.Path == request.CubbyholeMount+fsm.WrappedResponseKey
 }
 
 // dryRunValues returns all values that the request has for dry_run.

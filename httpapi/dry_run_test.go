@@ -160,6 +160,15 @@ func TestHiddenDryRunNeverWrites(t *testing.T) {
 	s.Get(rootID, "cubbyhole/a").Is("data.dry_run", false)
 }
 
+func TestDryRunKeepsAWrappedResponse(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	wrapping := s.Call("POST", rootID, "sys/wrapping/wrap", obj{"a": "b"}, apitest.WrapHeader, "60").Text("wrap_info.token")
+	s.Get(wrapping, "cubbyhole/response?dry_run").Refused(400, "has no dry run")
+	s.Post(wrapping, "sys/wrapping/unwrap", nil).Is("data.a", "b")
+}
+
 func TestDryRunInASecretIsData(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t)

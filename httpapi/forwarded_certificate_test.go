@@ -39,7 +39,8 @@ func TestForwardedCertificateServesLoginsAndAudit(t *testing.T) {
 	logIn("192.0.2.1", false, chain).Refused(400, "x_forwarded_for_client_cert_login")
 	logIn("192.0.2.1", false, "").Refused(400, "x_forwarded_for_client_cert_login")
 	logIn("192.0.2.1", true, "").Refused(400, "client certificate must be supplied")
-	logIn("192.0.2.9", true, chain).Want(200).Is("auth.metadata.common_name", "proxy") // a direct client
+	logIn("192.0.2.9", true, chain).Refused(400, "list the proxy")                  // a proxy that is not listed
+	logIn("192.0.2.9", true, "").Want(200).Is("auth.metadata.common_name", "proxy") // a direct client
 	id := logIn("192.0.2.1", true, chain).Want(200).Is("auth.metadata.common_name", "client").Text("auth.client_token")
 
 	for header, want := range map[string]any{chain: client.Leaf.SerialNumber.String(), "": nil} {
@@ -50,6 +51,40 @@ func TestForwardedCertificateServesLoginsAndAudit(t *testing.T) {
 		_, record := s.Last()
 		if got := record["request.client_certificate_serial_number"]; got != want {
 			t.Errorf("got the audited serial number %v, want %v", got, want)
+		}
+	}
+}
+
+func TestProxyWithoutACertificateHeaderLogsInForNoClient(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewAuditedServer(t)
+	s.Configure(apitest.AllEngines)
+	s.RaiseClusterVersion()
+	ca := testservices.NewAuthority(t, "ca", s.Clock)
+	s.Post(rootID, "sys/auth/cert", obj{"type": "cert"}).Want(204)
+	s.Post(rootID, "auth/cert/certs/machines", obj{"certificate": ca.PEM()})
+	api := s.Handler
+	s.TLS = testservices.State(t, ca.Issue("proxy"))
+	const listed, other = "192.0.2.1", "192.0.2.9"
+	for name, c := range map[string]struct {
+		proxies, forwardedFor []string
+		want                  int
+	}{
+		"for a client":                     {[]string{listed}, []string{"203.0.113.7"}, 400},
+		"for a client on its own host":     {[]string{listed}, []string{listed}, 400},
+		"after the client's empty header":  {[]string{listed}, []string{"", "203.0.113.7"}, 400},
+		"a proxy that is not listed":       {[]string{other}, []string{"203.0.113.7"}, 400},
+		"for itself":                       {[]string{listed}, nil, 200},
+		"a direct client":                  {[]string{other}, nil, 200},
+		"a listener that lists no proxies": {nil, []string{"203.0.113.7"}, 200},
+	} {
+		proxied := (&httpapi.Proxies{Addresses: c.proxies}).Handler(api)
+		s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Header["X-Forwarded-For"] = c.forwardedFor
+			proxied.ServeHTTP(w, r)
+		})
+		if got := s.Call("POST", "", "auth/cert/login", nil); got.Status != c.want {
+			t.Errorf("%s: got %d %s, want %d", name, got.Status, got.Raw, c.want)
 		}
 	}
 }

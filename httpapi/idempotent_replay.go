@@ -59,6 +59,9 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 			sender.Status.Entity = m.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
 		}
 	})
+	if known {
+		sender.InDoubt = rq.CheckDeadline(max(old.Caller.Created, old.Caller.Renewed), old.Caller.Deadline) != nil
+	}
 	switch {
 	case !known || !rq.Gatekeeper().AdmitRepeat(rt, sender):
 		err := k.Reset(rq.Node.Rand)
@@ -113,7 +116,7 @@ func showReplay(rq *request.Context, rt *request.Route, r *fsm.Result) (*wire.Re
 	case m.Refused:
 		return nil, apierror.New(m.Status, m.Messages...)
 	case m.Wrap != nil && r.Code == 0:
-		m.Wrap.CreationTime = r.At.Time()
+		m.Wrap.CreationTime = rq.Time(r.At)
 		return &wire.Response{Wrap: m.Wrap}, nil
 	case m.Status != 0 && r.Code == 0:
 		return &wire.Response{Status: m.Status, RenderedBody: append([]byte{}, m.Body...)}, nil

@@ -178,7 +178,7 @@ func (p *pipeline) prepare() error {
 // admitAndHandle makes one attempt at a request with a token: gates, waits, audit, charge, handler.
 func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	rq, rt := p.rq, p.route
-	rq.Auth.RefusedBy, rq.Outcome.Miss, p.admitted = request.NoGate, nil, false
+	rq.Auth.RefusedBy, rq.Outcome.Miss, p.admitted, p.audit.changesNothing = request.NoGate, nil, false, false
 	if rt == nil {
 		// The replica may not have had the mount when the request arrived.
 		if rt = mountview.FindRoute(rq); rt.Enters(request.Login) {
@@ -208,6 +208,7 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	if waited, err := rq.Pacer().AwaitCostlyTurn(rt); waited || err != nil {
 		return nil, cmp.Or(err, errReadmit)
 	}
+	p.audit.changesNothing = isFreeSelfLookup(rq, rt)
 	if err := p.audit.recordRequest(nil); err != nil {
 		return nil, err
 	}

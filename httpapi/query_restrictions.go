@@ -1,17 +1,21 @@
 package httpapi
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// checkQueryRestrictions refuses a write with a restriction that only its query has. A write takes its
+// checkQueryRestrictions refuses a write with a restriction that its query has and its body lacks. A write takes its
 // parameters from the body, so it would grant or overwrite more than it has asked for.
 func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.Operation) error {
 	r := rq.Input.HTTP
@@ -19,14 +23,21 @@ func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.
 		r.Method != http.MethodPost && r.Method != http.MethodPut && r.Method != http.MethodPatch {
 		return nil
 	}
-	query := r.URL.Query()
-	options, _ := rq.Input.Data["options"].(map[string]any) // KV has its cas there
+	query, _ := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "&")) // it would skip a pair with a semicolon
+	options, _ := rq.Input.Data["options"].(map[string]any)                  // KV has its cas there
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		if rq.Input.Data[name] != nil || options[name] != nil {
+		if slices.Contains(rt.QueryFields, name) {
 			continue
+		}
+		inBody := rq.Input.Data[name]
+		if options[name] != nil {
+			inBody = options[name]
 		}
 		declared := op.Fields[name] != 0 || name == "cas" && op.Fields["options"] != 0
 		for _, value := range query[name] {
+			if inBody != nil && isSameValue(name, op.Fields[name], value, inBody) {
+				continue
+			}
 			if declared && isRestriction(name, value) || len(field.Unenforceable(map[string]any{name: value})) > 0 {
 				return apierror.BadRequest("the query's %s would have no effect, and nothing was done: "+
 					"a write takes its parameters from the body", request.QuoteName(name))
@@ -36,8 +47,21 @@ func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.
 	return nil
 }
 
+// isSameValue reports whether a parameter of the query only repeats the body.
+func isSameValue(name string, kind engine.Kind, inQuery string, inBody any) bool {
+	if same := inQuery == fmt.Sprint(inBody); same || kind == 0 {
+		return same
+	}
+	a, okA := field.Used(name, kind, inQuery)
+	b, okB := field.Used(name, kind, inBody)
+	return okA && okB && slices.EqualFunc(a.Elements, b.Elements, func(x, y field.Element) bool { return x.Canonical == y.Canonical })
+}
+
 // isRestriction reports whether a parameter limits a lifetime, uses, policies or callers, or is a check-and-set.
 func isRestriction(name, value string) bool {
+	if allows, err := strconv.ParseBool(value); name == "renewable" {
+		return err == nil && !allows
+	}
 	if value == "" || value == "false" || value == "0" && name != "cas" {
 		return false
 	}
@@ -46,6 +70,8 @@ func isRestriction(name, value string) bool {
 	case "cas", "bound", "bind", "allowed", "disallowed":
 		return true
 	}
-	return strings.HasSuffix(name, "ttl") ||
-		slices.Contains([]string{"expiration", "num_uses", "policies", "no_default_policy", "cidr_list"}, name)
+	return strings.HasSuffix(name, "ttl") || slices.Contains([]string{
+		"expiration", "lease", "period", "not_after", "num_uses", "policies", "no_default_policy", "cidr_list", "audience",
+		"disabled", "disable",
+	}, name)
 }

@@ -27,8 +27,12 @@ func TestRevocationsIgnoreWhiteSpace(t *testing.T) {
 	}
 
 	accessor := s.Post(rootID, "auth/approle/role/shop/secret-id", nil).Text("data.secret_id_accessor")
-	s.Post(rootID, "auth/approle/role/shop/secret-id-accessor/destroy", obj{"secret_id_accessor": accessor + "\n"}).Want(204)
+	s.Post(rootID, "auth/approle/role/shop/secret-id-accessor/destroy", obj{"secret_id_accessor": "\ufeff" + accessor + "\n"}).Want(204)
 	s.Post(rootID, "auth/approle/role/shop/secret-id-accessor/lookup", obj{"secret_id_accessor": accessor}).Want(404)
+
+	id := s.Post(rootID, "auth/approle/role/shop/secret-id", nil).Text("data.secret_id")
+	s.Post(rootID, "auth/approle/role/shop/secret-id/destroy", obj{"secret_id": "\ufeff" + id + "\r\n"}).Want(204)
+	s.Post(rootID, "auth/approle/role/shop/secret-id/lookup", obj{"secret_id": id}).Want(204)
 }
 
 func TestChosenIDWithWhiteSpaceIsRevokedExactly(t *testing.T) {

@@ -79,7 +79,9 @@ func New(cfg Config) (http.Handler, error) {
 		Archive:         cfg.Archive,
 		UnsealKeys:      cfg.UnsealKeys, SealNode: cfg.SealNode, Ceremonies: cfg.Ceremonies,
 		Admission: cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
-		RootGeneration: clusterapi.RootGeneration{KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey},
+		RootGeneration: clusterapi.RootGeneration{
+			KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey, WriteFile: cfg.WriteRootKey,
+		},
 	}
 	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
 	ro.clusterAPI, ro.health = cluster, cfg.Health
@@ -107,6 +109,7 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Events != nil {
 		closing = cfg.Events.Context()
 		cfg.Events.DescribeOwners(node.Owner)
+		cfg.Events.UseCalendarOf(cfg.Store)
 	}
 	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)
 	kv := kvapi.New(closing)

@@ -55,7 +55,7 @@ func (p *Proxies) Include(remote string) bool {
 // Handler replaces the remote address of each request with the client's before calling next.
 //
 // It never refuses the check of a gateway, which may pass on any header of its own client, and
-// whose trusted_addresses apply instead. Nor does it refuse a health check without the header.
+// whose trusted_addresses apply instead. Nor does it refuse a status probe without the header.
 func (p *Proxies) Handler(next http.Handler) http.Handler {
 	switch {
 	case len(p.Addresses) == 0 && p.CertificateHeader == "":
@@ -70,7 +70,7 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 		}
 		r = p.forwardCertificate(r)
 		f := p.identify(r)
-		if f != nil && (fromGateway || f == errNotForwarded && r.URL.Path == "/v1/sys/health") {
+		if f != nil && (fromGateway || f == errNotForwarded && isStatusProbe(r)) {
 			r.Header.Del(forwardedFor)
 			f = nil
 		}
@@ -86,20 +86,29 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// forwardCertificate decides which client certificate the request of a trusted proxy has. Without
-// CertificateHeader, a proxy may log in as itself, but its key serves no bound token that it forwards.
-func (p *Proxies) forwardCertificate(r *http.Request) *http.Request {
-	switch trusted := p.Include(r.RemoteAddr); {
-	case p.CertificateHeader != "" && !trusted && p.mayHaveEndedTLS(r):
-		return r.WithContext(request.WithForwardedCertificate(r.Context(), nil, false))
-	case p.CertificateHeader == "" && r.Header.Get(forwardedFor) == "", !trusted:
-		return r
-	case p.CertificateHeader == "":
-		return r.WithContext(request.WithCertificate(r.Context(), request.PresentedCertificate{}))
-	}
-	values := r.Header.Values(p.CertificateHeader)
-	return r.WithContext(request.WithForwardedCertificate(r.Context(), values, p.CertificateLogin))
+// isStatusProbe reports whether r is a health check, or a node's question at a retry_join address. Both
+// reach the listener directly. Their answers depend on neither the client's address nor its certificate.
+func isStatusProbe(r *http.Request) bool {
+	path := r.URL.Path
+	return path == "/v1/sys/health" ||
+		r.Method == http.MethodGet && (path == "/v1/sys/grove/cluster" || path == "/v1/sys/init")
 }
+
+// forwardCertificate decides which client certificate a request has. The certificate of a connection
+// that a proxy may have made counts for nothing, because all clients of the proxy share it.
+func (p *Proxies) forwardCertificate(r *http.Request) *http.Request {
+	switch {
+	case p.CertificateHeader != "" && p.Include(r.RemoteAddr):
+		values := r.Header.Values(p.CertificateHeader)
+		return r.WithContext(request.WithForwardedCertificate(r.Context(), values, p.CertificateLogin))
+	case forwardedNames(r) != "", p.CertificateHeader != "" && p.mayHaveEndedTLS(r):
+		return r.WithContext(request.WithForwardedCertificate(r.Context(), nil, false))
+	}
+	return r
+}
+
+// forwardedNames joins all lines of X-Forwarded-For. A client may send an empty one, to which a proxy appends its own.
+func forwardedNames(r *http.Request) string { return strings.Join(r.Header.Values(forwardedFor), ",") }
 
 type socketPeerKey struct{}
 
@@ -109,16 +118,16 @@ func WithSocketPeer(ctx context.Context, peer net.Addr) context.Context {
 }
 
 // mayHaveEndedTLS reports whether a request from an untrusted address may yet have the TLS connection of a
-// proxy. No proxy is listed, or a listed one has named its client in the PROXY protocol. If that proxy passes
-// TLS through, the client has written the header, so neither the header nor the connection counts.
+// proxy. No proxy is listed, the request has the header for certificates, or a listed proxy has named its client
+// in the PROXY protocol. The client may have written the header, so neither the header nor the connection counts.
 func (p *Proxies) mayHaveEndedTLS(r *http.Request) bool {
 	peer, ok := r.Context().Value(socketPeerKey{}).(string)
-	return len(p.Addresses) == 0 || ok && p.Include(peer)
+	return len(p.Addresses) == 0 || ok && p.Include(peer) || strings.Join(r.Header.Values(p.CertificateHeader), "") != ""
 }
 
 // identify sets r.RemoteAddr to the client's address, or returns the reason to refuse r.
 func (p *Proxies) identify(r *http.Request) *apierror.Error {
-	names := strings.Join(r.Header.Values(forwardedFor), ",")
+	names := forwardedNames(r)
 	switch {
 	case names == "" && p.RejectNotPresent:
 		return errNotForwarded

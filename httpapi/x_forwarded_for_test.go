@@ -61,3 +61,22 @@ func TestForwardedClientAddress(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyStatusProbesNeedNoProxy(t *testing.T) {
+	t.Parallel()
+	strict := httpapi.Proxies{Addresses: []string{"198.51.100.1"}, RejectNotPresent: true, RejectNotAuthorized: true}
+	handler := strict.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for route, want := range map[string]int{
+		"HEAD sys/health": 200, "GET sys/grove/cluster": 200, "GET sys/init": 200,
+		"PUT sys/init": 400, "PUT sys/storage/raft/join": 400, "GET sys/grove/cluster/../seal": 400,
+	} {
+		method, path, _ := strings.Cut(route, " ")
+		r, direct, forged := httptest.NewRequest(method, "/v1/"+path, nil), httptest.NewRecorder(), httptest.NewRecorder()
+		handler.ServeHTTP(direct, r)
+		r.Header.Set("X-Forwarded-For", "203.0.113.7")
+		handler.ServeHTTP(forged, r)
+		if direct.Code != want || forged.Code != 400 {
+			t.Errorf("%s: got %d, and %d with an untrusted header; want %d and 400", route, direct.Code, forged.Code, want)
+		}
+	}
+}

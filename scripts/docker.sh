@@ -10,7 +10,7 @@ need_compose() {
 		exit 1
 	fi
 	if ! docker info >/dev/null 2>&1; then
-		loud "DOCKER DOES NOT ANSWER: $(docker info 2>&1 | grep -iE 'denied|cannot|error' | head -n 1)"
+		loud "DOCKER DOES NOT ANSWER: $(docker info 2>&1 | grep -iE 'denied|cannot|error' | sed -n 1p)"
 		exit 1
 	fi
 	if docker compose version >/dev/null 2>&1; then

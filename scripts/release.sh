@@ -17,6 +17,9 @@ fi
 [ -z "$(git status --porcelain)" ] || version=$version.changed
 tag=${version/\~/-} # neither images nor charts allow "~"
 
+# The folders of the image for audit files, backups and the archive. The node's user owns them.
+volume_folders=(var/log/grove var/backups/grove mnt/archive/grove)
+
 # stable_tar ARGUMENT... is tar without what differs between machines: owners, times, order, umask.
 stable_tar() {
 	tar --format=gnu --sort=name --owner=0 --group=0 --numeric-owner --mode=u+rw,go=rX --mtime="@$SOURCE_DATE_EPOCH" "$@"

@@ -88,6 +88,8 @@ func writeFixtures(t *testing.T) {
 		"restored":   sampleRestored(t),
 		"burials":    samplePendingDeaths(t).machine,
 
+		"calendar":        sampleCalendar(t),
+		"backup-folders":  sampleBackupFolders(t),
 		"undo":            sampleUndo(t),
 		"token-controls":  sampleTokenControls(t),
 		"keys":            sampleKeys(t),
@@ -100,6 +102,7 @@ func writeFixtures(t *testing.T) {
 		"certificates":    sampleCertificates(t),
 		"archive":         sampleArchive(t),
 		"incidents":       sampleIncidents(t),
+		"name-history":    sampleNameHistory(t),
 		"stages":          sampleStages(t),
 		"customers":       sampleCustomers(t),
 		"foreign-keys":    sampleForeignKeys(t),

@@ -252,6 +252,21 @@ func sampleOperations(t testing.TB) *builder {
 	return b
 }
 
+// sampleBackupFolders makes a machine with a schedule that misses its folder, a deleted one, and a disabled archive.
+func sampleBackupFolders(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.ScheduleFoldersVersion)
+	schedule := func(name string) *fsm.PutSchedule {
+		return &fsm.PutSchedule{Schedule: fsm.Schedule{Name: name, Interval: time.Hour, Retain: 3, PathPrefix: "/b", FilePrefix: "g"}}
+	}
+	b.applyEach(
+		schedule("kept"), schedule("deleted"), &fsm.DeleteSchedule{Name: "deleted"},
+		&fsm.RecordFolders{Name: "kept", Revision: 1, Folders: []fsm.ScheduleFolder{{Node: "n1", Shared: true, Newest: 3, MissingSince: 4}}},
+		&fsm.PutArchive{Config: fsm.ArchiveConfig{Location: fsm.ArchiveLocation{PathPrefix: "/a"}, Retention: time.Hour, BaseInterval: time.Hour}},
+		&fsm.PutArchive{Config: fsm.ArchiveConfig{Revision: 1}},
+	)
+	return b.machine
+}
+
 var sampleUnsealKeys = fsm.UnsealKeys{
 	Threshold: 2, Fingerprints: []fsm.ShareFingerprint{{1}, {2}, {3}}, Applicant: fsm.JoinHash{4}, MemberKey: []byte("sealed"),
 }
@@ -395,5 +410,30 @@ func sampleIncidents(t testing.TB) *fsm.Machine {
 		Name: "leak", SourceName: "orphan", Reason: "stolen", End: true,
 		Source: token.Source{Tokens: []token.StepID{token.StepIDOf("orphan")}, Since: 1, Spared: []token.StepID{7}},
 	})
+	return b.machine
+}
+
+// sampleCalendar makes a machine whose clocks were set back twice.
+func sampleCalendar(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.CalendarVersion)
+	b.applyEach(
+		&fsm.BeginEra{Era: token.Era{From: sampleTime.Add(-time.Minute), Offset: time.Hour}},
+		&fsm.BeginEra{Era: token.Era{From: sampleTime, Offset: 10 * time.Hour}},
+	)
+	return b.machine
+}
+
+// sampleNameHistory makes a machine with a moved login method, and a deleted entity that had an account there.
+func sampleNameHistory(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.WholeIncidentVersion)
+	mt := mount.Mount{Path: "auth/old/", Type: "userpass", Accessor: "auth_userpass_79", UUID: "moved"}
+	b.applyEach(
+		&fsm.EnableMount{Caller: b.caller(), Mount: mt},
+		&fsm.PutEntityAlias{Caller: b.caller(), Change: identity.AliasChange{
+			ID: identity.ID{0xa1}, Create: true, Mount: mt.Accessor, Name: "amy", Entity: identity.ID{0xe1}, CreateEntity: true,
+		}},
+		&fsm.MoveMount{Caller: b.caller(), From: mt.Path, To: "auth/new/"},
+		&fsm.DeleteEntities{Caller: b.caller(), IDs: []identity.ID{{0xe1}}},
+	)
 	return b.machine
 }

@@ -1,8 +1,7 @@
 package archive
 
 import (
-	"bufio"
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,6 +74,8 @@ type Archive struct {
 	// HoldsKey, unless it is nil, reports whether the reader's node has a seal key by now. An object with such a
 	// key is not damaged: the archive must be opened again.
 	HoldsKey func(keyring.SealID) bool
+	// Meter, unless it is nil, can end a replay for lack of memory.
+	Meter Meter
 
 	store  Store
 	shares []shamir.Share
@@ -85,6 +86,21 @@ type Archive struct {
 	mu       sync.Mutex
 	keys     map[keyring.SealID]seal.Key
 	keyFiles []string // the names in keyFolder
+}
+
+// Meter watches the growth of a cursor's machine. Its errors are *fsm.Error, and mean no damage.
+type Meter interface {
+	// Base wraps the snapshot from which a machine is built.
+	Base(io.Reader) io.Reader
+	// Replayed is called before a cursor reads the next object, and at the end of Archive.Replay.
+	Replayed(*fsm.Machine) error
+}
+
+func (a *Archive) meter(m *fsm.Machine) error {
+	if a.Meter == nil {
+		return nil
+	}
+	return a.Meter.Replayed(m)
 }
 
 // Open returns the archive in a store, which it owns from then on. It fails with ErrEmpty or ErrLocked
@@ -210,21 +226,28 @@ func (a *Archive) readObject(ctx context.Context, number uint64) (*object, error
 	return o, a.damage(chainName(number), err)
 }
 
-// readBase passes the snapshot that o names to read. Errors of read count as damage.
+// readBase passes the snapshot that o names to read, as it arrives. Errors of read count as damage, unless the
+// store has caused them.
 func (a *Archive) readBase(ctx context.Context, o *object, read func(io.Reader) error) error {
-	data, key, err := a.getEncrypted(ctx, o.Base)
+	stored, stop := a.openObject(ctx, o.Base)
+	defer stop()
+	prefix := make([]byte, prefixLength)
+	n, _ := io.ReadFull(stored, prefix) // keyOf refuses a short one
+	if stored.err != nil {
+		return stored.err
+	}
+	key, err := a.keyOf(ctx, o.Base, prefix[:n])
 	if err != nil {
 		return err
 	}
-	stream := bytes.NewReader(data[prefixLength:])
-	plain, err := seal.DiskKey(key).NewReader(io.NewSectionReader(stream, 0, stream.Size()), objectContext(key, o.Base))
+	plain, err := seal.DiskKey(key).NewSequentialReader(stored, objectContext(key, o.Base))
 	if err == nil {
-		err = read(bufio.NewReaderSize(plain, 1<<20))
+		err = read(plain)
 	}
 	if err != nil && !errors.Is(err, snapshot.ErrVersion) {
 		err = fmt.Errorf("%w: %v", errNotAuthentic, err)
 	}
-	return a.damage(o.Base, err)
+	return cmp.Or(stored.err, a.damage(o.Base, err))
 }
 
 // verifyBase authenticates the base that o names.

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -32,7 +33,8 @@ type Copy struct {
 // OpenCopy authenticates all that a folder has. Damage ends the copy early, or leaves it without a state, until
 // Update replaces it. The parent of dir must belong to the copy.
 func OpenCopy(ctx context.Context, dir string, keys Keys) (*Copy, error) {
-	if err := cmp.Or(makeDir(filepath.Dir(dir)), disk.FinishReplacements(filepath.Dir(dir))); err != nil {
+	parent := filepath.Dir(dir)
+	if err := cmp.Or(disk.MkdirAll(parent), disk.FinishReplacements(parent, datadir.OwnsInCopy)); err != nil {
 		return nil, err
 	}
 	c := &Copy{store: folderStore(dir)}
@@ -41,7 +43,7 @@ func OpenCopy(ctx context.Context, dir string, keys Keys) (*Copy, error) {
 		err = c.load(ctx, a)
 	}
 	c.damaged = err != nil
-	return c, cmp.Or(ctx.Err(), makeDir(dir))
+	return c, cmp.Or(ctx.Err(), disk.MkdirAll(dir))
 }
 
 func (c *Copy) load(ctx context.Context, a *Archive) error {
@@ -219,7 +221,7 @@ func (c *Copy) replaceFrom(ctx context.Context, src *Archive, first *object) err
 		}
 	}
 	next := Copy{first: first, end: first, badBases: c.badBases}
-	err := disk.ReplaceDir(string(c.store), func(dir string) error {
+	err := disk.ReplaceDir(string(c.store), datadir.OwnsInCopy, func(dir string) error {
 		next.store = folderStore(dir)
 		if err := next.fill(ctx, src); err != nil {
 			return err

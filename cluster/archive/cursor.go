@@ -56,6 +56,9 @@ func (a *Archive) Replay(ctx context.Context, t Target) (*Cursor, error) {
 	if err := c.Advance(ctx, t, Hooks{}); err != nil {
 		return nil, err
 	}
+	if err := a.meter(c.machine); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 
@@ -88,12 +91,19 @@ func (a *Archive) startInSpan(ctx context.Context, s *span, t Target) (*Cursor, 
 // load moves the cursor to the base that o names.
 func (c *Cursor) load(ctx context.Context, o *object) error {
 	var m *fsm.Machine
+	var metered watchedReader
 	err := c.archive.readBase(ctx, o, func(r io.Reader) (err error) {
-		if m, err = snapshot.Read(r); err == nil && m.Index() != o.Position.To.Index {
+		if metered.Reader = r; c.archive.Meter != nil {
+			metered.Reader = c.archive.Meter.Base(r)
+		}
+		if m, err = snapshot.Read(&metered); err == nil && m.Index() != o.Position.To.Index {
 			err = fmt.Errorf("it is of index %d instead of %d", m.Index(), o.Position.To.Index)
 		}
 		return err
 	})
+	if refusal, ok := metered.err.(*fsm.Error); ok {
+		return refusal
+	}
 	if err == nil {
 		o.Entries = nil
 		*c = Cursor{archive: c.archive, machine: m, moment: o.Position.To, object: o, tenure: o.Tenure}
@@ -171,6 +181,9 @@ func (c *Cursor) advance(ctx context.Context, to Target, h Hooks, confirmEnd boo
 
 // readNext returns nil at the end of the chain.
 func (c *Cursor) readNext(ctx context.Context, confirmEnd bool) (*object, error) {
+	if err := c.archive.meter(c.machine); err != nil {
+		return nil, err
+	}
 	o, err := c.reader.after(ctx, c.archive, c.object)
 	if !errors.Is(err, errMissing) {
 		return o, err

@@ -3,9 +3,29 @@ package archive
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
 )
+
+// RetainedFrom returns the oldest moment that the retention covers, or 0 if it covers all. The time between
+// two bases counts as one interval at most, so that clocks that leap ahead do not age the archive.
+func (a *Archive) RetainedFrom(
+	ctx context.Context, now token.Instant, retention, interval time.Duration,
+) (token.Instant, error) {
+	bases, err := a.listBases(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, b := range slices.Backward(bases) {
+		counted := min(max(0, now.Sub(b.at)), interval)
+		if counted >= retention {
+			return b.at.Add(counted - retention), nil
+		}
+		now, retention = min(now, b.at), retention-counted
+	}
+	return 0, nil
+}
 
 // Prune deletes the objects that only moments before keep need, and returns their number. It first reads
 // the base on which the later moments then depend. Key files and claims stay.

@@ -3,13 +3,15 @@ package archive
 import (
 	"context"
 	"fmt"
+	"io"
 	"sync"
+	"sync/atomic"
 )
 
 // The bounds of the objects that a reader requests at once.
 const (
 	readAheadObjects = 32
-	readAheadBytes   = 32 << 20
+	readAheadBytes   = 8 << 20
 )
 
 // readAhead reads consecutive chain objects, several at once. A week has 600,000 of them, and each request
@@ -42,12 +44,18 @@ func (r *readAhead) fill(ctx context.Context, a *Archive, first uint64) error {
 	}
 	objects, errs := make([]*object, n), make([]error, n)
 	var reading sync.WaitGroup
+	room := new(atomic.Int64)
+	room.Store(readAheadBytes)
 	for i := range n {
 		number := first + uint64(i)
 		if r.backwards {
 			number = first - uint64(i)
 		}
-		reading.Go(func() { objects[i], errs[i] = a.readObject(ctx, number) })
+		if i == 0 {
+			reading.Go(func() { objects[i], errs[i] = a.readObject(ctx, number) })
+		} else {
+			reading.Go(func() { objects[i], errs[i] = a.readObjectWithin(ctx, number, room) })
+		}
 	}
 	reading.Wait()
 	r.ahead, r.largest = nil, 0
@@ -59,6 +67,34 @@ func (r *readAhead) fill(ctx context.Context, a *Archive, first uint64) error {
 		r.ahead, r.streak, r.largest = append(r.ahead, o), r.streak+1, max(r.largest, len(o.stored))
 	}
 	return errs[0]
+}
+
+// readObjectWithin is Archive.readObject for an object that nobody has asked for yet. It fails if the object exceeds
+// room, because the size of the last objects tells nothing about the first ones of a bulk write.
+func (a *Archive) readObjectWithin(ctx context.Context, number uint64, room *atomic.Int64) (*object, error) {
+	name, stored := chainName(number), &boundedBuffer{room: room}
+	if err := download(ctx, a.store, name, stored); err != nil {
+		return nil, err
+	}
+	key, err := a.keyOf(ctx, name, stored.data)
+	if err != nil {
+		return nil, err
+	}
+	return decodeObject(key, number, stored.data)
+}
+
+// boundedBuffer takes its bytes from room, which it shares with others.
+type boundedBuffer struct {
+	data []byte
+	room *atomic.Int64
+}
+
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	if b.room.Add(-int64(len(p))) < 0 {
+		return 0, io.ErrShortBuffer
+	}
+	b.data = append(b.data, p...)
+	return len(p), nil
 }
 
 // after returns the object that follows previous in the chain.

@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/s3"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
 // Store holds the objects of one archive. Names are relative, with slashes. A Store is safe for
@@ -119,7 +120,7 @@ func (s bucketStore) Close()                 { s.bucket.Close() }
 // folderStore is a Store in a directory, which the nodes share.
 type folderStore string
 
-func (s folderStore) Init(context.Context) error { return makeDir(s.URL(keyFolder)) }
+func (s folderStore) Init(context.Context) error { return disk.MkdirAll(s.URL(keyFolder)) }
 
 // checkMounted fails if the directory is no longer that of Init. Otherwise a writer would fill the empty
 // mount point of a lost file system, and a reader would take that for an archive without claims.
@@ -145,11 +146,17 @@ const (
 	partialAge = 24 * time.Hour
 )
 
+// partialName matches the names that partialPattern has given, and no files of other programs.
+var partialName = lazyregexp.New(`^\.\d+\.tmp$`)
+
 // Upload also deletes the partial files beside the object, which may be as large.
 func (s folderStore) Upload(ctx context.Context, name string, content *io.SectionReader) error {
 	dir := filepath.Dir(s.URL(name))
 	partial, _ := fs.Glob(os.DirFS(dir), partialPattern) // the pattern is valid
 	for _, file := range partial {
+		if !partialName.MatchString(file) {
+			continue
+		}
 		if info, err := os.Stat(filepath.Join(dir, file)); err == nil && time.Since(info.ModTime()) > partialAge {
 			os.Remove(filepath.Join(dir, file))
 		}
@@ -163,10 +170,10 @@ func (s folderStore) write(ctx context.Context, name string, content io.Reader, 
 	if err := cmp.Or(ctx.Err(), s.checkMounted()); err != nil {
 		return err
 	}
-	if err := makeDir(dir); err != nil {
+	if err := disk.MkdirAll(dir); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, partialPattern) // mode 0600
+	f, err := disk.CreateTemp(dir, partialPattern)
 	if err != nil {
 		return err
 	}
@@ -180,20 +187,6 @@ func (s folderStore) write(ctx context.Context, name string, content io.Reader, 
 		return err
 	}
 	return disk.SyncDir(dir)
-}
-
-// makeDir creates a directory and its parents durably.
-func makeDir(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := makeDir(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return disk.SyncDir(filepath.Dir(dir))
 }
 
 func (s folderStore) Get(ctx context.Context, name string) ([]byte, error) {

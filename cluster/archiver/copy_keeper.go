@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
@@ -33,7 +35,7 @@ func copyIDOf(c fsm.ArchiveConfig) copyID {
 }
 
 func (s *Service) copyDir(id copyID) string {
-	return filepath.Join(s.cfg.DataDir, CopyFolder, string(id), "archive")
+	return filepath.Join(s.cfg.DataDir.Path(), CopyFolder, string(id), "archive")
 }
 
 // copyProgress is the outcome of a step of a copyKeeper.
@@ -80,14 +82,14 @@ func (s *Service) KeepCopy(ctx context.Context) {
 }
 
 func (s *Service) removeCopiesExcept(id copyID) error {
-	dir := filepath.Join(s.cfg.DataDir, CopyFolder)
+	dir := filepath.Join(s.cfg.DataDir.Path(), CopyFolder)
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, e := range entries {
 		if copyID(e.Name()) != id {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+			err = errors.Join(err, datadir.RemoveFolder(s.cfg.DataDir.Path(), path.Join(CopyFolder, e.Name())))
 		}
 	}
 	return err
@@ -190,11 +192,11 @@ func (s *Service) localCopy(c fsm.ArchiveConfig) fsm.StandbyCopy {
 		p = new(copyProgress)
 	}
 	if st.Last = p.last; p.err != nil {
-		st.Error = p.err.Error()
+		st.Error = s.cfg.DataDir.Translate(p.err.Error())
 	}
 	if st.Last.Timeline == 0 {
 		st.Lag = max(0, s.cfg.Now().Sub(c.RoleSince.Time()))
-	} else if st.Lag = max(0, s.cfg.Now().Sub(st.Last.At.Time())); !p.caughtUp.IsZero() {
+	} else if st.Lag = max(0, s.cfg.RealNow().Sub(st.Last.At.Time())); !p.caughtUp.IsZero() {
 		st.Lag = min(st.Lag, elapsed(p.caughtUp))
 	}
 	return st

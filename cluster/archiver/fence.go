@@ -65,6 +65,13 @@ func (l *look) covers(c fsm.ArchiveConfig, resumed time.Time) bool {
 	return !l.began.Before(resumed) && l.config == versionOf(c)
 }
 
+func (l *look) showsLostWrites(c fsm.ArchiveConfig) bool {
+	return c.Role == fsm.RolePrimary && l.forked != 0 && l.forked == c.Tenure.Since
+}
+
+// HasLostWrites reports whether this node refuses clients because the archive has writes that its cluster lacks.
+func (s *Service) HasLostWrites() bool { return s.fence.last.Load().showsLostWrites(s.config()) }
+
 const needsNewRoot = "Meanwhile, only a new token from `grove operator generate-root` operates the node"
 
 // CheckServing returns an error if this node must not serve clients.
@@ -106,7 +113,7 @@ func (s *Service) checkServing(ctx context.Context, needsLeader bool) error {
 	case l.successor != "" && l.config == versionOf(c):
 		c.Role, c.Successor = fsm.RoleReplaced, l.successor
 		return roleError(c)
-	case l.forked == c.Tenure.Since && l.forked != 0:
+	case l.showsLostWrites(c):
 		return fsm.Errorf(fsm.Unavailable, "this node serves nothing, because the archive has writes that its "+
 			"cluster has lost: see `grove operator archive status`. "+needsNewRoot)
 	case !c.HasStandby || l.clears(c, resumed):

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
@@ -74,7 +75,7 @@ func (f *follower) status() (st fsm.ArchiveStatus) {
 			tooOld = fmt.Errorf("the primary has cluster version %d: upgrade all nodes of this site", m.ClusterVersion())
 		}
 	})
-	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(), f.writes.err, tooOld); err != nil {
+	if err := cmp.Or(f.keyRefusal, f.checkSavedKeys(), f.writes.err, tooOld, f.checkAging()); err != nil {
 		st.Error = "this standby cannot be promoted: " + err.Error()
 	}
 	return st
@@ -174,6 +175,18 @@ func (f *follower) checkOwnKeys(ctx context.Context) error {
 	return nil
 }
 
+// checkAging returns an error if a promotion would shorten the lives of the primary's tokens.
+func (f *follower) checkAging() (err error) {
+	if f.followsItself() {
+		return nil // its own tokens already count in its time
+	}
+	f.svc.cfg.Replica.View(func(own *fsm.Machine) { err = backup.CheckAging(f.cursor.Machine(), own, f.svc.cfg.Now()) })
+	if err != nil {
+		return fmt.Errorf("%w. If the clocks are right, set the standby up again with empty data directories", err)
+	}
+	return nil
+}
+
 // checkAbandoned returns an error if the primary has left the archive, and no longer looks for claims in it.
 func (f *follower) checkAbandoned() error {
 	if !f.cursor.Abandoned() {
@@ -264,4 +277,10 @@ func (f *follower) isAhead(m fsm.ArchiveMoment) bool {
 	at := f.cursor.Moment()
 	// The timelines start again if the store has lost the whole chain.
 	return m.At > at.At || cmp.Or(cmp.Compare(m.Timeline, at.Timeline), cmp.Compare(m.Index, at.Index)) > 0
+}
+
+// primaryNow returns the cluster time of the primary, which has its own offset from real time.
+func (f *follower) primaryNow() token.Instant {
+	m := f.cursor.Machine()
+	return m.Calendar().Resume(m.Now(0), token.InstantOf(f.svc.cfg.RealNow()))
 }

@@ -18,7 +18,7 @@ func (f *follower) revokeDeadRoots(ctx context.Context, c fsm.ArchiveConfig) err
 	} else if f.isBehindOwnState(c) {
 		return nil // it lacks root tokens that nobody has revoked
 	}
-	followed, now := f.cursor.Machine(), token.InstantOf(f.svc.cfg.Now())
+	followed, now := f.cursor.Machine(), f.primaryNow()
 	if f.roots == nil {
 		if err := f.findSharedRoots(c, now); err != nil {
 			return err
@@ -87,7 +87,7 @@ func (f *follower) checkUnlocked(root token.Hash) error {
 	if root.IsZero() {
 		return nil
 	}
-	if st := f.cursor.Machine().Tokens().Status(root, token.InstantOf(f.svc.cfg.Now())); st.Locked() {
+	if st := f.cursor.Machine().Tokens().Status(root, f.primaryNow()); st.Locked() {
 		return fmt.Errorf("at the primary, %s", st.Explain())
 	}
 	return nil

@@ -67,6 +67,7 @@ const (
 	unordered  = "a write that the primary has under way can DAMAGE THE ARCHIVE of its timeline"
 	unarchived = "the writes of this cluster are NOT ARCHIVED while its status has an error"
 	unopened   = "ONLY THE SEAL KEY of this cluster opens its writes in the archive"
+	aged       = "the tokens and leases of the primary END EARLY"
 	unrotated  = "LOCKED-OUT KEYS OPEN the snapshots of this cluster, and it writes to no archive"
 )
 
@@ -109,7 +110,7 @@ func (p *promotion) run(ctx context.Context) error {
 	st, r := p.status(), &p.report
 	r.Primary, r.Lacks = p.cursor.Machine().ClusterIdentity().ClusterID, st.Site.Lacks
 	r.Last, r.Verified, r.Resumed = st.Last, st.Verified, p.isBehindOwnState(p.config)
-	age := max(0, token.InstantOf(p.svc.cfg.Now()).Sub(r.Last.At))
+	age := max(0, p.primaryNow().Sub(r.Last.At))
 	if r.Complete = complete && !r.Resumed; !r.Complete {
 		r.Missing = age
 	} else if age > longSwitch {
@@ -187,6 +188,9 @@ func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 	if _, err := p.attempt(ctx, abandoned, func(context.Context) error { return p.checkAbandoned() }); err != nil {
 		return err
 	}
+	if err := p.checkAging(); err != nil {
+		return refuseWithoutForce(err, aged)
+	}
 	if err := p.writes.run(ctx, p.archive); errors.Is(err, archive.ErrUnconditional) { // the claim reports others
 		return refuseWithoutForce(err, unordered)
 	}
@@ -211,6 +215,9 @@ func (p *promotion) warnOfSkippedChecks(ctx context.Context, claimed bool) {
 	if err := p.checkSavedKeys(); err != nil {
 		p.warn(unopened, err)
 	}
+	if err := p.checkAging(); err != nil {
+		p.warn(aged, err)
+	}
 }
 
 // stopPrimary claims the archive, and closes the span of the primary. The shipper repeats what force has skipped.
@@ -218,7 +225,7 @@ func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed 
 	t = p.cursor.Tenure()
 	t.Cluster = p.svc.clusterID()
 	followed := t
-	t.Since = max(token.InstantOf(p.svc.cfg.Now()), t.Since+1, p.config.Tenure.Since+1)
+	t.Since = max(token.InstantOf(p.svc.cfg.RealNow()), t.Since+1, p.config.Tenure.Since+1)
 	claimed, err = p.attempt(ctx, unclaimed, func(ctx context.Context) (err error) {
 		// The keys and the credentials may be newer than the last step.
 		if err = p.connect(ctx, p.config); err == nil {

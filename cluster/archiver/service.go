@@ -39,6 +39,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/archive"
 	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
@@ -61,8 +62,9 @@ type Config struct {
 	Replica  *replica.Replica
 	Raft     *localraft.Handle
 	Proposer *propose.Proposer
-	DataDir  string
-	Now      func() time.Time
+	DataDir  *datadir.Lock
+	Now      func() time.Time // cluster time
+	RealNow  func() time.Time
 
 	Keyring  backup.Keys
 	SealKeys func() seal.Keys

@@ -15,7 +15,7 @@ import (
 // takeOver, it goes on although the archive has writes of this cluster that its log lacks, or has disappeared.
 // Only a promotion replaces another cluster, because only a standby has that cluster's writes.
 func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOver bool) (fsm.ArchiveSetup, error) {
-	dataDir, _ := filepath.Abs(s.cfg.DataDir) // "" makes Rel fail
+	dataDir, _ := filepath.Abs(s.cfg.DataDir.ConfiguredPath()) // "" makes Rel fail
 	if inside, err := filepath.Rel(dataDir, access.Location.PathPrefix); access.Location.S3 == nil && err == nil &&
 		filepath.IsLocal(inside) {
 		return fsm.ArchiveSetup{}, fsm.Errorf(fsm.Invalid,

@@ -117,7 +117,7 @@ func (sh *shipper) attempt(ctx context.Context, c fsm.ArchiveConfig) (err error)
 	if errors.Is(sh.writes.err, archive.ErrUnconditional) {
 		sh.tasks.scrubSoon() // a delayed write may have replaced an object
 	}
-	sh.tasks.pruneIfDue(sh.archive, c.Retention)
+	sh.tasks.pruneIfDue(sh.archive, c)
 	sh.tasks.scrubIfDue(sh.writer)
 	return nil
 }
@@ -173,7 +173,7 @@ func (s *Service) newWriter(
 	ctx context.Context, a *archive.Archive, c fsm.ArchiveConfig, t archive.Tenure,
 ) (*archive.Writer, error) {
 	w, err := a.NewWriter(ctx, archive.WriterConfig{
-		Tenure: t, Configuration: fmt.Sprint(versionOf(c)), TempDir: s.cfg.DataDir,
+		Tenure: t, Configuration: fmt.Sprint(versionOf(c)), TempDir: s.cfg.DataDir.Path(),
 	})
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ func (s *Service) tenure(c fsm.ArchiveConfig) (archive.Tenure, error) {
 // firstTenure returns the tenure of a new archive.
 func (s *Service) firstTenure() (archive.Tenure, error) {
 	key, err := seal.NewKey(rand.Reader)
-	return archive.Tenure{Cluster: s.clusterID(), Since: token.InstantOf(s.cfg.Now()), ClaimKey: key}, err
+	return archive.Tenure{Cluster: s.clusterID(), Since: token.InstantOf(s.cfg.RealNow()), ClaimKey: key}, err
 }
 
 // setupOf returns the replicated form of a tenure.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -28,6 +29,9 @@ const (
 
 // upkeep uploads bases, and scrubs and prunes the archive in the background, so that the log keeps flowing.
 type upkeep struct {
+	began   time.Time // has a monotonic reading
+	beganAt token.Instant
+
 	svc     *Service
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -53,6 +57,7 @@ type job struct {
 
 func newUpkeep(t *term) *upkeep {
 	u := &upkeep{svc: t.svc, scrubber: archive.NewScrubber(t.svc.cfg.Now)}
+	u.beganAt, u.began = token.InstantOf(t.svc.cfg.Now()), time.Now()
 	u.ctx, u.cancel = context.WithCancel(t.ctx)
 	return u
 }
@@ -154,18 +159,25 @@ func (u *upkeep) scrubIfDue(w *archive.Writer) {
 	}
 }
 
-func (u *upkeep) pruneIfDue(a *archive.Archive, retention time.Duration) {
+func (u *upkeep) pruneIfDue(a *archive.Archive, c fsm.ArchiveConfig) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	interval := min(retention/4, maxPruneInterval)
+	interval := min(c.Retention/4, maxPruneInterval)
 	if u.prune.err != nil {
 		interval = min(interval, retryInterval)
 	}
-	if u.prune.running || time.Since(u.prune.ended) < interval {
+	if u.prune.running || time.Since(u.prune.ended) < interval || u.svc.HasLostWrites() {
 		return
 	}
 	u.start(&u.prune, "pruning", func() error {
-		deleted, err := a.Prune(u.ctx, token.InstantOf(u.svc.cfg.Now().Add(-retention)))
+		keep, err := a.RetainedFrom(u.ctx, token.InstantOf(u.svc.cfg.Now()), c.Retention, c.BaseInterval)
+		if err != nil {
+			return err
+		}
+		if beyond := time.Since(u.began) - c.Retention; beyond >= 0 { // this node has seen the retention elapse
+			keep = max(keep, u.beganAt.Add(beyond))
+		}
+		deleted, err := a.Prune(u.ctx, keep)
 		if deleted > 0 {
 			u.svc.cfg.Logger.Info("pruned the archive", "objects", deleted)
 		}

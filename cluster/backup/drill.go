@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
@@ -17,13 +18,15 @@ import (
 // only in memory and belongs to no cluster, so it revokes no lease and leaves no secret on a disk. A
 // failure is in the result. The cluster records the drills of the end of its own archive.
 func (svc *Service) Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillRun, error) {
-	if !svc.previewSem.TryAcquire() {
-		return fsm.DrillRun{}, errSecondState
+	return svc.runDrill(ctx, ask, drillWork)
+}
+
+func (svc *Service) runDrill(ctx context.Context, ask fsm.DrillRequest, w memory.Work) (fsm.DrillRun, error) {
+	ctx, mem, err := svc.acquireForReplay(ctx, w)
+	if err != nil {
+		return fsm.DrillRun{}, err
 	}
-	defer svc.previewSem.Release()
-	ctx, interrupt := context.WithCancel(ctx)
-	defer interrupt()
-	svc.interruptDrill.Store(&interrupt)
+	defer mem.Release()
 	var own fsm.ArchiveConfig
 	svc.cfg.Replica.View(func(m *fsm.Machine) { own = m.Maintenance().Archive() })
 	ofCluster := ask.Access.Location.IsZero()
@@ -31,9 +34,13 @@ func (svc *Service) Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillR
 		return fsm.DrillRun{}, fsm.Errorf(fsm.Invalid, "this cluster has no archive: enable one, or name a location")
 	}
 	run := fsm.DrillRun{Start: token.InstantOf(svc.cfg.Now()), Node: svc.cfg.Raft.ID()}
-	err := svc.drill(ctx, ask, ofCluster && own.Role == fsm.RolePrimary, &run)
+	err = svc.drill(ctx, ask, mem, ofCluster && own.Role == fsm.RolePrimary, &run)
 	if ctx.Err() != nil {
-		return run, fsm.Errorf(fsm.Unavailable, "the drill was interrupted, for example by a restore")
+		return run, mem.Explain(fsm.Errorf(fsm.Unavailable, "the drill was interrupted"))
+	}
+	// A refusal tells nothing about the archive. Only a schedule records it, because nobody else would learn of it.
+	if err != nil && mem.Err() != nil && w != scheduledDrillWork {
+		return run, mem.Err()
 	}
 	if run.End = token.InstantOf(svc.cfg.Now()); err != nil {
 		run.Error = errorText(err)
@@ -48,7 +55,9 @@ func (svc *Service) Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillR
 }
 
 // drill fills run. If this cluster writes the archive, its end must be the present state.
-func (svc *Service) drill(ctx context.Context, ask fsm.DrillRequest, writes bool, run *fsm.DrillRun) (err error) {
+func (svc *Service) drill(
+	ctx context.Context, ask fsm.DrillRequest, mem replayMemory, writes bool, run *fsm.DrillRun,
+) (err error) {
 	target := archive.Target{Timeline: ask.Point.Timeline, Index: ask.Point.Index, At: ask.Point.At}
 	var present *fsm.Frozen
 	if writes && target == (archive.Target{}) {
@@ -73,6 +82,7 @@ func (svc *Service) drill(ctx context.Context, ask fsm.DrillRequest, writes bool
 			return err
 		}
 	}
+	a.Meter = mem
 	c, err := a.Replay(ctx, target)
 	if err != nil {
 		return err
@@ -139,7 +149,7 @@ func (svc *Service) runScheduledDrills(ctx context.Context) {
 		var d fsm.Drills
 		svc.cfg.Replica.View(func(m *fsm.Machine) { d = m.Maintenance().Archive().Drills })
 		if d.Interval != 0 && token.InstantOf(svc.cfg.Now()) >= d.Next() {
-			if _, err := svc.Drill(ctx, fsm.DrillRequest{AllObjects: d.AllObjects}); err != nil {
+			if _, err := svc.runDrill(ctx, fsm.DrillRequest{AllObjects: d.AllObjects}, scheduledDrillWork); err != nil {
 				svc.cfg.Logger.Debug("postponed a drill of the archive", "error", err)
 			}
 		}

@@ -16,12 +16,14 @@ const maxFlushes = 50
 
 // openArchive opens an archive that the cluster may go on writing. A replay has only the keys from its start. If
 // a rotation overtakes it, it fails with an error that clients retry, and reports neither damage nor a gap.
-func (svc *Service) openArchive(ctx context.Context, access fsm.ArchiveAccess) (*archive.Archive, error) {
+func (svc *Service) openArchive(
+	ctx context.Context, access fsm.ArchiveAccess, mem replayMemory,
+) (*archive.Archive, error) {
 	a, err := svc.cfg.Node.OpenArchive(ctx, access)
 	if err != nil {
 		return nil, archiveError(err)
 	}
-	a.HoldsKey = svc.cfg.HoldsSealKey
+	a.HoldsKey, a.Meter = svc.cfg.HoldsSealKey, mem
 	return a, nil
 }
 

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -61,7 +63,21 @@ func (svc *Service) Install(ctx context.Context, m *fsm.Machine, how Installatio
 
 // restoreOnLeader restores a snapshot file on this node, with the errors of Install.
 func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, force bool) (fsm.RestoreReport, error) {
-	return svc.install(ctx, func() (*fsm.Machine, error) { return readSnapshot(file) }, Installation{Force: force})
+	var mem *memory.Reservation
+	defer func() {
+		if mem != nil {
+			mem.Release()
+		}
+	}()
+	return svc.install(ctx, func() (m *fsm.Machine, err error) {
+		if _, mem, err = svc.cfg.Memory.Acquire(ctx, restoreWork); err != nil {
+			return nil, refusal(err)
+		}
+		if m, err = readSnapshot(file, mem); err != nil {
+			return nil, cmp.Or(refusal(mem.Err()), err)
+		}
+		return m, refusal(svc.reserveInstallation(mem, m))
+	}, Installation{Force: force})
 }
 
 func (svc *Service) install(
@@ -152,16 +168,16 @@ func (svc *Service) advanceTime(ctx context.Context) error {
 }
 
 // readSnapshot decodes and verifies a whole file.
-func readSnapshot(file *spool) (*fsm.Machine, error) {
+func readSnapshot(file *spool, mem *memory.Reservation) (*fsm.Machine, error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
-	return decodeSnapshot(file)
+	return decodeSnapshot(file, mem)
 }
 
 // decodeSnapshot reads a snapshot. If the snapshot is at fault, the error is an rpc.RefusedError.
-func decodeSnapshot(r io.Reader) (*fsm.Machine, error) {
-	m, err := snapshot.Read(bufio.NewReaderSize(r, 1<<20))
+func decodeSnapshot(r io.Reader, mem *memory.Reservation) (*fsm.Machine, error) {
+	m, err := snapshot.Read(mem.Meter(bufio.NewReaderSize(r, 1<<20)))
 	switch {
 	case errors.Is(err, snapshot.ErrVersion):
 		return nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
@@ -187,7 +203,7 @@ func (svc *Service) replaceState(
 	}
 	defer file.remove()
 	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster,
-		"snapshot_time", c.At.Time(),
+		"snapshot_time", m.Calendar().Time(c.At),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,
 		"store_epoch", c.StoreEpoch)
 	svc.cfg.NoteRestore(image, r.LastIndex()+2) // the snapshot itself takes an index
@@ -274,12 +290,12 @@ func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.Resto
 	if err != nil {
 		return c, nil, rpc.RefusedError(fmt.Sprintf("nothing was restored: %v", err))
 	}
-	m.SetLayouts(svc.layouts())
+	m.SetLayouts(svc.Layouts())
 	if how.Merge == nil {
 		how.Merge = (*fsm.Machine).MergeClusterState
 	}
 	svc.cfg.Replica.View(func(now *fsm.Machine) {
-		if err = checkRestorable(m, now, how); err != nil {
+		if err = svc.checkRestorable(m, now, how); err != nil {
 			return
 		}
 		c = how.Merge(m, now)
@@ -303,7 +319,7 @@ func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.Resto
 }
 
 // checkRestorable returns an error if m must not replace the current state.
-func checkRestorable(m, now *fsm.Machine, how Installation) error {
+func (svc *Service) checkRestorable(m, now *fsm.Machine, how Installation) error {
 	switch why := fsm.OriginMismatch(m, now); {
 	case !m.Initialized():
 		return rpc.RefusedError("the snapshot is not restored: " + why)
@@ -312,6 +328,11 @@ func checkRestorable(m, now *fsm.Machine, how Installation) error {
 	case why != "" && !how.Force:
 		return rpc.RefusedError("the snapshot is not restored: " + why +
 			"; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")
+	case why != "" && !how.Promotion: // a promotion checks that before it stops the primary
+		if err := CheckAging(m, now, svc.cfg.Now()); err != nil {
+			return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v. "+
+				"If the clocks are right, restore it into a new cluster", err))
+		}
 	}
 	if m.ClusterVersion() > now.ClusterVersion() {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it is of cluster version %d, "+
@@ -322,6 +343,20 @@ func checkRestorable(m, now *fsm.Machine, how Installation) error {
 		return rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: it has different keys, "+
 			"so leases of this cluster (%d) could never be revoked: "+
 			"revoke them first, and wait until `sys/grove/revocations` is empty", n))
+	}
+	return nil
+}
+
+// maxAging is the loss of lifetime that the state of another cluster may suffer. It allows for the steps with
+// which a time service corrects a clock.
+const maxAging = 10 * time.Minute
+
+// CheckAging returns an error if m, the state of another cluster, would lose more than maxAging in the cluster
+// with the state now and the cluster time at. Cluster time cannot go back to that of m.
+func CheckAging(m, now *fsm.Machine, at time.Time) error {
+	if d := m.Aging(now, token.InstantOf(at)); d > maxAging {
+		return fmt.Errorf("the clocks of this cluster were set back, and its time is still ahead of them, "+
+			"so the tokens and leases of the other cluster would end %v early", d.Round(time.Minute))
 	}
 	return nil
 }

@@ -55,13 +55,14 @@ func (svc *Service) ServeRestoreMoment(ctx context.Context, arg []byte) ([]byte,
 	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
-	if err := svc.acquireReplay(ctx); err != nil {
-		return nil, refusal(err)
-	}
-	defer svc.previewSem.Release()
-	r, present, err := svc.replayToPresent(ctx, withGaps(ask))
+	ctx, mem, err := svc.acquireForReplay(ctx, restoreMomentWork)
 	if err != nil {
 		return nil, refusal(err)
+	}
+	defer mem.Release()
+	r, present, err := svc.replayToPresent(ctx, withGaps(ask), mem)
+	if err != nil {
+		return nil, refusal(mem.Explain(err))
 	}
 	defer r.archive.Close()
 	if ctx.Err() != nil {
@@ -92,6 +93,9 @@ func refusal(err error) error {
 func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRestore) (fsm.RestoreReport, error) {
 	var report fsm.RestoreReport
 	m, err := r.rewind.Past()
+	if err == nil {
+		err = svc.reserveInstallation(r.memory.Reservation, m)
+	}
 	if err != nil {
 		return report, refusal(err)
 	}
@@ -140,7 +144,10 @@ func compareStates(replayed, replica *fsm.Frozen) (string, error) {
 func (svc *Service) installForeign(ctx context.Context, r *replay, ask fsm.ArchiveRestore) (fsm.RestoreReport, error) {
 	m, rewound, err := svc.foreignState(r)
 	_, lacking := checkRisks(r, rewound.RestoreReport, ask, true)
-	if err = cmp.Or(lacking, err); err != nil {
+	if err = cmp.Or(lacking, err); err == nil {
+		err = svc.reserveInstallation(r.memory.Reservation, m)
+	}
+	if err != nil {
 		return fsm.RestoreReport{}, refusal(err)
 	}
 	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()})
@@ -152,8 +159,9 @@ func (svc *Service) installForeign(ctx context.Context, r *replay, ask fsm.Archi
 
 // foreignRewind is the report of a restore within the history of another cluster.
 type foreignRewind struct {
-	*fsm.RestoreReport      // nil for the end of the archive
-	sameTokens         bool // this cluster was restored from that one before
+	*fsm.RestoreReport               // nil for the end of the archive
+	sameTokens         bool          // this cluster was restored from that one before
+	aged               time.Duration // by the leaps of the other cluster's time since the moment
 }
 
 // foreignState returns the state that the other cluster would have after its own restore to the moment.
@@ -165,9 +173,18 @@ func (svc *Service) foreignState(r *replay) (*fsm.Machine, foreignRewind, error)
 	if r.rewind == nil {
 		return r.history, f, nil
 	}
+	if past, err := r.rewind.Past(); err == nil { // mergeReplay reports the error
+		_, at := r.rewind.Moment()
+		reading := svc.realNow()
+		f.aged = r.history.Calendar().Resume(r.history.Now(0), reading).Sub(past.Calendar().Resume(at, reading))
+	}
 	m, report, err := svc.mergeReplay(r, 0) // complete needs only the numbers of the tokens
 	f.RestoreReport = &report
 	return m, f, err
+}
+
+func (svc *Service) realNow() token.Instant {
+	return svc.cfg.Calendar().Date(token.InstantOf(svc.cfg.Now()))
 }
 
 // complete adds the rewind to the report of the restore of its result. A new cluster has none of its tokens
@@ -177,6 +194,7 @@ func (f foreignRewind) complete(report *fsm.RestoreReport) {
 		return
 	}
 	report.Index, report.At, report.Later = f.Index, f.At, f.Later
+	report.Aged += max(0, f.aged)
 	if !f.sameTokens {
 		report.Later.AgainstEnd = &fsm.RestoreReport{Returned: f.Returned, Lost: f.Lost, Effects: f.Effects}
 	}
@@ -194,11 +212,13 @@ func (svc *Service) mergeReplay(r *replay, limit int) (*fsm.Machine, fsm.Restore
 
 // previewMoment is the dry run of RestoreMoment. It runs on this node, while writes continue.
 func (svc *Service) previewMoment(ctx context.Context, ask fsm.ArchiveRestore) (report fsm.RestoreReport, err error) {
-	if !svc.previewSem.TryAcquire() {
-		return report, errSecondState
+	ctx, mem, err := svc.acquireForReplay(ctx, previewMomentWork)
+	if err != nil {
+		return report, err
 	}
-	defer svc.previewSem.Release()
-	r, present, err := svc.replayToPresent(ctx, withGaps(ask))
+	defer mem.Release()
+	defer func() { err = mem.Explain(err) }()
+	r, present, err := svc.replayToPresent(ctx, withGaps(ask), mem)
 	if err != nil {
 		return report, err
 	}

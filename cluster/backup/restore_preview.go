@@ -18,11 +18,13 @@ func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (re
 	if svc.cfg.Raft.Get() == nil {
 		return report, localraft.NoClusterError()
 	}
-	if !svc.previewSem.TryAcquire() {
-		return report, errSecondState
+	ctx, mem, err := svc.cfg.Memory.Acquire(ctx, previewWork)
+	if err != nil {
+		return report, err
 	}
-	defer svc.previewSem.Release()
-	m, err := decodeSnapshot(body)
+	defer mem.Release()
+	defer func() { err = mem.Explain(err) }()
+	m, err := decodeSnapshot(body, mem)
 	if err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}
@@ -34,13 +36,13 @@ func (svc *Service) preview(ctx context.Context, m *fsm.Machine, how Installatio
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return report, err
 	}
-	m.SetLayouts(svc.layouts())
+	m.SetLayouts(svc.Layouts())
 	keys := m.SnapshotKeys()
 	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}
 	svc.cfg.Replica.View(func(now *fsm.Machine) {
-		if err = checkRestorable(m, now, how); err == nil {
+		if err = svc.checkRestorable(m, now, how); err == nil {
 			report = m.MergeConfiguration(now)
 		}
 	})

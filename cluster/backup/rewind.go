@@ -19,6 +19,7 @@ const requestSpan = 2 * time.Minute
 // replay leads a fsm.Rewind through an archive, from its moment to the present.
 type replay struct {
 	ask     fsm.ArchiveRewind
+	memory  replayMemory
 	archive *archive.Archive
 	cursor  *archive.Cursor
 	rewind  *fsm.Rewind // nil for the end of the archive of another cluster, where nothing is later
@@ -29,17 +30,20 @@ type replay struct {
 	damaged bool  // damage follows the history, and no later state has been reached
 	gap     error // the refusal of the first gap, also if the request allows it
 	flushed error // of the attempt to complete the archive
+
+	presentBytes int64 // the size of the replica at the start
 }
 
 // ReadMoment calls read with the state at a moment of the cluster's archive.
 func (svc *Service) ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error {
-	if !svc.previewSem.TryAcquire() {
-		return errSecondState
-	}
-	defer svc.previewSem.Release()
-	r, present, err := svc.replayToPresent(ctx, ask)
+	ctx, mem, err := svc.acquireForReplay(ctx, recoveryWork)
 	if err != nil {
 		return err
+	}
+	defer mem.Release()
+	r, present, err := svc.replayToPresent(ctx, ask, mem)
+	if err != nil {
+		return mem.Explain(err)
 	}
 	defer r.archive.Close()
 	if !r.leadsTo(present) && ask.Mode != fsm.RewindExactly {
@@ -48,25 +52,10 @@ func (svc *Service) ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read 
 	return read(r.rewind)
 }
 
-// acquireReplay waits for previewSem. It serves urgent work, and so interrupts a drill, which less trusted
-// tokens can start.
-func (svc *Service) acquireReplay(ctx context.Context) error {
-	if interrupt := svc.interruptDrill.Load(); interrupt != nil {
-		(*interrupt)()
-	}
-	select {
-	case svc.previewSem <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return errSecondState
-	}
-}
-
-var errSecondState = fsm.Errorf(fsm.Unavailable,
-	"a restore, a dry run, a recovery, an undo or a drill is running on this node: try again when it has finished")
-
 // replayToPresent returns a finished replay, and a state of this node that it includes.
-func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) (*replay, *fsm.Frozen, error) {
+func (svc *Service) replayToPresent(
+	ctx context.Context, ask fsm.ArchiveRewind, mem replayMemory,
+) (*replay, *fsm.Frozen, error) {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -74,14 +63,14 @@ func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) 
 	if err != nil {
 		return nil, nil, err
 	}
-	r, err := svc.startReplay(ctx, ask)
+	r, err := svc.startReplay(ctx, ask, mem)
 	if err != nil {
 		return nil, nil, err
 	}
 	if err = r.awaitLeader(ctx, svc.cfg.Node, present); err == nil {
 		err = r.reach(ctx, present)
 	}
-	if err != nil {
+	if err = cmp.Or(mem.Err(), err); err != nil {
 		r.archive.Close()
 		return nil, nil, err
 	}
@@ -90,17 +79,17 @@ func (svc *Service) replayToPresent(ctx context.Context, ask fsm.ArchiveRewind) 
 
 // startReplay replays the archive to the moment, and on to its end unless no later change holds. The caller
 // closes replay.archive.
-func (svc *Service) startReplay(ctx context.Context, ask fsm.ArchiveRewind) (r *replay, err error) {
-	r = &replay{ask: ask}
+func (svc *Service) startReplay(ctx context.Context, ask fsm.ArchiveRewind, mem replayMemory) (r *replay, err error) {
+	r = &replay{ask: ask, memory: mem}
 	if ask.Access.Location.IsZero() {
 		r.flushed = svc.cfg.Node.FlushArchive(ctx)
 	}
-	if r.archive, err = svc.openArchive(ctx, ask.Access); err != nil {
+	if r.archive, err = svc.openArchive(ctx, ask.Access, mem); err != nil {
 		return nil, err
 	}
 	var own fsm.ClusterIdentity
-	svc.cfg.Replica.View(func(m *fsm.Machine) { own = m.ClusterIdentity() })
-	if err := r.start(ctx, own, svc.layouts()); err != nil {
+	svc.cfg.Replica.View(func(m *fsm.Machine) { own, r.presentBytes = m.ClusterIdentity(), m.Memory().Used })
+	if err := r.start(ctx, own, svc.Layouts()); err != nil {
 		r.archive.Close()
 		return nil, archiveError(err)
 	}
@@ -125,7 +114,7 @@ func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity, layouts sto
 	r.history.SetLayouts(layouts)
 	r.rewind, err = fsm.NewRewind(r.history, fsm.RewindConfig{
 		Before: p.Before, Undo: r.ask.Undo, Mode: r.ask.Mode, Time: p.At, AtEnd: p == fsm.RestorePoint{Timeline: p.Timeline},
-		ListFrom: r.ask.ListFrom,
+		ListFrom: r.ask.ListFrom, Reserve: r.memory.Reserve,
 	})
 	if err != nil || r.ask.Mode != fsm.RewindExactly {
 		return cmp.Or(err, r.catchUp(ctx))
@@ -218,7 +207,7 @@ func (r *replay) continueWith(m *fsm.Machine, end fsm.ArchiveMoment) error {
 		cause = " (" + r.flushed.Error() + ")"
 	}
 	return r.noteGap("the archive lacks the writes between %v and %s%s, so %s",
-		end, m.Now(0).Time().UTC().Format(time.RFC3339Nano), cause, riskOfGaps)
+		end, m.Calendar().Time(m.Now(0)).Format(time.RFC3339Nano), cause, riskOfGaps)
 }
 
 // leadsTo reports whether the replay is one of the cluster that has the state present.
@@ -253,6 +242,9 @@ func (r *replay) reach(ctx context.Context, present *fsm.Frozen) error {
 			r.rewind.NoteGap(true)
 		}
 		return nil
+	}
+	if err := r.memory.Reserve(r.presentBytes); err != nil {
+		return err
 	}
 	m, err := present.Thaw()
 	if err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cluster/archive"
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/propose"
@@ -49,7 +50,8 @@ type Node interface {
 	FlushArchive(context.Context) error
 }
 
-// Config holds the dependencies of a Service. All fields are required.
+// Config holds the dependencies of a Service. All fields are required but Memory, without which
+// everything fits.
 type Config struct {
 	Logger   hclog.Logger
 	Tasks    *task.Group
@@ -60,8 +62,12 @@ type Config struct {
 	RPC      *rpc.Transport
 	Proposer *propose.Proposer
 	Keys     Keys
+	Memory   *memory.Account
 	DataDir  string
-	Now      func() time.Time
+	Now      func() time.Time // cluster time
+	Calendar func() token.Calendar
+	// CheckServing returns an error while this node refuses clients.
+	CheckServing func(context.Context) error
 	// ConfirmLeadership returns a read index once a majority has confirmed this leader.
 	ConfirmLeadership func(context.Context) (uint64, error)
 	// A restore holds MembershipLock and TransferLock, which exclude changes of the Raft
@@ -91,19 +97,20 @@ type Service struct {
 	uploadSem  task.Semaphore  // uploads from clients
 	relaySem   task.Semaphore  // uploads from other nodes
 	restoreSem task.Semaphore  // restores on the leader
-	previewSem task.Semaphore  // previews and replays, each of which holds further states in memory
 	scheduleMu sync.Mutex      // held while this node takes automatic snapshots
 	calls      detach.Detacher // to the folders and buckets of schedules
 
-	interruptDrill atomic.Pointer[context.CancelFunc] // of the last drill; nil before the first
-	engineLayouts  atomic.Value                       // storage.Layouts
+	engineLayouts atomic.Value // storage.Layouts
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
+	if cfg.Memory == nil {
+		cfg.Memory = memory.NewAccount(memory.Config{})
+	}
 	return &Service{cfg: cfg,
 		saveSem: make(task.Semaphore, maxSaves), uploadSem: make(task.Semaphore, 2),
-		relaySem: make(task.Semaphore, 1), restoreSem: make(task.Semaphore, 1), previewSem: make(task.Semaphore, 1),
+		relaySem: make(task.Semaphore, 1), restoreSem: make(task.Semaphore, 1),
 	}
 }
 
@@ -191,7 +198,8 @@ func snapshotID(h fsm.HeaderRow) string { return fmt.Sprintf("%s-%d", h.ClusterI
 // SetLayouts sets the layouts of the engines for all later restores.
 func (svc *Service) SetLayouts(l storage.Layouts) { svc.engineLayouts.Store(l) }
 
-func (svc *Service) layouts() storage.Layouts {
+// Layouts returns the last argument of SetLayouts.
+func (svc *Service) Layouts() storage.Layouts {
 	l, _ := svc.engineLayouts.Load().(storage.Layouts)
 	return l
 }

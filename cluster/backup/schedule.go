@@ -30,15 +30,25 @@ const (
 
 // RunSchedules takes the automatic snapshots, one at a time, and runs the drills while this node leads.
 // Neither waits for the other, because either store may hang.
+//
+// A cluster that refuses clients takes no snapshot. Its state may be behind the existing ones, which the
+// retention would delete.
 func (svc *Service) RunSchedules(ctx context.Context) {
 	svc.cfg.Tasks.Go(func() { svc.runScheduledDrills(ctx) })
 	svc.scheduleMu.Lock() // the loop of an earlier term may still be writing
 	defer svc.scheduleMu.Unlock()
-	for ctx.Err() == nil {
+	for paused := false; ctx.Err() == nil; {
 		for _, s := range svc.schedules() {
-			if ctx.Err() == nil && token.InstantOf(svc.cfg.Now()) >= s.Next() {
-				svc.takeScheduledSnapshot(ctx, s)
+			if ctx.Err() != nil || token.InstantOf(svc.cfg.Now()) < s.Next() {
+				continue
 			}
+			err := svc.cfg.CheckServing(ctx)
+			if err == nil {
+				svc.takeScheduledSnapshot(ctx, s)
+			} else if !paused && ctx.Err() == nil {
+				svc.cfg.Logger.Warn("automatic snapshots pause until the cluster serves", "reason", err)
+			}
+			paused = err != nil
 		}
 		task.Sleep(ctx, task.UntilTick(scheduleCheckInterval))
 	}
@@ -61,6 +71,7 @@ func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 			"error", err)
 	} else {
 		svc.cfg.Logger.Info("took an automatic snapshot", "name", s.Name, "file", run.File, "index", run.Index)
+		svc.noteSnapshot(ctx, s, run.File)
 	}
 	if svc.destinationChanged(s) {
 		return // the result would delay the first snapshot at the new destination by an interval
@@ -79,10 +90,10 @@ func errorText(err error) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
 }
 
-// fileName returns the name of a schedule's snapshot. The names sort by age.
-func fileName(s fsm.Schedule, run *fsm.SnapshotRun, tag string) string {
-	return fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix, run.Start.Time().UTC().Format(scheduleTimeFormat),
-		run.Index, tag)
+// fileName returns the name of a schedule's snapshot. It has the real time.
+func (svc *Service) fileName(s fsm.Schedule, run *fsm.SnapshotRun, tag string) string {
+	return fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix,
+		svc.cfg.Calendar().Time(run.Start).Format(scheduleTimeFormat), run.Index, tag)
 }
 
 var fileNamePattern = regexp.MustCompile(`(?s)^(.+)-(\d{8}T\d{6}\.\d{9}Z)-\d+-([0-9a-f]{12})\.snap$`)
@@ -91,6 +102,7 @@ var fileNamePattern = regexp.MustCompile(`(?s)^(.+)-(\d{8}T\d{6}\.\d{9}Z)-\d+-([
 type FileName struct {
 	Prefix string
 	Time   time.Time
+	Index  uint64 // of the log
 	Tag    string // identifies the cluster and the schedule
 }
 
@@ -101,7 +113,7 @@ func ParseFileName(name string) (FileName, bool) {
 		return FileName{}, false
 	}
 	at, err := time.Parse(scheduleTimeFormat, m[2])
-	return FileName{Prefix: m[1], Time: at, Tag: m[3]}, err == nil
+	return FileName{Prefix: m[1], Time: at, Index: indexInName(name), Tag: m[3]}, err == nil
 }
 
 // isOwnFile reports whether the schedule with that tag has written the file.
@@ -128,13 +140,21 @@ func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, 
 	}
 	f := &detachedFile{ctx: ctx, place: place, file: temp}
 	defer f.remove()
+	// If the folder changes after this check, the rename misses the temporary file.
+	if err := svc.checkFolder(ctx, s, func() ([]string, error) { return svc.listSnapshots(ctx, s) }); err != nil {
+		return err
+	}
 	quota := &quotaWriter{ctx: ctx, file: f, room: folder.room, used: folder.used, limited: s.MaxSpace > 0}
 	if err := svc.saveAndVerify(ctx, f, quota, run); err != nil {
 		return err
 	}
-	name := filepath.Join(s.PathPrefix, fileName(s, run, folder.tag))
+	name := filepath.Join(s.PathPrefix, svc.fileName(s, run, folder.tag))
 	run.File = name
+	if !svc.mayDelete(ctx, s) {
+		folder.tooMany = nil
+	}
 	return place.Do(ctx, detach.TransferTimeout(f.size), func(context.Context) error {
+		disk.GiveToOwnerOf(svc.cfg.DataDir, temp.Name()) // the owner of this folder may not be meant to read it
 		if err := os.Rename(temp.Name(), name); err != nil {
 			return err
 		}
@@ -201,11 +221,11 @@ type scheduleFolder struct {
 // prepareFolder creates the folder, deletes the schedule's unfinished files, and lists its
 // snapshots. Files without the schedule's tag are never deleted.
 func (svc *Service) prepareFolder(ctx context.Context, s fsm.Schedule) (d scheduleFolder, err error) {
-	if err := os.MkdirAll(s.PathPrefix, 0o700); err != nil {
+	if err := disk.MkdirAll(s.PathPrefix); err != nil {
 		return d, err
 	}
 	d.tag = svc.scheduleTag(s)
-	entries, err := os.ReadDir(s.PathPrefix) // sorted: oldest first
+	entries, err := os.ReadDir(s.PathPrefix)
 	// An abandoned call must not delete the unfinished file of a later snapshot.
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return d, err
@@ -220,7 +240,7 @@ func (svc *Service) prepareFolder(ctx context.Context, s fsm.Schedule) (d schedu
 			os.Remove(filepath.Join(s.PathPrefix, e.Name()))
 		}
 	}
-	d.planRetention(s, files)
+	d.planRetention(s, replaceable(files, os.DirEntry.Name, svc.cfg.Replica.Applied()))
 	return d, nil
 }
 

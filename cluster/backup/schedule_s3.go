@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -24,20 +25,16 @@ type Keys interface {
 // uploadScheduledSnapshot saves a snapshot in the data directory, uploads and verifies it, and then
 // deletes the objects beyond the retention. It lists them first, so an outage costs no snapshot.
 func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
-	// The credentials may come from a file or a program, for which the bucket has no deadline.
-	place := svc.calls.At("s3://" + s.S3.Bucket)
-	bucket, err := detach.Call(ctx, place, detach.CallTimeout, func(context.Context) (*s3.Bucket, error) {
-		return svc.openBucket(s)
-	})
+	bucket, err := svc.connect(ctx, s)
 	if err != nil {
 		return err
 	}
 	defer bucket.Close()
-	folder, tag := strings.TrimLeft(strings.TrimRight(s.PathPrefix, "/")+"/", "/"), svc.scheduleTag(s)
-	objects, err := detach.Call(ctx, place, detach.CallTimeout, func(ctx context.Context) ([]s3.Object, error) {
-		return bucket.List(ctx, folder+s.FilePrefix+"-")
-	})
+	keys, err := svc.listObjects(ctx, s, bucket)
 	if err != nil {
+		return err
+	}
+	if err := svc.checkFolder(ctx, s, func() ([]string, error) { return keys, nil }); err != nil {
 		return err
 	}
 	f, err := svc.newSpool(func(w io.Writer) error {
@@ -50,32 +47,53 @@ func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule,
 	if err := verifySaved(f); err != nil {
 		return err
 	}
-	key := folder + fileName(s, run, tag)
+	place, key := svc.bucketPlace(s), bucketFolder(s)+svc.fileName(s, run, svc.scheduleTag(s))
 	upload := func(ctx context.Context) error { return bucket.Upload(ctx, key, f.SectionReader) }
 	if err := place.Do(ctx, 3*detach.TransferTimeout(f.Size()), upload); err != nil { // it writes, reads and may delete
 		return err
 	}
 	run.File = bucket.URL(key)
-	objects = slices.DeleteFunc(objects, func(o s3.Object) bool {
-		return !isOwnFile(strings.TrimPrefix(o.Key, folder), s, tag)
-	})
-	svc.deleteOldObjects(ctx, place, bucket, objects, int(s.Retain)-1)
+	if svc.mayDelete(ctx, s) {
+		svc.deleteOldObjects(ctx, place, bucket, replaceable(keys, path.Base, run.Index), int(s.Retain)-1)
+	}
 	return nil
 }
 
-// deleteOldObjects deletes all but the newest keep objects. The next snapshot continues after an
+// deleteOldObjects deletes all but the last keep objects. The next snapshot continues after an
 // error.
-func (svc *Service) deleteOldObjects(
-	ctx context.Context, place detach.Place, bucket *s3.Bucket, objects []s3.Object, keep int,
-) {
-	slices.SortFunc(objects, func(a, b s3.Object) int { return strings.Compare(a.Key, b.Key) })
-	for _, old := range objects[:max(0, len(objects)-keep)] {
-		err := place.Do(ctx, detach.CallTimeout, func(ctx context.Context) error { return bucket.Delete(ctx, old.Key) })
+func (svc *Service) deleteOldObjects(ctx context.Context, place detach.Place, bucket *s3.Bucket, keys []string, keep int) {
+	for _, old := range keys[:max(0, len(keys)-keep)] {
+		err := place.Do(ctx, detach.CallTimeout, func(ctx context.Context) error { return bucket.Delete(ctx, old) })
 		if err != nil {
 			svc.cfg.Logger.Warn("failed to delete an old automatic snapshot", "error", err)
 			return
 		}
 	}
+}
+
+// listObjects returns the keys of the snapshots of a schedule.
+func (svc *Service) listObjects(ctx context.Context, s fsm.Schedule, bucket *s3.Bucket) (keys []string, err error) {
+	folder, tag := bucketFolder(s), svc.scheduleTag(s)
+	objects, err := detach.Call(ctx, svc.bucketPlace(s), detach.CallTimeout, func(ctx context.Context) ([]s3.Object, error) {
+		return bucket.List(ctx, folder+s.FilePrefix+"-")
+	})
+	for _, o := range objects {
+		if isOwnFile(strings.TrimPrefix(o.Key, folder), s, tag) {
+			keys = append(keys, o.Key)
+		}
+	}
+	return keys, err
+}
+
+func (svc *Service) bucketPlace(s fsm.Schedule) detach.Place {
+	return svc.calls.At("s3://" + s.S3.Bucket)
+}
+
+// connect is openBucket with a deadline, because the credentials may come from a file or a program.
+func (svc *Service) connect(ctx context.Context, s fsm.Schedule) (*s3.Bucket, error) {
+	return detach.Call(ctx, svc.bucketPlace(s), detach.CallTimeout, func(context.Context) (*s3.Bucket, error) {
+		return svc.openBucket(s)
+	})
 }
 
 func (svc *Service) openBucket(s fsm.Schedule) (*s3.Bucket, error) {
@@ -154,10 +172,13 @@ func (svc *Service) schedules() (all []fsm.Schedule) {
 	return all
 }
 
+func (svc *Service) schedule(name string) (s fsm.Schedule, ok bool) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) { s, ok = m.Maintenance().Schedule(name) })
+	return s, ok
+}
+
 // destinationChanged reports whether the schedule that s was now has another destination in S3.
 func (svc *Service) destinationChanged(s fsm.Schedule) bool {
-	var present fsm.Schedule
-	svc.cfg.Replica.View(func(m *fsm.Machine) { present, _ = m.Maintenance().Schedule(s.Name) })
-	return present.S3 != nil && (s.S3 == nil || present.PathPrefix != s.PathPrefix ||
-		present.S3.Bucket != s.S3.Bucket || present.S3.Endpoint != s.S3.Endpoint)
+	present, _ := svc.schedule(s.Name)
+	return present.S3 != nil && !sameFolder(present, s)
 }

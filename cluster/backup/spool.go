@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"io"
 	"os"
+
+	"github.com/tokengrove/grove/cluster/disk"
 )
 
 // SpoolPattern matches the temporary files in the data directory. They are deleted after use and at
@@ -19,7 +21,7 @@ type spool struct {
 
 // newSpool stores what write produces. The caller removes the result.
 func (svc *Service) newSpool(write func(io.Writer) error) (*spool, error) {
-	f, err := os.CreateTemp(svc.cfg.DataDir, SpoolPattern)
+	f, err := disk.CreateTemp(svc.cfg.DataDir, SpoolPattern)
 	if err != nil {
 		return nil, err
 	}

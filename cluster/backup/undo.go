@@ -14,15 +14,18 @@ import (
 // Undo copies what one request has ended from the archive into the present state. It works on any member,
 // and can be repeated after any error.
 func (svc *Service) Undo(ctx context.Context, ask fsm.UndoRequest) (report fsm.UndoReport, err error) {
-	if err := svc.acquireReplay(ctx); err != nil {
+	ctx, mem, err := svc.acquireForReplay(ctx, undoWork)
+	if err != nil {
 		return report, err
 	}
-	defer svc.previewSem.Release()
-	c := &undoCluster{ctx: ctx, cfg: &svc.cfg}
+	defer mem.Release()
+	defer func() { err = mem.Explain(err) }()
+	ask.Reserve = mem.Reserve
+	c := &undoCluster{ctx: ctx, cfg: &svc.cfg, memory: mem}
 	if err := c.flush(); err != nil {
 		return report, archiveError(err)
 	}
-	a, err := svc.openArchive(ctx, fsm.ArchiveAccess{})
+	a, err := svc.openArchive(ctx, fsm.ArchiveAccess{}, mem)
 	if err != nil {
 		return report, err
 	}
@@ -31,7 +34,7 @@ func (svc *Service) Undo(ctx context.Context, ask fsm.UndoRequest) (report fsm.U
 	if c.cursor, err = replayToRequest(ctx, a, ask.ID); err != nil {
 		return report, archiveError(err)
 	}
-	c.cursor.Machine().SetLayouts(svc.layouts())
+	c.cursor.Machine().SetLayouts(svc.Layouts())
 	u, err := fsm.NewUndo(c.cursor.Machine(), ask, c.undone)
 	if err != nil {
 		return report, err
@@ -55,6 +58,7 @@ func replayToRequest(ctx context.Context, a *archive.Archive, id string) (*archi
 type undoCluster struct {
 	ctx    context.Context
 	cfg    *Config
+	memory replayMemory
 	cursor *archive.Cursor
 
 	// These fields describe the replica at the last flush.
@@ -106,6 +110,9 @@ func (c *undoCluster) CatchUp() error {
 }
 
 func (c *undoCluster) Propose(command fsm.Command) (fsm.Result, error) {
+	if err := c.memory.Reserve(0); err != nil {
+		return fsm.Result{}, err
+	}
 	return c.cfg.Node.Propose(c.ctx, command)
 }
 

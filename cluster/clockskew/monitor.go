@@ -1,21 +1,33 @@
-// Package clockskew detects a wrong local clock by comparing it with the other voters' clocks. A
-// node that is off by more than max_clock_skew stamps no entries, does not campaign, and hands over
-// leadership. Each node judges itself. A wrong verdict costs an election but never safety.
+// Package clockskew keeps a node's cluster time. It reads the clocks of the voters, applies the rules
+// of package clustertime to them, and names the clocks that are wrong.
 package clockskew
 
 import (
 	"context"
-	"fmt"
-	"maps"
-	"slices"
+	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/clustertime"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	// DefaultLimit is the default for the largest difference between clocks that agree.
+	DefaultLimit = 10 * time.Second
+	// checkInterval is how often a node looks for a step of its own clock. It is also the interval of
+	// the comparisons while a clock is wrong.
+	checkInterval = 2 * time.Second
+	// agreedInterval is the interval of the comparisons while all clocks are right.
+	agreedInterval = 15 * time.Second
 )
 
 // Config holds the dependencies of a Monitor. All fields are required.
@@ -24,144 +36,207 @@ type Config struct {
 	Tasks  *task.Group
 	Raft   *localraft.Handle
 	Info   *nodeinfo.Client
-	// Now is the local clock.
+	RPC    *rpc.Transport
+	// Now is the local wall clock.
 	Now func() time.Time
-	// Limit is the largest skew that a leader may have.
+	// Limit is the largest difference between clocks that agree.
 	Limit time.Duration
 }
 
-// Monitor compares the local clock with the clocks of the other voters.
+// Monitor keeps the cluster time of a node. Its readers take no lock of the replica.
 type Monitor struct {
-	cfg        Config
-	voters     *voterClocks
-	wrongClock chan struct{} // wakes Run
+	cfg     Config
+	start   time.Time // the origin of clustertime.Uptime
+	state   atomic.Pointer[state]
+	stamp   atomic.Int64   // the time of the last applied entry
+	round   task.Semaphore // held during a round
+	wake    chan struct{}  // makes Run compare the clocks
+	changed chan struct{}  // see Changed
+	logged  []string       // the nodes whose clocks Run has logged as wrong
+
+	mu      sync.Mutex // guards the rest, and changes of state
+	samples map[raft.ServerID]sample
+}
+
+// state is immutable.
+type state struct {
+	clustertime.Clock
+	own   token.Instant // the local wall clock at uptime 0, as of the last comparison
+	stale bool          // the log has changed the Clock since
 }
 
 // New returns a Monitor.
 func New(cfg Config) *Monitor {
-	return &Monitor{cfg: cfg, voters: newVoterClocks(cfg.Now, cfg.Limit), wrongClock: make(chan struct{}, 1)}
+	m := &Monitor{
+		cfg: cfg, start: time.Now(), round: make(task.Semaphore, 1), wake: make(chan struct{}, 1),
+		changed: make(chan struct{}, 1), samples: map[raft.ServerID]sample{},
+	}
+	m.state.Store(&state{own: m.readOwn()})
+	return m
 }
 
-// Now returns the local time, or the voters' median while the local clock is beyond the limit.
-func (cm *Monitor) Now() time.Time { return cm.voters.correctedTime() }
+func (m *Monitor) uptime() clustertime.Uptime { return clustertime.Uptime(time.Since(m.start)) }
 
-// SkewByNode returns the skew of this node and of each sampled server.
-func (cm *Monitor) SkewByNode(servers []raft.Server) map[string]time.Duration {
-	return cm.voters.skewByNode(cm.cfg.Raft.ID(), servers)
+// readOwn returns what the local wall clock would have read at uptime 0. It changes only with a step.
+func (m *Monitor) readOwn() token.Instant {
+	for tries := 1; ; tries++ { // the thread can lose its processor between the two readings
+		before := m.uptime()
+		wall := token.InstantOf(m.cfg.Now())
+		if time.Duration(m.uptime()-before) < time.Millisecond || tries == 5 {
+			return wall.Add(-time.Duration(before))
+		}
+	}
 }
 
-// Unsampled returns the number of other voters without a clock sample.
-func (cm *Monitor) Unsampled() int {
-	others, _ := cm.cfg.Raft.OtherVoters()
-	return len(cm.voters.missingSamples(others))
+// stepped reports whether the local clock was set since s. It may err towards true.
+func (m *Monitor) stepped(s *state) bool {
+	return token.InstantOf(m.cfg.Now()).Sub(s.own.Add(time.Since(m.start))).Abs() > token.ClockTolerance
 }
 
-// Wake makes Run check the clock now. It never blocks.
-func (cm *Monitor) Wake() {
+// current returns the state. After a step of the local clock, a sole voter decides at once, and any other
+// node starts a round.
+func (m *Monitor) current() *state {
+	s := m.state.Load()
+	if !s.Compared() || !m.stepped(s) {
+		return s
+	}
+	if others, need := m.cfg.Raft.OtherVoters(); len(others) > 0 || need > 0 {
+		m.Wake()
+		return s
+	}
+	m.compare(m.uptime())
+	return m.state.Load()
+}
+
+// Now returns cluster time. Before the first Sync it is an estimate from the log and the local clock.
+func (m *Monitor) Now() time.Time {
+	s := m.current()
+	now := s.Now(m.uptime())
+	if !s.Compared() {
+		now = s.Calendar().Resume(now, token.InstantOf(m.cfg.Now()))
+	}
+	return max(now, token.Instant(m.stamp.Load())).Time()
+}
+
+// RealNow returns real time. Before the first Sync it is the local clock.
+func (m *Monitor) RealNow() time.Time {
+	if s := m.current(); s.Compared() {
+		return s.RealNow(m.uptime()).Time()
+	}
+	return m.cfg.Now()
+}
+
+// Calendar translates between Now and RealNow.
+func (m *Monitor) Calendar() token.Calendar {
+	s := m.state.Load()
+	if !s.Compared() {
+		now := token.InstantOf(m.Now())
+		if offset := now.Sub(token.InstantOf(m.cfg.Now())); offset > token.ClockTolerance {
+			return s.Calendar().With(token.Era{From: token.Instant(m.stamp.Load()), Offset: offset})
+		}
+	}
+	return s.Calendar()
+}
+
+// Stamp returns the time for a new entry. There is none before the first Sync.
+func (m *Monitor) Stamp() (at token.Instant, ok bool) {
+	s := m.current()
+	return max(s.Now(m.uptime()), token.Instant(m.stamp.Load())), s.Compared()
+}
+
+// Clock returns the node's present knowledge of cluster time.
+func (m *Monitor) Clock() clustertime.Clock { return m.state.Load().Clock }
+
+// Report returns the cluster time for the other nodes.
+func (m *Monitor) Report() clustertime.Report { return m.Clock().Report(m.uptime()) }
+
+// Changed signals to one receiver that time may have leapt, or that an era has begun.
+func (m *Monitor) Changed() <-chan struct{} { return m.changed }
+
+// Follow takes note of the time and the calendar of the local replica. It does not block for long.
+func (m *Monitor) Follow(log clustertime.Log) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stamp.Store(int64(log.Stamp))
+	s := m.state.Load()
+	if next, changed := s.Follow(m.uptime(), log); changed {
+		m.state.Store(&state{Clock: next, own: s.own, stale: true})
+		if s.Compared() {
+			m.Wake()
+		}
+	}
+}
+
+// Wake makes Run compare the clocks now. It never blocks.
+func (m *Monitor) Wake() { signal(m.wake) }
+
+func signal(c chan struct{}) {
 	select {
-	case cm.wrongClock <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
 
-// clockSkew returns the skew of the local clock according to the latest samples.
-func (cm *Monitor) clockSkew() time.Duration {
-	r := cm.cfg.Raft.Get()
-	if r == nil {
-		return 0
-	}
-	return cm.voters.skew(cm.cfg.Raft.ID(), r.GetConfiguration().Configuration().Servers)
+// ServeWake handles the notice of a peer that has started, or whose clock was set.
+func (m *Monitor) ServeWake(context.Context, []byte) ([]byte, error) {
+	m.Wake()
+	return nil, nil
 }
 
-// Check returns an error if the local clock is too far off to stamp entries.
-func (cm *Monitor) Check() error {
-	if d := cm.clockSkew(); d.Abs() > cm.voters.limit {
-		return fmt.Errorf("its clock is %s from the median of the voters, and the limit is %s",
-			d.Round(time.Millisecond), cm.voters.limit)
+var errTooFewClocks = errors.New("neither the leader nor a majority of the voters has told this node the time")
+
+// Sync returns when Now is fit for decisions. The caller has applied the committed log. Sync asks the
+// voters only after the start of the node and after a step of a clock.
+func (m *Monitor) Sync(ctx context.Context) error {
+	if m.inSync() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.RequestTimeout)
+	defer cancel()
+	select {
+	case m.round <- struct{}{}:
+		defer m.round.Release()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if m.inSync() {
+		return nil
+	}
+	for !m.runRound(ctx, true) {
+		if task.Sleep(ctx, retryInterval); ctx.Err() != nil {
+			return errTooFewClocks
+		}
 	}
 	return nil
 }
 
-// Run samples the voters' clocks and logs skews until the node closes. It calls transferLeadership
-// while this node leads with a wrong clock.
-func (cm *Monitor) Run(transferLeadership func(context.Context) error) {
-	var sampled time.Time
-	for {
-		if time.Since(sampled) >= agreedSampleInterval || !cm.clocksAgree() {
-			sampled = time.Now()
-			cm.Sample(cm.cfg.Tasks.Context())
-		}
-		cm.voters.updateMedian(cm.cfg.Raft.ID(), cm.cfg.Raft.Servers())
-		cm.logClockSkew()
-		if _, err := cm.cfg.Raft.Leading(); err == nil && cm.Check() != nil {
-			if err := transferLeadership(cm.cfg.Tasks.Context()); err != nil {
-				cm.cfg.Logger.Error("the leader's clock is wrong and leadership cannot be transferred: refusing writes",
-					"error", err)
+func (m *Monitor) inSync() bool {
+	s := m.state.Load()
+	return s.Compared() && !s.stale && !m.stepped(s)
+}
+
+// Run compares the clocks until the node closes.
+func (m *Monitor) Run() {
+	var last time.Time
+	for woken := true; ; {
+		if woken || time.Since(last) >= agreedInterval || !m.inSync() || !m.allRight() {
+			select {
+			case m.round <- struct{}{}:
+			case <-m.cfg.Tasks.Done():
+				return
 			}
+			last = time.Now()
+			m.runRound(m.cfg.Tasks.Context(), m.state.Load().Compared())
+			m.round.Release()
 		}
+		m.logWarning()
 		select {
-		case <-task.Tick(clockCheckInterval):
-		case <-cm.wrongClock:
-		case <-cm.cfg.Tasks.Done():
+		case <-task.Tick(checkInterval):
+			woken = false
+		case <-m.wake:
+			woken = true
+		case <-m.cfg.Tasks.Done():
 			return
-		}
-	}
-}
-
-// clocksAgree reports whether every voter has a sample, and no skew exceeds half of the limit.
-func (cm *Monitor) clocksAgree() bool {
-	for _, skew := range cm.SkewByNode(cm.cfg.Raft.Servers()) {
-		if skew.Abs() > cm.voters.limit/2 {
-			return false
-		}
-	}
-	return cm.Unsampled() == 0
-}
-
-// Sample queries the other voters concurrently. It returns early once a majority has answered and
-// every voter has a sample.
-func (cm *Monitor) Sample(ctx context.Context) {
-	others, need := cm.cfg.Raft.OtherVoters()
-	heard := make(chan bool, len(others))
-	for _, s := range others {
-		if !cm.cfg.Tasks.Go(func() {
-			asked := time.Now()
-			in, err := cm.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
-			ok := err == nil && in.Clock != 0
-			if ok {
-				cm.voters.addSample(in.Member.ID, in.Clock, asked)
-			}
-			heard <- ok
-		}) {
-			return
-		}
-	}
-	for range others {
-		if <-heard { // Fetch has a timeout
-			need--
-		}
-		if need <= 0 && len(cm.voters.missingSamples(others)) == 0 {
-			return
-		}
-	}
-}
-
-// logClockSkew logs once when a clock's skew exceeds half of the limit, and once when it recovers.
-func (cm *Monitor) logClockSkew() {
-	skews := cm.voters.skewByNode(cm.cfg.Raft.ID(), cm.cfg.Raft.Servers())
-	cm.voters.mu.Lock()
-	defer cm.voters.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(skews)) {
-		wrong := skews[id].Abs() > cm.voters.limit/2
-		if wrong == cm.voters.reportedWrong[id] {
-			continue
-		}
-		cm.voters.reportedWrong[id] = wrong
-		if wrong {
-			cm.cfg.Logger.Warn("a clock differs from the median of the voters", "node", id,
-				"by", skews[id].Round(time.Millisecond), "allowed", cm.voters.limit)
-		} else {
-			cm.cfg.Logger.Info("clock skew is back within the limit", "node", id)
 		}
 	}
 }

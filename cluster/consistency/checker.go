@@ -2,6 +2,9 @@
 // replica freezes its state and hashes it in the background. The leader then proposes the
 // majority's hash. A replica with a different hash stops. One that replays many checkpoints skips
 // most of them, and relies on the next. Without a majority the leader only logs an alarm.
+//
+// A voter that has installed a snapshot has the faults of its source. Until a comparison has confirmed
+// its state, it counts for a majority only if all voters agree.
 package consistency
 
 import (
@@ -17,8 +20,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -35,6 +40,7 @@ type Config struct {
 	Leader        *leadership.Tracker
 	RPC           *rpc.Transport
 	Proposer      *propose.Proposer
+	Memory        *memory.Account
 	CheckInterval time.Duration // see cluster.Tuning
 }
 
@@ -104,16 +110,20 @@ func (cc *Checker) compareReplicas(ctx context.Context) (fsm.CheckReport, error)
 	}
 	servers := cc.cfg.Raft.Servers()
 	report := fsm.CheckReport{Index: res.Index, Nodes: make([]fsm.NodeCheck, len(servers))}
+	copied := make([]bool, len(servers))
 	cc.forEachServer(servers, func(i int, s raft.Server) {
 		report.Nodes[i] = fsm.NodeCheck{ID: string(s.ID), Index: res.Index, State: fsm.CheckUnreachable}
 		sum, err := cc.fetchStateHash(ctx, s, res.Index)
+		if err == nil {
+			copied[i], err = cc.hasCopiedState(ctx, s)
+		}
 		if err != nil {
 			report.Nodes[i].Error = err.Error()
 			return
 		}
 		report.Nodes[i].Hash, report.Nodes[i].State = hex.EncodeToString(sum), fsm.CheckUnknown
 	})
-	if report.Hash = compareHashes(report.Nodes, servers); report.Hash == "" {
+	if report.Hash = compareHashes(report.Nodes, servers, copied); report.Hash == "" {
 		return report, ctx.Err()
 	}
 	v := fsm.StateHash{Index: res.Index}
@@ -125,20 +135,24 @@ func (cc *Checker) compareReplicas(ctx context.Context) (fsm.CheckReport, error)
 }
 
 // compareHashes returns the hash of a majority of the voters, or "" if there is none. It sets the
-// state of each node accordingly.
-func compareHashes(nodes []fsm.NodeCheck, servers []raft.Server) string {
-	voters, votes, most := 0, map[string]int{}, ""
+// state of each node accordingly. copied marks the nodes that are no witnesses.
+func compareHashes(nodes []fsm.NodeCheck, servers []raft.Server, copied []bool) string {
+	voters, answering, most := 0, 0, ""
+	votes, witnesses := map[string]int{}, map[string]int{}
 	for i, s := range servers {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
 		if h := nodes[i].Hash; h != "" {
-			votes[h]++
+			answering++
+			if votes[h]++; !copied[i] {
+				witnesses[h]++
+			}
 		}
 	}
 	for h, n := range votes { // order: at most one has a majority
-		if n > voters/2 {
+		if n == voters || witnesses[h] > voters/2 {
 			most = h
 		}
 	}
@@ -151,8 +165,13 @@ func compareHashes(nodes []fsm.NodeCheck, servers []raft.Server) string {
 			c.State = fsm.CheckOK
 		case most != "":
 			c.State, c.Error = fsm.CheckMismatch, "its state hash differs from the majority's"
+		case differ && copied[i]:
+			c.Error = "the replicas differ, and this one is no witness, because it has copied its state from a leader"
 		case differ:
 			c.Error = "the replicas differ, and no majority of the voters agrees"
+		case answering > voters/2:
+			c.State, c.Error = fsm.CheckUnreachable, "the reachable voters agree, but some have copied their state "+
+				"from a leader: repeat the check when all voters answer"
 		default:
 			c.State, c.Error = fsm.CheckUnreachable, "it is reachable, but a majority of the voters is not"
 		}
@@ -187,6 +206,20 @@ func (cc *Checker) fetchStateHash(ctx context.Context, s raft.Server, index uint
 			return out, err
 		}
 	}
+}
+
+// hasCopiedState asks a server whether its state is an unconfirmed copy. The answer also holds for an earlier
+// hash, because only the result of this comparison can confirm a copy.
+func (cc *Checker) hasCopiedState(ctx context.Context, s raft.Server) (bool, error) {
+	if string(s.ID) == cc.cfg.Raft.ID() {
+		return cc.cfg.Replica.IsUnconfirmedCopy(), nil
+	}
+	var in nodeinfo.Info
+	out, err := cc.cfg.RPC.Call(ctx, s, rpc.CallInfo, nil) // nodeinfo.Client would not wait for a busy node
+	if err == nil {
+		err = json.Unmarshal(out, &in)
+	}
+	return in.Copied, err
 }
 
 // ServeHash returns the local hash at an index, or rpc.ErrBusy if it is not ready yet. A replica that
@@ -256,10 +289,22 @@ func (cc *Checker) verifyServer(ctx context.Context, s raft.Server, nodes []fsm.
 	}
 }
 
-// ServeCheck verifies the invariants of the local replica.
-func (cc *Checker) ServeCheck(context.Context, []byte) ([]byte, error) {
-	if err := cc.cfg.Replica.VerifyInvariants(); err != nil {
-		return nil, rpc.RefusedError(err.Error())
+var checkWork = memory.Work{Name: "a check", States: 1, Patience: 30 * time.Second, EveryNode: true}
+
+// ServeCheck verifies the invariants of the local replica. Only a violation is an rpc.RefusedError.
+func (cc *Checker) ServeCheck(ctx context.Context, _ []byte) ([]byte, error) {
+	ctx, reservation, err := cc.cfg.Memory.Acquire(ctx, checkWork)
+	if err != nil {
+		return nil, err
 	}
-	return nil, nil
+	defer reservation.Release()
+	var size int64
+	cc.cfg.Replica.View(func(m *fsm.Machine) { size = m.Memory().Used })
+	if err := reservation.Reserve(size); err != nil {
+		return nil, err
+	}
+	if err = cc.cfg.Replica.VerifyInvariants(ctx); err == nil || errors.Is(err, ctx.Err()) {
+		return nil, reservation.Explain(err)
+	}
+	return nil, rpc.RefusedError(err.Error())
 }

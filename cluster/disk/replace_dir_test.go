@@ -26,6 +26,24 @@ func wantFiles(t *testing.T, parent string, want ...string) {
 	}
 }
 
+func ownInTest(name string) bool { return name == "wal" || name == "wal/old" || name == "wal/new" }
+
+func TestReplaceDirKeepsForeignFiles(t *testing.T) {
+	parent := t.TempDir()
+	createFiles(t, parent, "mine.rewriting/a", "mine.rewritten/a", "wal/old", "wal/notes", "wal.rewriting/old~")
+	if err := FinishReplacements(parent, ownInTest); err != nil {
+		t.Fatal(err)
+	}
+	err := ReplaceDir(filepath.Join(parent, "wal"), ownInTest, func(next string) error {
+		createFiles(t, next, "new")
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantFiles(t, parent, "mine.rewriting/a", "mine.rewritten/a", "wal/new", "wal/notes", "wal/old~")
+}
+
 func TestReplaceDir(t *testing.T) {
 	parent, failure := t.TempDir(), errors.New("the disk is full")
 	createFiles(t, parent, "wal/old")
@@ -33,7 +51,7 @@ func TestReplaceDir(t *testing.T) {
 		err  error
 		want string
 	}{{failure, "wal/old"}, {nil, "wal/new"}} {
-		err := ReplaceDir(filepath.Join(parent, "wal"), func(next string) error {
+		err := ReplaceDir(filepath.Join(parent, "wal"), ownInTest, func(next string) error {
 			createFiles(t, next, "new")
 			return c.err
 		})
@@ -56,7 +74,7 @@ func TestCrashInReplaceDir(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			parent := t.TempDir()
 			createFiles(t, parent, c.files...)
-			if err := FinishReplacements(parent); err != nil {
+			if err := FinishReplacements(parent, ownInTest); err != nil {
 				t.Fatal(err)
 			}
 			wantFiles(t, parent, c.want)
@@ -71,7 +89,7 @@ func TestReplaceDirRefusesALink(t *testing.T) {
 	if err := os.Symlink("elsewhere", link); err != nil {
 		t.Fatal(err)
 	}
-	if err := ReplaceDir(link, func(string) error { return nil }); err == nil {
+	if err := ReplaceDir(link, ownInTest, func(string) error { return nil }); err == nil {
 		t.Error("got no error, want a refusal of the link")
 	}
 	wantFiles(t, parent, "elsewhere/old", "wal/old")

@@ -1,6 +1,7 @@
 // Package leadership tracks the current leader and lets requests wait for one. A request without a
 // leader waits 1.2 s and then probes the voters. If no majority answers, it is refused. Otherwise
-// an election is in progress, and it waits up to 10 s, or until the node is found to be stranded.
+// an election is in progress, and it waits up to 10 s, or until the node is found to be stranded. The time in
+// which the disks of the voters stall does not count.
 package leadership
 
 import (
@@ -33,6 +34,8 @@ type Config struct {
 	RPC     *rpc.Transport
 	// CheckStranded returns an error while no request can succeed, whether or not a leader exists.
 	CheckStranded func() error
+	// DisksStalledWithin reports whether stalled disks have kept the voters from voting within a recent time.
+	DisksStalledWithin func(time.Duration) bool
 }
 
 // Tracker holds this node's view of the current leader, and lets requests wait for one.

@@ -60,7 +60,8 @@ func (l *Tracker) waitForElection(ctx, leaderCtx context.Context, start time.Tim
 	waited := time.Since(l.WaitStart(start))
 	left := l.cfg.Raft.Scale(WaitTimeout) - waited
 	if left <= 0 {
-		if !l.quorumReachable(ctx) || waited > l.cfg.Raft.Scale(electionWaitTimeout) {
+		limit := l.cfg.Raft.Scale(electionWaitTimeout)
+		if !l.quorumReachable(ctx) || waited > limit && !l.cfg.DisksStalledWithin(limit) {
 			return fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
 		}
 		left = l.cfg.Raft.Scale(localraft.ElectionTimeout)

@@ -57,7 +57,7 @@ func (svc *Service) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Inf
 	}
 	id, addr := raft.ServerID(in.Member.ID), raft.ServerAddress(in.Member.ClusterAddr)
 	s, known := localraft.FindServer(r, id)
-	if err := svc.checkJoin(ctx, in, s, known); err != nil {
+	if err := svc.checkJoin(ctx, r, in, s, known); err != nil {
 		return err
 	}
 	if in.Empty {
@@ -88,20 +88,27 @@ func (svc *Service) setAddress(r *raft.Raft, id raft.ServerID, addr raft.ServerA
 }
 
 // checkJoin refuses a node that was replaced or removed, has outdated credentials, or already runs
-// elsewhere. s is its entry in the configuration if known is true.
-func (svc *Service) checkJoin(ctx context.Context, in nodeinfo.Info, s raft.Server, known bool) error {
+// elsewhere. s is its entry in the configuration if known is true. A new incarnation without a log
+// succeeds a silent member.
+func (svc *Service) checkJoin(ctx context.Context, r *raft.Raft, in nodeinfo.Info, s raft.Server, known bool) error {
 	id := in.Member.ID
 	var trust fsm.Trust
-	svc.cfg.Replica.View(func(m *fsm.Machine) { trust = m.Membership().Trust() })
+	var replaced bool
+	svc.cfg.Replica.View(func(m *fsm.Machine) {
+		trust, replaced = m.Membership().Trust(), m.Membership().IncarnationReplaced(id, in.Incarnation)
+	})
+	succeeds := known && svc.IncarnationOf(id) != "" && in.Incarnation != svc.IncarnationOf(id)
 	switch {
-	case known && svc.IncarnationOf(in.Member.ID) != "" && in.Incarnation != svc.IncarnationOf(in.Member.ID):
+	case succeeds && (replaced || !in.Empty):
 		return rpc.RefusedError(
 			fmt.Sprintf("node %s was replaced by another with the same ID", id))
 	case in.Returning && !known:
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster, or was removed", id))
-	case !known && in.Trust.Version < trust.Version:
+	case (!known || succeeds) && in.Trust.Version < trust.Version:
 		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: "+
 			"join with a new join token", id))
+	case succeeds:
+		return svc.checkSuccession(ctx, r, in)
 	case known:
 		return svc.checkProcess(ctx, in, s)
 	}

@@ -2,41 +2,28 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 )
 
 // A node that returns under its old ID without its data joins like a new node. The leader
-// recognizes it by the new incarnation in its certificate or, if only the log was lost, by its join
-// request. The leader demotes the ID before the node starts Raft. The node does not vote until it
+// recognizes it by the new incarnation in its certificate request or, if it has kept its credentials, by
+// its join request. The leader demotes the ID before the node starts Raft. The node does not vote until it
 // has replicated that demotion, and the autopilot promotes it later. From then on all members
 // refuse connections of the previous incarnation.
 
 // incarnationTakeoverDelay is how long a member must be silent before a new incarnation may take
 // over its ID.
 const incarnationTakeoverDelay = 3 * time.Second
-
-// CheckIncarnation returns an error if the incarnation in a peer's certificate was replaced.
-// Unknown incarnations are accepted: the local state may predate the peer's admission, and the peer
-// may be the leader that delivers it.
-func (svc *Service) CheckIncarnation(name pki.Name) (err error) {
-	var gone bool
-	svc.cfg.Replica.View(func(m *fsm.Machine) {
-		gone = m.Membership().IncarnationReplaced(name.Node, name.Incarnation)
-	})
-	if gone {
-		return rpc.RefusedError(
-			fmt.Sprintf("node %s was replaced by another with the same ID", name.Node))
-	}
-	return nil
-}
 
 // IncarnationOf returns the recorded incarnation of a node, or "".
 func (svc *Service) IncarnationOf(node string) (incarnation string) {
@@ -65,6 +52,15 @@ func (svc *Service) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.
 			"If it has lost its data and is rejoining, wait a few seconds", node.Node))
 	}
 	return nil
+}
+
+// checkSuccession is CheckMemberGone for a join request. It does not refuse a node that only has to wait.
+func (svc *Service) checkSuccession(ctx context.Context, r *raft.Raft, in nodeinfo.Info) error {
+	err := svc.CheckMemberGone(ctx, r, pki.Name{Node: in.Member.ID, Incarnation: in.Incarnation}, in.OnlyIfVacant)
+	if _, duplicate := DuplicateAddress(err); err != nil && !duplicate {
+		return errors.New(err.Error())
+	}
+	return err
 }
 
 // timeSinceContact returns the time since a member last answered, at most the time since this node

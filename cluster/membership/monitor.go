@@ -27,7 +27,8 @@ func (svc *Service) Monitor(
 	ctx context.Context, r *raft.Raft, afterPoll func(context.Context, *raft.Raft, map[raft.ServerID]nodeinfo.Info),
 ) {
 	svc.reports.reset()
-	memoryLevel := fsm.MemoryOK
+	defer svc.room.update(nil, false)
+	memoryLevel, missed := fsm.MemoryOK, missedPolls{}
 	for first := true; ctx.Err() == nil; first = false {
 		servers := r.GetConfiguration().Configuration().Servers
 		reported := map[raft.ServerID]nodeinfo.Info{}
@@ -39,6 +40,7 @@ func (svc *Service) Monitor(
 				reported[s.ID] = in
 			}
 		}
+		svc.room.update(missed.judgeRoom(servers, reported), reported[raft.ServerID(svc.cfg.Raft.ID())].DiskFull)
 		svc.forgetRemoved(ctx, servers)
 		svc.updateMemoryBudget(ctx, servers)
 		memoryLevel = svc.logMemoryLevel(memoryLevel)
@@ -65,11 +67,16 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 	end := time.Now().Add(task.UntilTick(max(longest, memberPollInterval)))
 	behind := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
-		return !ok || in.MayNotVote || in.Problem.Exists() || in.LastIndex != r.LastIndex() ||
+		return !ok || in.MayNotVote || in.Problem.Exists() || in.DiskFull || in.LastIndex != r.LastIndex() ||
 			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in)
 	}
 	for ctx.Err() == nil {
-		task.Sleep(ctx, min(task.UntilTick(memberPollInterval), time.Until(end)))
+		select {
+		case <-time.After(min(task.UntilTick(memberPollInterval), time.Until(end))):
+		case <-svc.room.pollNow:
+			return
+		case <-ctx.Done():
+		}
 		if rotating || !time.Now().Before(end) || slices.ContainsFunc(svc.cfg.Raft.Servers(), behind) {
 			return
 		}

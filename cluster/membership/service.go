@@ -49,6 +49,7 @@ type Config struct {
 type Service struct {
 	cfg       Config
 	reports   Reports
+	room      roomGuard
 	autopilot atomic.Pointer[Autopilot] // of the last term in which this node led
 
 	// joinMu is read-locked while a node is admitted. It is taken before changeMu.
@@ -60,7 +61,7 @@ type Service struct {
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg}
+	return &Service{cfg: cfg, room: roomGuard{pollNow: make(chan struct{}, 1)}}
 }
 
 // Reports returns the latest reports of the members.

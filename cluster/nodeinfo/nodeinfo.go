@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/clustertime"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/raftlog"
@@ -31,6 +32,8 @@ type Info struct {
 	Trust            Trust    `json:"trust"`
 	// ClusterVersion is the newest cluster version that the node's build supports.
 	ClusterVersion uint32 `json:"cluster_version"`
+	// Time is the node's cluster time. Earlier releases do not send it.
+	Time *clustertime.Report `json:"time,omitempty"`
 	// Memory is the memory of the node in bytes, 0 if it is unknown.
 	Memory int64 `json:"memory,omitempty"`
 	// Seal says how the node stores its keys.
@@ -76,6 +79,9 @@ type LogProgress struct {
 	Stored map[string]uint64 `json:"stored,omitempty"`
 	// Disk is the speed of the node's disk. Earlier releases do not send it.
 	Disk raftlog.Latency `json:"disk,omitzero"`
+	// DiskFull is raftlog.Store.Full, and Copied is replica.Replica.IsUnconfirmedCopy. Earlier releases send neither.
+	DiskFull bool `json:"disk_full,omitempty"`
+	Copied   bool `json:"copied,omitempty"`
 }
 
 // JoinInfo holds the fields of a join request. Cluster is the ID of the cluster to join. Returning

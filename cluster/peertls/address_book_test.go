@@ -20,8 +20,8 @@ import (
 func TestDialFollowsAMovedNode(t *testing.T) {
 	t.Parallel()
 	store := &Store{cfg: Config{
-		DataDir: t.TempDir(), Now: time.Now, Rand: rand.Reader, CertificateLife: time.Hour, Seal: new(seal.Keeper),
-		CheckIncarnation: func(pki.Name) error { return nil },
+		DataDir: t.TempDir(), Now: time.Now, Rand: rand.Reader, Seal: new(seal.Keeper),
+		IsReplaced: func(pki.Name) bool { return false },
 	}}
 	if err := store.Bootstrap(pki.Name{Cluster: "c", Node: "moved"}); err != nil {
 		t.Fatal(err)

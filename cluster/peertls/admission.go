@@ -32,7 +32,6 @@ func (t *Store) ProofConfig(proto string, p pki.Proof) (*tls.Config, error) {
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{proto}, Certificates: []tls.Certificate{cert},
-		Time:       t.cfg.Now,
 		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 		// VerifyConnection authenticates the peer by its key instead of its host name.
 		InsecureSkipVerify: true,

@@ -19,18 +19,18 @@ import (
 
 // Config holds the settings of a Store.
 type Config struct {
-	DataDir         string
-	Now             func() time.Time
-	Rand            io.Reader
-	CertificateLife time.Duration
+	DataDir string
+	// Now dates the authority of a new cluster.
+	Now  func() time.Time
+	Rand io.Reader
 	// ClusterKey is the shared secret that admits new nodes. It may be empty.
 	ClusterKey string
 	// SealKey is the seal key that Bootstrap uses. If it is zero, Bootstrap generates one.
 	SealKey seal.Key
 	// Seal encrypts the stored credentials. It is nil without a seal.
 	Seal *seal.Keeper
-	// CheckIncarnation returns an error if the peer with this certificate name was replaced.
-	CheckIncarnation func(pki.Name) error
+	// IsReplaced reports whether another data directory has the node ID of a peer.
+	IsReplaced func(pki.Name) bool
 	// MemberProof returns this node's side of ProtoUnseal or ProtoSeal. If it is nil, both are refused.
 	MemberProof func(proto string) (pki.Proof, error)
 }
@@ -89,11 +89,10 @@ func Load(cfg Config, id Owner) (*Store, error) {
 		return nil, fmt.Errorf("the credentials in %s belong to node %s, but the data directory belongs to node %s",
 			cfg.DataDir, c.Name.Node, id.NodeID)
 	}
-	if err := t.activate(c); err != nil {
-		return nil, err
+	if c.RenewalDue() {
+		return t, t.renew(c)
 	}
-	_, err = t.Renew() // the certificate may have expired while the node was down
-	return t, err
+	return t, t.activate(c)
 }
 
 // Bootstrap generates the cluster's CA and the credentials of its first node. It keeps those of an
@@ -104,7 +103,7 @@ func (t *Store) Bootstrap(n pki.Name) error {
 	if s := t.current.Load(); s != nil && s.Name == n {
 		return nil
 	}
-	c, err := pki.Bootstrap(t.cfg.Rand, n, t.cfg.Now(), t.cfg.CertificateLife, t.cfg.SealKey)
+	c, err := pki.Bootstrap(t.cfg.Rand, n, t.cfg.Now(), t.cfg.SealKey)
 	if err != nil {
 		return err
 	}
@@ -112,32 +111,23 @@ func (t *Store) Bootstrap(n pki.Name) error {
 	return t.store(c)
 }
 
-// Renew issues a new certificate if renewal is due, and reports whether it was due.
-func (t *Store) Renew() (bool, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.current.Load()
-	if s == nil || !s.RenewalDue(t.cfg.Now()) {
-		return false, nil
-	}
-	c, err := s.Renew(t.cfg.Rand, t.cfg.Now(), t.cfg.CertificateLife)
-	if err != nil {
-		return false, fmt.Errorf("renewing the certificate: %w", err)
-	}
-	return true, t.store(c)
-}
-
-// Reincarnate issues this node a certificate for another incarnation. The node must have credentials.
-func (t *Store) Reincarnate(incarnation string) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	former := *t.current.Load().Credentials
-	former.Name.Incarnation = incarnation
-	c, err := former.Renew(t.cfg.Rand, t.cfg.Now(), t.cfg.CertificateLife)
+// renew stores c with a new key and certificate. The caller holds t.mu.
+func (t *Store) renew(c *pki.Credentials) error {
+	c, err := c.Renew(t.cfg.Rand)
 	if err != nil {
 		return fmt.Errorf("renewing the certificate: %w", err)
 	}
 	return t.store(c)
+}
+
+// Reincarnate issues this node a certificate for another incarnation, which learns anew which peers were
+// replaced. The node must have credentials.
+func (t *Store) Reincarnate(incarnation string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	former := *t.current.Load().Credentials
+	former.Name.Incarnation, former.Replaced = incarnation, nil
+	return t.renew(&former)
 }
 
 // UpdateBundle adopts a newer CA bundle, and renews the certificate if the signing CA has changed.
@@ -146,13 +136,11 @@ func (t *Store) UpdateBundle(b pki.Bundle) error {
 	defer t.mu.Unlock()
 	now := t.current.Load()
 	c := now.WithBundle(b.WithSealKeys(now.Bundle.SealKeys())) // they may have changed since b was made
-	if c.RenewalDue(t.cfg.Now()) {
-		var err error
-		if c, err = c.Renew(t.cfg.Rand, t.cfg.Now(), t.cfg.CertificateLife); err != nil {
-			return fmt.Errorf("renewing the certificate: %w", err)
-		}
+	save := t.store
+	if c.RenewalDue() {
+		save = t.renew
 	}
-	if err := t.store(c); err != nil {
+	if err := save(c); err != nil {
 		return err
 	}
 	t.pendingAuthority = nil
@@ -302,6 +290,9 @@ func (t *Store) StoreIssued(c *pki.Credentials) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.DiskKey, c.DiskEncrypted = t.DiskKey(), t.DiskEncrypted()
+	if c.RenewalDue() { // the leader runs an earlier release
+		return t.renew(c)
+	}
 	return t.store(c)
 }
 

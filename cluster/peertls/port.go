@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/task"
 )
 
@@ -42,6 +43,8 @@ type PortConfig struct {
 	Dial func(addr string, timeout time.Duration) (net.Conn, error)
 	// ConfiguredAddress returns a member's address in the Raft configuration, or "".
 	ConfiguredAddress func(raft.ServerID) raft.ServerAddress
+	// OnReplaced is called when a peer says that another data directory has replaced this one.
+	OnReplaced func(by pki.Name)
 }
 
 // Port accepts and dials the connections between members. It tracks all open connections, so that
@@ -55,6 +58,7 @@ type Port struct {
 	handshakes handshakeLimit
 	addresses  addressBook
 	suspended  atomic.Bool
+	raftHold   sync.RWMutex // see HoldRaftConnections
 
 	mu       sync.Mutex
 	open     map[*link]bool
@@ -65,7 +69,8 @@ type Port struct {
 type link struct {
 	net.Conn
 	port    *Port
-	version uint64 // the version of the CA bundle when the connection was opened
+	version uint64                   // the version of the CA bundle when the connection was opened
+	peer    atomic.Pointer[pki.Name] // nil unless the handshake has identified a member
 }
 
 // Close implements net.Conn.
@@ -85,7 +90,7 @@ func NewPort(cfg PortConfig, l net.Listener) *Port {
 }
 
 // track registers a connection, or closes it if the port is closed.
-func (p *Port) track(conn net.Conn) net.Conn {
+func (p *Port) track(conn net.Conn) *link {
 	c := &link{Conn: conn, port: p, version: p.cfg.TLS.version()}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,21 +158,21 @@ func (p *Port) Serve(handle func(*tls.Conn)) {
 			conn.Close()
 			continue
 		}
-		conn = p.track(conn)
-		if p.suspended.Load() || !p.cfg.Tasks.Go(func() { p.accept(conn, from, handle) }) {
+		c := p.track(conn)
+		if p.suspended.Load() || !p.cfg.Tasks.Go(func() { p.accept(c, from, handle) }) {
 			p.handshakes.release(from)
-			conn.Close()
+			c.Close()
 		}
 	}
 }
 
 // accept performs the TLS handshake and dispatches the connection.
-func (p *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
+func (p *Port) accept(conn *link, from string, handle func(*tls.Conn)) {
 	conn.SetDeadline(time.Now().Add(DialTimeout))
 	sec := tls.Server(conn, p.cfg.TLS.serverConfig())
 	err := sec.Handshake()
 	if err == nil {
-		if err = p.cfg.TLS.checkPeerIncarnation(sec.ConnectionState()); err != nil {
+		if err = conn.checkPeer(sec.ConnectionState()); err != nil {
 			sec.Write([]byte{linkReplaced})
 		} else {
 			_, err = sec.Write([]byte{linkOK})
@@ -180,11 +185,15 @@ func (p *Port) accept(conn net.Conn, from string, handle func(*tls.Conn)) {
 		return
 	}
 	conn.SetDeadline(time.Time{})
-	if sec.ConnectionState().NegotiatedProtocol == ProtoRaft {
+	switch sec.ConnectionState().NegotiatedProtocol {
+	case ProtoRaft:
 		p.handToRaft(sec)
-		return
+	case ProtoReplaced:
+		conn.Close()
+		p.cfg.OnReplaced(*conn.peer.Load())
+	default:
+		handle(sec)
 	}
-	handle(sec)
 }
 
 // Dial connects to a member. Its certificate decides whether it is the right one, and the address is
@@ -217,19 +226,30 @@ func (p *Port) Dial(proto string, to raft.Server, timeout time.Duration) (net.Co
 
 // DialTLS connects to addr and returns when both sides have accepted each other.
 func (p *Port) DialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
-	conn, err := p.cfg.Dial(addr, timeout)
+	conn, err := p.dialTLS(addr, timeout, cfg)
+	if errors.Is(err, errPeerReplaced) {
+		p.tellReplaced(addr, timeout)
+	}
+	return conn, err
+}
+
+func (p *Port) dialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
+	plain, err := p.cfg.Dial(addr, timeout)
 	if err != nil {
 		return nil, err
 	}
-	conn = p.track(conn)
+	conn := p.track(plain)
 	conn.SetDeadline(time.Now().Add(timeout))
 	sec := tls.Client(conn, cfg)
 	if err = sec.Handshake(); err == nil {
 		var status [1]byte
 		if _, err = io.ReadFull(sec, status[:]); err != nil {
 			err = fmt.Errorf("the peer refused the connection: %w", err)
-		} else if status[0] == linkReplaced {
+		} else if peer, ok := memberOf(sec.ConnectionState()); ok && status[0] == linkReplaced {
 			err = ErrReplaced
+			p.cfg.OnReplaced(peer)
+		} else {
+			err = conn.checkPeer(sec.ConnectionState()) // it may have been replaced during the handshake
 		}
 	}
 	if err != nil {

@@ -12,6 +12,13 @@ import (
 // StreamLayer returns the Raft connections of the port.
 func (p *Port) StreamLayer() raft.StreamLayer { return streamLayer{p} }
 
+// HoldRaftConnections keeps accepted connections from Raft until release is called. Raft reads no request
+// from a connection that is closed meanwhile.
+func (p *Port) HoldRaftConnections() (release func()) {
+	p.raftHold.Lock()
+	return p.raftHold.Unlock
+}
+
 // streamLayer implements raft.StreamLayer on a Port.
 type streamLayer struct{ *Port }
 
@@ -19,6 +26,8 @@ type streamLayer struct{ *Port }
 func (s streamLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.raft:
+		s.raftHold.RLock()
+		defer s.raftHold.RUnlock()
 		return acceptedConn{c, s.raftClosed}, nil
 	case <-s.closed:
 		return nil, net.ErrClosed

@@ -2,7 +2,6 @@ package peertls
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 
@@ -27,8 +26,6 @@ const sessionCache = 64
 var (
 	// ErrOtherNode means that a dial reached a member other than the expected one.
 	ErrOtherNode = errors.New("another node answers")
-	// ErrReplaced means that a member knows a later data directory of this node.
-	ErrReplaced = errors.New("this node was replaced by another with the same ID")
 	// errWrongKey means that the peer did not prove the cluster key.
 	errWrongKey = errors.New("the peer failed to authenticate with the cluster key: its key is different or missing")
 )
@@ -38,7 +35,7 @@ var (
 func (t *Store) activate(c *pki.Credentials) error {
 	s := &State{Credentials: c, SignedBy: c.Signer().String()}
 	s.client = &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()},
 		DynamicRecordSizingDisabled: true,
 		ClientSessionCache:          tls.NewLRUClientSessionCache(sessionCache),
 		// Peers are identified by node ID, not by host name. ClientConfig adds a VerifyConnection
@@ -46,11 +43,12 @@ func (t *Store) activate(c *pki.Credentials) error {
 		InsecureSkipVerify: true,
 	}
 	s.server = &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()},
 		DynamicRecordSizingDisabled: true,
-		NextProtos:                  []string{ProtoRaft, ProtoCalls, ProtoMux}, ClientAuth: tls.RequireAnyClientCert,
+		NextProtos:                  []string{ProtoRaft, ProtoCalls, ProtoMux, ProtoReplaced},
+		ClientAuth:                  tls.RequireAnyClientCert,
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			_, err := c.Bundle.Verify(c.Name.Cluster, cs.PeerCertificates[0], x509.ExtKeyUsageClientAuth, t.cfg.Now())
+			_, err := c.Bundle.Verify(c.Name.Cluster, cs.PeerCertificates[0])
 			return err // Port.accept checks the incarnation, so that the peer learns the reason
 		},
 	}
@@ -59,11 +57,11 @@ func (t *Store) activate(c *pki.Credentials) error {
 		return err
 	}
 	byToken := &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLSChain()}, Time: t.cfg.Now,
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLSChain()},
 		NextProtos: []string{ProtoToken}, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 	}
 	forOffer := &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()},
 		NextProtos: []string{ProtoOffer}, SessionTicketsDisabled: true,
 	}
 	s.server.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -89,7 +87,7 @@ func (t *Store) activate(c *pki.Credentials) error {
 // presents its node certificate, which clients reject.
 func (t *Store) clusterKeyConfig(c *pki.Credentials) (*tls.Config, error) {
 	cfg := &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()}, Time: t.cfg.Now,
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{c.TLS()},
 		NextProtos: []string{ProtoKey}, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 		VerifyConnection: t.verifyClusterKey,
 	}
@@ -120,19 +118,6 @@ var noClusterTLS = &tls.Config{
 	},
 }
 
-// checkPeerIncarnation returns an error if an accepted connection comes from a replaced member.
-func (t *Store) checkPeerIncarnation(cs tls.ConnectionState) error {
-	switch cs.NegotiatedProtocol {
-	case ProtoRaft, ProtoCalls, ProtoMux:
-		name, err := pki.NameOf(cs.PeerCertificates[0])
-		if err != nil {
-			return err
-		}
-		return t.cfg.CheckIncarnation(name)
-	}
-	return nil
-}
-
 // serverConfig returns the current configuration for accepting connections.
 func (t *Store) serverConfig() *tls.Config {
 	if s := t.current.Load(); s != nil {
@@ -151,12 +136,12 @@ func (t *Store) ClientConfig(proto, expect string) (*tls.Config, error) {
 	c := s.client.Clone()
 	c.NextProtos = []string{proto}
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
-		n, err := s.Bundle.Verify(s.Name.Cluster, cs.PeerCertificates[0], x509.ExtKeyUsageServerAuth, t.cfg.Now())
+		n, err := s.Bundle.Verify(s.Name.Cluster, cs.PeerCertificates[0])
+		if err == nil {
+			err = t.checkIncarnation(n)
+		}
 		if err == nil && expect != "" && n.Node != expect {
 			err = fmt.Errorf("%w: the address belongs to node %s, but node %s answers", ErrOtherNode, expect, n.Node)
-		}
-		if err == nil {
-			err = t.cfg.CheckIncarnation(n)
 		}
 		return err
 	}
@@ -167,7 +152,7 @@ func (t *Store) ClientConfig(proto, expect string) (*tls.Config, error) {
 // is nil.
 func (t *Store) EnrollConfig(token *pki.JoinToken) (*tls.Config, error) {
 	c := &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{ProtoKey}, Time: t.cfg.Now,
+		MinVersion: tls.VersionTLS13, NextProtos: []string{ProtoKey},
 		// VerifyConnection authenticates the peer by its key instead of its host name.
 		InsecureSkipVerify: true, VerifyConnection: t.verifyClusterKey,
 	}
@@ -176,7 +161,7 @@ func (t *Store) EnrollConfig(token *pki.JoinToken) (*tls.Config, error) {
 		key = token.Key()
 		c.NextProtos = []string{ProtoToken}
 		c.VerifyConnection = func(cs tls.ConnectionState) error {
-			_, err := token.VerifyMember(cs.PeerCertificates, t.cfg.Now())
+			_, err := token.VerifyMember(cs.PeerCertificates)
 			return err
 		}
 	}

@@ -12,21 +12,17 @@ import (
 	"io"
 	"math/big"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
 
-// authorityLife is the lifetime of an authority's certificate. Rotation usually replaces it sooner.
-const authorityLife = 10 * 365 * 24 * time.Hour
-
-// backdate is subtracted from the start of a certificate's lifetime, because the clock of a peer
-// may be behind.
-const backdate = time.Hour
-
-// authorityBackdate is the backdate of an authority. The clock of a new machine may be weeks ahead
-// until it is set. Certificates that are made after the correction must not start before their
-// authority, because such credentials do not load.
-const authorityBackdate = 365 * 24 * time.Hour
+// An authority's lifetime reaches from authorityBackdate before its creation to authorityLife after
+// it. Only releases up to 0.7.0 check it, each by its own clock.
+const (
+	authorityLife     = 10 * 365 * 24 * time.Hour
+	authorityBackdate = 365 * 24 * time.Hour
+)
 
 // Fingerprint is the SHA-256 of a certificate. It identifies an authority and is not secret.
 type Fingerprint [sha256.Size]byte
@@ -41,8 +37,19 @@ type Authority struct {
 	Key         ed25519.PrivateKey
 }
 
-// NewAuthority makes an authority for a cluster.
+// NewAuthority makes the first authority of a cluster.
 func NewAuthority(random io.Reader, cluster string, now time.Time) (Authority, error) {
+	return newAuthority(random, cluster, now.Add(-authorityBackdate), now.Add(authorityLife))
+}
+
+// Successor makes the authority that replaces a. Its lifetime includes that of a, so a wrong value of
+// now cannot lock out a member that checks dates.
+func (a Authority) Successor(random io.Reader, cluster string, now time.Time) (Authority, error) {
+	dates := []time.Time{a.Certificate.NotBefore, a.Certificate.NotAfter, now.Add(-authorityBackdate), now.Add(authorityLife)}
+	return newAuthority(random, cluster, slices.MinFunc(dates, time.Time.Compare), slices.MaxFunc(dates, time.Time.Compare))
+}
+
+func newAuthority(random io.Reader, cluster string, start, end time.Time) (Authority, error) {
 	key, err := newKey(random)
 	if err != nil {
 		return Authority{}, err
@@ -53,7 +60,7 @@ func NewAuthority(random io.Reader, cluster string, now time.Time) (Authority, e
 	}
 	t := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "Grove cluster " + cluster},
-		NotBefore: now.Add(-authorityBackdate), NotAfter: now.Add(authorityLife),
+		NotBefore: start, NotAfter: end,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	c, err := sign(random, t, t, key.Public().(ed25519.PublicKey), key)
@@ -72,10 +79,9 @@ func (a Authority) WithKey(seed []byte) (Authority, error) {
 	return Authority{Certificate: a.Certificate, Key: key}, err
 }
 
-// Issue signs a certificate for a node's public key. The certificate never outlives the authority.
-func (a Authority) Issue(
-	random io.Reader, n Name, key ed25519.PublicKey, now time.Time, life time.Duration,
-) (*x509.Certificate, error) {
+// Issue signs a certificate for a node's public key. The certificate has the lifetime of the authority,
+// so it does not depend on the clock of the node that issues it.
+func (a Authority) Issue(random io.Reader, n Name, key ed25519.PublicKey) (*x509.Certificate, error) {
 	if a.Key == nil {
 		return nil, errors.New("this node does not hold the key of the CA")
 	}
@@ -83,13 +89,9 @@ func (a Authority) Issue(
 	if err != nil {
 		return nil, err
 	}
-	end := now.Add(life)
-	if end.After(a.Certificate.NotAfter) {
-		end = a.Certificate.NotAfter
-	}
 	t := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: n.Node}, URIs: []*url.URL{n.uri()},
-		NotBefore: now.Add(-backdate), NotAfter: end, BasicConstraintsValid: true,
+		NotBefore: a.Certificate.NotBefore, NotAfter: a.Certificate.NotAfter, BasicConstraintsValid: true,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}

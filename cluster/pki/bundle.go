@@ -4,7 +4,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/tokengrove/grove/cluster/seal"
 )
@@ -73,20 +72,20 @@ func (b *Bundle) WithAuthorities(version uint64, certificates [][]byte, issuer i
 	return next, nil
 }
 
-// Verify checks that a peer's certificate belongs to cluster, and returns its name. usage says
-// whether the peer is the server or the client.
-func (b *Bundle) Verify(cluster string, leaf *x509.Certificate, usage x509.ExtKeyUsage, now time.Time) (Name, error) {
-	roots := x509.NewCertPool()
+// signerOf returns the authority that has signed a certificate.
+func (b *Bundle) signerOf(leaf *x509.Certificate) (Authority, bool) {
 	for _, a := range b.Authorities {
-		roots.AddCert(a.Certificate)
+		if leaf.CheckSignatureFrom(a.Certificate) == nil {
+			return a, true
+		}
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
-	var stranger x509.UnknownAuthorityError
-	switch {
-	case errors.As(err, &stranger):
+	return Authority{}, false
+}
+
+// Verify checks that a peer's certificate belongs to cluster, and returns its name. It ignores all dates.
+func (b *Bundle) Verify(cluster string, leaf *x509.Certificate) (Name, error) {
+	if _, ok := b.signerOf(leaf); !ok {
 		return Name{}, fmt.Errorf("%w: its certificate is not signed by the cluster's CA", ErrForeignPeer)
-	case err != nil:
-		return Name{}, fmt.Errorf("the peer's certificate: %w", err)
 	}
 	n, err := NameOf(leaf)
 	if err == nil && n.Cluster != cluster {

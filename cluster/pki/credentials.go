@@ -26,11 +26,13 @@ type Credentials struct {
 	DiskKey seal.DiskKey
 	// DiskEncrypted reports that DiskKey has encrypted all of them. From then on, a file in clear is forged.
 	DiskEncrypted bool
+	// Replaced lists the peers whose certificates are void, because other data directories have their node IDs.
+	Replaced []Name
 }
 
 // Bootstrap makes the credentials of the first node of a cluster, with a new authority. It
 // generates a seal key if the given one is zero.
-func Bootstrap(random io.Reader, n Name, now time.Time, life time.Duration, given seal.Key) (*Credentials, error) {
+func Bootstrap(random io.Reader, n Name, now time.Time, given seal.Key) (*Credentials, error) {
 	a, err := NewAuthority(random, n.Cluster, now)
 	if err != nil {
 		return nil, err
@@ -40,17 +42,17 @@ func Bootstrap(random io.Reader, n Name, now time.Time, life time.Duration, give
 			return nil, err
 		}
 	}
-	return (&Credentials{Name: n, Bundle: Bundle{Authorities: []Authority{a}, SealKey: given}}).Renew(random, now, life)
+	return (&Credentials{Name: n, Bundle: Bundle{Authorities: []Authority{a}, SealKey: given}}).Renew(random)
 }
 
 // Renew returns c with a new key and a new certificate. Every member holds the key of the issuing
 // authority, so a node renews its certificate without a request to other members.
-func (c *Credentials) Renew(random io.Reader, now time.Time, life time.Duration) (*Credentials, error) {
+func (c *Credentials) Renew(random io.Reader) (*Credentials, error) {
 	key, err := newKey(random)
 	if err != nil {
 		return nil, err
 	}
-	cert, err := c.Bundle.Issuing().Issue(random, c.Name, key.Public().(ed25519.PublicKey), now, life)
+	cert, err := c.Bundle.Issuing().Issue(random, c.Name, key.Public().(ed25519.PublicKey))
 	if err != nil {
 		return nil, err
 	}
@@ -69,31 +71,17 @@ func (c *Credentials) WithBundle(b Bundle) *Credentials {
 // Signer returns the fingerprint of the authority that signed the certificate, or zero if that
 // authority is no longer trusted.
 func (c *Credentials) Signer() Fingerprint {
-	for _, a := range c.Bundle.Authorities {
-		if c.Certificate.CheckSignatureFrom(a.Certificate) == nil {
-			return a.Fingerprint()
-		}
+	if a, ok := c.Bundle.signerOf(c.Certificate); ok {
+		return a.Fingerprint()
 	}
 	return Fingerprint{}
 }
 
-// RenewalDue reports whether the certificate needs renewal, for one of these reasons:
-//   - two thirds of its lifetime are over;
-//   - its lifetime has not begun, because the clock was ahead when it was made;
-//   - another authority is the issuer now.
-//
-// If the issuing authority itself is not valid at now, the local clock is wrong. No renewal is due
-// then: the new certificate would carry wrong times.
-func (c *Credentials) RenewalDue(now time.Time) bool {
-	by := c.Bundle.Issuing().Certificate
-	switch {
-	case c.Certificate.CheckSignatureFrom(by) != nil:
-		return true
-	case now.Before(by.NotBefore) || now.After(by.NotAfter):
-		return false
-	}
-	start, end := c.Certificate.NotBefore.Add(backdate), c.Certificate.NotAfter
-	return now.Before(c.Certificate.NotBefore) || now.After(start.Add(end.Sub(start)*2/3))
+// RenewalDue reports whether another authority is the issuer now, or whether the certificate has dates
+// of its own. Releases up to 0.7.0 issue such certificates, and refuse them after 30 days.
+func (c *Credentials) RenewalDue() bool {
+	own, by := c.Certificate, c.Bundle.Issuing().Certificate
+	return own.CheckSignatureFrom(by) != nil || !own.NotBefore.Equal(by.NotBefore) || !own.NotAfter.Equal(by.NotAfter)
 }
 
 // TLS returns the certificate without its authorities, for peers that are members and know them.
@@ -132,9 +120,16 @@ type (
 	}
 	fileJSON struct {
 		grantJSON
-		Key           []byte `json:"key"`
-		DiskKey       []byte `json:"disk_key,omitempty"`
-		DiskEncrypted bool   `json:"disk_encrypted,omitempty"`
+		Key           []byte         `json:"key"`
+		DiskKey       []byte         `json:"disk_key,omitempty"`
+		DiskEncrypted bool           `json:"disk_encrypted,omitempty"`
+		Replaced      []replacedJSON `json:"replaced,omitempty"`
+		// EnvelopeKeys are those of the present and the former seals, if there are former ones.
+		EnvelopeKeys []seal.StoredKey `json:"envelope_keys,omitempty"`
+	}
+	replacedJSON struct {
+		NodeID      string `json:"node_id"`
+		Incarnation string `json:"birth"`
 	}
 )
 
@@ -219,8 +214,7 @@ func keyOfSeed(seed []byte) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(seed), nil
 }
 
-// validate reports parts of c that contradict each other. An expired certificate is no error,
-// because it can be renewed.
+// validate reports parts of c that contradict each other.
 func (c *Credentials) validate() error {
 	if c.Bundle.Issuer < 0 || c.Bundle.Issuer >= len(c.Bundle.Authorities) {
 		return errors.New("no issuing CA")
@@ -231,7 +225,7 @@ func (c *Credentials) validate() error {
 	if !c.Key.Public().(ed25519.PublicKey).Equal(c.Certificate.PublicKey) {
 		return errors.New("the private key does not match the certificate")
 	}
-	n, err := c.Bundle.Verify(c.Name.Cluster, c.Certificate, x509.ExtKeyUsageServerAuth, c.Certificate.NotBefore)
+	n, err := c.Bundle.Verify(c.Name.Cluster, c.Certificate)
 	if err == nil && n != c.Name {
 		err = fmt.Errorf("the certificate belongs to node %q of cluster %q, want %q of %q",
 			n.Node, n.Cluster, c.Name.Node, c.Name.Cluster)

@@ -23,27 +23,18 @@ func credentialsFile(dir string) string { return filepath.Join(dir, "credentials
 func Load(dir string) (*Credentials, error) { return Open(context.Background(), dir, new(seal.Keeper)) }
 
 // Open reads the credentials in a data directory, and returns nil if there are none. It refuses a
-// damaged file, and a file that other users may read or write. If the file is sealed, keeper keeps
-// its envelope key.
+// damaged file. If the file is sealed, keeper keeps its envelope key.
 func Open(ctx context.Context, dir string, keeper *seal.Keeper) (*Credentials, error) {
 	name := credentialsFile(dir)
-	st, err := os.Stat(name)
+	b, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("credentials: %w", err)
 	}
-	if mode := st.Mode().Perm(); mode&0o077 != 0 {
-		return nil, fmt.Errorf("credentials: %s has mode %04o, which lets other users access its keys: want 0600",
-			name, mode)
-	}
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return nil, fmt.Errorf("credentials: %w", err)
-	}
-	if e := seal.EnvelopeOf(b); e != nil {
-		if b, err = keeper.Unseal(ctx, filePurpose, e); err != nil {
+	if sealed := seal.ParseFile(b); sealed.Envelope != nil {
+		if b, err = keeper.UnsealFile(ctx, filePurpose, sealed); err != nil {
 			return nil, fmt.Errorf("credentials: cannot open %s: %w", name, err)
 		}
 	}
@@ -57,6 +48,10 @@ func Open(ctx context.Context, dir string, keeper *seal.Keeper) (*Credentials, e
 		return nil, fmt.Errorf("credentials: %s is damaged: %w. Restore the file, if you can. %s",
 			name, err, disk.SetAsideAdvice)
 	}
+	for _, r := range f.Replaced {
+		c.Replaced = append(c.Replaced, Name{c.Name.Cluster, r.NodeID, r.Incarnation})
+	}
+	keeper.LoadFormerKeys(f.EnvelopeKeys)
 	c.DiskEncrypted = f.DiskEncrypted
 	copy(c.DiskKey[:], f.DiskKey) // the node compares it with the ID in its identity file
 	return c, nil
@@ -73,9 +68,12 @@ func SealType(dir string) string {
 
 // Envelope returns the encrypted credentials in a data directory. It returns nil if they are in clear,
 // missing or unreadable.
-func Envelope(dir string) *seal.Envelope {
+func Envelope(dir string) *seal.Envelope { return SealedFile(dir).Envelope }
+
+// SealedFile is Envelope with the envelopes of the former seals.
+func SealedFile(dir string) seal.File {
 	b, _ := os.ReadFile(credentialsFile(dir)) // Open reports the error
-	return seal.EnvelopeOf(b)
+	return seal.ParseFile(b)
 }
 
 // Save is SaveSealed for a node without a seal.
@@ -88,10 +86,14 @@ func (c *Credentials) SaveSealed(dir string, keeper *seal.Keeper) error {
 	if !c.DiskKey.IsZero() {
 		f.DiskKey = c.DiskKey[:]
 	}
-	b, err := json.MarshalIndent(f, "", "  ")
-	if err == nil {
-		b, err = keeper.SealFile(filePurpose, append(b, '\n'))
+	for _, n := range c.Replaced {
+		f.Replaced = append(f.Replaced, replacedJSON{n.Node, n.Incarnation})
 	}
+	b, err := keeper.SealCredentials(filePurpose, func(keys []seal.StoredKey) ([]byte, error) {
+		f.EnvelopeKeys = keys
+		b, err := json.MarshalIndent(f, "", "  ")
+		return append(b, '\n'), err
+	})
 	if err != nil {
 		return fmt.Errorf("encoding credentials: %w", err)
 	}

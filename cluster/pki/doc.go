@@ -3,7 +3,7 @@
 //
 // Contract:
 //   - A certificate names one node of one cluster. Verify accepts it only if an authority of that
-//     cluster signed it. No other trust exists.
+//     cluster signed it. No other trust exists, and no date counts.
 //   - A private key leaves the process in two ways only: Credentials.SaveSealed writes it to a file
 //     with mode 0600, encrypted if the node has a seal, and Grant passes the authority's key to a
 //     new member.
@@ -15,8 +15,12 @@
 // # Decisions
 //
 // Every member holds the authority's key: any voter may lead and admit a node, and each node renews
-// its own certificate, even one that expired while the node was down. A key in the log would need
-// another secret to protect it; a key on the leader only is lost with that leader.
+// its own certificate. A key in the log would need another secret to protect it; a key on the leader
+// only is lost with that leader.
+//
+// Certificates do not expire, because nodes must reach each other to learn that a clock is wrong.
+// Expiry would protect nothing: a node's key is stored with that of the authority, which signs new
+// dates. Only a rotation ends the trust in a key.
 //
 // All keys are Ed25519, because a key pair is a seed of 32 bytes and can be derived from a secret.
 // A join token is never sent: the log would need a value to compare it with, and a bug in verifying

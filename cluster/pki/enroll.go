@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"time"
 )
 
 // Applicant is a node that requests a certificate. Its private key never leaves it.
@@ -52,11 +51,9 @@ func ParseRequest(der []byte) (node Name, key ed25519.PublicKey, err error) {
 
 // Grant returns the answer of a member to a new node: a certificate, and the bundle of the cluster
 // with its private keys.
-func (c *Credentials) Grant(
-	random io.Reader, node Name, key ed25519.PublicKey, now time.Time, life time.Duration,
-) ([]byte, error) {
+func (c *Credentials) Grant(random io.Reader, node Name, key ed25519.PublicKey) ([]byte, error) {
 	n := Name{Cluster: c.Name.Cluster, Node: node.Node, Incarnation: node.Incarnation}
-	cert, err := c.Bundle.Issuing().Issue(random, n, key, now, life)
+	cert, err := c.Bundle.Issuing().Issue(random, n, key)
 	if err != nil {
 		return nil, err
 	}

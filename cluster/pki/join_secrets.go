@@ -60,7 +60,7 @@ func (t JoinToken) Text() string {
 
 // VerifyMember verifies the certificate chain of a member and returns the node that it names. The
 // authority that the token names must have signed the certificate.
-func (t JoinToken) VerifyMember(chain []*x509.Certificate, now time.Time) (Name, error) {
+func (t JoinToken) VerifyMember(chain []*x509.Certificate) (Name, error) {
 	for _, c := range chain[1:] {
 		if a := (Authority{Certificate: c}); a.Fingerprint() == t.Authority {
 			n, err := NameOf(chain[0])
@@ -68,7 +68,7 @@ func (t JoinToken) VerifyMember(chain []*x509.Certificate, now time.Time) (Name,
 				return n, err
 			}
 			b := Bundle{Authorities: []Authority{a}}
-			return b.Verify(n.Cluster, chain[0], x509.ExtKeyUsageServerAuth, now)
+			return b.Verify(n.Cluster, chain[0])
 		}
 	}
 	return Name{}, fmt.Errorf("%w: it does not present the CA that the join token names; "+

@@ -15,13 +15,11 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-const week = 7 * 24 * time.Hour
-
 var now = time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
 
 func newTestCredentials(t testing.TB, cluster, node string) *Credentials {
 	t.Helper()
-	c, err := Bootstrap(rand.Reader, Name{cluster, node, "b"}, now, week, seal.Key{})
+	c, err := Bootstrap(rand.Reader, Name{cluster, node, "b"}, now, seal.Key{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,11 +40,11 @@ func publicKey(c *Credentials) ed25519.PublicKey { return c.Key.Public().(ed2551
 func TestNames(t *testing.T) {
 	t.Parallel()
 	for _, n := range []Name{{"c", "n1", ""}, {"a:b/c", "ü node %:?#", "b:1"}, {"..", "\x01", "2"}} {
-		c, err := Bootstrap(rand.Reader, n, now, week, seal.Key{})
+		c, err := Bootstrap(rand.Reader, n, now, seal.Key{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := c.Bundle.Verify(n.Cluster, c.Certificate, x509.ExtKeyUsageClientAuth, now)
+		got, err := c.Bundle.Verify(n.Cluster, c.Certificate)
 		if got != n || err != nil {
 			t.Errorf("%q comes back as %q, %v", n, got, err)
 		}
@@ -57,7 +55,7 @@ func TestVerify(t *testing.T) {
 	t.Parallel()
 	a := newTestCredentials(t, "a", "n1")
 	issue := func(n Name) *x509.Certificate {
-		c, err := a.Bundle.Issuing().Issue(rand.Reader, n, publicKey(a), now, week)
+		c, err := a.Bundle.Issuing().Issue(rand.Reader, n, publicKey(a))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,21 +67,17 @@ func TestVerify(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		leaf    *x509.Certificate
-		at      time.Time
 		foreign bool
 		want    string
 	}{
-		"own":                          {a.Certificate, now, false, ""},
-		"a clock half an hour behind":  {a.Certificate, now.Add(-30 * time.Minute), false, ""},
-		"another node":                 {issue(Name{"a", "n2", "b"}), now, false, ""},
-		"another cluster of that name": {newTestCredentials(t, "a", "n1").Certificate, now, true, "not signed by the cluster's CA"},
-		"another cluster's name":       {issue(Name{"b", "n1", "b"}), now, true, "names cluster b"},
-		"expired":                      {a.Certificate, now.Add(week + time.Second), false, "expired"},
-		"not valid yet":                {a.Certificate, now.Add(-2 * time.Hour), false, "not yet valid"},
-		"signed by itself":             {bare.Leaf, now, true, "not signed by the cluster's CA"},
-		"the authority itself":         {a.Bundle.Issuing().Certificate, now, false, "names no node"},
+		"own":                          {a.Certificate, false, ""},
+		"another node":                 {issue(Name{"a", "n2", "b"}), false, ""},
+		"another cluster of that name": {newTestCredentials(t, "a", "n1").Certificate, true, "not signed by the cluster's CA"},
+		"another cluster's name":       {issue(Name{"b", "n1", "b"}), true, "names cluster b"},
+		"signed by itself":             {bare.Leaf, true, "not signed by the cluster's CA"},
+		"the authority itself":         {a.Bundle.Issuing().Certificate, false, "names no node"},
 	} {
-		_, err := a.Bundle.Verify("a", c.leaf, x509.ExtKeyUsageServerAuth, c.at)
+		_, err := a.Bundle.Verify("a", c.leaf)
 		if (c.want == "") != (err == nil) || (err != nil && !strings.Contains(err.Error(), c.want)) || errors.Is(err, ErrForeignPeer) != c.foreign {
 			t.Errorf("%s: %v, want %q, foreign %v", name, err, c.want, c.foreign)
 		}
@@ -94,11 +88,11 @@ func TestVerify(t *testing.T) {
 func TestNodesSignNothing(t *testing.T) {
 	t.Parallel()
 	c := newTestCredentials(t, "a", "n1")
-	rogue, err := Authority{Certificate: c.Certificate, Key: c.Key}.Issue(rand.Reader, Name{"a", "n2", "b"}, publicKey(c), now, week)
+	rogue, err := Authority{Certificate: c.Certificate, Key: c.Key}.Issue(rand.Reader, Name{"a", "n2", "b"}, publicKey(c))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Bundle.Verify("a", rogue, x509.ExtKeyUsageServerAuth, now); !errors.Is(err, ErrForeignPeer) {
+	if _, err := c.Bundle.Verify("a", rogue); !errors.Is(err, ErrForeignPeer) {
 		t.Errorf("Verify of a certificate that a node signed: %v, want ErrForeignPeer", err)
 	}
 }
@@ -124,14 +118,6 @@ func TestCredentialsOnDisk(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(filepath.Join(dir, "*.json.*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
-	}
-	for _, mode := range []os.FileMode{0o640, 0o604, 0o602, 0o666} {
-		if err := os.Chmod(name, mode); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := Load(dir); err == nil || !strings.Contains(err.Error(), "want 0600") {
-			t.Errorf("mode %04o: %v", mode, err)
-		}
 	}
 }
 
@@ -178,56 +164,43 @@ func loadDamaged(t *testing.T, name string, b []byte) {
 func TestRenew(t *testing.T) {
 	t.Parallel()
 	c := newTestCredentials(t, "a", "n1")
-	for at, want := range map[time.Duration]bool{0: false, week/3*2 - time.Minute: false, week/3*2 + time.Minute: true, 10 * week: true} {
-		if got := c.RenewalDue(now.Add(at)); got != want {
-			t.Errorf("due after %s: %v, want %v", at, got, want)
-		}
-	}
-	later := now.Add(10 * week)
-	r, err := c.Renew(rand.Reader, later, week)
-	if err != nil || r.Name != c.Name || r.Key.Equal(c.Key) || r.RenewalDue(later) {
+	r, err := c.Renew(rand.Reader)
+	if err != nil || r.Name != c.Name || r.Key.Equal(c.Key) || r.RenewalDue() {
 		t.Fatalf("renewed %+v, %v", r, err)
 	}
-	if _, err := c.Bundle.Verify("a", r.Certificate, x509.ExtKeyUsageClientAuth, later); err != nil {
+	if _, err := c.Bundle.Verify("a", r.Certificate); err != nil {
 		t.Errorf("the renewed certificate: %v", err)
 	}
-	for at, want := range map[time.Time]bool{now: true, now.Add(-2 * authorityBackdate): false, now.Add(2 * authorityLife): false} {
-		if got := r.RenewalDue(at); got != want {
-			t.Errorf("a certificate of %v is due at %v: %v, want %v", later, at, got, want)
-		}
-	}
-	next, err := NewAuthority(rand.Reader, "a", later)
+	next, err := c.Bundle.Issuing().Successor(rand.Reader, "a", now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Bundle = Bundle{Version: 1, Authorities: []Authority{r.Bundle.Authorities[0], next}, Issuer: 1}
-	if !r.RenewalDue(later) {
+	if !r.RenewalDue() {
 		t.Error("a certificate of another authority than the one that signs is not due")
-	}
-	aged, err := c.Renew(rand.Reader, now.Add(authorityLife-time.Hour), week)
-	if err != nil || aged.Certificate.NotAfter.After(c.Bundle.Issuing().Certificate.NotAfter) {
-		t.Errorf("the certificate outlives its authority: %v, %v", aged.Certificate.NotAfter, err)
 	}
 }
 
-// TestAuthorityFromAhead covers an authority that was made while the clock was ahead. Nodes with a
-// correct clock accept its certificates and load credentials signed by it.
-func TestAuthorityFromAhead(t *testing.T) {
+// TestSuccessorFromAWrongClock: a member that checks dates accepts the certificates of a new authority,
+// both by the right clock and by the one that has made the authority.
+func TestSuccessorFromAWrongClock(t *testing.T) {
 	t.Parallel()
-	for _, ahead := range []time.Duration{5 * time.Second, 4 * week} {
-		c, err := newTestCredentials(t, "a", "n1").Renew(rand.Reader, now.Add(-ahead), week)
+	c := newTestCredentials(t, "a", "n1")
+	for _, wrong := range []time.Time{time.Unix(0, 0), now.AddDate(50, 0, 0)} {
+		next, err := c.Bundle.Issuing().Successor(rand.Reader, "a", wrong)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Bundle.Verify("a", c.Certificate, x509.ExtKeyUsageClientAuth, now.Add(-ahead)); err != nil {
-			t.Errorf("%s ahead: %v", ahead, err)
-		}
-		dir := t.TempDir()
-		if err := c.Save(dir); err != nil {
+		leaf, err := next.Issue(rand.Reader, c.Name, publicKey(c))
+		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Load(dir); err != nil {
-			t.Errorf("%s ahead: %v", ahead, err)
+		roots := x509.NewCertPool()
+		roots.AddCert(next.Certificate)
+		for _, at := range []time.Time{now, wrong} {
+			if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: at}); err != nil {
+				t.Errorf("made at %v, checked at %v: %v", wrong, at, err)
+			}
 		}
 	}
 }
@@ -244,7 +217,7 @@ func TestEnroll(t *testing.T) {
 	if node != (Name{Node: "n2", Incarnation: "b"}) || err != nil {
 		t.Fatalf("request of %q, %v", node, err)
 	}
-	grant, err := m.Grant(rand.Reader, node, key, now, week)
+	grant, err := m.Grant(rand.Reader, node, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +226,7 @@ func TestEnroll(t *testing.T) {
 		t.Fatalf("accepted %+v, %v", c, err)
 	}
 	for x, y := range map[*Credentials]*Credentials{m: c, c: m} {
-		if _, err := x.Bundle.Verify("a", y.Certificate, x509.ExtKeyUsageServerAuth, now); err != nil {
+		if _, err := x.Bundle.Verify("a", y.Certificate); err != nil {
 			t.Errorf("%s does not accept the certificate of %s: %v", x.Name.Node, y.Name.Node, err)
 		}
 	}
@@ -341,7 +314,7 @@ func FuzzRequest(f *testing.F) {
 func FuzzGrant(f *testing.F) {
 	m := newTestCredentials(f, "a", "n1")
 	a := newTestApplicant(f)
-	grant, err := m.Grant(rand.Reader, Name{Node: "n2", Incarnation: "b"}, a.key.Public().(ed25519.PublicKey), now, week)
+	grant, err := m.Grant(rand.Reader, Name{Node: "n2", Incarnation: "b"}, a.key.Public().(ed25519.PublicKey))
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -43,8 +43,10 @@ type ProposerConfig struct {
 	Tasks   *task.Group
 	Replica *replica.Replica
 	Raft    *localraft.Handle
-	Clocks  *clockskew.Monitor
-	Now     func() time.Time
+	// Stamp returns the time for an entry, unless the node does not know it yet.
+	Stamp func() (token.Instant, bool)
+	// CheckRoom returns rpc.ErrBusy or an rpc.RefusedError if the disks have no room for an entry of that size.
+	CheckRoom func(size int) error
 }
 
 // Proposer merges the groups of all forwarders into log entries. It runs on every node, and refuses
@@ -68,6 +70,8 @@ type submission struct {
 	group fsm.Group
 	size  int
 	done  chan replica.ApplyResult
+	// usesReserve exempts the group from ProposerConfig.CheckRoom.
+	usesReserve bool
 }
 
 // NewProposer returns a Proposer. It proposes nothing until Start is called.
@@ -87,9 +91,13 @@ func (p *Proposer) Start() {
 // submit replicates g and returns its results. After rpc.ErrNotLeader or rpc.ErrBusy, g was not
 // applied. After any other error the outcome is unknown.
 func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error) {
-	s := &submission{group: g, done: make(chan replica.ApplyResult, 1)}
-	s.size = groupOverhead
-	for _, it := range g.Items {
+	return p.await(ctx, &submission{group: g})
+}
+
+// await queues s and waits for its results.
+func (p *Proposer) await(ctx context.Context, s *submission) ([]fsm.Result, error) {
+	s.size, s.done = groupOverhead, make(chan replica.ApplyResult, 1)
+	for _, it := range s.group.Items {
 		s.size += len(it.Body) + itemOverhead
 	}
 	select {
@@ -187,16 +195,15 @@ func (p *Proposer) waitForEntries() {
 // propose stamps an entry and passes it to Raft. It reports whether the entry is in flight.
 func (p *Proposer) propose(batch []*submission) bool {
 	r, err := p.cfg.Raft.Leading()
-	if err != nil {
+	at, known := p.cfg.Stamp()
+	if err != nil || !known {
 		respondAll(batch, replica.ApplyResult{Err: rpc.ErrNotLeader})
 		return false
 	}
-	if p.cfg.Clocks.Check() != nil {
-		p.cfg.Clocks.Wake()
-		respondAll(batch, replica.ApplyResult{Err: rpc.ErrNotLeader})
+	if batch = p.admit(batch); len(batch) == 0 {
 		return false
 	}
-	e := fsm.Entry{At: token.InstantOf(p.cfg.Now()), Groups: make([]fsm.Group, len(batch))}
+	e := fsm.Entry{At: at, Groups: make([]fsm.Group, len(batch))}
 	size := 32
 	for i, s := range batch {
 		e.Groups[i] = s.group
@@ -205,6 +212,20 @@ func (p *Proposer) propose(batch []*submission) bool {
 	// The send never blocks: the capacity is entriesInFlight.
 	p.inflight <- inflightEntry{batch, r.Apply(fsm.AppendEntry(make([]byte, 0, size), e), enqueueTimeout)}
 	return true
+}
+
+// admit refuses the submissions for which the disks have no room, and returns the others.
+func (p *Proposer) admit(batch []*submission) []*submission {
+	return slices.DeleteFunc(batch, func(s *submission) bool {
+		if s.usesReserve {
+			return false
+		}
+		err := p.cfg.CheckRoom(s.size)
+		if err != nil {
+			s.done <- replica.ApplyResult{Err: err}
+		}
+		return err != nil
+	})
 }
 
 func (p *Proposer) deliverResults(batch []*submission, f raft.ApplyFuture, err error) {
@@ -240,11 +261,22 @@ func respondAll(batch []*submission, o replica.ApplyResult) {
 
 // Apply proposes an internal command without a session or retries. This node must be the leader.
 func (p *Proposer) Apply(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	return p.apply(ctx, c, false)
+}
+
+// BeginTerm commits the first entry of a term. It does so even on full disks, because reads wait for it.
+func (p *Proposer) BeginTerm(ctx context.Context) error {
+	_, err := p.apply(ctx, &fsm.Tick{}, true)
+	return err
+}
+
+func (p *Proposer) apply(ctx context.Context, c fsm.Command, usesReserve bool) (fsm.Result, error) {
 	k, body, err := fsm.EncodeCommand(c)
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	rs, err := p.submit(ctx, fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}})
+	g := fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}}
+	rs, err := p.await(ctx, &submission{group: g, usesReserve: usesReserve})
 	if err != nil {
 		return fsm.Result{}, err
 	}

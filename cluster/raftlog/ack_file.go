@@ -14,6 +14,7 @@ import (
 	"github.com/edsrzf/mmap-go"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 )
 
 // Position identifies a log entry.
@@ -74,6 +75,11 @@ func openAckFile(dir string) (*ackFile, error) {
 		return nil, err
 	}
 	p, ok := decodeAckState(b)
+	if !ok && len(b) > 0 {
+		if err := datadir.SetAside(dir, ackFileName); err != nil {
+			return nil, err
+		}
+	}
 	if !ok {
 		if err := disk.WriteFile(name, ackState{}.encode()); err != nil {
 			return nil, err

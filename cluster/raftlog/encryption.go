@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
@@ -88,7 +89,7 @@ const rewriteBatchBytes = 1 << 20
 // the present entries. Either key may be zero. New files leave nothing behind of deleted entries.
 // Afterwards the log must be inspected again.
 func (r *Recovery) Rewrite(from, to seal.DiskKey, log hclog.Logger) error {
-	return disk.ReplaceDir(Dir(r.dir), func(next string) error {
+	return disk.ReplaceDir(Dir(r.dir), datadir.Owns, func(next string) error {
 		source, err := r.Open(log)
 		if err != nil {
 			return err
@@ -102,6 +103,9 @@ func (r *Recovery) Rewrite(from, to seal.DiskKey, log hclog.Logger) error {
 		return errors.Join(source.copyTo(target), target.Close(), source.Close())
 	})
 }
+
+// FinishRewrite cleans up after an interrupted Rewrite in a data directory. It must precede Inspect.
+func FinishRewrite(dir string) error { return disk.FinishReplacements(dir, datadir.Owns) }
 
 func (l *Log) copyTo(target *Log) error {
 	first, err := l.FirstIndex()

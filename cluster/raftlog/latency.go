@@ -18,12 +18,15 @@ type Latency struct {
 	// Pending is for how long the disk has been busy with an unfinished write, or 0. It keeps growing
 	// after the write has missed its deadline.
 	Pending time.Duration `json:"pending"`
+	// Probing is the age of an unfinished ProbeSync, or 0. It shows the stall of a disk that has nothing to write.
+	Probing time.Duration `json:"probing,omitempty"`
 }
 
 // Latency returns the speed of the disk. It never waits for the disk.
 func (s *Store) Latency(now time.Time) Latency {
 	l := s.appends.latency(now)
 	l.Pending = max(s.writer.busy.elapsed(now), s.voting.elapsed(now), s.watched.elapsed(now))
+	l.Probing = s.prober.elapsed(now)
 	return l
 }
 

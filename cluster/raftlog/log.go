@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	walsegment "github.com/hashicorp/raft-wal/segment"
 
+	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
@@ -35,10 +36,10 @@ type Log struct {
 	damaged    atomic.Uint64 // the last entry that could not be read
 }
 
-// Open applies the repair that Inspect planned and opens the log. Unusable entries are deleted.
+// Open applies the repair that Inspect planned and opens the log. Files with unusable entries are set aside.
 func (r *Recovery) Open(log hclog.Logger) (*Log, error) {
 	dir := Dir(r.dir)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MkdirAll(dir); err != nil {
 		return nil, err
 	}
 	if err := r.repair(); err != nil {
@@ -50,19 +51,20 @@ func (r *Recovery) Open(log hclog.Logger) (*Log, error) {
 	}
 	l.ackFile = r.ackFile
 	l.retrier.open()
+	l.files.prepareSpare()
 	return l, nil
 }
 
 // openSegments opens or creates the files of a log. The result has no ackFile, and retries no write.
 func openSegments(dir string, segmentSize int, log hclog.Logger) (*Log, error) {
 	p := &diskRetrier{log: log}
-	files, err := newSegmentFiles(dir, p)
+	files, err := newSegmentFiles(dir, segmentSize, p)
 	if err != nil {
 		return nil, err
 	}
 	w, err := wal.Open(dir, wal.WithLogger(log), wal.WithSegmentSize(segmentSize),
 		wal.WithSegmentFiler(walsegment.NewFiler(dir, files)),
-		wal.WithMetaStore(retryingMetaStore{new(metadb.BoltMetaDB), p}))
+		wal.WithMetaStore(retryingMetaStore{new(metadb.BoltMetaDB), p, files}))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the log %s: %w", dir, err), files.close())
 	}
@@ -175,7 +177,7 @@ func (l *Log) FirstWithin(bytes int64) (uint64, error) {
 }
 
 func (l *Log) newestSegments(bytes int64) (first uint64, size int64, err error) {
-	names, err := fs.Glob(os.DirFS(l.dir), "*.wal") // sorted by first index
+	names, err := segmentNames(l.dir)
 	for _, name := range slices.Backward(names) {
 		info, err := os.Stat(filepath.Join(l.dir, name))
 		if errors.Is(err, fs.ErrNotExist) {

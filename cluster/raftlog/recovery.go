@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/metadb"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 )
 
 // Recovery holds the findings of Inspect and the repair that Open will apply.
@@ -31,7 +33,8 @@ type Recovery struct {
 	dir     string // the data directory
 	ackFile *ackFile
 	segmentList
-	metaLost bool // wal-meta.db cannot be read
+	metaLost   bool              // wal-meta.db is damaged or missing
+	segmentIDs map[string]uint64 // of all files, by name
 }
 
 // Inspect reads the whole log in the data directory, and changes nothing. snapshot is the last
@@ -69,15 +72,13 @@ func (s *Stable) Inspect(snapshot uint64) (*Recovery, error) {
 	return r, nil
 }
 
-// GiveUpMissing accepts the loss of the missing entries. It is used when no other node can supply
-// them.
-func (r *Recovery) GiveUpMissing() error {
-	r.Missing = Position{}
-	return r.ackFile.truncateTo(Position{Index: r.Last})
-}
-
 // Dir returns the folder of the log in a data directory.
-func Dir(dir string) string { return filepath.Join(dir, "wal") }
+func Dir(dir string) string { return filepath.Join(dir, logFolder) }
+
+const logFolder = "wal"
+
+// inLogFolder returns the name of a file of the log within the data directory.
+func inLogFolder(name string) string { return logFolder + "/" + name }
 
 func (r *Recovery) addDamage(name, why string) {
 	r.Damage = append(r.Damage, fmt.Errorf("%s: %w: %s", filepath.Join(Dir(r.dir), name), ErrDamaged, why))
@@ -85,30 +86,24 @@ func (r *Recovery) addDamage(name, why string) {
 
 // readFiles parses all segment files and returns them by segment ID.
 func (r *Recovery) readFiles() (map[uint64]segment, error) {
-	names, err := os.ReadDir(Dir(r.dir))
+	names, err := segmentNames(Dir(r.dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	files := map[uint64]segment{}
-	for _, n := range names {
-		if !strings.HasSuffix(n.Name(), ".wal") {
-			continue
-		}
-		b, err := os.ReadFile(filepath.Join(Dir(r.dir), n.Name()))
-		if err != nil {
-			return nil, err
-		}
+	files, faults := map[uint64]segment{}, []error(nil)
+	r.segmentIDs = map[string]uint64{}
+	for _, name := range names {
+		b, err := os.ReadFile(filepath.Join(Dir(r.dir), name))
 		s := readSegment(b)
-		if !s.badHeader && walsegment.FileName(s.SegmentInfo) != n.Name() {
+		if !s.badHeader && walsegment.FileName(s.SegmentInfo) != name {
 			s = segment{badHeader: true, trailingData: true}
 		}
-		if _, err := fmt.Sscanf(n.Name(), "%020d-%016x.wal", &s.BaseIndex, &s.ID); err != nil {
-			return nil, fmt.Errorf("%s is not a file of the log: move it out of that folder",
-				filepath.Join(Dir(r.dir), n.Name()))
+		if err == nil {
+			_, err = fmt.Sscanf(name, "%020d-%016x.wal", &s.BaseIndex, &s.ID)
 		}
-		files[s.ID] = s
+		files[s.ID], r.segmentIDs[name], faults = s, s.ID, append(faults, err)
 	}
-	return files, nil
+	return files, errors.Join(faults...)
 }
 
 // readMetadata reads the segment list, and rebuilds it if it does not match the files.
@@ -123,6 +118,9 @@ func (r *Recovery) readMetadata(files map[uint64]segment) error {
 	}
 	if err == nil {
 		r.PersistentState, err = loadState(Dir(r.dir))
+	}
+	if disk.IsFault(err) {
+		return err
 	}
 	if r.metaLost = err != nil; !r.metaLost && r.matchesFiles(files) {
 		return nil
@@ -148,6 +146,9 @@ func loadState(dir string) (state types.PersistentState, err error) {
 // repair applies the changes that Inspect planned. If a crash interrupts it, the next Inspect
 // reaches the same result.
 func (r *Recovery) repair() error {
+	if err := r.saveAffectedFiles(); err != nil {
+		return err
+	}
 	if !r.changed {
 		return nil
 	}
@@ -168,6 +169,26 @@ func (r *Recovery) repair() error {
 		return err
 	}
 	return errors.Join(db.CommitState(r.PersistentState), db.Close(), disk.SyncDir(dir))
+}
+
+// saveAffectedFiles sets aside a version of each file that the repair of a damaged log changes, or that
+// raft-wal deletes afterwards. Without damage, they hold only entries that were compacted or never synced.
+func (r *Recovery) saveAffectedFiles() error {
+	var doomed []string
+	unknown := false // a segment is newer than the list
+	for _, name := range slices.Sorted(maps.Keys(r.segmentIDs)) {
+		if !slices.ContainsFunc(r.Segments, func(s types.SegmentInfo) bool { return walsegment.FileName(s) == name }) {
+			doomed, unknown = append(doomed, inLogFolder(name)), unknown || r.segmentIDs[name] >= r.NextSegmentID
+		}
+	}
+	if len(r.Damage) == 0 && !unknown || !r.changed && len(doomed) == 0 {
+		return nil
+	}
+	changing := []string{inLogFolder(metadb.FileName)}
+	if r.truncateAt != noTruncation {
+		changing = append(changing, inLogFolder(walsegment.FileName(r.Segments[len(r.Segments)-1])))
+	}
+	return datadir.Save(r.dir, doomed, changing)
 }
 
 func truncate(name string, size int64) error {

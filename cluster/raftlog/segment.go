@@ -46,6 +46,7 @@ type segment struct {
 // batch is a group of entries that were written together.
 type batch struct {
 	last   uint64
+	term   uint64    // of the last entry
 	end    int64     // offset in the file
 	config *raft.Log // the last configuration entry of the batch
 }
@@ -110,7 +111,7 @@ func (s *segment) readBatches(b []byte) {
 				indexStart = uint64(at + frameBytes)
 				break
 			}
-			next.last++
+			next.last, next.term = next.last+1, termIn(body[:size])
 			if c := configurationIn(body[:size]); c != nil {
 				next.config = c
 			}
@@ -119,6 +120,14 @@ func (s *segment) readBatches(b []byte) {
 		}
 		at += frameBytes + int(size+7)&^7
 	}
+}
+
+// termIn returns the term of an entry, which follows its index. It returns 0 for a malformed entry.
+func termIn(b []byte) (term uint64) {
+	if _, n := binary.Uvarint(b); n > 0 {
+		term, _ = binary.Uvarint(b[n:])
+	}
+	return term
 }
 
 // configurationIn returns the entry if it changes the configuration. An entry begins with its

@@ -2,9 +2,13 @@ package raftlog
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -13,6 +17,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 )
 
 // DefaultSegmentBytes is the size of one file of the log.
@@ -20,9 +25,6 @@ const DefaultSegmentBytes = 8 << 20
 
 // diskRetryInterval is the time between two attempts of a failed disk operation.
 const diskRetryInterval = 200 * time.Millisecond
-
-// spareName is the file that becomes the next segment.
-const spareName = "segment.spare"
 
 // diskRetrier retries the operations whose failure is permanent in raft-wal: after it fails to
 // create or record a new segment, raft-wal refuses all further entries. The usual cause is a full
@@ -41,7 +43,7 @@ func (p *diskRetrier) retry(f func() error) error {
 	err := f()
 	for first := true; err != nil && p.shouldRetry(err); first = false {
 		if first {
-			p.log.Error("failed to create the next log segment: writes are blocked until a retry succeeds",
+			p.log.Error("failed to extend the log: writes are blocked until a retry succeeds",
 				"error", err)
 		}
 		time.Sleep(diskRetryInterval)
@@ -83,12 +85,23 @@ func (p *diskRetrier) close() {
 type retryingMetaStore struct {
 	*metadb.BoltMetaDB
 	retrier *diskRetrier
+	files   *segmentFiles
+}
+
+// Load implements types.MetaStore. The library creates its file readable for everybody.
+func (m retryingMetaStore) Load(dir string) (types.PersistentState, error) {
+	state, err := m.BoltMetaDB.Load(dir)
+	if err == nil {
+		disk.Adopt(filepath.Join(dir, metadb.FileName))
+	}
+	return state, err
 }
 
 // CommitState implements types.MetaStore.
 func (m retryingMetaStore) CommitState(s types.PersistentState) error {
 	m.retrier.log.Trace("writing the list of segments", "segments", len(s.Segments))
-	err := m.retrier.retry(func() error { return m.BoltMetaDB.CommitState(s) })
+	commit := func() error { return m.BoltMetaDB.CommitState(s) }
+	err := m.retrier.retry(func() error { return m.files.writeWithReserve(0, commit) })
 	m.retrier.log.Trace("wrote the list of segments", "segments", len(s.Segments), "error", err)
 	return err
 }
@@ -100,8 +113,12 @@ func (m retryingMetaStore) CommitState(s types.PersistentState) error {
 type segmentFiles struct {
 	*walfs.FS
 	dir     string
+	folder  fs.FileInfo // of dir when the log was opened
 	fill    func(path string, size uint64) (*os.File, error)
 	retrier *diskRetrier
+	size    uint64        // of a segment
+	closing chan struct{} // closed by close
+	full    atomic.Bool   // the disk has had no room for a whole spare; changes under mu
 
 	mu      sync.Mutex
 	spare   *os.File // the next segment, already filled
@@ -110,49 +127,75 @@ type segmentFiles struct {
 	busy    sync.WaitGroup
 }
 
-func newSegmentFiles(dir string, p *diskRetrier) (*segmentFiles, error) {
+func newSegmentFiles(dir string, size int, p *diskRetrier) (*segmentFiles, error) {
 	if err := os.Remove(filepath.Join(dir, spareName)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	return &segmentFiles{FS: walfs.New(), dir: dir, fill: fillFile, retrier: p}, nil
+	folder, err := os.Stat(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &segmentFiles{
+		FS: walfs.New(), dir: dir, folder: folder, fill: fillFile, retrier: p, size: uint64(size),
+		closing: make(chan struct{}),
+	}, nil
 }
+
+// checkFolder returns an error if the folder of the log was replaced, as by a volume of its own that is mounted
+// late. The segments there have the same names as those of this log.
+func (s *segmentFiles) checkFolder() error {
+	folder, err := os.Stat(s.dir)
+	if err == nil && !os.SameFile(folder, s.folder) {
+		return fmt.Errorf("%s no longer is the folder in which this node has opened its log: restart the node", s.dir)
+	}
+	return err
+}
+
+// segmentNames returns the names of the segments in a folder, sorted by their first index.
+func segmentNames(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".wal") && datadir.Owns(inLogFolder(e.Name())) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// ListDir implements types.VFS. raft-wal deletes the segments that it does not know, and would take a
+// foreign file for one, or for damage.
+func (s *segmentFiles) ListDir(dir string) ([]string, error) { return segmentNames(dir) }
 
 // Create implements types.VFS.
 func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	path := filepath.Join(dir, name)
 	var f *os.File
 	err := s.retrier.retry(func() (err error) {
-		if f = s.takeSpare(); f == nil {
-			f, err = s.fill(path, size)
+		if err := s.checkFolder(); err != nil {
 			return err
 		}
-		if err = os.Rename(f.Name(), path); err != nil {
-			return errors.Join(err, f.Close())
+		if f, err = s.useSpare(path); f == nil && err == nil {
+			f, err = s.fill(path, size)
 		}
-		return nil
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	s.retrier.log.Trace("created a segment", "file", path)
-	s.prepareSpare(size)
-	return &segmentFile{File: f, dir: dir, isNew: true}, nil
+	s.prepareSpare()
+	return &segmentFile{File: f, files: s, isNew: true}, nil
 }
 
 // Delete implements types.VFS. It needs no sync: the list of segments no longer has the file, so raft-wal
 // deletes it again if it returns after a power failure.
 func (s *segmentFiles) Delete(dir, name string) error {
-	err := os.Remove(filepath.Join(dir, name))
+	err := s.checkFolder()
+	if err == nil {
+		err = os.Remove(filepath.Join(dir, name))
+	}
 	s.retrier.log.Trace("deleted a segment", "file", filepath.Join(dir, name), "error", err)
 	return err
-}
-
-func (s *segmentFiles) takeSpare() *os.File {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f := s.spare
-	s.spare = nil
-	return f
 }
 
 // OpenWriter implements types.VFS.
@@ -161,38 +204,24 @@ func (s *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &segmentFile{File: f, dir: dir}, nil
-}
-
-// prepareSpare fills the next segment in the background. It ignores errors: without a spare, Create
-// fills the segment itself and reports them.
-func (s *segmentFiles) prepareSpare(size uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed || s.filling || s.spare != nil {
-		return
-	}
-	s.filling = true
-	s.busy.Go(func() {
-		f, err := s.fill(filepath.Join(s.dir, spareName), size)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.filling = false
-		if err == nil {
-			s.spare = f
-		}
-	})
+	return &segmentFile{File: f, files: s}, nil
 }
 
 // close waits for background work and deletes the spare segment.
 func (s *segmentFiles) close() error {
 	s.mu.Lock()
+	if !s.closed {
+		close(s.closing)
+	}
 	s.closed = true
 	s.mu.Unlock()
 	s.busy.Wait()
 	f := s.takeSpare()
 	if f == nil {
 		return nil
+	}
+	if s.checkFolder() != nil {
+		return f.Close()
 	}
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
@@ -203,24 +232,51 @@ func fillFile(path string, size uint64) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	zeros := make([]byte, 256<<10)
-	for off := uint64(0); off < size && err == nil; off += uint64(len(zeros)) {
-		_, err = f.WriteAt(zeros[:min(uint64(len(zeros)), size-off)], int64(off))
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err != nil {
+	disk.Adopt(path)
+	if err := writeZeros(f, size); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(path))
 	}
 	return f, nil
 }
 
+// writeZeros extends a file to size bytes, and syncs it.
+func writeZeros(f *os.File, size uint64) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	zeros := make([]byte, 256<<10)
+	for off := uint64(info.Size()); off < size; off += uint64(len(zeros)) {
+		if _, err := f.WriteAt(zeros[:min(uint64(len(zeros)), size-off)], int64(off)); err != nil {
+			return err
+		}
+	}
+	return f.Sync()
+}
+
 // segmentFile is one open file of the log.
 type segmentFile struct {
 	*os.File
-	dir   string
+	files *segmentFiles
 	isNew bool // the directory entry is not synced yet
+}
+
+// WriteAt implements types.WritableFile. It waits for room on a full disk. After an error the leader would step
+// down, although its successor's disk is probably full too.
+func (f *segmentFile) WriteAt(b []byte, off int64) (n int, err error) {
+	write := func() error {
+		n, err = f.File.WriteAt(b, off)
+		return err
+	}
+	if isDiskFull(write()) {
+		_ = f.files.retrier.retry(func() error { // err has the outcome
+			if isDiskFull(f.files.writeWithReserve(len(b), write)) {
+				return err
+			}
+			return nil
+		})
+	}
+	return n, err
 }
 
 // Sync implements types.WritableFile. raft-wal never calls it concurrently.
@@ -228,7 +284,8 @@ func (f *segmentFile) Sync() error {
 	if !f.isNew {
 		return disk.SyncData(f.File)
 	}
-	err := disk.SyncTogether(func() error { return disk.SyncData(f.File) }, func() error { return disk.SyncDir(f.dir) })
+	err := disk.SyncTogether(func() error { return disk.SyncData(f.File) },
+		func() error { return disk.SyncDir(f.files.dir) })
 	f.isNew = err != nil
 	return err
 }

@@ -65,6 +65,38 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
+// TestSpareIsTheReserve: a write on a full disk takes room from the spare, which grows again by itself.
+func TestSpareIsTheReserve(t *testing.T) {
+	t.Parallel()
+	files, err := newSegmentFiles(t.TempDir(), 1<<20, &diskRetrier{log: hclog.NewNullLogger()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer files.close()
+	files.prepareSpare()
+	files.busy.Wait()
+	spareSize := func() int64 {
+		info, err := os.Stat(filepath.Join(files.dir, spareName))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info.Size()
+	}
+	err = files.writeWithReserve(1000, func() error {
+		if spareSize() > 1<<20-1000 {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	if err != nil {
+		t.Errorf("a small write: got %v, want room from the spare", err)
+	}
+	if err := files.writeWithReserve(1<<20, func() error { return syscall.ENOSPC }); err == nil || spareSize() < 1<<19 {
+		t.Errorf("a large write: got %v and a spare of %d bytes, want an error and the reserve", err, spareSize())
+	}
+	poll.Until(t, "the spare is whole", func() bool { return !files.full.Load() && spareSize() == 1<<20 })
+}
+
 // TestLeftovers checks that the log opens despite partial files left by a crash.
 func TestLeftovers(t *testing.T) {
 	t.Parallel()
@@ -108,28 +140,44 @@ func TestTruncatedLog(t *testing.T) {
 	o.verify(t, 13, 21)
 }
 
-// TestForeignFile checks that the error about an unexpected .wal file names the file.
-func TestForeignFile(t *testing.T) {
+func TestForeignFilesAreIgnored(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	o := openTestLog(t, dir, 0)
+	o.append(t, 1, 3)
 	if err := o.close(); err != nil {
 		t.Fatal(err)
 	}
-	name := filepath.Join(Dir(dir), "copy of the log.wal")
-	if err := os.WriteFile(name, nil, 0o600); err != nil {
-		t.Fatal(err)
+	names := []string{"copy of the log.wal", "00000000000000000001-0000000000000007.wal.wal"}
+	for _, name := range names {
+		if err := os.WriteFile(filepath.Join(Dir(dir), name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
-	s, err := OpenStable(dir)
+	openTestLog(t, dir, 0).verify(t, 1, 3)
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(Dir(dir), name)); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestNoSegmentIsWrittenIntoAReplacedFolder(t *testing.T) {
+	t.Parallel()
+	dir, volume := t.TempDir(), t.TempDir()
+	files, err := newSegmentFiles(dir, 1, &diskRetrier{log: hclog.NewNullLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.Close()
-	r, err := s.Inspect(0)
-	if err == nil {
-		_, err = r.Open(hclog.NewNullLogger())
+	err = errors.Join(os.WriteFile(filepath.Join(volume, "a"), []byte("kept"), 0o600),
+		os.Rename(dir, dir+".hidden"), os.Rename(volume, dir))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if err == nil || err.Error() != name+" is not a file of the log: move it out of that folder" {
-		t.Errorf("a file with another name: %v", err)
+	if _, err := files.Create(dir, "a", 1); err == nil || files.Delete(dir, "a") == nil {
+		t.Error("got no error, want refusals to create and to delete the segment")
+	}
+	if got, err := os.ReadFile(filepath.Join(dir, "a")); string(got) != "kept" {
+		t.Errorf("got %q, %v, want the file unchanged", got, err)
 	}
 }

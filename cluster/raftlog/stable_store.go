@@ -50,8 +50,10 @@ const boltTimeout = time.Second
 // OpenStable opens raft.db in the data directory and locks it against other processes.
 func OpenStable(dir string) (*Stable, error) {
 	name := filepath.Join(dir, "raft.db")
-	if err := checkBolt(name); err != nil {
+	if err := checkBolt(name); errors.Is(err, ErrDamaged) {
 		return nil, votesLostError(dir, err)
+	} else if err != nil {
+		return nil, err
 	}
 	db, err := openBolt(name)
 	if errors.Is(err, bolterrors.ErrIncompatibleValue) { // a key is where a bucket should be
@@ -77,6 +79,7 @@ func openBolt(name string) (*bbolt.DB, error) {
 	options := &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: boltTimeout}
 	layout, err := raftboltdb.New(raftboltdb.Options{Path: name, BoltOptions: options})
 	if err == nil {
+		disk.Adopt(name)
 		err = layout.Close()
 	}
 	if err != nil {
@@ -87,8 +90,8 @@ func openBolt(name string) (*bbolt.DB, error) {
 
 // votesLostError tells the operator how to recover a node that has lost the record of its vote.
 func votesLostError(dir string, why error) error {
-	return fmt.Errorf("%w. Without this file in %s, the node's last vote is unknown. %s",
-		why, dir, disk.SetAsideAdvice)
+	return fmt.Errorf("%w. Without this file in %s, the node's last vote is unknown. "+
+		"Put the file back as the node last wrote it, if you can. %s", why, dir, disk.SetAsideAdvice)
 }
 
 // CheckVotes returns an error if the term or the vote in raft.db is older than one that the node

@@ -36,6 +36,7 @@ var (
 //
 // Raft cannot recover from the failure of an essential write: a deletion, the first append after a
 // truncation, or a configuration. Such a write waits beyond its deadline, so a slow disk never stops a node.
+// So does every write while too many disks stall for a quorum, because no other leader would do better.
 type Store struct {
 	log         raft.LogStore
 	stable      raft.StableStore
@@ -46,7 +47,7 @@ type Store struct {
 	failures    writeFailures
 	truncated   atomic.Bool  // the end of the log was deleted, and nothing was written since
 	entriesLost atomic.Bool  // Raft expects entries that are gone: no more writes
-	overdue     atomic.Int32 // the number of essential writes that wait beyond their deadline
+	overdue     atomic.Int32 // the number of writes that wait beyond their deadline
 	growth      growth
 	held        heldTerm
 	prober      syncProber
@@ -68,8 +69,12 @@ type Hooks struct {
 	// OnOverdue is called each time that an essential write passes the deadline. Raft is blocked, so a
 	// leader has to hand over by other means. It must not block.
 	OnOverdue func()
+	// SharesStall reports whether the voters whose disks work are no quorum. It must not block.
+	SharesStall func() bool
 	// OnDamaged is called with the index of an unreadable entry. It returns true if Raft must stop.
 	OnDamaged func(index uint64) bool
+	// TranslateError rewords the result of Failure for operators.
+	TranslateError func(error) error
 	// Closing is closed when the node begins to close.
 	Closing <-chan struct{}
 	// WriteDeadline overrides the default deadline of a write.
@@ -111,6 +116,15 @@ func OpenStore(votes *Stable, found *Recovery, key seal.DiskKey, log hclog.Logge
 	s := NewStore(&logCache{LogStore: l}, votes, func() error { return errors.Join(l.Close(), votes.Close()) })
 	s.disk = l
 	return s, nil
+}
+
+// GiveUpMissing accepts the loss of the acknowledged entries that the log lacks. It ends a recovery.
+func (s *Store) GiveUpMissing() error {
+	last, err := s.LastIndex()
+	if err != nil {
+		return err
+	}
+	return s.disk.ackFile.truncateTo(Position{Index: last})
 }
 
 // NewStore returns a Store that wraps log and stable. Close calls close to release them.
@@ -185,11 +199,8 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 		s.hooks.BeforeAppend(logs)
 	}
 	first, last := logs[0].Index, logs[len(logs)-1].Index
-	write := s.writeInTime
-	if s.truncated.Load() || hasConfiguration(logs) {
-		write = s.writeEssential
-	}
-	return write(func() error {
+	essential := s.truncated.Load() || hasConfiguration(logs)
+	return s.write(essential, func() error {
 		defer s.appends.record(time.Now())
 		return s.log.StoreLogs(logs)
 	}, func() error {
@@ -197,29 +208,28 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 	})
 }
 
-// writeInTime fails at the deadline.
-func (s *Store) writeInTime(do, undo func() error) error {
-	return s.write(do, undo, func() bool { return false })
-}
-
-// writeEssential fails at a deadline only if the node closes.
-func (s *Store) writeEssential(do, undo func() error) error {
+// write fails at the deadline, unless it is essential or the stall is shared. Those writes fail at a deadline
+// only if the node closes.
+func (s *Store) write(essential bool, do, undo func() error) error {
 	overdue := false
-	err := s.write(do, undo, func() bool {
-		select {
-		case <-s.hooks.Closing:
-			return false
-		default:
+	err := s.writer.write(func() error {
+		if s.entriesLost.Load() {
+			return ErrEntriesLost
 		}
-		if !overdue {
+		return do()
+	}, undo, func() bool {
+		wait, alone := s.keepsWaiting(essential)
+		if wait && !overdue {
 			overdue = true
 			s.overdue.Add(1)
 		}
-		s.failures.extendBackoff(time.Now())
-		if s.hooks.OnOverdue != nil {
-			s.hooks.OnOverdue()
+		if wait && alone {
+			s.failures.extendBackoff(time.Now())
+			if s.hooks.OnOverdue != nil {
+				s.hooks.OnOverdue()
+			}
 		}
-		return true
+		return wait
 	})
 	if overdue {
 		s.overdue.Add(-1)
@@ -227,19 +237,21 @@ func (s *Store) writeEssential(do, undo func() error) error {
 	return err
 }
 
-func (s *Store) write(do, undo func() error, keepWaiting func() bool) error {
-	return s.writer.write(func() error {
-		if s.entriesLost.Load() {
-			return ErrEntriesLost
-		}
-		return do()
-	}, undo, keepWaiting)
+// keepsWaiting judges a write at its deadline. alone means that a quorum may do without this disk.
+func (s *Store) keepsWaiting(essential bool) (wait, alone bool) {
+	select {
+	case <-s.hooks.Closing:
+		return false, false
+	default:
+	}
+	alone = s.hooks.SharesStall == nil || !s.hooks.SharesStall()
+	return essential || !alone, alone
 }
 
 // DeleteRange implements raft.LogStore. A late deletion is not undone: Raft repeats it, or has a
 // snapshot of the entries.
 func (s *Store) DeleteRange(first, last uint64) error {
-	return s.writeEssential(func() error {
+	return s.write(true, func() error {
 		end, err := s.log.LastIndex()
 		if err == nil {
 			err = s.log.DeleteRange(first, last)
@@ -281,6 +293,13 @@ func (s *Store) Close() error {
 // Failure returns why the last write of entries failed, or nil. It tells an operator that a full or
 // broken disk keeps the cluster from having a leader.
 func (s *Store) Failure() error {
+	if s.hooks.TranslateError != nil {
+		return s.hooks.TranslateError(s.failure())
+	}
+	return s.failure()
+}
+
+func (s *Store) failure() error {
 	if s.disk != nil {
 		if err := s.disk.Blocked(); err != nil {
 			return err

@@ -46,6 +46,15 @@ func (p *syncProber) measure(ctx context.Context, syncFile func() error) (time.D
 	}
 }
 
+func (p *syncProber) elapsed(now time.Time) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.running == nil {
+		return 0
+	}
+	return now.Sub(p.running.start)
+}
+
 func (p *syncProber) finish(probe *syncProbe, syncFile func() error) {
 	probe.err = syncFile()
 	probe.took = time.Since(probe.start)

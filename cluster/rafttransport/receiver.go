@@ -288,13 +288,9 @@ func (r *raftReceiver) answerHeartbeat(rpc raft.RPC) {
 		return
 	}
 	r.answered.Add(1)
-	if r.disk != nil && r.disk.Latency(time.Now()).Pending >= raftlog.WriteDeadline {
-		rpc.Respond(nil, raftlog.ErrDiskStalled)
-		return
-	}
-	rpc.Respond(&raft.AppendEntriesResponse{
-		RPCHeader: rpcHeader(), Term: q.Term, LastLog: r.lastIndex(), Success: true,
-	}, nil)
+	answer := r.heartbeatAnswer(q.Term)
+	answer.LastLog = r.lastIndex()
+	rpc.Respond(answer, nil)
 }
 
 func rpcHeader() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax} }

@@ -10,10 +10,10 @@ import (
 )
 
 // A leader steps down if no majority answers within its lease, which cannot change while Raft runs.
-// The library waits for each heartbeat before it sends the next, so a long round trip or a follower's
-// slow disk would end every term. The transport therefore answers late heartbeats itself: on the
-// leader for a slow link, and on the follower for a slow disk. As in quiesce.go, these answers only
-// extend the lease, on which no read and no commit depends.
+// The library waits for each heartbeat before it sends the next, so a long round trip, a lack of
+// processor time or a follower's slow disk would end every term. The transport therefore answers late
+// heartbeats itself: on the follower for a slow disk, and otherwise on the leader. As in quiesce.go, these
+// answers only extend the lease, on which no read and no commit depends.
 
 const (
 	// maxHeartbeatsInFlight limits the connections that the heartbeats to one follower occupy.
@@ -22,6 +22,10 @@ const (
 	// maxPatience. A request on a new connection takes four round trips.
 	patienceFactor = 6
 	maxPatience    = 5 * time.Second
+	// Overload delays answers at random, and between them the link looks fast. For lateMemory after a late
+	// answer, a follower therefore counts as reachable for at least latePatience.
+	lateMemory   = time.Minute
+	latePatience = 3 * time.Second
 )
 
 // heartbeatSender is the leader's side. On a slow link its heartbeats overlap, so they reach the
@@ -33,16 +37,20 @@ type heartbeatSender struct {
 
 // link is the state of the heartbeats to one follower.
 type link struct {
+	slow time.Duration // heartbeatSender.wait
+
 	mu       sync.Mutex
 	delay    time.Duration // the longest recent round trip; each answer shortens it by a quarter
 	waiting  time.Time     // the first heartbeat since the last answer, or zero
+	lateAt   time.Time     // the last answer that took longer than slow
+	sentAt   time.Time     // the last heartbeat
 	inFlight int
 }
 
 func (s *heartbeatSender) link(id raft.ServerID) *link {
 	l, ok := s.links.Load(id)
 	if !ok {
-		l, _ = s.links.LoadOrStore(id, new(link))
+		l, _ = s.links.LoadOrStore(id, &link{slow: s.wait})
 	}
 	return l.(*link)
 }
@@ -55,31 +63,41 @@ func (s *heartbeatSender) send(
 	id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, call appendCall,
 ) error {
 	l := s.link(id)
-	if overlap := l.onSend(s.wait); !overlap {
+	patient, due := l.onSend()
+	if !patient {
 		return l.measure(call, args, resp)
 	}
 	request, answer, done := *args, new(raft.AppendEntriesResponse), make(chan error, 1) // Raft reuses its own
-	go func() { done <- l.measure(call, &request, answer) }()                            // ends within raftTimeout
+	if due {
+		go func() { done <- l.measure(call, &request, answer) }() // ends within raftTimeout
+	}
 	select {
 	case err := <-done:
 		*resp = *answer
 		return err
-	case <-time.After(s.wait):
+	case <-time.After(s.wait / 4): // leaves most of the lease to a leader that waits for a processor
 		*resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: args.Term, Success: true}
 		return nil
 	}
 }
 
-// onSend reports whether the next heartbeat may follow before this one is answered.
-func (l *link) onSend(slow time.Duration) (overlap bool) {
+// onSend reports whether the follower counts as reachable without an answer, and whether a heartbeat is due.
+// Heartbeats overlap only on a slow link, because each may need a new connection.
+func (l *link) onSend() (patient, due bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	now, isSlow := time.Now(), l.delay > l.slow
 	if l.waiting.IsZero() {
-		l.waiting = time.Now()
+		l.waiting = now
 	}
-	l.inFlight++
-	return l.delay > slow && l.inFlight < maxHeartbeatsInFlight &&
-		time.Since(l.waiting) < min(patienceFactor*l.delay, maxPatience)
+	silence := now.Sub(l.waiting)
+	patient = isSlow && silence < min(patienceFactor*l.delay, maxPatience) ||
+		now.Sub(l.lateAt) < lateMemory && silence < latePatience
+	due = !patient || l.inFlight == 0 || isSlow && l.inFlight < maxHeartbeatsInFlight && now.Sub(l.sentAt) >= l.slow
+	if due {
+		l.inFlight, l.sentAt = l.inFlight+1, now
+	}
+	return patient, due
 }
 
 func (l *link) measure(call appendCall, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
@@ -98,6 +116,9 @@ func (l *link) onAnswer(took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.delay, l.waiting = max(took, l.delay-l.delay/4), time.Time{}
+	if took > l.slow {
+		l.lateAt = time.Now()
+	}
 }
 
 // HeartbeatDelay returns the longest recent time that a follower took to answer, or the time for
@@ -113,7 +134,7 @@ func (t Transport) HeartbeatDelay(id raft.ServerID) time.Duration {
 }
 
 // receiveHeartbeat is the follower's side, and runs on the goroutine of the connection. It passes a
-// heartbeat to Raft, but answers itself while Raft waits for a write that has not missed its deadline.
+// heartbeat to Raft, but answers itself while Raft waits for a write, because another leader would not help.
 // Raft counts the end of an append as a contact with the leader, so it does not miss the heartbeat.
 func (r *raftReceiver) receiveHeartbeat(rpc raft.RPC, closed <-chan struct{}) {
 	term := rpc.Command.(*raft.AppendEntriesRequest).Term
@@ -128,12 +149,8 @@ func (r *raftReceiver) receiveHeartbeat(rpc raft.RPC, closed <-chan struct{}) {
 			rpc.RespChan <- a // buffered
 			return
 		case <-check.C:
-			switch busy := r.disk.Latency(time.Now()).Pending; {
-			case busy >= raftlog.WriteDeadline:
-				rpc.Respond(nil, raftlog.ErrDiskStalled)
-				return
-			case (busy > 0 || r.installing.Load()) && term >= r.currentTerm():
-				rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: term, Success: true}, nil)
+			if (r.disk.Latency(time.Now()).Pending > 0 || r.installing.Load()) && term >= r.currentTerm() {
+				rpc.Respond(r.heartbeatAnswer(term), nil)
 				return
 			}
 		case <-closed:
@@ -142,3 +159,14 @@ func (r *raftReceiver) receiveHeartbeat(rpc raft.RPC, closed <-chan struct{}) {
 		}
 	}
 }
+
+// heartbeatAnswer is the response in place of Raft's. It has the mark of a stalled disk once a write has
+// missed its deadline.
+func (r *raftReceiver) heartbeatAnswer(term uint64) *raft.AppendEntriesResponse {
+	stalled := r.disk != nil && r.disk.Latency(time.Now()).Pending >= raftlog.WriteDeadline
+	return &raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: term, Success: true, NoRetryBackoff: stalled}
+}
+
+// isStalled recognizes that mark. The library ignores the field in a successful response. Further appends to
+// the follower would only pile up, each on a connection of its own.
+func isStalled(a *raft.AppendEntriesResponse) bool { return a.Success && a.NoRetryBackoff }

@@ -16,7 +16,7 @@ func TestLeaseOnASlowLink(t *testing.T) {
 	const slow = 600 * time.Millisecond
 	for name, c := range map[string]struct{ before, now, want time.Duration }{
 		"a slow follower":              {slow, slow, time.Minute},
-		"a slow follower falls silent": {slow / 2, raftTimeout, patienceFactor * slow / 2},
+		"a slow follower falls silent": {slow, raftTimeout, patienceFactor * slow},
 		"a fast follower falls silent": {time.Millisecond, raftTimeout, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -43,6 +43,36 @@ func TestLeaseOnASlowLink(t *testing.T) {
 	}
 }
 
+// TestLeaseUnderOverload: most answers are fast, and some take several leases.
+func TestLeaseUnderOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &heartbeatSender{wait: localraft.LeaderLeaseTimeout / 3}
+		send := func(takes time.Duration) time.Duration {
+			start := time.Now()
+			s.send("f", new(raft.AppendEntriesRequest), new(raft.AppendEntriesResponse),
+				func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error { <-time.After(takes); return nil })
+			return time.Since(start)
+		}
+		send(2 * s.wait)
+		for range 5 {
+			for range 100 {
+				send(time.Millisecond)
+			}
+			if got := send(2 * time.Second); got > s.wait {
+				t.Fatalf("the lease was renewed after %v, want at most %v", got, s.wait)
+			}
+			<-time.After(2 * time.Second)
+		}
+		<-time.After(lateMemory)
+		for range 100 {
+			send(time.Millisecond)
+		}
+		if got := send(raftTimeout); got != raftTimeout {
+			t.Errorf("long after the overload, a silent follower renewed the lease after %v", got)
+		}
+	})
+}
+
 // fakeDisk has a write in progress, and reports the terms that it holds and releases.
 type fakeDisk struct {
 	pending time.Duration
@@ -63,7 +93,7 @@ func TestHeartbeatWhileRaftIsBlocked(t *testing.T) {
 		answered bool
 	}{
 		"a slow write":    {time.Second, 7, true},
-		"a stalled write": {raftlog.WriteDeadline, 7, false},
+		"a stalled write": {raftlog.WriteDeadline, 7, true},
 		"no write":        {0, 7, false},
 		"a former leader": {time.Second, 6, false},
 	} {

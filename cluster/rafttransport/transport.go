@@ -211,7 +211,7 @@ func (t Transport) sendAppend(
 	to = t.target(id, to)
 	call := func(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 		err := repeatIfStale(func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) })
-		if err == nil && isHeartbeat(args) {
+		if err == nil && isHeartbeat(args) && !isStalled(resp) {
 			t.reconnect.onHeartbeatAnswered(id)
 		}
 		return err

@@ -5,12 +5,14 @@ package replica
 
 import (
 	"fmt"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/clustertime"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/fsm"
@@ -28,6 +30,11 @@ type Config struct {
 	Spawn func(func()) bool
 	// OnDivergence must stop the replica, whose state hash differs from the majority's. The default is Fail.
 	OnDivergence func(cause error)
+	// OnTime gets the time and the calendar of the committed state before readers see that state. It runs
+	// under the replica's lock.
+	OnTime func(clustertime.Log)
+	// MakeRoom is called before a snapshot of up to n bytes is decoded, and done afterwards.
+	MakeRoom func(n int64) (done func())
 }
 
 // Replica is the local state machine with its lock. Raft calls ApplyBatch, Snapshot and Restore
@@ -56,6 +63,9 @@ func New(cfg Config) *Replica {
 	if cfg.Spawn == nil {
 		cfg.Spawn = func(f func()) bool { go f(); return true }
 	}
+	if cfg.OnTime == nil {
+		cfg.OnTime = func(clustertime.Log) {}
+	}
 	r := &Replica{cfg: cfg, machine: fsm.New(), failed: make(chan error, 1), stopped: make(chan struct{})}
 	r.applied.signal = make(chan struct{}, 1)
 	r.snapshots.writing = make(chan struct{}, 1)
@@ -65,6 +75,9 @@ func New(cfg Config) *Replica {
 	r.hasher = &stateHasher{
 		fail: cfg.OnDivergence, spawn: cfg.Spawn, closing: cfg.Closing,
 		running: map[uint64]bool{}, hashDone: make(chan struct{}),
+	}
+	if cfg.DataDir != "" {
+		r.hasher.copied.load(filepath.Join(cfg.DataDir, "snapshots", "copied"))
 	}
 	r.SetRestoreHooks(func(raftlog.Position) error { return nil }, new(snapshotstore.Uncommitted))
 	return r
@@ -105,7 +118,14 @@ func (r *Replica) applySome(logs []*raft.Log, out []any) (n int, index uint64) {
 		out[n] = r.apply(logs[n])
 		n++
 	}
+	r.publishTime()
 	return n, r.machine.Index()
+}
+
+// publishTime calls Config.OnTime. The caller holds r.mu.
+func (r *Replica) publishTime() {
+	m := r.machine
+	r.cfg.OnTime(clustertime.Log{Stamp: m.Now(0), Calendar: m.Calendar()})
 }
 
 func (r *Replica) apply(l *raft.Log) ApplyResult {
@@ -147,10 +167,17 @@ func (r *Replica) Fail(err error) {
 
 // Stop stops the replica permanently, which also stops the node. Only the first call has an effect.
 func (r *Replica) Stop(err error) {
+	r.stop(err, func() { r.cfg.Logger.Error("the state cannot be trusted: stopping replica", "error", err) })
+}
+
+// StopQuietly is Stop for a cause that is no fault of the state. The caller logs the cause.
+func (r *Replica) StopQuietly(cause error) { r.stop(cause, func() {}) }
+
+func (r *Replica) stop(err error, log func()) {
 	if !r.stopError.CompareAndSwap(nil, &err) {
 		return
 	}
-	r.cfg.Logger.Error("the state cannot be trusted: stopping replica", "error", err)
+	log()
 	r.failed <- err
 	close(r.stopped)
 }
@@ -198,27 +225,5 @@ func (r *Replica) Preselect(p *fsm.Preselection, now token.Instant, yield func()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p.Offer(r.machine)
-	return nil
-}
-
-// VerifyInvariants checks the invariants of the state machine. It releases the lock between checks,
-// so writes wait for only one of them. Each invariant holds at every index, so the checks need not
-// see the same state.
-func (r *Replica) VerifyInvariants() error {
-	if err := r.Err(); err != nil {
-		return err
-	}
-	for i, more := 0, true; more; i++ {
-		var err error
-		r.View(func(m *fsm.Machine) {
-			checks := m.Checks()
-			if more = i < len(checks); more {
-				err = checks[i]()
-			}
-		})
-		if err != nil {
-			return err
-		}
-	}
 	return nil
 }

@@ -41,6 +41,11 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	begin := time.Now()
 	r.snapshots.endOwnSnapshot()
+	if r.cfg.MakeRoom != nil {
+		var present fsm.MemoryStatus
+		r.View(func(m *fsm.Machine) { present = m.Memory() })
+		defer r.cfg.MakeRoom(max(present.Limit(), present.Used))()
+	}
 	m, err := snapshot.Read(rc)
 	if errors.Is(err, fsm.ErrClusterVersion) {
 		r.Stop(err) // no later snapshot can be read either

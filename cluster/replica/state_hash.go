@@ -22,6 +22,7 @@ type stateHasher struct {
 	spawn        func(func()) bool
 	closing      <-chan struct{}
 	lastDuration atomic.Int64 // of the last hash, in nanoseconds
+	copied       copyMark
 
 	mu          sync.Mutex
 	lastVerdict uint64          // index of the last verdict
@@ -109,8 +110,8 @@ func (h *stateHasher) addVerdict(v fsm.StateHash) {
 	h.checkDivergence()
 }
 
-// checkDivergence stops the replica if one of its hashes differs from the majority's. The caller
-// holds h.mu.
+// checkDivergence stops the replica if one of its hashes differs from the majority's. An equal
+// hash confirms a copied state. The caller holds h.mu.
 func (h *stateHasher) checkDivergence() {
 	for _, v := range h.verdicts {
 		for _, o := range h.hashes {
@@ -118,6 +119,9 @@ func (h *stateHasher) checkDivergence() {
 				h.fail(fmt.Errorf("at index %d its state hash is %x, but the majority of the voters has %x: "+
 					"the replica has diverged", v.Index, o.Hash, v.Hash))
 				return
+			}
+			if o == v && h.copied.confirm(v.Index) {
+				h.spawn(h.copied.removeFile)
 			}
 		}
 	}

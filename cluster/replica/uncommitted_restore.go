@@ -42,8 +42,17 @@ func (r *Replica) SetRestoreHooks(onRestore func(raftlog.Position) error, u *sna
 // Base returns the last entry of the snapshot from which the state was restored, or nil.
 func (r *Replica) Base() *raftlog.Position { return r.restore.base.Load() }
 
-// MarkUncommitted records on disk that a snapshot ending at index may not be committed.
-func (r *Replica) MarkUncommitted(index uint64) error { return r.restore.uncommitted.Add(index) }
+// MarkUncommitted records on disk that a snapshot ending at index may not be committed, and that
+// the state is about to be a copy.
+func (r *Replica) MarkUncommitted(index uint64) error {
+	if err := r.restore.uncommitted.Add(index); err != nil {
+		return err
+	}
+	if err := r.hasher.copied.set(index); err != nil {
+		r.cfg.Logger.Warn("failed to record that the state is a copy: a restart would forget it", "error", err)
+	}
+	return nil
+}
 
 // PinView keeps the current state visible and blocks new read indexes, in preparation for a
 // restore.
@@ -83,6 +92,9 @@ func (r *Replica) replaceMachine(m *fsm.Machine, end raftlog.Position) (committe
 	}
 	r.machine, r.restore.replaced = m, true
 	r.restore.base.Store(&end)
+	if committed {
+		r.publishTime()
+	}
 	return committed
 }
 
@@ -121,6 +133,7 @@ func (r *Replica) CommitRestore() {
 	}
 	r.restore.pinned = nil
 	r.restore.blocked.Store(false)
+	r.publishTime()
 	index := r.machine.Index()
 	r.events.reset(max(end, index))
 	r.mu.Unlock()

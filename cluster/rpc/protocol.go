@@ -39,6 +39,8 @@ const (
 	CallRateCounts byte = 27
 	CallDetails    byte = 28
 
+	CallCompareClocks byte = 35
+
 	CallLeaderDied byte = 50
 	CallSurvey     byte = 51
 	CallTakeOver   byte = 52
@@ -58,6 +60,7 @@ const (
 	CallFetchSealKey    byte = 42
 	CallSealStatus      byte = 43
 	CallActivateSealKey byte = 44
+	CallCheckSeal       byte = 70
 
 	CallFollowUnsealKeys byte = 45
 	CallSwapCeremony     byte = 46

@@ -100,21 +100,30 @@ func (k DiskKey) NewReader(src *io.SectionReader, context string) (*io.SectionRe
 	if k.IsZero() {
 		return src, nil
 	}
-	header := make([]byte, streamHeaderLength)
-	if _, err := src.ReadAt(header, 0); err != nil {
-		return nil, fmt.Errorf("reading the header of an encrypted stream: %w", err)
-	}
-	if string(header[:len(streamMagic)]) != streamMagic {
-		return nil, errors.New("the data is not an encrypted stream")
+	aead, err := k.readStreamHeader(io.NewSectionReader(src, 0, streamHeaderLength), context)
+	if err != nil {
+		return nil, err
 	}
 	r := &streamReader{
-		src: src, cipher: k.derive(header[len(streamMagic):], "stream", context),
+		src: src, cipher: aead,
 		last: (src.Size() - streamHeaderLength) / storedChunkLength, buffer: make([]byte, storedChunkLength), number: -1,
 	}
 	if err := r.load(r.last); err != nil {
 		return nil, err
 	}
 	return io.NewSectionReader(r, 0, r.last*chunkLength+int64(len(r.plain))), nil
+}
+
+// readStreamHeader returns the cipher of the chunks that follow.
+func (k DiskKey) readStreamHeader(src io.Reader, context string) (cipher.AEAD, error) {
+	header := make([]byte, streamHeaderLength)
+	if _, err := io.ReadFull(src, header); err != nil {
+		return nil, fmt.Errorf("reading the header of an encrypted stream: %w", err)
+	}
+	if string(header[:len(streamMagic)]) != streamMagic {
+		return nil, errors.New("the data is not an encrypted stream")
+	}
+	return k.derive(header[len(streamMagic):], "stream", context), nil
 }
 
 // streamReader decrypts the chunks of a stream. A SectionReader keeps reads within the stream.
@@ -156,5 +165,55 @@ func (r *streamReader) load(number int64) (err error) {
 		return fmt.Errorf("chunk %d of an encrypted stream: %w", number, errNotAuthentic)
 	}
 	r.number = number
+	return nil
+}
+
+// NewSequentialReader is NewReader for a stream that can only be read once. It finds out at the end that a stream
+// is cut off.
+func (k DiskKey) NewSequentialReader(src io.Reader, context string) (io.Reader, error) {
+	if k.IsZero() {
+		return src, nil
+	}
+	aead, err := k.readStreamHeader(src, context)
+	if err != nil {
+		return nil, err
+	}
+	return &sequentialReader{src: src, cipher: aead, buffer: make([]byte, storedChunkLength)}, nil
+}
+
+type sequentialReader struct {
+	src    io.Reader
+	cipher cipher.AEAD
+	buffer []byte
+	plain  []byte // the unread part of the last chunk
+	number int64  // of the next chunk
+	err    error  // follows plain
+}
+
+func (r *sequentialReader) Read(b []byte) (int, error) {
+	for len(r.plain) == 0 {
+		if r.err != nil {
+			return 0, r.err
+		}
+		r.err = r.loadNext()
+	}
+	n := copy(b, r.plain)
+	r.plain = r.plain[n:]
+	return n, nil
+}
+
+// loadNext returns io.EOF after it has loaded the last chunk.
+func (r *sequentialReader) loadNext() error {
+	n, err := io.ReadFull(r.src, r.buffer)
+	last := err == io.EOF || err == io.ErrUnexpectedEOF
+	if err != nil && !last {
+		return fmt.Errorf("reading chunk %d of an encrypted stream: %w", r.number, err)
+	}
+	if r.plain, err = r.cipher.Open(r.buffer[:0], chunkNonce(r.number, last), r.buffer[:n], nil); err != nil {
+		return fmt.Errorf("chunk %d of an encrypted stream: %w", r.number, errNotAuthentic)
+	}
+	if r.number++; last {
+		return io.EOF
+	}
 	return nil
 }

@@ -14,6 +14,9 @@
 // With the seal "shamir", the unseal keys take the place of the key service, and credentials.json
 // also holds a DiskKey, which encrypts the node's log and snapshots.
 //
+// After a change of the seal, credentials.json also has an envelope for each former seal, until the seal
+// key is rotated.
+//
 // The replicated state holds the seal key in an envelope, too, so that a snapshot and the key
 // service suffice for a restore. It also holds the seal key in escrow for the unseal keys, so that a
 // snapshot and enough of those suffice, too.

@@ -58,6 +58,7 @@ type envelopeKey struct {
 	// ofActiveSeal is false for a key that a disabled seal has wrapped.
 	ofActiveSeal bool
 	recipients   []Recipient // open the key, if the seal is fsm.ShamirSeal
+	forClear     bool        // see File.WasInClear
 }
 
 // Keeper holds a node's key services and its envelope key. The key stays in memory, so that a
@@ -70,6 +71,9 @@ type Keeper struct {
 
 	changing sync.Mutex // held while a new envelope key is made
 	key      atomic.Pointer[envelopeKey]
+
+	mu     sync.Mutex     // held while key and former change together
+	former []*envelopeKey // of the former seals, the oldest first
 }
 
 // NewKeeper makes a Keeper without an envelope key. active wraps new keys and may be nil. The
@@ -103,39 +107,46 @@ func (k *Keeper) HasKeyOf(wrappedKey []byte) bool {
 }
 
 // Renew replaces the envelope key with a new one of the active seal. Without an active seal it drops
-// the key. After an error the previous key remains.
+// the key. The key of another seal becomes that of a former seal. After an error nothing has changed.
 func (k *Keeper) Renew(ctx context.Context) error {
 	k.changing.Lock()
 	defer k.changing.Unlock()
+	next, err := k.newKey(ctx)
+	if err == nil {
+		k.setKeys(next, k.formerAfter(ctx, next))
+	}
+	return err
+}
+
+// newKey returns the next envelope key, or nil without an active seal.
+func (k *Keeper) newKey(ctx context.Context) (*envelopeKey, error) {
 	switch recipients := k.Recipients(); {
 	case k.shamir && len(recipients) == 0:
-		return nil // WrapFor makes the first key
+		return k.key.Load(), nil // WrapFor makes the first key
 	case k.shamir:
-		return k.wrapFor(recipients)
+		return k.newKeyFor(recipients)
 	case k.active == nil:
-		k.key.Store(nil)
-		return nil
+		return nil, nil
 	}
 	plain, err := NewKey(k.random)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	wrapped, err := k.active.Wrap(ctx, plain[:])
 	if err != nil {
-		return &ServiceError{Type: k.Type(), Err: fmt.Errorf("wrapping a key: %w", err)}
+		return nil, &ServiceError{Type: k.Type(), Err: fmt.Errorf("wrapping a key: %w", err)}
 	}
 	// With a credential that may only encrypt, the node would never start again.
 	back, err := unwrapKey(ctx, k.active, wrapped)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if back != plain {
-		return &ServiceError{Type: k.Type(), Err: errors.New("the service unwraps another key than it has wrapped")}
+		return nil, &ServiceError{Type: k.Type(), Err: errors.New("the service unwraps another key than it has wrapped")}
 	}
-	k.key.Store(&envelopeKey{plain: plain, sealType: k.Type(), wrapped: wrapped, ofActiveSeal: true})
-	return nil
+	return &envelopeKey{plain: plain, sealType: k.Type(), wrapped: wrapped, ofActiveSeal: true}, nil
 }
 
 // Seal puts plain into an envelope that opens only for the same purpose. It does not call the
@@ -145,7 +156,11 @@ func (k *Keeper) Seal(purpose string, plain []byte) (*Envelope, error) {
 	if key == nil {
 		return nil, nil
 	}
-	data, err := sealInto(nil, key.plain.cipher(), k.random, plain, envelopeContext(purpose))
+	return key.seal(k.random, purpose, plain)
+}
+
+func (key *envelopeKey) seal(random io.Reader, purpose string, plain []byte) (*Envelope, error) {
+	data, err := sealInto(nil, key.plain.cipher(), random, plain, envelopeContext(purpose))
 	if err != nil {
 		return nil, err
 	}

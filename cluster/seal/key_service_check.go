@@ -78,3 +78,20 @@ func (k *Keeper) TestService(ctx context.Context) error {
 	}
 	return nil
 }
+
+// HasOtherKeyThan reports whether the active service works, and wraps with another key than the one that has
+// made wrappedKey.
+func (k *Keeper) HasOtherKeyThan(ctx context.Context, wrappedKey []byte) bool {
+	key := k.key.Load()
+	switch {
+	case key == nil || !key.ofActiveSeal || k.HasKeyOf(wrappedKey):
+		return false
+	case !k.haveOneName(key.wrapped, wrappedKey):
+		return true
+	}
+	if _, err := unwrapKey(ctx, k.active, wrappedKey); err == nil || k.TestService(ctx) != nil {
+		return false
+	}
+	_, err := unwrapKey(ctx, k.active, wrappedKey) // the first failure may have been the end of an outage
+	return err != nil
+}

@@ -98,34 +98,41 @@ func (k *Keeper) Rekey(recipients ...Recipient) error {
 }
 
 func (k *Keeper) wrapFor(recipients []Recipient) error {
+	key, err := k.newKeyFor(recipients)
+	if err == nil {
+		k.setKeys(key, nil)
+	}
+	return err
+}
+
+func (k *Keeper) newKeyFor(recipients []Recipient) (*envelopeKey, error) {
 	if len(recipients) == 0 {
-		return errors.New("an envelope key needs unseal keys that open it")
+		return nil, errors.New("an envelope key needs unseal keys that open it")
 	}
 	plain, err := NewKey(k.random)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var w shamirWrapping
 	for _, r := range recipients {
 		data, err := encryptKey(r.Keys.PublicKey, wrapInfo, plain)
 		if err != nil {
-			return fmt.Errorf("encrypting the envelope key for the unseal keys: %w", err)
+			return nil, fmt.Errorf("encrypting the envelope key for the unseal keys: %w", err)
 		}
 		w.Copies = append(w.Copies, wrappedCopy{r.Keys, data})
 	}
 	list, err := json.Marshal(recipients)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if w.Recipients, err = sealInto(nil, plain.cipher(), k.random, list, envelopeContext(recipientsPurpose)); err != nil {
-		return err
+		return nil, err
 	}
 	wrapped, err := json.Marshal(w)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	k.key.Store(&envelopeKey{plain: plain, sealType: fsm.ShamirSeal, wrapped: wrapped, recipients: recipients})
-	return nil
+	return &envelopeKey{plain: plain, sealType: fsm.ShamirSeal, wrapped: wrapped, recipients: recipients}, nil
 }
 
 // UnsealWith makes the key of e the envelope key. secret is that of one of its sets of unseal keys. An

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"hash/crc64"
 	"io"
 	"os"
@@ -21,14 +22,26 @@ type libraryMeta struct {
 	CRC []byte // of state.bin
 }
 
-// verifyState verifies the library's checksum of the snapshot in dir, and returns its metadata. Unlike
-// the library, it uses all processors, because a starting node waits for it.
-func verifyState(dir string) (raft.SnapshotMeta, error) {
-	var meta libraryMeta
-	b, err := os.ReadFile(filepath.Join(dir, "meta.json"))
-	if err == nil {
-		err = json.Unmarshal(b, &meta)
+// readMeta reads the metadata of the snapshot in dir.
+func readMeta(dir string) (meta libraryMeta, err error) {
+	name := filepath.Join(dir, "meta.json")
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return meta, err
 	}
+	if err := json.Unmarshal(b, &meta); err != nil {
+		return meta, fmt.Errorf("%s: %w", name, err)
+	}
+	if meta.ID != filepath.Base(dir) || meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax {
+		return meta, fmt.Errorf("%s describes the snapshot %q of version %d", name, meta.ID, meta.Version)
+	}
+	return meta, nil
+}
+
+// verifyState verifies the checksum of the state of the snapshot in dir, and returns its metadata. It uses
+// all processors, because a starting node waits for it.
+func verifyState(dir string) (raft.SnapshotMeta, error) {
+	meta, err := readMeta(dir)
 	if err != nil {
 		return raft.SnapshotMeta{}, err
 	}
@@ -43,7 +56,7 @@ func verifyState(dir string) (raft.SnapshotMeta, error) {
 	}
 	crc, err := concurrentCRC(f, info.Size(), int64(runtime.GOMAXPROCS(0)))
 	if err == nil && !bytes.Equal(binary.BigEndian.AppendUint64(nil, crc), meta.CRC) {
-		err = errors.New("CRC mismatch")
+		err = fmt.Errorf("%s: CRC mismatch", f.Name())
 	}
 	return meta.SnapshotMeta, err
 }

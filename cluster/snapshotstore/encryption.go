@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
@@ -54,7 +55,9 @@ func openState(dir string, meta raft.SnapshotMeta, key seal.DiskKey) (stateFile,
 }
 
 // FinishRewrite cleans up after an interrupted Rewrite. It must precede Inspect.
-func FinishRewrite(dataDir string) error { return disk.FinishReplacements(folder(dataDir)) }
+func FinishRewrite(dataDir string) error {
+	return disk.FinishReplacements(folder(dataDir), datadir.OwnsBelow(snapshotsFolder))
+}
 
 // Rewrite replaces the readable snapshots with copies that the key to encrypts. from decrypts the present
 // ones. Either key may be zero, and otherwise they are the same.
@@ -69,7 +72,9 @@ func (s *Inspection) Rewrite(from, to seal.DiskKey) error {
 			return err
 		}
 		if state.encrypted == to.IsZero() {
-			err = disk.ReplaceDir(dir, func(next string) error { return writeSnapshot(next, *meta, state, to) })
+			err = disk.ReplaceDir(dir, datadir.OwnsBelow(snapshotsFolder), func(next string) error {
+				return writeSnapshot(next, *meta, state, to)
+			})
 		}
 		if err = errors.Join(err, state.Close()); err != nil {
 			return fmt.Errorf("%s: %w", dir, err)

@@ -3,14 +3,14 @@ package snapshotstore
 import (
 	"errors"
 	"fmt"
-	"math"
-	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/seal"
 )
@@ -18,59 +18,63 @@ import (
 // Inspection is the result of reading all snapshots of a data directory. It exists because Raft
 // falls back to an older snapshot if one is damaged, but still uses the index of the damaged one.
 type Inspection struct {
-	// Damage has an error for each snapshot that cannot be read.
+	// Damage has an error for each snapshot with a wrong checksum, or a cut or missing file.
 	Damage []error
 
 	dataDir  string
 	readable []*raft.SnapshotMeta // the latest first
-	damaged  []string             // folders
+	damaged  []string             // IDs
 }
 
-// Inspect reads all snapshots to their end. It changes nothing. Unless key is zero, a snapshot that it
-// does not authenticate counts as damaged.
+// PutBack completes each snapshot with its files in batches. One damaged file takes the intact ones of its
+// snapshot aside with it, and an operator returns only that file.
+func PutBack(dataDir string, batches []string) error {
+	ids, _ := storedIDs(dataDir) // Inspect reports it
+	for _, id := range ids {
+		if err := datadir.Complete(dataDir, folderName(id), batches); err != nil {
+			return fmt.Errorf("putting files of the snapshot %s back: %w", id, err)
+		}
+	}
+	return nil
+}
+
+// Inspect reads all snapshots to their end, and changes none. Unless key is zero, a snapshot that it does
+// not authenticate counts as damaged. The error names all files that the system refuses to read.
 func Inspect(dataDir string, key seal.DiskKey, log hclog.Logger) (*Inspection, error) {
-	// A crash can leave more snapshots than Raft keeps.
-	store, err := Open(dataDir, math.MaxInt, key, log)
+	store := &Store{log: log, dataDir: dataDir, dir: folder(dataDir), key: key}
+	found := &Inspection{dataDir: dataDir}
+	ids, faults := storedIDs(dataDir) // a crash can leave more snapshots than Raft keeps
+	for _, id := range ids {
+		switch meta, err := store.check(id); {
+		case err == nil:
+			found.readable = append(found.readable, meta)
+		case disk.IsFault(err):
+			faults = errors.Join(faults, err)
+		default:
+			found.damaged = append(found.damaged, id)
+			found.Damage = append(found.Damage,
+				fmt.Errorf("the snapshot %s: %w: %v", filepath.Join(store.dir, id), raftlog.ErrDamaged, err))
+		}
+	}
+	if faults != nil {
+		return nil, fmt.Errorf("reading the snapshots: %w", faults)
+	}
+	slices.SortFunc(found.readable, latestFirst)
+	return found, nil
+}
+
+// check returns the metadata of a snapshot as it is stored, if Open accepts the snapshot.
+func (s *Store) check(id string) (*raft.SnapshotMeta, error) {
+	meta, err := verifyState(filepath.Join(s.dir, id))
 	if err != nil {
 		return nil, err
 	}
-	listed, err := store.List()
+	s.SkipChecksum(meta)
+	_, content, err := s.Open(id)
 	if err != nil {
-		return nil, fmt.Errorf("opening snapshots: %w", err)
+		return nil, err
 	}
-	names, err := os.ReadDir(store.dir)
-	if err != nil {
-		return nil, fmt.Errorf("opening snapshots: %w", err)
-	}
-	found, failures := &Inspection{dataDir: dataDir}, map[string]error{}
-	for _, meta := range listed { // the latest first
-		verified, err := verifyState(filepath.Join(store.dir, meta.ID))
-		if failures[meta.ID] = err; err != nil {
-			continue
-		}
-		store.SkipChecksum(verified)
-		own, content, err := store.Open(meta.ID)
-		if failures[meta.ID] = err; err != nil {
-			continue
-		}
-		content.Close()
-		if streamContext(*own) == streamContext(*meta) { // another folder may claim this ID
-			found.readable = append(found.readable, meta)
-		}
-	}
-	for _, name := range names {
-		why, opened := failures[name.Name()]
-		if !name.IsDir() || opened && why == nil {
-			continue
-		}
-		path := filepath.Join(store.dir, name.Name())
-		damage := fmt.Errorf("the snapshot %s: %w", path, raftlog.ErrDamaged)
-		if why != nil {
-			damage = fmt.Errorf("%w: %v", damage, why)
-		}
-		found.damaged, found.Damage = append(found.damaged, path), append(found.Damage, damage)
-	}
-	return found, nil
+	return &meta, content.Close()
 }
 
 // Latest returns the latest readable snapshot, or the zero value.
@@ -81,7 +85,7 @@ func (s *Inspection) Latest() raft.SnapshotMeta {
 	return *s.readable[0]
 }
 
-// DiscardInterrupted deletes the latest snapshot if the node stopped while it installed it, before
+// DiscardInterrupted sets the latest snapshot aside if the node stopped while it installed it, before
 // the log was truncated. The node has not acknowledged such a snapshot, and still has the earlier
 // state and log.
 func (s *Inspection) DiscardInterrupted(votes *raftlog.Stable) error {
@@ -94,24 +98,27 @@ func (s *Inspection) DiscardInterrupted(votes *raftlog.Stable) error {
 	if err != nil || found.Last == 0 {
 		return err
 	}
-	path := filepath.Join(folder(s.dataDir), s.readable[0].ID)
+	interrupted := s.readable[0].ID
 	s.readable = rest.readable
-	return discard(path)
+	return s.setAside(interrupted)
 }
 
-// DeleteDamaged deletes the unreadable snapshots. Raft would not start if there were no others.
-func (s *Inspection) DeleteDamaged() error {
-	for _, path := range s.damaged {
-		if err := discard(path); err != nil {
-			return fmt.Errorf("deleting a damaged snapshot: %w", err)
+// SetDamagedAside sets the damaged snapshots aside. Raft would not start if there were no others.
+func (s *Inspection) SetDamagedAside() error { return s.setAside(s.damaged...) }
+
+// setAside moves the files of snapshots. A crash in between leaves damaged snapshots, which the next start moves.
+func (s *Inspection) setAside(ids ...string) error {
+	for _, id := range ids {
+		names, err := datadir.Files(s.dataDir, folderName(id))
+		if err == nil {
+			err = datadir.SetAside(s.dataDir, names...)
+		}
+		if err == nil {
+			err = datadir.RemoveFolder(s.dataDir, folderName(id))
+		}
+		if err != nil {
+			return fmt.Errorf("setting the snapshot %s aside: %w", id, err)
 		}
 	}
 	return nil
-}
-
-// discard deletes the folder of a snapshot. It renames the folder first: the library ignores that
-// name if a crash interrupts the deletion, and the next start deletes the rest.
-func discard(path string) error {
-	return errors.Join(os.Rename(path, path+unfinished), disk.SyncDir(filepath.Dir(path)),
-		os.RemoveAll(path+unfinished))
 }

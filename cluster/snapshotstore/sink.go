@@ -2,6 +2,7 @@ package snapshotstore
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cluster/internal/datadir"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
@@ -25,7 +27,7 @@ func (s *Store) Create(
 	id := fmt.Sprintf("%d-%d-%d", term, index, time.Now().UnixMilli())
 	dir := filepath.Join(s.dir, id+unfinished)
 	s.log.Info("creating new snapshot", "path", dir)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := cmp.Or(disk.MkdirAll(s.dir), disk.Mkdir(dir)); err != nil {
 		return nil, err
 	}
 	d, err := newDraft(dir, raft.SnapshotMeta{
@@ -54,7 +56,7 @@ func (s *sink) Cancel() error {
 		return nil
 	}
 	s.closed = true
-	return errors.Join(s.state.Close(), os.RemoveAll(s.dir))
+	return errors.Join(s.state.Close(), datadir.RemoveFolder(s.store.dataDir, folderName(s.ID()+unfinished)))
 }
 
 // Close implements raft.SnapshotSink.
@@ -74,7 +76,7 @@ func (s *sink) Close() error {
 	if err = errors.Join(err, s.state.Close()); err != nil {
 		return err
 	}
-	return s.store.ReapSnapshots()
+	return s.store.deleteOld()
 }
 
 // draft writes the files of a snapshot to a folder, in the format of the library. Its user closes state.
@@ -88,7 +90,7 @@ type draft struct {
 }
 
 func newDraft(dir string, meta raft.SnapshotMeta, key seal.DiskKey) (*draft, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "state.bin"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := disk.Create(filepath.Join(dir, "state.bin"))
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +126,7 @@ func (d *draft) finish(watch Watch) (err error) {
 	}
 	syncs := []func() error{d.state.Sync, func() error { return disk.SyncDir(d.dir) }}
 	for name, line := range map[string]string{"meta.json": string(meta), checksumFile: sum} {
-		f, err := os.OpenFile(filepath.Join(d.dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		f, err := disk.Create(filepath.Join(d.dir, name))
 		if err != nil {
 			return err
 		}

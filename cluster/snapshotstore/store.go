@@ -1,6 +1,6 @@
-// Package snapshotstore keeps Raft's snapshots in files. It extends the file store of
-// hashicorp/raft with a checksum of the metadata, the repair of a damaged folder, and a record of
-// the snapshots that may never be committed.
+// Package snapshotstore keeps Raft's snapshots in files. It has the format of the file store of
+// hashicorp/raft, and adds a checksum of the metadata, the repair of a damaged folder, and a record of
+// the snapshots that may never be committed. Unlike that store, it ignores foreign files and folders.
 package snapshotstore
 
 import (
@@ -17,47 +17,48 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
 // Store implements raft.SnapshotStore. Each snapshot is a folder:
 //
-//	state.bin       the state; the library verifies its checksum
-//	meta.json       the last entry of the snapshot, and the members
+//	state.bin       the state
+//	meta.json       the last entry of the snapshot, the members, and the checksum of the state
 //	meta.checksum   CRC-32C of meta.json, in hexadecimal; earlier releases do not write it
 //
 // Without the last file, one wrong byte in a member's address would go unnoticed, and a leader
 // could not reach that member.
 type Store struct {
-	*raft.FileSnapshotStore
 	// Watch may be set before the first snapshot.
 	Watch Watch
 
-	log hclog.Logger
-	dir string // the folder of the snapshots
-	key seal.DiskKey
+	log     hclog.Logger
+	dataDir string
+	dir     string // the folder of the snapshots
+	keep    int
+	key     seal.DiskKey
 
 	verified atomic.Pointer[raft.SnapshotMeta] // see SkipChecksum
 }
 
 const (
-	checksumFile = "meta.checksum"
+	snapshotsFolder = "snapshots"
+	checksumFile    = "meta.checksum"
 	// unfinished is the name suffix of an incomplete snapshot.
 	unfinished = ".tmp"
 )
 
-func folder(dataDir string) string { return filepath.Join(dataDir, "snapshots") }
+func folder(dataDir string) string { return filepath.Join(dataDir, snapshotsFolder) }
 
 // Open opens the store in a data directory. keep is the number of snapshots to retain. key encrypts
 // their state, unless it is zero.
 func Open(dataDir string, keep int, key seal.DiskKey, log hclog.Logger) (*Store, error) {
-	log = log.Named("snapshot")
-	files, err := raft.NewFileSnapshotStoreWithLogger(dataDir, keep, log)
-	if err != nil {
+	if err := disk.MkdirAll(folder(dataDir)); err != nil {
 		return nil, fmt.Errorf("opening snapshots: %w", err)
 	}
-	return &Store{FileSnapshotStore: files, log: log, dir: folder(dataDir), key: key}, nil
+	return &Store{log: log.Named("snapshot"), dataDir: dataDir, dir: folder(dataDir), keep: keep, key: key}, nil
 }
 
 // checksumOf leaves out the size, which is not known yet when a snapshot begins.
@@ -67,7 +68,7 @@ func checksumOf(meta raft.SnapshotMeta) (string, error) {
 	return fmt.Sprintf("%08x", crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))), err
 }
 
-// SkipChecksum makes the next Open skip the library's checksum, which reads the whole state, if it opens
+// SkipChecksum makes the next Open skip the checksum of the state, which reads all of it, if it opens
 // that snapshot. The caller knows that the checksum was just verified.
 func (s *Store) SkipChecksum(meta raft.SnapshotMeta) { s.verified.Store(&meta) }
 
@@ -75,7 +76,11 @@ func (s *Store) SkipChecksum(meta raft.SnapshotMeta) { s.verified.Store(&meta) }
 func (s *Store) openFile(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta := s.verified.Swap(nil)
 	if meta == nil || meta.ID != id {
-		return s.FileSnapshotStore.Open(id)
+		verified, err := verifyState(filepath.Join(s.dir, id))
+		if err != nil {
+			return nil, nil, err
+		}
+		meta = &verified
 	}
 	f, err := os.Open(filepath.Join(s.dir, id, "state.bin"))
 	if err != nil {
@@ -94,7 +99,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, errors.Join(err, content.Close())
 	}
 	if !s.key.IsZero() {
-		content.Close() // the library's reader cannot seek
+		content.Close()
 		state, err := openState(filepath.Join(s.dir, id), *meta, s.key)
 		if err != nil {
 			return nil, nil, err

@@ -32,7 +32,6 @@ type Uncommitted struct {
 
 // OpenUncommitted reads the record in a data directory.
 func OpenUncommitted(dataDir string) (*Uncommitted, error) {
-	// The library ignores files in this folder.
 	u := &Uncommitted{file: filepath.Join(folder(dataDir), "uncommitted")}
 	b, err := os.ReadFile(u.file)
 	if errors.Is(err, fs.ErrNotExist) {

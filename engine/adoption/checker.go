@@ -172,7 +172,7 @@ func (c *Checker) checkChildren(ctx context.Context, a fsm.Adoptions) error {
 
 // connect verifies Grove's token, without which the old server would seem to have lost all others.
 func (c *Checker) connect(ctx context.Context, config fsm.AdoptionConfig) (*OldServer, error) {
-	old, err := Open(config, c.Keys, c.Now)
+	old, err := Open(config, c.Keys, Clock{c.Now, c.Store})
 	if err == nil {
 		if _, err = old.LookupSelf(ctx); err == nil {
 			return old, nil

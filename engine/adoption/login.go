@@ -84,7 +84,7 @@ func (s *OldServer) readSecretID(ctx context.Context, mount, role, secretID stri
 	if err != nil {
 		return nil, err
 	}
-	asked := s.now()
+	asked := s.realNow()
 	answer, header, err := s.exchange(ctx, http.MethodPost, rolePath(mount, role)+"/secret-id/lookup", payload)
 	if isMissing(err) || err == nil && len(answer) == 0 {
 		return nil, nil

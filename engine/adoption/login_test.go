@@ -43,7 +43,7 @@ func TestOneCallSpendsABoundedNumberOfUses(t *testing.T) {
 			defer server.Close()
 			start := time.Now()
 			now := func() time.Time { return start.Add(time.Duration(elapsed.Load())) }
-			old, err := NewOldServer(fsm.AdoptionConfig{Address: server.URL, Namespace: "team"}, Credentials{}, now)
+			old, err := NewOldServer(fsm.AdoptionConfig{Address: server.URL, Namespace: "team"}, Credentials{}, Clock{Now: now})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -82,11 +82,25 @@ func (cr Credentials) SealInto(c *fsm.AdoptionConfig, keys engine.Sealer) error 
 type OldServer struct {
 	address, namespace, token string
 	http, lists               *http.Client
-	now                       func() time.Time
+	clock                     Clock
 }
 
+// Clock tells the cluster time, and its relation to the real time that the old server names.
+type Clock struct {
+	Now   func() time.Time
+	Store any // see engine.CalendarOf
+}
+
+// Calendar translates the instants of a Token to real time.
+func (s *OldServer) Calendar() token.Calendar { return engine.CalendarOf(s.clock.Store) }
+
+// now returns the cluster time, which is right for durations.
+func (s *OldServer) now() time.Time { return s.clock.Now() }
+
+func (s *OldServer) realNow() time.Time { return s.Calendar().Time(token.InstantOf(s.clock.Now())) }
+
 // NewOldServer returns a client that follows no redirect, because its requests contain credentials.
-func NewOldServer(c fsm.AdoptionConfig, cr Credentials, now func() time.Time) (*OldServer, error) {
+func NewOldServer(c fsm.AdoptionConfig, cr Credentials, clock Clock) (*OldServer, error) {
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	bounds := remote.Bounds{Timeout: requestTimeout, MaxBody: maxAnswer, Redirect: noRedirect}
 	if c.ClientCert != "" || cr.ClientKey != "" {
@@ -106,12 +120,12 @@ func NewOldServer(c fsm.AdoptionConfig, cr Credentials, now func() time.Time) (*
 		return nil, fmt.Errorf("ca_cert: %w", err)
 	}
 	return &OldServer{
-		address: c.Address, namespace: c.Namespace, token: cr.Token, http: client, lists: lists, now: now,
+		address: c.Address, namespace: c.Namespace, token: cr.Token, http: client, lists: lists, clock: clock,
 	}, nil
 }
 
 // Open returns the client for a stored configuration.
-func Open(c fsm.AdoptionConfig, keys Opener, now func() time.Time) (*OldServer, error) {
+func Open(c fsm.AdoptionConfig, keys Opener, clock Clock) (*OldServer, error) {
 	var key []byte
 	token, err := keys.Open([]byte(c.SealedToken), []byte(tokenContext))
 	if err == nil && c.SealedKey != "" {
@@ -120,7 +134,7 @@ func Open(c fsm.AdoptionConfig, keys Opener, now func() time.Time) (*OldServer, 
 	if err != nil {
 		return nil, fmt.Errorf("decrypting the credentials for the old server: %w", err)
 	}
-	return NewOldServer(c, Credentials{string(token), string(key)}, now)
+	return NewOldServer(c, Credentials{string(token), string(key)}, clock)
 }
 
 // Close closes the idle connections.
@@ -218,12 +232,12 @@ func (s *OldServer) get(ctx context.Context, path string, data any) error {
 func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }
 
 func (s *OldServer) lookup(ctx context.Context, path string, body map[string]string) (*Token, error) {
-	asked := s.now()
+	asked := s.realNow()
 	answer, err := s.post(ctx, path, body)
 	if err != nil {
 		return nil, err
 	}
-	return parseToken(answer, asked)
+	return parseToken(s.Calendar(), answer, asked)
 }
 
 func (s *OldServer) post(ctx context.Context, path string, body map[string]string) ([]byte, error) {

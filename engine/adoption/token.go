@@ -48,11 +48,12 @@ type Token struct {
 	Actors   []string  `json:"actors"`
 	Scope    []string  `json:"scope"`
 
-	// Deadline is ExpireTime by the local clock, 0 if the token never expires.
+	// Deadline is ExpireTime in cluster time, 0 if the token never expires.
 	Deadline token.Instant `json:"-"`
 
-	lead                           time.Duration // see fsm.AdoptToken.Lead
-	entityInactive, otherNamespace bool          // set by LookupForAdoption
+	calendar                       token.Calendar // of the lookup
+	lead                           time.Duration  // see fsm.AdoptToken.Lead
+	entityInactive, otherNamespace bool           // set by LookupForAdoption
 }
 
 // Limits are the restrictions that a token of another Grove has from its ancestors.
@@ -63,13 +64,14 @@ type Limits struct {
 	Ancestors []struct{ Policies []string } `json:"ancestors"`
 }
 
-// parseToken decodes the answer to a lookup that was sent at the given time.
-func parseToken(answer []byte, asked time.Time) (*Token, error) {
+// parseToken decodes the answer to a lookup that was sent at the given real time.
+func parseToken(calendar token.Calendar, answer []byte, asked time.Time) (*Token, error) {
 	var body struct{ Data *Token }
 	if json.Unmarshal(answer, &body) != nil || body.Data == nil || body.Data.Type == "" {
 		return nil, errors.New("the answer of the old server describes no token: is this the address of its API?")
 	}
 	t := body.Data
+	t.calendar = calendar
 	if t.ExpireTime.IsZero() {
 		return t, nil
 	}
@@ -80,7 +82,7 @@ func parseToken(answer []byte, asked time.Time) (*Token, error) {
 	if byTTL := asked.Add(seconds(t.TTL)); end.Sub(byTTL).Abs() > clockTolerance {
 		end = byTTL.Add(-time.Second) // the clocks differ, which must not lengthen the token's life
 	}
-	t.Deadline = token.InstantOf(end)
+	t.Deadline = t.calendar.Instant(end)
 	return t, nil
 }
 
@@ -123,13 +125,13 @@ func (t *Token) describe(h token.Hash) *fsm.AdoptToken {
 		Hash: h, Accessor: t.Accessor, Type: token.Service, DisplayName: t.DisplayName, Meta: t.Meta,
 		Policies: slices.Compact(slices.Sorted(slices.Values(t.Policies))), Path: t.Path, Role: t.Role,
 		BoundCIDRs: t.BoundCIDRs,
-		Created:    token.InstantOf(created), TTL: ttl, LeaseTTL: ttl, ExplicitMax: seconds(t.ExplicitMaxTTL),
+		Created:    t.calendar.Instant(created), TTL: ttl, LeaseTTL: ttl, ExplicitMax: seconds(t.ExplicitMaxTTL),
 		Period:    seconds(t.Period),
 		Renewable: t.Renewable, Deadline: t.Deadline, Login: token.Login{Entity: entity},
 	}}
-	c.IssueTime, c.HasParent = token.InstantOf(t.IssueTime), !t.Orphan
+	c.IssueTime, c.HasParent = t.calendar.Instant(t.IssueTime), !t.Orphan
 	if t.IssueTime.IsZero() { // the latest time that creation_time allows
-		c.IssueTime = token.InstantOf(created.Add(time.Second))
+		c.IssueTime = t.calendar.Instant(created.Add(time.Second))
 	}
 	return c
 }

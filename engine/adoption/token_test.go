@@ -15,7 +15,7 @@ func FuzzAnswerNeverGainsTerms(f *testing.F) {
 	f.Add(`{"data":null}`)
 	f.Fuzz(func(t *testing.T, answer string) {
 		asked := time.Unix(1_800_000_000, 0)
-		parsed, err := parseToken([]byte(answer), asked)
+		parsed, err := parseToken(token.Calendar{}, []byte(answer), asked)
 		if err != nil {
 			return
 		}

@@ -29,7 +29,7 @@ func (r *role) revokedWithRole(rq *engine.Request, terms *engine.SecretID) (bool
 	var deleted token.Instant
 	_, err := engine.LoadOrNil(rq.Storage, r.deletionKey(), &deleted)
 	deleted = max(deleted, rq.OldServer.MountEnded())
-	return deleted != 0 && !terms.Created.Add(-terms.Lead).After(deleted.Time()), err
+	return deleted != 0 && !terms.Created.Add(-terms.Lead).After(rq.Time(deleted)), err
 }
 
 func (r *role) bar(rq *engine.Request, name string) { rq.Storage.Put(r.barKey(name), []byte{1}) }
@@ -75,7 +75,7 @@ func (r *role) adoptSecret(ctx context.Context, rq *engine.Request, roleID strin
 	r.bar(rq, terms.Accessor)
 	r.bar(rq, sum)
 	rq.Storage.Put(r.accessorKey(terms.Accessor), []byte(sum))
-	return true, rq.Storage.Save(r.secretKey(sum), adoptedEntry(terms, rq.Now))
+	return true, rq.Storage.Save(r.secretKey(sum), adoptedEntry(rq.Calendar, terms, rq.Now))
 }
 
 // admitSecret refuses the first login with a secret ID if the old server would refuse it.
@@ -98,17 +98,17 @@ func (r *role) refusalOrError(err error) error {
 	return &engine.Denied{Alias: strings.TrimSpace(r.ID), Text: invalidCredentials, Uncounted: true}
 }
 
-func adoptedEntry(terms *engine.SecretID, now token.Instant) *secretEntry {
+func adoptedEntry(calendar token.Calendar, terms *engine.SecretID, now token.Instant) *secretEntry {
 	s := &secretEntry{
 		Accessor: terms.Accessor, Uses: terms.Uses, Unmoved: terms.Uses,
 		TTL: time.Duration(terms.TTLSeconds) * time.Second, Created: now, Updated: now,
 		Metadata: terms.Metadata, CIDRs: terms.CIDRs, TokenCIDRs: terms.TokenCIDRs,
 	}
-	if terms.Created.Unix() > 0 && terms.Created.Before(now.Time()) {
-		s.Created = token.InstantOf(terms.Created)
+	if terms.Created.Unix() > 0 && terms.Created.Before(calendar.Time(now)) {
+		s.Created = calendar.Instant(terms.Created)
 	}
 	if !terms.Expires.IsZero() {
-		s.Deadline = now.Add(min(max(terms.Expires.Sub(now.Time()), 0), fsm.MaxLife))
+		s.Deadline = now.Add(min(max(terms.Expires.Sub(calendar.Time(now)), 0), fsm.MaxLife))
 	}
 	return s
 }

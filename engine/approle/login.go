@@ -147,7 +147,7 @@ func authenticate(rq *engine.Request, r *role, id string) (*secretEntry, error) 
 	case !engine.AddressAllowed(s.CIDRs, rq.Client.Address):
 		return nil, addressError(rq, "secret ID")
 	}
-	return s, nil
+	return s, rq.CheckDeadline(s.Created, s.Deadline)
 }
 
 // consumeUse decrements the uses of a limited secret ID, and deletes it after the last one.

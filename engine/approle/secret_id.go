@@ -176,6 +176,7 @@ func (r *role) applyLimits(rq *engine.Request, s *secretEntry) error {
 	}
 	if s.TTL = min(s.TTL, rq.Mount.MaxTTL); s.TTL > 0 {
 		s.Deadline = rq.Now.Add(s.TTL)
+		rq.NoteDeadline(s.Deadline)
 	}
 	return nil
 }
@@ -201,10 +202,10 @@ func notSubsetError(inner, outer []string) error {
 }
 
 // show returns the response to a lookup.
-func (s *secretEntry) show() *engine.Response {
+func (s *secretEntry) show(calendar token.Calendar) *engine.Response {
 	expiration := time.Time{}.Format(time.RFC3339Nano)
 	if s.Deadline != 0 {
-		expiration = s.Deadline.Time().Format(time.RFC3339Nano)
+		expiration = calendar.Time(s.Deadline).Format(time.RFC3339Nano)
 	}
 	meta := s.Metadata
 	if meta == nil {
@@ -213,8 +214,8 @@ func (s *secretEntry) show() *engine.Response {
 	return &engine.Response{Data: map[string]any{
 		"secret_id_accessor": s.Accessor, "secret_id_num_uses": s.Uses, "secret_id_ttl": engine.Whole(s.TTL),
 		"metadata":          meta,
-		"creation_time":     s.Created.Time().Format(time.RFC3339Nano),
-		"last_updated_time": s.Updated.Time().Format(time.RFC3339Nano), "expiration_time": expiration,
+		"creation_time":     calendar.Time(s.Created).Format(time.RFC3339Nano),
+		"last_updated_time": calendar.Time(s.Updated).Format(time.RFC3339Nano), "expiration_time": expiration,
 		"cidr_list": append([]string{}, s.CIDRs...), "token_bound_cidrs": append([]string{}, s.TokenCIDRs...),
 	}}
 }

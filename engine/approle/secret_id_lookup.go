@@ -22,12 +22,24 @@ func findBySecretID(rq *engine.Request) (r *role, sum string, s *secretEntry, er
 	}
 	sum = r.hashSecret(id)
 	s, err = r.loadSecret(rq, sum)
+	// A custom secret ID may really begin with the mark, so the exact value comes first.
+	if unmarked, marked := strings.CutPrefix(id, byteOrderMark); marked && s == nil && err == nil {
+		sum = r.hashSecret(unmarked)
+		s, err = r.loadSecret(rq, sum)
+	}
 	return r, sum, s, err
+}
+
+// byteOrderMark begins the files of some Windows tools.
+const byteOrderMark = "\ufeff"
+
+func accessorOf(rq *engine.Request) string {
+	return strings.TrimSpace(strings.TrimPrefix(rq.Text("secret_id_accessor"), byteOrderMark))
 }
 
 // findByAccessor looks up the accessor of the request and fails if it is unknown.
 func findByAccessor(rq *engine.Request) (r *role, sum string, s *secretEntry, err error) {
-	accessor := strings.TrimSpace(rq.Text("secret_id_accessor"))
+	accessor := accessorOf(rq)
 	if accessor == "" {
 		return nil, "", nil, engine.Invalid("missing secret_id_accessor")
 	}
@@ -50,7 +62,7 @@ func lookupSecret(_ context.Context, rq *engine.Request) (*engine.Response, erro
 	if err != nil || s == nil {
 		return nil, err
 	}
-	return s.show(), nil
+	return s.show(rq.Calendar), nil
 }
 
 func lookupAccessor(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -58,7 +70,7 @@ func lookupAccessor(_ context.Context, rq *engine.Request) (*engine.Response, er
 	if err != nil {
 		return nil, err
 	}
-	return s.show(), nil
+	return s.show(rq.Calendar), nil
 }
 
 func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -82,7 +94,7 @@ func destroySecret(_ context.Context, rq *engine.Request) (*engine.Response, err
 
 func destroyAccessor(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	r, sum, s, err := findByAccessor(rq)
-	accessor := strings.TrimSpace(rq.Text("secret_id_accessor"))
+	accessor := accessorOf(rq)
 	adoptable := rq.Adoption() == engine.AdoptionAhead || rq.Adoption() == engine.Adopting
 	if _, unknown := errors.AsType[*engine.InData](err); unknown && looksGenerated(accessor) && adoptable {
 		r.barForGood(rq, accessor)

@@ -7,10 +7,10 @@ import (
 )
 
 // AdoptionRecord describes a token of an old server that the request with this ID has brought in.
-func AdoptionRecord(id string, t *token.Record) *Record {
+func AdoptionRecord(calendar token.Calendar, id string, t *token.Record) *Record {
 	return &Record{PlainRequest: []string{"expire_time"},
-		Entry: Entry{Type: "adoption", Auth: storedTokenAuth(t), Request: &Request{
+		Entry: Entry{Type: "adoption", Auth: storedTokenAuth(calendar, t), Request: &Request{
 			ID: id, Operation: "adopt", Path: t.Path, Namespace: &Namespace{ID: "root"},
-			Data: map[string]any{"expire_time": t.Deadline.Time().Format(time.RFC3339Nano)},
+			Data: map[string]any{"expire_time": calendar.Time(t.Deadline).Format(time.RFC3339Nano)},
 		}}}
 }

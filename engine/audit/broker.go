@@ -224,7 +224,8 @@ func (b *Broker) probe(d table.Device, request string, p *Permissions) (failed *
 	if err != nil {
 		return nil, err
 	}
-	if err := b.write(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, testRecord(request)); err != nil {
+	test := b.submit(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, testRecord(request))
+	if err := test.await(); err != nil {
 		var e *deviceError
 		errors.As(err, &e)
 		return probe, fmt.Errorf("sanity check failed; %w", e.err)
@@ -246,57 +247,10 @@ func (f *deviceError) Error() string { return "audit device " + f.path + ": " + 
 func (f *deviceError) Unwrap() error { return f.err }
 
 // Write sends r to all devices. It returns nil if at least one device wrote it or none is enabled.
-// If it fails because Sync closed a device, it retries with the new devices.
 func (b *Broker) Write(r *Record) error {
 	b.maskStored(r)
-	for {
-		s := b.current.Load()
-		err := b.write(s, r)
-		if err == nil || !errors.Is(err, errClosed) || b.current.Load() == s {
-			return err
-		}
-	}
-}
-
-func (b *Broker) write(s *deviceSet, r *Record) error {
-	if len(s.devices) == 0 {
-		if len(s.broken) == 0 && b.HasDeclared() {
-			return errDeclaredDisabled
-		}
-		return errors.Join(s.broken...)
-	}
-	if r.heads == nil {
-		r.heads = new(heads)
-	}
-	stamped, begin := *r, time.Now()
-	stamped.Time = b.cfg.Now().UTC().Format(time.RFC3339Nano)
-	stamped.position = b.reserve(s, 1)
-	ls, submitted := make([]line, len(s.devices)), make([]bool, len(s.devices))
-	for i, d := range s.devices {
-		var err error
-		ls[i], err = d.encodeRecord(&stamped, s.table.Headers)
-		if ls[i].queued = begin; err != nil {
-			ls[i].done <- err
-			submitted[i] = true
-			continue
-		}
-		submitted[i] = d.writer.submit(ls[i])
-	}
-	var all error
-	done := false
-	for i, d := range s.devices {
-		if err := d.writer.await(ls[i], submitted[i]); err != nil {
-			d.failures.Add(1)
-			all = errors.Join(all, &deviceError{d.Path, err})
-		} else {
-			recycleLine(ls[i].b) // after a failure, the writer may still have it
-			done = true
-		}
-	}
-	if done {
-		return nil
-	}
-	return fmt.Errorf("no audit backend succeeded in logging: %w", all)
+	p := b.Submit(r)
+	return p.Wait()
 }
 
 // MaskStoredTokens sets the function that hides live tokens in the records of deaths and notices. The

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/tokengrove/grove/internal/fileowner"
 )
 
 // file reads the options of a file device.
@@ -47,11 +49,11 @@ type file struct {
 
 func (f *file) open() error {
 	createMode := cmp.Or(f.mode, 0o600)
-	err := os.MkdirAll(filepath.Dir(f.path), 0o700)
+	err := fileowner.MkdirAll(filepath.Dir(f.path), 0o700)
 	var out *os.File
 	if err == nil {
 		// With O_NONBLOCK, opening a named pipe without a reader fails instead of blocking.
-		out, err = os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, createMode)
+		out, err = fileowner.OpenFile(f.path, os.O_APPEND|os.O_WRONLY|syscall.O_NONBLOCK, createMode)
 	}
 	if err == nil {
 		err = f.chmod(out)
@@ -91,7 +93,16 @@ func (f *file) chmod(out *os.File) error {
 	if err != nil || f.mode == 0 || !st.Mode().IsRegular() || st.Mode().Perm() == f.mode {
 		return err
 	}
-	return out.Chmod(f.mode)
+	return f.excuseChmod(out.Chmod(f.mode), st.Mode())
+}
+
+// excuseChmod drops the error for a file of another owner, as logrotate's "create 0660 root grove" makes it.
+// That owner decides about the group, but the file must not be more open to others than the configured mode.
+func (f *file) excuseChmod(err error, actual os.FileMode) error {
+	if errors.Is(err, os.ErrPermission) && actual&^f.mode&0o007 == 0 {
+		return nil
+	}
+	return err
 }
 
 // write appends b. A killed writer or a full disk can leave a partial line at the end of the file.

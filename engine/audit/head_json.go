@@ -9,8 +9,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// jsonWriter writes the "auth" and "request" objects as encoding/json does, but without reflection for their
-// usual fields, because every request has both. TestHeadEqualsEncodingJSON fails if a field is missing here.
+// jsonWriter writes the "auth", "request" and "response" objects as encoding/json does, but without reflection for their
+// usual fields, because every request has them. TestHeadEqualsEncodingJSON fails if a field is missing here.
 // The methods with a name omit an empty value.
 type jsonWriter struct {
 	b   []byte
@@ -75,7 +75,7 @@ func (w *jsonWriter) request(q *Request) {
 	w.text("client_id", q.ClientID)
 	w.text("client_token", q.ClientToken)
 	w.text("client_token_accessor", q.ClientTokenAccessor)
-	w.reflected("data", q.Data, len(q.Data) > 0)
+	w.data(q.Data)
 	w.reflected("headers", q.Headers, len(q.Headers) > 0)
 	w.text("id", q.ID)
 	w.number("kv_version", int64(q.KVVersion))
@@ -96,6 +96,71 @@ func (w *jsonWriter) request(q *Request) {
 	w.number("remote_port", int64(q.RemotePort))
 	w.number("wrap_ttl", q.WrapTTL)
 	w.raw("}")
+}
+
+// response writes p. writeData writes the member "data", if there is one.
+func (w *jsonWriter) response(p *Response, writeData func()) {
+	w.raw("{")
+	if p.Auth != nil {
+		w.key("auth").auth(p.Auth)
+	}
+	writeData()
+	w.reflected("headers", p.Headers, len(p.Headers) > 0)
+	w.reflected("mfa", p.MFA, p.MFA != nil)
+	w.text("mount_accessor", p.Accessor)
+	w.text("mount_class", p.Class)
+	w.text("mount_point", p.Point)
+	w.text("mount_running_plugin_version", p.RunningVersion)
+	w.text("mount_type", p.Type)
+	if p.Outcome != nil {
+		w.key("outcome").outcome(p.Outcome)
+	}
+	w.reflected("secret", p.Secret, p.Secret != nil)
+	w.texts("warnings", p.Warnings)
+	w.reflected("wrap_info", p.WrapInfo, p.WrapInfo != nil)
+	w.raw("}")
+}
+
+func (w *jsonWriter) outcome(o *Outcome) {
+	w.raw("{")
+	w.text("access", string(o.Access))
+	w.number("case_insensitive_from", int64(o.CaseInsensitiveFrom))
+	w.reflected("dry_run", true, o.DryRun)
+	w.number("index", int64(o.Index))
+	w.text("object", o.Object)
+	w.reflected("old_version", true, o.OldVersion)
+	w.reflected("replayed", true, o.Replayed)
+	w.b = strconv.AppendInt(w.key("status").b, int64(o.Status), 10)
+	w.number("version", int64(o.Version))
+	if len(o.WrappedValue) > 0 {
+		w.reflected("wrapped_value", o.WrappedValue, true)
+	}
+	w.raw("}")
+}
+
+// data writes the member "data", unless it is empty.
+func (w *jsonWriter) data(m map[string]any) {
+	if len(m) > 0 {
+		writeObject(w.key("data"), m, w.value)
+	}
+}
+
+func (w *jsonWriter) value(v any) {
+	switch v := v.(type) {
+	case string:
+		w.quote(v)
+		return
+	case bool:
+		w.b = strconv.AppendBool(w.b, v)
+		return
+	case []any:
+		if v != nil {
+			writeList(w, v, w.value)
+			return
+		}
+	}
+	text, err := json.Marshal(v)
+	w.b, w.err = append(w.b, text...), cmp.Or(w.err, err)
 }
 
 func (w *jsonWriter) raw(s string)   { w.b = append(w.b, s...) }
@@ -134,30 +199,32 @@ func (w *jsonWriter) texts(name string, values []string) {
 }
 
 func (w *jsonWriter) pairs(name string, values map[string]string) {
-	if len(values) == 0 {
-		return
+	if len(values) > 0 {
+		writeObject(w.key(name), values, w.quote)
 	}
-	keys := make([]string, 0, 8)
-	for k := range values { // order: sorted below
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	w.key(name).raw("{")
-	for _, k := range keys {
-		w.separate()
-		w.quote(k)
-		w.raw(":")
-		w.quote(values[k])
-	}
-	w.raw("}")
 }
 
 // reflected leaves a value to encoding/json.
 func (w *jsonWriter) reflected(name string, value any, present bool) {
 	if present {
-		text, err := json.Marshal(value)
-		w.b, w.err = append(w.key(name).b, text...), cmp.Or(w.err, err)
+		w.key(name).value(value)
 	}
+}
+
+func writeObject[T any](w *jsonWriter, values map[string]T, write func(T)) {
+	keys := make([]string, 0, 8)
+	for k := range values { // order: sorted below
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	w.raw("{")
+	for _, k := range keys {
+		w.separate()
+		w.quote(k)
+		w.raw(":")
+		write(values[k])
+	}
+	w.raw("}")
 }
 
 func writeList[T any](w *jsonWriter, list []T, write func(T)) {

@@ -48,14 +48,22 @@ func fillRandomly(random *rand.Rand, v reflect.Value) {
 func TestHeadEqualsEncodingJSON(t *testing.T) {
 	for seed := range uint64(500) {
 		var head struct {
-			Auth    Auth
-			Request Request
+			Auth     Auth
+			Request  Request
+			Response Response
 		}
 		fillRandomly(rand.New(rand.NewPCG(seed, 0)), reflect.ValueOf(&head).Elem())
+		if o := head.Response.Outcome; o != nil && o.WrappedValue != nil {
+			o.WrappedValue = []byte(`{"a": "<"}`)
+		}
+		if head.Response.Data != nil {
+			head.Response.Data["mixed"] = []any{true, []any{}, []any(nil), json.Number("1.50"), map[string]any{"a": nil}, "{"}
+		}
 		want, err := json.Marshal(head)
 		w := jsonWriter{b: []byte("{")}
 		w.key("Auth").auth(&head.Auth)
 		w.key("Request").request(&head.Request)
+		w.key("Response").response(&head.Response, func() { w.data(head.Response.Data) })
 		if w.raw("}"); string(w.b) != string(want) || w.err != nil || err != nil {
 			t.Fatalf("seed %d:\ngot  %s, %v\nwant %s, %v", seed, w.b, w.err, want, err)
 		}

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -134,34 +135,22 @@ func (f *format) appendResponse(out []byte, r *Record) ([]byte, error) {
 			return nil, err
 		}
 	}
-	response, err := json.Marshal(f.response(r, data))
-	return append(out, response...), err
+	w, p := jsonWriter{b: out}, f.response(r, data)
+	w.response(p, func() { w.data(p.Data) })
+	return w.b, w.err
 }
 
 // appendHashedResponse inserts the hashed r.ResponseJSON at its place between the other fields.
 func (f *format) appendHashedResponse(out []byte, r *Record) (_ []byte, err error) {
-	p := f.response(r, nil)
-	out = append(out, '{')
-	if p.Auth != nil {
-		auth, err := json.Marshal(p.Auth)
-		if err != nil {
-			return nil, err
+	w, h := jsonWriter{b: out}, f.forStoredData(hasStoredData(r.Request))
+	w.response(f.response(r, nil), func() {
+		// shortenMap overestimates sizes, so it decides about data that comes near the bound.
+		var hashed []byte
+		if hashed, err = h.appendHashedJSON(w.key("data").b, r.ResponseJSON, r.dataLimit()/4); err == nil {
+			w.b = hashed
 		}
-		out, p.Auth = append(append(append(out, `"auth":`...), auth...), ','), nil
-	}
-	// shortenMap overestimates sizes, so it decides about data that comes near the bound.
-	h := f.forStoredData(hasStoredData(r.Request))
-	if out, err = h.appendHashedJSON(append(out, `"data":`...), r.ResponseJSON, r.dataLimit()/4); err != nil {
-		return nil, err
-	}
-	rest, err := json.Marshal(p)
-	if err != nil {
-		return nil, err
-	}
-	if len(rest) > len("{}") {
-		out = append(out, ',')
-	}
-	return append(out, rest[1:]...), nil
+	})
+	return w.b, cmp.Or(err, w.err)
 }
 
 func (f *format) elides(r *Record) bool {

@@ -141,9 +141,9 @@ func (d *DeathRecorder) write(dead []fsm.TokenDeath) error {
 		d.Store.View(func(m *fsm.Machine) { t = m.Audit() })
 		return t
 	})
-	rs := make([]*Record, len(dead))
+	rs, calendar := make([]*Record, len(dead)), engine.CalendarOf(d.Store)
 	for i := range dead {
-		rs[i] = deathRecord(&dead[i])
+		rs[i] = deathRecord(calendar, &dead[i])
 		if entity := dead[i].Token.Login.Entity; entity != "" {
 			d.Store.View(func(m *fsm.Machine) { rs[i].Auth.SetOwner(m.Owner(entity).Brief()) })
 		}
@@ -163,9 +163,9 @@ func (d *DeathRecorder) purge(ctx context.Context, b fsm.PurgeDead) bool {
 
 // deathRecord describes a dead token, its creation path, the reason for its death and the request
 // that caused it.
-func deathRecord(d *fsm.TokenDeath) *Record {
+func deathRecord(calendar token.Calendar, d *fsm.TokenDeath) *Record {
 	t := &d.Token
-	return &Record{PlainRequest: plainReason, Entry: Entry{Type: "death", Auth: storedTokenAuth(t), Request: &Request{
+	return &Record{PlainRequest: plainReason, Entry: Entry{Type: "death", Auth: storedTokenAuth(calendar, t), Request: &Request{
 		ID: d.Request, Operation: "revoke", Path: t.Path, Namespace: &Namespace{ID: "root"},
 		Data: map[string]any{"reason": d.Reason},
 	}}}
@@ -174,11 +174,11 @@ func deathRecord(d *fsm.TokenDeath) *Record {
 var plainReason = []string{"reason"}
 
 // NoticeRecord describes a token whose expiry a notice announces. id identifies the delivery.
-func NoticeRecord(id, notice string, t *token.Record) *Record {
+func NoticeRecord(calendar token.Calendar, id, notice string, t *token.Record) *Record {
 	return &Record{PlainRequest: []string{"expire_time", "notice"},
-		Entry: Entry{Type: "notice", Auth: storedTokenAuth(t), Request: &Request{
+		Entry: Entry{Type: "notice", Auth: storedTokenAuth(calendar, t), Request: &Request{
 			ID: id, Operation: "notify", Path: t.Path, Namespace: &Namespace{ID: "root"},
-			Data: map[string]any{"notice": notice, "expire_time": t.Deadline.Time().Format(time.RFC3339Nano)},
+			Data: map[string]any{"notice": notice, "expire_time": calendar.Time(t.Deadline).Format(time.RFC3339Nano)},
 		}}}
 }
 
@@ -203,13 +203,13 @@ func BudgetNoticeRecord(id, notice, path string, used, limit uint64) *Record {
 }
 
 // storedTokenAuth describes a token in a record that no request has caused.
-func storedTokenAuth(t *token.Record) *Auth {
+func storedTokenAuth(calendar token.Calendar, t *token.Record) *Auth {
 	auth := &Auth{
 		Accessor: string(t.Accessor), DisplayName: t.DisplayName, EntityID: t.Login.Entity, Metadata: t.Meta,
 		NumUses: t.NumUses, Policies: t.Policies,
 		Budget: t.Budget.String(), RemainingUses: t.UsesLeft, TokenPolicies: t.Policies,
 	}
-	auth.TokenIssueTime, auth.TokenTTL, auth.TokenType = t.Created.Time().Format(time.RFC3339),
+	auth.TokenIssueTime, auth.TokenTTL, auth.TokenType = calendar.Time(t.Created).Format(time.RFC3339),
 		int64(t.TTL/time.Second), t.Type.String()
 	return auth
 }

@@ -282,7 +282,7 @@ func TestDatagrams(t *testing.T) {
 	answer := sample("response")
 	answer.Response.Auth.Locks = []string{long["a"]} // the server limits their names
 	mustWrite(t, broker, answer)
-	if err := broker.WriteAll([]*Record{deathRecord(&fsm.TokenDeath{Token: token.Record{Accessor: "new-accessor", Meta: long}}), sample("request")}); err != nil {
+	if err := broker.WriteAll([]*Record{deathRecord(token.Calendar{}, &fsm.TokenDeath{Token: token.Record{Accessor: "new-accessor", Meta: long}}), sample("request")}); err != nil {
 		t.Fatal(err)
 	}
 	if len(failed) > 0 {

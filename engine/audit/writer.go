@@ -40,7 +40,8 @@ type line struct {
 	short []byte // optional replacement if b is too long for one message
 	done  chan error
 	// queued is when the write timeout began. It is zero for the writer's own test records.
-	queued time.Time
+	queued       time.Time
+	waitsForRoom bool // the queue was full
 }
 
 // writer queues lines and writes them to a sink on its own goroutine, so that callers can time out
@@ -296,6 +297,9 @@ func (w *writer) submit(l line) (ok bool) {
 // await waits for the result of l until the write timeout. If submit found the queue full, await
 // queues l first.
 func (w *writer) await(l line, submitted bool) error {
+	if len(l.done) > 0 { // written together with an earlier line
+		return <-l.done
+	}
 	t := w.timers.Get().(*time.Timer)
 	t.Reset(w.timeout - time.Since(l.queued))
 	defer w.timers.Put(t)

@@ -22,9 +22,10 @@ var (
 	errNoMatch       = engine.Invalid("no chain matching all constraints could be found for this login certificate")
 )
 
-var errForwarded = engine.Invalid("a certificate that a proxy forwards cannot log in at this listener: " +
-	"use another listener, or set x_forwarded_for_client_cert_login and list the proxy, without the PROXY protocol, " +
-	"in x_forwarded_for_authorized_addrs")
+var errForwarded = engine.Invalid("a request through a proxy cannot log in with a certificate at this listener: " +
+	"use a listener without proxies. Only if the proxy ends TLS and replaces the header for certificates in every " +
+	"request, set x_forwarded_for_client_cert_header and x_forwarded_for_client_cert_login, and list the proxy, " +
+	"without the PROXY protocol, in x_forwarded_for_authorized_addrs")
 
 // login authenticates the client's certificate. It uses the entry that the client names, or else
 // the first entry that matches.
@@ -71,7 +72,7 @@ func (m method) authenticate(ctx context.Context, rq *engine.Request, name strin
 		return nil, err
 	}
 	sent := rq.Client.TLS.PeerCertificates
-	a.ocspErr, err = m.checkOCSP(ctx, a.entry, chains, sent, rq.Now.Time())
+	a.ocspErr, err = m.checkOCSP(ctx, a.entry, chains, sent, rq.RealNow())
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +103,7 @@ func matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certifi
 	if err != nil {
 		return nil, nil, err
 	}
-	chains, err := all.chains(rq.Client.TLS.PeerCertificates, rq.Now.Time())
+	chains, err := all.chains(rq.Client.TLS.PeerCertificates, rq.RealNow())
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)): // its text would reveal the trusted CAs
 		return nil, nil, errUntrusted

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,6 +29,24 @@ func (d *backend) Target(l *engine.Lease) string {
 		return ""
 	}
 	return fmt.Sprintf("%s %d", user.DB, user.Generation)
+}
+
+// Connections implements engine.Pooled. It returns the size of the leader's pool for a lease's connection.
+func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
+	const field = "max_open_connections"
+	user := &dynamicUser{}
+	if l.Load(user) != nil {
+		return 0
+	}
+	db, _, err := d.connectionOf(rq, user)
+	if err != nil {
+		return 0 // Revoke reports the error
+	}
+	c, err := db.connection(db.plugin, "")
+	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
+		return 0
+	}
+	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), maxWaiting)))
 }
 
 // issue creates a dynamic user with a lease.

@@ -109,7 +109,7 @@ func (c *config) newUsername(rq *engine.Request, role string, length int) (strin
 		return "", err
 	}
 	name := fmt.Sprintf("v-%s-%s-%s-%d", usernamePart(rq.Client.DisplayName), usernamePart(role), s,
-		rq.Now.Time().Unix())
+		rq.RealNow().Unix())
 	return name[:min(len(name), length)], nil
 }
 

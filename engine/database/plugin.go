@@ -26,6 +26,10 @@ type LongUsernames interface {
 	MaxUsernameLength() int
 }
 
+// DefaultConnections is the default of the field "max_open_connections". If a Plugin has that field, it also
+// limits the concurrent revocations.
+const DefaultConnections = 4
+
 // Connection holds the settings for connecting to a database.
 type Connection struct {
 	// Username and Password are the current credentials of the account that manages users.

@@ -66,7 +66,7 @@ func readStatic(_ context.Context, rq *engine.Request) (*engine.Response, error)
 		"rotation_statements": engine.OrEmpty(s.Rotation), "credential_type": "password",
 	}
 	if s.Rotated > 0 {
-		data["last_vault_rotation"] = s.Rotated.Time().Format(time.RFC3339Nano)
+		data["last_vault_rotation"] = rq.Time(s.Rotated).Format(time.RFC3339Nano)
 	}
 	return &engine.Response{Data: data}, nil
 }
@@ -197,7 +197,7 @@ func staticCreds(_ context.Context, rq *engine.Request) (*engine.Response, error
 	}
 	rs := &engine.Response{Data: map[string]any{
 		"username": s.Username, "password": string(password),
-		"last_vault_rotation": s.Rotated.Time().Format(time.RFC3339Nano),
+		"last_vault_rotation": rq.Time(s.Rotated).Format(time.RFC3339Nano),
 		"rotation_period":     int64(s.Period / time.Second),
 		"ttl":                 int64(max(0, s.Rotated.Add(s.Period).Sub(rq.Now)) / time.Second),
 	}}

@@ -36,7 +36,7 @@ type generator func(n int, alphabet string) (string, error)
 
 // templateFuncs returns the functions of Vault's username templates.
 func templateFuncs(rq *engine.Request, generate generator) template.FuncMap {
-	now := rq.Now.Time().UTC()
+	now := rq.RealNow()
 	truncate := func(n int, s string) (string, error) {
 		if n <= 0 {
 			return "", fmt.Errorf("truncate %d: want a number above zero", n)

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -72,9 +73,11 @@ type slot struct {
 	message  *Message // nil until a reader takes the event
 }
 
-func (s *slot) share(owners OwnerFunc) *Message {
+func (s *slot) share(b *Buffer) *Message {
 	if s.message == nil {
-		s.message = &Message{Event: s.event, Position: s.position, At: s.at, owners: owners}
+		s.message = &Message{
+			Event: s.event, Position: s.position, At: s.at, owners: b.owners, calendar: engine.CalendarOf(b.store),
+		}
 	}
 	return s.message
 }
@@ -90,6 +93,7 @@ type Buffer struct {
 	bytes        int
 	maxBytes     int
 	owners       OwnerFunc
+	store        any           // see UseCalendarOf
 	floor, head  Position      // the ring has all events after floor, up to head
 	changed      chan struct{} // nil while no reader waits
 }
@@ -114,6 +118,13 @@ func (b *Buffer) DescribeOwners(owners OwnerFunc) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.owners = owners
+}
+
+// UseCalendarOf converts the times of events with the calendar of a store; see engine.CalendarOf.
+func (b *Buffer) UseCalendarOf(store any) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.store = store
 }
 
 // Close tells the readers to stop.
@@ -188,7 +199,7 @@ func (b *Buffer) countUpTo(p Position) int {
 func (b *Buffer) messages(from, to int) []*Message {
 	ms := make([]*Message, to-from)
 	for i := range ms {
-		ms[i] = b.slot(from + i).share(b.owners)
+		ms[i] = b.slot(from + i).share(b)
 	}
 	return ms
 }

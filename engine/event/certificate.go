@@ -38,14 +38,15 @@ func NewCertificate(m *fsm.Machine, c *fsm.ListedCertificate) *Certificate {
 	d := &Certificate{
 		Mount: c.MountPath, MountType: c.MountType, Serial: fsm.SerialText(string(c.Serial)), Issuer: c.Issuer,
 		IsIssuer: c.IsIssuer, Role: c.Role, CommonName: c.CommonName, Names: append([]string{}, c.Names...),
-		Stored: c.Stored.Time(), Expires: c.NotAfter.Time(), Tied: c.Holder != 0, Lease: c.Lease, Accessor: c.Accessor,
+		Stored: m.Calendar().Time(c.Stored), Expires: c.NotAfter.Time(), Tied: c.Holder != 0,
+		Lease: c.Lease, Accessor: c.Accessor,
 	}
 	if d.IsCA = c.IsIssuer; !d.IsCA && c.Role == "" { // no role issues a CA
 		parsed, err := x509.ParseCertificate(c.Bytes)
 		d.IsCA = err == nil && parsed.IsCA
 	}
 	if c.RevokedAt != 0 {
-		d.Revoked = new(c.RevokedAt.Time())
+		d.Revoked = new(m.Calendar().Time(c.RevokedAt))
 	}
 	if !c.Owner.IsZero() {
 		d.EntityID = c.Owner.String()

@@ -19,6 +19,7 @@ type Message struct {
 	Position Position
 	At       token.Instant
 
+	calendar       token.Calendar
 	owners         OwnerFunc // may be nil
 	decode, encode sync.Once
 	record         *token.Record
@@ -56,11 +57,11 @@ func (m *Message) Encoded() (id string, data []byte) {
 		e := &m.Event
 		m.id = m.Position.String()
 		b := body{
-			ID: m.id, Index: m.Position.Index, Time: m.At.Time(), Type: e.Type, Cause: e.Cause,
+			ID: m.id, Index: m.Position.Index, Time: m.calendar.Time(m.At), Type: e.Type, Cause: e.Cause,
 			More: e.More, EventDetail: e.Detail,
 		}
 		if rec, parent := m.Token(); rec != nil {
-			if b.Token = NewToken(rec, parent); m.owners != nil {
+			if b.Token = NewToken(m.calendar, rec, parent); m.owners != nil {
 				b.Token.Owner = m.owners(rec.Login.Entity).Brief()
 			}
 		}
@@ -90,17 +91,17 @@ type Token struct {
 }
 
 // NewToken describes a token. parent is "" for an orphan.
-func NewToken(rec *token.Record, parent token.Accessor) *Token {
+func NewToken(calendar token.Calendar, rec *token.Record, parent token.Accessor) *Token {
 	t := &Token{
 		Accessor: rec.Accessor, DisplayName: rec.DisplayName, Path: rec.Path, Policies: engine.OrEmpty(rec.Policies),
 		Meta: rec.Meta, Role: rec.Role,
 		Type: rec.Type.String(), Orphan: parent == "", Parent: parent, NumUses: rec.UsesLeft,
-		CreationTime: rec.Created.Time().Unix(),
+		CreationTime: calendar.Time(rec.Created).Unix(),
 	}
 	t.Budget = rec.Budget.String()
 	t.Narrowed = rec.Limits.Narrowed()
 	if rec.Deadline != 0 {
-		expires := rec.Deadline.Time()
+		expires := calendar.Time(rec.Deadline)
 		t.ExpireTime = &expires
 	}
 	return t

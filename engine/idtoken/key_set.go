@@ -66,7 +66,9 @@ func (s KeySet) HasSigned(text string, now token.Instant) bool {
 
 // Verify checks the signature, the times, the issuer and, unless it is empty, the audience of a
 // JWT. It returns the claims.
-func (s KeySet) Verify(text, issuer, audience string, now token.Instant) (claims map[string]any, err error) {
+func (s KeySet) Verify(
+	calendar token.Calendar, text, issuer, audience string, now token.Instant,
+) (claims map[string]any, err error) {
 	parsed, err := jwt.ParseSigned(text, Algorithms)
 	if err != nil {
 		return nil, fmt.Errorf("error parsing token: %w", err)
@@ -75,12 +77,12 @@ func (s KeySet) Verify(text, issuer, audience string, now token.Instant) (claims
 	if parsed.Claims(s.Published(now), &registered, &claims) != nil {
 		return nil, errors.New("unable to validate the token signature")
 	}
-	expected := jwt.Expected{Issuer: issuer, Time: now.Time()}
+	expected := jwt.Expected{Issuer: issuer, Time: calendar.Time(now)}
 	if audience != "" {
 		expected.AnyAudience = jwt.Audience{audience}
 	}
 	// Validate tolerates a signer whose clock is ahead. The expiry gets no such leeway.
-	if err = registered.Validate(expected); err == nil && !now.Time().Before(registered.Expiry.Time()) {
+	if err = registered.Validate(expected); err == nil && !calendar.Time(now).Before(registered.Expiry.Time()) {
 		err = jwt.ErrExpired
 	}
 	if err != nil {

@@ -83,12 +83,12 @@ func (r *Role) Validate(k *Key) error {
 
 // Claims returns the claims of an identity token for a token without an entity.
 func (r *Role) Claims(rec *token.Record, issuer string, now, expiry token.Instant) (map[string]any, error) {
-	return r.ClaimsWithEntity(rec, noEntity{}, issuer, now, expiry)
+	return r.ClaimsWithEntity(token.Calendar{}, rec, noEntity{}, issuer, now, expiry)
 }
 
 // ClaimsWithEntity returns the claims of an identity token for rec, whose entity is e.
 func (r *Role) ClaimsWithEntity(
-	rec *token.Record, e Entity, issuer string, now, expiry token.Instant,
+	calendar token.Calendar, rec *token.Record, e Entity, issuer string, now, expiry token.Instant,
 ) (map[string]any, error) {
 	var failure error
 	size := 0
@@ -96,7 +96,7 @@ func (r *Role) ClaimsWithEntity(
 		if failure != nil {
 			return ""
 		}
-		value, err := r.parameter(strings.Trim(p, "{} "), rec, e, now.Time())
+		value, err := r.parameter(strings.Trim(p, "{} "), rec, e, calendar.Time(now))
 		encoded, _ := json.Marshal(value) // strings and numbers cannot fail
 		if failure, size = err, size+len(encoded); size > maxClaimBytes {
 			failure = engine.Invalid("the template inserts more than %d bytes: "+
@@ -109,8 +109,8 @@ func (r *Role) ClaimsWithEntity(
 	}
 	custom, err := parseClaims(text)
 	claims := map[string]any{
-		"iss": issuer, "sub": rec.Accessor, "aud": r.ClientID, "iat": now.Time().Unix(), "exp": expiry.Time().Unix(),
-		"namespace": "root",
+		"iss": issuer, "sub": rec.Accessor, "aud": r.ClientID, "namespace": "root",
+		"iat": calendar.Time(now).Unix(), "exp": calendar.Time(expiry).Unix(),
 	}
 	for name, value := range custom { // order: a copy
 		claims[name] = value

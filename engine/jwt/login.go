@@ -45,7 +45,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	case !engine.AddressAllowed(r.BoundCIDRs, rq.Client.Address):
 		return nil, engine.ErrForbidden
 	}
-	if err := r.validateJWT(t.claims, c.BoundIssuer, rq.Now.Time()); err != nil {
+	if err := r.validateJWT(t.claims, c.BoundIssuer, rq.RealNow()); err != nil {
 		return nil, engine.Invalid("error validating token: %v", err)
 	}
 	if aud, _ := t.audience(); len(r.Bounds.Audiences) == 0 && len(aud) > 0 {

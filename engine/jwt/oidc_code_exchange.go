@@ -109,7 +109,7 @@ func (f *flow) verify(ctx context.Context, text string) (*verifiedToken, error) 
 		issuer: f.provider.issuer, client: f.config.Client.ID, nonce: f.attempt.nonce(),
 		audiences: f.role.Bounds.Audiences, maxAge: f.role.Browser.MaxAge,
 	}
-	if err := want.validate(t.claims, f.rq.Now.Time()); err != nil {
+	if err := want.validate(t.claims, f.rq.RealNow()); err != nil {
 		return nil, badRequest(failed, err)
 	}
 	if bound := f.config.BoundIssuer; bound != "" && bound != t.text("iss") {

@@ -28,6 +28,7 @@ type attempt struct {
 	Role     string        `json:"r"`
 	Redirect string        `json:"u"`
 	Deadline token.Instant `json:"d"`
+	Resumed  token.Instant `json:"t,omitempty"` // see engine.Request.NoteDeadline
 	// Client is the SHA-256 of client_nonce, or empty if the client sent none.
 	Client []byte `json:"c,omitempty"`
 }
@@ -45,11 +46,12 @@ func (a *attempt) verifier() string { return a.derive("PKCE verifier") }
 // key returns the attempt's storage key below prefix. Keys sort by deadline, so expired attempts
 // come first.
 func (a *attempt) key(prefix string) string {
-	return fmt.Sprintf("%s%011d-%s", prefix, a.Deadline.Time().Unix(), a.derive("key"))
+	return fmt.Sprintf("%s%011d-%s", prefix, a.Deadline/token.Instant(time.Second), a.derive("key"))
 }
 
 func newAttempt(rq *engine.Request, role, redirect, clientNonce string) (*attempt, error) {
 	a := &attempt{Seed: make([]byte, 32), Role: role, Redirect: redirect, Deadline: rq.Now.Add(attemptTTL)}
+	a.Resumed = rq.NoteDeadline(a.Deadline)
 	if _, err := io.ReadFull(rq.Rand, a.Seed); err != nil {
 		return nil, fmt.Errorf("reading random bytes: %w", err)
 	}
@@ -104,6 +106,9 @@ func openAttempt(rq *engine.Request) (*attempt, error) {
 	if _, done := rq.Storage.Find(a.key(donePrefix)); done {
 		return nil, errState
 	}
+	if err := rq.CheckDeadline(a.Resumed, a.Deadline); err != nil {
+		return nil, err
+	}
 	return a, nil
 }
 
@@ -136,7 +141,7 @@ func (a *attempt) finish(tx *engine.Tx) {
 
 // tidy deletes a batch of entries of expired attempts.
 func tidy(rq *engine.Request) {
-	now := fmt.Sprintf("%011d", rq.Now.Time().Unix())
+	now := fmt.Sprintf("%011d", rq.Now/token.Instant(time.Second))
 	for _, prefix := range []string{donePrefix, postedPrefix} {
 		for _, name := range rq.Storage.Names(prefix, "", tidyBatch) {
 			if name < now {

@@ -30,7 +30,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if err != nil {
 		return nil, err
 	}
-	tokenClaims, err := c.parseToken(text, keys, rq.Now)
+	tokenClaims, err := c.parseToken(text, keys, rq.RealNow())
 	if err != nil {
 		return nil, engine.ErrForbidden
 	}

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"crypto"
 	"errors"
+	"time"
 
 	jose "github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
-
-	"github.com/tokengrove/grove/fsm/token"
 )
 
 // algorithms lists the signature algorithms of Kubernetes tokens. All are asymmetric.
@@ -48,7 +47,7 @@ func (c *claims) account() account {
 
 // parseToken parses a token and checks its validity period, issuer and signature. Without keys the
 // signature is not checked, and the claims cannot be trusted before the review.
-func (cfg *config) parseToken(text string, keys []crypto.PublicKey, now token.Instant) (*claims, error) {
+func (cfg *config) parseToken(text string, keys []crypto.PublicKey, now time.Time) (*claims, error) {
 	if len(text) > maxToken {
 		return nil, errors.New("too long")
 	}
@@ -60,7 +59,7 @@ func (cfg *config) parseToken(text string, keys []crypto.PublicKey, now token.In
 	if err := decodeClaims(parsed, keys, c); err != nil {
 		return nil, err
 	}
-	want := jwt.Expected{Time: now.Time()}
+	want := jwt.Expected{Time: now}
 	if cfg.CheckIssuer {
 		want.Issuer = cmp.Or(cfg.Issuer, defaultIssuer)
 	}

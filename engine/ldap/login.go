@@ -240,6 +240,26 @@ func (m *method) Renew(ctx context.Context, rq *engine.Request, rec *token.Recor
 	return ttls, nil
 }
 
+// AliasOf implements engine.Directory.
+func (m *method) AliasOf(ctx context.Context, rq *engine.Request, name string) (alias string, _ error) {
+	c, err := loadConfig(rq.Storage)
+	if c == nil || len(name) > maxName {
+		return "", err
+	}
+	d, err := c.open(rq)
+	if err != nil || !d.searchesBeforeBind() {
+		return "", err
+	}
+	err = m.withFailover(ctx, d, func(s *session) error {
+		user, err := s.findUser(name)
+		if user != nil {
+			alias = d.aliasOf(name, user)
+		}
+		return err
+	})
+	return alias, err
+}
+
 // StoredTTLs returns the TTLs that a renewal would have, without asking another system.
 func (*method) StoredTTLs(_ context.Context, rq *engine.Request, _ *token.Record) (engine.RenewalTTLs, error) {
 	c, err := loadConfig(rq.Storage)

@@ -72,7 +72,7 @@ func (w *worker) newDelivery(name string, e fsm.Expiry) *delivery {
 	}
 }
 
-func (d *delivery) auditRecord() *audit.Record {
+func (d *delivery) auditRecord(calendar token.Calendar) *audit.Record {
 	if c := d.Certificate; c != nil {
 		return audit.CertificateNoticeRecord(d.ID, d.Notice, c.Mount, c.Serial, c.Expires)
 	}
@@ -82,7 +82,7 @@ func (d *delivery) auditRecord() *audit.Record {
 	if b := d.Budget; b != nil {
 		return audit.BudgetNoticeRecord(d.ID, d.Notice, "sys/grove/budgets/"+b.ID, b.Used, b.Requests)
 	}
-	record := audit.NoticeRecord(d.ID, d.Notice, &d.record)
+	record := audit.NoticeRecord(calendar, d.ID, d.Notice, &d.record)
 	record.Auth.SetOwner(d.owner)
 	return record
 }
@@ -147,9 +147,10 @@ func (d *delivery) readToken(m *fsm.Machine, rec token.Record, now token.Instant
 
 // describeTokens must not be called inside Store.View.
 func (w *worker) describeTokens(ds []*delivery) []*delivery {
+	calendar := engine.CalendarOf(w.cfg.Store)
 	for _, d := range ds {
 		if d.record.Accessor != "" {
-			d.Token = event.NewToken(new(w.cfg.Vouched(&d.record)), d.parent)
+			d.Token = event.NewToken(calendar, new(w.cfg.Vouched(&d.record)), d.parent)
 			d.Token.Owner = d.owner
 		}
 	}
@@ -193,9 +194,10 @@ func (w *worker) deliver(ctx context.Context, r *webhook.Receiver, ds []*deliver
 		calls.Wait()
 	}
 	var records []*audit.Record
+	calendar := engine.CalendarOf(w.cfg.Store)
 	for _, d := range ds {
 		if d.err == nil {
-			sent, records = append(sent, d.expiry), append(records, d.auditRecord())
+			sent, records = append(sent, d.expiry), append(records, d.auditRecord(calendar))
 			continue
 		}
 		w.failures[d.expiry]++

@@ -66,7 +66,8 @@ func (w *worker) runRound(ctx context.Context, name string) {
 	}
 	w.notice = n
 	// One interval of slack covers a log whose time is slightly behind the clock.
-	for passed := w.now().Add(-w.cfg.Interval); w.notice.HasPassed(passed); {
+	passed := n.Certificates.TimeOfDeadlines(engine.CalendarOf(w.cfg.Store), w.now()).Add(-w.cfg.Interval)
+	for w.notice.HasPassed(passed) {
 		if room := w.notice.Room(); !w.record(ctx, nil, w.notice.LastError) || w.notice.Room() == room {
 			break
 		}

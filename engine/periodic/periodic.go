@@ -204,7 +204,8 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 		restored.At, restored.Foreign = m.Restored()
 	})
 	return &engine.Request{
-		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Values: engine.Values{}, Sealer: w.cfg.Sealer,
+		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Calendar: engine.CalendarOf(s),
+		Values: engine.Values{}, Sealer: w.cfg.Sealer,
 		Rand: w.cfg.Rand,
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,

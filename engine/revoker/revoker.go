@@ -1,13 +1,14 @@
 // Package revoker revokes the external resources of leases that have ended.
 //
 // A Worker runs only on the leader. The queue, its order and the failure counts are replicated, and
-// the Worker tracks only its attempts in flight. It can therefore stop at any time, and the next
+// the Worker only sorts that queue by target. It can therefore stop at any time, and the next
 // leader continues. Each result is proposed as a command. If that command is lost, the attempt is
 // repeated, which is safe because Revoke is idempotent.
 //
 // Each lease has at most one attempt in flight, and leases of the same resource are revoked in
-// order. Attempts have a deadline, and their concurrency is limited in total and per service. A
-// failure never extends a lease or a token; the revocation just stays in the queue.
+// order. Each target gets as many concurrent calls as it has connections, and the next call does not
+// wait for the replication of a result. Attempts have a deadline. A failure never extends a lease or a
+// token; the revocation just stays in the queue.
 package revoker
 
 import (
@@ -51,18 +52,20 @@ type Config struct {
 type Limits struct {
 	// Attempts is the number of failures after which a revocation is parked, that is, no longer
 	// retried. The default is 24, about two and a half hours.
-	Attempts    uint32
-	Concurrency int // attempts in flight, not counting slow ones; 0: 32
-	// PerMount is the same limit per mount, or per service for an engine.Targeted; 0: 8.
+	Attempts uint32
+	// Concurrency is the number of attempts in flight from which each target gets only one call at a time.
+	// No attempt starts beyond twice that number. The default is 512.
+	Concurrency int
+	// PerMount limits the concurrent calls per mount, or per service for an engine.Targeted. The default is
+	// the number of connections of an engine.Pooled, or else 8.
 	PerMount int
-	Rate     int           // attempts started per second; 0: 200
+	Rate     int           // attempts started per second; 0: no limit
 	Deadline time.Duration // timeout of an attempt; 0: 20 s
 	Longest  time.Duration // maximum backoff between attempts; 0: 10 min
 }
 
 func (l *Limits) setDefaults() {
-	l.Attempts, l.Concurrency, l.PerMount, l.Rate = cmp.Or(l.Attempts, 24), cmp.Or(l.Concurrency, 32),
-		cmp.Or(l.PerMount, 8), cmp.Or(l.Rate, 200)
+	l.Attempts, l.Concurrency = cmp.Or(l.Attempts, 24), cmp.Or(l.Concurrency, 512)
 	l.Deadline, l.Longest = cmp.Or(l.Deadline, 20*time.Second), cmp.Or(l.Longest, 10*time.Minute)
 }
 
@@ -71,15 +74,18 @@ const (
 	minPoll = 50 * time.Millisecond
 	// maxPoll is the polling interval otherwise. Retries become due without a state change.
 	maxPoll = time.Second
+	// failurePause delays the next call after a failed one. A target that refuses immediately would otherwise
+	// get thousands of calls a second, and each would be a write to the log.
+	failurePause = 40 * time.Millisecond
+	// unrecordedPause delays the repetition of an attempt whose result could not be replicated.
+	unrecordedPause = time.Second
 )
 
 // Worker processes the revocation queue.
 type Worker struct {
 	cfg Config
-
-	mu       sync.Mutex
-	inFlight map[string]attempt // by lease ID
-	targets  map[string]target  // cache for targetOf, by lease ID
+	// running makes Run wait for the attempts of the previous call, so that no lease has two in flight.
+	running chan struct{}
 }
 
 // New returns a Worker. Run may be called repeatedly, even before the previous call has returned.
@@ -91,48 +97,23 @@ func New(c Config) *Worker {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	return &Worker{cfg: c, inFlight: map[string]attempt{}, targets: map[string]target{}}
+	return &Worker{cfg: c, running: make(chan struct{}, 1)}
 }
 
 // Run processes due revocations until ctx ends, and then waits for the canceled attempts to return.
 func (w *Worker) Run(ctx context.Context, s Store) {
-	var attempts sync.WaitGroup
-	defer attempts.Wait()
-	attempts.Go(func() { w.endLeases(ctx, s) })
-	changed, ended := make(chan struct{}), make(chan struct{}, 1)
-	attempts.Go(func() { watchChanges(ctx, s, changed) })
-	rate := float64(w.cfg.Rate)
-	b := tokenBucket{rate: rate, left: rate, last: w.cfg.Now()}
-	for ctx.Err() == nil {
-		for _, r := range w.claimDue(s, b.refill(w.cfg.Now())) {
-			b.left--
-			attempts.Go(func() {
-				w.attempt(ctx, s, &r)
-				w.release(&r)
-				select {
-				case ended <- struct{}{}:
-				default:
-				}
-			})
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-ended:
-		case <-w.pollWhileBusy():
-		}
+	select {
+	case w.running <- struct{}{}:
+		defer func() { <-w.running }()
+	case <-ctx.Done():
+		return
 	}
-}
-
-// pollWhileBusy returns a timer if attempts are in flight, because they become slow and free their
-// slots without any event. An idle worker gets nil.
-func (w *Worker) pollWhileBusy() <-chan time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.inFlight) == 0 {
-		return nil
-	}
-	return time.After(minPoll)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	changed := make(chan struct{})
+	tasks.Go(func() { w.endLeases(ctx, s) })
+	tasks.Go(func() { watchChanges(ctx, s, changed) })
+	newDispatcher(w, s).run(ctx, changed)
 }
 
 // watchChanges signals changed whenever waitForChange returns, until ctx ends.
@@ -153,33 +134,15 @@ func waitForChange(ctx context.Context, s Store, scanned uint64) (index uint64) 
 	ctx, cancel := context.WithTimeout(ctx, engine.UntilTick(maxPoll))
 	defer cancel()
 	s.WaitForChange(ctx, scanned)
-	select {
-	case <-time.After(minPoll):
-	case <-ctx.Done():
-	}
+	pause(ctx, minPoll)
 	s.View(func(m *fsm.Machine) { index = m.Index() })
 	return index
 }
 
-// tokenBucket limits the rate at which attempts start. Its burst is one second's worth.
-type tokenBucket struct {
-	rate, left float64
-	last       time.Time
-}
-
-// refill updates the bucket and returns the number of attempts that may start now.
-func (b *tokenBucket) refill(now time.Time) int {
-	b.left = min(b.rate, b.left+max(0, now.Sub(b.last).Seconds())*b.rate)
-	b.last = now
-	return int(b.left)
-}
-
-// attempt tries one revocation and replicates the result. The caller releases r only afterwards, or
-// the next scan would start it again.
-func (w *Worker) attempt(ctx context.Context, s Store, r *fsm.LeaseRevocation) {
-	err := w.revoke(ctx, s, r)
+// record replicates the result of an attempt.
+func (w *Worker) record(ctx context.Context, s Store, r *fsm.LeaseRevocation, failure error) {
 	var c fsm.Command = &fsm.FinishRevocation{ID: r.ID, Turn: r.Revocation.Turn}
-	if err != nil {
+	if failure != nil {
 		if ctx.Err() != nil {
 			return // a canceled attempt is not a failure of the service
 		}
@@ -187,11 +150,19 @@ func (w *Worker) attempt(ctx context.Context, s Store, r *fsm.LeaseRevocation) {
 			// The configuration may have been fixed since this attempt began, so do not count it.
 			return
 		}
-		c = w.failureCommand(r, err)
+		c = w.failureCommand(r, failure)
 	}
 	// Record the result even if this node has lost leadership, to spare the next leader a retry.
 	if _, err := s.Propose(context.WithoutCancel(ctx), c); err != nil {
 		w.cfg.Log("failed to record the result of a revocation: will retry", "lease", r.ID, "error", err)
+		pause(ctx, unrecordedPause)
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
 }
 
@@ -277,7 +248,8 @@ func (w *Worker) request(s Store, r *fsm.LeaseRevocation) (rq *engine.Request, s
 		}
 	})
 	return &engine.Request{
-		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Values: engine.Values{},
+		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Calendar: engine.CalendarOf(s),
+		Values: engine.Values{},
 		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,

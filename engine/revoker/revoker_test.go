@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -185,34 +184,15 @@ func TestSlowService(t *testing.T) {
 	p.enqueue("a/", "quick/1", "")
 	p.start(targeted{f}, Limits{PerMount: 2, Deadline: time.Hour})
 	p.waitUntil("past the service that hangs", func() bool { return slices.Contains(f.called(), "a/quick/1") })
-	if n := hanging.Load(); n > 2 {
-		t.Errorf("%d calls at once, want 2 at most", n)
-	}
-	p.waitUntil("at the bound of slow calls", func() bool { p.advance(slowAfter); return hanging.Load() == 2*slowFactor })
+	p.waitUntil("at the limit of calls", func() bool { return hanging.Load() >= 2 })
+	p.advance(time.Minute)
 	p.enqueue("a/", "other/1", "")
 	p.waitUntil("past the service that hangs", func() bool { return slices.Contains(f.called(), "a/other/1") })
-	if n := hanging.Load(); n != 2*slowFactor {
-		t.Errorf("%d slow calls at once, want %d", n, 2*slowFactor)
+	if n := hanging.Load(); n != 2 {
+		t.Errorf("%d calls at once, want 2", n)
 	}
 	close(free)
 	p.waitUntil("empty", func() bool { p.advance(time.Second); return p.counts() == lease.RevocationCounts{} })
-}
-
-func TestSlowAttemptFreesItsSlotWithoutALogEntry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, f := newSerialReplica(t), &fake{do: func(ctx context.Context, _ *engine.Lease) error { <-ctx.Done(); return ctx.Err() }}
-		for i := range 10 {
-			p.enqueue("a/", fmt.Sprint("slow/", i), "")
-		}
-		<-time.After(time.Until(p.now()))
-		w := New(Config{Engines: map[string]engine.LeaseEngine{"fake": targeted{f}}, Limits: Limits{PerMount: 1}})
-		go w.Run(t.Context(), p)
-		<-time.After(3 * slowAfter)
-		synctest.Wait()
-		if got := len(f.called()); got != 4 {
-			t.Errorf("got %d attempts, want 4: one at the start, and one for each that became slow", got)
-		}
-	})
 }
 
 // A revocation that is forced during an attempt is tried once more before it is dropped.

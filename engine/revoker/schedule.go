@@ -2,135 +2,176 @@ package revoker
 
 import (
 	"cmp"
-	"slices"
+	"encoding/binary"
 	"time"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 const (
-	// slowAfter is the age at which an attempt of an engine.Targeted counts as slow. A slow attempt
-	// frees its concurrency slot, so that a slow service does not delay others.
-	slowAfter = 250 * time.Millisecond
-	// slowFactor scales the concurrency limits when slow attempts are counted too.
-	slowFactor = 16
-	// maxScan limits the due revocations scanned per mount.
-	maxScan = 20_000
-	// maxUnknown limits the leases decrypted in one pass to resolve their targets.
-	maxUnknown = 512
-	// maxTargets limits the target cache, which is cleared when it is full.
-	maxTargets = 100_000
+	// sortBatch is the number of leases that are decrypted for their targets before attempts may start again.
+	sortBatch = 512
+	// limitLife is how long a target's limit is used before it is read from the configuration again.
+	limitLife = time.Second
 )
 
-// target is the unit of Limits.PerMount: a service named by the engine, or else the whole mount.
-type target struct{ mount, service string }
+// schedule sorts the replicated queue into one queue for each target. It follows only the changes, so each
+// revocation costs O(log n). One goroutine uses it, without the machine's lock.
+//
+// A revocation is first in unsorted. When it is due, it moves to its target, and then to inFlight.
+type schedule struct {
+	concurrency int // see Limits
+	serviceOf   func(*fsm.LeaseRevocation) string
+	limitOf     func(*fsm.LeaseRevocation) int
+
+	queue    fsm.FrozenRevocationQueue
+	waiting  map[string]*entry    // by lease ID: those in unsorted or at a target
+	unsorted ordered.Tree[*entry] // by entry.place
+	targets  map[targetName]*target
+	ready    []*target       // take turns to start an attempt
+	inFlight map[string]bool // by lease ID, until the result is recorded
+}
+
+// entry is a revocation that waits for its attempt.
+type entry struct {
+	id     string
+	due    token.Instant
+	place  string  // sorts by due, then by turn
+	target *target // nil while the entry is unsorted
+}
+
+// targetName is a service that the engine has named, or else the whole mount.
+type targetName struct{ mount, service string }
+
+// target is the queue of one service. It exists while it has due revocations or calls.
+type target struct {
+	name      targetName
+	due       ordered.Tree[*entry] // by entry.place
+	calls     int                  // in progress
+	limit     int                  // of calls
+	limitRead time.Time
+	isReady   bool // whether it is in schedule.ready
+}
 
 // attempt is a revocation in flight.
 type attempt struct {
-	target
-	begun time.Time
+	fsm.LeaseRevocation
+	target *target
 }
 
-// load counts attempts in flight: all of them, and those that are not yet slow.
-type load struct{ all, recent int }
+// follow takes over a newer version of the replicated queue.
+func (s *schedule) follow(queue fsm.FrozenRevocationQueue) {
+	earlier := s.queue
+	s.queue = queue
+	s.queue.ChangedSince(&earlier, s.refresh)
+}
 
-// claimDue marks at most limit due revocations as in flight and returns them, oldest first.
-func (w *Worker) claimDue(s Store, limit int) []fsm.LeaseRevocation {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	rows, unknown := w.scanDue(s, limit)
-	if len(unknown) > 0 {
-		for i := range unknown {
-			w.resolveTarget(&unknown[i])
+// refresh makes the entry of a lease agree with the replicated queue.
+func (s *schedule) refresh(id string) {
+	if e := s.waiting[id]; e != nil {
+		delete(s.waiting, id)
+		if e.target == nil {
+			s.unsorted = ordered.Delete(s.unsorted, e.place)
+		} else {
+			e.target.due = ordered.Delete(e.target.due, e.place)
+			s.review(e.target)
 		}
-		rows, _ = w.scanDue(s, limit)
 	}
-	for i := range rows {
-		to, _ := w.targetOf(&rows[i])
-		w.inFlight[rows[i].ID] = attempt{to, w.cfg.Now()}
+	if l, queued := s.queue.Get(id); queued && !s.inFlight[id] {
+		e := &entry{id: id, due: l.Revocation.Next, place: placeOf(l)}
+		s.waiting[id], s.unsorted = e, ordered.Put(s.unsorted, e.place, e, 0)
 	}
-	return rows
 }
 
-// scanDue returns the due revocations that fit the concurrency limits, and those whose target is
-// not yet resolved. The caller holds w.mu.
-func (w *Worker) scanDue(s Store, limit int) (rows, unknown []fsm.LeaseRevocation) {
-	total, busy := w.loads()
-	if limit = min(limit, w.cfg.Concurrency-total.recent, slowFactor*w.cfg.Concurrency-total.all); limit <= 0 {
-		return nil, nil
-	}
-	scanned, now := map[string]int{}, token.InstantOf(w.cfg.Now())
-	s.View(func(m *fsm.Machine) {
-		m.Leases().DueRevocations(now, func(r fsm.LeaseRevocation) bool {
-			scanned[r.Lease.Mount]++
-			if _, ok := w.inFlight[r.ID]; ok {
-				return true
-			}
-			to, known := w.targetOf(&r)
-			if !known {
-				unknown = append(unknown, r)
-				return len(unknown) < maxUnknown
-			}
-			if l := busy[to]; l.recent < w.cfg.PerMount && l.all < slowFactor*w.cfg.PerMount {
-				busy[to] = load{l.all + 1, l.recent + 1}
-				rows = append(rows, r)
-				return true
-			}
-			return to.service != "" && scanned[r.Lease.Mount] < maxScan
-		})
-	})
-	slices.SortFunc(rows, func(a, b fsm.LeaseRevocation) int {
-		return cmp.Or(cmp.Compare(a.Revocation.Next, b.Revocation.Next),
-			cmp.Compare(a.Revocation.Turn, b.Revocation.Turn))
-	})
-	return rows[:min(len(rows), limit)], unknown
+// placeOf includes the ID, because after a restore another lease may have the same time and turn.
+func placeOf(l *lease.Lease) string {
+	b := binary.BigEndian.AppendUint64(nil, uint64(l.Revocation.Next))
+	return string(binary.BigEndian.AppendUint64(b, l.Revocation.Turn)) + l.ID
 }
 
-// loads counts the attempts in flight, in total and by target. The caller holds w.mu.
-func (w *Worker) loads() (total load, by map[target]load) {
-	now := w.cfg.Now()
-	by = map[target]load{}
-	for _, a := range w.inFlight { // order: a sum
-		l := by[a.target]
-		l.all++
-		total.all++
-		if a.service == "" || now.Sub(a.begun) < slowAfter {
-			l.recent++
-			total.recent++
+// sortDue moves up to sortBatch due revocations to their targets, and reports whether more may be due.
+func (s *schedule) sortDue(now token.Instant) (more bool) {
+	for range sortBatch {
+		e := firstEntry(s.unsorted)
+		if e == nil || e.due > now {
+			return false
 		}
-		by[a.target] = l
+		r := s.revocation(e)
+		name := targetName{r.Lease.Mount, s.serviceOf(&r)}
+		if s.targets[name] == nil {
+			s.targets[name] = &target{name: name, limit: 1}
+		}
+		e.target, s.unsorted = s.targets[name], ordered.Delete(s.unsorted, e.place)
+		e.target.due = ordered.Put(e.target.due, e.place, e, 0)
+		s.review(e.target)
 	}
-	return total, by
+	return true
 }
 
-// targetOf returns the target of r, if it is known. The caller holds w.mu.
-func (w *Worker) targetOf(r *fsm.LeaseRevocation) (target, bool) {
-	if _, ok := w.cfg.Engines[r.Mount.Type].(engine.Targeted); !ok {
-		return target{mount: r.Lease.Mount}, true
+func firstEntry(entries ordered.Tree[*entry]) *entry {
+	for _, e := range ordered.All(entries) {
+		return e
 	}
-	to, ok := w.targets[r.ID]
-	return to, ok
+	return nil
 }
 
-// resolveTarget gets the target of r from the engine and caches it. A lease that cannot be
-// decrypted counts against its mount, and its attempt reports the error. The caller holds w.mu.
-func (w *Worker) resolveTarget(r *fsm.LeaseRevocation) {
-	if len(w.targets) >= maxTargets {
-		clear(w.targets)
-	}
-	to := target{mount: r.Lease.Mount}
-	if l, err := engine.OpenLease(&r.Lease, r.Mount.Path, w.cfg.Sealer); err == nil {
-		to.service = w.cfg.Engines[r.Mount.Type].(engine.Targeted).Target(l)
-	}
-	w.targets[r.ID] = to
+func (s *schedule) revocation(e *entry) fsm.LeaseRevocation {
+	l, _ := s.queue.Get(e.id)
+	return s.queue.Revocation(l)
 }
 
-// release removes a finished attempt and its cached target.
-func (w *Worker) release(r *fsm.LeaseRevocation) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	delete(w.inFlight, r.ID)
-	delete(w.targets, r.ID)
+// review gives a target a turn if it can start an attempt, and forgets it if it has no work.
+func (s *schedule) review(t *target) {
+	switch waiting := ordered.Len(t.due); {
+	case t.isReady:
+	case waiting > 0 && t.calls < t.limit:
+		t.isReady, s.ready = true, append(s.ready, t)
+	case waiting == 0 && t.calls == 0:
+		delete(s.targets, t.name)
+	}
+}
+
+// next claims the oldest revocation of the target whose turn it is. It returns nil if none may start.
+func (s *schedule) next(now time.Time) *attempt {
+	for len(s.ready) > 0 && len(s.inFlight) < 2*s.concurrency {
+		t := s.ready[0]
+		t.isReady, s.ready = false, s.ready[1:]
+		e := firstEntry(t.due)
+		if e == nil {
+			s.review(t)
+			continue
+		}
+		if t.calls > 0 && len(s.inFlight) >= s.concurrency {
+			continue // the end of one of its calls gives it the next turn
+		}
+		a := &attempt{s.revocation(e), t}
+		if now.Sub(t.limitRead).Abs() >= limitLife {
+			t.limit, t.limitRead = cmp.Or(s.limitOf(&a.LeaseRevocation), defaultCalls), now
+		}
+		if t.calls >= t.limit {
+			continue
+		}
+		delete(s.waiting, e.id)
+		t.due, s.inFlight[e.id] = ordered.Delete(t.due, e.place), true
+		t.calls++
+		s.review(t)
+		return a
+	}
+	return nil
+}
+
+// endCall lets the target take its next call while the result of a is replicated.
+func (s *schedule) endCall(a *attempt) {
+	a.target.calls--
+	s.review(a.target)
+}
+
+// release ends an attempt. The schedule must have followed the queue since the result was recorded, or the
+// revocation would start again.
+func (s *schedule) release(a *attempt) {
+	delete(s.inFlight, a.ID)
+	s.refresh(a.ID)
 }

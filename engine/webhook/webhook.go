@@ -150,7 +150,7 @@ func (h *backend) call(ctx context.Context, rq *engine.Request, c *config, l *en
 		return err
 	}
 	body := payload{
-		ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: l.Issued.Time(),
+		ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: rq.Time(l.Issued),
 		Attempt: l.Attempt,
 	}
 	return h.send(ctx, c, target, message{method: k.Method, id: l.ID, secret: secret, body: body})

@@ -3,7 +3,7 @@
 //
 // Contract: a Table has no clock, lock or goroutine. A budget may lie inside another one, and
 // everything that it counts also counts there. A budget exists as long as it has tokens, unless it
-// is that of a customer.
+// is that of a customer. Periods follow the calendar, so all times are real time.
 package budget
 
 import (
@@ -47,15 +47,15 @@ func ParseRefill(name string) (r Refill, ok bool) {
 func (r Refill) String() string { return refillNames[r] }
 
 // After returns the start of the first period after now, 0 for Never.
-func (r Refill) After(now token.Instant) token.Instant {
+func (r Refill) After(now token.Date) token.Date {
 	t := now.Time()
 	switch r {
 	case Hourly:
-		return token.InstantOf(time.Date(t.Year(), t.Month(), t.Day(), t.Hour()+1, 0, 0, 0, time.UTC))
+		return token.DateOf(time.Date(t.Year(), t.Month(), t.Day(), t.Hour()+1, 0, 0, 0, time.UTC))
 	case Daily:
-		return token.InstantOf(time.Date(t.Year(), t.Month(), t.Day()+1, 0, 0, 0, 0, time.UTC))
+		return token.DateOf(time.Date(t.Year(), t.Month(), t.Day()+1, 0, 0, 0, 0, time.UTC))
 	case Monthly:
-		return token.InstantOf(time.Date(t.Year(), t.Month()+1, 1, 0, 0, 0, 0, time.UTC))
+		return token.DateOf(time.Date(t.Year(), t.Month()+1, 1, 0, 0, 0, 0, time.UTC))
 	}
 	return 0
 }
@@ -106,8 +106,8 @@ type Budget struct {
 	Limits Limits         `cbor:"3,keyasint,omitzero"`
 	// Spent counts the requests of the period that ends at RefillAt. It exceeds the limit only if
 	// that was lowered.
-	Spent    uint64        `cbor:"4,keyasint,omitempty"`
-	RefillAt token.Instant `cbor:"5,keyasint,omitempty"`
+	Spent    uint64     `cbor:"4,keyasint,omitempty"`
+	RefillAt token.Date `cbor:"5,keyasint,omitempty"`
 	// Plan is set in the budget of a customer, and then determines Limits.
 	Plan PlanID `cbor:"6,keyasint,omitempty"`
 	// Tokens counts the stored tokens, including those of enclosed budgets and dead ones that are
@@ -125,7 +125,7 @@ func (b *Budget) RequestsLeft() uint64 { return b.Limits.Requests - min(b.Spent,
 func (b *Budget) TokensLeft() uint64 { return b.Limits.Tokens - min(b.Tokens, b.Limits.Tokens) }
 
 // refill begins the period of now, if the last one has ended. A refill thus needs no log entry.
-func (b *Budget) refill(now token.Instant) {
+func (b *Budget) refill(now token.Date) {
 	if b.RefillAt != 0 && b.RefillAt <= now {
 		b.Spent, b.RefillAt = 0, b.Limits.Refill.After(now)
 	}

@@ -30,12 +30,12 @@ func CustomerID(folded string) token.BudgetID { return token.BudgetID(digest("cu
 type Customer struct {
 	ID      token.BudgetID `cbor:"1,keyasint"`
 	Name    string         `cbor:"2,keyasint"`
-	Created token.Instant  `cbor:"3,keyasint"`
+	Created token.Date     `cbor:"3,keyasint"`
 	// Closed lists the months before that of the stored budget, the oldest first. A month without a
 	// request and without a change of the plan has no entry.
 	Closed []Usage `cbor:"4,keyasint,omitempty"`
 	// LowUntil is the end of the last month in which the budget was reported as low.
-	LowUntil token.Instant `cbor:"5,keyasint,omitempty"`
+	LowUntil token.Date `cbor:"5,keyasint,omitempty"`
 }
 
 // Account is a customer with its plan and its budget at one time.
@@ -46,7 +46,7 @@ type Account struct {
 	open   Usage // of the stored budget; its month may have ended
 }
 
-func (ps planSet) account(c *Customer, b Budget, now token.Instant) Account {
+func (ps planSet) account(c *Customer, b Budget, now token.Date) Account {
 	a := Account{Customer: c, Plan: ps[b.Plan], Budget: b, open: ps.usage(&b)}
 	ps.resolve(&a.Budget)
 	a.Budget.refill(now)
@@ -99,7 +99,7 @@ func keyOf(id token.BudgetID) string {
 func (t *Table) Customer(id token.BudgetID) *Customer { return ordered.At(t.customers, keyOf(id)) }
 
 // Account returns the customer whose budget has that ID, as it is at now.
-func (t *Table) Account(id token.BudgetID, now token.Instant) (a Account, ok bool) {
+func (t *Table) Account(id token.BudgetID, now token.Date) (a Account, ok bool) {
 	if c := t.Customer(id); c != nil {
 		return t.plans.account(c, *t.find(id), now), true
 	}
@@ -130,14 +130,14 @@ func (t *Table) setPlan(b *Budget, plan PlanID) {
 }
 
 // AddCustomer adds a customer on an existing plan. No budget may have the ID yet.
-func (t *Table) AddCustomer(id token.BudgetID, name, plan string, now token.Instant) {
+func (t *Table) AddCustomer(id token.BudgetID, name, plan string, now token.Date) {
 	t.add(Budget{ID: id, RefillAt: Monthly.After(now)})
 	t.setPlan(t.edit(t.slots[id]), planID(plan))
 	t.putCustomer(Customer{ID: id, Name: name, Created: now})
 }
 
 // ChangePlan moves a customer to an existing plan. The requests of the present month stay spent.
-func (t *Table) ChangePlan(id token.BudgetID, plan string, now token.Instant) {
+func (t *Table) ChangePlan(id token.BudgetID, plan string, now token.Date) {
 	b := t.edit(t.slots[id])
 	t.closeMonth(b, Monthly.After(now))
 	t.setPlan(b, planID(plan))
@@ -152,7 +152,7 @@ func (t *Table) DeleteCustomer(id token.BudgetID) {
 
 // closeMonth moves the count of a customer's stored budget to its closed months, if it is older than
 // the month that ends at refillAt. It precedes every write, so the end of a month needs no log entry.
-func (t *Table) closeMonth(b *Budget, refillAt token.Instant) {
+func (t *Table) closeMonth(b *Budget, refillAt token.Date) {
 	if b.RefillAt >= refillAt {
 		return
 	}
@@ -247,7 +247,7 @@ func (f Frozen) Customers(yield func(*Customer) bool) {
 }
 
 // Accounts yields the customers as they are at now, in the order of their IDs.
-func (f Frozen) Accounts(now token.Instant) iter.Seq[Account] {
+func (f Frozen) Accounts(now token.Date) iter.Seq[Account] {
 	return func(yield func(Account) bool) {
 		budgets := f.sorted(func(b *Budget) bool { return b.Plan != 0 })
 		for c := range f.Customers {

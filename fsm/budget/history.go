@@ -19,8 +19,8 @@ const (
 
 // Period is a closed period of a budget. The CBOR keys are on disk: never renumber or reuse one.
 type Period struct {
-	End      token.Instant `cbor:"1,keyasint"`
-	Requests uint64        `cbor:"2,keyasint"`
+	End      token.Date `cbor:"1,keyasint"`
+	Requests uint64     `cbor:"2,keyasint"`
 }
 
 // History belongs to a budget whose limits ask for closed periods or for a warning. Other budgets have
@@ -35,12 +35,12 @@ type History struct {
 	Forgiven uint64 `cbor:"3,keyasint,omitempty"`
 	// LowUntil is the end of the last period in which the budget was reported as low, and LowBy the
 	// token whose request caused that. A batch token has no accessor.
-	LowUntil token.Instant  `cbor:"4,keyasint,omitempty"`
+	LowUntil token.Date     `cbor:"4,keyasint,omitempty"`
 	LowBy    token.Accessor `cbor:"5,keyasint,omitempty"`
 }
 
 // at returns the history as it is at now. b is its stored budget, whose period may have ended.
-func (h History) at(b *Budget, now token.Instant) History {
+func (h History) at(b *Budget, now token.Date) History {
 	if requests := b.Spent + h.Forgiven; b.RefillAt <= now && requests > 0 {
 		h.Closed, h.Forgiven = append(slices.Clip(h.Closed), Period{b.RefillAt, requests}), 0
 	}
@@ -53,7 +53,7 @@ func (h History) trimmed(l Limits) History {
 }
 
 // History returns the history of a budget as it is at now, and false if it has none.
-func (t *Table) History(id token.BudgetID, now token.Instant) (h History, ok bool) {
+func (t *Table) History(id token.BudgetID, now token.Date) (h History, ok bool) {
 	if stored := ordered.At(t.histories, keyOf(id)); stored != nil {
 		return stored.at(t.find(id), now), true
 	}

@@ -24,7 +24,7 @@ func MonthOf(t time.Time) Month {
 func (m Month) Start() time.Time { return time.Date(0, time.Month(m+1), 1, 0, 0, 0, 0, time.UTC) }
 
 // End returns the first instant of the next month.
-func (m Month) End() token.Instant { return token.InstantOf((m + 1).Start()) }
+func (m Month) End() token.Date { return token.DateOf((m + 1).Start()) }
 
 // MonthLayout is the form of a Month for package time.
 const MonthLayout = "2006-01"

@@ -62,7 +62,7 @@ func (t *Table) edit(slot int) *Budget {
 }
 
 // AppendChain appends the budget id and the enclosing ones to c, as they are at now.
-func (t *Table) AppendChain(c Chain, id token.BudgetID, now token.Instant) Chain {
+func (t *Table) AppendChain(c Chain, id token.BudgetID, now token.Date) Chain {
 	for id != 0 {
 		b := t.find(id)
 		if b == nil {
@@ -95,7 +95,7 @@ func (t *Table) Spend(c Chain, cost uint64) {
 
 // Open adds a budget without tokens inside parent, which may be 0. Its ID derives from the random
 // accessor of its first token, so that an ID does not return after a restore.
-func (t *Table) Open(first token.Accessor, parent token.BudgetID, l Limits, now token.Instant) token.BudgetID {
+func (t *Table) Open(first token.Accessor, parent token.BudgetID, l Limits, now token.Date) token.BudgetID {
 	sum := sha256.Sum256([]byte(first))
 	for {
 		if id := token.BudgetID(binary.BigEndian.Uint64(sum[:])); id != 0 && !t.Has(id) {
@@ -151,7 +151,7 @@ func (t *Table) Enclose(id, parent token.BudgetID) {
 
 // Resize changes the limits of a budget without a plan. The requests of the present period stay spent,
 // unless reset is true or requests are no longer limited. A history counts them in spite of a reset.
-func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Instant) {
+func (t *Table) Resize(id token.BudgetID, l Limits, reset bool, now token.Date) {
 	h, _ := t.History(id, now)
 	b := t.edit(t.slots[id])
 	b.refill(now)

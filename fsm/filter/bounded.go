@@ -63,7 +63,7 @@ func (f *Filter) Variable() *Condition {
 		case Orphan, Parent, Ancestor, Expires, NumUses, LastUsed, Locked, Owner, Group, Issuer:
 			return c
 		case Created:
-			if c.origin != absolute {
+			if c.origin == fromNow || c.origin == fromMidnight {
 				return c
 			}
 		}

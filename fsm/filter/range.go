@@ -33,22 +33,30 @@ const (
 	absolute     origin = 0
 	fromNow      origin = 1
 	fromMidnight origin = 2 // UTC
+	fromEpoch    origin = 3 // the bounds are dates
 )
 
-// Range returns the values of a time or number field that satisfy the condition at now.
-func (c *Condition) Range(now token.Instant) Range {
-	r, offset := c.bounds, int64(now)
+// Range is RangeIn for a cluster whose time is real time.
+func (c *Condition) Range(now token.Instant) Range { return c.RangeIn(token.Calendar{}, now) }
+
+// RangeIn returns the values of a time or number field that satisfy the condition at now.
+func (c *Condition) RangeIn(calendar token.Calendar, now token.Instant) Range {
+	var zero token.Instant
 	switch c.origin {
 	case absolute:
-		return r
+		return c.bounds
+	case fromNow:
+		zero, calendar = now, token.Calendar{} // a duration needs no translation
 	case fromMidnight:
-		offset -= offset % int64(day)
+		zero = calendar.Date(now)
+		zero -= zero % token.Date(day)
 	}
+	r := c.bounds
 	if r.Min != math.MinInt64 {
-		r.Min += offset
+		r.Min = int64(calendar.InstantOfDate(zero + token.Date(r.Min)))
 	}
 	if r.Max != math.MaxInt64 {
-		r.Max += offset
+		r.Max = int64(calendar.InstantOfDate(zero + token.Date(r.Max)))
 	}
 	return r
 }
@@ -120,7 +128,7 @@ func (c *Condition) compileTime() error {
 		return nil
 	}
 	if t, precision := parseTime(c.Value); t.Year() >= 1970 && t.Year() <= maxYear {
-		c.bounds = newRange(c.Operator, t.UnixNano(), int64(precision))
+		c.origin, c.bounds = fromEpoch, newRange(c.Operator, t.UnixNano(), int64(precision))
 		return nil
 	}
 	// A number without a unit could be a year as well as seconds or days.

@@ -15,9 +15,10 @@ type Token struct {
 	HasAncestor func(token.Accessor) bool
 	// InheritedDeadline is the earliest deadline of the ancestors, 0 if none has one.
 	InheritedDeadline token.Instant
-	TooDeep           bool          // the token has more than DepthLimit ancestors
-	LastUsed          token.Instant // 0 if no use is recorded
-	TrackedSince      token.Instant // see IdleSince
+	TooDeep           bool           // the token has more than DepthLimit ancestors
+	LastUsed          token.Instant  // 0 if no use is recorded
+	TrackedSince      token.Instant  // see IdleSince
+	Calendar          token.Calendar // translates the dates in a filter
 	Locked            bool
 	Owners            Owners // needed if the filter ReadsOwners
 	// Only a filter for a list needs Count, which may return NoCount, and InBudget.
@@ -74,25 +75,25 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 		return slices.Contains(t.Ancestors, token.Accessor(c.Value)) ||
 			t.HasAncestor != nil && t.HasAncestor(token.Accessor(c.Value))
 	case Created:
-		return c.Range(now).Contains(int64(rec.Created))
+		return c.RangeIn(t.Calendar, now).Contains(int64(rec.Created))
 	case Expires:
 		if c.ReadsRealEnd() {
-			return c.Range(now).Contains(min(Expiry(rec.Deadline), Expiry(t.InheritedDeadline)))
+			return c.RangeIn(t.Calendar, now).Contains(min(Expiry(rec.Deadline), Expiry(t.InheritedDeadline)))
 		}
-		return c.Range(now).Contains(Expiry(rec.Deadline))
+		return c.RangeIn(t.Calendar, now).Contains(Expiry(rec.Deadline))
 	case NumUses:
-		return c.Range(now).Contains(int64(rec.UsesLeft))
+		return c.RangeIn(t.Calendar, now).Contains(int64(rec.UsesLeft))
 	case LastUsed:
 		if c.Operator == IsEmpty {
 			return t.LastUsed == 0
 		}
-		return c.Range(now).Contains(IdleSince(t.LastUsed, rec.Created, t.TrackedSince, now))
+		return c.RangeIn(t.Calendar, now).Contains(IdleSince(t.LastUsed, rec.Created, t.TrackedSince, now))
 	case Locked:
 		return t.Locked
 	case Budget:
 		return t.InBudget(c.Budget)
 	}
-	return c.Field.IsCount() && c.Range(now).Contains(t.Count(c.Field))
+	return c.Field.IsCount() && c.RangeIn(t.Calendar, now).Contains(t.Count(c.Field))
 }
 
 func (t *Token) matchName(c *Condition, name string) bool {

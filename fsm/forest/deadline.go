@@ -139,3 +139,16 @@ func (d *deadlines) due(now token.Instant, visit func(Ref) bool) {
 		}
 	}
 }
+
+// has reports whether the heap holds r with that deadline, below an earlier entry.
+func (d *deadlines) has(r Ref, deadline token.Instant) bool {
+	if int(r) >= d.places.len {
+		return false
+	}
+	i := int(*d.places.at(int(r))) - 1
+	if i < 0 || i >= d.heap.len {
+		return false
+	}
+	e := d.heap.at(i)
+	return e.ref == r && e.deadline == deadline && (i == 0 || d.less(d.heap.at((i-1)/4), e))
+}

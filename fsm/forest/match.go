@@ -15,8 +15,9 @@ import (
 // Environment holds the inputs of a filter that are not stored with the tokens.
 type Environment struct {
 	Now          token.Instant
-	TrackedSince token.Instant // see filter.IdleSince
-	Locks        []*Lock       // that are in force
+	Calendar     token.Calendar // translates the dates in a filter
+	TrackedSince token.Instant  // see filter.IdleSince
+	Locks        []*Lock        // that are in force
 	Owners       filter.Owners
 	// LockedTrees yields the tops of the trees that holders have locked. It is nil if there are none.
 	// Only scans read it.
@@ -25,6 +26,10 @@ type Environment struct {
 	// IgnoreCost lets a scan in the original dialect continue beyond maxScanCost. Commands must not
 	// set it.
 	IgnoreCost bool
+}
+
+func (env *Environment) rangeOf(c *filter.Condition) filter.Range {
+	return c.RangeIn(env.Calendar, env.Now)
 }
 
 // withoutLocks returns the environment in which the filter of a lock is evaluated.
@@ -107,19 +112,19 @@ func (s *Subject) satisfies(c *filter.Condition) bool {
 	case filter.Ancestor:
 		return s.HasAncestor(token.Accessor(c.Value))
 	case filter.Created:
-		return c.Range(env.Now).Contains(int64(d.terms.created))
+		return env.rangeOf(c).Contains(int64(d.terms.created))
 	case filter.Expires:
 		if c.ReadsRealEnd() {
-			return c.Range(env.Now).Contains(filter.Expiry(s.End()))
+			return env.rangeOf(c).Contains(filter.Expiry(s.End()))
 		}
-		return c.Range(env.Now).Contains(filter.Expiry(n.deadline))
+		return env.rangeOf(c).Contains(filter.Expiry(n.deadline))
 	case filter.NumUses:
-		return c.Range(env.Now).Contains(int64(d.usesLeft))
+		return env.rangeOf(c).Contains(int64(d.usesLeft))
 	case filter.LastUsed:
 		if c.Operator == filter.IsEmpty {
 			return s.LastUsed() == 0
 		}
-		return c.Range(env.Now).Contains(filter.IdleSince(s.LastUsed(), d.terms.created, env.TrackedSince, env.Now))
+		return env.rangeOf(c).Contains(filter.IdleSince(s.LastUsed(), d.terms.created, env.TrackedSince, env.Now))
 	case filter.Locked:
 		return slices.ContainsFunc(env.Locks, s.LockedBy)
 	case filter.Owner, filter.Group, filter.Issuer:

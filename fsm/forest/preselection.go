@@ -102,7 +102,7 @@ func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revoc
 // Before uses are tracked, the last use of every token changes with the time.
 func (p *Preselection) holdsIn(env Environment) bool {
 	return p.env.Now <= env.Now && !p.Expired(env.Now) && p.env.TrackedSince == env.TrackedSince &&
-		env.TrackedSince != 0 &&
+		env.TrackedSince != 0 && p.env.Calendar == env.Calendar &&
 		(!p.filter.Uses(filter.Locked) ||
 			slices.Equal(p.env.Locks, env.Locks) && p.env.LockedTrees == nil && env.LockedTrees == nil)
 }

@@ -184,9 +184,9 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 	var tests []blockTest
 	for _, c := range f.Conditions() {
 		test := m.compileCondition(c, env)
-		if m.drift != nil && c.Range(env.Now) != c.Range(m.drift.until) {
+		if m.drift != nil && env.rangeOf(c) != c.RangeIn(env.Calendar, m.drift.until) {
 			test = m.drift.watch(test,
-				m.compileCondition(c, Environment{Now: m.drift.until, TrackedSince: env.TrackedSince}))
+				m.compileCondition(c, Environment{Now: m.drift.until, Calendar: env.Calendar, TrackedSince: env.TrackedSince}))
 		}
 		tests = append(tests, test)
 	}
@@ -214,7 +214,7 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 
 // compileField calls where in each case, so that the compiler inlines the predicate.
 func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
-	v, bounds := m.view, c.Range(env.Now)
+	v, bounds := m.view, env.rangeOf(c)
 	if c.Field.IsCount() {
 		return func(b block, open uint64) uint64 {
 			return b.where(open, func(r Ref, n *node) bool {

@@ -19,6 +19,9 @@ func (r EntityRow) Entity() Entity { return new(record{string(r.Encoded), r.Last
 // DropAlias takes an alias from e, which need not be stored, with the external groups of its mount.
 func (s *Store) DropAlias(e *Entity, a Alias) { s.dropAlias(e, a.Mount) }
 
+// Lists reports whether e, which need not be stored, is a direct member of the internal group with that ID.
+func (e *Entity) Lists(group ID) bool { return e.groups.Has(group) }
+
 // Leave takes e, which need not be stored, out of the internal group with that ID, and reports whether it was a member.
 func (e *Entity) Leave(group ID) bool {
 	was := e.groups.Has(group)
@@ -33,13 +36,15 @@ func (s *Store) LeaveUnclaimed(e *Entity, c *Claim) {
 	e.groups = e.groups.common(after)
 }
 
-// Within returns e with only the accounts and memberships that another version of it has too.
+// Within returns e with only the accounts and memberships that another version of it has too, and disabled if
+// either is.
 func (e Entity) Within(other *Entity) Entity {
 	e.Aliases = packAliases(slices.DeleteFunc(slices.Collect(e.Aliases.All), func(a Alias) bool {
 		_, kept := other.Aliases.WithID(a.ID)
 		return !kept
 	}))
-	e.groups = e.groups.common(other.groups)
+	e.groups, e.Disabled = e.groups.common(other.groups), e.Disabled || other.Disabled
+	e.Implicit = e.Implicit && other.Implicit
 	return e
 }
 

@@ -37,10 +37,14 @@ func (s *Store) Standing(entityID string) Standing {
 }
 
 // Policies returns the policies of an entity and of all its groups, sorted and without duplicates.
-func (s *Store) Policies(e *Entity) []string { return s.AddPolicies(nil, e) }
+func (s *Store) Policies(e *Entity) []string {
+	all := s.AddPolicies(nil, e)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
 
-// AddPolicies returns the union of the sorted list own and Policies. It does not modify own, and
-// returns it if the entity adds nothing.
+// AddPolicies returns a new list with own and the policies of an entity and of all its groups, unsorted and with
+// duplicates. It returns nil if the entity adds nothing.
 func (s *Store) AddPolicies(own []string, e *Entity) []string {
 	var nameBuffer [16]string
 	added := nameBuffer[:0]
@@ -52,11 +56,9 @@ func (s *Store) AddPolicies(own []string, e *Entity) []string {
 		added = append(added, g.Policies...)
 	}
 	if len(added) == 0 {
-		return own
+		return nil
 	}
-	all := slices.Concat(own, added)
-	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.Concat(own, added)
 }
 
 // ChangedSince reports whether the entity or one of its groups has changed after an authorisation

@@ -1,5 +1,10 @@
 package keyring
 
+import (
+	"crypto/sha256"
+	"encoding/hex"
+)
+
 // MaxWrapped is the size limit of a WrappedKey in bytes.
 const MaxWrapped = 16 << 10
 
@@ -19,6 +24,12 @@ func (w WrappedKey) IsZero() bool { return w.ID.IsZero() && w.size() == 0 }
 func (w WrappedKey) IsValid() bool {
 	return w.IsZero() ||
 		!w.ID.IsZero() && w.Type != "" && len(w.EnvelopeKey) > 0 && len(w.Data) > 0 && w.size() <= MaxWrapped
+}
+
+// Digest identifies the envelope key.
+func (w WrappedKey) Digest() string {
+	sum := sha256.Sum256(w.EnvelopeKey)
+	return hex.EncodeToString(sum[:8])
 }
 
 func (w WrappedKey) size() int { return len(w.Type) + len(w.EnvelopeKey) + len(w.Data) }

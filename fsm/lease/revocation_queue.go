@@ -130,6 +130,17 @@ func (t *Table) Due(now token.Instant, yield func(*Lease) bool) {
 	}
 }
 
+// Queued returns the row of a revocation that is in its mount's queue.
+func (z *Frozen) Queued(id string) (*Lease, bool) {
+	l, ok := z.Row(id)
+	return l, ok && l.State == Revoking && ordered.At(z.queue, l.queueKey()) == id
+}
+
+// QueueChanges yields the ID of each queue entry that only one of two copies has.
+func (z *Frozen) QueueChanges(earlier *Frozen, yield func(id string)) {
+	ordered.Diff(earlier.queue, z.queue, func(_, id string) { yield(id) })
+}
+
 // Backoff returns the delay after a number of failures: one second, doubled for each failure, up to
 // most.
 func Backoff(failures uint32, most time.Duration) time.Duration {

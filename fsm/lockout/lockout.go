@@ -193,10 +193,15 @@ func (t *Table) Freeze() ordered.Tree[Failures] { return t.order }
 
 // LockedAt returns the locked-out aliases of a mount, in the order of their last failures.
 func (t *Table) LockedAt(uuid string, r Rule, at token.Instant) []string {
-	var names []string
-	for _, f := range ordered.All(t.order) {
-		if f.User.Mount == uuid && f.locks(r, at) {
-			names = append(names, f.User.Alias)
+	return LockedByMount(t.order, map[string]Rule{uuid: r}, at)[uuid]
+}
+
+// LockedByMount is LockedAt for a result of Freeze and several mounts. Both maps have UUIDs as keys.
+func LockedByMount(failures ordered.Tree[Failures], rules map[string]Rule, at token.Instant) map[string][]string {
+	names := map[string][]string{}
+	for _, f := range ordered.All(failures) {
+		if r, ok := rules[f.User.Mount]; ok && f.locks(r, at) {
+			names[f.User.Mount] = append(names[f.User.Mount], f.User.Alias)
 		}
 	}
 	return names

@@ -99,7 +99,7 @@ func (t *Table) attempt(entity string, a Attempt, now token.Instant) (Secret, er
 
 // Refusal returns the refusal of a passcode during the lockout.
 func (l Lockout) Refusal(now token.Instant) error {
-	return refusal.New(refusal.MFALockedOut, l.Until.Time().Sub(now.Time()).Truncate(time.Second)+time.Second)
+	return refusal.New(refusal.MFALockedOut, l.Until.Sub(now).Truncate(time.Second)+time.Second)
 }
 
 // firstRefusal returns the reason why none of the methods has a passcode that counts.

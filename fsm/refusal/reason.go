@@ -467,6 +467,12 @@ const (
 	CertificatesFull          Reason = 1720
 )
 
+// EraUnsupported is the reason for a change of the calendar before its cluster version.
+const EraUnsupported Reason = 2080
+
+// ScheduleFoldersUnsupported is the reason for a record of a schedule's folders before its cluster version.
+const ScheduleFoldersUnsupported Reason = 2085
+
 // GroupCASUnsupported is the reason for a conditional write of a group before its cluster version.
 const (
 	GroupCASUnsupported Reason = 2020

@@ -288,6 +288,7 @@ var texts = map[Reason]string{
 	TooManySchedules:   "there are %d configurations of automatic snapshots: delete one first",
 	S3Unsupported:      "snapshots in S3 need cluster version %d: finish the upgrade of all servers first",
 	UndoUnsupported:    "an undo needs cluster version %d: finish the upgrade of all servers first",
+	EraUnsupported:     "a calendar needs cluster version %d: finish the upgrade of all servers first",
 	ArchiveUnsupported: "an archive needs cluster version %d: finish the upgrade of all servers first",
 	InvalidArchive: "an archive needs a folder or a bucket, texts of at most %d bytes, " +
 		"and a certificate, credentials and keys of at most %d bytes",
@@ -479,6 +480,9 @@ var texts = map[Reason]string{
 	ScopeExceedsCreator:    "the caller has a scope, so it can obtain only tokens with that scope or a part of it",
 
 	CertificatesUnsupported: "certificates need cluster version %d",
+
+	ScheduleFoldersUnsupported: "recognizing the folders of schedules needs cluster version %d",
+
 	InvalidCertificate: "a stored certificate needs an issuer, an expiry after 1970 and a serial number of 1 to %d bytes, " +
 		"and may have %d bytes with its names",
 	TooManyCertificateChanges: "one request may change %d certificates and issuers",

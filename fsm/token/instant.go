@@ -2,7 +2,7 @@ package token
 
 import "time"
 
-// Instant is a point in time in Unix nanoseconds; 0 means never.
+// Instant is a point in cluster time in Unix nanoseconds; 0 means never. A Calendar gives its real time.
 type Instant int64
 
 // InstantOf converts a wall-clock time.

@@ -64,6 +64,22 @@ func (l Line) usedAt(i int) Instant {
 	return l[i+1].At
 }
 
+// inHands returns the position of the last step that the holder of step i is taken to hold as well. Those are
+// the login with that credential, and the children and orphans that count for the same owner.
+func (l Line) inHands(i int) int {
+	if !l[i].isToken() && i+1 < len(l) && l[i+1].Kind == LoginStep {
+		i++
+	}
+	owner := l[i].Owner
+	for _, next := range l[i+1:] {
+		if next.Kind != HopStep && (next.Kind != TokenStep && next.Kind != BatchStep || next.Owner != owner) {
+			break
+		}
+		i++
+	}
+	return i
+}
+
 // indexOfAny returns the position of the first step that the line has created with one of the IDs, or -1.
 func (l Line) indexOfAny(ids []StepID) int {
 	for i := range l {

@@ -26,12 +26,13 @@ type Source struct {
 	// Spared exempts credentials, with all that they have made.
 	Spared []StepID `cbor:"8,keyasint,omitempty" json:"spared,omitempty"`
 
-	// CoversUse lets a method or a path also select what its older credentials have made from Since on. The
-	// sources of cluster version 8 lack it.
+	// CoversUse also selects what the older credentials of the source have made from Since on; see Line.inHands.
+	// The sources of cluster version 8 lack it.
 	CoversUse bool `cbor:"9,keyasint,omitempty" json:"covers_use,omitempty"`
 	// Logins select like Path, whatever name the user has typed and wherever the method was mounted.
 	Logins []LoginSet `cbor:"10,keyasint,omitempty" json:"logins,omitempty"`
-	// Moves are the other places at which Method or Path is or was, because its mount has moved.
+	// Moves are the other places at which Method or Path is or was, because its mount has moved. With Owners,
+	// they are login paths of the owner's accounts.
 	Moves []Move `cbor:"11,keyasint,omitempty" json:"moves,omitempty"`
 }
 
@@ -39,6 +40,8 @@ type Source struct {
 type LoginSet struct {
 	Mount string `cbor:"1,keyasint" json:"mount"`                     // UUID
 	Owner string `cbor:"2,keyasint,omitempty" json:"owner,omitempty"` // "" for all entities
+	// Until, unless it is 0, is the time at which the account has left the entity.
+	Until Instant `cbor:"3,keyasint,omitempty" json:"until,omitempty,string"`
 }
 
 // Move is a further path of a Source. The CBOR keys are on disk: never reuse one.
@@ -122,14 +125,15 @@ func (s *Source) inTime(l Line, i int) bool {
 	if s.Until != 0 && l[i].At >= s.Until {
 		return false
 	}
-	switch used := l.usedAt(i); {
-	case l[i].At >= s.Since:
+	if l[i].At >= s.Since || len(s.Owners)+len(s.Tokens) > 0 && l.usedAt(i) >= s.Since {
 		return true
-	case len(s.Owners)+len(s.Tokens) > 0:
-		return used >= s.Since
-	default: // the older credential itself keeps working, also after Until
-		return s.CoversUse && i < len(l)-1 && used >= s.Since && (s.Until == 0 || used < s.Until)
 	}
+	if !s.CoversUse {
+		return false
+	}
+	// The older credentials themselves keep working, also after Until.
+	made := l[i+1 : min(len(l), l.inHands(i)+2)]
+	return slices.ContainsFunc(made, func(next Step) bool { return next.At >= s.Since && (s.Until == 0 || next.At < s.Until) })
 }
 
 // Names reports whether a step belongs to the source, whatever its time. No source covers a trail without
@@ -140,20 +144,22 @@ func (s *Source) Names(step *Step) bool { return s.namesAt(step, anyTime) }
 func (s *Source) namesAt(step *Step, at Instant) bool {
 	_, named := slices.BinarySearch(s.Tokens, step.ID)
 	return named || step.Owner != "" && slices.Contains(s.Owners, step.Owner) ||
-		step.Mount != "" && (s.Mount == step.Mount || s.hasLogin(step)) ||
+		step.Mount != "" && (s.Mount == step.Mount || s.hasLogin(step, at)) ||
 		s.Method != "" && step.isToken() && s.isAt(step, s.Method, at) ||
-		s.Path != "" && step.Kind != RootStep && s.isAt(step, s.Path, at)
+		s.Method == "" && step.Kind != RootStep && s.isAt(step, s.Path, at)
 }
 
-func (s *Source) hasLogin(step *Step) bool {
+func (s *Source) hasLogin(step *Step, at Instant) bool {
 	return slices.ContainsFunc(s.Logins, func(l LoginSet) bool {
-		return l.Mount == step.Mount && (l.Owner == "" || l.Owner == step.Owner)
+		return l.Mount == step.Mount && (l.Owner == "" || l.Owner == step.Owner) &&
+			(l.Until == 0 || at == anyTime || at < l.Until)
 	})
 }
 
 // isAt reports whether a step is below the path of the source, or below one at which that was at a time.
 func (s *Source) isAt(step *Step, prefix string, at Instant) bool {
-	return step.isBelow(prefix) || slices.ContainsFunc(s.Moves, func(m Move) bool { return m.holdsAt(at) && step.isBelow(m.Path) })
+	return prefix != "" && step.isBelow(prefix) ||
+		slices.ContainsFunc(s.Moves, func(m Move) bool { return m.holdsAt(at) && step.isBelow(m.Path) })
 }
 
 // SplitUserPath returns the two parts of a path such as auth/ldap/login/amy: the path of the mount with

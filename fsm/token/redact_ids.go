@@ -11,6 +11,9 @@ const minFoundLength = 20
 // A key with a wrong checksum counts, because it may differ from a working one in a single character.
 // So do the forms with hyphens that a token has as a display name.
 func ReplaceIDs(text []byte, replacement func(ID) string) []byte {
+	if !mayContainID(text) {
+		return text
+	}
 	var out []byte
 	copied := 0
 	for i := 2; i < len(text); i++ {
@@ -27,6 +30,18 @@ func ReplaceIDs(text []byte, replacement func(ID) string) []byte {
 		return text
 	}
 	return append(out, text[copied:]...)
+}
+
+// mayContainID excludes most texts faster than a look at each byte. Every audit record passes it.
+func mayContainID(text []byte) bool {
+	for _, separator := range []string{"_", "-"} {
+		for _, rest, found := bytes.Cut(text, []byte(separator)); found; _, rest, found = bytes.Cut(rest, []byte(separator)) {
+			if countWordBytes(rest, false) >= KeyBodyLength {
+				return true
+			}
+		}
+	}
+	return bytes.Contains(text, []byte("hv"))
 }
 
 // findID returns the bounds of the ID whose prefix ends with the separator at text[i]. end is 0 if

@@ -22,11 +22,13 @@ const dayLength = token.Instant(24 * time.Hour)
 // Day is a day in UTC, counted from 1 January 1970.
 type Day uint32
 
-// DayOf returns the day of an instant.
-func DayOf(t token.Instant) Day { return Day(max(t, 0) / dayLength) }
+// DayOf returns the day of a date.
+func DayOf(t token.Date) Day { return Day(max(t, 0) / dayLength) }
 
 // String returns the date, as in 2026-01-31.
-func (d Day) String() string { return (token.Instant(d) * dayLength).Time().Format(time.DateOnly) }
+func (d Day) String() string {
+	return time.Unix(0, int64(d)*int64(dayLength)).UTC().Format(time.DateOnly)
+}
 
 // Counts are numbers of requests. The CBOR keys of this package are on disk: never reuse one.
 type Counts struct {
@@ -53,10 +55,10 @@ type Origin struct {
 
 // Report describes requests of one token on one day.
 type Report struct {
-	Token  token.Hash    `cbor:"1,keyasint"`
-	Counts Counts        `cbor:"2,keyasint"`
-	Last   token.Instant `cbor:"3,keyasint"`          // the time of the last of them
-	Origin Origin        `cbor:"4,keyasint,omitzero"` // of the last of them
+	Token  token.Hash `cbor:"1,keyasint"`
+	Counts Counts     `cbor:"2,keyasint"`
+	Last   token.Date `cbor:"3,keyasint"`          // the time of the last of them
+	Origin Origin     `cbor:"4,keyasint,omitzero"` // of the last of them
 }
 
 // DayCounts are the requests of one day.
@@ -67,10 +69,10 @@ type DayCounts struct {
 
 // History is the usage of one token. The zero History has no request.
 type History struct {
-	Total  Counts        `cbor:"1,keyasint"`           // since the creation of the token
-	Days   []DayCounts   `cbor:"2,keyasint,omitempty"` // those with requests, oldest first
-	Last   token.Instant `cbor:"3,keyasint"`
-	Origin Origin        `cbor:"4,keyasint,omitzero"`
+	Total  Counts      `cbor:"1,keyasint"`           // since the creation of the token
+	Days   []DayCounts `cbor:"2,keyasint,omitempty"` // those with requests, oldest first
+	Last   token.Date  `cbor:"3,keyasint"`
+	Origin Origin      `cbor:"4,keyasint,omitzero"`
 }
 
 // Add returns h with the requests of r.
@@ -86,6 +88,17 @@ func (h History) Add(r *Report) History {
 	}
 	days[i].Counts = days[i].Counts.Plus(r.Counts)
 	h.Days = slices.DeleteFunc(days, func(d DayCounts) bool { return d.Day+Days <= DayOf(h.Last) })
+	return h
+}
+
+// ReturnTo returns h with the requests of all later days on the day of now.
+func (h History) ReturnTo(now token.Date) History {
+	if h.Last <= now {
+		return h
+	}
+	today := DayOf(now)
+	first, _ := h.find(today)
+	h.Last, h.Days = now, append(slices.Clone(h.Days[:first]), DayCounts{today, h.Since(today)})
 	return h
 }
 

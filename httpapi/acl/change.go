@@ -16,8 +16,8 @@ import (
 )
 
 // ChangedRules returns the patterns whose rules differ, sorted.
-func ChangedRules(before, after *policy.Policy) []wire.RuleChange {
-	old, next := describeRules(before), describeRules(after)
+func ChangedRules(calendar token.Calendar, before, after *policy.Policy) []wire.RuleChange {
+	old, next := describeRules(calendar, before), describeRules(calendar, after)
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(next))
 	slices.Sort(paths)
 	changes := []wire.RuleChange{}
@@ -30,11 +30,11 @@ func ChangedRules(before, after *policy.Policy) []wire.RuleChange {
 }
 
 // describeRules returns the sorted descriptions of the rules for each pattern.
-func describeRules(p *policy.Policy) map[string][]string {
+func describeRules(calendar token.Calendar, p *policy.Policy) map[string][]string {
 	all := map[string][]string{}
 	for i := range p.Rules {
 		r := &p.Rules[i]
-		text := describeRule(r)
+		text := describeRule(calendar, r)
 		if r.IsTemplate() && !p.TemplatesActive() {
 			text += "; inactive"
 		}
@@ -48,7 +48,7 @@ func describeRules(p *policy.Policy) map[string][]string {
 }
 
 // describeRule returns the capabilities of r, followed by its other keys.
-func describeRule(r *policy.Rule) string {
+func describeRule(calendar token.Calendar, r *policy.Rule) string {
 	parts := []string{cmp.Or(strings.Join(CapabilityNames(r.Capabilities), ", "), "no capabilities")}
 	add := func(set bool, format string, args ...any) {
 		if set {
@@ -65,7 +65,7 @@ func describeRule(r *policy.Rule) string {
 	addParameters("denied_parameters", r.DeniedParameters)
 	add(r.MinWrappingTTL > 0, "min_wrapping_ttl = %s", r.MinWrappingTTL)
 	add(r.MaxWrappingTTL > 0, "max_wrapping_ttl = %s", r.MaxWrappingTTL)
-	add(r.Expiration != 0, "expiration = %s", r.Expiration.Time().Format(time.RFC3339Nano))
+	add(r.Expiration != 0, "expiration = %s", calendar.Time(r.Expiration).Format(time.RFC3339Nano))
 	return strings.Join(parts, "; ")
 }
 

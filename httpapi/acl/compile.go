@@ -28,6 +28,8 @@ type permission struct {
 	allowed                constraints
 	denied                 constraints
 	required               []string
+	// policies have a rule for the pattern in this layer, whatever it grants. Merging two layers omits them.
+	policies []string
 }
 
 // Compile merges the rules of all policies for the same pattern. The order of ps does not matter:
@@ -60,9 +62,9 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 			r = lowerPathFrom(r, anyCase)
 			a.upperCase = a.upperCase || strings.ToLower(r.Path) != r.Path
 			if r.Segments || r.Glob {
-				mergeRule(wild, PatternText(r), r)
+				mergeRule(wild, PatternText(r), r, ps[i].Name)
 			} else {
-				mergeRule(plain, r.Path, r)
+				mergeRule(plain, r.Path, r, ps[i].Name)
 			}
 		}
 	}
@@ -116,18 +118,21 @@ func PatternText(r *policy.Rule) string {
 type permissionBuilder struct {
 	policy.Rule
 	allowed, denied map[string][]string
+	policies        []string
 }
 
-func mergeRule(into map[string]*permissionBuilder, pattern string, r *policy.Rule) {
+func mergeRule(into map[string]*permissionBuilder, pattern string, r *policy.Rule, policyName string) {
 	if into[pattern] == nil {
 		into[pattern] = &permissionBuilder{Rule: policy.Rule{Path: r.Path, Glob: r.Glob, Segments: r.Segments}}
 	}
-	into[pattern].add(r)
+	d := into[pattern]
+	d.add(r)
+	d.policies = append(d.policies, policyName)
 }
 
 func (d *permissionBuilder) add(r *policy.Rule) {
 	if (d.Capabilities|r.Capabilities)&policy.Deny != 0 {
-		*d = permissionBuilder{Rule: policy.Rule{
+		*d = permissionBuilder{policies: d.policies, Rule: policy.Rule{
 			Path: r.Path, Glob: r.Glob, Segments: r.Segments, Capabilities: policy.Deny,
 		}}
 		return
@@ -172,5 +177,6 @@ func (d *permissionBuilder) permission() *permission {
 	return &permission{
 		bits: d.Capabilities, minWrapTTL: d.MinWrappingTTL, maxWrapTTL: d.MaxWrappingTTL,
 		allowed: newConstraints(d.allowed), denied: newConstraints(d.denied), required: d.RequiredParameters,
+		policies: d.policies,
 	}
 }

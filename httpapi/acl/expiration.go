@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -15,7 +16,7 @@ import (
 
 // ParseExpiration parses a time in RFC 3339 or in seconds since 1970. It moves a time that an instant
 // cannot hold to the nearest one, and never returns 0, which would mean no expiration.
-func ParseExpiration(text string) (token.Instant, error) {
+func ParseExpiration(text string) (token.Date, error) {
 	const lastSecond = math.MaxInt64/int64(time.Second) - 1
 	t, err := time.Parse(time.RFC3339, text)
 	if seconds, e := strconv.ParseInt(text, 10, 64); e == nil {
@@ -30,7 +31,14 @@ func ParseExpiration(text string) (token.Instant, error) {
 	case t.Unix() > lastSecond:
 		t = time.Unix(lastSecond, 0)
 	}
-	return token.InstantOf(t), nil
+	return token.DateOf(t), nil
+}
+
+// ToClusterTime converts the dates at which the rules of a parsed policy end.
+func ToClusterTime(calendar token.Calendar, p *policy.Policy) {
+	for i := range p.Rules {
+		p.Rules[i].Expiration = calendar.InstantOfDate(p.Rules[i].Expiration)
+	}
 }
 
 // stanzasOf returns the stanzas of the rules of p, which may lack those that have expired.
@@ -39,13 +47,19 @@ func stanzasOf(p *policy.Policy) []*ast.ObjectItem {
 	if len(items) == len(p.Rules) {
 		return items
 	}
-	kept := 0
-	return slices.DeleteFunc(items, func(item *ast.ObjectItem) bool {
+	// The text has dates and the rules have cluster time, so only their order tells which have expired.
+	end := func(item *ast.ObjectItem) token.Date {
 		r, _ := parseRule(pathOf(item), item.Val)
-		if kept == len(p.Rules) || r.Expiration != p.Rules[kept].Expiration {
-			return true
-		}
-		kept++
-		return false
+		return cmp.Or(r.Expiration, math.MaxInt64)
+	}
+	ends := make([]token.Date, len(items))
+	for i, item := range items {
+		ends[i] = end(item)
+	}
+	slices.Sort(ends)
+	expired := ends[:max(0, len(items)-len(p.Rules))]
+	return slices.DeleteFunc(items, func(item *ast.ObjectItem) bool {
+		_, found := slices.BinarySearch(expired, end(item))
+		return found
 	})
 }

@@ -32,7 +32,7 @@ func Combine(parts ...*ACL) *ACL {
 // Estimated memory of a compiled rule without its texts, of a selector, and of a decoded value of a
 // parameter for each byte of its JSON text. A short text such as {"":0} decodes to a whole map.
 const (
-	compiledRuleBytes = 320
+	compiledRuleBytes = 368
 	selectorBytes     = 160
 	decodedJSONFactor = 64
 )

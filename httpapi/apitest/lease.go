@@ -96,7 +96,7 @@ func NewLeaseServer(t *testing.T, change ...func(*httpapi.Config)) (*Server, *fa
 // RevocationQueue returns the leases that await revocation.
 func (s *Server) RevocationQueue() (ids []string) {
 	s.Store.View(func(m *fsm.Machine) {
-		for _, r := range m.Leases().Revocations("", 1000, token.InstantOf(s.Clock),
+		for _, r := range m.Leases().Revocations("", 1000, token.InstantOf(s.Store.Now()),
 			func(*lease.Lease) bool { return true }) {
 			ids = append(ids, r.ID)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/userpass"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi"
 )
 
@@ -27,7 +28,7 @@ type Server struct {
 	Store   *Store
 	Cluster *Cluster
 	Keys    *seal.Keyring
-	Clock   time.Time
+	Clock   time.Time // real time
 	Remote  string
 	TLS     *tls.ConnectionState // of the client; nil: plain HTTP
 }
@@ -39,7 +40,8 @@ const RootID = "root"
 func NewBareServer(t *testing.T, change ...func(*httpapi.Config)) *Server {
 	t.Helper()
 	s := &Server{T: t, Clock: time.Unix(1_800_000_000, 0).UTC(), Remote: "192.0.2.1:4711"}
-	s.Store = &Store{t: t, Leader: fsm.New(), Replica: fsm.New(), Now: func() time.Time { return s.Clock }}
+	s.Store = &Store{t: t, Leader: fsm.New(), Replica: fsm.New()}
+	s.Store.Now = func() time.Time { return s.Clock.Add(s.Store.Calendar().Offset()) }
 	s.Store.usage = usagecount.New(s.Store.Propose)
 	s.Cluster = &Cluster{Store: s.Store, State: fsm.ClusterStatus{NodeID: "n1"}}
 	s.Keys = seal.New(s.Store.View, func() seal.Key { return seal.Key{1} }, rand.Reader)
@@ -111,6 +113,15 @@ func (s *Server) Apply(c fsm.Command) {
 func (s *Server) RaiseClusterVersion() {
 	s.Helper()
 	s.Apply(&fsm.SetClusterVersion{Version: fsm.ClusterVersion})
+}
+
+// SetClockBack corrects a clock that was ahead by d. Cluster time runs on, and so is d further ahead of Clock.
+func (s *Server) SetClockBack(d time.Duration) {
+	s.Helper()
+	era := token.Era{From: token.InstantOf(s.Store.Now()), Offset: s.Store.Calendar().Offset() + d}
+	s.Clock = s.Clock.Add(-d)
+	s.Store.calendar.Store(new(s.Store.Calendar().With(era)))
+	s.Apply(&fsm.BeginEra{Era: era})
 }
 
 // Obj is a JSON object.

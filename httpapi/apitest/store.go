@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,11 +36,25 @@ type Store struct {
 	BeforePropose func()
 	// BeforeView runs with the lock before each View.
 	BeforeView func()
+	// Pause and Resumed are the results of TimeInDoubt.
+	Pause   time.Duration
+	Resumed token.Instant
+	// NotedDeadline is the last argument of NoteDeadline.
+	NotedDeadline atomic.Int64
 	// Log holds the applied commands.
 	Log      []fsm.Command
 	Barriers int
 	Events   *event.Buffer // receives the events of the replica; may be nil
 	usage    *usagecount.Counter
+	calendar atomic.Pointer[token.Calendar]
+}
+
+// Calendar returns the calendar of the node; see Server.SetClockBack.
+func (s *Store) Calendar() token.Calendar {
+	if c := s.calendar.Load(); c != nil {
+		return *c
+	}
+	return token.Calendar{}
 }
 
 // Propose applies a command to the leader, and to the replica unless that lags.
@@ -181,3 +196,9 @@ func (s *Store) LostUsage() uint64 { return s.usage.Lost() }
 
 // FlushUsage writes the counted requests, which a node does after some seconds.
 func (s *Store) FlushUsage() error { return s.usage.Flush(context.Background()) }
+
+// TimeInDoubt implements request.Timekeeper.
+func (s *Store) TimeInDoubt() (time.Duration, token.Instant) { return s.Pause, s.Resumed }
+
+// NoteDeadline implements request.Timekeeper.
+func (s *Store) NoteDeadline(deadline token.Instant) { s.NotedDeadline.Store(int64(deadline)) }

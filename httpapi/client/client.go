@@ -200,8 +200,8 @@ func (c *Client) ReadAt(ctx context.Context, path string, index uint64) (*Respon
 
 // Write posts body as JSON. All attempts and calls with the same idempotency key take effect once.
 // A token can use 1,000 keys a day. Without a key, a write that may have been applied is not
-// repeated. Pass no key with a batch token, for logins, or for requests that bypass the log, such
-// as sys/step-down: Grove keeps none for them.
+// repeated, and neither is one for which BuildsSecondState holds. Pass no key with a batch token,
+// for logins, or for requests that bypass the log, such as sys/step-down: Grove keeps none for them.
 func (c *Client) Write(ctx context.Context, path string, body any, key string) (rs *Response, err error) {
 	rq := c.newRequest(http.MethodPost, path, key)
 	if body != nil {
@@ -231,6 +231,9 @@ type request struct {
 func (c *Client) newRequest(method, path, key string) request {
 	return request{method: method, path: path, token: c.config.Token, key: key, writes: method != http.MethodGet}
 }
+
+// mayRepeat reports whether a write may be sent again while its outcome is unknown.
+func (rq *request) mayRepeat() bool { return rq.key != "" && !BuildsSecondState(rq.method, rq.path) }
 
 func (rq *request) header() http.Header {
 	h := http.Header{"X-Vault-Token": {rq.token}}

@@ -62,7 +62,7 @@ func (c *Client) mayHedge(rq *request, late lateAttempts) bool {
 	case actsOutsideLog(rq.path):
 		return false
 	case rq.writes && (rq.key == "" || !hasAnyPrefix(rq.path, postedReadPaths)):
-		return rq.key != ""
+		return rq.mayRepeat()
 	}
 	return rq.token == "" || c.readsAreFree(rq.token, late)
 }

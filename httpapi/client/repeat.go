@@ -93,7 +93,7 @@ func (c *Client) tryNodes(ctx context.Context, rq *request, late lateAttempts) o
 				return o
 			}
 			a := c.balancer.assign(rq.kind(), tried)
-			if o = o.merge(c.attemptHedged(ctx, a, rq, late)); isDecided(o.err) || o.unknown && rq.key == "" {
+			if o = o.merge(c.attemptHedged(ctx, a, rq, late)); isDecided(o.err) || o.unknown && !rq.mayRepeat() {
 				return o
 			}
 			tried = append(tried, a.node)

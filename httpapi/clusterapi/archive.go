@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -154,7 +155,8 @@ func readLocation(rq *request.Context) (fsm.ArchiveConfig, fsm.ArchiveAccess, er
 	c := archiveConfig(rq.Node)
 	access, err := readAccess(rq)
 	if !c.Enabled() {
-		c.Retention, c.BaseInterval = defaultRetention, defaultBaseInterval
+		rq.Node.Store.View(func(m *fsm.Machine) { c.Retention = m.Maintenance().FormerArchiveRetention() })
+		c.Retention, c.BaseInterval = max(c.Retention, defaultRetention), defaultBaseInterval
 	}
 	if c.Location = cmp.Or(access.Location, c.Location); err == nil && !c.Enabled() {
 		err = apierror.BadRequest("this cluster has no archive yet: storage_type and path_prefix are needed")
@@ -280,7 +282,7 @@ func (a *API) deleteArchive(rq *request.Context) (*wire.Response, error) {
 	c := archiveConfig(rq.Node)
 	if c.Role != fsm.RolePrimary && !rq.Fields.Boolean("force") {
 		return nil, apierror.BadRequest("this cluster is not the primary, and without the archive it would serve its " +
-			"own outdated state: use `grove operator standby promote`, or force=true if that is what you want")
+			"own outdated state: use `grove operator standby promote`, or force=true only if the other site is down for good")
 	}
 	if c.Role == fsm.RolePrimary && c.HasStandby {
 		return nil, errStandbyFollows
@@ -349,13 +351,13 @@ func (a *API) listTimelines(rq *request.Context) (*wire.Response, error) {
 	for _, t := range timelines {
 		for _, s := range t.Spans {
 			list.Spans = append(list.Spans, wire.ArchiveSpan{
-				ClusterID: t.ClusterID, From: describeMoment(s.From), To: describeMoment(s.To),
+				ClusterID: t.ClusterID, From: describeMoment(rq.Calendar(), s.From), To: describeMoment(rq.Calendar(), s.To),
 			})
 		}
 	}
 	return wire.System(list), nil
 }
 
-func describeMoment(m fsm.ArchiveMoment) wire.ArchiveMoment {
-	return wire.ArchiveMoment{Timeline: m.Timeline, Index: m.Index, Time: formatInstant(m.At)}
+func describeMoment(calendar token.Calendar, m fsm.ArchiveMoment) wire.ArchiveMoment {
+	return wire.ArchiveMoment{Timeline: m.Timeline, Index: m.Index, Time: formatInstant(calendar, m.At)}
 }

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
@@ -50,14 +51,14 @@ type drillRun struct {
 }
 
 // showDrill returns nil if there was no such drill.
-func showDrill(r *fsm.DrillRun) *drillRun {
+func showDrill(calendar token.Calendar, r *fsm.DrillRun) *drillRun {
 	if r.Start == 0 {
 		return nil
 	}
 	return &drillRun{
-		OK: r.Error == "", Error: r.Error, Node: r.Node, Start: formatInstant(r.Start),
+		OK: r.Error == "", Error: r.Error, Node: r.Node, Start: formatInstant(calendar, r.Start),
 		Seconds: r.End.Sub(r.Start).Seconds(), RestoreSeconds: r.Restore.Seconds(),
-		Time: formatInstant(r.Moment.At), Timeline: r.Moment.Timeline, Index: r.Moment.Index,
+		Time: formatInstant(calendar, r.Moment.At), Timeline: r.Moment.Timeline, Index: r.Moment.Index,
 		Hash: r.Hash, Compared: r.Compared, Tokens: r.Tokens, Secrets: r.Secrets, Objects: r.Objects,
 	}
 }
@@ -81,7 +82,7 @@ func runDrill(rq *request.Context) (*wire.Response, error) {
 	if run.Error != "" {
 		rq.Warn("THE DRILL FAILED: %s", run.Error)
 	}
-	return wire.System(showDrill(&run)), nil
+	return wire.System(showDrill(rq.Calendar(), &run)), nil
 }
 
 // drillStatus is the schedule with the results.
@@ -98,10 +99,10 @@ func readDrills(rq *request.Context) (*wire.Response, error) {
 	d := archiveConfig(rq.Node).Drills
 	s := &drillStatus{
 		Interval: wire.Seconds(d.Interval), AllObjects: d.AllObjects, Failures: d.Failures,
-		Last: showDrill(&d.Last), Good: showDrill(&d.Good),
+		Last: showDrill(rq.Calendar(), &d.Last), Good: showDrill(rq.Calendar(), &d.Good),
 	}
 	if d.Interval != 0 {
-		s.Next = formatInstant(max(d.Next(), rq.State.Now))
+		s.Next = formatInstant(rq.Calendar(), max(d.Next(), rq.State.Now))
 	}
 	return wire.System(s), nil
 }

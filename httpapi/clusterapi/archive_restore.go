@@ -146,7 +146,8 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	}
 	rows := make([]laterChange, len(l.Listed))
 	for i, c := range l.Listed {
-		rows[i] = laterChange{c.Name, moment.Format(c.At), c.Kind, c.Target, c.Tokens, c.Request, string(c.Caller), c.Undone}
+		at := moment.Format(rq.Calendar(), c.At)
+		rows[i] = laterChange{c.Name, at, c.Kind, c.Target, c.Tokens, c.Request, string(c.Caller), c.Undone}
 	}
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses
 	data["later_unlisted"], data["later_next"] = l.Unlisted, l.Next

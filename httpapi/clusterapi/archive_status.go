@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -31,20 +32,21 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 	return wire.System(wire.ArchiveStatus{
 		ClusterID: rq.Node.ClusterIdentity().ClusterID,
 		Enabled:   c.Enabled(), Location: locationURL(c.Location),
-		Role: c.Role.String(), RoleSince: formatInstant(c.RoleSince), Successor: c.Successor,
-		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(st.Last.At),
+		Role: c.Role.String(), RoleSince: formatInstant(rq.Calendar(), c.RoleSince), Successor: c.Successor,
+		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(rq.Calendar(), st.Last.At),
 		LagSeconds: st.Lag.Round(time.Millisecond).Seconds(), LagEntries: st.LagEntries, Error: st.Error,
-		LastBase: formatInstant(st.LastBase), LastGap: formatInstant(st.LastGap),
+		LastBase: formatInstant(rq.Calendar(), st.LastBase), LastGap: formatInstant(rq.Calendar(), st.LastGap),
 		Primary: st.Primary, VerifiedIndex: st.Verified, Demoted: st.Demoted,
-		NeedsRotation: site.NeedsRotation, Copies: describeCopies(site.Copies), Lacks: describeSettings(site.Lacks),
+		NeedsRotation: site.NeedsRotation, Copies: describeCopies(rq.Calendar(), site.Copies),
+		Lacks: describeSettings(site.Lacks),
 	}), nil
 }
 
-func describeCopies(copies []fsm.StandbyCopy) []wire.StandbyCopy {
+func describeCopies(calendar token.Calendar, copies []fsm.StandbyCopy) []wire.StandbyCopy {
 	rows := make([]wire.StandbyCopy, len(copies))
 	for i, c := range copies {
 		rows[i] = wire.StandbyCopy{
-			Node: c.Node, Reachable: !c.Silent, Last: describeMoment(c.Last),
+			Node: c.Node, Reachable: !c.Silent, Last: describeMoment(calendar, c.Last),
 			LagSeconds: c.Lag.Round(time.Millisecond).Seconds(), Error: c.Error,
 		}
 	}
@@ -73,6 +75,6 @@ func (a *API) collectArchive(n *request.Node, yield func(metric.Metric)) {
 	yield(metric.Metric{ID: metric.ArchiveLagEntries, Value: float64(st.LagEntries)})
 	yield(metric.Metric{ID: metric.ArchiveFailing, Value: float64(min(1, len(st.Error)))})
 	if st.LastGap != 0 {
-		yield(metric.Metric{ID: metric.ArchiveGap, Value: float64(st.LastGap.Time().Unix())})
+		yield(metric.Metric{ID: metric.ArchiveGap, Value: float64(n.Calendar().Time(st.LastGap).Unix())})
 	}
 }

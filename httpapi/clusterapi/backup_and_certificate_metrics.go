@@ -24,6 +24,11 @@ func collectBackups(n *request.Node, yield func(metric.Metric)) {
 	for _, s := range schedules {
 		yieldAge(metric.ScheduleAge, s.Name, s.Good.Start)
 		yield(metric.Metric{ID: metric.ScheduleFailures, LabelValue: s.Name, Value: float64(s.Failures)})
+		missing := metric.Metric{ID: metric.ScheduleFolderMissing, LabelValue: s.Name}
+		if s.FolderProblem() != "" {
+			missing.Value = 1
+		}
+		yield(missing)
 	}
 }
 

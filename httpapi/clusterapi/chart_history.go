@@ -53,7 +53,7 @@ func (a *API) SampleActivity(n *request.Node) {
 		a.activity.ended, a.activity.settled = state.Header().Forest.NextSeq-1-state.TokenCount(now), true
 		a.activity.nextScan = start.Add(scanPauseFactor * time.Since(start))
 	}
-	a.activity.history.Add(n.Now(), history.Sample{
+	a.activity.history.Add(n.RealNow(), history.Sample{
 		Traffic: a.Metrics.Requests.Traffic(), Created: f.Created, Ended: a.activity.ended, Uses: f.Charges,
 		Replaying: !a.activity.settled, Restores: f.Restores,
 	})
@@ -65,7 +65,7 @@ func (a *API) addHistory(rq *request.Context, data map[string]any) error {
 	if name == "" {
 		return nil
 	}
-	series, ok := a.activity.history.Read(name, rq.Node.Now())
+	series, ok := a.activity.history.Read(name, rq.Node.RealNow())
 	if !ok {
 		return apierror.BadRequest("history %.64q: want 5m, 1h or 24h", name)
 	}

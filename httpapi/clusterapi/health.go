@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
@@ -42,10 +43,16 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := nodestatus.HealthBody(a.Version, st, rq.Node.Now())
+	body := nodestatus.HealthBody(a.Version, st, rq.Node.RealNow())
 	body["initialized"] = st.Initialized || waiting
 	describeProblem(body, problem)
 	describeDuplicate(body, st)
+	if st.ClockWarning != "" {
+		body["clock_warning"] = st.ClockWarning
+	}
+	if st.ClockOffset > 0 {
+		body["clock_offset_ms"] = st.ClockOffset.Milliseconds()
+	}
 	if role != fsm.RolePrimary {
 		body["replication_dr_mode"] = "secondary"
 	}
@@ -138,6 +145,7 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 	}
 	describeProblem(body, st.Health(time.Now()))
 	describeDuplicate(body, st)
+	body["voters"], body["non_voters"] = serverIDs(st.Servers)
 	if st.CommonOutage {
 		body["common_outage"] = true
 	}
@@ -148,4 +156,19 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		body["initialize_candidate"], body["initialize_vote"] = c.Ballot()
 	}
 	return &wire.Response{PlainBody: body}, nil
+}
+
+// serverIDs returns the sorted IDs of the voters and of the other members.
+func serverIDs(servers []fsm.Server) (voters, nonVoters []string) {
+	voters, nonVoters = []string{}, []string{}
+	for _, s := range servers {
+		if s.Voter {
+			voters = append(voters, s.ID)
+		} else {
+			nonVoters = append(nonVoters, s.ID)
+		}
+	}
+	slices.Sort(voters)
+	slices.Sort(nonVoters)
+	return voters, nonVoters
 }

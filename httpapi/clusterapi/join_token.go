@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -30,18 +31,23 @@ func (a *API) makeJoinToken(rq *request.Context) (*wire.Response, error) {
 		rq.Idempotency.Memo.JoinToken, rq.Idempotency.Memo.TTL = text, ttl
 	}
 	r, err := rq.Propose(&fsm.PutJoinToken{Caller: rq.CommandCaller(), Hash: hash, TTL: ttl})
-	return showJoinTokenText(text, ttl, &r, err)
+	if err == nil {
+		rq.NoteDeadline(r.At.Add(ttl))
+	}
+	return showJoinTokenText(rq.Calendar(), text, ttl, &r, err)
 }
 
 func showJoinToken(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
-	return showJoinTokenText(rq.Idempotency.Memo.JoinToken, rq.Idempotency.Memo.TTL, r, err)
+	return showJoinTokenText(rq.Calendar(), rq.Idempotency.Memo.JoinToken, rq.Idempotency.Memo.TTL, r, err)
 }
 
-func showJoinTokenText(text string, ttl time.Duration, r *fsm.Result, err error) (*wire.Response, error) {
+func showJoinTokenText(
+	calendar token.Calendar, text string, ttl time.Duration, r *fsm.Result, err error,
+) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
 	return wire.System(map[string]any{
-		"join_token": text, "ttl": wire.Seconds(ttl), "expire_time": r.At.Add(ttl).Time().Format(time.RFC3339Nano),
+		"join_token": text, "ttl": wire.Seconds(ttl), "expire_time": calendar.Time(r.At.Add(ttl)).Format(time.RFC3339Nano),
 	}), nil
 }

@@ -33,6 +33,7 @@ func TestClusterStatus(t *testing.T) {
 	s.Get("", "sys/leader").Want(200).Is("is_self", true).Is("ha_enabled", true).Is("leader_address", "http://a").Is("leader_cluster_address", "https://b:1").
 		Is("raft_committed_index", 9).Is("raft_applied_index", 8).Is("performance_standby", false)
 	s.Get("", "sys/grove/cluster").Want(200).Is("initialized", true).Is("node_id", "n1").Is("leader_id", "n1").Is("leader_cluster_address", "b:1").Is("leader_api_address", "http://a").Is("cluster_name", "test")
+	s.Get("", "sys/grove/cluster").Want(200).Is("voters", arr{"n1"}).Is("non_voters", arr{})
 	s.Get(rootID, "sys/storage/raft/configuration").Want(200).Is("data.config.index", 3).
 		Is("data.config.servers", arr{obj{"node_id": "n1", "address": "b:1", "leader": true, "voter": true, "protocol_version": "3", "version": ""}})
 	s.Get("", "sys/storage/raft/configuration").Refused(403, "permission denied")

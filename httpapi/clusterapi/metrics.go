@@ -20,7 +20,7 @@ var metricsFields = engine.Fields{"format": engine.Text}
 // readMetrics uses only local state, so it works without a quorum.
 func (a *API) readMetrics(rq *request.Context) (*wire.Response, error) {
 	return nodestatus.RenderMetrics(a.Metrics, rq.Fields.Text("format"), rq.Input.HTTP.Header.Get("Accept"),
-		rq.Node.Now())
+		rq.Node.RealNow())
 }
 
 // CollectMetrics yields the current gauges of the node and its cluster.
@@ -62,6 +62,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	if disk, ok := a.Cluster.(diskReporter); ok {
 		gauge(metric.DiskSync, disk.SyncLatency().Seconds())
 	}
+	gauge(metric.DiskFull, oneIf(st.DiskFull))
 	collectVersions(n, st.Release, yield)
 	collectBackups(n, yield)
 	a.collectArchive(n, yield)

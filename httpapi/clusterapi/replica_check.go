@@ -1,6 +1,8 @@
 package clusterapi
 
 import (
+	"time"
+
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -8,6 +10,10 @@ import (
 
 // checkReplicas compares and verifies the states of all nodes.
 func (a *API) checkReplicas(rq *request.Context) (*wire.Response, error) {
+	const checkTime = 6 * time.Minute // exceeds the timeout of the leader, which may wait for busy nodes
+	if err := rq.AllowTime(checkTime); err != nil {
+		return nil, err
+	}
 	report, err := a.Snapshots.CheckReplicas(rq.Ctx)
 	return showCheckReport(rq, report, err)
 }

@@ -16,6 +16,8 @@ type RootGeneration struct {
 	KeyFile string // receives the key; "" disables root generation
 	// SealKey, if set, encrypts the content of KeyFile, so that reading the disk does not suffice.
 	SealKey func([]byte) ([]byte, error)
+	// WriteFile, if set, writes KeyFile in place of os.WriteFile.
+	WriteFile func(file string, content []byte) error
 
 	mu    sync.Mutex
 	nonce string    // of the attempt whose key the file has; "" if there is no file
@@ -32,6 +34,9 @@ func (g *RootGeneration) writeKey(at rootAttempt, key string) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.nonce, g.end = at.Nonce, at.KeyEnd
+	if g.WriteFile != nil {
+		return g.WriteFile(g.KeyFile, content)
+	}
 	return os.WriteFile(g.KeyFile, content, 0o600)
 }
 

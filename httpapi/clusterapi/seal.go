@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -60,6 +62,7 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("new snapshots need the new seal key: save the output of `grove operator seal-key` now, " +
 			"and keep the old key for older snapshots")
 	}
+	warnOfDifferingSeals(rq, st)
 	if a.sealedByKeys(rq) {
 		rq.Warn("if the old seal key may be known to others, also run `grove operator rekey -init`: " +
 			"until then, they can make a data directory that the unseal keys open")
@@ -84,6 +87,7 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	if a.admissionStatus().RekeyUnfinished {
 		rq.Warn("%s", unfinishedRekeyWarning)
 	}
+	warnOfDifferingSeals(rq, st)
 	data := sealData(rq.Node, st)
 	// A restart changes the key of a service, and the keys that start a node must work without the archive.
 	// In these cases, this status is the only confirmation that an operator gets.
@@ -95,6 +99,17 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 			"and see `grove operator archive status`")
 	}
 	return wire.System(data), nil
+}
+
+func warnOfDifferingSeals(rq *request.Context, st fsm.SealStatus) {
+	differing, lockedOut := st.Differing()
+	if len(differing) > 0 {
+		rq.Warn("the seal of %s differs from that of the other members: finish the change of the seal, "+
+			"or put the former configuration back", strings.Join(differing, ", "))
+	}
+	if lockedOut {
+		rq.Warn("the seal of most members does not open new snapshots: save one when all members have that seal")
+	}
 }
 
 // sealKeyWarning is shown while nothing but the seal key decrypts the cluster's snapshots.
@@ -120,12 +135,13 @@ func snapshotKeys(n *request.Node) (keys fsm.SnapshotKeys) {
 
 func sealData(n *request.Node, st fsm.SealStatus) map[string]any {
 	nodes, protected := []map[string]any{}, true
+	differing, _ := st.Differing()
 	for _, m := range st.Members {
 		protected = protected && m.Seal.Stored != "" && (m.Seal.Stored != fsm.ShamirSeal || m.Seal.Pending == "")
 		nodes = append(nodes, map[string]any{
 			"node_id": m.ID, "reachable": m.Reachable, "configured": m.Seal.Configured, "stored": m.Seal.Stored,
-			"pending": m.Seal.Pending,
-			"failure": m.Seal.Failure,
+			"pending": m.Seal.Pending, "failure": m.Seal.Failure, "former": m.Seal.Former,
+			"differs": slices.Contains(differing, m.ID),
 		})
 	}
 	data := map[string]any{
@@ -134,7 +150,7 @@ func sealData(n *request.Node, st fsm.SealStatus) map[string]any {
 		"snapshot_unseal_threshold": snapshotKeys(n).UnsealThreshold,
 	}
 	if st.Rotated != 0 {
-		data["rotation_time"] = formatInstant(st.Rotated)
+		data["rotation_time"] = formatInstant(n.Calendar(), st.Rotated)
 	}
 	return data
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -50,7 +51,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 		"used up or never created in this cluster and WORK AGAIN; "+
 		"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+
 		"Check the clock of every node: tokens that have expired since stay invalid.",
-		c.At.Time().UTC().Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
+		rq.Time(c.At).Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
 	warnOfEffects(rq, c, source)
 	if keys := rq.Node.Keys; keys != nil && c.Keys.SealKey.IsZero() {
 		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
@@ -60,7 +61,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 		rq.Warn("the archive of this cluster still opens with the unseal keys that it had before the restore: " +
 			"keep them until `grove operator rekey` has replaced them")
 	}
-	data := restoreData(c)
+	data := restoreData(rq.Calendar(), c)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
 	// An error would withhold the report, which names the tokens that work again.
 	if err := awaitArchive(rq, riskOfRestore); err != nil {
@@ -82,10 +83,14 @@ func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, e
 func showPreview(rq *request.Context, c *fsm.RestoreReport, source string) map[string]any {
 	rq.Warn("this was a dry run, and nothing was changed. After a restore to the state of %s, "+
 		"%d revoked or used-up tokens would work again, and %d tokens would be gone.",
-		c.At.Time().UTC().Format(time.RFC3339), c.Returned, c.Lost)
+		rq.Time(c.At).Format(time.RFC3339), c.Returned, c.Lost)
 	warnOfEffects(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
-	data := restoreData(c)
+	if c.Cluster != "" && c.Cluster != rq.State.Cluster.ClusterID {
+		rq.Warn("LEASES END HERE TOO: this cluster would end the leases of the cluster %s and rotate its static roles. "+
+			"If that cluster still runs, first block this one from its databases and webhooks.", c.Cluster)
+	}
+	data := restoreData(rq.Calendar(), c)
 	data["dry_run"] = true
 	return data
 }
@@ -124,8 +129,17 @@ var effectWarnings = []struct {
 	{fsm.RestoreOmits, "the restore does not bring these back", ""},
 }
 
+func warnOfAging(rq *request.Context, c *fsm.RestoreReport, source string) {
+	if c.Aged > time.Minute {
+		rq.Warn("TOKENS END EARLY: the tokens and leases of the %s lose %s, because cluster time has run ahead of the "+
+			"clocks, and does not go back. If the clocks are right, only a snapshot from before that keeps them in full, "+
+			"on a new cluster", source, c.Aged.Round(time.Minute))
+	}
+}
+
 // warnOfEffects summarizes the effects for clients that show only warnings.
 func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
+	warnOfAging(rq, c, source)
 	if c.Effects == nil {
 		rq.Warn("the leader runs an earlier release, so locks, signing keys, " +
 			"policies and the data of login methods are those of the snapshot: " +
@@ -192,10 +206,10 @@ func warnOfTransitKeys(rq *request.Context, changes []fsm.RestoreChange) {
 }
 
 // restoreData returns the fields that a restore and its preview share.
-func restoreData(c *fsm.RestoreReport) map[string]any {
+func restoreData(calendar token.Calendar, c *fsm.RestoreReport) map[string]any {
 	data := map[string]any{
 		"snapshot_cluster_id": c.Cluster, "snapshot_index": c.Index,
-		"snapshot_time": c.At.Time().UTC().Format(time.RFC3339Nano),
+		"snapshot_time": calendar.Time(c.At).Format(time.RFC3339Nano),
 		"tokens":        c.Tokens, "tokens_returned": c.Returned, "tokens_lost": c.Lost,
 		"secrets_readable": !c.Unreadable,
 	}
@@ -203,14 +217,15 @@ func restoreData(c *fsm.RestoreReport) map[string]any {
 		data["seal_key_id"] = fmt.Sprintf("%x", c.Keys.SealKey)
 	}
 	if e := c.Effects; e != nil {
-		data["returned_tokens"], data["extended_tokens"] = restoredTokens(e.Returned), restoredTokens(e.Extended)
+		data["returned_tokens"] = restoredTokens(calendar, e.Returned)
+		data["extended_tokens"] = restoredTokens(calendar, e.Extended)
 		data["tokens_extended"], data["changes"] = e.ExtendedCount, append([]fsm.RestoreChange{}, e.Changes...)
 	}
 	return data
 }
 
 // restoredTokens returns tokens with the field names of a lookup.
-func restoredTokens(tokens []fsm.RestoredToken) []map[string]any {
+func restoredTokens(calendar token.Calendar, tokens []fsm.RestoredToken) []map[string]any {
 	rows := make([]map[string]any, len(tokens))
 	for i, t := range tokens {
 		rows[i] = map[string]any{
@@ -219,7 +234,7 @@ func restoredTokens(tokens []fsm.RestoredToken) []map[string]any {
 			"meta":     t.Meta, "num_uses": t.UsesLeft, "locked": t.Locked, "expire_time": nil,
 		}
 		if t.Deadline != 0 {
-			rows[i]["expire_time"] = formatInstant(t.Deadline)
+			rows[i]["expire_time"] = formatInstant(calendar, t.Deadline)
 		}
 	}
 	return rows

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -25,14 +26,14 @@ const maxFilePrefix = 128
 // writeSchedule writes a configuration of automatic snapshots.
 func writeSchedule(rq *request.Context) (*wire.Response, error) {
 	s := fsm.Schedule{
-		Name: rq.Fields.Text("name"), Interval: rq.Fields.Seconds("interval"), Retain: 1,
+		Name: rq.Fields.Text("name"), Interval: rq.Fields.Seconds("interval"),
 		PathPrefix: rq.Fields.Text("path_prefix"), FilePrefix: "vault-snapshot",
 	}
-	if rq.Fields.Has("retain") {
-		s.Retain = uint32(max(0, min(rq.Fields.Integer("retain"), fsm.MaxRetain+1)))
+	var err error
+	if s.Retain, err = readRetain(rq); err != nil {
+		return nil, err
 	}
 	engine.Set(rq.Fields, "file_prefix", &s.FilePrefix)
-	var err error
 	switch storage := rq.Fields.Text("storage_type"); {
 	case len(s.FilePrefix) > maxFilePrefix:
 		err = apierror.BadRequest("file_prefix: at most %d bytes are allowed", maxFilePrefix)
@@ -47,6 +48,17 @@ func writeSchedule(rq *request.Context) (*wire.Response, error) {
 		_, err = rq.Propose(&fsm.PutSchedule{Caller: rq.CommandCaller(), Schedule: s})
 	}
 	return nil, err
+}
+
+// readRetain returns how many snapshots a schedule keeps. Without the field, that number stays as it is or as it was
+// before the schedule's deletion, because the default would delete the existing snapshots.
+func readRetain(rq *request.Context) (retain uint32, err error) {
+	if rq.Fields.Has("retain") {
+		return uint32(max(0, min(rq.Fields.Integer("retain"), fsm.MaxRetain+1))), nil
+	}
+	err = rq.Barrier() // another node may just have written the schedule
+	rq.Node.Store.View(func(m *fsm.Machine) { retain = m.Maintenance().LastRetain(rq.Fields.Text("name")) })
+	return max(retain, 1), err
 }
 
 // readFolderFields completes a schedule that saves on the leader's machine.
@@ -103,27 +115,29 @@ func readSchedule(rq *request.Context, s fsm.Schedule) (*wire.Response, error) {
 // readScheduleStatus reports the last successful snapshot (last_*) and the last attempt
 // (snapshot_*).
 func readScheduleStatus(rq *request.Context, s fsm.Schedule) (*wire.Response, error) {
-	next := s.Next()
+	next, calendar := s.Next(), rq.Calendar()
 	if next == 0 {
-		next = token.InstantOf(rq.Node.Now()) // at once
+		next = rq.Node.LocalInstant() // at once
 	}
 	return wire.System(map[string]any{
-		"consecutive_errors": s.Failures, "last_snapshot_error": s.Last.Error,
-		"next_snapshot_start": formatInstant(next),
-		"last_snapshot_start": formatInstant(s.Good.Start), "last_snapshot_end": formatInstant(s.Good.End),
+		"consecutive_errors": s.Failures, "folder_error": s.FolderProblem(),
+		"last_snapshot_error": cmp.Or(s.Last.Error, s.FolderProblem()), // existing monitors read only this
+		"next_snapshot_start": formatInstant(calendar, next),
+		"last_snapshot_start": formatInstant(calendar, s.Good.Start),
+		"last_snapshot_end":   formatInstant(calendar, s.Good.End),
 		"last_snapshot_url":   fileURL(s.Good.File),
 		"last_snapshot_index": s.Good.Index, "last_snapshot_node": s.Good.Node,
-		"snapshot_start": formatInstant(s.Last.Start), "snapshot_url": fileURL(s.Last.File),
+		"snapshot_start": formatInstant(calendar, s.Last.Start), "snapshot_url": fileURL(s.Last.File),
 		"snapshot_node": s.Last.Node,
 	}), nil
 }
 
 // formatInstant returns i in RFC 3339 format, or "" if it is zero.
-func formatInstant(i token.Instant) string {
+func formatInstant(calendar token.Calendar, i token.Instant) string {
 	if i == 0 {
 		return ""
 	}
-	return i.Time().UTC().Format(time.RFC3339Nano)
+	return calendar.Time(i).Format(time.RFC3339Nano)
 }
 
 // fileURL returns path as a file URL, or "" if it is empty. The location of an object is a URL

@@ -1,6 +1,7 @@
 package clusterapi_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -62,4 +63,44 @@ func TestAutomaticSnapshotsRefused(t *testing.T) {
 		s.Post(rootID, "sys/storage/raft/snapshot-auto/config/x", body).Refused(400, want)
 	}
 	s.Get(rootID, "sys/storage/raft/snapshot-auto/config/x").Want(404)
+}
+
+func TestOnlyAnExplicitRetainShortensTheRetention(t *testing.T) {
+	t.Parallel()
+	const config = "sys/storage/raft/snapshot-auto/config/daily"
+	s := apitest.NewServer(t)
+	s.RaiseClusterVersion()
+	write := func(more obj) obj {
+		body := obj{"interval": "1h", "path_prefix": "/backup", "storage_type": "local"}
+		maps.Copy(body, more)
+		return body
+	}
+	s.Post(rootID, config, write(obj{"retain": 30})).Want(204)
+	s.Post(rootID, config, write(nil)).Want(204)
+	s.Post(rootID, config, write(obj{"retian": 7})).Want(200)
+	for _, empty := range []any{nil, "", 0} {
+		s.Post(rootID, config, write(obj{"retain": empty})).Refused(400, "retain 0")
+	}
+	s.Get(rootID, config).Want(200).Is("data.retain", 30)
+	s.Delete(rootID, config).Want(204)
+	s.Post(rootID, config, write(nil)).Want(204)
+	s.Get(rootID, config).Want(200).Is("data.retain", 30)
+	s.Post(rootID, config, write(obj{"retain": 2})).Want(204)
+	s.Get(rootID, config).Want(200).Is("data.retain", 2)
+}
+
+func TestTheStatusReportsAMissingFolder(t *testing.T) {
+	t.Parallel()
+	const config, status = "sys/storage/raft/snapshot-auto/config/daily", "sys/storage/raft/snapshot-auto/status/daily"
+	const problem = "the folder /backup is gone or is another one: node n1 does not find the snapshot with index 7 there"
+	s, body := apitest.NewServer(t), obj{"interval": "1h", "path_prefix": "/backup", "storage_type": "local"}
+	s.RaiseClusterVersion()
+	s.Post(rootID, config, body).Want(204)
+	at := token.InstantOf(s.Clock)
+	s.Apply(&fsm.RecordSnapshot{Name: "daily", Run: fsm.SnapshotRun{Start: at, End: at, Index: 7}})
+	s.Apply(&fsm.RecordFolders{Name: "daily", Revision: 1, Folders: []fsm.ScheduleFolder{{Node: "n1", Newest: 7, MissingSince: 9}}})
+	s.Get(rootID, status).Want(200).Is("data.folder_error", problem).Is("data.last_snapshot_error", problem).Is("data.consecutive_errors", 0)
+	s.Post(rootID, config, body).Want(204)
+	s.Get(rootID, status).Want(200).Is("data.folder_error", "").Is("data.last_snapshot_error", "").
+		Is("data.next_snapshot_start", s.Clock.UTC().Format(time.RFC3339Nano))
 }

@@ -171,7 +171,7 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	} else if !p.Complete {
 		rq.Warn("writes that the old primary has acknowledged after %s are lost, also revocations: "+
 			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
-			"until its stop_after, if it has one", formatInstant(p.Last.At))
+			"until its stop_after, if it has one", formatInstant(rq.Calendar(), p.Last.At))
 	}
 	// The old site can follow only when the archive has the new timeline. A forced promotion does not wait for a store.
 	if !ask.Force && flushArchive(rq, flushWait) != nil {
@@ -182,9 +182,10 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 			"A standby with another seal needs the keys too, in `grove operator standby follow -keys-file=-`")
 	}
 	warnOfKeys(rq, &p.Restore, "CANNOT BE READ")
+	warnOfAging(rq, &p.Restore, "primary")
 	warnOfLacks(rq.Warn, p.Lacks)
 	return wire.System(wire.Promotion{
-		Replaced: p.Primary, Last: describeMoment(p.Last), Complete: p.Complete,
+		Replaced: p.Primary, Last: describeMoment(rq.Calendar(), p.Last), Complete: p.Complete,
 		MissingSeconds: p.Missing.Round(time.Millisecond).Seconds(), VerifiedIndex: p.Verified,
 		Tokens: p.Restore.Tokens, Index: p.Restore.Applied, Lacks: describeSettings(p.Lacks),
 	}), nil

@@ -90,7 +90,7 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 	var f fsm.Metrics
 	var tokens uint64
 	var counted bool
-	data := map[string]any{"node_id": a.Cluster.Status().NodeID, "time": rq.State.Now.Time()}
+	data := map[string]any{"node_id": a.Cluster.Status().NodeID, "time": rq.RealNow()}
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		f, data["index"], data["locks"] = m.Metrics(), m.Index(), len(m.Tokens().Locks(rq.State.Now))
 		tokens, counted = m.Tokens().CountWithin(rq.State.Now, maxDeadToScan)

@@ -65,6 +65,8 @@ func (q *question) firstRefusal() *Refusal {
 		return &Refusal{Kind: entityKind, Message: status.Explain()}
 	case request.LockGate:
 		return &Refusal{Kind: lockKind, Name: status.Locks[0].Name, Message: status.Explain()}
+	case request.ClockGate:
+		return &Refusal{Kind: acl.Reason(gate.String()), Message: err.Error()}
 	case request.BudgetGate:
 		return &Refusal{Kind: Budget, Name: a.ShortBudget().ID.String(), Message: err.Error()}
 	default:
@@ -80,7 +82,7 @@ func (q *question) admission() request.Admission {
 		asked.Caller = token.Record{}
 		return request.StrangerAdmission(q)
 	}
-	asked.Auth.Status, asked.Input.Token = q.subject.Status, q.rq.Input.Token
+	asked.Auth.Status, asked.Auth.InDoubt, asked.Input.Token = q.subject.Status, q.subject.InDoubt, q.rq.Input.Token
 	if q.rq.Fields.Has("token") {
 		asked.Input.Token = token.ID(q.rq.Fields.Text("token"))
 	}

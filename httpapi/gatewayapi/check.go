@@ -139,7 +139,7 @@ func (c *Check) Permitted() bool {
 	rq, allowed := c.rq, true
 	for i := range c.questions {
 		q := &c.questions[i]
-		q.Allowed = q.grantedTo(rq, &rq.Caller)
+		q.decide(rq)
 		allowed = allowed && q.Allowed
 		c.noteLimitRefusal(q)
 	}
@@ -230,6 +230,11 @@ func (c *Check) addresses() (client string, via *string) {
 	return netip.AddrPortFrom(c.client, 0).String(), peer
 }
 
+// MayCharge reports whether Charge can change anything.
+func (c *Check) MayCharge() bool {
+	return c.rq.Caller.Budget != 0 || c.charge && c.rq.Caller.UseLimited()
+}
+
 // Charge consumes one use of a use-limited token if the check asks for it and is allowed, and pays from
 // the budgets of the token.
 func (c *Check) Charge() error {
@@ -289,6 +294,14 @@ func (c *Check) AuditData() (data map[string]any, plain []string) {
 		data["original_request"] = c.gateway.describeRequest(c.rq.Input.HTTP.Header)
 	}
 	return data, []string{"questions", "gateway", "request_id", "client_address", "audience", "original_request"}
+}
+
+// AppendMatchingPolicies appends the caller's policies for which GrantsAny may hold.
+func (c *Check) AppendMatchingPolicies(names []string) []string {
+	for i := range c.questions {
+		names = c.questions[i].answer.AppendMatchingPolicies(names)
+	}
+	return names
 }
 
 // GrantsAny reports whether the policies of rec allow one of the questions.

@@ -34,17 +34,28 @@ type question struct {
 	Capability string `json:"capability"`
 	Allowed    bool   `json:"allowed"`
 
-	aliases []string // the other paths that a server may take Path for
+	aliases []string           // the other paths that a server may take Path for
+	answer  policycheck.Answer // for the caller and Path
 }
 
 // grantedTo evaluates the policies of rec for the path and its aliases.
 func (q *question) grantedTo(rq *request.Context, rec *token.Record) bool {
+	return policycheck.Grants(rq, rec, q.Capability, q.Path) && q.aliasesGrantedTo(rq, rec)
+}
+
+// decide answers the question for the caller.
+func (q *question) decide(rq *request.Context) {
+	q.answer = policycheck.Ask(rq, &rq.Caller, q.Capability, q.Path)
+	q.Allowed = q.answer.Granted && q.aliasesGrantedTo(rq, &rq.Caller)
+}
+
+func (q *question) aliasesGrantedTo(rq *request.Context, rec *token.Record) bool {
 	for _, alias := range q.aliases {
 		if !policycheck.Grants(rq, rec, q.Capability, alias) {
 			return false
 		}
 	}
-	return policycheck.Grants(rq, rec, q.Capability, q.Path)
+	return true
 }
 
 // ReadFields takes the questions and options of a service from the decoded query or body.

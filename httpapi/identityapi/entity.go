@@ -71,8 +71,8 @@ func putEntity(rq *request.Context) (*wire.Response, error) {
 	var data map[string]any
 	if t.created {
 		data = map[string]any{"id": t.id.String(), "name": *t.name, "aliases": nil}
-	} else if rq.Fields.Boolean("disabled") {
-		rq.MissEntity(t.id)
+	} else if rq.Fields.Boolean("disabled") || c.Policies != nil || c.Metadata != nil || c.Name != nil {
+		rq.MissIdentities(t.id)
 	}
 	rs, err := propose(rq, &fsm.PutEntity{Caller: rq.CommandCaller(), Change: c}, data)
 	if err == nil {
@@ -146,9 +146,10 @@ func mergeEntities(rq *request.Context) (*wire.Response, error) {
 		c.Keep = *keep
 	}
 	c.From = *from
-	if err := guardEntities(rq,
-		append([]identity.ID{c.To}, c.From[:min(len(c.From), identity.MaxMergeSources)]...)...); err != nil {
+	ids := append([]identity.ID{c.To}, c.From[:min(len(c.From), identity.MaxMergeSources)]...)
+	if err := guardEntities(rq, ids...); err != nil {
 		return nil, err
 	}
+	rq.MissIdentities(ids...)
 	return propose(rq, &fsm.MergeEntities{Caller: rq.CommandCaller(), Merge: c, Force: rq.Fields.Boolean("force")}, nil)
 }

@@ -61,6 +61,7 @@ func putGroup(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	rq.MissIdentities(namedIDs(&c)...)
 	joining := joiningEntities(rq, &c)
 	var data map[string]any
 	if t.created {
@@ -72,6 +73,19 @@ func putGroup(rq *request.Context) (*wire.Response, error) {
 		adviseOfMissingSecrets(rq, c.ID, joining)
 	}
 	return rs, err
+}
+
+// namedIDs returns the groups and entities that must exist for a change.
+func namedIDs(c *identity.GroupChange) (ids []identity.ID) {
+	if !c.Create {
+		ids = append(ids, c.ID)
+	}
+	for _, list := range []*[]identity.ID{c.Subgroups, c.Members} {
+		if list != nil {
+			ids = append(ids, *list...)
+		}
+	}
+	return ids
 }
 
 // expectedVersion checks the field "cas", and returns the condition for the command.

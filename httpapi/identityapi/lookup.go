@@ -1,6 +1,8 @@
 package identityapi
 
 import (
+	"cmp"
+
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -12,7 +14,7 @@ import (
 
 var lookupFields = engine.Fields{
 	"id": engine.Text, "name": engine.Text, "alias_id": engine.Text, "alias_name": engine.Text,
-	"alias_mount_accessor": engine.Text,
+	"alias_mount_accessor": engine.Text, "for_change": engine.Boolean,
 }
 
 func lookupRoutes() []request.Route {
@@ -29,7 +31,7 @@ func lookUpEntity(rq *request.Context) (*wire.Response, error) {
 	if d := findEntity(rq); d != nil {
 		return show(d)
 	}
-	return nil, nil
+	return nil, commitMiss(rq)
 }
 
 func lookUpGroup(rq *request.Context) (*wire.Response, error) {
@@ -37,10 +39,26 @@ func lookUpGroup(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	d, err := findGroup(rq)
-	if d == nil {
+	switch {
+	case err != nil:
 		return nil, err
+	case d == nil:
+		return nil, commitMiss(rq)
 	}
 	return show(d)
+}
+
+// commitMiss logs a lookup that was to precede a change. Its client cannot send that change without an ID, and an
+// undo must not bring the object back as if nobody had wanted one.
+func commitMiss(rq *request.Context) error {
+	f := rq.Fields
+	if !f.Boolean("for_change") {
+		return nil
+	}
+	return rq.CommitMiss(&fsm.RecordMiss{
+		Target: fsm.MissedIdentity, Accessor: f.Text("alias_mount_accessor"),
+		Path: cmp.Or(f.Text("id"), f.Text("name"), f.Text("alias_id"), f.Text("alias_name")),
+	})
 }
 
 // checkCriteria requires exactly one way to name the object.

@@ -57,7 +57,7 @@ func newAliasData(m *fsm.Machine, owner identity.ID, a *identity.Alias) *aliasDa
 		ID: a.ID.String(), Name: a.Name, CanonicalID: owner.String(), Metadata: a.Metadata.Map(),
 		CustomMetadata: a.AllCustom().Map(),
 		MergedFrom:     a.MergedFrom.Strings(), Local: bool(mt.Local), NamespaceID: rootNamespace,
-		Created: a.Created.Time(), Updated: a.Updated.Time(),
+		Created: m.Calendar().Time(a.Created), Updated: m.Calendar().Time(a.Updated),
 		mountData: newMountData(a.Mount, &mt),
 	}
 }
@@ -98,8 +98,8 @@ func newEntityData(m *fsm.Machine, e *identity.Entity) *entityData {
 		Metadata: e.Metadata.Map(),
 		Aliases:  []*aliasData{}, DirectGroups: groups[:direct], InheritedGroups: groups[direct:], Groups: groups,
 		Merged:      e.Merged.Strings(),
-		NamespaceID: rootNamespace, Created: e.Created.Time(), Updated: e.Updated.Time(),
-		LastLogin: wire.TimeOrNull(e.LastLogin), Implicit: e.Implicit,
+		NamespaceID: rootNamespace, Created: m.Calendar().Time(e.Created), Updated: m.Calendar().Time(e.Updated),
+		LastLogin: wire.TimeOrNull(m.Calendar(), e.LastLogin), Implicit: e.Implicit,
 	}
 	for a := range e.Aliases.All {
 		d.Aliases = append(d.Aliases, newAliasData(m, e.ID, &a))
@@ -137,7 +137,7 @@ func newGroupData(m *fsm.Machine, g *identity.Group) *groupData {
 	d := &groupData{
 		ID: g.ID.String(), Name: g.Name, Type: internalType, Policies: wire.OrEmpty(g.Policies), Metadata: g.Metadata,
 		Subgroups: idTexts(m.Identities().Subgroups(g)), Parents: idTexts(g.Parents), NamespaceID: rootNamespace,
-		Created: g.Created.Time(), Updated: g.Updated.Time(), Version: g.Version,
+		Created: m.Calendar().Time(g.Created), Updated: m.Calendar().Time(g.Updated), Version: g.Version,
 	}
 	if g.External {
 		d.Type = externalType

@@ -74,7 +74,7 @@ func decodeImport(rq *request.Context) (c *fsm.ImportSecret, err error) {
 		return nil, err
 	}
 	c.Custom = *custom
-	return c, cmp.Or(parseTime(f, "created_time", &c.Created), parseTime(f, "updated_time", &c.Updated))
+	return c, cmp.Or(parseTime(rq, "created_time", &c.Created), parseTime(rq, "updated_time", &c.Updated))
 }
 
 func decodeImportedVersion(rq *request.Context, p *fsm.SecretPath) (*fsm.ImportedVersion, error) {
@@ -97,16 +97,17 @@ func decodeImportedVersion(rq *request.Context, p *fsm.SecretPath) (*fsm.Importe
 		}
 		v.Sealed, v.Binding = sealed, key.appendBindings(nil, p, v.Number, 1)
 	}
-	return v, cmp.Or(parseTime(f, "version_created_time", &v.Created), parseTime(f, "deletion_time", &v.Deletion))
+	return v, cmp.Or(parseTime(rq, "version_created_time", &v.Created), parseTime(rq, "deletion_time", &v.Deletion))
 }
 
 // parseTime sets to from a field, unless the field is empty.
-func parseTime(f engine.Values, name string, to *token.Instant) error {
-	if f.Text(name) == "" {
+func parseTime(rq *request.Context, name string, to *token.Instant) error {
+	if rq.Fields.Text(name) == "" {
 		return nil
 	}
-	t, err := time.Parse(time.RFC3339Nano, f.Text(name))
-	if *to = token.InstantOf(t); err != nil || *to <= 0 || !to.Time().Equal(t) {
+	t, err := time.Parse(time.RFC3339Nano, rq.Fields.Text(name))
+	date := token.DateOf(t)
+	if *to = rq.Calendar().InstantOfDate(date); err != nil || date <= 0 || !date.Time().Equal(t) {
 		return apierror.BadRequest("%s: want a time in RFC 3339 between 1970 and 2262, such as 2040-01-01T00:00:00Z",
 			name)
 	}

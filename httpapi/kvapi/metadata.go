@@ -53,13 +53,14 @@ func showMetadata(rq *request.Context, t kv.Table, p *fsm.SecretPath, s *kv.Secr
 		return nil, err
 	}
 	data := &metadataData{
-		settingsData: showSettings(s.Settings), CreatedTime: formatTime(s.Created), UpdatedTime: formatTime(s.Updated),
+		settingsData: showSettings(s.Settings),
+		CreatedTime:  formatTime(rq, s.Created), UpdatedTime: formatTime(rq, s.Updated),
 		CurrentMetadataVersion: s.MetadataVersion, CurrentVersion: s.Current, OldestVersion: s.Oldest,
 		CustomMetadata: custom, Versions: make(map[uint64]versionData, s.Versions()),
 	}
 	t.Versions(p.Name, func(v kv.Version) bool {
 		data.Versions[v.Number] = versionData{
-			writerData{v.Accessor, v.Actor}, formatTime(v.Created), formatTime(v.Deletion), v.Destroyed,
+			writerData{v.Accessor, v.Actor}, formatTime(rq, v.Created), formatTime(rq, v.Deletion), v.Destroyed,
 		}
 		if len(data.Versions)%rowsPerStep == 0 {
 			err = rq.Pacer().Pace()

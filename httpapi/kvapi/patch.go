@@ -161,7 +161,7 @@ func refuseDeleted(
 	if err != nil {
 		return nil, err
 	}
-	rs := dataResponse(wire.Encoded(appendVersionInfo(nil, v, custom)))
+	rs := dataResponse(wire.Encoded(appendVersionInfo(rq.Calendar(), nil, v, custom)))
 	rs.Status = http.StatusNotFound
 	return rq.Prerender(rs)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -17,20 +18,22 @@ var null = []byte("null")
 const versionInfoBytes = 192
 
 // appendTime appends t as RFC 3339, and nothing for 0.
-func appendTime(b []byte, t token.Instant) []byte {
+func appendTime(calendar token.Calendar, b []byte, t token.Instant) []byte {
 	if t == 0 {
 		return b
 	}
-	return t.Time().AppendFormat(b, time.RFC3339Nano)
+	return calendar.Time(t).AppendFormat(b, time.RFC3339Nano)
 }
 
-func formatTime(t token.Instant) string { return string(appendTime(nil, t)) }
+func formatTime(rq *request.Context, t token.Instant) string {
+	return string(appendTime(rq.Calendar(), nil, t))
+}
 
 // appendVersionInfo appends the object that describes a version in reads and writes. custom is JSON.
-func appendVersionInfo(b []byte, v *kv.Version, custom []byte) []byte {
-	b = appendTime(append(b, `{"created_time":"`...), v.Created)
+func appendVersionInfo(calendar token.Calendar, b []byte, v *kv.Version, custom []byte) []byte {
+	b = appendTime(calendar, append(b, `{"created_time":"`...), v.Created)
 	b = append(append(b, `","custom_metadata":`...), custom...)
-	b = appendTime(append(b, `,"deletion_time":"`...), v.Deletion)
+	b = appendTime(calendar, append(b, `,"deletion_time":"`...), v.Deletion)
 	b = strconv.AppendBool(append(b, `","destroyed":`...), v.Destroyed)
 	b = strconv.AppendUint(append(b, `,"version":`...), v.Number, 10)
 	return append(b, '}')
@@ -38,10 +41,10 @@ func appendVersionInfo(b []byte, v *kv.Version, custom []byte) []byte {
 
 // versionResponse returns the answer to a read: the JSON value under the name field, and the
 // description of its version.
-func versionResponse(field string, value []byte, v *kv.Version, custom []byte) *wire.Response {
+func versionResponse(calendar token.Calendar, field string, value []byte, v *kv.Version, custom []byte) *wire.Response {
 	b := make([]byte, 0, len(field)+len(value)+len(custom)+versionInfoBytes)
 	b = append(append(append(append(b, `{"`...), field...), `":`...), value...)
-	b = appendVersionInfo(append(b, `,"metadata":`...), v, custom)
+	b = appendVersionInfo(calendar, append(b, `,"metadata":`...), v, custom)
 	return dataResponse(wire.Encoded(append(b, '}')))
 }
 

@@ -113,5 +113,6 @@ func showWritten(rq *request.Context, r *fsm.Result, err error) (*wire.Response,
 			custom = value
 		}
 	}
-	return dataResponse(wire.Encoded(appendVersionInfo(make([]byte, 0, versionInfoBytes+len(custom)), &v, custom))), nil
+	b := make([]byte, 0, versionInfoBytes+len(custom))
+	return dataResponse(wire.Encoded(appendVersionInfo(rq.Calendar(), b, &v, custom))), nil
 }

@@ -66,6 +66,7 @@ const (
 	UnhealthyCause
 	DiagnoseSeverity
 	DiskSync
+	DiskFull
 	ClockSkew
 	AuditFailures
 	BuildInfo
@@ -88,6 +89,7 @@ const (
 	AdmittedNodes
 	ScheduleAge
 	ScheduleFailures
+	ScheduleFolderMissing
 	DrillAge
 	DrillRestore
 	DrillFailures
@@ -384,9 +386,14 @@ var definitions = [numberOfIDs]Definition{
 		Details: "It is the median of the last five writes, or the age of an unfinished write if that is more. " +
 			"An idle node keeps its last value. Alert if it stays above 0.1.",
 	},
+	DiskFull: {
+		Name: "grove_disk_full", Type: Gauge,
+		Help:    "1 if the disk of this node's log is full.",
+		Details: "The node can still be healthy, because [checks of tokens go on](../health.md#full-disks). Alert at once.",
+	},
 	ClockSkew: {
 		Name: "grove_clock_skew_seconds", Type: Gauge,
-		Help:    "How far this node's clock is from the median of the voters'.",
+		Help:    "How far this node's clock is from those of a majority of the voters.",
 		Details: "Alert before it reaches `max_clock_skew`.",
 	},
 	AuditFailures: {
@@ -501,7 +508,7 @@ var definitions = [numberOfIDs]Definition{
 	GateRefusals: {
 		Name: "grove_gate_refusals_total", Type: Counter, Labels: []string{"gate"},
 		Help:    "Requests to this node that a gate of the admission has refused.",
-		Details: "The gates are token, wrapping, address, binding, audience, entity, lock, policy, rate and budget.",
+		Details: "The gates are token, wrapping, address, binding, audience, entity, lock, clock, policy, rate and budget.",
 	},
 	RateQuotaRefusals: {
 		Name: "grove_rate_quota_refusals_total", Type: Counter, Labels: []string{"quota"},
@@ -531,6 +538,11 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_backup_schedule_failures", Type: Gauge, Labels: []string{"schedule"},
 		Help:    "Failed attempts of a schedule since its last verified snapshot.",
 		Details: "The status of the schedule has the last error.",
+	},
+	ScheduleFolderMissing: {
+		Name: "grove_backup_schedule_folder_missing", Type: Gauge, Labels: []string{"schedule"},
+		Help:    "It is 1 while the folder of a schedule is gone or is another one, and 0 otherwise.",
+		Details: "Mount the folder, or write the schedule again to accept the new one.",
 	},
 	CertificateExpiry: {
 		Name: "grove_certificate_expiry_timestamp_seconds", Type: Gauge, Labels: []string{"certificate"},

@@ -55,6 +55,7 @@ func writeEnforcement(rq *request.Context) (*wire.Response, error) {
 	}
 	e.Methods = mfa.SortedSet(rq.Fields.Strings("mfa_method_ids"))
 	if err := updateTargets(rq, &e); err != nil {
+		rq.MissIdentities(targetIDs(rq)...)
 		return nil, err
 	}
 	if err := e.Check(); err != nil {
@@ -67,6 +68,16 @@ func writeEnforcement(rq *request.Context) (*wire.Response, error) {
 			"their members may have to log in again")
 	}
 	return nil, err
+}
+
+// targetIDs returns the entities and groups that a request names.
+func targetIDs(rq *request.Context) (ids []identity.ID) {
+	for _, text := range slices.Concat(rq.Fields.Strings("identity_entity_ids"), rq.Fields.Strings("identity_group_ids")) {
+		if id, ok := identity.ParseID(text); ok {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // targetList is a list by which an enforcement selects logins.

@@ -158,9 +158,9 @@ func changeSecret(rq *request.Context, command func(method, entity string) fsm.C
 
 // secretData describes a secret without its key.
 func secretData(rq *request.Context, s *mfa.Secret) object {
-	data := object{"creation_time": s.Created.Time(), "locked_until": nil}
+	data := object{"creation_time": rq.Time(s.Created), "locked_until": nil}
 	if s.Lockout.Active(rq.State.Now) {
-		data["locked_until"] = s.Lockout.Until.Time()
+		data["locked_until"] = rq.Time(s.Lockout.Until)
 	}
 	return data
 }

@@ -201,7 +201,7 @@ func (a *API) store(rq *request.Context, c *fsm.AdoptToken) (bool, error) {
 func recordAdoption(rq *request.Context, rec *token.Record) {
 	if n := rq.Node; n.Audit != nil {
 		n.SyncAudit(n.AuditTable())
-		_ = n.Audit.Write(audit.AdoptionRecord(rq.ID(), rec))
+		_ = n.Audit.Write(audit.AdoptionRecord(rq.Calendar(), rq.ID(), rec))
 	}
 }
 
@@ -340,7 +340,7 @@ func (a *API) oldServer(n *request.Node) (*adoption.OldServer, error) {
 	if n.Keys == nil {
 		return nil, request.ErrNoKeys
 	}
-	old, err := adoption.Open(config, n.Keys, n.Now)
+	old, err := adoption.Open(config, n.Keys, adoption.Clock{Now: n.Now, Store: n.Store})
 	if err == nil {
 		a.config, a.old = config, old
 	}

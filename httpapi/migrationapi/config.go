@@ -122,7 +122,7 @@ func isSafeAddress(address string) bool {
 
 // tryOldServer verifies that the token can do its work until the end of the adoption.
 func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoption.Credentials) error {
-	old, err := adoption.NewOldServer(c, credentials, rq.Node.Now)
+	old, err := adoption.NewOldServer(c, credentials, adoption.Clock{Now: rq.Node.Now, Store: rq.Node.Store})
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoptio
 	case isOwn && !state.Has(self.Accessor):
 		return errors.New("address: it leads to this cluster, not to the old server")
 	case self.Deadline != 0 && self.Deadline < c.Until:
-		return errors.New("token: it expires at " + self.Deadline.Time().Format(time.RFC3339) +
+		return errors.New("token: it expires at " + rq.Time(self.Deadline).Format(time.RFC3339) +
 			", before the adoption ends: use a longer TTL or a shorter duration")
 	}
 	if _, err := old.LookupAccessor(rq.Ctx, self.Accessor); err != nil {
@@ -192,10 +192,11 @@ func (a *API) readAdoption(rq *request.Context) (*wire.Response, error) {
 	var version uint32
 	rq.Node.Store.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
 	return wire.System(&statusData{
-		Active: s.Active(now), Address: s.Config.Address, Until: wire.TimeOrNull(s.Config.Until),
+		Active: s.Active(now), Address: s.Config.Address, Until: wire.TimeOrNull(rq.Calendar(), s.Config.Until),
 		CheckInterval: wire.Seconds(s.Config.CheckInterval),
-		Adopted:       s.Adopted, Revoked: s.Revoked, LastCheck: wire.TimeOrNull(s.Checked), CheckError: s.LastError,
-		IssuedAfter: wire.TimeOrNull(s.Floor), Hold: isHeld(s, now),
+		Adopted:       s.Adopted, Revoked: s.Revoked, LastCheck: wire.TimeOrNull(rq.Calendar(), s.Checked),
+		CheckError:  s.LastError,
+		IssuedAfter: wire.TimeOrNull(rq.Calendar(), s.Floor), Hold: isHeld(s, now),
 		ClusterVersion: version, nodeStatus: a.nodeStatus(),
 	}), nil
 }

@@ -80,7 +80,9 @@ func (a *API) listDependents(rq *request.Context) (*wire.Response, error) {
 func (d *dependentsData) addAdoptedTokens(rq *request.Context, state fsm.Adoptions) {
 	for e := range state.All {
 		rec, alive := rq.Tokens().Find(fsm.Target{Accessor: e.Accessor})
-		describe := func() string { return describeToken(rec.Accessor, rec.DisplayName, rec.Path, e.Deadline) }
+		describe := func() string {
+			return describeToken(rq.Calendar(), rec.Accessor, rec.DisplayName, rec.Path, e.Deadline)
+		}
 		if !alive {
 			continue
 		}
@@ -98,10 +100,10 @@ func (d *dependentsData) addAdoptedTokens(rq *request.Context, state fsm.Adoptio
 	}
 }
 
-func describeToken(accessor token.Accessor, name, path string, deadline token.Instant) string {
+func describeToken(calendar token.Calendar, accessor token.Accessor, name, path string, deadline token.Instant) string {
 	text := fmt.Sprintf("%s (%s) from %s", accessor, name, path)
 	if deadline != 0 {
-		text += ", until " + deadline.Time().Format(time.RFC3339)
+		text += ", until " + calendar.Time(deadline).Format(time.RFC3339)
 	}
 	return text
 }
@@ -135,7 +137,7 @@ func (d *dependentsData) addOldTokens(ctx context.Context, old *adoption.OldServ
 		if accessor := token.Accessor(text); accessor != self.Accessor && !state.Has(accessor) {
 			d.Tokens.add(func() string {
 				if t, err := old.LookupAccessor(ctx, accessor); err == nil {
-					return describeToken(accessor, t.DisplayName, t.Path, t.Deadline)
+					return describeToken(old.Calendar(), accessor, t.DisplayName, t.Path, t.Deadline)
 				}
 				return text
 			})

@@ -24,6 +24,9 @@ func changeCertificates(rq *request.Context, rs *engine.Response) (*wire.Respons
 	if err := certificateFeature.Check(rq.Node); err != nil {
 		return nil, err
 	}
+	if err := checkCertificatesStay(rq); err != nil {
+		return nil, err
+	}
 	lease, err := certificateLease(rq)
 	if err != nil {
 		return nil, err
@@ -47,13 +50,27 @@ func changeCertificates(rq *request.Context, rs *engine.Response) (*wire.Respons
 	return rq.CommitAndRespond(c, out)
 }
 
+// checkCertificatesStay refuses a certificate that the state would drop at once, so that nobody could revoke
+// it. That happens while the state has not recorded that cluster time is ahead of real time.
+func checkCertificatesStay(rq *request.Context) error {
+	var byState token.Date
+	rq.Node.Store.View(func(m *fsm.Machine) { byState = m.Calendar().Date(rq.State.Now) })
+	for _, c := range rq.Mount.Request.Certificates.Changes.Added {
+		if rq.NowDate() < c.NotAfter && c.NotAfter <= byState {
+			return fsm.Errorf(fsm.Unavailable, "the clocks were set back, and the cluster cannot store certificates "+
+				"until it has recorded that: try again, and finish the upgrade of all servers if one is running")
+		}
+	}
+	return nil
+}
+
 // certificateLease returns the lease of the new certificate that asks for one. It is zero without one.
 func certificateLease(rq *request.Context) (wire.Lease, error) {
 	for _, c := range rq.Mount.Request.Certificates.Changes.Added {
 		if c.Leased {
 			random := tokencrypto.Random{Source: rq.Node.Rand}
 			id := rq.Path + "/" + string(random.Accessor())
-			return wire.Lease{ID: id, TTL: min(c.NotAfter.Sub(rq.State.Now), fsm.MaxLife).Round(time.Second)}, random.Err
+			return wire.Lease{ID: id, TTL: min(c.NotAfter.Sub(rq.NowDate()), fsm.MaxLife).Round(time.Second)}, random.Err
 		}
 	}
 	return wire.Lease{}, nil

@@ -119,7 +119,7 @@ func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) err
 	if err != nil {
 		return err
 	}
-	until := r.At.Add(d.TTL).Time()
+	until := rq.Time(r.At.Add(d.TTL))
 	if err := enginecall.External(rq, func(ctx context.Context) error { return s.Make(ctx, until) }); err != nil {
 		abandonLease(rq, d.ID)
 		return enginecall.FinalError(rq, err)

@@ -12,7 +12,9 @@ import (
 func RateKey(rq *request.Context) (key string, recognized bool) {
 	s := rq.Mount
 	if r, ok := s.Engine.Method.(engine.Recognizer); ok {
-		call := &engine.Request{Storage: engine.NewTx(s.Storage), Values: rq.Input.Data, Now: rq.State.Now}
+		call := &engine.Request{
+			Storage: engine.NewTx(s.Storage), Values: rq.Input.Data, Now: rq.State.Now, Calendar: rq.Calendar(),
+		}
 		if name := r.Recognize(call); name != "" {
 			return s.Entry.Path + "\x00" + name, true
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/passcode"
@@ -30,7 +31,8 @@ const (
 // number of them occupies no memory.
 type pendingLogin struct {
 	Request fsm.MFARequest
-	Seed    []byte // see passcode.Challenge
+	Resumed token.Instant `json:",omitempty"` // see request.Context.NoteDeadline
+	Seed    []byte        // see passcode.Challenge
 	Entity  string
 	Login   engine.Login
 	Path    string // of the login request
@@ -61,6 +63,7 @@ func newPendingLogin(rq *request.Context, l *engine.Login, entity string) (*pend
 		Path: rq.Path, MountPath: s.Entry.Path, MountUUID: s.Entry.UUID, Epoch: s.Epoch,
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { p.StoreEpoch = m.Maintenance().LastRestore().StoreEpoch })
+	p.Resumed = rq.NoteDeadline(p.Request.Deadline)
 	p.rememberReads(enginecall.Transaction(rq))
 	random := tokencrypto.Random{Source: rq.Node.Rand}
 	random.Fill(p.Request.Nonce[:])
@@ -172,6 +175,9 @@ func openPendingLogin(rq *request.Context, id string) (*pendingLogin, error) {
 	}
 	if !rq.Node.MFA().Awaits(p.Request, rq.State.Now) {
 		return nil, errInvalidRequestID
+	}
+	if err := rq.CheckDeadline(p.Resumed, p.Request.Deadline); err != nil {
+		return nil, err
 	}
 	return p, nil
 }

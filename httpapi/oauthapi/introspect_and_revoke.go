@@ -23,6 +23,7 @@ func (a *api) oauthRoutes() []request.Route {
 	return []request.Route{
 		{
 			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient,
+			QueryFields: []string{"audience"},
 			SingleFields: singleFields("token", "token_type_hint", "scope", "audience", "client_address",
 				"client_certificate", "verifies_cnf"),
 			Ops: request.Ops{acl.Update: introspection},
@@ -79,6 +80,9 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t != nil && t.InDoubt {
+		return nil, request.ErrInDoubt
+	}
 	var claims map[string]any
 	if t != nil && server.isActive(rq, t, address) {
 		claims = describe(rq, new(rq.Tokens().VouchedWithPolicies(&t.Record, token.ID(rq.Fields.Text("token")))))
@@ -110,13 +114,13 @@ func (s *resourceServer) isActive(rq *request.Context, t *request.InspectedToken
 
 // describe returns the members of the introspection response for an active token.
 func describe(rq *request.Context, rec *token.Record) map[string]any {
-	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rec.Created.Time().Unix()}
+	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rq.Time(rec.Created).Unix()}
 	setScope(claims, rec.Policies)
 	if subject := subjectOf(rq, rec); subject != "" {
 		claims["sub"] = subject
 	}
 	if deadline := earliestDeadline(rq, rec); deadline != 0 {
-		claims["exp"] = deadline.Time().Unix()
+		claims["exp"] = rq.Time(deadline).Unix()
 	}
 	if len(rec.Meta) > 0 {
 		claims["meta"] = rec.Meta

@@ -48,7 +48,7 @@ func callerClaims(
 		entity.HideGroups()
 	}
 	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)
-	claims, err := role.ClaimsWithEntity(new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
+	claims, err := role.ClaimsWithEntity(rq.Calendar(), new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
 		rq.State.Now, expiry)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (s *resourceServer) checkBatchToken(rq *request.Context, claims map[string]
 	parent, _ := claims[idtoken.AccessorClaim].(string)
 	var revoked bool
 	rq.Node.Store.View(func(m *fsm.Machine) {
-		revoked = m.MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(claims))
+		revoked = m.MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Calendar(), claims))
 	})
 	if revoked {
 		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")
@@ -125,9 +125,9 @@ func (s *resourceServer) checkBatchToken(rq *request.Context, claims map[string]
 	return nil
 }
 
-func issuedAt(claims map[string]any) token.Instant {
+func issuedAt(calendar token.Calendar, claims map[string]any) token.Instant {
 	seconds, _ := claims["iat"].(float64)
-	return token.InstantOf(time.Unix(int64(seconds), 0))
+	return calendar.Instant(time.Unix(int64(seconds), 0))
 }
 
 // checkOrigin refuses the claims of a replaced cluster or a clone, which have the signing keys too.
@@ -138,7 +138,7 @@ func checkOrigin(rq *request.Context, claims map[string]any) error {
 		return apierror.BadRequest("the token is from before release 0.6.0, and names no cluster: fetch a new JWT")
 	}
 	var known bool
-	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, issuedAt(claims)) })
+	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, issuedAt(rq.Calendar(), claims)) })
 	if !known {
 		return apierror.BadRequest("the token comes from another cluster, or from a state that this one lacks")
 	}
@@ -169,6 +169,8 @@ func (s *resourceServer) admitSubject(rq *request.Context, t *request.InspectedT
 		return apierror.BadRequest("the entity of the subject's token is disabled or deleted")
 	case request.LockGate:
 		return apierror.BadRequest("the subject's token is locked")
+	case request.ClockGate:
+		return request.ErrInDoubt
 	case request.BudgetGate:
 		return apierror.BadRequest("the budget of the subject's token is exhausted")
 	}

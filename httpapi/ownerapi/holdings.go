@@ -67,13 +67,13 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, stored := newHoldingsData(&held), false
+	d, stored := newHoldingsData(rq.Calendar(), &held), false
 	rq.Node.Store.View(func(m *fsm.Machine) {
 		var e identity.Entity
 		if e, stored = m.Identities().OfToken(id.String()); !stored {
 			e.ID = id
 		}
-		d.Entity, d.Groups = readMountPaths(m).entityRow(&e), wire.OrEmpty(m.Owner(id.String()).Groups)
+		d.Entity, d.Groups = readMountPaths(m).entityRow(rq.Calendar(), &e), wire.OrEmpty(m.Owner(id.String()).Groups)
 	})
 	if !stored && d.Tokens == 0 {
 		return nil, errNoEntity
@@ -81,18 +81,18 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	return wire.System(d), nil
 }
 
-func newHoldingsData(h *fsm.Holdings) *holdingsData {
+func newHoldingsData(calendar token.Calendar, h *fsm.Holdings) *holdingsData {
 	d := &holdingsData{
 		Tokens: h.Trees.Tokens, ByPath: h.ByPath, Trees: h.Trees.Trees, Leases: h.Leases, LargestTrees: []treeRow{},
 		FirstLeases: []leaseRow{},
 	}
 	for _, b := range h.Trees.Branches {
 		d.LargestTrees = append(d.LargestTrees, treeRow{
-			b.Record.Accessor, b.Record.DisplayName, b.Record.Path, wire.TimeOrNull(b.End), b.Tokens,
+			b.Record.Accessor, b.Record.DisplayName, b.Record.Path, wire.TimeOrNull(calendar, b.End), b.Tokens,
 		})
 	}
 	for _, l := range h.FirstLeases {
-		d.FirstLeases = append(d.FirstLeases, leaseRow{l.ID, l.Token, l.Expires.Time()})
+		d.FirstLeases = append(d.FirstLeases, leaseRow{l.ID, l.Token, calendar.Time(l.Expires)})
 	}
 	return d
 }

@@ -92,7 +92,7 @@ func offboard(rq *request.Context) (*wire.Response, error) {
 	c, scope, err := decodeOffboard(rq)
 	if err != nil {
 		if c != nil && c.Disable {
-			rq.MissEntity(c.Entity)
+			rq.MissIdentities(c.Entity)
 		}
 		return nil, err
 	}

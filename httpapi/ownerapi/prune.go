@@ -108,7 +108,7 @@ func previewPruning(rq *request.Context, ids []identity.ID) (*wire.Response, err
 		paths := readMountPaths(m)
 		for _, id := range ids[:min(len(ids), pruneSample)] {
 			if e, ok := m.Identities().Entity(id); ok {
-				d.Sample = append(d.Sample, paths.entityRow(&e))
+				d.Sample = append(d.Sample, paths.entityRow(rq.Calendar(), &e))
 			}
 		}
 	})

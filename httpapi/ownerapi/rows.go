@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -50,10 +51,10 @@ func readMountPaths(m *fsm.Machine) mountPaths {
 	return paths
 }
 
-func (p mountPaths) entityRow(e *identity.Entity) entityRow {
+func (p mountPaths) entityRow(calendar token.Calendar, e *identity.Entity) entityRow {
 	row := entityRow{
 		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit,
-		LastLogin: wire.TimeOrNull(e.LastLogin),
+		LastLogin: wire.TimeOrNull(calendar, e.LastLogin),
 		Policies:  wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{},
 	}
 	for a := range e.Aliases.All {

@@ -56,7 +56,7 @@ func searchEntities(rq *request.Context) (*wire.Response, error) {
 	rq.Node.Store.View(func(m *fsm.Machine) { paths = readMountPaths(m) })
 	rows := make([]entityRow, len(entities))
 	for i := range entities {
-		rows[i] = paths.entityRow(&entities[i])
+		rows[i] = paths.entityRow(rq.Calendar(), &entities[i])
 		rows[i].Inherited = group != nil && !entities[i].IsDirectMember(group)
 	}
 	return &wire.Response{

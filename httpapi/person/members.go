@@ -38,7 +38,7 @@ func (c MemberChange) Apply(api API, read func() (Members, error)) (before, afte
 			field, old = "member_group_ids", g.MemberGroupIDs
 		}
 		ids, path := c.applyTo(old), "identity/group/id/"+c.Group
-		if len(ids) == len(old) {
+		if len(ids) == len(old) && !c.Remove { // an undo must learn of the removal of a deleted member
 			return len(old), len(ids), nil
 		}
 		err = api(http.MethodPost, path, map[string]any{field: ids, "cas": g.Version}, nil)

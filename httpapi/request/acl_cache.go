@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/footprint"
@@ -16,22 +17,25 @@ import (
 )
 
 // aclCache caches compiled ACLs by their policy names and limits. It compiles a large policy once for
-// all lists that contain it, and evicts the least recently used lists beyond its size in bytes.
+// all lists that contain it. Beyond its size in bytes, it evicts the oldest lists that have not been used since
+// it last looked at them. A hit takes no lock.
 type aclCache struct {
+	acls sync.Map // string to *cachedACL; mu serializes the changes
+
 	mu       sync.Mutex
-	maxBytes int // 0: defaultACLCacheBytes
-	bytes    int // of all entries and shared policies
-	acls     map[string]*cachedACL
-	recency  list.List // of *cachedACL; the most recently used is last
+	maxBytes int       // 0: defaultACLCacheBytes
+	bytes    int       // of all entries and shared policies
+	recency  list.List // of *cachedACL; the next candidate for eviction is first
 	shared   map[sharedKey]*sharedPolicy
 }
 
 // cachedACL is a compiled ACL and the last epoch at which it was known to be current.
 type cachedACL struct {
 	key    string
-	acl    *acl.ACL
+	acl    *acl.ACL // nil in an entry of union
 	names  []string // of all policies in acl
-	epoch  uint64
+	epoch  atomic.Uint64
+	used   atomic.Bool
 	until  token.Instant // the first expiration in acl, 0 if there is none
 	bytes  int           // without the shared policies
 	shared []*sharedPolicy
@@ -61,6 +65,14 @@ const (
 	// a shared policy.
 	cachedACLBytes = 640
 	sharedUseBytes = 32
+	// minCachedUnion is the number of names from which sorting takes longer than a lookup.
+	minCachedUnion = 24
+)
+
+// The first byte of a key tells the kind of its entry.
+const (
+	aclKey   = 'a'
+	unionKey = 'u'
 )
 
 // LimitACLCache sets the memory for compiled policies. It must be called before the first request.
@@ -70,22 +82,55 @@ func (n *Node) LimitACLCache(bytes int) { n.acls.maxBytes = bytes }
 // reads the clock only for an ACL that expires.
 func (c *aclCache) get(m *fsm.Machine, r *rights, clock func() token.Instant) *acl.ACL {
 	var buffer [256]byte
-	key := appendCacheKey(buffer[:0], r)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	found := c.acls[string(key)]
-	if found == nil || m.Rules().PoliciesChanged(found.names, found.epoch) ||
-		found.until != 0 && found.until <= m.Now(clock()) {
+	found := c.find(appendCacheKey(buffer[:0], r))
+	if found == nil {
 		return nil
 	}
-	found.epoch = m.Epoch() // other policies may have changed
-	c.recency.MoveToBack(found.place)
+	epoch := found.epoch.Load()
+	if m.Rules().PoliciesChanged(found.names, epoch) || found.until != 0 && found.until <= m.Now(clock()) {
+		return nil
+	}
+	if epoch != m.Epoch() { // other policies have changed
+		found.epoch.Store(m.Epoch())
+	}
 	return found.acl
+}
+
+// find returns an entry and marks it as used, or returns nil.
+func (c *aclCache) find(key []byte) *cachedACL {
+	value, ok := c.acls.Load(string(key))
+	if !ok {
+		return nil
+	}
+	found := value.(*cachedACL)
+	if !found.used.Load() { // a write would make all cores fetch the entry again
+		found.used.Store(true)
+	}
+	return found
+}
+
+// union returns names sorted and without duplicates. It may reorder names, and callers must not modify the result.
+// The result for a long list is cached, because a person's groups yield the same one for every request.
+func (c *aclCache) union(names []string) []string {
+	if len(names) < minCachedUnion {
+		slices.Sort(names)
+		return slices.Compact(names)
+	}
+	key := appendNames(append(make([]byte, 0, 16*len(names)), unionKey), names)
+	if found := c.find(key); found != nil {
+		return found.names
+	}
+	slices.Sort(names)
+	e := &cachedACL{key: string(key), names: slices.Clip(slices.Compact(names))}
+	e.bytes = cachedACLBytes + len(key) + footprint.Lists(names)
+	c.store(e)
+	return e.names
 }
 
 // compileAndStore compiles and caches an ACL. It does not need the state machine's lock.
 func (c *aclCache) compileAndStore(r *rights, p *loadedRights) *acl.ACL {
-	e := &cachedACL{key: string(appendCacheKey(nil, r)), epoch: p.epoch}
+	e := &cachedACL{key: string(appendCacheKey(nil, r))}
+	e.epoch.Store(p.epoch)
 	e.bytes = cachedACLBytes + len(e.key) + acl.RulesFootprint(p.rules)
 	e.acl = c.compile(e, p.own, r.anyCase)
 	if r.hasLimits() {
@@ -143,21 +188,26 @@ func (c *aclCache) acquireShared(p policy.Policy, anyCase, size int) *sharedPoli
 func (c *aclCache) store(e *cachedACL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.acls == nil {
-		c.acls = map[string]*cachedACL{}
+	if old, ok := c.acls.Load(e.key); ok {
+		c.remove(old.(*cachedACL))
 	}
-	if old := c.acls[e.key]; old != nil {
-		c.remove(old)
+	c.bytes += e.bytes
+	for spared := 0; c.bytes > cmp.Or(c.maxBytes, defaultACLCacheBytes) && c.recency.Len() > 0; {
+		oldest := c.recency.Front().Value.(*cachedACL)
+		if oldest.used.Swap(false) && spared < c.recency.Len() { // requests may mark all of them again
+			c.recency.MoveToBack(oldest.place)
+			spared++
+		} else {
+			c.remove(oldest)
+		}
 	}
-	c.acls[e.key], e.place, c.bytes = e, c.recency.PushBack(e), c.bytes+e.bytes
-	for c.bytes > cmp.Or(c.maxBytes, defaultACLCacheBytes) && len(c.acls) > 1 {
-		c.remove(c.recency.Front().Value.(*cachedACL))
-	}
+	e.place = c.recency.PushBack(e)
+	c.acls.Store(e.key, e)
 }
 
 // remove deletes an entry, and the shared policies that only it has used. c.mu is held.
 func (c *aclCache) remove(e *cachedACL) {
-	delete(c.acls, e.key)
+	c.acls.Delete(e.key)
 	c.recency.Remove(e.place)
 	c.bytes -= e.bytes
 	for _, s := range e.shared {
@@ -171,7 +221,7 @@ func (c *aclCache) remove(e *cachedACL) {
 // appendCacheKey appends the cache key of an ACL. Lists and names are length-prefixed: with a
 // separator, a single crafted name could get the key, and thus the rights, of a whole list.
 func appendCacheKey(b []byte, r *rights) []byte {
-	b = appendNames(binary.AppendUvarint(b, uint64(r.anyCase)), r.names)
+	b = appendNames(binary.AppendUvarint(append(b, aclKey), uint64(r.anyCase)), r.names)
 	if !r.hasLimits() {
 		return b
 	}

@@ -2,6 +2,7 @@ package request
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,11 +82,44 @@ func TestACLCacheSharesLargePoliciesAndEvicts(t *testing.T) {
 			t.Fatalf("got the capabilities %v, want read and update", got)
 		}
 	}
-	if c.bytes > c.maxBytes || len(c.shared) != 1 || len(c.acls) < 500 || len(c.acls) == 2000 {
-		t.Errorf("%d lists share %d policies in %d bytes, want hundreds with one in 1 MiB", len(c.acls), len(c.shared), c.bytes)
+	if c.bytes > c.maxBytes || len(c.shared) != 1 || c.recency.Len() < 500 || c.recency.Len() == 2000 {
+		t.Errorf("%d lists share %d policies in %d bytes, want hundreds with one in 1 MiB", c.recency.Len(), len(c.shared), c.bytes)
 	}
 	c.compileAndStore(&rights{names: []string{strings.Repeat("x", c.maxBytes)}}, new(loadedRights))
-	if len(c.acls) != 1 || len(c.shared) != 0 {
-		t.Errorf("after a list as large as the cache, %d lists and %d shared policies remain, want 1 and 0", len(c.acls), len(c.shared))
+	if c.recency.Len() != 1 || len(c.shared) != 0 {
+		t.Errorf("after a list as large as the cache, %d lists and %d shared policies remain, want 1 and 0", c.recency.Len(), len(c.shared))
+	}
+}
+
+func TestACLCacheKeepsWhatIsUsed(t *testing.T) {
+	t.Parallel()
+	c, m := aclCache{maxBytes: 10 * cachedACLBytes}, fsm.New()
+	busy := &rights{names: []string{"busy"}}
+	want := c.compileAndStore(busy, new(loadedRights))
+	for i := range 100 {
+		c.compileAndStore(&rights{names: []string{fmt.Sprint(i)}}, new(loadedRights))
+		c.mu.Lock() // a hit does not need it
+		got := c.get(m, busy, nil)
+		c.mu.Unlock()
+		if got != want {
+			t.Fatalf("the list that is in use was evicted after %d others", i)
+		}
+	}
+}
+
+func TestUnionOfALongListIsSortedOnce(t *testing.T) {
+	t.Parallel()
+	var c aclCache
+	var names, want []string
+	for i := range 50 {
+		names, want = append(names, fmt.Sprint(199-i), fmt.Sprint(150+i)), append(want, fmt.Sprint(150+i))
+	}
+	first, second := c.union(slices.Clone(names)), c.union(slices.Clone(names))
+	if !slices.Equal(first, want) || &first[0] != &second[0] {
+		t.Errorf("got %v at %p and %p, want %v at one address", first, first, second, want)
+	}
+	names[0] = "200"
+	if got := c.union(names); !slices.Equal(got, append(want, "200")) {
+		t.Errorf("got %v for another list, want it to end with 200", got)
 	}
 }

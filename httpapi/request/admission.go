@@ -24,9 +24,9 @@ func StrangerAdmission(rate RateCounter) Admission {
 // nothing. t is nil if the token is not alive.
 func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
 	a := Admission{Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr, Waived: SetOf(waived...)}
-	a.Certificate = (*requestCertificate)(rq.Input.HTTP)
+	a.Calendar, a.Certificate = rq.Calendar(), (*requestCertificate)(rq.Input.HTTP)
 	if t != nil {
-		a.Token, a.Status = &t.Record, &t.Status
+		a.Token, a.Status, a.InDoubt = &t.Record, &t.Status, t.InDoubt
 	}
 	return a
 }
@@ -37,13 +37,16 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 	rq := g.rq
 	a := Admission{
 		Token: &rq.Caller, Status: &rq.Auth.Status, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr,
-		Certificate: (*requestCertificate)(rq.Input.HTTP),
-		Waived:      SetOf(WrappingGate), // its policy confines a wrapping token
+		Certificate: (*requestCertificate)(rq.Input.HTTP), Calendar: rq.Calendar(),
+		Waived: SetOf(WrappingGate), // its policy confines a wrapping token
 	}
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
 	if len(a.Status.Locks) > 0 && !a.Status.Contained() && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||
 		a.Status.OnlyHeld() && rq.RevokesCaller(rt) {
 		a.Waived |= SetOf(LockGate)
+	}
+	if a.InDoubt = rq.Auth.InDoubt; a.InDoubt && rq.RevokesCaller(rt) {
+		a.Waived |= SetOf(ClockGate)
 	}
 	if rq.Input.WrapTTL > 0 {
 		rq.Wrapper().decideWithholding(rt)

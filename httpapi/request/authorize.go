@@ -13,7 +13,7 @@ import (
 // rq.Caller zero if the token is unknown.
 func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	rq := g.rq
-	rq.Auth.RefusedBy, rq.Auth.route = NoGate, rt
+	rq.Auth.RefusedBy, rq.Auth.route, rq.Auth.DecidedBy = NoGate, rt, nil
 	if err := rq.BatchTokens().openCaller(); err != nil {
 		return Admission{}, err
 	}
@@ -34,6 +34,7 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 		rq.Origins().noteCaller(m, &rq.Caller, rq.BatchTokens().ParentOfCaller())
 		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
+		rq.Auth.InDoubt = rq.inDoubt(m, &rq.Caller, rq.Auth.batch)
 		rq.Auth.rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		g.createOrUpdate(m, rt)
 	}
@@ -58,7 +59,7 @@ type callerPermission Context
 func (p *callerPermission) Permitted() bool {
 	rq, rt, d := (*Context)(p), p.Auth.route, &p.Auth.Decision
 	rules, asked := rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity), rq.ACLRequest(rt)
-	*d = rules.Allowed(asked)
+	*d, rq.Auth.DecidedBy = rules.Allowed(asked), rules
 	d.Allowed = d.Allowed || rt.Enters(ByToken) && !rules.Forbids(asked)
 	rq.Auth.Evaluations++
 	permitted := d.Allowed && (d.Sudo || !rt.Enters(BySudo))
@@ -110,7 +111,7 @@ func (rq *Context) findCaller(m *fsm.Machine) (token.Record, bool) {
 	if rq.Auth.batch == nil {
 		return m.Lookup(rq.CallerHash(), rq.State.Now)
 	}
-	if !m.BatchAlive(rq.Auth.batch, rq.State.Now) {
+	if !rq.batchAlive(m, rq.Auth.batch) {
 		return token.Record{}, false
 	}
 	return m.BatchRecord(rq.Auth.batch, rq.CallerHash()), true

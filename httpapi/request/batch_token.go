@@ -89,19 +89,24 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	if parent != "" && login.Entity == rq.Caller.Login.Entity {
 		login.Proof = "" // follows from the parent
 	}
+	var issuer fsm.BatchIssuer
+	resumed := rq.NoteDeadline(rec.Created.Add(rec.TTL))
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if issuer = m.BatchIssuers()[0]; m.ClusterVersion() < fsm.CalendarVersion {
+			resumed = 0 // earlier releases refuse the field
+		}
+	})
 	plain, err := fsm.EncodeBatchToken(&fsm.BatchToken{
 		Limits: limits, Elevated: elevated,
 		Parent: parent, Policies: rec.Policies, Path: rec.Path, DisplayName: rec.DisplayName, Meta: rec.Meta,
 		BoundCIDRs: rec.BoundCIDRs,
 		Created:    rec.Created, TTL: rec.TTL, Role: rec.Role, Issued: at, Login: login, Settled: rec.Settled,
 		Inherited: rec.Inherited,
-		Budget:    rec.Budget, Constraints: rec.Constraints,
+		Budget:    rec.Budget, Constraints: rec.Constraints, Resumed: resumed,
 	})
 	if err != nil {
 		return "", err
 	}
-	var issuer fsm.BatchIssuer
-	rq.Node.Store.View(func(m *fsm.Machine) { issuer = m.BatchIssuers()[0] })
 	sealed, err := rq.Node.Keys.Seal(plain, issuer.SealContext())
 	if err != nil {
 		return "", err

@@ -24,6 +24,7 @@ package request
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -92,11 +93,14 @@ type Authorization struct {
 	RefusedBy   Gate
 	Decision    acl.Decision
 	Evaluations int // number of ACL checks so far
+	// DecidedBy is the ACL behind Decision. It is nil if the entrance has consulted none.
+	DecidedBy *acl.ACL
 	// CaseInsensitiveFrom is the first path segment that rules match regardless of case; 0 means
 	// none.
 	CaseInsensitiveFrom int
 	TargetExists        bool            // the write is an update, not a create
 	Status              fsm.TokenStatus // of the caller
+	InDoubt             bool            // see InspectedToken
 	// ReportedClient is the address of the client for which a gateway asks, or zero.
 	ReportedClient netip.Addr
 
@@ -225,7 +229,7 @@ func (rq *Context) Barrier() error {
 // NeedsBarrier reports whether err is a refusal that a lagging replica may have caused. Such a
 // refusal is final only after a read barrier, or if it comes from apply.
 func (rq *Context) NeedsBarrier(err error) bool {
-	return !rq.State.BarrierPassed && !rq.Outcome.Decided && apierror.IsRefusal(err)
+	return !rq.State.BarrierPassed && !rq.Outcome.Decided && (apierror.IsRefusal(err) || errors.Is(err, ErrInDoubt))
 }
 
 // RequireBarrier makes the request start over after a read barrier, unless it has passed one. A write

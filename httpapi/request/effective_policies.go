@@ -21,8 +21,8 @@ import (
 //
 // The function runs under the state machine's lock for every request. Callers must not modify the
 // results.
-func effectivePolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
-	names, withheld = unscopedPolicies(m, rec)
+func (n *Node) effectivePolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
+	names, withheld = n.unscopedPolicies(m, rec)
 	names, outside := splitByScope(names, rec.Constraints.Scope())
 	if len(outside) > 0 {
 		withheld = wire.Union(withheld, outside)
@@ -30,7 +30,7 @@ func effectivePolicies(m *fsm.Machine, rec *token.Record) (names, withheld []str
 	return names, withheld
 }
 
-func unscopedPolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
+func (n *Node) unscopedPolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
 	e, ok := m.Identities().OfToken(rec.Login.Entity)
 	if !ok || rec.HasPolicy(policy.Root) { // root is never combined with another policy
 		return rec.Policies, nil
@@ -41,12 +41,18 @@ func unscopedPolicies(m *fsm.Machine, rec *token.Record) (names, withheld []stri
 	if m.WithholdGroups(&proven, rec.Login.Proof) || keepsEarlier {
 		withheld = m.Identities().Policies(&e)
 	}
-	granted := m.Identities().AddPolicies(rec.Policies, &proven)
+	granted := rec.Policies
+	if all := m.Identities().AddPolicies(rec.Policies, &proven); all != nil {
+		granted = n.acls.union(all)
+	}
 	return granted, slices.DeleteFunc(withheld, func(name string) bool {
 		_, found := slices.BinarySearch(granted, name)
 		return found
 	})
 }
+
+// PolicyUnion returns the names of both lists, sorted and without duplicates. Callers must not modify the result.
+func (n *Node) PolicyUnion(a, b []string) []string { return n.acls.union(slices.Concat(a, b)) }
 
 // rights names all that decides the requests of a token. Tokens with equal rights share one ACL.
 type rights struct {
@@ -69,12 +75,12 @@ type rights struct {
 func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0 }
 
 // effectiveRights adds the limits of a token to its effectivePolicies.
-func effectiveRights(m *fsm.Machine, rec *token.Record, anyCase int) rights {
+func (n *Node) effectiveRights(m *fsm.Machine, rec *token.Record, anyCase int) rights {
 	r := rights{anyCase: anyCase, scopes: rec.Constraints.Scopes()}
 	if r.scopes != nil {
-		r.unscoped, _ = unscopedPolicies(m, rec)
+		r.unscoped, _ = n.unscopedPolicies(m, rec)
 	}
-	if r.names, r.withheld = effectivePolicies(m, rec); rec.Limits == "" {
+	if r.names, r.withheld = n.effectivePolicies(m, rec); rec.Limits == "" {
 		return r
 	}
 	has := rec.Limits.Summary()
@@ -82,14 +88,14 @@ func effectiveRights(m *fsm.Machine, rec *token.Record, anyCase int) rights {
 		r.limits = rec.Limits
 	}
 	if r.ceilings && has.Creator != "" {
-		r.setCreator(m, rec)
+		n.setCreator(&r, m, rec)
 	}
 	return r
 }
 
-func (r *rights) setCreator(m *fsm.Machine, rec *token.Record) {
+func (n *Node) setCreator(r *rights, m *fsm.Machine, rec *token.Record) {
 	r.creator, r.creatorProof = rec.Limits.Summary().Creator, rec.Login.Proof
-	r.creatorNames, r.creatorWithheld = effectivePolicies(m, r.creatorRecord())
+	r.creatorNames, r.creatorWithheld = n.effectivePolicies(m, r.creatorRecord())
 }
 
 func (r *rights) creatorRecord() *token.Record {
@@ -166,7 +172,7 @@ type pendingACL struct {
 // lookUpACL is the part of TokenACL that needs the state machine's lock. identifyCaller calls it in
 // the same view in which it finds the token. It stores the values for the ACL's templates in values.
 func (n *Node) lookUpACL(m *fsm.Machine, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
-	return n.lookUpRights(m, rec, effectiveRights(m, rec, anyCase), values)
+	return n.lookUpRights(m, rec, n.effectiveRights(m, rec, anyCase), values)
 }
 
 func (n *Node) lookUpRights(m *fsm.Machine, rec *token.Record, r rights, values *EntityValues) pendingACL {
@@ -210,7 +216,7 @@ func (n *Node) HasSudo(rec *token.Record, path string) bool {
 // PolicyNames returns the names of the policies that apply to a token, including those that do not
 // exist. Callers must not modify the result.
 func (n *Node) PolicyNames(rec *token.Record) (names []string) {
-	n.Store.View(func(m *fsm.Machine) { names, _ = effectivePolicies(m, rec) })
+	n.Store.View(func(m *fsm.Machine) { names, _ = n.effectivePolicies(m, rec) })
 	return names
 }
 
@@ -221,8 +227,8 @@ func (n *Node) CeilingExcess(rec *token.Record) *acl.Excess {
 	values := new(EntityValues)
 	n.Store.View(func(m *fsm.Machine) {
 		r := rights{limits: rec.Limits, ceilings: true}
-		r.names, _ = effectivePolicies(m, rec)
-		r.setCreator(m, rec)
+		r.names, _ = n.effectivePolicies(m, rec)
+		n.setCreator(&r, m, rec)
 		p = n.lookUpRights(m, rec, r, values)
 	})
 	return n.compileACL(&p).For(values).Excess()
@@ -230,7 +236,7 @@ func (n *Node) CeilingExcess(rec *token.Record) *acl.Excess {
 
 // RightsKey returns a text that is equal for tokens with the same policies and limits.
 func (n *Node) RightsKey(rec *token.Record) (key string) {
-	n.Store.View(func(m *fsm.Machine) { key = string(appendCacheKey(nil, new(effectiveRights(m, rec, 0)))) })
+	n.Store.View(func(m *fsm.Machine) { key = string(appendCacheKey(nil, new(n.effectiveRights(m, rec, 0)))) })
 	return key
 }
 
@@ -254,7 +260,7 @@ type TokenPolicies struct {
 // TokenPolicies returns the policies from which TokenACL compiles the ACL of a token.
 func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 	n.Store.View(func(m *fsm.Machine) {
-		r := effectiveRights(m, rec, 0)
+		r := n.effectiveRights(m, rec, 0)
 		loaded, creator := r.load(m, n.LocalInstant()), r.creatorValues(m)
 		p = TokenPolicies{
 			Names: r.names, existing: loaded.own.list, values: entityValues(m, rec, true), Rules: loaded.rules,

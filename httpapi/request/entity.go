@@ -138,7 +138,7 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 	}
 	n.Store.View(func(m *fsm.Machine) {
 		if e, ok := m.Identities().OfToken(rec.Login.Entity); ok {
-			names = WithinScope(provenPolicies(m, &e, rec.Login.Proof), rec.Constraints.Scope())
+			names = WithinScope(n.provenPolicies(m, &e, rec.Login.Proof), rec.Constraints.Scope())
 		}
 	})
 	return names
@@ -146,13 +146,13 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 
 // ProvenPolicies is IdentityPolicies for an entity that need not be stored yet.
 func (n *Node) ProvenPolicies(e identity.Entity, proof token.PackedProof) (names []string) {
-	n.Store.View(func(m *fsm.Machine) { names = provenPolicies(m, &e, proof) })
+	n.Store.View(func(m *fsm.Machine) { names = n.provenPolicies(m, &e, proof) })
 	return names
 }
 
-func provenPolicies(m *fsm.Machine, e *identity.Entity, proof token.PackedProof) []string {
+func (n *Node) provenPolicies(m *fsm.Machine, e *identity.Entity, proof token.PackedProof) []string {
 	m.WithholdGroups(e, proof)
-	return m.Identities().Policies(e)
+	return slices.Clone(n.PolicyUnion(m.Identities().AddPolicies(nil, e), nil))
 }
 
 // RememberPolicies stores the identity policies of a token for the replay of a response

@@ -63,7 +63,7 @@ func (ts Tokens) FindByID(id token.ID) (rec token.Record, ok bool, err error) {
 		return rec, false, err
 	}
 	hash := rq.KeyResolver().TokenHash(id)
-	rq.Node.Store.View(func(m *fsm.Machine) { rec, ok = m.BatchRecord(b, hash), m.BatchAlive(b, rq.State.Now) })
+	rq.Node.Store.View(func(m *fsm.Machine) { rec, ok = m.BatchRecord(b, hash), rq.batchAlive(m, b) })
 	return rec, ok, nil
 }
 

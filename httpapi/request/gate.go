@@ -27,6 +27,7 @@ const (
 	AudienceGate
 	EntityGate
 	LockGate
+	ClockGate
 	PolicyGate
 	RateGate
 	BudgetGate
@@ -51,6 +52,7 @@ var gates = [...]struct {
 	AudienceGate: {name: "audience", check: checkAudience, counted: Stranger},
 	EntityGate:   {name: "entity", check: checkEntity, counted: Stranger},
 	LockGate:     {name: "lock", check: checkLocks, counted: Stranger},
+	ClockGate:    {name: "clock", check: checkClock, counted: Stranger},
 	PolicyGate:   {name: "policy", check: checkPolicy, counted: Caller, charged: true},
 	RateGate:     {name: "rate", check: checkRate, counted: Nobody},
 	BudgetGate:   {name: "budget", check: checkBudget, counted: Caller},
@@ -104,9 +106,11 @@ type RateCounter interface {
 // Admission is all that the gates know about a request. It is passed by value, so that admitting a
 // request allocates nothing.
 type Admission struct {
-	Token  *token.Record // nil if the request has no live token
-	Status *fsm.TokenStatus
-	Now    token.Instant
+	Token    *token.Record // nil if the request has no live token
+	Status   *fsm.TokenStatus
+	InDoubt  bool // see InspectedToken
+	Now      token.Instant
+	Calendar token.Calendar
 	// Address is that of the client, with a port. Via is that of a sender that reports the client's
 	// address and is not trusted to, or nil.
 	Address string
@@ -222,6 +226,14 @@ func suspendedError(status *fsm.TokenStatus) error {
 	return apierror.New(http.StatusForbidden, "permission denied: "+status.Explain())
 }
 
+// checkClock refuses a token that may have expired while all voters were off. It does not end the token.
+func checkClock(a Admission) error {
+	if a.InDoubt {
+		return ErrInDoubt
+	}
+	return nil
+}
+
 func checkPolicy(a Admission) error {
 	if !a.Permission.Permitted() {
 		return apierror.ErrPermissionDenied
@@ -245,7 +257,7 @@ func (a Admission) ShortBudget() *budget.Budget { return a.Status.Budgets.Short(
 // checkBudget only refuses early. Apply spends the units.
 func checkBudget(a Admission) error {
 	if short := a.ShortBudget(); short != nil {
-		return overBudgetError(new(fsm.RefuseSpending(short, a.Cost, a.Now)))
+		return overBudgetError(new(fsm.RefuseSpending(short, a.Cost, a.Calendar.Date(a.Now))))
 	}
 	return nil
 }

@@ -16,8 +16,14 @@ import (
 // refusal. The client takes the target for ended, so an undo must not bring it back.
 func (rq *Context) RecordMiss(refusal error) error {
 	miss := cmp.Or(rq.Outcome.Miss, rq.missedPath(apierror.From(refusal).Status))
-	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() {
-		return refusal
+	return cmp.Or(rq.CommitMiss(miss), refusal)
+}
+
+// CommitMiss logs a miss, which may be nil, if an undo could need it.
+func (rq *Context) CommitMiss(miss *fsm.RecordMiss) error {
+	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() ||
+		miss.Target == fsm.MissedIdentity && !rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
+		return nil
 	}
 	miss.Seen = rq.State.Version.Index
 	c, err := fsm.NewForRequest(rq.ID(), miss)
@@ -29,16 +35,39 @@ func (rq *Context) RecordMiss(refusal error) error {
 		rq.Outcome.Decided = false
 		return apierror.ErrStale
 	}
-	return cmp.Or(apierror.AsUnavailable(err), refusal)
+	return apierror.AsUnavailable(err)
 }
 
-// MissEntity notes that the request is to disable an entity, in case it is refused because that is deleted.
-func (rq *Context) MissEntity(id identity.ID) {
-	var stored bool
-	rq.Node.Store.View(func(m *fsm.Machine) { _, stored = m.Identities().OfToken(id.String()) })
-	if !stored && rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
-		rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedEntity, Path: id.String()}
+// maxMissedIDs keeps a miss within maxNotedText.
+const maxMissedIDs = 100
+
+// MissIdentities notes that the request changes entities or groups, in case it is refused because some are deleted.
+func (rq *Context) MissIdentities(ids ...identity.ID) {
+	var missing []string
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, id := range ids {
+			if _, stored := m.Identities().OfToken(id.String()); !stored && m.Identities().Group(id) == nil {
+				missing = append(missing, id.String())
+			}
+		}
+	})
+	if rq.Outcome.Miss = nil; len(missing) > 0 {
+		rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: strings.Join(missing[:min(len(missing), maxMissedIDs)], " ")}
 	}
+}
+
+// MissOwner is MissIdentities for a text that FindEntity takes.
+func (rq *Context) MissOwner(text string) {
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if _, found := FindEntity(m, text); found || text == "" {
+			return
+		}
+		rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: text}
+		accessor, name := parseAlias(m, text)
+		if _, isAlias := m.MountTable().ByAccessor(accessor); isAlias {
+			rq.Outcome.Miss.Accessor, rq.Outcome.Miss.Path = accessor, name
+		}
+	})
 }
 
 // missedPath recognizes a miss at any engine, and at a path without a mount. The built-in routes and KV

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -126,7 +127,7 @@ type Node struct {
 	tokenBudgetRefusals tokenBudgetRefusals
 }
 
-// LocalInstant returns the time of this node's clock.
+// LocalInstant returns the cluster time as this node knows it.
 func (n *Node) LocalInstant() token.Instant { return token.InstantOf(n.Now()) }
 
 // SupportsVersion reports whether all servers of the cluster support a cluster version.
@@ -176,10 +177,11 @@ func (n *Node) AuditTable() (t *table.Table) {
 }
 
 // Policies returns the stored policies of the local replica that have not expired.
-func (n *Node) Policies() (all []policy.Policy) {
+func (n *Node) Policies() []policy.Policy {
+	var all ordered.Map[policy.Policy]
 	var now token.Instant
-	n.Store.View(func(m *fsm.Machine) { all, now = m.Rules().Policies(), m.Now(n.LocalInstant()) })
-	return slices.DeleteFunc(all, func(p policy.Policy) bool { return p.Expired(now) })
+	n.Store.View(func(m *fsm.Machine) { all, now = m.Rules().PolicyTable(), m.Now(n.LocalInstant()) })
+	return slices.DeleteFunc(all.Values(), func(p policy.Policy) bool { return p.Expired(now) })
 }
 
 // SyncAudit makes the broker load the current audit table, unless it already uses seen.

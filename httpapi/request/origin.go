@@ -43,6 +43,9 @@ func (o Origins) Caller() token.Trail {
 	return rq.Auth.trail
 }
 
+// CallerInRealTime is Caller for an audit record.
+func (o Origins) CallerInRealTime() token.Trail { return o.Caller().InRealTime(o.rq.Calendar()) }
+
 // Makers returns the makers of a credential of that kind which this request issues, nil below
 // fsm.OriginVersion. It refuses a credential that an incident would contain.
 func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {

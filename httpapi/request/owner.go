@@ -26,14 +26,19 @@ func (n *Node) Owner(entity string) (o fsm.Owner) {
 // FindEntity resolves an ID, a name, or METHOD:NAME for an alias. METHOD is the path of a login method, with
 // or without auth/, or its accessor.
 func FindEntity(m *fsm.Machine, text string) (identity.Entity, bool) {
-	method, name, isAlias := strings.Cut(text, ":")
-	if e, found := m.Identities().Find(text); found || !isAlias {
+	if e, found := m.Identities().Find(text); found || !strings.Contains(text, ":") {
 		return e, found
 	}
+	return m.Identities().EntityByAlias(parseAlias(m, text))
+}
+
+// parseAlias splits METHOD:NAME.
+func parseAlias(m *fsm.Machine, text string) (accessor, name string) {
+	method, name, _ := strings.Cut(text, ":")
 	if mt, ok := m.MountTable().Get("auth/" + strings.TrimPrefix(strings.Trim(method, "/"), "auth/") + "/"); ok {
-		method = mt.Accessor
+		return mt.Accessor, name
 	}
-	return m.Identities().EntityByAlias(method, name)
+	return method, name
 }
 
 // UnknownOwners returns the conditions of a filter that name no entity or group.

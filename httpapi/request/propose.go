@@ -111,7 +111,7 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 	rq.Outcome.Decided, rq.Outcome.Index = true, r.Index
 	rq.offerUndo(c, ends, &r)
 	if wrapped != nil {
-		wrapped.info.CreationTime = r.At.Time()
+		wrapped.info.CreationTime = rq.Time(r.At)
 	}
 	return r, r.Err()
 }

@@ -45,7 +45,7 @@ func (mt Meter) CheckBudget(cost uint64) error {
 	case !rq.State.BarrierPassed || mt.isAnswered():
 		return apierror.ErrStale
 	}
-	return mt.budgetError(new(fsm.RefuseSpending(short, cost, rq.State.Now)))
+	return mt.budgetError(new(fsm.RefuseSpending(short, cost, rq.NowDate())))
 }
 
 // checkCommandCost is CheckBudget for the cost of a command.

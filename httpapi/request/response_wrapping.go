@@ -190,7 +190,7 @@ func (w Wrapper) WrapIfRequested(rs *wire.Response, err error) (*wire.Response, 
 	if err != nil {
 		return nil, w.failure(err)
 	}
-	rq.Outcome.Index, p.info.CreationTime = r.Index, r.At.Time()
+	rq.Outcome.Index, p.info.CreationTime = r.Index, rq.Time(r.At)
 	return rs, nil
 }
 

@@ -29,6 +29,8 @@ type Route struct {
 
 	// SingleFields are the fields that a form must not repeat. They may contain any bytes.
 	SingleFields []string
+	// QueryFields are the fields that a write also reads from the query.
+	QueryFields []string
 	// PlainFields are the fields of a request that audit devices record in clear.
 	PlainFields []string
 	// Canonicalize normalizes the path variables before the ACL check. It may be nil.

@@ -16,6 +16,8 @@ type UseRecorder interface {
 type InspectedToken struct {
 	Record token.Record
 	Status fsm.TokenStatus
+	// InDoubt reports that the token has expired by the clock of one voter; see ClockGate.
+	InDoubt bool
 	// BatchParent is the accessor of the parent of a batch token.
 	BatchParent token.Accessor
 	alive       bool
@@ -40,7 +42,7 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		case isCaller && t.large.postpones(rq, m, t.Record.Hash):
 			return
 		case batch != nil:
-			t.Record, t.alive = m.BatchRecord(batch, t.Record.Hash), m.BatchAlive(batch, now)
+			t.Record, t.alive = m.BatchRecord(batch, t.Record.Hash), rq.batchAlive(m, batch)
 			t.BatchParent = batch.Parent
 		case id != "":
 			t.Record, t.alive = m.Lookup(t.Record.Hash, now)
@@ -48,6 +50,7 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 			t.Record, t.alive = m.LookupAccessor(accessor, now)
 		}
 		t.Status = statusOf(m, t.Record.Hash, batch, now)
+		t.InDoubt = t.alive && rq.inDoubt(m, &t.Record, batch)
 		if isCaller && t.alive {
 			rq.Origins().noteCaller(m, &t.Record, t.BatchParent)
 		}

@@ -178,7 +178,7 @@ func (st *eventStream) writeEvents(ms []*event.Message) {
 }
 
 func (st *eventStream) writeProgress(id, typ string) {
-	st.writeControl(id, typ, map[string]any{"index": st.position.Index, "time": st.rq.Node.Now().UTC()})
+	st.writeControl(id, typ, map[string]any{"index": st.position.Index, "time": st.rq.Node.RealNow()})
 }
 
 // writeControl writes a message about the stream itself.

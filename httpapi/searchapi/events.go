@@ -211,7 +211,7 @@ func (q *eventQuery) matches(m *event.Message) (matches bool) {
 	if rec == nil {
 		return m.Event.Detail == nil || m.Event.Detail.Lease == "" && m.Event.Detail.Serial == ""
 	}
-	t := filter.Token{Record: rec}
+	t := filter.Token{Record: rec, Calendar: q.node.Calendar()}
 	if parent != "" {
 		t.Ancestors = []token.Accessor{parent}
 	}

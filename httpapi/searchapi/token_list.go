@@ -221,10 +221,10 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 	rows := make([]leaseRow, len(leases))
 	for i, l := range leases {
 		rows[i] = leaseRow{
-			ID: l.ID, IssueTime: l.Issued.Time(), ExpireTime: l.Expires.Time(), Renewable: l.Renewable,
+			ID: l.ID, IssueTime: rq.Time(l.Issued), ExpireTime: rq.Time(l.Expires), Renewable: l.Renewable,
 			TTL: wire.RemainingSeconds(l.Expires, now),
 		}
-		rows[i].LastRenewal = wire.TimeOrNull(l.Renewed)
+		rows[i].LastRenewal = wire.TimeOrNull(rq.Calendar(), l.Renewed)
 	}
 	return wire.System(map[string]any{"leases": rows, "next": next}), nil
 }

@@ -54,10 +54,10 @@ type lockData struct {
 	ByPolicy map[string]uint64 `json:"by_policy,omitempty"`
 }
 
-func newLockData(l *fsm.Lock) *lockData {
+func newLockData(calendar token.Calendar, l *fsm.Lock) *lockData {
 	return &lockData{
-		Name: l.Name, Filter: l.Filter, Descendants: l.Descendants, Reason: l.Reason, Created: l.Created.Time(),
-		ExpireTime: wire.TimeOrNull(l.Until),
+		Name: l.Name, Filter: l.Filter, Descendants: l.Descendants, Reason: l.Reason, Created: calendar.Time(l.Created),
+		ExpireTime: wire.TimeOrNull(calendar, l.Until),
 	}
 }
 
@@ -71,7 +71,7 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := newLockData(l)
+	d := newLockData(rq.Calendar(), l)
 	report, unlocked, err := search.PreviewLock(f, l.Descendants, rq.Caller.Hash)
 	if d.IncludesCaller = report.IncludesCaller || rq.Selection().MatchesCaller(f); d.IncludesCaller {
 		rq.Warn("The filter matches your own token. A locked token can only list, read and delete locks.")
@@ -131,7 +131,7 @@ func listLocks(rq *request.Context) (*wire.Response, error) {
 	}
 	info := map[string]*lockData{}
 	for _, l := range locks {
-		info[l.Name] = newLockData(&l)
+		info[l.Name] = newLockData(rq.Calendar(), &l)
 		warnOfOriginalDialect(rq, "lock", l.Name, l.Dialect)
 		warnOfUnknownOwners(rq, &l)
 	}
@@ -198,12 +198,12 @@ func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
 		Name: rq.Fields.Text("name"), Filter: f.String(), Dialect: f.Dialect(), Descendants: rq.Fields.Boolean("descendants") && !f.IsHereditary(),
 		Reason: rq.Fields.Text("reason"), Created: rq.State.Now,
 	}
-	l.Until, err = lockEnd(rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
+	l.Until, err = lockEnd(rq.Calendar(), rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
 	return l, err
 }
 
 // lockEnd returns the time at which a lock expires, 0 for never.
-func lockEnd(ttl, until string, now token.Instant) (token.Instant, error) {
+func lockEnd(calendar token.Calendar, ttl, until string, now token.Instant) (token.Instant, error) {
 	switch {
 	case ttl != "" && until != "":
 		return 0, apierror.BadRequest("ttl and until are mutually exclusive")
@@ -220,11 +220,11 @@ func lockEnd(ttl, until string, now token.Instant) (token.Instant, error) {
 		if err != nil {
 			t, err = time.Parse(time.DateOnly, until)
 		}
-		if err != nil || !t.After(now.Time()) || t.After(now.Time().AddDate(100, 0, 0)) {
+		if err != nil || !t.After(calendar.Time(now)) || t.After(calendar.Time(now).AddDate(100, 0, 0)) {
 			return 0, apierror.BadRequest("until %.64q: want a time within the next 100 years, "+
 				"as YYYY-MM-DD (UTC) or in RFC 3339", until)
 		}
-		return token.InstantOf(t), nil
+		return calendar.Instant(t), nil
 	}
 	return 0, nil
 }

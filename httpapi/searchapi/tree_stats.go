@@ -46,7 +46,7 @@ func readForest(rq *request.Context) (*wire.Response, error) {
 	for i := range s.Branches {
 		b := &s.Branches[i]
 		b.Record.Deadline = b.End
-		rec := wire.NewTokenData(&b.Record, "", rq.State.Now)
+		rec := wire.NewTokenData(rq.Calendar(), &b.Record, "", rq.State.Now)
 		accessors[b.Record.Hash] = rec.Accessor
 		branches[i] = wire.Subtree{
 			Accessor: rec.Accessor, Children: b.Children, CreationTime: rec.CreationTime, DisplayName: rec.DisplayName,

@@ -68,7 +68,7 @@ func findPolicy(rq *request.Context) (policy.Policy, error) {
 func showPolicy(rq *request.Context, p *policy.Policy, textField string) map[string]any {
 	data := map[string]any{"name": p.Name, textField: p.Text, "version": p.Version(), "cas_required": p.CASRequired}
 	if p.Expiration != 0 {
-		data["expiration"] = p.Expiration.Time()
+		data["expiration"] = rq.Time(p.Expiration)
 	}
 	if p.Templates != nil && p.Templates.AllowSlashes {
 		data[allowSlashesField] = true

@@ -61,11 +61,11 @@ func lookupLease(rq *request.Context, id string) (*wire.Response, error) {
 		return nil, apierror.BadRequest("invalid lease")
 	}
 	data := map[string]any{
-		"id": id, "issue_time": l.Issued.Time(), "expire_time": l.Expires.Time(), "last_renewal": nil,
+		"id": id, "issue_time": rq.Time(l.Issued), "expire_time": rq.Time(l.Expires), "last_renewal": nil,
 		"renewable": l.Renewable, "ttl": wire.RemainingSeconds(l.Expires, rq.State.Now),
 	}
 	if l.Renewed != 0 {
-		data["last_renewal"] = l.Renewed.Time()
+		data["last_renewal"] = rq.Time(l.Renewed)
 	}
 	return wire.System(data), nil
 }
@@ -145,7 +145,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 	counts := map[string]int{}
 	switch kind := strings.ToLower(rq.Fields.Text("type")); kind {
 	case "":
-		rq.Node.Store.View(func(m *fsm.Machine) { counts = m.Leases().CountByMount(rq.State.Now) })
+		counts = countLiveLeases(rq)
 	case "irrevocable":
 		for _, r := range parkedRevocations(rq, fsm.MaxRevocations) {
 			counts[r.Mount.Path]++
@@ -158,6 +158,23 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 		total += n
 	}
 	return wire.LegacySystem(map[string]any{"lease_count": total, "counts": counts}), nil
+}
+
+// countLiveLeases counts by the path of the mount.
+func countLiveLeases(rq *request.Context) map[string]int {
+	byUUID, byPath := map[string]int{}, map[string]int{}
+	scanLeases(rq, "", "", func(_ *fsm.Machine, l *lease.Lease, ended bool) bool {
+		if l.State == lease.Active && !ended {
+			byUUID[l.Mount]++
+		}
+		return true
+	})
+	for _, mt := range rq.Node.Mounts() {
+		if n := byUUID[mt.UUID]; n > 0 {
+			byPath[mt.Path] = n
+		}
+	}
+	return byPath
 }
 
 // maxIrrevocable is Vault's limit for the list of irrevocable leases.

@@ -3,12 +3,14 @@ package sysapi
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -149,28 +151,47 @@ func awaitRevoked(rq *request.Context, name, prefix string) error {
 	defer cancel()
 	tick := time.NewTicker(syncRevokePollInterval)
 	defer tick.Stop()
-	for {
-		left, failed := countUnrevoked(rq, prefix)
-		switch {
+	for progress := (unrevoked{prefix: prefix}); ; {
+		limit := leaseScanBatch
+		if ctx.Err() != nil {
+			limit = math.MaxInt
+		}
+		switch left, failed := progress.count(rq, limit); {
 		case left == 0:
 			return nil
 		case failed != "":
 			return apierror.New(http.StatusInternalServerError,
 				fmt.Sprintf("%s is revoked, but revoking its external resource failed and will be retried: %s",
 					name, failed))
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		case limit == math.MaxInt:
 			return apierror.New(http.StatusInternalServerError,
 				fmt.Sprintf("%s is revoked, but %d external resources still await revocation: "+
 					"see sys/grove/revocations", name, left))
 		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
 	}
 }
 
-// countUnrevoked counts the queued revocations under prefix, and returns the error of a failed one.
-func countUnrevoked(rq *request.Context, prefix string) (left int, failed string) {
-	rq.Node.Store.View(func(m *fsm.Machine) { left, failed = m.Leases().Unrevoked(prefix, rq.State.Now) })
+// unrevoked follows the revocations below a prefix. The leases up to the ID after need none, so repeated
+// counts skip them.
+type unrevoked struct{ prefix, after string }
+
+// count inspects up to limit leases from the first one that awaits its revocation. It stops at a failed one,
+// and returns its error.
+func (u *unrevoked) count(rq *request.Context, limit int) (left int, failed string) {
+	scanLeases(rq, u.prefix, u.after, func(_ *fsm.Machine, l *lease.Lease, ended bool) bool {
+		if ended {
+			left, failed = left+1, l.Revocation.Error
+		}
+		if left == 0 {
+			u.after = l.ID
+		} else {
+			limit--
+		}
+		return failed == "" && limit > 0
+	})
 	return left, failed
 }

@@ -18,19 +18,18 @@ func listLockedUsers(rq *request.Context) (*wire.Response, error) {
 	only := rq.Fields.Text("mount_accessor")
 	total := 0
 	mounts := []any{}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().All() {
-			if only != "" && mt.Accessor != only {
-				continue
-			}
-			if names := m.Lockouts().LockedUsers(&mt, rq.State.Now); len(names) > 0 {
-				total += len(names)
-				mounts = append(mounts, map[string]any{
-					"mount_accessor": mt.Accessor, "counts": len(names), "alias_identifiers": names,
-				})
-			}
+	all := rq.Node.Mounts()
+	var list func() map[string][]string
+	rq.Node.Store.View(func(m *fsm.Machine) { list = m.Lockouts().PrepareListing(all, rq.State.Now) })
+	locked := list()
+	for _, mt := range all {
+		if names := locked[mt.UUID]; len(names) > 0 && (only == "" || mt.Accessor == only) {
+			total += len(names)
+			mounts = append(mounts, map[string]any{
+				"mount_accessor": mt.Accessor, "counts": len(names), "alias_identifiers": names,
+			})
 		}
-	})
+	}
 	spaces := []any{}
 	if total > 0 {
 		spaces = append(spaces, map[string]any{

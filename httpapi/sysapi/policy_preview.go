@@ -42,7 +42,7 @@ func previewPolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error
 	if old.Name = name; err == nil {
 		data.Version = old.Version()
 	}
-	data.Rules, data.Settings = acl.ChangedRules(&old, &next), changedSettings(&old, &next)
+	data.Rules, data.Settings = acl.ChangedRules(rq.Calendar(), &old, &next), changedSettings(rq.Calendar(), &old, &next)
 	effects := newPolicyEffects(rq.Node, acl.NewChange(old.InForce(now), next.InForce(now)))
 	holders, err := findPolicyHolders(rq, name, effects)
 	if err != nil {
@@ -63,12 +63,12 @@ func previewPolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error
 	return wire.System(data), nil
 }
 
-func changedSettings(before, after *policy.Policy) []wire.SettingChange {
+func changedSettings(calendar token.Calendar, before, after *policy.Policy) []wire.SettingChange {
 	expiration := func(p *policy.Policy) string {
 		if p.Expiration == 0 {
 			return "never"
 		}
-		return p.Expiration.Time().Format(time.RFC3339Nano)
+		return calendar.Time(p.Expiration).Format(time.RFC3339Nano)
 	}
 	slashes := func(p *policy.Policy) string {
 		return strconv.FormatBool(p.Templates != nil && p.Templates.AllowSlashes)

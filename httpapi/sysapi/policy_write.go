@@ -69,26 +69,33 @@ func decodePolicy(rq *request.Context, text string) (*fsm.PutPolicy, error) {
 		return nil, apierror.BadRequest("%v", err)
 	}
 	rq.Outcome.Warnings = append(rq.Outcome.Warnings, warnings...)
+	acl.ToClusterTime(rq.Calendar(), &p)
 	grantSnapshotRead(rq, &p)
 	c := &fsm.PutPolicy{Caller: rq.CommandCaller(), Policy: p}
 	return c, decodePolicyOptions(rq, c)
 }
 
 // decodePolicyOptions takes the zero values, which clients send unasked, for no expiration.
-func decodePolicyOptions(rq *request.Context, c *fsm.PutPolicy) (err error) {
+func decodePolicyOptions(rq *request.Context, c *fsm.PutPolicy) error {
 	f := rq.Fields
 	c.TTL, c.Policy.CASRequired = f.Seconds("ttl"), f.Boolean("cas_required")
 	if sent := rq.Input.Data["cas"]; sent != nil {
 		c.CAS = new(int64(f.Integer("cas")))
 	}
+	var malformed error
 	switch text := f.Text("expiration"); {
 	case text == "" || text == time.Time{}.Format(time.RFC3339):
 	case c.TTL > 0:
-		return apierror.BadRequest("cannot supply both 'expiration' and 'ttl' for policies")
+		malformed = apierror.BadRequest("cannot supply both 'expiration' and 'ttl' for policies")
 	default:
-		if c.Policy.Expiration, err = acl.ParseExpiration(text); err != nil {
-			return apierror.BadRequest("field expiration: %v", err)
+		if date, err := acl.ParseExpiration(text); err != nil {
+			malformed = apierror.BadRequest("field expiration: %v", err)
+		} else {
+			c.Policy.Expiration = rq.Calendar().InstantOfDate(date)
 		}
+	}
+	if err := rq.RefuseUnlessConfigured(malformed); err != nil {
+		return err
 	}
 	if c.UsesOptions() {
 		return policyOptions.Check(rq.Node)

@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -23,12 +24,41 @@ func findRevocation(rq *request.Context, id string) (r fsm.LeaseRevocation, ok b
 	return r, ok
 }
 
-// parkedRevocations returns revocations that are no longer retried.
-func parkedRevocations(rq *request.Context, limit int) (rows []fsm.LeaseRevocation) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rows = m.Leases().Revocations("", limit, rq.State.Now, func(l *lease.Lease) bool { return l.Revocation.Parked })
+// findRevocations returns up to limit revocations in a state, or in any if state is "", sorted by ID.
+func findRevocations(rq *request.Context, state, after string, limit int) (rows []fsm.LeaseRevocation) {
+	scanLeases(rq, "", after, func(m *fsm.Machine, l *lease.Lease, ended bool) bool {
+		if ended && (state == "" || revocationState(l) == state) {
+			rows = append(rows, m.Leases().WithMount(l))
+		}
+		return len(rows) < limit
 	})
 	return rows
+}
+
+// parkedRevocations returns revocations that are no longer retried.
+func parkedRevocations(rq *request.Context, limit int) []fsm.LeaseRevocation {
+	return findRevocations(rq, "parked", "", limit)
+}
+
+// countRevocations counts the ended leases by revocationState. A scan counts all states, because a lease may
+// enter the queue meanwhile.
+func countRevocations(rq *request.Context) map[string]int {
+	var t lease.RevocationCounts
+	var incomplete bool
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		t, incomplete = m.Metrics().Revocations, m.Leases().MayHaveUnqueued(rq.State.Now)
+	})
+	if !incomplete {
+		return map[string]int{"pending": t.Pending, "retrying": t.Retrying, "parked": t.Parked}
+	}
+	counts := map[string]int{}
+	scanLeases(rq, "", "", func(_ *fsm.Machine, l *lease.Lease, ended bool) bool {
+		if ended {
+			counts[revocationState(l)]++
+		}
+		return true
+	})
+	return counts
 }
 
 // listRevocations returns one page of the ended leases whose external resources still exist.
@@ -38,19 +68,14 @@ func listRevocations(rq *request.Context) (*wire.Response, error) {
 	if state != "" && state != "pending" && state != "retrying" && state != "parked" {
 		return nil, apierror.BadRequest("state %q is unknown: pending, retrying and parked are allowed", state)
 	}
-	var rows []fsm.LeaseRevocation
-	var t lease.RevocationCounts
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		t = m.Leases().CountRevocations(rq.State.Now)
-		rows = m.Leases().Revocations(rq.Fields.Text("after"), limit, rq.State.Now, func(l *lease.Lease) bool {
-			return state == "" || revocationState(l) == state
-		})
-	})
+	counts, rows := countRevocations(rq), findRevocations(rq, state, rq.Fields.Text("after"), limit)
 	shown := []any{}
 	for i := range rows {
-		shown = append(shown, showRevocation(&rows[i]))
+		shown = append(shown, showRevocation(rq.Calendar(), &rows[i]))
 	}
-	data := map[string]any{"pending": t.Pending, "retrying": t.Retrying, "parked": t.Parked, "revocations": shown}
+	data := map[string]any{
+		"pending": counts["pending"], "retrying": counts["retrying"], "parked": counts["parked"], "revocations": shown,
+	}
 	if len(rows) == limit {
 		data["next_after"] = rows[limit-1].ID
 	}
@@ -62,7 +87,7 @@ func readRevocation(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.ErrNotFound
 	}
-	return wire.System(showRevocation(&r)), nil
+	return wire.System(showRevocation(rq.Calendar(), &r)), nil
 }
 
 func revocationState(l *lease.Lease) string {
@@ -75,16 +100,16 @@ func revocationState(l *lease.Lease) string {
 	return "pending"
 }
 
-func showRevocation(r *fsm.LeaseRevocation) map[string]any {
+func showRevocation(calendar token.Calendar, r *fsm.LeaseRevocation) map[string]any {
 	v := &r.Revocation
 	data := map[string]any{
 		"lease_id": r.ID, "state": revocationState(&r.Lease), "mount": r.Mount.Path,
 		"mount_accessor": r.Mount.Accessor, "type": r.Mount.Type, "resource": r.Resource,
-		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": wire.TimeOrNull(v.Since),
+		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": wire.TimeOrNull(calendar, v.Since),
 		"next_attempt": nil,
 	}
 	if !v.Parked {
-		data["next_attempt"] = wire.TimeOrNull(v.Next)
+		data["next_attempt"] = wire.TimeOrNull(calendar, v.Next)
 	}
 	return data
 }

@@ -62,6 +62,7 @@ func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []b
 	if !found {
 		return id, rec, nil, errNotWrapping
 	}
+	t.InDoubt = rq.Tokens().CheckDoubt(&rec) != nil
 	_, err = rq.Gatekeeper().Admit(t.Admission(rq, request.WrappingGate, request.PolicyGate))
 	return id, rec, sealed, err
 }
@@ -179,6 +180,6 @@ func lookupWrapping(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	return &wire.Response{Data: map[string]any{
-		"creation_path": rec.Path, "creation_time": rec.Created.Time(), "creation_ttl": wire.Seconds(rec.TTL),
+		"creation_path": rec.Path, "creation_time": rq.Time(rec.Created), "creation_ttl": wire.Seconds(rec.TTL),
 	}}, nil
 }

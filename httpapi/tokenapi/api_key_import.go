@@ -66,7 +66,7 @@ func importKeys(rq *request.Context) (*wire.Response, error) {
 	rec := &im.template.rec
 	return &wire.Response{Data: &wire.Import{
 		DryRun: rq.Fields.Boolean("dry_run"), Policies: wire.OrEmpty(rec.Policies), Results: im.results,
-		DefaultExpiry: rq.State.Now.Add(rec.TTL).Time().Truncate(time.Second),
+		DefaultExpiry: rq.Time(rq.State.Now.Add(rec.TTL)).Truncate(time.Second),
 	}}, nil
 }
 

@@ -180,17 +180,17 @@ func (im *keyImport) expiryOf(text string) (token.Instant, error) {
 	if text == "" {
 		return 0, nil
 	}
-	now := im.rq.State.Now
+	now, calendar := im.rq.State.Now, im.rq.Calendar()
 	switch at, err := time.Parse(time.RFC3339, text); {
 	case err != nil:
 		return 0, errors.New("the expiry is not a time in the format of RFC 3339")
-	case !at.After(now.Time()):
+	case !at.After(calendar.Time(now)):
 		return now, nil // an Instant cannot hold every past time
-	case at.After(now.Add(im.longest).Time()):
+	case at.After(calendar.Time(now.Add(im.longest))):
 		return 0, fmt.Errorf("the key expires after %s, the longest lifetime of the role: raise the role's key_max_ttl",
-			now.Add(im.longest).Time().Format(time.DateOnly))
+			calendar.Time(now.Add(im.longest)).Format(time.DateOnly))
 	default:
-		return token.InstantOf(at), nil
+		return calendar.Instant(at), nil
 	}
 }
 

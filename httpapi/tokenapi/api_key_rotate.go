@@ -184,9 +184,9 @@ func showRotation(rq *request.Context, id token.ID, rec token.Record, c *fsm.Rot
 	})
 	if tokenEnd != 0 && tokenEnd < end {
 		rq.Warn("the token expires at %s, before the overlap ends: a rotation does not renew it",
-			tokenEnd.Time().Format(time.RFC3339))
+			rq.Time(tokenEnd).Format(time.RFC3339))
 	}
-	data := map[string]any{"previous_key_expire_time": max(end, rq.State.Now).Time().Format(time.RFC3339Nano)}
+	data := map[string]any{"previous_key_expire_time": rq.Time(max(end, rq.State.Now)).Format(time.RFC3339Nano)}
 	if c.Hint != "" {
 		data["key_hint"] = string(c.Hint)
 	}

@@ -82,7 +82,8 @@ func showBudgets(rq *request.Context, chain budget.Chain) *wire.Response {
 		}
 		history, _ := m.TokenBudgets().History(chain[0].ID, rq.State.Now)
 		for _, p := range history.Closed {
-			d.Periods = append(d.Periods, wire.BudgetPeriod{End: p.End.Time(), Requests: p.Requests})
+			date := p.End
+			d.Periods = append(d.Periods, wire.BudgetPeriod{End: date.Time(), Requests: p.Requests})
 		}
 	})
 	return wire.System(d)

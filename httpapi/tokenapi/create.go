@@ -89,6 +89,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	if err := d.chooseCustomer(); err != nil {
 		return nil, err
 	}
+	d.warnOfPoliciesOutsideScope()
 	if d.rec.Type == token.Batch {
 		return d.issueBatch()
 	}

@@ -1,7 +1,10 @@
 package tokenapi
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -10,6 +13,7 @@ import (
 // constraintFields are the fields with which a creator asks for token.Constraints.
 var constraintFields = engine.Fields{
 	"bind_certificate": engine.Boolean, "bound_certificate": engine.Text, "audience": engine.Array,
+	"scope": engine.Array,
 }
 
 // constrain gives the token the constraints of its creator, its role and the request. Apply does that
@@ -25,6 +29,9 @@ func (d *tokenDraft) constrain() (err error) {
 			return apierror.BadRequest("field audience: want 1 to %d names, or leave the field out", token.MaxAudience)
 		}
 	}
+	if d.asked.Scope, err = d.parseScope(); err != nil {
+		return err
+	}
 	if x := rq.Input.Exchange; x != nil {
 		d.asked = x.Constraints
 	}
@@ -39,6 +46,34 @@ func (d *tokenDraft) constrain() (err error) {
 		return apierror.BadRequest("%v", err)
 	}
 	return nil
+}
+
+// parseScope returns the policies of the field scope. A scope grants nothing, so it may name any policy.
+func (d *tokenDraft) parseScope() ([]string, error) {
+	if !d.rq.Fields.Has("scope") {
+		return nil, nil
+	}
+	scope := request.SanitizePolicies(d.rq.Fields.Strings("scope"), false)
+	switch {
+	case len(scope) == 0 || len(scope) > token.MaxScope:
+		return nil, apierror.BadRequest("field scope: want 1 to %d policies, or leave the field out", token.MaxScope)
+	case d.rec.HasPolicy(policy.Root) || slices.Contains(scope, policy.Root): // some checks ask only for that name
+		return nil, apierror.BadRequest("field scope: a root token cannot have a scope: name other policies")
+	}
+	return scope, nil
+}
+
+// warnOfPoliciesOutsideScope names the token's own policies that grant nothing to it. The response lists
+// them like the others, and the scope may be inherited, so the creator would not notice.
+func (d *tokenDraft) warnOfPoliciesOutsideScope() {
+	scope := d.rec.Constraints.Scope()
+	if len(scope) == 0 {
+		return
+	}
+	outside := slices.DeleteFunc(slices.Clone(d.rec.Policies), func(p string) bool { return slices.Contains(scope, p) })
+	if len(outside) > 0 {
+		d.rq.Warn("the token's scope leaves these of its policies without effect: %q; the scope is %q", outside, scope)
+	}
 }
 
 // chooseBinding returns the binding that the request or the role asks for, or zero.

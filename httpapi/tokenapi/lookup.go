@@ -38,6 +38,8 @@ func lookupToken(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	case t == nil:
 		return nil, apierror.New(http.StatusForbidden, "bad token")
+	case t.InDoubt:
+		return nil, request.ErrInDoubt
 	}
 	return showLookup(rq, &t.Record, id, t.Status), nil
 }
@@ -80,7 +82,7 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
 	rq.KeyResolver().LimitToKey(rec, id, &status) // the charge of a use has replaced the record
-	d := wire.NewTokenData(rec, id, rq.State.Now)
+	d := wire.NewTokenData(rq.Calendar(), rec, id, rq.State.Now)
 	rq.KeyResolver().ShowRotation(d, status.Rotation)
 	d.IdentityPolicies = rq.Entities().ShownPolicies(rec)
 	d.Limits = rq.Node.ShownLimits(rec)
@@ -89,7 +91,7 @@ func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.
 		rq.Warn("%s", status.Explain())
 	}
 	if status.LastUsed != 0 {
-		d.LastUsed = status.LastUsed.Time()
+		d.LastUsed = rq.Time(status.LastUsed)
 	}
 	d.Locks = fsm.LockNames(status.Locks)
 	for _, l := range status.Locks {

@@ -51,6 +51,9 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
 		return nil, err
 	}
+	if err := rq.Tokens().CheckDoubt(rec); err != nil {
+		return nil, err
+	}
 	rq.Entities().RememberPolicies(rec)
 	switch {
 	case rec.Type == token.Batch:
@@ -141,7 +144,7 @@ func showRenewal(
 	if end := rq.KeyResolver().OverlapEnd(id); end != 0 && end.Sub(r.At) < granted {
 		granted = max(0, end.Sub(r.At))
 		rq.Warn("this key was replaced by a rotation and ends at %s: the renewal extends only the new key",
-			end.Time().Format(time.RFC3339))
+			rq.Time(end).Format(time.RFC3339))
 	}
 	return &wire.Response{Auth: rq.NewAuth(id, r.Token, granted), MountType: "token"}, nil
 }

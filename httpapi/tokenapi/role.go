@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -91,9 +92,9 @@ func findRole(rq *request.Context, name string) (ro *tokenRole, ok bool) {
 }
 
 func listRoles(rq *request.Context) (*wire.Response, error) {
-	var names []string
-	rq.Node.Store.View(func(m *fsm.Machine) { names = m.Rules().RoleNames() })
-	return wire.List(names, "token")
+	var roles ordered.Map[role.Role]
+	rq.Node.Store.View(func(m *fsm.Machine) { roles = m.Rules().RoleTable() })
+	return wire.List(roles.Keys(), "token")
 }
 
 func readRole(rq *request.Context) (*wire.Response, error) {

@@ -59,13 +59,13 @@ func show(rq *request.Context, rec *token.Record) *wire.Response {
 	var h usage.History
 	rq.Node.Store.View(func(m *fsm.Machine) { h = m.Usage().Of(rec.Hash) })
 	d.Allowed, d.Refused = h.Total.Allowed, h.Total.Refused
-	today := usage.DayOf(max(rq.State.Now, h.Last))
+	today := usage.DayOf(max(rq.NowDate(), h.Last))
 	for day := today - usage.Days + 1; day <= today; day++ {
 		c := h.On(day)
 		d.Days = append(d.Days, wire.UsageDay{Date: day.String(), Allowed: c.Allowed, Refused: c.Refused})
 	}
-	if h.Last != 0 {
-		d.LastRequest = new(h.Last.Time().Truncate(time.Second))
+	if date := h.Last; date != 0 {
+		d.LastRequest = new(date.Time().Truncate(time.Second))
 	}
 	d.LastAddress, d.LastVia = addressText(h.Origin.Client), addressText(h.Origin.Via)
 	return &wire.Response{Data: d}

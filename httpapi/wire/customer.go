@@ -38,9 +38,9 @@ type Customer struct {
 
 // NewCustomer describes a customer without its months.
 func NewCustomer(a *budget.Account) Customer {
-	b := &a.Budget
+	b, date := &a.Budget, a.Created
 	return Customer{
-		Name: a.Name, Plan: a.Plan.Name, BudgetID: a.ID.String(), Created: a.Created.Time().Truncate(time.Second),
+		Name: a.Name, Plan: a.Plan.Name, BudgetID: a.ID.String(), Created: date.Time().Truncate(time.Second),
 		Requests: b.Limits.Requests, Used: b.Spent, UsedPercent: a.UsedPercent(), Exhausted: a.Exhausted(),
 		Low: a.Plan.IsLow(b.Spent), RefillTime: b.RefillAt.Time(), Keys: b.Tokens, MaxKeys: b.Limits.Tokens,
 	}

@@ -28,8 +28,8 @@ type Incident struct {
 	ReleasedAt  time.Time            `json:"released_at,omitzero"`
 	Ended       fsm.CredentialCounts `json:"ended"`
 	LiftedLocks uint64               `json:"lifted_locks,omitempty"`
-	// StillWorking counts the unspared and the undecided descendants that an ending has left. Only the
-	// response to a finished ending has it.
+	// StillWorking counts the unspared and the undecided descendants that an ending has left, and the accounts
+	// that it may have missed. Only the response to a finished ending has it.
 	StillWorking *uint64 `json:"still_working,omitempty"`
 }
 

@@ -128,7 +128,7 @@ func BenchmarkLookupBody(b *testing.B) {
 		Accessor: "012345678901234567890123", Type: token.Service, DisplayName: "token-ci", Meta: map[string]string{"team": "core"},
 		Policies: []string{"app", "default"}, Path: "auth/token/create", Created: 1e18, TTL: time.Hour, Deadline: 2e18, Renewable: true,
 	}
-	e := envelope{RequestID: "f7a9f5a8-3f6d-4a0b-9b57-2d3e3f0d0a11", Data: NewTokenData(&rec, "hvs.012345678901234567890123", 1e18), MountType: "token"}
+	e := envelope{RequestID: "f7a9f5a8-3f6d-4a0b-9b57-2d3e3f0d0a11", Data: NewTokenData(token.Calendar{}, &rec, "hvs.012345678901234567890123", 1e18), MountType: "token"}
 	b.Run("own", func(b *testing.B) {
 		b.ReportAllocs()
 		var w jsonWriter

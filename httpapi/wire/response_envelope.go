@@ -135,9 +135,9 @@ func OrEmpty(s []string) []string {
 }
 
 // TimeOrNull renders the zero instant as null.
-func TimeOrNull(at token.Instant) *time.Time {
+func TimeOrNull(calendar token.Calendar, at token.Instant) *time.Time {
 	if at == 0 {
 		return nil
 	}
-	return new(at.Time())
+	return new(calendar.Time(at))
 }

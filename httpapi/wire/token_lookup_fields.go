@@ -50,9 +50,9 @@ type TokenData struct {
 const RootTokenPath = "auth/token/root"
 
 // NewTokenData describes a token. id is "" if the request named the token by its accessor.
-func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData {
+func NewTokenData(calendar token.Calendar, rec *token.Record, id token.ID, now token.Instant) *TokenData {
 	d := &TokenData{
-		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: rec.Created.Time().Unix(),
+		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: calendar.Time(rec.Created).Unix(),
 		CreationTTL: Seconds(rec.TTL),
 		DisplayName: rec.DisplayName, EntityID: rec.Login.Entity, ExplicitMaxTTL: Seconds(rec.ExplicitMax), ID: id,
 		KeyHint: rec.Hint, Meta: rec.Meta, NumUses: rec.UsesLeft,
@@ -64,9 +64,9 @@ func NewTokenData(rec *token.Record, id token.ID, now token.Instant) *TokenData 
 	d.TrackUsage, d.FullName = rec.TrackUsage, rec.FullName
 	d.Creators, d.Issuers = entityIDs(rec.Login.Creators), entityIDs(rec.Login.Issuers)
 	if rec.Path != RootTokenPath {
-		d.IssueTime, d.Renewable = new(rec.Created.Time()), &rec.Renewable
+		d.IssueTime, d.Renewable = new(calendar.Time(rec.Created)), &rec.Renewable
 	}
-	d.ExpireTime, d.LastRenewal = TimeOrNull(rec.Deadline), TimeOrNull(rec.Renewed)
+	d.ExpireTime, d.LastRenewal = TimeOrNull(calendar, rec.Deadline), TimeOrNull(calendar, rec.Renewed)
 	if d.LastRenewal != nil {
 		d.LastRenewalTime = d.LastRenewal.Unix()
 	}
@@ -86,5 +86,6 @@ func RemainingSeconds(deadline, now token.Instant) int64 {
 	if deadline == 0 {
 		return 0
 	}
-	return Seconds(deadline.Time().Sub(now.Time().Round(time.Second)))
+	rounded := now.Add(time.Second / 2)
+	return Seconds(deadline.Sub(rounded - rounded%token.Instant(time.Second)))
 }

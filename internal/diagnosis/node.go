@@ -22,14 +22,26 @@ type Details struct {
 	Seal        string `json:"seal"`
 	SealPending string `json:"seal_pending"`
 	SealFailure string `json:"seal_failure"`
+	// SealOtherKey reports that the seal has the type of the one that opens snapshots, but another key.
+	SealOtherKey bool `json:"seal_other_key"`
+	// FormerSeals lists the types of the seals that the node has left, and that still open it.
+	FormerSeals string `json:"former_seals"`
 
 	PlainListeners  []string             `json:"plain_listeners"`  // the addresses without TLS
 	CertificateEnds map[string]time.Time `json:"certificate_ends"` // of the listeners, by file
 	ReloadErrors    []string             `json:"reload_errors"`    // of the listeners
 	FailingAudit    []string             `json:"failing_audit"`    // the paths of devices
 
+	// AuthorityStart and AuthorityEnd bound the lifetime of the authority for the links between nodes.
+	AuthorityStart time.Time `json:"authority_start,omitzero"`
+	AuthorityEnd   time.Time `json:"authority_end,omitzero"`
+
 	// ForeignClusters holds the IDs of the other clusters at the node's retry_join addresses, by address.
 	ForeignClusters map[string]string `json:"foreign_clusters"`
+	// SoleVoter is set if the node's cluster has no other voter.
+	SoleVoter bool `json:"sole_voter"`
+	// UnreadableJoinAddresses holds the errors of the retry_join addresses that answer, but not as a node.
+	UnreadableJoinAddresses map[string]string `json:"unreadable_join_addresses"`
 
 	// IgnoredRestrictions has the warnings about options of the configuration that restrict nothing in Grove.
 	IgnoredRestrictions []string `json:"ignored_restrictions"`

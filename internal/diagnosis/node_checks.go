@@ -96,7 +96,7 @@ func CheckClock(n Node) []Finding {
 	return []Finding{{
 		Severity:    Warning,
 		Problem:     fmt.Sprintf("The clock differs from those of the voters by %s.", n.ClockSkew.Abs().Round(time.Second)),
-		Consequence: "Tokens expire early or late on this node.",
+		Consequence: "The cluster ignores this clock. Without a majority of right clocks, it cannot tell how long it was off.",
 		Advice:      "Synchronize the clock.",
 		Commands:    []string{"sudo timedatectl set-ntp true"},
 	}}
@@ -116,11 +116,12 @@ func CheckConfiguration(n Node) (found []Finding) {
 	}
 	for _, address := range n.Details.ProxyLoginListeners {
 		found = append(found, Finding{
-			Severity:    Warning,
-			Problem:     "The listener " + address + " trusts proxies, and accepts their own client certificates.",
+			Severity: Warning,
+			Problem: "The listener " + address + " trusts proxies, and accepts their own client certificates in requests " +
+				"without X-Forwarded-For.",
 			Consequence: "If a method cert trusts the certificate of a proxy, all its clients can log in as the proxy.",
-			Advice: "Set x_forwarded_for_client_cert_header, or tls_disable_client_certs if no client needs a " +
-				"certificate. Then restart the node.",
+			Advice: "Set x_forwarded_for_reject_not_present, or x_forwarded_for_client_cert_header if the proxies replace " +
+				"that header, or tls_disable_client_certs if no client needs a certificate. Then restart the node.",
 			Commands: []string{restartCommand},
 		})
 	}
@@ -135,8 +136,9 @@ func CheckSeal(n Node) []Finding {
 			Severity:    Critical,
 			Problem:     "The key service fails: " + d.SealFailure,
 			Consequence: "The node may stay sealed at its next start.",
-			Advice:      "Repair the service or the node's credentials. Restart no node until the status shows no failure.",
-			Commands:    []string{"grove operator seal-status"},
+			Advice: "Repair the service or the node's credentials. Restart no node until the status shows no failure. " +
+				"Only a changed block, variable or TLS file needs a restart: try it on one node first.",
+			Commands: []string{"grove operator seal-status"},
 		}}
 	case d.SealPending != "":
 		return []Finding{{
@@ -158,13 +160,13 @@ func CheckSeal(n Node) []Finding {
 	return nil
 }
 
-// CheckJoinAddresses finds retry_join addresses that lead to another cluster.
+// CheckJoinAddresses finds retry_join addresses that lead to another cluster, or that the node cannot ask.
 func CheckJoinAddresses(n Node) (found []Finding) {
 	if n.Cause == "second_cluster" { // the addresses are right, and CheckHealth has the remedy
 		return nil
 	}
 	for _, address := range slices.Sorted(maps.Keys(n.Details.ForeignClusters)) {
-		found = append(found, Finding{
+		f := Finding{
 			Severity: Warning,
 			Problem: fmt.Sprintf("The retry_join address %s belongs to another cluster, %s.", address,
 				n.Details.ForeignClusters[address]),
@@ -172,12 +174,31 @@ func CheckJoinAddresses(n Node) (found []Finding) {
 			Advice: "Correct retry_join and restart the node. If the node at that address belongs here, check that " +
 				"no client needs its data. Then stop it, move its data directory aside, and start it.",
 			Commands: []string{"grove status -address=" + ShellWord(address)},
+		}
+		if n.Details.SoleVoter { // it was probably initialized before it had its configuration
+			f.Severity = Critical
+			f.Consequence = "This node is a cluster of its own and will never join. Its clients get other data."
+			f.Advice = "Correct retry_join and restart the node. If this node belongs there, check that " +
+				"no client needs its data. Then stop it, move its data directory aside, and start it."
+		}
+		found = append(found, f)
+	}
+	for _, address := range slices.Sorted(maps.Keys(n.Details.UnreadableJoinAddresses)) {
+		found = append(found, Finding{
+			Severity: Warning,
+			Problem: fmt.Sprintf("The retry_join address %s does not answer as a node: %s", address,
+				n.Details.UnreadableJoinAddresses[address]),
+			Consequence: "A node that loses its data cannot join there, and init may then create a second cluster.",
+			Advice: "Correct the address or its TLS options in retry_join, and restart the node. " +
+				"A proxy at that address must pass GET /v1/sys/grove/cluster.",
+			Commands: []string{"grove status -address=" + ShellWord(address)},
 		})
 	}
 	return found
 }
 
-// CheckTLS finds listeners without TLS, and certificates near their end.
+// CheckTLS finds listeners without TLS, certificates near their end, and a cluster authority outside its
+// lifetime.
 func CheckTLS(n Node) (found []Finding) {
 	for _, address := range n.Details.PlainListeners {
 		f := Finding{
@@ -212,7 +233,26 @@ func CheckTLS(n Node) (found []Finding) {
 			found = append(found, f)
 		}
 	}
-	return found
+	return append(found, checkAuthority(n.Details)...)
+}
+
+func checkAuthority(d *Details) []Finding {
+	f := Finding{
+		Severity:    Warning,
+		Consequence: "Nodes of releases up to 0.7.0 refuse all members. Later releases ignore the dates.",
+		Advice: "Correct the clocks, and start or remove the members that are down. " +
+			"The leader then renews the authority by itself.",
+		Commands: []string{"grove operator raft list-peers"},
+	}
+	switch {
+	case d.Time.Before(d.AuthorityStart):
+		f.Problem = "The authority of the cluster is not yet valid: it begins on " + FormatTime(d.AuthorityStart) + "."
+	case !d.AuthorityEnd.IsZero() && d.Time.After(d.AuthorityEnd):
+		f.Problem = "The authority of the cluster has expired: it ended on " + FormatTime(d.AuthorityEnd) + "."
+	default:
+		return nil
+	}
+	return []Finding{f}
 }
 
 // Expiry returns a finding with the severity and the problem of a certificate near or after its end.

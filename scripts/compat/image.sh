@@ -13,7 +13,7 @@ compat_packages=(busybox-static tini bash openssl netcat-openbsd procps coreutil
 need_compat_packages() {
 	local package
 	for package in "${compat_packages[@]}"; do
-		dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q 'ok installed' && continue
+		[[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) == *'ok installed' ]] && continue
 		echo "The image grove-compat needs Debian and its packages: apt-get install ${compat_packages[*]}" >&2
 		exit 1
 	done

@@ -36,10 +36,14 @@ contents:
   - {src: CHANGELOG.md, dst: /usr/share/doc/grove/CHANGELOG.md}
   - {src: CONTRIBUTING.md, dst: /usr/share/doc/grove/CONTRIBUTING.md}
   - {src: docs, dst: /usr/share/doc/grove/docs, type: tree}
-  - {src: etc/grove/grove.hcl, dst: /etc/grove/grove.hcl, type: "config|noreplace"}
+  # The sample must not appear beside another configuration, so postinst copies it. dpkg keeps the conffile of
+  # earlier releases. rpm would delete a file that has left the package, so its scripts take the sample back instead.
+  - {src: etc/grove/grove.hcl, dst: /usr/share/grove/grove.hcl}
+  - {src: etc/grove/grove.hcl, dst: /etc/grove/grove.hcl, type: "config|noreplace", packager: rpm}
   - {src: etc/default/grove, dst: /etc/default/grove, type: "config|noreplace", file_info: {mode: 0600}}
   - {src: etc/logrotate.d/grove, dst: /etc/logrotate.d/grove, type: "config|noreplace"}
-  # The Debian package makes these folders in postinst.
+  # The Debian package makes the other folders in postinst, and sets the owners there.
+  - {dst: /etc/grove, type: dir, packager: deb, file_info: {mode: 0755}}
   - {dst: /etc/grove, type: dir, packager: rpm, file_info: {mode: 0750, group: grove}}
   - {dst: /var/lib/grove, type: dir, packager: rpm, file_info: {mode: 0700, owner: grove, group: grove}}
   - {dst: /var/log/grove, type: dir, packager: rpm, file_info: {mode: 0750, owner: grove, group: grove}}

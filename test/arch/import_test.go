@@ -138,8 +138,8 @@ var libraries = map[string][]string{
 	"go.yaml.in/yaml/v3": {"cmd", "engine/kubernetes", "httpapi/apidoc"},
 	// Validates the OpenAPI document, and responses against it.
 	"github.com/getkin/kin-openapi": {"tests"},
-	// Bcrypt, OCSP; XChaCha20-Poly1305 for random nonces.
-	"golang.org/x/crypto": {"engine", "cluster/seal"},
+	// Bcrypt, OCSP; XChaCha20-Poly1305 for random nonces; the end of an SSH certificate.
+	"golang.org/x/crypto": {"engine", "cluster/seal", agentFolder + "/credential"},
 	// TOTP passcodes and otpauth URLs, as Vault computes them.
 	"github.com/pquerna/otp": {"engine/totp"},
 	// QR codes; otp depends on it.
@@ -162,8 +162,8 @@ var libraries = map[string][]string{
 	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername"},
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},
-	// The timer slack; the foreground of a terminal; statx.
-	"golang.org/x/sys": {"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit"},
+	// The timer slack; the foreground of a terminal; statx; faccessat.
+	"golang.org/x/sys": {"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit", "cluster/internal/datadir"},
 	// A password that is typed is not shown.
 	"golang.org/x/term": {"cmd"},
 	// JWS and JWK, with a list of allowed algorithms.
@@ -180,7 +180,7 @@ var libraries = map[string][]string{
 	"google.golang.org/protobuf": {"cmd/grove/keyservice"},
 	// Logins and pages in a browser.
 	"github.com/chromedp": {"tests"},
-	// Compatibility with the public client; the errors of a transit seal; the lifetime watcher of the agent.
+	// Compatibility with the public client; the errors of a transit seal; the requests of the agent.
 	"github.com/hashicorp/vault/api": {"cmd/grove/keyservice", "cmd/grove/internal"},
 	// The template language of the agent's files.
 	"github.com/hashicorp/consul-template": {agentFolder},

@@ -27,10 +27,21 @@ type composeOptions struct {
 func (o *composeOptions) flags(f *flag.FlagSet) {
 	f.IntVar(&o.nodes, "nodes", 5, "compose: containers, 3 or 5")
 	f.StringVar(&o.faults, "faults", "",
-		"compose: kinds of fault, with commas; default: all of "+strings.Join(fault.Kinds(), ","))
+		"compose: kinds of fault, with commas, or brief for those that suit a short run; default: all of "+
+			strings.Join(fault.Kinds(), ","))
 	f.DurationVar(&o.spell, "spell", 2*time.Minute, "compose: time for which one node stays sick; 0: no sick spells")
 	f.StringVar(&o.sicknesses, "sicknesses", "",
 		"compose: kinds of sick spell, with commas; default: all of "+strings.Join(fault.Sicknesses(), ","))
+}
+
+// briefFaults is the value of -faults that stands for fault.BriefKinds.
+const briefFaults = "brief"
+
+func (o *composeOptions) kinds() []string {
+	if o.faults == briefFaults {
+		return fault.BriefKinds()
+	}
+	return list(o.faults)
 }
 
 func (o *composeOptions) check() error {
@@ -45,11 +56,11 @@ func (o *composeOptions) check() error {
 			return fmt.Errorf("-sicknesses: no sickness %q; want some of %s", k, strings.Join(fault.Sicknesses(), ", "))
 		}
 	}
-	for _, k := range list(o.faults) {
+	for _, k := range o.kinds() {
 		if !slices.Contains(fault.Kinds(), k) {
 			return fmt.Errorf("-faults: no kind %q; want some of %s", k, strings.Join(fault.Kinds(), ", "))
 		}
-		if k == fault.Ring && o.nodes == 3 {
+		if k == fault.Ring && o.nodes == 3 && o.faults != briefFaults {
 			return errors.New("-faults=ring needs -nodes=5: a ring of 3 nodes cuts no link")
 		}
 	}
@@ -87,7 +98,7 @@ func newCompose(o options, dir string) (target.Target, error) {
 		env[name] = value
 	}
 	return compose.New(compose.Config{
-		Root: root, Size: o.compose.nodes, Kinds: list(o.compose.faults),
+		Root: root, Size: o.compose.nodes, Kinds: o.compose.kinds(),
 		Spells: fault.Spells{Length: o.compose.spell, Sicknesses: list(o.compose.sicknesses)},
 		Binary: o.binary, Logs: dir, Logf: say, Env: env,
 	})

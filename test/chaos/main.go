@@ -99,7 +99,7 @@ func (o *options) flagSet(stderr io.Writer) *flag.FlagSet {
 	f.Uint64Var(&o.seed, "seed", 0, "seed of the fault schedule and the clients; 0: random")
 	f.IntVar(&o.clients, "clients", 18, "number of clients, spread over all nodes")
 	f.IntVar(&o.rate, "rate", 600, "steps per second of all clients, each of one or a few requests; 0: no bound")
-	f.DurationVar(&o.skew, "skew", 0, "maximum clock difference between nodes; 0: the target's default")
+	f.DurationVar(&o.skew, "skew", 0, "tolerance of deadlines, if it is above the target's own")
 	f.DurationVar(&o.restoreInterval, "restore-interval", 30*time.Second,
 		"pause between two restores of a backup; 0: no restores")
 	f.IntVar(&o.idleEvery, "idle-every", 12, "number of faults from one idle phase to the next; 0: no idle phases")

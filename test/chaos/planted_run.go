@@ -28,7 +28,7 @@ const spellTry = 30 * time.Second
 func sickLeaderSeed(o options) uint64 {
 	spells := fault.Spells{Length: o.compose.spell, Sicknesses: list(o.compose.sicknesses)}
 	for seed := o.seed; ; seed++ {
-		s := fault.New(seed, o.compose.nodes, list(o.compose.faults)...).WithSpells(spells)
+		s := fault.New(seed, o.compose.nodes, o.compose.kinds()...).WithSpells(spells)
 		s.Next() // the warm-up
 		if s.Next().Spell.Leader {
 			return seed

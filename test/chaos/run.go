@@ -21,8 +21,7 @@ import (
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
-// kind creates a target that keeps its files in dir. skew is the maximum clock difference between
-// its nodes.
+// kind creates a target that keeps its files in dir. skew is its history.Header.Skew.
 type kind struct {
 	make func(o options, dir string) (target.Target, error)
 	skew time.Duration
@@ -94,7 +93,7 @@ func disturb(
 	l, err := load.New(ctx, load.Config{
 		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate, Probes: o.hasSpells(),
 		RestoreInterval: o.restoreInterval, Moments: o.moments, Seed: o.seed, Clock: clock, Writer: w,
-		Trail: t.AuditTrail(),
+		Trail: t.AuditTrail(), Deadlines: o.target == "compose",
 	})
 	if err != nil {
 		return nil, err

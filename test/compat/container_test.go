@@ -20,24 +20,36 @@ type container struct {
 	id string
 }
 
-// start runs the image with the options of docker run and a command. The test becomes parallel.
-func start(t *testing.T, options []string, command ...string) *container {
+// needImage skips the test without an image, and otherwise makes it parallel.
+func needImage(t *testing.T) {
 	t.Helper()
-	image := os.Getenv("GROVE_COMPAT_IMAGE")
-	if image == "" {
+	if os.Getenv("GROVE_COMPAT_IMAGE") == "" {
 		t.Skip("no GROVE_COMPAT_IMAGE: .ci/install runs these tests")
 	}
 	t.Parallel()
+}
+
+// start runs the image without a network, with the options of docker run and a command. The test
+// becomes parallel.
+func start(t *testing.T, options []string, command ...string) *container {
+	t.Helper()
+	needImage(t)
+	c := create(t, append([]string{"--network=none", "-e", "VAULT_ADDR=http://127.0.0.1:8200"}, options...), command...)
+	c.docker("start", c.id)
+	return c
+}
+
+// create returns a container that has not started yet.
+func create(t *testing.T, options []string, command ...string) *container {
+	t.Helper()
 	c := &container{T: t}
-	create := []string{"create", "--pull=never", "--network=none", "-e", "VAULT_ADDR=http://127.0.0.1:8200"}
-	c.id = c.docker(slices.Concat(create, options, []string{image}, command)...)
+	c.id = c.docker(slices.Concat([]string{"create", "--pull=never"}, options, []string{os.Getenv("GROVE_COMPAT_IMAGE")}, command)...)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("the log of the container:\n%s", c.log())
 		}
 		exec.Command("docker", "rm", "-fv", c.id).Run()
 	})
-	c.docker("start", c.id)
 	return c
 }
 

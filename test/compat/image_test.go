@@ -161,7 +161,12 @@ func TestScriptKeepsItsFilesInTheFolderOfRaft(t *testing.T) {
 	c.want(readSecret, "hello")
 	c.want("stat -c %a /vault/data/raft.db", "600")
 
+	// A file of another user stops the start only if the server cannot read it.
 	c.sh("chown root /vault/data/credentials.json; chmod 644 /vault/data/credentials.json")
+	c.restart()
+	c.await(healthy)
+	c.want(readSecret, "hello")
+	c.sh("chmod 600 /vault/data/credentials.json")
 	c.restart()
 	c.wantExit("1")
 }

@@ -22,6 +22,19 @@ const (
 	"template_config":{"exit_on_retry_failure":true}}`
 )
 
+func TestProxyRunsUnderTheNameOfVault(t *testing.T) {
+	c := start(t, nil)
+	c.await(healthy)
+	c.sh(`vault kv put secret/shop greeting=hello
+		vault token create -field=token >/vault/data/token
+		echo 'auto_auth { method "token_file" { config { token_file_path = "/vault/data/token" } } }
+			api_proxy { use_auto_auth_token = true }
+			listener "tcp" { address = "127.0.0.1:8100", tls_disable = true, proxy_api { enable_quit = true } }' >/vault/data/proxy.hcl`)
+	c.docker("exec", "--detach", c.id, "vault", "proxy", "-config=/vault/data/proxy.hcl", "-address=http://127.0.0.1:8200")
+	c.await("curl -fs http://127.0.0.1:8100/v1/secret/data/shop | grep hello")
+	c.sh("curl -fs -X POST http://127.0.0.1:8100/proxy/v1/quit")
+}
+
 func TestAgentRunsWithTheArgumentsOfTheInjector(t *testing.T) {
 	c := start(t, nil)
 	c.await(healthy)

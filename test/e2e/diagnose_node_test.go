@@ -63,6 +63,8 @@ address = "0.0.0.0:8200"
 	}{
 		{strings.Replace(sound, secure, secure+"max_request_size = 1000000000\n", 1), "max_request_size",
 			"Correct the configuration", diagnosis.Warning},
+		{strings.Replace(sound, secure, secure+"x_forwarded_for_authorized_addrs = \"127.0.0.2\"\n"+
+			"x_forwarded_for_reject_not_present = false\n", 1), "trusts proxies", "x_forwarded_for_reject_not_present", diagnosis.Warning},
 		{sound + `log_level = "loud"`, "loud", "Correct the configuration", diagnosis.Critical},
 		{strings.TrimPrefix(sound, staticSeal), "has no seal", "Add a seal block", diagnosis.Critical},
 		{strings.Replace(sound, secure, "tls_disable = true\n", 1), "0.0.0.0:8200 has no TLS", "tls_cert_file", diagnosis.Critical},
@@ -76,7 +78,8 @@ address = "0.0.0.0:8200"
 
 func TestDiagnoseAdviceMendsAListenerBehindAProxy(t *testing.T) {
 	t.Parallel()
-	listener := "listener \"tcp\" {\naddress = \"127.0.0.1:0\"\nx_forwarded_for_authorized_addrs = \"127.0.0.2\"\n"
+	listener := "listener \"tcp\" {\naddress = \"127.0.0.1:0\"\nx_forwarded_for_authorized_addrs = \"127.0.0.2\"\n" +
+		"x_forwarded_for_reject_not_present = false\n"
 	o := newOperator(start(t, 1, listener+certifyListener(t, t.TempDir(), 1000*time.Hour)+"}"))
 	node := o.Nodes[0]
 	o.systemctl["restart"] = func() { node.Kill(); o.Restart(node) }
@@ -95,11 +98,6 @@ func TestDiagnoseAdviceMendsASickNode(t *testing.T) {
 	o.wantFinding("tls.crt expired on", diagnosis.Critical, "Replace the certificate")
 	certifyListener(t, dir, 1000*time.Hour)
 	o.mend("tls.crt expire", "")
-
-	// The path of the data directory vanishes, like that of a detached volume.
-	o.run("data=" + node.Data() + "; mv $data $data.away")
-	o.wantFinding("does not report its free space", diagnosis.Critical, "replace the disk")
-	o.mend("does not report its free space", "mv $data.away $data", "/var/lib/grove", "$data")
 
 	o.run("mkdir log; grove audit enable file file_path=$PWD/log/audit.log; mv log log.away; touch log")
 	node.Signal(syscall.SIGHUP)

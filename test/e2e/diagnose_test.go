@@ -116,12 +116,14 @@ func TestDiagnoseAdviceMendsTheState(t *testing.T) {
 	o.mend("The audit device file-2/ fails", "rm log; mv log.away log")
 
 	o.mend("no backup", "mkdir backups", "FOLDER", dir+"/backups")
+	o.run("mv backups backups.away")
 	o.run("touch blocked; grove write sys/storage/raft/snapshot-auto/config/other interval=1h " +
 		"storage_type=local path_prefix=$PWD/blocked")
 	o.mend("The snapshot schedule other fails", "rm blocked; mkdir blocked")
 	const schedule = "grove write sys/storage/raft/snapshot-auto/config/other interval=1h storage_type=local path_prefix="
 	o.run(schedule + node.Data() + "/backups")
 	o.mend("into a data directory", schedule+"$PWD/blocked")
+	o.mend("misses its earlier backups", "mv backups.away backups")
 	o.mend("no archive", "mkdir store; ln -s store archive", "LOCATION", dir+"/archive/grove")
 	o.mend("no restore drill", "")
 	o.run("touch file; ln -sfn file archive; grove write cubbyhole/a b=c")

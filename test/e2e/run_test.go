@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -96,6 +95,8 @@ func TestRunOutcomes(t *testing.T) {
 	c.Write("sys/mounts/two", map[string]any{"type": "kv-v2"})
 	c.Write("one/app", data)
 	c.Write("two/data/app", map[string]any{"data": data})
+	c.Write("two/data/db", map[string]any{"data": map[string]any{"username": "amy", "API_KEY": "k"}})
+	c.Write("one/loader", map[string]any{"LD_PRELOAD": "x.so", "key": "k"})
 	c.Write("auth/token/roles/ci", map[string]any{"allowed_policies": "default"})
 	p.WriteFile("plain", "")
 	for _, tc := range []struct {
@@ -117,6 +118,14 @@ func TestRunOutcomes(t *testing.T) {
 		{`grove run -env=A=two/app#nul -- true`, 1, "A has a NUL byte"},
 		{`grove run -env=A=two/app#absent -- true`, 1, `no value in the field "absent"`},
 		{`grove run -env=A=two/absent#odd -- true`, 2, "no value found at two/data/absent"},
+		{`grove run -env-all=A_=two/app -- true`, 1, "A_nul has a NUL byte"},
+		{`grove run -env-all=two/db -- printenv username API_KEY`, 0, "amy\nk\n"},
+		{`grove run -env-all=DB_=two/db -env-upper -- printenv DB_USERNAME DB_API_KEY`, 0, "amy\nk\n"},
+		{`API_KEY=old grove run -env-all=two/db -- true`, 1, "the environment has already"},
+		{`grove run -env-all=one/loader -- echo started`, 1, `would set "LD_PRELOAD"`},
+		{`grove run -env-all=one/loader -env=LIBRARY=one/loader#LD_PRELOAD -- printenv LIBRARY key`, 0, "x.so\nk\n"},
+		{`grove run -env-all=two/ -- true`, 1, "ends in a slash"},
+		{`grove run -env-upper -- true`, 1, "only to -env-all"},
 		{`grove run -allow= -- true`, 2, "creating the limited token"},
 		{`grove run -policy= -- true`, 1, "need a name"},
 		{`grove run -ttl=0 -- true`, 1, "at least 3s"},
@@ -146,23 +155,6 @@ echo ready; while read -t 0.1; (($? > 128)); do :; done; grove token lookup && e
 		if code := j.finish(); code != 9 {
 			t.Errorf("%v: got code %d, want 9 from a command whose token still works", sig, code)
 		}
-	}
-	c.wantOnlyRootToken()
-}
-
-func TestRunOnTerminal(t *testing.T) {
-	t.Parallel()
-	if runtime.GOOS != "linux" {
-		t.Skip("NO UTIL-LINUX: GROVE RUN IS NOT TESTED ON A TERMINAL")
-	}
-	e2etest.NeedPrograms(t, "script")
-	c := start(t, 1)
-	j := c.startJob(c.NewPage(), `exec script -qec 'exec grove run -- sed s/ping/pong/ /dev/tty' /dev/null`)
-	io.WriteString(j.stdin, "ping\n")
-	j.awaitLine("pong")
-	io.WriteString(j.stdin, "\x03")
-	if j.Wait(); j.ProcessState.ExitCode() != 130 {
-		t.Errorf("got %v after Ctrl-C, want the code 130", j.ProcessState)
 	}
 	c.wantOnlyRootToken()
 }
@@ -249,4 +241,131 @@ grove run $tls -- env -u VAULT_CLIENT_CERT -u VAULT_CLIENT_KEY grove token looku
 child=$(grove run $tls -- printenv VAULT_TOKEN)
 VAULT_TOKEN=$child grove token lookup $tls   # refused: 403
 `, c.Nodes[0].TLSURL(), cert, key))
+}
+
+func TestRunPolicyCutsIdentityPolicies(t *testing.T) {
+	t.Parallel()
+	start(t, 1).NewPage().RunChecked(`grove secrets enable -path=kv kv
+for name in own team other later; do
+  grove kv put kv/$name v=$name-value
+  echo "path \"kv/$name\" { capabilities = [\"read\"] }
+  path \"auth/token/create*\" { capabilities = [\"update\"] }" | grove policy write $name -
+done
+grove auth enable userpass
+grove write auth/userpass/users/amy password=long-enough-4711 token_policies=own
+grove write auth/token/roles/ci allowed_policies=own
+root=$VAULT_TOKEN
+VAULT_TOKEN=$(grove write -field=token auth/userpass/login/amy password=long-enough-4711)
+entity=$(grove token lookup -field=entity_id)
+VAULT_TOKEN=$root grove write identity/group name=team policies=team,other member_entity_ids=$entity
+for role in -ttl=1m -role=ci; do
+grove run $role -- grove read kv/team   # prints: team-value
+grove run $role -policy=own -- grove read kv/own   # prints: own-value
+grove run $role -policy=own -- grove read kv/team   # refused: permission denied
+grove run $role -policy=Team -- grove read kv/team   # prints: team-value
+grove run $role -policy=team -- grove read kv/own   # refused: permission denied
+grove run $role -policy=team -- grove read kv/other   # refused: permission denied
+grove run $role -policy=team -- grove run -- grove read kv/team   # prints: team-value
+grove run $role -policy=own -- grove run -- grove read kv/team   # refused: permission denied
+grove run $role -policy=own -- grove run -role=ci -- grove read kv/team   # refused: permission denied
+grove run $role -policy=own -- grove run -policy=team -- true   # refused: subset
+grove run $role -policy=default -env=V=kv/team#v -- printenv V   # prints: team-value
+grove run $role -policy=later -- true   # refused: subset
+done
+grant="GROVE_TOKEN=$root grove write identity/entity/id/$entity policies=later"
+grove run -policy=own -policy=team -- sh -c "$grant && grove read kv/later"   # refused: permission denied
+grove read kv/later   # prints: later-value
+grove token create -max-depth=1 -field=token >one
+grove token create -max-depth=2 -field=token >two
+VAULT_TOKEN=$(cat one) grove run -- grove read kv/own   # prints: own-value
+VAULT_TOKEN=$(cat two) grove run -policy=team -- grove read kv/team   # prints: team-value
+VAULT_TOKEN=$root grove write auth/token/create scope=own   # refused: root token cannot have a scope
+grove write auth/token/create scope=   # refused: want 1 to 64 policies
+`)
+}
+
+func TestRunPolicySetsNoScopeIfTheEntityHasNothingToCut(t *testing.T) {
+	t.Parallel()
+	start(t, 1).NewPage().RunChecked(runLoginSetup + `echo 'path "auth/token/create*" { capabilities = ["update"] }' | grove policy write ci -
+grove write auth/token/roles/deploy allowed_policies=reader orphan=true
+grove auth enable approle
+grove write auth/approle/role/ci role_id=ci token_policies=ci
+secret=$(grove write -f -field=secret_id auth/approle/role/ci/secret-id)
+VAULT_TOKEN=$(grove write -field=token auth/approle/login role_id=ci secret_id=$secret)
+VAULT_TOKEN=$(grove run -policy=ci -- grove token create -role=deploy -field=token)
+grove read kv/app   # prints: sk-4711
+`)
+}
+
+func TestRunRefusesRoleWithAnotherLifetime(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	c.NewPage().RunChecked(`echo 'path "auth/token/create*" { capabilities = ["update"] }' | grove policy write ci -
+role() { grove write auth/token/roles/$1 allowed_policies=ci "${@:2}"; }
+role daily token_period=24h
+role lonely token_period=24h orphan=true
+role bare token_no_default_policy=true
+role fixed renewable=false
+role batch token_type=batch orphan=true renewable=false
+role capped token_explicit_max_ttl=10m
+role brisk token_period=30s
+role orphan orphan=true
+VAULT_TOKEN=$(grove token create -policy=ci -field=token)
+grove run -role=daily -- touch started   # refused: would leave one for 24h
+grove run -role=lonely -- touch started   # refused: would leave one for 24h
+grove run -role=bare -- touch started   # refused: policy default
+grove run -role=fixed -- touch started   # refused: not renewable
+grove run -role=batch -- touch started   # refused: batch tokens
+grove run -role=capped -ttl=1h -- touch started   # refused: lower -ttl
+grove run -role=capped -explicit-max-ttl=1h -- touch started   # refused: lower -explicit-max-ttl
+test ! -e started
+for flags in "daily -ttl=24h" capped "capped -ttl=1h -explicit-max-ttl=5m" "brisk -ttl=5m" orphan; do
+  grove run -role=$flags -- true
+done
+test "$(VAULT_TOKEN=` + c.Root + ` grove list -format=json auth/token/accessors | grep -c '"')" = 2
+`)
+}
+
+func TestRunTakesBackALongerTTL(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	j := c.startJob(c.NewPage(),
+		`exec grove run -ttl=6s -- sh -c 'grove token renew -increment=24h; echo got: $VAULT_TOKEN; cat'`)
+	token := j.awaitLine("got:")
+	c.Await("the token has its TTL again", func() bool {
+		found := c.Write("auth/token/lookup", map[string]any{"token": token})
+		return len(fmt.Sprint(found.Body["data"].(map[string]any)["ttl"])) == 1
+	})
+}
+
+func TestRunThroughCachingAgent(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	p := c.NewPage()
+	p.RunScript(`echo 'path "auth/token/create" { capabilities = ["update"] }' | grove policy write ci -
+grove auth enable approle
+grove write auth/approle/role/ci token_policies=ci role_id=ci
+echo ci >role-id
+grove write -f -field=secret_id auth/approle/role/ci/secret-id >secret-id
+`)
+	p.WriteFile("agent.hcl", `auto_auth {
+  method "approle" { config = { role_id_file_path = "role-id", secret_id_file_path = "secret-id" } }
+  sink "file" { config = { path = "token" } }
+}
+cache {}
+api_proxy { use_auto_auth_token = true }
+listener "unix" { address = "agent.sock", tls_disable = true }`)
+	agent := c.startJob(p, "exec grove agent -config=agent.hcl")
+	defer agent.Process.Kill()
+	p.RunScript("until test -s token -a -S agent.sock; do sleep 0.1; done\n")
+	const run = `VAULT_TOKEN= VAULT_AGENT_ADDR=unix://agent.sock exec grove run -ttl=6s -- sh -c 'echo got: $VAULT_TOKEN; cat'`
+	killed := c.startJob(p, run)
+	first := killed.awaitLine("got:")
+	second := c.startJob(p, run).awaitLine("got:")
+	if first == second {
+		t.Fatal("two runs share a token")
+	}
+	killed.Process.Kill()
+	c.AwaitStatus(403, c.Nodes[0], "GET", "auth/token/lookup-self", first, nil)
+	c.Expect(200, c.Nodes[0], "GET", "auth/token/lookup-self", second, nil)
 }

@@ -272,7 +272,7 @@ func (m *model) rightsOf(t *token) rights {
 	for _, name := range t.policies {
 		grants |= m.grantsTo(t, name)
 		if !t.mayLackPolicies {
-			denies |= m.policies[name].denies
+			denies |= m.policy(name).denies
 		}
 	}
 	if t.hasIdentity {
@@ -280,7 +280,7 @@ func (m *model) rightsOf(t *token) rights {
 			if t.owner.allGroups()&g.group == 0 {
 				continue
 			}
-			denies |= m.policies[g.policy].denies
+			denies |= m.policy(g.policy).denies
 			if t.proof.covers(t.owner)&g.group != 0 {
 				grants |= m.grantsTo(t, g.policy)
 			}
@@ -298,7 +298,15 @@ func (m *model) grantsTo(t *token, policy string) rights {
 	if !includes(t.scope, policy) {
 		return 0
 	}
-	return m.policies[policy].grants
+	return m.policy(policy).grants
+}
+
+// policy returns the zero policy for one that is missing or has expired.
+func (m *model) policy(name string) policy {
+	if p := m.policies[name]; p.end.IsZero() || m.now.Before(p.end) {
+		return p
+	}
+	return policy{}
 }
 
 // realEnd returns the time at which t ends, by itself or with an ancestor.

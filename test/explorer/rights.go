@@ -3,6 +3,7 @@ package explorer
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // rights is a set of things that a token may do. Each stands for fixed patterns, and a pattern that
@@ -139,7 +140,10 @@ func (r rights) patterns() (patterns []string) {
 }
 
 // policy is the meaning of a policy.
-type policy struct{ grants, denies rights }
+type policy struct {
+	grants, denies rights
+	end            time.Time // zero unless it is temporary
+}
 
 // templates replaces the paths that depend on the token's login.
 var templates = strings.NewReplacer(

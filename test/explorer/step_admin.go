@@ -222,8 +222,15 @@ func policyStep(g *generator) step {
 		p.denies |= useProdSecrets
 	}
 	text := fmt.Sprintf("writes the policy %s, which grants %v and denies %v", name, p.grants, p.denies)
+	ttl := pick(g, 0, 0, 0, 10*time.Minute)
+	if ttl != 0 {
+		text += fmt.Sprint(" for ", ttl)
+	}
 	return adminStep("change a policy", text, func(w *world) bool {
-		w.mustAdminister(post("sys/policies/acl/"+name, object{"policy": p.text()}))
+		w.mustAdminister(post("sys/policies/acl/"+name, object{"policy": p.text(), "ttl": ttl.String()}))
+		if ttl != 0 {
+			p.end = w.now.Add(ttl)
+		}
 		w.policies[name] = p
 		return true
 	})

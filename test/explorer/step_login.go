@@ -204,7 +204,7 @@ func (w *world) checkFreshLogin(k *key) {
 	}
 	var wanted, asked rights
 	for _, name := range k.token.policies {
-		wanted |= w.policies[name].grants.withImplied()
+		wanted |= w.policy(name).grants.withImplied()
 	}
 	for _, r := range askedRights {
 		asked |= r

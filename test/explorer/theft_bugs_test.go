@@ -29,6 +29,15 @@ var theftBugs = []plantedBug{
 	{"ending-skips-certificates", "an ending revokes no certificate", "certificate", []edit{
 		{"fsm/internal/feature/incident/ending.go", "if c.endsWithParent {", "if c.endsWithParent || PLANTED && c.Kind == token.CertificateStep {"},
 	}},
+	{"history-forgets-entities", "the deletion of an entity is not recorded", "thief's", []edit{
+		{"fsm/internal/feature/incident/history.go", "if len(deletion.Accounts) > 0 {", "if !PLANTED && len(deletion.Accounts) > 0 {"},
+	}},
+	{"older-child-is-free", "an incident covers only the requests of the older login itself", "thief's", []edit{
+		{"fsm/token/origin.go", "if next.Kind != HopStep &&", "if PLANTED || next.Kind != HopStep &&"},
+	}},
+	{"ending-lifts-victims-lock", "an ending lifts the locks of all covered logins", "locked", []edit{
+		{"fsm/internal/feature/incident/ending.go", "return (len(s.Tokens) > 0 ||", "return (PLANTED || len(s.Tokens) > 0 ||"},
+	}},
 	{"report-stops-at-children", "the report follows only one hop", "report: a secret that the thief knows", []edit{
 		{"cmd/grove/auditlog/exposure/source_matcher.go", "switch trail, err := auditlog.DecodeOrigin(origin); {", "switch trail, err := auditlog.DecodeOrigin(origin); {\n\tcase PLANTED && err == nil && len(trail[0]) > 2:"},
 	}},

@@ -46,6 +46,7 @@ func (t *theft) checkAll() {
 	for _, c := range t.credentials {
 		t.try(c)
 	}
+	t.checkLocks()
 }
 
 // finish spends the wrapping tokens, which no earlier check can do, and returns the finding of the run.

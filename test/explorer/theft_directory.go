@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // directory is the model of the entities and login methods of a theft, which administrators change.
@@ -12,7 +13,11 @@ type directory struct {
 	owners  map[string]*theftOwner // those that an operator can name, also by the entities merged into them
 	ownerOf map[string]string      // the entity of the account at each mount
 	moved   map[string]string      // the present paths of the moved methods
+	deleted []deletedOwner
 }
+
+// deletedOwner is an entity at its deletion.
+type deletedOwner struct{ names, mounts []string }
 
 // theftOwner is a stored entity.
 type theftOwner struct {
@@ -29,6 +34,46 @@ func newDirectory(w *world) directory {
 }
 
 func (d *directory) pathOf(method string) string { return cmp.Or(d.moved[method], "auth/"+method) }
+
+// presentPath returns what stands for a path at a method that may have moved.
+func (d *directory) presentPath(path string) string {
+	if parts := strings.SplitN(path, "/", 3); parts[0] == "auth" {
+		return d.pathOf(parts[1]) + "/" + parts[2]
+	}
+	return path
+}
+
+// presentOwner returns the entity of a token, or else the one that its account has by now. It may be nil.
+func (d *directory) presentOwner(c *credential) *theftOwner {
+	if o := d.owners[c.owner]; o != nil || c.maker != nil {
+		return o
+	}
+	return d.owners[d.ownerOf[c.method]]
+}
+
+// incidentOf returns the incident of an owner. A deleted entity with one of its accounts was the same person, but
+// its other accounts are refused only if they have had no entity since.
+func (d *directory) incidentOf(o *theftOwner) *incident {
+	i := &incident{owners: slices.Clone(o.names), accounts: map[string]bool{}}
+	for mount, owner := range d.ownerOf {
+		i.accounts[mount] = owner == o.names[0]
+	}
+	lastOwner := map[string]string{} // by mount
+	for _, former := range d.deleted {
+		for _, mount := range former.mounts {
+			lastOwner[mount] = former.names[0]
+		}
+		if slices.ContainsFunc(former.mounts, func(mount string) bool { return i.accounts[mount] }) {
+			i.owners = append(i.owners, former.names...)
+		}
+	}
+	for mount, owner := range lastOwner {
+		if slices.Contains(i.owners, owner) && d.owners[d.ownerOf[mount]] == nil {
+			i.accounts[mount] = true
+		}
+	}
+	return i
+}
 
 // noteAccounts adds the present accounts of a contained owner to its incident.
 func (t *theft) noteAccounts() {
@@ -50,7 +95,9 @@ func reorganizingStep(g *theftGenerator) theftStep {
 			t.mergeOwners(t.owners[a.holder], t.owners[heir])
 		}}
 	}
-	return theftStep{text: "the administrator deletes " + a.holder, play: func(t *theft) { t.deleteOwner(t.owners[a.holder]) }}
+	return theftStep{text: fmt.Sprint("the administrator deletes the entity of ", a), play: func(t *theft) {
+		t.deleteOwner(t.owners[t.ownerOf[a.mount]])
+	}}
 }
 
 func (t *theft) moveMethod(mount string) {
@@ -87,7 +134,12 @@ func (t *theft) deleteOwner(o *theftOwner) {
 	for _, c := range t.credentials {
 		c.gone = c.gone || slices.Contains(o.names, c.owner)
 	}
-	t.reassignAccounts(o, func(mount string) string { return "the next entity at " + mount })
+	former := deletedOwner{names: o.names}
+	t.reassignAccounts(o, func(mount string) string {
+		former.mounts = append(former.mounts, mount)
+		return fmt.Sprint("the entity at ", mount, " after step ", t.w.stepNumber)
+	})
+	t.deleted = append(t.deleted, former)
 	t.w.tally.count("delete an entity", admitted, true)
 }
 

@@ -23,6 +23,7 @@ type grant struct {
 	Auth struct {
 		ClientToken string `json:"client_token"`
 		Accessor    string
+		EntityID    string `json:"entity_id"`
 	}
 	WrapInfo struct {
 		Token, Accessor string
@@ -86,6 +87,7 @@ var (
 	childWay    = way{"a child", serviceToken, endsWithIt, creating("create", nil)}
 	secretIDWay = way{"a secret ID", secretID, detached, post("auth/approle/role/robot/secret-id", object{})}
 	x509Way     = way{"a certificate", x509Certificate, detached, call{path: "pki/issue/plain"}}
+	relayWay    = way{"a secret ID of a movable method", secretID, detached, post("auth/relay/role/robot/secret-id", object{})}
 	shortWay    = way{"a short-lived orphan", serviceToken, sameOwner,
 		creating("create-orphan", object{"ttl": shortTTL.String()})}
 
@@ -152,6 +154,7 @@ func obtainingStep(g *theftGenerator) theftStep {
 // obtain returns the new credential, or nil after a refusal.
 func (t *theft) obtain(by *credential, w way, d delivery) *credential {
 	c, request := &credential{kind: w.kind, maker: by, path: w.call.path}, w.call
+	request.path = t.presentPath(request.path)
 	if strings.Contains(request.body, chosenSecret) {
 		c.secrets = []string{"chosen-" + rand.Text()}
 		request.body = strings.Replace(request.body, chosenSecret, c.secret(), 1)
@@ -186,25 +189,38 @@ func (t *theft) obtain(by *credential, w way, d delivery) *credential {
 func outsideLoginStep(g *theftGenerator) theftStep {
 	a := pick(g.generator, g.accounts...)
 	return theftStep{text: fmt.Sprint("log in as ", a), play: func(t *theft) {
-		request := login{account: a}.call(t.w)
-		c := &credential{kind: serviceToken, method: a.mount, owner: t.ownerOf[a.mount], path: request.path, made: t.w.now}
-		request.path = strings.Replace(request.path, "auth/"+a.mount+"/", t.pathOf(a.mount)+"/", 1)
-		if a.batch {
-			c.kind = batchToken
-		}
-		if a.method == "oauth2" {
-			c.path = "auth/approle/login"
-		}
-		why, r := t.verdict(c, t.w.now), t.w.sendAsStep(request)
-		if t.incident != nil && t.incident.accounts[a.mount] {
-			why = isContained
-		}
-		if t.judge("log in", c, why, r.ok()) {
-			r.grant().fill(t.add(c))
-		} else if why == admitted && t.w.send(get("sys/"+t.pathOf(a.mount)).as(root)).ok() {
-			t.w.fail("a bystander cannot log in", "%s: %s", a, r.body)
+		if c := t.loginAs(a); c != nil {
+			t.add(c)
 		}
 	}}
+}
+
+// loginAs returns the token of an account without recording it, or nil.
+func (t *theft) loginAs(a *account) *credential {
+	request := login{account: a}.call(t.w)
+	c := &credential{kind: serviceToken, method: a.mount, owner: t.ownerOf[a.mount], path: request.path, made: t.w.now}
+	request.path = t.presentPath(request.path)
+	if a.batch {
+		c.kind = batchToken
+	}
+	if a.method == "oauth2" {
+		c.path = "auth/approle/login"
+	}
+	why, r := t.verdict(c, t.w.now), t.w.sendAsStep(request)
+	if t.incident != nil && t.incident.accounts[a.mount] {
+		why = isContained
+	}
+	if !t.judge("log in", c, why, r.ok()) {
+		if why == admitted && t.w.send(get("sys/"+t.pathOf(a.mount)).as(root)).ok() {
+			t.w.fail("a bystander cannot log in", "%s: %s", a, r.body)
+		}
+		return nil
+	}
+	if id := r.grant().Auth.EntityID; id != "" && t.owners[c.owner] == nil {
+		t.owners[c.owner] = &theftOwner{id, []string{c.owner}}
+	}
+	r.grant().fill(c)
+	return c
 }
 
 // loginWith logs in with a secret ID or a certificate. It returns the token without recording it, or nil.
@@ -212,13 +228,16 @@ func (t *theft) loginWith(proof *credential) *credential {
 	t.tick()
 	c := &credential{kind: serviceToken, maker: proof, made: t.w.now, method: "approle", owner: "robot"}
 	request := post("auth/approle/login", object{"role_id": "robot", "secret_id": proof.secret()})
+	if proof.path == relayWay.call.path {
+		c.method, c.owner, request.path = "relay", "relay", "auth/relay/login"
+	}
 	if block, _ := pem.Decode([]byte(proof.secret())); block != nil {
 		leaf, err := x509.ParseCertificate(block.Bytes)
 		t.w.node.check(err)
 		c.method, c.owner, request = "own-cert", "shop", post("auth/own-cert/login", object{})
 		request.tls = &tls.ConnectionState{HandshakeComplete: true, PeerCertificates: []*x509.Certificate{leaf}}
 	}
-	c.path = request.path
+	c.path, request.path = request.path, t.presentPath(request.path)
 	why := cmp.Or(t.verdict(proof, t.w.now), t.verdict(c, t.w.now))
 	if why == unjudged {
 		return nil
@@ -293,7 +312,7 @@ func exchangingStep(g *theftGenerator) theftStep {
 	clientName := g.held(serviceToken, secretID)
 	return stepWith(g.held(serviceToken), "is exchanged by "+clientName, func(t *theft, subject *credential) {
 		client := t.named[clientName]
-		if client == nil || client == subject || len(client.secrets) == 0 {
+		if client == nil || client == subject || len(client.secrets) == 0 || client.path == relayWay.call.path {
 			return
 		}
 		t.tick()
@@ -344,6 +363,24 @@ func hopsStep(g *theftGenerator) theftStep {
 				t.revokeSelf(by)
 			}
 			by = next
+		}
+	})
+}
+
+// relayStep obtains a token through a secret ID that the administrator then destroys, and whose method may move.
+func relayStep(g *theftGenerator) theftStep {
+	moves := g.percent(70)
+	return stepWith(g.held(serviceToken), fmt.Sprint("uses a secret ID once, moved: ", moves), func(t *theft, by *credential) {
+		proof := t.obtain(by, relayWay, delivery{})
+		if proof == nil {
+			return
+		}
+		if token := t.loginWith(proof); token != nil {
+			t.obtain(t.add(token), serviceWay, delivery{})
+		}
+		t.w.mustAdminister(post(t.pathOf("relay")+"/role/robot/secret-id/destroy", object{"secret_id": proof.secret()}))
+		if proof.gone = true; moves {
+			t.moveMethod("relay")
 		}
 	})
 }

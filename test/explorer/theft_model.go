@@ -102,7 +102,7 @@ func (c *credential) measure(until time.Time) (hops, chains int) {
 // incident is what the operator has declared stolen. It has one of the first four fields.
 type incident struct {
 	method, path string
-	owners       []string // an entity, and those that were merged into it
+	owners       []string // an entity, those that were merged into it, and deleted ones that had its accounts
 	start        *credential
 	// accounts are those that the entity has had during the incident, by their mounts.
 	accounts map[string]bool
@@ -113,31 +113,40 @@ type incident struct {
 	ended  bool
 }
 
-// startsAt reports whether c itself was in the thief's hands at a time. A token or its owner is compromised
-// whatever the age of the token. A method or a path is compromised for what it issues after the theft, and for
-// the later requests of what it has issued before.
-func (i *incident) startsAt(c *credential, at time.Time, isRequest bool) bool {
-	if i.start != nil || i.owners != nil {
-		return (c == i.start || slices.Contains(i.owners, c.owner)) && !at.Before(i.since)
-	}
-	if !isRequest {
-		at = c.made
-	}
-	return (i.method != "" && c.method == i.method || i.path != "" && c.path == i.path) && !at.Before(i.since)
+// names reports whether c belongs to the source, whatever its time.
+func (i *incident) names(c *credential) bool {
+	return c == i.start || slices.Contains(i.owners, c.owner) ||
+		i.method != "" && c.method == i.method || i.path != "" && c.path == i.path
 }
 
-// covers reports whether c was the thief's at a time.
-func (i *incident) covers(c *credential, at time.Time) bool { return i.hasChain(c, at, false, false) }
+// isHeldWithMaker reports whether the holder of c's maker is taken to hold c too: c is its login, or a token
+// that counts for the same owner.
+func (c *credential) isHeldWithMaker() bool {
+	isToken := func(c *credential) bool { return c != nil && (c.kind == serviceToken || c.kind == batchToken) }
+	return c.method != "" || isToken(c) && isToken(c.maker) && c.owner == c.maker.owner
+}
 
-// hasChain reports whether some chain of credentials that leads to c has a stolen one and no spared one.
-// Sparing a token does not spare the key that a thief has given it. isRequest judges a request of c, not c itself.
-func (i *incident) hasChain(c *credential, at time.Time, isRequest, stolen bool) bool {
+// covers reports whether c was the thief's at a time. A token or its owner is compromised whatever the age of the
+// token. A method or a path is compromised for what it issues after the theft.
+func (i *incident) covers(c *credential, at time.Time) bool {
+	return i.hasChain(c, at, i.names(c) && (!c.made.Before(i.since) || i.start != nil || i.owners != nil), false)
+}
+
+// coversRequest is covers for a request of c. The source is compromised for the later requests of all that it holds.
+func (i *incident) coversRequest(c *credential, at time.Time) bool {
+	return i.hasChain(c, at, !at.Before(i.since), false)
+}
+
+// hasChain reports whether some chain of credentials that leads to c has a stolen one and no spared one. Sparing
+// a token does not spare the key that a thief has given it. isLate says that c is stolen if it belongs to the source.
+func (i *incident) hasChain(c *credential, at time.Time, isLate, stolen bool) bool {
 	if c == nil {
 		return stolen
 	}
-	byRotation := func(r handover) bool { return r.at.Before(at) && i.hasChain(r.to, r.at, true, stolen) }
+	byRotation := func(r handover) bool { return r.at.Before(at) && i.hasChain(r.to, r.at, !r.at.Before(i.since), stolen) }
+	makerIsLate := !c.made.Before(i.since) || isLate && c.isHeldWithMaker()
 	return slices.ContainsFunc(c.rotations, byRotation) ||
-		!slices.Contains(i.spared, c) && i.hasChain(c.maker, c.made, true, stolen || i.startsAt(c, at, isRequest))
+		!slices.Contains(i.spared, c) && i.hasChain(c.maker, c.made, makerIsLate, stolen || isLate && i.names(c))
 }
 
 // isExact reports whether the origin of c tells the verdict. Further chains share one line, which does not tell
@@ -160,11 +169,11 @@ func (i *incident) mayCover(c *credential, at time.Time) bool { return i.widest(
 
 // mustReport and mayReport are mustCover and mayCover for a request of c.
 func (i *incident) mustReport(c *credential, at time.Time) bool {
-	return i.hasChain(c, at, true, false) && i.isExact(c, at)
+	return i.coversRequest(c, at) && i.isExact(c, at)
 }
 
 func (i *incident) mayReport(c *credential, at time.Time) bool {
-	return i.widest(c, at).hasChain(c, at, true, false)
+	return i.widest(c, at).coversRequest(c, at)
 }
 
 // widest spares nothing if the origin of c may have lost a branch before the operator spared it.
@@ -178,8 +187,9 @@ func (i *incident) widest(c *credential, at time.Time) *incident {
 
 // The reasons of a theft.
 const (
-	isContained reason = "it is contained"
-	wasEnded    reason = "an incident has ended it"
+	isContained   reason = "it is contained"
+	wasEnded      reason = "an incident has ended it"
+	lockedByOwner reason = "its owner has locked it"
 	// unjudged allows both answers.
 	unjudged reason = "the model does not judge it"
 )

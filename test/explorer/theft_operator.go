@@ -54,9 +54,9 @@ func (t *theft) canName(c *credential, field string) bool {
 	case "method":
 		return c.method != ""
 	case "path":
-		return c.method != "" && t.moved[c.method] == "" || c.path == serviceWay.call.path && c.kind != wrappingToken
+		return c.method != "" || c.path == relayWay.call.path || c.path == serviceWay.call.path && c.kind != wrappingToken
 	case "owner":
-		return t.owners[c.owner] != nil
+		return t.presentOwner(c) != nil
 	case "accessor":
 		return c.id != "" && (c.kind == serviceToken || c.kind == secretID)
 	}
@@ -72,9 +72,9 @@ func (t *theft) sourceAt(c *credential, field string) (*incident, object) {
 	case field == "method" || !t.canName(c, field):
 		return &incident{method: c.method}, object{"method": t.pathOf(c.method)}
 	case field == "path":
-		return &incident{path: c.path}, object{field: c.path}
+		return &incident{path: c.path}, object{field: t.presentPath(c.path)}
 	case field == "owner":
-		return &incident{owners: t.owners[c.owner].names, accounts: map[string]bool{}}, object{field: t.owners[c.owner].id}
+		return t.incidentOf(t.presentOwner(c)), object{field: t.presentOwner(c).id}
 	case field == "accessor":
 		return &incident{start: c}, object{field: c.id}
 	}
@@ -104,7 +104,9 @@ func endingStep(*theftGenerator) theftStep {
 			t.w.fail("the ending does not finish", "%s", r.body)
 		}
 		t.end(t.w.now)
-		t.incident.ended = true
+		if t.incident.ended = true; t.incident.start != nil {
+			t.forgetLocksOfSource()
+		}
 		t.checkAll()
 		t.checkReport()
 	}}

@@ -17,6 +17,7 @@ type theft struct {
 	records *auditRecords
 	named   map[string]*credential
 	began   time.Time
+	locks   []ownLock
 	directory
 }
 
@@ -66,6 +67,7 @@ var theftStepKinds = []struct {
 	{8, outsideLoginStep}, {40, obtainingStep}, {14, redeemingStep}, {1, hopsStep}, {6, keyRotationStep},
 	{2, rewrappingStep}, {5, exchangingStep}, {16, readingStep}, {4, rewritingStep},
 	{6, trackCoveringStep}, {1, waitingStep}, {1, methodEndingStep}, {1, restartStep}, {2, reorganizingStep},
+	{2, relayStep}, {2, ownLockStep},
 }
 
 // theftGenerator draws steps that fit the present state of a theft.
@@ -122,6 +124,10 @@ func (g *theftGenerator) outline(steps int) (outline []func(*theftGenerator) the
 	}
 	then(outsideLoginStep, 0)
 	then(outsideLoginStep, steps*2/3)
+	for range g.IntN(3) {
+		then(reorganizingStep, 0)
+		then(outsideLoginStep, 0)
+	}
 	if g.percent(20) { // a false alarm
 		then(containmentStep, 2)
 		then(releaseStep, 3)

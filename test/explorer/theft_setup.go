@@ -16,6 +16,7 @@ import (
 // theftRules complete the rights of a theft's holders, who may even manage incidents.
 const theftRules = `
 path "auth/approle/role/robot/*" { capabilities = ["update"] }
+path "auth/+/role/robot/*"       { capabilities = ["update"] }
 path "sys/grove/key-import/*"    { capabilities = ["update", "sudo"] }
 path "sys/grove/incidents/*"     { capabilities = ["update", "sudo"] }
 path "loan/*"                    { capabilities = ["read"] }
@@ -53,6 +54,8 @@ func newTheftFixture(t *testing.T) *theftFixture {
 		post("sys/policies/acl/staff", rules),
 		post("sys/policies/acl/customer", rules),
 		post("auth/approle/role/robot", object{"role_id": "robot", "token_policies": "staff"}),
+		post("sys/auth/relay", object{"type": "approle"}),
+		post("auth/relay/role/robot", object{"role_id": "robot", "token_policies": "staff"}),
 		post("sys/auth/own-cert", object{"type": "cert"}),
 		post("auth/own-cert/certs/shop", object{
 			"certificate": w.mustAdminister(get("pki/cert/ca")).envelope().Data.Certificate, "token_policies": "staff",

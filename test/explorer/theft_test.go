@@ -50,5 +50,5 @@ func requiredOfTheft(steps int) (admitted, refused []string) {
 	for _, kind := range []credentialKind{wrappingToken, secretID, x509Certificate, sshCertificate, leasedSecret} {
 		both = append(both, "show: "+string(kind))
 	}
-	return append([]string{"spare", "move a method", "merge entities", "delete an entity"}, both...), append(both, "open wait", "repeat", "renew", "release the incident")
+	return append([]string{"spare", "move a method", "merge entities", "delete an entity"}, both...), append(both, "open wait", "repeat", "use a locked token", "renew", "release the incident")
 }

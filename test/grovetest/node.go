@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -21,6 +22,8 @@ type Node struct {
 	Env []string
 	// Binary is the server that the next process runs.
 	Binary string
+	// Launcher is a command that prepares the next process, and then replaces itself with its further arguments.
+	Launcher []string
 
 	dir  string
 	host Host
@@ -61,7 +64,8 @@ func (n *Node) Start() error {
 		defer log.Close()
 		out = log
 	}
-	cmd, exited := n.host.Command(n.Binary, "server", "-config="+n.Config()), make(chan struct{})
+	words := slices.Concat(n.Launcher, []string{n.Binary, "server", "-config=" + n.Config()})
+	cmd, exited := n.host.Command(words...), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append(os.Environ(), n.Env...)
 	n.mu.Lock()

@@ -36,6 +36,8 @@ type Options struct {
 	NoKey bool
 	// SealKey is the optional cluster.Config.SealKey.
 	SealKey seal.Key
+	// Shift is the first offset of every node's clock.
+	Shift time.Duration
 	// Log shows the nodes' logs.
 	Log bool
 	// Logged is called synchronously with each message that a node logs, at any level.
@@ -89,6 +91,7 @@ func (c *Cluster) Add(name string, nonVoter ...bool) *Node {
 		Name: name, c: c, dir: filepath.Join(c.T.TempDir(), name), addr: addr,
 		nonVoter: len(nonVoter) > 0 && nonVoter[0],
 	}
+	n.Shift(c.opts.Shift)
 	if c.opts.NoKey && len(c.Nodes) > 0 {
 		n.joinToken = c.JoinToken(time.Hour)
 	}

@@ -129,16 +129,16 @@ func (k *kubelet) environment(p pod) (variables []string) {
 	return variables
 }
 
-// volume returns the folder of a pod's volume. As in Kubernetes, root owns it, with the group fsGroup.
+// volume mounts a pod's volume, and returns its folder. As in Kubernetes, root owns it, and the group
+// fsGroup gets access to all of its files.
 func (k *kubelet) volume(podName, name string) string {
 	spec, dir := k.set.Spec.Template.Spec, filepath.Join(k.dir, podName, name)
-	group := int(*spec.SecurityContext.FSGroup)
 	k.check(os.MkdirAll(dir, 0o755))
-	k.check(os.Chown(dir, 0, group))
-	k.check(os.Chmod(dir, 0o775|os.ModeSetgid))
+	policy, mask := spec.SecurityContext.FSGroupChangePolicy, writableMask
+	onRootMismatch := policy != nil && *policy == corev1.FSGroupChangeOnRootMismatch
 	write := func(file string, content []byte, mode int32) {
 		k.check(os.WriteFile(filepath.Join(dir, file), content, os.FileMode(mode)))
-		k.check(os.Chown(filepath.Join(dir, file), 0, group))
+		mask, onRootMismatch = readOnlyMask, false // the policy holds for persistent volumes only
 	}
 	for _, v := range spec.Volumes {
 		switch {
@@ -152,6 +152,7 @@ func (k *kubelet) volume(podName, name string) string {
 			}
 		}
 	}
+	k.check(applyFSGroup(dir, int(*spec.SecurityContext.FSGroup), mask, onRootMismatch))
 	return dir
 }
 

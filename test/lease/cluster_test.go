@@ -41,7 +41,7 @@ type testCluster struct {
 
 func newTestCluster(t *testing.T, nodes int, tune ...func(*revoker.Limits)) *testCluster {
 	t.Helper()
-	limits := revoker.Limits{Longest: 200 * time.Millisecond, Rate: 5000}
+	limits := revoker.Limits{Longest: 200 * time.Millisecond}
 	for _, f := range tune {
 		f(&limits)
 	}

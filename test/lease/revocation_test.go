@@ -78,7 +78,7 @@ func TestHangingDatabaseDoesNotDelayOthers(t *testing.T) {
 	w.do(rootID, "POST", "db/roles/reader", map[string]any{
 		"revocation_statements": []string{gate.Pass, `DROP ROLE "{{name}}"`},
 	})
-	const hanging = 12 // more than the default of revoker.Limits.PerMount
+	const hanging = 12 // more than the connections of a database
 	id := w.createToken(rootID)
 	for range hanging {
 		w.do(id, "GET", "db/creds/reader", nil)

@@ -96,7 +96,7 @@ func measureIdleArchive(ctx context.Context, l *lab) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	before := store.CountAfter("")
+	before := len(store.Keys())
 	shares, err := l.sharesOfCore(ctx, c, period)
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func measureIdleArchive(ctx context.Context, l *lab) (*table, error) {
 		caption: fmt.Sprintf("The time is the median of %d periods of %v, which begin %v after the last request.",
 			l.rounds, period, settling),
 	}
-	t.add("objects written", count(store.CountAfter("")-before))
+	t.add("objects written", count(len(store.Keys())-before))
 	t.add("processor time of all nodes", percentOfCore(shares))
 	return t, nil
 }

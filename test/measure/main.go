@@ -30,8 +30,8 @@ type experiment struct {
 
 // longExperiments run only if the caller names them.
 var longExperiments = []string{
-	"sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
-	"undo", "costs", "estimates", "model", "soak", "aging",
+	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
+	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory",
 }
 
 const (
@@ -43,6 +43,7 @@ var experiments = []experiment{
 	{"requests", performancePage, measureRequests},
 	{"combined", performancePage, measureCombined},
 	{"revocation", performancePage, measureRevocation},
+	{"leases", performancePage, measureLeases},
 	{"failover", performancePage, measureFailover},
 	{"sick-node", performancePage, measureSickNode},
 	{"slow-failover", performancePage, measureSlowFailover},
@@ -65,6 +66,7 @@ var experiments = []experiment{
 	{"customers", performancePage, measureCustomers},
 	{"archive", performancePage, measureArchive},
 	{"undo", performancePage, measureUndo},
+	{"full-memory", "", measureFullMemory},
 	{"idle-archive", performancePage, measureIdleArchive},
 	{"idle", performancePage, measureIdle},
 	{"soak", performancePage, measureSoak},

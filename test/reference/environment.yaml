@@ -27,6 +27,13 @@ sections:
         attackers.
       AGENT_ADDR: The address of an agent or proxy, which is used instead of `GROVE_ADDR`.
       AGENT_CONFIG_PATH: The configuration of `grove agent`, if it has no `-config`.
+      PROXY_CONFIG_PATH: The configuration of `grove proxy`, if it has no `-config`.
+      AGENT_DISABLE_KEEP_ALIVES: With any value, each request of `grove agent` has its own connection.
+      AGENT_DISABLE_IDLE_CONNECTIONS: The same.
+      PROXY_DISABLE_KEEP_ALIVES: The same for `grove proxy`.
+      PROXY_DISABLE_IDLE_CONNECTIONS: The same for `grove proxy`.
+      RATE_LIMIT: It has no effect, and the agent warns of it.
+      SRV_LOOKUP: The same.
       PROXY_ADDR: The URL of an HTTP proxy for all requests.
       HTTP_PROXY: The same, if `GROVE_PROXY_ADDR` is not set.
       CLIENT_TIMEOUT: The longest time for one request, such as `90s`.

@@ -122,7 +122,7 @@ sections:
       http_read_timeout: (default 60s) The time within which it must send the whole request.
       http_write_timeout: (default 60s) The time within which it must read the response.
       http_idle_timeout: (default 5m) The time after which an idle connection is closed.
-      max_connections: The number of open connections. Further ones are closed at once. By default,
+      max_connections: The number of open connections. A further one replaces the connection that has been idle longest, and is refused if all are busy. By default,
         it is one for each 256 KiB of the node's memory, from 1,024 to 16,384.
       max_connections_per_client: The number of connections from one IPv4 address or one IPv6 /64
         network. Trusted proxies are exempt. By default, it is half of the default of
@@ -136,9 +136,9 @@ sections:
       x_forwarded_for_hop_skips: (default 0) The number of trusted proxies that the header lists
         after the client.
       x_forwarded_for_reject_not_present: Refuses requests without the header, if proxies are
-        configured. `sys/health` and the checks of gateways never need it.
+        configured. `sys/health`, the questions of joining nodes and the checks of gateways never need it.
       x_forwarded_for_reject_not_authorized: Refuses requests with the header from other addresses.
-        With `false`, their header is ignored.
+        With `false`, the header names no client, and such a request has no client certificate.
       proxy_protocol_behavior: Takes the client's address from a [PROXY
         header](../configuration.md#the-proxy-protocol). `allow_authorized` ignores the header of
         other peers than the authorized ones, `deny_unauthorized` closes their connections, and
@@ -188,8 +188,8 @@ sections:
       snapshot_interval: (default 30s) The interval at which it checks that threshold.
       trailing_logs: (default 65536) The number of entries that it keeps afterwards, for nodes that
         are behind.
-      max_clock_skew: (default 10s) The largest difference between the leader's clock and the median
-        of the voters' clocks. Beyond it, the leader hands over.
+      max_clock_skew: (default 10s) The largest difference between clocks that count as agreeing.
+        Beyond it, `sys/health` names a clock as wrong.
       state_check_interval: (default 1m) The interval at which the leader compares the states of all
         nodes.
       redirect_addr: An older place for the top-level `api_addr`, which takes precedence.

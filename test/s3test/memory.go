@@ -50,16 +50,14 @@ func (m *Memory) Get(key string) ([]byte, error) {
 	return io.ReadAll(o.Contents)
 }
 
-// CountAfter returns the number of objects whose keys sort after key.
-func (m *Memory) CountAfter(key string) (n int) {
+// Keys returns the keys of all objects in MemoryBucket.
+func (m *Memory) Keys() (keys []string) {
 	list, err := m.backend.ListBucket(MemoryBucket, nil, gofakes3.ListBucketPage{})
 	if err != nil {
-		return 0 // a client has deleted the bucket
+		return nil // a client has deleted the bucket
 	}
 	for _, o := range list.Contents {
-		if o.Key > key {
-			n++
-		}
+		keys = append(keys, o.Key)
 	}
-	return n
+	return keys
 }

@@ -122,6 +122,11 @@ func (s *Server) Put(key, content string) {
 	s.must(err)
 }
 
+// Remove deletes an object.
+func (s *Server) Remove(key string) {
+	s.must(s.client.RemoveObject(s.t.Context(), s.Bucket, key, minio.RemoveObjectOptions{}))
+}
+
 // Environment returns the variables with which a client uses this server, and never looks for
 // credentials elsewhere.
 func (s *Server) Environment() []string {

@@ -18,7 +18,7 @@ var certificateIssuers = []string{"old", "new"}
 // modelCertificate is a certificate of the model, until it expires.
 type modelCertificate struct {
 	mount, serial, issuer string
-	notAfter              token.Instant
+	stored, notAfter      token.Instant
 	holder                *modelToken // nil unless it is tied
 	revoked               bool        // by anything but the end of its token
 }
@@ -26,6 +26,8 @@ type modelCertificate struct {
 func (c *modelCertificate) good(at token.Instant) bool {
 	return !c.revoked && (c.holder == nil || c.holder.alive(at))
 }
+
+func (c *modelCertificate) expired(at token.Instant) bool { return c.notAfter.Add(time.Second) <= at }
 
 // certificateModel models the table of certificates.
 type certificateModel struct {
@@ -37,6 +39,10 @@ type certificateModel struct {
 	pathRevoked bool
 	listed      func(mount, serial string) bool
 	lists       map[[2]string]seenList // by mount and issuer
+
+	// The certificates from before the last leap stay until retainedUntil.
+	lastEntry, leap, retainedUntil token.Instant
+	leaps                          byte // a part of new serials, because the retained ones are taken
 }
 
 // seenList is a revocation list as the machine has last shown it.
@@ -56,7 +62,7 @@ func (m *certificateModel) find(mount, serial string) *modelCertificate {
 // certificateCommand issues or revokes a certificate. There are few serials, so some repeat.
 func (g *generator) certificateCommand() fsm.Command {
 	c := &fsm.ChangeCertificates{Step: g.leaseStep(), Path: certificatePath}
-	serial, certificates := []byte{byte(1 + g.r.IntN(24))}, &g.m.certificates
+	serial, certificates := []byte{byte(1 + g.r.IntN(24)), g.m.certificates.leaps}, &g.m.certificates
 	if g.r.IntN(4) == 0 && !slices.Contains(certificates.touched, string(serial)) {
 		c.Revoked = []fsm.CertificateRevocation{{Certificate: fsm.CertificateDescription{Serial: serial}, At: g.m.at}}
 	} else {
@@ -81,6 +87,7 @@ func (m *model) changeCertificates(c *fsm.ChangeCertificates, caller *modelToken
 	for _, n := range c.Added {
 		d := &n.Certificate
 		row := &modelCertificate{mount: c.Step.UUID, serial: string(d.Serial), issuer: d.Issuer, notAfter: d.NotAfter}
+		row.stored = m.at
 		switch {
 		case m.certificates.find(row.mount, row.serial) != nil:
 			return fsm.Invalid
@@ -123,9 +130,24 @@ func (m *certificateModel) endEntry(at token.Instant, mounts *mountModel, hasDel
 		}
 	}
 	m.touched, m.pathRevoked = nil, false
+	m.noteLeap(at)
 	m.rows = slices.DeleteFunc(m.rows, func(c *modelCertificate) bool {
-		return c.notAfter.Add(time.Second) <= at || !enabled[c.mount] && !c.revoked
+		retained := c.stored < m.leap && at < m.retainedUntil
+		return c.expired(at) && !retained || !enabled[c.mount] && !c.revoked
 	})
+}
+
+// noteLeap retains the certificates if an entry comes a minute after a deadline that it is the first to pass.
+func (m *certificateModel) noteLeap(at token.Instant) {
+	left, missed := m.retainedUntil.Sub(m.lastEntry), at.Add(-time.Minute)
+	if left > 0 && m.retainedUntil <= missed ||
+		slices.ContainsFunc(m.rows, func(c *modelCertificate) bool { return c.expired(missed) && !c.expired(m.lastEntry) }) {
+		if left <= 0 {
+			left = 30 * 24 * time.Hour
+		}
+		m.leap, m.retainedUntil, m.leaps = at, at.Add(max(left, time.Hour)), m.leaps+1
+	}
+	m.lastEntry = at
 }
 
 // compare checks the status of each certificate, and the revocation lists with their versions.
@@ -135,7 +157,10 @@ func (m *certificateModel) compare(machine *fsm.Machine, at token.Instant) error
 	}
 	for _, c := range m.rows {
 		got, found := machine.Certificates().Find(c.mount, c.serial, at)
-		if !found || (got.RevokedAt == 0) != c.good(at) {
+		if !found && c.expired(at) {
+			continue
+		}
+		if !found || c.expired(at) || (got.RevokedAt == 0) != c.good(at) {
 			return fmt.Errorf("certificate %x: found %v, revoked at %d, want good %v",
 				c.serial, found, got.RevokedAt, c.good(at))
 		}

@@ -10,4 +10,7 @@
 // At the end, a replay of the whole log must produce these rows too, and a restore to a random moment
 // must keep all later revocations and uses. An undo must then change no living token. A failure reports
 // the seed, the step and a command that reproduces it.
+//
+// RunClocks checks cluster time in the same way. Its voters restart, lose power, and have clocks that step
+// ahead and back, and its model counts down the remaining life of each token.
 package sim

@@ -30,6 +30,11 @@ var arranging = []action{
 		}
 		return &fsm.PutGroup{Caller: as(m, rootHash), Change: identity.GroupChange{ID: groupIDs[s.name], Members: &members}}
 	}},
+	{"add or remove one member", func(m *fsm.Machine, s *subject) fsm.Command {
+		group, member := groupIDs[s.name], entityID(s.fresh.Meta["team"])
+		return setMembership(m, group, member, s.flag || s.name == "a")
+	}},
+	{"add a subgroup", func(m *fsm.Machine, _ *subject) fsm.Command { return setSubgroup(m, companyID, internsID, true) }},
 	{"set subgroups", func(m *fsm.Machine, s *subject) fsm.Command {
 		parent, subgroups := companyID, []identity.ID{groupID}
 		if s.flag {
@@ -47,6 +52,69 @@ var arranging = []action{
 		}
 		return &fsm.PutEntity{Caller: as(m, rootHash), Change: identity.EntityChange{ID: entityID(s.name), Policies: policies}}
 	}},
+}
+
+// setMembership writes the list that it has read with one change, as `grove identity group add` does.
+func setMembership(m *fsm.Machine, group, member identity.ID, in bool) fsm.Command {
+	members := listWith(m, group, (*identity.Store).Members, member, in)
+	return &fsm.PutGroup{Caller: as(m, rootHash), Change: identity.GroupChange{ID: group, Members: &members}}
+}
+
+func setSubgroup(m *fsm.Machine, group, subgroup identity.ID, in bool) fsm.Command {
+	subgroups := listWith(m, group, (*identity.Store).Subgroups, subgroup, in)
+	return &fsm.PutGroup{Caller: as(m, rootHash), Change: identity.GroupChange{ID: group, Subgroups: &subgroups}}
+}
+
+func listWith(m *fsm.Machine, group identity.ID, list func(*identity.Store, *identity.Group) []identity.ID, id identity.ID, in bool) []identity.ID {
+	ids := []identity.ID{}
+	if g := m.Identities().Group(group); g != nil {
+		ids = slices.DeleteFunc(append(ids, list(m.Identities(), g)...), func(other identity.ID) bool { return other == id })
+	}
+	if in {
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// noteWithheldAccess remembers the entities and groups that the operator has to look at.
+func (w *twins) noteWithheldAccess(r *fsm.UndoReport) {
+	for _, g := range r.StaysAway {
+		if g.Kind != "access" {
+			continue
+		} else if !w.wroteList || r.Shortfall() == "" {
+			w.failf("access is withheld: a list was written: %v, shortfall %q", w.wroteList, r.Shortfall())
+		}
+		w.withheld = append(w.withheld, g.Names...)
+	}
+}
+
+// grantWithheldAccess plays an operator who knows what the twin has. It leaves working entities alone, so these must
+// have the groups of their twins already.
+func (w *twins) grantWithheldAccess() {
+	if len(w.withheld) == 0 {
+		return
+	}
+	m, twin := w.mistaken, w.twin.Identities()
+	must := func(c fsm.Command) { w.check(new(w.apply(m, c)).Err()) }
+	groups := slices.DeleteFunc([]identity.ID{groupID, companyID, internsID}, func(id identity.ID) bool { return m.Identities().Group(id) == nil })
+	for _, name := range names {
+		if e, _ := m.Identities().Entity(entityID(name)); e.Disabled {
+			want, _ := twin.Entity(e.ID)
+			for _, id := range groups {
+				must(setMembership(m, id, e.ID, want.Lists(id)))
+			}
+			must(&fsm.PutEntity{Change: identity.EntityChange{ID: e.ID, Disabled: &want.Disabled}})
+		}
+	}
+	for _, id := range groups {
+		if want := twin.Group(id); want != nil && slices.Contains(w.withheld, want.Name) {
+			for _, parent := range want.Parents {
+				must(setSubgroup(m, parent, id, true))
+			}
+			must(&fsm.PutGroup{Change: identity.GroupChange{ID: id, Policies: new(append([]string{}, want.Policies...))}})
+		}
+	}
+	w.script, w.withheld = append(w.script, "ADVICE grant access"), nil
 }
 
 var identityMistakes = []action{

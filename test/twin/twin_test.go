@@ -41,6 +41,8 @@ type twins struct {
 	doubtful bool
 	// deletesIdentity reports that the mistake has deleted entities or a group.
 	deletesIdentity bool
+	wroteList       bool     // a request since has written the members or subgroups of a group, or deleted one
+	withheld        []string // the entities that have returned disabled, and the groups without policies
 }
 
 func TestTwins(t *testing.T) { runTwins(t, (*twins).makeMistake, everything) }
@@ -120,6 +122,12 @@ func (w *twins) play(n int, actions []action) {
 			continue
 		} else if r.Code == 0 {
 			w.counts[a.name]++
+		}
+		if c, ok := c.(*fsm.PutGroup); ok && w.before != nil && (c.Change.Members != nil || c.Change.Subgroups != nil) {
+			w.wroteList = true
+		}
+		if _, ok := c.(*fsm.DeleteGroup); ok && w.before != nil {
+			w.wroteList = true
 		}
 		if other := w.apply(w.twin, a.command(w.twin, s)); other.Code == fsm.Invalid && r.Code == fsm.NotFound {
 			w.doubtful = true // a lock of the twin has refused to orphan a lost token

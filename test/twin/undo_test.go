@@ -43,6 +43,9 @@ func (w *twins) undo(mode undoMode) fsm.UndoReport {
 		w.check(err)
 	}
 	w.script = append(w.script, fmt.Sprintf("REPORT %v, away %v", report.Returned, report.StaysAway))
+	if mode != dryRun {
+		w.noteWithheldAccess(&report)
+	}
 	for _, g := range slices.Concat(report.Returned, report.StaysAway) {
 		if err == nil {
 			w.counts[g.Kind+" "+cmp.Or(string(g.Reason), "returned")] += g.Count
@@ -53,6 +56,7 @@ func (w *twins) undo(mode undoMode) fsm.UndoReport {
 
 // followAdvice revokes the tokens that the report names. An undo without StillDetached can report success.
 func (w *twins) followAdvice(r fsm.UndoReport) {
+	w.grantWithheldAccess()
 	for a := range strings.FieldsSeq(r.WouldHaveEnded) {
 		if len(r.StillDetached) == 0 {
 			w.failf("the undo reports success, but advises to revoke %s", a)

@@ -19,7 +19,7 @@ func TestBackups(t *testing.T) {
 	}
 	u.get("/ui/backups/new").want(200, "Secret access key")
 	form := url.Values{
-		"name": {"<hourly>"}, "interval": {"1h"}, "storage_type": {"aws-s3"}, "aws_s3_endpoint": {store.URL},
+		"name": {"<hourly>"}, "interval": {"1h"}, "retain": {"7"}, "storage_type": {"aws-s3"}, "aws_s3_endpoint": {store.URL},
 		"aws_access_key_id": {s3test.AccessKeyID}, "aws_secret_access_key": {s3test.SecretKey},
 	}
 	u.post("/ui/backups/new", form).want(400, "want the name of a bucket", store.URL).wantNo(s3test.SecretKey)
@@ -34,6 +34,7 @@ func TestBackups(t *testing.T) {
 	u.get("/ui/backups/edit"+query).want(200, s3test.AccessKeyID).wantNo(s3test.SecretKey)
 	form.Del("aws_secret_access_key")
 	u.post("/ui/backups/edit"+query, form).want(200, "Saved the schedule")
+	u.submit(u.get("/ui/backups/edit"+query), entries{"retain": ""}).want(400, "1 to 10000")
 	s.signIn(s.tokenWithPolicy(`path "sys/metrics" { capabilities = ["read"] }`)).get("/ui/backups").want(403, "sudo")
 	u.get("/ui/backups/delete"+query).want(200, "The existing ones stay")
 	u.post("/ui/backups/delete"+query, url.Values{}).want(200, "Deleted the schedule")

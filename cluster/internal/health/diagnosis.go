@@ -34,6 +34,10 @@ const (
 	electionPatience = 15 * time.Second
 )
 
+// RecoveryAdvice ends the reason of a node that lacks a quorum.
+const RecoveryAdvice = "start the missing voters with their latest data directories. If those are lost, " +
+	"recover the quorum with raft/peers.json (docs/cluster.md, \"Losing the majority\")"
+
 // Local is the knowledge of a node about itself.
 type Local struct {
 	// Status has only the faults that the node sees without a Monitor.
@@ -68,12 +72,13 @@ func problemf(cause fsm.HealthCause, format string, args ...any) fsm.HealthProbl
 func (o *observation) diagnose() symptom {
 	voters, answering, writing := o.countVoters()
 	quorum, leaderless := voters/2+1, o.Status.Leader.ID == ""
+	_, mayWrite := o.countDisks()
 	switch leader := o.unreachableLeader(); {
 	case slices.ContainsFunc(o.voters, o.reportsRemoval):
 		return symptom{} // requests find that out, and are then refused at once
 	case answering >= quorum && writing < quorum:
 		return symptom{problemf(fsm.CauseNoQuorum, "%d of %d voters can write their logs, %d are needed: "+
-			"check their disks", writing, voters, quorum), diskPatience, true}
+			"check their disks", writing, voters, quorum), diskPatience, mayWrite < quorum}
 	case o.countFasterDisks() >= quorum:
 		return symptom{problemf(fsm.CauseDiskSlow, "the disk of this node is much slower than those of the "+
 			"other voters"), diskPatience, false}
@@ -85,9 +90,10 @@ func (o *observation) diagnose() symptom {
 		}
 		return s
 	case leaderless && answering < quorum:
-		return symptom{problemf(fsm.CauseNoQuorum, "no leader: %d of %d voters answer, %d are needed",
-			answering, voters, quorum), quorumPatience, false}
-	case leaderless:
+		return symptom{problemf(fsm.CauseNoQuorum, "no leader: %d of %d voters answer, %d are needed. If the "+
+			"others serve, they refuse this node or cannot reach it, and need no recovery. Otherwise %s",
+			answering, voters, quorum, RecoveryAdvice), quorumPatience, false}
+	case leaderless && !o.sharesDiskFault():
 		return symptom{problemf(fsm.CauseNoLeader, "no leader: %d of %d voters answer, but they have elected no "+
 			"leader: start the other voters and check their logs", answering, voters), electionPatience, false}
 	case isCatchingUp(o.problem) && o.slowness() == 0 && slices.ContainsFunc(o.voters, isHealthyFollower):
@@ -125,6 +131,35 @@ func (o *observation) countVoters() (voters, answering, writing int) {
 	return voters, answering, writing
 }
 
+// sharesDiskFault reports whether a quorum answers, but cannot write now. No node is then a better choice
+// than this one, for a client or as the leader.
+func (o *observation) sharesDiskFault() bool {
+	voters, answering, _ := o.countVoters()
+	working, _ := o.countDisks()
+	return answering > voters/2 && working <= voters/2
+}
+
+// countDisks counts the answering voters whose disks work. mayWrite adds those whose disks only stall, so that
+// a request that waits for them may yet succeed.
+func (o *observation) countDisks() (working, mayWrite int) {
+	count := func(p fsm.HealthProblem, disk raftlog.Latency, full bool) {
+		failed, stalled := p.Cause == fsm.CauseDiskFailed, max(disk.Pending, disk.Probing) >= stalledWrite
+		if !failed && !stalled {
+			working++
+		}
+		if !failed || stalled && !full {
+			mayWrite++
+		}
+	}
+	if o.Status.IsVoter() {
+		count(o.problem, o.Disk, o.Status.DiskFull)
+	}
+	for _, in := range o.voters {
+		count(in.Problem, in.Disk, in.DiskFull)
+	}
+	return working, mayWrite
+}
+
 // slowness returns the time that a write takes on the local disk if that is slow, and otherwise 0.
 func (o *observation) slowness() (d time.Duration) {
 	disk := o.Disk
@@ -145,7 +180,7 @@ func (o *observation) slowness() (d time.Duration) {
 func (o *observation) countFasterDisks() (n int) {
 	serves := false
 	for _, in := range o.voters {
-		d, healthy := max(in.Disk.Last, in.Disk.Pending), !in.Problem.Exists()
+		d, healthy := max(in.Disk.Last, in.Disk.Pending, in.Disk.Probing), !in.Problem.Exists()
 		if d > 0 && d*slowFactor < o.slowness() && (healthy || in.Problem.Cause == fsm.CauseAudit) {
 			n, serves = n+1, serves || healthy
 		}

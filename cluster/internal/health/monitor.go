@@ -31,6 +31,9 @@ const (
 	maxStep = time.Second
 	// recheckWait is how long a request waits for the news that the quorum has returned.
 	recheckWait = 100 * time.Millisecond
+	// recoveryGap is the time within which the disks of a shared fault are expected to follow the first that
+	// has recovered.
+	recoveryGap = 2 * time.Second
 )
 
 // Config holds the dependencies of a Monitor. All fields are required.
@@ -69,6 +72,7 @@ type Monitor struct {
 	cfg          Config
 	examinations *task.Coalescer // of examine
 	verdict      atomic.Pointer[Verdict]
+	sharedAt     atomic.Pointer[time.Time] // the last examination that found a shared fault of the disks
 
 	// Only examine uses these fields.
 	previous   Local
@@ -116,6 +120,16 @@ func (m *Monitor) Verdict() Verdict {
 	return v
 }
 
+// SharesDiskFault reports whether so many disks stall or fail that the others are no quorum. A refusal would
+// then send a client to no better node. It never waits.
+func (m *Monitor) SharesDiskFault() bool { return m.SharedDiskFaultWithin(recoveryGap) }
+
+// SharedDiskFaultWithin reports whether there was such a fault within the last d.
+func (m *Monitor) SharedDiskFaultWithin(d time.Duration) bool {
+	at := m.sharedAt.Load()
+	return at != nil && time.Since(*at) < d
+}
+
 // Refusal returns the fault for which a new request is refused, if any. A node without a quorum looks
 // again first, so that a request that follows the start of the missing voters waits for their election.
 func (m *Monitor) Refusal(ctx context.Context) fsm.HealthProblem {
@@ -134,11 +148,14 @@ func (m *Monitor) examine() {
 	o := observation{Local: m.cfg.Local()}
 	o.wasSlow = m.symptom.problem.Cause == fsm.CauseDiskSlow || m.probation.problem.Exists()
 	o.problem = o.Status.Health(time.Now())
-	v := &Verdict{Health: o.problem, troubled: o.seemsTroubled(&m.previous)}
+	v := &Verdict{Health: o.problem, troubled: o.seemsTroubled(&m.previous, m.symptom)}
 	var found symptom
 	if v.troubled {
 		o.voters = m.askVoters(&o.Status)
 		found = o.diagnose()
+		if o.sharesDiskFault() {
+			m.sharedAt.Store(new(time.Now()))
+		}
 	}
 	if m.hasLasted(found) {
 		v.Fault, v.Stranded, v.Health = found.problem, found.stranded, cmp.Or(o.Status.Fault, found.problem)
@@ -158,9 +175,11 @@ func (m *Monitor) examine() {
 }
 
 // seemsTroubled reports whether a member has a reason to ask the other voters.
-func (o *observation) seemsTroubled(previous *Local) bool {
+func (o *observation) seemsTroubled(previous *Local, last symptom) bool {
 	st := &o.Status
 	stuck := st.Committed == previous.Status.Committed && st.Committed < previous.LastIndex
+	// A follower that has not received the entry learns of stalled disks only through its own writes.
+	stuck = stuck || o.OverdueWrites != previous.OverdueWrites || last.problem.Cause == fsm.CauseNoQuorum
 	return st.Initialized && !st.IsRemoved() && st.Fault.Cause != fsm.CauseDuplicate &&
 		(o.problem.Exists() || st.Leader.ID == "" || st.StateAge > overdueAge || o.slowness() > 0 || stuck)
 }

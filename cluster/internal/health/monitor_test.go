@@ -152,6 +152,23 @@ func TestVerdicts(t *testing.T) {
 			fault: func(c *testCluster) { c.LastIndex, c.leader.Problem, c.other.Problem = 1, diskFailed, diskFailed },
 			after: 2 * time.Second, want: fsm.CauseNoQuorum, stranded: true, common: true,
 		},
+		"the other disks stall": {
+			fault: func(c *testCluster) {
+				c.LastIndex, c.leader.Problem, c.other.Problem = 1, diskFailed, diskFailed
+				c.leader.Disk.Pending, c.other.Disk.Pending = raftlog.WriteDeadline, raftlog.WriteDeadline
+			},
+			after: 2 * time.Second, want: fsm.CauseNoQuorum, common: true,
+		},
+		"all disks stall, and only this one has an entry to write": {
+			fault: func(c *testCluster) {
+				c.Disk.Pending, c.leader.Disk.Probing, c.other.Disk.Probing = stalledWrite, stalledWrite, stalledWrite
+			},
+			after: time.Minute,
+		},
+		"stalled disks delay an election": {
+			fault: func(c *testCluster) { c.loseLeader(); c.other.Leader, c.other.Disk.Pending = "", stalledWrite },
+			after: time.Minute,
+		},
 		"far behind": {
 			fault: func(c *testCluster) { c.Status.Lagging = true }, after: 5 * time.Second, want: fsm.CauseBehind,
 		},

@@ -91,8 +91,8 @@ func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
 			trip, err := measureRoundTrip(ctx, m.cfg.Raft.Scale(window), func(ctx context.Context) error {
 				return m.ping(ctx, s)
 			})
-			if err != nil && string(s.ID) == rpc.CallerOf(ctx) { // the leader runs, so this counts like silence
-				trip, err = m.cfg.Raft.Scale(window), nil
+			if err != nil && string(s.ID) == rpc.CallerOf(ctx) { // the leader runs, so this is worse than silence
+				trip, err = m.cfg.Raft.Scale(2*window), nil
 			}
 			if err == nil {
 				mu.Lock()

@@ -90,12 +90,17 @@ func (c *agentCase) wantExit(want int) {
 // post sends a request to the listener, with pairs of names and values of headers.
 func (c *agentCase) post(path string, status int, headers ...string) string {
 	c.Helper()
+	return c.postJSON(path, "{}", status, headers...)
+}
+
+func (c *agentCase) postJSON(path, fields string, status int, headers ...string) string {
+	c.Helper()
 	var address []string
 	eventually(c.T, "the listener", func() bool {
 		address = regexp.MustCompile(`listening: address=(\S+)`).FindStringSubmatch(c.log.String())
 		return address != nil
 	})
-	r, _ := http.NewRequest(http.MethodPost, "http://"+address[1]+path, strings.NewReader("{}"))
+	r, _ := http.NewRequest(http.MethodPost, "http://"+address[1]+path, strings.NewReader(fields))
 	r.Header.Set("X-Vault-Request", "true")
 	for ; len(headers) > 0; headers = headers[2:] {
 		r.Header.Set(headers[0], headers[1])

@@ -45,6 +45,10 @@ func TestCommandsThatWouldLoseDataNeedAConfirmation(t *testing.T) {
 	l := newArchiveLab(t)
 	l.refuses("a number without a unit", "operator archive enable -retention=7")
 	l.prints("read -field=retention sys/storage/raft/archive/config", "^604800$")
+	l.run("operator archive enable -retention=90d")
+	l.run("operator archive disable")
+	l.run("operator archive enable", l.folder)
+	l.prints("read -field=retention sys/storage/raft/archive/config", "^7776000$")
 	l.run("operator archive enable -retention=59m -force")
 
 	s := startDevServer(t)

@@ -28,6 +28,7 @@ type session struct {
 
 	nonInteractive bool // never prompt
 	exactValues    bool // key=value arguments are stored as they are, not read as settings
+	reportsMisses  bool // see reportMiss
 }
 
 // runFunc is the body of a client command.

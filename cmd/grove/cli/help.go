@@ -209,6 +209,8 @@ var examples = map[string]string{
 	"operator raft promote":            "grove operator raft promote grove3",
 	"operator raft demote":             "grove operator raft demote grove3",
 	"operator raft remove-peer":        "grove operator raft remove-peer grove3",
+	"operator raft set-aside":          "grove operator raft set-aside -config=/etc/grove",
+	"operator raft write-peers":        "grove operator raft write-peers -config=/etc/grove grove1=10.0.0.1:8201",
 	"operator archive enable":          "grove operator archive enable s3://backups/archive -retention=168h",
 	"operator archive disable":         "grove operator archive disable",
 	"operator archive drill":           "grove operator archive drill -every=24h",

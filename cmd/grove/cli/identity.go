@@ -92,6 +92,9 @@ var identityIDPattern = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{1
 // lookUpIdentity returns the object that the criteria select, or nil. Names travel in the body, so
 // a name with slashes or dots cannot select another route.
 func (s *session) lookUpIdentity(kind identityKind, criteria map[string]any) (*identityObject, error) {
+	if s.reportsMisses {
+		criteria["for_change"] = true
+	}
 	a, err := s.query("looking up the "+string(kind), http.MethodPut, "identity/lookup/"+string(kind), criteria)
 	if err != nil || a.Data() == nil {
 		return nil, err
@@ -120,6 +123,11 @@ func (s *session) lookUpAlias(kind identityKind, method, name string) (o *identi
 	return o, accessor, err
 }
 
+// missingIdentityError says that all lookups were answered, and have found nothing.
+type missingIdentityError struct{ error }
+
+func (e missingIdentityError) Unwrap() error { return e.error }
+
 // findIdentity resolves an argument as an ID, a name, or METHOD:NAME, in this order.
 func (s *session) findIdentity(kind identityKind, arg string) (o *identityObject, err error) {
 	if arg == "" {
@@ -135,10 +143,38 @@ func (s *session) findIdentity(kind identityKind, arg string) (o *identityObject
 		o, _, err = s.lookUpAlias(kind, method, name)
 	}
 	if o == nil && err == nil {
-		return nil, process.Exit(2,
-			fmt.Errorf("no %s has the name, ID or alias %q: try grove identity %s list -search=TEXT", kind, arg, kind))
+		return nil, missingIdentityError{process.Exit(2,
+			fmt.Errorf("no %s has the name, ID or alias %q: try grove identity %s list -search=TEXT", kind, arg, kind))}
 	}
 	return o, err
+}
+
+// findToChange is findIdentity for a command that changes the object.
+func (s *session) findToChange(kind identityKind, arg string) (*identityObject, error) {
+	o, err := s.findIdentity(kind, arg)
+	if _, missing := errors.AsType[missingIdentityError](err); missing {
+		s.reportMiss(kind, arg)
+	}
+	return o, err
+}
+
+// findIDToChange is findIdentityID for a command that changes the object.
+func (s *session) findIDToChange(kind identityKind, arg string) (string, error) {
+	id, err := s.findIdentityID(kind, arg)
+	if _, missing := errors.AsType[missingIdentityError](err); missing {
+		s.reportMiss(kind, arg)
+	}
+	return id, err
+}
+
+// reportMiss tells the server that a change has not found its object, in case an undo brings that back. The
+// command fails anyway. Only this second lookup has the field, which a policy may forbid.
+func (s *session) reportMiss(kind identityKind, arg string) {
+	if !s.client.PrintsOnly() {
+		reporting := *s
+		reporting.reportsMisses = true
+		_, _ = reporting.findIdentity(kind, arg)
+	}
 }
 
 // findIdentityID is findIdentity for a command that needs only the ID. It does not look up an ID,

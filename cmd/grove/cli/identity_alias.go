@@ -52,7 +52,7 @@ func newAliasAdd(env *process.Env) *cobra.Command {
 	var move bool
 	c := clientCommand(env, "add ENTITY METHOD NAME", "Add an account to an entity",
 		cobra.ExactArgs(3), func(s *session, args []string) error {
-			id, err := s.findIdentityID(entityKind, args[0])
+			id, err := s.findIDToChange(entityKind, args[0])
 			if err != nil {
 				return err
 			}
@@ -100,6 +100,7 @@ func newAliasRemove(env *process.Env) *cobra.Command {
 		cobra.ExactArgs(2), func(s *session, args []string) error {
 			entity, accessor, err := s.findAliasOwner(args[0], args[1])
 			if err != nil {
+				s.reportMiss(entityKind, args[0]+":"+args[1])
 				return err
 			}
 			// An entity has at most one alias at a login method.
@@ -118,7 +119,7 @@ func newAliasRemove(env *process.Env) *cobra.Command {
 func newGroupLink(env *process.Env) *cobra.Command {
 	return clientCommand(env, "link GROUP METHOD NAME", "Take the members from a login method",
 		cobra.ExactArgs(3), func(s *session, args []string) error {
-			g, err := s.findIdentity(groupKind, args[0])
+			g, err := s.findToChange(groupKind, args[0])
 			if err != nil {
 				return err
 			}
@@ -148,7 +149,7 @@ func newGroupLink(env *process.Env) *cobra.Command {
 func newGroupUnlink(env *process.Env) *cobra.Command {
 	return clientCommand(env, "unlink GROUP", "Stop taking the members from a login method",
 		cobra.ExactArgs(1), func(s *session, args []string) error {
-			g, err := s.findIdentity(groupKind, args[0])
+			g, err := s.findToChange(groupKind, args[0])
 			if err != nil {
 				return err
 			}

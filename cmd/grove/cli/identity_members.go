@@ -25,11 +25,11 @@ func newMemberChange(env *process.Env, verb, short string) *cobra.Command {
 		if subgroups {
 			kind = groupKind
 		}
-		ids, err := s.findIdentityIDs(kind, args[1:])
+		ids, err := s.findIDsToChange(kind, args[1:])
 		if err != nil {
 			return err
 		}
-		g, err := s.findIdentity(groupKind, args[0])
+		g, err := s.findToChange(groupKind, args[0])
 		if err != nil {
 			return err
 		}

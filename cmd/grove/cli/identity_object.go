@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -106,7 +107,7 @@ func newIdentityUpdate(env *process.Env, kind identityKind) *cobra.Command {
 			if f.changed("name") && strings.TrimSpace(name) == "" {
 				return errors.New("-name is empty")
 			}
-			o, err := s.findIdentity(kind, args[0])
+			o, err := s.findToChange(kind, args[0])
 			if err != nil {
 				return err
 			}
@@ -133,7 +134,7 @@ func newIdentityUpdate(env *process.Env, kind identityKind) *cobra.Command {
 func newIdentityDelete(env *process.Env, kind identityKind) *cobra.Command {
 	return clientCommand(env, "delete "+kind.argument(), "Delete one "+string(kind),
 		cobra.ExactArgs(1), func(s *session, args []string) error {
-			o, err := s.findIdentity(kind, args[0])
+			o, err := s.findToChange(kind, args[0])
 			if err != nil {
 				return err
 			}
@@ -160,7 +161,11 @@ func newIdentityEnable(env *process.Env) *cobra.Command {
 }
 
 func (s *session) setDisabled(entity string, disabled bool, done string) error {
-	id, err := s.findIdentityID(entityKind, entity)
+	find := s.findIdentityID
+	if disabled {
+		find = s.findIDToChange
+	}
+	id, err := find(entityKind, entity)
 	if err != nil {
 		return err
 	}
@@ -179,7 +184,7 @@ func newIdentityMerge(env *process.Env) *cobra.Command {
 			if into == "" {
 				return errors.New("-into is needed: it names the entity that remains")
 			}
-			ids, err := s.findIdentityIDs(entityKind, append([]string{into}, args...))
+			ids, err := s.findIDsToChange(entityKind, append([]string{into}, args...))
 			if err != nil {
 				return err
 			}
@@ -199,12 +204,11 @@ func newIdentityMerge(env *process.Env) *cobra.Command {
 	return c
 }
 
-func (s *session) findIdentityIDs(kind identityKind, args []string) (ids []string, err error) {
-	ids = make([]string, len(args))
-	for i, arg := range args {
-		if ids[i], err = s.findIdentityID(kind, arg); err != nil {
-			return nil, err
-		}
+// findIDsToChange looks for all arguments, so that the server learns of each miss, and returns the first error.
+func (s *session) findIDsToChange(kind identityKind, args []string) (ids []string, first error) {
+	for _, arg := range args {
+		id, err := s.findIDToChange(kind, arg)
+		ids, first = append(ids, id), cmp.Or(first, err)
 	}
-	return ids, nil
+	return ids, first
 }

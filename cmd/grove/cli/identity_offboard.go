@@ -63,7 +63,11 @@ func (f *offboardFlags) run(s *session, args []string) error {
 	case !f.dryRun && !f.yes && !s.canConfirm():
 		return errNoTerminal
 	}
-	id, err := s.findIdentityID(entityKind, args[0])
+	find := s.findIDToChange
+	if f.dryRun {
+		find = s.findIdentityID
+	}
+	id, err := find(entityKind, args[0])
 	if err != nil {
 		return err
 	}
@@ -73,6 +77,9 @@ func (f *offboardFlags) run(s *session, args []string) error {
 	}
 	if f.dryRun || !f.yes {
 		preview, err := s.preview(path, body, !f.dryRun, f.print)
+		if err != nil && !f.dryRun {
+			s.reportMiss(entityKind, id)
+		}
 		if err != nil || f.dryRun {
 			return err
 		}

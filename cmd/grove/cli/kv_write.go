@@ -33,7 +33,7 @@ func newKVPut(env *process.Env) *cobra.Command {
 			if p.versioned {
 				body = versionBody(body, cas)
 			} else if cas >= 0 {
-				s.warn("WARNING! -cas has no effect, because %s/ is a mount of KV version 1.", p.mount)
+				return fmt.Errorf("nothing was written: -cas needs KV version 2, and %s/ is a mount of version 1", p.mount)
 			}
 			a, err := s.write(http.MethodPut, p.route("data"), body)
 			if err != nil {

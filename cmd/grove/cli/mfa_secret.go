@@ -28,7 +28,8 @@ func isUUID(text string) bool {
 	return ok
 }
 
-// identityIDs returns the IDs of entities or groups that are given by ID or name.
+// identityIDs returns the IDs of entities or groups that are given by ID or name, for a command that changes
+// what applies to them.
 func (s *session) identityIDs(kind string, texts ...string) (ids []string, err error) {
 	defer func(ttl string) { s.client.WrapTTL = ttl }(s.client.WrapTTL)
 	s.client.WrapTTL = "" // it is meant for the command's own response
@@ -38,7 +39,7 @@ func (s *session) identityIDs(kind string, texts ...string) (ids []string, err e
 			continue
 		}
 		if strings.Contains(text, ":") { // it may be METHOD:NAME
-			id, err := s.findIdentityID(identityKind(kind), text)
+			id, err := s.findIDToChange(identityKind(kind), text)
 			if err != nil {
 				return nil, err
 			}
@@ -51,6 +52,7 @@ func (s *session) identityIDs(kind string, texts ...string) (ids []string, err e
 		}
 		id, _ := a.Data()["id"].(string)
 		if id == "" {
+			s.reportMiss(identityKind(kind), text)
 			return nil, process.Exit(2, fmt.Errorf("no %s is named %q", kind, text))
 		}
 		ids = append(ids, id)

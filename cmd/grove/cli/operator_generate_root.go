@@ -7,10 +7,13 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -131,7 +134,7 @@ func (f *generateRootFlags) generate(s *session, keeper *seal.Keeper) (err error
 			_ = s.cancelRoot(local) // the key must not stay valid
 		}
 	}()
-	key, err := textfile.Read(server.RootKeyFile(f.dir))
+	key, err := readRootKey(f.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the node at %s has written no key into %s: it uses another data directory. "+
 			"Give the address of the node that uses this one with -address", s.client.Addr, f.dir)
@@ -252,4 +255,19 @@ func decodeRoot(encoded, otp string) (string, error) {
 	}
 	subtle.XORBytes(b, b, []byte(otp))
 	return string(b), nil
+}
+
+// readRootKey reads the key that the node has written. It follows no link, because root would send any
+// file to a node that runs as another user.
+func readRootKey(dir string) (string, error) {
+	f, err := os.OpenFile(server.RootKeyFile(dir), os.O_RDONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	key, err := io.ReadAll(f)
+	if err != nil {
+		return "", err
+	}
+	return textfile.Decode(key)
 }

@@ -83,7 +83,8 @@ func newOperatorRotateSealKey(env *process.Env) *cobra.Command {
 	c.Flags().BoolVar(&revokeBatchTokens, "revoke-batch-tokens", false,
 		"end all present batch tokens, so that an earlier copy of a data directory cannot forge any")
 	c.Long = "Replace the seal key on all nodes, and add a data key. Without -revoke-batch-tokens, " +
-		"clients are not affected. Every node must be running, and the leader must reach its key service. " +
+		"clients are not affected. Every node must be running, and must reach its key service. " +
+		"Afterwards no former seal opens a node. " +
 		"Without a seal or unseal keys, save the new key afterwards with `grove operator seal-key`."
 	return c
 }
@@ -114,15 +115,22 @@ func (s *session) printSeals(a *client.Response, err error) error {
 
 func describeNodeSeal(node map[string]any) string {
 	stored := output.Text(orNone(node["stored"]))
+	var notes string
+	if node["differs"] == true {
+		notes = "; differs from the other members"
+	}
+	if former, _ := node["former"].(string); former != "" {
+		notes += "; former seals: " + output.Text(former)
+	}
 	switch {
 	case node["reachable"] != true:
 		return "unknown: the node does not answer"
 	case node["pending"] != "":
-		return fmt.Sprintf("%s, pending: %s", stored, output.Text(node["pending"]))
+		return fmt.Sprintf("%s, pending: %s", stored, output.Text(node["pending"])) + notes
 	case node["failure"] != nil && node["failure"] != "":
-		return fmt.Sprintf("%s, failing: %s", stored, output.Text(node["failure"]))
+		return fmt.Sprintf("%s, failing: %s", stored, output.Text(node["failure"])) + notes
 	}
-	return stored + ", done"
+	return stored + ", done" + notes
 }
 
 // sealConfigUsage describes the flag of commands that read a sealed data directory.

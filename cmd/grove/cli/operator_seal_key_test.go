@@ -20,7 +20,7 @@ func TestSealKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := pki.Bootstrap(rand.Reader, pki.Name{Cluster: "c", Node: "n", Incarnation: "b"}, time.Now(), time.Hour, want)
+	c, err := pki.Bootstrap(rand.Reader, pki.Name{Cluster: "c", Node: "n", Incarnation: "b"}, time.Now(), want)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -139,6 +139,11 @@ func (s *session) findLatestSnapshot(b *s3.Bucket, folder string) (string, error
 			"The latest of each are:\n  %s",
 			b.URL(folder), len(latest), strings.Join(latest, "\n  "))
 	}
+	furthest := slices.MaxFunc(found, func(a, b storedSnapshot) int { return cmp.Compare(a.Index, b.Index) })
+	if furthest.Index > found[0].Index {
+		return "", fmt.Errorf("%q has the latest date, but %q has the highest log index, so name one. "+
+			"A clock was wrong, or the cluster has lost writes", b.URL(found[0].Key), b.URL(furthest.Key))
+	}
 	return found[0].Key, nil
 }
 

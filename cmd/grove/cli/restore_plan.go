@@ -70,7 +70,7 @@ type restorePlan struct {
 }
 
 // alarm matches the warnings that a plan repeats in full. It has rows of its own for the others.
-var alarm = lazyregexp.New(`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|THE END OF|the last write|the leader runs)`)
+var alarm = lazyregexp.New(`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|LEASES END|THE END OF|the last write|the leader runs)`)
 
 // gapWarning matches the warnings of a dry run that has passed a gap.
 var gapWarning = lazyregexp.New(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)

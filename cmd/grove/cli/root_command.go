@@ -127,6 +127,7 @@ func topLevelCommands() commandTable {
 		"pki":         newPKI,
 		"policy":      newPolicyGroup,
 		"print":       newPrintGroup,
+		"proxy":       newProxy,
 		"quota":       newQuota,
 		"read":        newRead,
 		"run":         newRun,
@@ -232,6 +233,8 @@ func newOperatorGroup(env *process.Env) *cobra.Command {
 			newRaftRemovePeer(env),
 			newRaftPromote(env),
 			newRaftDemote(env),
+			newRaftWritePeers(env),
+			newRaftSetAside(env),
 			newRaftSnapshot(env),
 			newRaftAutopilot(env)))
 }

@@ -21,10 +21,12 @@ const minRunTTL = 3 * time.Second
 
 // runFlags are the flags of `grove run`.
 type runFlags struct {
-	variables, policies []string
-	role, ttl, maxTTL   string
-	budget              *budgetFlags
-	narrow              *narrowFlags
+	variables, wholeSecrets, policies []string
+	upperCase                         bool
+	login                             run.Login
+	role, ttl, maxTTL                 string
+	budget                            *budgetFlags
+	narrow                            *narrowFlags
 }
 
 func newRun(env *process.Env) *cobra.Command {
@@ -34,15 +36,28 @@ func newRun(env *process.Env) *cobra.Command {
 	c.Long = "Run a command with a child of your token in VAULT_TOKEN, and with chosen secrets in other variables. " +
 		"The token and its leases are renewed while the command runs, and revoked when it ends. " +
 		"Signals and the exit code pass through. " +
-		"Policies, inline rules and budgets limit the command's token, and not the secrets that -env reads."
-	c.Example = "  grove run -env=API_KEY=secret/shop#key -- ./deploy.sh"
+		"Policies, inline rules and budgets limit the command's token, and not the secrets that -env and -env-all read. " +
+		"With -login, the tokens descend from a login that ends with the command."
+	c.Example = "  grove run -env=API_KEY=secret/shop#key -- ./deploy.sh\n" +
+		"  grove run -login=jwt -login-role=deploy -login-env=CI_JWT -env-all=SHOP_=secret/shop -- ./deploy.sh"
 	fl := c.Flags()
 	fl.SetInterspersed(false)
 	fl.StringArrayVar(&f.variables, "env", nil, "set a variable to a field of a secret, as NAME=PATH#FIELD; repeatable")
+	fl.StringArrayVar(&f.wholeSecrets, "env-all", nil,
+		"set a variable for each field of a secret, as PATH or PREFIX=PATH; repeatable")
+	fl.BoolVar(&f.upperCase, "env-upper", false, "put the fields of -env-all in upper case, with _ for each - and .")
+	fl.StringVar(&f.login.Method, "login", "",
+		"log in first instead of using your token: approle, cert, jwt, kubernetes or token_file")
+	fl.StringVar(&f.login.Path, "login-path", "", "mount path of the login method (default: its name)")
+	fl.StringVar(&f.login.Role, "login-role", "", "role of the login; for approle, its role ID")
+	fl.StringVar(&f.login.File, "login-file", "", "file with the JWT, secret ID or token of the login")
+	fl.StringVar(&f.login.Variable, "login-env", "",
+		"name of the variable with the JWT, secret ID or token of the login; the command does not get it")
 	fl.StringVar(&f.ttl, "ttl", "1m", "time after which the token ends without renewals, as when grove run is killed")
 	fl.StringVar(&f.maxTTL, "explicit-max-ttl", "", "maximum lifetime of the token, including renewals")
 	fl.StringVar(&f.role, "role", "", "token role to create the token with")
-	fl.StringArrayVar(&f.policies, "policy", nil, "policy of the command's token; repeatable (default: all of yours)")
+	fl.StringArrayVar(&f.policies, "policy", nil,
+		"policy of the command's token, also one of your groups; repeatable (default: all of yours)")
 	f.budget = addBudgetFlags(fl, "budget-")
 	f.narrow = addNarrowFlags(fl)
 	return c
@@ -62,6 +77,7 @@ func (f *runFlags) run(s *session, args []string) (err error) {
 	}
 	job := run.Job{
 		Args: args, Settings: s.connectionSettings(), Caller: s.client.ForPreparation(), Role: f.role,
+		Policies: f.policies, UpperCase: f.upperCase, DemandsTTL: s.flags.Changed("ttl"),
 		Limits: f.limits(), Locate: s.locateWith,
 		CheckLimits: func(a *client.Response) error { return cmp.Or(refuseIgnoredNarrowing(a), refuseIgnoredBudget(a)) },
 		Warn: func(format string, args ...any) { // one line, because the command writes to the same stream
@@ -71,6 +87,12 @@ func (f *runFlags) run(s *session, args []string) (err error) {
 	job.Caller.CollectUndoOffers() // apart from the session's, because the final revocation is no mistake
 	if job.Variables, err = run.ParseVariables(f.variables); err != nil {
 		return fmt.Errorf("-env=%w", err)
+	}
+	if job.WholeSecrets, err = run.ParseWholeSecrets(f.wholeSecrets); err != nil {
+		return fmt.Errorf("-env-all=%w", err)
+	}
+	if f.login.Method != "" {
+		job.Login = &f.login
 	}
 	if job.TTL, err = parseRunTTL("ttl", f.ttl); err != nil {
 		return err
@@ -94,6 +116,16 @@ func (f *runFlags) validate(s *session) error {
 	if slices.ContainsFunc(f.policies, isBlank) || s.flags.Changed("role") && isBlank(f.role) {
 		return errors.New("-policy and -role need a name")
 	}
+	for _, name := range []string{"login", "login-path", "login-role", "login-file", "login-env"} {
+		if flag := s.flags.Lookup(name); flag.Changed && isBlank(flag.Value.String()) {
+			return fmt.Errorf("-%s needs a value", name)
+		} else if flag.Changed && f.login.Method == "" {
+			return fmt.Errorf("-%s needs -login=METHOD", name)
+		}
+	}
+	if f.upperCase && len(f.wholeSecrets) == 0 {
+		return errors.New("-env-upper applies only to -env-all")
+	}
 	return nil
 }
 
@@ -101,9 +133,6 @@ func (f *runFlags) limits() map[string]any {
 	body := map[string]any{}
 	f.budget.addTo(body)
 	f.narrow.addTo(body)
-	if len(f.policies) > 0 {
-		body["policies"] = f.policies
-	}
 	return body
 }
 

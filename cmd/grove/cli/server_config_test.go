@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
@@ -171,47 +169,35 @@ func TestServerRefusesToStart(t *testing.T) {
 	}
 }
 
-// TestSignalsDuringTheStart checks signals while a node loads its state: SIGHUP must not stop it,
-// and SIGTERM must stop it immediately.
-func TestSignalsDuringTheStart(t *testing.T) {
+// TestHangupDuringTheStart: the server catches SIGHUP before it reads anything, or the signal would end it.
+func TestHangupDuringTheStart(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
 	// Reading this FIFO blocks the startup until the test closes it.
-	slow := filepath.Join(dir, "grove.json")
+	slow := filepath.Join(t.TempDir(), "n.hcl")
 	if err := syscall.Mkfifo(slow, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	text := fmt.Sprintf("listener \"tcp\" {\n address = \"127.0.0.1:0\"\n tls_disable = true\n}\nstorage \"raft\" {\n path = %q\n}\n", dir)
-	file := filepath.Join(cmdtest.WriteFiles(t, map[string]string{"n.hcl": text}), "n.hcl")
 	env, caught := cmdtest.Env(nil), make(chan os.Signal)
 	env.NotifyHangup = func() <-chan os.Signal {
 		close(caught)
 		return nil
 	}
-	ctx, terminate := context.WithCancel(t.Context())
-	defer terminate()
 	code := make(chan int, 1)
-	go func() { code <- Run(ctx, []string{"server", "-config=" + file}, env) }()
-	var state *os.File
-	eventually(t, "the node reads", func() bool {
+	go func() { code <- Run(t.Context(), []string{"server", "-config=" + slow}, env) }()
+	var config *os.File
+	eventually(t, "the server reads", func() bool {
 		var err error
-		state, err = os.OpenFile(slow, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		config, err = os.OpenFile(slow, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 		return err == nil
 	})
-	defer state.Close()
 	select {
 	case <-caught:
 	default:
 		t.Error("SIGHUP would end the server")
 	}
-	terminate()
-	select {
-	case c := <-code:
-		if c != 0 {
-			t.Errorf("exit code %d", c)
-		}
-	case <-time.After(cmdtest.Timeout):
-		t.Error("SIGTERM waits for the start")
+	config.Close()
+	if c := <-code; c != 1 {
+		t.Errorf("got exit code %d for an empty configuration, want 1", c)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 
 const (
 	undoPath = "sys/grove/undo"
-	// undoPatience is the time after its first failure for which an undo is repeated.
+	// undoPatience is the time after its first 503 for which a refused undo is repeated.
 	undoPatience = time.Minute
 	undoPause    = 500 * time.Millisecond
 	// These bounds keep a report on one screen.
@@ -93,17 +93,21 @@ func (s *session) confirmUndo(id string) error {
 	return nil
 }
 
-// sendUndo repeats an interrupted undo, which then goes on where it has stopped.
+// sendUndo repeats an undo only while a node refuses it without effect. A node that stops answering may have died
+// of the undo, and a load balancer would take the repeat to the next one.
 func (s *session) sendUndo(id string, dryRun bool) (*client.Response, *wire.UndoReport, error) {
 	var giveUp time.Time
 	for {
 		a, err := s.post("undoing the request", undoPath+"/"+id, map[string]any{"dry_run": dryRun})
+		refusal, answered := errors.AsType[*client.APIError](err)
 		switch {
 		case err == nil:
 			report := new(wire.UndoReport)
 			return a, report, a.DecodeData(report)
-		case !isInterruption(err, !giveUp.IsZero()):
+		case answered && refusal.Status < http.StatusInternalServerError || !answered && !isInterruption(err):
 			return nil, nil, err
+		case !answered || !refusal.NoEffect:
+			return nil, nil, fmt.Errorf("%w\n\n%s", err, undoInterrupted)
 		case giveUp.IsZero():
 			giveUp = time.Now().Add(undoPatience)
 			s.warn("%s\n\nTrying again for up to a minute.", capitalized(err.Error()))
@@ -118,13 +122,13 @@ func (s *session) sendUndo(id string, dryRun bool) (*client.Response, *wire.Undo
 	}
 }
 
-// isInterruption reports whether a repeat may succeed. An address that has never been reached is probably wrong.
-func isInterruption(err error, reached bool) bool {
-	if api, ok := errors.AsType[*client.APIError](err); ok {
-		return api.Status >= http.StatusInternalServerError && api.Status != http.StatusNotImplemented
-	}
+const undoInterrupted = "The undo has not finished, and a repeat of this command continues it. First check with " +
+	"`grove operator raft autopilot state` that all nodes are healthy. If one has run out of memory, raise its limit."
+
+// isInterruption reports whether a connection has broken after the request was sent.
+func isInterruption(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok {
-		return reached || op.Op == "read" || op.Op == "write"
+		return op.Op == "read" || op.Op == "write"
 	}
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }

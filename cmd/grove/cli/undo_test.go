@@ -46,15 +46,35 @@ func TestExitCodeOfUndo(t *testing.T) {
 	}
 }
 
-func TestUndoIsRepeatedAfterInterruptions(t *testing.T) {
+func TestUndoIsRepeatedOnlyAfterARefusalWithoutEffect(t *testing.T) {
 	t.Parallel()
-	answers := make(chan func(http.ResponseWriter), 3)
-	answers <- func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
-	answers <- func(w http.ResponseWriter) { w.WriteHeader(http.StatusInternalServerError) }
-	answers <- func(w http.ResponseWriter) { fmt.Fprint(w, `{"data":{"already_back":[{"count":1}]}}`) }
-	f := newFakeServer(t, func(_ int, w http.ResponseWriter) { (<-answers)(w) })
-	if got := runAt(t, f.URL, "undo", mistakeID); got.code != 0 {
-		t.Errorf("got %+v, want a success", got)
+	status := func(code int) func(http.ResponseWriter) { return func(w http.ResponseWriter) { w.WriteHeader(code) } }
+	for _, tc := range []struct {
+		name           string
+		first          func(http.ResponseWriter)
+		code, requests int
+	}{
+		{"the node dies", func(http.ResponseWriter) { panic(http.ErrAbortHandler) }, 2, 1},
+		{"the outcome is unknown", status(http.StatusInternalServerError), 2, 1},
+		{"a proxy loses the node", status(http.StatusBadGateway), 2, 1},
+		{"a proxy answers 503", status(http.StatusServiceUnavailable), 2, 1},
+		{"the node is busy", func(w http.ResponseWriter) {
+			w.Header().Set("Retry-After", "0")
+			w.Header().Set("Cache-Control", "no-store")
+			http.Error(w, `{"errors":["try again"]}`, http.StatusServiceUnavailable)
+		}, 0, 6},
+	} {
+		f := newFakeServer(t, func(n int, w http.ResponseWriter) {
+			if n <= 5 {
+				tc.first(w)
+			} else {
+				fmt.Fprint(w, `{"data":{"already_back":[{"count":1}]}}`)
+			}
+		})
+		got := runAt(t, f.URL, "undo", "-idempotency-key=key", mistakeID)
+		if _, requests := f.requests(); got.code != tc.code || requests != tc.requests {
+			t.Errorf("%s: got %+v after %d requests, want the code %d after %d", tc.name, got, requests, tc.code, tc.requests)
+		}
 	}
 }
 

@@ -17,6 +17,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	api "github.com/tokengrove/grove/httpapi/client"
 )
 
 // Limits of a client.
@@ -115,8 +117,11 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 	}
 	wrap := c.wrapTTLFor(method, path)
 	for try := 1; ; try++ {
+		if c.sendsKey(method) && api.BuildsSecondState(method, path) {
+			c.http.CloseIdleConnections() // net/http repeats a request with a key if a reused connection breaks
+		}
 		a, err := c.callOnce(ctx, method, target, payload, wrap)
-		if a == nil || !c.mayRepeat(method, a) || try == cmp.Or(c.maxAttempts, DefaultRetries+1) {
+		if a == nil || !c.mayRepeat(method, path, a) || try == cmp.Or(c.maxAttempts, DefaultRetries+1) {
 			return a, err
 		}
 		select {
@@ -130,8 +135,9 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 // mayRepeat reports whether a request can be sent again without taking effect twice. That needs a
 // 503 of Grove itself, or an idempotency key. Reads are no exception: they may issue credentials,
 // or spend a use.
-func (c *Client) mayRepeat(method string, a *Response) bool {
-	return a.noEffect || a.status == http.StatusServiceUnavailable && c.sendsKey(method)
+func (c *Client) mayRepeat(method, path string, a *Response) bool {
+	return a.noEffect ||
+		a.status == http.StatusServiceUnavailable && c.sendsKey(method) && !api.BuildsSecondState(method, path)
 }
 
 func (c *Client) sendsKey(method string) bool {

@@ -35,6 +35,8 @@ type APIError struct {
 	method, url string
 	Status      int
 	Messages    []string
+	// NoEffect reports a 503 of Grove itself, after which the request may be sent again.
+	NoEffect bool
 }
 
 // Error implements error.
@@ -67,7 +69,7 @@ func (a *Response) decode() bool {
 }
 
 func (a *Response) apiError(method, target string) *APIError {
-	e := &APIError{method: method, url: target, Status: a.status}
+	e := &APIError{method: method, url: target, Status: a.status, NoEffect: a.noEffect}
 	list, ok := a.Fields["errors"].([]any)
 	if !ok { // the 404 for a wrong path in a KV mount has its reason among the warnings
 		list, ok = a.Fields["warnings"].([]any)

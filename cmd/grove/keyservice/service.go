@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -114,6 +115,22 @@ func (s *Service) Unwrap(ctx context.Context, wrapped []byte) ([]byte, error) {
 		return nil, errors.New("the wrapped key is malformed")
 	}
 	return s.call(ctx, func(c client) ([]byte, error) { return c.Decrypt(ctx, blob) })
+}
+
+// KeyName implements seal.KeyNamer. Only static and awskms unwrap with other keys than the configured one.
+// The replicas of an AWS key in several regions share the last part of their ARNs.
+func (s *Service) KeyName(wrapped []byte) string {
+	blob := new(wrapping.BlobInfo)
+	if proto.Unmarshal(wrapped, blob) != nil {
+		return ""
+	}
+	switch id := blob.GetKeyInfo().GetKeyId(); s.block.Type {
+	case "static":
+		return id
+	case "awskms":
+		return path.Base(id)
+	}
+	return ""
 }
 
 // call runs f with the client, and returns early if ctx ends.

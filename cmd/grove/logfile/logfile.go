@@ -17,6 +17,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/internal/fileowner"
 )
 
 // Config describes the file and its rotation.
@@ -130,7 +132,7 @@ func (w *Writer) rotationDue() bool {
 }
 
 func (w *Writer) open() error {
-	f, err := os.OpenFile(w.cfg.Path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
+	f, err := fileowner.OpenFile(w.cfg.Path, os.O_APPEND|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
 	}

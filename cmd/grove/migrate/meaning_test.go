@@ -65,6 +65,16 @@ func TestUnknownMeaningOfSlashesIsADifference(t *testing.T) {
 	p.Get(root, ciPolicy).Is("data."+slashes, true)
 }
 
+func TestDenyWithATemplateIsADifference(t *testing.T) {
+	p := newPair(t)
+	p.pretendVersion("v2.6.2+builtin.bao")
+	p.writeOld("sys/policies/acl/plain", obj{"policy": `path "a" { capabilities = ["deny"] }`})
+	p.writeOld(ciPolicy, obj{"policy": `path "identity/entity/id/{{identity.entity.id}}" { capabilities = ["deny"] }`})
+	for range 2 {
+		p.wantDifferences(p.copy(), "templated-deny "+ciPolicy)
+	}
+}
+
 func TestSSHAuthorityIsReplaceableAsAtTheOldServer(t *testing.T) {
 	pretendOpenBao := func(p *pair) { p.pretendVersion("v2.6.2+builtin.bao") }
 	for name, c := range map[string]struct {

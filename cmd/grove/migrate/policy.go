@@ -80,6 +80,7 @@ func (m *migration) copyPolicy(path string, old, present object) (outcome, error
 		text = m.keepOwnTokens(text, present.text("policy"))
 	}
 	m.checkFields(path, old, policyFields)
+	m.checkTemplatedDenies(path, text)
 	slashes, err := m.allowsSlashes(path, old, present)
 	if err != nil {
 		return 0, err
@@ -112,8 +113,9 @@ func checkPolicy(old object, text string) error {
 	_, parseErr := acl.Parse("", text)
 	switch ignored := acl.IgnoredRestrictions(text); {
 	case !isUnset(old["expiration"]):
-		return &objectError{kind: Restriction, text: "The policy expires, so it is not copied. Wait for its end, or " +
-			"write it in Grove with -expiration and add -accept=restriction."}
+		return &objectError{kind: Restriction, text: "The policy expires, so it is not copied. Write it in Grove " +
+			"with -expiration and add -accept=restriction. Or wait for its end, and then delete its stand-in in Grove, " +
+			"which does not expire."}
 	case parseErr != nil: // such as OpenBao's scan or pagination_limit
 		return unsupportedPolicy(strings.Join(strings.Fields(parseErr.Error()), " "))
 	case len(ignored) > 0:

@@ -26,6 +26,9 @@ const (
 	unknownSlashesText = "In Grove, these policies grant nothing if the value of a template has a slash. The old server " +
 		"allows slashes unless it has deny_slash_in_templated_paths or VAULT_DENY_SLASH_IN_TEMPLATED_PATHS, and its " +
 		"sys/config/state/sanitized does not tell. If it allows them, write the policies in Grove with -allow-slashes."
+	templatedDenyText = "These policies have a deny with a template. If a token has no safe value for it, as without an " +
+		"entity, the old server skips that rule, but Grove denies every value in its place. Give such tokens a " +
+		"policy without that rule, or give their entities the value."
 )
 
 var templatePattern = lazyregexp.New(`\{\{.*?\}\}`)
@@ -45,6 +48,16 @@ func hasChosenValue(r policy.Rule) bool {
 	return slices.ContainsFunc(templatePattern.FindAllString(r.Path, -1), func(template string) bool {
 		return strings.Contains(template, "metadata.") || !strings.HasSuffix(strings.Trim(template, "{} "), ".id")
 	})
+}
+
+// checkTemplatedDenies names a meaning that no policy of Grove can keep.
+func (m *migration) checkTemplatedDenies(path, text string) {
+	isTemplatedDeny := func(r policy.Rule) bool {
+		return r.Capabilities&policy.Deny != 0 && templatePattern.MatchString(r.Path)
+	}
+	if !m.oldIsGrove && slices.ContainsFunc(rulesOf(text), isTemplatedDeny) {
+		m.differ(TemplatedDeny, path, templatedDenyText)
+	}
 }
 
 // allowsSlashes returns the value of slashesField that keeps the meaning of a policy. If that is unknown,

@@ -50,6 +50,8 @@ const (
 	OtherKey     DifferenceKind = "other-key"     // Grove uses the name of a transit key that cannot be copied
 	Seal         DifferenceKind = "seal"          // only the old server encrypts its disk
 	Slashes      DifferenceKind = "slashes"       // the old server may allow slashes in the values of templates
+	// TemplatedDeny means that a deny with a template can match more paths in Grove.
+	TemplatedDeny DifferenceKind = "templated-deny"
 	// LiveCertificates means that the old server still decides about the revocation of certificates.
 	LiveCertificates DifferenceKind = "live-certificates"
 )
@@ -57,7 +59,7 @@ const (
 // DifferenceKinds lists all kinds.
 var DifferenceKinds = []DifferenceKind{
 	Missing, Outdated, Kept, Deleted, Capabilities, UnknownField, ChangedField, MountFlag, AliasCase, Warning,
-	Restriction, NotCopied, ServerTTL, OtherKey, LiveCertificates, Seal, Slashes,
+	Restriction, NotCopied, ServerTTL, OtherKey, LiveCertificates, Seal, Slashes, TemplatedDeny,
 }
 
 // Count holds the outcomes for one kind of objects.

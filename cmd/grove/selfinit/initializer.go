@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
@@ -134,6 +135,9 @@ func (si *Initializer) found(ctx context.Context) error {
 		return fmt.Errorf("initialize: %w", err)
 	}
 	if err := si.createCluster(ctx); err != nil {
+		if !cluster.HasCluster(si.cfg.DataDir) { // the init was refused, so the node is no founder at its next start
+			err = errors.Join(err, removeProgress(si.cfg.DataDir))
+		}
 		return fmt.Errorf("initialize: creating the cluster: %w", err)
 	}
 	root := si.progress.RootToken

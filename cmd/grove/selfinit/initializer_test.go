@@ -51,6 +51,20 @@ func TestWarningsOfResponsesAreLogged(t *testing.T) {
 	}
 }
 
+func TestRefusedInitLeavesNoProgress(t *testing.T) {
+	dir := t.TempDir()
+	si, err := New(Config{DataDir: dir, Logger: hclog.NewNullLogger()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	si.Attach(emptyNode("n"), plainKeys{}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"errors": ["refused"]}`, http.StatusForbidden)
+	}))
+	if err := si.found(t.Context()); err == nil || Unfinished(dir) {
+		t.Errorf("got %v and an unfinished init: %t, want an error and no file", err, Unfinished(dir))
+	}
+}
+
 func TestRestrictionsDoNotStopThePlan(t *testing.T) {
 	s := apitest.NewServer(t)
 	s.RaiseClusterVersion()
@@ -66,6 +80,8 @@ func TestRestrictionsDoNotStopThePlan(t *testing.T) {
 			map[string]any{"policy": `path "a" { capabilities = ["read"] mfa_methods = ["m"] }`}, 200},
 		{"sys/policies/acl/b", "already elapsed", map[string]any{"policy": rule, "expiration": "2001-01-01T00:00:00Z"}, 404},
 		{"sys/policies/acl/c", "did not match", map[string]any{"policy": rule, "cas": 7}, 404},
+		{"sys/policies/acl/d", "invalid expiration", map[string]any{"policy": rule, "expiration": "never"}, 200},
+		{"sys/policies/acl/e", "cannot supply both", map[string]any{"policy": rule, "expiration": "never", "ttl": "1h"}, 200},
 	} {
 		s.Post(apitest.RootID, c.path, c.data).Refused(400, c.warning)
 		var log strings.Builder

@@ -64,7 +64,14 @@ func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
 	case len(f.config) == 0:
 		return errors.New("a node needs -config=FILE, or -dev for a development cluster")
 	}
-	return serveConfig(ctx, f, env, hangup)
+	for {
+		// The next start sets the data of a superseded directory aside.
+		if err := serveConfig(ctx, f, env, hangup); !errors.Is(err, cluster.ErrSuperseded) {
+			return err
+		} else if ctx.Err() != nil {
+			return nil
+		}
+	}
 }
 
 // serveConfig runs one node until ctx ends or the node fails.
@@ -78,16 +85,28 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 		return err
 	}
 	defer removeData()
+	return withDataDir(ctx, c.Storage.Path, func(ctx context.Context, lock *cluster.DataDirLock) error {
+		return serveLocked(ctx, f, env, hangup, c, warnings, lock)
+	})
+}
+
+// serveLocked runs the node of a configuration on its locked data directory.
+func serveLocked(
+	ctx context.Context, f *serverFlags, env *process.Env, hangup <-chan os.Signal,
+	c *config, warnings []string, lock *cluster.DataDirLock,
+) error {
 	logFile := logfile.New(f.overrideLogFile(c.LogFile), env.Stderr)
 	defer logFile.Close()
-	log, err := newLogger(logFile, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
+	log, err := newLogger(translatingWriter{logFile, lock}, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
 	if err != nil {
 		return err
 	}
+	options := c.startOptions()
 	nc, err := c.nodeConfig(log)
 	if err != nil {
 		return err
 	}
+	nc.cluster.DataDir, nc.cluster.Lock = lock.Path(), lock
 	if err := c.checkProtections(); err != nil {
 		return err
 	}
@@ -106,8 +125,8 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 	}
 	var started atomic.Pointer[cluster.Node]
 	defer c.registerService(ctx, env, log, &started)()
-	if usesUnsealKeys(nc) {
-		reload := func(in *instance) { logFile.Reopen(); f.reload(env, in, nc, log) }
+	if c.Seal.usesUnsealKeys(nc.cluster.DataDir) {
+		reload := func(in *instance) { logFile.Reopen(); f.reload(env, in, nc, options, log) }
 		return (&shamirRunner{env: env, config: c, node: nc, hangup: hangup, reload: reload, started: &started}).run(
 			ctx)
 	}
@@ -128,7 +147,7 @@ func serveConfig(ctx context.Context, f *serverFlags, env *process.Env, hangup <
 		log.Warn(c.describeDisk())
 	}
 	announceReady(env, in, c.Storage)
-	return waitAndStop(ctx, env, hangup, func() { logFile.Reopen(); f.reload(env, in, nc, log) }, in)
+	return waitAndStop(ctx, env, hangup, func() { logFile.Reopen(); f.reload(env, in, nc, options, log) }, in)
 }
 
 // announceReady tells the log, tests and systemd that the node serves.
@@ -174,12 +193,15 @@ func startNodeInterruptibly(ctx context.Context, c nodeConfig) (*instance, error
 
 // reload handles SIGHUP: it reloads certificates, the authorities of retry_join and the log level, and
 // reopens audit devices. After an error the previous setting stays in effect.
-func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, log hclog.Logger) {
+func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, started startOptions, log hclog.Logger) {
 	in.reload()
 	c, _, err := loadConfig(f.config, env)
 	if err != nil {
 		log.Error("cannot reload the log level and retry_join, keeping the current settings", "error", err)
 		return
+	}
+	if changed := started.changedIn(c.startOptions()); len(changed) > 0 {
+		log.Warn("these options have changed, but keep their values until the node restarts", "options", changed)
 	}
 	if err := nc.reloadJoin(c); err != nil {
 		log.Error("cannot reload the TLS settings of retry_join, keeping the current ones", "error", err)

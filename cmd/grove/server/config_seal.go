@@ -145,16 +145,33 @@ func (s *sealConfig) validate() error {
 // checkStored refuses a configuration that lacks the seal of its data directory.
 func (s *sealConfig) checkStored(dataDir string) error {
 	stored := pki.SealType(dataDir)
-	opens := func(service *keyservice.Service) bool { return service != nil && service.Type() == stored }
 	if stored == fsm.ShamirSeal && (s.shamir || s.shamirDisabled || s.active != nil) {
 		return nil // as in Vault, the block of a key service suffices to leave the unseal keys
 	}
-	if stored == "" || opens(s.active) || slices.ContainsFunc(s.disabled, opens) {
+	if stored == "" || s.hasServiceFor(pki.SealedFile(dataDir)) || s.returnsToUnsealKeys(dataDir) {
 		return nil
 	}
 	return fmt.Errorf("configuration: a seal %q encrypts the keys in %s, "+
 		"so the node does not start without that block. "+
 		"To change or remove a seal, keep its block with disabled = true for one start", stored, dataDir)
+}
+
+// hasServiceFor reports whether a block has the type of the present or a former key service of f.
+func (s *sealConfig) hasServiceFor(f seal.File) bool {
+	opens := func(service *keyservice.Service) bool {
+		return service != nil && f.EnvelopeOfType(service.Type()) != nil
+	}
+	return opens(s.active) || slices.ContainsFunc(s.disabled, opens)
+}
+
+// returnsToUnsealKeys reports whether this may be the configuration that a node had before its key service.
+// The unseal keys then open the node as a former seal.
+func (s *sealConfig) returnsToUnsealKeys(dataDir string) bool {
+	f := pki.SealedFile(dataDir)
+	if s.active != nil || f.UnsealKeysEnvelope() == nil {
+		return false
+	}
+	return s.shamir || (s.shamirDisabled || f.WasInClear) && !s.hasServiceFor(f)
 }
 
 // wantsUnsealKeys reports whether the unseal keys are the active seal.

@@ -1,10 +1,15 @@
 package server
 
 import (
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/tokengrove/grove/cluster/pki"
+	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
@@ -82,6 +87,33 @@ func TestConfigurationNeedsTheSealOfItsDataDirectory(t *testing.T) {
 		}
 		if err := c.Seal.checkStored(data); (err == nil) != valid {
 			t.Errorf("%q: got %v, want it valid: %t", block, err, valid)
+		}
+	}
+}
+
+// TestHalfRotatedStaticKeyCanBeTakenBack starts a node with a new key and the previous one, and then as before.
+func TestHalfRotatedStaticKeyCanBeTakenBack(t *testing.T) {
+	t.Parallel()
+	old, next := strings.Repeat("5e", 32), strings.Repeat("7c", 32)
+	before := `current_key_id = "a" current_key = "` + old + `"`
+	rotated := `current_key_id = "b" current_key = "` + next + `"`
+	data := t.TempDir()
+	credentials, err := pki.Bootstrap(rand.Reader, pki.Name{Cluster: "c", Node: "n"}, time.Now(), seal.Key{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, options := range []string{before, rotated + ` previous_key_id = "a" previous_key = "` + old + `"`, before, rotated} {
+		dir := cmdtest.WriteFiles(t, map[string]string{
+			"a.hcl": cmdtest.PlainListener + cmdtest.RaftStorage + `seal "static" { ` + options + ` }`,
+		})
+		c, _, err := loadConfig([]string{dir}, cmdtest.Env(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		keeper := c.Seal.keeper()
+		_, err = pki.Open(t.Context(), data, keeper)
+		if err = errors.Join(err, keeper.Renew(t.Context()), credentials.SaveSealed(data, keeper)); err != nil {
+			t.Fatalf("%s: got %v, want a start", options, err)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cmd/grove/process"
-	"github.com/tokengrove/grove/fsm"
 )
 
 // storageType is the label of a storage block. Grove keeps a Raft log for each type that it supports.
@@ -31,7 +30,7 @@ var storageAliases = map[storageType]storageType{
 }
 
 // fileStorageFolder is the data directory within the path of `storage "file"`. Set-ups keep scripts
-// and keys in that path too, and a node makes everything in its data directory private.
+// and keys in that path too, and a node makes its data directory private.
 const fileStorageFolder = "grove-data"
 
 // standalone reports whether the type stands for one node, which has no cluster port in Vault.
@@ -74,11 +73,12 @@ func (s *storageBlock) locateDataDir() error {
 		_, err := os.Stat(s.Path + "/" + filepath.Join(names...))
 		return err == nil
 	}
+	_, folderErr := os.Stat(filepath.Join(s.Path, fileStorageFolder, "raft.db"))
 	switch {
 	case s.Type == inmemStorage:
 		s.Path = filepath.Join(os.TempDir(), "grove-inmem") // createTemporaryDir replaces it
 	case exists("raft.db"):
-	case exists(fileStorageFolder, "raft.db"):
+	case folderErr == nil, os.IsPermission(folderErr) && exists(fileStorageFolder): // an unreadable folder is not empty
 		s.Path = filepath.Join(s.Path, fileStorageFolder)
 	case exists("vault.db"), exists("core", "_keyring"), exists("core") && exists("sys"):
 		return fmt.Errorf(foreignDataMessage, s.Path)
@@ -92,7 +92,9 @@ func (s *storageBlock) locateDataDir() error {
 // The node keeps that seal when its type changes to "raft".
 func (c *config) implySeal() {
 	s := c.Storage
-	wasFile := filepath.Base(s.Path) == fileStorageFolder && pki.SealType(s.Path) == fsm.ShamirSeal
+	f := pki.SealedFile(s.Path)
+	hadUnsealKeys := f.UnsealKeysEnvelope() != nil && !f.WasInClear
+	wasFile := filepath.Base(s.Path) == fileStorageFolder && hadUnsealKeys
 	if (s.Type.standalone() || wasFile) && c.Seal.active == nil && c.Seal.unusable == nil && !c.Seal.shamirDisabled {
 		c.Seal.shamir = true
 	}

@@ -23,11 +23,19 @@ func (c *nodeConfig) plainListeners() (addresses []string) {
 func (c *nodeConfig) proxyLoginListeners() (addresses []string) {
 	for _, l := range c.listeners {
 		asksForCertificates := l.tls != nil && !l.tls.options.NoClient && !l.metricsOnly.Enabled
-		if asksForCertificates && len(l.proxies.Addresses) > 0 && l.proxies.CertificateHeader == "" {
+		if p := l.proxies; asksForCertificates && len(p.Addresses) > 0 && p.CertificateHeader == "" && !p.RejectNotPresent {
 			addresses = append(addresses, l.address)
 		}
 	}
 	return addresses
+}
+
+// dataPath returns the path of the data directory that operators know.
+func (c *nodeConfig) dataPath() string {
+	if c.cluster.Lock != nil {
+		return c.cluster.Lock.ConfiguredPath()
+	}
+	return c.cluster.DataDir
 }
 
 // reportDetails lets the node describe its listeners and audit devices in a diagnosis.
@@ -35,7 +43,7 @@ func (in *instance) reportDetails(c *nodeConfig) {
 	fixed := diagnosis.Details{PlainListeners: c.plainListeners(), IgnoredRestrictions: c.ignoredRestrictions}
 	fixed.ProxyLoginListeners = c.proxyLoginListeners()
 	// Abs fails only without a working directory. The folders then stay unknown.
-	fixed.DataDirectory, _ = filepath.Abs(c.cluster.DataDir)
+	fixed.DataDirectory, _ = filepath.Abs(c.dataPath())
 	if c.permissions != nil && c.permissions.Directory != "" {
 		fixed.AuditDirectory, _ = filepath.Abs(c.permissions.Directory)
 	}
@@ -83,8 +91,9 @@ func DiagnoseConfig(paths []string, env *process.Env) *diagnosis.Report {
 	}
 	node := diagnosis.Node{Details: &diagnosis.Details{
 		Time: time.Now(), Seal: c.sealType(), PlainListeners: nc.plainListeners(), CertificateEnds: earliestEnds(secured),
+		ProxyLoginListeners: nc.proxyLoginListeners(),
 	}}
-	report.Add("configuration", "", found...)
+	report.Add("configuration", "", append(found, diagnosis.CheckConfiguration(node)...)...)
 	report.Add("seal", "", diagnosis.CheckSeal(node)...)
 	report.Add("tls", "", diagnosis.CheckTLS(node)...)
 	return report

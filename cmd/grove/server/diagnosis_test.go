@@ -15,6 +15,7 @@ func TestDiagnosisNamesListenersWhereAProxyLogsIn(t *testing.T) {
 	c := &nodeConfig{listeners: []listenerConfig{
 		{address: "exposed", tls: new(listenerTLS), proxies: trusted},
 		{address: "header", tls: new(listenerTLS), proxies: withHeader},
+		{address: "names required", tls: new(listenerTLS), proxies: httpapi.Proxies{Addresses: trusted.Addresses, RejectNotPresent: true}},
 		{address: "no certificates", tls: &listenerTLS{options: tlsBlock{NoClient: true}}, proxies: trusted},
 		{address: "no proxies", tls: new(listenerTLS)},
 		{address: "plain", proxies: trusted},

@@ -79,6 +79,7 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 		WriteTimeout: cmp.Or(t.Write, writeTimeout), IdleTimeout: cmp.Or(t.Idle, idleTimeout),
 		BaseContext:    func(net.Listener) context.Context { return c.requests.Context() },
 		ConnContext:    connectionContext,
+		ConnState:      trackIdleness,
 		MaxHeaderBytes: maxHeaderBytes,
 		ErrorLog:       in.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}

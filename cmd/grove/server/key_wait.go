@@ -42,7 +42,9 @@ func newKeyWait(dataDir string) *keyWait {
 }
 
 // sets reads the file each time, because a node that is still stopping may follow a rekey.
-func (w *keyWait) sets() []fsm.UnsealKeySet { return pki.Envelope(w.dataDir).KeySets() }
+func (w *keyWait) sets() []fsm.UnsealKeySet {
+	return pki.SealedFile(w.dataDir).UnsealKeysEnvelope().KeySets()
+}
 
 func (w *keyWait) Progress() (st fsm.AdmissionStatus) {
 	w.keys.Describe(&st, w.sets()...)

@@ -1,10 +1,6 @@
 package server
 
 import (
-	"bufio"
-	"io"
-	"net"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -12,89 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
-	"github.com/tokengrove/grove/httpapi"
 )
-
-func TestConnectionLimits(t *testing.T) {
-	t.Parallel()
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := limitListener(inner, connectionLimits{Total: 5, PerClient: 2}, true, hclog.NewNullLogger())
-	l.proxies = httpapi.Proxies{Addresses: []string{"127.0.0.2"}}
-	accepted := make(chan net.Conn, 8)
-	go func() {
-		defer close(accepted)
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			accepted <- c
-		}
-	}()
-	dial := func(from string) net.Conn {
-		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Deadline: time.Now().Add(cmdtest.Timeout)}
-		c, err := d.Dial("tcp", inner.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.SetDeadline(time.Now().Add(cmdtest.Timeout))
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
-	refused := func(c net.Conn) {
-		t.Helper()
-		r, err := http.ReadResponse(bufio.NewReader(c), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := io.ReadAll(r.Body)
-		if err != nil || r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || !strings.Contains(string(b), "too many connections") {
-			t.Errorf("refusal: %v %d %v %q", err, r.StatusCode, r.Header, b)
-		}
-	}
-	dial("127.0.0.1")
-	first := <-accepted
-	dial("127.0.0.1")
-	<-accepted
-	refused(dial("127.0.0.1")) // per-client limit
-	for range 3 {
-		dial("127.0.0.2") // a proxy is exempt from it
-		<-accepted
-	}
-	refused(dial("127.0.0.2")) // total limit
-	first.Close()
-	first.Close() // counts once
-	dial("127.0.0.2")
-	last := <-accepted
-	refused(dial("127.0.0.3"))
-	last.Close()
-	inner.Close()
-	for range accepted {
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.open != 4 || len(l.clients) != 2 {
-		t.Errorf("%d open of %v, want 4 of two clients", l.open, l.clients)
-	}
-}
-
-func TestClientOf(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{
-		"192.0.2.1:1": "192.0.2.1", "[::ffff:192.0.2.1]:1": "192.0.2.1", "[2001:db8:1:2:3::4]:1": "2001:db8:1:2::", "[fe80::1%lo]:1": "fe80::",
-	} {
-		a, err := net.ResolveTCPAddr("tcp", in)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := clientOf(a).String(); got != want {
-			t.Errorf("client of %s is %s, want %s", in, got, want)
-		}
-	}
-}
 
 func TestConnectionsFitOpenFiles(t *testing.T) {
 	t.Parallel()

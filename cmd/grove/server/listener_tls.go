@@ -62,6 +62,8 @@ type listenerTLS struct {
 	opened  fileDigests // taken before the first load
 	current atomic.Pointer[tls.Config]
 	failure atomic.Pointer[error] // of the last reload; nil after a success
+	// review returns the warnings about the node's certificates. It may be nil.
+	review func(now time.Time) []string
 }
 
 // load reads the certificate, key and client CAs. After an error the previous configuration stays

@@ -70,4 +70,9 @@ func (l *listenerTLS) reload(log hclog.Logger) {
 	}
 	l.failure.Store(nil)
 	log.Info("reloaded certificate and client CAs", "file", l.options.CertFile)
+	if l.review != nil {
+		for _, warning := range l.review(time.Now()) {
+			log.Warn(warning)
+		}
+	}
 }

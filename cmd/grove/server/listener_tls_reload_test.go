@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,5 +36,21 @@ func TestAutoReloadFollowsTheFiles(t *testing.T) {
 				t.Errorf("tls_auto_reload = %v: serial %d, want %d", auto, got, want)
 			}
 		})
+	}
+}
+
+func TestReloadWarnsOfAWrongName(t *testing.T) {
+	t.Parallel()
+	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)
+	c := &config{APIAddr: "https://other.example:8200", Storage: &storageBlock{Type: raftStorage, Path: t.TempDir()}}
+	c.Listeners = []listenerBlock{{Address: "127.0.0.1:8200", TLS: tlsBlock{CertFile: cert, KeyFile: key}}}
+	nc, err := c.nodeConfig(hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	nc.listeners[0].tls.reload(hclog.New(&hclog.LoggerOptions{Output: &log}))
+	if want := "does not match the name"; !strings.Contains(log.String(), want) {
+		t.Errorf("got the log %q, want %q", log.String(), want)
 	}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"net/http"
@@ -57,5 +58,24 @@ func TestNodeAnswersWhileItLoads(t *testing.T) {
 	defer in.stop()
 	if loaded := health(); loading != http.StatusServiceUnavailable || loaded != http.StatusNotImplemented {
 		t.Errorf("got %d while the node loads and %d afterwards, want 503 and 501", loading, loaded)
+	}
+}
+
+// TestStopDoesNotWaitForLoading: SIGTERM ends a server at once, although its node still loads the state.
+func TestStopDoesNotWaitForLoading(t *testing.T) {
+	t.Parallel()
+	listener := listenerBlock{Address: "127.0.0.1:0", TLS: tlsBlock{Disable: true}}
+	c := &config{Listeners: []listenerBlock{listener}, Storage: &storageBlock{Path: t.TempDir(), NodeID: "n"}}
+	n, err := c.nodeConfig(hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, terminate := context.WithCancel(t.Context())
+	n.cluster.Rand = pausingRandom{func() {
+		terminate()
+		select {} // the loading never ends
+	}}
+	if in, err := startNodeInterruptibly(ctx, *n); in != nil || err != nil {
+		t.Errorf("got the node %v and the error %v, want neither", in, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/registry"
@@ -120,7 +121,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node,
 		in.node, in.node, in.node, apiVersion+"+grove."+c.cluster.Advertise.Version
 	c.api.CertificateEnds = in.certificateEnds
-	c.api.RootKeyFile = RootKeyFile(c.cluster.DataDir)
+	c.api.RootKeyFile, c.api.WriteRootKey = RootKeyFile(c.cluster.DataDir), disk.WriteFile
 	c.api.Seals, c.api.Admission, c.api.Peers = in.node, in.node, in.node
 	c.api.Prober, c.api.UnsealKeys, c.api.Archive, c.api.Ceremonies = in.node, in.node, in.node, in.node
 	if in.gate != nil {

@@ -48,7 +48,11 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	}
 	join.Token = c.Join.Token
 	if join.Key, err = c.Join.key(log); err != nil {
-		return nil, err
+		if !cluster.HasCluster(c.Storage.Path) {
+			return nil, err
+		}
+		log.Warn("this member starts without its cluster key, and admits no node with that key: "+
+			"restore the file, and restart the node", "error", err)
 	}
 	sealKey, err := readSealKey(c.SealKeyFile)
 	if err != nil {
@@ -88,6 +92,9 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		t, err := l.TLS.open()
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", l.Address, err)
+		}
+		if t != nil {
+			t.review = c.reviewCertificates
 		}
 		n.listeners = append(n.listeners, listenerConfig{
 			address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies,

@@ -129,3 +129,16 @@ func TestSealKeyFile(t *testing.T) {
 		t.Errorf("without a file: %v", err)
 	}
 }
+
+func TestMemberStartsWithoutItsClusterKeyFile(t *testing.T) {
+	t.Parallel()
+	data := cmdtest.WriteFiles(t, map[string]string{"grove.json": `{"cluster_id": "c"}`})
+	for _, file := range []string{"/none", "/dev/null"} {
+		var log strings.Builder
+		c := config{Listeners: plainAt("127.0.0.1:1"), Join: joinSecrets{KeyFile: file}, Storage: &storageBlock{Path: data}}
+		n, err := c.nodeConfig(hclog.New(&hclog.LoggerOptions{Output: &log}))
+		if err != nil || n.cluster.Join.Key != "" || !strings.Contains(log.String(), "without its cluster key") {
+			t.Errorf("%s: got %v and the log %q, want a start with a warning", file, err, &log)
+		}
+	}
+}

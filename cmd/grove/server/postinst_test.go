@@ -12,32 +12,33 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
-// newPostinst prepares the package's script for a temporary folder, which stands for /etc/grove and
+// newPackageScript prepares a script of a package for a temporary folder, which stands for /etc/grove and
 // /etc/default. All tools of the system but chmod succeed without effect, and the cluster is already
 // initialized. Its tests are not parallel: until its exec, the child would keep the ports of restarting
 // nodes busy.
-func newPostinst(t *testing.T) (dir string, run func(args string) ([]byte, error)) {
+func newPackageScript(t *testing.T, dir, name string) func(args string) ([]byte, error) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the package is for Linux")
 	}
-	dir, tools := t.TempDir(), t.TempDir()
+	tools := t.TempDir()
 	for _, tool := range strings.Fields("getent chown install deb-systemd-helper deb-systemd-invoke systemctl grove") {
 		script := "#!/bin/sh\n[ " + tool + " != grove ]\n"
 		if err := os.WriteFile(filepath.Join(tools, tool), []byte(script), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	script := strings.NewReplacer("/etc/grove", dir, "/etc/default", dir, "/run/systemd/system", dir).
-		Replace(cmdtest.ReadFile(t, "../../../scripts/debian/postinst"))
-	return dir, func(args string) ([]byte, error) {
-		cmd := exec.Command("sh", append([]string{"-c", script, "postinst"}, strings.Fields(args)...)...)
+	script := strings.NewReplacer("/etc/grove", dir, "/etc/default", dir, "/run/systemd/system", dir,
+		"/usr/share/grove", "../../../scripts/debian/etc/grove").Replace(cmdtest.ReadFile(t, "../../../scripts/"+name))
+	return func(args string) ([]byte, error) {
+		cmd := exec.Command("sh", append([]string{"-c", script, name}, strings.Fields(args)...)...)
 		cmd.Env = []string{"PATH=" + tools + ":/usr/bin:/bin"}
 		return cmd.CombinedOutput()
 	}
 }
 
 func TestPostinstKeepsTheRootToken(t *testing.T) {
-	dir, postinst := newPostinst(t)
+	dir := t.TempDir()
+	postinst := newPackageScript(t, dir, "debian/postinst")
 	token := filepath.Join(dir, "root-token")
 	for _, args := range []string{"abort-remove", "abort-remove in-favour x 1", "abort-upgrade 0.3.0", "configure 0.2.0", "configure"} {
 		cmdtest.WriteFile(t, token, "secret")
@@ -53,7 +54,8 @@ func TestPackageHidesTheVariablesOfTheService(t *testing.T) {
 	if !private.MatchString(cmdtest.ReadFile(t, "../../../scripts/debian/nfpm.yaml")) {
 		t.Error("the package installs /etc/default/grove with another mode than 0600")
 	}
-	dir, postinst := newPostinst(t)
+	dir := t.TempDir()
+	postinst := newPackageScript(t, dir, "debian/postinst")
 	file := filepath.Join(dir, "grove")
 	cmdtest.WriteFile(t, file, "TRANSIT_TOKEN=secret")
 	if err := os.Chmod(file, 0o644); err != nil {
@@ -68,5 +70,61 @@ func TestPackageHidesTheVariablesOfTheService(t *testing.T) {
 	}
 	if got := info.Mode().Perm(); got != 0o640 {
 		t.Errorf("got the mode %o after an upgrade, want 640", got)
+	}
+}
+
+func TestPackagesAddTheSampleOnlyToAnEmptyFolder(t *testing.T) {
+	for _, c := range []struct {
+		upgrade      bool
+		before, want string // the files in /etc/grove
+	}{
+		{false, "", "grove.hcl"},
+		{false, "tls.crt", "grove.hcl tls.crt"},
+		{false, "config.hcl", "config.hcl"},
+		{false, "config.json", "config.json"},
+		{false, "grove.hcl", "grove.hcl"},
+		{true, "", ""},
+		{true, "config.hcl", "config.hcl"},
+		{true, "config.hcl grove.hcl", "config.hcl grove.hcl"},
+	} {
+		for _, format := range []string{"deb", "rpm"} {
+			dir := t.TempDir()
+			for name := range strings.FieldsSeq(c.before) {
+				cmdtest.WriteFile(t, filepath.Join(dir, name), "# mine")
+			}
+			run := func(script, first, upgrade string) string {
+				if c.upgrade {
+					first = upgrade
+				}
+				out, err := newPackageScript(t, dir, script)(first)
+				if err != nil {
+					t.Fatalf("%s with %+v: %v: %s", script, c, err, out)
+				}
+				return string(out)
+			}
+			if format == "deb" {
+				out := run("debian/postinst", "configure", "configure 0.7.0")
+				if got, want := strings.Contains(out, "makes no cluster"), !c.upgrade && c.before == c.want; got != want {
+					t.Errorf("deb with %+v: omits init: got %v, want %v", c, got, want)
+				}
+			} else {
+				run("rpm/preinstall", "1", "2")
+				if !strings.Contains(c.before, "grove.hcl") { // as rpm does
+					cmdtest.WriteFile(t, filepath.Join(dir, "grove.hcl"), "# sample")
+				}
+				run("rpm/postinstall", "1", "2")
+			}
+			var names []string
+			entries, _ := os.ReadDir(dir)
+			for _, e := range entries {
+				names = append(names, e.Name())
+				if strings.Contains(c.before, e.Name()) && cmdtest.ReadFile(t, filepath.Join(dir, e.Name())) != "# mine" {
+					t.Errorf("%s with %+v: %s has changed", format, c, e.Name())
+				}
+			}
+			if got := strings.Join(names, " "); got != c.want {
+				t.Errorf("%s with %+v: got the files %q", format, c, got)
+			}
+		}
 	}
 }

@@ -32,7 +32,7 @@ func TestCertificateOfAProxyNeverCountsWithTheHeaderOption(t *testing.T) {
 		"a listed proxy":                         {[]string{"127.0.0.1"}, "", "forwarded"},
 		"a listed proxy with the PROXY protocol": {[]string{"127.0.0.1"}, namesClient, ""},
 		"no proxy is listed":                     {nil, "", ""},
-		"another balancer passes TLS through":    {[]string{"192.0.2.1"}, namesClient, "peer"},
+		"a proxy that is not listed":             {[]string{"192.0.2.1"}, namesClient, ""},
 	} {
 		addr := serveHTTP(t, listenerConfig{
 			tls: secure, proxyProtocol: proxyProtocol{allowAuthorized, []string{"127.0.0.1"}},

@@ -74,12 +74,10 @@ func (b *blockTransport) load(j *joinBlock) error {
 	if err != nil {
 		return fmt.Errorf("retry_join %s: %w", cmp.Or(j.APIAddr, "with auto_join"), err)
 	}
-	previous := b.current.Swap(&http.Transport{
-		TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, IdleConnTimeout: time.Minute, ForceAttemptHTTP2: true,
+	// A load balancer chooses a node for each connection, so a kept one could lead to an empty node for ever.
+	b.current.Store(&http.Transport{
+		TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true, ForceAttemptHTTP2: true,
 	})
-	if previous != nil {
-		previous.CloseIdleConnections()
-	}
 	return nil
 }
 

@@ -14,10 +14,11 @@ import (
 // prepareInitializer sets n.initializer if the node has initialize blocks and no cluster, or has
 // not finished its blocks.
 func (c *config) prepareInitializer(n *nodeConfig, env *process.Env) error {
-	if !selfinit.Unfinished(c.Storage.Path) && (len(c.Initialize) == 0 || cluster.HasCluster(c.Storage.Path)) {
+	dir := n.cluster.DataDir
+	if !selfinit.Unfinished(dir) && (len(c.Initialize) == 0 || cluster.HasCluster(dir)) {
 		return nil
 	}
-	if c.Seal.wantsUnsealKeys() && !cluster.HasCluster(c.Storage.Path) {
+	if c.Seal.wantsUnsealKeys() && !cluster.HasCluster(dir) {
 		return errors.New(`configuration: initialize blocks give the unseal keys to nobody, ` +
 			`so they cannot be the seal: ` +
 			`use a key service, or seal "shamir" { disabled = true }`)
@@ -27,7 +28,7 @@ func (c *config) prepareInitializer(n *nodeConfig, env *process.Env) error {
 		return err
 	}
 	n.initializer, err = selfinit.New(selfinit.Config{
-		Plan: plan, DataDir: c.Storage.Path, Getenv: env.Getenv, Logger: n.api.Logger,
+		Plan: plan, DataDir: dir, Getenv: env.Getenv, Logger: n.api.Logger,
 		Peers: n.cluster.Join.Addresses, APIAddr: n.cluster.Advertise.API, HTTP: n.cluster.Join.HTTP,
 		NonVoter: c.Storage.NonVoter,
 	})

@@ -23,8 +23,8 @@ import (
 const catchUpWait = 3 * time.Second
 
 // usesUnsealKeys reports whether unseal keys are the seal of the node, or are to become it.
-func usesUnsealKeys(c *nodeConfig) bool {
-	return c.cluster.Seal.WantsUnsealKeys() || pki.SealType(c.cluster.DataDir) == fsm.ShamirSeal
+func (s *sealConfig) usesUnsealKeys(dataDir string) bool {
+	return s.wantsUnsealKeys() || pki.SealType(dataDir) == fsm.ShamirSeal || s.returnsToUnsealKeys(dataDir)
 }
 
 // shamirRunner runs a node whose seal are the unseal keys. It starts the node when it has them, and
@@ -48,6 +48,12 @@ func (r *shamirRunner) run(ctx context.Context) (err error) {
 		return err
 	}
 	sealed := pki.SealType(dir) == fsm.ShamirSeal
+	if !sealed && r.config.Seal.returnsToUnsealKeys(dir) && cluster.Unseal(ctx, dir, r.node.cluster.Seal) != nil {
+		sealed = true
+		r.node.api.Logger.Warn("the configuration does not open the last seal of this node. Put that block back, "+
+			"or unseal the node, which changes its seal", "last_seal", pki.SealType(dir),
+			"keys_will_be_in_clear", !r.config.Seal.wantsUnsealKeys())
+	}
 	if !sealed {
 		// The node may be leaving a key service.
 		if err := waitForKeyService(ctx, r.env, r.node); err != nil || ctx.Err() != nil {
@@ -124,11 +130,23 @@ func (r *shamirRunner) openEnvelope(shares []shamir.Share) error {
 		return err
 	}
 	defer clear(secret)
-	return r.node.cluster.Seal.UnsealWith(secret, pki.Envelope(r.node.cluster.DataDir))
+	return r.node.cluster.Seal.UnsealWith(secret, pki.SealedFile(r.node.cluster.DataDir).UnsealKeysEnvelope())
 }
 
-// runNode starts the node, calls started, and returns when the node has stopped.
+// runNode starts the node, calls started, and returns when the node has stopped. A superseded node starts
+// again with the keys that have unsealed it.
 func (r *shamirRunner) runNode(ctx context.Context, started func(*instance)) error {
+	err := r.runOnce(ctx, started)
+	for errors.Is(err, cluster.ErrSuperseded) {
+		w := r.wait.Load()
+		err = r.runOnce(ctx, func(*instance) { w.release(r.gate) })
+		w.release(nil)
+	}
+	r.node.cluster.Seal = r.config.Seal.keeper() // the previous one holds the envelope key
+	return err
+}
+
+func (r *shamirRunner) runOnce(ctx context.Context, started func(*instance)) error {
 	in, err := startNodeInterruptibly(ctx, *r.node)
 	if in == nil {
 		return err
@@ -140,7 +158,6 @@ func (r *shamirRunner) runNode(ctx context.Context, started func(*instance)) err
 	started(in)
 	err = r.waitAndStop(ctx, in)
 	r.started.Store(nil)
-	r.node.cluster.Seal = r.config.Seal.keeper() // the previous one holds the envelope key
 	return err
 }
 
@@ -164,6 +181,9 @@ func (r *shamirRunner) waitAndStop(ctx context.Context, in *instance) error {
 			}
 			return errors.Join(process.NotifySystemd(r.env, "STOPPING=1"), in.stop())
 		case err := <-in.failed:
+			if errors.Is(err, cluster.ErrSuperseded) {
+				r.gate.seal() // keeps the listeners open
+			}
 			return errors.Join(fmt.Errorf("node %s failed and is stopping: %w", in.node.ID(), err), in.stop())
 		case err := <-r.gate.front.failed:
 			return errors.Join(err, in.stop())

@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	defaultMaxOpen = 4
+	defaultMaxOpen = database.DefaultConnections
 	maxIdleTime    = 5 * time.Minute
 	// lockWait limits a statement's wait for locks, in seconds. The server continues a statement
 	// after its client disconnects, so a delayed CREATE USER could otherwise run after DROP USER.

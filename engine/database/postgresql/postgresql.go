@@ -62,7 +62,7 @@ func (plugin) Description() string {
 func (plugin) UsernameLength() int { return 63 }
 
 const (
-	defaultConnections = 4
+	defaultConnections = database.DefaultConnections
 	connectTimeout     = 5 * time.Second
 	// maxIdleTime is how long an unused connection stays open.
 	maxIdleTime = time.Minute

@@ -4,8 +4,8 @@
 // Dropping a user closes its connections. The server keeps users in memory, so a restart loses
 // those created since its ACLs were last saved.
 //
-// Calls are rare, so each one opens its own connection. This avoids stale connections after a
-// server restart or a password change.
+// Each call opens its own connection, which avoids stale ones after a server restart or a password
+// change. Only Drop reuses a recent connection, because a mass revocation would run out of local ports.
 package redis
 
 import (
@@ -32,7 +32,8 @@ import (
 
 const (
 	callTimeout    = 10 * time.Second
-	maxConnections = 4
+	maxConnections = 8
+	maxIdleTime    = time.Second
 	defaultPort    = 6379
 	defaultRules   = `["~*", "+@read"]`
 )
@@ -84,6 +85,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 			client.DialUsername(c.Username), client.DialPassword(c.Password), client.DialWriteTimeout(callTimeout),
 		},
 	}
+	s.recent = &client.Pool{DialContext: s.dial, MaxIdle: maxConnections, IdleTimeout: maxIdleTime}
 	if !c.Boolean("tls") {
 		return s, nil
 	}
@@ -103,10 +105,11 @@ type server struct {
 	addr    string
 	options []client.DialOption
 	slots   chan struct{}
+	recent  *client.Pool // for Drop
 }
 
 // Close implements database.Database.
-func (s *server) Close() error { return nil }
+func (s *server) Close() error { return s.recent.Close() }
 
 // Ping implements database.Database.
 func (s *server) Ping(ctx context.Context) error {
@@ -159,10 +162,18 @@ func (s *server) Renew(context.Context, string, time.Time, []string) error { ret
 
 // Drop implements database.Database.
 func (s *server) Drop(ctx context.Context, name string, _ []string) error {
-	return s.withConn(ctx, func(acl acl) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	drop := func(acl acl) error {
 		_, err := acl("DELUSER", name)
 		return err
-	})
+	}
+	reuses := s.recent.IdleCount() > 0
+	err := s.withConnFrom(ctx, s.recent.GetContext, drop)
+	if err != nil && reuses { // the server may have closed the connection
+		return s.withConn(ctx, drop)
+	}
+	return err
 }
 
 // SetPassword implements database.Database.
@@ -182,8 +193,19 @@ func (s *server) SetPassword(ctx context.Context, name, password string, _ []str
 // acl sends an ACL subcommand.
 type acl func(args ...any) (any, error)
 
-// withConn calls work with a new connection. The whole call is limited to callTimeout.
+func (s *server) dial(ctx context.Context) (client.Conn, error) {
+	return client.DialContext(ctx, "tcp", s.addr, s.options...)
+}
+
+// withConn calls work with a new connection.
 func (s *server) withConn(ctx context.Context, work func(acl) error) error {
+	return s.withConnFrom(ctx, s.dial, work)
+}
+
+// withConnFrom calls work with a connection from connect. The whole call is limited to callTimeout.
+func (s *server) withConnFrom(
+	ctx context.Context, connect func(context.Context) (client.Conn, error), work func(acl) error,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	select {
@@ -192,7 +214,7 @@ func (s *server) withConn(ctx context.Context, work func(acl) error) error {
 	case <-ctx.Done():
 		return engine.Unreachable("the database did not answer in time")
 	}
-	c, err := client.DialContext(ctx, "tcp", s.addr, s.options...)
+	c, err := connect(ctx)
 	if err != nil {
 		return engineError(ctx, err)
 	}

@@ -125,3 +125,27 @@ func TestConfiguration(t *testing.T) {
 		databasetest.Refused(t, err, fsm.Invalid, text)
 	}
 }
+
+func TestDropReusesItsConnectionAndSurvivesItsEnd(t *testing.T) {
+	t.Parallel()
+	at := testservices.NewRedis(t, false)
+	db := (&databasetest.Kind{Plugin: New(), At: at, Values: values}).Open(t, at.Host, at.Port, at.Password)
+	db.(*server).recent.IdleTimeout = 0 // a slow machine must not end the connection
+	admin, err := login(t, at, at.Username, at.Password)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for round := range 2 {
+		for range 3 {
+			if err := db.Drop(t.Context(), "nobody", nil); err != nil {
+				t.Fatalf("round %d: %v", round, err)
+			}
+		}
+		if got := db.(*server).recent.IdleCount(); got != 1 {
+			t.Errorf("round %d: got %d idle connections, want 1", round, got)
+		}
+		if err := admin.do("CLIENT", "KILL", "TYPE", "normal"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -29,16 +29,24 @@ func FitIntoToken(rq *engine.Request, start, end time.Time) (_ time.Time, warnin
 		return end, nil, nil
 	}
 	latest := c.CallerEnd()
-	if latest == 0 || !end.After(latest.Time()) {
+	if latest == 0 || !end.After(rq.Time(latest)) {
 		return end, nil, nil
 	}
-	end = latest.Time().Truncate(time.Second)
-	if !end.After(start) || !end.After(rq.Now.Time()) {
+	end = rq.Time(latest).Truncate(time.Second)
+	if !end.After(start) || !end.After(rq.RealNow()) {
 		return end, nil, engine.Invalid("the certificate would never be valid, because it is tied to a token "+
 			"that ends by %s: use a token that lives longer", end.Format(time.RFC3339))
 	}
 	return end, []string{fmt.Sprintf("The certificate is shortened to end at %s, because it is tied to a token "+
 		"that cannot live longer.", end.Format(time.RFC3339))}, nil
+}
+
+// MarkTied tells the reader of a tied certificate that it ends with its token. Nothing in the
+// certificate shows that, and an agent must know whether it outlasts a login.
+func MarkTied(rs *engine.Response, tied bool) {
+	if tied {
+		rs.Data["revoke_with_token"] = true
+	}
 }
 
 // MountsWith returns a request for reading each mount of the same type that stores a serial number.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/certlife"
 )
 
 // recordOf describes a certificate for the table of the cluster.
@@ -68,7 +69,8 @@ func describeIssuers(rq *engine.Request, before, after map[signerID]*x509.Certif
 	}
 }
 
-// certificateView renders the stored certificate with the serial number in the path.
+// certificateView renders the stored certificate with the serial number in the path. It gets the time of
+// the revocation as a date.
 type certificateView func(engine.StoredCertificate) *engine.Response
 
 func (view certificateView) serve(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -80,14 +82,17 @@ func (view certificateView) serve(_ context.Context, rq *engine.Request) (*engin
 	if !found {
 		return nil, engine.ErrNotFound
 	}
+	c.RevokedAt = rq.Calendar.Date(c.RevokedAt)
 	return view(c), nil
 }
 
 func certificateAsJSON(c engine.StoredCertificate) *engine.Response {
 	rs := certificateResponse(toPEM(pemCertificate, c.Bytes))
 	if rs.Data["issuer_id"] = c.Issuer; c.RevokedAt != 0 {
-		addRevocationTime(rs.Data, c.RevokedAt.Time())
+		date := c.RevokedAt
+		addRevocationTime(rs.Data, date.Time())
 	}
+	certlife.MarkTied(rs, c.Tied || c.Leased)
 	return rs
 }
 

@@ -116,10 +116,10 @@ const statusBackdating = time.Minute
 
 // statusPeriod returns the dates of a CRL or an OCSP response. They are lifetime apart, unless the
 // backdating would use up a noticeable part of it.
-func statusPeriod(now token.Instant, lifetime time.Duration) (thisUpdate, nextUpdate time.Time) {
-	thisUpdate = now.Time().Add(-statusBackdating)
+func statusPeriod(now time.Time, lifetime time.Duration) (thisUpdate, nextUpdate time.Time) {
+	thisUpdate = now.Add(-statusBackdating)
 	if lifetime < time.Hour {
-		return thisUpdate, now.Time().Add(lifetime)
+		return thisUpdate, now.Add(lifetime)
 	}
 	return thisUpdate, thisUpdate.Add(lifetime)
 }
@@ -143,11 +143,11 @@ const maxCRLAge = time.Hour
 type signedCRL struct {
 	der, pem      []byte
 	version       token.Instant // of the engine.RevocationList
-	signed, stale token.Instant
+	signed, stale token.Date
 }
 
 // serves reports whether c, which may be nil, has at least a version and is recent.
-func (c *signedCRL) serves(version, now token.Instant) bool {
+func (c *signedCRL) serves(version token.Instant, now token.Date) bool {
 	return c != nil && c.version >= version && now < c.stale && c.signed.Sub(now) < time.Minute
 }
 
@@ -159,7 +159,7 @@ func (e *Engine) currentCRL(
 		return nil, engine.Missing("issuer %s has no CRL: that needs its key and the usage %s", i.ID, usageCRL)
 	}
 	version := rq.Certificates.Revocations(string(i.signer)).Version
-	if c := i.crls[kind].Load(); c.serves(version, rq.Now) {
+	if c := i.crls[kind].Load(); c.serves(version, rq.NowDate()) {
 		return c, nil
 	}
 	leave, err := rq.AwaitCPU(ctx, engine.PublicList)
@@ -169,7 +169,7 @@ func (e *Engine) currentCRL(
 	defer leave()
 	e.crlMu.Lock()
 	defer e.crlMu.Unlock()
-	if c := i.crls[kind].Load(); c.serves(version, rq.Now) { // an earlier request has signed it meanwhile
+	if c := i.crls[kind].Load(); c.serves(version, rq.NowDate()) { // an earlier request has signed it meanwhile
 		return c, nil
 	}
 	c, err := a.signCRL(i, kind, rq)
@@ -190,7 +190,7 @@ func (a *authority) signCRL(i *issuer, kind crlKind, rq *engine.Request) (*signe
 	list := rq.Certificates.Revocations(string(i.signer))
 	now := max(rq.Now, list.Version)
 	template := &x509.RevocationList{SignatureAlgorithm: algorithm, Number: crlNumber(list.Version, now)}
-	template.ThisUpdate, template.NextUpdate = statusPeriod(now, lifetime)
+	template.ThisUpdate, template.NextUpdate = statusPeriod(rq.Time(now), lifetime)
 	if kind == deltaCRL {
 		template.ExtraExtensions = []pkix.Extension{deltaIndicator}
 	}
@@ -198,7 +198,7 @@ func (a *authority) signCRL(i *issuer, kind crlKind, rq *engine.Request) (*signe
 		template.RevokedCertificateEntries = make([]x509.RevocationListEntry, 0, list.Len)
 		for r := range list.All {
 			template.RevokedCertificateEntries = append(template.RevokedCertificateEntries,
-				x509.RevocationListEntry{SerialNumber: r.Serial.Int(), RevocationTime: r.RevokedAt.Time()})
+				x509.RevocationListEntry{SerialNumber: r.Serial.Int(), RevocationTime: rq.Time(r.RevokedAt)})
 		}
 	}
 	der, err := x509.CreateRevocationList(rq.Rand, template, signer, private)
@@ -207,7 +207,7 @@ func (a *authority) signCRL(i *issuer, kind crlKind, rq *engine.Request) (*signe
 	}
 	return &signedCRL{
 		der: der, pem: []byte(toPEM(pemCRL, der)), version: list.Version,
-		signed: rq.Now, stale: rq.Now.Add(min(lifetime/10, maxCRLAge)),
+		signed: rq.NowDate(), stale: rq.NowDate().Add(min(lifetime/10, maxCRLAge)),
 	}, nil
 }
 
@@ -243,7 +243,7 @@ func (e *Engine) readCRL(kind crlKind, view func(*signedCRL) *engine.Response) e
 		if err != nil {
 			return nil, err
 		}
-		return ifModified(rq, max(c.signed, c.version), view(c)), nil
+		return ifModified(rq, max(c.signed, rq.Calendar.Date(c.version)), view(c)), nil
 	}
 }
 

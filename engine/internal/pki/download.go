@@ -27,17 +27,17 @@ func withoutBody(status int) *engine.Response {
 	return &engine.Response{Status: status, Raw: &engine.Raw{ContentType: "application/octet-stream"}}
 }
 
-// ifModified answers If-Modified-Since for content that has not changed since modified.
-func ifModified(rq *engine.Request, modified token.Instant, rs *engine.Response) *engine.Response {
+// ifModified answers If-Modified-Since for content that has not changed since a date.
+func ifModified(rq *engine.Request, modifiedDate token.Date, rs *engine.Response) *engine.Response {
 	// A date in the future would hide all revocations until then.
-	if since := modifiedSince(rq); modified.Time().Before(since) && !since.After(rq.Now.Time()) {
+	if since := modifiedSince(rq); modifiedDate.Time().Before(since) && !since.After(rq.RealNow()) {
 		rs = withoutBody(http.StatusNotModified)
 	}
 	if rs.Raw != nil {
 		// The header has whole seconds. It names the next one only once that has begun, or else a
 		// client that sends it back would miss a revocation in the same second.
-		date := min(modified.Add(time.Second), rq.Now).Time()
-		rs.Raw.Headers = map[string]string{"Last-Modified": date.UTC().Format(http.TimeFormat)}
+		date := min(modifiedDate.Add(time.Second), rq.NowDate())
+		rs.Raw.Headers = map[string]string{"Last-Modified": date.Time().Format(http.TimeFormat)}
 	}
 	return rs
 }

@@ -21,7 +21,7 @@ func indirectTTL(rq *engine.Request) []map[string]any {
 	if err != nil || end.IsZero() {
 		return nil
 	}
-	return []map[string]any{{"ttl": strconv.FormatInt(max(1, end.Unix()-rq.Now.Time().Unix()), 10)}}
+	return []map[string]any{{"ttl": strconv.FormatInt(max(1, end.Unix()-rq.RealNow().Unix()), 10)}}
 }
 
 // verbatimParameters is indirectParameters for the paths that can copy a CSR. It shows all its names,

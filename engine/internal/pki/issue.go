@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/certlife"
 )
 
 var (
@@ -61,12 +62,14 @@ func (e *Engine) checkedLeaf(rq *engine.Request, r *role, csr *x509.CertificateR
 
 // finish records the signed certificate and returns the response.
 func (l *leaf) finish(rq *engine.Request) *engine.Response {
+	rs := l.response(rq)
 	if !l.unstored {
 		c := recordOf(&l.Certificate, l.issuer.signer, l.names)
 		c.Role, c.Tied, c.Leased = rq.Text("role"), l.role.RevokeWithToken, l.role.GenerateLease
 		rq.Certificates.Add(c)
+		certlife.MarkTied(rs, c.Tied)
 	}
-	return l.response(rq)
+	return rs
 }
 
 func (e *Engine) issue(ctx context.Context, rq *engine.Request) (*engine.Response, error) {

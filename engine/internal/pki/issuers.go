@@ -98,7 +98,7 @@ func (a *authority) signingIssuer(rq *engine.Request, ref string) (*issuer, erro
 	case !i.can(usageIssuing):
 		return nil, engine.Invalid("the usage of issuer %s does not include %s: add it, or choose "+
 			"another issuer in the role or in config/issuers", i.ID, usageIssuing)
-	case rq.Now.Time().After(i.cert.NotAfter):
+	case rq.RealNow().After(i.cert.NotAfter):
 		return nil, engine.Invalid("issuer %s has expired at %s", i.ID, i.cert.NotAfter.Format(time.RFC3339))
 	}
 	return i, nil
@@ -304,7 +304,7 @@ func (view issuerView) serve(a *authority, rq *engine.Request) (*engine.Response
 	if err != nil {
 		return nil, err
 	}
-	return ifModified(rq, a.loaded, view(a, i)), nil
+	return ifModified(rq, rq.Calendar.Date(a.loaded), view(a, i)), nil
 }
 
 // readIssuerPEM answers a missing ID with the 500 at which Terraform's provider creates its root again.

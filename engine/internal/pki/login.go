@@ -43,7 +43,7 @@ func (a *authority) recordRevocation(rq *engine.Request, c *x509.Certificate, si
 	stored, found := rq.Certificates.Find(record.Serial)
 	at, err := rq.Certificates.RevokeCertificate(record)
 	if err == nil && found && stored.Role == engine.KeylessRole && a.hasKeyOf(signer) {
-		err = rq.Storage.Save(revokedBySignerEntry(engine.CertificateRefOf(c)), at.Time().Unix())
+		err = rq.Storage.Save(revokedBySignerEntry(engine.CertificateRefOf(c)), rq.Time(at).Unix())
 	}
 	return at, err
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-func notAfter(t time.Time) token.Instant {
+func notAfter(t time.Time) token.Date {
 	if t.After(fsm.MaxNotAfter.Time()) {
 		return fsm.MaxNotAfter
 	}
-	return token.InstantOf(time.Unix(max(1, t.Unix()), int64(t.Nanosecond())))
+	return token.DateOf(time.Unix(max(1, t.Unix()), int64(t.Nanosecond())))
 }

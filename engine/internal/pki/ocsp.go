@@ -112,7 +112,7 @@ func (e *Engine) currentOCSP(
 	switch {
 	case found && stored.Issuer == string(i.signer):
 		if lane, s.status = e.storedOCSP, ocsp.Good; stored.RevokedAt != 0 {
-			s.status, s.revokedAt = ocsp.Revoked, stored.RevokedAt.Time().Unix()
+			s.status, s.revokedAt = ocsp.Revoked, rq.Time(stored.RevokedAt).Unix()
 		}
 	case !found && len(s.serial) == unstoredSerialBytes:
 		s.status = ocsp.Good
@@ -121,7 +121,7 @@ func (e *Engine) currentOCSP(
 		s.status, s.revokedAt = ocsp.Revoked, i.RevokedAt // no valid certificate of the issuer is left
 	}
 	maxAge := min(maxOCSPAge, cmp.Or(lifetime/10, time.Second))
-	if r, ok := lane.responses.Get(s); ok && rq.Now.Sub(r.signed).Abs() < maxAge {
+	if r, ok := lane.responses.Get(s); ok && rq.NowDate().Sub(r.signed).Abs() < maxAge {
 		return r.der, nil
 	}
 	leave, err := rq.AwaitCPU(ctx, lane.work)
@@ -130,7 +130,7 @@ func (e *Engine) currentOCSP(
 	}
 	defer leave()
 	if der, err = i.signOCSP(rq, s, lifetime); err == nil {
-		lane.responses.Add(s, signedOCSP{der, rq.Now})
+		lane.responses.Add(s, signedOCSP{der, rq.NowDate()})
 	}
 	return der, err
 }
@@ -152,7 +152,7 @@ func (i *issuer) signOCSP(rq *engine.Request, s ocspStatement, lifetime time.Dur
 	if err != nil {
 		return nil, err
 	}
-	thisUpdate, nextUpdate := statusPeriod(rq.Now, lifetime)
+	thisUpdate, nextUpdate := statusPeriod(rq.RealNow(), lifetime)
 	template := ocsp.Response{
 		Status: s.status, SerialNumber: s.serial.Int(), IssuerHash: s.hash, ThisUpdate: thisUpdate,
 		RevokedAt: time.Unix(s.revokedAt, 0),

@@ -105,6 +105,7 @@ objects:
         `sign-intermediate` starts with the new certificate.
       private_key: (string; optional) A key that Grove has generated. No later request returns it.
       private_key_type: (string; optional) The type of that key.
+      revoke_with_token: (boolean; optional) It is present if the role's option of that name has tied the certificate.
   - name: pki_issuer
     summary: An issuer with its settings.
     fields:
@@ -128,6 +129,7 @@ objects:
       certificate: (string) The content in PEM.
       revocation_time: (integer) The time of the revocation in Unix seconds, or 0.
       revocation_time_rfc3339: (string) The same time in RFC 3339, or empty.
+      revoke_with_token: (boolean; optional) It is present if the certificate ends with a token.
 routes:
   - route: POST root/generate/{exported}
     summary: Creates a self-signed issuer. The first issuer of a mount becomes its default.

@@ -45,7 +45,7 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 		}
 		at, err := a.recordRevocation(rq, c, signer)
 		data := map[string]any{"state": "revoked"}
-		addRevocationTime(data, at.Time())
+		addRevocationTime(data, rq.Time(at))
 		warnings := a.crlWarnings(signer)
 		if c.IsCA {
 			warnings = append(warnings, trustedBelowWarning)
@@ -54,7 +54,7 @@ func (e *Engine) revoke(needsKey bool) engine.Handler {
 	}
 }
 
-func isExpired(rq *engine.Request, c *x509.Certificate) bool { return !c.NotAfter.After(rq.Now.Time()) }
+func isExpired(rq *engine.Request, c *x509.Certificate) bool { return !c.NotAfter.After(rq.RealNow()) }
 
 // errForgotten stands for an unknown serial number that may be that of an expired certificate.
 // Expired certificates leave no trace, and clients that revoke the previous certificate at each renewal
@@ -144,7 +144,7 @@ func revokeIssuer(_ context.Context, a *authority, rq *engine.Request) (*engine.
 		return nil, err
 	}
 	if i.RevokedAt == 0 {
-		i.RevokedAt = rq.Now.Time().Unix()
+		i.RevokedAt = rq.RealNow().Unix()
 		i.dropImpossibleUsages()
 	}
 	if err := rq.Storage.Save(i.revocationEntry(i.key != nil), i.RevokedAt); err != nil {

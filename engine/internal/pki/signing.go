@@ -116,7 +116,7 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, public crypto.Publ
 func (d *draft) signWith(
 	ctx context.Context, rq *engine.Request, public crypto.PublicKey, parent *x509.Certificate, k *key,
 ) error {
-	if err := cmp.Or(d.setSerial(rq.Rand, rq.Now.Time()), d.setKeyID(public)); err != nil {
+	if err := cmp.Or(d.setSerial(rq.Rand, rq.RealNow()), d.setKeyID(public)); err != nil {
 		return err
 	}
 	private, err := k.open(rq)

@@ -50,7 +50,7 @@ func tidyDefaults() map[string]any {
 
 // readTidyStatus describes a run that has just found nothing.
 func readTidyStatus(_ context.Context, rq *engine.Request) (*engine.Response, error) {
-	data, now := tidyDefaults(), rq.Now.Time().UTC().Format(time.RFC3339Nano)
+	data, now := tidyDefaults(), rq.RealNow().Format(time.RFC3339Nano)
 	maps.Copy(data, map[string]any{
 		"state": "Finished", "error": nil, "message": nil, "internal_backend_uuid": rq.Mount.UUID,
 		"time_started": now, "time_finished": now, "last_auto_tidy_finished": now,

@@ -50,7 +50,7 @@ func (v *validityRules) latestEnd() (time.Time, error) {
 
 // setValidity sets the dates of a draft, whose issuer is nil for a root.
 func (d *draft) setValidity(rq *engine.Request, v *validityRules) (err error) {
-	now := rq.Now.Time().Truncate(time.Second)
+	now := rq.RealNow().Truncate(time.Second)
 	if d.NotBefore, err = v.start(rq, now); err != nil {
 		return err
 	}

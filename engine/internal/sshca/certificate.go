@@ -47,15 +47,15 @@ func readCertificate(_ context.Context, rq *engine.Request) (*engine.Response, e
 		"serial_number": formatSerial(serial), "signed_key": string(ssh.MarshalAuthorizedKey(cert)),
 		"issuer_id": stored.Issuer, "role": stored.Role, "key_id": stored.CommonName,
 		"valid_principals": engine.OrEmpty(stored.Names), "expiration": unixSeconds(stored.NotAfter),
-		"revocation_time": unixSeconds(stored.RevokedAt),
+		"revocation_time": unixSeconds(rq.Calendar.Date(stored.RevokedAt)),
 	}}, nil
 }
 
-func unixSeconds(t token.Instant) int64 {
-	if t == 0 {
+func unixSeconds(date token.Date) int64 {
+	if date == 0 {
 		return 0
 	}
-	return t.Time().Unix()
+	return date.Time().Unix()
 }
 
 func revokeCertificate(_ context.Context, rq *engine.Request) (*engine.Response, error) {
@@ -70,7 +70,7 @@ func revokeCertificate(_ context.Context, rq *engine.Request) (*engine.Response,
 	if err != nil {
 		return nil, err
 	}
-	return &engine.Response{Data: map[string]any{"revocation_time": unixSeconds(at)}}, nil
+	return &engine.Response{Data: map[string]any{"revocation_time": unixSeconds(rq.Calendar.Date(at))}}, nil
 }
 
 func revokeBySerial(rq *engine.Request) (token.Instant, error) {
@@ -96,7 +96,7 @@ func revokeSignedKey(rq *engine.Request) (token.Instant, error) {
 	if err != nil {
 		return 0, err
 	}
-	record := describe(cert, rq.Now)
+	record := describe(cert, rq.RealNow())
 	if stored, found := rq.Certificates.Find(record.Serial); found && bytes.Equal(stored.Bytes, record.Bytes) {
 		return rq.Certificates.RevokeCertificate(record)
 	}
@@ -105,7 +105,7 @@ func revokeSignedKey(rq *engine.Request) (token.Instant, error) {
 		return 0, err
 	case a.find(record.Issuer) == nil || !hasValidSignature(cert):
 		return 0, engine.Invalid("no issuer of this mount has signed signed_key")
-	case record.NotAfter <= rq.Now:
+	case record.NotAfter <= rq.NowDate():
 		return 0, engine.Invalid("signed_key has expired at %s", record.NotAfter.Time().UTC().Format(time.RFC3339))
 	case cert.Serial < minForeignSerial:
 		return 0, engine.Invalid("signed_key has the serial number %d, which certificates of other authorities may "+

@@ -21,12 +21,12 @@ import (
 //
 // The CA key is empty, which stands for every authority. So the list stays complete after an issuer
 // is deleted, which hosts may still trust. The serial numbers are random, and match no other certificate.
-func encodeKRL(version token.Instant, serials []engine.Serial) []byte {
+func encodeKRL(calendar token.Calendar, version token.Instant, serials []engine.Serial) []byte {
 	krl := append([]byte("SSHKRL\n\x00"), ssh.Marshal(struct {
 		Format               uint32
 		Version, Date, Flags uint64
 		Reserved, Comment    string
-	}{Format: 1, Version: uint64(version), Date: uint64(unixSeconds(version))})...)
+	}{Format: 1, Version: uint64(version), Date: uint64(unixSeconds(calendar.Date(version)))})...)
 	if len(serials) == 0 {
 		return krl
 	}
@@ -85,7 +85,7 @@ func (c *krlCache) get(rq *engine.Request, versions []token.Instant) []byte {
 	}
 	c.byMount = orEmpty(c.byMount)
 	maps.DeleteFunc(c.byMount, isOld)
-	body := encodeKRL(slices.Max(append([]token.Instant{0}, versions...)), rq.Certificates.RevokedSerials("", 0))
+	body := encodeKRL(rq.Calendar, slices.Max(append([]token.Instant{0}, versions...)), rq.Certificates.RevokedSerials("", 0))
 	c.byMount[rq.Mount.UUID] = cachedKRL{versions, rq.Now, body}
 	return body
 }

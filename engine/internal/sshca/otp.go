@@ -119,6 +119,9 @@ func verifyOTP(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	if o == nil || o.Expires <= rq.Now || o.Issued < rq.Mount.Restored.At {
 		return nil, errNoOTP
 	}
+	if err := rq.CheckDeadline(o.Issued, o.Expires); err != nil {
+		return nil, err
+	}
 	// Revoke deletes a password only some time after the end of its lease.
 	if alive, err := rq.LeaseAlive(o.Lease); err != nil || !alive {
 		return nil, cmp.Or(err, errNoOTP)

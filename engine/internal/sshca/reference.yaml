@@ -259,4 +259,5 @@ objects:
     fields:
       signed_key: (string) The certificate, for the file that ends in `-cert.pub`.
       serial_number: (string) The serial number, in hexadecimal.
+      revoke_with_token: (boolean; optional) It is present if the certificate ends with the caller's token.
       issuer_id: (string) The ID of the issuer.

@@ -104,7 +104,7 @@ func newDraft(rq *engine.Request, r *role, spec keySpec) (*draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := rq.Now.Time()
+	now := rq.RealNow()
 	end := now.Add(ttl)
 	if r.RevokeWithToken {
 		if end, d.warnings, err = certlife.FitIntoToken(rq, now, end); err != nil {
@@ -184,13 +184,15 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, key ssh.PublicKey)
 	if err := cert.SignCert(rq.Rand, signer); err != nil {
 		return nil, fmt.Errorf("signing with issuer %s: %w", d.issuer.ID, err)
 	}
-	record := describe(cert, rq.Now)
+	record := describe(cert, rq.RealNow())
 	record.Role, record.Tied = rq.Text("role"), d.role.RevokeWithToken
 	rq.Certificates.Add(record)
-	return &engine.Response{Warnings: d.warnings, Data: map[string]any{
+	rs := &engine.Response{Warnings: d.warnings, Data: map[string]any{
 		"serial_number": formatSerial(record.Serial), "signed_key": string(ssh.MarshalAuthorizedKey(cert)),
 		"issuer_id": d.issuer.ID,
-	}}, nil
+	}}
+	certlife.MarkTied(rs, record.Tied)
+	return rs, nil
 }
 
 // signer returns the issuer's key with the signature algorithm of the role.
@@ -224,11 +226,11 @@ func newSerial(random io.Reader) (uint64, error) {
 func formatSerial(s engine.Serial) string { return strconv.FormatUint(s.Int().Uint64(), 16) }
 
 // describe returns the entry of a certificate in the table of the mount.
-func describe(cert *ssh.Certificate, now token.Instant) engine.Certificate {
-	end := min(cert.ValidBefore, uint64(now.Add(maxLifetime).Time().Unix()))
+func describe(cert *ssh.Certificate, now time.Time) engine.Certificate {
+	end := min(cert.ValidBefore, uint64(now.Add(maxLifetime).Unix()))
 	return engine.Certificate{
 		Serial: engine.SerialOf(new(big.Int).SetUint64(cert.Serial)), Issuer: issuerID(cert.SignatureKey),
-		CommonName: cert.KeyId, Names: cert.ValidPrincipals, NotAfter: token.InstantOf(time.Unix(int64(end), 0)),
+		CommonName: cert.KeyId, Names: cert.ValidPrincipals, NotAfter: token.DateOf(time.Unix(int64(end), 0)),
 		Bytes: cert.Marshal(),
 	}
 }

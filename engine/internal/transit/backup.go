@@ -99,7 +99,7 @@ func decodeBackup(ctx context.Context, rq *engine.Request) (*backup, error) {
 			if err := turns.wait(ctx); err != nil {
 				return nil, err
 			}
-			if c.versions[n], err = e.version(&f.Policy, c.typ, rq.Now); err != nil {
+			if c.versions[n], err = e.version(rq.Calendar, &f.Policy, c.typ, rq.Now); err != nil {
 				return nil, engine.Invalid("version %d of the backup cannot be restored: %v", n, err)
 			}
 			c.versions[n].chain = e.Certificates

@@ -175,7 +175,10 @@ func (f *backupFile) entry(n int) *backupEntry {
 }
 
 func (k *key) backupEntry(v *version) (e backupEntry, err error) {
-	e = backupEntry{HMAC: v.HMAC, Time: v.created.Time().UTC(), UnixTime: v.created.Time().Unix(), Certificates: v.chain}
+	e = backupEntry{
+		HMAC: v.HMAC, Time: k.rq.Time(v.created), UnixTime: k.rq.Time(v.created).Unix(),
+		Certificates: v.chain,
+	}
 	switch public := v.public.(type) {
 	case nil:
 		if e.Key = v.Key; k.Convergent {
@@ -212,7 +215,7 @@ func (k *key) backupEntry(v *version) (e backupEntry, err error) {
 }
 
 // version checks an entry of a backup with the policy p, and returns it as a version.
-func (e *backupEntry) version(p *backupPolicy, t *keyType, now token.Instant) (*version, error) {
+func (e *backupEntry) version(calendar token.Calendar, p *backupPolicy, t *keyType, now token.Instant) (*version, error) {
 	s := secrets{Key: e.Key, HMAC: e.HMAC}
 	switch scheme := cmp.Or(e.ConvergentVersion, p.ConvergentVersion, clientNonceScheme); {
 	case !p.Convergent, scheme == convergentScheme:
@@ -222,8 +225,8 @@ func (e *backupEntry) version(p *backupPolicy, t *keyType, now token.Instant) (*
 		s.OldScheme = scheme
 	}
 	created := now
-	if unix := cmp.Or(e.UnixTime, e.Time.Unix()); unix > 0 && unix < now.Time().Unix() {
-		created = token.InstantOf(time.Unix(unix, 0))
+	if unix := cmp.Or(e.UnixTime, e.Time.Unix()); unix > 0 && unix < calendar.Time(now).Unix() {
+		created = calendar.Instant(time.Unix(unix, 0))
 	}
 	if !t.signs() {
 		return newVersion(t, created, s, nil)

@@ -37,7 +37,7 @@ func (k *key) describe(ctx context.Context) (*engine.Response, error) {
 		data["allow_pkcs1v15_decryption"] = true
 	}
 	if k.Restored != 0 {
-		data["restore_info"] = result{"time": formatTime(k.Restored.Time()), "version": k.RestoredVersion}
+		data["restore_info"] = result{"time": formatTime(k.rq.Time(k.Restored)), "version": k.RestoredVersion}
 	}
 	if k.Derived {
 		data["kdf"], data["convergent_encryption"] = "hkdf_sha256", k.Convergent
@@ -72,7 +72,7 @@ func (k *key) describeVersions(ctx context.Context) (result, error) {
 			return nil, err
 		}
 		if !k.typ.signs() {
-			versions[strconv.Itoa(n)] = v.Created.Time().Unix()
+			versions[strconv.Itoa(n)] = k.rq.Time(v.Created).Unix()
 			continue
 		}
 		public, err := k.shownPublicKey(n, &v)
@@ -84,7 +84,7 @@ func (k *key) describeVersions(ctx context.Context) (result, error) {
 			name = k.typ.curve.Params().Name
 		}
 		versions[strconv.Itoa(n)] = result{
-			"name": name, "public_key": public, "creation_time": formatTime(v.Created.Time()),
+			"name": name, "public_key": public, "creation_time": formatTime(k.rq.Time(v.Created)),
 			"certificate_chain": formatChain(v.Chain),
 		}
 	}

@@ -28,13 +28,13 @@ const lastSecond = time.Second
 
 // Description is what an engine tells about a certificate. The CBOR keys are on disk: never reuse one.
 type Description struct {
-	Serial     []byte        `cbor:"1,keyasint"`
-	Issuer     string        `cbor:"2,keyasint,omitempty"`
-	Role       string        `cbor:"3,keyasint,omitempty"`
-	CommonName string        `cbor:"4,keyasint,omitempty"`
-	Names      []string      `cbor:"5,keyasint,omitempty"`
-	NotAfter   token.Instant `cbor:"6,keyasint,omitempty"`
-	Bytes      []byte        `cbor:"7,keyasint,omitempty"`
+	Serial     []byte     `cbor:"1,keyasint"`
+	Issuer     string     `cbor:"2,keyasint,omitempty"`
+	Role       string     `cbor:"3,keyasint,omitempty"`
+	CommonName string     `cbor:"4,keyasint,omitempty"`
+	Names      []string   `cbor:"5,keyasint,omitempty"`
+	NotAfter   token.Date `cbor:"6,keyasint,omitempty"`
+	Bytes      []byte     `cbor:"7,keyasint,omitempty"`
 }
 
 // Valid reports whether the description is complete and within the bounds.
@@ -172,10 +172,10 @@ func (c *Record) ID() ID { return ID(c.key[numberBytes:]) }
 func (c *Record) Holder() uint64 { return numberAt(c.body) }
 
 // NotAfter returns Row.NotAfter.
-func (c *Record) NotAfter() token.Instant { return token.Instant(numberAt(c.key)) }
+func (c *Record) NotAfter() token.Date { return token.Date(numberAt(c.key)) }
 
 // Expired reports whether the last second of the certificate has passed.
-func (c *Record) Expired(now token.Instant) bool { return c.NotAfter().Add(lastSecond) <= now }
+func (c *Record) Expired(now token.Date) bool { return c.NotAfter().Add(lastSecond) <= now }
 
 // Mount returns Row.Mount.
 func (c *Record) Mount() string {

@@ -21,6 +21,7 @@ type Header struct {
 	NextChecked   uint64           `cbor:"5,keyasint,omitempty"`
 	Paths         []PathRevocation `cbor:"6,keyasint,omitempty"`
 	EndedIssuers  []EndedIssuer    `cbor:"7,keyasint,omitempty"`
+	Retention     *Retention       `cbor:"8,keyasint,omitempty"`
 }
 
 // ListVersion is the version of a revocation list. The CBOR keys are on disk: never reuse one.
@@ -38,7 +39,10 @@ func (v *View) Header() (Header, bool) {
 		Paths:        slices.Collect(below(v.paths, "", "")),
 		EndedIssuers: v.endedIssuers,
 	}
-	return h, v.lastHolder > 0 || len(h.RemovedMounts)+len(h.SweptMounts)+len(h.EndedIssuers) > 0
+	if r := v.retention; r.Until != 0 {
+		h.Retention = &r
+	}
+	return h, v.lastHolder > 0 || h.Retention != nil || len(h.RemovedMounts)+len(h.SweptMounts)+len(h.EndedIssuers) > 0
 }
 
 // ListVersions yields the versions of all lists, sorted by mount and issuer.
@@ -68,6 +72,9 @@ func (t *Table) RestoreHeader(h Header) error {
 	}
 	t.lastHolder, t.lastSwept, t.nextChecked = h.LastHolder, string(h.LastSwept), h.NextChecked
 	t.SetEndedIssuers(h.EndedIssuers)
+	if h.Retention != nil {
+		t.retention = *h.Retention
+	}
 	for _, p := range h.Paths {
 		t.paths = ordered.Put(t.paths, string(p.Path), p, 0)
 	}

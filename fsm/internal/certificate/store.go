@@ -63,6 +63,13 @@ func (s store) byID(prefix, after string) iter.Seq[*Record] {
 	}
 }
 
+// byExpiryAfter yields the records whose ExpiryKey sorts behind after.
+func (s store) byExpiryAfter(after string) iter.Seq[*Record] {
+	return func(yield func(*Record) bool) {
+		rowsBelow(s.records, "", after, func(r paged.Row) bool { return yield(recordOf(r)) })
+	}
+}
+
 // byTie is byID for the keys of the ties.
 func (s store) byTie(prefix, after string) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {

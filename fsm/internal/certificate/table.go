@@ -15,6 +15,8 @@ type Table struct {
 	// OnRevoke, if set, receives each certificate that enters its revocation list. It must not use the
 	// Table.
 	OnRevoke func(*Record)
+	// Calendar, if set, gives Reclaim the real time, by which certificates expire.
+	Calendar func() token.Calendar
 
 	shares  map[Requester]int64   // the footprints of the certificates
 	watcher leasecount.TieWatcher // may be nil
@@ -117,7 +119,7 @@ func (t *Table) Pending() bool {
 }
 
 // Reclaim changes at most limit certificates. It revokes those of ended holders in the order of their
-// ends, deletes expired ones, and then continues RevokeBelow and RemoveMount.
+// ends, deletes expired ones that no Retention keeps, and then continues RevokeBelow and RemoveMount.
 func (t *Table) Reclaim(now token.Instant, limit int) {
 	for _, number := range ordered.All(t.ended) {
 		ended := t.Holder(number).Ended
@@ -128,14 +130,12 @@ func (t *Table) Reclaim(now token.Instant, limit int) {
 			t.Revoke(c, ended, now)
 		}
 	}
-	for c := range t.ByExpiry {
-		if !c.Expired(now) {
-			break
-		}
-		if limit--; limit < 0 {
-			return
-		}
-		t.Remove(c.ID(), now)
+	date := now
+	if t.Calendar != nil {
+		date = t.Calendar().Date(now)
+	}
+	if limit = t.removeExpired(Moment{now, date}, limit); limit < 0 {
+		return
 	}
 	t.sweepMounts(now, t.sweepPaths(now, limit*visitsPerChange))
 }

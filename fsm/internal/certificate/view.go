@@ -27,6 +27,8 @@ type View struct {
 	lastSwept     string                 // the ID of the last one that it has visited
 	sweptMounts   ordered.Tree[struct{}] // by UUID, from then until their revoked certificates have expired
 	endedIssuers  []EndedIssuer          // is replaced, never changed
+
+	retention Retention
 }
 
 // List is the revocation list of one issuer. It is immutable.
@@ -112,7 +114,7 @@ func (v *View) Roots(mount string) iter.Seq[*Record] {
 }
 
 // Serials returns at most limit serials of a mount's unexpired certificates, starting behind after.
-func (v *View) Serials(mount, after string, limit int, now token.Instant) (serials []string) {
+func (v *View) Serials(mount, after string, limit int, now token.Date) (serials []string) {
 	prefix := string(SerialID(mount, ""))
 	rowsBelow(v.ids, prefix, after, func(r paged.Row) bool {
 		if len(serials) == limit {
@@ -127,7 +129,7 @@ func (v *View) Serials(mount, after string, limit int, now token.Instant) (seria
 }
 
 // ListedSerials is Serials for the entries of a mount's revocation lists.
-func (v *View) ListedSerials(mount, after string, limit int, now token.Instant) (serials []string) {
+func (v *View) ListedSerials(mount, after string, limit int, now token.Date) (serials []string) {
 	for l := range v.Lists(mount) {
 		n := 0
 		l.from(after+"\x00", func(serial string, e Entry) bool {
@@ -158,17 +160,9 @@ func (v *View) ByExpiry(yield func(*Record) bool) {
 }
 
 // NextExpiry returns the earliest NotAfter, 0 if there is no certificate.
-func (v *View) NextExpiry() token.Instant {
+func (v *View) NextExpiry() token.Date {
 	for c := range v.ByExpiry {
 		return c.NotAfter()
-	}
-	return 0
-}
-
-// NextDeadline returns the time from which Reclaim has an expired certificate to remove, or 0.
-func (v *View) NextDeadline() token.Instant {
-	if next := v.NextExpiry(); next != 0 {
-		return next.Add(lastSecond)
 	}
 	return 0
 }

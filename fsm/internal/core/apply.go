@@ -49,7 +49,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
 	m.Meta.Events.Reset()
-	m.Meta.Index, m.Meta.At = index, max(m.Meta.At, e.At)
+	m.Meta.Index, m.Meta.PreviousAt, m.Meta.At = index, m.Meta.At, max(m.Meta.At, e.At)
 	for _, s := range m.Areas.sweepers {
 		s.Sweep(m)
 	}

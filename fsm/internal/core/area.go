@@ -11,14 +11,14 @@ import (
 func (m *Machine) coreAreas() []Area {
 	ts := &m.Tokens
 	return []Area{
-		&m.Restores, &m.Keys, &m.RevokedPaths, &m.issuers,
+		&m.calendar, &m.Restores, &m.Keys, &m.RevokedPaths, &m.issuers,
 		ts, &ts.FilterLocks, &ts.HolderLocks, &ts.Receipts, &ts.Recent, &ts.Budgets, &ts.Rotations,
 		&m.Rules, &m.settings, &m.Mounts, &m.Entities, &m.sessions, &m.Dedup, &m.audit, &m.Budget,
 	}
 }
 
 // Area is one kind of replicated state. It may also implement initializer, linker, sweeper,
-// reclaimer, TokenDependent and Merger.
+// reclaimer, TokenDependent, Dated and Merger.
 type Area interface {
 	// Freeze returns an immutable copy. It runs on the machine's writer for every search, scrape
 	// and snapshot, so a table that can grow must be shared and not copied.
@@ -89,6 +89,13 @@ type Reclaimer interface {
 type TokenDependent interface {
 	// RemoveToken is called when the forest removes a dead token.
 	RemoveToken(h token.Hash)
+}
+
+// Dated is implemented by areas that depend on real time, such as counts by the day or month.
+type Dated interface {
+	// ReturnTo moves the counts of all later periods into the period of now. It runs when an era begins,
+	// because real time may have gone back.
+	ReturnTo(now token.Date)
 }
 
 // areaTable holds the areas of one machine, and the parts of them that Apply needs.

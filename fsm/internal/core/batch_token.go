@@ -51,6 +51,9 @@ type BatchToken struct {
 	Budget token.BudgetID `cbor:"20,keyasint,omitempty"`
 	// Constraints are as in token.Record, from ConstraintsVersion on.
 	Constraints token.PackedConstraints `cbor:"57,keyasint,omitempty"`
+	// Resumed is set if the token was issued after all voters were off, and before their clocks agreed. It
+	// is just after the time at which they resumed. From CalendarVersion on.
+	Resumed token.Instant `cbor:"80,keyasint,omitempty"`
 }
 
 // EncodeBatchToken returns the bytes to seal.

@@ -56,6 +56,7 @@ const (
 	KindResizeBudget         Kind = 311
 	KindRevokeKey            Kind = 341
 	KindRecordSelfRevocation Kind = 482
+	KindBeginEra             Kind = 620
 )
 
 // coreFeature describes the core to a Registry.
@@ -70,7 +71,7 @@ var coreFeature = Feature{
 		new(Prepare), new(SetClusterVersion), new(PutLock), new(DeleteLock), new(RecordUses),
 		new(ChargeToken), new(PutSetting), new(DeriveMemoryBudget), new(PutMemoryBudget), new(SettleTokens),
 		new(PutDelegation), new(AddCeilings), new(PutSwitch), new(SpendBudget), new(ResizeBudget),
-		new(RevokeKey), new(RecordSelfRevocation),
+		new(RevokeKey), new(RecordSelfRevocation), new(BeginEra),
 	},
 	// Even a policy that only grants can restrict, because its rule for a longer path replaces a wider one.
 	RestrictingEdits:     []string{"policy", "token_role", "setting", "mount", ChangeOfEntity, changeOfGroup},

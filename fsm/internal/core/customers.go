@@ -29,12 +29,12 @@ func (b *TokenBudgets) CustomersOn(plan string) int { return b.Table.CustomersOn
 
 // Account returns the customer whose budget has that ID, as it is at now.
 func (b *TokenBudgets) Account(id token.BudgetID, now token.Instant) (budget.Account, bool) {
-	return b.Table.Account(id, b.meta.Now(now))
+	return b.Table.Account(id, b.date(now))
 }
 
 // Accounts yields all customers as they are at now, in the order of their IDs.
 func (f *Frozen) Accounts(now token.Instant) iter.Seq[budget.Account] {
-	return FrozenOf[FrozenBudgets](f).Accounts(max(f.header.At, now))
+	return FrozenOf[FrozenBudgets](f).Accounts(f.Calendar().Date(max(f.header.At, now)))
 }
 
 // Event returns an event about the budget id, which names its customer if it has one.
@@ -94,7 +94,7 @@ func (m *Machine) createInBudgets(c *CreateToken, x *ApplyContext) Result {
 	}
 	isNew := !b.Table.Has(c.Customer)
 	if isNew {
-		b.Table.AddCustomer(c.Customer, name, ro.KeyPlan, x.At)
+		b.Table.AddCustomer(c.Customer, name, ro.KeyPlan, b.date(x.At))
 	}
 	if outer == 0 {
 		outer = c.Customer

@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -42,6 +43,8 @@ type Hooks struct {
 	NotedRequest Hook[func(*Machine, *ForRequest) (applied func())]
 	// MountLeft gets a mount with its former path. to is "" if it is disabled; its storage still exists.
 	MountLeft Hook[func(m *Machine, mt mount.Mount, to string)]
+	// EntityChanged follows a change in which an entity may have lost aliases, or was deleted.
+	EntityChanged Hook[func(m *Machine, before *identity.Entity)]
 
 	Revived Hook[func(*Machine)] // see Machine.Revived
 

@@ -37,6 +37,7 @@ type Machine struct {
 	audit        auditState
 	Budget       MemoryBudget
 	Restores     restoreRecord
+	calendar     calendarArea
 
 	decodeBuffer decodeBuffer
 	// Observer is called instead of ApplyCommand for each new command. It is nil in a replica.
@@ -51,6 +52,8 @@ type Metadata struct {
 	// Version is the cluster version. The behaviour of Apply may depend on it; see ClusterVersion.
 	Version uint32
 	Events  entryEvents // of the last entry; not part of the state
+	// PreviousAt is At before the last entry. It is not part of the state, so only Apply may read it.
+	PreviousAt token.Instant
 }
 
 // Now implements Machine.Now.
@@ -76,8 +79,7 @@ func (m *Machine) Initialized() bool { return m.Meta.Cluster.ClusterID != "" }
 // ClusterIdentity returns the identity that Initialize has set.
 func (m *Machine) ClusterIdentity() ClusterIdentity { return m.Meta.Cluster }
 
-// Now returns the time for a read: the machine's time, or the local wall-clock time if that is
-// later. A slow local clock therefore never revives a token.
+// Now returns the time for a read: the machine's time, or the node's cluster time if that is later.
 func (m *Machine) Now(local token.Instant) token.Instant { return m.Meta.Now(local) }
 
 // Lookup returns the live token with hash h.

@@ -150,3 +150,8 @@ func (r *Rules) policyChanged(name string, epoch uint64) bool {
 
 // Policies returns the stored policies, sorted by name.
 func (r *Rules) Policies() []policy.Policy { return ordered.Values(r.policies) }
+
+// PolicyTable returns an immutable copy of the stored policies.
+func (r *Rules) PolicyTable() ordered.Map[policy.Policy] {
+	return ordered.Map[policy.Policy](r.policies)
+}

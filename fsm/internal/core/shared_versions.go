@@ -42,6 +42,7 @@ const ConstraintsVersion = 8
 // WholeIncidentVersion is the cluster version from which an incident covers all that its source has requested:
 //   - A token.Source may have CoversUse and Logins, and follows the moves of mounts.
 //   - An incident remembers the accounts of its source, and refuses their logins.
+//   - A history records the moves of mounts, and the accounts that leave their entities.
 //   - An exchanged token also descends from the client that has requested it.
 //   - The lock of a holder records its origin, and an ending may lift it.
 const WholeIncidentVersion = 9

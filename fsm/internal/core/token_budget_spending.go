@@ -27,9 +27,9 @@ func CostOf(c Command) uint64 {
 func (m *Machine) applyAndSpend(c Command, x *ApplyContext) Result {
 	b := &m.Tokens.Budgets
 	var buffer [budget.MaxDepth]budget.Budget
-	chain, cost := b.Table.AppendChain(buffer[:0], x.Budget, x.At), CostOf(c)
+	chain, cost := b.Table.AppendChain(buffer[:0], x.Budget, b.date(x.At)), CostOf(c)
 	if short := chain.Short(cost); short != nil {
-		return RefuseSpending(short, cost, x.At)
+		return RefuseSpending(short, cost, b.date(x.At))
 	}
 	x.paying = true
 	r := m.applyIfSupported(c, x)
@@ -90,7 +90,7 @@ func (ts *Tokens) describeSpender(chain budget.Chain, x *ApplyContext) Result {
 
 // RefuseSpending returns the refusal by a budget that has less than cost units left. Result.Granted
 // is the time until a refill helps, 0 if none does.
-func RefuseSpending(b *budget.Budget, cost uint64, now token.Instant) Result {
+func RefuseSpending(b *budget.Budget, cost uint64, now token.Date) Result {
 	switch {
 	case cost > b.Limits.Requests:
 		return Refuse(TooMany, refusal.CostExceedsBudget, cost, b.ID, b.Limits.Requests)
@@ -125,14 +125,14 @@ func (*SpendBudget) Traits() Traits             { return Traits{CopiesTexts: tru
 func (c *SpendBudget) Apply(m *Machine, x *ApplyContext) Result {
 	ts, hasKey := &m.Tokens, c.Key != receipt.Key{}
 	var buffer [budget.MaxDepth]budget.Budget
-	chain := ts.Budgets.Table.AppendChain(buffer[:0], x.Budget, x.At)
+	chain := ts.Budgets.Table.AppendChain(buffer[:0], x.Budget, m.Date())
 	switch short := chain.Short(c.Cost); {
 	case len(chain) == 0:
 		return Refuse(Invalid, refusal.CallerWithoutBudget)
 	case hasKey && ts.Receipts.Has(c.Key, x.At):
 		return Result{Code: Replayed}
 	case short != nil:
-		return RefuseSpending(short, c.Cost, x.At)
+		return RefuseSpending(short, c.Cost, m.Date())
 	}
 	ts.spend(chain, c.Cost, x)
 	r := budgetsResult(chain)

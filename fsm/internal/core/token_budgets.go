@@ -33,10 +33,16 @@ type TokenBudgets struct {
 	Table budget.Table
 	spent uint64 // for monitoring only: a snapshot does not contain it
 
-	meta *Metadata
+	meta     *Metadata
+	calendar *token.Calendar
 }
 
-func (b *TokenBudgets) Init(m *Machine) { b.meta = &m.Meta }
+func (b *TokenBudgets) Init(m *Machine) { b.meta, b.calendar = &m.Meta, &m.calendar.Calendar }
+
+// date returns the real time for a read at now, and that of the last entry for 0.
+func (b *TokenBudgets) date(now token.Instant) token.Date { return b.calendar.Date(b.meta.Now(now)) }
+
+func (b *TokenBudgets) ReturnTo(now token.Date) { b.Table.ReturnTo(now) }
 
 // TokenBudgets returns the budgets of tokens.
 func (m *Machine) TokenBudgets() *TokenBudgets { return &m.Tokens.Budgets }
@@ -44,12 +50,12 @@ func (m *Machine) TokenBudgets() *TokenBudgets { return &m.Tokens.Budgets }
 // Chain returns the budget id and the enclosing ones as they are at now, nil if there is no such
 // budget.
 func (b *TokenBudgets) Chain(id token.BudgetID, now token.Instant) budget.Chain {
-	return b.Table.AppendChain(nil, id, b.meta.Now(now))
+	return b.Table.AppendChain(nil, id, b.date(now))
 }
 
 // History returns the history of a budget as it is at now, and false if it has none.
 func (b *TokenBudgets) History(id token.BudgetID, now token.Instant) (budget.History, bool) {
-	return b.Table.History(id, b.meta.Now(now))
+	return b.Table.History(id, b.date(now))
 }
 
 // Len returns the number of budgets.
@@ -106,7 +112,7 @@ func (b *TokenBudgets) Create(
 		return r
 	}
 	for _, l := range limits {
-		rec.Budget = b.Table.Open(rec.Accessor, rec.Budget, l, b.meta.At)
+		rec.Budget = b.Table.Open(rec.Accessor, rec.Budget, l, b.date(0))
 	}
 	r := insert()
 	if r.Code != 0 {
@@ -191,7 +197,7 @@ func (c *ResizeBudget) Apply(m *Machine, x *ApplyContext) Result {
 	if r, ok := b.checkLimits(l); !ok {
 		return r
 	}
-	b.Table.Resize(c.ID, l, c.Reset, x.At)
+	b.Table.Resize(c.ID, l, c.Reset, m.Date())
 	m.Meta.Events.Add(b.Event(EventBudgetChanged, c.ID))
 	return Result{}
 }
@@ -232,6 +238,9 @@ func (b *TokenBudgets) Merge(mg *RestoreMerge) {
 	if !mg.Preview {
 		b.Table.KeepFrom(&mg.Present.Tokens.Budgets.Table)
 		mg.Restored.Tokens.keepCustomersOfKeys(&mg.Present.Tokens)
+		if len(b.calendar.Eras()) > 0 { // the snapshot may be from a wrong clock
+			b.ReturnTo(b.date(0))
+		}
 	}
 }
 

@@ -123,6 +123,7 @@ type detachedToken struct {
 // Detach prepares a token that the forest lacks for filters.
 func (ts *Tokens) Detach(rec *token.Record, parent token.Accessor, now token.Instant) *detachedToken {
 	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now, Owners: ts.Identities.owners()}, now: now}
+	t.Calendar = ts.machine.Calendar()
 	if ref := ts.Forest.FindAccessor(parent); ref != 0 {
 		t.parent = new(ts.subject(ref, now))
 		t.Ancestors, t.HasAncestor = []token.Accessor{parent}, t.parent.HasAncestor

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // A lock with Descendants covers the trees of its matches. A request does not evaluate the filter
@@ -26,6 +27,10 @@ func (ts *Tokens) withCoveredTrees(l *CompiledLock, p *forest.Preselection) *Com
 	trees, _ := ts.SelectTrees(ts.Forest.LiveView(ts.Meta.At), l.Selector.Filter, p)
 	return &CompiledLock{l.Lock, forest.Lock{Filter: l.Selector.Filter, Covered: ts.Forest.TokenSet(trees)}}
 }
+
+// ReturnTo derives the covered tokens again, because a date in a filter may stand for another instant now.
+// A replica that restores a snapshot would otherwise lock other tokens.
+func (ts *Tokens) ReturnTo(token.Date) { ts.coverDescendants() }
 
 // coverDescendants derives the covered tokens of locks that come from a snapshot or another
 // machine.

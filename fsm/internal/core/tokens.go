@@ -55,7 +55,7 @@ func (ts *Tokens) Sweep(*Machine) { ts.Preselections.dropExpired(ts.Meta.At) }
 // Environment returns the inputs of a filter that is evaluated at now.
 func (ts *Tokens) Environment(now token.Instant) forest.Environment {
 	return forest.Environment{
-		Now: now, TrackedSince: ts.trackedSince, Locks: ts.FilterLocks.Selectors(now),
+		Now: now, Calendar: ts.machine.Calendar(), TrackedSince: ts.trackedSince, Locks: ts.FilterLocks.Selectors(now),
 		Owners: ts.Identities.owners(), LockedTrees: ts.HolderLocks.Tops(now),
 	}
 }

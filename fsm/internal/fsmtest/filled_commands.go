@@ -84,7 +84,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound", "Origin"},
 	reflect.TypeFor[policy.Policy]():      {"Templates"},
 	reflect.TypeFor[site.ArchiveConfig](): {"Drills"},
-	reflect.TypeFor[site.Schedule]():      {"S3"},
+	reflect.TypeFor[site.Schedule]():      {"S3", "FolderList", "FolderRevision"},
 	reflect.TypeFor[site.UnsealKeys]():    {"Escrow", "Next", "NextEscrow", "Interim", "Tag", "Authenticator", "AdoptedAt"},
 	reflect.TypeFor[members.Member]():     {"Sealed"},
 	reflect.TypeFor[site.PutUnsealKeys](): {"Replaces"},

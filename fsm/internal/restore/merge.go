@@ -1,6 +1,11 @@
 package restore
 
-import "github.com/tokengrove/grove/fsm/internal/core"
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // Merge turns m, an earlier state, into the next state of the cluster whose present state is now. It only
 // reads now. DescribeRestore completes the report.
@@ -18,6 +23,7 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 		Way: way, Restored: m, PresentEpoch: now.Epoch(), SameCluster: !way.Promotion && OriginMismatch(m, now) == "",
 		Snapshot: m.Meta, SnapshotVersion: m.StateVersion(), SnapshotHasKeys: len(m.Keyring().Keys) > 0, Kept: kept,
 	}
+	aged := Aging(m, now, now.Meta.At)
 	for _, hook := range m.Hooks.Restoring {
 		hook(m)
 	}
@@ -36,7 +42,14 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 	return RestoreReport{
 		Cluster: mg.Snapshot.Cluster.ClusterID, Index: mg.Snapshot.Index, At: mg.Snapshot.At,
 		StoreEpoch: m.Restores.Last.StoreEpoch, Effects: &RestoreEffects{Changes: mg.Kept},
+		Aged: aged,
 	}
+}
+
+// Aging returns RestoreReport.Aged for a restore of m into the state now, at the cluster time at.
+func Aging(m, now *core.Machine, at token.Instant) time.Duration {
+	own, offset := m.Calendar(), now.Calendar().Offset()
+	return max(0, min(offset-own.Offset(), at.Sub(own.Resume(m.Meta.At, at.Add(-offset)))))
 }
 
 // OriginMismatch returns the reason why the snapshot does not come from the cluster with the

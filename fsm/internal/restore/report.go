@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -30,6 +31,9 @@ type RestoreReport struct {
 	// that. Both are zero if the leader runs a release that does not report them.
 	Keys       SnapshotKeys `json:"keys,omitzero"`
 	Unreadable bool         `json:"unreadable,omitempty"`
+	// Aged is how much earlier than by real time the deadlines of the snapshot end, because the time of
+	// this cluster, or that at the end of an archive, has run ahead since and cannot go back.
+	Aged time.Duration `json:"aged,omitempty"`
 	// Effects is nil if the leader runs a release that does not report them.
 	Effects *RestoreEffects `json:"effects,omitempty"`
 	// Later is nil unless the restore is one to a moment; see Rewind.

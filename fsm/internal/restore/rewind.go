@@ -28,7 +28,7 @@ type Rewind struct {
 	Past    *core.Machine // the copy; nil before the moment
 	moment  core.Metadata // of the copy when it was made
 	restore core.LastRestore
-	err     error // of making the copy
+	err     error // of making the copy, or of RewindConfig.Reserve
 
 	entry    uint64          // index of the last observed command
 	position int             // of that command in its entry, from 1
@@ -83,6 +83,8 @@ type RewindConfig struct {
 	// Both decide only about batch tokens, which are issued between the entries.
 	Time  token.Instant
 	AtEnd bool
+	// Reserve, unless it is nil, is asked before the Rewind allocates many bytes. Its error ends the Rewind.
+	Reserve func(bytes int64) error
 }
 
 // NewRewind observes m from now on.
@@ -101,7 +103,18 @@ func NewRewind(m *core.Machine, cfg RewindConfig) (*Rewind, error) {
 	return rw, rw.err
 }
 
+// Reserve reports whether RewindConfig.Reserve allows that many further bytes. Otherwise Err has the reason.
+func (rw *Rewind) Reserve(bytes int64) bool {
+	if rw.err == nil && rw.Config.Reserve != nil {
+		rw.err = rw.Config.Reserve(bytes)
+	}
+	return rw.err == nil
+}
+
 func (rw *Rewind) copyState() {
+	if !rw.Reserve(rw.History.MemoryUsed()) {
+		return
+	}
 	if rw.Past, rw.err = rw.History.Freeze().Thaw(); rw.err == nil {
 		rw.moment, rw.restore = rw.Past.Meta, rw.Past.Restores.Last
 		rw.momentStorage, rw.Past.Mounts.Layouts = rw.Past.Mounts.Stores, rw.History.Mounts.Layouts
@@ -120,7 +133,7 @@ func (rw *Rewind) observe(c core.Command) core.Result {
 	if first {
 		rw.copyState()
 	}
-	if rw.Past == nil || rw.Config.Mode == RewindExactly {
+	if rw.Past == nil || rw.err != nil || rw.Config.Mode == RewindExactly {
 		return h.ApplyCommand(c)
 	}
 	inner := core.Innermost(c)
@@ -238,7 +251,7 @@ func (rw *Rewind) Result() (*core.Machine, error) {
 	return rw.Past, nil
 }
 
-// Err returns the error of making the copy.
+// Err returns the error after which the copy must not be used.
 func (rw *Rewind) Err() error { return rw.err }
 
 // Moment returns the index and the time of the moment.
@@ -277,7 +290,7 @@ func (rw *Rewind) Merge() (m *core.Machine, report RestoreReport, present *core.
 	m.Restores.Last.Undo = rw.undoRecord()
 	rw.later.Rules = revertedRules(m, present, report.At)
 	report.Later = &rw.later
-	return m, report, present, nil
+	return m, report, present, rw.err
 }
 
 func (rw *Rewind) call(h core.Hook[func(core.Past)]) {

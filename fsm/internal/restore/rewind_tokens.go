@@ -128,10 +128,27 @@ func (rw *Rewind) reviveTree(ref forest.Ref) {
 	t.VisitDescendants(new(math.MaxInt), rw.revive)
 }
 
+// NoteBytes is the most memory that an undo needs for a lost token beside its copies. The Rewind allocates
+// revivalBytes of that, and the undo the rest once the command has ended.
+const (
+	NoteBytes    = 512
+	revivalBytes = 128
+)
+
+// reserveForRevival reports whether the notes of a further token fit. It asks only now and then.
+func (rw *Rewind) reserveForRevival() bool {
+	const step = 4096
+	if len(rw.Revived)%step != step-1 {
+		return rw.err == nil
+	}
+	return rw.Reserve(int64(step*NoteBytes + len(rw.Lost)*(NoteBytes-revivalBytes)))
+}
+
 // revive notes a token that is dead in the history and lives on in the copy.
 func (rw *Rewind) revive(t forest.Token) {
 	at := core.Target{Token: t.Hash()}
-	if rw.Revived[at.Token] != revivedToken && rw.History.Tokens.FindLive(at) == 0 && rw.Past.Tokens.FindLive(at) != 0 {
+	if rw.Revived[at.Token] != revivedToken && rw.History.Tokens.FindLive(at) == 0 && rw.Past.Tokens.FindLive(at) != 0 &&
+		rw.reserveForRevival() {
 		rw.Step.Tokens++
 		rw.reviveFrom(&rw.History.Tokens, t)
 		if rw.Config.Mode == RewindForUndo && rw.IsMistake() {

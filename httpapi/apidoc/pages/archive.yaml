@@ -11,7 +11,8 @@ routes:
       Every node tries a location before it is stored. A restore keeps the configuration.
     permission: Keys need a root token.
     parameters:
-      retention: (default 168h) How long each moment stays restorable.
+      retention: (default 168h) How long each moment stays restorable. If it is omitted, an archive that is enabled
+        again keeps a longer retention that it had before.
       base_interval: (default 1h) The longest stretch of the log between two base snapshots.
       has_standby: Makes a node that starts, or had no leader for ten seconds, refuse clients until it
         has read in the archive that no standby was promoted.

@@ -46,7 +46,7 @@ routes:
     summary: Creates or replaces a schedule, by which the leader saves snapshots in S3 or on its own
       machine.
     description: The first snapshot is taken at once. Each file is verified before the oldest is
-      deleted. The parameters that start with `aws_` apply only to `aws-s3`, which needs cluster
+      deleted. Writing a schedule again accepts a folder that it does not recognize. The parameters that start with `aws_` apply only to `aws-s3`, which needs cluster
       version 5.
     parameters:
       interval: (required) The time between two snapshots.
@@ -54,7 +54,8 @@ routes:
       path_prefix: The folder in the bucket, or for `local` the absolute path of a folder, which is
         required. Use a shared folder to keep the files of all leaders in one place.
       file_prefix: (default vault-snapshot) The start of the file names.
-      retain: (default 1) The number of files to keep.
+      retain: (default 1) The number of files to keep. If it is omitted, a schedule keeps its number, also after
+        it was deleted.
       local_max_space: (default 0) The number of bytes that the kept files may take. 0 means no
         limit. It applies only to `local`.
       aws_s3_bucket: The name of the bucket, which must exist. It is required for `aws-s3`.
@@ -101,7 +102,8 @@ routes:
       snapshot.
     data:
       consecutive_errors: (integer) The number of failures since the last success.
-      last_snapshot_error: (string) The reason if the last attempt has failed.
+      last_snapshot_error: (string) The reason if the last attempt has failed, and otherwise `folder_error`.
+      folder_error: (string) It is empty unless the folder is gone or is another one. Snapshots go on meanwhile.
       last_snapshot_start: (string) The start of the last successful snapshot.
       last_snapshot_end: (string) Its end.
       last_snapshot_url: (string) Its file, as a `file://` or `s3://` URL.
@@ -213,3 +215,5 @@ objects:
       configured: (string) The type of its active `seal` block. It is empty without one.
       stored: (string) The type of the seal that encrypts its keys. It is empty if they are in clear.
       pending: (string) Why its keys are not stored as configured yet. It is empty if they are.
+      former: (string) The types of the former seals that still open its keys, separated by commas.
+      differs: (boolean) Whether its seal has another type or key than that of most members.

@@ -153,6 +153,8 @@ routes:
       leader_id: (string) The ID of the leader, or an empty text if there is none.
       leader_api_address: (string) The API address of the leader.
       leader_cluster_address: (string) The address at which other nodes reach the leader.
+      voters: (list of string) The sorted IDs of the voters, as far as this node knows them.
+      non_voters: (list of string) The sorted IDs of the other members.
       unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from
         serving. A healthy node does not have it.
       unhealthy_reason: (string; optional) An explanation of that cause.

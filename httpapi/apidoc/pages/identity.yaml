@@ -22,6 +22,9 @@ parameters:
   alias_id: The ID of its alias.
   alias_name: The name of its alias. It needs `alias_mount_accessor`.
   alias_mount_accessor: The accessor of the login method of `alias_name`.
+  for_change: >-
+    Says that the caller wants to change the object. If it is deleted, an [undo](../undo.md#groups-and-entities)
+    then does not return it unchecked.
 routes:
   - route: POST identity/entity
     summary: Creates an entity, or updates the one with the given ID or name.

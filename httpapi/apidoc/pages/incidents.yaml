@@ -47,8 +47,8 @@ objects:
       ended: (credential_counts) The stored credentials that the ending has found.
       lifted_locks: (integer; optional) The locks that the source had set as a holder, and that the ending has lifted
         from tokens that stay.
-      still_working: (integer; optional) The unspared and the undecided descendants that still work. Only the response
-        to a finished ending has it, and that ending is complete if it is 0.
+      still_working: (integer; optional) The unspared and the undecided descendants that still work, and the accounts
+        that the incident may have missed. Only the response to a finished ending has it, and that ending is complete if it is 0.
   - name: credential_names
     summary: The names of a credential.
     fields:
@@ -99,7 +99,7 @@ routes:
       branches: (list of incident_branch) The 100 largest of the source's own credentials and of those that they
         have made directly.
       beyond_reach: (list of beyond_reach) What may go on working outside of Grove.
-      undecided: (list of descendant) The 100 newest credentials whose origins are too long to tell. They keep working.
+      undecided: (list of descendant) The 100 newest credentials whose origins are too long or too old to tell. They keep working.
       older_logins: (list of descendant) The 100 newest logins of the source that only `since` spares. They keep working.
       without_origin: (credential_counts) The other credentials of the cluster whose makers are not recorded.
     example: {path: auth/token/create/shop}

@@ -40,8 +40,12 @@ routes:
         serving. A healthy node does not have it.
       unhealthy_reason: (string; optional) An explanation of that cause.
       server_time_utc: (integer) The time of the node, in seconds since 1970.
-      clock_skew_ms: (integer) The difference between its clock and the median of the voters'
-        clocks.
+      clock_skew_ms: (integer) The difference between its clock and those of a majority of the
+        voters.
+      clock_warning: (string; optional) The [clocks](../cluster.md#clocks) that are wrong, and what
+        follows from them. The node serves nevertheless.
+      clock_offset_ms: (integer; optional) How far cluster time is ahead of the clocks, after they
+        were set back. It needs no action.
       performance_standby: (boolean) It is always false.
       enterprise: (boolean) It is always false.
       replication_performance_mode: (string) It is always `disabled`.
@@ -229,8 +233,8 @@ objects:
       active_node: (boolean) Whether it is the leader.
       version: (string) The version of Grove that it runs.
       upgrade_version: (string) The same version.
-      clock_skew_ms: (integer) The difference between its clock and the median of the voters'
-        clocks.
+      clock_skew_ms: (integer) The difference between its clock and those of a majority of the
+        voters.
       last_echo: (time or null) It is always null.
       echo_duration_ms: (integer) It is always 0.
       replication_primary_canary_age_ms: (integer) It is always 0.

@@ -59,6 +59,9 @@ routes:
         only its own key.
       audience: Up to 16 names of the [services that may accept the token](../bound-tokens.md#audience-and-actors).
         They must be among the creator's, if it has any, which are also the default.
+      scope: Up to 64 policies. Only these grant anything to the token and all tokens that it makes, also among
+        the policies of its entity and groups. The denies of the others still apply. The scope adds no policy, not
+        even `default`, and must be within the creator's.
       max_depth: (type integer) The number of generations that may follow the token, orphans included.
         With 0, it cannot create tokens. By default, there is no limit.
       display_name: A name for lists and audit records. Grove puts `token-` before it, and replaces

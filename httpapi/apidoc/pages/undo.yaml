@@ -35,7 +35,7 @@ routes:
       still_detached: (list of undo_group; optional) The tokens that still work without their former ancestors.
       would_have_ended: (string; optional) The accessors of all trees that work only because of the request, separated by spaces.
     errors:
-      400: The cluster has no archive, or the ID is malformed.
+      400: The cluster has no archive, the ID is malformed, or the node has too little memory.
       403: The token is denied the path of something that would return.
       404: The archive has no such request.
       503: The archive lacks the last writes, or the ended tokens still wait for their audit records.

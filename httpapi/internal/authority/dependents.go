@@ -73,7 +73,7 @@ func readHierarchy(rq *request.Context) *hierarchy {
 	var view fsm.CertificateView
 	rq.Node.Store.View(func(m *fsm.Machine) { view, h.mounts = m.Certificates().View(), m.MountTable().All() })
 	for c := range view.ByExpiry {
-		if c.Expired(rq.State.Now) || view.Listed(c) != 0 {
+		if c.Expired(rq.NowDate()) || view.Listed(c) != 0 {
 			continue
 		}
 		var id identity

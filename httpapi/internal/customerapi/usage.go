@@ -32,7 +32,7 @@ func reportUsage(rq *request.Context) (*wire.Response, error) {
 	if format != "json" && format != "csv" {
 		return nil, apierror.BadRequest("format %.64q: want json or csv", format)
 	}
-	month, err := parseMonth(rq.Fields.Text("month"), budget.MonthOf(rq.State.Now.Time()))
+	month, err := parseMonth(rq.Fields.Text("month"), budget.MonthOf(rq.RealNow()))
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func parseMonth(text string, running budget.Month) (budget.Month, error) {
 // usageOf lists the customers that existed in a month, sorted by name.
 func usageOf(state *fsm.Frozen, month budget.Month, now token.Instant) *wire.CustomerUsage {
 	d := &wire.CustomerUsage{
-		Month: month.String(), Closed: max(state.Header().At, now.Add(-maxClockLead)) >= month.End(),
+		Month: month.String(), Closed: state.Calendar().Date(max(state.Header().At, now.Add(-maxClockLead))) >= month.End(),
 		Customers: []wire.CustomerRequests{},
 	}
 	for a := range state.Accounts(now) {

@@ -14,11 +14,17 @@ import (
 
 // Find answers a query on the present state. The caller sets only its source and its visitors.
 func Find(rq *request.Context, q fsm.DescendantQuery) (*fsm.Descendants, error) {
-	state, err := rq.Node.Store.Freeze()
+	q.Now = rq.State.Now
+	return FindAt(rq.Node, q)
+}
+
+// FindAt is Find without a request.
+func FindAt(n *request.Node, q fsm.DescendantQuery) (*fsm.Descendants, error) {
+	state, err := n.Store.Freeze()
 	if err != nil {
 		return nil, err
 	}
-	q.Now, q.Layouts, q.TracedTypes = rq.State.Now, rq.Node.Engines.Layouts, []string{"approle", "cert"}
+	q.Layouts, q.TracedTypes = n.Engines.Layouts, []string{"approle", "cert"}
 	return state.Descendants(q), nil
 }
 

@@ -20,17 +20,17 @@ const (
 )
 
 // describeLast says when the last backup or drill succeeded.
-func describeLast(what string, at token.Instant) string {
+func describeLast(calendar token.Calendar, what string, at token.Instant) string {
 	if at == 0 {
 		return "The cluster knows of no " + what + "."
 	}
-	return "The last " + what + " was on " + diagnosis.FormatTime(at.Time()) + "."
+	return "The last " + what + " was on " + diagnosis.FormatTime(calendar.Time(at)) + "."
 }
 
 func checkBackupAge(f *facts) []diagnosis.Finding {
 	found := diagnosis.Finding{
 		Severity:    diagnosis.Critical,
-		Problem:     describeLast("backup", f.lastBackup),
+		Problem:     describeLast(f.calendar, "backup", f.lastBackup),
 		Consequence: "If the nodes' disks are lost, no snapshot has the present tokens and secrets.",
 		Advice:      "Schedule daily snapshots into an empty folder that all nodes share, or into S3.",
 		Commands: []string{"grove write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 " +
@@ -69,6 +69,16 @@ func checkBackups(f *facts) []diagnosis.Finding {
 				Consequence: "Its snapshots are lost together with the node's disk.",
 				Advice:      "Write the schedule again with its present settings and a path_prefix on another disk.",
 				Commands:    []string{"grove read " + diagnosis.ShellWord("sys/storage/raft/snapshot-auto/config/"+s.Name)},
+			})
+		}
+		if problem := s.FolderProblem(); problem != "" {
+			found = append(found, diagnosis.Finding{
+				Severity:    diagnosis.Warning,
+				Problem:     "The snapshot schedule " + s.Name + " misses its earlier backups: " + problem + ".",
+				Consequence: "New snapshots may go to the node's own disk, and be lost with it.",
+				Advice: "Mount the folder, or bring its files back. To accept the new folder instead, " +
+					"write the schedule again with its present settings.",
+				Commands: []string{"grove read " + diagnosis.ShellWord("sys/storage/raft/snapshot-auto/config/"+s.Name)},
 			})
 		}
 		if s.Failures > 0 {
@@ -132,7 +142,7 @@ func checkDrill(f *facts) []diagnosis.Finding {
 		}
 		return []diagnosis.Finding{{
 			Severity:    diagnosis.Warning,
-			Problem:     describeLast("restore drill", d.Good.End),
+			Problem:     describeLast(f.calendar, "restore drill", d.Good.End),
 			Consequence: "Nothing shows that a restore works, or how long it takes.",
 			Advice:      "With the archive enabled, " + advice,
 			Commands:    []string{command},

@@ -30,7 +30,7 @@ var checks = []check{
 	{name: "releases", members: checkReleases, obstacle: lacksDetails},
 	{name: "clocks", node: diagnosis.CheckClock},
 	{name: "configuration", node: diagnosis.CheckConfiguration},
-	{name: "seal", node: diagnosis.CheckSeal},
+	{name: "seal", node: diagnosis.CheckSeal, state: checkSealsAgree},
 	{name: "tls", node: diagnosis.CheckTLS},
 	{name: "disk", node: diagnosis.CheckDisk},
 	{name: "memory", state: checkMemory},

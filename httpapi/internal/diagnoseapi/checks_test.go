@@ -51,6 +51,8 @@ func TestChecks(t *testing.T) {
 		"later cause":     {"nodes", critical, func(f *facts) { f.nodes[2].Cause = "of_a_later_release" }},
 		"slow clock":      {"clocks", warning, func(f *facts) { f.nodes[2].ClockSkew = -3 * time.Second }},
 		"failing seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealFailure = "refused" }},
+		"other seal":      {"seal", critical, func(f *facts) { f.nodes[2].Details.Seal = "static" }},
+		"other seal key":  {"seal", critical, func(f *facts) { f.nodes[2].Details.SealOtherKey = true }},
 		"pending seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealPending = "refused" }},
 		"plain listener":  {"tls", critical, func(f *facts) { f.nodes[2].Details.PlainListeners = []string{":8200"} }},
 		"small disk":      {"disk", warning, func(f *facts) { f.nodes[2].Details.StateBytes = 1 << 30 }},
@@ -86,6 +88,14 @@ func TestArchiveMayLagByAMinute(t *testing.T) {
 		if got := severityOf(f, "archive"); got != want {
 			t.Errorf("got %s for a lag of %s, want %s", got, lag, want)
 		}
+	}
+}
+
+func TestAMissingBackupFolderIsAFinding(t *testing.T) {
+	f := soundFacts()
+	f.schedules = []fsm.Schedule{{PathPrefix: "/backups", FolderList: &[]fsm.ScheduleFolder{{Node: "a", Newest: 1, MissingSince: 2}}}}
+	if got := checkBackups(f); len(got) != 1 || !strings.Contains(got[0].Problem, "/backups is gone or is another one") {
+		t.Errorf("got %+v, want the missing folder", got)
 	}
 }
 

@@ -27,6 +27,7 @@ const (
 // facts is the input of all checks.
 type facts struct {
 	now       token.Instant
+	calendar  token.Calendar
 	nodes     []diagnosis.Node
 	removed   bool // this node is no member any more
 	duplicate bool // another process runs as this node
@@ -59,7 +60,7 @@ type issuingEngine interface {
 }
 
 func gather(ctx context.Context, n *request.Node, c Cluster) *facts {
-	f := &facts{now: n.LocalInstant()}
+	f := &facts{now: n.LocalInstant(), calendar: n.Calendar()}
 	if members, ok := c.(memberAsker); ok {
 		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 		defer cancel()

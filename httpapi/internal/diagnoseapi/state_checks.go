@@ -88,7 +88,7 @@ func checkRevocations(f *facts) (found []diagnosis.Finding) {
 
 func checkIssuers(f *facts) (found []diagnosis.Finding) {
 	for _, i := range f.issuers {
-		c, now := i.certificate, f.now.Time()
+		c, now := i.certificate, f.calendar.Time(f.now)
 		if c.NotAfter.Sub(now) >= min(issuerNotice, c.NotAfter.Sub(c.NotBefore)/3) {
 			continue
 		}

@@ -41,11 +41,12 @@ func Request(rq *request.Context) *engine.Request {
 			},
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
-			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers,
+			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers, Deadlines: rq,
 		}
 		s.Request.Client.TLS, s.Request.Client.Forwarded = request.ClientTLS(rq.Input.HTTP)
 	}
 	s.Request.Op, s.Request.Values, s.Request.Now = engineOperations[rq.Op], rq.Fields, rq.State.Now
+	s.Request.Calendar = rq.Calendar()
 	if s.Request.Values == nil { // before the fields are decoded
 		s.Request.Values = engine.Values{}
 		for name, v := range s.Vars {

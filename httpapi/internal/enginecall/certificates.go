@@ -43,11 +43,11 @@ func (t certificateTable) view() *fsm.CertificateView {
 }
 
 func (t certificateTable) Serials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().Serials(t.mount.UUID, string(after), pageSize(limit), t.rq.State.Now))
+	return serials(t.view().Serials(t.mount.UUID, string(after), pageSize(limit), t.rq.NowDate()))
 }
 
 func (t certificateTable) RevokedSerials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().ListedSerials(t.mount.UUID, string(after), pageSize(limit), t.rq.State.Now))
+	return serials(t.view().ListedSerials(t.mount.UUID, string(after), pageSize(limit), t.rq.NowDate()))
 }
 
 func pageSize(limit int) int {

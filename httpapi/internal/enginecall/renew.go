@@ -62,6 +62,9 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 // LeaseRenewal asks the engine of a lease for its current TTLs, extends the external resource, and
 // returns the command that extends the lease.
 func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) {
+	if err := rq.CheckDeadline(max(l.Issued, l.Renewed), l.Expires); err != nil {
+		return nil, err
+	}
 	s := issuingMount(rq, l.ID, l.Mount)
 	if s == nil || s.Engine.Secrets == nil {
 		return nil, apierror.BadRequest("lease not found")
@@ -84,7 +87,7 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) 
 	}
 	expires, maxTTL := leaseExpiry(rq, l, terms, opened.Increment)
 	if terms.Make != nil {
-		if err := External(rq, func(ctx context.Context) error { return terms.Make(ctx, expires.Time()) }); err != nil {
+		if err := External(rq, func(ctx context.Context) error { return terms.Make(ctx, rq.Time(expires)) }); err != nil {
 			return nil, FinalError(rq, err)
 		}
 	}

@@ -16,9 +16,9 @@ func beyondReach(rq *request.Context, found *fsm.Descendants, undecided, older u
 			all = append(all, wire.BeyondReach{Kind: kind, Count: count, Text: text})
 		}
 	}
-	add(undecided > 0, "undecided", undecided, fmt.Sprintf("Credentials whose origins are too long to tell whether they "+
-		"descend from the source keep working: %d. End a suspicious one with a further incident that starts at an ID "+
-		"from its origin.", undecided))
+	add(undecided > 0, "undecided", undecided, fmt.Sprintf("Credentials that may descend from the source keep working: %d. "+
+		"Their origins are too long or too old to tell, or they come from a former account of the owner. End a "+
+		"suspicious one with a further incident that starts at an ID from its origin.", undecided))
 	add(older > 0, "older_login", older, fmt.Sprintf("Logins of the source from before its time keep working: %d. "+
 		"If one may be stolen, as with a laptop, end it with a further incident that starts at its accessor.", older))
 	add(true, "undecided_batch", 0, "If the source has a long origin itself, like a service that often replaces its "+

@@ -52,7 +52,7 @@ type listing struct {
 	kind     token.StepKind // of the page; "" for all
 	page     paging.Collector[cursor, *fsm.Credential]
 	branches branchSet
-	// undecided have origins that are too long to tell, and older are the logins that the time spares.
+	// undecided have origins that do not tell, and older are the logins that the time spares.
 	undecided, older newest
 	withGap          uint64 // results that may have lost the ID of a spared branch
 }
@@ -87,6 +87,9 @@ func showDescendants(rq *request.Context) (*wire.Response, error) {
 	found, err := descendants.Find(rq, fsm.DescendantQuery{
 		Source: l.source.Source, Visit: l.add, VisitUndecided: l.undecided.add, VisitOlder: l.older.add,
 	})
+	if err == nil {
+		err = findDoubtful(rq, &l.source.Source, l.undecided.add)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +142,7 @@ func (l *listing) warn(rq *request.Context, found *fsm.Descendants) {
 
 func (l *listing) describe(rq *request.Context, found *fsm.Descendants) *wire.Descendants {
 	d := &wire.Descendants{
-		Source: l.source.describe(), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
+		Source: l.source.describe(rq.Calendar()), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
 		IncludesCaller: l.source.Covers(rq.Origins().Caller()),
 		Branches:       l.branches.largest(rq.Node), BeyondReach: beyondReach(rq, found, l.undecided.total, l.older.total), WithoutOrigin: found.WithoutOrigin,
 	}
@@ -157,7 +160,9 @@ func describeCredentials(n *request.Node, credentials []*fsm.Credential) []wire.
 	for i, c := range credentials {
 		names := namesOf(n, c.Trail[0], c.Name, c.DisplayName)
 		names.Kind = c.Kind
-		shown[i] = wire.Credential{CredentialNames: names, Expires: timeOf(c.Expires), Origin: c.Trail}
+		shown[i] = wire.Credential{
+			CredentialNames: names, Expires: timeOf(n.Calendar(), c.Expires), Origin: c.Trail.InRealTime(n.Calendar()),
+		}
 	}
 	return shown
 }
@@ -167,6 +172,6 @@ func namesOf(n *request.Node, line token.Line, name, displayName string) wire.Cr
 	own, owner := line[len(line)-1], n.Owner(line.Owner())
 	return wire.CredentialNames{
 		Kind: own.Kind, ID: own.ID, Name: name, DisplayName: fmt.Sprintf("%.*s", maxShownName, displayName), Path: own.Path,
-		Owner: cmp.Or(owner.Name, owner.ID), Created: timeOf(own.At),
+		Owner: cmp.Or(owner.Name, owner.ID), Created: timeOf(n.Calendar(), own.At),
 	}
 }

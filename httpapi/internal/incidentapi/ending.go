@@ -11,13 +11,18 @@ import (
 )
 
 // FinishEndings removes the credentials of ended incidents until ctx ends. It runs on the leader, and takes
-// over from a request that has failed, from an earlier leader, and after a restore.
+// over from a request that has failed, from an earlier leader, and after a restore. It also calls
+// regainSources once.
 func FinishEndings(ctx context.Context, n *request.Node) {
+	var regained bool
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(engine.UntilTick(time.Second)):
+		}
+		if !regained && n.SupportsVersion(fsm.WholeIncidentVersion) {
+			regained = regainSources(ctx, n)
 		}
 		for _, in := range incidentsOf(n) {
 			if err := finishEnding(ctx, n, in.Name); err != nil && ctx.Err() == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -26,18 +27,18 @@ func incidentsOf(n *request.Node) (all fsm.Incidents) {
 
 func sourceOf(in *fsm.Incident) source { return source{in.Source, in.SourceName} }
 
-func describe(in *fsm.Incident) wire.Incident {
+func describe(calendar token.Calendar, in *fsm.Incident) wire.Incident {
 	return wire.Incident{
-		Name: in.Name, State: in.State(), Reason: in.Reason, Source: new(sourceOf(in)).describe(), Ended: in.Ended,
-		ContainedAt: timeOf(in.ContainedAt), EndedAt: timeOf(in.EndedAt), ReleasedAt: timeOf(in.ReleasedAt),
-		LiftedLocks: in.LiftedLocks,
+		Name: in.Name, State: in.State(), Reason: in.Reason, Source: new(sourceOf(in)).describe(calendar), Ended: in.Ended,
+		ContainedAt: timeOf(calendar, in.ContainedAt), EndedAt: timeOf(calendar, in.EndedAt),
+		ReleasedAt: timeOf(calendar, in.ReleasedAt), LiftedLocks: in.LiftedLocks,
 	}
 }
 
 func listIncidents(rq *request.Context) (*wire.Response, error) {
 	list := &wire.IncidentList{Keys: []string{}, KeyInfo: map[string]wire.Incident{}}
 	for _, in := range incidentsOf(rq.Node) {
-		list.Keys, list.KeyInfo[in.Name] = append(list.Keys, in.Name), describe(in)
+		list.Keys, list.KeyInfo[in.Name] = append(list.Keys, in.Name), describe(rq.Calendar(), in)
 	}
 	return wire.System(list), nil
 }
@@ -47,7 +48,7 @@ func readIncident(rq *request.Context) (*wire.Response, error) {
 	if !found {
 		return nil, errNotFound
 	}
-	return wire.System(new(describe(&in))), nil
+	return wire.System(new(describe(rq.Calendar(), &in))), nil
 }
 
 // replay answers a repeated write with the present state, because an ending goes on after its command.
@@ -97,7 +98,13 @@ func describeEnding(rq *request.Context, _ *fsm.Result, err error) (*wire.Respon
 	if err != nil {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the incident has ended, but its remains were not counted: repeat the request")
 	}
-	shown := describe(&in)
+	if state, err := rq.Node.Store.Freeze(); err == nil {
+		if n := state.CountLocksOf(&in.Source); n > 0 {
+			rq.Warn("locks that the source has set as a holder stay, because the victim may have set them: %d; "+
+				"their owner or an administrator can lift them", n)
+		}
+	}
+	shown := describe(rq.Calendar(), &in)
 	if shown.StillWorking = &left.total; left.total > 0 {
 		rq.Warn("the ending is incomplete, because these still work: %s", strings.Join(left.texts, "; "))
 	}
@@ -118,6 +125,7 @@ func release(rq *request.Context) (*wire.Response, error) {
 func readCommand(rq *request.Context) (*fsm.PutIncident, fsm.Incident, error) {
 	name := rq.Fields.Text("name")
 	old, found := incidentsOf(rq.Node).Get(name)
+	rq.MissOwner(strings.TrimSpace(rq.Fields.Text("owner")))
 	s, err := readSource(rq, &old)
 	switch {
 	case err == errOneSource && !found:

@@ -37,9 +37,16 @@ type scene struct {
 
 func newScene(t *testing.T) *scene { return sceneAt(apitest.NewServer(t, apitest.AllEngines)) }
 
-func sceneAt(server *apitest.Server) *scene {
+func sceneAt(server *apitest.Server) *scene { return sceneAtVersion(server, fsm.ClusterVersion) }
+
+// newOldScene is a scene in a cluster that records origins, but no history of names.
+func newOldScene(t *testing.T) *scene {
+	return sceneAtVersion(apitest.NewServer(t, apitest.AllEngines), fsm.OriginVersion)
+}
+
+func sceneAtVersion(server *apitest.Server, version uint32) *scene {
 	s := &scene{Server: server}
-	s.RaiseClusterVersion()
+	s.Apply(&fsm.SetClusterVersion{Version: version})
 	s.Put(root, "sys/policies/acl/all", obj{
 		"policy": `path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }
 			path "sys/grove/incidents/*" { capabilities = ["update", "sudo"] }
@@ -181,15 +188,15 @@ func TestTimeAndSparedBranchesSurviveTheEnding(t *testing.T) {
 	kept := []string{s.ChildOf(s.thief, nil), s.orphan(s.thief)}
 	s.Clock = s.Clock.Add(time.Minute)
 	service := s.ChildOf(s.thief, obj{"display_name": "billing"})
-	kept = append(kept, s.orphan(kept[0]), service, s.ChildOf(service, nil), tokenOf(s.logInWith(s.secretID(service))))
-	stolen := []string{s.thief, s.ChildOf(s.thief, nil), s.orphan(s.thief)}
+	kept = append(kept, service, s.ChildOf(service, nil), tokenOf(s.logInWith(s.secretID(service))))
+	stolen := []string{s.thief, s.ChildOf(s.thief, nil), s.orphan(s.thief), s.orphan(kept[0])}
 	source := obj{"token": s.thief, "since": "30s"}
 	branch := s.show(source).Branches[1]
 	if branch.DisplayName != "token-billing" || branch.Credentials != 4 {
 		t.Fatalf("got the branch %+v, want token-billing with 4 credentials", branch)
 	}
 	source["spare"] = []token.StepID{branch.ID}
-	s.Post(root, descendants, source).Is("data.total", 3).Is("data.spared", 4)
+	s.Post(root, descendants, source).Is("data.total", 4).Is("data.spared", 4)
 	for _, route := range []string{incident, incident + "/end"} {
 		s.Post(root, route, source).Want(200)
 		s.wantWorking(true, kept...)

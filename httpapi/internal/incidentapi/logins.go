@@ -3,11 +3,14 @@ package incidentapi
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -15,17 +18,15 @@ import (
 // loginsAt returns the logins that a path stands for although they may have another path. For a login method,
 // those are its logins from before a move. For a user, they also include the other names of the account.
 func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
-	if mt := rq.Node.MountOf(path + "/"); mt.Path == path+"/" && mt.Auth() {
-		return []token.LoginSet{{Mount: mt.UUID}}, nil
-	}
 	mountPath, name, isUser := token.SplitUserPath(path)
-	if !isUser {
-		return nil, nil
+	if !isUser || rq.Node.MountOf(path+"/").Path == path+"/" {
+		return methodsBelow(rq.Node, path), nil
 	}
 	logins, err := tracedLogins(rq, path)
 	if mt := rq.Node.MountOf(mountPath); mt.Path == mountPath {
+		alias := aliasOf(rq, &mt, name)
 		rq.Node.Store.View(func(m *fsm.Machine) {
-			e, stored := m.Identities().EntityByAlias(mt.Accessor, name)
+			e, stored := m.Identities().EntityByAlias(mt.Accessor, alias)
 			if !stored {
 				return
 			}
@@ -41,7 +42,7 @@ func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
 		})
 		if len(logins) == 0 && mt.Type == "ldap" {
 			rq.Warn("Grove knows no account with the name %.64q, so logins under its other names may not match: "+
-				"name the account as `grove identity list` shows it", name)
+				"name the account as `grove identity entity list` shows it", name)
 		}
 	}
 	slices.SortFunc(logins, func(a, b token.LoginSet) int {
@@ -50,11 +51,41 @@ func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
 	return slices.Compact(logins), err
 }
 
+// aliasOf returns the alias for a name in a login path. It asks the directory unless the name is a stored alias.
+func aliasOf(rq *request.Context, mt *mount.Mount, name string) string {
+	var stored bool
+	rq.Node.Store.View(func(m *fsm.Machine) { _, stored = m.Identities().EntityByAlias(mt.Accessor, name) })
+	if stored {
+		return name
+	}
+	alias, err := enginecall.AliasOf(rq, mt, name)
+	if err != nil {
+		rq.Warn("the directory of %s has not told the account of the name %.64q", mt.Path, name)
+	}
+	return cmp.Or(alias, name)
+}
+
+// methodsBelow returns the logins of the methods at and below a path. No move leaves the path auth.
+func methodsBelow(n *request.Node, path string) (logins []token.LoginSet) {
+	n.Store.View(func(m *fsm.Machine) {
+		for _, mt := range m.MountTable().All() {
+			if mt.Auth() && path != "auth" && strings.HasPrefix(mt.Path, path+"/") {
+				logins = append(logins, token.LoginSet{Mount: mt.UUID})
+			}
+		}
+	})
+	return logins
+}
+
 // formerLogins returns the logins that the accounts of an entity have made under other entities than the owners.
-// Only a method with the user's name in its login path records them.
+// It needs no history, but only a method with the user's name in its login path records them.
 func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all []token.LoginSet, _ error) {
 	var paths []string
+	enabled := map[string]bool{} // by UUID
 	rq.Node.Store.View(func(m *fsm.Machine) {
+		for _, mt := range m.MountTable().All() {
+			enabled[mt.UUID] = true
+		}
 		for a := range e.Aliases.All {
 			if mt, _ := m.MountTable().ByAccessor(a.Mount); mt.Type == "userpass" || mt.Type == "ldap" {
 				paths = append(paths, mt.Path+"login/"+a.Name)
@@ -67,7 +98,10 @@ func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, slices.DeleteFunc(logins, func(l token.LoginSet) bool { return slices.Contains(owners, l.Owner) })...)
+		own := rq.Node.MountOf(path).UUID
+		all = append(all, slices.DeleteFunc(logins, func(l token.LoginSet) bool {
+			return slices.Contains(owners, l.Owner) || l.Mount != own && enabled[l.Mount] // a namesake at a moved method
+		})...)
 	}
 	return all, nil
 }
@@ -83,8 +117,8 @@ func hasLostAccounts(n *request.Node, s *token.Source) (lost bool) {
 	return lost
 }
 
-// tracedLogins returns the accounts that the origins of the stored credentials show for a login path. Only those
-// tell the account of a name that is not its alias, such as a mail address.
+// tracedLogins returns the accounts that the origins of the stored credentials show for a login path. They tell the
+// account of a name that is not its alias, such as a mail address, also if the directory does not.
 func tracedLogins(rq *request.Context, path string) (logins []token.LoginSet, _ error) {
 	source := token.Source{Path: path}
 	_, err := descendants.Find(rq, fsm.DescendantQuery{Source: source, Visit: func(c *fsm.Credential) {

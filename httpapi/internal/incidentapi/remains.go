@@ -3,12 +3,16 @@ package incidentapi
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/internal/descendants"
 	"github.com/tokengrove/grove/httpapi/request"
 )
+
+// maxListedNames bounds the text of a warning.
+const maxListedNames = 20
 
 // remains counts and describes what makes an ending incomplete.
 type remains struct {
@@ -29,12 +33,30 @@ func findRemains(rq *request.Context, in *fsm.Incident) (r remains, _ error) {
 	if err != nil {
 		return r, err
 	}
+	if err := findDoubtful(rq, &in.Source, func(*fsm.Credential) { undecided++ }); err != nil {
+		return r, err
+	}
+	unknownNames, err := hasUnknownNames(rq, in)
+	if err != nil {
+		return r, err
+	}
 	later, err := countLater(rq, &in.Source)
 	r.add(undecided, "undecided (end the suspicious ones with a further incident, and review the others)")
 	r.add(left.Roots-left.MountRoots, "of root authorities (delete those that you have not generated)")
 	r.add(left.Total(), "that could not be ended (repeat the request)")
 	r.add(later, "that older credentials of the source have made since its time (`grove incident show` without -since "+
 		"lists their branches: end the suspicious ones with a further incident)")
+	names := slices.Concat(uncoveredNames(rq.Node, in), uncoveredNamesakes(rq.Node, in))
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > 0 {
+		r.add(uint64(len(names)), "of the accounts and entities that may be the same user's, with their tokens "+
+			"(if they may be stolen, open a further incident for each login path, or with -owner for each entity): "+
+			strings.Join(names[:min(len(names), maxListedNames)], ", "))
+	}
+	if unknownNames {
+		r.add(1, "account whose other names are unknown (find its entity with `grove identity entity list`, and "+
+			"open a further incident with -owner)")
+	}
 	if hasLostSource(rq.Node, in) {
 		r.add(1, "source that was deleted or moved before the incident could follow it (open a new incident for its "+
 			"present owner or path, if it has one)")
@@ -43,7 +65,7 @@ func findRemains(rq *request.Context, in *fsm.Incident) (r remains, _ error) {
 }
 
 // countLater counts the credentials from Since on that a source spares because their makers are older. The thief
-// may hold such a maker, like a child of the login on a stolen laptop.
+// may hold such a maker, like a secret ID on a stolen laptop.
 func countLater(rq *request.Context, s *token.Source) (n uint64, err error) {
 	if s.Since == 0 {
 		return 0, nil
@@ -58,22 +80,4 @@ func countLater(rq *request.Context, s *token.Source) (n uint64, err error) {
 		}
 	}})
 	return n, err
-}
-
-// hasLostSource reports whether an incident that was contained earlier knows no way to its source any more.
-// Before WholeIncidentVersion, incidents did not follow deletions and moves.
-func hasLostSource(n *request.Node, in *fsm.Incident) (lost bool) {
-	s := &in.Source
-	if in.ContainedAt == in.EndedAt || len(in.Accounts) > 0 || s.CoversUse || len(s.Moves) > 0 {
-		return false
-	}
-	n.Store.View(func(m *fsm.Machine) {
-		if len(s.Owners) > 0 {
-			_, stored := m.Identities().OfToken(s.Owners[0])
-			lost = !stored
-		} else if s.Path != "" {
-			lost = len(mountsReachedBy(m, s.Path)) == 0
-		}
-	})
-	return lost
 }

@@ -52,13 +52,17 @@ func readSource(rq *request.Context, in *fsm.Incident) (source, error) {
 		return s, apierror.BadRequest("the owner of this released incident has lost its accounts since, so their new " +
 			"logins belong to another entity: name the source again")
 	case s.name == "", s.sameAs(&stored):
-		s = stored
+		if s = stored; in.State() == fsm.IncidentContained {
+			if s.Source, err = regainSource(rq.Node, in); err != nil {
+				return s, err
+			}
+		}
 	case stored.name != "":
 		return s, apierror.BadRequest("the source of this incident is the %s %q: give a further incident another name",
 			stored.kind(), stored.name)
 	}
 	if rq.Fields.Has("since") {
-		if s.Since, err = parseSince(rq.Fields.Text("since"), rq.State.Now); err != nil {
+		if s.Since, err = parseSince(rq.Calendar(), rq.Fields.Text("since"), rq.State.Now); err != nil {
 			return s, err
 		}
 	}
@@ -81,6 +85,7 @@ func namedSource(rq *request.Context) (s source, err error) {
 			if s, err = f.resolve(rq, value); err != nil {
 				return s, err
 			}
+			s.CoversUse = rq.Node.SupportsVersion(fsm.WholeIncidentVersion)
 		}
 	}
 	return s, nil
@@ -96,7 +101,7 @@ func ofMethod(rq *request.Context, path string) (source, error) {
 	if s.Mount == "" && s.Method != "auth/token" {
 		rq.Warn("no login method is enabled at %.128q: only logins that were made at this path match", s.Method+"/")
 	}
-	s.CoversUse = rq.Node.SupportsVersion(fsm.WholeIncidentVersion)
+	s.Moves = historyOf(rq.Node).FormerPaths(s.Method) // an earlier method may have moved here before it was disabled
 	return source{s, s.Method + "/"}, refusePattern("method", path)
 }
 
@@ -108,9 +113,9 @@ func ofPath(rq *request.Context, path string) (source, error) {
 	}
 	s, err := source{token.Source{Path: path}, path}, refusePattern("path", path)
 	if err == nil && rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
-		s.CoversUse = true
 		if s.Logins, err = loginsAt(rq, path); err == nil {
-			s.Moves, err = formerPaths(rq, path)
+			addLineage(rq.Node, &s.Source)
+			s.Moves, err = formerPaths(rq, s.Source)
 		}
 	}
 	return s, err
@@ -132,6 +137,7 @@ func ofOwner(rq *request.Context, name string) (source, error) {
 		var err error
 		if rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 			s.Logins, err = formerLogins(rq, &e, s.Owners)
+			addLineage(rq.Node, &s.Source)
 		}
 		return s, err
 	}
@@ -141,7 +147,9 @@ func ofOwner(rq *request.Context, name string) (source, error) {
 			"one of its aliases; a deleted entity needs its ID", name)
 	}
 	rq.Warn("no entity has the ID %s: only the credentials of a deleted one match", id)
-	return source{descendants.OfOwner(rq, id.String()), id.String()}, nil
+	s := source{descendants.OfOwner(rq, id.String()), id.String()}
+	addLineage(rq.Node, &s.Source)
+	return s, nil
 }
 
 func ofAccessor(rq *request.Context, accessor string) (source, error) {
@@ -207,15 +215,15 @@ func parseSpared(texts []string) (ids []token.StepID, _ error) {
 	return slices.Compact(ids), nil
 }
 
-func parseSince(text string, now token.Instant) (token.Instant, error) {
+func parseSince(calendar token.Calendar, text string, now token.Instant) (token.Instant, error) {
 	at, err := time.Parse(time.RFC3339Nano, text)
-	if ago, notDuration := field.ParseDuration(text); notDuration == nil && ago > 0 {
-		at, err = now.Time().Add(-ago), nil
+	if ago, notDuration := field.ParseDuration(text); notDuration == nil && ago > 0 && now.Add(-ago) > 0 {
+		return now.Add(-ago), nil
 	}
-	if err != nil || at.After(now.Time()) || at.Unix() < 0 {
+	if err != nil || at.After(calendar.Time(now)) || at.Unix() < 0 {
 		return 0, apierror.BadRequest("since %.64q: want a past time such as 2026-03-01T09:00:00Z, or a duration such as 2h", text)
 	}
-	return token.InstantOf(at), nil
+	return calendar.Instant(at), nil
 }
 
 func (s *source) kind() string {
@@ -230,16 +238,17 @@ func (s *source) kind() string {
 	return "token"
 }
 
-func (s *source) describe() wire.IncidentSource {
+func (s *source) describe(calendar token.Calendar) wire.IncidentSource {
 	return wire.IncidentSource{
-		Kind: s.kind(), Name: s.name, Since: timeOf(s.Since), Spare: append([]token.StepID{}, s.Spared...), Selector: s.Source,
+		Kind: s.kind(), Name: s.name, Since: timeOf(calendar, s.Since), Spare: append([]token.StepID{}, s.Spared...),
+		Selector: s.Source.InRealTime(calendar),
 	}
 }
 
 // timeOf returns the zero time for the zero instant.
-func timeOf(at token.Instant) (t time.Time) {
+func timeOf(calendar token.Calendar, at token.Instant) (t time.Time) {
 	if at != 0 {
-		t = at.Time().UTC()
+		t = calendar.Time(at)
 	}
 	return t
 }

@@ -4,13 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-ldap/ldap/v3"
-
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/wire"
-	"github.com/tokengrove/grove/test/testservices"
 )
 
 func (s *scene) wait(d time.Duration) { s.Clock = s.Clock.Add(d) }
@@ -143,34 +139,6 @@ func TestMovedPathSparesWhatAnEarlierMountHasIssuedThere(t *testing.T) {
 	s.wantWorking(true, bystander)
 }
 
-func TestLoginPathIncludesTheOtherNamesOfItsAccount(t *testing.T) {
-	t.Parallel()
-	directory := testservices.NewLDAP(t)
-	for _, name := range []string{"amy", "carl"} {
-		dn := "uid=" + name + ",dc=x"
-		directory.Put(dn, "pw")
-		for _, typed := range []string{name, name + "@example.com"} {
-			directory.Find("(|(uid="+typed+")(mail="+typed+"))", ldap.NewEntry(dn, map[string][]string{"uid": {name}}))
-		}
-	}
-	directory.Put("cn=reader", "pw")
-	for _, named := range []string{"amy", "AMY", "amy@example.com"} {
-		s := newScene(t)
-		s.Post(root, "sys/auth/ldap", obj{"type": "ldap"}).Want(204)
-		s.Post(root, "auth/ldap/config", obj{
-			"url": directory.URL, "binddn": "cn=reader", "bindpass": "pw", "userdn": "dc=x", "userattr": "uid",
-			"userfilter": "(|(uid={{.Username}})(mail={{.Username}}))",
-		})
-		logIn := func(name string) *apitest.Response { return s.Post("", "auth/ldap/login/"+name, obj{"password": "pw"}) }
-		stolen, other := []string{tokenOf(logIn("amy")), tokenOf(logIn("amy@example.com"))}, tokenOf(logIn("carl"))
-		s.Post(root, incident+"/end", obj{"path": "auth/ldap/login/" + named}).Is("data.ended.token", 2)
-		s.wantWorking(false, stolen...)
-		s.wantWorking(true, other, tokenOf(logIn("carl@example.com")))
-		logIn("amy").Want(403)
-		logIn("amy@example.com").Want(403)
-	}
-}
-
 func TestTokenStaysTheOnlySource(t *testing.T) {
 	t.Parallel()
 	s := newScene(t)
@@ -226,11 +194,12 @@ func TestEndingKeepsALockOnWhatOnlyTheTimeSpares(t *testing.T) {
 	}
 }
 
-func TestEndingCountsWhatAnOlderOrphanHasMadeLater(t *testing.T) {
+func TestEndingCountsWhatAnOlderDetachedTokenHasMadeLater(t *testing.T) {
 	t.Parallel()
 	for _, spares := range []bool{false, true} {
 		s := newScene(t)
-		older := s.orphan(s.thief)
+		s.Post(root, "auth/token/roles/service", obj{"orphan": true}).Want(204)
+		older := tokenOf(s.Post(s.thief, "auth/token/create/service", nil))
 		s.wait(time.Minute)
 		s.orphan(older)
 		body, want := obj{"path": "auth/staff/login/bob", "since": "30s"}, 1

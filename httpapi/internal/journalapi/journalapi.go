@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
@@ -44,7 +45,7 @@ func list(rq *request.Context) (*wire.Response, error) {
 	})
 	data := &wire.DestructiveRequests{Archive: archive.Enabled(), Requests: []wire.DestructiveRequest{}, Total: total}
 	for i := range entries {
-		data.Requests = append(data.Requests, describe(&entries[i], restores))
+		data.Requests = append(data.Requests, describe(rq.Calendar(), &entries[i], restores))
 	}
 	return &wire.Response{Data: data}, nil
 }
@@ -62,16 +63,16 @@ func action(e *fsm.JournalEntry) string {
 }
 
 // describe needs the present number of restores, because no undo reaches across one.
-func describe(e *fsm.JournalEntry, restores uint64) wire.DestructiveRequest {
+func describe(calendar token.Calendar, e *fsm.JournalEntry, restores uint64) wire.DestructiveRequest {
 	r := wire.DestructiveRequest{
-		ID: e.ID, Time: e.At.Time().UTC(), Caller: e.Note.Caller, CallerName: e.Note.CallerName, Action: action(e),
+		ID: e.ID, Time: calendar.Time(e.At), Caller: e.Note.Caller, CallerName: e.Note.CallerName, Action: action(e),
 		Tokens: e.Tokens, MoreTokens: e.MoreTokens, Secrets: e.Secrets, Undo: request.UndoStateOf(e.Note.Subject),
 	}
 	if e.StoreEpoch != restores {
 		r.Undo = wire.UndoRestoreOnly
 	}
 	if e.Undone != 0 {
-		r.Undo, r.UndoneTime = wire.UndoDone, new(e.Undone.Time().UTC())
+		r.Undo, r.UndoneTime = wire.UndoDone, new(calendar.Time(e.Undone))
 	}
 	if e.Incomplete {
 		r.Undo = wire.UndoIncomplete

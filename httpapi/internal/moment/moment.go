@@ -49,24 +49,26 @@ func Parse(rq *request.Context) (p fsm.RestorePoint, err error) {
 		p.Timeline, p.Index = uint32(timeline), uint64(index)
 	}
 	if f.Has("time") {
-		p.At, err = parseTime(f.Text("time"), rq.State.Now)
+		p.At, err = parseTime(rq.Calendar(), f.Text("time"), rq.State.Now)
 	}
 	return p, err
 }
 
-func parseTime(text string, now token.Instant) (token.Instant, error) {
+func parseTime(calendar token.Calendar, text string, now token.Instant) (token.Instant, error) {
 	switch t, err := time.Parse(time.RFC3339Nano, text); {
 	case err != nil || t.Unix() <= 0:
 		return 0, apierror.BadRequest("time %.64q: want a time with its zone, such as 2027-03-01T14:30:00Z", text)
-	case t.After(now.Time()):
-		return 0, apierror.BadRequest("time %s is in the future: the cluster's time is %s", text, Format(now))
+	case t.After(calendar.Time(now)):
+		return 0, apierror.BadRequest("time %s is in the future: the cluster's time is %s", text, Format(calendar, now))
 	default:
-		return token.InstantOf(t), nil
+		return calendar.Instant(t), nil
 	}
 }
 
 // Format returns a time as the field "time" takes it.
-func Format(at token.Instant) string { return at.Time().UTC().Format(time.RFC3339Nano) }
+func Format(calendar token.Calendar, at token.Instant) string {
+	return calendar.Time(at).Format(time.RFC3339Nano)
+}
 
 // AllowReplay gives the connection the time for replaying an archive, if the node can do that.
 func AllowReplay(rq *request.Context) error {
@@ -131,7 +133,7 @@ func Read(
 			return err
 		}
 		index, at := rw.Moment()
-		r = Recovery{DryRun: rq.Fields.Boolean("dry_run"), Time: Format(at), Index: index}
+		r = Recovery{DryRun: rq.Fields.Boolean("dry_run"), Time: Format(rq.Calendar(), at), Index: index}
 		return read(rw, past)
 	})
 	return r, err

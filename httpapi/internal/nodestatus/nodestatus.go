@@ -19,7 +19,7 @@ func SealBody(version string, st fsm.ClusterStatus) map[string]any {
 // BuildDate is constant so that builds are reproducible.
 const BuildDate = "1970-01-01T00:00:00Z"
 
-// ClockSkewMillis returns the offset of a node's clock from the median of the voters' clocks.
+// ClockSkewMillis returns the offset of a node's clock from real time.
 func ClockSkewMillis(st fsm.ClusterStatus, id string) int64 {
 	for _, s := range st.Servers {
 		if s.ID == id {

@@ -60,24 +60,42 @@ func ValidatePath(path string) error {
 	return nil
 }
 
-// Grants reports whether the policies of rec grant the named capability. The server of an external
-// resource may ignore case, so the rules must also allow its path if case is ignored.
+// Answer is the result of Ask.
+type Answer struct {
+	Granted bool
+	rules   *acl.ACL
+	path    string // as rules have seen it
+}
+
+// AppendMatchingPolicies appends the policies that may grant the capability on their own.
+func (a Answer) AppendMatchingPolicies(names []string) []string {
+	if a.rules == nil {
+		return names
+	}
+	return a.rules.AppendMatchingPolicies(names, a.path)
+}
+
+// Grants reports whether the policies of rec grant the named capability.
 func Grants(rq *request.Context, rec *token.Record, name, path string) bool {
-	capability := capabilities[name]
-	if !strings.HasPrefix(path, acl.ExternalPrefix) {
-		path, anyCase := mountview.PolicyPath(rq, path)
-		return rq.Node.TokenACL(rec, anyCase).Grants(capability, path)
+	return Ask(rq, rec, name, path).Granted
+}
+
+// Ask evaluates the policies of rec for the named capability. The server of an external resource may ignore
+// case, so the rules must also allow its path if case is ignored.
+func Ask(rq *request.Context, rec *token.Record, name, path string) Answer {
+	capability, external, anyCase := capabilities[name], strings.HasPrefix(path, acl.ExternalPrefix), 0
+	if !external {
+		path, anyCase = mountview.PolicyPath(rq, path)
 	}
-	rules := rq.Node.TokenACL(rec, 0)
-	if !rules.Grants(capability, path) {
-		return false
+	a := Answer{rules: rq.Node.TokenACL(rec, anyCase), path: path}
+	if a.Granted = a.rules.Grants(capability, path); !a.Granted || !external {
+		return a
 	}
-	folded := strings.Map(foldCase, path)
-	if folded == path && !rules.HasUpperCase() {
-		return true
+	if folded := strings.Map(foldCase, path); folded != path || a.rules.HasUpperCase() {
+		rules := rq.Node.TokenACL(rec, 1)
+		a.Granted = rules.Grants(capability, folded) && rules.Grants(capability, strings.ToLower(path))
 	}
-	rules = rq.Node.TokenACL(rec, 1)
-	return rules.Grants(capability, folded) && rules.Grants(capability, strings.ToLower(path))
+	return a
 }
 
 // foldCase returns r in lower case. It also maps the dotless i and the long s to ASCII, as a server

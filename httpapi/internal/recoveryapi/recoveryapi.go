@@ -110,7 +110,7 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 		return nil, errMissing("policy "+request.QuoteName(name), &data.Recovery)
 	} else if old.Expired(rq.State.Now) {
 		return nil, apierror.BadRequest("the policy %s of that moment has expired at %s: write it again instead",
-			request.QuoteName(name), moment.Format(old.Expiration))
+			request.QuoteName(name), moment.Format(rq.Calendar(), old.Expiration))
 	}
 	rq.Node.Store.View(func(m *fsm.Machine) { present, exists = m.Rules().Policy(name) })
 	equal := old.Text == present.Text && reflect.DeepEqual(old.Templates, present.Templates) &&

@@ -112,7 +112,7 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 		}
 		if detached.Tokens > 0 {
 			data["detached"] = detachedTokens{
-				detached.Tokens, tokenrow.List(detached.Sample, rq.State.Now), scope.Detached.String(),
+				detached.Tokens, tokenrow.List(rq.Calendar(), detached.Sample, rq.State.Now), scope.Detached.String(),
 			}
 		}
 	}
@@ -149,7 +149,7 @@ func reportData(
 	data := map[string]any{
 		"dry_run": dryRun, "index": index, "matched": r.Matched, "tokens": r.Tokens, "by_path": r.ByPath,
 		"by_policy": r.ByPolicy,
-		"leases":    leases, "leases_by_engine": r.Leases, "sample": tokenrow.List(r.Sample, now),
+		"leases":    leases, "leases_by_engine": r.Leases, "sample": tokenrow.List(rq.Calendar(), r.Sample, now),
 	}
 	if r.Certificates > 0 {
 		data["certificates"] = r.Certificates

@@ -30,20 +30,20 @@ type Row struct {
 }
 
 // List returns the rows of tokens.
-func List(tokens []fsm.ListedToken, now token.Instant) []Row {
+func List(calendar token.Calendar, tokens []fsm.ListedToken, now token.Instant) []Row {
 	rows := make([]Row, len(tokens))
 	for i, t := range tokens {
 		own := t.Record.Deadline
 		t.Record.Deadline = cmp.Or(t.EarlierEnd, own)
-		rows[i] = Row{TokenData: wire.NewTokenData(&t.Record, "", now), Parent: t.Parent, Children: t.Children}
+		rows[i] = Row{TokenData: wire.NewTokenData(calendar, &t.Record, "", now), Parent: t.Parent, Children: t.Children}
 		if rows[i].EndsWithAncestor = t.EarlierEnd != 0; t.EarlierEnd != 0 && own != 0 {
-			rows[i].OwnExpireTime = new(own.Time())
+			rows[i].OwnExpireTime = new(calendar.Time(own))
 		}
 		rows[i].Locks = t.Locks
 		rows[i].BudgetID = t.Record.Budget.String()
 		rows[i].Limits = wire.NewLimits(t.Record.Limits, false)
 		if t.LastUsed != 0 {
-			rows[i].LastUsed = t.LastUsed.Time()
+			rows[i].LastUsed = calendar.Time(t.LastUsed)
 		}
 	}
 	return rows

@@ -54,6 +54,7 @@ type status struct {
 	Name      string
 	Failures  int       `json:"consecutive_errors"`
 	Error     string    `json:"last_snapshot_error"`
+	Folder    string    `json:"folder_error"`
 	URL       string    `json:"last_snapshot_url"`
 	LastStart string    `json:"last_snapshot_start"` // "" before the first snapshot
 	Next      time.Time `json:"next_snapshot_start"`
@@ -139,10 +140,11 @@ func (e *editor) save(c *page.Context, nameErr error) error {
 	body, err := catalog.Submit(c, e.Form)
 	switch err = cmp.Or(nameErr, err); {
 	case err != nil:
-	case len(body) == 0 && !e.IsNew:
+	case len(body) == 0 && !e.IsNew && !missesFolder(c, e.Name):
 		return c.RedirectWithFlash(listURL, catalog.NoChanges)
 	default:
-		if e.IsNew { // the API has no default
+		e.Form.RepeatAll(body) // a write without a change accepts the new folder
+		if e.IsNew {           // the API has no default
 			body["storage_type"] = c.Form("storage_type")
 		}
 		err = c.Write(schedulePath(e.Name), body, nil)
@@ -154,6 +156,12 @@ func (e *editor) save(c *page.Context, nameErr error) error {
 		return err
 	}
 	return e.render(c)
+}
+
+// missesFolder reports whether the folder of a schedule is gone or is another one.
+func missesFolder(c *page.Context, name string) bool {
+	var s status
+	return c.Read(page.Path(statusPath, name).Sudo(), nil, &s) == nil && s.Folder != ""
 }
 
 func confirmDeletion(c *page.Context) error {

@@ -7,10 +7,8 @@ var scheduleSchema = &engine.Schema{Replaces: true, Groups: []engine.Group{
 	{Title: "Schedule", Fields: []engine.Field{
 		{Name: "storage_type", Kind: engine.Text, Default: "aws-s3", Choices: []string{"aws-s3", "local"}},
 		{Name: "interval", Kind: engine.Seconds, Help: "For example 30m or 24h. A plain number counts seconds."},
-		{
-			Name: "retain", Kind: engine.Integer, Default: "1",
-			Help: "The oldest is deleted after a new one is verified.",
-		},
+		// It has no default, which an emptied input would send.
+		{Name: "retain", Kind: engine.Integer, Help: "The oldest is deleted after a new one is verified."},
 		{Name: "path_prefix", Kind: engine.Text,
 			Help: "A folder in the bucket, or an absolute path on the leader's machine."},
 		{Name: "file_prefix", Kind: engine.Text, Default: "vault-snapshot"},

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/tokengrove/grove/httpapi/field"
 )
 
 // Context is one request for a page.
@@ -50,11 +52,24 @@ func (c *Context) serve(route Route, handle Handler) error {
 		if err := c.readForm(route); err != nil {
 			return err
 		}
+		if err := c.refuseDryRun(); err != nil {
+			return err
+		}
 	}
 	if err := c.acquireSlot(route.needsLiveToken()); err != nil {
 		return err
 	}
 	return handle(c)
+}
+
+// refuseDryRun refuses a form that asks for a dry run. A page shows its preview by itself, and would take the form
+// for the confirmation.
+func (c *Context) refuseDryRun() error {
+	values, err := field.DryRunValuesInQuery(c.Request.URL.RawQuery + "&" + c.Request.PostForm.Encode())
+	if err != nil || field.RefuseDryRun(values) != nil {
+		return Errorf(http.StatusBadRequest, "A form takes no dry_run, so nothing was done. Send the dry run to the API.")
+	}
+	return nil
 }
 
 // Query returns a parameter of the URL, or a field of a QueryForm.

@@ -95,3 +95,20 @@ func TestFormats(t *testing.T) {
 		}
 	}
 }
+
+func TestFormRefusesADryRun(t *testing.T) {
+	for _, tc := range []struct {
+		query, form string
+		refused     bool
+	}{
+		{"name=p&dry_run", "reviewed=1", true},
+		{"name=p", "reviewed=1&dry_run=true", true},
+		{"name=dry_run", "action=dry-run&dry_run=false", false},
+	} {
+		c := &Context{Request: httptest.NewRequest("POST", "/ui/policies?"+tc.query, nil)}
+		c.Request.PostForm, _ = url.ParseQuery(tc.form)
+		if err := c.refuseDryRun(); (err != nil) != tc.refused {
+			t.Errorf("%+v: got %v", tc, err)
+		}
+	}
+}

@@ -76,6 +76,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 		}
 		w.linearize(r, deadline)
 		w.countRestoreCases()
+		w.countClockCases()
 	}
 	run.countIdleCases()
 	run.countRefusingPorts()

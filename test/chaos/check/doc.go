@@ -52,6 +52,9 @@
 //	backup      a backup that the cluster has reported as stored in S3
 //	adoption    a token, a password or a secret ID of the old server
 //
+// While the clocks of a majority are ahead, the cluster's time may leap to their reading. A token that
+// lives then may end earlier by that much, and by no more. No other shift of clocks excuses anything.
+//
 // A restore undoes the operations since its backup, except those on locks. The rules about tokens
 // therefore apply to each branch of a history: a sequence of operations without the undone ones.
 // A restore that brings back too much breaks P1 or P3, and one that brings back too little loses

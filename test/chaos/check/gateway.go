@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -20,9 +19,6 @@ const (
 	// maxMassRevocations is the number of revocations by filter or path within receiptLifetime
 	// beyond which the servers end the repeats of all last uses.
 	maxMassRevocations = 1024
-	// clockRecovery is the time after a wrong clock was corrected in which a node may still rely on
-	// the difference that it had measured.
-	clockRecovery = 30 * time.Second
 )
 
 // gatewayRequest holds the checks of a use-limited token that have one request ID.
@@ -85,7 +81,7 @@ func (w *World) addPayment(t *token, r *gatewayRequest) {
 	}
 }
 
-// mustBeFree reports whether the servers must recognize o as a repeat. A clock that jumps ahead
+// mustBeFree reports whether the servers must recognize o as a repeat. A leap of the cluster's time
 // makes them forget earlier.
 func (w *World) mustBeFree(r *gatewayRequest, o *history.Operation) bool {
 	from, to := r.payment.Invoke, o.Return
@@ -94,8 +90,7 @@ func (w *World) mustBeFree(r *gatewayRequest, o *history.Operation) bool {
 			to = max(to, earlier.Return) // an earlier check may take effect after o
 		}
 	}
-	return to-from < freeRepeatTime &&
-		!w.run.faultDuring(from-clockRecovery, to, func(e *history.Event) bool { return e.Kind == fault.Clock })
+	return to-from < freeRepeatTime && !w.run.mayLeap(from, to)
 }
 
 // gatewayRepeats checks the answers to repeats. The checkers of uses find a repeat that is charged.

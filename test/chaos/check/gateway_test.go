@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -15,12 +14,6 @@ func (s *historyBuilder) check(t history.Token, id uint64, out history.Outcome, 
 		o.Answer.Status = 401
 	}
 	return s.add(o, from, to)
-}
-
-// wrongClock adds a fault that shifts a clock.
-func (s *historyBuilder) wrongClock(from, to int) *historyBuilder {
-	s.fault(from, to, 0).h.Events[len(s.h.Events)-1].Kind = fault.Clock
-	return s
 }
 
 func TestGatewayCharges(t *testing.T) {
@@ -35,19 +28,19 @@ func TestGatewayCharges(t *testing.T) {
 		flooded.prefix(rolePath, yes, 21, 29)
 	}
 	checkHistories(t, map[string]judgedHistory{
-		"a check takes a use":            {paid().lookup(3, 2, yes, 30, 40), "", caseCharged},
-		"a check is free":                {paid().lookup(3, 3, yes, 30, 40), "P1, lin", caseCharged},
-		"more requests than uses":        {usedUp().check(3, 2, yes, 30, 40), "P1, lin", caseCharged},
-		"a new request after the last":   {usedUp().check(3, 2, no, 30, 40), "", caseCharged},
-		"a token with uses is refused":   {paid().check(3, 2, no, 30, 40), "lin, lost", caseCharged},
-		"an unlimited token is refused":  {family().check(1, 1, no, 10, 20), "lin, lost", ""},
-		"a revoked token passes":         {family().revoke(1, 0, yes, 10, 20).check(2, 1, yes, 30, 40), "P3, lin", ""},
-		"a repeat is free":               {paid().check(3, 1, yes, 30, 40).lookup(3, 2, yes, 50, 60), "", caseFreeRepeat},
-		"a repeat is charged":            {paid().check(3, 1, yes, 30, 40).lookup(3, 1, yes, 50, 60), "P2, lin", caseFreeRepeat},
-		"two nodes charge a request":     {paid().check(3, 1, yes, 11, 19).lookup(3, 1, yes, 50, 60), "P2, lin", caseFreeRepeat},
-		"a late repeat is charged":       {paid().check(3, 1, yes, 31000, 31010).lookup(3, 1, yes, 32000, 32010), "", ""},
-		"a late repeat is free":          {paid().check(3, 1, yes, 20000, 20010).lookup(3, 2, yes, 32000, 32010), "", ""},
-		"a clock ends the repeats early": {paid().wrongClock(25, 35).check(3, 1, yes, 40, 50).lookup(3, 1, yes, 60, 70), "", ""},
+		"a check takes a use":           {paid().lookup(3, 2, yes, 30, 40), "", caseCharged},
+		"a check is free":               {paid().lookup(3, 3, yes, 30, 40), "P1, lin", caseCharged},
+		"more requests than uses":       {usedUp().check(3, 2, yes, 30, 40), "P1, lin", caseCharged},
+		"a new request after the last":  {usedUp().check(3, 2, no, 30, 40), "", caseCharged},
+		"a token with uses is refused":  {paid().check(3, 2, no, 30, 40), "lin, lost", caseCharged},
+		"an unlimited token is refused": {family().check(1, 1, no, 10, 20), "lin, lost", ""},
+		"a revoked token passes":        {family().revoke(1, 0, yes, 10, 20).check(2, 1, yes, 30, 40), "P3, lin", ""},
+		"a repeat is free":              {paid().check(3, 1, yes, 30, 40).lookup(3, 2, yes, 50, 60), "", caseFreeRepeat},
+		"a repeat is charged":           {paid().check(3, 1, yes, 30, 40).lookup(3, 1, yes, 50, 60), "P2, lin", caseFreeRepeat},
+		"two nodes charge a request":    {paid().check(3, 1, yes, 11, 19).lookup(3, 1, yes, 50, 60), "P2, lin", caseFreeRepeat},
+		"a late repeat is charged":      {paid().check(3, 1, yes, 31000, 31010).lookup(3, 1, yes, 32000, 32010), "", ""},
+		"a late repeat is free":         {paid().check(3, 1, yes, 20000, 20010).lookup(3, 2, yes, 32000, 32010), "", ""},
+		"a leap ends the repeats early": {paid().shift(60, 25, 35).check(3, 1, yes, 40, 50).lookup(3, 1, yes, 60, 70), "", ""},
 
 		"an unknown check was charged":      {unanswered().lookup(3, 2, yes, 30, 40), "", ""},
 		"an unknown check was not charged":  {unanswered().lookup(3, 3, yes, 30, 40), "", ""},

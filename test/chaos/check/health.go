@@ -3,6 +3,7 @@ package check
 import (
 	"time"
 
+	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
@@ -64,7 +65,9 @@ func (c *probeChecker) checkTolerance(p history.Probe) {
 }
 
 // cannotServe reports whether a node served nothing in the interval, nor in the time that a request at its end
-// may take. A slow node that the majority needs is healthy.
+// may take. A slow node that the majority needs is healthy. So is a node that refuses only writes, because all
+// disks are full.
 func (c *probeChecker) cannotServe(n *nodeProbes, from, to time.Duration) bool {
-	return n.servesNothing(from, to+max(recoveryTime, c.patience(from, to)))
+	return n.servesNothing(from, to+max(recoveryTime, c.patience(from, to))) &&
+		!c.faultDuring(from, to, func(e *history.Event) bool { return e.Kind == fault.AllDisksFull })
 }

@@ -15,7 +15,9 @@ type index struct {
 	locks    lockTable
 	// sealRotations are the acknowledged rotations of the seal key.
 	sealRotations []*history.Operation
-	judged        tally
+	// clockSteps are the faults that shift the clocks of a majority.
+	clockSteps []history.Event
+	judged     tally
 }
 
 func newIndex(h *history.History) *index {
@@ -30,6 +32,11 @@ func newIndex(h *history.History) *index {
 			x.parents[o.Token] = o.By
 		case o.Kind == history.RotateSealKey && o.Outcome == history.Applied:
 			x.sealRotations = append(x.sealRotations, o)
+		}
+	}
+	for _, e := range h.Events {
+		if e.Shift != 0 {
+			x.clockSteps = append(x.clockSteps, e)
 		}
 	}
 	x.locks = newLockTable(h, x.restores)

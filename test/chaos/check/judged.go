@@ -48,6 +48,10 @@ const (
 	caseLeaderRefuses      Case = "port: requests that others served while the leader's cluster port refused them"
 	caseSharedUse          Case = "combined: uses of a limited token in a request of several parts"
 	caseSharedSpending     Case = "combined: requests to a budget in a request of several parts"
+	caseOutlivesStep       Case = "clocks: requests of a token that had to outlive a step back of most clocks"
+	caseEndedByLeap        Case = "clocks: refusals that only a leap of most clocks explains"
+	caseAliveAfterStep     Case = "clocks: requests before the deadline of a short token from after such a step"
+	caseEndedAfterStep     Case = "clocks: requests after the deadline of such a token"
 	caseIdle               Case = "idle: phases long enough for the leader to quiesce"
 	caseFaultInIdle        Case = "idle: faults that began in such a phase"
 	caseFaultAfterIdle     Case = "idle: faults that began right after such a phase"
@@ -78,6 +82,7 @@ var cases = []Case{
 	caseSerial, caseSerialOfIssuer, caseSerialAfterRestore,
 	caseLeaderRefuses,
 	caseSharedUse, caseSharedSpending,
+	caseOutlivesStep, caseEndedByLeap, caseAliveAfterStep, caseEndedAfterStep,
 	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,
 	caseServes, caseServesInSpell, caseSpeed, caseServesSlowly, caseNeedsSickNode, caseCutLink,
 	caseSaysHealthy, caseSaysUnhealthy, caseTolerance, caseLessTolerance,

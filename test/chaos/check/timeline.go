@@ -189,6 +189,7 @@ func (w *World) deaths() {
 		for _, o := range t.ops {
 			t.deathByAnswer(id, o)
 		}
+		w.deathByExpiry(t, id)
 		w.exhaustion(t, id)
 	}
 }
@@ -247,22 +248,21 @@ func (w *World) expiry(t *token) {
 		}
 		return o.Return
 	}
-	t.mayExpire, t.expires = t.create.Invoke+ttl, max(end(t.create)+ttl, w.h.renewed[t.create.Token])
+	t.mayExpire, t.expires = w.run.earliestDeadline(t.create.Invoke, ttl), max(end(t.create)+ttl, w.h.renewed[t.create.Token])
 	for _, o := range t.ops {
 		if o.Kind != history.Renew || o.Outcome == history.Not || o.Outcome == history.Refused {
 			continue
 		}
 		t.expires = max(t.expires, end(o)+o.Request.TTL)
 		if o.Outcome == history.Applied {
-			t.mayExpire = max(t.mayExpire, o.Invoke+o.Request.TTL) // the token was alive
+			t.mayExpire = max(t.mayExpire, w.run.earliestDeadline(o.Invoke, o.Request.TTL)) // the token was alive
 		}
 	}
 	if p := t.parent; p != 0 {
-		t.mayExpire = min(t.mayExpire, w.tokens[p].mayExpire+w.h.Header.Skew+time.Second)
+		t.mayExpire = min(t.mayExpire, w.tokens[p].mayExpire+w.run.deadlineTolerance())
 	}
-	// Allow for clock skew, and for servers that round deadlines to whole seconds.
-	t.mayExpire -= w.h.Header.Skew + time.Second
-	t.expires += w.h.Header.Skew + time.Second
+	t.mayExpire -= w.run.deadlineTolerance()
+	t.expires += w.run.deadlineTolerance()
 }
 
 // exhaustion computes the earliest time at which all uses may be consumed.

@@ -58,10 +58,12 @@ func TestEachKind(t *testing.T) {
 			start := time.Now()
 			s := fault.Step{Number: i + 1, Kind: kind, Nodes: []int{1}, Level: 80}
 			switch kind {
-			case fault.Bridge, fault.Ring, fault.Renumber:
+			case fault.Bridge, fault.Ring, fault.Renumber, fault.AllDisksStall, fault.AllDisksFull:
 				s.Nodes = []int{1, 0, 2}
 			case fault.Blackout, fault.Swap:
 				s.Nodes = []int{1, 0}
+			case fault.MostClocks:
+				s.Nodes, s.Shift = []int{1, 0}, time.Minute
 			}
 			err := v.Inject(ctx, s)
 			if err == nil && effects[kind] != nil {

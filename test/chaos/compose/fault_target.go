@@ -38,6 +38,7 @@ var faultActions = map[string]faultAction{
 	fault.Lossy:          {(*faultTarget).losePackets, (*faultTarget).reconnect},
 	fault.DiskFull:       {(*faultTarget).fill, (*faultTarget).free},
 	fault.Clock:          {(*faultTarget).jump, (*faultTarget).jumpBack},
+	fault.MostClocks:     {(*faultTarget).shiftAll, (*faultTarget).jumpBack},
 	fault.RestartStorm:   {(*faultTarget).storm, (*faultTarget).bootAll},
 	fault.RollingRestart: {each("stop", "-t", "20"), (*faultTarget).bootAll},
 	fault.Replace:        {(*faultTarget).remove, (*faultTarget).rejoin},
@@ -48,6 +49,8 @@ var faultActions = map[string]faultAction{
 	fault.Move:           {(*faultTarget).move, (*faultTarget).rejoin},
 	fault.Swap:           {(*faultTarget).swap, (*faultTarget).rejoin},
 	fault.Renumber:       {(*faultTarget).renumber, (*faultTarget).rejoin},
+	fault.AllDisksStall:  {(*faultTarget).stallAll, (*faultTarget).release},
+	fault.AllDisksFull:   {(*faultTarget).fillAll, (*faultTarget).freeAll},
 
 	fault.Sync250ms:    slowSyncs(250 * time.Millisecond),
 	fault.Sync500ms:    slowSyncs(500 * time.Millisecond),
@@ -105,11 +108,15 @@ func (v *faultTarget) Await(ctx context.Context, nodes []int) error {
 	return errors.Join(errs...)
 }
 
-// onRelease registers the function that ends the fault of a step. Either release or Stop calls it.
+// onRelease registers a function that ends the fault of a step. Either release or Stop calls it.
 func (v *faultTarget) onRelease(s fault.Step, end func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.releases[s.Number] = end
+	if earlier := v.releases[s.Number]; earlier != nil {
+		v.releases[s.Number] = func() { earlier(); end() }
+	} else {
+		v.releases[s.Number] = end
+	}
 }
 
 func (v *faultTarget) release(_ context.Context, s fault.Step) error {
@@ -226,15 +233,19 @@ var offsets = []time.Duration{
 	8 * time.Second, 15 * time.Second, 60 * time.Second,
 }
 
-// Skew is the maximum clock difference in a run, because only one clock is shifted at a time.
-const Skew = 61 * time.Second
+// Skew bounds the error with which a node knows the cluster's time. No shift of its own clock adds to it.
+const Skew = 3 * time.Second
 
 func (v *faultTarget) jump(_ context.Context, s fault.Step) error {
 	return v.nodes[s.Nodes[0]].shift(offsets[s.Level%len(offsets)])
 }
 
+func (v *faultTarget) shiftAll(_ context.Context, s fault.Step) error {
+	return v.all(s, func(n *node) error { return n.shift(s.Shift) })
+}
+
 func (v *faultTarget) jumpBack(_ context.Context, s fault.Step) error {
-	return v.nodes[s.Nodes[0]].shift(0)
+	return v.all(s, func(n *node) error { return n.shift(0) })
 }
 
 // storm starts the node and kills it 0.1 to 0.6 s later, two to four times.

@@ -35,6 +35,8 @@ const (
 	DiskFull = "disk-full"
 	// Clock shifts the wall clock of the node, and later resets it.
 	Clock = "clock"
+	// MostClocks shifts the wall clocks of a majority or of all nodes by Step.Shift, and later resets them.
+	MostClocks = "most-clocks"
 	// RestartStorm repeatedly starts and kills the node.
 	RestartStorm = "restart-storm"
 	// RollingRestart gracefully restarts all nodes, one after the other.
@@ -53,6 +55,11 @@ const (
 	CrashImage = "crash-image"
 	// SlowDisk delays each sync of the node's files.
 	SlowDisk = "slow-disk"
+	// AllDisksStall lets the syncs of all nodes hang for longer than a write to the log may take. Writes must wait.
+	AllDisksStall = "all-disks-stall"
+	// AllDisksFull fills the disks of all nodes until writes are refused. Checks of tokens must go on, in some
+	// steps after a restart.
+	AllDisksFull = "all-disks-full"
 	// Move stops the node and starts it with a new IP address.
 	Move = "move"
 	// Swap stops a majority of the nodes and starts each with the IP address of the next.
@@ -107,6 +114,7 @@ var catalogue = []kind{
 	{Lossy, 2, one, false, degraded, [2]time.Duration{2 * second, 6 * second}},
 	{DiskFull, 2, one, false, degraded, [2]time.Duration{3 * second, 6 * second}},
 	{Clock, 2, one, false, degraded, [2]time.Duration{2 * second, 6 * second}},
+	{MostClocks, 4, majority, true, degraded, [2]time.Duration{4 * second, 8 * second}},
 	{RestartStorm, 1, one, false, down, [2]time.Duration{second, 2 * second}},
 	{RollingRestart, 1, everyone, true, down, [2]time.Duration{second / 2, second}},
 	{Replace, 1, one, true, down, [2]time.Duration{second / 2, second}},
@@ -119,6 +127,8 @@ var catalogue = []kind{
 	{Move, 2, one, true, down, [2]time.Duration{second / 2, 2 * second}},
 	{Swap, 1, majority, true, down, [2]time.Duration{second / 2, second}},
 	{Renumber, 2, everyone, true, down, [2]time.Duration{second / 2, second}},
+	{AllDisksStall, 2, everyone, true, degraded, [2]time.Duration{second / 2, 3 * second}},
+	{AllDisksFull, 2, everyone, true, degraded, [2]time.Duration{3 * second, 12 * second}},
 }
 
 // Kinds returns the names of all kinds.
@@ -128,6 +138,11 @@ func Kinds() []string {
 		names = append(names, k.name)
 	}
 	return names
+}
+
+// BriefKinds returns the kinds without those that would take a large part of a short run.
+func BriefKinds() []string {
+	return slices.DeleteFunc(Kinds(), func(k string) bool { return k == AllDisksStall || k == AllDisksFull })
 }
 
 func kindOf(name string) kind {

@@ -120,7 +120,7 @@ func (r *runner) step(ctx context.Context, s Step) error {
 	defer r.state.end(s.Number)
 	slow, patience := r.state.slowMajority()
 	heal, err := r.inject(ctx, s, history.Event{
-		Leader: slices.Contains(s.Nodes, leader), Cut: cut, Slow: slow, Patience: patience,
+		Leader: slices.Contains(s.Nodes, leader), Cut: cut, Slow: slow, Patience: patience, Shift: s.Shift,
 		Detail: fmt.Sprintf("fault %d, level %d, hold %v", s.Number, s.Level, s.Hold),
 	})
 	if err != nil {

@@ -16,7 +16,12 @@ type Step struct {
 	Hold   time.Duration
 	// Level is the severity, from 0 to 99. Its meaning depends on the kind.
 	Level int
+	// Shift is how far MostClocks puts the clocks ahead; negative: back.
+	Shift time.Duration
 }
+
+// MaxShift bounds Step.Shift in both directions. The credentials that the load needs outlast a leap of that size.
+const MaxShift = 15 * time.Minute
 
 // Slot is one fault, two that overlap, or only a rest.
 type Slot struct {
@@ -35,6 +40,8 @@ type Schedule struct {
 	kinds []kind
 	bag   []kind
 	count int
+	// ahead is the largest Step.Shift so far.
+	ahead time.Duration
 
 	spells   Spells
 	spellBag []Step
@@ -133,12 +140,28 @@ func (s *Schedule) step(k kind, room int, taken []int) Step {
 	case everyone:
 		size = s.nodes
 	}
+	if k.name == MostClocks {
+		size, st.Shift = size+s.rng.IntN(s.nodes-size+1), s.drawShift()
+	}
 	for _, n := range s.rng.Perm(s.nodes) {
 		if len(st.Nodes) < size && !slices.Contains(taken, n) {
 			st.Nodes = append(st.Nodes, n)
 		}
 	}
 	return st
+}
+
+// drawShift returns a step back, or one that goes further ahead than all before it: the cluster's time does not
+// return after a leap, so a smaller step would change nothing. Two leaps differ by more than any fault keeps all nodes
+// off, because a cluster cannot tell such a pause from a step between two offsets that it has had.
+func (s *Schedule) drawShift() time.Duration {
+	if s.rng.IntN(2) == 0 {
+		return -s.between(time.Minute, MaxShift)
+	}
+	if further := s.ahead + s.between(time.Minute, 2*time.Minute); further <= MaxShift {
+		s.ahead = further
+	}
+	return s.ahead
 }
 
 func (s *Schedule) between(a, b time.Duration) time.Duration {

@@ -21,6 +21,8 @@ type Event struct {
 	Healed   time.Duration `json:"healed,omitempty"`
 	// Spell is set for a sickness, which lasts while other faults happen.
 	Spell bool `json:"spell,omitempty"`
+	// Shift is how far the clocks of a majority are ahead meanwhile; negative: behind.
+	Shift time.Duration `json:"shift,omitempty"`
 	// Slow are the nodes of Cut that have a majority together with a sick node. They must serve within Patience.
 	Slow     []int         `json:"slow,omitempty"`
 	Patience time.Duration `json:"patience,omitempty"`
@@ -63,7 +65,7 @@ type Header struct {
 	Seed     uint64        `json:"seed"`
 	Nodes    []string      `json:"nodes"`
 	Duration time.Duration `json:"duration"`
-	// Skew is the maximum difference between the clocks of two nodes in this run.
+	// Skew is the maximum difference between the times by which two nodes judge deadlines in this run.
 	Skew time.Duration `json:"skew"`
 	// StaleAge is the max_stale_age of the nodes.
 	StaleAge time.Duration `json:"stale_age"`

@@ -6,12 +6,14 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/tokengrove/grove/test/chaos/fault"
 	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 )
 
-// exchangedLifetime is the time for which an exchanged token certainly lives. Its TTL is an hour.
-const exchangedLifetime = 50 * time.Minute
+// exchangedLifetime is the time for which an exchanged token certainly lives. Its TTL is an hour,
+// of which a leap of the cluster's time may take a part.
+const exchangedLifetime = 50*time.Minute - fault.MaxShift
 
 // newClientCertificate returns the headers by which a load balancer reports a client with a new key.
 func newClientCertificate() (http.Header, error) {

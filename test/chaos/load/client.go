@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -66,7 +67,7 @@ func (c *client) randomRequest(s *poolToken) {
 		c.lookup(s, c.home)
 	case n < 90:
 		c.renew(s, c.home)
-	case n < 93 && s.parent != nil && !s.tree.shortTTL:
+	case n < 93 && s.parent != nil && s.tree.ttl == 0:
 		c.revokeSubtree(s)
 	case n < 96 && c.idempotent:
 		c.replay(s)
@@ -116,22 +117,22 @@ func (c *client) renew(s *poolToken, node int) {
 
 // ttl returns the TTL for the tokens of a tree.
 func (*client) ttl(t *tree) time.Duration {
-	if t.shortTTL {
-		return 4 * time.Second
-	}
-	return 2 * time.Hour
+	return cmp.Or(t.ttl, 2*time.Hour)
 }
 
 // createTree creates the root of a new tree: a child of the root token, an orphan, or a token of a
 // role, whose path is revoked from time to time.
 func (c *client) createTree() {
-	t := &tree{lifetime: 10 + c.rand.IntN(treeRequests-10), shortTTL: c.rand.IntN(16) == 0, path: "auth/token/create"}
+	t := &tree{lifetime: 10 + c.rand.IntN(treeRequests-10), path: "auth/token/create"}
+	if c.rand.IntN(16) == 0 {
+		t.ttl = 4 * time.Second
+	}
 	a := request{method: "POST", path: "auth/token/create", token: c.cfg.Root}
 	switch n := c.rand.IntN(3); {
 	case n == 0:
 		t.path = "auth/token/create-orphan"
 		a.path = t.path
-	case n == 1 && !t.shortTTL:
+	case n == 1 && t.ttl == 0:
 		t.path = "auth/token/create/" + role(c.rand.IntN(paths))
 		a.path = t.path
 	}

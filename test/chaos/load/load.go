@@ -31,9 +31,11 @@ type Config struct {
 	Trail *target.AuditTrail
 	// Probes adds the probes of service and health.
 	Probes bool
-	Seed   uint64
-	Clock  target.Clock
-	Writer *history.Writer
+	// Deadlines adds tokens that are watched until they expire.
+	Deadlines bool
+	Seed      uint64
+	Clock     target.Clock
+	Writer    *history.Writer
 }
 
 // Progress counts the operations so far.
@@ -201,6 +203,9 @@ func (l *Load) Run(ctx context.Context) {
 	for node := range l.cfg.Nodes {
 		start(func(c *client, ctx context.Context) { c.revokeCanaries(ctx, &revoked) })
 		running.Go(func() { l.readCanaries(ctx, node, &revoked) })
+		if l.cfg.Deadlines {
+			start(func(c *client, ctx context.Context) { c.watchDeadlines(ctx, node) })
+		}
 		if l.cfg.Probes {
 			running.Go(func() { l.probeNode(ctx, node) })
 		}

@@ -15,7 +15,7 @@ import (
 const (
 	mfaMount   = "auth/guarded"
 	totpMethod = "identity/mfa/method/totp"
-	// passcodePeriod is far longer than any jump of a clock, so that all nodes accept the same passcode.
+	// passcodePeriod is longer than any shift of a clock, so that all nodes accept the same passcode.
 	passcodePeriod = time.Hour
 )
 

@@ -2,9 +2,12 @@ package load
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tokengrove/grove/cluster/task"
@@ -60,9 +63,8 @@ func (it *item) verifyBackups(keys []string) []string {
 	o.Number, o.Invoke, o.Outcome = it.number.Add(1), it.cfg.Clock.Now(), history.Applied
 	keys = slices.DeleteFunc(keys, func(key string) bool {
 		content, err := it.services.s3.Get(key)
-		// The retention keeps the last names, and the new object, whose name may be an earlier one after
-		// a jump of a clock.
-		if err != nil && it.services.s3.CountAfter(key) >= retainedBackups-1 {
+		// The retention keeps the latest backups, and a new object, which may be gone again if its upload failed.
+		if err != nil && countLater(it.services.s3.Keys(), key) >= retainedBackups-1 {
 			return true
 		}
 		if err == nil {
@@ -76,4 +78,24 @@ func (it *item) verifyBackups(keys []string) []string {
 	o.Return = it.cfg.Clock.Now()
 	it.cfg.Writer.Operation(o)
 	return keys
+}
+
+// backupIndex finds the index of the log in the key of a backup.
+var backupIndex = regexp.MustCompile(`Z-(\d+)-[0-9a-f]+\.snap$`)
+
+// countLater returns how many backups were made after one. It goes by the log, because the times in their
+// keys go back with the clocks.
+func countLater(keys []string, key string) (n int) {
+	index := func(key string) (i uint64) {
+		if match := backupIndex.FindStringSubmatch(key); match != nil {
+			i, _ = strconv.ParseUint(match[1], 10, 64) // the pattern allows only digits
+		}
+		return i
+	}
+	for _, other := range keys {
+		if cmp.Or(cmp.Compare(index(other), index(key)), cmp.Compare(other, key)) > 0 {
+			n++
+		}
+	}
+	return n
 }

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/tokengrove/grove/test/chaos/history"
 )
@@ -38,12 +39,12 @@ type poolToken struct {
 // tree is a token without a parent in the run, with its descendants.
 type tree struct {
 	tokens   []*poolToken
-	path     string // source path of its root
-	requests int    // number of requests so far
-	lifetime int    // the tree is revoked after this number of requests
-	shortTTL bool   // its tokens have a short TTL
-	revoked  bool   // a client revokes the tree
-	private  bool   // only its creator uses the tree
+	path     string        // source path of its root
+	requests int           // number of requests so far
+	lifetime int           // the tree is revoked after this number of requests
+	ttl      time.Duration // of its tokens, if it is short; 0: they outlast the run
+	revoked  bool          // a client revokes the tree
+	private  bool          // only its creator uses the tree
 }
 
 // tokenPool holds the trees that all clients share.

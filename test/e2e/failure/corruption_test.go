@@ -111,6 +111,9 @@ func dataFiles(t *testing.T, dir string) []string {
 	kinds := map[string]bool{}
 	for _, file := range files {
 		rel := strings.TrimPrefix(file, dir+"/")
+		if rel == "wal/segment.spare" || rel == "snapshots/copied" { // they hold no data, and not every node has them
+			continue
+		}
 		if kind := number.ReplaceAllString(rel, "*"); kind == rel {
 			kinds[rel] = true
 		} else {

@@ -22,7 +22,7 @@ import (
 
 // TestFullDisk fills the disk of one node, or of all, until the log needs its next segment, kills
 // the nodes, starts them while the disk is still full, and makes room again. A supervisor starts a
-// node whose process has ended. Then everything works.
+// node whose process has ended. Then everything works. While all disks are full, tokens are checked.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
@@ -45,6 +45,11 @@ func TestFullDisk(t *testing.T) {
 			c.fillLog(c.Nodes[0], n == 1)
 			if n == 1 {
 				c.wantNoHangingRead(full[0], token)
+			} else {
+				c.Await("a write is refused", func() bool {
+					return !c.writes(c.Nodes[0], "cubbyhole/x", map[string]any{"value": strings.Repeat("x", 200<<10)}, false)
+				})
+				c.awaitReads(token)
 			}
 			for _, nd := range full {
 				nd.Kill()
@@ -56,6 +61,9 @@ func TestFullDisk(t *testing.T) {
 					return err == nil || !nd.Running()
 				})
 			}
+			if n > 1 {
+				c.awaitReads(token)
+			}
 			for _, nd := range full {
 				if err := os.Remove(ballast(nd)); err != nil {
 					t.Fatal(err)
@@ -64,6 +72,16 @@ func TestFullDisk(t *testing.T) {
 			if err := c.awaitWrites(token); err != nil {
 				t.Error(err)
 			}
+		})
+	}
+}
+
+func (c *cluster) awaitReads(token string) {
+	c.T.Helper()
+	for _, nd := range c.Nodes {
+		c.Await(nd.Name+" checks a token with a full disk", func() bool {
+			a, err := e2etest.Call(nd, "GET", "auth/token/lookup-self", token, nil)
+			return err == nil && a.Status == 200
 		})
 	}
 }

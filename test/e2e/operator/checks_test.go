@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -42,8 +43,9 @@ func (r *run) observe(d time.Duration) {
 }
 
 // checkProcesses checks that no node exits, that none with data calls itself uninitialized, and that
-// no copy serves.
+// no copy serves. It first unseals the nodes that wait for a key.
 func (r *run) checkProcesses() {
+	r.unsealAll()
 	for _, m := range slices.Concat(r.running(), r.waiting) {
 		if !m.Running() {
 			r.failf("%s has exited: %s", m, lastLine(m.Log()))
@@ -55,6 +57,27 @@ func (r *run) checkProcesses() {
 			r.failf("%s must wait for its namesake, and is healthy", m)
 		}
 	}
+}
+
+// awaitExit waits for the end of a process that the model no longer counts as running, and returns its output since
+// the given size of its log. It calls check meanwhile, and once afterwards.
+func (r *run) awaitExit(m *machine, since int, reason string, check func()) string {
+	r.await(serviceTime, fmt.Sprintf("%s stops, because %s", m, reason), func() error {
+		running := m.Running()
+		if check(); running {
+			return fmt.Errorf("its health is %s", describe(m.health()))
+		}
+		return nil
+	})
+	r.logf("%s has exited: %s", m, lastLine(m.Log()))
+	return r.output(m)[since:]
+}
+
+// output returns the log of all processes of m.
+func (r *run) output(m *machine) string {
+	text, err := os.ReadFile(m.Log())
+	r.must(err)
+	return string(text)
 }
 
 func (r *run) awaitListener(m *machine) {
@@ -87,15 +110,22 @@ func (r *run) settle() {
 // awaitService waits until every running member is healthy and acknowledges a write.
 func (r *run) awaitService(limit time.Duration) {
 	r.await(limit, "every running member serves", func() error {
-		err := inParallel(r.running(), func(m *machine) error { return wantOK(m, m.health()) })
-		if err == nil {
-			err = inParallel(r.running(), func(m *machine) error { return wantOK(m, r.ledger.create(m.addr, r.root)) })
+		if err := r.allHealthy(); err != nil {
+			return err
 		}
-		return err
+		return r.allWrite()
 	})
 	for _, m := range r.running() {
 		m.hasData = true
 	}
+}
+
+func (r *run) allHealthy() error {
+	return inParallel(r.running(), func(m *machine) error { return wantOK(m, m.health()) })
+}
+
+func (r *run) allWrite() error {
+	return inParallel(r.running(), func(m *machine) error { return wantOK(m, r.ledger.create(m.addr, r.root)) })
 }
 
 func wantOK(m *machine, response grovetest.Response) error {
@@ -172,7 +202,7 @@ func (r *run) compareMembers(servers map[string]server) error {
 	return nil
 }
 
-// checkTokens checks that no acknowledged write is lost, and that no process accepts a revoked token.
+// checkTokens checks that no acknowledged write is lost, and that no process accepts a revoked or expired token.
 func (r *run) checkTokens() {
 	others := slices.Concat(r.waiting, r.removed)
 	if r.hasQuorum() {
@@ -180,13 +210,13 @@ func (r *run) checkTokens() {
 	} else {
 		others = append(others, r.running()...)
 	}
-	valid, revoked := r.ledger.tokens()
-	err := inParallel(others, func(m *machine) error { return checkNoneWorks(m, revoked) })
+	valid, _, ended := r.ledger.tokens()
+	err := inParallel(others, func(m *machine) error { return checkNoneWorks(m, ended) })
 	if r.hasQuorum() {
 		err = errors.Join(err, inParallel(r.running(), func(m *machine) error {
 			return errors.Join(
 				checkLookups(m, valid, http.StatusOK, "an acknowledged token"),
-				checkLookups(m, revoked, http.StatusForbidden, "a revoked token"))
+				checkLookups(m, ended, http.StatusForbidden, "a revoked or expired token"))
 		}))
 	}
 	if err != nil {
@@ -209,13 +239,13 @@ func checkLookups(m *machine, tokens []string, want int, what string) error {
 	return nil
 }
 
-// checkNoneWorks checks a node that need not serve. It begins with the latest revocation, which an
+// checkNoneWorks checks a node that need not serve. It begins with the latest end, which an
 // outdated state most probably lacks, and ends when the node gives no verdict.
-func checkNoneWorks(m *machine, revoked []string) error {
-	for _, token := range slices.Backward(revoked) {
+func checkNoneWorks(m *machine, ended []string) error {
+	for _, token := range slices.Backward(ended) {
 		switch response := lookUp(m, token, time.Second); {
 		case response.Status == http.StatusOK:
-			return fmt.Errorf("%s accepts a revoked token", m)
+			return fmt.Errorf("%s accepts a revoked or expired token", m)
 		case !isVerdict(response):
 			return nil
 		}

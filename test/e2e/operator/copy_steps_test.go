@@ -1,7 +1,11 @@
 package operator
 
 import (
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/test/damage"
@@ -18,7 +22,8 @@ func (r *run) clone() {
 	second := r.newMachine(first.id, r.addresses.next())
 	r.logf("copy the data directory of %s to %s", first, second.Name)
 	r.must(damage.Copy(second.Data(), first.Data()))
-	second.hasData = true
+	r.must(r.host.handOver(second.Data()))
+	second.hasData, second.keys = true, first.keys
 	if r.oneIn(3) {
 		r.succeed(first, second)
 		first, second = second, first
@@ -82,6 +87,29 @@ func (r *run) letCopySucceed() {
 		return
 	}
 	r.stop(successor)
+	successor.hasData = successor.hasData && !r.supersedes(old, successor)
 	r.succeed(old, successor)
 	r.start(successor)
+}
+
+// supersedes reports whether a member has rejoined or moved since a copy of its directory was made. That copy
+// then sets its data aside.
+func (r *run) supersedes(member, copied *machine) bool {
+	now, then := r.identityOf(member), r.identityOf(copied)
+	known := strings.Fields(then.Addresses)
+	isNew := func(address string) bool { return !slices.Contains(known, address) }
+	return now.Birth != then.Birth || slices.ContainsFunc(strings.Fields(now.Addresses), isNew)
+}
+
+// directoryIdentity is a part of the file grove.json.
+type directoryIdentity struct {
+	Birth     string `json:"birth"`
+	Addresses string `json:"past_cluster_addresses"`
+}
+
+func (r *run) identityOf(m *machine) (id directoryIdentity) {
+	text, err := os.ReadFile(filepath.Join(m.Data(), "grove.json"))
+	r.must(err)
+	r.must(json.Unmarshal(text, &id))
+	return id
 }

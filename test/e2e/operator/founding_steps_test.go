@@ -13,11 +13,20 @@ import (
 const lastContactThreshold = 4 * time.Second
 
 // found starts the first members and initializes one of them or, in a third of the seeds, all at once.
+// In a sixth of the seeds, all their clocks are wrong.
 func (r *run) found() {
-	r.secret = admissionSecret{seal: r.oneIn(2), key: strings.Repeat("5a", 32)}
+	seals := []string{noSeal, staticSeal, staticSeal, shamirSeal}
+	r.keys = keys{seal: seals[r.rng.IntN(len(seals))], current: key{"one", strings.Repeat("5a", 32)}}
+	r.compacts = r.oneIn(2)
 	sizes := []int{1, 3, 3, 3, 3, 4, 5, 5}
 	for range sizes[r.rng.IntN(len(sizes))] {
 		r.newMember(r.addresses.next())
+	}
+	if offset := r.drawOffset(); r.oneIn(6) && r.host.shiftsClocks {
+		for _, m := range r.members {
+			r.setClock(m, offset)
+		}
+		r.ledger.beginLeap(-offset) // the correction
 	}
 	r.foundForeignCluster()
 	r.start(r.members...)
@@ -29,6 +38,10 @@ func (r *run) found() {
 		founders = r.members
 	}
 	founder := r.initializeAtOnce(founders)
+	r.keys = founder.keys
+	for _, m := range r.members {
+		m.keys = r.keys
+	}
 	founder.hasData, r.voters = true, map[string]bool{founder.id: true}
 	r.await(serviceTime, "the new cluster takes the settings of its autopilot", func() error {
 		response := founder.addr.call(requestTimeout, http.MethodPost, "sys/storage/raft/autopilot/configuration", r.root,
@@ -73,11 +86,11 @@ func describeInit(r grovetest.Response) string {
 }
 
 // foundForeignCluster founds an older cluster of one node, and stops it. It has the node ID of a member and
-// in half of the seeds the same secret, but it lists no member's address.
+// in half of the seeds the same key, but it lists no member's address.
 func (r *run) foundForeignCluster() {
 	r.foreign = r.newMachine(r.members[0].id, r.addresses.next())
 	if r.oneIn(2) {
-		r.foreign.secret.key = strings.Repeat("c3", 32)
+		r.foreign.keys.current.hex = strings.Repeat("c3", 32)
 	}
 	r.startAsConfigured(r.foreign)
 	r.awaitListener(r.foreign)
@@ -102,7 +115,7 @@ func (r *run) meetForeignCluster() {
 }
 
 // initializeEarly initializes a member that has lost its volume, while all others are down. When they serve
-// again, that node must be unhealthy. The operator then starts it empty.
+// again, that node must report it. The operator then starts it empty.
 func (r *run) initializeEarly() {
 	old := r.pick(r.spare())
 	if !old.up { // the cluster must list the address that the node has now
@@ -122,17 +135,33 @@ func (r *run) initializeEarly() {
 	r.start(others...)
 	if response.Status == http.StatusOK {
 		r.awaitService(serviceTime)
-		r.checkUnhealthy(empty)
+		r.checkSecondCluster(empty, response.Text("root_token"))
 		if r.oneIn(2) {
 			r.stop(empty)
 			r.start(empty)
-			r.checkUnhealthy(empty)
+			r.checkSecondCluster(empty, response.Text("root_token"))
 		}
 		r.stop(empty)
 		empty = r.emptyMachineLike(old)
 		r.start(empty)
 	}
 	r.succeed(old, empty)
+}
+
+// checkSecondCluster checks a node that has founded a second cluster. With unseal keys as the seal, the older cluster
+// cannot prove itself to the node, so the manual promises only a finding.
+func (r *run) checkSecondCluster(m *machine, root string) {
+	if r.keys.seal != shamirSeal {
+		r.checkUnhealthy(m)
+		return
+	}
+	r.await(serviceTime, "diagnose at "+m.String()+" reports the older cluster", func() error {
+		response := m.addr.call(serviceTime, http.MethodGet, "sys/grove/diagnose", root, nil)
+		if !strings.Contains(response.Raw, "belongs to another cluster") {
+			return errors.New(describe(response))
+		}
+		return nil
+	})
 }
 
 func (r *run) emptyMachineLike(old *machine) *machine {

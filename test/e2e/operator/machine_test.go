@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/tokengrove/grove/test/grovetest"
@@ -17,31 +18,25 @@ import (
 type machine struct {
 	*grovetest.Node
 	id     string
-	secret admissionSecret
+	keys   keys
 	addr   address
 	named  bool      // cluster_addr has the name localhost instead of the IP address
 	leaves bool      // leave_on_terminate
 	join   []address // retry_join
 
+	compacts bool          // see run.compacts
+	asRoot   bool          // the next process does not run as the service user
+	clock    time.Duration // how far its clock is ahead of the real time
+	// foreignFiles are the files in the data directory that Grove has not made.
+	foreignFiles []string
+
 	up      bool // the operator has started it, and has not stopped it since
+	sealed  bool // its process may still need an unseal key
 	hasData bool // it has served, or its directory is a copy of one that has
 	lost    bool // it never starts again
 	demoted bool
 	// listedAt is the cluster address that the leader last listed for the member.
 	listedAt string
-}
-
-// admissionSecret is the seal or the cluster key that admits a node.
-type admissionSecret struct {
-	seal bool
-	key  string // 64 hexadecimal digits
-}
-
-func (s admissionSecret) config() string {
-	if s.seal {
-		return fmt.Sprintf("seal \"static\" {\n  current_key_id = \"one\"\n  current_key = %q\n}", s.key)
-	}
-	return fmt.Sprintf("cluster_key = %q", s.key)
 }
 
 func (m *machine) String() string { return fmt.Sprintf("%s (%s at %s)", m.id, m.Name, m.addr) }
@@ -57,9 +52,12 @@ func (m *machine) clusterAddr() string {
 func (m *machine) moveTo(a address) { m.addr, m.named = a, false }
 
 func (m *machine) config() string {
-	var join strings.Builder
+	var storage strings.Builder
+	if m.compacts {
+		storage.WriteString("  snapshot_threshold = 16\n  snapshot_interval = \"1s\"\n  trailing_logs = 8\n")
+	}
 	for _, a := range m.join {
-		fmt.Fprintf(&join, "  retry_join {\n    leader_api_addr = %q\n  }\n", a.url())
+		fmt.Fprintf(&storage, "  retry_join {\n    leader_api_addr = %q\n  }\n", a.url())
 	}
 	return fmt.Sprintf(`listener "tcp" {
   address     = %q
@@ -74,28 +72,38 @@ api_addr           = %q
 cluster_addr       = "https://%s"
 leave_on_terminate = %t
 %s
-`, m.addr, m.Data(), m.id, &join, m.addr.url(), m.clusterAddr(), m.leaves, m.secret.config())
+`, m.addr, m.Data(), m.id, &storage, m.addr.url(), m.clusterAddr(), m.leaves, m.keys.config(m.keyFile()))
 }
+
+func (m *machine) clockFile() string { return filepath.Join(filepath.Dir(m.Config()), "clock") }
 
 func (m *machine) health() grovetest.Response {
 	return m.addr.call(requestTimeout, http.MethodGet, "sys/health", "", nil)
 }
 
-// initialize sends init once.
+// initialize sends init once. If that succeeds, the machine has the new unseal key.
 func (m *machine) initialize() grovetest.Response {
-	keys := "secret"
-	if m.secret.seal {
-		keys = "recovery"
+	kind, field := "secret", "keys"
+	if m.keys.seal == staticSeal {
+		kind, field = "recovery", "recovery_keys"
 	}
-	return m.addr.call(time.Minute, http.MethodPut, "sys/init", "", map[string]any{keys + "_shares": 1, keys + "_threshold": 1})
+	response := m.addr.call(time.Minute, http.MethodPut, "sys/init", "",
+		map[string]any{kind + "_shares": 1, kind + "_threshold": 1})
+	if response.Status == http.StatusOK {
+		m.keys.unsealKeys = texts(response.Body[field])
+	}
+	return response
 }
 
 // newMachine returns a stopped machine with an empty data directory.
 func (r *run) newMachine(id string, a address) *machine {
 	name := fmt.Sprintf("m%d", len(r.machines)+1)
-	node, err := grovetest.NewNode(r.binary, filepath.Join(r.dir, name), name)
+	node, err := grovetest.NewNode(r.host.binary, filepath.Join(r.dir, name), name)
 	r.must(err)
-	m := &machine{Node: node, id: id, secret: r.secret, addr: a}
+	m := &machine{Node: node, id: id, keys: r.keys, addr: a, compacts: r.compacts}
+	home := filepath.Dir(m.Config())
+	m.Env = []string{"HOME=" + home, clockVariable + "=" + m.clockFile()}
+	r.must(r.host.handOver(home))
 	r.machines = append(r.machines, m)
 	return m
 }
@@ -111,8 +119,13 @@ func (r *run) start(machines ...*machine) {
 func (r *run) startAsConfigured(m *machine) {
 	r.logf("start %s with the cluster address %s", m, m.clusterAddr())
 	r.must(os.WriteFile(m.Config(), []byte(m.config()), 0o600))
+	r.must(r.host.handOver(m.Config()))
+	r.writeKeyFile(m)
+	if m.Launcher = r.host.launcher; m.asRoot {
+		m.Launcher = nil
+	}
 	r.must(m.Start())
-	m.up = true
+	m.up, m.sealed = true, r.keys.seal == shamirSeal
 	r.ledger.useAddresses(r.memberAddresses())
 }
 
@@ -146,4 +159,16 @@ func (r *run) terminate(m *machine) {
 	defer cancel()
 	r.must(m.Terminate(ctx))
 	m.up = false
+}
+
+// cutPower kills all processes, and returns the members that were running. Copies and former members stay off.
+func (r *run) cutPower() []*machine {
+	running := r.running()
+	r.logf("cut the power")
+	for _, m := range r.machines {
+		m.Signal(syscall.SIGKILL)
+	}
+	r.kill(r.machines...)
+	r.waiting, r.removed = nil, nil
+	return running
 }

@@ -1,6 +1,9 @@
 package operator
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // model is what the operator knows. It comes from the manual, and never from the product's code.
 type model struct {
@@ -13,6 +16,8 @@ type model struct {
 	waiting []*machine
 	// removed are former members that still run. They must accept no revoked token.
 	removed []*machine
+	// keys are those that a new member gets.
+	keys keys
 }
 
 // filter returns the machines for which keep is true, in a new slice.
@@ -68,6 +73,19 @@ func (s *model) hasQuorumWithout(m *machine) bool {
 	voters := s.votingMembers()
 	return 2*len(filter(without(voters, m), answers)) > len(voters)
 }
+
+// majorityOffset returns the largest offset that the clocks of a majority of all voters reach. A silent voter has
+// no reading. A quorum must run.
+func (s *model) majorityOffset(offsets map[*machine]time.Duration) time.Duration {
+	var readings []time.Duration
+	for _, m := range filter(s.votingMembers(), answers) {
+		readings = append(readings, offsets[m])
+	}
+	slices.Sort(readings)
+	return readings[len(readings)-s.quorum()]
+}
+
+func (s *model) quorum() int { return len(s.votingMembers())/2 + 1 }
 
 // spare returns the living members that the quorum does not need at present.
 func (s *model) spare() []*machine { return filter(s.living(), s.hasQuorumWithout) }

@@ -16,6 +16,8 @@ type step struct {
 	play     func(*run)
 	// slow steps wait for a minute, so short sequences leave them out.
 	slow bool
+	// needs reports whether the host can play the step; nil: every host can.
+	needs func(*host) bool
 }
 
 // steps lists all steps. A change of the list changes the sequence of every seed.
@@ -44,6 +46,31 @@ var steps = []step{
 
 	{name: "early-init", weight: 1, possible: hasSpare, play: (*run).initializeEarly},
 	{name: "foreign-cluster", weight: 1, possible: (*model).hasQuorum, play: (*run).meetForeignCluster},
+
+	{name: "run-as-root", weight: 1, possible: (*model).hasQuorum, play: (*run).runAsRoot, needs: (*host).hasServiceUser},
+	{name: "wrong-owner", weight: 1, possible: (*model).hasQuorum, play: (*run).denyAccess},
+	{name: "fs-group", weight: 1, possible: (*model).hasQuorum, play: (*run).applyFSGroup},
+	{name: "foreign-files", weight: 1, possible: (*model).hasQuorum, play: (*run).leaveForeignFiles},
+	{name: "second-process", weight: 1, possible: (*model).hasQuorum, play: (*run).startSecondProcess},
+
+	{name: "late-volume", weight: 2, possible: (*model).hasQuorum, play: (*run).mountLate},
+	{name: "returning-volumes", weight: 2, possible: hasSpare, play: (*run).returnVolumes, slow: true},
+
+	{name: "power-cut", weight: 2, possible: (*model).hasQuorum, play: (*run).stayOff},
+	{name: "one-clock", weight: 2, possible: (*model).hasQuorum, play: (*run).stepOneClock, needs: shiftsClocks},
+	{name: "most-clocks", weight: 4, possible: (*model).hasQuorum, play: (*run).stepMostClocks, needs: shiftsClocks},
+
+	{name: "wrong-key", weight: 2, possible: (*model).hasQuorum, play: (*run).giveWrongKeys},
+	{name: "mistaken-seal", weight: 2, possible: lacksStaticSeal, play: (*run).startWithMistakenSeal},
+	{name: "rekey", weight: 1, possible: (*model).hasQuorum, play: (*run).rekeyWithoutMember},
+	{name: "half-rotated-key", weight: 2, possible: hasStaticSeal, play: (*run).rotateStaticKey},
+	{name: "differing-key", weight: 1, possible: mayAddDifferingKey, play: (*run).addDifferingKey},
+	{name: "regenerated-key", weight: 2, possible: mayRotateSealKey, play: (*run).regenerateKeyFile},
+
+	{name: "rewrite-schedule", weight: 2, possible: (*model).hasQuorum, play: (*run).rewriteSchedule},
+	{name: "rewrite-archive", weight: 1, possible: (*model).hasQuorum, play: (*run).rewriteArchive},
+	{name: "missing-folder", weight: 2, possible: (*model).hasQuorum, play: (*run).takeFolderAway},
+	{name: "lost-writes", weight: 1, possible: (*model).hasQuorum, play: (*run).loseWrites, slow: true},
 }
 
 const (
@@ -65,9 +92,20 @@ func hasDemoted(s *model) bool     { return s.hasQuorum() && len(demoted(s)) > 0
 func mayCopy(s *model) bool        { return s.hasQuorum() && len(s.waiting) < maxWaiting }
 func hasSuccessor(s *model) bool   { return len(successors(s)) > 0 }
 
-// selectSteps returns the steps for sequences of a length. If there are names, it returns only those steps,
-// together with stop and start, of which one is always possible.
-func selectSteps(length int, names []string) ([]step, error) {
+func hasStaticSeal(s *model) bool      { return s.hasQuorum() && s.keys.seal == staticSeal }
+func lacksStaticSeal(s *model) bool    { return s.hasQuorum() && s.keys.seal != staticSeal }
+func mayAddDifferingKey(s *model) bool { return hasStaticSeal(s) && hasRoom(s) }
+
+// mayRotateSealKey is false with a lost member, because a rotation needs all members.
+func mayRotateSealKey(s *model) bool {
+	return hasStaticSeal(s) && len(s.living()) == len(s.members)
+}
+
+func shiftsClocks(h *host) bool { return h.shiftsClocks }
+
+// selectSteps returns the steps that a host can play in sequences of a length. If there are names, it returns
+// only those steps, together with stop and start, of which one is always possible.
+func selectSteps(h *host, length int, names []string) ([]step, error) {
 	var known []string
 	for _, s := range steps {
 		known = append(known, s.name)
@@ -77,7 +115,16 @@ func selectSteps(length int, names []string) ([]step, error) {
 			return nil, fmt.Errorf("no step %q: want some of %s", name, strings.Join(known, ","))
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(steps), func(s step) bool {
+	selected := slices.Clone(steps)
+	for i := range selected {
+		if slices.Contains(names, selected[i].name) {
+			selected[i].weight *= 8 // so that stop and start do not fill the sequence
+		}
+	}
+	return slices.DeleteFunc(selected, func(s step) bool {
+		if s.needs != nil && !s.needs(h) {
+			return true
+		}
 		if len(names) > 0 {
 			return !slices.Contains(names, s.name) && s.name != "stop" && s.name != "start"
 		}

@@ -145,3 +145,36 @@ func TestScheduleThatMovesDuringABackupIsDue(t *testing.T) {
 		return strings.Contains(text("last_snapshot_url"), "/new/")
 	})
 }
+
+func TestAScheduleReportsAnEmptiedBucket(t *testing.T) {
+	t.Parallel()
+	store, c := s3test.Start(t), start(t, 1)
+	schedule := s3Schedule(store, "grove")
+	c.Write(scheduleRoutes+"config/often", schedule)
+	c.awaitSchedule(c.Nodes[0], "often", "the report", func(text func(string) string) bool {
+		for _, key := range store.Keys() {
+			store.Remove(key)
+		}
+		return strings.Contains(text("folder_error"), "s3://"+store.Bucket+"/grove is gone")
+	})
+	metrics := c.Expect(200, c.Nodes[0], "GET", "sys/metrics?format=prometheus", c.Root, nil).Raw
+	if !strings.Contains(metrics, `grove_backup_schedule_folder_missing{schedule="often"} `) {
+		t.Errorf("the metrics lack the folder:\n%s", metrics)
+	}
+	c.awaitNewSnapshot(c.Nodes[0], "often")
+	c.Write(scheduleRoutes+"config/often", schedule)
+	if problem := c.awaitNewSnapshot(c.Nodes[0], "often").Text("data", "folder_error"); problem != "" {
+		t.Errorf("got %q after the schedule was written again, want no problem", problem)
+	}
+}
+
+func TestLatestSnapshotIsNotChosenByAWrongClock(t *testing.T) {
+	t.Parallel()
+	store, c := s3test.Start(t), newCluster(t, 1)
+	store.Put("old/a-20370101T000000.000000000Z-23-0123456789ab.snap", "dated by a fast clock")
+	store.Put("old/a-20270101T000000.000000000Z-46-0123456789ab.snap", "the newest state")
+	out, err := c.runWithStore(store, "operator", "raft", "snapshot", "inspect", "s3://"+store.Bucket+"/old/")
+	if want := `-46-0123456789ab.snap" has the highest log index`; err == nil || !strings.Contains(out, want) {
+		t.Errorf("got %v and %s, want a refusal with %s", err, out, want)
+	}
+}

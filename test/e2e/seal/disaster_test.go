@@ -129,6 +129,7 @@ func TestClusterWithoutUnsealKeysIsWarned(t *testing.T) {
 	fresh := start(t, 1)
 	nd = fresh.Nodes[0]
 	fresh.WantOutput(nd, 0, "seal_key_file", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
+	fresh.WantOutput(nd, 0, "LEASES END HERE TOO", "operator", "raft", "snapshot", "restore", "-force", "-dry-run", file)
 
 	// A rekey after the restore opens none of the restored secrets, so the warning stays.
 	const foreign = "restored secrets need the seal key"

@@ -204,6 +204,15 @@ var killPoints = []killPoint{
 	{name: "the sync after that change", call: "fsync", file: "."},
 }
 
+// tracedPaths returns the arguments with which strace selects a file of the data directory. A node names the
+// file through the descriptor of the directory, whose number is not known in advance.
+func tracedPaths(file string) (args []string) {
+	for fd := 3; fd < 64; fd++ {
+		args = append(args, "-P", fmt.Sprintf("/proc/self/fd/%d/%s", fd, file))
+	}
+	return args
+}
+
 // killAt attaches strace, which kills the node at a system call.
 func (c *cluster) killAt(nd *grovetest.Node, p killPoint) *exec.Cmd {
 	c.T.Helper()
@@ -211,6 +220,9 @@ func (c *cluster) killAt(nd *grovetest.Node, p killPoint) *exec.Cmd {
 		"inject=" + p.call + ":signal=KILL"}
 	if p.file != "" {
 		args = append(args, "-P", filepath.Join(nd.Data(), p.file))
+	}
+	if p.file != "" && p.file != "." {
+		args = append(args, tracedPaths(p.file)...)
 	}
 	tracer := exec.CommandContext(c.T.Context(), "strace", args...)
 	messages, err := tracer.StderrPipe()

@@ -36,7 +36,8 @@ func TestRunbooks(t *testing.T) {
 	}
 
 	p := a.OpenPage("docs/runbooks.md", "sudo systemctl", ":", "sudo -u grove ", "", "sudo ", "",
-		"/var/lib/grove", "$data", "grove1", survivor.Name, "10.0.0.1:8201", fmt.Sprint("127.0.0.1:", survivor.Port()+1),
+		"/var/lib/grove", "$data", "grove1", survivor.Name, "grove3", a.Nodes[2].Name,
+		"10.0.0.1:8201", fmt.Sprint("127.0.0.1:", survivor.Port()+1),
 		"example-archive/production", store.Bucket+"/site", "eu-central-1", "us-east-1",
 		"https://grove.a.example.com:8200", survivor.URL, "https://grove.b.example.com:8200", b.Nodes[0].URL,
 		"https://grove.new.example.com:8200", fresh.Nodes[0].URL)
@@ -68,6 +69,11 @@ func TestRunbooks(t *testing.T) {
 	a.Restart(survivor)
 	p.Run("until grove token lookup")
 	wantService(200, a)
+	// The survivor alone is a healthy cluster, but the loop for a lost node must wait for that node.
+	once := strings.Replace(p.Example("autopilot state"), "sleep 1", "echo waiting; break", 1)
+	if out := p.RunScript(once); !strings.Contains(out, "waiting") {
+		t.Errorf("the loop has ended before the node has joined: %s", out)
+	}
 
 	// A lost site.
 	a.awaitShipped()

@@ -176,7 +176,8 @@ func (c *cluster) killAtRename(nd *grovetest.Node) {
 		return
 	}
 	binary, script := nd.Binary, filepath.Join(c.T.TempDir(), "traced")
-	text := fmt.Sprintf("#!/bin/sh\nexec strace -D -f -o /dev/null -P '%s/credentials.json' -e trace=/^rename -e inject=/^rename:signal=KILL '%s' \"$@\"\n", nd.Data(), binary)
+	text := fmt.Sprintf("#!/bin/sh\nexec strace -D -f -o /dev/null %s -e trace=/^rename -e inject=/^rename:signal=KILL '%s' \"$@\"\n",
+		strings.Join(tracedPaths("credentials.json"), " "), binary)
 	if err := os.WriteFile(script, []byte(text), 0o700); err != nil {
 		c.T.Fatal(err)
 	}

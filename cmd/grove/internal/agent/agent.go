@@ -1,8 +1,9 @@
-// Package agent implements `grove agent`, which runs the configuration files of Vault's agent.
+// Package agent implements `grove agent` and `grove proxy`, which run the configuration files of Vault's.
 //
 // Package config reads the files, and autoauth gets the tokens. The sinks, the templates (render) and
 // the listeners (proxy) each take up a new token on their own, so that none waits for another. All
-// reach the server through upstream. No package of the agent imports the server, or the reverse.
+// hold their credentials in one store (credential), and reach the server through upstream. No package
+// of the agent imports the server, or the reverse.
 package agent
 
 import (
@@ -19,11 +20,13 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/autoauth"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/proxy"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/render"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
 	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/internal/fileowner"
 )
 
 // errFinished stops the agent with success.
@@ -34,6 +37,7 @@ type agent struct {
 	log    hclog.Logger
 	server *upstream.Server
 	token  *latestToken
+	store  *credential.Store
 
 	reload      chan struct{}
 	variables   chan []string // from the templates to the program of exec
@@ -53,16 +57,22 @@ func Run(ctx context.Context, env *process.Env, o Options) error {
 	if err != nil {
 		return err
 	}
-	logWriter := logfile.New(s.LogFile, env.Stderr)
+	console := env.Stderr
+	if o.LogsToStdout {
+		console = env.Stdout
+	}
+	logWriter := logfile.New(s.LogFile, console)
 	defer logWriter.Close()
 	a := &agent{
 		settings: s, token: newLatestToken(), reload: make(chan struct{}, 1), variables: make(chan []string, 1),
-		log: hclog.New(&hclog.LoggerOptions{Name: "agent", Output: logWriter, JSONFormat: s.logJSON}),
+		log: hclog.New(&hclog.LoggerOptions{Name: string(s.Proxy.Program), Output: logWriter, JSONFormat: s.logJSON}),
 	}
 	for _, warning := range s.Warnings { // at every log level
 		a.log.Warn(warning)
 	}
-	a.log.SetLevel(s.logLevel)
+	if a.log.SetLevel(s.logLevel); o.OnlyVerifies {
+		return nil
+	}
 	if a.server, err = s.connect(o, a.log); err != nil {
 		return err
 	}
@@ -82,18 +92,22 @@ func Run(ctx context.Context, env *process.Env, o Options) error {
 func (a *agent) serve(parent context.Context, hangup <-chan os.Signal, reload func()) error {
 	ctx, stop := context.WithCancelCause(parent)
 	a.stop = stop
+	a.store = credential.NewStore(credential.Config{Client: a.server.Client, Log: a.log})
+	defer a.store.Close()
 	p := proxy.New(proxy.Config{
-		Proxy: a.Proxy, Server: a.server, Retries: a.Retries, Log: a.log, Quit: func() { stop(errFinished) },
+		Proxy: a.Proxy, Server: a.server, Store: a.store, Retries: a.Retries, Log: a.log, Quit: func() { stop(errFinished) },
 		Token: func(ctx context.Context) string { return a.token.after(ctx, "") },
 	})
-	defer p.Close()
 	defer a.tasks.Wait()
 	defer stop(nil)
+	if err := a.openPersistentCache(); err != nil {
+		return err
+	}
 	if err := a.startListeners(ctx, p); err != nil {
 		return err
 	}
 	if a.PIDFile != "" {
-		if err := os.WriteFile(a.PIDFile, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
+		if err := fileowner.WriteFile(a.PIDFile, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 			return fmt.Errorf("pid_file: %w", err)
 		}
 		if info, err := os.Lstat(a.PIDFile); err == nil && info.Mode().IsRegular() {
@@ -158,8 +172,8 @@ func (a *agent) startDelivery(ctx context.Context) {
 	rendered := a.expectDelivery()
 	renderer := &render.Renderer{
 		Rendering: a.Rendering, Retries: a.Retries, Variables: a.connectionVariables(), Log: a.log, Reload: a.reload,
-		ExitOnSyntaxError: a.ExitAfterAuth,
-		RunCommand:        func(c *config.Command) { a.runCommand(ctx, c) },
+		Store: a.store, ExitOnSyntaxError: a.ExitAfterAuth,
+		RunCommand: func(c *config.Command) { a.runCommand(ctx, c) },
 		OnComplete: func(variables []string) {
 			replace(a.variables, variables)
 			rendered()
@@ -173,7 +187,7 @@ func (a *agent) startDelivery(ctx context.Context) {
 	if a.Exec != nil {
 		a.start(func() error { return a.superviseProgram(ctx) })
 	}
-	a.start(func() error { return autoauth.New(a.Method, a.server, a.log).Run(ctx, a.token.set) })
+	a.start(func() error { return autoauth.New(a.Method, a.server, a.log).Run(ctx, a.store, a.token.set) })
 }
 
 // expectDelivery returns a function for whose first call exit_after_auth waits.

@@ -1,9 +1,11 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"time"
 
@@ -38,17 +40,33 @@ func (a *agent) runCommand(ctx context.Context, c *config.Command) {
 		a.log.Error("cannot run the command of a template", "error", err)
 		return
 	}
+	if c.Timeout == 0 { // such a command may never end, and outlives the agent
+		a.tasks.Go(func() { a.awaitCommand(ctx, p, c) })
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	switch {
+	case a.awaitCommand(limited, p, c):
+	case ctx.Err() != nil:
+		p.Stop(cmp.Or(c.KillSignal, os.Interrupt), c.KillTimeout)
+	default:
+		a.log.Error("stopping the command of a template after its timeout", "command", c.Args)
+		p.Stop(cmp.Or(c.KillSignal, os.Kill), c.KillTimeout)
+	}
+}
+
+// awaitCommand reports whether the command has ended before ctx.
+func (a *agent) awaitCommand(ctx context.Context, p *child.Process, c *config.Command) bool {
 	select {
 	case <-p.Done():
 		if code := p.ExitCode(); code != 0 {
 			a.log.Error("the command of a template has failed", "command", c.Args, "exit_code", code)
 		}
-		return
-	case <-time.After(c.Timeout):
-		a.log.Error("stopping the command of a template after its timeout", "command", c.Args)
+		return true
 	case <-ctx.Done():
+		return false
 	}
-	p.Stop(c.KillSignal, c.KillTimeout)
 }
 
 // superviseProgram runs the program of exec with the latest variables. When the program ends by

@@ -5,11 +5,13 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -21,13 +23,20 @@ import (
 
 // Options hold the flags. A flag overrides the environment, which overrides the files.
 type Options struct {
+	IsProxy                 bool // runs as `grove proxy`
 	ConfigPaths             []string
 	Address, DefaultAddress string
 	Namespace               string
 	ExitAfterAuth           *bool // nil: as in the files
 	LogLevel, LogFormat     string
 	LogFile                 logfile.Config
-	// LoadTLS reads the TLS files that the flags or the variables of env name.
+	LogsToStdout            bool
+	OnlyVerifies            bool        // ends after reading the configuration
+	Header                  http.Header // for every request to the server
+	Warnings                []string
+	// Variables holds the flags for TLS, by the name of their variable without VAULT_.
+	Variables map[string]string
+	// LoadTLS reads the TLS files that the variables of env name.
 	LoadTLS func(env *process.Env) (*tls.Config, error)
 }
 
@@ -35,22 +44,27 @@ type Options struct {
 type settings struct {
 	*config.Config
 	env      *process.Env // in which the options of the files stand in for unset variables
+	guestEnv *process.Env // without the certificate of the method cert
 	address  string
 	logLevel hclog.Level
 	logJSON  bool
 }
 
 func loadSettings(env *process.Env, o Options) (*settings, error) {
-	c, err := config.Load(o.ConfigPaths)
+	program := config.AgentProgram
+	if o.IsProxy {
+		program = config.ProxyProgram
+	}
+	c, err := config.Load(program, o.ConfigPaths)
 	if err != nil {
 		return nil, err
 	}
-	s := &settings{Config: c, env: new(*env)}
-	overrides := cmp.Or(c.Method, &config.Method{}).Variables
-	s.env.Getenv = func(name string) string { // Setting asks for GROVE_ first, and for VAULT_ last
-		return cmp.Or(overrides[strings.TrimPrefix(name, "GROVE_")], env.Getenv(name),
-			c.Variables[strings.TrimPrefix(name, "VAULT_")])
-	}
+	login := cmp.Or(c.Method, &config.Method{}).Variables
+	s := &settings{Config: c, guestEnv: layered(env, o.Variables, c.Variables)}
+	s.guestEnv = layered(s.guestEnv, map[string]string{"CACERT": login["CACERT"]}, nil)
+	s.env = layered(s.guestEnv, login, nil)
+	s.Warnings = append(s.Warnings, o.Warnings...)
+	s.applyTransportVariables()
 	s.address = cmp.Or(s.env.Setting(o.Address, "ADDR"), o.DefaultAddress)
 	s.ExitAfterAuth = *cmp.Or(o.ExitAfterAuth, &c.ExitAfterAuth)
 	if text := env.Setting("", "MAX_RETRIES"); text != "" {
@@ -64,6 +78,35 @@ func loadSettings(env *process.Env, o Options) (*settings, error) {
 		}
 	}
 	return s, cmp.Or(config.CheckNamespace(s.env.Setting(o.Namespace, "NAMESPACE")), s.applyLogOptions(o))
+}
+
+// layered returns an environment in which overrides win over the variables, and defaults stand in for
+// unset ones. It relies on Setting, which asks for GROVE_ first and for VAULT_ last.
+func layered(env *process.Env, overrides, defaults map[string]string) *process.Env {
+	find := func(values map[string]string, prefix, name string) string {
+		if name, ok := strings.CutPrefix(name, prefix); ok {
+			return values[name]
+		}
+		return ""
+	}
+	result := new(*env)
+	result.Getenv = func(name string) string {
+		return cmp.Or(find(overrides, "GROVE_", name), env.Getenv(name), find(defaults, "VAULT_", name))
+	}
+	return result
+}
+
+func (s *settings) applyTransportVariables() {
+	subsystems := s.env.Setting("", "AGENT_DISABLE_KEEP_ALIVES") + s.env.Setting("", "AGENT_DISABLE_IDLE_CONNECTIONS")
+	if s.Proxy.Program == config.ProxyProgram {
+		subsystems = s.env.Setting("", "PROXY_DISABLE_KEEP_ALIVES") + s.env.Setting("", "PROXY_DISABLE_IDLE_CONNECTIONS")
+	}
+	s.NoKeepAlives = s.NoKeepAlives || subsystems != ""
+	for _, name := range []string{"RATE_LIMIT", "SRV_LOOKUP", "WRAP_TTL", "MFA"} {
+		if s.env.Setting("", name) != "" {
+			s.Warnings = append(s.Warnings, "VAULT_"+name+": the agent ignores this variable")
+		}
+	}
 }
 
 func (s *settings) applyLogOptions(o Options) error {
@@ -82,7 +125,7 @@ func (s *settings) applyLogOptions(o Options) error {
 		MaxAge: cmp.Or(flags.MaxAge, file.MaxAge), MaxFiles: cmp.Or(flags.MaxFiles, file.MaxFiles),
 	}
 	if info, err := os.Stat(s.LogFile.Path); err == nil && info.IsDir() || strings.HasSuffix(s.LogFile.Path, "/") {
-		s.LogFile.Path = filepath.Join(s.LogFile.Path, "agent.log")
+		s.LogFile.Path = filepath.Join(s.LogFile.Path, string(s.Proxy.Program)+".log")
 	}
 	return nil
 }
@@ -93,19 +136,43 @@ func (s *settings) connect(o Options, log hclog.Logger) (*upstream.Server, error
 	if err != nil || timeout < 0 {
 		return nil, fmt.Errorf("CLIENT_TIMEOUT=%q: want a duration, for example 60s", text)
 	}
-	return upstream.New(upstream.Config{
+	c := upstream.Config{
 		Address: s.address, Proxy: s.env.Setting(s.env.Setting("", "PROXY_ADDR"), "HTTP_PROXY"),
-		Timeout: timeout, NoKeepAlives: s.NoKeepAlives, Log: log,
-		LoadTLS: func() (*tls.Config, error) { return o.LoadTLS(s.env) },
-	})
+		Timeout: timeout, NoKeepAlives: s.NoKeepAlives, Header: o.Header, Log: log,
+		LoadTLS: func() (*tls.Config, error) { return o.LoadTLS(s.guestEnv) },
+	}
+	if s.Method == nil || s.Method.Variables["CLIENT_CERT"]+s.Method.Variables["CLIENT_KEY"] == "" {
+		return upstream.New(c)
+	}
+	if s.guestEnv.Setting("", "CLIENT_CERT") == "" || s.guestEnv.Setting("", "CLIENT_KEY") == "" {
+		c.LoadTLS = func() (*tls.Config, error) { // half of a pair belongs to the method
+			t, err := o.LoadTLS(s.env)
+			if err == nil {
+				t.Certificates = nil
+			}
+			return t, err
+		}
+	}
+	if c.Guest, err = upstream.New(c); err != nil {
+		return nil, err
+	}
+	c.LoadTLS = func() (*tls.Config, error) { return o.LoadTLS(s.env) }
+	if s.Method.KeepsCertificate {
+		first := sync.OnceValues(c.LoadTLS)
+		c.LoadTLS = func() (*tls.Config, error) {
+			t, err := first()
+			return t.Clone(), err
+		}
+	}
+	return upstream.New(c)
 }
 
 // connectionVariables tell templates and their commands how to reach the server.
 func (s *settings) connectionVariables() []string {
-	variables := []string{"VAULT_ADDR=" + s.address}
+	variables := []string{"VAULT_ADDR=" + s.address, "BAO_ADDR=" + s.address}
 	for _, name := range []string{"CACERT", "CAPATH", "CLIENT_CERT", "CLIENT_KEY", "TLS_SERVER_NAME", "SKIP_VERIFY"} {
 		if value := s.env.Setting("", name); value != "" && value != "false" {
-			variables = append(variables, "VAULT_"+name+"="+value)
+			variables = append(variables, "VAULT_"+name+"="+value, "BAO_"+name+"="+value)
 		}
 	}
 	return variables

@@ -5,8 +5,8 @@ package keepalive
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,31 +23,21 @@ var (
 // Keep renews the token in secret.Auth, or else the lease of secret, which must be fresh. It returns
 // the error of ctx, ErrExpiring or ErrEnded. onError gets the failures that Keep retries.
 func Keep(ctx context.Context, client *api.Client, secret *api.Secret, onError func(error)) error {
-	ttl, renewable := Terms(secret)
-	if ttl == 0 {
+	l := NewLifetime(Terms(secret))
+	if l.End.IsZero() {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	l := lifetime{ttl: ttl, end: time.Now().Add(ttl)}
-	for renewable {
-		err := l.watch(ctx, client, secret)
-		switch {
+	for l.Renewable && PauseUntil(ctx, l.NextRenewal()) {
+		switch err := l.Renew(ctx, client, secret); {
 		case ctx.Err() != nil:
-			return ctx.Err()
-		case HasEnded(err):
-			return fmt.Errorf("%w: %w", ErrEnded, err)
-		case err == nil, IsRefusal(err) && l.untilReplacement() <= 0:
-			renewable = false
-		case !time.Now().Before(l.end):
-			return fmt.Errorf("%w: %w", ErrEnded, err)
-		default:
+		case errors.Is(err, ErrEnded):
+			return err
+		case err != nil:
 			onError(err)
-			if !Pause(ctx, min(l.ttl/30, time.Minute)) {
-				return ctx.Err()
-			}
 		}
 	}
-	if !Pause(ctx, l.untilReplacement()) {
+	if !PauseUntil(ctx, l.Replacement()) {
 		return ctx.Err()
 	}
 	return ErrExpiring
@@ -61,99 +51,25 @@ func Terms(s *api.Secret) (ttl time.Duration, renewable bool) {
 	return time.Duration(s.LeaseDuration) * time.Second, s.Renewable && s.LeaseID != ""
 }
 
-// lifetime holds the longest TTL that a secret has had, and its present expiry.
-type lifetime struct {
-	ttl time.Duration
-	end time.Time
-
-	unanswered int // renewals in a row
-}
-
-var errUnanswered = errors.New("the server has not answered the renewal")
-
-// renewalTimeout leaves time for further attempts, and grows so that a slow server can answer one.
-func (l *lifetime) renewalTimeout() time.Duration {
-	return max(l.ttl/20, time.Second) << min(l.unanswered, 4)
-}
-
-func (l *lifetime) untilReplacement() time.Duration { return time.Until(l.end) - l.ttl/3 }
-
-// watch renews the secret until a renewal fails, or returns nil when the secret has reached its
-// maximum. The watcher's own retries start after ten seconds, which is too late for short TTLs.
-func (l *lifetime) watch(ctx context.Context, client *api.Client, secret *api.Secret) error {
-	denied := make(chan error, 1) // the watcher does not report a 403, and sends nothing after it
-	client = client.WithResponseCallbacks(func(r *api.Response) {
-		if r.StatusCode == http.StatusForbidden {
-			denied <- r.Error()
-		}
-	})
-	timeout := time.NewTimer(l.renewalTimeout())
-	defer timeout.Stop()
-	sent := make(chan struct{}, 1)
-	client = client.WithRequestCallbacks(func(*api.Request) {
-		select {
-		case sent <- struct{}{}:
-		default:
-		}
-	})
-	watcher, err := client.NewLifetimeWatcher(&api.LifetimeWatcherInput{
-		Secret: secret, RenewBehavior: api.RenewBehaviorErrorOnErrors,
-	})
-	if err != nil {
-		return err
-	}
-	go watcher.Start()
-	defer watcher.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Until(l.end)):
-			return errUnanswered
-		case <-sent:
-			timeout.Reset(l.renewalTimeout())
-		case <-timeout.C: // the watcher cannot cancel its request, which ends with the client's timeout
-			l.unanswered++
-			return errUnanswered
-		case err := <-denied:
-			return err
-		case renewal := <-watcher.RenewCh():
-			if timeout.Stop(); len(sent) > 0 {
-				<-sent
-			}
-			if !l.extend(renewal.Secret) {
-				return nil
-			}
-		case err := <-watcher.DoneCh():
-			if len(watcher.RenewCh()) > 0 && !l.extend((<-watcher.RenewCh()).Secret) {
-				return nil
-			}
-			if len(denied) > 0 {
-				return <-denied
-			}
-			return err
-		}
-	}
-}
-
-// extend records a renewal, and reports whether a further one can gain time.
-func (l *lifetime) extend(renewal *api.Secret) bool {
-	ttl, renewable := Terms(renewal)
-	l.ttl, l.end, l.unanswered = max(l.ttl, ttl), time.Now().Add(ttl), 0
-	return renewable && ttl == l.ttl
-}
-
-// IsRefusal reports whether the server has rejected a request, as opposed to being busy or away.
+// IsRefusal reports whether the server has rejected a request, as opposed to being busy or away. An answer
+// without the server's list of errors is that of a gateway.
 func IsRefusal(err error) bool {
 	r, ok := errors.AsType[*api.ResponseError](err)
-	return ok && r.StatusCode >= http.StatusBadRequest && r.StatusCode <= http.StatusMethodNotAllowed
+	return ok && !r.RawError && len(r.Errors) > 0 &&
+		r.StatusCode >= http.StatusBadRequest && r.StatusCode <= http.StatusMethodNotAllowed
 }
 
 // HasEnded reports whether err says that the token or the lease of a request no longer exists.
 func HasEnded(err error) bool {
-	return IsRefusal(err) &&
-		(strings.Contains(err.Error(), "invalid token") || strings.Contains(err.Error(), "lease not found"))
+	says := func(text string) bool { return Says(err, text) }
+	return slices.ContainsFunc([]string{InvalidToken, "lease not found", "invalid lease"}, says)
 }
+
+// InvalidToken is part of the refusal of a request whose own token does not exist.
+const InvalidToken = "invalid token"
+
+// Says reports whether err is a refusal with a text.
+func Says(err error, text string) bool { return IsRefusal(err) && strings.Contains(err.Error(), text) }
 
 // Pause waits for d, and returns false if ctx ends first.
 func Pause(ctx context.Context, d time.Duration) bool {
@@ -163,4 +79,18 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 		return ctx.Err() == nil
 	}
+}
+
+// ClockInterval is the longest time for which a waiter may disregard the wall clock.
+const ClockInterval = 5 * time.Second
+
+// Until returns the time until t by the monotonic clock or the wall clock, whichever is shorter. The
+// first stands still while the machine is suspended, and the second can be set back.
+func Until(t time.Time) time.Duration { return min(time.Until(t), time.Until(t.Round(0))) }
+
+// PauseUntil waits until either clock has reached t, and returns false if ctx ends first.
+func PauseUntil(ctx context.Context, t time.Time) bool {
+	for Until(t) > 0 && Pause(ctx, min(Until(t), ClockInterval)) {
+	}
+	return ctx.Err() == nil
 }

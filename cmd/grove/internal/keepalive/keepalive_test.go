@@ -31,6 +31,9 @@ func (s tokenServer) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, io.EOF
 		}
 		status, body = s.status, fmt.Sprintf(`{"errors":[%q]}`, s.message)
+		if s.message == "" {
+			body = "<html>"
+		}
 	}
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
 }
@@ -43,14 +46,16 @@ func TestKeep(t *testing.T) {
 		want                       error
 		from, to                   float64 // seconds
 	}{
-		"no maximum":        {never, 0, 0, "", context.DeadlineExceeded, 600, 600},
-		"maximum":           {200, 0, 0, "", ErrExpiring, 180, 181},
-		"maximum of a TTL":  {60, 0, 0, "", ErrExpiring, 40, 45},
-		"short outage":      {never, 56, 503, "no leader", context.DeadlineExceeded, 600, 600},
-		"silent connection": {never, 46, 0, "", context.DeadlineExceeded, 600, 600},
-		"long outage":       {never, never, 503, "no leader", ErrEnded, 60, 62},
-		"revocation":        {never, never, 403, "permission denied: invalid token", ErrEnded, 40, 45},
-		"no right to renew": {never, never, 403, "permission denied", ErrExpiring, 40, 45},
+		"no maximum":              {never, 0, 0, "", context.DeadlineExceeded, 600, 600},
+		"maximum":                 {200, 0, 0, "", ErrExpiring, 179, 181},
+		"maximum of a TTL":        {60, 0, 0, "", ErrExpiring, 39, 41},
+		"short outage":            {never, 56, 503, "no leader", context.DeadlineExceeded, 600, 600},
+		"silent connection":       {never, 46, 0, "", context.DeadlineExceeded, 600, 600},
+		"long outage":             {never, never, 503, "no leader", ErrEnded, 60, 62},
+		"revocation":              {never, never, 403, "permission denied: invalid token", ErrEnded, 27, 30},
+		"no right to renew":       {never, never, 403, "permission denied", ErrEnded, 60, 65},
+		"passing refusal":         {never, 50, 403, "permission denied", context.DeadlineExceeded, 600, 600},
+		"gateway without a route": {never, 56, 404, "", context.DeadlineExceeded, 600, 600},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,4 +74,60 @@ func TestKeep(t *testing.T) {
 			})
 		})
 	}
+}
+
+// roleServer renews a token by the TTL that its role has at the time.
+type roleServer struct {
+	ttl      time.Duration
+	end      time.Time
+	refuses  bool
+	requests int
+}
+
+func (s *roleServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	s.requests++
+	status, body := 200, fmt.Sprintf(`{"auth":{"renewable":true,"lease_duration":%d}}`, s.ttl/time.Second)
+	switch {
+	case time.Now().After(s.end):
+		status, body = 403, `{"errors":["invalid token"]}`
+	case s.refuses:
+		status, body = 403, `{"errors":["permission denied"]}`
+	default:
+		s.end = time.Now().Add(s.ttl)
+	}
+	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
+}
+
+// keep keeps a token for five minutes. Its first TTL is a minute.
+func (s *roleServer) keep(t *testing.T) error {
+	client, err := api.NewClient(&api.Config{Address: "http://localhost", HttpClient: &http.Client{Transport: s}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	s.end = time.Now().Add(time.Minute)
+	token := &api.Secret{Auth: &api.SecretAuth{ClientToken: "t", Renewable: true, LeaseDuration: 60}}
+	return Keep(ctx, client, token, func(error) {})
+}
+
+func TestShorterAnswerIsNoMaximum(t *testing.T) {
+	for ttl := time.Second; ttl <= 70*time.Second; ttl += time.Second {
+		synctest.Test(t, func(t *testing.T) {
+			server := &roleServer{ttl: ttl}
+			err := server.keep(t)
+			if most := int(10*time.Minute/ttl) + 3; !errors.Is(err, context.DeadlineExceeded) || server.requests > most {
+				t.Errorf("TTL %s: got %v after %d renewals, want no end and at most %d", ttl, err, server.requests, most)
+			}
+		})
+	}
+}
+
+func TestRefusedRenewalIsRarelyRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &roleServer{refuses: true}
+		if err := server.keep(t); !errors.Is(err, ErrEnded) || server.requests > 6 {
+			t.Errorf("got %v after %d requests, want %v after at most 6", err, server.requests, ErrEnded)
+		}
+	})
 }

@@ -66,7 +66,7 @@ func (c *RotateToken) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		rec.Login.Issuers = rec.Login.IssuersWith(ts.Forest.Token(x.Caller).Login())
 	}
 	last := ts.Rotations.Of(rec.Hash)
-	if r, ok := c.check(ts, &rec, last); !ok {
+	if r, ok := c.check(m, &rec, last); !ok {
 		return r
 	}
 	next := c.after(last, &rec, ref == x.Caller)
@@ -116,7 +116,8 @@ func (c *RotateToken) after(last *core.Rotation, rec *token.Record, bySelf bool)
 }
 
 // check returns a refusal and false if rec, whose last rotation may be nil, cannot get the key.
-func (c *RotateToken) check(ts *core.Tokens, rec *token.Record, last *core.Rotation) (r core.Result, ok bool) {
+func (c *RotateToken) check(m *core.Machine, rec *token.Record, last *core.Rotation) (r core.Result, ok bool) {
+	ts := &m.Tokens
 	switch overlaps := last.Overlaps(ts.Meta.At); {
 	case core.IsWrapping(rec):
 		r = core.Refuse(core.Invalid, refusal.WrappingTokenRotated)
@@ -125,7 +126,8 @@ func (c *RotateToken) check(ts *core.Tokens, rec *token.Record, last *core.Rotat
 	case c.Reissue && !overlaps:
 		r = core.Refuse(core.Invalid, refusal.ReissueWithoutOverlap)
 	case !c.Reissue && overlaps && c.OverlapEnd != 0:
-		r = core.Refuse(core.Invalid, refusal.OverlapRunning, last.PreviousEnd.Time().Format(time.RFC3339))
+		end := m.Calendar().Time(last.PreviousEnd)
+		r = core.Refuse(core.Invalid, refusal.OverlapRunning, end.Format(time.RFC3339))
 	case c.Key.IsZero() || ts.Forest.Find(c.Key) != 0 || ts.Rotations.Of(c.Key) != nil:
 		r = core.Refuse(core.Invalid, refusal.DuplicateTokenID)
 	default:

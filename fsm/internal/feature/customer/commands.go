@@ -122,9 +122,9 @@ func (c *PutCustomer) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	case b.Plan(c.Plan) == nil:
 		return core.Refuse(core.Invalid, refusal.PlanNotFound, c.Plan)
 	case b.Table.Has(c.ID):
-		b.Table.ChangePlan(c.ID, c.Plan, x.At)
+		b.Table.ChangePlan(c.ID, c.Plan, m.Date())
 	default:
-		b.Table.AddCustomer(c.ID, c.Name, c.Plan, x.At)
+		b.Table.AddCustomer(c.ID, c.Name, c.Plan, m.Date())
 	}
 	m.Meta.Events.Add(b.Event(core.EventBudgetChanged, c.ID))
 	return core.Result{}

@@ -141,6 +141,7 @@ func TestRestoreLosesNoUsage(t *testing.T) {
 	// The second case is a new cluster on which an older backup was restored first.
 	for name, states := range map[string][2]*core.Machine{"older backup": {older, newer}, "newer backup": {newer, older}} {
 		t.Log(name)
+		states[1].Meta.At = b.At // the running cluster has the present time, whatever its data
 		b.M = fsmtest.RestoreFrozen(t, states[0].Freeze())
 		restore.Merge(b.M, states[1], core.Way{})
 		b.Check()

@@ -69,7 +69,7 @@ func (c *JoinCustomer) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 		return core.Refuse(core.Invalid, refusal.TooManyJoiningKeys, c.Name, keys, plan.Name, plan.MaxKeys)
 	}
 	if isNew {
-		b.Table.AddCustomer(c.ID, c.Name, c.Plan, x.At)
+		b.Table.AddCustomer(c.ID, c.Name, c.Plan, m.Date())
 	}
 	for _, outer := range tree.outermost {
 		b.Table.Enclose(outer.ID, c.ID)

@@ -109,7 +109,16 @@ func (c *DeleteEntities) GoingBack(m *core.Machine) core.Outcome {
 // tokens stay stored, and are refused.
 func deleteEntity(m *core.Machine, id identity.ID) bool {
 	loginmfa.Of(m).Table.DeleteSecretsOf(id.String())
+	before, _ := m.Identities().Entity(id)
+	defer announceChange(m, &before)
 	return m.Identities().DeleteEntity(id)
+}
+
+// announceChange calls Hooks.EntityChanged. before is zero if there was no such entity.
+func announceChange(m *core.Machine, before *identity.Entity) {
+	for _, hook := range m.Hooks.EntityChanged {
+		hook(m, before)
+	}
 }
 
 // MergeEntities merges entities into another one.
@@ -135,11 +144,19 @@ func (c *MergeEntities) Apply(m *core.Machine, _ *core.ApplyContext) core.Result
 				return err
 			}
 		}
-		err := m.Entities.Store.Merge(&c.Merge, stamp)
-		if err == nil {
-			*loginmfa.Of(m) = merged
+		var before []identity.Entity
+		for _, id := range append([]identity.ID{c.Merge.To}, c.Merge.From[:min(len(c.Merge.From), identity.MaxMergeSources)]...) {
+			e, _ := m.Identities().Entity(id)
+			before = append(before, e)
 		}
-		return err
+		if err := m.Entities.Store.Merge(&c.Merge, stamp); err != nil {
+			return err
+		}
+		*loginmfa.Of(m) = merged
+		for i := range before {
+			announceChange(m, &before[i])
+		}
+		return nil
 	})
 }
 
@@ -179,6 +196,8 @@ func (c *PutEntityAlias) Apply(m *core.Machine, _ *core.ApplyContext) core.Resul
 		if err := m.Mounts.CheckAuthAccessor(c.Change.Mount); err != nil {
 			return err
 		}
+		before, _ := m.Identities().EntityByAliasID(c.Change.ID)
+		defer announceChange(m, &before)
 		return m.Entities.Store.PutAlias(&c.Change, stamp)
 	})
 }
@@ -199,6 +218,8 @@ func (*DeleteEntityAlias) Needs() core.Requirement { return needsIdentity }
 
 func (c *DeleteEntityAlias) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
+		before, _ := m.Identities().EntityByAliasID(c.ID)
+		defer announceChange(m, &before)
 		m.Entities.Store.DeleteAlias(c.ID, stamp)
 		return nil
 	})

@@ -61,6 +61,10 @@ func (c *ReturnEntities) GoingBack(*core.Machine) core.Outcome {
 // ReturnGroup is the step of an undo that adds a deleted group again.
 type ReturnGroup struct {
 	Deleted identity.DeletedGroup `cbor:"1,keyasint"`
+	// Empty also removes the members that still list the group from before its deletion.
+	Empty bool `cbor:"2,keyasint,omitempty"`
+	// MissingSubgroups were deleted since. An undo of their deletion learns here that they have lost this parent.
+	MissingSubgroups []identity.ID `cbor:"3,keyasint,omitempty"`
 }
 
 func (*ReturnGroup) Kind() core.Kind                      { return KindReturnGroup }
@@ -75,5 +79,10 @@ func (c *ReturnGroup) Conflicts(m *core.Machine) bool {
 }
 
 func (c *ReturnGroup) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return m.Entities.Write(func(stamp identity.Stamp) error { return m.Identities().ReturnGroup(&c.Deleted, stamp) })
+	return m.Entities.Write(func(stamp identity.Stamp) error {
+		if err := m.Identities().ReturnGroup(&c.Deleted, stamp); err != nil || !c.Empty {
+			return err
+		}
+		return m.Identities().PutGroup(&identity.GroupChange{ID: c.Deleted.Group.ID, Members: &[]identity.ID{}}, stamp)
+	})
 }

@@ -102,6 +102,19 @@ func admitLogin(m *core.Machine, t *core.Transact, alias string) (r core.Result,
 	return r, true
 }
 
+// PrepareListing returns a function that lists the locked-out aliases by the UUIDs of the mounts. The function
+// reads an immutable copy, so it needs no lock.
+func (lo *Lockouts) PrepareListing(mounts []mount.Mount, now token.Instant) func() map[string][]string {
+	rules := map[string]lockout.Rule{}
+	for i := range mounts {
+		if rule, on := lockoutRule(&mounts[i]); on {
+			rules[mounts[i].UUID] = rule
+		}
+	}
+	failures, now := lo.failures.Freeze(), lo.meta.Now(now)
+	return func() map[string][]string { return lockout.LockedByMount(failures, rules, now) }
+}
+
 // LockedUsers returns the aliases of the locked-out users of a mount.
 func (lo *Lockouts) LockedUsers(mt *mount.Mount, now token.Instant) []string {
 	rule, on := lockoutRule(mt)

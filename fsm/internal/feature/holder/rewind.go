@@ -55,7 +55,7 @@ func (rw *rewind) matchRevivedOwn(owned *forest.Ownership, s *OwnSelection) (ref
 		parent := ts.Forest.Parent(ref)
 		subject := filter.Token{
 			Record: new(ts.Forest.Record(ref)), InheritedDeadline: m.End, LastUsed: m.LastUsed,
-			TrackedSince: trackedSince, Owners: rw.History.Owners(),
+			TrackedSince: trackedSince, Owners: rw.History.Owners(), Calendar: rw.History.Calendar(),
 			Locked: f.Uses(filter.Locked) && len(ts.Status(m.Hash, now).Locks) > 0,
 			HasAncestor: func(a token.Accessor) bool {
 				if trees[a] == nil {

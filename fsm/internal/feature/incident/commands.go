@@ -60,7 +60,7 @@ func (c *PutIncident) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if old.Source.Path == in.Source.Path && slices.Equal(old.Source.Owners, in.Source.Owners) {
 		in.Accounts = old.Accounts
 	}
-	in.Accounts = in.withPresentAccounts(m)
+	in.Accounts = in.withPresentAccounts(m, lostAccounts(m, in.Source.Owners)...)
 	if c.End {
 		in.EndedAt, in.Unfinished = x.At, true
 	}

@@ -190,13 +190,14 @@ func (s *search) findCertificates(f *core.Frozen) {
 		}
 	}
 	status := leases.CertificateStatus{
-		View: view, Leases: s.leases, Now: s.Now, Alive: func(h token.Hash) bool { return s.holders[h] != 0 },
+		View: view, Leases: s.leases, Now: s.Now, Calendar: f.Calendar(),
+		Alive: func(h token.Hash) bool { return s.holders[h] != 0 },
 	}
 	for c := range view.Records {
-		if c.IsIssuer() || c.Expired(s.Now) || status.RevokedAt(c) != 0 {
+		if c.IsIssuer() || c.Expired(status.Calendar.Date(s.Now)) || status.RevokedAt(c) != 0 {
 			continue
 		}
-		found := describeCertificate(c)
+		found := describeCertificate(status.Calendar, c)
 		if s.VisitMounted != nil {
 			s.VisitMounted(c.Mount(), found.Trail.Last())
 		}
@@ -218,10 +219,10 @@ func (s *search) considerRoot(t token.Trail, mountPath string) {
 	}
 }
 
-func describeCertificate(c *certificate.Record) Credential {
+func describeCertificate(calendar token.Calendar, c *certificate.Record) Credential {
 	return Credential{
 		Kind: token.CertificateStep, Name: leases.SerialText(c.Serial()), DisplayName: c.CommonName(),
-		Expires: c.NotAfter(), Trail: c.Trail(), certificate: c.ID(),
+		Expires: calendar.InstantOfDate(c.NotAfter()), Trail: c.Trail(), certificate: c.ID(),
 	}
 }
 

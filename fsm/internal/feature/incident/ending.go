@@ -153,17 +153,30 @@ func (c *EndCredentials) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	return Of(m).put(m, in)
 }
 
-// liftsLock reports whether an ending lifts a holder's lock on the token with a trail. If only the time spares
-// that token or one of its children, the thief may hold it, and the victim may have set the lock.
+// liftsLock reports whether an ending lifts a holder's lock on the token with a trail. An ending gives no access
+// that the victim may have taken away. A method, a path or an owner also covers the victim's logins, so a lock
+// on a token that stays is lifted only if the operator has named its holder, or has spared that token. If only
+// the time spares the token or one of its children, the thief may hold it.
 func (in *Incident) liftsLock(l *core.HolderLock, locked token.Trail) bool {
-	s := &in.Source
-	if !s.Covers(l.Trail()) {
+	switch s := &in.Source; {
+	case !s.Covers(l.Trail()):
 		return false
-	}
-	if s.Covers(locked) {
+	case s.Covers(locked):
 		return locked.Last().At >= s.Since
+	default:
+		return (len(s.Tokens) > 0 || s.SparesAll(locked)) && !s.Timeless().Covers(locked) && !s.Undecided(locked)
 	}
-	return !s.Timeless().Covers(locked) && !s.Undecided(locked)
+}
+
+// CountLocks returns the number of locks in force that a source has set as a holder.
+func CountLocks(f *core.Frozen, s *token.Source) (n uint64) {
+	tokens := f.Forest().LiveView(f.Header().At)
+	for _, l := range ordered.All(core.FrozenOf[core.HolderLocks](f).ByToken) {
+		if tokens.Alive(l.Ref) && !l.Expired(f.Header().At) && s.Covers(l.Trail()) {
+			n++
+		}
+	}
+	return n
 }
 
 // liftLock lifts the lock of a holder if liftsLock holds. l may be nil.

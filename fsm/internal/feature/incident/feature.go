@@ -4,6 +4,9 @@
 // any number of them, including batch tokens and those that a restore or an undo brings back. An ending
 // also removes the stored ones: a node finds them in a frozen copy, and proposes them in bounded steps.
 // The rule stays afterwards, so no credential works while it waits for its step.
+//
+// Origins name paths and entities, which administrators change. An open incident follows such a change, and
+// the History tells a new incident about the earlier ones.
 package incident
 
 import (
@@ -29,11 +32,13 @@ var (
 // Feature describes this package to the core.
 var Feature = core.Feature{
 	Commands: []core.Command{new(PutIncident), new(ReleaseIncident), new(EndCredentials)},
-	Areas:    func() []core.Area { return []core.Area{new(Incidents)} },
+	Areas:    func() []core.Area { return []core.Area{new(Incidents), new(History)} },
 	AddHooks: func(h *core.Hooks) {
 		h.AdmitToken.Add(admitToken)
 		h.BeforeCommand.Add(keepAccounts)
 		h.MountLeft.Add(followMove)
+		h.MountLeft.Add(recordMove)
+		h.EntityChanged.Add(recordDepartures)
 		h.Revived.Add(func(m *core.Machine) { Of(m).repeatEndings(m) })
 	},
 }

@@ -24,8 +24,8 @@ func keepAccounts(m *core.Machine, c core.Command) {
 	}
 }
 
-// withPresentAccounts returns the accounts of the incident, and those that its source has now.
-func (in *Incident) withPresentAccounts(m *core.Machine) []identity.Account {
+// withPresentAccounts returns the accounts of the incident, those that its source has now, and further ones.
+func (in *Incident) withPresentAccounts(m *core.Machine, further ...FormerAccount) []identity.Account {
 	if !m.Meta.Supports(core.WholeIncidentVersion) {
 		return nil
 	}
@@ -37,13 +37,13 @@ func (in *Incident) withPresentAccounts(m *core.Machine) []identity.Account {
 			}
 		}
 	}
-	if len(s.Owners) > 0 { // the others were merged into the first one
+	if len(s.Owners) > 0 { // the others were merged into the first one, or are deleted
 		for a := range aliasesOf(m, s.Owners[0]).All {
 			add(a.Mount, a.Name)
 		}
 	}
 	for _, l := range s.Logins {
-		if a, ok := aliasesOf(m, l.Owner).On(m.Mounts.MountByUUID(l.Mount).Accessor); ok {
+		if a, ok := aliasesOf(m, l.Owner).On(m.Mounts.MountByUUID(l.Mount).Accessor); ok && l.Until == 0 {
 			add(a.Mount, a.Name)
 		}
 	}
@@ -51,6 +51,9 @@ func (in *Incident) withPresentAccounts(m *core.Machine) []identity.Account {
 		if mt, enabled := m.Mounts.Get(path); enabled {
 			add(mt.Accessor, name)
 		}
+	}
+	for _, a := range further {
+		add(a.Accessor, a.Name)
 	}
 	return accounts
 }

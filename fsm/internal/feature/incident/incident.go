@@ -14,9 +14,10 @@ import (
 const (
 	maxIncidents    = 1024
 	reservedForRoot = 16 // of maxIncidents, so that a stolen responder cannot fill the list
-	maxOwners       = 1024
 	maxAccounts     = 1024
 	maxText         = 512
+	// MaxNames is the number of entities, tokens and sets of logins in one source.
+	MaxNames = 1024
 	// MaxSpared is the number of branches that one incident may spare.
 	MaxSpared = 256
 	// MaxMoves is the number of further paths of one source.
@@ -90,7 +91,7 @@ func (in *Incident) validate() error {
 	case !core.IsTextLine(in.Reason, maxText):
 		return refusal.New(refusal.InvalidIncidentReason, maxText)
 	case cmp.Or(s.Method, s.Path) == "" && len(s.Owners)+len(s.Tokens) == 0,
-		len(s.Owners)+len(s.Tokens)+len(s.Logins) > maxOwners, len(s.Spared) > MaxSpared,
+		len(s.Owners)+len(s.Tokens)+len(s.Logins) > MaxNames, len(s.Spared) > MaxSpared,
 		len(s.Moves) > MaxMoves, len(in.Accounts) > maxAccounts,
 		max(len(s.Method), len(s.Mount), len(s.Path), len(in.SourceName)) > maxText:
 		return refusal.New(refusal.InvalidIncidentSource, maxText, MaxSpared)

@@ -3,6 +3,7 @@ package kvstore
 import (
 	"fmt"
 	"strings"
+	"unsafe"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/kv"
@@ -93,9 +94,14 @@ type SecretRow struct {
 	Payload []byte `cbor:"4,keyasint,omitempty"`
 }
 
-// NewSecretRow returns the stored form of a row. Commands leave the UUID of its mount empty.
+// NewSecretRow returns the stored form of a row. Commands leave the UUID of its mount empty. The payload
+// shares the memory of r and must not be modified: the steps of a recovery would otherwise copy a whole mount.
 func NewSecretRow(uuid string, r kv.Row) SecretRow {
-	return SecretRow{uuid, []byte(r.Key), []byte(r.Header), []byte(r.Payload)}
+	payload := []byte{}
+	if r.Payload != "" {
+		payload = unsafe.Slice(unsafe.StringData(r.Payload), len(r.Payload))
+	}
+	return SecretRow{uuid, []byte(r.Key), []byte(r.Header), payload}
 }
 
 // Row is the inverse of NewSecretRow.

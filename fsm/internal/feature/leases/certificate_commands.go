@@ -81,7 +81,7 @@ func (c *ChangeCertificates) find(m *core.Machine, d *CertificateDescription) *c
 func (c *ChangeCertificates) Conflicts(m *core.Machine) bool {
 	return c.Step.Conflicts(m) || slices.ContainsFunc(c.Revoked, func(r CertificateRevocation) bool {
 		old := c.find(m, &r.Certificate)
-		return old != nil && !old.Expired(m.Meta.At) &&
+		return old != nil && !old.Expired(m.Date()) &&
 			(CertificatesOf(m).Table.Listed(old) != 0 || r.stores() && old.Issuer() != r.Certificate.Issuer)
 	})
 }
@@ -205,7 +205,7 @@ func (c *ChangeCertificates) admitMemory(m *core.Machine, origin *certificate.Ro
 // applyStep writes the storage, and adds the lease if there is one. It is the last step that may refuse.
 func (c *ChangeCertificates) applyStep(m *core.Machine, x *core.ApplyContext) core.Result {
 	for _, n := range c.Added {
-		if ttl := n.Certificate.NotAfter.Sub(x.At); n.Lease != "" {
+		if ttl := n.Certificate.NotAfter.Sub(m.Date()); n.Lease != "" {
 			draft := LeaseDraft{ID: n.Lease, TTL: ttl, MaxTTL: ttl}
 			return Of(m).add(&c.Step, &draft, lease.Active, n.Certificate.Serial, x)
 		}
@@ -233,7 +233,7 @@ func (c *ChangeCertificates) change(m *core.Machine, x *core.ApplyContext, origi
 	for _, r := range c.Revoked {
 		row := origin
 		row.Description = r.Certificate
-		if old := table.Find(row.ID()); r.stores() && (old == nil || old.Expired(x.At)) {
+		if old := table.Find(row.ID()); r.stores() && (old == nil || old.Expired(m.Date())) {
 			table.Remove(row.ID(), x.At)
 			table.Add(row)
 		}

@@ -64,7 +64,7 @@ func (cs *Certificates) Merge(mg *core.RestoreMerge) {
 		cs.mergeEndedIssuers(mg, mounts)
 	}
 	for c := range present.View.Records {
-		if c.Expired(now) {
+		if c.Expired(cs.date(now)) {
 			continue
 		}
 		if !mounts[c.Mount()] {
@@ -86,7 +86,7 @@ func (cs *Certificates) Merge(mg *core.RestoreMerge) {
 		if revokedAt == 0 && c.Holder() != 0 && prolongs(mg, present.View.Holder(c.Holder()).Token) {
 			revokedAt = now
 		}
-		if old := cs.Table.Find(c.ID()); old != nil && old.Expired(now) {
+		if old := cs.Table.Find(c.ID()); old != nil && old.Expired(cs.date(now)) {
 			cs.Table.Remove(c.ID(), now) // its serial was used again
 		}
 		if cs.Table.Find(c.ID()) == nil && !cs.keep(c, present.View.Holder(c.Holder()), revokedAt != 0) {

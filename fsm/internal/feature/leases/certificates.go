@@ -43,6 +43,8 @@ type Certificates struct {
 	// endedLeases are the IDs of the leases of certificates that the current entry has revoked. It is
 	// empty between entries.
 	endedLeases []string
+	// previous is the time of the entry before the current one. It is zero between entries.
+	previous certificate.Moment
 
 	meta   *core.Metadata
 	tokens *core.Tokens
@@ -54,10 +56,16 @@ func CertificatesOf(m *core.Machine) *Certificates { return core.AreaOf[*Certifi
 
 func (cs *Certificates) Init(m *core.Machine) {
 	*cs = Certificates{meta: &m.Meta, tokens: &m.Tokens, leases: Of(m)}
+	cs.Table.Calendar = m.Calendar
 	cs.Table.OnRevoke = func(c *certificate.Record) {
 		// The clone lets the event outlive the certificate without keeping its memory.
 		cs.meta.Events.Add(certificateEvent(EventCertificateRevoked, c.Serial(), strings.Clone(c.Path())))
 	}
+}
+
+// date returns the real time for a read at now, and that of the last entry for 0.
+func (cs *Certificates) date(now token.Instant) token.Date {
+	return cs.Table.Calendar().Date(cs.meta.Now(now))
 }
 
 func certificateEvent(typ core.EventType, serial, path string) core.Event {
@@ -106,7 +114,16 @@ func (cs *Certificates) leaseChanged(l *lease.Lease) {
 
 func (cs *Certificates) ReclaimPending() bool { return cs.Table.Pending() }
 
+// Sweep reads the date of the previous entry, before a command changes the calendar.
+func (cs *Certificates) Sweep(m *core.Machine) {
+	cs.previous = certificate.Moment{At: m.Meta.PreviousAt, Date: m.Calendar().Date(m.Meta.PreviousAt)}
+}
+
 func (cs *Certificates) Reclaim() {
+	if cs.previous.At != 0 && cs.meta.Supports(core.CalendarVersion) {
+		cs.Table.RetainAfterLeap(cs.previous, certificate.Moment{At: cs.meta.At, Date: cs.date(0)})
+	}
+	cs.previous = certificate.Moment{}
 	cs.finishLeases()
 	cs.Table.CheckHolders(cs.meta.At, certificateStep, cs.hasDeletedEntity)
 	cs.Table.Reclaim(cs.meta.At, certificateStep)
@@ -121,7 +138,7 @@ func (cs *Certificates) finishLeases() {
 			continue
 		}
 		c := cs.Table.Find(certificate.SerialID(l.Mount, string(l.Certificate)))
-		if c != nil && c.Lease() == id && cs.meta.At < c.NotAfter() {
+		if c != nil && c.Lease() == id && cs.date(0) < c.NotAfter() {
 			cs.Table.Revoke(c, cs.meta.At, cs.meta.At)
 		}
 		cs.leases.Table.Finish(id, l.Revocation.Turn)
@@ -144,8 +161,9 @@ type CertificateStatus struct {
 		Row(id string) (*lease.Lease, bool)
 		Holds(*lease.Lease, token.Instant) bool
 	}
-	Alive func(token.Hash) bool
-	Now   token.Instant
+	Alive    func(token.Hash) bool
+	Now      token.Instant
+	Calendar token.Calendar
 }
 
 // RevokedAt returns the time of the revocation, or 0. The forest does not know when a token has died,
@@ -164,7 +182,7 @@ func (s *CertificateStatus) RevokedAt(c *certificate.Record) token.Instant {
 }
 
 func (s *CertificateStatus) hasLostLease(c *certificate.Record) bool {
-	if c.Lease() == "" || c.NotAfter() <= s.Now {
+	if c.Lease() == "" || c.NotAfter() <= s.Calendar.Date(s.Now) {
 		return false
 	}
 	l, ok := s.Leases.Row(c.Lease())
@@ -181,7 +199,7 @@ func (s *CertificateStatus) Describe(c *certificate.Record) Certificate {
 func (cs *Certificates) status(now token.Instant) *CertificateStatus {
 	now = cs.meta.Now(now)
 	return &CertificateStatus{
-		View: &cs.Table.View, Leases: &cs.leases.Table, Now: now,
+		View: &cs.Table.View, Leases: &cs.leases.Table, Now: now, Calendar: cs.Table.Calendar(),
 		Alive: func(h token.Hash) bool {
 			return cs.tokens.Forest.Alive(cs.tokens.Forest.Find(h), now) &&
 				(!cs.Table.ChecksHolders() || !cs.hasDeletedEntity(h))
@@ -197,7 +215,7 @@ func (cs *Certificates) Find(mount, serial string, now token.Instant) (Certifica
 // FindByID is Find for a certificate or an issuer.
 func (cs *Certificates) FindByID(id certificate.ID, now token.Instant) (Certificate, bool) {
 	c := cs.Table.Find(id)
-	if c == nil || c.Expired(cs.meta.Now(now)) {
+	if c == nil || c.Expired(cs.date(now)) {
 		return Certificate{}, false
 	}
 	return cs.status(now).Describe(c), true
@@ -224,8 +242,10 @@ func RevocationListOf(m *core.Machine, mount, issuer string) RevocationList {
 	return l
 }
 
-// NextDeadline returns the time from which an entry would remove an expired certificate, or 0.
-func (cs *Certificates) NextDeadline() token.Instant { return cs.Table.NextDeadline() }
+// NextDeadline returns the time from which an entry would remove or retain an expired certificate, or 0.
+func (cs *Certificates) NextDeadline() token.Instant {
+	return cs.Table.NextDeadlineIn(cs.Table.Calendar())
+}
 
 // DeadHolders is Leases.DeadOwners for the tokens with tied certificates.
 func (cs *Certificates) DeadHolders(

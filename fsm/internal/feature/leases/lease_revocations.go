@@ -51,15 +51,26 @@ func (ls *Leases) Revocation(id string) (LeaseRevocation, bool) {
 	if !ok || l.State != lease.Revoking {
 		return LeaseRevocation{}, false
 	}
-	return ls.revocation(l), true
+	return ls.WithMount(l), true
 }
 
-func (ls *Leases) revocation(l *lease.Lease) LeaseRevocation {
-	mt, ok := ordered.Get(ls.mounts.Disabled, l.Mount)
+func withMount(mounts *core.MountTable, l *lease.Lease) LeaseRevocation {
+	mt, ok := ordered.Get(mounts.Disabled, l.Mount)
 	if !ok {
-		mt = ls.mounts.MountByUUID(l.Mount)
+		mt = mounts.MountByUUID(l.Mount)
 	}
 	return LeaseRevocation{Lease: *l, Mount: mt}
+}
+
+// WithMount returns a dead lease as a revocation, even if it is not in the queue yet.
+func (ls *Leases) WithMount(l *lease.Lease) LeaseRevocation { return withMount(ls.mounts, l) }
+
+// Scan visits the rows whose IDs start with prefix and are greater than after, in order, until visit returns
+// false. ended tells whether a row is dead and awaits its revocation. A server stops after a bounded number
+// and resumes under a new lock; the methods that read all rows suit only a machine that nobody waits for.
+func (ls *Leases) Scan(prefix, after string, now token.Instant, visit func(l *lease.Lease, ended bool) bool) {
+	now = ls.meta.Now(now)
+	ls.Table.Walk(prefix, after, func(l *lease.Lease) bool { return visit(l, ls.awaitsRevocation(l, now)) })
 }
 
 // MaxRevocations is the largest number of revocations in one page of a list.
@@ -74,7 +85,7 @@ func (ls *Leases) Revocations(
 	now = ls.meta.Now(now)
 	ls.Table.Walk("", after, func(l *lease.Lease) bool {
 		if ls.awaitsRevocation(l, now) && wanted(l) {
-			rows = append(rows, ls.revocation(l))
+			rows = append(rows, ls.WithMount(l))
 		}
 		return len(rows) < limit
 	})
@@ -104,8 +115,7 @@ func (ls *Leases) Unrevoked(prefix string, now token.Instant) (n int, failed str
 func (ls *Leases) CountRevocations(now token.Instant) lease.RevocationCounts {
 	now = ls.meta.Now(now)
 	t := ls.Table.RevocationCounts()
-	if due := ls.Table.NextDeadline(); ls.tokens.Forest.Pending() || ls.tokens.Forest.SetRevocations().Pending() ||
-		ls.Table.Pending() || core.IsPast(due, now) || core.IsPast(ls.tokens.Forest.NextDeadline(), now) {
+	if ls.MayHaveUnqueued(now) {
 		ls.Table.Walk("", "", func(l *lease.Lease) bool {
 			if l.State == lease.Active && !ls.alive(l, now) {
 				t.Pending++
@@ -116,10 +126,17 @@ func (ls *Leases) CountRevocations(now token.Instant) lease.RevocationCounts {
 	return t
 }
 
+// MayHaveUnqueued reports whether leases may be dead without being revocations yet. The counters of the table
+// omit those.
+func (ls *Leases) MayHaveUnqueued(now token.Instant) bool {
+	return ls.tokens.HasDead(ls.meta.Now(now)) || ls.Table.Pending() ||
+		core.IsPast(ls.Table.NextDeadline(), ls.meta.Now(now))
+}
+
 // DueRevocations yields the due revocations of each mount in their order. If yield returns false,
 // it continues with the next mount.
 func (ls *Leases) DueRevocations(now token.Instant, yield func(LeaseRevocation) bool) {
-	ls.Table.Due(ls.meta.Now(now), func(l *lease.Lease) bool { return yield(ls.revocation(l)) })
+	ls.Table.Due(ls.meta.Now(now), func(l *lease.Lease) bool { return yield(ls.WithMount(l)) })
 }
 
 // FreesMemorySoon reports whether dead tokens or leases still count against the budget. Later log

@@ -34,10 +34,16 @@ type ClusterStatus struct {
 	Fault HealthProblem
 	// CommonOutage means that this node reaches a majority of the voters, and none of them can serve.
 	CommonOutage bool
+	// DiskFull means that the disk of this node's log is full. The node still serves while its log has a reserve.
+	DiskFull bool
 	// NeededVoter means that this node cannot serve, but the voters that can would lose their quorum without it.
 	NeededVoter bool
 	// InitClaim is a random text while this node is about to create a cluster, and empty otherwise.
 	InitClaim string
+	// ClockWarning names the clocks that are wrong, or is empty. The node serves nevertheless.
+	ClockWarning string
+	// ClockOffset is how far cluster time is ahead of real time.
+	ClockOffset time.Duration
 }
 
 // UnknownAge is the StateAge of a node whose state may be of any age. It exceeds every limit.
@@ -50,8 +56,8 @@ type Server struct {
 	Voter    bool
 	Leader   bool
 	LastSeen time.Time // last contact; zero if unknown or this node
-	// Skew is the difference between the server's clock and the median of the voters' clocks, as
-	// measured by this node. It is zero if it is within the measuring error.
+	// Skew is the difference between the server's clock and real time, as measured by this node.
+	// It is zero if it is within the measuring error.
 	Skew time.Duration
 }
 
@@ -154,7 +160,14 @@ type NodeSeal struct {
 	Pending string `json:"pending,omitempty"`
 	// Failure says why the last check of the key service has failed. It is "" if it has passed.
 	Failure string `json:"failure,omitempty"`
+	// Former lists the types of the former seals that still open the keys, separated by commas.
+	Former string `json:"former,omitempty"`
+	// ForeignKey is the digest of a wrapped seal key that has the type of this seal, but another key.
+	ForeignKey string `json:"foreign_key,omitempty"`
 }
+
+// HasOtherKeyThan reports whether the node has found that its seal has another key than the one behind w.
+func (s NodeSeal) HasOtherKeyThan(w keyring.WrappedKey) bool { return s.ForeignKey == w.Digest() }
 
 // SealStatus is the leader's view of the seal key and of the members' seals.
 type SealStatus struct {
@@ -171,8 +184,38 @@ type SealStatus struct {
 func (st *SealStatus) ServiceChanging() bool {
 	return st.WrapFailed || slices.ContainsFunc(st.Members, func(m MemberSeal) bool {
 		s := m.Seal
-		return s.Configured != "" && s.Configured != ShamirSeal && (s.Pending != "" || s.Configured != st.WrappedBy)
+		return s.Configured != "" && s.Configured != ShamirSeal && (s.Pending != "" || !st.OpensSnapshots(m))
 	})
+}
+
+// OpensSnapshots reports whether new snapshots carry the seal key under the key service of a member. For a
+// member without a service, they must carry it under none.
+func (st *SealStatus) OpensSnapshots(m MemberSeal) bool {
+	if m.Seal.Configured == ShamirSeal {
+		return st.WrappedBy == ""
+	}
+	return m.Seal.Configured == st.WrappedBy && !m.OtherKey
+}
+
+// Differing returns the members whose seal differs from the most common one. In a tie, the seal of the
+// snapshots counts as that one. lockedOut reports that the common seal does not open new snapshots.
+func (st *SealStatus) Differing() (ids []string, lockedOut bool) {
+	answering := slices.DeleteFunc(slices.Clone(st.Members), func(m MemberSeal) bool { return !m.Reachable })
+	others := func(m MemberSeal) (ids []string) {
+		for _, o := range answering {
+			if o.Seal.Configured != m.Seal.Configured || o.OtherKey != m.OtherKey {
+				ids = append(ids, o.ID)
+			}
+		}
+		return ids
+	}
+	for i, m := range answering {
+		if o := others(m); i == 0 || len(o) < len(ids) || len(o) == len(ids) && st.OpensSnapshots(m) {
+			hasService := m.Seal.Configured != "" && m.Seal.Configured != ShamirSeal
+			ids, lockedOut = o, len(o) > 0 && hasService && !st.OpensSnapshots(m)
+		}
+	}
+	return ids, lockedOut
 }
 
 // MemberSeal is the seal of one member.
@@ -180,6 +223,8 @@ type MemberSeal struct {
 	ID        string   `json:"id"`
 	Reachable bool     `json:"reachable"`
 	Seal      NodeSeal `json:"seal"`
+	// OtherKey reports that the seal has the type of the one that opens snapshots, but another key.
+	OtherKey bool `json:"other_key,omitempty"`
 }
 
 // AdmissionStatus is a node's view of the admission of nodes. It is not part of the state.

@@ -88,6 +88,17 @@ func (ms *Membership) Incarnations() []Incarnation {
 	return all
 }
 
+// FormerIncarnations returns the data directories that were replaced or removed, sorted by node ID and age.
+func (ms *Membership) FormerIncarnations() []Incarnation {
+	var all []Incarnation
+	for _, r := range ms.incarnationRows() {
+		for _, id := range r.Former {
+			all = append(all, Incarnation{Node: r.Node, ID: id})
+		}
+	}
+	return all
+}
+
 // IncarnationReplaced reports whether node has moved from the data directory id to another one.
 // It is false for directories that this replica does not know.
 func (ms *Membership) IncarnationReplaced(node, id string) bool {

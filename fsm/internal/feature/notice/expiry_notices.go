@@ -218,9 +218,9 @@ func (c *RecordNotices) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 			n.Sent++
 		}
 	}
-	before := n.sent
+	before, now := n.sent, n.Certificates.TimeOfDeadlines(m.Calendar(), x.At)
 	ordered.From(before, "", func(key string, _ struct{}) bool {
-		if expiryOfKey(key).Deadline > x.At {
+		if expiryOfKey(key).Deadline > now {
 			return false
 		}
 		n.sent = ordered.Delete(n.sent, key)

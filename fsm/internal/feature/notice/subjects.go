@@ -36,6 +36,15 @@ func (n NoticeCertificates) OfLowBudgets() bool {
 	return n.Subject == NoticeOfCustomers || n.Subject == NoticeOfBudgets
 }
 
+// TimeOfDeadlines returns an instant in the time of the notice's deadlines. Certificates and the periods of
+// budgets end at dates, and tokens at instants.
+func (n NoticeCertificates) TimeOfDeadlines(calendar token.Calendar, at token.Instant) token.Instant {
+	if n.Subject == "" {
+		return at
+	}
+	return calendar.Date(at)
+}
+
 func (n NoticeCertificates) valid() bool {
 	return n == NoticeCertificates{} || n.OfLowBudgets() && n == NoticeCertificates{Subject: n.Subject} ||
 		(n.Subject == NoticeOfCertificates || n.Subject == NoticeOfIssuers) &&
@@ -44,14 +53,14 @@ func (n NoticeCertificates) valid() bool {
 
 // dueCertificates is DueExpiries for a notice of certificates or issuers. It leaves out revoked ones.
 func dueCertificates(s *search.Search, n *NoticeState) (due []Expiry) {
-	of := n.Certificates
+	of, now := n.Certificates, s.Env.Calendar.Date(s.Env.Now)
 	q := search.CertificateQuery{
-		Mount: of.Mount, Role: of.Role, Name: of.Name, ExpiresBy: s.Env.Now.Add(n.Before),
+		Mount: of.Mount, Role: of.Role, Name: of.Name, ExpiresBy: now.Add(n.Before),
 		Revoked: new(false), IsIssuer: new(of.Subject == NoticeOfIssuers),
 	}
 	for c := range s.SelectCertificates(q, s.CertificateStatus()) {
 		e := Expiry{token.Accessor(base64.RawStdEncoding.EncodeToString([]byte(c.ID()))), c.NotAfter()}
-		if e.Deadline > s.Env.Now && !n.hasSent(e) {
+		if e.Deadline > now && !n.hasSent(e) {
 			if due = append(due, e); len(due) > n.Room() {
 				break
 			}
@@ -76,7 +85,7 @@ func NextExpiry(m *core.Machine, n *Notice) token.Instant {
 	case NoticeOfCustomers, NoticeOfBudgets:
 		return 1 // a low budget is due at once
 	case NoticeOfCertificates, NoticeOfIssuers:
-		return leases.CertificatesOf(m).Table.NextExpiry()
+		return m.Calendar().InstantOfDate(leases.CertificatesOf(m).Table.NextExpiry())
 	}
 	return m.Tokens.NextDeadline()
 }
@@ -84,8 +93,8 @@ func NextExpiry(m *core.Machine, n *Notice) token.Instant {
 // dueBudgets is DueExpiries for a notice of customers or budgets. The deadline is the end of the period, so
 // each budget is announced once in it.
 func dueBudgets(f *core.Frozen, n *NoticeState, now token.Instant) (due []Expiry) {
-	add := func(id token.BudgetID, lowUntil token.Instant) {
-		if lowUntil > max(f.Header().At, now) {
+	add := func(id token.BudgetID, lowUntil token.Date) {
+		if lowUntil > f.Calendar().Date(max(f.Header().At, now)) {
 			due = append(due, Expiry{token.Accessor(id.String()), lowUntil})
 		}
 	}

@@ -24,7 +24,9 @@ const (
 	MissedSecrets     MissTarget = 2 // Path is a secret or a folder, with its mount
 	MissedKeys        MissTarget = 3 // all keys of the token with the Accessor
 	MissedPreviousKey MissTarget = 4 // of that token
-	MissedEntity      MissTarget = 5 // Path is the ID of an entity to disable; since core.IdentityUndoVersion
+	// MissedIdentity is a change of entities or groups. Path has their IDs with spaces between them, a name, or the
+	// name of an alias at the login method with the Accessor. Since core.IdentityUndoVersion.
+	MissedIdentity MissTarget = 5
 )
 
 func (*RecordMiss) Kind() core.Kind                      { return KindRecordMiss }

@@ -5,25 +5,26 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
-	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mfa"
 )
 
 // entityLoss has the entities that one command has deleted.
+//
+// A restriction can miss a deleted entity in many ways, and the log often does not show what it would have done. So
+// an entity works again only if nothing since could have concerned it. Otherwise it returns disabled.
 type entityLoss struct {
 	lost []*lostEntity
 	// These indexes keep the cost of a later login independent of the number of entities.
 	byID      map[identity.ID]*lostEntity // also by the IDs of its aliases and of merged entities
 	byAccount map[identity.Account]*lostEntity
-	// replaced has the lost entities by the IDs of those under which their accounts have logged in since.
-	replaced map[identity.ID][]*lostEntity
 	// rewritten has the groups whose members a later request has replaced.
 	rewritten map[identity.ID]bool
 }
@@ -32,21 +33,28 @@ type entityLoss struct {
 type lostEntity struct {
 	identity.Entity
 	secrets []mfa.Secret
+	groups  []namedGroup    // at its deletion
 	dropped []restore.Thing // those parts
 	later   verdict
-	// incidents have contained a replacement.
-	incidents []string
+	doubts  []string // tell the operator of the later commands that could have concerned it
+}
+
+type namedGroup struct {
+	id   identity.ID
+	name string
 }
 
 func newEntityLoss(u *undoNotes, ids []identity.ID) loss {
 	l := &entityLoss{
 		byID: map[identity.ID]*lostEntity{}, byAccount: map[identity.Account]*lostEntity{}, rewritten: map[identity.ID]bool{},
-		replaced: map[identity.ID][]*lostEntity{},
 	}
 	for _, id := range ids {
 		if e, stored := u.History.Identities().Entity(id); stored && l.byID[id] == nil {
 			l.byID[id] = &lostEntity{Entity: e, secrets: loginmfa.Of(u.History).Table.SecretsOf(id.String())}
 			l.lost = append(l.lost, l.byID[id])
+			for _, g := range u.History.Identities().DirectGroups(&e) {
+				l.byID[id].groups = append(l.byID[id].groups, namedGroup{g.ID, g.Name})
+			}
 		}
 	}
 	return l
@@ -70,17 +78,34 @@ func accountOf(accessor, name string) identity.Account {
 
 func (l *entityLoss) follow(u *undoNotes, c core.Command) {
 	switch c := c.(type) {
-	case *entity.ReturnEntities: // this version is outdated, whatever happens to the entity later
+	case *entity.ReturnEntities:
 		for _, row := range c.Entities {
-			l.byID[row.Entity().ID].judge(deletedAgain)
+			l.followReturn(u, row.Entity())
 		}
 	case *entity.EntityLogin:
 		l.followClaim(u, &c.Claim)
 	case *entity.EntityRenewal:
 		l.followClaim(u, &c.Claim)
+	case *entity.ImportLogin:
+		l.followClaim(u, &c.Claim)
+	case *entity.PutEntityAlias:
+		l.byAccount[accountOf(c.Change.Mount, c.Change.Name)].suspect(wasReplaced)
+	case *entity.PutEntity:
+		if c.Change.Name != nil {
+			l.withName(*c.Change.Name).suspect(wasReplaced)
+		}
 	case *entity.PutGroup:
 		if c.Change.Members != nil && !c.Change.Create {
-			l.rewritten[c.Change.ID] = true
+			l.followMembers(u.History.Identities().Group(c.Change.ID))
+		}
+	case *entity.ReturnGroup:
+		if c.Empty {
+			l.followMembers(u.History.Identities().Group(c.Deleted.Group.ID))
+		}
+		for _, id := range c.Deleted.Members {
+			if e := l.byID[id]; e != nil && !e.Lists(c.Deleted.Group.ID) {
+				e.suspect(fmt.Sprintf("The group %q has returned without it.", c.Deleted.Group.Name))
+			}
 		}
 	case *entity.DeleteEntityAlias:
 		l.byID[c.ID].dropAlias(u, c.ID)
@@ -93,22 +118,23 @@ func (l *entityLoss) follow(u *undoNotes, c core.Command) {
 	}
 }
 
-func (l *entityLoss) withID(text string) *lostEntity {
-	id, _ := identity.ParseID(text)
-	return l.byID[id]
-}
+// maxDoubts bounds the text of the report.
+const maxDoubts = 20
 
-// followRestriction keeps the entities away whose return would lift a later restriction.
+// The doubts that do not depend on a group.
+const (
+	wasReplaced = "Another entity has had its name or its account since. Locks, incidents and other " +
+		"restrictions of that entity do not apply to this one."
+	wasMissed             = "A later request for it has failed while it was deleted. Send that request again."
+	wasMissedByRevocation = "A later revocation may have missed its tokens. Send that revocation again."
+)
+
+// followRestriction follows the requests that have found nothing to end or change.
 func (l *entityLoss) followRestriction(u *undoNotes, c core.Command) {
 	for _, condition := range selectingConditions(u, c) {
 		for _, e := range l.lost {
-			if condition.ReadsOwners() && e.wasMissedBy(u.History.Identities(), condition) {
-				e.judge(u.missedTokens())
-			}
-		}
-		if _, offboards := c.(*entity.Offboard); !offboards && condition.Field != filter.Group {
-			for _, e := range l.replacedBy(u, condition.Value) {
-				e.judge(u.missedTokens())
+			if e.wasMissedBy(u.History.Identities(), condition) {
+				e.suspect(wasMissedByRevocation)
 			}
 		}
 	}
@@ -120,19 +146,20 @@ func (l *entityLoss) followRestriction(u *undoNotes, c core.Command) {
 			}
 		}
 		l.withName(c.Name).judge(u.endsIdentity())
-	case *entity.PutEntity:
-		if mayRestrictIdentity(c) {
-			l.followReplacement(u, c.Change.ID)
-		}
-	case *entity.Offboard:
-		l.followReplacement(u, c.Entity)
-	case *incident.PutIncident:
-		l.followIncident(u, c)
 	case *RecordMiss:
-		if c.Target == MissedEntity {
-			l.withID(c.Path).judge(u.endsIdentity())
+		if c.Target == MissedIdentity {
+			l.byAccount[accountOf(c.Accessor, c.Path)].suspect(wasMissed)
+			l.withName(c.Path).suspect(wasMissed)
+			for id := range strings.FieldsSeq(c.Path) {
+				l.withID(id).suspect(wasMissed)
+			}
 		}
 	}
+}
+
+func (l *entityLoss) withID(text string) *lostEntity {
+	id, _ := identity.ParseID(text)
+	return l.byID[id]
 }
 
 func (l *entityLoss) withName(name string) *lostEntity {
@@ -142,53 +169,61 @@ func (l *entityLoss) withName(name string) *lostEntity {
 	return nil
 }
 
-// replacedBy returns the lost entities whose name or account an entity has taken, so that it stands for the same
-// person. An ID may be that of a deleted entity.
-func (l *entityLoss) replacedBy(u *undoNotes, nameOrID string) []*lostEntity {
-	id, _ := identity.ParseID(nameOrID)
-	replacement, _ := u.History.Identities().Find(nameOrID)
-	lost := slices.Concat(l.replaced[id], l.replaced[replacement.ID], []*lostEntity{l.withName(replacement.Name)})
-	for a := range replacement.Aliases.All {
-		lost = append(lost, l.byAccount[accountOf(a.Mount, a.Name)])
+// followReturn follows an entity that any undo has brought back. The lost version of it is outdated, whatever
+// happens to the entity later.
+func (l *entityLoss) followReturn(u *undoNotes, back identity.Entity) {
+	if e := l.byID[back.ID]; e != nil {
+		e.suspectMissingGroups(u)
+		e.judge(deletedAgain)
+		return
 	}
-	return slices.DeleteFunc(lost, func(e *lostEntity) bool { return e == nil })
-}
-
-// followReplacement handles the disabling or offboarding of an entity.
-func (l *entityLoss) followReplacement(u *undoNotes, id identity.ID) {
-	for _, e := range l.replacedBy(u, id.String()) {
-		e.judge(u.endsIdentity())
-	}
-}
-
-// followIncident handles an incident for a replacement. One for the lost entity itself covers all of its tokens.
-func (l *entityLoss) followIncident(u *undoNotes, c *incident.PutIncident) {
-	for _, owner := range c.Source.Owners {
-		for _, e := range l.replacedBy(u, owner) {
-			switch {
-			case slices.Contains(c.Source.Owners, e.ID.String()):
-			case c.End:
-				e.judge(verdict{restore.AwayEnded, fmt.Sprintf("The incident %q has ended the entity that replaced it.", c.Name)})
-			default:
-				e.incidents = append(e.incidents, c.Name)
-			}
-		}
+	l.withName(back.Name).suspect(wasReplaced)
+	for a := range back.Aliases.All {
+		l.byAccount[accountOf(a.Mount, a.Name)].suspect(wasReplaced)
 	}
 }
 
 func (l *entityLoss) followClaim(u *undoNotes, c *identity.Claim) {
 	if e := l.byAccount[accountOf(c.Mount, c.Name)]; e != nil {
 		u.History.Identities().LeaveUnclaimed(&e.Entity, c)
-		if next, ok := u.History.Identities().EntityByAlias(c.Mount, c.Name); ok && !slices.Contains(l.replaced[next.ID], e) {
-			l.replaced[next.ID] = append(l.replaced[next.ID], e)
+		e.suspect(wasReplaced)
+	}
+}
+
+// followMembers follows a write of all members of g. No such list can have a deleted entity, so the log does not
+// tell a removal from the addition of somebody else. Either guess could give access, because groups also restrict.
+func (l *entityLoss) followMembers(g *identity.Group) {
+	if g.External || l.rewritten[g.ID] {
+		return
+	}
+	l.rewritten[g.ID] = true
+	for _, e := range l.lost {
+		if e.Lists(g.ID) {
+			e.suspect(fmt.Sprintf("The members of its group %q were written since. Add it again if it belongs there.", g.Name))
 		}
 	}
 }
 
-// judge, dropAlias and dropSecret do nothing if e is nil.
+// judge, suspect, dropAlias and dropSecret do nothing if e is nil.
 func (e *lostEntity) judge(v verdict) {
 	if e != nil {
 		e.later = cmp.Or(e.later, v)
+	}
+}
+
+// suspect notes a doubt, unless the entity has returned or ended by now.
+func (e *lostEntity) suspect(doubt string) {
+	if e != nil && e.later == returns && !slices.Contains(e.doubts, doubt) && len(e.doubts) < maxDoubts {
+		e.doubts = append(e.doubts, doubt)
+	}
+}
+
+// suspectMissingGroups notes the groups that were deleted since, because their successors may restrict.
+func (e *lostEntity) suspectMissingGroups(u *undoNotes) {
+	for _, g := range e.groups {
+		if e.Lists(g.id) && u.History.Identities().Group(g.id) == nil {
+			e.suspect(fmt.Sprintf("Its group %q was deleted since. Add it to any group that has taken its place.", g.name))
+		}
 	}
 }
 
@@ -225,14 +260,23 @@ func (e *lostEntity) wasMissedBy(s *identity.Store, c *filter.Condition) bool {
 func (l *entityLoss) plan(u *undoNotes) (things []restore.Thing) {
 	var steps batches[entity.ReturnEntities]
 	rewritten := slices.SortedFunc(maps.Keys(l.rewritten), identity.ID.Compare)
-	for _, lost := range l.lost {
+	for _, followed := range l.lost {
+		lost := *followed // a missing group may return before the next plan
+		lost.doubts = slices.Clip(lost.doubts)
+		lost.suspectMissingGroups(u)
 		thing := lost.verdict(u).on(kindEntity, lost.Name)
 		thing.ID = lost.ID.String()
 		if thing.Away != "" {
 			things = append(things, thing)
+			if present, _ := u.History.Identities().Entity(lost.ID); present.Disabled {
+				things = append(things, lost.withheldAccess()...)
+			}
 			continue
 		}
-		e, dropped := lost.Entity, slices.Clone(lost.dropped)
+		e, dropped := lost.Entity, slices.Concat(lost.withheldAccess(), lost.dropped)
+		if len(lost.doubts) > 0 {
+			e.Disabled, e.Implicit = true, false
+		}
 		for _, id := range rewritten {
 			if g := u.History.Identities().Group(id); e.Leave(id) && g != nil {
 				dropped = append(dropped, listWritten.on(kindMembership, membershipName(e.Name, g.Name)))
@@ -249,24 +293,28 @@ func (l *entityLoss) plan(u *undoNotes) (things []restore.Thing) {
 	return things
 }
 
+// withheldAccess reports the doubts, which keep the undo incomplete until the operator has enabled the entity.
+func (e *lostEntity) withheldAccess() []restore.Thing {
+	if len(e.doubts) == 0 {
+		return nil
+	}
+	detail := "The entity returns disabled. " + strings.Join(e.doubts, " ") +
+		" If it may work then, run grove identity enable NAME."
+	return []restore.Thing{verdict{restore.AwayUnknown, detail}.on(kindAccess, e.Name)}
+}
+
 func (e *lostEntity) verdict(u *undoNotes) verdict {
 	s := u.History.Identities()
 	_, isBack := s.OfToken(e.ID.String())
-	open := slices.IndexFunc(e.incidents, func(name string) bool {
-		in, found := incident.Of(u.History).Get(name)
-		return found && in.State() == incident.Contained
-	})
 	switch other, taken := s.Occupant(&e.Entity); {
 	case isBack:
 		return alreadyBack
 	case e.later != returns:
 		return e.later
-	case open >= 0:
-		return verdict{restore.AwayRefused, fmt.Sprintf("The incident %q contains the entity that replaced it. "+
-			"After a false alarm, release the incident and undo again.", e.incidents[open])}
 	case taken:
 		return verdict{restore.AwayTaken, fmt.Sprintf("The entity %q has its name or one of its accounts by now, perhaps "+
-			"from a new login. If that one may go, run: grove delete identity/entity/id/%s && grove undo %s",
+			"from a new login. If that one may go, this one can return disabled: "+
+			"grove delete identity/entity/id/%s && grove undo %s",
 			other.Name, other.ID, u.Config.Before)}
 	case !u.History.Meta.Supports(core.IdentityUndoVersion):
 		return needsUpgrade

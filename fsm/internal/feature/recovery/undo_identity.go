@@ -6,7 +6,6 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
-	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/restore"
@@ -15,18 +14,18 @@ import (
 // anyIdentity stands for the commands that can keep any entity or group away, or a part of one.
 const anyIdentity = "identity"
 
-// mayRestrictIdentity omits logins, which are too frequent. One that matters takes an account, and so conflicts.
+// mayRestrictIdentity omits logins, which are too frequent. One that matters takes an account, and so conflicts
+// until one of these commands frees the account again.
 func mayRestrictIdentity(c core.Command) bool {
 	switch c := c.(type) {
-	case *entity.DeleteEntities, *entity.DeleteEntityAlias, *entity.DeleteGroup, *entity.DeleteGroupAlias,
-		*entity.PutGroup, *entity.Offboard, *loginmfa.DestroyMFASecret, *search.RevokeByFilter:
+	case *entity.DeleteEntities, *entity.PruneEntities, *entity.MergeEntities, *entity.PutEntityAlias,
+		*entity.DeleteEntityAlias, *entity.PutGroup, *entity.DeleteGroup, *entity.PutGroupAlias, *entity.DeleteGroupAlias,
+		*entity.Offboard, *loginmfa.DestroyMFASecret, *search.RevokeByFilter:
 		return true
 	case *entity.PutEntity:
-		return c.Change.Disabled != nil && *c.Change.Disabled
-	case *incident.PutIncident:
-		return len(c.Source.Owners) > 0
+		return c.Change.Name != nil && !c.Change.Create
 	case *RecordMiss:
-		return c.Target == MissedEntity
+		return c.Target == MissedIdentity
 	}
 	return false
 }
@@ -45,20 +44,13 @@ func selectingConditions(u *undoNotes, c core.Command) []*filter.Condition {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(f.Conditions()), func(c *filter.Condition) bool {
-		return !c.ReadsOwners() && c.Field != filter.Entity || f.Negates(c)
+		return !c.ReadsOwners() || f.Negates(c)
 	})
 }
 
 // endsIdentity is the verdict on an entity or a group that the current command would have ended.
 func (u *undoNotes) endsIdentity() verdict {
 	return verdict{restore.AwayEnded, "A later request would have ended it too." + u.adviceToUndoStep()}
-}
-
-// missedTokens is the verdict on an entity or a group whose return would give rights to tokens that the current
-// command has meant to revoke.
-func (u *undoNotes) missedTokens() verdict {
-	return verdict{restore.AwayUnknown, "A later revocation may have missed its tokens while it was deleted. " +
-		"Send that revocation again if you bring it back." + u.adviceToUndoStep()}
 }
 
 func (u *undoNotes) adviceToUndoStep() string {
@@ -76,6 +68,7 @@ var (
 // The kinds of things in the report.
 const (
 	kindEntity     = "entity"
+	kindAccess     = "access" // of an entity that returns disabled, or a group that returns without policies
 	kindGroup      = "group"
 	kindMembership = "membership"
 )

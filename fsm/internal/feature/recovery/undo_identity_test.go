@@ -6,7 +6,6 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
-	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
@@ -45,7 +44,15 @@ func newCompany(t *testing.T) *company {
 	return c
 }
 
+func miss(accessor, path string) func(*company) {
+	return func(c *company) {
+		c.MustApply(&recovery.RecordMiss{Target: recovery.MissedIdentity, Accessor: accessor, Path: path})
+	}
+}
+
 func TestUndoOfAGroup(t *testing.T) {
+	other := fsmtest.NthID(2)
+	empty := []string{"amy in team: unknown", "team: returns", "team: unknown"}
 	for name, row := range map[string]struct {
 		group    identity.ID
 		later    func(*company)
@@ -60,13 +67,23 @@ func TestUndoOfAGroup(t *testing.T) {
 		"alias deleted": {devs, func(c *company) { c.MustApply(&entity.DeleteGroupAlias{ID: fsmtest.NthID(1)}) },
 			[]string{"devs: ended", "devs: returns"}, []string{"all", "team"}},
 		"parent written": {team, func(c *company) { c.MustApply(putGroup(identity.GroupChange{ID: all, Subgroups: &[]identity.ID{}})) },
-			[]string{"team in all: ended", "team: returns"}, []string{"devs", "team"}},
-		"deleted again by name": {team, func(c *company) { c.MustApply(&entity.DeleteGroup{Name: "TEAM"}) }, []string{"team: ended"}, []string{"devs"}},
+			[]string{"team: returns", "team: unknown"}, []string{"devs"}},
+		"parent deleted": {team, func(c *company) { c.MustApply(&entity.DeleteGroup{ID: all}) },
+			[]string{"team: returns", "team: unknown"}, []string{"devs"}},
+		"name free again": {team, func(c *company) {
+			c.MustApply(putGroup(identity.GroupChange{ID: other, Create: true, Name: new("Team")}))
+			c.MustApply(&entity.DeleteGroup{ID: other})
+		}, empty, []string{"devs"}},
+		"change of a parent missed":          {all, miss("", "all"), []string{"all: returns", "all: unknown", "team in all: unknown"}, []string{"devs", "team"}},
+		"change of an external group missed": {devs, miss("", "devs"), []string{"devs: returns", "devs: unknown", "devs: unknown"}, []string{"all", "team"}},
+		"change missed":                      {team, miss("", "Team"), empty, []string{"devs"}},
+		"another change missed":              {team, miss("", "x"), []string{"team: returns"}, []string{"all", "devs", "team"}},
+		"deleted again by name":              {team, func(c *company) { c.MustApply(&entity.DeleteGroup{Name: "TEAM"}) }, []string{"team: ended"}, []string{"devs"}},
 		"name taken": {team, func(c *company) {
-			c.MustApply(putGroup(identity.GroupChange{ID: fsmtest.NthID(2), Create: true, Name: new("team")}))
+			c.MustApply(putGroup(identity.GroupChange{ID: other, Create: true, Name: new("team")}))
 		},
 			[]string{"team: name_taken"}, []string{"devs"}},
-		"missed by a revocation": {team, func(c *company) { c.MustApply(c.RevokeByFilter(`group == "all"`)) }, []string{"team: unknown"}, []string{"devs"}},
+		"missed by a revocation": {team, func(c *company) { c.MustApply(c.RevokeByFilter(`group == "all"`)) }, empty, []string{"devs"}},
 		"another revocation":     {team, func(c *company) { c.MustApply(c.RevokeByFilter(`group == "x"`)) }, []string{"team: returns"}, []string{"all", "devs", "team"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -79,60 +96,78 @@ func TestUndoOfAGroup(t *testing.T) {
 	}
 }
 
+func TestGroupInDoubtIsEmptyAndReportedUntilItsPoliciesAreWritten(t *testing.T) {
+	c := newCompany(t)
+	l := afterMistake(c.Fixture, &entity.DeleteGroup{ID: team})
+	miss("", "team")(c)
+	l.wantUndo("amy in team: unknown", "team: returns", "team: unknown")
+	if s := c.M.Identities(); s.MemberCount(s.Group(team)) != 0 {
+		t.Errorf("got the members %v, want none", s.Members(s.Group(team)))
+	}
+	c.MustApply(putGroup(identity.GroupChange{ID: all, Subgroups: &[]identity.ID{team}}))
+	l.wantUndo("amy in team: unknown", "team: already_back", "team: unknown")
+	c.MustApply(putGroup(identity.GroupChange{ID: team, Policies: &[]string{}}))
+	l.wantUndo("team: already_back")
+}
+
+func TestGroupIsInDoubtIfItsParentHasReturnedWithoutIt(t *testing.T) {
+	c := newCompany(t)
+	parent := afterMistake(c.Fixture, &entity.DeleteGroup{ID: all})
+	c.MustApply(&entity.DeleteGroup{ID: team})
+	steps := parent.steps()
+
+	c = newCompany(t)
+	c.MustApply(&entity.DeleteGroup{ID: all})
+	l := afterMistake(c.Fixture, &entity.DeleteGroup{ID: team})
+	c.MustApply(steps[0])
+	l.wantUndo("team: returns", "team: unknown")
+	c.WantIdentityPolicies(c.amy, "devs")
+}
+
 func TestUndoOfAnEntity(t *testing.T) {
-	logInAgain := func(c *company, groups ...string) identity.ID {
-		_, id := c.LogIn(c.method, "amy", groups...)
-		return id
-	}
 	remove := func(c *company, id identity.ID) { c.MustApply(&entity.DeleteEntities{IDs: []identity.ID{id}}) }
-	contain := func(c *company, id identity.ID, end bool) {
-		c.MustApply(&incident.PutIncident{Name: "leak", Source: token.Source{Owners: []string{id.String()}}, End: end})
-	}
-	revoke := func(field string) func(*company) {
+	logInAndLeave := func(groups ...string) func(*company) {
 		return func(c *company) {
-			id := logInAgain(c)
-			c.MustApply(c.RevokeByFilter(field + ` == "` + id.String() + `"`))
+			_, id := c.LogIn(c.method, "amy", groups...)
 			remove(c, id)
 		}
 	}
-	everything := []string{"all", "devs", "team"}
+	write := func(group identity.ID) func(*company) {
+		return func(c *company) { c.MustApply(putGroup(identity.GroupChange{ID: group, Members: &[]identity.ID{}})) }
+	}
+	revoke := func(filter string) func(*company) { return func(c *company) { c.MustApply(c.RevokeByFilter(filter)) } }
+	everything, works, disabled := []string{"all", "devs", "team"}, []string{"amy: returns"}, []string{"amy: returns", "amy: unknown"}
 	for name, row := range map[string]struct {
 		later    func(*company)
 		report   []string
-		policies []string // nil if the entity stays away
+		standing identity.Standing
+		policies []string
 	}{
-		"whole":                 {func(*company) {}, []string{"amy: returns"}, everything},
-		"deleted again":         {func(c *company) { remove(c, c.amy) }, []string{"amy: ended"}, nil},
-		"deleted again by name": {func(c *company) { c.MustApply(&entity.DeleteEntities{Name: "Amy"}) }, []string{"amy: ended"}, nil},
-		"account taken":         {func(c *company) { logInAgain(c) }, []string{"amy: name_taken"}, nil},
-		"account free again":    {func(c *company) { remove(c, logInAgain(c, "devs")) }, []string{"amy: returns"}, everything},
-		"external group left":   {func(c *company) { remove(c, logInAgain(c)) }, []string{"amy: returns"}, []string{"all", "team"}},
-		"replacement disabled": {func(c *company) { id := logInAgain(c); c.SetDisabled(id, true); remove(c, id) },
-			[]string{"amy: ended"}, nil},
-		"replacement ended": {func(c *company) { id := logInAgain(c); contain(c, id, true); remove(c, id) },
-			[]string{"amy: ended"}, nil},
-		"deleted replacement ended": {func(c *company) { id := logInAgain(c); remove(c, id); contain(c, id, true) },
-			[]string{"amy: ended"}, nil},
-		"replacement contained": {func(c *company) { id := logInAgain(c); contain(c, id, false); remove(c, id) },
-			[]string{"amy: refused"}, nil},
-		"replacement released": {func(c *company) {
-			id := logInAgain(c, "devs")
-			contain(c, id, false)
-			remove(c, id)
-			c.MustApply(&incident.ReleaseIncident{Name: "leak"})
-		}, []string{"amy: returns"}, everything},
-		"replacement revoked as owner":  {revoke("owner"), []string{"amy: unknown"}, nil},
-		"replacement revoked as entity": {revoke("entity_id"), []string{"amy: unknown"}, nil},
-		"disabling refused": {func(c *company) {
-			c.MustApply(&recovery.RecordMiss{Target: recovery.MissedEntity, Path: c.amy.String()})
-		},
-			[]string{"amy: ended"}, nil},
-		"members written": {func(c *company) { c.MustApply(putGroup(identity.GroupChange{ID: team, Members: &[]identity.ID{}})) },
-			[]string{"amy in team: ended", "amy: returns"}, []string{"devs"}},
+		"whole":                 {func(*company) {}, works, identity.Active, everything},
+		"another login":         {func(c *company) { c.LogIn(c.method, "bob") }, works, identity.Active, everything},
+		"another group written": {write(all), works, identity.Active, everything},
+		"another change missed": {miss("", "bob"), works, identity.Active, everything},
+		"another revocation":    {revoke(`owner == "bob"`), works, identity.Active, everything},
 		"alias deleted": {func(c *company) { c.MustApply(&entity.DeleteEntityAlias{ID: c.alias}) },
-			[]string{"amy: ended", "amy: returns"}, []string{"all", "team"}},
-		"missed by name":  {func(c *company) { c.MustApply(c.RevokeByFilter(`owner == "amy"`)) }, []string{"amy: unknown"}, nil},
-		"missed by group": {func(c *company) { c.MustApply(c.RevokeByFilter(`group == "all"`)) }, []string{"amy: unknown"}, nil},
+			[]string{"amy: ended", "amy: returns"}, identity.Active, []string{"all", "team"}},
+
+		"deleted again":         {func(c *company) { remove(c, c.amy) }, []string{"amy: ended"}, identity.Deleted, nil},
+		"deleted again by name": {func(c *company) { c.MustApply(&entity.DeleteEntities{Name: "Amy"}) }, []string{"amy: ended"}, identity.Deleted, nil},
+		"account taken":         {func(c *company) { c.LogIn(c.method, "amy") }, []string{"amy: name_taken"}, identity.Deleted, nil},
+
+		"account free again":  {logInAndLeave("devs"), disabled, identity.Disabled, everything},
+		"external group left": {logInAndLeave(), disabled, identity.Disabled, []string{"all", "team"}},
+		"name free again": {func(c *company) {
+			c.MustApply(&entity.PutEntity{Change: identity.EntityChange{ID: fsmtest.NthID(2), Create: true, Name: new("Amy")}})
+			remove(c, fsmtest.NthID(2))
+		}, disabled, identity.Disabled, everything},
+		"members written":  {write(team), append([]string{"amy in team: ended"}, disabled...), identity.Disabled, []string{"devs"}},
+		"group deleted":    {func(c *company) { c.MustApply(&entity.DeleteGroup{ID: team}) }, disabled, identity.Disabled, []string{"devs"}},
+		"missed by ID":     {func(c *company) { miss("", team.String()+" "+c.amy.String())(c) }, disabled, identity.Disabled, everything},
+		"missed by name":   {miss("", "Amy"), disabled, identity.Disabled, everything},
+		"missed by alias":  {func(c *company) { miss(c.method.Accessor, "amy")(c) }, disabled, identity.Disabled, everything},
+		"revoked by name":  {revoke(`owner == "amy"`), disabled, identity.Disabled, everything},
+		"revoked by group": {revoke(`group == "all"`), disabled, identity.Disabled, everything},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCompany(t)
@@ -141,8 +176,13 @@ func TestUndoOfAnEntity(t *testing.T) {
 			l.wantUndo(row.report...)
 			c.WantIdentityPolicies(c.amy, row.policies...)
 			_, hasSecret := loginmfa.Of(c.M).Secret("m", c.amy.String())
-			if works := c.M.Tokens.Status(c.login, c.At).Entity == identity.Active; works != (row.policies != nil) || hasSecret != works {
-				t.Errorf("the token works: %v, and the entity has its passcode: %v; want both: %v", works, hasSecret, row.policies != nil)
+			if got := c.M.Tokens.Status(c.login, c.At).Entity; got != row.standing || hasSecret == (got == identity.Deleted) {
+				t.Errorf("got the standing %v and a passcode: %v; want %v, and a passcode unless it is deleted", got, hasSecret, row.standing)
+			}
+			if row.standing == identity.Disabled {
+				l.wantUndo("amy: already_back", "amy: unknown")
+				c.SetDisabled(c.amy, false)
+				l.wantUndo("amy: already_back")
 			}
 		})
 	}
@@ -177,9 +217,13 @@ func TestRestoreToAMomentKeepsAnUndoneDeletionUndone(t *testing.T) {
 	rw := c.MarkMoment(restore.RewindConfig{})
 	c.MustApply(&entity.DeleteEntities{IDs: []identity.ID{c.amy}})
 	e.Leave(team)
+	e.Disabled = true
 	c.MustApply(&entity.ReturnEntities{Entities: []identity.EntityRow{e.Row()}})
 	c.Rewind(rw)
 	c.WantIdentityPolicies(c.amy, "devs")
+	if e, _ := c.M.Identities().Entity(c.amy); !e.Disabled {
+		t.Error("the restore has enabled an entity that the undo returned disabled")
+	}
 }
 
 func TestPlanHasTheIDsOfEntitiesAndGroups(t *testing.T) {

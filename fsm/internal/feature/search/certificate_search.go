@@ -23,7 +23,7 @@ type CertificateQuery struct {
 	Accessor token.Accessor
 	Owners   []identity.ID // any of them
 	// ExpiresBy is the latest NotAfter.
-	ExpiresBy token.Instant
+	ExpiresBy token.Date
 	// Revoked, Tied and IsIssuer select both values if they are nil.
 	Revoked, Tied, IsIssuer *bool
 }
@@ -90,13 +90,14 @@ func (s *Search) SelectCertificates(
 			}
 		}
 	}
+	now := s.Env.Calendar.Date(s.Env.Now)
 	return func(yield func(*certificate.Record, string) bool) {
 		for c := range s.certificates.ByExpiry {
 			if q.ExpiresBy != 0 && c.NotAfter() > q.ExpiresBy {
 				return
 			}
 			path := paths[c.Mount()]
-			if path != "" && !c.Expired(s.Env.Now) && q.matches(c) && !roots[c.ID()] &&
+			if path != "" && !c.Expired(now) && q.matches(c) && !roots[c.ID()] &&
 				(q.Revoked == nil || *q.Revoked == (status.RevokedAt(c) != 0)) && !yield(c, path) {
 				return
 			}
@@ -108,12 +109,14 @@ func (s *Search) SelectCertificates(
 // about a tied certificate therefore reads all tokens.
 func (s *Search) CertificateStatus() *leases.CertificateStatus {
 	var alive map[token.Hash]bool
-	return &leases.CertificateStatus{View: &s.certificates, Leases: s.leases, Now: s.Env.Now, Alive: func(h token.Hash) bool {
+	status := &leases.CertificateStatus{View: &s.certificates, Leases: s.leases, Now: s.Env.Now, Calendar: s.Env.Calendar}
+	status.Alive = func(h token.Hash) bool {
 		if alive == nil {
 			alive = s.liveHolders()
 		}
 		return alive[h]
-	}}
+	}
+	return status
 }
 
 func (s *Search) liveHolders() map[token.Hash]bool {

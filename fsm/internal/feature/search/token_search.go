@@ -48,7 +48,9 @@ func New(f *core.Frozen, now token.Instant) *Search {
 	s := &Search{
 		View: tokens.Forest.LiveView(now), index: f.Index(), locks: locks, identities: f.Identities(),
 		leases: core.FrozenOf[leases.FrozenLeases](f).Table, mounts: core.FrozenOf[core.FrozenMounts](f).Mounts,
-		Env: forest.Environment{Now: now, TrackedSince: tokens.TrackedSince, Locks: locks.Selectors(now)},
+		Env: forest.Environment{
+			Now: now, Calendar: f.Calendar(), TrackedSince: tokens.TrackedSince, Locks: locks.Selectors(now),
+		},
 	}
 	s.version, s.certificates = f.Header().Version, core.FrozenOf[leases.FrozenCertificates](f).View
 	s.Env.Owners = core.FrozenOwners(s.identities, s.version, nil, locks)
@@ -97,6 +99,7 @@ func (s *Search) describe(ref forest.Ref) core.ListedToken {
 	t := core.ListedToken{Record: s.View.Record(ref), Children: s.View.Children(ref), LastUsed: s.View.LastUsed(ref)}
 	detached := filter.Token{
 		Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.Env.TrackedSince, Owners: s.Env.Owners,
+		Calendar: s.Env.Calendar,
 	}
 	detached.InheritedDeadline, detached.TooDeep = s.View.End(ref), s.View.Depth(ref) > filter.DepthLimit
 	if detached.InheritedDeadline != t.Record.Deadline && !s.originalReport {

@@ -166,6 +166,9 @@ func (c *PutArchive) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	}
 	if !next.Enabled() {
 		Of(m).setUpArchive(c.Setup, m.Keyring().Last().Seal)
+		if present.Enabled() && m.Meta.Supports(formerRetentionVersion) {
+			Of(m).former.Archive = present.Retention
+		}
 		*present = ArchiveConfig{}
 		return core.Result{}
 	}

@@ -22,6 +22,10 @@ type Schedule struct {
 	Failures   uint64        `cbor:"9,keyasint,omitempty"` // consecutive
 	// S3 is the bucket of the snapshots, or nil for a folder. It is immutable.
 	S3 *S3Target `cbor:"10,keyasint,omitempty"`
+	// FolderList holds Folders, and is nil without any. It is immutable, and a pointer keeps Schedule comparable.
+	FolderList *[]ScheduleFolder `cbor:"11,keyasint,omitempty"`
+	// FolderRevision counts the writes of Folders. It is 0 before ScheduleFoldersVersion.
+	FolderRevision uint64 `cbor:"12,keyasint,omitempty"`
 }
 
 // SnapshotRun is the result of one automatic snapshot.
@@ -59,15 +63,18 @@ func (s *Schedule) Next() token.Instant {
 	return s.Last.Start.Add(s.Interval)
 }
 
+func (s *Schedule) makeDue() { s.Last, s.Failures = SnapshotRun{}, 0 }
+
 // continueFrom takes over the results of the schedule that s replaces. A schedule for S3 is due at
 // once if it has failed or has another destination, so that a mistake does not hide behind the last
-// success for a whole interval.
+// success for a whole interval. So is any schedule that accepts a new folder, which has no snapshot yet.
 func (s *Schedule) continueFrom(old *Schedule) {
 	s.Good = old.Good
-	if s.S3 == nil || old.Failures == 0 && s.PathPrefix == old.PathPrefix && s.S3.sameAccess(old.S3) {
+	if old.FolderProblem() == "" &&
+		(s.S3 == nil || old.Failures == 0 && s.PathPrefix == old.PathPrefix && s.S3.sameAccess(old.S3)) {
 		s.Last, s.Failures = old.Last, old.Failures
 	} else {
-		s.Last, s.Failures = SnapshotRun{}, 0
+		s.makeDue()
 	}
 }
 
@@ -90,7 +97,8 @@ func (s *Schedule) check() error {
 	return nil
 }
 
-// PutSchedule writes a schedule of automatic snapshots. The results of earlier snapshots stay.
+// PutSchedule writes a schedule of automatic snapshots. The results of earlier snapshots stay. The
+// schedule forgets its folders, and so accepts whichever it finds next.
 type PutSchedule struct {
 	Caller   core.Caller `cbor:"1,keyasint"`
 	Schedule Schedule    `cbor:"2,keyasint"`
@@ -118,6 +126,12 @@ func (c *PutSchedule) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 	}
 	s := c.Schedule
 	s.continueFrom(&old)
+	if m.Meta.Supports(ScheduleFoldersVersion) {
+		s.FolderList, s.FolderRevision = nil, old.FolderRevision+1
+		if s.PathPrefix != old.PathPrefix { // a mistake in a local path must not hide for an interval either
+			s.makeDue()
+		}
+	}
 	Of(m).schedules[s.Name] = s
 	return core.Result{}
 }
@@ -135,6 +149,9 @@ func (*DeleteSchedule) Traits() core.Traits                  { return core.Trait
 func (c *DeleteSchedule) Sender() core.Caller                { return c.Caller }
 
 func (c *DeleteSchedule) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+	if s, ok := Of(m).schedules[c.Name]; ok && m.Meta.Supports(formerRetentionVersion) {
+		Of(m).former.addSchedule(s)
+	}
 	delete(Of(m).schedules, c.Name)
 	return core.Result{}
 }

@@ -15,6 +15,7 @@ type Maintenance struct {
 	lastBackup token.Instant // see RowLastBackup
 	archive    ArchiveConfig
 	keyHistory KeyHistory
+	former     formerRetentions
 
 	lastRestore *core.LastRestore // that of the machine
 
@@ -61,17 +62,18 @@ func (*Maintenance) BelongsTo() core.Side { return core.Site }
 func (u *Maintenance) Merge(mg *core.RestoreMerge) {
 	now := Of(mg.Present)
 	*u = Maintenance{
-		schedules: maps.Clone(now.schedules), lastBackup: now.lastBackup, archive: now.archive,
+		schedules: maps.Clone(now.schedules), lastBackup: now.lastBackup, archive: now.archive, former: now.former,
 		keyHistory: now.keyHistory.afterRestore(mg), lastRestore: u.lastRestore,
 	}
 }
 
 // The kinds of the snapshot rows of Maintenance.
 const (
-	RowSchedule   core.RowKind = 71
-	RowLastBackup core.RowKind = 200 // start of the last backup that an operator has saved
-	RowArchive    core.RowKind = 199
-	RowKeyHistory core.RowKind = 198
+	RowSchedule         core.RowKind = 71
+	RowLastBackup       core.RowKind = 200 // start of the last backup that an operator has saved
+	RowArchive          core.RowKind = 199
+	RowKeyHistory       core.RowKind = 198
+	RowFormerRetentions core.RowKind = 73
 )
 
 func (u *Maintenance) RowTypes(*core.Restorer) []core.RowType {
@@ -84,6 +86,7 @@ func (u *Maintenance) RowTypes(*core.Restorer) []core.RowType {
 			u.keyHistory = u.keyHistory.with(h)
 			return nil
 		}),
+		core.NewRowType(RowFormerRetentions, "former_retentions", func(f formerRetentions) error { u.former = f; return nil }),
 	}
 }
 
@@ -93,10 +96,11 @@ type frozenMaintenance struct {
 	lastBackup token.Instant
 	archive    ArchiveConfig
 	keyHistory KeyHistory
+	former     formerRetentions
 }
 
 func (u *Maintenance) Freeze(*core.Machine) core.FrozenArea {
-	return frozenMaintenance{u.Schedules(), u.lastBackup, u.archive, u.keyHistory}
+	return frozenMaintenance{u.Schedules(), u.lastBackup, u.archive, u.keyHistory, u.former}
 }
 
 func (frozenMaintenance) Portable() core.FrozenArea { return nil }
@@ -107,5 +111,6 @@ func (f frozenMaintenance) Rows() []core.RowSet {
 		core.RowIf(f.lastBackup != 0, RowLastBackup, f.lastBackup),
 		core.RowIf(f.archive.Enabled(), RowArchive, f.archive),
 		core.RowIf(!f.keyHistory.isZero(), RowKeyHistory, f.keyHistory),
+		core.RowIf(!f.former.isZero(), RowFormerRetentions, f.former),
 	}
 }

@@ -11,6 +11,7 @@ const (
 	KindPutSchedule       core.Kind = 72
 	KindDeleteSchedule    core.Kind = 73
 	KindRecordSnapshot    core.Kind = 74
+	KindRecordFolders     core.Kind = 75
 	KindRotateSealKey     core.Kind = 220
 	KindPutWrappedSealKey core.Kind = 221
 	KindPutUnsealKeys     core.Kind = 285
@@ -25,7 +26,7 @@ var Feature = core.Feature{
 	Commands: []core.Command{
 		new(Checkpoint), new(ConfirmCheckpoint), new(PutSchedule), new(DeleteSchedule), new(RecordSnapshot),
 		new(RotateSealKey), new(PutWrappedSealKey), new(PutUnsealKeys), new(AdoptUnsealKeys),
-		new(PutArchive), new(ScheduleDrills), new(RecordDrill),
+		new(PutArchive), new(ScheduleDrills), new(RecordDrill), new(RecordFolders),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Maintenance), new(unsealArea)} },
 	AddHooks: func(h *core.Hooks) {

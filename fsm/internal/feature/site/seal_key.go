@@ -57,6 +57,13 @@ func (c *RotateSealKey) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 	}
 	keys := &core.AreaOf[*unsealArea](m).keys
 	m.Keys.Ring, keys.Escrow, keys.NextEscrow = r, c.Escrow, c.NextEscrow
+	// A rotation ends a change of the seal. The last snapshots may need another seal than the present one.
+	if m.Meta.Supports(ScheduleFoldersVersion) && !c.Wrapped.IsZero() {
+		for _, s := range Of(m).Schedules() {
+			s.makeDue()
+			Of(m).schedules[s.Name] = s
+		}
+	}
 	return core.Result{}
 }
 

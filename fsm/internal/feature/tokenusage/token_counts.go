@@ -18,7 +18,7 @@ import (
 type TokenCounter struct {
 	budgets      func() *budget.Table
 	usage        Usage
-	now          token.Instant
+	now          token.Date
 	today, month usage.Day // month is the first day of the month
 
 	// A scan reuses this memory for each token.
@@ -28,13 +28,14 @@ type TokenCounter struct {
 
 // NewTokenCounter returns a counter that is valid until m changes.
 func NewTokenCounter(m *core.Machine, now token.Instant) *TokenCounter {
-	return newTokenCounter(func() *budget.Table { return &m.Tokens.Budgets.Table }, *Of(m), m.Meta.Now(now))
+	date := m.Calendar().Date(m.Meta.Now(now))
+	return newTokenCounter(func() *budget.Table { return &m.Tokens.Budgets.Table }, *Of(m), date)
 }
 
-func newTokenCounter(budgets func() *budget.Table, u Usage, now token.Instant) *TokenCounter {
-	today := usage.DayOf(now)
+func newTokenCounter(budgets func() *budget.Table, u Usage, date token.Date) *TokenCounter {
+	today := usage.DayOf(date)
 	return &TokenCounter{
-		budgets: budgets, usage: u, now: now, today: today, month: today - usage.Day(now.Time().Day()-1),
+		budgets: budgets, usage: u, now: date, today: today, month: today - usage.Day(date.Time().Day()-1),
 	}
 }
 
@@ -46,7 +47,7 @@ func FrozenCounter(f *core.Frozen, now token.Instant) *TokenCounter {
 			table = core.FrozenOf[core.FrozenBudgets](f).Index()
 		}
 		return table
-	}, core.FrozenOf[Usage](f), now)
+	}, core.FrozenOf[Usage](f), f.Calendar().Date(now))
 }
 
 // Of returns a count of a token, or filter.NoCount.

@@ -2,6 +2,7 @@ package tokenusage
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -50,7 +51,7 @@ func (*RecordUsage) Needs() core.Requirement {
 	return core.Since(core.UsageVersion, refusal.UsageUnsupported)
 }
 
-func (c *RecordUsage) Apply(m *core.Machine, x *core.ApplyContext) (result core.Result) {
+func (c *RecordUsage) Apply(m *core.Machine, _ *core.ApplyContext) (result core.Result) {
 	if len(c.Reports) > MaxUsageReports {
 		return core.Refuse(core.Invalid, refusal.TooManyUsageReports, MaxUsageReports)
 	}
@@ -64,7 +65,7 @@ func (c *RecordUsage) Apply(m *core.Machine, x *core.ApplyContext) (result core.
 			result.Count += r.Counts.Allowed + r.Counts.Refused
 			continue
 		}
-		r.Last = min(max(r.Last, 0), x.At) // a fast clock must not push days out of the history
+		r.Last = min(max(r.Last, 0), m.Date()) // a fast clock must not push days out of the history
 		u.put(r.Token, old.Unpack().Add(&r))
 	}
 	return result
@@ -79,6 +80,15 @@ func tracksUsage(ts *core.Tokens, h token.Hash) bool {
 func (u *Usage) RemoveToken(h token.Hash) {
 	if _, ok := ordered.Get(u.byToken, string(h[:])); ok {
 		u.byToken = ordered.Delete(u.byToken, string(h[:]))
+	}
+}
+
+func (u *Usage) ReturnTo(now token.Date) {
+	var h usage.History
+	for key, p := range ordered.All(u.byToken) {
+		if p.UnpackInto(&h); h.Last > now.Add(time.Minute) { // a small lead passes by itself
+			u.put(token.Hash([]byte(key)), h.ReturnTo(now))
+		}
 	}
 }
 
@@ -98,6 +108,9 @@ func (*Usage) BelongsTo() core.Side { return core.Data }
 
 // Merge keeps the present counts of the restored tokens, because a restore does not undo requests.
 func (u *Usage) Merge(mg *core.RestoreMerge) {
+	if !mg.Preview && len(mg.Restored.Calendar().Eras()) > 0 { // the snapshot may be from a wrong clock
+		u.ReturnTo(mg.Restored.Date())
+	}
 	if mg.Preview || !mg.SameCluster {
 		return
 	}

@@ -43,7 +43,8 @@ func (l *losses) describeLimits(child forest.Ref) string {
 		limits = append(limits, "below its parent it is locked, so its requests are refused")
 	}
 	if end := ts.Forest.Token(ts.Forest.Parent(child)).EarliestDeadline(); end != 0 {
-		limits = append(limits, "it ends with its parent, which expires at "+end.Time().UTC().Format(time.RFC3339)+" without a renewal")
+		limits = append(limits, "it ends with its parent, which expires at "+
+			l.History.Calendar().Time(end).Format(time.RFC3339)+" without a renewal")
 	}
 	return strings.Join(limits, "; ")
 }

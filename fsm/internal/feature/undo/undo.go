@@ -26,6 +26,8 @@ type Request struct {
 	// Permit, unless it is nil, gets each object before any of them returns; see restore.Thing. An error stops
 	// the undo.
 	Permit func(kind, name, id string) error
+	// Reserve is restore.RewindConfig.Reserve.
+	Reserve func(bytes int64) error
 }
 
 // Cluster connects an Undo with the present. An error ends the undo, which may then be repeated.
@@ -59,7 +61,9 @@ type Undo struct {
 
 // New observes history, a private machine before the first entry of the request. undone is that of the present.
 func New(history *core.Machine, ask Request, undone UndoneRequests) (*Undo, error) {
-	rw, err := restore.NewRewind(history, restore.RewindConfig{Before: ask.ID, Undo: undone, Mode: restore.RewindForUndo})
+	rw, err := restore.NewRewind(history, restore.RewindConfig{
+		Before: ask.ID, Undo: undone, Mode: restore.RewindForUndo, Reserve: ask.Reserve,
+	})
 	return &Undo{ask: ask, rewind: rw, back: map[[2]string]bool{}}, err
 }
 
@@ -67,7 +71,7 @@ func New(history *core.Machine, ask Request, undone UndoneRequests) (*Undo, erro
 func (u *Undo) Run(c Cluster) (restore.UndoReport, error) {
 	u.cluster = c
 	err := c.CatchUp()
-	if u.rewind.Past == nil {
+	if u.rewind.Past == nil || u.rewind.Err() != nil {
 		return restore.UndoReport{}, cmp.Or(err, u.rewind.Err(),
 			error(core.Errorf(core.NotFound, "the request %.80q has changed nothing", u.ask.ID)))
 	}
@@ -125,7 +129,7 @@ func (u *Undo) playRound() (open int, err error) {
 	if err := u.begin(); err != nil {
 		return 0, err
 	}
-	if err := u.cluster.CatchUp(); err != nil {
+	if err := cmp.Or(u.cluster.CatchUp(), u.rewind.Err()); err != nil {
 		return 0, err
 	}
 	l, basis := u.losses(), Basis{Run: u.ask.Run, Seen: u.rewind.History.StateVersion()}
@@ -136,6 +140,9 @@ func (u *Undo) playRound() (open int, err error) {
 	if stored := l.countStored(); stored > 0 { // they occupy their accessors, quotas and budgets
 		return stored + len(u.objects) + len(l.tokens), nil
 	}
+	if !u.rewind.Reserve(u.growth()) {
+		return 0, u.rewind.Err()
+	}
 	if open, err = u.returnObjects(basis); err != nil || open > 0 { // tokens need their login method
 		return open + len(l.tokens), err
 	}
@@ -143,6 +150,16 @@ func (u *Undo) playRound() (open int, err error) {
 		return open, err
 	}
 	return u.returnChildren(basis)
+}
+
+// growth estimates the memory of what returns. It returns to the history, and to the replica unless the undo is a
+// dry run.
+func (u *Undo) growth() int64 {
+	missing := max(0, u.rewind.Past.MemoryUsed()-u.rewind.History.MemoryUsed())
+	if u.ask.DryRun {
+		return missing
+	}
+	return 2 * missing
 }
 
 func (u *Undo) begin() error {
@@ -220,7 +237,7 @@ func (u *Undo) report(ifOpen verdict) restore.UndoReport {
 	_, at := u.rewind.Moment()
 	l, none := u.losses(), []restore.UndoGroup{}
 	r := restore.UndoReport{
-		Request: u.ask.ID, DryRun: u.ask.DryRun, Time: at.Time().UTC(),
+		Request: u.ask.ID, DryRun: u.ask.DryRun, Time: l.History.Calendar().Time(at),
 		Returned: none, AlreadyBack: none, StaysAway: none, Outside: none,
 	}
 	add := func(t restore.Thing) {

@@ -68,6 +68,12 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync."
           description: Find what else uses the disk, or replace it. It can delay writes and elections.
+      - alert: GroveDiskFull
+        expr: grove_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The data disk of {{ $labels.instance }} is full."
+          description: Free or enlarge it. Without a quorum that has room, writes and revocations fail.
       - alert: GroveUnstableLeader
         expr: max by (job) (changes(grove_raft_term[15m])) > 5
         labels: {severity: warning}
@@ -98,7 +104,7 @@ groups:
           summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its memory budget."
           description: A full cluster refuses new tokens and secrets. Revoke some, or add memory.
       - alert: GroveNoRecentBackup
-        expr: max by (job) (grove_build_info) unless min by (job) (grove_backup_age_seconds) < 26 * 3600
+        expr: max by (job) (grove_build_info) unless min by (job) (grove_backup_age_seconds) < 26 * 3600 unless max by (job) (grove_archive_role{role=~"standby|replaced"}) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -111,6 +117,13 @@ groups:
         annotations:
           summary: "The snapshots of the schedule {{ $labels.schedule }} of {{ $labels.job }} fail."
           description: The command grove operator raft snapshot schedules shows the error.
+      - alert: GroveBackupFolderMissing
+        expr: max by (job, schedule) (grove_backup_schedule_folder_missing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The folder of the schedule {{ $labels.schedule }} of {{ $labels.job }} is gone or is another one."
+          description: Mount the folder, or write the schedule again to accept the new one.
       - alert: GroveArchiveLags
         expr: max by (job) (grove_archive_lag_seconds) > 60 or max by (job) (grove_archive_failing) > 0 or max by (job) (grove_standby_copy_lag_seconds) > 300
         for: 2m
@@ -133,7 +146,7 @@ groups:
           summary: "The last trial restore of the archive of {{ $labels.job }} has failed."
           description: The command grove operator archive drill -status shows the error.
       - alert: GroveCertificateExpires
-        # Nodes renew the certificates of their links by themselves.
+        # The certificate of a node ends with the authority, which has a series of its own.
         expr: grove_certificate_expiry_timestamp_seconds{certificate!="node"} - time() < 7 * 86400
         for: 10m
         labels: {severity: warning}
@@ -146,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} differs from those of the other nodes."
-          description: Tokens expire early or late on this node. Synchronize its clock.
+          description: The cluster ignores this clock, and needs a majority of right ones. Synchronize it.
       - alert: GroveParkedRevocations
         expr: max by (job) (grove_revocations{state="parked"}) > 0
         for: 5m

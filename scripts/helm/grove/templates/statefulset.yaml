@@ -55,7 +55,7 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532
         {{- end }}
-        # Otherwise every start would make the keys in the data directory readable for the group.
+        # Otherwise every mount makes the keys readable for the group, until the node has started.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       containers:

@@ -8,6 +8,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -15,12 +17,15 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
 	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
 )
 
-// checkInterval bounds the time in which an idle agent notices a revocation or a new token file.
-const checkInterval = 30 * time.Second
+// tokenFileInterval is the time between two reads of a token file.
+const tokenFileInterval = 2 * time.Second
+
+var loginKey = credential.Key{Source: credential.Login}
 
 const (
 	shortLogins       = 3
@@ -35,6 +40,7 @@ type Authenticator struct {
 
 	credentials                map[string]string // the last content of each file
 	wrappingToken, unwrappedID string
+	details                    credential.Details // of the last login
 }
 
 // New returns an Authenticator that has not logged in.
@@ -42,31 +48,81 @@ func New(method *config.Method, server *upstream.Server, log hclog.Logger) *Auth
 	return &Authenticator{method: method, server: server, log: log, credentials: map[string]string{}}
 }
 
-// Run passes each new token to deliver, until ctx ends or a login fails with exit_on_err. A method
-// with wrap_ttl logs in once, and delivers the wrapping information as JSON.
-func (a *Authenticator) Run(ctx context.Context, deliver func(token string)) error {
-	for current := ""; ; {
-		secret, err := a.loginWithRetries(ctx, current != "")
-		if err != nil {
-			return err
-		}
-		if a.method.WrapTTL > 0 {
-			deliver(wrapInfoJSON(secret))
-			return nil
+// Run passes each new token to deliver, until ctx ends or a login fails with exit_on_err. It continues
+// with a token that the store has restored. A method with wrap_ttl delivers the wrapping information
+// as JSON, and cannot renew the token.
+func (a *Authenticator) Run(ctx context.Context, store *credential.Store, deliver func(token string)) error {
+	login, err := a.resume(ctx, store)
+	if err != nil {
+		return err
+	}
+	var reason error // to replace the previous token
+	for current := ""; ; login = nil {
+		if login == nil {
+			secret, err := a.loginWithRetries(ctx, current != "")
+			if err != nil {
+				return err
+			}
+			if a.method.WrapTTL > 0 {
+				deliver(wrapInfoJSON(secret))
+				if !errors.Is(a.watchCredential(ctx), errNewCredential) {
+					return nil
+				}
+				continue
+			}
+			if login, err = a.storeLogin(store, secret); err != nil {
+				return err
+			}
+			if a.method.Type == config.TokenFile || errors.Is(reason, errNewCredential) {
+				store.LetEarlierLoginsExpire()
+			}
 		}
 		started := time.Now()
-		if secret.Auth.ClientToken != current {
-			current = secret.Auth.ClientToken
-			ttl, _ := keepalive.Terms(secret)
-			a.log.Info("authentication successful", "accessor", secret.Auth.Accessor, "ttl", ttl.String())
+		if auth := login.Secret.Auth; auth.ClientToken != current {
+			current = auth.ClientToken
+			ttl, _ := keepalive.Terms(login.Secret)
+			a.log.Info("authentication successful", "accessor", auth.Accessor, "ttl", ttl.String(), "restored", login.Restored)
 			deliver(current)
 		}
-		reason := a.hold(ctx, secret)
+		reason = a.hold(ctx, store, login)
 		if !keepalive.Pause(ctx, min(a.method.MinBackoff, time.Second)-time.Since(started)) {
 			return ctx.Err()
 		}
 		a.log.Info("replacing the token", "reason", reason)
 	}
+}
+
+// resume returns the token of an earlier process if it is still good, and otherwise nil. It waits
+// for the end of an outage, because a new login would abandon the leases of that token.
+func (a *Authenticator) resume(ctx context.Context, store *credential.Store) (*credential.Entry, error) {
+	if a.method.Type == config.TokenFile {
+		return nil, nil // the file decides
+	}
+	for retry := 0; ; retry++ {
+		login, err := store.Find(ctx, loginKey)
+		switch {
+		case err == nil && login != nil && login.Secret.Auth != nil && login.Due().Err() == nil:
+			return login, nil
+		case err == nil:
+			return nil, nil
+		}
+		if err := a.backOff(ctx, retry, a.method.MaxBackoff, err); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// storeLogin adds a token to the store, unless a token file has yielded the present one again.
+func (a *Authenticator) storeLogin(store *credential.Store, secret *api.Secret) (*credential.Entry, error) {
+	if present := store.Login(); present != nil && present.IsToken(secret.Auth.ClientToken) {
+		return present, nil
+	}
+	body, err := json.Marshal(secret)
+	if err != nil {
+		return nil, err
+	}
+	answer := credential.Answer{Key: loginKey, Path: a.method.MountPath + "/login", Body: body}
+	return store.Add(answer, keepalive.NewLifetime(keepalive.Terms(secret)), a.details.Metered)
 }
 
 // loginWithRetries starts with short attempts if a token is about to expire. The first login gets the
@@ -82,65 +138,82 @@ func (a *Authenticator) loginWithRetries(ctx context.Context, urgent bool) (*api
 		if err == nil {
 			return secret, nil
 		}
-		if a.method.ExitOnError || ctx.Err() != nil {
-			return nil, fmt.Errorf("login with %s: %w", a.method.Type, err)
+		longest := a.method.MaxBackoff
+		if urgent && isOutage(err) {
+			longest = a.method.OutageBackoff
 		}
-		pause := upstream.Backoff(retry, a.method.MinBackoff, a.method.MaxBackoff)
-		a.log.Error("login failed", "method", a.method.Type, "retry_in", pause.Round(time.Millisecond).String(), "error", err)
-		if !keepalive.Pause(ctx, pause) {
-			return nil, ctx.Err()
+		if err := a.backOff(ctx, retry, longest, err); err != nil {
+			return nil, err
 		}
 	}
 }
 
-// hold renews a token, and returns the reason to replace it.
-func (a *Authenticator) hold(ctx context.Context, secret *api.Secret) error {
+// isOutage reports whether a login has not reached a server that could judge it.
+func isOutage(err error) bool {
+	if r, ok := errors.AsType[*api.ResponseError](err); ok {
+		return r.StatusCode >= http.StatusBadGateway
+	}
+	_, unanswered := errors.AsType[*url.Error](err)
+	return unanswered || errors.Is(err, context.DeadlineExceeded)
+}
+
+// backOff waits after a failed login, or returns the error that ends the attempts.
+func (a *Authenticator) backOff(ctx context.Context, retry int, longest time.Duration, failure error) error {
+	if a.method.ExitOnError || ctx.Err() != nil {
+		return fmt.Errorf("login with %s: %w", a.method.Type, failure)
+	}
+	pause := upstream.Backoff(retry, a.method.MinBackoff, longest)
+	a.log.Error("login failed", "method", a.method.Type, "retry_in", pause.Round(time.Millisecond).String(), "error", failure)
+	keepalive.Pause(ctx, pause)
+	return ctx.Err()
+}
+
+// hold returns the reason to replace a token, when there is one.
+func (a *Authenticator) hold(ctx context.Context, store *credential.Store, login *credential.Entry) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	client := a.server.Client(secret.Auth.ClientToken)
 	var wg sync.WaitGroup
-	wg.Go(func() { cancel(a.waitUntilUnusable(ctx, client)) })
-	cancel(keepalive.Keep(ctx, client, secret, func(err error) { a.log.Warn("cannot renew the token", "error", err) }))
+	wg.Go(func() { cancel(a.watchBinding(ctx, store, login)) })
+	wg.Go(func() { cancel(a.watchCredential(ctx)) })
+	over := login.Due()
+	if a.method.Type == config.TokenFile { // reading the same token again would gain nothing
+		over = login.Ended()
+		wg.Go(func() { cancel(a.watchTokenFile(ctx, login)) })
+	}
+	defer context.AfterFunc(over, func() { cancel(context.Cause(over)) })()
 	wg.Wait()
 	return context.Cause(ctx)
 }
 
-// waitUntilUnusable looks the token up after each denied request, and at intervals unless lookups
-// spend its uses or its budget.
-func (a *Authenticator) waitUntilUnusable(ctx context.Context, client *api.Client) error {
-	tlsChanges, metered := a.server.TLSChanges(), false
-	for {
-		denied := false
+func (a *Authenticator) watchTokenFile(ctx context.Context, login *credential.Entry) error {
+	for keepalive.Pause(ctx, tokenFileInterval) {
+		if token, err := a.readCredential(a.method.Credential); err == nil && !login.IsToken(token) {
+			return errors.New("the file has another token")
+		}
+	}
+	return ctx.Err()
+}
+
+// watchBinding ends a token that is bound to the previous client certificate. Its leases end with it,
+// because the agent can no longer renew them.
+func (a *Authenticator) watchBinding(ctx context.Context, store *credential.Store, login *credential.Entry) error {
+	for changes := a.server.TLSChanges(); ; keepalive.Pause(ctx, time.Second) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-a.server.Denied():
-			denied = true
-		case <-time.After(checkInterval):
 		}
-		if a.method.Type == config.TokenFile {
-			if token, err := a.readCredential(a.method.Credential); err == nil && token != client.Token() {
-				return errors.New("the file has another token")
-			}
-		}
-		if metered && !denied {
+		now := a.server.TLSChanges()
+		if now == changes {
 			continue
 		}
-		info, err := client.Auth().Token().LookupSelfWithContext(ctx)
-		switch {
-		case keepalive.HasEnded(err):
-			return keepalive.ErrEnded
-		case keepalive.IsRefusal(err) && a.server.TLSChanges() != tlsChanges:
-			return errors.New("the server refuses it with the new client certificate")
+		switch err := credential.Probe(ctx, a.server.Client(login.Secret.Auth.ClientToken)); {
+		case err == nil:
+			changes = now
 		case keepalive.IsRefusal(err):
-			select {
-			case <-a.server.Denied(): // the lookup's own
-			default:
-			}
-		case info != nil:
-			uses, _ := info.TokenRemainingUses()
-			metered = uses > 0 || info.Data["budget"] != nil
+			err = errors.New("the server refuses it with the new client certificate")
+			store.End(err, login)
+			return err
 		}
-		keepalive.Pause(ctx, time.Second)
 	}
 }
 

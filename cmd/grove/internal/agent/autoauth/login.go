@@ -34,7 +34,7 @@ func (a *Authenticator) login(ctx context.Context) (*api.Secret, error) {
 			return nil, err
 		}
 	}
-	client := a.server.WrappingClient("", a.method.WrapTTL)
+	client := a.details.Observe(a.server.WrappingClient("", a.method.WrapTTL))
 	secret, err := client.Logical().WriteWithContext(ctx, a.method.MountPath+"/login", body)
 	switch wraps := a.method.WrapTTL > 0; {
 	case err != nil:
@@ -48,7 +48,7 @@ func (a *Authenticator) login(ctx context.Context) (*api.Secret, error) {
 // readCredential returns the content of a file, or its last content if it is now missing or empty.
 func (a *Authenticator) readCredential(c config.Credential) (string, error) {
 	if c.Path == "" {
-		return "", nil
+		return c.Value, nil
 	}
 	text, err := textfile.Read(c.Path)
 	if text = strings.TrimSpace(text); text == "" && err == nil || errors.Is(err, fs.ErrNotExist) {
@@ -80,7 +80,7 @@ func (a *Authenticator) readCredential(c config.Credential) (string, error) {
 }
 
 func (a *Authenticator) appRoleBody(ctx context.Context, secretID string) (map[string]any, error) {
-	roleID, err := a.readCredential(config.Credential{Path: a.method.RoleIDFile})
+	roleID, err := a.readCredential(config.Credential{Path: a.method.RoleIDFile, Value: a.method.RoleID})
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func field(s *api.Secret, name string) string {
 
 // adoptToken describes an existing token as a login would.
 func (a *Authenticator) adoptToken(ctx context.Context, token string) (*api.Secret, error) {
-	info, err := a.server.Client(token).Auth().Token().LookupSelfWithContext(ctx)
+	info, err := a.details.Observe(a.server.Client(token)).Auth().Token().LookupSelfWithContext(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -40,6 +41,7 @@ type Process struct {
 	cmd      *exec.Cmd
 	ownGroup bool
 	done     chan struct{}
+	modes    *terminalModes // at the start; nil without a terminal
 }
 
 // Find returns the error that Start would return for a program that is missing or not executable.
@@ -67,10 +69,11 @@ func Start(c Command) (*Process, error) {
 	if c.OwnGroup {
 		cmd.SysProcAttr = newGroup()
 	}
+	modes := readModes(c.Stdin)
 	if err := cmd.Start(); err != nil {
 		return nil, startError(c.Args[0], err)
 	}
-	p := &Process{cmd: cmd, ownGroup: c.OwnGroup, done: make(chan struct{})}
+	p := &Process{cmd: cmd, ownGroup: c.OwnGroup, done: make(chan struct{}), modes: modes}
 	go func() {
 		defer close(p.done)
 		_ = cmd.Wait() // ExitCode has the result
@@ -127,11 +130,34 @@ func (p *Process) Signal(sig os.Signal) {
 	}
 }
 
-// Forward passes on a signal that the supervisor has received, unless the terminal has sent it to the
-// program too. Many programs skip their clean-up at a second interrupt.
-func (p *Process) Forward(sig os.Signal) {
-	if p.ownGroup || !sentByTerminal(sig) {
+// Attend waits for the end of the program, and makes the supervisor transparent meanwhile. It passes on
+// signals, which are those of ForwardedSignals, and follows the program through job control at a
+// terminal. notify, if not nil, catches further signals.
+func (p *Process) Attend(signals <-chan os.Signal, notify func(...os.Signal) <-chan os.Signal) {
+	defer p.restoreModes()
+	var followed sync.WaitGroup
+	defer followed.Wait()
+	if notify != nil {
+		followed.Go(func() { p.followJobControl(notify) })
+	}
+	for {
+		select {
+		case sig := <-signals:
+			p.forward(sig)
+		case <-p.done:
+			return
+		}
+	}
+}
+
+// forward passes on a signal that the supervisor has received. The terminal sends its signals to a whole
+// process group, so a program in the supervisor's group has them already. Many programs skip their
+// clean-up at a second interrupt.
+func (p *Process) forward(sig os.Signal) {
+	if !sentByTerminal(sig) {
 		p.Signal(sig)
+	} else if group, left := p.otherGroup(); left {
+		signalGroup(group, sig)
 	}
 }
 

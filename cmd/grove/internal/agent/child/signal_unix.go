@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ForwardedSignals returns the signals that a supervisor catches and passes to Forward.
+// ForwardedSignals returns the signals that a supervisor catches and passes to Attend.
 func ForwardedSignals() []os.Signal {
 	return []os.Signal{
 		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2,
@@ -23,6 +23,11 @@ func sentByTerminal(sig os.Signal) bool {
 	if sig != syscall.SIGINT && sig != syscall.SIGQUIT && sig != syscall.SIGWINCH {
 		return false
 	}
+	return inForeground()
+}
+
+// inForeground reports whether this process is in the foreground of a terminal.
+func inForeground() bool {
 	terminal, err := os.Open("/dev/tty")
 	if err != nil {
 		return false
@@ -30,6 +35,12 @@ func sentByTerminal(sig os.Signal) bool {
 	defer terminal.Close()
 	foreground, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
 	return err == nil && foreground == syscall.Getpgrp()
+}
+
+// otherGroup returns the process group of a program that has left the supervisor's, as timeout does.
+func (p *Process) otherGroup() (group int, left bool) {
+	group, err := syscall.Getpgid(p.cmd.Process.Pid)
+	return group, err == nil && group != syscall.Getpgrp()
 }
 
 func newGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -25,22 +25,35 @@ type Method struct {
 	MountPath              string
 	WrapTTL                time.Duration
 	MinBackoff, MaxBackoff time.Duration
-	ExitOnError            bool
+	// OutageBackoff takes the place of MaxBackoff while the server is away, and a token needs its replacement.
+	OutageBackoff time.Duration
+	ExitOnError   bool
 
 	Role         string
 	RoleIDFile   string
+	RoleID       string     // without RoleIDFile
 	Credential   Credential // the secret ID, JWT or token
 	WrappingPath string     // the creation path of a wrapped secret ID
 	// Variables holds the TLS files of a login by certificate, which override the environment.
 	Variables map[string]string
+	// KeepsCertificate is reload = false: the certificate of the start stays in use.
+	KeepsCertificate bool
+
+	ReadPeriod        time.Duration // of a JWT or certificate between two logins; 0: never
+	FollowsCredential bool          // logs in again when that read finds a new one
 }
 
 // Credential is a file with a secret.
 type Credential struct {
 	Path         string
-	Remove       bool // deletes the file after reading it
-	RemoveTarget bool // deletes the target of a link instead of the link
+	Value        string // the secret itself, without Path
+	Remove       bool   // deletes the file after reading it
+	RemoveTarget bool   // deletes the target of a link instead of the link
 }
+
+// NoPermissions is the mode 0000, because the zero value means that no mode is configured. Its bit has no
+// effect on a file.
+const NoPermissions = fs.ModeIrregular
 
 // File is a file that the agent writes.
 type File struct {
@@ -54,12 +67,24 @@ type File struct {
 // Sink is a file that gets each new token.
 type Sink struct {
 	File
-	WrapTTL time.Duration
+	WrapTTL    time.Duration
+	Encryption *Encryption // nil for a readable token
 }
 
-const serviceAccountToken = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+// DefaultSinkMode is the mode of a sink before the umask applies.
+const DefaultSinkMode = 0o640
 
-func decodeAutoAuth(b *block) (method *Method, sinks []Sink) {
+// Encryption describes how a sink is encrypted for the application.
+type Encryption struct {
+	PublicKeyFile    string
+	DerivesKey       bool
+	AAD, AADVariable string // the variable, if named, replaces the text
+}
+
+// ServiceAccountToken is the file in which a pod finds its JWT.
+const ServiceAccountToken = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+
+func decodeAutoAuth(b *block, r *Rendering) (method *Method, sinks []Sink) {
 	for _, sink := range b.labeled("sink", "sinks") {
 		sinks = append(sinks, decodeSink(sink))
 	}
@@ -68,7 +93,16 @@ func decodeAutoAuth(b *block) (method *Method, sinks []Sink) {
 		b.fail("method", "got %d blocks, want one", len(methods))
 		return nil, nil
 	}
-	return decodeMethod(methods[0]), sinks
+	setsMin, setsMax := methods[0].has("min_backoff"), methods[0].has("max_backoff")
+	method = decodeMethod(methods[0])
+	method.FollowsCredential = b.boolean("enable_reauth_on_new_credentials", false)
+	if setsMin {
+		r.MinBackoff = method.MinBackoff
+	}
+	if method.OutageBackoff = max(method.MinBackoff, 2*time.Second); setsMax {
+		r.MaxBackoff, method.OutageBackoff = method.MaxBackoff, method.MaxBackoff
+	}
+	return method, sinks
 }
 
 func decodeMethod(b *block) *Method {
@@ -94,16 +128,22 @@ func decodeMethod(b *block) *Method {
 			"CACERT": c.text("ca_cert"), "CLIENT_CERT": c.text("client_cert"),
 			"CLIENT_KEY": c.text("client_key"),
 		}
-		c.remove("reload", "reload_period") // the agent always rereads the files
+		period, setsReload := c.duration("reload_period", time.Minute), c.has("reload")
+		if m.KeepsCertificate = !c.boolean("reload", true); setsReload && !m.KeepsCertificate {
+			m.ReadPeriod = period
+		}
 	case JWT:
 		m.Role = c.text("role")
 		m.Credential = Credential{
 			Path: c.required("path"), Remove: c.boolean("remove_jwt_after_reading", true),
 			RemoveTarget: c.boolean("remove_jwt_follows_symlinks", false),
 		}
-		c.ignore("the agent reads the file at each login", "jwt_read_period")
+		if m.ReadPeriod = time.Minute; m.Credential.Remove {
+			m.ReadPeriod = 500 * time.Millisecond
+		}
+		m.ReadPeriod = c.duration("jwt_read_period", m.ReadPeriod)
 	case Kubernetes:
-		m.Role, m.Credential.Path = c.required("role"), cmp.Or(c.text("token_path"), serviceAccountToken)
+		m.Role, m.Credential.Path = c.required("role"), cmp.Or(c.text("token_path"), ServiceAccountToken)
 	case TokenFile:
 		if m.Credential.Path = c.required("token_file_path"); m.WrapTTL > 0 {
 			b.fail("wrap_ttl", "token_file has no login to wrap: set wrap_ttl on the sink")
@@ -118,14 +158,25 @@ func decodeSink(b *block) Sink {
 	if !strings.EqualFold(b.label, "file") {
 		b.fail("type", "got %q, want file", b.label)
 	}
-	for _, key := range []string{"dh_type", "dh_path", "aad", "aad_env_var"} {
-		if b.text(key) != "" {
-			b.fail(key, "the agent does not encrypt sinks: protect the token with wrap_ttl or mode")
-		}
-	}
 	c := b.merged("config")
-	return Sink{WrapTTL: b.duration("wrap_ttl", 0), File: File{
-		Path: c.required("path"), Mode: cmp.Or(c.mode("mode"), 0o640), CreateDirs: true,
+	return Sink{WrapTTL: b.duration("wrap_ttl", 0), Encryption: decodeEncryption(b), File: File{
+		Path: c.required("path"), Mode: cmp.Or(c.mode("mode"), DefaultSinkMode), CreateDirs: true,
 		User: c.text("owner", "uid"), Group: c.text("group", "gid"),
 	}}
+}
+
+func decodeEncryption(b *block) *Encryption {
+	kind, e := b.text("dh_type"), Encryption{
+		PublicKeyFile: b.text("dh_path"), DerivesKey: b.boolean("derive_key", false),
+		AAD: b.text("aad"), AADVariable: b.text("aad_env_var"),
+	}
+	switch {
+	case kind == "" && e == Encryption{}:
+		return nil
+	case kind != "curve25519":
+		b.fail("dh_type", "got %q, but an encrypted sink needs curve25519", kind)
+	case e.PublicKeyFile == "":
+		b.fail("dh_path", "dh_type needs this option")
+	}
+	return &e
 }

@@ -50,7 +50,20 @@ func (b *block) warn(key, reason string) {
 	}
 }
 
+// lenientOptions keep their default if their value is invalid, because files that are in use may have one.
+var lenientOptions = []string{
+	"enable_reauth_on_new_credentials", "jwt_read_period", "reload", "reload_period", "error_fatal",
+	"min", "max", "bool", "tls_max_version", "tls_disable_client_certs",
+}
+
+// lenientBlock is like lenientOptions, for the block itself and all of its options.
+const lenientBlock = "cache.persist."
+
 func (b *block) fail(key, format string, args ...any) {
+	if slices.Contains(lenientOptions, key) || strings.HasPrefix(strings.ToLower(b.path+key)+".", lenientBlock) {
+		b.warn(key, fmt.Sprintf(format, args...)+"; the default applies")
+		return
+	}
 	b.found.errors = append(b.found.errors, fmt.Errorf("%s%s: %s", b.path, key, fmt.Sprintf(format, args...)))
 }
 
@@ -105,6 +118,19 @@ func (b *block) merged(key string) *block {
 	return b.found.newBlock(b.path+key+".", items)
 }
 
+// last returns the last block of a name, or an empty one.
+func (b *block) last(key string) *block {
+	parts := b.blocks(key)
+	if len(parts) == 0 {
+		return b.merged(key)
+	}
+	for _, part := range parts[:len(parts)-1] {
+		b.warn(key, "the block is repeated, and only the last one counts")
+		part.items = nil
+	}
+	return parts[len(parts)-1]
+}
+
 // labeled returns the blocks that are written as `key "label" {}` or as `key { type = "label" }`.
 func (b *block) labeled(keys ...string) (blocks []*block) {
 	for _, outer := range b.blocks(keys...) {
@@ -128,14 +154,31 @@ func (b *block) unwrapLabels() (blocks []*block) {
 	return blocks
 }
 
+// list returns the values of an option. As in Vault, repeated lists add up, and a single value replaces
+// the earlier ones.
 func (b *block) list(keys ...string) (texts []string) {
 	for _, it := range b.remove(keys...) {
 		if it.isBlock {
 			b.fail(it.key, "want a value, not a block")
 		}
+		if !it.inList {
+			texts = nil
+		}
 		texts = append(texts, it.text)
 	}
 	return texts
+}
+
+// names joins the lists of an option's spellings. A text with commas is a list too.
+func (b *block) names(keys ...string) (names []string) {
+	for _, key := range keys {
+		for name := range strings.SplitSeq(strings.Join(b.list(key), ","), ",") {
+			if name = strings.TrimSpace(name); name != "" {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // text returns the last value of an option, or "".
@@ -188,25 +231,43 @@ func (b *block) signal(key string, fallback os.Signal) os.Signal {
 
 // duration returns fallback for a duration that is missing or zero.
 func (b *block) duration(key string, fallback time.Duration) time.Duration {
-	d := convert(b, key, 0, "a duration such as 30s", process.ParseDuration)
-	if d < 0 {
-		b.fail(key, "must not be negative")
-	}
-	return cmp.Or(d, fallback)
+	return cmp.Or(b.durationOrZero(key, 0), fallback)
 }
 
+// durationOrZero returns fallback only for a duration that is missing.
+func (b *block) durationOrZero(key string, fallback time.Duration) time.Duration {
+	d := convert(b, key, fallback, "a duration such as 30s", process.ParseDuration)
+	if d < 0 {
+		b.fail(key, "must not be negative")
+		return fallback
+	}
+	return d
+}
+
+// octalLookalikes are common permissions in octal digits. As decimal numbers, they would let the group write.
+var octalLookalikes = []string{"400", "440", "444", "500"}
+
 // mode reads "0640", 0640 and the 416 of JSON alike. A number beyond 0777, such as 640, can only
-// mean octal digits.
+// mean octal digits. The result is 0 if the option is missing, and NoPermissions if it is zero.
 func (b *block) mode(key string) (mode fs.FileMode) {
 	for _, it := range b.remove(key) {
-		n, err := strconv.ParseUint(it.text, 10, 9)
-		if !it.isNumber || err != nil {
-			n, err = strconv.ParseUint(cmp.Or(it.text, "0"), 8, 9)
+		if isUnset(it) {
+			continue
 		}
-		if err != nil || it.isBlock {
+		n, err := strconv.ParseUint(it.text, 10, 9)
+		switch {
+		case !it.isNumber:
+			n, err = strconv.ParseUint(it.text, 8, 12) // as in Vault, bits such as setuid have no effect
+		case !it.isOctal && slices.Contains(octalLookalikes, it.text):
+			b.warn(key, fmt.Sprintf(`%s is read as "0%[1]s", while Vault reads it as "%#o": write it in quotes`, it.text, n))
+			fallthrough
+		case err != nil && !it.isOctal:
+			n, err = strconv.ParseUint(it.text, 8, 9)
+		}
+		if err != nil {
 			b.fail(key, `got %q, want permissions such as "0640"`, it.text)
 		}
-		mode = fs.FileMode(n)
+		mode = cmp.Or(fs.FileMode(n).Perm(), NoPermissions)
 	}
 	return mode
 }

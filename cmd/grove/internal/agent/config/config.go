@@ -1,4 +1,4 @@
-// Package config reads the configuration files of Vault's agent, in HCL or JSON.
+// Package config reads the configuration files of Vault's agent and proxy, in HCL or JSON.
 //
 // Every option is applied or named: in a warning if the agent is safe without it, and otherwise in
 // an error.
@@ -15,6 +15,15 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// Program names the command that reads the files.
+type Program string
+
+// The proxy is an agent without templates, and with its own names for routes and a few options.
+const (
+	AgentProgram Program = "agent"
+	ProxyProgram Program = "proxy"
 )
 
 // Config is the content of all files, with the defaults filled in.
@@ -38,24 +47,26 @@ type Config struct {
 
 const defaultRetries = 12
 
-// Load reads files, and the .hcl and .json files of folders. Templates, sinks and listeners add up,
-// and of other options the last one counts.
-func Load(paths []string) (*Config, error) {
-	var all []item
+const noEffectInVault = "it has no effect in Vault's agent either"
+
+// Load reads files, and the .hcl and .json files of folders. Templates and listeners add up. Any other
+// block or option of a later file replaces that of an earlier one.
+func Load(program Program, paths []string) (*Config, error) {
+	var files []file
 	for _, path := range paths {
-		for _, file := range filesAt(path) {
-			text, err := textfile.Read(file)
+		for _, name := range filesAt(path) {
+			text, err := textfile.Read(name)
 			if err != nil {
 				return nil, err
 			}
 			items, err := parse(text)
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", file, err)
+				return nil, fmt.Errorf("%s: %w", name, err)
 			}
-			all = append(all, items...)
+			files = append(files, file{name, items})
 		}
 	}
-	return decode(all)
+	return decode(program, files)
 }
 
 func filesAt(path string) (files []string) {
@@ -71,14 +82,18 @@ func filesAt(path string) (files []string) {
 	return files
 }
 
-func decode(items []item) (*Config, error) {
+func decode(program Program, files []file) (*Config, error) {
 	var found findings
-	root := found.newBlock("", items)
+	root := found.mergeFiles(program, files)
+	if program == ProxyProgram {
+		root.ignore("only `grove agent` renders templates and starts programs",
+			"template", "templates", "template_config", "env_template", "exec")
+	}
 	c := &Config{
 		Variables: map[string]string{
 			"LOG_LEVEL": root.text("log_level"), "LOG_FORMAT": root.text("log_format"),
 		},
-		NoKeepAlives:  len(root.list("disable_keep_alives", "disable_idle_connections")) > 0,
+		NoKeepAlives:  len(root.names("disable_keep_alives", "disable_idle_connections")) > 0,
 		ExitAfterAuth: root.boolean("exit_after_auth", false),
 		PIDFile:       root.text("pid_file"),
 		LogFile: logfile.Config{
@@ -87,20 +102,24 @@ func decode(items []item) (*Config, error) {
 		},
 		Rendering: decodeRendering(root),
 		Exec:      decodeExec(root),
-		Proxy:     decodeProxy(root),
+		Proxy:     decodeProxy(root, program),
 	}
 	c.decodeServer(root.merged("vault"))
 	if root.has("auto_auth") {
-		c.Method, c.Sinks = decodeAutoAuth(root.merged("auto_auth"))
+		c.Method, c.Sinks = decodeAutoAuth(root.merged("auto_auth"), &c.Rendering)
 	}
 	root.ignore("the agent has no metrics", "telemetry")
+	root.ignore(noEffectInVault, "disable_mlock", "default_max_request_duration", "cluster_name")
 	root.ignore("it belongs in the block auto_auth", "sink", "sinks")
 	if err := errors.Join(found.errors...); err != nil {
 		return nil, err
 	}
 	found.warnOfUnread()
 	c.Warnings = found.warnings
-	return c, c.validate()
+	if err := c.validate(); err != nil { // a warning may name the cause
+		return nil, errors.New(strings.Join(append([]string{err.Error()}, c.Warnings...), "\n"))
+	}
+	return c, nil
 }
 
 func (c *Config) decodeServer(b *block) {

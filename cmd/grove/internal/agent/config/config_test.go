@@ -28,7 +28,7 @@ var spellings = []string{
 }
 
 func load(t *testing.T, text string) (*Config, error) {
-	return Load([]string{filepath.Join(cmdtest.WriteFiles(t, map[string]string{"agent": text}), "agent")})
+	return Load(AgentProgram, []string{filepath.Join(cmdtest.WriteFiles(t, map[string]string{"agent": text}), "agent")})
 }
 
 func TestSpellingsMeanTheSame(t *testing.T) {
@@ -46,7 +46,7 @@ func TestSpellingsMeanTheSame(t *testing.T) {
 }
 
 func TestFilesOfAFolderAddUp(t *testing.T) {
-	c, err := Load([]string{cmdtest.WriteFiles(t, map[string]string{
+	c, err := Load(AgentProgram, []string{cmdtest.WriteFiles(t, map[string]string{
 		"a.hcl":  login + `pid_file = "a", template { contents = "a", destination = "a" }`,
 		"b.json": `{"pid_file": "b", "template": {"contents": "b", "destination": "b"}}`, "c.ctmpl": "{{",
 	})})
@@ -57,10 +57,16 @@ func TestFilesOfAFolderAddUp(t *testing.T) {
 
 func TestHarmlessOptionsAreNamedInWarnings(t *testing.T) {
 	for text, want := range map[string]string{
-		`telemetry { statsd_address = "x" }`:              "telemetry: ignored",
-		`cache { persist "kubernetes" { path = "x" } }`:   "cache.persist: ignored",
-		`vault { tls_disable = true }`:                    "vault.tls_disable: the agent has no such option",
-		`sink "file" { config = { path = "misplaced" } }`: "belongs in the block auto_auth",
+		`template { contents = "a", destination = "a", wait = "soon" }`:                "the default applies",
+		`listener "unix" { address = "a", max_request_size = 1 }`:                      "no effect in Vault's agent",
+		`telemetry { statsd_address = "x" }`:                                           "telemetry: ignored",
+		`cache { persist "other" { path = "x" } }`:                                     "cache.persist: ignored",
+		`cache { persist "kubernetes" { path = "x", keep_after_import = "yes" } }`:     "the default applies",
+		`cache { persist "kubernetes" { path = "x", exit_on_err = "yes" } }`:           "the default applies",
+		`cache { persist "kubernetes" { path = "x", service_account_token_file {} } }`: "the default applies",
+		`cache { persist = true }`:                                                     "the default applies",
+		`vault { tls_disable = true }`:                                                 "vault.tls_disable: the agent has no such option",
+		`sink "file" { config = { path = "misplaced" } }`:                              "belongs in the block auto_auth",
 	} {
 		if c, err := load(t, login+text); err != nil || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], want) {
 			t.Errorf("%s: got %+v, %v, want the warning %q", text, c, err, want)
@@ -75,7 +81,11 @@ func TestUnsafeAndWrongOptionsAreErrors(t *testing.T) {
 		{`auto_auth { method "approle" {} }`, "config.role_id_file_path: this option is required"},
 		{`auto_auth { method "cert" { namespace = "team" } }`, "only the root namespace"},
 		{`auto_auth { method "cert" { wrap_ttl = 60 } }, cache { use_auto_auth_token = true }`, "hides the token"},
-		{login + `auto_auth { sink "file" { dh_type = "curve25519" } }`, "dh_type: the agent does not encrypt"},
+		{login + `auto_auth { sink "file" { dh_type = "curve25519" } }`, "dh_path: dh_type needs"},
+		{login + `auto_auth { sink "file" { derive_key = true } }`, "needs curve25519"},
+		{login + `exec { command = ["a"] }, exec { command = ["b"] }`, "got 2 blocks with a command"},
+		{login + `listener "tcp" { tls_cipher_suites = "ROT13" }`, "not a known cipher suite"},
+		{login + `listener "tcp" { tls_disable = true, address = "{{ print }}:8100" }`, "a template that gives one"},
 		{login + `template { contents = "a", destination = "a", perm = "0600" }`, "template.perm: "},
 		{login + `template { contents = "a", destination = "a", perms = "rw" }`, "want permissions"},
 		{login + `env_template "A" { contents = "a" }`, "needs the block exec"},
@@ -93,9 +103,17 @@ func FuzzDecode(f *testing.F) {
 		f.Add(text)
 	}
 	f.Add(login + `template { contents = "a", destination = "a", exec { command = ["a"] } }, listener "unix" { address = "a" }`)
+	f.Add(login + `template { contents = "a", destination = "a", wait = "1s:2s", perms = 400 }, cache { use_auto_auth_token = "force" }`)
+	f.Add(`{"listener": {"tcp": {"tls_cipher_suites": "a,b"}}, "listener": [{"type": "unix"}], "vault": null}`)
+	f.Add("# a\rauto_auth { sink \"file\" { dh_type = \"curve25519\", dh_path = \"a\" } }\r")
 	f.Fuzz(func(t *testing.T, text string) {
-		if items, err := parse(text); err == nil {
-			if c, err := decode(items); err == nil && c.Method == nil && len(c.Proxy.Listeners) == 0 {
+		for _, program := range []Program{AgentProgram, ProxyProgram} {
+			items, err := parse(text)
+			if err != nil {
+				return
+			}
+			c, err := decode(program, []file{{"a", items}, {"b", items}})
+			if err == nil && c.Method == nil && len(c.Proxy.Listeners) == 0 {
 				t.Error("accepted a configuration without any work")
 			}
 		}

@@ -4,17 +4,25 @@ import (
 	"cmp"
 	"crypto/tls"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hashicorp/go-sockaddr/template"
 )
 
 // Proxy holds the listeners, api_proxy and cache.
 type Proxy struct {
+	Program     Program
 	Listeners   []Listener
 	AddsToken   bool // to requests that have none
 	ForcesToken bool // also replaces the token of a request
 	Caches      bool
+	Persist     *Persist // nil: the cache is only in memory
 }
+
+// RoutePrefix returns the start of the paths that a listener answers itself.
+func (p *Proxy) RoutePrefix() string { return "/" + string(cmp.Or(p.Program, AgentProgram)) + "/" }
 
 // Listener is an address at which the agent forwards requests.
 type Listener struct {
@@ -32,32 +40,46 @@ type Listener struct {
 type ListenerTLS struct {
 	CertFile, KeyFile, ClientCAFile string
 	RequiresClientCert              bool
-	MinVersion                      uint16
+	MinVersion, MaxVersion          uint16
+	CipherSuites                    []uint16 // nil: those of Go
 }
 
-func decodeProxy(root *block) Proxy {
-	p := Proxy{Caches: root.has("cache")}
-	for _, b := range []*block{root.merged("cache"), root.merged("api_proxy")} {
-		p.AddsToken = convert(b, "use_auto_auth_token", p.AddsToken, `true, false or "force"`,
-			func(text string) (bool, error) {
-				if p.ForcesToken = strings.EqualFold(text, "force"); p.ForcesToken {
-					return true, nil
-				}
-				return strconv.ParseBool(text)
-			})
-		b.ignore("the cache is only in memory, and each start gets a new token and new leases", "persist")
+// serverOptions are the beginnings of a listener's options that Vault applies only in a server.
+var serverOptions = []string{
+	"max_request_", "http_", "x_forwarded_for_", "proxy_protocol_", "cors_", "custom_response_headers", "cluster_address",
+	"purpose", "telemetry", "profiling", "inflight_requests_logging", "disable_unauthed_",
+}
+
+func decodeProxy(root *block, program Program) Proxy {
+	p := Proxy{Program: program, Caches: root.has("cache")}
+	cache, api := root.merged("cache"), root.merged("api_proxy")
+	p.AddsToken = convert(api, "use_auto_auth_token", false, `true, false or "force"`, func(text string) (bool, error) {
+		if p.ForcesToken = strings.EqualFold(text, "force"); p.ForcesToken {
+			return true, nil
+		}
+		return strconv.ParseBool(text)
+	})
+	cache.ignore("it belongs in the block api_proxy", "use_auto_auth_token")
+	if program == ProxyProgram && cache.boolean("disable_caching_dynamic_secrets", false) {
+		p.Caches = false
+	}
+	cache.ignore("stored secrets are always read from the server", "cache_static_secrets",
+		"static_secret_token_capability_refresh_interval", "static_secret_token_capability_refresh_behavior")
+	p.Persist = decodePersist(cache)
+	api.ignore("Grove has only the root namespace", "prepend_configured_namespace")
+	for _, b := range []*block{cache, api} {
 		b.ignore("every node of Grove answers consistently", "enforce_consistency", "when_inconsistent")
 	}
 	for _, b := range root.labeled("listener") {
-		p.Listeners = append(p.Listeners, decodeListener(b))
+		p.Listeners = append(p.Listeners, decodeListener(b, program))
 	}
 	return p
 }
 
-func decodeListener(b *block) Listener {
+func decodeListener(b *block, program Program) Listener {
 	l := Listener{
 		Network: strings.ToLower(b.label), RequiresHeader: b.boolean("require_request_header", false),
-		AllowsQuit:  b.merged("agent_api").boolean("enable_quit", false),
+		AllowsQuit:  b.merged(string(program)+"_api").boolean("enable_quit", false),
 		MetricsOnly: b.choice("role", "default", "metrics_only") == "metrics_only",
 	}
 	if l.MetricsOnly {
@@ -65,7 +87,7 @@ func decodeListener(b *block) Listener {
 	}
 	switch l.Network {
 	case "tcp":
-		l.Address = cmp.Or(b.text("address"), "127.0.0.1:8200")
+		l.Address = convert(b, "address", "127.0.0.1:8200", "an address, or a template that gives one", expandAddress)
 	case "unix":
 		l.Address, l.SocketMode = b.required("address"), b.mode("socket_mode")
 		l.SocketUser, l.SocketGroup = b.text("socket_user"), b.text("socket_group")
@@ -75,24 +97,60 @@ func decodeListener(b *block) Listener {
 	if !b.boolean("tls_disable", l.Network == "unix" && !b.has("tls_cert_file")) {
 		l.TLS = decodeListenerTLS(b)
 	}
-	b.refuseUnread("x_forwarded_for_")
-	b.refuseUnread("proxy_protocol_")
+	for _, it := range slices.Clone(b.items) {
+		if slices.ContainsFunc(serverOptions, func(start string) bool { return strings.HasPrefix(it.key, start) }) {
+			b.ignore(noEffectInVault, it.key)
+		}
+	}
 	return l
+}
+
+// expandAddress evaluates a template of go-sockaddr, such as {{ GetPrivateIP }}:8100.
+func expandAddress(text string) (string, error) {
+	if !strings.Contains(text, "{{") {
+		return text, nil
+	}
+	address, err := template.Parse(text)
+	if err == nil && (len(strings.Fields(address)) != 1 || strings.HasPrefix(address, ":")) {
+		err = strconv.ErrSyntax // an empty host would listen on every interface
+	}
+	return strings.TrimSpace(address), err
+}
+
+var tlsVersions = map[string]uint16{
+	"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13,
 }
 
 func decodeListenerTLS(b *block) *ListenerTLS {
 	t := &ListenerTLS{
 		CertFile: b.text("tls_cert_file"), KeyFile: b.text("tls_key_file"), ClientCAFile: b.text("tls_client_ca_file"),
-		RequiresClientCert: b.boolean("tls_require_and_verify_client_cert", false), MinVersion: tls.VersionTLS12,
+		RequiresClientCert: b.boolean("tls_require_and_verify_client_cert", false),
+		MinVersion:         tlsVersions[b.choice("tls_min_version", "tls12", "tls13", "tls11", "tls10")],
+		MaxVersion:         tlsVersions[b.choice("tls_max_version", "tls13", "tls12", "tls11", "tls10")],
 	}
 	if t.CertFile == "" || t.KeyFile == "" {
 		b.fail("tls_cert_file", "want tls_cert_file and tls_key_file, or tls_disable = true")
 	}
-	if b.choice("tls_min_version", "tls12", "tls13") == "tls13" {
-		t.MinVersion = tls.VersionTLS13
+	if t.MaxVersion != 0 && t.MaxVersion < t.MinVersion {
+		b.fail("tls_max_version", "must not be less than tls_min_version")
+		t.MaxVersion = 0
 	}
-	b.ignore("the agent has the defaults of Go",
-		"tls_max_version", "tls_prefer_server_cipher_suites", "tls_disable_client_certs")
+	suites := slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites())
+	for _, name := range b.names("tls_cipher_suites") {
+		isNamed := func(s *tls.CipherSuite) bool { // the suites with ChaCha20 also have an older name
+			return s.Name == name || strings.Replace(s.Name, "POLY1305_SHA256", "POLY1305", 1) == name
+		}
+		if i := slices.IndexFunc(suites, isNamed); i >= 0 {
+			t.CipherSuites = append(t.CipherSuites, suites[i].ID)
+		} else {
+			b.fail("tls_cipher_suites", "%q is not a known cipher suite", name)
+		}
+	}
+	// A listener asks for a certificate only if it requires one.
+	if b.boolean("tls_disable_client_certs", false) && t.RequiresClientCert {
+		b.warn("tls_disable_client_certs", "ignored, because tls_require_and_verify_client_cert is set")
+	}
+	b.ignore(noEffectInVault, "tls_prefer_server_cipher_suites")
 	b.refuseUnread("tls_")
 	return t
 }

@@ -3,8 +3,6 @@ package config
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/hcl/ast"
@@ -20,12 +18,26 @@ type item struct {
 	key      string
 	text     string
 	isNumber bool
+	isOctal  bool // a number that was written with a leading zero; text is decimal
+	inList   bool
 	isBlock  bool
 	items    []item
 }
 
-// parse reads JSON if the text starts with a brace, and otherwise HCL.
-func parse(text string) (items []item, err error) {
+// parse reads a file with any line ends. The parsers do not end a comment at a lone CR, but allow one
+// inside of quotes.
+func parse(text string) ([]item, error) {
+	items, err := parseSyntax(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text))
+	if err != nil && strings.Contains(text, "\r") && strings.Contains(strings.TrimSpace(text), "\n") {
+		if items, err := parseSyntax(text); err == nil {
+			return items, nil
+		}
+	}
+	return items, err
+}
+
+// parseSyntax reads JSON if the text starts with a brace, and otherwise HCL.
+func parseSyntax(text string) (items []item, err error) {
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		if standard, err := hujson.Standardize([]byte(text)); err == nil { // Vault allows trailing commas
 			text = string(standard)
@@ -34,7 +46,9 @@ func parse(text string) (items []item, err error) {
 		if err := textfile.DecodeJSONObject(text, &object); err != nil {
 			return nil, err
 		}
-		return jsonItems("", object)[0].items, nil
+		d := json.NewDecoder(strings.NewReader(text)) // the map has lost repeated keys
+		d.UseNumber()
+		return jsonItems("", d)[0].items, nil
 	}
 	defer func() { // the parser panics on some texts
 		if r := recover(); r != nil {
@@ -48,34 +62,50 @@ func parse(text string) (items []item, err error) {
 	return hclItems("", file.Node), nil
 }
 
-func jsonItems(key string, value any) (items []item) {
-	switch value := value.(type) {
+// jsonItems reads the next value of a valid text.
+func jsonItems(key string, d *json.Decoder) (items []item) {
+	value, _ := d.Token()
+	switch value {
 	case nil:
 		return nil
-	case []any:
-		for _, element := range value {
-			items = append(items, jsonItems(key, element)...)
+	case json.Delim('['):
+		for d.More() {
+			items = append(items, jsonItems(key, d)...)
 		}
-		return items
-	case map[string]any:
-		for _, name := range slices.Sorted(maps.Keys(value)) {
-			items = append(items, jsonItems(name, value[name])...)
+		_, _ = d.Token()
+		return asList(items)
+	case json.Delim('{'):
+		for d.More() {
+			name, _ := d.Token()
+			items = append(items, jsonItems(fmt.Sprint(name), d)...)
 		}
+		_, _ = d.Token()
 		return []item{{key: key, isBlock: true, items: items}}
 	}
 	_, isNumber := value.(json.Number)
 	return []item{{key: key, text: fmt.Sprint(value), isNumber: isNumber}}
 }
 
+func asList(items []item) []item {
+	for i := range items {
+		items[i].inList = true
+	}
+	return items
+}
+
 func hclItems(key string, node ast.Node) (items []item) {
 	switch node := node.(type) {
 	case *ast.LiteralType:
 		_, isNumber := node.Token.Value().(int64)
-		return []item{{key: key, text: fmt.Sprint(node.Token.Value()), isNumber: isNumber}}
+		return []item{{
+			key: key, text: fmt.Sprint(node.Token.Value()),
+			isNumber: isNumber, isOctal: isNumber && strings.HasPrefix(node.Token.Text, "0"),
+		}}
 	case *ast.ListType:
 		for _, element := range node.List {
 			items = append(items, hclItems(key, element)...)
 		}
+		return asList(items)
 	case *ast.ObjectType:
 		return []item{{key: key, isBlock: true, items: hclItems("", node.List)}}
 	case *ast.ObjectList:

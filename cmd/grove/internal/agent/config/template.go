@@ -17,6 +17,8 @@ type Rendering struct {
 	StaticInterval     time.Duration // between two reads of a secret without a lease
 	Threshold          float64       // the part of a fixed lifetime after which a secret is replaced
 	ExitOnRetryFailure bool
+	// MinBackoff and MaxBackoff bound the pauses after a failure. They are 0 unless the method sets them.
+	MinBackoff, MaxBackoff time.Duration
 }
 
 // Template produces a file or, for an env_template, a variable.
@@ -26,21 +28,27 @@ type Template struct {
 	ErrorOnMissingKey             bool
 	DeniedFunctions               []string
 	Sandbox                       string
+	ToleratesErrors               bool // exempts failed evaluations from exit_on_retry_failure
 
 	Variable    string
 	Destination File
 	Command     Command
+	Wait        Wait
 }
+
+// Wait delays a changed file until its content has been the same for Min, but at most for Max.
+type Wait struct{ Min, Max time.Duration }
 
 // Name returns the destination or the variable.
 func (t *Template) Name() string { return cmp.Or(t.Variable, t.Destination.Path) }
 
 // Command runs after a file has changed, unless Args is empty.
 type Command struct {
-	Args                 []string
-	Env                  ctconfig.EnvConfig
-	Timeout, KillTimeout time.Duration
-	KillSignal           os.Signal
+	Args        []string
+	Env         ctconfig.EnvConfig
+	Timeout     time.Duration // 0: the agent neither waits for the command nor stops it
+	KillSignal  os.Signal     // nil: SIGKILL at the timeout
+	KillTimeout time.Duration
 }
 
 // Exec is the program that gets the variables.
@@ -87,13 +95,12 @@ func decodeTemplate(b *block) Template {
 	t := Template{
 		Source: b.text("source"), Contents: b.text("contents"),
 		LeftDelimiter: b.text("left_delimiter"), RightDelimiter: b.text("right_delimiter"),
-		ErrorOnMissingKey: b.boolean("error_on_missing_key", false),
-		DeniedFunctions:   b.list("function_denylist", "function_blacklist"), Sandbox: b.text("sandbox_path"),
+		ErrorOnMissingKey: b.boolean("error_on_missing_key", false), ToleratesErrors: !b.boolean("error_fatal", true),
+		DeniedFunctions: b.names("function_denylist", "function_blacklist"), Sandbox: b.text("sandbox_path"),
 	}
 	if (t.Source == "") == (t.Contents == "") {
 		b.fail("source", "want either source or contents")
 	}
-	b.ignore("exit_on_retry_failure decides for all templates", "error_fatal")
 	return t
 }
 
@@ -101,27 +108,52 @@ func decodeFileTemplate(b *block) Template {
 	t := decodeTemplate(b)
 	t.Destination = File{
 		Path: b.required("destination"), Mode: b.mode("perms"),
-		User: b.text("user", "uid"), Group: b.text("group", "gid"),
+		User: cmp.Or(b.text("user"), b.text("uid")), Group: cmp.Or(b.text("group"), b.text("gid")),
 		CreateDirs: b.boolean("create_dest_dirs", true), Backup: b.boolean("backup", false),
 	}
-	t.Command = decodeCommand(b)
-	b.ignore("the agent writes the files together, when it has read all secrets", "wait")
+	if t.Destination.Mode == NoPermissions { // for perms, Vault takes zero for the default
+		t.Destination.Mode = 0
+	}
+	t.Command, t.Wait = decodeCommand(b), decodeWait(b)
 	b.refuseUnread("") // a misspelled perms would expose the file
 	return t
 }
 
+// decodeWait reads a block, or the texts "MIN" and "MIN:MAX".
+func decodeWait(template *block) Wait {
+	for i, it := range template.items {
+		if strings.EqualFold(it.key, "wait") && !it.isBlock {
+			least, most, _ := strings.Cut(it.text, ":")
+			template.items[i] = item{key: it.key, isBlock: true, items: []item{
+				{key: "min", text: strings.TrimSpace(least)}, {key: "max", text: strings.TrimSpace(most)},
+			}}
+		}
+	}
+	b := template.last("wait")
+	least := b.duration("min", 0)
+	w := Wait{Min: least, Max: max(least, b.duration("max", 4*least))}
+	if !b.boolean("bool", true) || least == 0 { // bool is consul-template's name for "enabled"
+		return Wait{}
+	}
+	return w
+}
+
 func decodeCommand(template *block) Command {
-	b := template.merged("exec")
+	b := template.last("exec")
 	env := b.merged("env")
 	c := Command{
-		Args:       template.list("command"),
-		Timeout:    b.duration("timeout", template.duration("command_timeout", 30*time.Second)),
-		KillSignal: b.signal("kill_signal", os.Interrupt), KillTimeout: b.duration("kill_timeout", 5*time.Second),
+		Args:    template.list("command"),
+		Timeout: b.durationOrZero("timeout", template.durationOrZero("command_timeout", 30*time.Second)),
 		Env: ctconfig.EnvConfig{
 			Pristine: new(env.boolean("pristine", false)), Custom: env.list("custom"),
-			Allowlist: env.list("allowlist", "whitelist"), Denylist: env.list("denylist", "blacklist"),
+			Allowlist: env.names("allowlist", "whitelist"), Denylist: env.names("denylist", "blacklist"),
 		},
 	}
+	if b.has("kill_signal") || b.has("kill_timeout") {
+		c.KillSignal = b.signal("kill_signal", os.Interrupt)
+	}
+	c.KillTimeout = b.durationOrZero("kill_timeout", 5*time.Second)
+	b.ignore(noEffectInVault, "enabled", "reload_signal", "splay")
 	if b.has("command") {
 		c.Args = b.list("command")
 	}

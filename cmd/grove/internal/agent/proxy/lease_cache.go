@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,36 +18,29 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/vault/api"
 
-	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
 	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
 )
 
 const (
 	maxCacheEntries = 1000
 	confirmTimeout  = 2 * time.Second
+	// runDisplayName marks the tokens of `grove run`, each of which must end with its own command.
+	runDisplayName = "run"
 )
 
-// leaseCache answers a repeated request with the same renewable lease or token, and renews it.
+// leaseCache answers a repeated request with the same renewable lease or token, which the store renews.
+// It takes only logins, and what the tokens in the store request. Every other client manages the lives
+// of its own credentials.
 type leaseCache struct {
-	server *upstream.Server
-	log    hclog.Logger
-	wg     sync.WaitGroup
+	store *credential.Store
+	log   hclog.Logger
 
-	mu      sync.Mutex
-	entries map[cacheKey]*cacheEntry // nil after close
-}
-
-type cacheKey [sha256.Size]byte
-
-type cacheEntry struct {
-	body   []byte
-	secret *api.Secret
-	client *api.Client
-	stop   context.CancelFunc
+	inFlight sync.Map // for each key, a channel that closes when its first request is done
 }
 
 // keyOf covers the credentials and every header that changes the meaning of a request.
-func keyOf(r *http.Request, body []byte) cacheKey {
+func keyOf(r *http.Request, body []byte) credential.Key {
 	header := r.Header.Clone()
 	for name := range header {
 		if !strings.HasPrefix(name, "X-Vault-") && !strings.HasPrefix(name, "X-Grove-") &&
@@ -53,118 +48,121 @@ func keyOf(r *http.Request, body []byte) cacheKey {
 			delete(header, name)
 		}
 	}
-	return sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s", r.Method, r.URL, header, body))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s", r.Method, r.URL, header, body))
+	return credential.Key{Source: credential.Listener, Name: fmt.Sprintf("%x", sum)}
 }
 
-// find returns the cached response, or nil. It renews the lease first, so that it returns no revoked
-// one while the server can be reached.
-func (c *leaseCache) find(r *http.Request, key cacheKey) *http.Response {
-	c.mu.Lock()
-	entry := c.entries[key]
-	c.mu.Unlock()
+func tokenOf(r *http.Request) string {
+	return cmp.Or(r.Header.Get(api.AuthHeaderName), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
+}
+
+// routeOf returns the path of a request after /v1/.
+func routeOf(r *http.Request) string {
+	_, route, _ := strings.Cut(path.Clean(r.URL.Path), "/v1/")
+	return route
+}
+
+func isLogin(route string) bool {
+	return strings.HasPrefix(route, "auth/") && !strings.HasPrefix(route, "auth/token/") && strings.Contains(route+"/", "/login/")
+}
+
+func createsToken(route string) bool { return strings.HasPrefix(route, "auth/token/create") }
+
+// accepts reports whether the response to a request may be held.
+func (c *leaseCache) accepts(r *http.Request, body []byte) bool {
+	route := routeOf(r)
+	var fields struct {
+		DisplayName string `json:"display_name"`
+	}
+	switch {
+	case strings.Contains(r.Header.Get("Cache-Control"), "no-store"), strings.HasPrefix(route, "sys/"):
+		return false
+	case createsToken(route) && json.Unmarshal(body, &fields) == nil && fields.DisplayName == runDisplayName:
+		return false
+	}
+	return isLogin(route) || c.store.Holds(tokenOf(r))
+}
+
+// roundTrip answers from the cache, or with send.
+func (c *leaseCache) roundTrip(r *http.Request, body []byte, send func() (*http.Response, error)) (*http.Response, error) {
+	key, accepted := keyOf(r, body), c.accepts(r, body)
+	if accepted {
+		defer c.awaitFirst(r.Context(), key)()
+		if response := c.find(r, key); response != nil {
+			return response, nil
+		}
+	}
+	response, err := send()
+	if err != nil {
+		return nil, err
+	}
+	if response.Header.Set("X-Cache", "MISS"); accepted {
+		c.add(r, key, response)
+	}
+	return response, nil
+}
+
+// awaitFirst lets equal requests at the same time share a credential. The caller must call done.
+func (c *leaseCache) awaitFirst(ctx context.Context, key credential.Key) (done func()) {
+	own := make(chan struct{})
+	first, isLater := c.inFlight.LoadOrStore(key, own)
+	if !isLater {
+		return func() { c.inFlight.Delete(key); close(own) }
+	}
+	select {
+	case <-first.(chan struct{}):
+	case <-ctx.Done():
+	}
+	return func() {}
+}
+
+// find returns the cached response, or nil. It asks the server first, so that it returns no revoked
+// credential while the server can be reached.
+func (c *leaseCache) find(r *http.Request, key credential.Key) *http.Response {
+	entry, _ := c.store.Find(r.Context(), key) // after an error, the request itself shows the outage
 	if entry == nil {
 		return nil
 	}
-	if keepalive.IsRefusal(entry.renew(r.Context())) {
-		c.remove(key, entry)
+	ctx, cancel := context.WithTimeout(r.Context(), confirmTimeout)
+	defer cancel()
+	if _ = c.store.Confirm(ctx, entry); entry.Due().Err() != nil {
 		return nil
 	}
 	return &http.Response{
 		StatusCode: http.StatusOK, Request: r,
-		Header: http.Header{"Content-Type": {"application/json"}, "Cache-Control": {"no-store"}, "X-Cache": {"HIT"}},
-		Body:   io.NopCloser(bytes.NewReader(entry.body)), ContentLength: int64(len(entry.body)),
+		Header: http.Header{
+			"Content-Type": {"application/json"}, "Cache-Control": {"no-store"}, "X-Cache": {"HIT"},
+			"Age": {strconv.Itoa(max(int(time.Since(entry.Received).Seconds()), 0))},
+		},
+		Body: io.NopCloser(bytes.NewReader(entry.Body)), ContentLength: int64(len(entry.Body)),
 	}
 }
 
-func (e *cacheEntry) renew(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	if e.secret.Auth != nil {
-		_, err = e.client.Auth().Token().RenewTokenAsSelfWithContext(ctx, e.secret.Auth.ClientToken, 0)
-	} else {
-		_, err = e.client.Sys().RenewWithContext(ctx, e.secret.LeaseID, 0)
-	}
-	return err
-}
-
-// add stores a response if it has issued something renewable.
-func (c *leaseCache) add(r *http.Request, key cacheKey, response *http.Response) {
-	response.Header.Set("X-Cache", "MISS")
-	if response.StatusCode != http.StatusOK || strings.Contains(r.URL.Path, "/v1/sys/") ||
-		!strings.HasPrefix(response.Header.Get("Content-Type"), "application/json") {
+// add stores a response if it has issued something renewable. It leaves out renewals and rotations,
+// which issue nothing that a second request should get, and tokens whose uses the renewals would spend.
+func (c *leaseCache) add(r *http.Request, key credential.Key, response *http.Response) {
+	if response.StatusCode != http.StatusOK || !strings.HasPrefix(response.Header.Get("Content-Type"), "application/json") {
 		return
 	}
 	body, whole := peek(&response.Body)
 	secret, _ := api.ParseSecret(bytes.NewReader(body))
-	if !whole || secret == nil || !isCacheable(r.URL.Path, secret, body) {
+	if !whole || secret == nil {
 		return
 	}
-	token := cmp.Or(r.Header.Get(api.AuthHeaderName), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.entries == nil {
+	route := routeOf(r)
+	terms, _ := credential.TermsOf(secret, false, 0)
+	if !terms.Renewable || secret.Auth != nil && (!isLogin(route) && !createsToken(route) || credential.IsMetered(body)) {
 		return
 	}
-	if len(c.entries) >= maxCacheEntries {
+	if len(c.store.Select(isCached)) >= maxCacheEntries {
 		c.log.Warn("the cache is full, so the agent does not renew this lease", "path", r.URL.Path)
 		return
 	}
-	if c.entries[key] != nil { // a concurrent request was first, and this lease needs renewals too
-		key = sha256.Sum256(body)
-		if c.entries[key] != nil {
-			return
-		}
+	answer := credential.Answer{Key: key, Path: route, Body: body}
+	if !isLogin(route) {
+		answer.Token, answer.Tied = tokenOf(r), terms.Tied
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	entry := &cacheEntry{body: body, secret: secret, client: c.server.Client(token), stop: stop}
-	c.entries[key] = entry
-	c.wg.Go(func() {
-		defer c.remove(key, entry)
-		_ = keepalive.Keep(ctx, entry.client, secret, func(err error) { c.log.Warn("cannot renew a cached lease", "error", err) })
-	})
+	_, _ = c.store.Add(answer, keepalive.NewLifetime(terms.TTL, true), false) // the body was parsed above
 }
 
-// isCacheable excludes renewals and rotations, which issue nothing that a second request should get,
-// and tokens whose uses the renewals would spend.
-func isCacheable(path string, secret *api.Secret, body []byte) bool {
-	if _, renewable := keepalive.Terms(secret); !renewable || secret.Auth == nil {
-		return renewable
-	}
-	var response struct {
-		Auth struct {
-			Uses int `json:"num_uses"`
-		}
-	}
-	return (strings.Contains(path, "/login") || strings.Contains(path, "/auth/token/create")) &&
-		json.Unmarshal(body, &response) == nil && response.Auth.Uses == 0
-}
-
-func (c *leaseCache) remove(key cacheKey, entry *cacheEntry) {
-	entry.stop()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.entries[key] == entry {
-		delete(c.entries, key)
-	}
-}
-
-func (c *leaseCache) clear() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.stopAll()
-}
-
-func (c *leaseCache) stopAll() {
-	for key, entry := range c.entries {
-		entry.stop()
-		delete(c.entries, key)
-	}
-}
-
-func (c *leaseCache) close() {
-	c.mu.Lock()
-	c.stopAll()
-	c.entries = nil
-	c.mu.Unlock()
-	c.wg.Wait()
-}
+func isCached(e *credential.Entry) bool { return e.Key.Source == credential.Listener }

@@ -1,15 +1,13 @@
 package proxy
 
 import (
-	"cmp"
 	"crypto/tls"
 	"errors"
 	"io/fs"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -42,7 +40,10 @@ func Listen(c config.Listener) (net.Listener, error) {
 
 func loadTLS(c *config.ListenerTLS) (*tls.Config, error) {
 	pair, err := textfile.ReadKeyPair(c.CertFile, c.KeyFile)
-	t := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: c.MinVersion, SessionTicketsDisabled: true}
+	t := &tls.Config{
+		Certificates: []tls.Certificate{pair}, MinVersion: c.MinVersion, MaxVersion: c.MaxVersion,
+		CipherSuites: c.CipherSuites, SessionTicketsDisabled: true,
+	}
 	if c.RequiresClientCert {
 		t.ClientAuth = tls.RequireAndVerifyClientCert
 	}
@@ -54,6 +55,9 @@ func loadTLS(c *config.ListenerTLS) (*tls.Config, error) {
 
 func listenPlain(c config.Listener) (net.Listener, error) {
 	if c.Network == "tcp" {
+		if strings.HasPrefix(c.Address, "0.0.0.0:") { // Go would also listen on IPv6
+			c.Network = "tcp4"
+		}
 		return net.Listen(c.Network, c.Address)
 	}
 	if err := os.MkdirAll(filepath.Dir(c.Address), 0o755); err != nil {
@@ -85,16 +89,9 @@ func removeStaleSocket(path string) {
 
 func setSocketAccess(c config.Listener) error {
 	if c.SocketUser != "" || c.SocketGroup != "" {
-		if u, err := user.Lookup(c.SocketUser); err == nil {
-			c.SocketUser = u.Uid
-		}
-		if g, err := user.LookupGroup(c.SocketGroup); err == nil {
-			c.SocketGroup = g.Gid
-		}
-		uid, userErr := strconv.Atoi(cmp.Or(c.SocketUser, "-1"))
-		gid, groupErr := strconv.Atoi(cmp.Or(c.SocketGroup, "-1"))
-		if userErr != nil || groupErr != nil {
-			return errors.New("socket_user or socket_group is neither a known name nor a number")
+		uid, gid, err := config.LookupOwner(c.SocketUser, c.SocketGroup)
+		if err != nil {
+			return err
 		}
 		if err := os.Chown(c.Address, uid, gid); err != nil {
 			return err
@@ -103,5 +100,5 @@ func setSocketAccess(c config.Listener) error {
 	if c.SocketMode == 0 {
 		return nil
 	}
-	return os.Chmod(c.Address, c.SocketMode)
+	return os.Chmod(c.Address, c.SocketMode.Perm())
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
 	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
 )
@@ -27,6 +28,7 @@ import (
 type Config struct {
 	config.Proxy
 	Server  *upstream.Server
+	Store   *credential.Store
 	Retries int // of a request for which no connection could be opened
 	Log     hclog.Logger
 	// Token waits for the first login and returns the current token, or "" if ctx ends first.
@@ -48,9 +50,9 @@ type Proxy struct {
 	cache   leaseCache
 }
 
-// New returns a Proxy, which the caller must close.
+// New returns a Proxy.
 func New(c Config) *Proxy {
-	p := &Proxy{cfg: c, cache: leaseCache{server: c.Server, log: c.Log, entries: map[cacheKey]*cacheEntry{}}}
+	p := &Proxy{cfg: c, cache: leaseCache{store: c.Store, log: c.Log}}
 	p.reverse = httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(c.Server.URL)
@@ -64,9 +66,6 @@ func New(c Config) *Proxy {
 	}
 	return p
 }
-
-// Close stops renewing the cached leases.
-func (p *Proxy) Close() { p.cache.close() }
 
 // Serve serves a listener until ctx ends, and then gives its requests a moment to finish.
 func (p *Proxy) Serve(ctx context.Context, l net.Listener, c config.Listener) error {
@@ -90,12 +89,12 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener, c config.Listener) er
 }
 
 func (p *Proxy) handle(w http.ResponseWriter, r *http.Request, l *config.Listener) {
-	quits := r.URL.Path == "/agent/v1/quit" && l.AllowsQuit
-	clears := r.URL.Path == "/agent/v1/cache-clear"
+	quits := r.URL.Path == p.cfg.RoutePrefix()+"v1/quit" && l.AllowsQuit
+	clears := r.URL.Path == "/agent/v1/cache-clear" || r.URL.Path == "/proxy/v1/cache-clear"
 	switch {
-	case l.RequiresHeader && !quits && r.Header.Get(api.RequestHeaderName) != "true":
+	case l.RequiresHeader && !quits && !clears && r.Header.Get(api.RequestHeaderName) != "true":
 		respondWithError(w, http.StatusPreconditionFailed, "missing '"+api.RequestHeaderName+"' header")
-	case l.MetricsOnly, strings.HasPrefix(r.URL.Path, "/agent/") && !quits && !clears:
+	case l.MetricsOnly, strings.HasPrefix(r.URL.Path, p.cfg.RoutePrefix()) && !quits && !clears:
 		respondWithError(w, http.StatusNotFound, "this listener of the agent has no such route")
 	case (quits || clears) && r.Method != http.MethodPost && r.Method != http.MethodPut:
 		respondWithError(w, http.StatusMethodNotAllowed, "this route needs the method POST")
@@ -106,15 +105,6 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request, l *config.Listene
 	default:
 		p.reverse.ServeHTTP(w, r)
 	}
-}
-
-func (p *Proxy) clearCache(w http.ResponseWriter, r *http.Request) {
-	var request struct{ Type string }
-	if json.NewDecoder(io.LimitReader(r.Body, maxBuffered)).Decode(&request) != nil || request.Type != "all" {
-		respondWithError(w, http.StatusBadRequest, `want {"type": "all"}; to drop one lease or token, revoke it`)
-		return
-	}
-	p.cache.clear()
 }
 
 func respondWithError(w http.ResponseWriter, status int, message string) {
@@ -144,11 +134,22 @@ func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// hideToken blanks the agent's token in the response to a lookup or a renewal.
+// hideToken blanks the agent's token and its accessor in the response to a lookup or a renewal.
 func hideToken(response *http.Response, token string) {
 	body, whole := peek(&response.Body)
 	if !whole {
 		return
+	}
+	type named struct {
+		ID, Accessor string
+		ClientToken  string `json:"client_token"`
+	}
+	var envelope struct{ Data, Auth named }
+	_ = json.Unmarshal(body, &envelope) // other responses name no token
+	for _, n := range []named{envelope.Data, envelope.Auth} {
+		if n.ID == token || n.ClientToken == token {
+			body = bytes.ReplaceAll(body, []byte(`"accessor":"`+n.Accessor+`"`), []byte(`"accessor":""`))
+		}
 	}
 	for _, field := range []string{`"id":"`, `"client_token":"`} {
 		body = bytes.ReplaceAll(body, []byte(field+token+`"`), []byte(field+`"`))
@@ -163,18 +164,17 @@ func (p *Proxy) forward(r *http.Request) (*http.Response, error) {
 	if !whole {
 		return p.cfg.Server.RoundTrip(r)
 	}
+	send := func() (*http.Response, error) {
+		response, err := p.send(r, body)
+		if err == nil {
+			p.observe(r, body, response)
+		}
+		return response, err
+	}
 	if !p.cfg.Caches {
-		return p.send(r, body)
+		return send()
 	}
-	key := keyOf(r, body)
-	if response := p.cache.find(r, key); response != nil {
-		return response, nil
-	}
-	response, err := p.send(r, body)
-	if err == nil {
-		p.cache.add(r, key, response)
-	}
-	return response, err
+	return p.cache.roundTrip(r, body, send)
 }
 
 // send repeats only a request that cannot have reached the server.

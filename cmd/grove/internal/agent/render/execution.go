@@ -33,6 +33,7 @@ type execution struct {
 
 	outputs  []output // of writeToFile
 	values   []string // of all secrets, which an error must not quote
+	serials  []string // of the certificates that pkiCert has returned
 	inputErr error
 }
 
@@ -44,7 +45,7 @@ var errSyntax = fmt.Errorf("%w: invalid syntax", errInTemplate)
 func (e *execution) execute() ([]byte, error) {
 	t := e.template
 	parsed, err := template.NewTemplate(&template.NewTemplateInput{
-		Source: t.Source, Contents: t.Contents, ReaderFunc: os.ReadFile, ErrMissingKey: t.ErrorOnMissingKey,
+		Source: t.Source, Contents: t.Contents, ReaderFunc: readSource, ErrMissingKey: t.ErrorOnMissingKey,
 		LeftDelim: t.LeftDelimiter, RightDelim: t.RightDelimiter, FunctionDenylist: t.DeniedFunctions,
 		ExtFuncMap: map[string]any{
 			"secret": e.secret, "secrets": e.secrets, "pkiCert": e.pkiCert, "file": e.file, "writeToFile": e.writeToFile,
@@ -97,7 +98,7 @@ func (e *execution) certificateKey(target string, data map[string]any) string {
 }
 
 // fetch returns the response to a path with KEY=VALUE arguments. Requests with the same key share it.
-func (e *execution) fetch(key keyFunc, target string, args []string) (*api.Secret, error) {
+func (e *execution) fetch(key keyFunc, target string, args []string, mayReuse bool) (*api.Secret, error) {
 	if target = strings.Trim(strings.TrimSpace(target), "/"); target == "" {
 		return nil, errors.New("the path is empty")
 	}
@@ -112,20 +113,15 @@ func (e *execution) fetch(key keyFunc, target string, args []string) (*api.Secre
 			return nil, fmt.Errorf("got %q, want KEY=VALUE", arg)
 		}
 	}
-	secret, err := loadInput(e.ctx, e.inputs, key(target, data), func() (*api.Secret, waitFunc, error) {
-		secret, err := e.request(e.ctx, target, data)
-		secret = cmp.Or(secret, &api.Secret{}) // a write may have no response
-		for _, warning := range secret.Warnings {
-			e.Log.Warn("the server warns", "path", target, "warning", warning)
-		}
-		return secret, func(ctx context.Context) { e.waitForSecret(ctx, target, secret) }, err
-	})
+	r := secretRequest{key: key(target, data), target: target, data: data, mayReuse: mayReuse}
+	secret, err := loadInput(e.ctx, e.inputs, r.key, func() (*api.Secret, waitFunc, error) { return e.load(r) })
+	secret = cmp.Or(secret, &api.Secret{})
 	e.values, e.inputErr = append(e.values, stringsIn(secret.Data)...), err
 	return secret, err
 }
 
 func (e *execution) secret(target string, args ...string) (*dependency.Secret, error) {
-	s, err := e.fetch(secretKey, target, args)
+	s, err := e.fetch(secretKey, target, args, false)
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +134,12 @@ func (e *execution) secret(target string, args ...string) (*dependency.Secret, e
 		result.Auth = &dependency.SecretAuth{
 			ClientToken: a.ClientToken, Accessor: a.Accessor, Policies: a.Policies, Metadata: a.Metadata,
 			LeaseDuration: a.LeaseDuration, Renewable: a.Renewable,
+		}
+	}
+	if w := s.WrapInfo; w != nil {
+		e.values = append(e.values, w.Token)
+		result.WrapInfo = &dependency.SecretWrapInfo{
+			Token: w.Token, TTL: w.TTL, CreationTime: w.CreationTime, WrappedAccessor: w.WrappedAccessor,
 		}
 	}
 	return result, nil
@@ -155,13 +157,13 @@ func cloneObject(object map[string]any) map[string]any {
 	return clone
 }
 
-// pkiCert does not reuse the certificate in the destination, as consul-template does: that one may be
-// tied to an earlier token.
+// pkiCert may start with the certificate in the destination; see reuseCertificate.
 func (e *execution) pkiCert(target string, args ...string) (dependency.PemEncoded, error) {
-	s, err := e.fetch(e.certificateKey, target, append(args, "")) // a write, also without arguments
+	s, err := e.fetch(e.certificateKey, target, append(args, ""), true) // a write, also without arguments
 	if err != nil {
 		return dependency.PemEncoded{}, err
 	}
+	e.serials = append(e.serials, stringsIn(s.Data["serial_number"])...)
 	lines := func(field string) []string {
 		texts := stringsIn(s.Data[field])
 		for i := range texts {
@@ -254,7 +256,8 @@ func (e *execution) writeToFile(path, user, group, permissions string, args ...s
 	}
 	e.outputs = addOutput(e.outputs, output{
 		File: config.File{
-			Path: resolveLinks(path), Mode: fs.FileMode(mode).Perm(), User: user, Group: group, CreateDirs: true,
+			Path: resolveLinks(path), Mode: cmp.Or(fs.FileMode(mode).Perm(), config.NoPermissions),
+			User: user, Group: group, CreateDirs: true,
 		},
 		content: []byte(content), appends: strings.Contains(flags, "append"), mayOverwrite: true,
 	})

@@ -2,6 +2,7 @@ package render
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/consul-template/template"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
 // WriteFile replaces a file atomically, unless it has that content already. A device such as
@@ -31,13 +33,70 @@ func WriteFile(f config.File, content []byte) (changed bool, err error) {
 		Path: f.Path, Contents: content, Perms: f.Mode, User: f.User, Group: f.Group,
 		CreateDestDirs: f.CreateDirs, Backup: f.Backup,
 	})
+	if f.Mode == config.NoPermissions && errors.Is(err, os.ErrPermission) { // the agent cannot compare it
+		return true, CreateFile(f, content)
+	}
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", f.Path, err)
 	}
-	if info, err := os.Stat(f.Path); err == nil && f.Mode != 0 && info.Mode().Perm() != f.Mode {
+	if info, err := os.Stat(f.Path); err == nil && f.Mode != 0 && info.Mode().Perm() != f.Mode.Perm() {
 		_ = os.Chmod(f.Path, f.Mode) // fails for an unchanged file of another user, which is still correct
 	}
 	return result.DidRender, nil
+}
+
+// CreateFile puts a new file in place atomically. It inherits nothing from an earlier file: it belongs to
+// the agent's user unless f names another, and its mode obeys the umask. A device is written in place.
+func CreateFile(f config.File, content []byte) error {
+	if isDevice(f.Path) {
+		_, err := WriteFile(f, content)
+		return err
+	}
+	uid, gid, err := config.LookupOwner(f.User, f.Group)
+	if err == nil && f.CreateDirs {
+		err = os.MkdirAll(filepath.Dir(f.Path), 0o755)
+	}
+	if err == nil {
+		err = renameNewFile(f, uid, gid, content)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.Path, err)
+	}
+	return nil
+}
+
+func renameNewFile(f config.File, uid, gid int, content []byte) error {
+	temporary := filepath.Join(filepath.Dir(f.Path), ".tmp."+rand.Text())
+	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.Mode.Perm())
+	if err != nil {
+		return err
+	}
+	defer os.Remove(temporary)
+	if uid != -1 || gid != -1 {
+		err = file.Chown(uid, gid)
+	}
+	if err == nil {
+		_, err = file.Write(content)
+	}
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	return os.Rename(temporary, f.Path)
+}
+
+// readSource reads a template, and converts UTF-16 to UTF-8. The bytes of all other encodings reach the
+// destination unchanged.
+func readSource(path string) ([]byte, error) {
+	content, err := os.ReadFile(path)
+	if bytes.HasPrefix(content, []byte{0xff, 0xfe}) || bytes.HasPrefix(content, []byte{0xfe, 0xff}) {
+		var text string
+		text, err = textfile.Decode(content)
+		content = []byte(text)
+	}
+	if bytes.Contains(content, []byte("{\x00{")) || bytes.Contains(content, []byte("{\x00\x00\x00{")) {
+		return nil, fmt.Errorf("%w: %s is UTF-32, or UTF-16 without a byte order mark: save it as UTF-8", errSyntax, path)
+	}
+	return content, err
 }
 
 func isDevice(path string) bool {
@@ -110,7 +169,7 @@ func (o output) write() (changed bool, err error) {
 // overwrite writes a file in place with consul-template's own writeToFile, which is not exported.
 func overwrite(f config.File, content []byte) error {
 	call, err := template.NewTemplate(&template.NewTemplateInput{
-		Contents:   fmt.Sprintf(`{{ writeToFile %q %q %q "%o" content }}`, f.Path, f.User, f.Group, f.Mode),
+		Contents:   fmt.Sprintf(`{{ writeToFile %q %q %q "%o" content }}`, f.Path, f.User, f.Group, f.Mode.Perm()),
 		ExtFuncMap: map[string]any{"content": func() string { return string(content) }},
 	})
 	if err == nil {

@@ -64,6 +64,8 @@ func (in *inputs) startPass() {
 	}
 }
 
+func (in *inputs) has(key string) bool { return in.entries[key] != nil }
+
 func (in *inputs) dropUnused() { in.drop(func(entry *input) bool { return !entry.used }) }
 
 func (in *inputs) close() {

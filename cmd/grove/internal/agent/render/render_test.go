@@ -19,6 +19,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
 	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
 )
 
@@ -52,6 +53,13 @@ func newRenderer(t *testing.T, db *database, templates ...string) (*Renderer, *a
 		t.Fatal(err)
 	}
 	r := &Renderer{Log: hclog.NewNullLogger(), Retries: 12, OnComplete: func([]string) {}}
+	client.SetToken("login")
+	r.Store = credential.NewStore(credential.Config{Client: func(string) *api.Client { return client }, Log: r.Log})
+	t.Cleanup(r.Store.Close)
+	login := credential.Answer{Key: credential.Key{Source: credential.Login}, Body: []byte(`{"auth":{"client_token":"login"}}`)}
+	if _, err := r.Store.Add(login, keepalive.Lifetime{}, false); err != nil {
+		t.Fatal(err)
+	}
 	for _, text := range templates {
 		file := config.File{Path: filepath.Join(t.TempDir(), "out")}
 		r.Templates = append(r.Templates, config.Template{Contents: text, Destination: file})
@@ -167,9 +175,10 @@ func TestBrokenFileDelaysOnlyTheFirstVariables(t *testing.T) {
 		}
 		wantAfterLogin("")
 		cmdtest.WriteFile(t, "input", "text")
-		wantAfterLogin("U=user2")
+		wantAfterLogin("U=user1")
 		os.Remove("input")
-		wantAfterLogin("U=user3")
+		r.Store.ReleaseUnused(credential.Template, func(string) bool { return false })
+		wantAfterLogin("U=user2")
 	})
 }
 

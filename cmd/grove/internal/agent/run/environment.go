@@ -10,21 +10,34 @@ import (
 // minDistinctToken is the length from which a token does not appear in other text by chance.
 const minDistinctToken = 16
 
+// certificateSettings name the credential of a login by certificate.
+var certificateSettings = []string{"CLIENT_CERT", "CLIENT_KEY", "CLIENT_CERT_BYTES", "CLIENT_KEY_BYTES"}
+
+// withheld is what the command must not get.
+type withheld struct {
+	secrets  map[string]string // by their description
+	variable string            // that holds the credential of the login
+	settings []string          // without their prefix
+}
+
 // environment returns the caller's variables with the job's settings, and with token in place of the
 // caller's token.
-func (j *Job) environment(env *process.Env, token string) []string {
+func (j *Job) environment(env *process.Env, token string, w withheld) []string {
 	var variables []string
 	if env.Environ != nil {
 		variables = env.Environ()
 	}
 	variables = slices.DeleteFunc(variables, func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")
-		if _, replaced := j.Settings[settingName(name)]; replaced || settingName(name) == "TOKEN" {
+		if _, replaced := j.Settings[settingName(name)]; replaced || settingName(name) == "TOKEN" ||
+			name == w.variable || slices.Contains(w.settings, settingName(name)) {
 			return true
 		}
-		if revealsToken(name, value, j.Caller.Token) {
-			j.Warn("the command does not get the variable %s, which contains your token", name)
-			return true
+		for description, secret := range w.secrets {
+			if revealsToken(name, value, secret) {
+				j.Warn("the command does not get the variable %s, which contains %s", name, description)
+				return true
+			}
 		}
 		return false
 	})
@@ -32,7 +45,7 @@ func (j *Job) environment(env *process.Env, token string) []string {
 		variables = append(variables, prefix+"TOKEN="+token)
 	}
 	for name, value := range j.Settings {
-		if value == "" {
+		if value == "" || slices.Contains(w.settings, name) {
 			continue
 		}
 		for _, prefix := range process.VariablePrefixes {

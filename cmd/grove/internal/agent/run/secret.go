@@ -24,35 +24,57 @@ type Location struct {
 // fields are the decoded JSON values of a secret.
 type fields map[string]any
 
-// readVariables returns the job's variables as NAME=VALUE. It reads each secret once, however its path is
-// spelled, because a second read would create another database user.
-func (t *tree) readVariables(ctx context.Context) (variables []string, err error) {
-	locations, secrets := map[string]Location{}, map[Location]fields{}
-	for _, v := range t.job.Variables {
-		at, known := locations[v.Path]
-		if !known {
-			if at, err = t.job.Locate(t.client, v.Path); err != nil {
-				return nil, fmt.Errorf("%s: error reading %s: %w", v.Name, v.Path, err)
-			}
-			locations[v.Path] = at
+// secretReader reads each secret once, however its path is spelled, because a second read would create
+// another database user.
+type secretReader struct {
+	holder    *holder
+	locations map[string]Location
+	secrets   map[Location]fields
+}
+
+// readVariables returns the job's variables as NAME=VALUE. environment has the command's other variables.
+func (h *holder) readVariables(ctx context.Context, environment []string) ([]string, error) {
+	r := secretReader{h, map[string]Location{}, map[Location]fields{}}
+	set := newVariableSet(environment, h.job.UpperCase)
+	for _, v := range h.job.Variables {
+		at, err := r.read(ctx, v.Path)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", v.Name, err)
 		}
-		if secrets[at] == nil {
-			if secrets[at], err = t.readSecret(ctx, at); err != nil {
-				return nil, fmt.Errorf("%s: %w", v.Name, err)
-			}
+		if err := set.addNamed(v, at, r.secrets[at]); err != nil {
+			return nil, err
 		}
-		value, err := secrets[at].value(v)
+	}
+	for _, whole := range h.job.WholeSecrets {
+		at, err := r.read(ctx, whole.Path)
 		if err != nil {
 			return nil, err
 		}
-		variables = append(variables, v.Name+"="+value)
+		if err := set.addWhole(whole, at, r.secrets[at]); err != nil {
+			return nil, err
+		}
 	}
-	return variables, nil
+	return set.variables, nil
+}
+
+// read returns the key of a secret in r.secrets.
+func (r *secretReader) read(ctx context.Context, path string) (at Location, err error) {
+	at, known := r.locations[path]
+	if !known {
+		if at, err = r.holder.job.Locate(r.holder.client, path); err != nil {
+			return at, fmt.Errorf("error reading %s: %w", path, err)
+		}
+		r.locations[path] = at
+	}
+	if r.secrets[at] == nil {
+		r.secrets[at], err = r.holder.readSecret(ctx, at)
+	}
+	return at, err
 }
 
 // readSecret reads a secret, and keeps its lease alive if it has one.
-func (t *tree) readSecret(ctx context.Context, at Location) (fields, error) {
-	response, err := t.client.Call(ctx, http.MethodGet, at.Route, nil, nil)
+func (h *holder) readSecret(ctx context.Context, at Location) (fields, error) {
+	response, err := h.client.Call(ctx, http.MethodGet, at.Route, nil, nil)
 	if statusOf(err) == http.StatusNotFound || err == nil && response.Data() == nil {
 		return nil, process.Exit(2, fmt.Errorf("no value found at %s", at.Route))
 	} else if err != nil {
@@ -63,8 +85,9 @@ func (t *tree) readSecret(ctx context.Context, at Location) (fields, error) {
 		return nil, fmt.Errorf("error reading %s: %w", at.Route, err)
 	}
 	if secret.LeaseID != "" {
-		t.leases = append(t.leases, secret.LeaseID)
-		t.keepAlive("the lease of "+at.Route, secret)
+		if err := h.keepLease(ctx, at.Route, secret); err != nil {
+			return nil, err
+		}
 	}
 	data := response.Data()
 	if at.Versioned {

@@ -7,9 +7,12 @@ import (
 	"strings"
 )
 
-// Variable is an environment variable whose value is a field of a secret. The caller always chooses the
-// name, so that the writer of a secret cannot set a variable such as LD_PRELOAD.
+// Variable is an environment variable whose value is a field of a secret.
 type Variable struct{ Name, Path, Field string }
+
+// WholeSecret sets a variable for each field of a secret. The writer of the secret chooses these names, so
+// checkFieldName limits them.
+type WholeSecret struct{ Prefix, Path string }
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
@@ -34,4 +37,25 @@ func ParseVariables(texts []string) ([]Variable, error) {
 		variables = append(variables, Variable{name, source[:end], source[end+1:]})
 	}
 	return variables, nil
+}
+
+// ParseWholeSecrets parses texts of the form PATH or PREFIX=PATH.
+func ParseWholeSecrets(texts []string) ([]WholeSecret, error) {
+	var secrets []WholeSecret
+	for _, text := range texts {
+		prefix, path, hasPrefix := strings.Cut(text, "=")
+		if !hasPrefix {
+			prefix, path = "", text
+		}
+		switch {
+		case strings.TrimSpace(path) == "":
+			return nil, fmt.Errorf("%q: want PATH or PREFIX=PATH, for example SHOP_=secret/shop", text)
+		case prefix != "" && !variableName.MatchString(prefix):
+			return nil, fmt.Errorf("%q: a prefix has only letters, digits and _, and does not start with a digit", text)
+		case strings.HasSuffix(path, "/"):
+			return nil, fmt.Errorf("%q: the path ends in a slash: name a secret, not a folder", text)
+		}
+		secrets = append(secrets, WholeSecret{prefix, path})
+	}
+	return secrets, nil
 }

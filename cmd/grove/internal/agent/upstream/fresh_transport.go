@@ -24,5 +24,5 @@ func (t *freshTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		t.closed = time.Now()
 	}
 	t.mu.Unlock()
-	return t.server.RoundTrip(r)
+	return t.server.send(r)
 }

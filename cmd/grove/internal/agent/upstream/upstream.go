@@ -6,9 +6,11 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -24,8 +26,12 @@ type Config struct {
 	Proxy        string        // "": that of HTTPS_PROXY and its relatives
 	Timeout      time.Duration // of a request; 0: none
 	NoKeepAlives bool
-	LoadTLS      func() (*tls.Config, error)
-	Log          hclog.Logger
+	Header       http.Header // for every request
+	// Guest, if not nil, lacks the certificate with which the agent logs in. It gets the forwarded requests
+	// that would otherwise log in as the agent.
+	Guest   *Server
+	LoadTLS func() (*tls.Config, error)
+	Log     hclog.Logger
 }
 
 const (
@@ -84,6 +90,9 @@ func New(c Config) (*Server, error) {
 	return s, err
 }
 
+// Through returns a Server that only hands out copies of a client, which has its own connections.
+func Through(client *api.Client) *Server { return &Server{client: client} }
+
 // Client returns a client with a token, which may be "". It does not retry.
 func (s *Server) Client(token string) *api.Client { return s.WrappingClient(token, 0) }
 
@@ -110,8 +119,26 @@ func (s *Server) TLSChanges() int {
 	return s.changes
 }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip implements http.RoundTripper for the requests of a listener's clients.
 func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.cfg.Guest != nil && mayAuthenticateByCertificate(r) {
+		return s.cfg.Guest.send(r)
+	}
+	return s.send(r)
+}
+
+// mayAuthenticateByCertificate is false for the requests that need the certificate only for a bound token.
+func mayAuthenticateByCertificate(r *http.Request) bool {
+	route := strings.ToLower(path.Clean(r.URL.Path))
+	hasToken := r.Header.Get(api.AuthHeaderName) != "" || r.Header.Get("Authorization") != ""
+	return !hasToken || strings.Contains(route, "/auth/") && strings.Contains(route+"/", "/login/")
+}
+
+func (s *Server) send(r *http.Request) (*http.Response, error) {
+	if len(s.cfg.Header) > 0 {
+		r = r.Clone(r.Context())
+		maps.Copy(r.Header, s.cfg.Header)
+	}
 	response, err := s.currentTransport().RoundTrip(r)
 	if err == nil && response.StatusCode == http.StatusForbidden {
 		select {
@@ -124,6 +151,9 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // Close closes the idle connections.
 func (s *Server) Close() {
+	if s.cfg.Guest != nil {
+		s.cfg.Guest.Close()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.transport.CloseIdleConnections()

@@ -1,0 +1,163 @@
+package clockskew
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/clustertime"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// retryInterval is the pause after a first round with too few answers.
+const retryInterval = 100 * time.Millisecond
+
+// sample is the outcome of the last request to a member. Its times are those at uptime 0.
+type sample struct {
+	clustertime.Reading
+	asked    clustertime.Uptime
+	answered bool
+	leads    bool
+	old      bool // the voter's release has no cluster time
+}
+
+// runRound asks the other members for their time. If decide is set, it then updates cluster time and
+// reports whether it could. The caller holds m.round.
+func (m *Monitor) runRound(ctx context.Context, decide bool) bool {
+	begin, before := m.uptime(), m.state.Load()
+	announce := !before.Compared() || m.stepped(before)
+	others := m.otherMembers()
+	done := make(chan struct{}, len(others))
+	for _, s := range others {
+		if !m.cfg.Tasks.Go(func() { m.sample(s); done <- struct{}{} }) {
+			return false
+		}
+	}
+	for range others {
+		if m.suffices(begin) {
+			break
+		}
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	if !decide || !m.compare(begin) {
+		return false
+	}
+	if announce {
+		m.wakePeers()
+	}
+	return true
+}
+
+func (m *Monitor) otherMembers() []raft.Server {
+	return slices.DeleteFunc(slices.Clone(m.cfg.Raft.Servers()), func(s raft.Server) bool { return string(s.ID) == m.cfg.Raft.ID() })
+}
+
+// sample asks one member. A voter's answer that arrives after its round only shows the voter's skew.
+func (m *Monitor) sample(member raft.Server) {
+	s := sample{asked: m.uptime()}
+	in, err := m.cfg.Info.Fetch(m.cfg.Tasks.Context(), string(member.ID), string(member.Address))
+	if received := time.Duration(m.uptime()); err == nil && in.Clock != 0 {
+		s.answered, s.leads, s.old = true, in.Leads(), in.Time == nil
+		s.Error = (received - time.Duration(s.asked)) / 2
+		s.Wall = token.Instant(in.Clock).Add(s.Error - received)
+		if in.Time != nil && in.Time.Now != 0 {
+			s.Report = *in.Time
+			s.Report.Now = s.Report.Now.Add(-received)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s.asked >= m.samples[member.ID].asked {
+		m.samples[member.ID] = s
+	}
+}
+
+// answers describes the voters that have answered since some uptime.
+type answers struct {
+	clustertime.Round
+	at        clustertime.Uptime
+	hasLeader bool // the leader is another node, and has answered
+}
+
+// answersSince brings the samples forward to the present. The caller holds m.mu.
+func (m *Monitor) answersSince(begin clustertime.Uptime) answers {
+	own, a := m.readOwn(), answers{at: m.uptime()}
+	elapsed, voters := time.Duration(a.at), 0
+	a.Limit, a.Own = m.cfg.Limit, own.Add(elapsed)
+	for _, server := range m.cfg.Raft.Servers() {
+		s := m.samples[server.ID]
+		if s.Wall = s.Wall.Add(elapsed); s.Report != (clustertime.Report{}) {
+			s.Report.Now = s.Report.Now.Add(elapsed)
+		}
+		if server.Suffrage != raft.Voter {
+			a.NonVoters = append(a.NonVoters, s.Report) // of any round, since most rounds do not wait for it
+			continue
+		}
+		voters++
+		switch {
+		case string(server.ID) == m.cfg.Raft.ID():
+			a.Readings = append(a.Readings, clustertime.Reading{Wall: a.Own})
+		case s.answered && s.asked >= begin:
+			a.Readings, a.hasLeader = append(a.Readings, s.Reading), a.hasLeader || s.leads
+			if s.leads && s.old {
+				a.OldLeaderStamp = token.Instant(m.stamp.Load())
+			}
+		}
+	}
+	a.Quorum = voters/2 + 1
+	return a
+}
+
+// suffices reports whether a round need not wait for the remaining members. One of them may be a leader
+// of an earlier release, or the only one that has kept running.
+func (m *Monitor) suffices(begin clustertime.Uptime) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a := m.answersSince(begin)
+	for _, s := range m.samples {
+		if s.old && s.leads && !a.hasLeader {
+			return false
+		}
+	}
+	return a.Agrees() && (m.Report().Known ||
+		slices.ContainsFunc(a.Readings, func(r clustertime.Reading) bool { return r.Report.Known }))
+}
+
+// compare updates cluster time with the answers since begin. The first comparison needs the answer of
+// the leader or of a majority: without them, a healthy cluster would begin with the time of its last entry.
+func (m *Monitor) compare(begin clustertime.Uptime) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a, before := m.answersSince(begin), m.state.Load()
+	if !before.Compared() && !a.hasLeader && len(a.Readings) < a.Quorum {
+		return false
+	}
+	after := before.Compare(a.at, a.Round)
+	m.state.Store(&state{Clock: after, own: a.Own.Add(-time.Duration(a.at))})
+	leap := after.Now(a.at).Sub(before.Now(a.at))
+	step := after.RealNow(a.at).Sub(before.RealNow(a.at))
+	if _, unlogged := after.UnloggedEra(); unlogged || leap > token.ClockTolerance {
+		signal(m.changed)
+	}
+	if before.Compared() && a.OldLeaderStamp == 0 && step.Abs() > m.cfg.Limit {
+		m.cfg.Logger.Warn("the clocks of the voters were set", "by", step.Round(time.Second),
+			"deadlines_advanced_by", leap.Round(time.Second))
+	}
+	return true
+}
+
+// wakePeers makes all members compare the clocks. Earlier releases refuse the call.
+func (m *Monitor) wakePeers() {
+	for _, s := range m.otherMembers() {
+		m.cfg.Tasks.Go(func() {
+			_, _ = m.cfg.RPC.Call(m.cfg.Tasks.Context(), s, rpc.CallCompareClocks, nil) // their next round makes up for it
+		})
+	}
+}

@@ -1,0 +1,146 @@
+package clustertime
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// ownClockTolerance is how close to the majority a node's own clock must be for the node to follow it
+// exactly. With synchronized clocks, cluster time thus is the plain wall clock.
+const ownClockTolerance = 100 * time.Millisecond
+
+// Reading is the answer of one voter, brought forward to the time of the comparison.
+type Reading struct {
+	// Wall is the voter's wall clock, give or take Error.
+	Wall  token.Instant
+	Error time.Duration
+	// Report is zero for the node itself, and for a voter that has none. Its Now is a lower bound.
+	Report Report
+}
+
+// Round holds the input of one comparison.
+type Round struct {
+	// Readings has the voters that have answered in this round, including the node itself if it votes.
+	Readings []Reading
+	// NonVoters has the reports of the other members. Their clocks do not count, but they may have kept
+	// running while all voters were off.
+	NonVoters []Report
+	// Quorum is a majority of all voters, whether they answer or not.
+	Quorum int
+	// Limit is the largest difference between clocks that agree.
+	Limit time.Duration
+	// Own is the node's own wall clock.
+	Own token.Instant
+	// OldLeaderStamp is 0 unless the leader runs a release whose time stands still while the log is ahead
+	// of its clock. It then is the last stamp of the log.
+	OldLeaderStamp token.Instant
+}
+
+// Agrees reports whether the clocks of a majority are within the limit of each other.
+func (r Round) Agrees() bool {
+	walls := r.sorted(0)
+	for i := r.Quorum - 1; i < len(walls); i++ {
+		if walls[i].Sub(walls[i+1-r.Quorum]) <= r.Limit {
+			return true
+		}
+	}
+	return false
+}
+
+// sorted returns the wall clocks in ascending order, each moved by its error in the direction of sign.
+func (r Round) sorted(sign time.Duration) []token.Instant {
+	walls := make([]token.Instant, len(r.Readings))
+	for i, v := range r.Readings {
+		walls[i] = v.Wall.Add(sign * v.Error)
+	}
+	slices.Sort(walls)
+	return walls
+}
+
+// majority returns the time nearest to expected that no majority of the voters contradicts. If all
+// voters of an odd number answer, that is their median. r must agree.
+func (r Round) majority(expected token.Instant) token.Instant {
+	earliest, latest := r.sorted(-1)[len(r.Readings)-r.Quorum], r.sorted(1)[r.Quorum-1]
+	reading := min(max(expected, earliest), latest)
+	if r.Own.Sub(reading).Abs() <= ownClockTolerance {
+		return r.Own
+	}
+	return reading
+}
+
+// Compare returns the Clock after a round. The node must have applied the committed log.
+func (c Clock) Compare(at Uptime, r Round) Clock {
+	if !c.compared {
+		c.compared, c.doubt.Since = true, c.Now(at)
+	}
+	c.agreed = r.Agrees()
+	if r.OldLeaderStamp != 0 && c.agreed {
+		// Running on would end the tokens that such a leader issues as soon as they arrive.
+		reading := r.majority(c.RealNow(at))
+		c.followMajority(at, r.OldLeaderStamp, reading)
+		c.floor, c.base = r.OldLeaderStamp, reading.Add(-time.Duration(at))
+		return c
+	}
+	for _, v := range r.Readings {
+		c.learn(at, v.Report)
+	}
+	for _, report := range r.NonVoters {
+		c.learn(at, report)
+	}
+	switch now := c.Now(at); {
+	case c.agreed && c.known:
+		c.followMajority(at, now, r.majority(c.RealNow(at)))
+	case c.agreed:
+		reading := r.majority(now.Add(-c.logged.Offset()))
+		c.followMajority(at, c.logged.Resume(now, reading), reading)
+	case c.known:
+		c.doubt = Doubt{}
+	default:
+		c.estimatePause(now, r)
+	}
+	return c
+}
+
+// learn takes over the time of a peer that knows more.
+func (c *Clock) learn(at Uptime, peer Report) {
+	if peer == (Report{}) {
+		return
+	}
+	later := peer.Now.Sub(c.Now(at)) > token.ClockTolerance
+	if later || !c.known && peer.Now > c.Now(at) {
+		c.set(at, peer.Now)
+	}
+	switch {
+	case peer.Known && (later || !c.known):
+		c.known = true
+		c.setOffset(c.Now(at), peer.Offset)
+	case !peer.Known && !c.known:
+		c.doubt.Since = min(c.doubt.Since, peer.Since)
+	}
+}
+
+// followMajority sets the time to now or to the reading of the majority, whichever is later. Within the
+// tolerance it follows the reading, so that the drift of the monotonic clock does not add up.
+func (c *Clock) followMajority(at Uptime, now, reading token.Instant) {
+	now = max(now, reading)
+	c.setOffset(now, now.Sub(reading))
+	c.set(at, reading.Add(c.era.Offset))
+	c.known, c.doubt = true, Doubt{}
+}
+
+// estimatePause handles a round without agreement after all voters were off. Cluster time stays as it is.
+// Real time, which ends nothing, is taken from the slowest clock that is not behind the log, or else
+// from the fastest.
+func (c *Clock) estimatePause(now token.Instant, r Round) {
+	walls := r.sorted(0)
+	c.doubt.Pause = 0
+	for _, wall := range walls {
+		c.doubt.Pause = max(c.doubt.Pause, c.logged.Resume(now, wall).Sub(now))
+	}
+	if len(walls) >= r.Quorum {
+		i, _ := slices.BinarySearch(walls, now.Add(-c.logged.Offset()-token.ClockTolerance))
+		c.setOffset(now, now.Sub(walls[min(i, len(walls)-1)]))
+	}
+}

@@ -1,0 +1,79 @@
+package clustertime
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+const (
+	hour = time.Hour
+	year = 365 * 24 * hour
+	noon = token.Instant(1_800_000_000 * time.Second)
+)
+
+// event sets the clock of a sole voter. If off is not 0, the voter is switched off for that long meanwhile.
+type event struct{ off, wrongBy time.Duration }
+
+func soleVoter(wall token.Instant) Round {
+	return Round{Readings: []Reading{{Wall: wall}}, Quorum: 1, Limit: time.Second, Own: wall}
+}
+
+// lastAdvance returns by how much the last event advances cluster time.
+func lastAdvance(log Log, events []event) (advance time.Duration) {
+	truth := noon
+	c, _ := Clock{}.Follow(0, log)
+	for _, e := range append([]event{{}}, events...) {
+		if truth = truth.Add(e.off); e.off > 0 {
+			c, _ = Clock{}.Follow(0, log)
+		}
+		c = c.Compare(0, soleVoter(truth.Add(e.wrongBy)))
+		advance = c.Now(0).Sub(log.Stamp)
+		log = Log{Stamp: c.Now(0), Calendar: c.Calendar()}
+		c, _ = c.Follow(0, log)
+	}
+	return advance
+}
+
+func TestAPauseCountsAndACorrectionDoesNot(t *testing.T) {
+	for name, tc := range map[string]struct {
+		events []event
+		want   time.Duration
+	}{
+		"back, corrected while off":               {[]event{{0, -10 * hour}, {time.Minute, 0}}, time.Minute},
+		"back, boots ten minutes slow":            {[]event{{0, -10 * hour}, {time.Minute, -10 * time.Minute}}, 0},
+		"1970, boots a year behind":               {[]event{{0, -57 * year}, {time.Minute, -year}}, 0},
+		"stays back, off for seconds":             {[]event{{0, -year}, {15 * time.Second, -year}}, 15 * time.Second},
+		"back by less than a pause":               {[]event{{60 * hour, 0}, {0, -10 * hour}, {hour, 0}}, hour},
+		"back by more than a pause":               {[]event{{8 * hour, 0}, {0, -10 * hour}, {hour, 0}}, hour},
+		"healed, off for long":                    {[]event{{0, 10 * hour}, {}, {12 * hour, 0}}, 12 * hour},
+		"healed after a wrong boot":               {[]event{{hour, 10 * hour}, {}, {12 * hour, 0}}, 12 * hour},
+		"healed after a restart in between":       {[]event{{0, 10 * hour}, {time.Minute, 10 * hour}, {time.Minute, 0}, {12 * hour, 0}}, 12 * hour},
+		"healed after an outage":                  {[]event{{0, 10 * hour}, {15 * time.Minute, 10 * hour}, {}, {8 * hour, 0}}, 8 * hour},
+		"healed, boots ahead again":               {[]event{{0, 10 * hour}, {}, {time.Minute, 10 * hour}}, time.Minute},
+		"slow after a pause, corrected while off": {[]event{{9 * hour, 0}, {0, -8 * hour}, {time.Minute, 0}}, time.Minute},
+		"healed, ahead again":                     {[]event{{0, 10 * hour}, {}, {0, 10 * hour}}, 0},
+		"healed twice, off for long":              {[]event{{0, 10 * hour}, {}, {0, 3 * hour}, {}, {12 * hour, 0}}, 12 * hour},
+		"healed, back, corrected while off":       {[]event{{0, 10 * hour}, {}, {time.Second, 0}, {0, -10 * hour}, {hour, 0}}, hour},
+	} {
+		if got := lastAdvance(Log{Stamp: noon}, tc.events); got != tc.want {
+			t.Errorf("%s: time has advanced by %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestAPauseCountsAfterAStartWithALogThatIsAhead(t *testing.T) {
+	if got := lastAdvance(Log{Stamp: noon.Add(10 * hour)}, []event{{12 * hour, 0}}); got != 12*hour {
+		t.Errorf("time has advanced by %v, want 12h", got)
+	}
+}
+
+func TestAVoterTakesTheTimeOfANonVoterThatHasKeptRunning(t *testing.T) {
+	c, _ := Clock{}.Follow(0, Log{Stamp: noon})
+	round := soleVoter(noon.Add(-10 * hour))
+	round.NonVoters = []Report{{}, {Now: noon.Add(hour), Known: true}}
+	if got := c.Compare(0, round).Now(0).Sub(noon); got != hour {
+		t.Errorf("time has advanced by %v, want 1h", got)
+	}
+}

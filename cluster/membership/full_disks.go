@@ -1,0 +1,90 @@
+package membership
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/cluster/raftlog"
+	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/fsm"
+)
+
+const (
+	// bytesBetweenPolls makes the leader learn of full disks before it has used up their reserves.
+	bytesBetweenPolls = raftlog.DefaultSegmentBytes / 4
+	// maxMissedPolls is the number of polls in a row after which a silent voter no longer counts as having room.
+	maxMissedPolls = 3
+)
+
+// roomGuard is the leader's knowledge of full disks.
+type roomGuard struct {
+	refusal   atomic.Pointer[error]
+	ownIsFull atomic.Bool   // according to the last poll
+	proposed  atomic.Int64  // bytes since pollNow was last signaled
+	pollNow   chan struct{} // has a buffer of one
+}
+
+// CheckRoom returns an error if an entry of the given size must not be proposed, because no quorum has room for
+// it. The reserves of the logs then remain for elections, so that reads go on. It never waits.
+func (svc *Service) CheckRoom(size int) error {
+	g := &svc.room
+	if err := g.refusal.Load(); err != nil {
+		return *err
+	}
+	// Replicas fill their disks at about the same time, so the entry waits for the reports of the others.
+	unreported := !g.ownIsFull.Load() && svc.cfg.Raft.Store().Full()
+	if unreported || g.proposed.Add(int64(size)) >= bytesBetweenPolls {
+		g.proposed.Store(0)
+		select {
+		case g.pollNow <- struct{}{}:
+		default:
+		}
+	}
+	if unreported {
+		return rpc.ErrBusy
+	}
+	return nil
+}
+
+// update takes the result of a poll. A nil refusal admits entries.
+func (g *roomGuard) update(refusal error, ownIsFull bool) {
+	if refusal == nil {
+		g.refusal.Store(nil)
+	} else {
+		g.refusal.Store(&refusal)
+	}
+	g.ownIsFull.Store(ownIsFull)
+}
+
+// missedPolls counts the polls in a row that each voter has not answered.
+type missedPolls map[raft.ServerID]int
+
+// judgeRoom records a poll. It returns an error if a voter's disk is full, and the others are no quorum.
+func (missed missedPolls) judgeRoom(servers []raft.Server, reported map[raft.ServerID]nodeinfo.Info) error {
+	var full []string
+	voters, writing := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		in, answered := reported[s.ID]
+		if missed[s.ID]++; answered {
+			delete(missed, s.ID)
+		}
+		if in.DiskFull {
+			full = append(full, string(s.ID))
+		} else if missed[s.ID] < maxMissedPolls && in.Problem.Cause != fsm.CauseDiskFailed {
+			writing++
+		}
+	}
+	if len(full) == 0 || writing > voters/2 {
+		return nil
+	}
+	return rpc.RefusedError(fmt.Sprintf("%d of %d voters can write their logs, %d are needed: free or enlarge "+
+		"the full disk of %s", writing, voters, voters/2+1, strings.Join(full, ", ")))
+}

@@ -1,0 +1,142 @@
+package raftlog
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+// The spare is the next segment, filled in advance. It is also the log's reserve: the disk counts as full
+// from the moment at which it has no room for a whole spare. The log can then still store several megabytes.
+// If the leader admits no further writes, they last for thousands of elections, and reads go on.
+
+const (
+	// spareName is the file that becomes the next segment.
+	spareName = "segment.spare"
+	// spareRetryInterval is the time between two attempts to complete the spare on a full disk.
+	spareRetryInterval = 500 * time.Millisecond
+	// slack is what a write may need besides its own bytes: whole blocks, and the file system's records.
+	slack = 64 << 10
+)
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// Full reports whether the disk is full, so that the log uses its reserve or cannot be written. It ends by
+// itself when there is room.
+func (s *Store) Full() bool {
+	return s.disk != nil && (s.disk.files.full.Load() || isDiskFull(s.disk.Blocked()))
+}
+
+// useSpare renames the spare to path. It returns nil if there is no spare. The file can be shorter than a segment.
+func (s *segmentFiles) useSpare(path string) (*os.File, error) {
+	s.mu.Lock() // the next spare has the same name
+	defer s.mu.Unlock()
+	f := s.spare
+	if f == nil {
+		return nil, nil
+	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		return nil, err
+	}
+	s.spare = nil
+	return f, nil
+}
+
+func (s *segmentFiles) takeSpare() *os.File {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := s.spare
+	s.spare = nil
+	return f
+}
+
+// prepareSpare completes the spare in the background, and keeps trying while the disk is full. It ignores other
+// errors: without a spare, Create fills the segment itself and reports them.
+func (s *segmentFiles) prepareSpare() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.startFilling()
+}
+
+// startFilling is prepareSpare for a caller that holds s.mu.
+func (s *segmentFiles) startFilling() {
+	if s.closed || s.filling {
+		return
+	}
+	s.filling = true
+	s.busy.Go(func() {
+		for !s.full.Load() || s.pause() { // without the pause, the spare would take back the room that it has freed
+			if s.completeSpare() {
+				return
+			}
+		}
+	})
+}
+
+// pause returns false if the log closes first.
+func (s *segmentFiles) pause() bool {
+	select {
+	case <-time.After(spareRetryInterval):
+		return true
+	case <-s.closing:
+		return false
+	}
+}
+
+// completeSpare makes one attempt, and reports whether the filling has ended.
+func (s *segmentFiles) completeSpare() (ended bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.checkFolder()
+	if err == nil && s.spare != nil {
+		err = writeZeros(s.spare, s.size)
+	} else if err == nil {
+		s.mu.Unlock()
+		var f *os.File
+		f, err = s.fill(filepath.Join(s.dir, spareName), s.size)
+		s.mu.Lock()
+		s.spare = f
+	}
+	if err == nil || isDiskFull(err) {
+		s.setFull(err)
+	}
+	s.filling = s.full.Load()
+	return !s.filling
+}
+
+// setFull takes the error of a full disk, or nil. The caller holds s.mu.
+func (s *segmentFiles) setFull(err error) {
+	switch was := s.full.Swap(err != nil); {
+	case err != nil && !was:
+		s.retrier.log.Error("the disk of the log is full: free or enlarge it", "error", err)
+	case err == nil && was:
+		s.retrier.log.Info("the disk of the log has room again")
+	}
+}
+
+// writeWithReserve runs a write of n bytes. If the disk is full, it takes the room from the spare.
+// Even a filled segment needs room, because its last append reaches beyond its end.
+func (s *segmentFiles) writeWithReserve(n int, write func() error) error {
+	err := write()
+	for isDiskFull(err) && s.shrinkSpare(int64(n)+slack, err) {
+		err = write()
+	}
+	return err
+}
+
+// shrinkSpare frees n bytes, unless less than half a segment would remain.
+func (s *segmentFiles) shrinkSpare(n int64, cause error) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.setFull(cause)
+	s.startFilling()
+	if s.spare == nil {
+		return false
+	}
+	info, err := s.spare.Stat()
+	return err == nil && info.Size()-n >= int64(s.size/2) && s.spare.Truncate(info.Size()-n) == nil
+}

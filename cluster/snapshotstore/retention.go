@@ -1,0 +1,88 @@
+package snapshotstore
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/tokengrove/grove/cluster/internal/datadir"
+)
+
+// folderName returns the name of the folder of a snapshot within the data directory.
+func folderName(id string) string { return path.Join(snapshotsFolder, id) }
+
+// storedIDs returns the IDs of the complete snapshots, damaged or not. A folder without any file of a
+// snapshot is none, whatever its name. After an error, the IDs are those that could be listed.
+func storedIDs(dataDir string) (ids []string, err error) {
+	names, err := datadir.Files(dataDir, snapshotsFolder)
+	for _, name := range names {
+		// A dot marks a folder that is being written or deleted.
+		if id := path.Base(path.Dir(name)); id != snapshotsFolder && !strings.Contains(id, ".") {
+			ids = append(ids, id)
+		}
+	}
+	return slices.Compact(ids), err
+}
+
+// latestFirst is the order in which Raft expects snapshots.
+func latestFirst(a, b *raft.SnapshotMeta) int {
+	return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index), cmp.Compare(b.ID, a.ID))
+}
+
+// List implements raft.SnapshotStore.
+func (s *Store) List() ([]*raft.SnapshotMeta, error) {
+	all, err := s.listAll()
+	return all[:min(len(all), s.keep)], err
+}
+
+// listAll returns the snapshots with readable metadata. The next start decides about the others.
+func (s *Store) listAll() (all []*raft.SnapshotMeta, err error) {
+	ids, err := storedIDs(s.dataDir)
+	if len(ids) == 0 {
+		return nil, err
+	}
+	for _, id := range ids {
+		meta, failure := readMeta(filepath.Join(s.dir, id))
+		if err = errors.Join(err, failure); failure == nil {
+			all = append(all, &meta.SnapshotMeta)
+		}
+	}
+	if err != nil {
+		s.log.Warn("ignoring snapshots that cannot be read", "error", err)
+	}
+	slices.SortFunc(all, latestFirst)
+	return all, nil
+}
+
+// deleteOld deletes the snapshots beyond the latest ones.
+func (s *Store) deleteOld() error {
+	all, err := s.listAll()
+	for _, meta := range all[min(len(all), s.keep):] {
+		s.log.Info("reaping snapshot", "path", filepath.Join(s.dir, meta.ID))
+		err = errors.Join(err, s.delete(meta.ID))
+	}
+	return err
+}
+
+// delete renames the folder of a snapshot first, so that a crash leaves an unfinished snapshot and no
+// damaged one. A folder with foreign files stays, and gets its name back.
+func (s *Store) delete(id string) error {
+	dir := filepath.Join(s.dir, id)
+	if err := os.Rename(dir, dir+unfinished); err != nil {
+		return err
+	}
+	if err := datadir.RemoveFolder(s.dataDir, folderName(id+unfinished)); err != nil {
+		return err
+	}
+	if err := os.Rename(dir+unfinished, dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

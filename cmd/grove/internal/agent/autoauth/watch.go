@@ -1,0 +1,37 @@
+package autoauth
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
+	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
+)
+
+var errNewCredential = errors.New("there is a new credential")
+
+// watchCredential rereads a JWT or a certificate between two logins, which also removes a JWT's file. It
+// returns when ctx ends or, with enable_reauth_on_new_credentials, when the credential has changed. It
+// must not run during a login.
+func (a *Authenticator) watchCredential(ctx context.Context) error {
+	if a.method.ReadPeriod == 0 {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	source := a.method.Credential
+	if a.method.Type == config.Cert {
+		source = config.Credential{Path: a.method.Variables["CLIENT_CERT"]}
+		_, _ = a.readCredential(source) // the login has not read it here
+	}
+	for keepalive.Pause(ctx, a.method.ReadPeriod) {
+		last := a.credentials[source.Path]
+		if now, err := a.readCredential(source); err == nil && last != "" && now != last && a.method.FollowsCredential {
+			if a.method.Type == config.Cert {
+				keepalive.Pause(ctx, time.Second) // until the connections have reread the files
+			}
+			return errNewCredential
+		}
+	}
+	return ctx.Err()
+}

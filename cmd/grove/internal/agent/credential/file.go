@@ -1,0 +1,230 @@
+package credential
+
+import (
+	"bytes"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
+	"github.com/tokengrove/grove/cmd/grove/outfile"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// The file has this layout. Each write has a new salt, and therefore a new key.
+//
+//	"grove agent cache 1\n" | salt (32) | nonce (12) | the content as JSON, in AES-256-GCM | tag (16)
+const (
+	fileName   = "grove-agent-cache"
+	fileHeader = "grove agent cache 1\n"
+	saltSize   = 32
+)
+
+// saveInterval bounds how long the file lacks a renewal or an end. The check of a restored entry
+// makes up for both.
+const saveInterval = time.Second
+
+// File is the persistent cache.
+type File struct {
+	Folder      string
+	AccountFile string // has the token of the service account, from which the key is derived
+	Origin      string // describes the server and the login; the content of another origin is refused
+	Discard     bool   // deletes the file after its import, and writes no further one
+
+	account string // the last identity in AccountFile
+}
+
+type content struct {
+	Origin  string   `json:"origin"`
+	Records []record `json:"records"`
+}
+
+type record struct {
+	Answer Answer `json:"answer"`
+	State  state  `json:"state"`
+}
+
+func (f *File) path() string { return filepath.Join(f.Folder, fileName) }
+
+// Persist restores the entries of a file, and from then on writes the store to it. It must precede all
+// other calls. After an error the store is empty, and replaces the file if it can.
+func (s *Store) Persist(f *File) error {
+	if err := f.readAccount(); err != nil {
+		return fmt.Errorf("service_account_token_file: %w", err)
+	}
+	if err := os.MkdirAll(f.Folder, 0o700); err != nil {
+		return err
+	}
+	sealed, err := os.ReadFile(f.path())
+	if err == nil {
+		if err = s.restore(f, sealed); err == nil && f.Discard {
+			return os.Remove(f.path())
+		}
+	}
+	s.file = f
+	s.tasks.Go(func() {
+		for keepalive.Pause(s.ctx, saveInterval) {
+			s.save()
+		}
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s: %w", f.path(), err)
+	}
+	return nil
+}
+
+func (s *Store) restore(f *File, sealed []byte) error {
+	c, err := unseal(sealed, f.account)
+	if err != nil {
+		return err
+	}
+	if c.Origin != f.Origin {
+		return errors.New("it belongs to another server, login method or role")
+	}
+	var entries []*Entry
+	for _, r := range c.Records {
+		e, err := s.newEntry(r.Answer, r.State)
+		if err != nil {
+			return err
+		}
+		if e.Restored = true; !e.Life.End.IsZero() {
+			e.Life.End = time.Now().Add(time.Until(e.Life.End)) // adds the monotonic clock
+		}
+		entries = append(entries, e)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range entries {
+		s.insert(e)
+	}
+	s.propagate()
+	s.cfg.Log.Info("restored the persistent cache", "credentials", len(s.entries))
+	if login := s.byKey[Key{Source: Login}]; login != nil && !login.Life.End.IsZero() && time.Until(login.Life.End) <= 0 {
+		s.cfg.Log.Warn("the token in the persistent cache has expired")
+	}
+	return nil
+}
+
+// save writes the file if the store has changed. Concurrent calls share one write.
+func (s *Store) save() {
+	if s.file == nil {
+		return
+	}
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	s.mu.Lock()
+	c, needed := content{Origin: s.file.Origin}, s.unsaved || s.saveFail
+	if s.unsaved = false; needed {
+		for e := range s.entries {
+			c.Records = append(c.Records, record{e.Answer, e.state})
+		}
+	}
+	s.mu.Unlock()
+	if !needed {
+		return
+	}
+	err := s.file.write(c)
+	if err != nil && !s.saveFail {
+		s.cfg.Log.Warn("cannot write the persistent cache, so the next start may replace credentials", "error", err)
+	}
+	s.saveFail = err != nil
+}
+
+func (f *File) write(c content) error {
+	_ = f.readAccount() // the last identity serves while the file is being replaced
+	sealed, err := seal(c, f.account)
+	if err != nil {
+		return err
+	}
+	out, err := outfile.Create(context.Background(), f.path(), nil)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	if _, err := out.Write(sealed); err != nil {
+		return err
+	}
+	return out.Commit()
+}
+
+// readAccount keeps the claims that name the pod and its service account, which stay the same when
+// Kubernetes rotates the token. Any other token counts as a whole.
+func (f *File) readAccount() error {
+	token, err := textfile.Read(f.AccountFile)
+	if err != nil {
+		return err
+	}
+	if token = strings.TrimSpace(token); token == "" {
+		return fmt.Errorf("%s is empty", f.AccountFile)
+	}
+	var claims struct {
+		Sub        string
+		LegacyUID  string                                             `json:"kubernetes.io/serviceaccount/service-account.uid"`
+		Kubernetes struct{ Pod, ServiceAccount struct{ UID string } } `json:"kubernetes.io"`
+	}
+	if decodeClaims(token, &claims); claims.Sub != "" {
+		token = fmt.Sprintf("%q %q %q %q", claims.Sub, claims.LegacyUID, claims.Kubernetes.ServiceAccount.UID, claims.Kubernetes.Pod.UID)
+	}
+	f.account = token
+	return nil
+}
+
+func newCipher(account string, salt []byte) (cipher.AEAD, error) {
+	key, err := hkdf.Key(sha256.New, []byte(account), salt, fileHeader, 32)
+	if err != nil {
+		return nil, err
+	}
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+func seal(c content, account string) ([]byte, error) {
+	plain, err := json.Marshal(c)
+	if err != nil {
+		return nil, err
+	}
+	return encrypt(plain, account)
+}
+
+func encrypt(plain []byte, account string) ([]byte, error) {
+	salt := make([]byte, saltSize)
+	rand.Read(salt)
+	aead, err := newCipher(account, salt)
+	if err != nil {
+		return nil, err
+	}
+	return aead.Seal(append([]byte(fileHeader), salt...), nil, plain, nil), nil
+}
+
+func unseal(sealed []byte, account string) (c content, _ error) {
+	rest, ok := bytes.CutPrefix(sealed, []byte(fileHeader))
+	if !ok || len(rest) < saltSize {
+		return c, errors.New("it is damaged, or has the format of another release")
+	}
+	aead, err := newCipher(account, rest[:saltSize])
+	if err != nil {
+		return c, err
+	}
+	plain, err := aead.Open(nil, nil, rest[saltSize:], nil)
+	if err != nil {
+		return c, errors.New("it is damaged, or belongs to another pod or service account")
+	}
+	if json.Unmarshal(plain, &c) != nil { // the error could quote a secret
+		return content{}, errors.New("its content is damaged")
+	}
+	return c, nil
+}

@@ -1,0 +1,37 @@
+package agent
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
+	"github.com/tokengrove/grove/cmd/grove/textfile"
+)
+
+// openPersistentCache continues with the credentials of an earlier process, if the files ask for that.
+func (a *agent) openPersistentCache() error {
+	p := a.Proxy.Persist
+	if p == nil {
+		return nil
+	}
+	err := a.store.Persist(&credential.File{
+		Folder: p.Path, AccountFile: p.AccountFile, Discard: p.Discard, Origin: a.origin(),
+	})
+	switch {
+	case err != nil && p.ExitOnError:
+		return fmt.Errorf("persistent cache, with exit_on_err: %w", err)
+	case err != nil:
+		a.log.Warn("cannot use the persistent cache; starting with a new login and new credentials", "error", err)
+	}
+	return nil
+}
+
+// origin describes the server and the login. It leaves out the credential, which may be rotated.
+func (a *agent) origin() string {
+	parts := []string{strings.TrimRight(a.address, "/")}
+	if m := a.Method; m != nil {
+		roleID, _ := textfile.Read(m.RoleIDFile) // only AppRole has one
+		parts = append(parts, string(m.Type), m.MountPath, m.Role, strings.TrimSpace(roleID), m.WrapTTL.String())
+	}
+	return fmt.Sprintf("%q", parts)
+}

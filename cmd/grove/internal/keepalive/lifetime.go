@@ -1,0 +1,116 @@
+package keepalive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+)
+
+// tick is the time after which an expiry that stands still shows as a shorter TTL, because the
+// server answers in whole seconds.
+const tick = 1100 * time.Millisecond
+
+// Lifetime is the schedule of one secret. Its exported fields suffice to continue in another process.
+//
+// A shorter answer means either that the maximum is near or that a role has changed. The next answer
+// tells which: only at the maximum is it shorter again, with the same expiry.
+type Lifetime struct {
+	End       time.Time     `json:"end"`     // zero: never
+	Reserve   time.Duration `json:"reserve"` // a renewal, or else a replacement, is due this long before End
+	Renewable bool          `json:"renewable"`
+	Granted   time.Duration `json:"granted"`   // by the last answer
+	Shortened bool          `json:"shortened"` // the last answer granted less than the one before it
+	Lead      time.Duration `json:"lead"`      // brings a renewal forward to about half of the TTL, with jitter
+
+	notBefore  time.Time // of the next renewal
+	unanswered int       // renewals in a row
+	refused    int       // likewise
+}
+
+// NewLifetime starts the schedule of a fresh secret. A TTL of 0 never ends.
+func NewLifetime(ttl time.Duration, renewable bool) (l Lifetime) {
+	if ttl > 0 {
+		l.extend(time.Now(), ttl, renewable)
+	}
+	return l
+}
+
+// Replacement returns the time at which a secret that is not renewable must be replaced.
+func (l *Lifetime) Replacement() time.Time { return l.End.Add(-l.Reserve) }
+
+// IsRefused reports whether the server has refused two renewals in a row. The secret then needs a
+// replacement. Its renewals go on, because the cause may pass, and there may be no replacement.
+func (l *Lifetime) IsRefused() bool { return l.refused >= 2 }
+
+// NextRenewal returns the time for the next call of Renew.
+func (l *Lifetime) NextRenewal() time.Time {
+	planned := l.Replacement().Add(-l.Lead)
+	if !l.notBefore.IsZero() && Until(l.notBefore) > Until(planned) {
+		return l.notBefore
+	}
+	return planned
+}
+
+// Renew sends one renewal of the token in secret.Auth, or else of the lease of secret, and updates the
+// schedule. The error is ErrEnded if the secret is gone.
+func (l *Lifetime) Renew(ctx context.Context, client *api.Client, secret *api.Secret) error {
+	attempt, cancel := context.WithTimeout(ctx, l.renewalTimeout())
+	defer cancel()
+	sent := time.Now()
+	answer, err := sendRenewal(attempt, client, secret)
+	switch {
+	case err == nil:
+		ttl, renewable := Terms(answer)
+		l.extend(sent, ttl, renewable)
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case HasEnded(err), Until(l.End) <= 0:
+		return fmt.Errorf("%w: %w", ErrEnded, err)
+	case IsRefusal(err):
+		l.refused++
+		l.notBefore = time.Now().Add(max(min(l.Reserve, Until(l.End))/2, l.Reserve/4, 250*time.Millisecond))
+		return err
+	case attempt.Err() != nil:
+		l.unanswered++
+	}
+	l.notBefore = time.Now().Add(min(max(l.Reserve/10, 250*time.Millisecond), 15*time.Second))
+	return err
+}
+
+// renewalTimeout leaves time for further attempts, and grows so that a slow server can answer one.
+func (l *Lifetime) renewalTimeout() time.Duration {
+	timeout := max(l.Reserve*3/20, time.Second) << min(l.unanswered, 4)
+	if left := Until(l.End); left > 0 {
+		return min(timeout, max(left, time.Second))
+	}
+	return timeout // the clock may be wrong, so the server decides
+}
+
+func sendRenewal(ctx context.Context, client *api.Client, secret *api.Secret) (answer *api.Secret, err error) {
+	if secret.Auth != nil {
+		answer, err = client.Auth().Token().RenewTokenAsSelfWithContext(ctx, secret.Auth.ClientToken, 0)
+	} else {
+		answer, err = client.Sys().RenewWithContext(ctx, secret.LeaseID, 0)
+	}
+	if err == nil && (answer == nil || answer.Auth == nil && answer.LeaseID == "") {
+		err = errors.New("the answer to the renewal is empty")
+	}
+	return answer, err
+}
+
+// extend records the answer to a request that was sent at a time.
+func (l *Lifetime) extend(sent time.Time, ttl time.Duration, renewable bool) {
+	end, shorter := sent.Add(ttl), ttl < l.Granted
+	standsStill := shorter && l.Shortened && end.Sub(l.End).Abs() < 2*tick+time.Since(sent)
+	l.End, l.Granted, l.Shortened, l.Lead = end, ttl, shorter, 0
+	l.Renewable = renewable && ttl > 0 && !standsStill
+	l.notBefore, l.unanswered, l.refused = time.Now().Add(min(tick, ttl/2)), 0, 0
+	if !shorter {
+		l.Reserve, l.Lead = ttl/3, ttl/6+rand.N(ttl/20+1)
+	}
+}

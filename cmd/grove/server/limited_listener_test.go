@@ -1,0 +1,194 @@
+package server
+
+import (
+	"bufio"
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/httpapi"
+	testpoll "github.com/tokengrove/grove/test/poll"
+)
+
+func TestConnectionLimits(t *testing.T) {
+	t.Parallel()
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := limitListener(inner, connectionLimits{Total: 5, PerClient: 2}, true, hclog.NewNullLogger())
+	start := time.Now()
+	l.now = func() time.Time { return start } // no connection becomes idle for long
+	l.proxies = httpapi.Proxies{Addresses: []string{"127.0.0.2"}}
+	accepted := make(chan net.Conn, 8)
+	go func() {
+		defer close(accepted)
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			accepted <- c
+		}
+	}()
+	dial := func(from string) net.Conn {
+		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Deadline: time.Now().Add(cmdtest.Timeout)}
+		c, err := d.Dial("tcp", inner.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.SetDeadline(time.Now().Add(cmdtest.Timeout))
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	refused := func(c net.Conn) {
+		t.Helper()
+		r, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := io.ReadAll(r.Body)
+		if err != nil || r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || !strings.Contains(string(b), "too many connections") {
+			t.Errorf("refusal: %v %d %v %q", err, r.StatusCode, r.Header, b)
+		}
+	}
+	dial("127.0.0.1")
+	first := <-accepted
+	dial("127.0.0.1")
+	<-accepted
+	refused(dial("127.0.0.1")) // per-client limit
+	for range 3 {
+		dial("127.0.0.2") // a proxy is exempt from it
+		<-accepted
+	}
+	refused(dial("127.0.0.2")) // total limit
+	first.Close()
+	first.Close() // counts once
+	dial("127.0.0.2")
+	last := <-accepted
+	refused(dial("127.0.0.3"))
+	last.Close()
+	inner.Close()
+	for range accepted {
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.all.len() != 4 || len(l.clients) != 2 {
+		t.Errorf("%d open of %v, want 4 of two clients", l.all.len(), l.clients)
+	}
+}
+
+func TestFullListenerReplacesItsLongestIdleConnection(t *testing.T) {
+	t.Parallel()
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inner.Close()
+	l, now := limitListener(inner, connectionLimits{Total: 3, PerClient: 2}, true, hclog.NewNullLogger()), time.Now()
+	l.now = func() time.Time { return now }
+	names := map[*limitedConn]string{nil: "none"}
+	connect := func(name string, client byte, want string) *limitedConn {
+		t.Helper()
+		now = now.Add(minIdleTime)
+		c := &limitedConn{listener: l, client: netip.AddrFrom4([4]byte{192, 0, 2, client})}
+		names[c] = name
+		replaced, ok := l.admit(c, false)
+		got := names[replaced]
+		if !ok {
+			got = "a refusal"
+		}
+		if got != want {
+			t.Fatalf("%s: got %s as the replaced connection, want %s", name, got, want)
+		}
+		return c
+	}
+	a, b := connect("a", 1, "none"), connect("b", 2, "none")
+	connect("c", 2, "none")
+	b.setIdle(false)
+	d := connect("d", 2, "c") // the client is at its own limit, and b is busy
+	d.setIdle(false)
+	connect("e", 2, "a refusal") // the idle connection of another client does not help
+	b.setIdle(true)
+	f := connect("f", 3, "a")
+	a.setIdle(true) // a replaced connection does not return
+	connect("g", 4, "b").setIdle(false)
+	f.setIdle(false)
+	connect("h", 5, "a refusal")
+	if len(l.clients) != 3 {
+		t.Errorf("got the clients %v, want 3", l.clients)
+	}
+}
+
+// TestIdleConnectionsExcludeNobody gives each kind of listener room for two connections, of which one stays busy.
+func TestIdleConnectionsExcludeNobody(t *testing.T) {
+	t.Parallel()
+	cert, key := cmdtest.WriteCert(t, t.TempDir(), 1)
+	secure, err := (&tlsBlock{CertFile: cert, KeyFile: key}).open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		listener listenerConfig
+		scheme   string
+		http2    bool
+	}{
+		"plain":          {scheme: "http"},
+		"TLS":            {listenerConfig{tls: secure}, "https", false},
+		"HTTP/2":         {listenerConfig{tls: secure}, "https", true},
+		"PROXY protocol": {listenerConfig{tls: secure, proxyProtocol: proxyProtocol{Behavior: useAlways}}, "https", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c.listener.connections = connectionLimits{Total: 2, PerClient: 2}
+			started, finish := make(chan struct{}), make(chan struct{})
+			url := c.scheme + "://" + serveHTTP(t, c.listener, func(_ http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/slow" {
+					close(started)
+					<-finish
+				}
+			})
+			get := func(path string) bool { // on a new connection, which stays open
+				transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: c.http2}
+				t.Cleanup(transport.CloseIdleConnections)
+				r, err := (&http.Client{Transport: transport}).Get(url + path)
+				return err == nil && r.Body.Close() == nil && r.StatusCode == 200 && (r.ProtoMajor == 2) == c.http2
+			}
+			answered := make(chan bool, 1)
+			go func() { answered <- get("/slow") }()
+			<-started
+			release := sync.OnceFunc(func() { close(finish) })
+			defer release()
+			for range 3 {
+				testpoll.Until(t, "a new connection is served", func() bool { return get("/") })
+			}
+			if release(); !<-answered {
+				t.Error("the request on the busy connection got no answer")
+			}
+		})
+	}
+}
+
+func TestClientOf(t *testing.T) {
+	t.Parallel()
+	for in, want := range map[string]string{
+		"192.0.2.1:1": "192.0.2.1", "[::ffff:192.0.2.1]:1": "192.0.2.1", "[2001:db8:1:2:3::4]:1": "2001:db8:1:2::", "[fe80::1%lo]:1": "fe80::",
+	} {
+		a, err := net.ResolveTCPAddr("tcp", in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := clientOf(a).String(); got != want {
+			t.Errorf("client of %s is %s, want %s", in, got, want)
+		}
+	}
+}

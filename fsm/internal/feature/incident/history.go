@@ -1,0 +1,141 @@
+package incident
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// maxHistoryBytes bounds each of the two lists of a History. A full list forgets its oldest change.
+const maxHistoryBytes = 4 << 20
+
+// History links the paths and entities in origins to the present ones. It is a value, so a Frozen can share it.
+type History struct {
+	// The lists are apart, so that the pruning of many entities displaces no move.
+	moves, departures ordered.Map[*Change]
+	last              uint64 // the Number of the newest change
+}
+
+// Change is the move of a mount, the disabling of a login method, or the departure of accounts from an entity. The
+// CBOR keys are on disk: never reuse one.
+type Change struct {
+	Number uint64        `cbor:"1,keyasint"`
+	At     token.Instant `cbor:"2,keyasint"`
+
+	// From and To are the paths of the mount with the Accessor, without final slashes. A disabling has no To.
+	From     string `cbor:"3,keyasint,omitempty"`
+	To       string `cbor:"4,keyasint,omitempty"`
+	Accessor string `cbor:"8,keyasint,omitempty"`
+
+	// Entities has the ID of the entity, followed by the earlier IDs under which the accounts have logged in.
+	Entities []string        `cbor:"5,keyasint,omitempty"`
+	Accounts []FormerAccount `cbor:"6,keyasint,omitempty"`
+	Deleted  bool            `cbor:"7,keyasint,omitempty"` // the entity has ended with this change
+}
+
+// FormerAccount is an alias that has left its entity. The CBOR keys are on disk: never reuse one.
+type FormerAccount struct {
+	Accessor string `cbor:"1,keyasint"` // of its login method
+	Name     string `cbor:"2,keyasint"`
+}
+
+// HistoryOf returns the history.
+func HistoryOf(m *core.Machine) *History { return core.AreaOf[*History](m) }
+
+// recordMove implements Hooks.MountLeft.
+func recordMove(m *core.Machine, mt mount.Mount, to string) {
+	if to != "" || mt.Auth() {
+		HistoryOf(m).record(m, Change{From: strings.TrimSuffix(mt.Path, "/"), To: strings.TrimSuffix(to, "/"), Accessor: mt.Accessor})
+	}
+}
+
+// recordDepartures implements Hooks.EntityChanged.
+func recordDepartures(m *core.Machine, before *identity.Entity) {
+	id := before.ID.String()
+	now, stored := m.Identities().OfToken(id)
+	deletion := Change{Entities: append([]string{id}, before.Merged.Strings()...), Deleted: true}
+	for a := range before.Aliases.All {
+		account := FormerAccount{a.Mount, a.Name}
+		if !stored {
+			deletion.Accounts = append(deletion.Accounts, account)
+		} else if holder, _ := m.Identities().EntityByAlias(a.Mount, a.Name); holder.ID != now.ID {
+			HistoryOf(m).record(m, Change{Entities: append([]string{id}, a.MergedFrom.Strings()...), Accounts: []FormerAccount{account}})
+		}
+	}
+	if len(deletion.Accounts) > 0 {
+		HistoryOf(m).record(m, deletion)
+	}
+}
+
+func (h *History) record(m *core.Machine, c Change) {
+	if m.Meta.Supports(core.WholeIncidentVersion) {
+		c.Number, c.At = h.last+1, m.Meta.At
+		h.add(&c)
+	}
+}
+
+func (h *History) add(c *Change) {
+	list := &h.departures
+	if c.From != "" {
+		list = &h.moves
+	}
+	*list, h.last = list.Put(string(binary.BigEndian.AppendUint64(nil, c.Number)), c, c.footprint()), max(h.last, c.Number)
+	for oldest := range list.All {
+		if list.Weight() <= maxHistoryBytes || list.Len() == 1 {
+			break
+		}
+		*list = list.Delete(oldest)
+	}
+}
+
+// The estimated memory of a change and of one of its accounts, without their texts.
+const changeBytes, accountBytes = 224, 32
+
+func (c *Change) footprint() int {
+	n := changeBytes + footprint.Texts(c.From, c.To, c.Accessor) + footprint.Lists(c.Entities)
+	for _, a := range c.Accounts {
+		n += accountBytes + footprint.Texts(a.Accessor, a.Name)
+	}
+	return n
+}
+
+func (h *History) Check(m *core.Machine) error {
+	if h.last > 0 && !m.Meta.Supports(core.WholeIncidentVersion) {
+		return fmt.Errorf("a history of names at cluster version %d", m.Meta.Version)
+	}
+	return nil
+}
+
+// BelongsTo lets the history go back with the origins that it explains.
+func (*History) BelongsTo() core.Side { return core.Data }
+
+// Memory counts nothing: the history is bounded, and a deletion must relieve a full cluster.
+func (*History) Memory() []core.MemoryCount { return nil }
+
+// RowNameChange is the kind of the snapshot rows of the history.
+const RowNameChange core.RowKind = 236
+
+func (h *History) RowTypes(*core.Restorer) []core.RowType {
+	return []core.RowType{core.NewRowType(RowNameChange, "name_changes", func(c Change) error {
+		if (c.From == "") == (len(c.Entities) == 0) {
+			return fmt.Errorf("change %d of a name needs either a path or an entity", c.Number)
+		}
+		h.add(&c)
+		return nil
+	})}
+}
+
+func (h *History) Freeze(*core.Machine) core.FrozenArea { return *h }
+func (h History) Portable() core.FrozenArea             { return h }
+
+func (h History) Rows() []core.RowSet {
+	return []core.RowSet{core.RowsOf(RowNameChange, slices.Concat(h.moves.Values(), h.departures.Values()))}
+}

@@ -1,0 +1,97 @@
+package request
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Timekeeper is implemented by a Store whose nodes have their own clocks. Its methods do not block, and
+// may be called inside Store.View.
+type Timekeeper interface {
+	// TimeInDoubt returns how much later than Node.Now it may be, because all voters were off and their
+	// clocks disagree. Deadlines that were set after since are not in doubt.
+	TimeInDoubt() (pause time.Duration, since token.Instant)
+	// NoteDeadline asks for an entry soon after a deadline that causes none by itself.
+	NoteDeadline(deadline token.Instant)
+}
+
+// ErrInDoubt is the refusal of ClockGate.
+var ErrInDoubt = apierror.New(http.StatusServiceUnavailable, "the credential or lease may have expired while the cluster "+
+	"was off, and the clocks of the voters disagree: correct the clock that sys/health names, or start the other voters")
+
+// doubtfulUntil returns the latest time that it may be for a deadline that was set at an instant. It
+// returns 0 if Node.Now is certain for that deadline.
+func (rq *Context) doubtfulUntil(set token.Instant) token.Instant {
+	if clock, ok := rq.Node.Store.(Timekeeper); ok {
+		if pause, since := clock.TimeInDoubt(); pause > 0 && set <= since {
+			return rq.State.Now.Add(pause)
+		}
+	}
+	return 0
+}
+
+// inDoubt reports whether a live token has expired by the clock of one voter. batch is nil for a service token.
+func (rq *Context) inDoubt(m *fsm.Machine, rec *token.Record, batch *fsm.BatchToken) bool {
+	set := max(rec.Created, rec.Renewed)
+	if batch != nil {
+		set = batch.Resumed // no entry has recorded Created, which may be later than the last stamp
+	}
+	switch latest := rq.doubtfulUntil(set); {
+	case latest == 0:
+		return false
+	case batch != nil:
+		return !m.BatchAlive(batch, latest)
+	default:
+		return rec.Expired(latest) || !m.Tokens().IsAlive(rec.Hash, latest)
+	}
+}
+
+// CheckDoubt returns ErrInDoubt if ClockGate would refuse a live token. It must not be called inside Store.View.
+func (ts Tokens) CheckDoubt(rec *token.Record) error {
+	doubtful := ts.rq.CheckDeadline(max(rec.Created, rec.Renewed), rec.Deadline) != nil
+	if !doubtful && rec.Type != token.Batch && ts.rq.doubtfulUntil(rec.Created) != 0 {
+		ts.rq.Node.Store.View(func(m *fsm.Machine) { doubtful = ts.rq.inDoubt(m, rec, nil) })
+	}
+	if doubtful {
+		return ErrInDoubt
+	}
+	return nil
+}
+
+// CheckDeadline returns ErrInDoubt if a deadline, which was set at an instant, has passed by the clock of one voter.
+func (rq *Context) CheckDeadline(set, deadline token.Instant) error {
+	if latest := rq.doubtfulUntil(set); latest != 0 && deadline != 0 && deadline <= latest {
+		return ErrInDoubt
+	}
+	return nil
+}
+
+// NoteDeadline must follow the making of a credential whose end causes no entry. It asks for an entry
+// after the deadline, so that the credential stays ended.
+//
+// A credential that is not stored must carry the result, and pass it to CheckDeadline as set. Its time
+// of issue does not tell on which side of a pause it was made, because time resumes at the last entry.
+func (rq *Context) NoteDeadline(deadline token.Instant) (resumed token.Instant) {
+	clock, ok := rq.Node.Store.(Timekeeper)
+	if !ok {
+		return 0
+	}
+	clock.NoteDeadline(deadline)
+	if _, since := clock.TimeInDoubt(); since != 0 {
+		return since + 1
+	}
+	return 0
+}
+
+// batchAlive is fsm.Machine.BatchAlive. It notes the deadline again, because the node that has issued
+// the token may have stopped since.
+func (rq *Context) batchAlive(m *fsm.Machine, b *fsm.BatchToken) bool {
+	if clock, ok := rq.Node.Store.(Timekeeper); ok && b.Created.Add(b.TTL) > m.Now(0) {
+		clock.NoteDeadline(b.Created.Add(b.TTL))
+	}
+	return m.BatchAlive(b, rq.State.Now)
+}
