@@ -2,8 +2,10 @@ package clusterapi
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -54,7 +57,12 @@ func writeSchedule(rq *request.Context) (*wire.Response, error) {
 // before the schedule's deletion, because the default would delete the existing snapshots.
 func readRetain(rq *request.Context) (retain uint32, err error) {
 	if rq.Fields.Has("retain") {
-		return uint32(max(0, min(rq.Fields.Integer("retain"), fsm.MaxRetain+1))), nil
+		// Like Vault's, the decoder reads true as 1 and "030" as 24.
+		n, sent := rq.Fields.Integer("retain"), fmt.Sprint(rq.Input.Data["retain"])
+		if decimal, _ := strconv.ParseInt(field.PlainInteger(sent), 10, 64); decimal != n {
+			return 0, apierror.BadRequest("retain %.50q: want a decimal number without leading zeros", sent)
+		}
+		return uint32(max(0, min(n, fsm.MaxRetain+1))), nil
 	}
 	err = rq.Barrier() // another node may just have written the schedule
 	rq.Node.Store.View(func(m *fsm.Machine) { retain = m.Maintenance().LastRetain(rq.Fields.Text("name")) })

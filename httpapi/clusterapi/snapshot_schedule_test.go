@@ -81,6 +81,12 @@ func TestOnlyAnExplicitRetainShortensTheRetention(t *testing.T) {
 	for _, empty := range []any{nil, "", 0} {
 		s.Post(rootID, config, write(obj{"retain": empty})).Refused(400, "retain 0")
 	}
+	for _, misread := range []any{true, "030", "+030", "0x10", "0b11", "1_0"} {
+		s.Post(rootID, config, write(obj{"retain": misread})).Refused(400, "want a decimal number")
+	}
+	for _, thirty := range []any{"30", "30.0", "3e1"} {
+		s.Post(rootID, config, write(obj{"retain": thirty})).Want(204)
+	}
 	s.Get(rootID, config).Want(200).Is("data.retain", 30)
 	s.Delete(rootID, config).Want(204)
 	s.Post(rootID, config, write(nil)).Want(204)
