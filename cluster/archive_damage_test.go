@@ -161,12 +161,9 @@ func TestAfterAFlushThePresentKeyRestoresTheEnd(t *testing.T) {
 		"a lost base":        func(c *archivedCluster) { c.damage("base/0*", os.Remove) },
 		"a lost chain":       func(c *archivedCluster) { c.damage("log/*/0*", os.Remove) },
 		"a lost last object": func(c *archivedCluster) { os.Remove(c.lastObject("log/*/0*")) },
-		"a take-over without key files": func(c *archivedCluster) {
-			c.damage("key/*", os.Remove)
-			checkError(c.t, c.Any().FlushArchive(ctx), "there is no archive")
-			if err := prepareArchive(c.Any(), fsm.ArchiveAccess{Location: c.location}, true); err != nil {
-				c.t.Fatal(err)
-			}
+		"lost key files":     func(c *archivedCluster) { c.damage("key/*", os.Remove) },
+		"a lost folder of key files": func(c *archivedCluster) {
+			c.damage("key", func(name string) error { return os.Rename(name, name+".lost") })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

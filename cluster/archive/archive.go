@@ -86,6 +86,8 @@ type Archive struct {
 	mu       sync.Mutex
 	keys     map[keyring.SealID]seal.Key
 	keyFiles []string // the names in keyFolder
+	// endKey is the key of the last object if Open has found no key file, and otherwise zero.
+	endKey seal.Key
 }
 
 // Meter watches the growth of a cursor's machine. Its errors are *fsm.Error, and mean no damage.
@@ -131,7 +133,7 @@ func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 	case err != nil:
 		return err
 	case len(a.keyFiles) == 0:
-		return fmt.Errorf("%w at %s", ErrEmpty, a.URL())
+		return a.unlockWithoutKeyFiles(ctx)
 	case len(a.SealKeys()) == 0 && a.sharesFit.Load():
 		return fmt.Errorf("the archive at %s: %w", a.URL(), lockedError(errors.New("these keys do not suffice"), problems))
 	case len(a.SealKeys()) == 0:
@@ -139,6 +141,37 @@ func (a *Archive) unlock(ctx context.Context, keys Keys) error {
 	}
 	return nil
 }
+
+// unlockWithoutKeyFiles succeeds if the reader has the seal key of the last object. Key files are the oldest
+// objects, so a lifecycle rule of the bucket deletes them first.
+func (a *Archive) unlockWithoutKeyFiles(ctx context.Context) error {
+	last, err := a.lastNumber(ctx)
+	if err != nil || last == 0 {
+		return cmp.Or(err, fmt.Errorf("%w at %s", ErrEmpty, a.URL()))
+	}
+	data, err := a.get(ctx, chainName(last))
+	if err != nil {
+		return err
+	}
+	id, err := sealKeyOf(data)
+	if err != nil {
+		return a.damage(chainName(last), err)
+	}
+	if a.endKey, _ = a.known(id); a.endKey.IsZero() {
+		return fmt.Errorf("the archive at %s: %w: %w", a.URL(), ErrLocked, a.missingKeyFiles())
+	}
+	return nil
+}
+
+func (a *Archive) missingKeyFiles() error {
+	return fmt.Errorf("the key files in %s are missing, perhaps because a lifecycle rule has expired them, so neither "+
+		"unseal keys nor a seal open the archive. The cluster that writes it stores them again while it runs. "+
+		"Otherwise bring them back from the bucket's versions, or supply that cluster's seal key (-keys-file), "+
+		"which `grove operator seal-key` prints", a.store.URL(keyFolder))
+}
+
+// HadNoKeyFiles reports whether Open has found no key file. Writer.SetKeys stores those of the present key again.
+func (a *Archive) HadNoKeyFiles() bool { return !a.endKey.IsZero() }
 
 // Create prepares an empty store for a writer. It refuses a store that ignores the condition of a write,
 // because two writers could then replace each other's objects.

@@ -47,6 +47,7 @@
 //     rotation, a key file leads from the new key to the old one, but none leads the other way. A promotion
 //     is such a rotation, to the key of the successor. No file leads from the replaced cluster's key to that one,
 //     because the store may have lost the rotation that has locked its holders out.
+//   - A seal key opens an archive that has lost all its key files, so that its writer can store them again.
 //   - There is one chain for all timelines and clusters. A successor occupies the next number, which makes
 //     the end of the replaced primary's log definite.
 //   - Each chain object repeats the claim of its writer, under a key that no rotation changes. Each cluster

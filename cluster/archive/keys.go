@@ -199,6 +199,9 @@ func (a *Archive) SealKeys() []seal.Key {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var used []seal.Key
+	if a.HadNoKeyFiles() {
+		used = append(used, a.endKey)
+	}
 	for _, name := range a.keyFiles {
 		if key, ok := a.keys[keyGivenBy(name)]; ok && !slices.Contains(used, key) {
 			used = append(used, key)

@@ -66,8 +66,9 @@ func (a *Archive) deleteBefore(ctx context.Context, cut uint64, bases []baseName
 		}
 		numbers, err := listNumbers(ctx, a.store, chainSubfolder(folder))
 		for ; err == nil && len(numbers) > 0 && numbers[0] < cut; numbers = numbers[1:] {
-			err = a.store.Delete(ctx, chainName(numbers[0]))
-			deleted++
+			if err = a.store.Delete(ctx, chainName(numbers[0])); err == nil {
+				deleted++
+			}
 		}
 		if err != nil {
 			return deleted, err

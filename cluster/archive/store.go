@@ -126,6 +126,9 @@ func (s folderStore) Init(context.Context) error { return disk.MkdirAll(s.URL(ke
 // mount point of a lost file system, and a reader would take that for an archive without claims.
 func (s folderStore) checkMounted() error {
 	_, err := os.Stat(s.URL(keyFolder))
+	if errors.Is(err, fs.ErrNotExist) { // a job that deletes old files may have taken only that folder
+		_, err = os.Stat(s.URL(baseFolder))
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w at %s", ErrEmpty, s)
 	}

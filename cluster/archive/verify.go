@@ -47,6 +47,9 @@ func (a *Archive) VerifyKeys(ctx context.Context) (objects int, err error) {
 	a.mu.Lock()
 	keyFiles := slices.Clone(a.keyFiles)
 	a.mu.Unlock()
+	if len(keyFiles) == 0 {
+		return 0, a.damage(keyFolder, a.missingKeyFiles())
+	}
 	for _, name := range keyFiles {
 		if _, err := a.readKeyFile(ctx, name); err != nil {
 			return objects, err

@@ -155,6 +155,10 @@ func (sh *shipper) repair(ctx context.Context) error {
 	if err := sh.setKeys(ctx); err != nil {
 		return err
 	}
+	if sh.archive.HadNoKeyFiles() {
+		sh.svc.cfg.Logger.Error("the store had lost the key files of the archive, and has those of the present keys "+
+			"again: let no lifecycle rule or other job delete its objects", "location", sh.archive.URL())
+	}
 	o, err := sh.svc.writingKeys()
 	if err != nil {
 		return err
