@@ -169,7 +169,7 @@ func (u *upkeep) pruneIfDue(a *archive.Archive, c fsm.ArchiveConfig) {
 	if u.prune.running || time.Since(u.prune.ended) < interval || u.svc.HasLostWrites() {
 		return
 	}
-	u.start(&u.prune, "pruning", func() error {
+	u.start(&u.prune, "pruning", func() error { // diagnosis.CheckArchive recognizes that word
 		keep, err := a.RetainedFrom(u.ctx, token.InstantOf(u.svc.cfg.Now()), c.Retention, c.BaseInterval)
 		if err != nil {
 			return err

@@ -39,12 +39,13 @@ func (svc *Service) RunSchedules(ctx context.Context) {
 	defer svc.scheduleMu.Unlock()
 	for paused := false; ctx.Err() == nil; {
 		for _, s := range svc.schedules() {
-			if ctx.Err() != nil || token.InstantOf(svc.cfg.Now()) < s.Next() {
+			work := svc.dueWork(s)
+			if ctx.Err() != nil || work == nil {
 				continue
 			}
 			err := svc.cfg.CheckServing(ctx)
 			if err == nil {
-				svc.takeScheduledSnapshot(ctx, s)
+				work(ctx, s)
 			} else if !paused && ctx.Err() == nil {
 				svc.cfg.Logger.Warn("automatic snapshots pause until the cluster serves", "reason", err)
 			}
@@ -54,7 +55,20 @@ func (svc *Service) RunSchedules(ctx context.Context) {
 	}
 }
 
-// takeScheduledSnapshot takes one snapshot and replicates the outcome.
+// dueWork returns what a schedule needs now, or nil. A failed attempt that names its file has saved it, and only
+// its retention is repeated. More snapshots would fill a store that refuses deletions.
+func (svc *Service) dueWork(s fsm.Schedule) func(context.Context, fsm.Schedule) {
+	now, isSaved := token.InstantOf(svc.cfg.Now()), s.Last.File != ""
+	switch {
+	case isSaved && now >= s.Last.Start.Add(s.Interval), !isSaved && now >= s.Next():
+		return svc.takeScheduledSnapshot
+	case now >= s.Next():
+		return svc.retryRetention
+	}
+	return nil
+}
+
+// takeScheduledSnapshot takes one snapshot, applies the retention, and replicates the outcome.
 func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 	run := fsm.SnapshotRun{Start: token.InstantOf(svc.cfg.Now()), Node: svc.cfg.Raft.ID()}
 	write := svc.writeScheduledSnapshot
@@ -65,6 +79,7 @@ func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 	if ctx.Err() != nil {
 		return // the next leader takes it
 	}
+	var retentionErr error
 	if run.End = token.InstantOf(svc.cfg.Now()); err != nil {
 		run.File, run.Error = "", errorText(err)
 		svc.cfg.Logger.Error("automatic snapshot failed, will retry", "name", s.Name, "path_prefix", s.PathPrefix,
@@ -72,10 +87,18 @@ func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 	} else {
 		svc.cfg.Logger.Info("took an automatic snapshot", "name", s.Name, "file", run.File, "index", run.Index)
 		svc.noteSnapshot(ctx, s, run.File)
+		retentionErr = svc.applyRetention(ctx, s)
 	}
 	if svc.destinationChanged(s) {
 		return // the result would delay the first snapshot at the new destination by an interval
 	}
+	svc.recordRun(ctx, s, run)
+	if retentionErr != nil {
+		svc.recordRetentionFailure(ctx, s, run, retentionErr)
+	}
+}
+
+func (svc *Service) recordRun(ctx context.Context, s fsm.Schedule, run fsm.SnapshotRun) {
 	if _, err := svc.cfg.Proposer.Apply(ctx, &fsm.RecordSnapshot{Name: s.Name, Run: run}); err != nil {
 		svc.cfg.Logger.Warn("failed to record the result of an automatic snapshot", "name", s.Name, "error", err)
 	}
@@ -90,10 +113,12 @@ func errorText(err error) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
 }
 
-// fileName returns the name of a schedule's snapshot. It has the real time.
-func (svc *Service) fileName(s fsm.Schedule, run *fsm.SnapshotRun, tag string) string {
-	return fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix,
+// newFileName returns the name of a schedule's snapshot, and remembers it. It has the real time.
+func (svc *Service) newFileName(s fsm.Schedule, run *fsm.SnapshotRun, tag string) string {
+	name := fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix,
 		svc.cfg.Calendar().Time(run.Start).Format(scheduleTimeFormat), run.Index, tag)
+	svc.saved.Store(name, nil)
+	return name
 }
 
 var fileNamePattern = regexp.MustCompile(`(?s)^(.+)-(\d{8}T\d{6}\.\d{9}Z)-\d+-([0-9a-f]{12})\.snap$`)
@@ -116,14 +141,13 @@ func ParseFileName(name string) (FileName, bool) {
 	return FileName{Prefix: m[1], Time: at, Index: indexInName(name), Tag: m[3]}, err == nil
 }
 
-// isOwnFile reports whether the schedule with that tag has written the file.
+// isOwnFile reports whether a file is a snapshot of the schedule with that tag, or the marker of one.
 func isOwnFile(name string, s fsm.Schedule, tag string) bool {
-	n, ok := ParseFileName(name)
+	n, ok := ParseFileName(strings.TrimSuffix(name, keepSuffix))
 	return ok && n.Prefix == s.FilePrefix && n.Tag == tag
 }
 
-// writeScheduledSnapshot writes, verifies and renames one file, and then deletes the files beyond
-// the retention.
+// writeScheduledSnapshot writes, verifies and renames one file.
 func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
 	place := svc.calls.At(s.PathPrefix)
 	folder, err := detach.Call(ctx, place, detach.CallTimeout, func(ctx context.Context) (scheduleFolder, error) {
@@ -148,31 +172,15 @@ func (svc *Service) writeScheduledSnapshot(ctx context.Context, s fsm.Schedule, 
 	if err := svc.saveAndVerify(ctx, f, quota, run); err != nil {
 		return err
 	}
-	name := filepath.Join(s.PathPrefix, svc.fileName(s, run, folder.tag))
+	name := filepath.Join(s.PathPrefix, svc.newFileName(s, run, folder.tag))
 	run.File = name
-	if !svc.mayDelete(ctx, s) {
-		folder.tooMany = nil
-	}
 	return place.Do(ctx, detach.TransferTimeout(f.size), func(context.Context) error {
 		disk.GiveToOwnerOf(svc.cfg.DataDir, temp.Name()) // the owner of this folder may not be meant to read it
 		if err := os.Rename(temp.Name(), name); err != nil {
 			return err
 		}
-		// the new file must be durable before an old one is deleted
-		if err := disk.SyncDir(s.PathPrefix); err != nil {
-			return err
-		}
-		svc.deleteOldSnapshots(folder.tooMany)
-		return nil
+		return disk.SyncDir(s.PathPrefix) // the new file must be durable before an old one is deleted
 	})
-}
-
-func (svc *Service) deleteOldSnapshots(files []string) {
-	for _, old := range files {
-		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
-			svc.cfg.Logger.Warn("failed to delete an old automatic snapshot", "file", old, "error", err)
-		}
-	}
 }
 
 // saveAndVerify writes a snapshot to f through quota, and reads it back.
@@ -212,13 +220,12 @@ func verifySaved(f io.ReadSeeker) error {
 
 // scheduleFolder describes the existing files of a schedule.
 type scheduleFolder struct {
-	tag     string   // see scheduleTag
-	tooMany []string // files to delete after the next snapshot
-	used    uint64   // bytes of the retained files
-	room    uint64   // bytes available for the next snapshot, if space is limited
+	tag  string // see scheduleTag
+	used uint64 // bytes of the retained files
+	room uint64 // bytes available for the next snapshot, if space is limited
 }
 
-// prepareFolder creates the folder, deletes the schedule's unfinished files, and lists its
+// prepareFolder creates the folder, deletes the schedule's unfinished files, and measures its
 // snapshots. Files without the schedule's tag are never deleted.
 func (svc *Service) prepareFolder(ctx context.Context, s fsm.Schedule) (d scheduleFolder, err error) {
 	if err := disk.MkdirAll(s.PathPrefix); err != nil {
@@ -231,28 +238,24 @@ func (svc *Service) prepareFolder(ctx context.Context, s fsm.Schedule) (d schedu
 		return d, err
 	}
 	left := regexp.MustCompile(`^\.` + d.tag + `-\d+\.tmp$`)
-	var files []os.DirEntry
+	var names []string
 	for _, e := range entries {
 		switch {
 		case e.Type().IsRegular() && isOwnFile(e.Name(), s, d.tag):
-			files = append(files, e)
+			names = append(names, e.Name())
 		case e.Type().IsRegular() && left.MatchString(e.Name()):
 			os.Remove(filepath.Join(s.PathPrefix, e.Name()))
 		}
 	}
-	d.planRetention(s, replaceable(files, os.DirEntry.Name, svc.cfg.Replica.Applied()))
+	d.computeRoom(s, replaceable(names, svc.cfg.Replica.Applied()))
 	return d, nil
 }
 
-// planRetention selects the files to delete and computes the free space. files is sorted by age,
-// oldest first.
-func (d *scheduleFolder) planRetention(s fsm.Schedule, files []os.DirEntry) {
-	excess := max(0, len(files)+1-int(s.Retain))
-	for _, f := range files[:excess] {
-		d.tooMany = append(d.tooMany, filepath.Join(s.PathPrefix, f.Name()))
-	}
-	for _, f := range files[excess:] {
-		if st, err := f.Info(); err == nil {
+// computeRoom computes the space that is free beside the snapshots that outlast the next one. names is sorted by
+// age, oldest first.
+func (d *scheduleFolder) computeRoom(s fsm.Schedule, names []string) {
+	for _, name := range names[max(0, len(names)+1-int(s.Retain)):] {
+		if st, err := os.Stat(filepath.Join(s.PathPrefix, name)); err == nil {
 			d.used += uint64(st.Size())
 		}
 	}

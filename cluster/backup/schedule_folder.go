@@ -52,8 +52,7 @@ func folderOf(known []fsm.ScheduleFolder, node string) int {
 func (l folderLook) update(known []fsm.ScheduleFolder) []fsm.ScheduleFolder {
 	for _, f := range known {
 		if !f.Shared && f.Node != l.node && slices.Contains(l.found, f.Newest) {
-			f.Shared = true
-			return []fsm.ScheduleFolder{f}
+			return []fsm.ScheduleFolder{l.share(known[0])}
 		}
 	}
 	var newest uint64
@@ -70,9 +69,11 @@ func (l folderLook) update(known []fsm.ScheduleFolder) []fsm.ScheduleFolder {
 		return known
 	}
 	f := known[i]
-	// A snapshot may have replaced the newest one without being recorded. Those since the loss prove nothing.
+	// A snapshot may have replaced the newest one without being recorded. Those since the loss prove nothing, and
+	// a follower may see one that the leader has just saved in the wrong folder.
 	isProof := func(index uint64) bool {
-		return index == f.Newest || index > max(f.Newest, f.Returned) && (f.MissingSince == 0 || index <= f.MissingSince)
+		return index == f.Newest ||
+			l.leads && index > max(f.Newest, f.Returned) && (f.MissingSince == 0 || index <= f.MissingSince)
 	}
 	switch found := slices.ContainsFunc(l.found, isProof); {
 	case found && f.MissingSince != 0:
@@ -89,6 +90,15 @@ func (l folderLook) update(known []fsm.ScheduleFolder) []fsm.ScheduleFolder {
 	return known
 }
 
+// share returns the record of a path that has turned out to be shared. Its folder is the schedule's first one.
+// A later leader may have taken the bare mount point for a folder of its own.
+func (l folderLook) share(first fsm.ScheduleFolder) fsm.ScheduleFolder {
+	if first.Shared = true; first.MissingSince == 0 && !slices.Contains(l.found, first.Newest) {
+		first.Node, first.MissingSince = l.node, first.Newest
+	}
+	return first
+}
+
 // knownFolders returns the folders of a schedule. One that an earlier release has stored has only its last result.
 func (svc *Service) knownFolders(s fsm.Schedule) []fsm.ScheduleFolder {
 	name := path.Base(s.Good.File)
@@ -103,6 +113,7 @@ func (svc *Service) knownFolders(s fsm.Schedule) []fsm.ScheduleFolder {
 }
 
 // checkFolder compares the snapshots that list returns with the folders of a schedule, and replicates a change.
+// It also marks those with lost writes.
 func (svc *Service) checkFolder(ctx context.Context, s fsm.Schedule, list func() ([]string, error)) error {
 	for svc.recognizesFolders() {
 		present, ok := svc.schedule(s.Name)
@@ -113,11 +124,16 @@ func (svc *Service) checkFolder(ctx context.Context, s fsm.Schedule, list func()
 		if err != nil {
 			return err
 		}
+		if err := svc.keepLostSnapshots(ctx, s, names); err != nil { // the retention reports it, and deletes nothing
+			svc.cfg.Logger.Debug("failed to mark snapshots with lost writes", "name", s.Name, "error", err)
+		}
 		look := folderLook{
 			node: svc.cfg.Raft.ID(), leads: svc.leads(), inBucket: s.S3 != nil, applied: svc.cfg.Replica.Applied(),
 		}
 		for _, name := range names {
-			look.found = append(look.found, indexInName(name))
+			if !isMarker(name) {
+				look.found = append(look.found, indexInName(name))
+			}
 		}
 		folders := look.update(svc.knownFolders(present))
 		if slices.Equal(folders, present.Folders()) {
@@ -150,7 +166,7 @@ func (svc *Service) recordFolders(ctx context.Context, s fsm.Schedule, folders [
 
 // noteSnapshot records that the folder of a schedule has a new file. After an error, the next look does that.
 func (svc *Service) noteSnapshot(ctx context.Context, s fsm.Schedule, file string) {
-	if err := svc.checkFolder(ctx, s, func() ([]string, error) { return []string{file}, nil }); err != nil {
+	if err := svc.checkFolder(ctx, s, func() ([]string, error) { return []string{path.Base(file)}, nil }); err != nil {
 		svc.cfg.Logger.Debug("failed to record the folder of a schedule", "name", s.Name, "error", err)
 	}
 }
@@ -187,7 +203,7 @@ func (svc *Service) WatchFolders(ctx context.Context) {
 	}
 }
 
-// listSnapshots returns the names of the snapshots of a schedule. A missing folder has none.
+// listSnapshots returns the names of the snapshots of a schedule, and of their markers. A missing folder has none.
 func (svc *Service) listSnapshots(ctx context.Context, s fsm.Schedule) ([]string, error) {
 	if s.S3 != nil {
 		bucket, err := svc.connect(ctx, s)
@@ -204,7 +220,7 @@ func (svc *Service) listSnapshots(ctx context.Context, s fsm.Schedule) ([]string
 			return nil, nil
 		}
 		for _, e := range entries {
-			if isOwnFile(e.Name(), s, tag) {
+			if e.Type().IsRegular() && isOwnFile(e.Name(), s, tag) {
 				names = append(names, e.Name())
 			}
 		}

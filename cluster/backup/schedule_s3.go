@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -22,19 +21,19 @@ type Keys interface {
 	Open(sealed, context []byte) ([]byte, error)
 }
 
-// uploadScheduledSnapshot saves a snapshot in the data directory, uploads and verifies it, and then
-// deletes the objects beyond the retention. It lists them first, so an outage costs no snapshot.
+// uploadScheduledSnapshot saves a snapshot in the data directory, and uploads and verifies it.
+// It lists the bucket first, so an outage costs no snapshot.
 func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule, run *fsm.SnapshotRun) error {
 	bucket, err := svc.connect(ctx, s)
 	if err != nil {
 		return err
 	}
 	defer bucket.Close()
-	keys, err := svc.listObjects(ctx, s, bucket)
+	names, err := svc.listObjects(ctx, s, bucket)
 	if err != nil {
 		return err
 	}
-	if err := svc.checkFolder(ctx, s, func() ([]string, error) { return keys, nil }); err != nil {
+	if err := svc.checkFolder(ctx, s, func() ([]string, error) { return names, nil }); err != nil {
 		return err
 	}
 	f, err := svc.newSpool(func(w io.Writer) error {
@@ -47,42 +46,45 @@ func (svc *Service) uploadScheduledSnapshot(ctx context.Context, s fsm.Schedule,
 	if err := verifySaved(f); err != nil {
 		return err
 	}
-	place, key := svc.bucketPlace(s), bucketFolder(s)+svc.fileName(s, run, svc.scheduleTag(s))
+	place, key := svc.bucketPlace(s), bucketFolder(s)+svc.newFileName(s, run, svc.scheduleTag(s))
 	upload := func(ctx context.Context) error { return bucket.Upload(ctx, key, f.SectionReader) }
 	if err := place.Do(ctx, 3*detach.TransferTimeout(f.Size()), upload); err != nil { // it writes, reads and may delete
 		return err
 	}
 	run.File = bucket.URL(key)
-	if svc.mayDelete(ctx, s) {
-		svc.deleteOldObjects(ctx, place, bucket, replaceable(keys, path.Base, run.Index), int(s.Retain)-1)
+	return nil
+}
+
+// inBucket calls f with the key of each file of a schedule, until the first error.
+func (svc *Service) inBucket(
+	ctx context.Context, s fsm.Schedule, names []string, f func(b *s3.Bucket, ctx context.Context, key string) error,
+) error {
+	bucket, err := svc.connect(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer bucket.Close()
+	for _, name := range names {
+		call := func(ctx context.Context) error { return f(bucket, ctx, bucketFolder(s)+name) }
+		if err := svc.bucketPlace(s).Do(ctx, detach.CallTimeout, call); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// deleteOldObjects deletes all but the last keep objects. The next snapshot continues after an
-// error.
-func (svc *Service) deleteOldObjects(ctx context.Context, place detach.Place, bucket *s3.Bucket, keys []string, keep int) {
-	for _, old := range keys[:max(0, len(keys)-keep)] {
-		err := place.Do(ctx, detach.CallTimeout, func(ctx context.Context) error { return bucket.Delete(ctx, old) })
-		if err != nil {
-			svc.cfg.Logger.Warn("failed to delete an old automatic snapshot", "error", err)
-			return
-		}
-	}
-}
-
-// listObjects returns the keys of the snapshots of a schedule.
-func (svc *Service) listObjects(ctx context.Context, s fsm.Schedule, bucket *s3.Bucket) (keys []string, err error) {
+// listObjects is listSnapshots for a bucket.
+func (svc *Service) listObjects(ctx context.Context, s fsm.Schedule, bucket *s3.Bucket) (names []string, err error) {
 	folder, tag := bucketFolder(s), svc.scheduleTag(s)
 	objects, err := detach.Call(ctx, svc.bucketPlace(s), detach.CallTimeout, func(ctx context.Context) ([]s3.Object, error) {
 		return bucket.List(ctx, folder+s.FilePrefix+"-")
 	})
 	for _, o := range objects {
-		if isOwnFile(strings.TrimPrefix(o.Key, folder), s, tag) {
-			keys = append(keys, o.Key)
+		if name := strings.TrimPrefix(o.Key, folder); isOwnFile(name, s, tag) {
+			names = append(names, name)
 		}
 	}
-	return keys, err
+	return names, err
 }
 
 func (svc *Service) bucketPlace(s fsm.Schedule) detach.Place {

@@ -315,6 +315,15 @@ func CheckArchive(n Node) (found []Finding) {
 	if d.ArchiveError == "" && d.ArchiveLag <= maxArchiveLag {
 		return found
 	}
+	if cause, ok := strings.CutPrefix(d.ArchiveError, "pruning: "); ok && d.ArchiveLag <= maxArchiveLag {
+		return append(found, Finding{
+			Severity:    Warning,
+			Problem:     "The archive cannot be pruned: " + cause,
+			Consequence: "The store keeps growing, and erased secrets stay in it beyond the retention.",
+			Advice:      "Let the nodes read and delete the archive's objects. The leader tries again within a minute.",
+			Commands:    []string{"grove operator archive status"},
+		})
+	}
 	return append(found, Finding{
 		Severity: Critical,
 		Problem: fmt.Sprintf("The archive lags by %s: %s", d.ArchiveLag.Round(time.Second),

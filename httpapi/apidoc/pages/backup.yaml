@@ -55,7 +55,7 @@ routes:
         required. Use a shared folder to keep the files of all leaders in one place.
       file_prefix: (default vault-snapshot) The start of the file names.
       retain: (default 1) The number of files to keep. If it is omitted, a schedule keeps its number, also after
-        it was deleted.
+        it was deleted. A boolean is refused, and so is a text such as `030` that could mean another number.
       local_max_space: (default 0) The number of bytes that the kept files may take. 0 means no
         limit. It applies only to `local`.
       aws_s3_bucket: The name of the bucket, which must exist. It is required for `aws-s3`.
@@ -101,7 +101,8 @@ routes:
     description: Times have the format of RFC 3339. Times and URLs are empty texts before the first
       snapshot.
     data:
-      consecutive_errors: (integer) The number of failures since the last success.
+      consecutive_errors: (integer) The number of failures since the last success. A failure to delete old snapshots
+        counts too.
       last_snapshot_error: (string) The reason if the last attempt has failed, and otherwise `folder_error`.
       folder_error: (string) It is empty unless the folder is gone or is another one. Snapshots go on meanwhile.
       last_snapshot_start: (string) The start of the last successful snapshot.

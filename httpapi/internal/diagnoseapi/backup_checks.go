@@ -81,7 +81,16 @@ func checkBackups(f *facts) []diagnosis.Finding {
 				Commands: []string{"grove read " + diagnosis.ShellWord("sys/storage/raft/snapshot-auto/config/"+s.Name)},
 			})
 		}
-		if s.Failures > 0 {
+		if s.Failures > 0 && s.Last.File != "" { // only the retention has failed
+			found = append(found, diagnosis.Finding{
+				Severity:    diagnosis.Warning,
+				Problem:     "The snapshot schedule " + s.Name + " cannot apply its retention: " + s.Last.Error,
+				Consequence: "Old snapshots fill the store, and erased secrets stay in them.",
+				Advice: "Let the nodes delete the schedule's files, or raise retain to cover a lock on them. " +
+					"The leader then tries again within minutes.",
+				Commands: []string{listSchedules},
+			})
+		} else if s.Failures > 0 {
 			found = append(found, diagnosis.Finding{
 				Severity:    diagnosis.Warning,
 				Problem:     "The snapshot schedule " + s.Name + " fails: " + s.Last.Error,

@@ -95,7 +95,7 @@ func (r *run) rewriteArchive() {
 // takeFolderAway unmounts the share, in half of the cases during a power cut. The schedule's folder is then gone or
 // empty. Backups must go on with a complaint, until the share returns or the operator writes the schedule again.
 func (r *run) takeFolderAway() {
-	r.showFolderIsShared()
+	r.awaitRecordedBackup()
 	r.awaitNoComplaint(r.scheduleStatus())
 	var restarting []*machine
 	if r.oneIn(2) {
@@ -126,15 +126,10 @@ func (r *run) takeFolderAway() {
 	r.checkCorrection()
 }
 
-// showFolderIsShared lets a second voter save a backup, if one runs. Until a second node has seen a backup, the manual
-// lets each leader have a folder of its own, and no answer tells when that has happened.
-func (r *run) showFolderIsShared() {
+// awaitRecordedBackup waits until the cluster knows of a backup on the share. It records each before it begins the next.
+func (r *run) awaitRecordedBackup() {
 	r.awaitBackup(r.backups.share, 0)
-	if len(filter(r.votingMembers(), answers)) > 1 {
-		r.awaitNextBackup(r.backups.share)
-		r.accepted(http.MethodPut, "sys/step-down", nil)
-		r.awaitNextBackup(r.backups.share)
-	}
+	r.awaitNextBackup(r.backups.share)
 }
 
 // loseWrites starts all members from earlier images of their disks, so that the archive has writes that they lack. The
