@@ -128,16 +128,17 @@ type segmentFiles struct {
 }
 
 func newSegmentFiles(dir string, size int, p *diskRetrier) (*segmentFiles, error) {
-	if err := os.Remove(filepath.Join(dir, spareName)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	folder, err := os.Stat(dir)
+	if err != nil {
 		return nil, err
 	}
-	folder, err := os.Stat(dir)
+	spare, err := openSpare(filepath.Join(dir, spareName), int64(size))
 	if err != nil {
 		return nil, err
 	}
 	return &segmentFiles{
 		FS: walfs.New(), dir: dir, folder: folder, fill: fillFile, retrier: p, size: uint64(size),
-		closing: make(chan struct{}),
+		closing: make(chan struct{}), spare: spare,
 	}, nil
 }
 
@@ -166,7 +167,7 @@ func segmentNames(dir string) (names []string, err error) {
 // foreign file for one, or for damage.
 func (s *segmentFiles) ListDir(dir string) ([]string, error) { return segmentNames(dir) }
 
-// Create implements types.VFS.
+// Create implements types.VFS. On a full disk the segment begins empty, and its appends use the reserve.
 func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	path := filepath.Join(dir, name)
 	var f *os.File
@@ -176,6 +177,12 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 		}
 		if f, err = s.useSpare(path); f == nil && err == nil {
 			f, err = s.fill(path, size)
+		}
+		if isDiskFull(err) {
+			err = s.writeWithReserve(0, func() (err error) {
+				f, err = s.fill(path, 0)
+				return err
+			})
 		}
 		return err
 	})
@@ -207,7 +214,7 @@ func (s *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) 
 	return &segmentFile{File: f, files: s}, nil
 }
 
-// close waits for background work and deletes the spare segment.
+// close waits for background work. The spare stays on the disk, so that no other writer takes its room.
 func (s *segmentFiles) close() error {
 	s.mu.Lock()
 	if !s.closed {
@@ -216,14 +223,10 @@ func (s *segmentFiles) close() error {
 	s.closed = true
 	s.mu.Unlock()
 	s.busy.Wait()
-	f := s.takeSpare()
-	if f == nil {
-		return nil
-	}
-	if s.checkFolder() != nil {
+	if f := s.takeSpare(); f != nil {
 		return f.Close()
 	}
-	return errors.Join(f.Close(), os.Remove(f.Name()))
+	return nil
 }
 
 // fillFile creates and syncs a file of size zero bytes. It removes the file on failure.

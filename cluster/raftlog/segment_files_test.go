@@ -117,8 +117,42 @@ func TestLeftovers(t *testing.T) {
 	if err := o.close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Stat(filepath.Join(Dir(dir), spareName)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a spare file was left behind: %v", err)
+}
+
+func TestOnlyAFitSpareIsUsedAgain(t *testing.T) {
+	t.Parallel()
+	const size = 100 << 10
+	for name, c := range map[string]struct {
+		content []byte
+		want    bool
+	}{
+		"whole":     {make([]byte, size), true},
+		"shrunk":    {make([]byte, size/2), true},
+		"too large": {make([]byte, size+1), false},
+		"written":   {append(make([]byte, size-1), 1), false},
+	} {
+		path := filepath.Join(t.TempDir(), spareName)
+		if err := os.WriteFile(path, c.content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f, err := openSpare(path, size)
+		if _, gone := os.Stat(path); err != nil || (f != nil) != c.want || (gone == nil) != c.want {
+			t.Errorf("%s: got the file %v, %v, %v, want it kept: %t", name, f, err, gone, c.want)
+		}
+		f.Close()
+	}
+}
+
+func TestCutSparesAChecksumOfZeros(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "segment")
+	if err := os.WriteFile(path, append([]byte{frameCommit}, make([]byte, 99)...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for cutZeros(path, 1) {
+	}
+	if got, err := os.ReadFile(path); err != nil || len(got) < frameBytes || len(got) > 2*frameBytes {
+		t.Errorf("got %d bytes, %v, want the whole commit frame and little more", len(got), err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,6 +12,10 @@ import (
 // The spare is the next segment, filled in advance. It is also the log's reserve: the disk counts as full
 // from the moment at which it has no room for a whole spare. The log can then still store several megabytes.
 // If the leader admits no further writes, they last for thousands of elections, and reads go on.
+//
+// By then the last spare has become a segment, so the zeros at the end of segments belong to the reserve too.
+// A truncation seals a segment with nearly all of them. The log frees them only as writes need room, because
+// another writer would take the rest.
 
 const (
 	// spareName is the file that becomes the next segment.
@@ -29,6 +34,35 @@ func isDiskFull(err error) bool {
 // itself when there is room.
 func (s *Store) Full() bool {
 	return s.disk != nil && (s.disk.files.full.Load() || isDiskFull(s.disk.Blocked()))
+}
+
+// openSpare opens the spare of an earlier process. It deletes a file that is unfit, and then returns nil. After a
+// power failure, the name can still belong to a file that has become a segment.
+func openSpare(path string, size int64) (*os.File, error) {
+	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() <= size {
+		if f, err := os.OpenFile(path, os.O_RDWR, 0); err == nil {
+			if hasOnlyZeros(f, 0, info.Size()) {
+				return f, nil
+			}
+			f.Close()
+		}
+	}
+	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	return nil, nil
+}
+
+// hasOnlyZeros reports whether the bytes of a file from start to end are readable and zero.
+func hasOnlyZeros(f *os.File, start, end int64) bool {
+	buffer := make([]byte, 64<<10)
+	for ; start < end; start += int64(len(buffer)) {
+		b := buffer[:min(int64(len(buffer)), end-start)]
+		if _, err := f.ReadAt(b, start); err != nil || bytes.Count(b, []byte{0}) < len(b) {
+			return false
+		}
+	}
+	return true
 }
 
 // useSpare renames the spare to path. It returns nil if there is no spare. The file can be shorter than a segment.
@@ -118,11 +152,12 @@ func (s *segmentFiles) setFull(err error) {
 	}
 }
 
-// writeWithReserve runs a write of n bytes. If the disk is full, it takes the room from the spare.
-// Even a filled segment needs room, because its last append reaches beyond its end.
+// writeWithReserve runs a write of n bytes. If the disk is full, it takes the room from the reserve.
+// Even a filled segment needs room, because its last append reaches beyond its end. raft-wal runs one write at
+// a time, so no append is under way while a segment shrinks.
 func (s *segmentFiles) writeWithReserve(n int, write func() error) error {
 	err := write()
-	for isDiskFull(err) && s.shrinkSpare(int64(n)+slack, err) {
+	for isDiskFull(err) && (s.shrinkSpare(int64(n)+slack, err) || s.shrinkSegment(int64(n)+slack)) {
 		err = write()
 	}
 	return err
@@ -139,4 +174,34 @@ func (s *segmentFiles) shrinkSpare(n int64, cause error) bool {
 	}
 	info, err := s.spare.Stat()
 	return err == nil && info.Size()-n >= int64(s.size/2) && s.spare.Truncate(info.Size()-n) == nil
+}
+
+// shrinkSegment frees n bytes of the oldest segment that ends with enough zeros.
+func (s *segmentFiles) shrinkSegment(n int64) bool {
+	names, err := segmentNames(s.dir)
+	if err != nil || s.checkFolder() != nil {
+		return false
+	}
+	for _, name := range names {
+		if cutZeros(filepath.Join(s.dir, name), n) {
+			return true
+		}
+	}
+	return false
+}
+
+// cutZeros shortens a segment by n bytes if they are unused. Each batch ends with a commit frame, whose first byte
+// is not zero. Its checksum can end with zeros, so the length of a frame must be zero before the cut too.
+func cutZeros(path string, n int64) bool {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	size := info.Size() - n
+	return size >= frameBytes && hasOnlyZeros(f, size-frameBytes, info.Size()) && f.Truncate(size) == nil
 }

@@ -54,9 +54,12 @@ var (
 	temporaryFile = anyOf(
 		group(topFile, `snapshots/uncommitted`, pendingFile)+`\.\d+\.tmp`,
 		`(upload|archive)-\d{5,}\.tmp`,
-		logFolder+`/(segment\.spare|wal-meta\.db\.tmp)`,
+		logFolder+`/wal-meta\.db\.tmp`,
 		archivePart+`/\.\d+\.tmp`,
 	)
+
+	// reserveFile holds no data, but keeps room for the log across a restart.
+	reserveFile = anyOf(logFolder + `/segment\.spare`)
 )
 
 func group(patterns ...string) string { return `(` + strings.Join(patterns, `|`) + `)` }
@@ -67,7 +70,8 @@ func anyOf(patterns ...string) *lazyregexp.Regexp {
 
 // Owns reports whether a name is that of a file or a folder of the node.
 func Owns(name string) bool {
-	return ownFile.MatchString(name) || ownFolder.MatchString(name) || temporaryFile.MatchString(name)
+	return ownFile.MatchString(name) || ownFolder.MatchString(name) || temporaryFile.MatchString(name) ||
+		reserveFile.MatchString(name)
 }
 
 // OwnsBelow returns Owns for the names within a folder.
@@ -100,7 +104,7 @@ func walk(dir, folder string, visit func(name string)) error {
 	return err
 }
 
-// Files returns the own files in a folder and below it, without the temporary ones.
+// Files returns the own files in a folder and below it, without the temporary ones and the reserve.
 func Files(dir, folder string) (names []string, err error) {
 	err = walk(dir, folder, func(name string) {
 		if ownFile.MatchString(name) {

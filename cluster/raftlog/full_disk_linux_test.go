@@ -1,0 +1,109 @@
+package raftlog
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster/internal/datadir"
+	"github.com/tokengrove/grove/test/poll"
+)
+
+// smallDisk returns a file system with room for two segments, and a function that takes all its free room.
+func smallDisk(t *testing.T) (dir string, fill func()) {
+	t.Helper()
+	dir = t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=20m"); err != nil {
+		t.Skipf("NO FULL DISKS: mounting is not permitted: %v", err)
+	}
+	ballast, err := os.Create(filepath.Join(dir, "ballast"))
+	t.Cleanup(func() {
+		if err := errors.Join(ballast.Close(), syscall.Unmount(dir, syscall.MNT_DETACH)); err != nil {
+			t.Error(err)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir, func() {
+		for block := make([]byte, 1<<20); ; {
+			if _, err := ballast.Write(block); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// openDefaultLog opens a log whose segments have the default size.
+func openDefaultLog(t *testing.T, dir string) testLog {
+	t.Helper()
+	s, err := OpenStable(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := s.Inspect(0)
+	if err != nil || len(r.Damage) > 0 || r.Missing != (Position{}) {
+		t.Fatalf("got %+v, %v, want an intact log", r, err)
+	}
+	l, err := r.Open(hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := testLog{l, s, r}
+	t.Cleanup(func() { o.close() })
+	return o
+}
+
+// TestTruncationsOnAFullDisk: each truncation needs a new segment, and only the first one finds a spare. Another
+// writer takes all room that the log frees, also during restarts.
+func TestTruncationsOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	dir, fill := smallDisk(t)
+	o := openDefaultLog(t, dir)
+	o.append(t, 1, 2)
+	o.files.busy.Wait()
+	for last := uint64(2); last < 24; last++ { // the list of segments outgrows its page
+		fill()
+		done := make(chan error, 1)
+		go func() {
+			err := o.DeleteRange(last, last)
+			for _, i := range []uint64{last, last + 1} {
+				e := testEntry(i)
+				err = errors.Join(err, EnsureChecksum(e), o.StoreLog(e))
+			}
+			done <- err
+		}()
+		poll.Until(t, "the log replaces its last entry", func() bool { return len(done) > 0 })
+		if err := errors.Join(<-done, o.close()); err != nil {
+			t.Fatal(err)
+		}
+		fill()
+		o = openDefaultLog(t, dir)
+		o.verify(t, 1, last+1)
+	}
+}
+
+func TestSpareOutlivesARestartOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	dir, fill := smallDisk(t)
+	o := openDefaultLog(t, dir)
+	o.files.busy.Wait()
+	if err := o.close(); err != nil {
+		t.Fatal(err)
+	}
+	datadir.RemoveLeftovers(dir)
+	fill()
+	o = openDefaultLog(t, dir)
+	poll.Until(t, "the log has tried to complete its spare", func() bool {
+		o.files.mu.Lock()
+		defer o.files.mu.Unlock()
+		return !o.files.filling || o.files.full.Load()
+	})
+	if o.files.full.Load() {
+		t.Error("got a full disk, want the spare of the earlier process")
+	}
+}
