@@ -26,6 +26,7 @@ import (
 	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -66,6 +67,8 @@ type Config struct {
 	DataDir  string
 	Now      func() time.Time // cluster time
 	Calendar func() token.Calendar
+	// TickFromReserve commits an empty entry on full disks.
+	TickFromReserve func(context.Context) (fsm.Result, error)
 	// CheckServing returns an error while this node refuses clients.
 	CheckServing func(context.Context) error
 	// ConfirmLeadership returns a read index once a majority has confirmed this leader.
@@ -125,7 +128,7 @@ const recordTimeout = 5 * time.Second
 // Save is export for an operator. It records the time of a backup that was written completely.
 func (svc *Service) Save(ctx context.Context) (fsm.SnapshotExport, error) {
 	run := fsm.SnapshotRun{Start: token.InstantOf(svc.cfg.Now())}
-	export, err := svc.export(ctx)
+	export, err := svc.export(ctx, svc.tickEvenIfFull)
 	var version uint32
 	svc.cfg.Replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
 	if err != nil || version < fsm.LastBackupVersion {
@@ -153,7 +156,7 @@ func (svc *Service) Save(ctx context.Context) (fsm.SnapshotExport, error) {
 // A batch token and a JWT record the index at which they were issued. One log entry before the
 // freeze gives the earlier ones a lower index than the snapshot, and one after it gives the later
 // ones a higher index.
-func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
+func (svc *Service) export(ctx context.Context, tick tickFunc) (fsm.SnapshotExport, error) {
 	if err := svc.cfg.Node.Barrier(ctx); err != nil {
 		return fsm.SnapshotExport{}, err
 	}
@@ -161,7 +164,7 @@ func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable,
 			"%d snapshots are already being saved on this node: try again later", maxSaves)
 	}
-	f, err := svc.freezeBetweenEntries(ctx)
+	f, err := svc.freezeBetweenEntries(ctx, tick)
 	if err != nil {
 		svc.saveSem.Release()
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "nothing was saved, try again: %v", err)
@@ -177,8 +180,25 @@ func (svc *Service) export(ctx context.Context) (fsm.SnapshotExport, error) {
 	}}, nil
 }
 
-func (svc *Service) freezeBetweenEntries(ctx context.Context) (*fsm.Frozen, error) {
-	before, err := svc.cfg.Node.Propose(ctx, &fsm.Tick{})
+// tickFunc commits an empty log entry.
+type tickFunc func(context.Context) (fsm.Result, error)
+
+func (svc *Service) tick(ctx context.Context) (fsm.Result, error) {
+	return svc.cfg.Node.Propose(ctx, &fsm.Tick{})
+}
+
+// tickEvenIfFull lets an operator save a snapshot before enlarging full disks. Schedules do not use it, because
+// their attempts would use up the reserve.
+func (svc *Service) tickEvenIfFull(ctx context.Context) (fsm.Result, error) {
+	r, err := svc.tick(ctx)
+	if membership.LacksRoom(err) {
+		return svc.cfg.TickFromReserve(ctx)
+	}
+	return r, err
+}
+
+func (svc *Service) freezeBetweenEntries(ctx context.Context, tick tickFunc) (*fsm.Frozen, error) {
+	before, err := tick(ctx)
 	if err == nil {
 		err = svc.cfg.Node.WaitIndex(ctx, before.Index)
 	}
@@ -189,7 +209,7 @@ func (svc *Service) freezeBetweenEntries(ctx context.Context) (*fsm.Frozen, erro
 	if err != nil {
 		return nil, err
 	}
-	_, err = svc.cfg.Node.Propose(ctx, &fsm.Tick{})
+	_, err = tick(ctx)
 	return f, err
 }
 

@@ -196,7 +196,7 @@ func (svc *Service) saveAndVerify(ctx context.Context, f *detachedFile, quota *q
 
 // saveScheduled writes a snapshot to quota, and sets run.Index.
 func (svc *Service) saveScheduled(ctx context.Context, quota *quotaWriter, run *fsm.SnapshotRun) error {
-	image, err := svc.export(ctx)
+	image, err := svc.export(ctx, svc.tick)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,8 @@ const (
 	bytesBetweenPolls = raftlog.DefaultSegmentBytes / 4
 	// maxMissedPolls is the number of polls in a row after which a silent voter no longer counts as having room.
 	maxMissedPolls = 3
+	// fullDiskRemedy is part of the refusal, and identifies it at other nodes.
+	fullDiskRemedy = "free or enlarge the full disk of"
 )
 
 // roomGuard is the leader's knowledge of full disks.
@@ -85,6 +87,9 @@ func (missed missedPolls) judgeRoom(servers []raft.Server, reported map[raft.Ser
 	if len(full) == 0 || writing > voters/2 {
 		return nil
 	}
-	return rpc.RefusedError(fmt.Sprintf("%d of %d voters can write their logs, %d are needed: free or enlarge "+
-		"the full disk of %s", writing, voters, voters/2+1, strings.Join(full, ", ")))
+	return rpc.RefusedError(fmt.Sprintf("%d of %d voters can write their logs, %d are needed: %s %s",
+		writing, voters, voters/2+1, fullDiskRemedy, strings.Join(full, ", ")))
 }
+
+// LacksRoom reports whether a proposal has failed because no quorum has room for it.
+func LacksRoom(err error) bool { return err != nil && strings.Contains(err.Error(), fullDiskRemedy) }

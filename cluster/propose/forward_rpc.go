@@ -192,3 +192,26 @@ func (f *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) 
 	}
 	return fsm.AppendResults(nil, rs)
 }
+
+// TickFromReserve commits an empty entry even on full disks. It makes one attempt. The reserves of the logs are
+// meant for elections, so only a rare request of an operator may call it.
+func (f *Forwarder) TickFromReserve(ctx context.Context) (fsm.Result, error) {
+	t, _, err := f.cfg.Leader.Wait(ctx, time.Now())
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	k, body, err := fsm.EncodeCommand(&fsm.Tick{})
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	rs, err := f.submitToLeader(ctx, t, fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}})
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	return rs[0], rs[0].Err()
+}
+
+// isBareTick recognizes the group of TickFromReserve. It has no session, because opening one needs room.
+func isBareTick(g fsm.Group) bool {
+	return g.Session == fsm.SessionID{} && len(g.Items) == 1 && g.Items[0].Kind == fsm.KindTick
+}

@@ -91,7 +91,7 @@ func (p *Proposer) Start() {
 // submit replicates g and returns its results. After rpc.ErrNotLeader or rpc.ErrBusy, g was not
 // applied. After any other error the outcome is unknown.
 func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error) {
-	return p.await(ctx, &submission{group: g})
+	return p.await(ctx, &submission{group: g, usesReserve: isBareTick(g)})
 }
 
 // await queues s and waits for its results.
