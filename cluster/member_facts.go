@@ -71,7 +71,7 @@ func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) (diagnosis.Node, no
 	}
 	facts := diagnosis.Node{
 		ID: s.ID, Voter: s.Voter, Release: in.Member.Version, ClockSkew: n.clocks.SkewOf(token.Instant(in.Clock), asked),
-		Cause: string(in.Problem.Cause), Reason: in.Problem.Reason,
+		Cause: string(in.Problem.Cause), Reason: in.Problem.Reason, DiskFull: in.DiskFull,
 	}
 	member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)}
 	var details diagnosis.Details

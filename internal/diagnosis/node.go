@@ -9,6 +9,8 @@ type Node struct {
 	Silent    bool // it has not answered, so the further fields are unset
 	Release   string
 	ClockSkew time.Duration
+	// DiskFull means that the log has only its reserve left.
+	DiskFull bool
 	// Cause and Reason say why the node cannot serve. They are empty for a healthy one.
 	Cause, Reason string
 	// Details is nil if the node is silent, is starting, or runs an earlier release.

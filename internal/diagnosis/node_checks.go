@@ -25,7 +25,7 @@ const (
 	LogCommand     = "sudo journalctl -u grove -n 50"
 	restartCommand = "sudo systemctl restart grove"
 	reloadCommand  = "sudo systemctl reload grove"
-	diskCommand    = "df -h /var/lib/grove"
+	DiskCommand    = "df -h /var/lib/grove"
 )
 
 // CauseSealed is the Cause of a node that waits for unseal keys, and CauseKeyService that of one that waits
@@ -61,7 +61,7 @@ func remedy(cause string) (advice, command string) {
 	case "disk_slow":
 		return "Move other work off the disk, or replace it with a faster one.", "vmstat 1 5"
 	case "disk_failed":
-		return "Free or replace the disk. Delete nothing in the data directory.", diskCommand
+		return "Free or replace the disk. Delete nothing in the data directory.", DiskCommand
 	case "audit":
 		return "Repair the disk or the receiver of the audit device that the log names.", LogCommand
 	case "archive":
@@ -284,11 +284,13 @@ func CheckAudit(n Node) (found []Finding) {
 func CheckDisk(n Node) []Finding {
 	f := Finding{
 		Severity:    Critical,
-		Consequence: "A node that cannot write stops serving.",
+		Consequence: "Once the disks of a majority are full or have failed, every write and every revocation fails.",
 		Advice:      "Free, enlarge or replace the disk. Delete nothing in the data directory.",
-		Commands:    []string{diskCommand},
+		Commands:    []string{DiskCommand},
 	}
 	switch d, needed := n.Details, diskReserve+2*n.Details.StateBytes; {
+	case n.DiskFull:
+		f.Problem = "The disk is full: the log has at most its reserve left."
 	case d.DiskError != "":
 		f.Problem = "The disk does not report its free space: " + d.DiskError
 	case d.DiskFree < needed:

@@ -56,6 +56,8 @@ func TestChecks(t *testing.T) {
 		"pending seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealPending = "refused" }},
 		"plain listener":  {"tls", critical, func(f *facts) { f.nodes[2].Details.PlainListeners = []string{":8200"} }},
 		"small disk":      {"disk", warning, func(f *facts) { f.nodes[2].Details.StateBytes = 1 << 30 }},
+		"full disk":       {"disk", critical, func(f *facts) { f.nodes[2].DiskFull = true }},
+		"full majority":   {"quorum", critical, func(f *facts) { f.nodes[1].DiskFull, f.nodes[2].DiskFull = true, true }},
 		"hanging disk":    {"disk", critical, func(f *facts) { f.nodes[2].Details.DiskError = "timeout" }},
 		"old backup":      {"backups", critical, func(f *facts) { f.now = f.now.Add(2 * day) }},
 		"old drill":       {"drill", warning, func(f *facts) { f.now = f.now.Add(31 * day) }},

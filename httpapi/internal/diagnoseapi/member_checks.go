@@ -13,7 +13,7 @@ func checkHealth(nodes []diagnosis.Node) []diagnosis.Finding {
 }
 
 func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
-	var voters, answering, healthy int
+	var voters, answering, healthy, withRoom int
 	for _, n := range nodes {
 		if n.Voter {
 			voters++
@@ -22,6 +22,9 @@ func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
 			}
 			if !n.Silent && n.Cause == "" {
 				healthy++
+				if !n.DiskFull {
+					withRoom++
+				}
 			}
 		}
 	}
@@ -34,6 +37,11 @@ func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
 		Commands:    []string{diagnosis.StartCommand},
 	}
 	switch {
+	case healthy >= needed && withRoom < needed:
+		f.Problem = fmt.Sprintf("The quorum needs %d of %d voters, and has %d with room on the disk.", needed, voters, withRoom)
+		f.Severity, f.Consequence = diagnosis.Critical, "Every write and every revocation fails. Reads go on."
+		f.Advice = "Free or enlarge the full disks. Delete nothing in the data directories."
+		f.Commands = []string{diagnosis.DiskCommand}
 	case healthy > needed || voters == 0: // only a duplicate knows no voter
 		return nil
 	case healthy < needed:

@@ -22,7 +22,8 @@ import (
 
 // TestFullDisk fills the disk of one node, or of all, until the log needs its next segment, kills
 // the nodes, starts them while the disk is still full, and makes room again. A supervisor starts a
-// node whose process has ended. Then everything works. While all disks are full, tokens are checked.
+// node whose process has ended. Then everything works. While all disks are full, tokens are checked
+// and snapshots are saved.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
@@ -63,6 +64,9 @@ func TestFullDisk(t *testing.T) {
 			}
 			if n > 1 {
 				c.awaitReads(token)
+				c.awaitSaves()
+				c.awaitFinding("The disk is full")
+				c.awaitFinding("with room on the disk")
 			}
 			for _, nd := range full {
 				if err := os.Remove(ballast(nd)); err != nil {
@@ -84,6 +88,24 @@ func (c *cluster) awaitReads(token string) {
 			return err == nil && a.Status == 200
 		})
 	}
+}
+
+func (c *cluster) awaitSaves() {
+	c.T.Helper()
+	for _, nd := range c.Nodes {
+		c.Await(nd.Name+" saves a snapshot with a full disk", func() bool {
+			a, err := e2etest.Call(nd, "GET", "sys/storage/raft/snapshot", c.Root, nil)
+			return err == nil && a.Status == 200
+		})
+	}
+}
+
+func (c *cluster) awaitFinding(problem string) {
+	c.T.Helper()
+	c.Await("diagnose finds: "+problem, func() bool {
+		out, _ := c.Operate(c.Nodes[0], "operator", "diagnose")
+		return strings.Contains(out, problem)
+	})
 }
 
 // wantNoHangingRead checks that a follower with a full disk serves a read, or refuses it with the cause.
