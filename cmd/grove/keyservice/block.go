@@ -2,8 +2,11 @@ package keyservice
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -41,6 +44,27 @@ func (b Block) resolve(options []option, getenv func(string) string) (map[string
 		}
 	}
 	return resolved, nil
+}
+
+// digestFiles returns a digest of the files and folders that resolved options name. It skips what it
+// cannot read, because the client reports that.
+func digestFiles(options []option, resolved map[string]string) string {
+	digest := sha256.New()
+	add := func(file string) {
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+			content, _ := os.ReadFile(file)
+			fmt.Fprintf(digest, "%q %d %s", file, len(content), content)
+		}
+	}
+	for _, o := range options {
+		if path := resolved[o.name]; o.isPath && path != "" {
+			_ = fs.WalkDir(os.DirFS(path), ".", func(name string, _ fs.DirEntry, _ error) error {
+				add(filepath.Join(path, name)) // for a file, the only name is "."
+				return nil
+			})
+		}
+	}
+	return string(digest.Sum(nil))
 }
 
 // firstSet returns the value of the first variable that has one.

@@ -13,6 +13,8 @@ type provider struct {
 	options []option
 	// prepare checks the resolved options without sending anything.
 	prepare func(options map[string]string) (connector, error)
+	// checkFiles, if set, keeps damaged files from displacing the ones in use.
+	checkFiles func(options map[string]string) error
 }
 
 // client is the part of the library's interface that a Service uses.
@@ -28,13 +30,14 @@ type connector func(context.Context) (client, error)
 type option struct {
 	name     string
 	required bool
+	isPath   bool // the value names a file or a folder that the client reads when it connects
 	// overrides take precedence over the block, and defaults apply if the block lacks the option.
 	overrides, defaults []string
 }
 
 // providers lists the types of seal blocks. The SDKs read further variables, such as credentials.
 var providers = map[string]provider{
-	"transit": {prepare: prepareTransit, options: []option{
+	"transit": {prepare: prepareTransit, checkFiles: checkTLSFiles, options: []option{
 		{name: "address", required: true, defaults: []string{"BAO_ADDR", "VAULT_ADDR"}},
 		{name: "token", defaults: []string{"BAO_TOKEN", "VAULT_TOKEN"}},
 		{
@@ -51,10 +54,10 @@ var providers = map[string]provider{
 			overrides: []string{"TRANSIT_WRAPPER_DISABLE_RENEWAL", "VAULT_TRANSIT_SEAL_DISABLE_RENEWAL"},
 		},
 		{name: "key_id_prefix"},
-		{name: "tls_ca_cert", defaults: []string{"BAO_CACERT", "VAULT_CACERT"}},
-		{name: "tls_ca_path", defaults: []string{"BAO_CAPATH", "VAULT_CAPATH"}},
-		{name: "tls_client_cert", defaults: []string{"BAO_CLIENT_CERT", "VAULT_CLIENT_CERT"}},
-		{name: "tls_client_key", defaults: []string{"BAO_CLIENT_KEY", "VAULT_CLIENT_KEY"}},
+		{name: "tls_ca_cert", isPath: true, defaults: []string{"BAO_CACERT", "VAULT_CACERT"}},
+		{name: "tls_ca_path", isPath: true, defaults: []string{"BAO_CAPATH", "VAULT_CAPATH"}},
+		{name: "tls_client_cert", isPath: true, defaults: []string{"BAO_CLIENT_CERT", "VAULT_CLIENT_CERT"}},
+		{name: "tls_client_key", isPath: true, defaults: []string{"BAO_CLIENT_KEY", "VAULT_CLIENT_KEY"}},
 		{name: "tls_server_name", defaults: []string{"BAO_TLS_SERVER_NAME", "VAULT_TLS_SERVER_NAME"}},
 		{name: "tls_skip_verify", defaults: []string{"BAO_SKIP_VERIFY", "VAULT_SKIP_VERIFY"}},
 	}},
@@ -71,14 +74,14 @@ var providers = map[string]provider{
 		{name: "access_key"},
 		{name: "secret_key"},
 		{name: "session_token"},
-		{name: "shared_creds_filename"},
+		{name: "shared_creds_filename", isPath: true},
 		{name: "shared_creds_profile"},
 		{name: "role_arn"},
 		{name: "role_session_name"},
 		{name: "web_identity_token_file"},
 	}},
 	"gcpckms": {prepare: prepareGCP, options: []option{
-		{name: "credentials", overrides: []string{"GOOGLE_CREDENTIALS"}},
+		{name: "credentials", isPath: true, overrides: []string{"GOOGLE_CREDENTIALS"}},
 		{name: "project", required: true, overrides: []string{"GOOGLE_PROJECT"}},
 		{name: "region", required: true, overrides: []string{"GOOGLE_REGION"}},
 		{

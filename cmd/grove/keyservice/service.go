@@ -27,6 +27,7 @@ type Service struct {
 
 	mu      sync.Mutex
 	options map[string]string // as resolved by the last successful reload
+	files   string            // the digest of the files that they named then
 	connect connector
 	client  client // nil until a connection with these options has succeeded
 }
@@ -43,22 +44,28 @@ func New(b Block, getenv func(string) string) (*Service, error) {
 	return s, nil
 }
 
-// reload reads the files of the block again, and drops the client if a value has changed. After an
-// error, the previous values remain.
+// reload reads the files of the block again, and drops the client if a value or a file has changed.
+// After an error, the previous values remain.
 func (s *Service) reload() error {
 	p := providers[s.block.Type]
 	options, err := s.block.resolve(p.options, s.getenv)
 	if err != nil {
 		return err
 	}
+	files := digestFiles(p.options, options)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.connect != nil && maps.Equal(options, s.options) {
+	if s.connect != nil && maps.Equal(options, s.options) && files == s.files {
 		return nil
+	}
+	if s.client != nil && p.checkFiles != nil {
+		if err := p.checkFiles(options); err != nil {
+			return err
+		}
 	}
 	connect, err := p.prepare(options)
 	if err == nil {
-		s.options, s.connect, s.client = options, connect, nil
+		s.options, s.files, s.connect, s.client = options, files, connect, nil
 	}
 	return err
 }
@@ -74,8 +81,13 @@ func (s *Service) Maintain(ctx context.Context) (due time.Duration, err error) {
 	})
 	next := make(chan time.Duration, 1) // the call may outlast ctx
 	_, err = s.call(ctx, func(c client) ([]byte, error) {
-		t, renews := c.(*transitClient)
-		if !renews {
+		t, isTransit := c.(*transitClient)
+		if !isTransit {
+			return nil, nil
+		}
+		// An open connection would hide a certificate that has expired, or that the service has replaced.
+		t.http.CloseIdleConnections()
+		if t.token == nil {
 			return nil, nil
 		}
 		after, err := t.token.renew(ctx)
@@ -88,7 +100,7 @@ func (s *Service) Maintain(ctx context.Context) (due time.Duration, err error) {
 	return due, cmp.Or(reloadErr, err)
 }
 
-// unusableBlock is the error about a block whose files were valid when the node started.
+// unusableBlock is the error about a block whose files are missing or invalid.
 type unusableBlock struct{ error }
 
 // Summarize is the function Summarize.
@@ -181,7 +193,7 @@ func (s *Service) callClient(ctx context.Context, f func(client) ([]byte, error)
 func (s *Service) connected(ctx context.Context) (client, error) {
 	_ = s.reload() // Maintain reports a failure, and the previous values may still work
 	s.mu.Lock()
-	c, connect, options := s.client, s.connect, s.options
+	c, connect, options, files := s.client, s.connect, s.options, s.files
 	s.mu.Unlock()
 	if c != nil {
 		return c, nil
@@ -192,7 +204,7 @@ func (s *Service) connected(ctx context.Context) (client, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.client == nil && maps.Equal(options, s.options) {
+	if s.client == nil && maps.Equal(options, s.options) && files == s.files {
 		s.client = c
 	}
 	return c, nil

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"strconv"
 
 	"github.com/hashicorp/go-kms-wrapping/wrappers/transit/v2"
+	"github.com/hashicorp/vault/api"
 
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
@@ -35,24 +37,40 @@ func prepareTransit(options map[string]string) (connector, error) {
 	return func(ctx context.Context) (client, error) { return connectTransit(ctx, options) }, nil
 }
 
+// checkTLSFiles loads the TLS files as a new client does.
+func checkTLSFiles(options map[string]string) error {
+	return api.DefaultConfig().ConfigureTLS(&api.TLSConfig{
+		CACert: options["tls_ca_cert"], CAPath: options["tls_ca_path"],
+		ClientCert: options["tls_client_cert"], ClientKey: options["tls_client_key"],
+	})
+}
+
 // transitClient is the library's client, with the renewal of its token.
 type transitClient struct {
 	client
-	token transitToken
+	http  *http.Client
+	token *transitToken // nil if the node renews none
 }
 
 func connectTransit(ctx context.Context, options map[string]string) (client, error) {
+	if err := checkTLSFiles(options); err != nil {
+		return nil, unusableBlock{err}
+	}
 	disabled, _ := strconv.ParseBool(options["disable_renewal"]) // empty means false
 	options = maps.Clone(options)
 	options["disable_renewal"] = "true"
 	wrapper := transit.NewWrapper()
 	c, err := configure(ctx, wrapper, options)
-	if err != nil || disabled || options["token"] == "" {
-		return c, err
+	if err != nil {
+		return nil, err
 	}
 	inner, ok := wrapper.GetClient().(*transit.TransitClient)
 	if !ok {
 		return nil, errors.New("the transit library offers no client for renewals")
 	}
-	return &transitClient{c, transitToken{auth: inner.GetApiClient().Auth().Token()}}, nil
+	t := &transitClient{client: c, http: inner.GetApiClient().CloneConfig().HttpClient}
+	if !disabled && options["token"] != "" {
+		t.token = &transitToken{auth: inner.GetApiClient().Auth().Token()}
+	}
+	return t, nil
 }
