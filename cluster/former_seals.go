@@ -96,7 +96,7 @@ func (f *formerUnsealKeys) prepareFirstSeal(ctx context.Context) error {
 // endFormerSeals leaves the next write of the credentials to the present seal alone.
 func (s *sealKeyService) endFormerSeals(ctx context.Context) error {
 	former := s.cfg.Seal.FormerSeals()
-	if len(former) == 0 {
+	if len(former) == 0 && len(s.cfg.Seal.LeftServices()) == 0 {
 		return nil
 	}
 	// With a replaced key, the new envelope key would lock out the right one.

@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -104,7 +106,7 @@ func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
 	if archive.Site != nil {
 		d.SiteLacks = slices.Concat(archive.Site.Lacks.AuditDevices, archive.Site.Lacks.SnapshotSchedules)
 	}
-	d.FormerSeals = seal.Former
+	d.FormerSeals = cmp.Or(seal.Former, strings.Join(n.cfg.Seal.LeftServices(), ", "))
 	n.View(func(m *fsm.Machine) {
 		d.StateBytes, d.SealOtherKey = m.MemoryUsed(), seal.HasOtherKeyThan(m.Keyring().Wrapped)
 	})

@@ -51,10 +51,13 @@ func summarizeFailure(err error) string {
 	return ""
 }
 
-// serveCheck tests the key service of this node for the leader.
-func (s *sealKeyService) serveCheck(ctx context.Context, _ []byte) ([]byte, error) {
+// serveCheck tests the key service of this node for another member, or rewraps the keys with it.
+func (s *sealKeyService) serveCheck(ctx context.Context, arg []byte) ([]byte, error) {
 	if err := s.checkCaller(ctx); err != nil {
 		return nil, err
+	}
+	if string(arg) == rewrapArg {
+		return nil, s.rewrap(ctx)
 	}
 	return nil, s.checkService(ctx, nil)
 }

@@ -172,7 +172,8 @@ func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKe
 	}
 	if err := s.checkServices(ctx, members); err != nil {
 		return nil, fmt.Errorf("the seal of every member must open its stored keys: %w. Put the right key back, or "+
-			"repair the service. If the key is lost, restart nothing, run `grove operator rekey`, and save a snapshot", err)
+			"repair the service. If the key is lost, restart nothing, run `grove operator rekey`, and save a snapshot. "+
+			"Then `grove write -f sys/grove/rewrap-seal` moves the members to the service's present key", err)
 	}
 	if s.isOutvoted(ctx, r) {
 		return nil, fmt.Errorf("new snapshots would need the seal of the leader %s, which differs from that of the "+
@@ -344,8 +345,8 @@ func (s *sealKeyService) wrappedKeyUpdate(ctx context.Context) (*fsm.PutWrappedS
 }
 
 // adoptKeys re-encrypts the data keys of a snapshot with this cluster's seal key, so that no member
-// needs the snapshot's. If no seal of this node has the type that wraps the snapshot's key, the data
-// keys stay unreadable and the restore warns of it.
+// needs the snapshot's. If the snapshot has another seal than this node, the data keys stay unreadable
+// and the restore warns of it.
 func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine, given []seal.Key) error {
 	_, supported := s.ring()
 	var sameCluster bool
@@ -364,8 +365,9 @@ func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine, g
 		if err == nil {
 			keys = keys.With(key)
 		} else if !errors.Is(err, seal.ErrNoService) {
-			return fmt.Errorf("cannot unwrap its seal key: %w; if that key of the service is lost, "+
-				"restore on a cluster without such a seal, with unseal keys or the seal key", err)
+			if err := s.checkRestoreWithoutSeal(ctx, snapshot, err); err != nil {
+				return err
+			}
 		}
 	}
 	dataKeys, err := keys.Reencrypt(s.cfg.Rand, snapshot.Keyring().Keys, keys.Current)
@@ -373,6 +375,25 @@ func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine, g
 		snapshot.AdoptKeys(dataKeys, present)
 	}
 	return err
+}
+
+// checkRestoreWithoutSeal decides about a snapshot whose seal key a key service has failed to unwrap. The restore
+// may go on if the service works but has another key, and the snapshot's unseal keys can take its place.
+func (s *sealKeyService) checkRestoreWithoutSeal(ctx context.Context, snapshot *fsm.Machine, failure error) error {
+	keeper, wrapped := s.cfg.Seal, snapshot.Keyring().Wrapped
+	var remedy string
+	switch {
+	case snapshot.SnapshotKeys().UnsealThreshold == 0:
+		remedy = "No recovery keys open this snapshot, so it needs that key of the service, or a new cluster that has " +
+			"the seal key as its seal_key_file"
+	case wrapped.Type != keeper.Type():
+		remedy = "Repair the service of the disabled seal, or delete its block to restore with the recovery keys"
+	case keeper.TestService(ctx) != nil || !keeper.HasOtherKeyThan(ctx, wrapped.EnvelopeKey):
+		remedy = "Try again when `grove operator seal-status` shows that the seal of this cluster works"
+	default:
+		return nil
+	}
+	return fmt.Errorf("cannot unwrap its seal key: %w. %s", failure, remedy)
 }
 
 // serveStatus returns the leader's fsm.SealStatus. It does not wait for the next round of publishWrappedKey,

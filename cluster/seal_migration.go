@@ -50,8 +50,8 @@ type sealMigration struct {
 
 	mu     sync.Mutex
 	status fsm.NodeSeal
-	// compared is the digest of the wrapped seal key in the last comparison with the snapshot seal.
-	compared   string
+	// compared names the wrapped seal key and the envelope key in the last comparison with the snapshot seal.
+	compared   [2]string
 	comparedAt time.Time
 }
 

@@ -31,8 +31,9 @@ func (s *sealKeyService) watchSnapshotSeal(ctx context.Context) {
 // failing key service proves no difference.
 func (sm *sealMigration) compareWith(ctx context.Context, w keyring.WrappedKey) {
 	digest := w.Digest()
+	pair := [2]string{digest, sm.cfg.Seal.WrappedKey()}
 	sm.mu.Lock()
-	known := sm.compared == digest && time.Since(sm.comparedAt) < sealComparisonInterval
+	known := sm.compared == pair && time.Since(sm.comparedAt) < sealComparisonInterval
 	sm.mu.Unlock()
 	if known || w.IsZero() || w.Type != sm.cfg.Seal.Type() {
 		return
@@ -43,7 +44,7 @@ func (sm *sealMigration) compareWith(ctx context.Context, w keyring.WrappedKey) 
 	}
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
-	sm.compared, sm.comparedAt, sm.status.ForeignKey = digest, time.Now(), ""
+	sm.compared, sm.comparedAt, sm.status.ForeignKey = pair, time.Now(), ""
 	if differs {
 		sm.status.ForeignKey = digest
 	}

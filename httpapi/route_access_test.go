@@ -192,6 +192,7 @@ var accesses = []access{
 	// Seals.
 	{"GET sys/grove/seal", ``, 403, 403, 403},
 	{"POST sys/grove/rotate-seal-key", ``, 403, 403, 403},
+	{"POST sys/grove/rewrap-seal", ``, 403, 403, 403},
 
 	// Cubbyhole and wrapping.
 	{"GET cubbyhole/x", ``, 403, 404, 404},

@@ -86,3 +86,41 @@ func TestHasOtherKeyThan(t *testing.T) {
 		t.Error("with a failing service: got a difference, want none")
 	}
 }
+
+func TestRewrapKeepsTheWayBack(t *testing.T) {
+	t.Parallel()
+	service := &fakeService{key: Key{1}}
+	k := renewedKeeper(t, service)
+	var file []byte
+	store := func() error { file = storedBy(t, k); return nil }
+	for _, step := range []struct {
+		key    byte
+		former int
+	}{{1, 0}, {2, 1}, {2, 1}, {1, 1}} {
+		service.key = Key{step.key}
+		if err := errors.Join(k.Rewrap(t.Context(), store), k.TestService(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if got := k.FormerSeals(); len(got) != step.former {
+			t.Errorf("with the key %d: got the former seals %q, want %d", step.key, got, step.former)
+		}
+		for _, key := range []Key{{1}, {step.key}} {
+			if _, _, err := startWith(t, file, &fakeService{key: key}); err != nil {
+				t.Errorf("with the key %d: got %v, want a start with the key %d", step.key, err, key[0])
+			}
+		}
+	}
+}
+
+func TestRewrapThatIsNotStoredKeepsTheCheckFailing(t *testing.T) {
+	t.Parallel()
+	service, full := &fakeService{key: Key{1}}, errors.New("the disk is full")
+	k := renewedKeeper(t, service)
+	service.key = Key{2}
+	if err := k.Rewrap(t.Context(), func() error { return full }); !errors.Is(err, full) {
+		t.Errorf("got %v, want %v", err, full)
+	}
+	if k.TestService(t.Context()) == nil {
+		t.Error("got a passing check, want a failure for the key on disk")
+	}
+}

@@ -74,6 +74,8 @@ type Keeper struct {
 
 	mu     sync.Mutex     // held while key and former change together
 	former []*envelopeKey // of the former seals, the oldest first
+	// dropped has the types of the key services that the node has left for unseal keys. They no longer open it.
+	dropped []string
 }
 
 // NewKeeper makes a Keeper without an envelope key. active wraps new keys and may be nil. The
@@ -104,6 +106,14 @@ func (k *Keeper) HasKey() bool { return k.key.Load() != nil }
 func (k *Keeper) HasKeyOf(wrappedKey []byte) bool {
 	key := k.key.Load()
 	return key != nil && bytes.Equal(key.wrapped, wrappedKey)
+}
+
+// WrappedKey returns the present envelope key as its seal has wrapped it, or "".
+func (k *Keeper) WrappedKey() string {
+	if key := k.key.Load(); key != nil {
+		return string(key.wrapped)
+	}
+	return ""
 }
 
 // Renew replaces the envelope key with a new one of the active seal. Without an active seal it drops

@@ -40,6 +40,11 @@ func (k *Keeper) SealCredentials(purpose string, encode func([]StoredKey) ([]byt
 			stored = append(stored, StoredKey{key.sealType, key.wrapped, key.plain[:], key.recipients, key.forClear})
 		}
 	}
+	k.mu.Lock()
+	for _, sealType := range k.dropped {
+		stored = append(stored, StoredKey{Type: sealType})
+	}
+	k.mu.Unlock()
 	content, err := encode(stored)
 	if err != nil {
 		return nil, err

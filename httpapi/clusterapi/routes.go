@@ -94,6 +94,9 @@ func (a *API) nodeRoutes() []request.Route {
 			Path: "sys/grove/rotate-seal-key", Entrance: request.BySudo,
 			Ops: request.Ops{acl.Update: request.Query(rotateSealKeyFields, needs(a.Seals, a.rotateSealKey))},
 		},
+		{Path: "sys/grove/rewrap-seal", Entrance: request.BySudo, Ops: request.Ops{
+			acl.Update: request.Query(nil, a.rewrapSeal),
+		}},
 		{
 			Path: "sys/metrics", Workload: request.WithoutQuorum,
 			Ops: request.Ops{acl.Read: request.Query(metricsFields, a.readMetrics)},

@@ -25,6 +25,11 @@ type Seals interface {
 	SealStatus(ctx context.Context) (fsm.SealStatus, error)
 }
 
+// sealRewrapper is implemented by Seals whose members can move to the present key of their key service.
+type sealRewrapper interface {
+	RewrapSeal(ctx context.Context) error
+}
+
 // seal makes this node close its state and wait for the unseal keys.
 func (a *API) seal(rq *request.Context) (*wire.Response, error) {
 	if a.SealNode == nil || a.Cluster.Status().Seal.Stored != fsm.ShamirSeal {
@@ -68,6 +73,19 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 			"until then, they can make a data directory that the unseal keys open")
 	}
 	return wire.System(sealData(rq.Node, st)), nil
+}
+
+// rewrapSeal stores the keys of all members under the present key of their key service.
+func (a *API) rewrapSeal(rq *request.Context) (*wire.Response, error) {
+	seals, ok := a.Seals.(sealRewrapper)
+	if !ok {
+		return nil, apierror.ErrUnsupportedPath
+	}
+	if err := seals.RewrapSeal(rq.Ctx); err != nil {
+		return nil, err
+	}
+	rq.Warn("earlier snapshots still need the earlier key of the service, or the recovery keys: save a new one")
+	return a.readSeals(rq)
 }
 
 // readSeals describes the seal key, and how each member stores it.

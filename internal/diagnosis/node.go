@@ -26,7 +26,8 @@ type Details struct {
 	SealFailure string `json:"seal_failure"`
 	// SealOtherKey reports that the seal has the type of the one that opens snapshots, but another key.
 	SealOtherKey bool `json:"seal_other_key"`
-	// FormerSeals lists the types of the seals that the node has left, and that still open it.
+	// FormerSeals lists the types of the seals that the node has left since the last rotation of the seal
+	// key. They still open it, if its seal is a key service.
 	FormerSeals string `json:"former_seals"`
 
 	PlainListeners  []string             `json:"plain_listeners"`  // the addresses without TLS

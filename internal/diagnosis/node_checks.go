@@ -137,7 +137,8 @@ func CheckSeal(n Node) []Finding {
 			Problem:     "The key service fails: " + d.SealFailure,
 			Consequence: "The node may stay sealed at its next start.",
 			Advice: "Repair the service or the node's credentials. Restart no node until the status shows no failure. " +
-				"Only a changed block, variable or TLS file needs a restart: try it on one node first.",
+				"Only a changed block or variable needs a restart: try it on one node first. If the service has lost the " +
+				"node's version of its key for good, `grove write -f sys/grove/rewrap-seal` moves to the present one.",
 			Commands: []string{"grove operator seal-status"},
 		}}
 	case d.SealPending != "":

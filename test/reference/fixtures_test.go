@@ -212,6 +212,18 @@ func prepareBackup(l *lab) {
 			})
 		}
 	}
+	shared, root := l.node, l.root
+	l.before["POST sys/grove/rewrap-seal"] = func() { // it needs a key service
+		l.use(startNode(l.T, "grove1", `seal "static" {
+			current_key_id = "a"
+			current_key    = "`+strings.Repeat("5e", 32)+`"
+		}`))
+		l.root, l.caller = l.call(l.T, "", "POST sys/init", nil).at("root_token"), ""
+	}
+	l.before["GET sys/grove/seal"] = func() {
+		l.use(shared)
+		l.root, l.caller = root, ""
+	}
 	l.before["GET sys/storage/raft/snapshot-auto/status/{name}"] = func() {
 		l.await("the first snapshot", func() bool {
 			return l.asRoot("GET sys/storage/raft/snapshot-auto/status/daily", nil).at("data", "last_snapshot_url") != ""

@@ -136,6 +136,15 @@ routes:
         was changed.
       409: The key is rotated, but the archive lacks the rotation.
 
+  - route: POST sys/grove/rewrap-seal
+    summary: Stores the keys of all nodes under the present key of their key service.
+    description: It needs no restart, and works even if the service has lost the version of its key
+      that the nodes have used. That version then stays a former seal.
+    data:
+      +: seal_status
+    errors:
+      400: The node has no key service, or an upgrade is unfinished. Nothing was changed.
+
   - route: GET sys/grove/seal
     summary: Describes the seal key, and how each node stores it.
     data:

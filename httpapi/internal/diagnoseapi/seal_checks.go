@@ -8,10 +8,14 @@ import (
 // checkSealsAgree finds the nodes whose seal differs or has changed, and snapshots that only their seal opens.
 func checkSealsAgree(f *facts) (found []diagnosis.Finding) {
 	st := fsm.SealStatus{WrappedBy: f.snapshotKeys.Seal}
-	var changed []string
+	var changed, left []string
 	for _, n := range f.nodes {
 		if d := n.Details; d != nil {
-			if d.FormerSeals != "" {
+			switch {
+			case d.FormerSeals == "":
+			case d.Seal == "" || d.Seal == fsm.ShamirSeal:
+				left = append(left, n.ID)
+			default:
 				changed = append(changed, n.ID)
 			}
 			st.Members = append(st.Members,
@@ -37,6 +41,15 @@ func checkSealsAgree(f *facts) (found []diagnosis.Finding) {
 			Advice: "If the present seal is a mistake, put the former configuration back first. Then rotate the seal " +
 				"key, which ends the way back, and save a new snapshot unless a schedule does.",
 			Commands: []string{"grove operator rotate-seal-key"},
+		})
+	}
+	if len(differing) == 0 && len(left) > 0 {
+		found = append(found, diagnosis.Finding{
+			Severity: diagnosis.Warning, Nodes: left,
+			Problem:     "The seal has changed, and a former key service has encrypted the present seal key.",
+			Consequence: "With a disk copy or a backup of that time, the holder of that seal can read later secrets too.",
+			Advice:      "Rotate the seal key, and save a new snapshot.",
+			Commands:    []string{"grove operator rotate-seal-key"},
 		})
 	}
 	if lockedOut {

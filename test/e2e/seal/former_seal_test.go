@@ -74,6 +74,9 @@ func TestUnsealKeysLeadBackFromAnotherSeal(t *testing.T) {
 	c.wantKeptSecret()
 	c.awaitSealStatus("shamir, done\n")
 	c.awaitSnapshotSeal("")
+	c.restartWithSeal(nd, shamirBlock)
+	c.unsealWhenAsked(nd, keys)
+	c.wantReminderUntilRotation()
 
 	c.restartWithSeal(nd, foreignSeal)
 	c.unsealWhenAsked(nd, keys)
@@ -109,6 +112,19 @@ func TestUnsealKeysLeadBackToNoSeal(t *testing.T) {
 	c.wantKeptSecret()
 	c.Await("the keys are in clear", func() bool { return pki.SealType(nd.Data()) == "" })
 	c.awaitSnapshotSeal("")
+	c.restartWithSeal(nd, "")
+	c.wantReminderUntilRotation()
+}
+
+func (c *cluster) wantReminderUntilRotation() {
+	c.T.Helper()
+	c.wantKeptSecret()
+	c.awaitFinding("a former key service has encrypted the present seal key")
+	c.WantOutput(c.Nodes[0], 0, "Seal Key ID", "operator", "rotate-seal-key")
+	c.Await("the reminder ends", func() bool {
+		out, _ := c.Operate(c.Nodes[0], "operator", "diagnose", "-format=json")
+		return strings.Contains(out, `"findings"`) && !strings.Contains(out, "a former key service")
+	})
 }
 
 // TestLeaderWithAnotherSeal checks that the difference is reported, and that snapshots keep the cluster's seal.

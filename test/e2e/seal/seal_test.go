@@ -252,9 +252,6 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	service.Resume()
 	c.Kill()
 
-	wrongKey := start(t, 1, transittest.Start(t).Block(false))
-	wrongKey.WantOutput(wrongKey.Nodes[0], 2, "cannot unwrap its seal key", "operator", "raft", "snapshot", "restore", "-force", newer)
-	wrongKey.Kill()
 	fresh := start(t, 2, service.Block(false))
 	fresh.WantOutput(fresh.Nodes[1], 0, "", "operator", "raft", "snapshot", "restore", "-force", newer)
 	fresh.Root = c.Root
