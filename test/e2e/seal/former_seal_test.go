@@ -141,7 +141,13 @@ func TestLeaderWithAnotherSeal(t *testing.T) {
 	c.awaitSnapshotSeal("static")
 	c.restartWithSeal(odd, staticSeal(true)+foreignSeal)
 	c.awaitSealStatus("the seal of n2 differs")
-	c.WantOutput(first, 2, "would end the way back", "operator", "rotate-seal-key")
+	c.Await("the first node leads, and refuses a rotation", func() bool { // the restart may have cost it the lead
+		out, code := c.Operate(first, "operator", "rotate-seal-key")
+		if code == 0 {
+			t.Fatalf("got a rotation, want a refusal:\n%s", out)
+		}
+		return c.isLeaderOrStepsDown(first) && strings.Contains(out, "would end the way back")
+	})
 	c.Await("the second node leads", func() bool { return c.isLeaderOrStepsDown(odd) })
 	c.awaitSealStatus("the seal of n2 differs") // a leader publishes its seal before it answers
 	c.awaitFinding("The seal differs from that of the other members.")
