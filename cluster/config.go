@@ -153,7 +153,7 @@ func (c *Config) Validate() error {
 		c.Seal = seal.NewKeeper(nil, nil, c.Rand)
 	}
 	if c.Join.HTTP == nil {
-		c.Join.HTTP = &http.Client{Timeout: 5 * time.Second}
+		c.Join.HTTP = &http.Client{} // each request has a deadline
 	}
 	c.Tune.setDefaults()
 	c.Tune.ProbeTimeout = cmp.Or(c.Tune.ProbeTimeout,

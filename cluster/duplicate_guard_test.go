@@ -109,23 +109,7 @@ func TestSoleVoterFindsItsLeadingCopy(t *testing.T) {
 	clone := openNode(t, cluster.Config{DataDir: copyData(t, original)})
 	waitForMembership(t, clone)
 	api.node.Store(clone)
-	cfg.Join.HTTP = api.Client() // other tests close the connections of the default transport
-	// A node asks once for each start, and leads if no answer comes in time, as on a busy machine.
-	var n *cluster.Node
-	for range 3 {
-		if n != nil {
-			n.Close()
-		}
-		n = openNode(t, cfg)
-		harness.Await(t, "the original leads or waits", func() bool {
-			st := n.Status()
-			return st.IsLeader || st.Fault.Cause == fsm.CauseDuplicate
-		})
-		if !n.Status().IsLeader {
-			break
-		}
-	}
-	awaitDuplicate(t, n, clone.Addr())
+	awaitDuplicate(t, openNode(t, cfg), clone.Addr())
 }
 
 // TestOriginalWaitsAfterItsCloneHasTakenOver: the restart of a clone takes the place of a stopped

@@ -77,6 +77,7 @@ func (w *foreignClusterWatch) checkAddresses(ctx context.Context) (settled bool)
 	if others, _ := j.raft.OtherVoters(); len(others) == 0 { // as the founder of a second cluster is
 		query = j.searchAddress
 	}
+	before := w.listing.Load()
 	var answers, leaders int
 	for api, p := range j.queryJoinAddresses(ctx, j.cfg.Join.currentAddresses(ctx), query) {
 		if answers++; p.Leader != "" && p.ClusterID != "" {
@@ -102,8 +103,8 @@ func (w *foreignClusterWatch) checkAddresses(ctx context.Context) (settled bool)
 	}
 	w.found.Store(&found)
 	w.unreadable.Store(&unreadable)
-	if l := w.listing.Load(); l != nil && time.Since(l.confirmed) > listingLifetime {
-		w.listing.Store(nil)
+	if before != nil && time.Since(before.confirmed) > listingLifetime {
+		w.listing.CompareAndSwap(before, nil) // unless it has been confirmed meanwhile
 	}
 	return answers > 0 && leaders == answers
 }

@@ -44,7 +44,7 @@ type unreadableError struct{ error }
 // locateCluster asks a member's API for the cluster ID and the leader's address.
 func (j *joiner) locateCluster(ctx context.Context, api string) (clusterLocation, error) {
 	var p clusterLocation
-	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(locateTimeout, j.discoveryTimeout()))
 	defer cancel()
 	err := j.readLocation(ctx, api, "sys/grove/cluster", &p)
 	if errors.Is(err, errAPIUnavailable) && j.readLocation(ctx, api, "sys/init", &p) == nil && p.Initialized {
@@ -68,7 +68,7 @@ func (j *joiner) locateCluster(ctx context.Context, api string) (clusterLocation
 // healthShowsCluster reports whether sys/health at api is that of a member. A proxy may pass only that
 // route, and so does a node of 0.7.0 that expects X-Forwarded-For. A Vault does not count.
 func (j *joiner) healthShowsCluster(ctx context.Context, api string) bool {
-	ctx, cancel := context.WithTimeout(ctx, joinDiscoveryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, j.discoveryTimeout())
 	defer cancel()
 	var health struct {
 		Initialized bool   `json:"initialized"`
@@ -126,8 +126,9 @@ func (p clusterLocation) checkJoinable(api string) error {
 	return nil
 }
 
-// joinDiscoveryTimeout bounds queryJoinAddresses. It allows for a TLS handshake with a busy node.
-const joinDiscoveryTimeout = 3 * time.Second
+// discoveryTimeout bounds queryJoinAddresses. It allows for a TLS handshake with a busy node, and is
+// never shorter than the time that a member has for a probe.
+func (j *joiner) discoveryTimeout() time.Duration { return max(3*time.Second, j.cfg.Tune.ProbeTimeout) }
 
 // balancerQuestions is how often searchAddress asks. A balancer that chooses at random among three
 // nodes picks the same given one that often in one of 59,000 cases.
@@ -180,7 +181,7 @@ func (j *joiner) queryJoinAddresses(
 	ctx context.Context, addresses []string, query addressQuery,
 ) iter.Seq2[string, clusterLocation] {
 	return func(yield func(api string, p clusterLocation) bool) {
-		ctx, cancel := context.WithTimeout(ctx, joinDiscoveryTimeout)
+		ctx, cancel := context.WithTimeout(ctx, j.discoveryTimeout())
 		defer cancel()
 		type answer struct {
 			api string

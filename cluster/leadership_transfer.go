@@ -201,12 +201,22 @@ func compareSuccessors(a, b successor) int {
 	return cmp.Or(cmp.Compare(a.delay/delayStep, b.delay/delayStep), cmp.Compare(b.info.LastIndex, a.info.LastIndex))
 }
 
+// inTurn orders voters by their IDs, beginning after self. If equally good voters take over in this
+// order, repeated step-downs reach each of them. A fixed order would alternate between the first two.
+func inTurn(voters []raft.Server, self raft.ServerID) []raft.Server {
+	byID := func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) }
+	sorted := slices.SortedFunc(slices.Values(voters), byID)
+	next, _ := slices.BinarySearchFunc(sorted, raft.Server{ID: self}, byID)
+	return slices.Concat(sorted[next:], sorted[:next])
+}
+
 // selectSuccessor returns the best eligible voter.
 func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (successor, error) {
 	voters, _ := lt.raft.OtherVoters()
 	if len(voters) == 0 {
 		return successor{}, notTransferred("this node is the only voter")
 	}
+	voters = inTurn(voters, raft.ServerID(lt.raft.ID()))
 	probed := make([]successor, len(voters))
 	for range probeAttempts {
 		var probing sync.WaitGroup
@@ -214,7 +224,7 @@ func (lt *leaderTransfer) selectSuccessor(ctx context.Context) (successor, error
 			probing.Go(func() { probed[i] = lt.probeCandidate(ctx, s) })
 		}
 		probing.Wait() // Fetch has a timeout
-		slices.SortFunc(probed, compareSuccessors)
+		slices.SortStableFunc(probed, compareSuccessors)
 		if i := slices.IndexFunc(probed, func(s successor) bool { return s.info.IneligibleReason == "" }); i >= 0 {
 			return probed[i], nil
 		}

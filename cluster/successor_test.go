@@ -3,6 +3,8 @@ package cluster
 import (
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -18,6 +20,16 @@ func TestOrderOfSuccessors(t *testing.T) {
 	} {
 		if compareSuccessors(c.better, c.worse) >= 0 || compareSuccessors(c.worse, c.better) <= 0 {
 			t.Errorf("%s: the better successor does not come first", name)
+		}
+	}
+}
+
+func TestEqualVotersTakeTurns(t *testing.T) {
+	for _, c := range []struct{ self, first, second, want raft.ServerID }{
+		{"n1", "n3", "n2", "n2"}, {"n2", "n1", "n3", "n3"}, {"n3", "n2", "n1", "n1"},
+	} {
+		if got := inTurn([]raft.Server{{ID: c.first}, {ID: c.second}}, c.self); len(got) != 2 || got[0].ID != c.want {
+			t.Errorf("after %s: got %v, want two voters, and %s first", c.self, got, c.want)
 		}
 	}
 }
