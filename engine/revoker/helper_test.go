@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,10 +22,9 @@ var root = token.Hash{0xff}
 // testReplica is a Store that applies proposals directly, without Raft.
 type testReplica struct {
 	*testing.T
-	mu   sync.RWMutex
-	m    *fsm.Machine
-	at   token.Instant
-	down atomic.Bool // makes proposals fail
+	mu sync.RWMutex
+	m  *fsm.Machine
+	at token.Instant
 
 	changed chan struct{} // closed when an entry was applied, or time has passed
 }
@@ -90,9 +88,6 @@ func (p *testReplica) View(f func(*fsm.Machine)) {
 func (p *testReplica) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.down.Load() {
-		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "no leader")
-	}
 	defer p.wake()
 	return enginetest.Apply(p.m, p.at, c)
 }

@@ -2,8 +2,8 @@
 //
 // A Worker runs only on the leader. The queue, its order and the failure counts are replicated, and
 // the Worker only sorts that queue by target. It can therefore stop at any time, and the next
-// leader continues. Each result is proposed as a command. If that command is lost, the attempt is
-// repeated, which is safe because Revoke is idempotent.
+// leader continues. Each result is proposed as a command. If the leader changes before that
+// command is applied, the attempt is repeated, which is safe because Revoke is idempotent.
 //
 // Each lease has at most one attempt in flight, and leases of the same resource are revoked in
 // order. Each target gets as many concurrent calls as it has connections, and the next call does not
@@ -77,8 +77,8 @@ const (
 	// failurePause delays the next call after a failed one. A target that refuses immediately would otherwise
 	// get thousands of calls a second, and each would be a write to the log.
 	failurePause = 40 * time.Millisecond
-	// unrecordedPause delays the repetition of an attempt whose result could not be replicated.
-	unrecordedPause = time.Second
+	// maxRecordPause is the longest pause before a result that could not be replicated is proposed again.
+	maxRecordPause = 8 * time.Second
 )
 
 // Worker processes the revocation queue.
@@ -139,7 +139,8 @@ func waitForChange(ctx context.Context, s Store, scanned uint64) (index uint64) 
 	return index
 }
 
-// record replicates the result of an attempt.
+// record replicates the result of an attempt. While the cluster takes no writes, it repeats the proposal, so that
+// the target is not called again and again.
 func (w *Worker) record(ctx context.Context, s Store, r *fsm.LeaseRevocation, failure error) {
 	var c fsm.Command = &fsm.FinishRevocation{ID: r.ID, Turn: r.Revocation.Turn}
 	if failure != nil {
@@ -153,9 +154,15 @@ func (w *Worker) record(ctx context.Context, s Store, r *fsm.LeaseRevocation, fa
 		c = w.failureCommand(r, failure)
 	}
 	// Record the result even if this node has lost leadership, to spare the next leader a retry.
-	if _, err := s.Propose(context.WithoutCancel(ctx), c); err != nil {
+	_, err := s.Propose(context.WithoutCancel(ctx), c)
+	if err != nil {
 		w.cfg.Log("failed to record the result of a revocation: will retry", "lease", r.ID, "error", err)
-		pause(ctx, unrecordedPause)
+	}
+	for wait := time.Second; err != nil; wait = min(2*wait, maxRecordPause) {
+		if pause(ctx, wait); ctx.Err() != nil || failure != nil && w.retryRequested(s, r) {
+			return
+		}
+		_, err = s.Propose(ctx, c)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -246,17 +247,6 @@ func TestHandover(t *testing.T) {
 	}
 }
 
-// An attempt is repeated if its result cannot be replicated.
-func TestResultThatCannotBeRecorded(t *testing.T) {
-	p, f := newTestReplica(t), &fake{}
-	p.enqueue("a/", "x", "")
-	p.down.Store(true)
-	p.start(f, Limits{Rate: 1000})
-	p.waitUntil("tried twice", func() bool { p.advance(time.Second); return len(f.called()) >= 2 })
-	p.down.Store(false)
-	p.waitUntil("empty", func() bool { p.advance(time.Second); return p.counts() == lease.RevocationCounts{} })
-}
-
 // A hanging attempt is canceled, and the stored error names the deadline.
 func TestDeadlineOfAnAttempt(t *testing.T) {
 	p, f := newTestReplica(t), &fake{}
@@ -346,6 +336,31 @@ func TestWritesOfRevokeAreStored(t *testing.T) {
 	p.View(func(m *fsm.Machine) {
 		if got := m.MountTable().Storage("ua/").List("", "", 10); !slices.Equal(got, []string{"y"}) {
 			t.Errorf("the storage has %q, want only y", got)
+		}
+	})
+}
+
+// fullStore refuses a number of proposals, as a cluster with full disks does.
+type fullStore struct {
+	*testReplica
+	refusals atomic.Int32
+}
+
+func (s *fullStore) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	if s.refusals.Add(-1) >= 0 {
+		return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "the disks are full")
+	}
+	return s.testReplica.Propose(ctx, c)
+}
+
+func TestUnrecordedResultRepeatsNoCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, f := &fullStore{testReplica: newSerialReplica(t)}, &fake{}
+		s.enqueue("a/", "x", "")
+		s.refusals.Store(5)
+		runFor(t, time.Minute, s, f, Limits{})
+		if calls := len(f.called()); calls != 1 || s.counts() != (lease.RevocationCounts{}) {
+			t.Errorf("got %d calls and the queue %+v, want one call and an empty queue", calls, s.counts())
 		}
 	})
 }
