@@ -31,7 +31,7 @@ func (d *backend) Target(l *engine.Lease) string {
 	return fmt.Sprintf("%s %d", user.DB, user.Generation)
 }
 
-// Connections implements engine.Pooled. It returns the size of the leader's pool for a lease's connection.
+// Connections implements engine.Pooled. It returns how many connections of the leader's pool drop users.
 func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	const field = "max_open_connections"
 	user := &dynamicUser{}
@@ -46,7 +46,11 @@ func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
 		return 0
 	}
-	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), maxWaiting)))
+	open := cmp.Or(c.Integer(field), DefaultConnections) // negative for no limit
+	if _, serial := db.plugin.(Serial); serial && (open < 0 || open > DefaultConnections) {
+		return DefaultConnections
+	}
+	return int(max(0, min(open, maxWaiting)))
 }
 
 // issue creates a dynamic user with a lease.

@@ -44,7 +44,7 @@ func (plugin) Fields() engine.Group {
 		{Name: "connection_url", Kind: engine.Text, Format: engine.Masked, Required: true,
 			Help: "For example {{username}}:{{password}}@tcp(db.example:3306)/"},
 		{Name: "max_open_connections", Kind: engine.Integer,
-			Help: "Maximum number of connections of each node; 4 by default, -1 for no limit."},
+			Help: "Maximum number of connections of each node, and twice that of the leader; 4 by default, -1 for no limit."},
 		{Name: "max_connection_lifetime", Kind: engine.SignedSeconds,
 			Help: "Time after which a connection is replaced."},
 		{Name: "max_idle_connections", Kind: engine.Integer,

@@ -37,7 +37,7 @@ func (plugin) Fields() engine.Group {
 			Choices: []string{"password", "scram-sha-256"},
 			Help:    "With scram-sha-256, statements contain a hash instead of the password."},
 		{Name: "max_open_connections", Kind: engine.Integer,
-			Help: "Maximum number of connections of each node; 4 by default, -1 for no limit."},
+			Help: "Maximum number of connections of each node, and twice that of the leader; 4 by default, -1 for no limit."},
 		{Name: "max_connection_lifetime", Kind: engine.SignedSeconds,
 			Help: "Time after which a connection is replaced."},
 		{Name: "tls_ca", Kind: engine.Text, Format: engine.Multiline,
@@ -60,6 +60,9 @@ func (plugin) Description() string {
 
 // UsernameLength implements database.Plugin. The server truncates longer role names.
 func (plugin) UsernameLength() int { return 63 }
+
+// SerializesDrops implements database.Serial; see advisoryLock.
+func (plugin) SerializesDrops() {}
 
 const (
 	defaultConnections = database.DefaultConnections
