@@ -86,10 +86,6 @@ func showPreview(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 		rq.Time(c.At).Format(time.RFC3339), c.Returned, c.Lost)
 	warnOfEffects(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
-	if c.Cluster != "" && c.Cluster != rq.State.Cluster.ClusterID {
-		rq.Warn("LEASES END HERE TOO: this cluster would end the leases of the cluster %s and rotate its static roles. "+
-			"If that cluster still runs, first block this one from its databases and webhooks.", c.Cluster)
-	}
 	data := restoreData(rq.Calendar(), c)
 	data["dry_run"] = true
 	return data
@@ -140,6 +136,10 @@ func warnOfAging(rq *request.Context, c *fsm.RestoreReport, source string) {
 // warnOfEffects summarizes the effects for clients that show only warnings.
 func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 	warnOfAging(rq, c, source)
+	if c.Cluster != "" && c.Cluster != rq.State.Cluster.ClusterID {
+		rq.Warn("LEASES END HERE TOO: after the restore, this cluster ends the leases of the cluster %s and rotates its "+
+			"static roles. If that cluster still runs, this one must not reach its databases and webhooks.", c.Cluster)
+	}
 	if c.Effects == nil {
 		rq.Warn("the leader runs an earlier release, so locks, signing keys, " +
 			"policies and the data of login methods are those of the snapshot: " +

@@ -133,7 +133,10 @@ func TestClusterWithoutUnsealKeysIsWarned(t *testing.T) {
 
 	// A rekey after the restore opens none of the restored secrets, so the warning stays.
 	const foreign = "restored secrets need the seal key"
-	fresh.WantOutput(nd, 0, "SEALED DATA CANNOT BE READ", "operator", "raft", "snapshot", "restore", "-force", file)
+	out, _ := fresh.Operate(nd, "operator", "raft", "snapshot", "restore", "-force", file)
+	if !strings.Contains(out, "SEALED DATA CANNOT BE READ") || !strings.Contains(out, "LEASES END HERE TOO") {
+		t.Errorf("got %q, want warnings of the sealed data and of the leases", out)
+	}
 	fresh.Root, file = c.Root, filepath.Join(t.TempDir(), "later.snap")
 	fresh.WantOutput(nd, 0, "", "operator", "rekey")
 	fresh.WantOutput(nd, 0, foreign, "operator", "seal-status")
