@@ -149,22 +149,20 @@ func TestForeignNodes(t *testing.T) {
 }
 
 // TestSessionsAreResumed: a second connection resumes the TLS session, unless the credentials have
-// changed.
+// changed. The node also dials itself, so any connection of the test may be a second one.
 func TestSessionsAreResumed(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	resumed := func() bool {
+	connect := func() tls.ConnectionState {
 		conn, err := n.peers.port.Dial(peertls.ProtoRaft, anyoneAt(n.Addr()), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		return conn.(*tls.Conn).ConnectionState().DidResume
+		return conn.(*tls.Conn).ConnectionState()
 	}
-	if resumed() {
-		t.Error("the first link was resumed")
-	}
-	if !resumed() {
+	connect()
+	if !connect().DidResume {
 		t.Error("the second link was not resumed")
 	}
 	c, err := n.peers.tls.Current().Renew(rand.Reader)
@@ -174,7 +172,7 @@ func TestSessionsAreResumed(t *testing.T) {
 	if err := n.peers.tls.StoreIssued(c); err != nil {
 		t.Fatal(err)
 	}
-	if resumed() {
+	if !connect().PeerCertificates[0].Equal(c.Certificate) {
 		t.Error("a link was resumed that was made with the former certificate")
 	}
 }
