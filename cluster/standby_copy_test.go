@@ -24,7 +24,8 @@ func awaitCopy(t *testing.T, index uint64, nodes ...*harness.Node) {
 }
 
 // forcePromotion promotes a standby, checks that it can read the secrets, and returns its leader. After an
-// election has interrupted it, it does what the error advises: it promotes again unless the cluster is the primary.
+// election or a late answer of a node, it does what the error advises: it promotes again unless the cluster is
+// the primary.
 func forcePromotion(c *harness.Cluster) (leader *harness.Node) {
 	c.T.Helper()
 	harness.Await(c.T, "the promotion", func() (promoted bool) {
@@ -37,10 +38,10 @@ func forcePromotion(c *harness.Cluster) (leader *harness.Node) {
 		}
 		term := leader.Status().Term
 		p, err := leader.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
-		if p.Restore.Unreadable || err != nil && c.Leader().Status().Term == term {
+		if p.Restore.Unreadable || err != nil && !isRefusal(err, fsm.Invalid, "try again") && c.Leader().Status().Term == term {
 			c.T.Fatalf("got %+v, %v, want the secrets of the primary, or an election", p, err)
 		} else if err != nil {
-			c.T.Log("an election has interrupted the promotion:", err)
+			c.T.Log("the promotion is repeated:", err)
 		}
 		return false
 	})
@@ -89,8 +90,11 @@ func TestAStandbySurvivesARestartWithoutThePrimaryAndTheStore(t *testing.T) {
 				n.Wipe(archiver.CopyFolder)
 				n.Start()
 			}
-			standby.Leader()
 			last := standby.Nodes[2]
+			harness.Await(t, "a refusal that names the node with the copy", func() bool {
+				_, err := standby.Leader().PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
+				return isRefusal(err, fsm.Invalid, `the nodes ["`+last.Name+`"] do not answer`)
+			})
 			last.Start()
 			if awaitCopy(t, end.index, last); !atOnce {
 				awaitCopy(t, end.index, standby.Nodes...)

@@ -177,7 +177,10 @@ func (p *promotion) readAll(ctx context.Context) error {
 // checkBeforeClaim finds what is likely to fail, because the claim stops the primary.
 func (p *promotion) checkBeforeClaim(ctx context.Context) error {
 	if p.Force && p.cursor == nil && !p.reachesStore(ctx) {
-		p.loadNewestCopy(ctx)
+		if silent := p.loadNewestCopy(ctx); p.cursor == nil && len(silent) > 0 {
+			return rpc.RefusedError(fmt.Sprintf("not promoted: the store and the nodes %q do not answer, and no other "+
+				"node has a copy of the archive: start those nodes or repair the store, and try again", silent))
+		}
 	}
 	if p.Force && p.cursor != nil {
 		return nil
