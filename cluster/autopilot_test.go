@@ -68,7 +68,7 @@ func TestDeadServersAreCleanedUp(t *testing.T) {
 // the final probe.
 func TestSlowServersAreNotCleanedUp(t *testing.T) {
 	t.Parallel()
-	c := start(t, 4)
+	c := startSteady(t, 4)
 	apply(t, c.Leader(), &fsm.PutAutopilot{CleanupDeadServers: new(true), MinQuorum: new(uint64(3)), DeadServerLastContactThreshold: new(time.Nanosecond)})
 	l, followers := c.Lineup()
 	for _, f := range followers {

@@ -157,7 +157,7 @@ func TestCredentialsOfBeforeARotation(t *testing.T) {
 // TestRotationWithoutItsKey: if the new CA's key is lost with its leader, another CA is generated.
 func TestRotationWithoutItsKey(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	old := currentAuthority(t, c.Nodes[0])
 	lost, err := c.Leader().LoseAuthority()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 func TestReplicasAreEqual(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	createAll(c, 20, 0)
 	for _, n := range c.Nodes {
 		r, err := n.CheckReplicas(ctx)
@@ -96,7 +96,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 // TestCheckNamesDivergedNode: an on-demand check finds the divergence and names the node.
 func TestCheckNamesDivergedNode(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	create(c, c.Nodes[0], 0)
 	bad := c.Followers()[0]
 	waitForMembership(t, bad.Node)

@@ -148,7 +148,7 @@ func TestUsesThroughPartitions(t *testing.T) {
 // because the clients can finish early.
 func TestUsesThroughLostAnswers(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	const uses, tokens = 10, 40
 	cuts := 0
 	for round := 0; cuts < 5; round++ {
@@ -337,7 +337,7 @@ func TestIsolatedLeader(t *testing.T) {
 // fails or is applied twice. The load repeats if no transfer succeeded, as on a busy machine.
 func TestStepDownUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	const uses, tokens = 10, 60
 	moved := 0
 	for round := 0; moved == 0; round++ {

@@ -31,11 +31,13 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// startSteady starts a cluster for a test that needs no election. Its timeouts are so long that a busy
-// machine causes none.
+// steadyMultiplier makes timeouts so long that a busy machine causes no election.
+const steadyMultiplier = 20
+
+// startSteady starts a cluster for a test that needs no election.
 func startSteady(t *testing.T, nodes int) *harness.Cluster {
 	t.Helper()
-	return startWith(t, harness.Options{Nodes: nodes, Multiplier: 20})
+	return startWith(t, harness.Options{Nodes: nodes, Multiplier: steadyMultiplier})
 }
 
 // startWith starts a cluster that waits neither for its first election nor before a promotion.

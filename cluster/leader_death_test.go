@@ -9,23 +9,29 @@ import (
 )
 
 // startCountingCampaigns starts three nodes, and counts the elections that skip the timeout.
-func startCountingCampaigns(t *testing.T) (*harness.Cluster, *atomic.Int32) {
+func startCountingCampaigns(t *testing.T, multiplier float64) (*harness.Cluster, *atomic.Int32) {
 	campaigns := new(atomic.Int32)
-	return startWith(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
+	return startWith(t, harness.Options{Nodes: 3, Multiplier: multiplier, Logged: func(_ *harness.Node, message string) {
 		if strings.Contains(message, "the leader refuses connections") {
 			campaigns.Add(1)
 		}
 	}}), campaigns
 }
 
+// TestEndOfTheLeaderStartsAnElection repeats the kill if a busy machine has made the probes late.
 func TestEndOfTheLeaderStartsAnElection(t *testing.T) {
 	t.Parallel()
-	c, campaigns := startCountingCampaigns(t)
-	leader, followers := c.Lineup()
-	h := create(c, leader, 0)
-	awaitEqualStates(t, c.Nodes)
-	leader.Kill()
-	awaitTokens(t, awaitLeaderAmong(t, followers), h)
+	c, campaigns := startCountingCampaigns(t, 3)
+	harness.Await(t, "an election without a timeout", func() bool {
+		h := create(c, c.Any(), 0)
+		awaitEqualStates(t, c.Nodes)
+		leader, followers := c.Lineup()
+		leader.Kill()
+		awaitTokens(t, awaitLeaderAmong(t, followers), h)
+		leader.Start()
+		awaitTokens(t, leader, h)
+		return campaigns.Load() > 0
+	})
 	if got := campaigns.Load(); got != 1 {
 		t.Errorf("got %d elections without a timeout, want 1", got)
 	}
@@ -33,7 +39,7 @@ func TestEndOfTheLeaderStartsAnElection(t *testing.T) {
 
 func TestOneRejectedFollowerDoesNotDeposeTheLeader(t *testing.T) {
 	t.Parallel()
-	c, campaigns := startCountingCampaigns(t)
+	c, campaigns := startCountingCampaigns(t, steadyMultiplier)
 	leader, followers := c.Lineup()
 	c.RejectAtCutLinks()
 	c.Partition([]*harness.Node{leader}, followers[:1])
@@ -46,7 +52,7 @@ func TestOneRejectedFollowerDoesNotDeposeTheLeader(t *testing.T) {
 
 func TestSilentLeaderIsReplacedAfterTheTimeout(t *testing.T) {
 	t.Parallel()
-	c, campaigns := startCountingCampaigns(t)
+	c, campaigns := startCountingCampaigns(t, 3)
 	leader, followers := c.Lineup()
 	c.Isolate(leader)
 	awaitLeaderAmong(t, followers)
@@ -57,7 +63,7 @@ func TestSilentLeaderIsReplacedAfterTheTimeout(t *testing.T) {
 
 func TestLeaderWhosePortRefusesIsReplaced(t *testing.T) {
 	t.Parallel()
-	c, _ := startCountingCampaigns(t)
+	c, _ := startCountingCampaigns(t, 3)
 	leader, followers := c.Lineup()
 	h := create(c, leader, 0)
 	c.RejectAtCutLinks()

@@ -69,7 +69,7 @@ func TestDeposedLeaderStartsNoElection(t *testing.T) {
 
 func TestLateRequestToTakeOverStartsNoElection(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	leader, followers := c.Lineup()
 	term := leader.Status().Term
 	err := followers[0].AskToTakeOver(ctx, followers[1].ID(), term-1)
@@ -94,7 +94,7 @@ func TestVoterWithAShortLogDoesNotTakeOver(t *testing.T) {
 
 func TestFormerLeaderFollowsASuccessorThatCannotDialIt(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	leader, followers := c.Lineup()
 	c.CutInbound(leader)
 	if err := leader.HandOverTo(ctx, followers[0].ID()); err != nil {

@@ -25,7 +25,7 @@ func leave(c *harness.Cluster, n *harness.Node) {
 // higher.
 func TestLeave(t *testing.T) {
 	t.Parallel()
-	c := start(t, 5)
+	c := startSteady(t, 5)
 	leaver := c.Leader()
 	harness.Await(t, "another leader", func() bool {
 		leaver.Yield(ctx) // retried: a transfer can time out on a busy machine

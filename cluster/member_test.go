@@ -45,7 +45,7 @@ func removePeer(c *harness.Cluster, id string) {
 
 func TestJoinRemoveStepDown(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	c.Add("n4")
 	c.AwaitVoters(4)
 	harness.Await(t, "all four are announced", func() bool {

@@ -38,7 +38,7 @@ func hasVote(c *harness.Cluster, n *harness.Node) bool {
 
 func TestChangesThatCostTheQuorumAreRefused(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	reader := c.Add("n4", harness.NonVoter)
 	waitForMembership(t, reader.Node)
 	reader.Kill()
@@ -71,7 +71,7 @@ func TestChangesThatCostTheQuorumAreRefused(t *testing.T) {
 
 func TestLeaveThatCostsTheQuorumIsRefused(t *testing.T) {
 	t.Parallel()
-	c := start(t, 5)
+	c := startSteady(t, 5)
 	followers := c.Followers()
 	followers[0].Kill()
 	followers[1].Kill()
@@ -110,7 +110,7 @@ func TestReplacedMachinesHandOverTheirVotes(t *testing.T) {
 
 func TestSilentVoterKeepsItsVoteWithinTheThreshold(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	apply(t, c.Leader(), &fsm.PutAutopilot{LastContactThreshold: new(time.Hour)})
 	silent := c.Followers()[0]
 	silent.Kill()

@@ -93,7 +93,7 @@ func TestNoVoteBeforeCatchUp(t *testing.T) {
 // TestLiveMemberIsNotReplaced: a new node with the ID or address of a live member is refused.
 func TestLiveMemberIsNotReplaced(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	member, key := c.Nodes[1], cluster.Join{Key: harness.Key}
 	for want, n := range map[string]*cluster.Node{
 		"another process has answered under that ID": openNode(t, cluster.Config{NodeID: member.Name, Join: key}),

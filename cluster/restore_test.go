@@ -58,7 +58,7 @@ func tokenExists(t *testing.T, n *harness.Node, h token.Hash) bool {
 // snapshot return, and the report counts them.
 func TestRestore(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	kept, revoked := create(c, c.Nodes[0], 0), create(c, c.Nodes[1], 0)
 	file := saveSnapshot(t, c.Followers()[0])
 	after := create(c, c.Nodes[2], 0)
@@ -259,7 +259,7 @@ func TestRestoreWhileMembersChange(t *testing.T) {
 // TestRestoreOfAnEarlierTerm: a state that was frozen before an election is refused.
 func TestRestoreOfAnEarlierTerm(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3)
+	c := startSteady(t, 3)
 	file := saveSnapshot(t, c.Nodes[0])
 	h := create(c, c.Nodes[0], 0)
 	checkError(t, c.Leader().RestoreLate(file), "election")

@@ -173,7 +173,7 @@ func (s *scheduledCluster) awaitFolderProblem(want bool) {
 func TestAScheduleReportsAnotherFolder(t *testing.T) {
 	t.Parallel()
 	share, bare, dir := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "backups")
-	s := &scheduledCluster{t, start(t, 3)}
+	s := &scheduledCluster{t, startSteady(t, 3)}
 	mount := func(target string) {
 		if err := errors.Join(os.Symlink(target, dir+".new"), os.Rename(dir+".new", dir)); err != nil {
 			t.Fatal(err)

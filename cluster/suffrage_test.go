@@ -10,7 +10,7 @@ import (
 
 func TestPromoteAndDemote(t *testing.T) {
 	t.Parallel()
-	c := start(t, 2)
+	c := startSteady(t, 2)
 	n := c.Add("n3", harness.NonVoter)
 	votes := func() bool {
 		voters, _ := serverIDs(c.Leader())

@@ -87,7 +87,7 @@ func TestOneWrongClockEndsNoToken(t *testing.T) {
 	for _, nodes := range []int{2, 3} {
 		t.Run(fmt.Sprint(nodes, " voters"), func(t *testing.T) {
 			t.Parallel()
-			c := start(t, nodes)
+			c := startSteady(t, nodes)
 			h, leader, follower := create(c, c.Leader(), 0), c.Leader(), c.Followers()[0]
 			for _, off := range []*harness.Node{leader, follower} {
 				for direction, by := range map[string]time.Duration{"ahead": 10 * time.Hour, "behind": -30 * time.Minute} {
@@ -187,7 +187,7 @@ func TestTimeRunsAfterTheRestoreOfASnapshotThatIsAhead(t *testing.T) {
 	for name, corrected := range map[string]bool{"without a calendar": false, "with a calendar": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := start(t, 1), start(t, 3)
+			from, to := start(t, 1), startSteady(t, 3)
 			shiftAll(from, 10*time.Hour)
 			h := create(from, from.Leader(), 0)
 			want := 10 * time.Hour
