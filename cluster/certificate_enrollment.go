@@ -43,6 +43,7 @@ type joinSecret struct {
 	clusterKey bool
 	proto      string // of proof: peertls.ProtoUnseal or peertls.ProtoSeal; "" without one
 	proof      pki.Proof
+	anonymous  bool // neither side proves anything, which suffices only for a membershipQuery
 }
 
 // errNoJoinSecret refuses a node that has no way to be admitted.
@@ -68,6 +69,11 @@ func (t *joinSecret) canRetry(err error, hasSeal bool) bool {
 
 // tlsConfig returns the configuration of a connection on which both sides prove the secret.
 func (t *joinSecret) tlsConfig(store *peertls.Store) (*tls.Config, error) {
+	if t.anonymous { // a member checks a join token only when it issues a certificate
+		c, err := store.EnrollConfig(new(pki.JoinToken))
+		c.VerifyConnection = nil
+		return c, err
+	}
 	if t.proto != "" {
 		return store.ProofConfig(t.proto, t.proof)
 	}
@@ -181,7 +187,7 @@ func (ca *caService) serveEnrollment(conn *tls.Conn, st tls.ConnectionState) {
 	var out []byte
 	switch {
 	case err == nil && tag == tagMembershipQuery:
-		out, err = ca.answerMembershipQuery(ctx, frame, st)
+		out, err = ca.answerMembershipQuery(ctx, frame)
 		rpc.WriteOutcome(conn, out, err)
 		return
 	case err == nil && (tag == tagCertificateRequest || tag == tagRequestIfVacant):

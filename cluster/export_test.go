@@ -403,16 +403,23 @@ func (n *Node) StallSchedules() (release func()) {
 
 // CheckJoinAddresses asks the retry_join addresses for other clusters now, and returns how many it found.
 func (n *Node) CheckJoinAddresses() int {
-	n.foreign.checkAddresses(n.tasks.Context())
+	n.foreign.roundMu.Lock()
+	defer n.foreign.roundMu.Unlock()
+	n.foreign.checkAddressesLocked(n.tasks.Context())
 	return len(n.foreign.foreignClusters())
 }
 
 // ClearService is a key service that encrypts nothing.
 type ClearService = clearService
 
-// AgeListing moves the last confirmation that another cluster lists this node into the past.
-func (n *Node) AgeListing(by time.Duration) {
+// RenewsListing reports whether a round renews the outdated record that another cluster expects this node.
+// It leaves a current record either way, so that the caller can try again.
+func (n *Node) RenewsListing() bool {
+	n.foreign.roundMu.Lock()
+	defer n.foreign.roundMu.Unlock()
 	l := *n.foreign.listing.Load()
-	l.confirmed = l.confirmed.Add(-by)
-	n.foreign.listing.Store(&l)
+	n.foreign.listing.Store(&foreignListing{founding: l.founding, api: l.api})
+	n.foreign.checkAddressesLocked(n.tasks.Context())
+	l.confirmed = time.Now()
+	return n.foreign.listing.Swap(&l) != nil
 }

@@ -3,8 +3,10 @@ package cluster_test
 import (
 	"bytes"
 	"crypto/rand"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -51,14 +54,15 @@ func TestSecondCluster(t *testing.T) {
 		stops  bool
 		ages   time.Duration // that node after its init
 	}{
-		"the cluster key is proved":           {stops: true},
-		"the seal is proved":                  {bySeal: true, stops: true},
-		"the seal is proved, but no key":      {bySeal: true, edit: func(c *cluster.Config) { c.Join.Key = otherKey }, stops: true},
-		"the cluster keys differ":             {edit: func(c *cluster.Config) { c.Join.Key = otherKey }},
-		"the node has no secret":              {edit: func(c *cluster.Config) { c.Join.Key = "" }},
-		"the node has another ID":             {edit: func(c *cluster.Config) { c.NodeID = "n3" }},
-		"the node has another address":        {edit: func(c *cluster.Config) { c.Advertise.Cluster = "127.0.0.1:2" }},
-		"the node's cluster is the older one": {ages: time.Hour},
+		"the cluster key is proved":                     {stops: true},
+		"the seal is proved":                            {bySeal: true, stops: true},
+		"the seal is proved, but no key":                {bySeal: true, edit: func(c *cluster.Config) { c.Join.Key = otherKey }, stops: true},
+		"the cluster keys differ":                       {edit: func(c *cluster.Config) { c.Join.Key = otherKey }},
+		"the node has nothing to prove":                 {edit: func(c *cluster.Config) { c.Join.Key = "" }, stops: true},
+		"the node has nothing to prove, and another ID": {edit: func(c *cluster.Config) { c.Join.Key, c.NodeID = "", "n3" }},
+		"the node has another ID":                       {edit: func(c *cluster.Config) { c.NodeID = "n3" }},
+		"the node has another address":                  {edit: func(c *cluster.Config) { c.Advertise.Cluster = "127.0.0.1:2" }},
+		"the node's cluster is the older one":           {ages: time.Hour},
 		"the node's clock is behind": {stops: true, edit: func(c *cluster.Config) {
 			c.Now = func() time.Time { return time.Now().Add(-time.Hour) }
 		}},
@@ -108,6 +112,99 @@ func TestSecondCluster(t *testing.T) {
 	}
 }
 
+// balancerAPI passes requests to its nodes in turn. Like a load balancer with a health check, it hides the
+// nodes that are empty or have a fault.
+type balancerAPI struct {
+	*httptest.Server
+	nodes atomic.Pointer[[]*cluster.Node]
+}
+
+func newBalancerAPI(t *testing.T) *balancerAPI {
+	api, turn := new(balancerAPI), new(atomic.Int64)
+	api.nodes.Store(new([]*cluster.Node))
+	api.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		healthy := slices.DeleteFunc(slices.Clone(*api.nodes.Load()), func(n *cluster.Node) bool {
+			return !n.Status().Initialized || isSecond(n)
+		})
+		if len(healthy) == 0 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		harness.JoinInfoHandler(healthy[int(turn.Add(1))%len(healthy)]).ServeHTTP(w, r)
+	}))
+	t.Cleanup(api.Close)
+	return api
+}
+
+func isSecond(n *cluster.Node) bool { return n.Status().Fault.Cause == fsm.CauseSecondCluster }
+
+// TestOnlyTheOldestClusterBehindABalancerServes: no cluster lists a node of another one. The youngest has
+// two voters.
+func TestOnlyTheOldestClusterBehindABalancerServes(t *testing.T) {
+	t.Parallel()
+	api := newBalancerAPI(t)
+	config := cluster.Config{Join: cluster.Join{Key: harness.Key, Addresses: []string{api.URL}}}
+	var nodes []*cluster.Node
+	for _, id := range []string{"oldest", "middle", "youngest"} {
+		config.NodeID = id
+		n := openNode(t, config)
+		initAtOnce(t, n, id)
+		nodes = append(nodes, n)
+	}
+	api.nodes.Store(new(nodes[2:]))
+	config.NodeID = "joined"
+	joined := openNode(t, config)
+	waitForMembership(t, joined)
+	nodes = append(nodes, joined)
+	api.nodes.Store(&nodes)
+
+	harness.Await(t, "the younger clusters stop, although the balancer then hides them", func() bool {
+		for _, n := range nodes {
+			n.CheckJoinAddresses()
+		}
+		return nodes[0].CheckJoinAddresses() == 0 && isSecond(nodes[1]) && isSecond(nodes[2]) && isSecond(joined)
+	})
+	harness.Await(t, "the oldest cluster still expects a hidden node", nodes[1].RenewsListing)
+	if isSecond(nodes[0]) {
+		t.Error("the oldest cluster has stopped")
+	}
+}
+
+// TestClusterDoesNotYieldToItsOwnMember: the second cluster looks older, because its clock was corrected.
+func TestClusterDoesNotYieldToItsOwnMember(t *testing.T) {
+	t.Parallel()
+	toFirst, toSecond := newSwitchableAPI(t), newSwitchableAPI(t)
+	first := openNode(t, cluster.Config{NodeID: "n1", Join: cluster.Join{Key: harness.Key, Addresses: []string{toSecond.URL}}})
+	initAtOnce(t, first, "first")
+	toFirst.node.Store(first)
+	config := cluster.Config{NodeID: "n2", Join: cluster.Join{Key: harness.Key, Addresses: []string{toFirst.URL}, NonVoter: true}}
+	port, err := freeport.Get(1) // two nodes bind it in turn
+	if err != nil {
+		t.Fatal(err)
+	}
+	config.ClusterAddr = fmt.Sprint("127.0.0.1:", port)
+	lost := openNode(t, config)
+	waitForMembership(t, lost)
+	lost.Close()
+
+	toFirst.node.Store(nil)
+	var leap atomic.Int64
+	config.Now = func() time.Time { return time.Now().Add(time.Duration(leap.Load())) }
+	config.Join.NonVoter = false
+	second := openNode(t, config)
+	initAtOnce(t, second, "second")
+	leap.Store(int64(time.Hour))
+	toFirst.node.Store(first)
+	toSecond.node.Store(second)
+	harness.Await(t, "the clusters find each other", func() bool {
+		return second.Now().After(first.Now().Add(time.Minute)) &&
+			second.CheckJoinAddresses() == 1 && first.CheckJoinAddresses() == 1
+	})
+	if isSecond(first) {
+		t.Error("the first cluster has stopped")
+	}
+}
+
 // startSecondCluster returns a cluster whose first node has lost its data, and was initialized while the
 // others were down. That node has found them by itself.
 func startSecondCluster(t *testing.T) (*harness.Cluster, *harness.Node) {
@@ -138,8 +235,7 @@ func TestSecondClusterServesNothingUntilTheNodeReturns(t *testing.T) {
 	written := create(c, c.Nodes[1], 0)
 	c.Nodes[2].Kill()
 	harness.Await(t, "the older cluster has no leader", func() bool { return c.Nodes[1].Status().Leader.ID == "" })
-	n.AgeListing(time.Hour)
-	n.CheckJoinAddresses()
+	harness.Await(t, "an answer without a leader confirms the older cluster", n.RenewsListing)
 	checkError(t, n.CheckHealth(ctx), "older cluster")
 	c.Nodes[2].Start()
 	n.Kill()

@@ -181,6 +181,11 @@ func (j *joiner) findCandidateOf(ctx context.Context, share shamir.Share) (*cand
 		j.candidates.waitForFirst(ctx, candidateWait)
 	}
 	known := j.candidates.requests()
+	if len(known) == 0 && j.cfg.Join.automatic() { // the key shows that a cluster exists
+		return nil, fsm.Errorf(fsm.Invalid, "Vault is not initialized: this node has no data, and has found no cluster "+
+			"with a leader through retry_join. Start and unseal the other nodes, and then enter the key again. "+
+			"Do not initialize this node: that would create a second, empty cluster")
+	}
 	if len(known) == 0 {
 		return nil, fsm.Errorf(fsm.Invalid, "Vault is not initialized: this node has found no cluster. "+
 			"Run `grove operator init` or `grove operator raft join`, or check retry_join")

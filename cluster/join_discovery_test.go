@@ -13,8 +13,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/sealedapi"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -59,8 +62,9 @@ func TestNodeWithDataIsNotCalledUninitialized(t *testing.T) {
 	t.Parallel()
 	for want, sealed := range map[string]bool{"knows no leader": false, "is sealed": true} {
 		member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if sealed && r.URL.Path != "/v1/sys/init" {
+			if sealed && r.URL.Path != "/v1/sys/init" { // as in 0.7.0
 				w.WriteHeader(http.StatusServiceUnavailable)
+				return
 			}
 			io.WriteString(w, `{"initialized":true}`)
 		}))
@@ -69,6 +73,31 @@ func TestNodeWithDataIsNotCalledUninitialized(t *testing.T) {
 		checkError(t, n.Join(ctx, member.URL, "", false), "has the data of a cluster", want)
 		checkError(t, n.Init(ctx, harness.Genesis("new")), "which is in a cluster")
 	}
+}
+
+// TestInitFindsASealedNodeBehindABalancer: each second question reaches an empty node.
+func TestInitFindsASealedNodeBehindABalancer(t *testing.T) {
+	t.Parallel()
+	sealed := &sealedapi.Handler{Log: hclog.NewNullLogger(), Initialized: true, Keys: sealedapi.NewUnsealer(nil, false)}
+	balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/sys/init" {
+			io.WriteString(w, `{"initialized":false}`)
+		} else {
+			sealed.ServeHTTP(w, r)
+		}
+	}))
+	defer balancer.Close()
+	// Retry, because the sealed node must answer in time.
+	harness.Await(t, "init is refused", func() bool {
+		n := openNode(t, cluster.Config{Join: cluster.Join{Addresses: []string{balancer.URL}}})
+		return isRefusal(n.Init(ctx, harness.Genesis("new")), fsm.Invalid, "which is in a cluster")
+	})
+}
+
+func TestUnsealKeyForAnEmptyNodeDoesNotAdviseInit(t *testing.T) {
+	t.Parallel()
+	n := openNode(t, cluster.Config{Join: cluster.Join{Addresses: []string{newSwitchableAPI(t).URL}}})
+	checkError(t, n.SubmitUnsealKey(ctx, strings.Repeat("02", 33)), "has found no cluster", "Do not initialize")
 }
 
 func TestInitAtSeveralNodesCreatesOneCluster(t *testing.T) {

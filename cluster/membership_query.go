@@ -2,63 +2,80 @@ package cluster
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
-	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A member of one cluster can ask the leader of another whether that one lists it. The query replaces
-// the certificate request on an enrollment connection, so both sides have proved the cluster key or the
-// seal. It changes nothing. The JSON names are on the wire.
+// A member of one cluster can ask the leader of another whether that one expects it. The query replaces
+// the certificate request on an enrollment connection, on which the leader can prove the cluster key or
+// the seal. Anybody may ask, because the query changes nothing, and its answer names no member. The JSON
+// names are on the wire.
 
 // tagMembershipQuery is the tag of the frame with a membershipQuery.
 const tagMembershipQuery byte = 9
 
-// membershipQuery names a node and its cluster address.
+// membershipQuery names a node, its cluster address and its cluster.
 type membershipQuery struct {
 	ID          string `json:"id"`
 	Address     string `json:"address"`
 	Incarnation string `json:"birth,omitempty"`
+	Cluster     string `json:"cluster"`
 }
 
 // membershipAnswer is the leader's answer to a membershipQuery.
 type membershipAnswer struct {
 	Cluster string        `json:"cluster"`
-	Age     time.Duration `json:"age"` // see ageOf
+	Founded token.Instant `json:"founded"` // see foundingTime
+	Age     time.Duration `json:"age"`     // the time since Founded
 	Listed  bool          `json:"listed"`
+	// Met means that the leader's retry_join has led to the cluster that asks.
+	Met bool `json:"met,omitempty"`
 	// Replaced means that another data directory has succeeded the one that asks.
 	Replaced bool `json:"replaced,omitempty"`
 }
 
-// queryMembership asks the leader at addr whether it lists this node. It fails unless the leader proves
+// errNothingToProve is the error of queryMembership on a node that shares no secret with other clusters.
+var errNothingToProve = errors.New("this node has neither a cluster key nor a key service")
+
+// queryMembership asks the leader at addr whether it expects this node. It fails unless the leader proves
 // this node's cluster key or seal.
 func (j *joiner) queryMembership(ctx context.Context, addr string) (answer membershipAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	query, err := json.Marshal(membershipQuery{ID: j.raft.ID(), Address: j.raft.Addr(), Incarnation: j.identity.incarnation()})
-	if err != nil {
-		return answer, err
-	}
-	var out []byte
-	err = errors.New("this node has neither a cluster key nor a key service")
+	err = errNothingToProve
 	if j.peers.tls.HasClusterKey() {
-		out, err = j.callEnrollment(ctx, addr, &joinSecret{clusterKey: true}, tagMembershipQuery, query)
+		answer, err = j.queryMembershipBy(ctx, addr, &joinSecret{clusterKey: true})
 	}
 	if err != nil && j.cfg.Seal.Type() != "" && !j.cfg.Seal.WantsUnsealKeys() {
 		var by *joinSecret
 		if by, err = j.answerOffer(ctx, new(candidate), addr); err == nil {
-			out, err = j.callEnrollment(ctx, addr, by, tagMembershipQuery, query)
+			answer, err = j.queryMembershipBy(ctx, addr, by)
 		}
 	}
+	return answer, err
+}
+
+// queryMembershipBy sends the query on a connection on which both sides prove a secret.
+func (j *joiner) queryMembershipBy(ctx context.Context, addr string, by *joinSecret) (answer membershipAnswer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
+	defer cancel()
+	query, err := json.Marshal(membershipQuery{
+		ID: j.raft.ID(), Address: j.raft.Addr(), Incarnation: j.identity.incarnation(), Cluster: j.identity.clusterID(),
+	})
+	if err != nil {
+		return answer, err
+	}
+	out, err := j.callEnrollment(ctx, addr, by, tagMembershipQuery, query)
 	if err == nil {
 		err = json.Unmarshal(out, &answer)
 	}
@@ -66,11 +83,7 @@ func (j *joiner) queryMembership(ctx context.Context, addr string) (answer membe
 }
 
 // answerMembershipQuery is the leader's side of queryMembership.
-func (ca *caService) answerMembershipQuery(ctx context.Context, frame []byte, st tls.ConnectionState) ([]byte, error) {
-	// The handshake of a join token proves nothing about the caller.
-	if st.NegotiatedProtocol != peertls.ProtoKey && st.NegotiatedProtocol != peertls.ProtoSeal {
-		return nil, rpc.RefusedError("a membership query needs the cluster key or the seal")
-	}
+func (ca *caService) answerMembershipQuery(ctx context.Context, frame []byte) ([]byte, error) {
 	var query membershipQuery
 	if err := json.Unmarshal(frame, &query); err != nil {
 		return nil, rpc.RefusedError("malformed membership query")
@@ -79,11 +92,13 @@ func (ca *caService) answerMembershipQuery(ctx context.Context, frame []byte, st
 		return nil, err
 	}
 	s, known := localraft.FindServer(ca.raft.Get(), raft.ServerID(query.ID))
-	answer := membershipAnswer{Listed: known && string(s.Address) == query.Address}
-	now := ca.now()
+	answer := membershipAnswer{
+		Listed: known && string(s.Address) == query.Address, Met: slices.Contains(ca.metClusters(), query.Cluster),
+	}
 	ca.replica.View(func(m *fsm.Machine) {
-		answer.Cluster, answer.Age = m.ClusterIdentity().ClusterID, ageOf(m, now)
+		answer.Cluster, answer.Founded = m.ClusterIdentity().ClusterID, foundingTime(m)
 		answer.Replaced = m.Membership().IncarnationReplaced(query.ID, query.Incarnation)
 	})
+	answer.Age = token.InstantOf(ca.now()).Sub(answer.Founded)
 	return json.Marshal(answer)
 }

@@ -60,12 +60,23 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.serveMetrics(out, r)
 	case reads && !h.DisableUI && (path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/")):
 		h.servePage(w)
-	case h.Keys != nil:
-		out.WriteError(apierror.New(http.StatusServiceUnavailable, "Vault is sealed"))
+	case reads && path == "/v1/sys/grove/cluster":
+		// Another node must learn from one answer that a cluster exists: a load balancer would send its
+		// second question elsewhere.
+		w.Header().Set("Retry-After", apierror.DefaultRetryAfter)
+		body := map[string]any{"errors": []string{h.refusal()}, "initialized": h.Initialized}
+		out.WritePlain(&wire.Response{Status: http.StatusServiceUnavailable, PlainBody: body}, path)
 	default:
-		// Vault's clients recognize the first words.
-		out.WriteError(apierror.New(http.StatusServiceUnavailable, "Vault is sealed: "+h.Reason()))
+		out.WriteError(apierror.New(http.StatusServiceUnavailable, h.refusal()))
 	}
+}
+
+// refusal returns the error of a request that needs the state. Vault's clients recognize the first words.
+func (h *Handler) refusal() string {
+	if h.Keys != nil {
+		return "Vault is sealed"
+	}
+	return "Vault is sealed: " + h.Reason()
 }
 
 func (h *Handler) sealStatus() map[string]any {

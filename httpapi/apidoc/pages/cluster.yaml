@@ -163,6 +163,8 @@ routes:
       initialize_candidate: (string; optional) The name of this node in the election of the one that
         runs the `initialize` blocks. Only a node with such blocks and without a cluster has it.
       initialize_vote: (string; optional) The name that this node votes for, or an empty text.
+    errors:
+      503: The node is sealed. Beside `errors`, the body has `initialized`.
 
   - route: GET sys/storage/raft/configuration
     summary: Lists the members of the cluster, and tells which of them vote.

@@ -135,33 +135,17 @@ func (r *run) initializeEarly() {
 	r.start(others...)
 	if response.Status == http.StatusOK {
 		r.awaitService(serviceTime)
-		r.checkSecondCluster(empty, response.Text("root_token"))
+		r.checkUnhealthy(empty)
 		if r.oneIn(2) {
 			r.stop(empty)
 			r.start(empty)
-			r.checkSecondCluster(empty, response.Text("root_token"))
+			r.checkUnhealthy(empty)
 		}
 		r.stop(empty)
 		empty = r.emptyMachineLike(old)
 		r.start(empty)
 	}
 	r.succeed(old, empty)
-}
-
-// checkSecondCluster checks a node that has founded a second cluster. With unseal keys as the seal, the older cluster
-// cannot prove itself to the node, so the manual promises only a finding.
-func (r *run) checkSecondCluster(m *machine, root string) {
-	if r.keys.seal != shamirSeal {
-		r.checkUnhealthy(m)
-		return
-	}
-	r.await(serviceTime, "diagnose at "+m.String()+" reports the older cluster", func() error {
-		response := m.addr.call(serviceTime, http.MethodGet, "sys/grove/diagnose", root, nil)
-		if !strings.Contains(response.Raw, "belongs to another cluster") {
-			return errors.New(describe(response))
-		}
-		return nil
-	})
 }
 
 func (r *run) emptyMachineLike(old *machine) *machine {
