@@ -2,6 +2,7 @@ package request
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -199,14 +200,22 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 
 // TokenACL returns the ACL of a token. For anyCase, see acl.CompileCaseInsensitive.
 func (n *Node) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
-	var p pendingACL
-	var values EntityValues
-	n.Store.View(func(m *fsm.Machine) { p = n.lookUpACL(m, rec, anyCase, &values) })
-	if values.id == "" {
-		return n.compileACL(&p)
+	l := aclLookups.Get().(*aclLookup)
+	defer func() { *l = aclLookup{}; aclLookups.Put(l) }()
+	n.Store.View(func(m *fsm.Machine) { l.pending = n.lookUpACL(m, rec, anyCase, &l.values) })
+	if l.values.id == "" {
+		return n.compileACL(&l.pending)
 	}
-	return n.compileACL(&p).For(new(values))
+	return n.compileACL(&l.pending).For(new(l.values))
 }
+
+// aclLookup holds the results of the view in TokenACL, which would otherwise allocate a kilobyte for each call.
+type aclLookup struct {
+	pending pendingACL
+	values  EntityValues
+}
+
+var aclLookups = sync.Pool{New: func() any { return new(aclLookup) }}
 
 // HasSudo reports whether a token has sudo on path.
 func (n *Node) HasSudo(rec *token.Record, path string) bool {
