@@ -31,6 +31,10 @@ func (d *backend) Target(l *engine.Lease) string {
 	return fmt.Sprintf("%s %d", user.DB, user.Generation)
 }
 
+// maxDrops limits the connections of a mass revocation. Servers drop one user at a time, so further connections
+// would only wait, and take those that the applications need.
+const maxDrops = 8
+
 // Connections implements engine.Pooled. It returns how many connections of the leader's pool drop users.
 func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	const field = "max_open_connections"
@@ -46,11 +50,7 @@ func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
 		return 0
 	}
-	open := cmp.Or(c.Integer(field), DefaultConnections) // negative for no limit
-	if _, serial := db.plugin.(Serial); serial && (open < 0 || open > DefaultConnections) {
-		return DefaultConnections
-	}
-	return int(max(0, min(open, maxWaiting)))
+	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), maxDrops)))
 }
 
 // issue creates a dynamic user with a lease.

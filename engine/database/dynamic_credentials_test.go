@@ -15,10 +15,6 @@ func (s pooledServer) Fields() engine.Group {
 	return g
 }
 
-type serialServer struct{ pooledServer }
-
-func (serialServer) SerializesDrops() {}
-
 func TestRevocationsUseTheConfiguredConnections(t *testing.T) {
 	w := newTestMount(t)
 	_, l := w.issue()
@@ -27,17 +23,10 @@ func TestRevocationsUseTheConfiguredConnections(t *testing.T) {
 		t.Errorf("got %d for a plugin without the setting, want 0", got)
 	}
 	w.d.plugins["fake"] = pooledServer{w.server}
-	for _, c := range []struct{ configured, want int }{{0, 4}, {1, 1}, {32, 32}, {1000, maxWaiting}, {-1, 0}} {
+	for _, c := range []struct{ configured, want int }{{0, 4}, {1, 1}, {6, 6}, {100, 8}, {-1, 0}} {
 		w.Write("config/main", engine.Values{"max_open_connections": int64(c.configured)})
 		if got := connections(); got != c.want {
 			t.Errorf("got %d for max_open_connections=%d, want %d", got, c.configured, c.want)
-		}
-	}
-	w.d.plugins["fake"] = serialServer{pooledServer{w.server}}
-	for _, c := range []struct{ configured, want int }{{0, 4}, {1, 1}, {100, 4}, {-1, 4}} {
-		w.Write("config/main", engine.Values{"max_open_connections": int64(c.configured)})
-		if got := connections(); got != c.want {
-			t.Errorf("got %d for serial drops and max_open_connections=%d, want %d", got, c.configured, c.want)
 		}
 	}
 }

@@ -26,13 +26,6 @@ type LongUsernames interface {
 	MaxUsernameLength() int
 }
 
-// Serial is implemented by a Plugin whose server drops one user at a time. A mass revocation then takes at most
-// DefaultConnections, because further connections would only wait, and use up those of the applications.
-type Serial interface {
-	// SerializesDrops only marks the Plugin.
-	SerializesDrops()
-}
-
 // DefaultConnections is the default of the field "max_open_connections". If a Plugin has that field, it also
 // limits the concurrent revocations.
 const DefaultConnections = 4

@@ -61,9 +61,6 @@ func (plugin) Description() string {
 // UsernameLength implements database.Plugin. The server truncates longer role names.
 func (plugin) UsernameLength() int { return 63 }
 
-// SerializesDrops implements database.Serial; see advisoryLock.
-func (plugin) SerializesDrops() {}
-
 const (
 	defaultConnections = database.DefaultConnections
 	connectTimeout     = 5 * time.Second
