@@ -51,8 +51,6 @@ type caService struct {
 	now       func() time.Time // decides the expiry of join tokens
 	// timeInDoubt is Node.TimeInDoubt.
 	timeInDoubt func() (time.Duration, token.Instant)
-	// metClusters returns the IDs of the other clusters to which retry_join has led.
-	metClusters func() []string
 
 	enrollSem task.Semaphore // limits concurrent enrollments
 }

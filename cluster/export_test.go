@@ -405,21 +405,21 @@ func (n *Node) StallSchedules() (release func()) {
 func (n *Node) CheckJoinAddresses() int {
 	n.foreign.roundMu.Lock()
 	defer n.foreign.roundMu.Unlock()
-	n.foreign.checkAddressesLocked(n.tasks.Context())
+	n.foreign.checkAddresses(n.tasks.Context())
 	return len(n.foreign.foreignClusters())
 }
 
 // ClearService is a key service that encrypts nothing.
 type ClearService = clearService
 
-// RenewsListing reports whether a round renews the outdated record that another cluster expects this node.
+// RenewsListing reports whether a round renews the outdated record that another cluster lists this node.
 // It leaves a current record either way, so that the caller can try again.
 func (n *Node) RenewsListing() bool {
 	n.foreign.roundMu.Lock()
 	defer n.foreign.roundMu.Unlock()
 	l := *n.foreign.listing.Load()
-	n.foreign.listing.Store(&foreignListing{founding: l.founding, api: l.api})
-	n.foreign.checkAddressesLocked(n.tasks.Context())
+	n.foreign.listing.Store(&foreignListing{api: l.api, cluster: l.cluster, founded: l.founded})
+	n.foreign.checkAddresses(n.tasks.Context())
 	l.confirmed = time.Now()
 	return n.foreign.listing.Swap(&l) != nil
 }

@@ -3,10 +3,8 @@ package cluster_test
 import (
 	"bytes"
 	"crypto/rand"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,7 +12,6 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -112,96 +109,25 @@ func TestSecondCluster(t *testing.T) {
 	}
 }
 
-// balancerAPI passes requests to its nodes in turn. Like a load balancer with a health check, it hides the
-// nodes that are empty or have a fault.
-type balancerAPI struct {
-	*httptest.Server
-	nodes atomic.Pointer[[]*cluster.Node]
-}
-
-func newBalancerAPI(t *testing.T) *balancerAPI {
-	api, turn := new(balancerAPI), new(atomic.Int64)
-	api.nodes.Store(new([]*cluster.Node))
-	api.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		healthy := slices.DeleteFunc(slices.Clone(*api.nodes.Load()), func(n *cluster.Node) bool {
-			return !n.Status().Initialized || isSecond(n)
-		})
-		if len(healthy) == 0 {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			return
-		}
-		harness.JoinInfoHandler(healthy[int(turn.Add(1))%len(healthy)]).ServeHTTP(w, r)
-	}))
-	t.Cleanup(api.Close)
-	return api
-}
-
-func isSecond(n *cluster.Node) bool { return n.Status().Fault.Cause == fsm.CauseSecondCluster }
-
-// TestOnlyTheOldestClusterBehindABalancerServes: no cluster lists a node of another one. The youngest has
-// two voters.
-func TestOnlyTheOldestClusterBehindABalancerServes(t *testing.T) {
+// TestOlderLeftoverStopsNoCluster: a machine has the data of an older one-node cluster, and gets the
+// configuration of the real one. The two name each other.
+func TestOlderLeftoverStopsNoCluster(t *testing.T) {
 	t.Parallel()
-	api := newBalancerAPI(t)
-	config := cluster.Config{Join: cluster.Join{Key: harness.Key, Addresses: []string{api.URL}}}
+	apis := []*switchableAPI{newSwitchableAPI(t), newSwitchableAPI(t)}
 	var nodes []*cluster.Node
-	for _, id := range []string{"oldest", "middle", "youngest"} {
-		config.NodeID = id
-		n := openNode(t, config)
+	for i, id := range []string{"leftover", "real"} {
+		n := openNode(t, cluster.Config{NodeID: id, Join: cluster.Join{Key: harness.Key, Addresses: []string{apis[1-i].URL}}})
 		initAtOnce(t, n, id)
 		nodes = append(nodes, n)
 	}
-	api.nodes.Store(new(nodes[2:]))
-	config.NodeID = "joined"
-	joined := openNode(t, config)
-	waitForMembership(t, joined)
-	nodes = append(nodes, joined)
-	api.nodes.Store(&nodes)
-
-	harness.Await(t, "the younger clusters stop, although the balancer then hides them", func() bool {
-		for _, n := range nodes {
-			n.CheckJoinAddresses()
+	for i, n := range nodes {
+		apis[i].node.Store(n)
+	}
+	for _, n := range nodes {
+		harness.Await(t, "the node finds the other cluster", func() bool { return n.CheckJoinAddresses() == 1 })
+		if fault := n.Status().Fault; fault.Cause == fsm.CauseSecondCluster {
+			t.Errorf("%s has stopped: %s", n.ID(), fault.Reason)
 		}
-		return nodes[0].CheckJoinAddresses() == 0 && isSecond(nodes[1]) && isSecond(nodes[2]) && isSecond(joined)
-	})
-	harness.Await(t, "the oldest cluster still expects a hidden node", nodes[1].RenewsListing)
-	if isSecond(nodes[0]) {
-		t.Error("the oldest cluster has stopped")
-	}
-}
-
-// TestClusterDoesNotYieldToItsOwnMember: the second cluster looks older, because its clock was corrected.
-func TestClusterDoesNotYieldToItsOwnMember(t *testing.T) {
-	t.Parallel()
-	toFirst, toSecond := newSwitchableAPI(t), newSwitchableAPI(t)
-	first := openNode(t, cluster.Config{NodeID: "n1", Join: cluster.Join{Key: harness.Key, Addresses: []string{toSecond.URL}}})
-	initAtOnce(t, first, "first")
-	toFirst.node.Store(first)
-	config := cluster.Config{NodeID: "n2", Join: cluster.Join{Key: harness.Key, Addresses: []string{toFirst.URL}, NonVoter: true}}
-	port, err := freeport.Get(1) // two nodes bind it in turn
-	if err != nil {
-		t.Fatal(err)
-	}
-	config.ClusterAddr = fmt.Sprint("127.0.0.1:", port)
-	lost := openNode(t, config)
-	waitForMembership(t, lost)
-	lost.Close()
-
-	toFirst.node.Store(nil)
-	var leap atomic.Int64
-	config.Now = func() time.Time { return time.Now().Add(time.Duration(leap.Load())) }
-	config.Join.NonVoter = false
-	second := openNode(t, config)
-	initAtOnce(t, second, "second")
-	leap.Store(int64(time.Hour))
-	toFirst.node.Store(first)
-	toSecond.node.Store(second)
-	harness.Await(t, "the clusters find each other", func() bool {
-		return second.Now().After(first.Now().Add(time.Minute)) &&
-			second.CheckJoinAddresses() == 1 && first.CheckJoinAddresses() == 1
-	})
-	if isSecond(first) {
-		t.Error("the first cluster has stopped")
 	}
 }
 

@@ -132,7 +132,7 @@ func (p clusterLocation) checkJoinable(api string) error {
 // never shorter than the time that a member has for a probe.
 func (j *joiner) discoveryTimeout() time.Duration { return max(3*time.Second, j.cfg.Tune.ProbeTimeout) }
 
-// balancerQuestions is how often a node asks at a load balancer. One that chooses at random among three
+// balancerQuestions is how often searchAddress asks. A balancer that chooses at random among three
 // nodes picks the same given one that often in one of 59,000 cases.
 const balancerQuestions = 10
 
@@ -141,11 +141,6 @@ func (j *joiner) askAddress(ctx context.Context, api string) (clusterLocation, b
 	if j.isOwnAddress(api) {
 		return clusterLocation{}, false
 	}
-	return j.askAnyAddress(ctx, api)
-}
-
-// askAnyAddress also asks at this node's own address, which may be a load balancer.
-func (j *joiner) askAnyAddress(ctx context.Context, api string) (clusterLocation, bool) {
 	p, _ := j.locateCluster(ctx, api) // p can be valid despite an error, if the cluster has no leader
 	return p, true
 }
@@ -156,7 +151,7 @@ func (j *joiner) askAnyAddress(ctx context.Context, api string) (clusterLocation
 func (j *joiner) searchAddress(ctx context.Context, api string) (found clusterLocation, ok bool) {
 	for range balancerQuestions {
 		p, _ := j.locateCluster(ctx, api)
-		if p.Initialized || p.InitClaim != "" && p.InitClaim != j.claim.current() {
+		if !j.isSelf(p) && (p.Initialized || p.InitClaim != "") {
 			return p, true
 		}
 		if p.NodeID != "" && found.unreadable == nil || p.unreadable != nil && !found.untrusted {
@@ -170,7 +165,16 @@ func (j *joiner) isOwnAddress(api string) bool {
 	return strings.TrimRight(api, "/") == j.raft.Self().APIAddr
 }
 
-// addressQuery is askAddress, askAnyAddress or searchAddress.
+// isSelf reports whether this node has given the answer p.
+func (j *joiner) isSelf(p clusterLocation) bool {
+	own := j.identity.clusterID()
+	if own == "" {
+		return !p.Initialized && p.InitClaim == j.claim.current()
+	}
+	return p.NodeID == j.raft.ID() && (p.ClusterID == own || p.ClusterID == "")
+}
+
+// addressQuery is askAddress or searchAddress.
 type addressQuery func(ctx context.Context, api string) (p clusterLocation, ok bool)
 
 // queryJoinAddresses queries the retry_join addresses concurrently and yields the answers as they

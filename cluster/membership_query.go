@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,10 +12,9 @@ import (
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A member of one cluster can ask the leader of another whether that one expects it. The query replaces
+// A member of one cluster can ask the leader of another whether that one lists it. The query replaces
 // the certificate request on an enrollment connection, on which the leader can prove the cluster key or
 // the seal. Anybody may ask, because the query changes nothing, and its answer names no member. The JSON
 // names are on the wire.
@@ -24,22 +22,18 @@ import (
 // tagMembershipQuery is the tag of the frame with a membershipQuery.
 const tagMembershipQuery byte = 9
 
-// membershipQuery names a node, its cluster address and its cluster.
+// membershipQuery names a node and its cluster address.
 type membershipQuery struct {
 	ID          string `json:"id"`
 	Address     string `json:"address"`
 	Incarnation string `json:"birth,omitempty"`
-	Cluster     string `json:"cluster"`
 }
 
 // membershipAnswer is the leader's answer to a membershipQuery.
 type membershipAnswer struct {
 	Cluster string        `json:"cluster"`
-	Founded token.Instant `json:"founded"` // see foundingTime
-	Age     time.Duration `json:"age"`     // the time since Founded
+	Age     time.Duration `json:"age"` // see ageOf
 	Listed  bool          `json:"listed"`
-	// Met means that the leader's retry_join has led to the cluster that asks.
-	Met bool `json:"met,omitempty"`
 	// Replaced means that another data directory has succeeded the one that asks.
 	Replaced bool `json:"replaced,omitempty"`
 }
@@ -47,7 +41,7 @@ type membershipAnswer struct {
 // errNothingToProve is the error of queryMembership on a node that shares no secret with other clusters.
 var errNothingToProve = errors.New("this node has neither a cluster key nor a key service")
 
-// queryMembership asks the leader at addr whether it expects this node. It fails unless the leader proves
+// queryMembership asks the leader at addr whether it lists this node. It fails unless the leader proves
 // this node's cluster key or seal.
 func (j *joiner) queryMembership(ctx context.Context, addr string) (answer membershipAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
@@ -65,13 +59,11 @@ func (j *joiner) queryMembership(ctx context.Context, addr string) (answer membe
 	return answer, err
 }
 
-// queryMembershipBy sends the query on a connection on which both sides prove a secret.
+// queryMembershipBy sends the query on a connection with the given secret.
 func (j *joiner) queryMembershipBy(ctx context.Context, addr string, by *joinSecret) (answer membershipAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	query, err := json.Marshal(membershipQuery{
-		ID: j.raft.ID(), Address: j.raft.Addr(), Incarnation: j.identity.incarnation(), Cluster: j.identity.clusterID(),
-	})
+	query, err := json.Marshal(membershipQuery{ID: j.raft.ID(), Address: j.raft.Addr(), Incarnation: j.identity.incarnation()})
 	if err != nil {
 		return answer, err
 	}
@@ -92,13 +84,11 @@ func (ca *caService) answerMembershipQuery(ctx context.Context, frame []byte) ([
 		return nil, err
 	}
 	s, known := localraft.FindServer(ca.raft.Get(), raft.ServerID(query.ID))
-	answer := membershipAnswer{
-		Listed: known && string(s.Address) == query.Address, Met: slices.Contains(ca.metClusters(), query.Cluster),
-	}
+	answer := membershipAnswer{Listed: known && string(s.Address) == query.Address}
+	now := ca.now()
 	ca.replica.View(func(m *fsm.Machine) {
-		answer.Cluster, answer.Founded = m.ClusterIdentity().ClusterID, foundingTime(m)
+		answer.Cluster, answer.Age = m.ClusterIdentity().ClusterID, ageOf(m, now)
 		answer.Replaced = m.Membership().IncarnationReplaced(query.ID, query.Incarnation)
 	})
-	answer.Age = token.InstantOf(ca.now()).Sub(answer.Founded)
 	return json.Marshal(answer)
 }

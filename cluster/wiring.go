@@ -307,9 +307,6 @@ func (n *Node) wireLifecycle() {
 		reporter: n.reporter, duplicates: duplicates, candidates: newCandidateList(),
 		sealCalls: rate.NewLimiter(rate.Every(offerInterval), sealCallBurst),
 	}
-	n.foreign = &foreignClusterWatch{
-		joiner: n.joiner, replica: n.replica, now: n.Now, informed: make(chan struct{}), nodeAt: map[string]string{},
-	}
-	n.ca.metClusters = n.foreign.metClusters
+	n.foreign = &foreignClusterWatch{joiner: n.joiner, replica: n.replica, now: n.Now, informed: make(chan struct{})}
 	n.peers.rpc.Register(n.handlers())
 }

@@ -266,7 +266,7 @@ func (r *run) checkUnhealthy(m *machine) {
 		}
 		return nil
 	}
-	r.await(serviceTime, m.String()+" is unhealthy, because an older cluster expects it", unhealthy)
+	r.await(serviceTime, m.String()+" is unhealthy, because an older cluster lists it", unhealthy)
 	r.observe(3 * time.Second)
 	if err := unhealthy(); err != nil {
 		r.failf("%s does not stay unhealthy: %v", m, err)
