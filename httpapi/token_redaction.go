@@ -37,6 +37,9 @@ type tokenMask struct {
 // text masks the words of a text. A key may contain the separators of paths and queries, so a word is
 // split only if it is no token as a whole.
 func (m *tokenMask) text(text string) string {
+	if len(text) < request.MinKeyLength {
+		return text
+	}
 	return m.words(text, " \t\r\n\"'`,;()[]{}<>", "?&", "/:", "=", ".")
 }
 
