@@ -47,9 +47,11 @@ func keysIn(output string) (keys []string) {
 	return keys
 }
 
-// wantSealStatus checks fields of sys/seal-status.
+// wantSealStatus checks fields of sys/seal-status. That route answers from the node's replica, which may lack
+// the last write, so a linearizable read comes first.
 func (c *cluster) wantSealStatus(nd *grovetest.Node, want map[string]any) {
 	c.T.Helper()
+	e2etest.Call(nd, "GET", "auth/token/lookup-self", c.Root, nil) // a sealed node refuses it
 	got := c.Expect(200, nd, "GET", "sys/seal-status", "", nil)
 	for field, value := range want {
 		if got.Body[field] != value {
