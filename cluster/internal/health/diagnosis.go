@@ -24,9 +24,12 @@ const (
 	overdueAge = 3 * time.Second
 )
 
-// The times for which a symptom must last before the node refuses requests.
+// The times for which a symptom must last before it is a fault.
 const (
 	diskPatience = 500 * time.Millisecond
+	// stallPatience follows stalledWrite. Both together are well below the ten seconds in which a node that
+	// serves nothing must say so.
+	stallPatience = 3 * time.Second
 	// cutOffPatience exceeds recentContact, so a leader that has died never seems to lead the others.
 	cutOffPatience   = 2 * time.Second
 	quorumPatience   = 3 * time.Second
@@ -64,6 +67,12 @@ type symptom struct {
 	stranded bool
 }
 
+// continues reports whether s is the same trouble as previous. A quorum stays lost while its counts change.
+func (s symptom) continues(previous symptom) bool {
+	return s == previous ||
+		s.problem.Cause == fsm.CauseNoQuorum && previous.problem.Cause == fsm.CauseNoQuorum && !s.stranded
+}
+
 func problemf(cause fsm.HealthCause, format string, args ...any) fsm.HealthProblem {
 	return fsm.HealthProblem{Cause: cause, Reason: fmt.Sprintf(format, args...)}
 }
@@ -72,13 +81,16 @@ func problemf(cause fsm.HealthCause, format string, args ...any) fsm.HealthProbl
 func (o *observation) diagnose() symptom {
 	voters, answering, writing := o.countVoters()
 	quorum, leaderless := voters/2+1, o.Status.Leader.ID == ""
-	_, mayWrite := o.countDisks()
+	working, mayWrite := o.countDisks()
+	tooFewDisks := func(disks int) fsm.HealthProblem {
+		return problemf(fsm.CauseNoQuorum, "%d of %d voters can write their logs, %d are needed: check their disks",
+			disks, voters, quorum)
+	}
 	switch leader := o.unreachableLeader(); {
 	case slices.ContainsFunc(o.voters, o.reportsRemoval):
 		return symptom{} // requests find that out, and are then refused at once
 	case answering >= quorum && writing < quorum:
-		return symptom{problemf(fsm.CauseNoQuorum, "%d of %d voters can write their logs, %d are needed: "+
-			"check their disks", writing, voters, quorum), diskPatience, mayWrite < quorum}
+		return symptom{tooFewDisks(writing), diskPatience, mayWrite < quorum}
 	case o.countFasterDisks() >= quorum:
 		return symptom{problemf(fsm.CauseDiskSlow, "the disk of this node is much slower than those of the "+
 			"other voters"), diskPatience, false}
@@ -93,7 +105,9 @@ func (o *observation) diagnose() symptom {
 		return symptom{problemf(fsm.CauseNoQuorum, "no leader: %d of %d voters answer, %d are needed. If the "+
 			"others serve, they refuse this node or cannot reach it, and need no recovery. Otherwise %s",
 			answering, voters, quorum, RecoveryAdvice), quorumPatience, false}
-	case leaderless && !o.sharesDiskFault():
+	case o.sharesDiskFault():
+		return symptom{tooFewDisks(working), stallPatience, false}
+	case leaderless:
 		return symptom{problemf(fsm.CauseNoLeader, "no leader: %d of %d voters answer, but they have elected no "+
 			"leader: start the other voters and check their logs", answering, voters), electionPatience, false}
 	case isCatchingUp(o.problem) && o.slowness() == 0 && slices.ContainsFunc(o.voters, isHealthyFollower):

@@ -51,7 +51,7 @@ type Config struct {
 
 // Verdict is the result of an examination.
 type Verdict struct {
-	// Fault is the reason to refuse new requests, if there is one.
+	// Fault is the reason to refuse new requests, if there is one and the node shares no fault of the disks.
 	Fault fsm.HealthProblem
 	// Stranded means that Fault also ends the requests that wait for the leader.
 	Stranded bool
@@ -205,7 +205,7 @@ func (m *Monitor) askVoters(st *fsm.ClusterStatus) []nodeinfo.Info {
 // hasLasted records the symptom of an examination, and reports whether it has outlasted its patience.
 func (m *Monitor) hasLasted(s symptom) bool {
 	now := time.Now()
-	if m.lasted += min(now.Sub(m.examinedAt), maxStep); s != m.symptom {
+	if m.lasted += min(now.Sub(m.examinedAt), maxStep); !s.continues(m.symptom) {
 		m.lasted = 0
 	}
 	m.symptom, m.examinedAt = s, now

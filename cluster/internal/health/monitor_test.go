@@ -54,6 +54,11 @@ func (c *testCluster) loseLeader() {
 	c.Status.Leader, c.Status.LeaderSince, c.leader = fsm.Member{}, time.Now(), nil
 }
 
+// stallAllDisks gives only this node an entry to write.
+func (c *testCluster) stallAllDisks() {
+	c.Disk.Pending, c.leader.Disk.Probing, c.other.Disk.Probing = stalledWrite, stalledWrite, stalledWrite
+}
+
 func (c *testCluster) fetch(_ context.Context, id, _ string) (nodeinfo.Info, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,15 +164,11 @@ func TestVerdicts(t *testing.T) {
 			},
 			after: 2 * time.Second, want: fsm.CauseNoQuorum, common: true,
 		},
-		"all disks stall, and only this one has an entry to write": {
-			fault: func(c *testCluster) {
-				c.Disk.Pending, c.leader.Disk.Probing, c.other.Disk.Probing = stalledWrite, stalledWrite, stalledWrite
-			},
-			after: time.Minute,
-		},
+		"all disks stall briefly": {fault: (*testCluster).stallAllDisks, after: stallPatience - troubleInterval},
+		"all disks stall":         {fault: (*testCluster).stallAllDisks, after: stallPatience, want: fsm.CauseNoQuorum},
 		"stalled disks delay an election": {
 			fault: func(c *testCluster) { c.loseLeader(); c.other.Leader, c.other.Disk.Pending = "", stalledWrite },
-			after: time.Minute,
+			after: time.Minute, want: fsm.CauseNoQuorum,
 		},
 		"far behind": {
 			fault: func(c *testCluster) { c.Status.Lagging = true }, after: 5 * time.Second, want: fsm.CauseBehind,
@@ -248,6 +249,19 @@ func TestRefusalsEndBeforeTheNextExamination(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASharedStallIsReportedWithoutAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, c := newTestMonitor(t, (*testCluster).stallAllDisks)
+		m.cfg.Tasks.Go(m.Run)
+		pass(stallPatience)
+		c.change(func(c *testCluster) { c.leader.Problem, c.other.Problem = diskFailed, diskFailed })
+		pass(troubleInterval)
+		if v := m.Verdict(); v.Health.Cause != fsm.CauseNoQuorum || v.Stranded || !m.SharesDiskFault() {
+			t.Errorf("got %+v after the deadline of the writes, want a shared fault that strands no request", v)
+		}
+	})
 }
 
 func TestADiskStaysSlowBetweenTwoWrites(t *testing.T) {
