@@ -95,6 +95,7 @@ const (
 	ShamirSeal         = members.ShamirSeal
 	SuffrageVersion    = members.SuffrageVersion
 	UnknownAge         = members.UnknownAge
+	ZonesVersion       = members.ZonesVersion
 	UnknownJoinToken   = members.UnknownJoinToken
 	Voter              = members.Voter
 )

@@ -59,6 +59,9 @@ type Server struct {
 	// Skew is the difference between the server's clock and real time, as measured by this node.
 	// It is zero if it is within the measuring error.
 	Skew time.Duration
+	Zone string // its redundancy zone, or ""
+	// RoundTrip is the time in which it answers this node. It is zero if unknown or this node.
+	RoundTrip time.Duration
 }
 
 // AutopilotStatus is the leader's assessment of the members. It is declared here because cluster
@@ -78,7 +81,7 @@ type AutopilotServer struct {
 	Address     string
 	NodeStatus  string // alive or failed
 	Status      string // leader, voter or non-voter
-	NodeType    string // voter or non-voter: the intended role
+	NodeType    string // the intended role: voter, non-voter, zone-voter, zone-extra-voter or zone-standby
 	Version     string
 	LastContact time.Duration
 	LastTerm    uint64
@@ -89,6 +92,10 @@ type AutopilotServer struct {
 	// MaxClusterVersion is the newest cluster version that the server's release supports. It is nil
 	// if the server has not reported it.
 	MaxClusterVersion *uint32
+	// Zone is its redundancy zone, or "". RoundTrip is the time in which it answers the leader, or zero
+	// if that is unknown. Earlier releases send neither.
+	Zone      string        `json:",omitempty"`
+	RoundTrip time.Duration `json:",omitempty"`
 }
 
 // TrustStatus is the progress of a rotation of the cluster's certificate authority. It is declared

@@ -10,6 +10,10 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
+// ZonesVersion is the cluster version from which the record of a member has a zone, and outlasts the
+// cleanup of dead servers.
+const ZonesVersion = 9
+
 // Member holds the addresses and the version of a node.
 type Member struct {
 	ID          string `cbor:"1,keyasint"`
@@ -19,6 +23,11 @@ type Member struct {
 	Hostname    string `cbor:"5,keyasint,omitempty"`
 	// Sealed is true if unseal keys may encrypt the disk of the node. It needs EscrowVersion.
 	Sealed bool `cbor:"6,keyasint,omitempty" json:",omitempty"`
+	// Zone is the node's redundancy zone, or "". It needs ZonesVersion.
+	Zone string `cbor:"7,keyasint,omitempty" json:",omitempty"`
+	// CleanedUp is true if the cleanup of dead servers takes or has taken the node out of the Raft
+	// configuration. Unlike a removed node, it may return with its data. It needs ZonesVersion.
+	CleanedUp bool `cbor:"8,keyasint,omitempty" json:"-"`
 }
 
 // Membership holds what the nodes of the cluster know about each other: their addresses and data
@@ -50,8 +59,15 @@ func (ms *Membership) Get(id string) (Member, bool) {
 	return mb, ok
 }
 
-// All returns all announced nodes, sorted by ID.
-func (ms *Membership) All() []Member { return core.SortedValues(ms.members) }
+// All returns all announced nodes but those that were cleaned up, sorted by ID.
+func (ms *Membership) All() []Member {
+	return slices.DeleteFunc(core.SortedValues(ms.members), func(mb Member) bool { return mb.CleanedUp })
+}
+
+// CleanedUp returns the dead nodes that may return, sorted by ID.
+func (ms *Membership) CleanedUp() []Member {
+	return slices.DeleteFunc(core.SortedValues(ms.members), func(mb Member) bool { return !mb.CleanedUp })
+}
 
 // HasSealed reports whether unseal keys may encrypt the disk of any node.
 func (ms *Membership) HasSealed() bool {
@@ -141,7 +157,7 @@ type frozenMembership []core.RowSet
 
 func (ms *Membership) Freeze(*core.Machine) core.FrozenArea {
 	return frozenMembership{
-		core.RowsOf(RowMember, ms.All()),
+		core.RowsOf(RowMember, core.SortedValues(ms.members)),
 		core.RowsOf(RowJoinToken, ms.joinTokens.rows()),
 		core.RowIf(ms.trust.Version != 0, RowTrust, ms.trust),
 		core.RowIf(ms.autopilotSet, RowAutopilot, ms.autopilot),
