@@ -80,11 +80,11 @@ func (ri *readIndexer) soleVoterReadIndex() (uint64, error) {
 const hedgeDelay = 5 * time.Millisecond
 
 // majorityInTerm reports whether at least need of the voters are in term. If one is enough, as with
-// three nodes, it first asks the voter that answered last.
+// three nodes, it first asks the voter that answered last, unless that one is too far away to answer in time.
 func (ri *readIndexer) majorityInTerm(ctx context.Context, term uint64, voters []raft.Server, need int) bool {
 	preferred := ri.preferredVoter.Load()
 	i := slices.IndexFunc(voters, func(s raft.Server) bool { return preferred != nil && s.ID == *preferred })
-	if need == 1 && i >= 0 {
+	if need == 1 && i >= 0 && ri.peers.rpc.Distance(voters[i]) == 0 {
 		soon, cancel := context.WithTimeout(ctx, hedgeDelay)
 		same := ri.voterInTerm(soon, term, voters[i])
 		cancel()

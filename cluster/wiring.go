@@ -175,8 +175,8 @@ func (n *Node) wireRequestPath() (err error) {
 	n.reads = &readIndexer{
 		tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
 	}
-	n.reads.requests = task.NewCoalescer(n.tasks, n.reads.fetchReadIndex)
-	n.reads.confirmations = task.NewCoalescer(n.tasks, n.reads.confirmLeadership)
+	n.reads.requests = task.NewOverlappingCoalescer(n.tasks, n.reads.fetchReadIndex)
+	n.reads.confirmations = task.NewOverlappingCoalescer(n.tasks, n.reads.confirmLeadership)
 	n.proposer = propose.NewProposer(propose.ProposerConfig{
 		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Stamp: n.clocks.Stamp,
 		CheckRoom: func(size int) error { return n.members.CheckRoom(size) },

@@ -12,8 +12,8 @@ import (
 )
 
 // maxCallsPerPeer limits the concurrent calls on one connection. Further calls wait unread, which
-// applies backpressure.
-const maxCallsPerPeer = 64
+// applies backpressure. The limit covers the overlapping batches and read indexes of a distant node.
+const maxCallsPerPeer = 256
 
 // Handler serves one call.
 type Handler func(ctx context.Context, arg []byte) ([]byte, error)

@@ -32,9 +32,10 @@ type Config struct {
 
 // Transport is the RPC client and server of a node.
 type Transport struct {
-	cfg      Config
-	handlers Handlers
-	refused  chan raft.ServerID // see Refused
+	cfg       Config
+	handlers  Handlers
+	refused   chan raft.ServerID // see Refused
+	distances sync.Map           // from raft.ServerID to *distance
 
 	mu       sync.Mutex
 	peers    map[raft.Server]*peer

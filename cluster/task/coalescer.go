@@ -27,15 +27,18 @@ type coalescedRequest struct {
 type Coalescer struct {
 	mu      sync.Mutex
 	next    *coalescedRequest
-	running bool
+	running int // goroutines that run a request, or are about to
 	request func(start time.Time) (uint64, error)
 	spawn   func(func()) bool
 	closed  <-chan struct{} // closed at shutdown, when spawn stops working
 
 	gathered chan struct{}
-	// Only runRequests uses these.
-	crowd  int // see Window.Open
-	window Window
+	crowd    int    // see Window.Open
+	window   Window // used by the goroutine that was the only running one
+
+	overlaps bool
+	pace     Pace
+	overlap  *time.Timer // runs the next request beside the running ones; nil unless that is planned
 }
 
 // Get returns the result of a request that started after Get was called.
@@ -51,9 +54,11 @@ func (q *Coalescer) Get(ctx context.Context) (uint64, error) {
 		default:
 		}
 	}
-	if !q.running {
-		q.running = true
+	if q.running == 0 {
+		q.running++
 		q.spawn(q.runRequests)
+	} else if r.callers == 1 {
+		q.planOverlap()
 	}
 	q.mu.Unlock()
 	select {
@@ -66,33 +71,70 @@ func (q *Coalescer) Get(ctx context.Context) (uint64, error) {
 	}
 }
 
+// runRequests runs one request after another, while it is the only goroutine to do so.
 func (q *Coalescer) runRequests() {
-	for {
+	for alone := true; alone; alone = q.runNext() {
 		runtime.Gosched() // let runnable callers join this request
 		q.gather()
-		q.mu.Lock()
-		r := q.next
-		q.next = nil
-		if r == nil {
-			q.running = false
-			q.mu.Unlock()
-			return
-		}
-		q.mu.Unlock()
-		r.index, r.err = q.request(r.start)
-		q.crowd = r.callers + q.waiting()
-		close(r.done)
 	}
 }
 
-// waiting returns the number of callers of the next request.
-func (q *Coalescer) waiting() int {
+// runNext runs the next request. It reports whether the goroutine must continue with runRequests.
+func (q *Coalescer) runNext() (alone bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.next == nil {
-		return 0
+	r := q.next
+	if r == nil {
+		q.running--
+		return false
 	}
-	return q.next.callers
+	// Later callers must not join r: its result could be older than their call.
+	q.next = nil
+	if q.overlap != nil {
+		q.overlap.Stop()
+		q.overlap = nil
+	}
+	began := q.pace.Start()
+	q.mu.Unlock()
+	r.index, r.err = q.request(r.start)
+	q.mu.Lock()
+	q.pace.Finish(began)
+	if q.crowd = r.callers; q.next != nil {
+		q.crowd += q.next.callers
+	}
+	close(r.done)
+	if q.running == 1 {
+		return true
+	}
+	q.running--
+	q.planOverlap()
+	return false
+}
+
+// planOverlap lets the next request start before the running ones have ended, if requests take long.
+// The caller holds q.mu.
+func (q *Coalescer) planOverlap() {
+	if !q.overlaps || q.next == nil || q.overlap != nil || q.running >= MaxOverlapping {
+		return
+	}
+	wait, ok := q.pace.UntilNext()
+	if !ok {
+		return
+	}
+	r := q.next
+	q.overlap = time.AfterFunc(wait, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if q.next != r {
+			return
+		}
+		q.running++
+		q.spawn(func() {
+			if q.runNext() {
+				q.runRequests()
+			}
+		})
+	})
 }
 
 // gather lets the next request, if there is one, wait for returning callers.
@@ -123,4 +165,12 @@ func (q *Coalescer) gather() {
 // NewCoalescer returns a Coalescer that runs request on a goroutine of g.
 func NewCoalescer(g *Group, request func(start time.Time) (uint64, error)) *Coalescer {
 	return &Coalescer{request: request, spawn: g.Go, closed: g.Done(), gathered: make(chan struct{}, 1)}
+}
+
+// NewOverlappingCoalescer is like NewCoalescer, for a request that waits for the network and is safe
+// for concurrent use. While requests take long, the next one starts beside them; see Pace.
+func NewOverlappingCoalescer(g *Group, request func(start time.Time) (uint64, error)) *Coalescer {
+	q := NewCoalescer(g, request)
+	q.overlaps = true
+	return q
 }
