@@ -46,6 +46,16 @@ type Options struct {
 	CertificateFile, KeyFile string
 	// Hosts places the first nodes. All others run on loopback.
 	Hosts Hosts
+	// Link, if set, carries all traffic between the nodes, which must run on loopback.
+	Link *Link
+}
+
+// AdvertisedPort returns the port at which other nodes reach a cluster port and the gossip port after it.
+func (o *Options) AdvertisedPort(port int) (int, error) {
+	if o.Link == nil {
+		return port, nil
+	}
+	return o.Link.Relay(port, 2)
 }
 
 // Cluster is a cluster of processes.
@@ -103,6 +113,10 @@ func (c *Cluster) Configure(n *Node, storage ...string) error {
 			fmt.Fprintf(&join, "  retry_join {\n    leader_api_addr = %q\n  }\n", other.URL)
 		}
 	}
+	advertised, err := c.options.AdvertisedPort(n.port + 1)
+	if err != nil {
+		return err
+	}
 	text := fmt.Sprintf(`
 listener "tcp" {
   address         = "%[8]s:%[1]d"
@@ -115,12 +129,12 @@ storage "raft" {
 %[5]s
 %[6]s}
 api_addr     = "http://%[8]s:%[1]d"
-cluster_addr = "http://%[8]s:%[2]d"
+cluster_addr = "http://%[8]s:%[9]d"
 cluster_key  = "the cluster key of these processes"
 log_level    = "info"
 %[7]s
 `, n.port, n.port+1, n.Data(), n.Name, strings.Join(storage, "\n"), join.String(),
-		strings.Join(c.options.Server, "\n"), n.host.IP)
+		strings.Join(c.options.Server, "\n"), n.host.IP, advertised)
 	if o := &c.options; o.CertificateFile != "" {
 		text += fmt.Sprintf("listener \"tcp\" {\n  address = \"%s:%d\"\n  tls_cert_file = %q\n  "+
 			"tls_key_file = %q\n}\n", n.host.IP, n.port+3, o.CertificateFile, o.KeyFile)
