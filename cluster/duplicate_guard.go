@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -105,7 +106,7 @@ func (d *duplicateGuard) ask(ctx context.Context, addr string) {
 		ctx, cancel = context.WithTimeout(ctx, d.cfg.Tune.ProbeTimeout)
 		defer cancel()
 	}
-	there, err := d.peers.info.FetchAt(ctx, addr)
+	there, err := d.fetchReport(ctx, addr)
 	self := d.peers.info.Local()
 	if err != nil || there.Member.ID != self.Member.ID || there.Incarnation != self.Incarnation ||
 		there.SameProcess(self) {
@@ -113,6 +114,17 @@ func (d *duplicateGuard) ask(ctx context.Context, addr string) {
 	}
 	if _, err := d.raft.Leading(); err != nil {
 		d.wait(self.Cluster, addr)
+	}
+}
+
+// fetchReport repeats a call that times out, until the time for a probe has passed. A sole voter that misses
+// its duplicate leads, and never asks again.
+func (d *duplicateGuard) fetchReport(ctx context.Context, addr string) (nodeinfo.Info, error) {
+	for start := time.Now(); ; {
+		in, err := d.peers.info.FetchAt(ctx, addr)
+		if !isTimeout(err) || ctx.Err() != nil || time.Since(start) >= d.cfg.Tune.ProbeTimeout {
+			return in, err
+		}
 	}
 }
 

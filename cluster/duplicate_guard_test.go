@@ -3,7 +3,9 @@ package cluster_test
 import (
 	"errors"
 	"net"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -99,7 +101,8 @@ func TestCloneWaitsWithoutALeader(t *testing.T) {
 	create(c, original, 0)
 }
 
-// TestSoleVoterFindsItsLeadingCopy: the copy has started while the original was down.
+// TestSoleVoterFindsItsLeadingCopy: the copy has started while the original was down, and is too
+// busy for the first handshake.
 func TestSoleVoterFindsItsLeadingCopy(t *testing.T) {
 	t.Parallel()
 	original := start(t, 1).Nodes[0]
@@ -109,6 +112,13 @@ func TestSoleVoterFindsItsLeadingCopy(t *testing.T) {
 	clone := openNode(t, cluster.Config{DataDir: copyData(t, original)})
 	waitForMembership(t, clone)
 	api.node.Store(clone)
+	var dials atomic.Int32
+	cfg.Tune.Dial = func(addr string, timeout time.Duration) (net.Conn, error) {
+		if addr == clone.Addr() && dials.Add(1) == 1 {
+			return nil, os.ErrDeadlineExceeded
+		}
+		return net.DialTimeout("tcp", addr, timeout)
+	}
 	awaitDuplicate(t, openNode(t, cfg), clone.Addr())
 }
 
