@@ -18,6 +18,9 @@ const (
 	pingPause = 2 * time.Millisecond
 	// surveyTimeout is how long the leader waits for reports.
 	surveyTimeout = 3 * time.Second
+	// unreachableTrip stands for the round trip to a leader that runs, but that the voter cannot dial. No write
+	// gets through, so the leader must hand over even to a voter that is distant, busy or resting.
+	unreachableTrip = slowFactor * surveyTimeout
 )
 
 // report is a follower's answer to rpc.CallSurvey. The JSON names are part of the wire format.
@@ -91,8 +94,8 @@ func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
 			trip, err := measureRoundTrip(ctx, m.cfg.Raft.Scale(window), func(ctx context.Context) error {
 				return m.ping(ctx, s)
 			})
-			if err != nil && string(s.ID) == rpc.CallerOf(ctx) { // the leader runs, so this is worse than silence
-				trip, err = m.cfg.Raft.Scale(2*window), nil
+			if err != nil && string(s.ID) == rpc.CallerOf(ctx) {
+				trip, err = m.cfg.Raft.Scale(unreachableTrip), nil
 			}
 			if err == nil {
 				mu.Lock()

@@ -62,6 +62,8 @@ func TestSuccessor(t *testing.T) {
 		"two of five sick":         {[]node{slow, far, {sync: 5 * ms}, {}, {sync: 5 * ms}}, "d"},
 		"no fit successor":         {[]node{slow, {ineligible: true}, {behind: true}}, ""},
 		"the others rest":          {[]node{slow, {resting: true}, {resting: true}}, ""},
+		"unreachable, others slow": {[]node{{delay: unreachableTrip}, {sync: time.Second}, {ineligible: true}}, "b"},
+		"unreachable, others rest": {[]node{{delay: unreachableTrip}, {resting: true}, {ineligible: true}}, "b"},
 		"a stall ends their rest":  {[]node{{sync: 2 * time.Second}, {resting: true}, {ineligible: true}}, "b"},
 	} {
 		v := surveyOf(c.nodes).judge()
