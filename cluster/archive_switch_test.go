@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/test/damage"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -140,7 +141,7 @@ func TestAReturningPrimaryStopsAlthoughTheClaimIsLost(t *testing.T) {
 // copyStore returns a function that puts the present content of the store back.
 func (c *archivedCluster) copyStore() (rollBack func()) {
 	dir, saved := c.location.PathPrefix, filepath.Join(c.t.TempDir(), "saved")
-	if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
+	if err := damage.Copy(saved, dir); err != nil {
 		c.t.Fatal(err)
 	}
 	return func() {
@@ -242,7 +243,7 @@ func TestAFormerPrimaryKeepsItsWritesAtAnotherPathOfTheArchive(t *testing.T) {
 	a, other := c.Leader(), fsm.ArchiveLocation{PathPrefix: filepath.Join(t.TempDir(), "copy")}
 	file := saveSnapshot(t, a)
 	c.flush()
-	if err := os.CopyFS(other.PathPrefix, os.DirFS(c.location.PathPrefix)); err != nil {
+	if err := damage.Copy(other.PathPrefix, c.location.PathPrefix); err != nil {
 		t.Fatal(err)
 	}
 	kept := create(c.Cluster, a, 0)

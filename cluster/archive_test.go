@@ -272,7 +272,9 @@ func TestAnIdleClusterWritesNothing(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, "log/*/0*"))
 		return files
 	}
-	index, before := c.Leader().Status().Applied, objects()
+	index := c.Leader().Status().Applied
+	c.flush() // a new leader adds entries of its own
+	before := objects()
 	for range 3 {
 		c.flush()
 	}

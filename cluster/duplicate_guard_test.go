@@ -214,7 +214,7 @@ func TestEmptyDuplicateWaitsForTheRemoval(t *testing.T) {
 	})
 	harness.Await(t, "a refusal while the member is silent", refusal(early))
 
-	retryChange(t, "the member is removed", func() error { return c.Leader().RemovePeer(ctx, member.Name) })
+	removePeer(c, member.Name)
 	harness.Await(t, "the duplicate joins", func() bool { return join(early) == nil })
 	awaitAddress(c, member.Name, early.Addr())
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
 	"reflect"
 	"slices"
 	"sync"
@@ -25,6 +26,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/test/poll"
 )
 
 // Secrets returns the secrets that must appear nowhere outside credentials.json.
@@ -88,11 +90,24 @@ func (n *Node) CallEverything(addr string) []error {
 
 func anyoneAt(addr string) raft.Server { return raft.Server{Address: raft.ServerAddress(addr)} }
 
+// dialPatiently repeats a dial that has failed so late that the server may have given up the handshake, as
+// on a busy machine. Such a failure says nothing about the peer.
+func dialPatiently(dial func() (net.Conn, error)) (net.Conn, error) {
+	for end := time.Now().Add(poll.Patience); ; {
+		start := time.Now()
+		if conn, err := dial(); err == nil || time.Since(start) < peertls.DialTimeout || start.After(end) {
+			return conn, err
+		}
+	}
+}
+
 // DialAll dials a node with each protocol that members use. Without an ID, any member at addr will do.
 func (n *Node) DialAll(id, addr string) map[string]error {
 	errs := map[string]error{}
 	for _, proto := range []string{peertls.ProtoRaft, peertls.ProtoCalls, peertls.ProtoMux} {
-		conn, err := n.peers.port.Dial(proto, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(addr)}, 5*time.Second)
+		conn, err := dialPatiently(func() (net.Conn, error) {
+			return n.peers.port.Dial(proto, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(addr)}, 5*time.Second)
+		})
 		if err == nil {
 			conn.Close()
 		}

@@ -54,7 +54,7 @@ func TestOlderCopyWhileTheWitnessRuns(t *testing.T) {
 	for name, victimLeads := range map[string]bool{"of a follower": false, "of the leader": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, told := startWatching(t, olderCopy)
+			c, told := startWatching(t, 3, olderCopy)
 			w := loseWrite(t, c, victimLeads)
 			w.victim.Crash(w.older)
 			harness.Await(t, "the copy is reported", told.Load)

@@ -54,9 +54,13 @@ func TestPlainConnectionsAreRefused(t *testing.T) {
 	}
 }
 
+func dialSelf(n *Node, proto string) (net.Conn, error) {
+	return dialPatiently(func() (net.Conn, error) { return n.peers.port.Dial(proto, anyoneAt(n.Addr()), time.Minute) })
+}
+
 // dialWithConfig dials n with cfg and returns the error.
 func dialWithConfig(n *Node, cfg *tls.Config) error {
-	conn, err := n.peers.port.DialTLS(n.Addr(), time.Minute, cfg)
+	conn, err := dialPatiently(func() (net.Conn, error) { return n.peers.port.DialTLS(n.Addr(), time.Minute, cfg) })
 	if err == nil {
 		conn.Close()
 	}
@@ -154,7 +158,7 @@ func TestSessionsAreResumed(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
 	connect := func() tls.ConnectionState {
-		conn, err := n.peers.port.Dial(peertls.ProtoRaft, anyoneAt(n.Addr()), time.Minute)
+		conn, err := dialSelf(n, peertls.ProtoRaft)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -287,7 +291,7 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 			t.Fatalf("a silent connection got %q, %v; want its end", b, err)
 		}
 	}
-	conn, err := n.peers.port.Dial(peertls.ProtoCalls, anyoneAt(n.Addr()), 10*time.Second)
+	conn, err := dialSelf(n, peertls.ProtoCalls)
 	if err != nil {
 		t.Fatalf("a member after the strangers: %v", err)
 	}

@@ -30,6 +30,7 @@ func (s *scheduledCluster) put(to fsm.Schedule) {
 		to.Interval = time.Second
 	}
 	apply(s, s.c.Nodes[0], &fsm.PutSchedule{Caller: fsm.Caller{Token: s.c.Root, Epoch: 1}, Schedule: to})
+	waitForMembership(s.T, s.c.Nodes[0].Node) // status reads from this node, which may be a follower
 }
 
 func (s *scheduledCluster) status() (found fsm.Schedule) {

@@ -48,7 +48,7 @@ func newSingleNode(t *testing.T) *Node {
 func TestHostileCalls(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	conn, err := n.peers.port.Dial(peertls.ProtoCalls, anyoneAt(n.Addr()), time.Minute)
+	conn, err := dialSelf(n, peertls.ProtoCalls)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,9 +22,9 @@ const (
 )
 
 // startWatching starts three nodes. logged is set when one logs a message with the prefix.
-func startWatching(t *testing.T, prefix string) (c *harness.Cluster, logged *atomic.Bool) {
+func startWatching(t *testing.T, multiplier float64, prefix string) (c *harness.Cluster, logged *atomic.Bool) {
 	logged = new(atomic.Bool)
-	return startWith(t, harness.Options{Nodes: 3, Logged: func(_ *harness.Node, message string) {
+	return startWith(t, harness.Options{Nodes: 3, Multiplier: multiplier, Logged: func(_ *harness.Node, message string) {
 		if strings.HasPrefix(message, prefix) {
 			logged.Store(true)
 		}
@@ -110,7 +110,7 @@ func replaceLog(t *testing.T, n *harness.Node, from string) {
 // that, and the node does not vote until it has caught up.
 func TestOlderCopy(t *testing.T) {
 	t.Parallel()
-	c, told := startWatching(t, olderCopy)
+	c, told := startWatching(t, 3, olderCopy)
 	n := c.Followers()[0]
 	n.Kill()
 	older := copyData(t, n)
@@ -127,7 +127,7 @@ func TestOlderCopy(t *testing.T) {
 // look like an old copy.
 func TestRestartIsNoOlderCopy(t *testing.T) {
 	t.Parallel()
-	c, told := startWatching(t, olderCopy)
+	c, told := startWatching(t, 3, olderCopy)
 	leader, followers := c.Lineup()
 	n := followers[0]
 	clients := newLoad(t)
@@ -148,7 +148,7 @@ func TestRestartIsNoOlderCopy(t *testing.T) {
 // old copy.
 func TestDamagedLogIsNoOlderCopy(t *testing.T) {
 	t.Parallel()
-	c, told := startWatching(t, olderCopy)
+	c, told := startWatching(t, 3, olderCopy)
 	n := c.Followers()[0]
 	last := advance(c, n)
 	n.Kill()
@@ -196,6 +196,9 @@ func TestMissingSegmentReturnsOnAllNodes(t *testing.T) {
 	c := startWith(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{SegmentBytes: 64 << 10}})
 	for _, path := range []string{"a", "b", "c"} { // each fills a segment
 		apply(t, c.Leader(), &fsm.WriteCubbyhole{Caller: fsm.Caller{Token: c.Root, Epoch: 1}, Path: path, Value: make([]byte, 64<<10)})
+		for _, n := range c.Nodes { // a follower that lags would store several entries in one segment
+			waitForMembership(t, n.Node)
+		}
 	}
 	last := create(c, c.Leader(), 0)
 	for _, n := range c.Nodes {
@@ -373,7 +376,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 // gets a snapshot instead, and no node stops.
 func TestDamageWhileRunning(t *testing.T) {
 	t.Parallel()
-	c, told := startWatching(t, "a log entry cannot be read")
+	c, told := startWatching(t, steadyMultiplier, "a log entry cannot be read")
 	leader, followers := c.Lineup()
 	behind := followers[0]
 	behind.Kill()

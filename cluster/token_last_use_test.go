@@ -11,7 +11,7 @@ import (
 )
 
 func TestUseAtAFollowerReachesEveryNode(t *testing.T) {
-	c := startWith(t, harness.Options{Nodes: 3, Tune: cluster.Tuning{UseInterval: 50 * time.Millisecond}})
+	c := startWith(t, harness.Options{Nodes: 3, Multiplier: steadyMultiplier, Tune: cluster.Tuning{UseInterval: 50 * time.Millisecond}})
 	leader, followers := c.Lineup()
 	harness.Await(t, "the follower is up to date", func() bool { return followers[0].Barrier(t.Context()) == nil })
 	followers[0].RecordUse(c.Root, token.InstantOf(time.Now()))

@@ -34,12 +34,9 @@ func TestCrashWhileReplacingNeededEntries(t *testing.T) {
 	}})
 	var acknowledged, lost []token.Hash
 	for _, step := range []string{listBegins, listWritten, entriesWritten} {
-		old, others := p.Lineup()
+		old, others, last, own := isolateWithOwnEntry(t, p.Cluster)
 		birth := old.Incarnation()
-		p.Isolate(old)
-		last := old.LastIndex()
-		lost = append(lost, logToken(t, p.Cluster, old))
-		harness.Await(t, "the old leader has an entry of its own", func() bool { return old.LastIndex() > last })
+		lost = append(lost, own)
 		acknowledged = append(acknowledged, write(t, p.Cluster, others[0]))
 		begun := false
 		p.arm(old, func(n *harness.Node, message string) bool {
@@ -50,10 +47,12 @@ func TestCrashWhileReplacingNeededEntries(t *testing.T) {
 		replaces <- known
 		p.Heal()
 		next, gone := others[0], others[1]
-		if gone.RaftLeads() {
-			next, gone = gone, next
-		}
-		harness.Await(t, "the next leader knows how long the log is", func() bool { return next.KnownIndex(birth) > last })
+		harness.Await(t, "the next leader knows how long the log is", func() bool {
+			if gone.RaftLeads() {
+				next, gone = gone, next
+			}
+			return next.KnownIndex(birth) > last
+		})
 		close(known)
 		image := p.crashed()
 		gone.Kill()

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -16,15 +17,7 @@ func TestUncommittedEntryIsNotApplied(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
 	create(c, c.Any(), 0)
-	old, others := c.Lineup()
-	harness.Await(t, "all nodes have the same log", func() bool {
-		last := old.LastIndex()
-		return others[0].LastIndex() == last && others[1].LastIndex() == last && old.Committed() == last
-	})
-	c.Isolate(old)
-	last := old.LastIndex()
-	lost := logToken(t, c, old)
-	harness.Await(t, "the old leader has an entry of its own", func() bool { return old.LastIndex() > last })
+	old, others, last, lost := isolateWithOwnEntry(t, c)
 	var release []func()
 	for _, n := range others {
 		_, r := n.StallDisk()
@@ -50,6 +43,28 @@ func TestUncommittedEntryIsNotApplied(t *testing.T) {
 			t.Errorf("%s has applied an entry that was never committed", n.Name)
 		}
 	}
+}
+
+// isolateWithOwnEntry isolates a leader whose log all nodes have up to last, and lets it log a token. If a
+// busy machine ends that leader's term first, the next leader takes its place.
+func isolateWithOwnEntry(
+	t *testing.T, c *harness.Cluster,
+) (old *harness.Node, others []*harness.Node, last uint64, lost token.Hash) {
+	t.Helper()
+	harness.Await(t, "an isolated leader has an entry of its own", func() bool {
+		c.Heal()
+		old, others = c.Lineup()
+		last = old.LastIndex()
+		if old.Committed() != last || slices.ContainsFunc(others, func(n *harness.Node) bool { return n.LastIndex() != last }) {
+			return false
+		}
+		c.Isolate(old)
+		last = old.LastIndex()
+		lost = logToken(t, c, old)
+		harness.Await(t, "the entry, or the end of the term", func() bool { return old.LastIndex() > last || !old.RaftLeads() })
+		return old.LastIndex() > last
+	})
+	return old, others, last, lost
 }
 
 // logToken makes a leader log an entry that makes a token, and does not wait until it is committed.

@@ -148,11 +148,12 @@ func TestRevokedTokenAtAnIsolatedNode(t *testing.T) {
 			f, other := followers[0], followers[1]
 			revoked := auth(t, sendUntilAvailable(t, f, "POST", "auth/token/create", id, `{"policies":["default"]}`)).Token
 			c.Isolate(f)
+			isolated := time.Now()
 			if a := sendUntilAvailable(t, other, "POST", "auth/token/revoke", id, `{"token":"`+revoked+`"}`); a.code != 204 {
 				t.Fatalf("revoke: %+v", a)
 			}
 			if age > 0 {
-				harness.Await(t, "the time is over", func() bool { return time.Since(f.Status().LastContact) > age })
+				harness.Await(t, "the time is over", func() bool { return time.Since(isolated) > age })
 			}
 			if a := send(t, f, "GET", "auth/token/lookup-self", revoked, "", "X-Grove-Consistency", "stale"); a.code != 503 {
 				t.Errorf("a revoked token reads at a node that is cut off: %+v", a)

@@ -64,7 +64,8 @@ func Files(dir string) (files []string, err error) {
 	return files, err
 }
 
-// Copy copies a directory recursively. Blocks of zeros become holes in sparse files.
+// Copy copies a directory recursively. Blocks of zeros become holes in sparse files. A file that
+// vanishes meanwhile is left out, because a running node may rename or delete a temporary file at any time.
 func Copy(to, from string) error {
 	return filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -77,7 +78,7 @@ func Copy(to, from string) error {
 		if e.IsDir() {
 			return os.MkdirAll(filepath.Join(to, rel), 0o700)
 		}
-		if err := copyFile(filepath.Join(to, rel), path); err != nil {
+		if err := copyFile(filepath.Join(to, rel), path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("copying %s: %w", path, err)
 		}
 		return nil
