@@ -37,6 +37,9 @@ type Config struct {
 	Advertise Advertise
 	// Join configures how the node finds and joins a cluster.
 	Join Join
+	// Zone is the node's redundancy zone. The autopilot spreads the voters over the zones, and keeps the
+	// other members with a zone as spares.
+	Zone string
 	// Memory is the memory of the node in bytes. The memory budget derives from that of the
 	// smallest voter. 0 means unknown.
 	Memory int64

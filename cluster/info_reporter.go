@@ -58,6 +58,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 		Memory: ir.cfg.Memory, Seal: ir.seal.current(), Problem: ir.health.Verdict().Health,
 		Process: ir.process, Reported: ir.peers.port.ReportedAddresses(),
 	}
+	in.Member.Zone = ir.cfg.Zone
 	if s := ir.peers.tls.Current(); s != nil {
 		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}
 	}

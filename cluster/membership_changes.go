@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/localraft"
@@ -10,8 +11,8 @@ import (
 )
 
 // RemovePeer removes a node from the cluster. It works on any member. The removed node keeps its
-// data and refuses requests. An unknown ID is Invalid, and so is a removal after which no majority
-// of the voters would answer.
+// data and refuses requests. A node that was cleaned up can no longer return. An unknown ID is Invalid,
+// and so is a removal after which no majority of the voters would answer.
 func (n *Node) RemovePeer(ctx context.Context, id string) error {
 	return n.changePeer(ctx, rpc.CallRemove, id)
 }
@@ -31,11 +32,44 @@ func (n *Node) changePeer(ctx context.Context, kind byte, id string) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
 	}
-	if !n.raft.HasServer(id) {
+	if !n.raft.HasServer(id) && !(kind == rpc.CallRemove && n.recordOf(id).CleanedUp) {
 		return fsm.Errorf(fsm.Invalid, "no node %q in the raft configuration", id)
 	}
-	_, err := n.leader.Call(ctx, kind, []byte(id))
-	return err
+	return n.requestChange(ctx, kind, id)
+}
+
+// changeAttempts is how often a change of the members is sent while its outcome stays unknown.
+const changeAttempts = 5
+
+// requestChange sends a change of the members to the leader. Every change names the state that it wants, so
+// it is repeated if the leader or its response is lost. A failure after such a loss proves nothing about
+// the earlier attempt, and the outcome stays unknown.
+func (n *Node) requestChange(ctx context.Context, kind byte, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, rpc.TimeoutOf(kind))
+	defer cancel()
+	var unknown error
+	for range changeAttempts {
+		_, err := n.leader.Call(ctx, kind, []byte(id))
+		var failure *fsm.Error
+		switch {
+		case errors.As(err, &failure) && failure.Code == fsm.OutcomeUnknown:
+			unknown = err
+		case err != nil && unknown != nil:
+			return fsm.Errorf(fsm.OutcomeUnknown, "%v. A further attempt has failed: %v", unknown, err)
+		default:
+			return err
+		}
+	}
+	return unknown
+}
+
+// serveRemove also answers a node that asks for its own removal and is no member any more, because it may
+// have lost the first response.
+func (n *Node) serveRemove(ctx context.Context, id []byte) ([]byte, error) {
+	if rpc.CallerOf(ctx) == string(id) && !n.raft.HasServer(string(id)) {
+		return n.members.ServeLeave(ctx, id)
+	}
+	return n.raft.RequireMember(n.members.ServeRemove)(ctx, id)
 }
 
 // leaveTimeout bounds Leave.
@@ -52,6 +86,5 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	_, err := n.leader.Call(ctx, rpc.CallLeave, []byte(n.raft.ID()))
-	return err
+	return n.requestChange(ctx, rpc.CallLeave, n.raft.ID())
 }

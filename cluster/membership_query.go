@@ -36,6 +36,8 @@ type membershipAnswer struct {
 	Listed  bool          `json:"listed"`
 	// Replaced means that another data directory has succeeded the one that asks.
 	Replaced bool `json:"replaced,omitempty"`
+	// MayReturn means that the cleanup of dead servers has removed the directory that asks.
+	MayReturn bool `json:"may_return,omitempty"`
 }
 
 // errNothingToProve is the error of queryMembership on a node that shares no secret with other clusters.
@@ -85,6 +87,7 @@ func (ca *caService) answerMembershipQuery(ctx context.Context, frame []byte) ([
 	}
 	s, known := localraft.FindServer(ca.raft.Get(), raft.ServerID(query.ID))
 	answer := membershipAnswer{Listed: known && string(s.Address) == query.Address}
+	answer.MayReturn = ca.members.MayReturn(query.ID, query.Incarnation)
 	now := ca.now()
 	ca.replica.View(func(m *fsm.Machine) {
 		answer.Cluster, answer.Age = m.ClusterIdentity().ClusterID, ageOf(m, now)

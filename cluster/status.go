@@ -61,6 +61,7 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 		sv := fsm.Server{
 			ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter,
 			Leader: s.ID == id && id != "", Skew: skews.ByNode[string(s.ID)],
+			Zone: n.zoneOf(string(s.ID)), RoundTrip: n.peers.info.RoundTrip(string(s.Address)),
 		}
 		if st.IsLeader && sv.ID != n.raft.ID() {
 			sv.LastSeen = n.members.Reports().LastSeen(sv.ID)
@@ -68,6 +69,20 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 		st.Servers = append(st.Servers, sv)
 	}
 	return st
+}
+
+// zoneOf returns the redundancy zone of a member.
+func (n *Node) zoneOf(id string) string {
+	if id == n.raft.ID() {
+		return n.cfg.Zone
+	}
+	return n.recordOf(id).Zone
+}
+
+// recordOf returns the replicated record of a node, or the zero value.
+func (n *Node) recordOf(id string) (record fsm.Member) {
+	n.View(func(m *fsm.Machine) { record, _ = m.Membership().Get(id) })
+	return record
 }
 
 // SilentServers asks all other members at once, and returns those that do not answer before ctx

@@ -32,14 +32,18 @@ var ErrSuperseded = errors.New("this data directory is superseded")
 
 // supersede stops a member for good. by is the ID of the member that knows the successor.
 func (j *joiner) supersede(by string) {
+	j.startAnew(fmt.Sprintf("node %s knows that another one has run as node %s since", by, j.raft.ID()))
+}
+
+// startAnew marks the data directory as superseded for a reason, and stops the node.
+func (j *joiner) startAnew(reason string) {
 	if j.votes.superseded.Swap(true) {
 		return
 	}
 	j.peers.port.Suspend(true)
 	j.expelled.Store(true)
 	j.leader.SetRemoved(true)
-	err := fmt.Errorf("%w: node %s knows that another one has run as node %s since. "+
-		"This node sets its data aside, and rejoins", ErrSuperseded, by, j.raft.ID())
+	err := fmt.Errorf("%w: %s. This node sets its data aside, and rejoins", ErrSuperseded, reason)
 	if failure := datadir.MarkSuperseded(j.cfg.DataDir); failure != nil {
 		err = fmt.Errorf("%v at its next start, but cannot record that: %w", err, failure)
 	}
@@ -82,6 +86,9 @@ func (j *joiner) checkSucceededByCopy(member nodeinfo.Info) {
 
 // askAcrossRotation asks the member at addr whether this directory was replaced. That member is in this
 // node's cluster, but has a later authority, so the two prove the cluster key or the seal instead.
+//
+// A node that was cleaned up as dead has not held up the rotation. It returns as a new node, which the same
+// proof admits.
 func (j *joiner) askAcrossRotation(ctx context.Context, addr string) {
 	if j.askedAcrossRotation.Load() { // each query may call the key service
 		return
@@ -90,8 +97,11 @@ func (j *joiner) askAcrossRotation(ctx context.Context, addr string) {
 	if err != nil || answer.Cluster != j.identity.clusterID() {
 		return
 	}
-	if j.askedAcrossRotation.Store(true); answer.Replaced {
+	switch j.askedAcrossRotation.Store(true); {
+	case answer.Replaced:
 		j.supersede("at " + addr)
+	case answer.MayReturn:
+		j.startAnew("the cluster has cleaned this node up as dead, and has rotated its CA since")
 	}
 }
 

@@ -89,7 +89,7 @@ func (svc *Service) setAddress(r *raft.Raft, id raft.ServerID, addr raft.ServerA
 
 // checkJoin refuses a node that was replaced or removed, has outdated credentials, or already runs
 // elsewhere. s is its entry in the configuration if known is true. A new incarnation without a log
-// succeeds a silent member.
+// succeeds a silent member. A node that was cleaned up returns.
 func (svc *Service) checkJoin(ctx context.Context, r *raft.Raft, in nodeinfo.Info, s raft.Server, known bool) error {
 	id := in.Member.ID
 	var trust fsm.Trust
@@ -98,11 +98,14 @@ func (svc *Service) checkJoin(ctx context.Context, r *raft.Raft, in nodeinfo.Inf
 		trust, replaced = m.Membership().Trust(), m.Membership().IncarnationReplaced(id, in.Incarnation)
 	})
 	succeeds := known && svc.IncarnationOf(id) != "" && in.Incarnation != svc.IncarnationOf(id)
+	returns := in.Returning && svc.MayReturn(id, in.Incarnation)
 	switch {
 	case succeeds && (replaced || !in.Empty):
 		return rpc.RefusedError(
 			fmt.Sprintf("node %s was replaced by another with the same ID", id))
-	case in.Returning && !known:
+	case returns && in.Trust.Version < trust.Version: // no refusal: it enrolls again after the rotation
+		return fmt.Errorf("node %s has missed a step of the rotation of the cluster's CA, and must wait for its end", id)
+	case in.Returning && !known && !returns:
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster, or was removed", id))
 	case (!known || succeeds) && in.Trust.Version < trust.Version:
 		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: "+

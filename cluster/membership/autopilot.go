@@ -24,7 +24,7 @@ const nodeNonVoter autopilot.NodeType = "non-voter"
 
 // Autopilot runs raft-autopilot for one leadership term. It reads the reports that Monitor collects
 // instead of polling the servers. It implements autopilot.ApplicationIntegration and, using the
-// library's promotion rules, autopilot.Promoter.
+// library's promotion rules and those of package zone, autopilot.Promoter.
 type Autopilot struct {
 	*autopilot.StablePromoter
 	*autopilot.Autopilot
@@ -128,25 +128,30 @@ func (p *Autopilot) RemoveFailedServer(s *autopilot.Server) {
 // GetNodeTypes implements autopilot.Promoter.
 func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[raft.ServerID]autopilot.NodeType {
 	types := map[raft.ServerID]autopilot.NodeType{}
-	for id, sv := range s.Servers { // order: a map as well
-		reported, _ := p.service.reports.get(string(id))
-		types[id] = autopilot.NodeVoter
-		if !sv.HasVotingRights() && p.service.staysNonVoter(&reported.info) {
-			types[id] = nodeNonVoter
-		}
+	for id := range s.Servers { // order: a map as well
+		types[id] = p.nodeTypeOf(s, id)
 	}
 	return types
 }
 
 // CalculatePromotionsAndDemotions implements autopilot.Promoter. A stable server is promoted unless
-// it is a permanent non-voter, may not vote yet, or has not reported.
+// it is a permanent non-voter, may not vote yet, or has not reported. Of those with a redundancy zone,
+// at most one is promoted.
 func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
-	changes := p.StablePromoter.CalculatePromotionsAndDemotions(c, s)
-	changes.Promotions = slices.DeleteFunc(changes.Promotions, func(id raft.ServerID) bool {
-		reported, ok := p.service.reports.get(string(id))
-		return !ok || p.service.staysNonVoter(&reported.info) || reported.info.MayNotVote
-	})
-	return changes
+	var promotions, spares []raft.ServerID
+	for _, id := range p.StablePromoter.CalculatePromotionsAndDemotions(c, s).Promotions {
+		switch reported, ok := p.service.reports.get(string(id)); {
+		case !ok || p.service.staysNonVoter(&reported.info) || reported.info.MayNotVote:
+		case !p.service.followsZones(&reported.info):
+			promotions = append(promotions, id)
+		case checkCanVote(&reported.info) == nil:
+			spares = append(spares, id)
+		}
+	}
+	if spare := p.nextSpare(s, spares); spare != "" {
+		promotions = append(promotions, spare)
+	}
+	return autopilot.RaftChanges{Promotions: promotions}
 }
 
 // ServeAutopilot returns the autopilot's state on the leader.
@@ -190,6 +195,7 @@ func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
 			LastIndex: sv.Stats.LastIndex, Healthy: !problem.Exists(), Problem: problem,
 			StableSince:       sv.Health.StableSince,
 			MaxClusterVersion: p.service.maxClusterVersion(string(id)),
+			Zone:              p.service.zoneOf(id), RoundTrip: p.service.cfg.Info.RoundTrip(string(sv.Server.Address)),
 		})
 	}
 	st.FailureTolerance = max(0, healthyVoters-(len(st.Voters)/2+1))

@@ -68,7 +68,8 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 	behind := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
 		return !ok || in.MayNotVote || in.Problem.Exists() || in.DiskFull || in.LastIndex != r.LastIndex() ||
-			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in)
+			svc.storable(in.Member) != svc.recordOf(in.Member.ID) ||
+			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in) && !svc.followsZones(&in)
 	}
 	for ctx.Err() == nil {
 		select {
@@ -92,7 +93,7 @@ func (svc *Service) pollMember(ctx context.Context, r *raft.Raft, s raft.Server)
 	}
 	last := r.LastIndex()
 	svc.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
-	if err := svc.announce(ctx, in.Member); err != nil {
+	if err := svc.announcePolled(ctx, in.Member); err != nil {
 		svc.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
 	}
 	if svc.IncarnationOf(in.Member.ID) != "" {
@@ -104,21 +105,45 @@ func (svc *Service) pollMember(ctx context.Context, r *raft.Raft, s raft.Server)
 	return in, true
 }
 
-// announce updates the record of a member, if it has changed.
+// recordOf returns the replicated record of a node, or the zero value.
+func (svc *Service) recordOf(id string) (record fsm.Member) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) { record, _ = m.Membership().Get(id) })
+	return record
+}
+
+// storable returns a record without the fields that the cluster version lacks.
+func (svc *Service) storable(member fsm.Member) fsm.Member {
+	version := svc.clusterVersion()
+	member.Sealed = member.Sealed && version >= fsm.EscrowVersion
+	if version < fsm.ZonesVersion {
+		member.Zone, member.CleanedUp = "", false
+	}
+	return member
+}
+
+// announce updates the record of a member, if it has changed. The caller holds changeMu.
 func (svc *Service) announce(ctx context.Context, member fsm.Member) error {
-	var known fsm.Member
-	svc.cfg.Replica.View(func(m *fsm.Machine) {
-		known, _ = m.Membership().Get(member.ID)
-		member.Sealed = member.Sealed && m.ClusterVersion() >= fsm.EscrowVersion
-	})
-	if known == member {
+	if member = svc.storable(member); member == svc.recordOf(member.ID) {
 		return nil
 	}
 	_, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: member})
 	return err
 }
 
-// forgetRemoved drops members that are no longer in the configuration.
+// announcePolled is announce for the result of a poll, which must not overwrite the mark of a cleanup.
+// During a change of the configuration it leaves the update to a later poll.
+func (svc *Service) announcePolled(ctx context.Context, member fsm.Member) error {
+	if svc.storable(member) == svc.recordOf(member.ID) || !svc.changeMu.TryLock() {
+		return nil
+	}
+	defer svc.changeMu.Unlock()
+	if !svc.cfg.Raft.HasServer(member.ID) {
+		return nil
+	}
+	return svc.announce(ctx, member)
+}
+
+// forgetRemoved drops members that are no longer in the configuration, unless they were cleaned up.
 func (svc *Service) forgetRemoved(ctx context.Context, servers []raft.Server) {
 	in := map[string]bool{}
 	for _, s := range servers {

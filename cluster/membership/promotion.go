@@ -38,7 +38,8 @@ func (resolvedFuture) Index() uint64 { return 0 }
 // AddVoter implements autopilot.Raft.
 func (s guardedRaft) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
 	err := s.service.Promote(s.ctx, s.Raft, id, addr)
-	if errors.Is(err, errHandoverPending) { // no failure: the autopilot tries again in its next round
+	// Neither is a failure: the autopilot decides again in its next round.
+	if errors.Is(err, errHandoverPending) || errors.Is(err, errSpare) {
 		s.service.cfg.Logger.Info("a node waits for its promotion", "id", id, "reason", err)
 		return resolvedFuture{}
 	}
@@ -51,7 +52,7 @@ func (s guardedRaft) RemoveServer(id raft.ServerID, _ uint64, _ time.Duration) r
 	return resolvedFuture{fmt.Errorf("server %s is not stale", id)}
 }
 
-// DemoteVoter implements autopilot.Raft. The promoter requests no demotions: giveVote makes them.
+// DemoteVoter implements autopilot.Raft. The promoter requests no demotions: Promote makes them.
 func (s guardedRaft) DemoteVoter(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
 	return resolvedFuture{fmt.Errorf("the autopilot may not demote server %s", id)}
 }
@@ -81,6 +82,8 @@ func (svc *Service) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID,
 		return fmt.Errorf("it is a permanent non-voter, or has lost its log")
 	case in.Applied+svc.settings().MaxTrailingLogs < r.LastIndex():
 		return fmt.Errorf("it is at entry %d, the leader at %d", in.Applied, r.LastIndex())
+	case svc.followsZones(&in):
+		return svc.promoteSpare(ctx, r, &in)
 	}
 	return svc.giveVote(ctx, r, id)
 }

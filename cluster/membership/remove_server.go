@@ -28,7 +28,7 @@ func (svc *Service) ServeRemove(ctx context.Context, arg []byte) ([]byte, error)
 	id := string(arg)
 	svc.changeMu.Lock()
 	defer svc.changeMu.Unlock()
-	if err := svc.changeVoters(ctx, r, removal, raft.ServerID(id)); err != nil {
+	if err := svc.removeForGood(ctx, r, id); err != nil {
 		return nil, err
 	}
 	svc.cfg.Logger.Info("a node was removed", "id", id)
@@ -59,23 +59,41 @@ func (svc *Service) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) 
 	defer svc.changeMu.Unlock()
 	least := max(minVotersAfterLeave, int(svc.settings().MinQuorum))
 	s, ok := localraft.FindServer(r, raft.ServerID(id))
-	switch voters := localraft.CountVoters(r); {
-	case !ok:
-		return nil, nil
-	case s.Suffrage == raft.Voter && voters <= least:
+	if voters := localraft.CountVoters(r); ok && s.Suffrage == raft.Voter && voters <= least {
 		return nil, rpc.RefusedError(
 			fmt.Sprintf("node %s stays a member: the cluster has %d voters, and needs at least %d", id, voters, least))
 	}
-	if err := svc.changeVoters(ctx, r, removal, raft.ServerID(id)); err != nil {
+	if err := svc.removeForGood(ctx, r, id); err != nil {
 		return nil, err
 	}
 	svc.cfg.Logger.Info("a node has left", "id", id)
 	return nil, nil
 }
 
+// removeForGood removes a node so that it cannot return with its data, even if it was cleaned up before.
+// The caller holds changeMu.
+func (svc *Service) removeForGood(ctx context.Context, r *raft.Raft, id string) error {
+	if record := svc.recordOf(id); record.CleanedUp {
+		record.CleanedUp = false
+		if err := svc.announce(ctx, record); err != nil {
+			return err
+		}
+	}
+	return svc.changeVoters(ctx, r, removal, raft.ServerID(id))
+}
+
+// MayReturn reports whether the cleanup of dead servers has removed the node with this data directory.
+func (svc *Service) MayReturn(id, incarnation string) bool {
+	known := svc.IncarnationOf(id)
+	return svc.recordOf(id).CleanedUp && !svc.cfg.Raft.HasServer(id) && (known == incarnation || known == "")
+}
+
 // RemoveDeadServer removes a server that p considers dead, if enough voters remain and the server
 // still does not answer. A majority must confirm the leader first, because all servers look dead to
 // a partitioned leader.
+//
+// A dead server cannot be told from one behind a cut link, so its record stays, with a mark that lets it
+// return. The mark comes first, because the next leader drops the unmarked records of former members.
 func (svc *Service) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	svc.changeMu.Lock()
 	defer svc.changeMu.Unlock()
@@ -96,10 +114,18 @@ func (svc *Service) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	if svc.probe(ctx, s).err == nil {
 		return nil // the server or the leader was only busy
 	}
+	if err := svc.checkQuorum(ctx, p.raft, removal, id); err != nil {
+		return err
+	}
+	record := svc.recordOf(string(id))
+	record.ID, record.CleanedUp = string(id), true
+	if err := svc.announce(ctx, record); err != nil {
+		return err
+	}
 	if err := svc.changeVoters(ctx, p.raft, removal, id); err != nil {
 		return err
 	}
-	svc.cfg.Logger.Warn("removed a dead node from the cluster", "id", id,
+	svc.cfg.Logger.Warn("removed a dead node from the cluster", "id", id, "may_return", svc.recordOf(string(id)).CleanedUp,
 		"silent for", p.timeSinceContact(string(id)).Round(time.Second))
 	return nil
 }

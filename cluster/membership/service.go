@@ -3,8 +3,8 @@
 // change of the voters goes through changeVoters, which refuses one that would cost the quorum.
 //
 // raft-autopilot decides about promotions and dead servers, by the rules that operators know from
-// Consul and Vault. An address belongs to the member that answers there with its certificate. A
-// restart is not a membership change.
+// Consul and Vault, and by those of package zone. An address belongs to the member that answers there
+// with its certificate. A restart is not a membership change.
 package membership
 
 import (

@@ -14,9 +14,14 @@ import (
 
 // staysNonVoter reports whether the autopilot must not promote the node that sent a report.
 func (svc *Service) staysNonVoter(in *nodeinfo.Info) bool {
-	var chosen fsm.Suffrage
-	svc.cfg.Replica.View(func(m *fsm.Machine) { chosen = m.Membership().Suffrage(in.Member.ID) })
+	chosen := svc.suffrageOf(in.Member.ID)
 	return chosen == fsm.NonVoter || chosen != fsm.Voter && in.NonVoter
+}
+
+// suffrageOf returns an operator's decision about a node, or 0.
+func (svc *Service) suffrageOf(id string) (chosen fsm.Suffrage) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) { chosen = m.Membership().Suffrage(id) })
+	return chosen
 }
 
 // ServePromote allows the autopilot to promote the node with the ID in arg.
@@ -48,8 +53,8 @@ func (svc *Service) changeSuffrage(ctx context.Context, id raft.ServerID, to fsm
 	switch {
 	case losesVote:
 		err = svc.checkDemotion(ctx, r, id)
-	case to == fsm.Voter:
-		err = svc.checkQuorum(ctx, r, promotion, id)
+	case to == fsm.Voter && s.Suffrage != raft.Voter:
+		err = svc.checkPromotion(ctx, r, id)
 	}
 	if err != nil {
 		return err
@@ -58,12 +63,28 @@ func (svc *Service) changeSuffrage(ctx context.Context, id raft.ServerID, to fsm
 	switch {
 	case result.Err() != nil:
 		return rpc.RefusedError(result.Err().Error())
-	case err != nil || !losesVote:
+	case err != nil:
 		return err
+	case to == fsm.Voter:
+		svc.cfg.Logger.Info("a node may now become a voter at an operator's request", "id", id)
+	}
+	if !losesVote {
+		return nil
 	}
 	svc.cfg.Logger.Info("demoting a node to non-voter at an operator's request", "id", id)
 	// A second check could refuse a demotion whose decision is already replicated.
 	return svc.applyChange(r, demotion, id)
+}
+
+// checkPromotion refuses a promotion that would cost the quorum, or that of a spare, which would change
+// nothing. A repeated decision is accepted.
+func (svc *Service) checkPromotion(ctx context.Context, r *raft.Raft, id raft.ServerID) error {
+	reported, _ := svc.reports.get(string(id))
+	if in := &reported.info; svc.followsZones(in) && !in.NonVoter && svc.suffrageOf(string(id)) == 0 {
+		return rpc.RefusedError(fmt.Sprintf("node %s is a spare of the redundancy zone %q, and the autopilot decides "+
+			"when it votes. For more voters, raise min_quorum. To move a vote, demote its voter", id, in.Member.Zone))
+	}
+	return svc.checkQuorum(ctx, r, promotion, id)
 }
 
 // checkDemotion refuses to demote the leader, or a voter that the cluster needs.

@@ -32,12 +32,17 @@ func (svc *Service) giveVote(ctx context.Context, r *raft.Raft, id raft.ServerID
 		// An operator who sees the new voter may stop the next machine, which the quorum must survive.
 		return fmt.Errorf("voter %s does not answer: %w", silent, errHandoverPending)
 	}
+	// The demotion comes first if min_quorum allows it. It never lowers the failure tolerance, and the
+	// next leader completes a handover that is interrupted after it.
+	return svc.replaceSilent(ctx, r, silent, id, uint64(localraft.CountVoters(r)) > settings.MinQuorum)
+}
+
+// replaceSilent gives the vote of a silent voter to the node id. The caller holds changeMu.
+func (svc *Service) replaceSilent(ctx context.Context, r *raft.Raft, silent, id raft.ServerID, demoteFirst bool) error {
 	if err := svc.cfg.ConfirmLeadership(); err != nil { // all servers are silent to a partitioned leader
 		return fmt.Errorf("no majority answers: %w", err)
 	}
-	// The demotion comes first if min_quorum allows it. It never lowers the failure tolerance, and the
-	// next leader completes a handover that is interrupted after it.
-	if uint64(localraft.CountVoters(r)) > settings.MinQuorum {
+	if demoteFirst {
 		if err := svc.demoteSilent(ctx, r, silent, id); err != nil {
 			return err
 		}
@@ -56,19 +61,23 @@ func (svc *Service) promote(ctx context.Context, r *raft.Raft, id raft.ServerID)
 
 func (svc *Service) demoteSilent(ctx context.Context, r *raft.Raft, id, successor raft.ServerID) error {
 	svc.cfg.Logger.Warn("giving the vote of a silent node to another node: it stays a member, "+
-		"and votes again when it returns", "id", id, "successor", successor)
+		"and can vote again when it returns", "id", id, "successor", successor)
 	return svc.changeVoters(ctx, r, demotion, id)
 }
 
 // longestSilentVoter returns the voter that does not answer now and was seen least recently, and the
 // time since then. The ID is empty if all voters answer.
 func (svc *Service) longestSilentVoter(ctx context.Context, r *raft.Raft) (id raft.ServerID, silence time.Duration) {
-	voters := slices.DeleteFunc(slices.Clone(r.GetConfiguration().Configuration().Servers),
-		func(s raft.Server) bool { return s.Suffrage != raft.Voter })
-	for p := range svc.probeAll(ctx, voters) {
+	for p := range svc.probeAll(ctx, votersOf(r)) {
 		if since := svc.timeSinceContact(string(p.id)); p.err != nil && since >= silence {
 			id, silence = p.id, since
 		}
 	}
 	return id, silence
+}
+
+// votersOf returns the voters of Raft's latest configuration.
+func votersOf(r *raft.Raft) []raft.Server {
+	return slices.DeleteFunc(slices.Clone(r.GetConfiguration().Configuration().Servers),
+		func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }

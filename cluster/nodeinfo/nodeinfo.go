@@ -141,6 +141,9 @@ func (c *Client) Fetch(ctx context.Context, id, addr string) (Info, error) {
 	return in, json.Unmarshal(b, &in)
 }
 
+// RoundTrip returns the time in which the member at addr has lately answered Fetch, or zero if it has not.
+func (c *Client) RoundTrip(addr string) time.Duration { return c.timeouts.roundTrip(addr) }
+
 // FetchAt returns the Info of whichever member answers at addr, which may be this node.
 func (c *Client) FetchAt(ctx context.Context, addr string) (Info, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*peertls.DialTimeout)

@@ -3,6 +3,7 @@ package nodeinfo
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,6 +26,27 @@ type probeTimeouts struct {
 
 	extra     sync.Map // from an address to a time.Duration
 	measuring sync.Map // the addresses with a call in the background
+	answers   sync.Map // from an address to its answerTimes
+}
+
+// answerTimes holds the durations of a member's latest answers, the newest first.
+type answerTimes [4]time.Duration
+
+// roundTrip returns the shortest of the latest answers from addr, because the others include a handshake
+// or the wait for a processor. It returns zero if the last call has failed.
+func (t *probeTimeouts) roundTrip(addr string) time.Duration {
+	stored, _ := t.answers.Load(addr)
+	times, _ := stored.(answerTimes)
+	return slices.Min(times[:])
+}
+
+func (t *probeTimeouts) recordAnswer(addr string, took time.Duration) {
+	times := answerTimes{took, took, took, took}
+	if stored, ok := t.answers.Load(addr); ok {
+		earlier := stored.(answerTimes)
+		copy(times[1:], earlier[:])
+	}
+	t.answers.Store(addr, times)
 }
 
 // probe asks one member.
@@ -56,6 +78,9 @@ func (t *probeTimeouts) measure(ctx context.Context, addr string, timeout time.D
 	out, err := ask(ctx)
 	if err == nil {
 		t.extra.Store(addr, min(2*time.Since(start), maxExtraTimeout))
+		t.recordAnswer(addr, time.Since(start))
+	} else if !errors.Is(err, context.Canceled) {
+		t.answers.Delete(addr)
 	}
 	return out, err
 }

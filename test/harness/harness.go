@@ -34,6 +34,8 @@ type Options struct {
 	RoundTrip func() time.Duration
 	// NoKey leaves the nodes without a cluster key: each joins with a join token.
 	NoKey bool
+	// Zones holds the redundancy zones by the names of the nodes. A node reads its zone when it starts.
+	Zones map[string]string
 	// SealKey is the optional cluster.Config.SealKey.
 	SealKey seal.Key
 	// Shift is the first offset of every node's clock.

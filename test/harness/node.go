@@ -129,7 +129,7 @@ func (n *Node) open() (*cluster.Node, error) {
 	log.RegisterSink(logSink{n})
 	cfg := cluster.Config{
 		DataDir: n.dir, NodeID: n.Name, ClusterAddr: n.addr, Multiplier: n.c.opts.Multiplier, Logger: log,
-		Tune: n.c.opts.Tune, SealKey: n.c.opts.SealKey,
+		Tune: n.c.opts.Tune, SealKey: n.c.opts.SealKey, Zone: n.c.opts.Zones[n.Name],
 		Advertise: cluster.Advertise{API: n.api.URL, Version: "test"},
 	}
 	cfg.Tune.Dial, cfg.Now, cfg.LeaderTask = n.dial, n.now, n.c.opts.Duty

@@ -181,6 +181,8 @@ sections:
       non_voter: Makes the node join as a permanent non-voter, which serves reads and writes but
         does not count for the majority.
       retry_join_as_non_voter: Another name of `non_voter`.
+      autopilot_redundancy_zone: The [redundancy zone](../cluster.md#redundancy-zones) of this node.
+        The autopilot spreads the voters over the zones, and keeps further nodes as spares.
       performance_multiplier: (default 1) A factor of up to 100 for all timeouts of Raft. Raise it
         for a slow network or busy machines, at the price of slower failovers.
       snapshot_threshold: (default 65536) The number of log entries after which the node writes its

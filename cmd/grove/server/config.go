@@ -119,6 +119,7 @@ type storageBlock struct {
 	Joins                []joinBlock
 	Multiplier           float64
 	NonVoter             bool
+	Zone                 string
 	Snapshots            snapshotOptions
 	// ClockSkew is the tolerated error of the leader's clock. Zero selects the default.
 	ClockSkew time.Duration

@@ -50,8 +50,7 @@ var (
 	}
 	ignoredStorage = []string{
 		"max_entry_size", "max_mount_and_namespace_table_entry_size",
-		"autopilot_reconcile_interval", "autopilot_update_interval", "autopilot_redundancy_zone",
-		"autopilot_upgrade_version",
+		"autopilot_reconcile_interval", "autopilot_update_interval", "autopilot_upgrade_version",
 		"raft_wal", "raft_log_verifier_enabled", "raft_log_verification_interval", "max_transaction_size",
 		"disable_clustering",
 		"retain_logs",
@@ -118,7 +117,7 @@ func (s *storageBlock) decoder(warnings *[]string) *decoder {
 	d := &decoder{where: fmt.Sprintf("storage %q", cmp.Or(s.Type, raftStorage)), ignored: ignoredStorage,
 		warnings: warnings, values: map[string]any{
 			"path": &s.Path, "node_id": &s.NodeID, "performance_multiplier": &s.Multiplier,
-			"retry_join_as_non_voter": &s.NonVoter, "non_voter": &s.NonVoter,
+			"retry_join_as_non_voter": &s.NonVoter, "non_voter": &s.NonVoter, "autopilot_redundancy_zone": &s.Zone,
 			"snapshot_threshold": &s.Snapshots.Threshold, "trailing_logs": &s.Snapshots.Trailing,
 			"snapshot_interval": &s.Snapshots.Interval,
 			"max_clock_skew":    &s.ClockSkew, "state_check_interval": &s.CheckInterval,

@@ -64,6 +64,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 			DataDir: c.Storage.Path, NodeID: c.Storage.NodeID, Multiplier: c.Storage.Multiplier, Logger: log,
 			SealKey: sealKey,
 			Join:    join,
+			Zone:    c.Storage.Zone,
 			Tune: cluster.Tuning{
 				SnapshotThreshold: uint64(c.Storage.Snapshots.Threshold),
 				TrailingLogs:      uint64(c.Storage.Snapshots.Trailing),

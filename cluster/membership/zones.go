@@ -1,0 +1,121 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+	autopilot "github.com/hashicorp/raft-autopilot"
+
+	"github.com/tokengrove/grove/cluster/nodeinfo"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/zone"
+)
+
+// zone.NextStep decides when a member with a redundancy zone votes. The promoter passes only the
+// promotion of a step to raft-autopilot, which would apply a demotion without a check of the quorum, and
+// even if the promotion then failed. promoteSpare makes both changes under one lock, through changeVoters.
+
+// Vault's types of the servers that have a zone.
+const (
+	nodeZoneVoter      autopilot.NodeType = "zone-voter"
+	nodeZoneExtraVoter autopilot.NodeType = "zone-extra-voter"
+	nodeZoneStandby    autopilot.NodeType = "zone-standby"
+)
+
+// errSpare means that the zones need no vote of a node.
+var errSpare = errors.New("it stays a spare of its redundancy zone")
+
+// zoneOf returns the zone of a member. The replicated one serves for a member that has not reported.
+func (svc *Service) zoneOf(id raft.ServerID) string {
+	if reported, ok := svc.reports.get(string(id)); ok {
+		return reported.info.Member.Zone
+	}
+	return svc.recordOf(string(id)).Zone
+}
+
+// followsZones reports whether the zones decide about the vote of the node that sent a report. They do not
+// while a leader of an earlier release may take over, which would promote every spare.
+func (svc *Service) followsZones(in *nodeinfo.Info) bool {
+	return in.Member.Zone != "" && svc.clusterVersion() >= fsm.ZonesVersion
+}
+
+// nextSpare returns the one of the ready spares that should get a vote, or "".
+func (p *Autopilot) nextSpare(s *autopilot.State, ready []raft.ServerID) raft.ServerID {
+	if len(ready) == 0 {
+		return ""
+	}
+	settings := p.service.settings()
+	var members []zone.Member
+	for id, sv := range s.Servers { // order: NextStep sorts them
+		members = append(members, zone.Member{
+			ID: string(id), Zone: p.service.zoneOf(id), Voter: sv.HasVotingRights(), Leader: id == s.Leader,
+			Healthy: !p.problemOf(sv).Exists(), Dead: p.timeSinceContact(string(id)) > settings.LastContactThreshold,
+			Ready: slices.Contains(ready, id),
+		})
+	}
+	return raft.ServerID(zone.NextStep(members, settings.MinQuorum).Promote)
+}
+
+// promoteSpare gives a vote to the spare that sent a report. It asks the voters and decides again, because
+// the autopilot's state can be seconds old. The caller holds changeMu.
+func (svc *Service) promoteSpare(ctx context.Context, r *raft.Raft, in *nodeinfo.Info) error {
+	id, settings := raft.ServerID(in.Member.ID), svc.settings()
+	members := []zone.Member{{ID: in.Member.ID, Zone: in.Member.Zone, Healthy: !in.Problem.Exists(), Ready: true}}
+	dead := map[string]bool{}
+	for p := range svc.probeAll(ctx, votersOf(r)) {
+		m := zone.Member{
+			ID: string(p.id), Zone: svc.zoneOf(p.id), Voter: true, Leader: string(p.id) == svc.cfg.Raft.ID(),
+			Healthy: p.err == nil && !p.info.Problem.Exists() && checkCanVote(&p.info) == nil,
+			Dead:    p.err != nil && svc.timeSinceContact(string(p.id)) > settings.LastContactThreshold,
+		}
+		members, dead[m.ID] = append(members, m), m.Dead
+	}
+	switch step := zone.NextStep(members, settings.MinQuorum); {
+	case step.Promote == "":
+		return errSpare
+	case step.Demote == "":
+		return svc.giveVote(ctx, r, id)
+	case dead[step.Demote]:
+		// A demotion that comes first and stays alone leaves an even number, which NextStep fills up again.
+		voters := uint64(len(members) - 1)
+		return svc.replaceSilent(ctx, r, raft.ServerID(step.Demote), id, voters%2 == 1 && voters > settings.MinQuorum)
+	default:
+		return svc.moveVote(ctx, r, raft.ServerID(step.Demote), id)
+	}
+}
+
+// moveVote passes the vote of a healthy voter to a spare. The promotion comes first, so that the failure
+// tolerance never drops.
+func (svc *Service) moveVote(ctx context.Context, r *raft.Raft, from, to raft.ServerID) error {
+	svc.cfg.Logger.Info("moving a vote to spread the voters over the redundancy zones",
+		"from", from, "from_zone", svc.zoneOf(from), "to", to, "to_zone", svc.zoneOf(to))
+	if err := svc.changeVoters(ctx, r, promotion, to); err != nil {
+		return err
+	}
+	if err := svc.changeVoters(ctx, r, demotion, from); err != nil {
+		return fmt.Errorf("it votes, but so does %s: %w", from, err)
+	}
+	return nil
+}
+
+// nodeTypeOf returns the intended role of a server. Of the voters of a zone, the one with the first ID is
+// the zone's voter.
+func (p *Autopilot) nodeTypeOf(s *autopilot.State, id raft.ServerID) autopilot.NodeType {
+	reported, _ := p.service.reports.get(string(id))
+	in, votes := reported.info, s.Servers[id].HasVotingRights()
+	in.Member.ID, in.Member.Zone = string(id), p.service.zoneOf(id)
+	switch {
+	case !votes && p.service.staysNonVoter(&in):
+		return nodeNonVoter
+	case !p.service.followsZones(&in):
+		return autopilot.NodeVoter
+	case !votes:
+		return nodeZoneStandby
+	case slices.ContainsFunc(s.Voters, func(v raft.ServerID) bool { return v < id && p.service.zoneOf(v) == in.Member.Zone }):
+		return nodeZoneExtraVoter
+	}
+	return nodeZoneVoter
+}
