@@ -62,6 +62,9 @@ type Config struct {
 	// CanAudit reports whether the node can record requests, which is a part of its health. It must not
 	// block. nil means that it always can.
 	CanAudit func() bool
+	// StaleAge, if set, is how long the node is meant to answer from its own state after it has lost the leader.
+	// It then confirms that state more often, so that little of this time has passed at the loss.
+	StaleAge time.Duration
 	// LeaderTask, if set, runs on its own goroutine while this node leads a primary. It must return
 	// soon after ctx ends. The task of a later term starts without waiting for it.
 	LeaderTask func(ctx context.Context, n *Node)

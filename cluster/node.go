@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/archiver"
@@ -66,6 +67,7 @@ type Node struct {
 	replica   *replica.Replica
 	reads     *readIndexer
 	freshness freshness
+	proposed  atomic.Uint64 // see ProposedIndex
 
 	// Membership and keys.
 	joiner    *joiner
@@ -205,7 +207,9 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 			return fsm.Result{}, err
 		}
 	}
-	return n.forwarder.Propose(ctx, c)
+	r, err := n.forwarder.Propose(ctx, c)
+	n.noteProposed(r.Index)
+	return r, err
 }
 
 // ProposeAll is Propose for independent commands that should share a log entry. Each has its own result
@@ -214,7 +218,11 @@ func (n *Node) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Re
 	if err := n.checkWritable(); err != nil {
 		return make([]fsm.Result, len(commands)), slices.Repeat([]error{err}, len(commands))
 	}
-	return n.forwarder.ProposeAll(ctx, commands)
+	results, errs := n.forwarder.ProposeAll(ctx, commands)
+	for i := range results {
+		n.noteProposed(results[i].Index)
+	}
+	return results, errs
 }
 
 // Barrier returns when the local replica has every write that any node acknowledged before the

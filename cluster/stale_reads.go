@@ -20,6 +20,13 @@ import (
 // wake-ups are a noticeable part of an idle node's CPU time.
 const refreshInterval = 2 * time.Second
 
+// A node with Config.StaleAge confirms its state refreshesPerStaleAge times in that span, but at most once in
+// minRefreshInterval.
+const (
+	refreshesPerStaleAge = 20
+	minRefreshInterval   = 50 * time.Millisecond
+)
+
 // freshness records when the replica was last known to be current.
 type freshness struct {
 	// currentAt is the request time of the latest applied read index, or nil before the first.
@@ -79,18 +86,33 @@ func (n *Node) stateAge() time.Duration {
 	return n.freshness.age(time.Now())
 }
 
-// keepFresh confirms the state at every refreshInterval and every change of the leader, until the
+// ProposedIndex returns the highest log index among the results of Propose and ProposeAll. The replica may
+// not have applied it yet.
+func (n *Node) ProposedIndex() uint64 { return n.proposed.Load() }
+
+// noteProposed raises ProposedIndex to index.
+func (n *Node) noteProposed(index uint64) {
+	for old := n.proposed.Load(); old < index && !n.proposed.CompareAndSwap(old, index); {
+		old = n.proposed.Load()
+	}
+}
+
+// keepFresh confirms the state at regular intervals and at every change of the leader, until the
 // node closes. A node that loses its leader can then serve stale reads although it was idle before.
 func (n *Node) keepFresh() {
+	interval := refreshInterval
+	if n.cfg.StaleAge > 0 {
+		interval = min(interval, max(n.cfg.StaleAge/refreshesPerStaleAge, minRefreshInterval))
+	}
 	for n.tasks.Context().Err() == nil {
 		_, known, leaderCtx := n.leader.Current()
-		if known && n.stateAge() > refreshInterval/4 {
+		if known && n.stateAge() > interval/4 {
 			if err := n.refresh(leaderCtx); err != nil {
 				n.cfg.Logger.Trace("failed to confirm that the state is current", "error", err)
 			}
 		}
 		select {
-		case <-task.Tick(refreshInterval):
+		case <-task.Tick(interval):
 		case <-leaderCtx.Done():
 		case <-n.tasks.Done():
 		}

@@ -75,6 +75,10 @@ type Path struct {
 	// something. Its handler then sees the current storage and runs once. Unless it writes, or the
 	// caller has limited uses or a budget, the request needs no log entry.
 	Computes bool
+	// StaleReads lets a listener with stale_reads run a Write that Computes on storage that may be old, as
+	// for a decryption. The handler must make nothing that outlasts the request. After an error, or a Response
+	// with a Status, it runs again on the current storage.
+	StaleReads bool
 	// EndsCredentials is true if the path revokes something that grants access. Rate limit quotas
 	// then neither count nor refuse its requests. It has no effect on a path without a token.
 	EndsCredentials bool

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -231,6 +232,43 @@ func TestAdmissionOfOtherEntrances(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestAdmissionAtALocalListener: an entrance that can answer locally treats every state of a token as at an
+// ordinary listener. Unless the state needs them, the token has no uses and no budget, which rule local answers out.
+func TestAdmissionAtALocalListener(t *testing.T) {
+	t.Parallel()
+	for state := range tokenStates {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			s := newMatrixServerWith(t, state, unmetered)
+			entrances := map[string]func(*matrixServer) observation{
+				"caller":   func(s *matrixServer) observation { return s.try("GET", "auth/token/lookup-self", nil) },
+				"optional": func(s *matrixServer) observation { return s.try("GET", "sys/internal/ui/mounts/kv", nil) },
+				"oauth": func(s *matrixServer) observation {
+					return s.try("POST", "sys/grove/oauth2/introspect", obj{"token": rootID})
+				},
+			}
+			for _, column := range []string{"check", "gateway", "envoy", "introspect", "signed"} {
+				entrances[column] = otherEntrances[column]
+			}
+			for name, send := range entrances {
+				observe := func(local bool) observation {
+					clear(s.remaining)
+					httpapi.ForgetWrites(s.Handler) // each request is rolled back
+					s.Listener.StaleReads, s.Store.Barriers = local, 0
+					return send(s)
+				}
+				want, got := observe(false), observe(true)
+				if got.outcome != want.outcome || got.gate != want.gate {
+					t.Errorf("%s: got %v at the gate %q, want %v at %q", name, got.outcome, got.gate, want.outcome, want.gate)
+				}
+				if state == "valid" && s.Store.Barriers > 0 {
+					t.Errorf("%s: got %d read barriers, want a local answer", name, s.Store.Barriers)
+				}
+			}
+		})
+	}
 }
 
 // TestWrappingIsNeverFree: on no route does a caller get a wrapping token without paying a unit and

@@ -117,6 +117,15 @@ func forEachState(t *testing.T, m matrix, test func(t *testing.T, s *matrixServe
 
 func newMatrixServer(t *testing.T, state string) *matrixServer {
 	t.Helper()
+	return newMatrixServerWith(t, state, nil)
+}
+
+// unmetered removes the uses and the budgets that the tokens have by default.
+var unmetered = obj{"num_uses": nil, "budget_requests": nil}
+
+// newMatrixServerWith changes the default fields of the token and of its parent.
+func newMatrixServerWith(t *testing.T, state string, defaults obj) *matrixServer {
+	t.Helper()
 	broker, events := audit.New(audit.Config{}), event.NewBuffer(1024)
 	t.Cleanup(broker.Close)
 	server, names := accessServer(t, func(c *httpapi.Config) {
@@ -135,7 +144,7 @@ func newMatrixServer(t *testing.T, state string) *matrixServer {
 	if tokenStates[state].bound {
 		s.TLS = newClientTLS(t)
 	}
-	s.createToken(tokenStates[state].fields)
+	s.createToken(defaults, tokenStates[state].fields)
 	s.Post(rootID, "sys/quotas/config", obj{
 		"enable_rate_limit_audit_logging": true, "enable_rate_limit_response_headers": true, "rate_limit_exempt_paths": "nothing",
 	}).Want(204)
@@ -152,22 +161,25 @@ func newMatrixServer(t *testing.T, state string) *matrixServer {
 	return s
 }
 
-func (s *matrixServer) createToken(fields obj) {
+func (s *matrixServer) createToken(defaults, fields obj) {
 	s.Put(rootID, "sys/policies/acl/all", obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }
 		path "sys/grove/incidents/*" { capabilities = ["read", "list", "update", "sudo"] }
 		path "sys/grove/descendants" { capabilities = ["update", "sudo"] }
 		path "sys/grove/undo/*" { capabilities = ["update", "sudo"] }`}).Want(204)
 	s.Post(rootID, "auth/token/roles/person", obj{"allowed_entity_aliases": "amy", "token_no_default_policy": true, "token_bound_cidrs": "192.0.2.0/24"}).Want(204)
-	person := s.Post(rootID, "auth/token/create/person", obj{
+	withoutNil := func(body obj) obj {
+		maps.DeleteFunc(body, func(_ string, v any) bool { return v == nil })
+		return body
+	}
+	person := s.Post(rootID, "auth/token/create/person", withoutNil(apitest.Merged(obj{
 		"entity_alias": "amy", "policies": "all", "ttl": "1h", "meta": obj{"team": "a"}, "budget_requests": 1000,
-	}).Want(200)
+	}, defaults))).Want(200)
 	s.parent, s.entityPath = person.Text("auth.client_token"), "identity/entity/id/"+person.Text("auth.entity_id")
 	body := apitest.Merged(obj{
 		"ttl": "30s", "num_uses": 9, "budget_requests": 9, "no_default_policy": true, "meta": obj{"team": "a"},
 		"bind_certificate": s.TLS != nil,
-	}, fields)
-	maps.DeleteFunc(body, func(_ string, v any) bool { return v == nil })
-	made := s.Post(s.parent, "auth/token/create", body).Want(200)
+	}, defaults, fields)
+	made := s.Post(s.parent, "auth/token/create", withoutNil(body)).Want(200)
 	s.token, s.accessor = made.Text("auth.client_token"), made.Text("auth.accessor")
 }
 

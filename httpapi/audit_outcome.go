@@ -24,7 +24,7 @@ func (t *auditTrail) outcome(rs *wire.Response, err error) *audit.Outcome {
 	o := &audit.Outcome{
 		Access: auditedAccess(t.route), CaseInsensitiveFrom: rq.Auth.CaseInsensitiveFrom,
 		DryRun: rq.Fields.Boolean("dry_run"), Replayed: rq.Idempotency != nil && rq.Idempotency.Replayed,
-		Index: rq.State.Index, Status: http.StatusNoContent,
+		Index: rq.State.Index, Status: http.StatusNoContent, Stale: rq.State.Local || rq.State.Staleness >= 0,
 		Version: rq.Outcome.Secret.Version, OldVersion: rq.Outcome.Secret.Old,
 	}
 	if rq.Op != acl.Read {

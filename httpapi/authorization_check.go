@@ -42,6 +42,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		check := gatewayapi.NewCheck(rq, gateways)
 		p.audit.check, p.begin = check, begin
 		rs, err := p.serveCheck(check)
+		p.publishWrites(err)
 		rs, err = p.confirmServing(rs, err)
 		check.SetHeaders(w.Header(), err)
 		timer.Observe(p.respond(w, rs, err), time.Since(begin))
@@ -51,7 +52,8 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 // serveCheck runs the stages of an authorization check. The request of a gateway is not decoded,
 // because its method, query, body and most of its headers come from the gateway's client.
 func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
-	if err := p.admitAtNode(false); err != nil {
+	local := acceptsLocalAnswer(p.rq)
+	if err := p.admitAtNode(local); err != nil {
 		return nil, err
 	}
 	if !check.FromGateway() {
@@ -69,6 +71,9 @@ func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
 	if check.HasMistypedKey() && p.router.isRecent() {
 		return p.audit.recordResponse(nil, check.RefuseMistypedKey(p))
 	}
+	if local {
+		p.beginLocalAnswer() // only now, because the body and the slot may have taken long
+	}
 	for range maxAttempts {
 		if rs, err := p.attemptCheck(check); !errors.Is(err, apierror.ErrStale) {
 			return p.audit.recordResponse(rs, err)
@@ -78,11 +83,13 @@ func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
 }
 
 func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error) {
-	if err := p.rq.Barrier(); err != nil {
-		return nil, err
-	}
-	if err := p.decideInTurn(check); err != nil {
-		return nil, err
+	if !p.allowsLocally(check) {
+		if err := p.barrier(); err != nil {
+			return nil, err
+		}
+		if err := p.decideInTurn(check); err != nil {
+			return nil, err
+		}
 	}
 	p.audit.changesNothing = !check.MayCharge()
 	if err := p.audit.recordRequest(nil); err != nil {
@@ -95,6 +102,21 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 		return nil, err
 	}
 	return check.Response(), nil
+}
+
+// allowsLocally reports whether a local answer allows the check, and charges nothing. It discards any other
+// decision.
+func (p *pipeline) allowsLocally(check *gatewayapi.Check) bool {
+	rq := p.rq
+	if !rq.State.Local {
+		return false
+	}
+	p.retries = true
+	if p.decideInTurn(check) == nil && rq.Auth.Decision.Allowed && !check.MayCharge() {
+		return true
+	}
+	check.Discard()
+	return false
 }
 
 // decideInTurn decides a second time if a large token has had to wait for its turn.

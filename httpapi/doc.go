@@ -63,6 +63,8 @@
 //   - The checks in this package only refuse early. Apply decides, atomically with the effect.
 //   - A local refusal counts only after a read barrier, because the replica may lag. The same
 //     holds for a write that appears to be a no-op.
+//   - Only operations that declare Local skip the barrier at a listener with stale_reads; see
+//     local_answers.go.
 //   - Every request of a use-limited token is charged at most once. The table of gates tells which
 //     refusals are free; those of a handler are not.
 //   - No response contains the text of an internal error. Every wait ends within 30 s, except for

@@ -1,6 +1,9 @@
 package httpapi
 
 import (
+	"errors"
+	"maps"
+
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/oauthapi"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -20,7 +23,14 @@ func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
 	if err := p.acquireSlot(slots); err != nil {
 		return nil, err
 	}
+	if rq.State.Local && rq.Input.Token == "" {
+		p.clientInput = new(rq.Input)
+		p.clientInput.Data = maps.Clone(rq.Input.Data) // Authenticate removes the credentials
+	}
 	rs, err := oauthapi.Authenticate(rq, p.loginOAuthClient)
+	if errors.Is(err, apierror.ErrStale) && p.clientInput != nil {
+		rs, err = nil, p.barrier()
+	}
 	if apierror.IsRefusal(err) && rq.Input.Token == "" && rq.Auth.RefusedBy == request.NoGate {
 		rq.Node.Store.View(rq.ReadClock)
 		err = rq.Gatekeeper().RefuseWithoutToken(p, err)
@@ -32,12 +42,27 @@ func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
 	return p.serveCaller()
 }
 
+// repeatClientLogin follows the read barrier that ends a local answer. The token of a local login has the
+// rights that the client's role had in the stale state, so no refusal may rest on that token.
+func (p *pipeline) repeatClientLogin() error {
+	if p.clientInput == nil {
+		return nil
+	}
+	p.rq.Input, p.clientInput = *p.clientInput, nil
+	p.rq.ForgetCaller()
+	_, err := oauthapi.Authenticate(p.rq, p.loginOAuthClient)
+	return err
+}
+
 // loginOAuthClient implements oauthapi.Login with a pipeline of its own.
 func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wire.Auth, error) {
 	rq := *p.rq
 	rq.Input.Path, rq.Input.Data = loginPath, data
 	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq}, begin: p.begin}
 	rs, err := inner.audit.recordResponse(inner.login())
+	if !rq.State.Local || rq.Outcome.Decided {
+		p.clientInput = nil // the login has had the current state, and may have spent a use of its secret ID
+	}
 	if err != nil {
 		p.rq.Auth.RefusedBy, p.rq.Outcome.RateCounted = rq.Auth.RefusedBy, rq.Outcome.RateCounted
 		return nil, err

@@ -40,6 +40,8 @@ type pipeline struct {
 	retries      bool               // a refusal before the read barrier leads to another attempt
 	loginRole    string             // of a login, if a rate limit quota needs it
 	loginRateKey string             // under which the login was counted against its rate limit; "" before
+	// clientInput is the request before a local login has replaced its OAuth2 credentials, or nil.
+	clientInput *request.Input
 }
 
 // recycledPipelines holds zeroed pipelines. A pipeline is the largest allocation of a request, and new memory
@@ -65,7 +67,7 @@ func (p *pipeline) recycle() {
 // serve decodes a request, and leads it through the entrance of its route.
 func (p *pipeline) serve() (*wire.Response, error) {
 	defer p.releaseSlot()
-	if err := p.admitAtNode(asksForStaleRead(p.rq)); err != nil {
+	if err := p.admitAtNode(asksForStaleRead(p.rq) || acceptsLocalAnswer(p.rq)); err != nil {
 		return nil, err
 	}
 	if err := p.decode(); err != nil {
@@ -143,7 +145,7 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 				return p.audit.recordResponse(rs, err)
 			}
 		}
-		if err := rq.Barrier(); err != nil {
+		if err := p.barrier(); err != nil {
 			rq.Auth.RefusedBy = request.NoGate
 			return p.audit.recordResponse(nil, err)
 		}
@@ -169,8 +171,8 @@ func (p *pipeline) prepare() error {
 	if err := parseIdempotencyKey(rq, rt); err != nil {
 		return err
 	}
-	if rq.Input.EphemeralLogin {
-		return nil // the login has passed the barrier
+	if rq.State.Local || rq.Input.EphemeralLogin {
+		return nil // an ephemeral login has passed the barrier
 	}
 	return p.router.passBarrier(rq, rt)
 }
@@ -195,6 +197,9 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	}
 	if done, err := p.admitCaller(rt); done {
 		return nil, err
+	}
+	if mustLeaveLocal(rq, rt) {
+		return nil, apierror.ErrStale
 	}
 	if rq.Idempotency != nil && !rq.Idempotency.HasKeysFor(rq.State.Cluster.Salt) {
 		return nil, apierror.ErrStale // the replica was still empty when replayResponse looked for the key
@@ -229,7 +234,11 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	if err := p.awaitOperation(&op); err != nil {
 		return nil, err
 	}
-	return rq.Wrapper().WrapIfRequested(chargeAndRun(rq, op))
+	rs, err := chargeAndRun(rq, op)
+	if err == nil && rq.State.Staleness >= 0 && rs != nil && rs.Status >= http.StatusBadRequest {
+		return nil, apierror.ErrStale // a refusal with data, such as that of a deleted secret
+	}
+	return rq.Wrapper().WrapIfRequested(rs, err)
 }
 
 // serveWithoutToken refuses the request, unless its path turns out to need none after a read barrier.

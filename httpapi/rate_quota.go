@@ -17,13 +17,13 @@ func (p *pipeline) CountRate(party request.Party, refused bool) (err error) {
 		Question: quotaapi.IsQuestion(rq, p.audit.route),
 	}
 	switch check := p.audit.check; {
+	case refused && p.retries && !rq.State.BarrierPassed:
+		return nil // the next attempt counts: the replica may lack the token or its rights
 	case check != nil:
 		r.Applications = check.ApplicationPaths()
 		r.Client, r.ClientTrusted = check.Client()
 	case !refused && quotaapi.NeverLimited(rq, p.audit.route):
 		return nil
-	case refused && p.retries && !rq.State.BarrierPassed:
-		return nil // the next attempt counts: the replica may lack the token or its rights
 	}
 	rq.Outcome.RateCounted, err = p.router.rates.Count(rq, r)
 	return err

@@ -21,6 +21,9 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 		w.Header().Set("Pragma", "no-cache") // RFC 6749, 5.1
 	}
 	if err == nil {
+		if rq.State.Local {
+			p.router.local.count.Add(1)
+		}
 		rq.Responder().WarnOfLowMemory(rs)
 		if p.route.Has(request.LargeList) || p.route.Has(request.Streamed) {
 			rq.Responder().Write(w, rs) // lists have slots, and a restore has had its effect without a command

@@ -40,6 +40,7 @@ type router struct {
 	health      Health // may be nil
 	limits      limits
 	maxStaleAge time.Duration // of the state that serves a stale read
+	local       localAnswers
 	// static holds the paths without variables, which avoids the linear search of patterns.
 	static   map[string]staticRoute
 	patterns *mux.Router
@@ -78,7 +79,8 @@ func New(cfg Config) (http.Handler, error) {
 		Prober:          cfg.Prober,
 		Archive:         cfg.Archive,
 		UnsealKeys:      cfg.UnsealKeys, SealNode: cfg.SealNode, Ceremonies: cfg.Ceremonies,
-		Admission: cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
+		CanAnswerLocally: ro.canAnswerLocally,
+		Admission:        cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
 		RootGeneration: clusterapi.RootGeneration{
 			KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey, WriteFile: cfg.WriteRootKey,
 		},
@@ -95,6 +97,7 @@ func New(cfg Config) (http.Handler, error) {
 		migration.CollectMetrics(node, yield)
 		ro.rates.CollectMetrics(yield)
 		collectGateMetrics(node, yield)
+		yield(metric.Metric{ID: metric.LocalAnswers, Value: float64(ro.local.count.Load())})
 		quotaapi.CollectLeaseCountMetrics(node, yield)
 		usageapi.CollectMetrics(node, yield)
 		incidentapi.CollectMetrics(node, yield)
@@ -242,6 +245,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 			p.route = nil
 		}
 		rs, err := p.serve()
+		p.publishWrites(err)
 		rs, err = p.confirmServing(rs, err)
 		status := p.deliver(w, rs, err)
 

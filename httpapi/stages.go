@@ -13,16 +13,21 @@ func (p *pipeline) admitAtNode(staleRead bool) error {
 	if err := p.checkHealth(staleRead); err != nil {
 		return err
 	}
-	return p.checkServing()
+	return p.checkServing(staleRead)
 }
 
-// admitDecoded repeats admitAtNode for a request that asks for a stale read, and may be a write after all.
+// admitDecoded repeats admitAtNode for a request that accepts a stale read, and may be a write after all. It
+// also decides whether the request begins with a local answer.
 func (p *pipeline) admitDecoded() error {
 	rq, rt := p.rq, p.route
-	if !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
+	local := acceptsLocalAnswer(rq)
+	if !local && !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
 		return nil
 	} else if rt == nil {
 		rt = mountview.FindRoute(rq)
+	}
+	if local && isLocalOperation(rq, rt) && !chargedByCommand(rq, rt) && p.beginLocalAnswer() {
+		return nil
 	}
 	stale := mayBeStale(rq, rt)
 	if err := p.checkHealth(stale); err != nil {
@@ -32,7 +37,9 @@ func (p *pipeline) admitDecoded() error {
 }
 
 // readmitAtNode follows a wait, in which the cluster may have stopped serving.
-func (p *pipeline) readmitAtNode() error { return p.checkServing() }
+func (p *pipeline) readmitAtNode() error {
+	return p.checkServing(asksForStaleRead(p.rq) || p.rq.State.Local)
+}
 
 // admitCaller is the stage of the gates. If done is true, err is the answer, and nil is a success.
 func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {

@@ -11,11 +11,11 @@ import (
 )
 
 // checkServing refuses the requests of clients unless the cluster is the primary.
-func (p *pipeline) checkServing() error {
+func (p *pipeline) checkServing(staleRead bool) error {
 	if p.route != nil && p.route.InAnyRole {
 		return nil
 	}
-	return checkPrimary(p.rq, asksForStaleRead(p.rq) && p.router.withinStaleAge())
+	return checkPrimary(p.rq, staleRead && p.router.withinStaleAge())
 }
 
 // slowRequest is the duration from which a request may have waited through an interruption of its cluster.
@@ -27,7 +27,7 @@ func (p *pipeline) confirmServing(rs *wire.Response, err error) (*wire.Response,
 	if err != nil || rs != nil && rs.Stream != nil || time.Since(p.begin) < slowRequest {
 		return rs, err
 	}
-	switch err := p.checkServing(); {
+	switch err := p.readmitAtNode(); {
 	case err == nil:
 		return rs, nil
 	case p.rq.Outcome.Decided:

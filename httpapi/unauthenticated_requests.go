@@ -57,8 +57,11 @@ func (p *pipeline) serveOpen(e openEntrance) (*wire.Response, error) {
 			return nil, err
 		}
 	}
+	if rs, ok := p.answerOpenLocally(op); ok {
+		return p.audit.recordResponse(rs, nil)
+	}
 	if e.barrier {
-		err = rq.Barrier()
+		err = p.barrier()
 	}
 	if err == nil {
 		err = p.admitOpen()
@@ -75,6 +78,20 @@ func (p *pipeline) serveOpen(e openEntrance) (*wire.Response, error) {
 		return nil, err
 	}
 	return p.audit.recordResponse(op.Run(rq))
+}
+
+// answerOpenLocally returns the local answer to a request, if it has one.
+func (p *pipeline) answerOpenLocally(op request.Operation) (rs *wire.Response, ok bool) {
+	if !p.rq.State.Local {
+		return nil, false
+	}
+	p.retries = true
+	err := p.admitOpen()
+	if err == nil {
+		rs, err = op.Run(p.rq)
+	}
+	p.rq.Auth.RefusedBy = request.NoGate // a refusal does not count yet
+	return rs, err == nil
 }
 
 // admitOpen admits the token of a request if the route takes one, and a stranger otherwise.

@@ -130,6 +130,7 @@ func (w *jsonWriter) outcome(o *Outcome) {
 	w.text("object", o.Object)
 	w.reflected("old_version", true, o.OldVersion)
 	w.reflected("replayed", true, o.Replayed)
+	w.reflected("stale", true, o.Stale)
 	w.b = strconv.AppendInt(w.key("status").b, int64(o.Status), 10)
 	w.number("version", int64(o.Version))
 	if len(o.WrappedValue) > 0 {

@@ -16,9 +16,11 @@ type Outcome struct {
 	// OldVersion reports that Version was not the current one when it was read.
 	OldVersion bool `json:"old_version,omitempty"`
 	// Replayed marks the stored response to an earlier request with the same idempotency key.
-	Replayed bool   `json:"replayed,omitempty"`
-	Status   int    `json:"status"`
-	Version  uint64 `json:"version,omitempty"` // of a secret in KV version 2
+	Replayed bool `json:"replayed,omitempty"`
+	// Stale marks an answer from the node's own state, which may have lacked a revocation.
+	Stale   bool   `json:"stale,omitempty"`
+	Status  int    `json:"status"`
+	Version uint64 `json:"version,omitempty"` // of a secret in KV version 2
 	// WrappedValue is the hashed KV secret in a wrapped response. A device with log_raw omits it.
 	WrappedValue json.RawMessage `json:"wrapped_value,omitempty"`
 }

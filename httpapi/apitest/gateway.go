@@ -43,7 +43,8 @@ func (s *Server) ShopToken(more ...Obj) string {
 
 // ThroughGateway asks as nginx does. headers are pairs, and may repeat a name.
 func (s *Server) ThroughGateway(id, method, uri string, headers ...string) *Response {
-	r, w := httptest.NewRequest("GET", "/v1/"+AuthorizePath+"/shop", nil), httptest.NewRecorder()
+	r := httptest.NewRequestWithContext(s.Listener.Context(), "GET", "/v1/"+AuthorizePath+"/shop", nil)
+	w := httptest.NewRecorder()
 	r.RemoteAddr = s.Remote
 	for pair := range slices.Chunk(
 		append([]string{"X-Vault-Token", id, "X-Original-Method", method, "X-Original-URI", uri}, headers...), 2) {

@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // Server is a handler under test, over an initialized cluster unless it is bare.
@@ -31,6 +32,8 @@ type Server struct {
 	Clock   time.Time // real time
 	Remote  string
 	TLS     *tls.ConnectionState // of the client; nil: plain HTTP
+	// Listener receives the requests of Call and ThroughGateway.
+	Listener request.Listener
 }
 
 // RootID is the ID of the root token.
@@ -144,7 +147,7 @@ func (s *Server) Call(method, id, path string, body any, headers ...string) *Res
 			s.Fatal(err)
 		}
 	}
-	r := httptest.NewRequest(method, "/v1/"+path, bytes.NewReader(b))
+	r := httptest.NewRequestWithContext(s.Listener.Context(), method, "/v1/"+path, bytes.NewReader(b))
 	r.RemoteAddr, r.TLS = s.Remote, s.TLS
 	if id != "" {
 		r.Header.Set("X-Vault-Token", id)

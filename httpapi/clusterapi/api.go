@@ -35,6 +35,8 @@ type API struct {
 	SecretWaits     func() int                  // counts the waiting KV reads; may be nil
 	LoginRates      *limit.Rate                 // also limits root token generation
 	WrongKeys       *limit.Rate                 // limits wrong unseal keys
+	// CanAnswerLocally reports whether a listener with stale_reads serves from a state of that age.
+	CanAnswerLocally func(age time.Duration) bool
 
 	tokenMetrics  tokenMetrics
 	activity      activity

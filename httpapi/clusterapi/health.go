@@ -47,6 +47,9 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	body["initialized"] = st.Initialized || waiting
 	describeProblem(body, problem)
 	describeDuplicate(body, st)
+	if request.ListenerOf(rq.Ctx).StaleReads && st.StateAge != fsm.UnknownAge {
+		body["state_age_ms"] = st.StateAge.Milliseconds()
+	}
 	if st.ClockWarning != "" {
 		body["clock_warning"] = st.ClockWarning
 	}
@@ -70,9 +73,12 @@ const catchUpTimeout = 250 * time.Millisecond
 // awaitHealth returns the status and the health of this node. Like a request, it first waits for the
 // confirmations that are due from the leader and from the archive.
 func (a *API) awaitHealth(rq *request.Context) (st fsm.ClusterStatus, problem fsm.HealthProblem) {
+	local := request.ListenerOf(rq.Ctx).StaleReads
 	read := func() {
 		st = a.Cluster.Status()
-		problem = st.Health(time.Now())
+		if problem = st.Health(time.Now()); local {
+			problem = a.localHealth(&st, problem)
+		}
 	}
 	read()
 	catchingUp := problem.Cause == fsm.CauseStarting || problem.Cause == fsm.CauseBehind
@@ -82,10 +88,31 @@ func (a *API) awaitHealth(rq *request.Context) (st fsm.ClusterStatus, problem fs
 	if a.Archive != nil && (!problem.Exists() || problem.Cause == fsm.CauseArchive) {
 		ctx, cancel := context.WithTimeout(rq.Ctx, catchUpTimeout)
 		defer cancel()
-		_ = a.Archive.CheckServing(ctx) // the status has the result
+		// The status has the result, unless the node lacks its leader. A primary with a standby then ends its
+		// local answers, whatever max_stale_age is.
+		if a.Archive.CheckServing(ctx) != nil && rq.Node.IsPrimary() {
+			local = false
+		}
 		read()
 	}
 	return st, problem
+}
+
+// localHealth returns the health of a listener with stale_reads, given that of its node. Such a listener needs
+// a recent state instead of a leader.
+func (a *API) localHealth(st *fsm.ClusterStatus, problem fsm.HealthProblem) fsm.HealthProblem {
+	serves := a.CanAnswerLocally(st.StateAge)
+	switch problem.Cause {
+	case fsm.CauseNoLeader, fsm.CauseNoQuorum, fsm.CauseCutOff, fsm.CauseBehind:
+		if serves {
+			return fsm.HealthProblem{}
+		}
+	}
+	if !serves && !problem.Exists() {
+		return fsm.HealthProblem{Cause: fsm.CauseBehind, Reason: "this listener has stale_reads, but the state of its " +
+			"node is older than max_stale_age, or lacks a write that the node has answered"}
+	}
+	return problem
 }
 
 // describeProblem adds the fields that name the problem of an unhealthy member.

@@ -2,8 +2,9 @@
 // (sys/grove/authorize), and stores the configurations of gateways (sys/grove/gateways).
 //
 // Contract: the token under test is the caller, and needs no policy for the check itself. A check
-// is linearizable and fails closed. It consumes a use only if it asks for that and is allowed. An
-// allowed check always pays from the budgets of the token.
+// fails closed. It consumes a use only if it asks for that and is allowed. An allowed check always
+// pays from the budgets of the token. A check is linearizable, unless a listener with stale_reads
+// allows it without a charge.
 package gatewayapi
 
 import (
@@ -99,6 +100,13 @@ func (c *Check) Decide(rate request.RateCounter) error {
 	}
 	a.Rate = rate
 	return c.refusalOf(rq.Gatekeeper().AdmitRequest(a))
+}
+
+// Discard forgets the result of Decide, which has read a state that may be stale.
+func (c *Check) Discard() {
+	rq := c.rq
+	rq.Caller, rq.Auth.Status, rq.Auth.Decision = token.Record{}, fsm.TokenStatus{}, acl.Decision{}
+	rq.Auth.RefusedBy, c.paid = request.NoGate, false
 }
 
 // refuseRequest counts a request that fails whatever its token is, unless the node is the cause.

@@ -60,7 +60,7 @@ type briefToken struct {
 // does not read one, and would close the connection.
 func (c *Check) Response() *wire.Response {
 	if c.FromGateway() {
-		c.rq.Outcome.Index = 0 // a gateway receives only its configured X-Grove-* headers
+		c.rq.Outcome.Index, c.rq.State.Staleness = 0, -1 // a gateway receives only its configured X-Grove-* headers
 		return &wire.Response{RenderedBody: []byte{}}
 	}
 	if part := c.rq.Input.Part; part != nil && part.Brief() != "" {

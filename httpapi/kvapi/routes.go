@@ -80,10 +80,10 @@ var listRoute = &request.Route{Ops: request.Ops{acl.List: {Fields: listFields}}}
 
 func unversionedRoute() *request.Route {
 	return &request.Route{Path: nameVariable, Exists: secretExists, Ops: request.Ops{
-		acl.Read:   request.Read(readUnversioned),
+		acl.Read:   request.Read(readUnversioned).AlsoLocally(),
 		acl.Update: request.WriteBody(writeUnversioned),
 		acl.Delete: request.Write(nil, deleteSecret),
-		acl.List:   request.Query(listFields, listNames),
+		acl.List:   request.Query(listFields, listNames).AlsoLocally(),
 	}}
 }
 
@@ -99,25 +99,25 @@ func (a *API) versionedRoutes() []*request.Route {
 			Ops:  request.Ops{acl.Read: request.Read(readConfig), acl.Update: request.Write(configFields, writeConfig)},
 		},
 		{Path: dataSection + nameVariable, Exists: secretExists, Ops: request.Ops{
-			acl.Read:   {Fields: readFields, Run: readData, Await: a.await},
+			acl.Read:   {Fields: readFields, Run: readData, Await: a.await, Local: true},
 			acl.Update: request.WriteWithReplay(writeFields, writeData, showWritten),
 			acl.Patch:  request.WriteWithReplay(writeFields, a.patchData, showWritten),
 			acl.Delete: request.Write(nil, deleteCurrentVersion),
 		}},
-		{Path: "subkeys/" + nameVariable, Ops: request.Ops{acl.Read: request.Query(subkeysFields, readSubkeys)}},
+		{Path: "subkeys/" + nameVariable, Ops: request.Ops{acl.Read: request.Query(subkeysFields, readSubkeys).AlsoLocally()}},
 		changeRoute(deleteSection, kv.Delete),
 		changeRoute(undeleteSection, kv.Undelete),
 		changeRoute(destroySection, kv.Destroy),
 		{Path: metadataSection + nameVariable, Exists: secretExists, Ops: request.Ops{
-			acl.Read:   request.Read(readMetadata),
+			acl.Read:   request.Read(readMetadata).AlsoLocally(),
 			acl.Update: request.Write(metadataFields, writeMetadata),
 			acl.Patch:  request.Write(metadataFields, a.patchMetadata),
 			acl.Delete: request.Write(nil, deleteSecret),
-			acl.List:   request.Query(listFields, listNames),
+			acl.List:   request.Query(listFields, listNames).AlsoLocally(),
 		}},
 		{
 			Path: "detailed-metadata/" + nameVariable,
-			Ops:  request.Ops{acl.List: request.Query(listFields, listWithMetadata)},
+			Ops:  request.Ops{acl.List: request.Query(listFields, listWithMetadata).AlsoLocally()},
 		},
 	}
 }

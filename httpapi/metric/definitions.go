@@ -46,6 +46,7 @@ const (
 	MFALockouts
 	MFALogins
 	GateRefusals
+	LocalAnswers
 	RateQuotaRefusals
 	RateQuotaOverflows
 	LeaseQuotaCounter
@@ -504,6 +505,10 @@ var definitions = [numberOfIDs]Definition{
 		Help: "Tokens and leases that a lease count quota has refused in the whole cluster.",
 		Details: "Every node counts the same refusals. It omits those that a node decides without a log entry: " +
 			"batch tokens, logins with MFA and wrapped reads.",
+	},
+	LocalAnswers: {
+		Name: "grove_local_answers_total", Type: Counter,
+		Help: "Requests that a listener with stale_reads has answered without asking the leader.",
 	},
 	GateRefusals: {
 		Name: "grove_gate_refusals_total", Type: Counter, Labels: []string{"gate"},

@@ -128,6 +128,7 @@ func routeOf(p *engine.Path) *request.Route {
 		}}
 		switch op {
 		case engine.Write:
+			o.Local = p.Computes && p.StaleReads && rt.Entrance.HasCaller()
 			if o.Write, o.BarrierFirst = true, p.Computes; p.Schema != nil {
 				o.Defaults = request.SchemaDefaults(p.Schema)
 			}

@@ -51,7 +51,9 @@ func claimAndIssue(rq *request.Context, l *engine.Login) (*wire.Response, error)
 	// The first step of MFA would spend the credentials. The refusal shows that they are right, so it
 	// needs the current lockouts.
 	_, errBinding := loginBinding(rq, l)
-	if !rq.State.BarrierPassed && (isBatchLogin(rq, l) || mayNeedPasscodes(rq) || len(l.Chain) > 0 || errBinding != nil) {
+	// Only the ephemeral login of an introspection can be local, and its token reaches no client.
+	issuesBatch := isBatchLogin(rq, l) && !rq.State.Local
+	if !rq.State.BarrierPassed && (issuesBatch || mayNeedPasscodes(rq) || len(l.Chain) > 0 || errBinding != nil) {
 		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}

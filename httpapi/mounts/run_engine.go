@@ -36,6 +36,8 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	written := call.Storage.Written()
 	writes := written || rq.Op == acl.Update || rq.Op == acl.Create || rq.Op == acl.Delete || rq.Op == acl.Patch
 	switch {
+	case rq.State.Local && (written || rs.Status != 0):
+		return nil, apierror.ErrStale // a batch with refused items has a status, which its client may choose
 	case !call.Certificates.Changes.IsEmpty():
 		return changeCertificates(rq, rs)
 	case rs.Login != nil:
@@ -46,7 +48,7 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 		return issueLease(rq, rs)
 	case rs.Then != nil:
 		return runNextHandler(rq, ctx, rs.Then)
-	case writes && !written && !rq.State.BarrierPassed:
+	case writes && !written && !rq.State.BarrierPassed && !rq.State.Local:
 		return nil, apierror.ErrStale // the write may be a no-op only because the replica lags
 	}
 	out, err := engineResponse(rq, rs)

@@ -38,8 +38,10 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 	case id == "":
 		return nil, errNoCredentials
 	}
-	if err := rq.Barrier(); err != nil {
-		return nil, err
+	if !rq.State.Local && !rq.State.BarrierPassed {
+		if err := rq.Barrier(); err != nil {
+			return nil, err
+		}
 	}
 	rq.Input.EphemeralLogin = rq.Path != request.OAuthTokenPath
 	if !rq.Input.EphemeralLogin {
@@ -64,6 +66,9 @@ func Authenticate(rq *request.Context, login Login) (*wire.Response, error) {
 func logInClient(rq *request.Context, id, secret string, login Login) (*wire.Auth, error) {
 	mount := clientMount(rq)
 	if !isAppRoleMount(rq, mount) {
+		if rq.State.Local {
+			return nil, apierror.ErrStale
+		}
 		return nil, invalidClient("no AppRole method is enabled at the approle_mount of sys/grove/oauth2/config")
 	}
 	auth, err := login("auth/"+mount+"/login", map[string]any{"role_id": id, "secret_id": secret})

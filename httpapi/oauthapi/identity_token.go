@@ -23,7 +23,7 @@ func (a *api) identityTokenRoutes() []request.Route {
 		},
 		{
 			Path: identityPath + "introspect",
-			Ops:  request.Ops{acl.Update: request.Query(fields, linearizable(a.introspectIdentityToken))},
+			Ops:  request.Ops{acl.Update: request.Query(fields, linearizable(a.introspectIdentityToken)).AlsoLocally()},
 		},
 	}
 }
@@ -102,7 +102,7 @@ func (a *api) introspectIdentityToken(rq *request.Context) (*wire.Response, erro
 		return nil, err
 	}
 	_, err = a.verifyIdentityToken(rq, rq.Fields.Text("token"), server)
-	if apierror.IsRefusal(err) {
+	if apierror.IsRefusal(err) && !rq.State.Local { // the pipeline confirms a local refusal
 		return &wire.Response{PlainBody: map[string]any{"active": false, "error": err.Error()}}, nil
 	}
 	return &wire.Response{PlainBody: map[string]any{"active": true}}, err

@@ -19,7 +19,7 @@ func (a *api) oauthRoutes() []request.Route {
 	fields := engine.Fields{"token": engine.Text, "token_type_hint": engine.Text}
 	introspection := request.Query(fields.With(bindingFields).With(engine.Fields{
 		"client_address": engine.Text, "scope": engine.Text, "audience": engine.Text,
-	}), linearizable(a.introspect))
+	}), linearizable(a.introspect)).AlsoLocally()
 	return []request.Route{
 		{
 			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient,
@@ -93,6 +93,9 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	active := claims != nil && hasScopes(claims, required)
+	if !active && rq.State.Local {
+		return nil, apierror.ErrStale
+	}
 	if t != nil {
 		rq.Usage().Count(&t.Record, active, rq.Usage().ReportedOrigin(client))
 	}

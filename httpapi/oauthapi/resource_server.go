@@ -90,6 +90,9 @@ func bearerClient(rq *request.Context) string {
 // admit passes the gates for an introspected token. The certificate of the connection never counts,
 // because it is the service's. Introspection spends nothing, but needs a unit in the token's budgets.
 func (s *resourceServer) admit(rq *request.Context, a request.Admission) request.Gate {
+	if rq.State.Local && a.Token != nil && a.Token.Budget != 0 {
+		return request.BudgetGate // only the current state shows what is left, so the request starts over
+	}
 	a.Cost, a.Certificate = 1, request.PresentedCertificate(s.certificate)
 	a.Audience = func(name string) bool { return name == s.audience() }
 	if s.verifiesCnf && s.certificate.IsZero() {

@@ -1,8 +1,8 @@
 // Package oauthapi lets other systems check tokens through standard protocols: the OAuth2 endpoints
 // below sys/grove/oauth2, and Vault's identity tokens below identity/oidc.
 //
-// Contract: every check is linearizable. URLs in responses come from the replicated state, never
-// from the request, so they are equal on all nodes.
+// Contract: every check is linearizable, unless a listener with stale_reads finds the token active. URLs
+// in responses come from the replicated state, never from the request, so they are equal on all nodes.
 package oauthapi
 
 import (
@@ -90,10 +90,11 @@ func save(rq *request.Context, settings setting.Table, key string, v any, depend
 	return rq.PutSetting(key, value, reads...)
 }
 
-// linearizable makes a handler ignore the client's permission for a stale read.
+// linearizable makes a handler ignore the client's permission for a stale read. Only a listener can give that
+// permission, and only to an operation with Local.
 func linearizable(h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
-		if rq.State.Staleness >= 0 {
+		if rq.State.Staleness >= 0 && !rq.State.Local {
 			return nil, apierror.ErrStale
 		}
 		return h(rq)

@@ -135,6 +135,9 @@ type State struct {
 	BarrierPassed bool
 	// Staleness is the maximum age of the state that served a stale read, and -1 otherwise.
 	Staleness time.Duration
+	// Local reports that a listener with stale_reads answers from the replica as it is. A handler that
+	// would deny something without an error must return apierror.ErrStale instead.
+	Local bool
 }
 
 // AuditedSecret describes the KV secret that a request has read or written, for its audit record.
@@ -202,6 +205,11 @@ func (rq *Context) ID() string {
 // HasToken reports whether the request has a live token.
 func (rq *Context) HasToken() bool { return !rq.Caller.Hash.IsZero() }
 
+// ForgetCaller drops all that is known of the caller, before Input.Token changes.
+func (rq *Context) ForgetCaller() {
+	rq.Caller, rq.Auth = token.Record{}, Authorization{Evaluations: rq.Auth.Evaluations}
+}
+
 // ReadClock updates State.Now and the immutable tables of State from m.
 func (rq *Context) ReadClock(m *fsm.Machine) {
 	rq.State.Cluster, rq.State.Now = m.ClusterIdentity(), m.Now(rq.Node.LocalInstant())
@@ -217,7 +225,7 @@ func (rq *Context) ReadClock(m *fsm.Machine) {
 
 // Barrier waits until the local replica has applied every write that was committed before the call.
 func (rq *Context) Barrier() error {
-	rq.State.BarrierPassed, rq.State.Staleness = true, -1
+	rq.State.BarrierPassed, rq.State.Staleness, rq.State.Local = true, -1, false
 	if rq.Input.Part != nil {
 		if passed, err := rq.Input.Part.SharedBarrier(); passed {
 			return apierror.AsUnavailable(err)

@@ -13,6 +13,8 @@ type Listener struct {
 	MaxBody       int64 // in bytes; see BodyLimit
 	// NoRekey and NoRootByKeys refuse unseal keys for a rekey or a root token, unless a token sends them.
 	NoRekey, NoRootByKeys bool
+	// StaleReads lets the local replica answer checks and the operations with Operation.Local.
+	StaleReads bool
 }
 
 type listenerKey struct{}

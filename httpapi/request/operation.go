@@ -59,6 +59,7 @@ type Operation struct {
 	Write          bool // Run proposes a command, which charges the caller
 	BarrierFirst   bool // a Write that often proposes no command, and then would have to run again
 	IgnoresStale   bool // Run proposes no command, but has an effect that a revoked token must not cause
+	Local          bool // a listener with stale_reads may answer it from the local replica; see State.Local
 	CallerOnly     bool // Run reads no state but the caller's record
 	IgnoresLocks   bool // a locked token may request it
 	ChargeAfterRun bool // Run reads data that is deleted with the caller's last use
@@ -102,6 +103,12 @@ func WriteWithReplay(s engine.Fields, f Handler, replay Renderer) Operation {
 // AlsoByPost sets TakesPost.
 func (op Operation) AlsoByPost() Operation {
 	op.TakesPost = true
+	return op
+}
+
+// AlsoLocally sets Local.
+func (op Operation) AlsoLocally() Operation {
+	op.Local = true
 	return op
 }
 

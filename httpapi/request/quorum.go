@@ -13,6 +13,6 @@ func (rq *Context) TryBarrier(timeout time.Duration) bool {
 	if rq.Node.Store.Barrier(ctx) != nil {
 		return false
 	}
-	rq.State.BarrierPassed, rq.State.Staleness = true, -1
+	rq.State.BarrierPassed, rq.State.Staleness, rq.State.Local = true, -1, false
 	return true
 }

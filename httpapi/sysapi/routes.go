@@ -231,7 +231,7 @@ func visibleMountRoutes() []request.Route {
 			Ops: request.Ops{acl.Read: request.Read(listVisibleMounts)},
 		},
 		{Path: "sys/internal/ui/mounts/" + mountPathVar, Entrance: request.ByOptionalToken, Ops: request.Ops{
-			acl.Read: request.Query(engine.Fields{"path": engine.Text}, findVisibleMount),
+			acl.Read: request.Query(engine.Fields{"path": engine.Text}, findVisibleMount).AlsoLocally(),
 		}},
 	}
 }

@@ -16,8 +16,8 @@ const roleNameVar = `{role_name:\w(?:[\w.-]*\w)?}`
 func Routes() []request.Route {
 	return []request.Route{
 		{Path: "auth/token/lookup-self", Ops: request.Ops{
-			acl.Read:   request.QueryCaller(tokenField, lookupSelf),
-			acl.Update: request.QueryCaller(tokenField, lookupSelf),
+			acl.Read:   request.QueryCaller(tokenField, lookupSelf).AlsoLocally(),
+			acl.Update: request.QueryCaller(tokenField, lookupSelf).AlsoLocally(),
 		}},
 		{Path: createPath, Ops: request.Ops{acl.Update: createOperation(createToken)}},
 		{
@@ -28,8 +28,8 @@ func Routes() []request.Route {
 			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeToken), showRevoked).WithDryRun(tokenScope),
 		}},
 		{Path: "auth/token/lookup", Ops: request.Ops{
-			acl.Read:   request.Query(tokenField, lookupToken),
-			acl.Update: request.Query(tokenField, lookupToken),
+			acl.Read:   request.Query(tokenField, lookupToken).AlsoLocally(),
+			acl.Update: request.Query(tokenField, lookupToken).AlsoLocally(),
 		}},
 		{Path: "auth/token/create-orphan", Ops: request.Ops{acl.Update: createOperation(createOrphan)}},
 		{Path: "auth/token/create/" + roleNameVar, Ops: request.Ops{
@@ -44,7 +44,7 @@ func Routes() []request.Route {
 		}},
 		{
 			Path: "auth/token/lookup-accessor",
-			Ops:  request.Ops{acl.Update: request.Query(accessorField, lookupAccessor)},
+			Ops:  request.Ops{acl.Update: request.Query(accessorField, lookupAccessor).AlsoLocally()},
 		},
 		{Path: "auth/token/renew-accessor", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(renewAccessorFields, renewAccessor, showRenewed),
@@ -71,10 +71,10 @@ func Routes() []request.Route {
 		previewRoute(),
 		{Path: "auth/token/tidy", Ops: request.Ops{acl.Update: request.Query(nil, revocation.Tidy)}},
 		{Path: "cubbyhole/{_:.*}", Exists: cubbyholeEntryExists, Ops: request.Ops{
-			acl.Read:   request.ReadThenCharge(readCubbyhole),
+			acl.Read:   request.ReadThenCharge(readCubbyhole).AlsoLocally(),
 			acl.Update: request.WriteBody(writeCubbyhole),
 			acl.Delete: request.Write(nil, deleteCubbyhole),
-			acl.List:   request.ReadThenCharge(listCubbyhole),
+			acl.List:   request.ReadThenCharge(listCubbyhole).AlsoLocally(),
 		}},
 	}
 }

@@ -63,6 +63,7 @@ func (w *world) connect(c call) call {
 	if c.tls == nil {
 		c.tls = w.connection().state
 	}
+	c.local = w.atLocalListener()
 	return c
 }
 

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // call is an HTTP request.
@@ -23,6 +25,7 @@ type call struct {
 	headers []string // names and values
 	outside bool
 	tls     *tls.ConnectionState
+	local   bool // the listener has stale_reads
 }
 
 func get(path string) call { return call{method: "GET", path: path} }
@@ -142,7 +145,7 @@ func (r *reply) envelope() (e envelope) {
 
 func serve(h http.Handler, c call) *reply {
 	r := &reply{header: http.Header{}}
-	h.ServeHTTP(r, c.request(context.Background()))
+	h.ServeHTTP(r, c.request(request.Listener{StaleReads: c.local}.Context()))
 	r.WriteHeader(http.StatusOK)
 	return r
 }

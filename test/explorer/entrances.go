@@ -103,6 +103,7 @@ func (w *world) envoyAdmits(token string, a access) bool {
 	w.node.check(err)
 	prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))) // of a gRPC message
 	c := call{path: authv3.Authorization_Check_FullMethodName, body: string(prefix) + string(message)}
+	c.local = w.atLocalListener()
 	r := serve(w.node.envoy, c.with("Content-Type", "application/grpc"))
 	var answer authv3.CheckResponse
 	if len(r.body) < len(prefix) || proto.Unmarshal(r.body[len(prefix):], &answer) != nil {

@@ -94,6 +94,10 @@ func (w *world) judge(what string, k *key, why reason, wasAdmitted bool) bool {
 // combines reports whether the present step uses combined requests.
 func (w *world) combines() bool { return w.stepNumber%2 == 1 && !w.singly }
 
+// atLocalListener reports whether the present step uses a listener with stale_reads. All writes go through
+// the one node, so the model allows no more there.
+func (w *world) atLocalListener() bool { return w.stepNumber%3 == 2 }
+
 // neighbours surround a part. The model notices a part that gets their rights or their response.
 var neighbours = []combined.Part{{Path: "auth/token/lookup-self", Token: root}}
 

@@ -39,7 +39,8 @@ sections:
       leave_on_terminate: Makes a node that is stopped leave the cluster, if at least three voters
         remain and a majority of them answers.
       max_stale_age: The oldest state that a stale read may use. An isolated node accepts a revoked
-        token for such reads for at most this time. 0 turns stale reads off.
+        token for such reads for at most this time. 0 turns stale reads off, and is an error if a
+        listener has `stale_reads`.
       max_requests: (default 1024) The number of requests that are processed at once. Further ones
         wait, and the addresses of the clients take turns.
       max_requests_waiting: (default 16384) The number of requests that may wait. Beyond it, the
@@ -145,6 +146,9 @@ sections:
         `use_always` believes every peer.
       proxy_protocol_authorized_addrs: The addresses or networks of the load balancers. They are
         exempt from `max_connections_per_client`.
+      stale_reads: Makes this a [local listener](../concepts.md#local-listeners). It answers reads of tokens
+        and secrets, decryptions, introspections and uncharged checks from this node's state, which is at
+        most `max_stale_age` old. A revoked token can work there for that long.
       max_request_size: (default 33554432) The size limit of a request body, in bytes. A larger or a
         negative value selects the default. Snapshots have no limit.
       disable_unauthed_rekey_endpoints: Refuses `sys/rekey` and `sys/rekey-recovery-key`, which need no

@@ -299,6 +299,8 @@ func (c *config) validate() error {
 		return fmt.Errorf("audit_directory = %q: want an absolute path", c.Audit.Directory)
 	case c.Limits.StaleAge < 0:
 		return fmt.Errorf("max_stale_age = %s: want 0, which turns stale reads off, or more", c.Limits.StaleAge)
+	case c.Limits.StaleAge == 0 && c.hasStaleReads():
+		return errors.New("a listener has stale_reads, but max_stale_age = 0 turns stale reads off: remove one of them")
 	case len(c.Listeners) == 0 || c.Listeners[0].ExtAuthz != nil:
 		return errors.New(`a listener "tcp" block is needed`)
 	case c.Storage.Multiplier < 0 || c.Storage.Multiplier > 100:

@@ -42,6 +42,7 @@ func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 		"x_forwarded_for_client_cert_login":        &l.Proxies.CertificateLogin,
 		"proxy_protocol_behavior":                  &l.ProxyProtocol.Behavior,
 		"proxy_protocol_authorized_addrs":          &l.ProxyProtocol.Authorized,
+		"stale_reads":                              &l.Requests.StaleReads,
 		"max_request_size":                         &l.Requests.MaxBody,
 		"disable_unauthed_rekey_endpoints":         &l.Requests.NoRekey,
 		"disable_unauthed_generate_root_endpoints": &l.Requests.NoRootByKeys,
@@ -102,6 +103,11 @@ func (l *listenerBlock) validate() error {
 		return fmt.Errorf("listener %s: %w", l.Address, err)
 	}
 	return nil
+}
+
+// hasStaleReads reports whether any listener gives local answers.
+func (c *config) hasStaleReads() bool {
+	return slices.ContainsFunc(c.Listeners, func(l listenerBlock) bool { return l.Requests.StaleReads })
 }
 
 func (l *listenerBlock) telemetryDecoder(warnings *[]string) *decoder {

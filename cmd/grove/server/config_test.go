@@ -111,6 +111,7 @@ func TestBadConfiguration(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"no storage":          {cmdtest.PlainListener, `a storage "raft" block with a path is needed`},
 		"no listener":         {cmdtest.RaftStorage, `a listener "tcp" block is needed`},
+		"stale reads are off": {cmdtest.RaftStorage + "\nmax_stale_age = 0\nlistener \"tcp\" {\n  tls_disable = true\n  stale_reads = true\n}", "max_stale_age = 0 turns stale reads off"},
 		"no path":             {cmdtest.PlainListener + `storage "raft" {}`, `storage "raft" needs a path`},
 		"unknown at the top":  {cmdtest.PlainListener + cmdtest.RaftStorage + "\n  foo = 1", `x.hcl:9:3: unknown option "foo"`},
 		"unknown in a block":  {"storage \"raft\" {\n  pth = \"/data\"\n}", `x.hcl:2:3: unknown option "pth" in storage "raft"`},

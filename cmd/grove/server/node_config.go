@@ -89,6 +89,9 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	if n.api.Limits.StaleAge == 0 {
 		n.api.Limits.StaleAge = -1
 	}
+	if c.hasStaleReads() {
+		n.cluster.StaleAge = c.Limits.StaleAge
+	}
 	for _, l := range c.Listeners {
 		t, err := l.TLS.open()
 		if err != nil {

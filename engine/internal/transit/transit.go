@@ -59,11 +59,13 @@ func (b *backend) Paths() []engine.Path {
 	}
 	encrypt := computes("encrypt/{name}", encryptFields, b.encrypt)
 	encrypt.Exists = keyExists
+	decrypt := computes("decrypt/{name}", decryptFields, b.withKey(b.decrypt))
+	decrypt.StaleReads = true
 	restore := computes("restore", restoreFields, b.restore) // its 500 must not come from a replica that lags
 	restore.Indirect = nameInBackup
 	return []engine.Path{
 		encrypt,
-		computes("decrypt/{name}", decryptFields, b.withKey(b.decrypt)),
+		decrypt,
 		computes("sign/{name}", signFields, b.withKey(b.sign)),
 		computes("sign/{name}/{hash_algorithm}", signFields, b.withKey(b.sign)),
 		computes("verify/{name}", verifyFields, b.withKey(b.verify)),

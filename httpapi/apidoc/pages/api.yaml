@@ -74,14 +74,14 @@ intro: |
   | `X-Vault-Wrap-TTL` | A duration. Grove stores the response for that time and returns a [wrapping token](wrapping.md) instead. |
   | `Idempotency-Key` | Makes it safe to [repeat a write](#idempotency-key). |
   | `X-Vault-Index`, `X-Grove-Index` | A log index. The node waits until it has applied that index before it answers a request that needs a token. A value that Vault has issued is ignored. |
-  | `X-Grove-Consistency` | With `linearizable`, the default, a read sees every write that was acknowledged before it. With `stale`, the node may answer from its own state, which is at most `max_stale_age` old. |
+  | `X-Grove-Consistency` | With `linearizable`, the default, a read sees every write that was acknowledged before it. With `stale`, the node may answer from its own state, which is at most `max_stale_age` old. At a [local listener](../concepts.md#local-listeners), some requests do that unless they send `linearizable`. |
   | `X-Grove-Describe` | With `limits`, the creation of a token has `data` with the fields `actors`, `audience`, `binding`, `bound_cidrs`, `budget`, `limits`, `num_uses` and `scope` of its lookup. A wrapped request and one with an `Idempotency-Key` ignore it. With `survivors`, the revocation of a token says [what it leaves alive](../incident.md#what-other-revocations-leave-alive). |
   | `X-Vault-Namespace` | Grove has no namespaces, and refuses every value except `root`. |
 
   | response header | meaning |
   |---|---|
   | `X-Vault-Index`, `X-Grove-Index` | The log index of the write. |
-  | `X-Grove-Age-Ms` | The age of the state that answered a stale read, in milliseconds. |
+  | `X-Grove-Age-Ms` | The age of the state that answered a stale read or gave a local answer, in milliseconds. |
   | `X-Grove-Request-Id` | The ID of a destructive request in a cluster with an archive, for an [undo](../undo.md). |
   | `X-Grove-Undo` | After a destructive request, one of `available`, `restore-only` and `no-archive`. A dry run can have only the last one. |
   | `X-Grove-Revoked` | The number of tokens that a revocation selected. Their descendants end too, but are not counted. If a prefix covers very many source paths, only the first ones count. |

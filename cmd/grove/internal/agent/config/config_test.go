@@ -89,6 +89,7 @@ func TestUnsafeAndWrongOptionsAreErrors(t *testing.T) {
 		{login + `template { contents = "a", destination = "a", perm = "0600" }`, "template.perm: "},
 		{login + `template { contents = "a", destination = "a", perms = "rw" }`, "want permissions"},
 		{login + `env_template "A" { contents = "a" }`, "needs the block exec"},
+		{login + `listener "tcp" { tls_disable = true, stale_reads = true }`, "set it in the server's listener"},
 		{login + `listener "tcp" {}`, "or tls_disable = true"},
 		{login + `api_proxy { use_auto_auth_token = "always" }`, `true, false or "force"`},
 	} {

@@ -97,6 +97,9 @@ func decodeListener(b *block, program Program) Listener {
 	if !b.boolean("tls_disable", l.Network == "unix" && !b.has("tls_cert_file")) {
 		l.TLS = decodeListenerTLS(b)
 	}
+	if b.boolean("stale_reads", false) {
+		b.fail("stale_reads", "only a server has a state to read: set it in the server's listener that vault.address names")
+	}
 	for _, it := range slices.Clone(b.items) {
 		if slices.ContainsFunc(serverOptions, func(start string) bool { return strings.HasPrefix(it.key, start) }) {
 			b.ignore(noEffectInVault, it.key)
