@@ -122,7 +122,7 @@ func (c *archivedCluster) damage(pattern string, f func(name string) error) {
 	c.lastObject(pattern) // fails without a match
 	files, _ := filepath.Glob(filepath.Join(c.location.PathPrefix, pattern))
 	for _, name := range files {
-		if err := f(name); err != nil {
+		if err := f(name); err != nil && !errors.Is(err, os.ErrNotExist) { // a writer's temporary file may be gone
 			c.t.Fatal(err)
 		}
 	}

@@ -203,9 +203,9 @@ func TestAFormerPrimaryRotatesAlthoughItsSuccessorHasArchivedNothing(t *testing.
 	if _, err := b.PromoteStandby(ctx, fsm.PromotionRequest{Force: true}); err != nil {
 		t.Fatal(err)
 	}
-	resume()
 	leaked := archiveKeys(t, b)
 	b.Kill()
+	resume()
 	harness.Await(t, "the trace of b", func() (retired bool) {
 		a.View(func(m *fsm.Machine) { retired = m.OpeningKeys().Retires(m.OpeningKeys().Seal) })
 		return retired
