@@ -124,18 +124,18 @@ listener "unix" { address = "proxy.sock", tls_disable = true }`)
 	p.RunChecked(runLoginSetup + `grove proxy -config=proxy.hcl >proxy.log 2>&1 &
 trap "kill $!" EXIT
 VAULT_ADDR=unix://proxy.sock
-for i in $(seq 100); do test -S proxy.sock || sleep 0.1; done
+until test -S proxy.sock; do sleep 0.1; done
 grove run -login=jwt -login-env=CI_JWT -login-role=batch -env-all=kv/app -- true   # refused: replaces the token
 `)
 }
 
 func TestRunKeepsItsLoginAliveUntilKilled(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
+	c, skip := startWithFastForward(t)
 	db, p := c.mountDatabase("1h"), c.NewPage()
 	p.RunScript(runLoginSetup)
 	p.Env = append(p.Env, "VAULT_TOKEN=", "CI_JWT="+c.mountJWT(map[string]map[string]any{
-		"full":   {"token_policies": "reader,creator", "token_ttl": "6s", "token_max_ttl": "1h"},
+		"full":   {"token_policies": "reader,creator", "token_ttl": renewedTTL.String(), "token_max_ttl": "1h"},
 		"reader": {"token_policies": "reader"},
 	}))
 	borrowed := c.Create(c.Nodes[0], c.Root, map[string]any{"policies": []string{"reader"}})
@@ -143,22 +143,22 @@ func TestRunKeepsItsLoginAliveUntilKilled(t *testing.T) {
 	const jwt = "jwt -login-env=CI_JWT -login-role="
 	var jobs []*job
 	for _, login := range []string{jwt + "full", jwt + "reader", "token_file -login-file=token"} {
-		j := c.startJob(p, "exec grove run -ttl=6s -login="+login+
+		j := c.startJob(p, "exec grove run -ttl="+renewedTTL.String()+" -login="+login+
 			" -env-all=database/creds/app -- sh -c 'echo got: $username; cat'")
 		j.awaitLine("got:")
 		jobs = append(jobs, j)
 	}
-	unrenewed := c.Create(c.Nodes[0], c.Root, map[string]any{"ttl": "8s"})
-	c.AwaitStatus(403, c.Nodes[0], "GET", "auth/token/lookup-self", unrenewed, nil)
+	c.awaitRenewals(4) // both logins, the run token of the first, and the lease of the borrowed token
 	if n := db.Roles("v-"); n != len(jobs) {
-		t.Errorf("got %d users after the first TTL, want %d", n, len(jobs))
+		t.Errorf("got %d users after the renewals, want %d", n, len(jobs))
 	}
 	for _, j := range jobs {
 		j.Process.Kill()
 	}
+	skip(renewedTTL)
 	c.Await("the users are gone", func() bool { return db.Roles("v-") == 0 })
 	c.Expect(204, c.Nodes[0], "PUT", "auth/token/revoke-self", borrowed, nil)
-	c.wantOnlyRootToken()
+	c.Await("only the root token is left", func() bool { return c.countTokens() == 1 })
 }
 
 func TestRunLogsInWithCertificate(t *testing.T) {

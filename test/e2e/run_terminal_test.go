@@ -14,7 +14,10 @@ const ctrlC, ctrlZ, ctrlBackslash = "\x03", "\x1a", "\x1c"
 // terminalProgram reports signals, and answers the lines of the terminal.
 const terminalProgram = `trap 'echo got WINCH' WINCH
 case ${1:-} in
-  stubborn) trap '' TSTP ;;
+  stubborn)
+    trap '' TSTP
+    # grove run catches SIGTSTP, which is bit 19 of the mask, a moment after the start of its command.
+    while [[ $RUN ]] && ! ((0x$(sed -n 's/^SigCgt:\s*//p' /proc/$PPID/status) >> 19 & 1)); do sleep 0.05; done ;;
   counting) trap 'echo got INT $((++n))' INT ;;
 esac
 echo ready
@@ -56,7 +59,7 @@ func TestRunOnTerminal(t *testing.T) {
 		"suspend a script":     {"bash -c '$RUN bash program; exit 3'\n", "ready", ctrlZ, "<148>", "fg\n", "exit 3", "end\n", "<3>"},
 		"suspend itself":       {plain, "ready", "suspend\n", "Stopped", "fg\n", "program", "end\n", "<7>"},
 		"ignore Ctrl-Z":        {"$RUN bash program stubborn\n", "ready", ctrlZ, "^Z", "a\n", "read a", "end\n", "<7>"},
-		"read in background":   {"set -b; $RUN head -n1 &\n", "Stopped", "fg\n", "head -n1", "a\n", "<0>"},
+		"read in background":   {"set -b; $RUN head -n1 &\n", "Stopped", "fg; echo ended $?\n", "head -n1", "a\n", "ended 0"},
 		"crash":                {plain, "ready", "crash\n", "<137>", "stty -a\n", " echo "},
 		"pipeline":             {"$RUN timeout 600 bash program | cat\n", "ready", "a\n", "read a", ctrlZ, "<148>", "fg\n", "cat", "b\n", "read b", "end\n", "<0>"},
 		"pipeline with pager":  {"$RUN timeout 600 sh -c 'echo; sleep 600' | { read; bash program; }\n", "ready", "a\n", "read a", ctrlC, "<130>"},

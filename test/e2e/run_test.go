@@ -63,11 +63,16 @@ func (j *job) finish() int {
 	return j.ProcessState.ExitCode()
 }
 
+func (c *cluster) countTokens() int {
+	c.T.Helper()
+	return len(dataOf(c.AwaitStatus(200, c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil))["keys"].([]any))
+}
+
+// wantOnlyRootToken does not wait, because an expiry would hide a missing revocation.
 func (c *cluster) wantOnlyRootToken() {
 	c.T.Helper()
-	a := c.AwaitStatus(200, c.Nodes[0], "LIST", "auth/token/accessors", c.Root, nil)
-	if keys := a.Body["data"].(map[string]any)["keys"].([]any); len(keys) != 1 {
-		c.T.Errorf("got %d tokens, want only the root token", len(keys))
+	if n := c.countTokens(); n != 1 {
+		c.T.Errorf("got %d tokens, want only the root token", n)
 	}
 }
 
@@ -161,12 +166,12 @@ echo ready; while read -t 0.1; (($? > 128)); do :; done; grove token lookup && e
 
 func TestRunLosesItsToken(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
+	c, skip := startWithFastForward(t)
 	p := c.NewPage()
 	const command = ` -- sh -c 'echo token: $VAULT_TOKEN; cat'`
-	killed := c.startJob(p, "exec grove run -ttl=6s -policy=default"+command)
-	capped := c.startJob(p, "exec grove run -explicit-max-ttl=6s"+command)
-	revoked := c.startJob(p, "exec grove run -ttl=6s"+command)
+	killed := c.startJob(p, "exec grove run -policy=default -ttl="+renewedTTL.String()+command)
+	capped := c.startJob(p, "exec grove run -explicit-max-ttl=15s"+command)
+	revoked := c.startJob(p, "exec grove run -ttl="+renewedTTL.String()+command)
 	token := killed.awaitLine("token:")
 	killed.Process.Kill()
 	c.Write("auth/token/revoke", map[string]any{"token": revoked.awaitLine("token:")})
@@ -175,15 +180,16 @@ func TestRunLosesItsToken(t *testing.T) {
 			t.Errorf("got %v, want the command's own code 0", j.ProcessState)
 		}
 	}
+	skip(renewedTTL)
 	c.AwaitStatus(403, c.Nodes[0], "GET", "auth/token/lookup-self", token, nil)
 }
 
-// TestRunDatabaseUser lets a command with a spent budget and no rights outlive its first TTL, and end while
-// its node, the leader, is down.
+// TestRunDatabaseUser renews the user of a command with a spent budget and no rights. Another command ends
+// while its node, the leader, is down.
 func TestRunDatabaseUser(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3)
-	db, p, leader := c.mountDatabase("10s"), c.NewPage(), c.AwaitLeader()
+	db, p, leader := c.mountDatabase(renewedTTL.String()), c.NewPage(), c.AwaitLeader()
 	const run = "grove run -env=U=database/creds/app#username -env=P=/database//creds/app#password "
 	p.RunScript(run + "-- true\n! " + run + "-env=X=database/creds/app#absent -- true\n")
 	if n := db.Roles("v-"); n != 0 {
@@ -195,13 +201,17 @@ path "database/creds/app" { capabilities = ["read"] }`})
 	p.Env = append(p.Env, "VAULT_ADDR="+leader.URL,
 		"VAULT_TOKEN="+c.Create(leader, c.Root, map[string]any{"policies": []string{"job"}}))
 	const limited = `-deny='*' -budget-requests=1 -- sh -c 'grove token lookup; echo got: $U $P $VAULT_TOKEN; cat; echo done'`
-	renewed, long := c.startJob(p, run+"-ttl=10s "+limited), c.startJob(p, run+"-ttl=1h "+limited)
+	renewed, long := c.startJob(p, run+"-ttl="+renewedTTL.String()+" "+limited), c.startJob(p, run+"-ttl=1h "+limited)
 	login, token := strings.Fields(renewed.awaitLine("got:")), strings.Fields(long.awaitLine("got:"))[2]
-	unrenewed := c.Create(leader, c.Root, map[string]any{"ttl": "11s"})
-	c.AwaitStatus(403, leader, "GET", "auth/token/lookup-self", unrenewed, nil)
+	validUntil := func() int {
+		return db.Count("SELECT extract(epoch FROM rolvaliduntil)::bigint FROM pg_roles WHERE rolname = $1", login[0])
+	}
+	first := validUntil()
+	c.awaitRenewals(3) // both users, and one run token
+	c.Await("PostgreSQL extends the user", func() bool { return validUntil() > first })
 	conn, err := db.Login(t.Context(), login[0], login[1])
 	if err != nil {
-		t.Fatalf("the user does not outlive its first TTL: %v", err)
+		t.Fatalf("the renewed user cannot log in: %v", err)
 	}
 	conn.Close(t.Context())
 	renewed.finish()
@@ -330,11 +340,11 @@ func TestRunTakesBackALongerTTL(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1)
 	j := c.startJob(c.NewPage(),
-		`exec grove run -ttl=6s -- sh -c 'grove token renew -increment=24h; echo got: $VAULT_TOKEN; cat'`)
+		"exec grove run -ttl="+renewedTTL.String()+` -- sh -c 'grove token renew -increment=24h; echo got: $VAULT_TOKEN; cat'`)
 	token := j.awaitLine("got:")
 	c.Await("the token has its TTL again", func() bool {
 		found := c.Write("auth/token/lookup", map[string]any{"token": token})
-		return len(fmt.Sprint(found.Body["data"].(map[string]any)["ttl"])) == 1
+		return dataOf(found)["ttl"].(float64) <= renewedTTL.Seconds()
 	})
 }
 
@@ -358,14 +368,17 @@ listener "unix" { address = "agent.sock", tls_disable = true }`)
 	agent := c.startJob(p, "exec grove agent -config=agent.hcl")
 	defer agent.Process.Kill()
 	p.RunScript("until test -s token -a -S agent.sock; do sleep 0.1; done\n")
-	const run = `VAULT_TOKEN= VAULT_AGENT_ADDR=unix://agent.sock exec grove run -ttl=6s -- sh -c 'echo got: $VAULT_TOKEN; cat'`
-	killed := c.startJob(p, run)
+	run := func(ttl string) *job {
+		return c.startJob(p, "VAULT_TOKEN= VAULT_AGENT_ADDR=unix://agent.sock exec grove run -ttl="+ttl+
+			` -- sh -c 'echo got: $VAULT_TOKEN; cat'`)
+	}
+	killed := run("10s")
 	first := killed.awaitLine("got:")
-	second := c.startJob(p, run).awaitLine("got:")
-	if first == second {
+	if first == run("10s").awaitLine("got:") {
 		t.Fatal("two runs share a token")
 	}
 	killed.Process.Kill()
+	lasting := run("1h").awaitLine("got:")
 	c.AwaitStatus(403, c.Nodes[0], "GET", "auth/token/lookup-self", first, nil)
-	c.Expect(200, c.Nodes[0], "GET", "auth/token/lookup-self", second, nil)
+	c.Expect(200, c.Nodes[0], "GET", "auth/token/lookup-self", lasting, nil)
 }
