@@ -20,8 +20,8 @@ import (
 	"github.com/tokengrove/grove/test/testservices"
 )
 
-var workloadDuration = flag.Duration("workload.duration", 25*time.Second,
-	"duration of TestAgentWorkload; its tokens live half as long, between 12 seconds and a minute")
+var workloadDuration = flag.Duration("workload.duration", 48*time.Second,
+	"duration of TestAgentWorkload; its tokens live half as long, between 24 seconds and a minute")
 
 // workloadNginx balances the nodes on its first port. On the second, it asks OCSP about each client.
 const workloadNginx = `pid nginx.pid; daemon off; master_process off; events {}
@@ -74,9 +74,10 @@ type application struct {
 }
 
 // TestAgentWorkload lets an application use PostgreSQL and nginx while its tokens reach their maximum and
-// leaders are killed. No request may fail. It does not run in parallel, because its TTLs are real time.
+// leaders are killed. No request may fail. The agent has a third of a token's lifetime to replace it.
 func TestAgentWorkload(t *testing.T) {
-	lifetime := min(max(*workloadDuration/2, 12*time.Second), time.Minute).Truncate(time.Second)
+	t.Parallel()
+	lifetime := min(max(*workloadDuration/2, 24*time.Second), time.Minute).Truncate(time.Second)
 	c := start(t, 3)
 	app := &application{page: c.NewPage(), db: c.mountDatabase(min(lifetime, 20*time.Second).String())}
 	nginx := app.startNginx(c)

@@ -94,9 +94,10 @@ func TestPublicClientLogsIn(t *testing.T) {
 // ends near the maximum TTL, after which every node refuses the token.
 func TestLifetimeWatcher(t *testing.T) {
 	t.Parallel()
-	const maxTTL = 24 * time.Second
-	// The watcher renews three seconds before expiry, which leaves time on a busy machine.
-	r := startWithLogins(t, "9s", maxTTL.String())
+	// The watcher renews at once, and then over six seconds before the expiry. The rest is too short for a
+	// third renewal, which would have less time to spare.
+	const ttl, maxTTL = 25 * time.Second, 28 * time.Second
+	r := startWithLogins(t, ttl.String(), maxTTL.String())
 	type watch struct {
 		nd     *grovetest.Node
 		method string
@@ -131,7 +132,7 @@ func TestLifetimeWatcher(t *testing.T) {
 		}
 		renewed := 0
 		for len(x.w.RenewCh()) > 0 {
-			if s := (<-x.w.RenewCh()).Secret; s.Auth.LeaseDuration > 9 || s.Auth.ClientToken != x.cl.Token() {
+			if s := (<-x.w.RenewCh()).Secret; s.Auth.LeaseDuration > int(ttl.Seconds()) || s.Auth.ClientToken != x.cl.Token() {
 				t.Errorf("%s at %s: renewed to %+v", x.method, x.nd.Name, s.Auth)
 			}
 			renewed++
