@@ -71,10 +71,15 @@ func TestNodesAgree(t *testing.T) {
 	u := root(t)
 	var cluster any
 	for i, n := range nodes {
-		status, h := getFromNode(t, n, "sys/health")
-		if status != http.StatusOK || h["initialized"] != true || h["sealed"] != false || h["cluster_id"] == "" {
-			t.Errorf("%s: health %d %v", n, status, h)
-		}
+		var h obj
+		u.eventually(func() string {
+			var status int
+			status, h = getFromNode(t, n, "sys/health")
+			if status != http.StatusOK || h["initialized"] != true || h["sealed"] != false || h["cluster_id"] == "" {
+				return fmt.Sprintf("%s: health %d %v", n, status, h)
+			}
+			return ""
+		})
 		_, seal := getFromNode(t, n, "sys/seal-status")
 		if i == 0 {
 			cluster = h["cluster_id"]

@@ -57,14 +57,17 @@ type reply struct {
 // patience is the timeout for an expected event. It allows for a busy machine.
 const patience = time.Minute
 
+// statusUnhealthy is a status of sys/health.
+const statusUnhealthy = 474
+
 // do sends a request. body is nil, a value to encode as JSON, or a raw string. do retries after a
 // 503, which means that the request had no effect: on a busy machine the cluster can be without a
-// leader for a while.
+// leader for a while. It also retries while a stalled node reports itself as unhealthy.
 func (u user) do(method, path string, body any, headers ...string) *reply {
 	u.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		r := u.doOnce(method, path, body, headers...)
-		if r.status != http.StatusServiceUnavailable || time.Now().After(deadline) {
+		if r.status != http.StatusServiceUnavailable && r.status != statusUnhealthy || time.Now().After(deadline) {
 			return r
 		}
 		u.Logf("%s: retrying after %.300s", r.what, r.raw)

@@ -102,9 +102,9 @@ func TestDiagnoseAdviceMendsASickNode(t *testing.T) {
 	o.run("mkdir log; grove audit enable file file_path=$PWD/log/audit.log; mv log log.away; touch log")
 	node.Signal(syscall.SIGHUP)
 	o.wantFinding("cannot serve (audit)", diagnosis.Critical, "the audit device that the log names")
-	if log := cmdtest.ReadFile(t, node.Log()); !strings.Contains(log, "not a directory") {
-		t.Errorf("got no error of the audit device in\n%s", log)
-	}
+	o.Await("the log has the error of the audit device", func() bool {
+		return strings.Contains(cmdtest.ReadFile(t, node.Log()), "not a directory")
+	})
 	o.mend("cannot serve", "rm log; mv log.away log")
 }
 

@@ -296,12 +296,12 @@ type migrationRun struct {
 	args   []string
 	env    []string
 	writes atomic.Int64 // to Grove
-	// secretWrites receives a value for each write of a secret, and has room for all of them.
-	secretWrites chan struct{}
+	// beforeSecret, if set, is called before the proxy forwards the write of a secret.
+	beforeSecret atomic.Pointer[func()]
 }
 
 func newMigrationRun(t *testing.T, old, target *cluster) *migrationRun {
-	m := &migrationRun{t: t, secretWrites: make(chan struct{}, 1<<16)}
+	m := &migrationRun{t: t}
 	from := watchingProxy(t, old.Nodes[0].URL, func(r *http.Request) {
 		asksCapabilities := r.URL.Path == "/v1/auth/token/create" || r.URL.Path == "/v1/sys/capabilities"
 		if r.Method != "GET" && !(asksCapabilities && os.Getenv("GROVE_OLD_SERVER") != "") {
@@ -310,8 +310,9 @@ func newMigrationRun(t *testing.T, old, target *cluster) *migrationRun {
 	})
 	to := watchingProxy(t, target.Nodes[0].URL, func(r *http.Request) {
 		if r.Method != "GET" {
-			if m.writes.Add(1); r.URL.Path == "/v1/sys/grove/migration/secret" {
-				m.secretWrites <- struct{}{}
+			m.writes.Add(1)
+			if before := m.beforeSecret.Load(); before != nil && r.URL.Path == "/v1/sys/grove/migration/secret" {
+				(*before)()
 			}
 		}
 	})
@@ -365,20 +366,21 @@ func (m *migrationRun) run(flag string) *migrate.Report {
 func (m *migrationRun) killDuringSecrets(secrets int) {
 	cmd, out := m.command("-yes"), new(strings.Builder)
 	cmd.Stdout = out
+	var sent atomic.Int64
+	started := make(chan struct{})
+	m.beforeSecret.Store(new(func() {
+		if <-started; sent.Add(1) >= int64(secrets) {
+			_ = cmd.Process.Kill() // fails only for a run that has ended
+		}
+	}))
+	defer m.beforeSecret.Store(nil)
 	if err := cmd.Start(); err != nil {
 		m.t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	for range secrets {
-		select {
-		case <-m.secretWrites:
-		case err := <-ended:
-			m.t.Fatalf("the run ended before it was killed: %v\n%s", err, out)
-		}
+	close(started)
+	if err := cmd.Wait(); sent.Load() < int64(secrets) {
+		m.t.Fatalf("the run ended before it was killed: %v\n%s", err, out)
 	}
-	_ = cmd.Process.Kill() // a run that has ended fails the checks of the next one
-	<-ended
 }
 
 // TestMigrationGuide runs docs/migration.md.

@@ -17,6 +17,7 @@ import (
 // TestAPIKeyFromSetupToRevocation does everything in the browser, except for the customer's requests.
 func TestAPIKeyFromSetupToRevocation(t *testing.T) {
 	t.Parallel()
+	skipNearNewMonth(t)
 	s := runServer(t, 1, "--dev", "--dev-listen-address=127.0.0.1:0", "--log-level=trace").waitForFeatures()
 	shop, traffic := startNginx(t, s), watchTraffic(t, s)
 	auditFile := filepath.Join(t.TempDir(), "audit.log")

@@ -77,16 +77,22 @@ func TestEveryDeathIsOnRecord(t *testing.T) {
 	if twice > batch || len(requests) != 1 || requests[""] > 0 {
 		t.Errorf("%d deaths are there twice, want %d at most; the requests are %v, want one", twice, batch, requests)
 	}
+	// The record of a further death shows that the cluster has committed the earlier batches.
+	recordFurtherDeath := func() (all map[string]int) {
+		nd := cl.AwaitLeader()
+		last := cl.Expect(200, nd, "POST", "auth/token/create", cl.Root, map[string]any{"ttl": "1h"}).Text("auth", "accessor")
+		cl.Expect(204, nd, "POST", "auth/token/revoke-accessor", cl.Root, map[string]any{"accessor": last})
+		cl.Await("a further death", func() bool { all, _ = deaths(t, file); return all[last] > 0 })
+		return all
+	}
+	before := recordFurtherDeath()
 	cl.Kill()
 	cl.Restart(cl.Nodes...)
 	cl.AwaitVoters(3)
-	last := cl.Create(cl.Nodes[1], cl.Root, map[string]any{"ttl": "1h"})
-	cl.Expect(204, cl.Nodes[1], "POST", "auth/token/revoke-self", last, nil)
-	cl.Await("a death after the restart", func() bool { dead, _ := deaths(t, file); return len(dead) > children+1 })
-	again, _ := deaths(t, file)
-	for a, n := range dead {
-		if again[a] != n {
-			t.Fatalf("%s has %d records after a restart of all nodes, %d before", a, again[a], n)
+	again := recordFurtherDeath()
+	for a := range dead {
+		if again[a] != before[a] {
+			t.Fatalf("%s has %d records after a restart of all nodes, %d before", a, again[a], before[a])
 		}
 	}
 }

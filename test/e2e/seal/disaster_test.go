@@ -35,7 +35,7 @@ func testBackupAroundARotation(t *testing.T, block string, env ...string) {
 	unsealKeys := keysIn(c.WantOutput(c.Nodes[1], 0, "open a snapshot", "operator", "rekey"))
 	c.WantOutput(c.Nodes[0], 0, "", "secrets", "enable", "-path=secret", "kv-v2")
 	before := c.takeBackup()
-	c.WantOutput(c.Nodes[0], 0, "Seal Key ID", "operator", "rotate-seal-key")
+	c.rotateSealKey(c.Nodes[0], 0, "Seal Key ID")
 	after := c.takeBackup(before.secrets...)
 	c.Kill()
 	if before.sealKey == after.sealKey {

@@ -225,11 +225,11 @@ func TestRotationNeedsTheStoredKey(t *testing.T) {
 	c.storeKeptSecret()
 	for _, nd := range c.Nodes {
 		writeKey(nd, "7c")
-		c.WantOutput(nd, 2, "must open its stored keys: "+nd.Name, "operator", "rotate-seal-key")
+		c.rotateSealKey(nd, 2, "must open its stored keys: "+nd.Name)
 		c.WantOutput(nd, 0, "Any 2 of", "operator", "rekey", "-key-shares=3", "-key-threshold=2")
 		writeKey(nd, "5e")
 	}
-	c.WantOutput(c.Nodes[0], 0, "Seal Key ID", "operator", "rotate-seal-key")
+	c.rotateSealKey(c.Nodes[0], 0, "Seal Key ID")
 	c.Kill()
 	c.Restart(c.Nodes...)
 	c.wantKeptSecret()

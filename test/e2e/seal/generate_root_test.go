@@ -38,9 +38,7 @@ func TestGenerateRoot(t *testing.T) {
 				t.Errorf("%s with the root token of %s: %v %d %s\n%s", other.Name, nd.Name, err, a.Status, a.Raw, errors)
 			}
 		}
-		if !strings.Contains(e2etest.Tail(nd.Log()), "a root token was generated") {
-			t.Errorf("the log of %s does not say that a root token was generated", nd.Name)
-		}
+		c.awaitLog(nd, "a root token was generated")
 	}
 	if _, errors := c.generateRoot(c.Nodes[0], "-address="+c.Nodes[1].URL); !strings.Contains(errors, "it uses another data directory") {
 		t.Errorf("the data directory of another node: %q", errors)

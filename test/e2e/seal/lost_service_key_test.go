@@ -16,7 +16,7 @@ func TestRewrapLeavesALostKeyVersion(t *testing.T) {
 	nd, file := c.Nodes[1], filepath.Join(t.TempDir(), "backup.snap")
 	c.storeKeptSecret()
 	service.RotateKey(2)
-	c.WantOutput(nd, 2, "sys/grove/rewrap-seal", "operator", "rotate-seal-key")
+	c.rotateSealKey(nd, 2, "sys/grove/rewrap-seal")
 	c.WantOutput(nd, 0, "save a new one", "write", "-f", "sys/grove/rewrap-seal")
 	c.Await("the members and the snapshots have one seal", func() bool {
 		out, _ := c.Operate(nd, "operator", "seal-status")

@@ -91,7 +91,7 @@ func (c *cluster) searchDisks(secrets map[string][]byte, open envelopeOpener, op
 	maps.Copy(secrets, c.storeSecrets())
 	names := c.storeNames()
 	c.collectKeys(open, "before the rotations", secrets)
-	c.Write("sys/grove/rotate-seal-key", nil)
+	c.rotateSealKey(first, 0, "Seal Key ID")
 	c.WantOutput(first, 0, "", "operator", "rotate-ca")
 	c.collectKeys(open, "after the rotations", secrets)
 

@@ -47,6 +47,21 @@ func (c *cluster) wantValid(tokens ...string) {
 	}
 }
 
+// rotateSealKey is WantOutput for a rotation in a cluster whose members all run. It repeats a rotation that is
+// refused because a member has taken over a second for an answer.
+func (c *cluster) rotateSealKey(nd *grovetest.Node, wantCode int, want string, flags ...string) {
+	c.T.Helper()
+	var out string
+	var code int
+	c.Await("every member answers", func() bool {
+		out, code = c.Operate(nd, append([]string{"operator", "rotate-seal-key"}, flags...)...)
+		return !strings.Contains(out, "does not answer: start it")
+	})
+	if code != wantCode || !strings.Contains(out, want) {
+		c.T.Fatalf("rotate-seal-key: got exit code %d and\n%s\nwant %d and %q", code, out, wantCode, want)
+	}
+}
+
 func (c *cluster) awaitLog(nd *grovetest.Node, text string) {
 	c.T.Helper()
 	c.Await(nd.Name+" logs "+text, func() bool {
@@ -156,9 +171,10 @@ func TestSealMigrationSurvivesKills(t *testing.T) {
 		c.Await("snapshots follow the seal", func() bool {
 			return c.Expect(200, nd, "GET", "sys/grove/seal", c.Root, nil).Text("data", "snapshot_seal") == step.stored
 		})
-		if left, _ := filepath.Glob(filepath.Join(nd.Data(), "credentials.json.*")); len(left) > 0 {
-			t.Errorf("got the leftovers %v, want none", left)
-		}
+		c.Await("no temporary credentials are left", func() bool { // the node may be writing some now
+			left, _ := filepath.Glob(filepath.Join(nd.Data(), "credentials.json.*"))
+			return len(left) == 0
+		})
 	}
 	nd.Kill()
 	service.Stop()
@@ -231,7 +247,7 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	}
 	c.Restart(last)
 	c.AwaitVoters(3)
-	c.WantOutput(last, 0, "transit, done", "operator", "rotate-seal-key")
+	c.rotateSealKey(last, 0, "transit, done")
 	after := c.batchToken()
 	c.wantValid(before, after)
 	c.Kill()
@@ -259,7 +275,7 @@ func TestSealKeyRotationAndRestore(t *testing.T) {
 	fresh.WantOutput(fresh.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", "-force", older)
 	fresh.wantValid(before, fresh.batchToken())
 
-	fresh.WantOutput(fresh.Nodes[1], 0, "transit, done", "operator", "rotate-seal-key", "-revoke-batch-tokens")
+	fresh.rotateSealKey(fresh.Nodes[1], 0, "transit, done", "-revoke-batch-tokens")
 	fresh.wantValid(fresh.batchToken())
 	for _, nd := range fresh.Nodes {
 		fresh.Expect(403, nd, "GET", "auth/token/lookup-self", before, nil)

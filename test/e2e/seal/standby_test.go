@@ -1,8 +1,10 @@
 package seal
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -67,6 +69,22 @@ func (c *cluster) issueAndAwaitShipped(issue func() string) string {
 	c.Await("an entry after the token", func() bool { return lastIndex() != before })
 	c.awaitShipped()
 	return token
+}
+
+// copyArchive returns a copy for a standby, whose claim thus never reaches the primary. The copying starts
+// again if the running primary renames a file meanwhile.
+func copyArchive(t *testing.T, original string) (copied string) {
+	t.Helper()
+	var err error
+	poll.Until(t, "a copy of the archive", func() bool {
+		copied = t.TempDir()
+		err = os.CopyFS(copied, os.DirFS(original))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return copied
 }
 
 // openEventStream returns the body of a stream that has begun. It fails after the patience of the tests.
@@ -382,17 +400,14 @@ func TestASuccessorRefusesTheBatchTokensThatItsPredecessorGoesOnIssuing(t *testi
 	t.Parallel()
 	a, b := start(t, 1), startHeir(t)
 	atA, atB := a.Nodes[0], b.Nodes[0]
-	backup, original, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir(), t.TempDir()
+	backup, original := filepath.Join(t.TempDir(), "backup"), t.TempDir()
 	keys := keysIn(a.WantOutput(atA, 0, "", "operator", "rekey", "-key-shares=1"))
 	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	a.WantOutput(atA, 0, "", "operator", "archive", "enable", original)
 	before, moment := a.issueAndAwaitShipped(a.batchToken), time.Now().UTC().Format(time.RFC3339Nano)
 	a.Create(atA, a.Root, nil)
 	last := a.issueAndAwaitShipped(a.batchToken)
-	// The standby follows a copy, so its claim never reaches the primary.
-	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
-		t.Fatal(err)
-	}
+	copied := copyArchive(t, original)
 	after := a.batchToken() // equals a token from after the promotion, if the clock of the primary is behind
 	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "unseal_keys": keys})
 	b.Write(standbyRoutes+"promote", nil)
@@ -413,7 +428,7 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	service := transittest.Start(t)
 	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
 	atA, atB := a.Nodes[0], b.Nodes[0]
-	backup, original, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir(), t.TempDir()
+	backup, original := filepath.Join(t.TempDir(), "backup"), t.TempDir()
 	first := a.batchToken()
 	a.WantOutput(atA, 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "restore", "-force", backup)
@@ -425,10 +440,7 @@ func TestClustersWithOneDataKeyKeepTheirBatchTokensApart(t *testing.T) {
 	b.WantOutput(atB, 0, "", "operator", "raft", "snapshot", "save", backup)
 	b.WantOutput(atB, 0, "", "operator", "archive", "enable", original)
 	second := b.issueAndAwaitShipped(b.batchToken)
-	// The standby follows a copy, so its claim never reaches the primary.
-	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
-		t.Fatal(err)
-	}
+	copied := copyArchive(t, original)
 	a.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied, "force": true})
 	a.Write(standbyRoutes+"promote", nil)
 	late := b.batchToken()
@@ -443,7 +455,7 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 	t.Parallel()
 	service := transittest.Start(t)
 	a, b := start(t, 1, service.Block(false)), start(t, 1, service.Block(false))
-	original, copied := t.TempDir(), t.TempDir()
+	original := t.TempDir()
 	a.Write("identity/oidc/config", map[string]any{"issuer": "https://grove.example", "subject": "entity"})
 	a.Write("identity/oidc/key/shop", map[string]any{"algorithm": "ES256", "allowed_client_ids": "*"})
 	a.Write("identity/oidc/role/shop", map[string]any{"key": "shop"})
@@ -465,10 +477,7 @@ func TestASuccessorReportsTheLaterJWTsOfItsPredecessorAsInactive(t *testing.T) {
 	for _, token := range []string{batch, stored} {
 		before[token] = a.issueAndAwaitShipped(func() string { return signedAt(a, token) })
 	}
-	// The standby follows a copy, so its claim never reaches the primary.
-	if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
-		t.Fatal(err)
-	}
+	copied := copyArchive(t, original)
 	after := map[string]string{stored: signedAt(a, stored), batch: signedAt(a, batch)}
 	b.Write(standbyRoutes+"follow", map[string]any{"storage_type": "local", "path_prefix": copied})
 	b.Write(standbyRoutes+"promote", nil)
