@@ -30,6 +30,7 @@ type experiment struct {
 
 // longExperiments run only if the caller names them.
 var longExperiments = []string{
+	"local-listener",
 	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
 	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory",
 }
@@ -43,6 +44,7 @@ var experiments = []experiment{
 	{"requests", performancePage, measureRequests},
 	{"combined", performancePage, measureCombined},
 	{"revocation", performancePage, measureRevocation},
+	{"local-listener", performancePage, measureLocalListener},
 	{"leases", performancePage, measureLeases},
 	{"failover", performancePage, measureFailover},
 	{"sick-node", performancePage, measureSickNode},
