@@ -52,7 +52,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 // serveCheck runs the stages of an authorization check. The request of a gateway is not decoded,
 // because its method, query, body and most of its headers come from the gateway's client.
 func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
-	local := acceptsLocalAnswer(p.rq)
+	local := p.rq.AcceptsLocalAnswer()
 	if err := p.admitAtNode(local); err != nil {
 		return nil, err
 	}

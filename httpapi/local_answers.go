@@ -30,15 +30,6 @@ type proposalTracker interface {
 	ProposedIndex() uint64
 }
 
-// acceptsLocalAnswer reports whether the listener of a request has stale_reads, and the client does not ask
-// for more.
-func acceptsLocalAnswer(rq *request.Context) bool {
-	if !request.ListenerOf(rq.Ctx).StaleReads {
-		return false
-	}
-	return rq.Input.HTTP.Header.Get("X-Grove-Consistency") == "" || asksForStaleRead(rq)
-}
-
 // isLocalOperation reports whether a decoded request may have a local answer. rt may be nil.
 func isLocalOperation(rq *request.Context, rt *request.Route) bool {
 	return rt != nil && rt.Ops[rq.Op].Local && rq.Input.WrapTTL == 0

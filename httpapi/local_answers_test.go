@@ -2,15 +2,20 @@ package httpapi_test
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/ui"
 )
 
 // region is a node with a local listener, and the objects that its clients use.
@@ -274,6 +279,19 @@ func TestLocalListenerReflectsWritesThroughItsNode(t *testing.T) {
 	r.Get(r.app, "secret/data/a").Want(200).Is("data.data.k", "new")
 }
 
+func TestPagesAtALocalListenerAreExact(t *testing.T) {
+	t.Parallel()
+	r := newRegion(t)
+	r.home.Post(apitest.RootID, "secret/data/a", obj{"data": obj{"k": "written-elsewhere"}}).Want(200)
+	page := httptest.NewRequestWithContext(r.Listener.Context(), "GET", "/ui/secrets/value?key=k&path=secret/a", nil)
+	page.Header.Set("Cookie", "grove_session="+base64.RawURLEncoding.EncodeToString([]byte(`{"id":"root"}`)))
+	w := httptest.NewRecorder()
+	ui.New(r.Handler.(httpapi.Handler), hclog.NewNullLogger()).ServeHTTP(w, page)
+	if !strings.Contains(w.Body.String(), "written-elsewhere") {
+		t.Errorf("got %d without the latest value: %.300s", w.Code, w.Body)
+	}
+}
+
 func TestLocalListenerCountsARateOnce(t *testing.T) {
 	t.Parallel()
 	r := newRegion(t)
@@ -326,5 +344,7 @@ func TestHealthOfALocalListener(t *testing.T) {
 				t.Errorf("%+v, stale_reads = %v: got %s, want %d", c, local, s.Get("", "sys/health").Raw, want)
 			}
 		}
+		s.Listener.StaleReads = true
+		s.Call("GET", "", "sys/health", nil, "X-Grove-Consistency", "linearizable").Want(c.ordinary)
 	}
 }

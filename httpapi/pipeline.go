@@ -67,7 +67,7 @@ func (p *pipeline) recycle() {
 // serve decodes a request, and leads it through the entrance of its route.
 func (p *pipeline) serve() (*wire.Response, error) {
 	defer p.releaseSlot()
-	if err := p.admitAtNode(asksForStaleRead(p.rq) || acceptsLocalAnswer(p.rq)); err != nil {
+	if err := p.admitAtNode(asksForStaleRead(p.rq) || p.rq.AcceptsLocalAnswer()); err != nil {
 		return nil, err
 	}
 	if err := p.decode(); err != nil {

@@ -20,7 +20,7 @@ func (p *pipeline) admitAtNode(staleRead bool) error {
 // also decides whether the request begins with a local answer.
 func (p *pipeline) admitDecoded() error {
 	rq, rt := p.rq, p.route
-	local := acceptsLocalAnswer(rq)
+	local := rq.AcceptsLocalAnswer()
 	if !local && !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
 		return nil
 	} else if rt == nil {

@@ -73,7 +73,7 @@ const catchUpTimeout = 250 * time.Millisecond
 // awaitHealth returns the status and the health of this node. Like a request, it first waits for the
 // confirmations that are due from the leader and from the archive.
 func (a *API) awaitHealth(rq *request.Context) (st fsm.ClusterStatus, problem fsm.HealthProblem) {
-	local := request.ListenerOf(rq.Ctx).StaleReads
+	local := rq.AcceptsLocalAnswer()
 	read := func() {
 		st = a.Cluster.Status()
 		if problem = st.Health(time.Now()); local {

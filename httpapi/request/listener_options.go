@@ -38,3 +38,13 @@ func (l Listener) BodyLimit() int64 {
 	}
 	return min(l.MaxBody, field.MaxBody)
 }
+
+// AcceptsLocalAnswer reports whether the listener of the request has StaleReads, and the client does not ask
+// for more.
+func (rq *Context) AcceptsLocalAnswer() bool {
+	if !ListenerOf(rq.Ctx).StaleReads {
+		return false
+	}
+	consistency := rq.Input.HTTP.Header.Get("X-Grove-Consistency")
+	return consistency == "" || consistency == "stale"
+}

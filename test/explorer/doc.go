@@ -3,7 +3,8 @@
 // A seed yields a script: random steps of holders, who log in, create, wrap, rotate and revoke
 // tokens, encrypt, and obtain certificates, mixed with steps of an administrator, who locks,
 // disables, deletes, restores and switches sites. The script runs against the real HTTP handler in this
-// process, over one state machine and with a clock of its own.
+// process, over one state machine and with a clock of its own. Every third step uses a listener with
+// stale_reads.
 //
 // Contract: the model is an upper bound. It follows from the manual and the guarantees, and shares
 // no code with the product. The server may refuse what the model allows, but it may never admit

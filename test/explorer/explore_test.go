@@ -51,7 +51,7 @@ func required(steps int) (admitted, refused []string) {
 		both = append(both, e.name)
 	}
 	if steps < seedsForAllActions*30 {
-		return both, both
+		return append(slices.Clone(both), "local answer"), both
 	}
 	both = append(both,
 		"ask under a rate limit", "change a folder", "change the password", "create a batch token", "create a child", "create an orphan",
@@ -67,7 +67,7 @@ func required(steps int) (admitted, refused []string) {
 	for _, a := range accounts {
 		both = append(both, "log in: "+a.method)
 	}
-	admitted, refused = append(slices.Clone(both), "report a leak", "end a previous key"), both
+	admitted, refused = append(slices.Clone(both), "report a leak", "end a previous key", "local answer"), both
 	for _, name := range []string{
 		"change a group", "change a policy", "delete", "delete a policy", "disable", "enable", "lock a group", "lock a tree", "lock an owner",
 		"offboard", "restore", "revoke", "revoke a mount's tokens", "revoke alone", "rotate the key of a mount", "unlock",

@@ -176,6 +176,7 @@ func (n *node) switchSites(standby state) state {
 	n.check(errors.Join(err, r.Err()))
 	demoted, err := stateOf(n.machine)
 	n.check(err)
+	standby.header.Index = n.machine.Index() // the index of a node never goes back
 	n.machine = n.load(standby)
 	config.Revision, config.Role = n.machine.Maintenance().Archive().Revision, fsm.RoleStandby
 	r, err = n.Propose(n.t.Context(), &fsm.PutArchive{Config: config})

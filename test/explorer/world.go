@@ -112,6 +112,9 @@ func (w *world) send(c call) *reply {
 		h = combined.Handler{Next: h, Neighbours: neighbours}
 	}
 	r := serve(h, w.connect(c))
+	if r.ok() && r.header.Get("X-Grove-Age-Ms") != "" {
+		w.tally.count("local answer", admitted, true)
+	}
 	if r.status >= http.StatusInternalServerError {
 		w.fail("the server fails", "%s: %d %s", c.path, r.status, r.body)
 	}

@@ -150,6 +150,7 @@ func (c *Context) apiRequest(call Call) (r *http.Request, err error) {
 			r.Header[name] = values
 		}
 	}
+	r.Header.Set("X-Grove-Consistency", "linearizable") // also at a listener with stale_reads
 	maps.Copy(r.Header, call.Header)
 	if c.Session.Token != "" {
 		r.Header.Set("X-Vault-Token", c.Session.Token)
