@@ -87,11 +87,11 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 // pollMember fetches and records the report of one server. It returns false if the server does not
 // answer.
 func (svc *Service) pollMember(ctx context.Context, r *raft.Raft, s raft.Server) (nodeinfo.Info, bool) {
+	last := r.LastIndex() // later entries may be on their way to a distant server
 	in, err := svc.cfg.Info.Fetch(ctx, string(s.ID), string(s.Address))
 	if err != nil {
 		return in, false
 	}
-	last := r.LastIndex()
 	svc.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
 	if err := svc.announcePolled(ctx, in.Member); err != nil {
 		svc.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)

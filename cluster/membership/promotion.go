@@ -74,14 +74,15 @@ func (svc *Service) Promote(ctx context.Context, r *raft.Raft, id raft.ServerID,
 	if !ok || s.Suffrage != raft.Nonvoter || s.Address != addr {
 		return fmt.Errorf("the server's configuration has changed: %+v", s)
 	}
+	last := r.LastIndex() // later entries may be on their way to a distant server
 	in, err := svc.cfg.Info.Fetch(ctx, string(id), string(addr))
 	switch {
 	case err != nil:
 		return fmt.Errorf("probing the server: %w", err)
 	case svc.staysNonVoter(&in) || in.MayNotVote:
 		return fmt.Errorf("it is a permanent non-voter, or has lost its log")
-	case in.Applied+svc.settings().MaxTrailingLogs < r.LastIndex():
-		return fmt.Errorf("it is at entry %d, the leader at %d", in.Applied, r.LastIndex())
+	case in.Applied+svc.settings().MaxTrailingLogs < last:
+		return fmt.Errorf("it is at entry %d, the leader at %d", in.Applied, last)
 	case svc.followsZones(&in):
 		return svc.promoteSpare(ctx, r, &in)
 	}

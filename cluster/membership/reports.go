@@ -13,7 +13,7 @@ import (
 type memberReport struct {
 	info       nodeinfo.Info
 	receivedAt time.Time
-	lag        uint64 // entries behind the leader at receivedAt
+	lag        uint64 // entries behind the leader when it asked
 	// logEnd is the furthest log end that this incarnation has reported. It never moves back, so an
 	// old copy of the data directory is still detected after it has reported.
 	logEnd raftlog.Position

@@ -4,7 +4,8 @@
 // The leader watches symptoms that cost no message: its own writes, its timers, and the answers to
 // its heartbeats. A symptom starts a survey, in which each voter measures a sync and its round trips
 // to the others. The leader hands over if the surveys of more than a second find a much faster
-// majority without it. A wrong verdict costs an election but never safety.
+// majority without it. A steady round trip is distance, and no symptom. A wrong verdict costs an election but
+// never safety.
 package slowleader
 
 import (
@@ -173,7 +174,7 @@ func (m *Monitor) worthASurvey(symptom time.Duration) bool {
 	}
 	delays := make([]time.Duration, len(others))
 	for i, s := range others {
-		delays[i] = m.cfg.HeartbeatDelay(s.ID)
+		delays[i] = m.cfg.HeartbeatDelay(s.ID) - m.distance(s)
 	}
 	return max(symptom, slowestOfMajority(delays, need)) >= m.cfg.Raft.Scale(minCost) || m.isUnreachable()
 }

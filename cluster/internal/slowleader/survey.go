@@ -42,7 +42,7 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 	others, need := m.cfg.Raft.OtherVoters()
 	s := survey{
 		leader: raft.ServerID(m.cfg.Raft.ID()), committed: m.cfg.Raft.CommitIndex(), need: need,
-		reports: map[raft.ServerID]report{},
+		reports: map[raft.ServerID]report{}, distances: map[raft.ServerID]time.Duration{},
 	}
 	reports, answered := make([]report, len(others)), make(chan int, len(others))
 	for i, server := range others {
@@ -56,12 +56,21 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 	s.sync, _ = m.measureDisk(own) // the estimate for an unfinished sync is enough
 	for range others {
 		i := <-answered
+		s.distances[others[i].ID] = m.distance(others[i])
 		if s.reports[others[i].ID] = reports[i]; s.judge().leaderIsSlow(m.cfg.Raft.Scale(minCost)) {
 			break
 		}
 	}
 	m.cfg.Logger.Debug("surveyed the voters", "sync", s.sync, "reports", s.reports)
 	return s.judge()
+}
+
+// distance returns the steady round trip to s. One that exceeds the window is a fault of the network.
+func (m *Monitor) distance(s raft.Server) time.Duration {
+	if d := m.cfg.RPC.Distance(s); d <= m.cfg.Raft.Scale(window) {
+		return d
+	}
+	return 0
 }
 
 // fetchReport returns an empty report, which counts for nothing, if the call fails. Earlier releases refuse it.

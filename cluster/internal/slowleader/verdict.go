@@ -27,6 +27,8 @@ type survey struct {
 	committed uint64        // when the survey began
 	need      int           // the number of followers that a leader needs for a majority
 	reports   map[raft.ServerID]report
+	// distances holds the part of each round trip to the leader that is no sickness.
+	distances map[raft.ServerID]time.Duration
 }
 
 // verdict compares the leader with the best successor.
@@ -38,11 +40,14 @@ type verdict struct {
 // cost estimates the duration of a write if id leads: the longer of its own sync and the way to the
 // disks of a majority. The present leader counts for no other's majority, because a successor that
 // needs it would be no faster. The round trips are those that the others have measured, since a node
-// without processor time sends only in the moments in which it runs.
+// without processor time sends only in the moments in which it runs. Distance does not count against the leader.
 func (s survey) cost(id raft.ServerID, sync time.Duration) time.Duration {
 	var followers []time.Duration
-	for _, r := range s.reports {
+	for follower, r := range s.reports {
 		if trip, ok := r.RoundTrips[id]; ok {
+			if id == s.leader {
+				trip = max(0, trip-s.distances[follower])
+			}
 			followers = append(followers, trip+r.Sync)
 		}
 	}

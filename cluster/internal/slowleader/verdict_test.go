@@ -14,9 +14,9 @@ import (
 
 const ms = time.Millisecond
 
-// node describes a voter. Its delay adds to every round trip to or from it.
+// node describes a voter. Its delay and its distance add to every round trip to or from it.
 type node struct {
-	sync, delay                       time.Duration
+	sync, delay, distance             time.Duration
 	down, ineligible, behind, resting bool
 	uncommitted                       uint64
 }
@@ -24,14 +24,16 @@ type node struct {
 // surveyOf returns the survey of nodes named a, b, c and so on. The leader is a.
 func surveyOf(nodes []node) survey {
 	s := survey{leader: "a", sync: nodes[0].sync, committed: 9, need: len(nodes) / 2, reports: map[raft.ServerID]report{}}
+	s.distances = map[raft.ServerID]time.Duration{}
 	for i, n := range nodes {
+		s.distances[raft.ServerID(rune('a'+i))] = n.distance + nodes[0].distance
 		r := report{Sync: n.sync, Eligible: !n.ineligible, Resting: n.resting, RoundTrips: map[raft.ServerID]time.Duration{}}
 		if !n.behind {
 			r.LastIndex = s.committed + n.uncommitted
 		}
 		for j, other := range nodes {
 			if j != i && !other.down {
-				r.RoundTrips[raft.ServerID(rune('a'+j))] = ms + n.delay + other.delay
+				r.RoundTrips[raft.ServerID(rune('a'+j))] = ms + n.delay + other.delay + n.distance + other.distance
 			}
 		}
 		if i > 0 && !n.down {
@@ -65,6 +67,11 @@ func TestSuccessor(t *testing.T) {
 		"unreachable, others slow": {[]node{{delay: unreachableTrip}, {sync: time.Second}, {ineligible: true}}, "b"},
 		"unreachable, others rest": {[]node{{delay: unreachableTrip}, {resting: true}, {ineligible: true}}, "b"},
 		"a stall ends their rest":  {[]node{{sync: 2 * time.Second}, {resting: true}, {ineligible: true}}, "b"},
+
+		"a distant leader":            {[]node{{distance: 200 * ms}, {}, {}}, ""},
+		"distant, with a slow disk":   {[]node{{distance: 200 * ms, sync: 250 * ms}, {}, {sync: 5 * ms}}, "b"},
+		"distant, and losing packets": {[]node{{distance: 70 * ms, delay: 80 * ms}, {}, {sync: 5 * ms}}, "b"},
+		"a distant successor":         {[]node{{sync: 100 * ms}, {distance: 70 * ms}, {distance: 70 * ms}}, ""},
 	} {
 		v := surveyOf(c.nodes).judge()
 		if !v.leaderIsSlow(minCost) {
