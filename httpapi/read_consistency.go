@@ -63,12 +63,16 @@ const diagnosisTimeout = 2 * time.Second
 // passBarrier passes a read barrier before the first attempt at a request, if it needs one. rt may
 // be nil.
 func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
+	ofEngine := rq.Mount != nil && rq.Mount.Engine.Match == nil
+	if !rt.Reads(rq.Op) {
+		rq.AwaitOwnWrites(rt.Ops[rq.Op].Frequent || ofEngine) // apply checks all that an engine has read
+	}
 	switch {
 	case rt != nil && rt.Ops[rq.Op].BarrierFirst:
 	case !rt.Reads(rq.Op):
 		// Apply checks the caller of a write. An engine may call another system before that, which
 		// a node with an old state must not do for a revoked token.
-		if rq.Mount == nil || rq.Mount.Engine.Match != nil || ro.cluster.Status().StateAge <= defaultStaleAge {
+		if !ofEngine || ro.cluster.Status().StateAge <= defaultStaleAge {
 			return nil
 		}
 	case rt.Has(request.WithoutQuorum):

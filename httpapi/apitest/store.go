@@ -28,6 +28,8 @@ type Store struct {
 
 	// Lagging makes the replica apply entries only in Barrier and WaitIndex.
 	Lagging bool
+	// ArrivesInWaits also makes it apply them in WaitForChange, as if they were on their way.
+	ArrivesInWaits bool
 	// ProposeError and barrier, if set, inject errors into these calls.
 	ProposeError, BarrierError func() error
 	// WaitError, if set, fails every WaitIndex, as a replica does whose disk hangs.
@@ -169,7 +171,13 @@ func (s *Store) WaitIndex(ctx context.Context, index uint64) error {
 }
 
 // WaitForChange returns immediately, so its caller polls.
-func (*Store) WaitForChange(context.Context, uint64) {}
+func (s *Store) WaitForChange(_ context.Context, index uint64) {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if s.ArrivesInWaits && s.Replica.Index() <= index {
+		s.CatchUp()
+	}
+}
 
 // View calls f with the replica.
 func (s *Store) View(f func(m *fsm.Machine)) {

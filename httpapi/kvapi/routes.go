@@ -20,6 +20,7 @@ import (
 type API struct {
 	dataRoute *request.Route // nil until Register
 	patches   *patchTurns
+	rivals    *rivalTable
 	places    *limit.Places // of the waits
 	watches   *watchList
 	closing   context.Context
@@ -28,7 +29,7 @@ type API struct {
 // New returns the API of a node. closing ends all waits when the node stops.
 func New(closing context.Context) *API {
 	return &API{
-		patches: newPatchTurns(), places: limit.NewPlaces(maxNodeWaits, maxTreeWaits),
+		patches: newPatchTurns(), rivals: newRivalTable(), places: limit.NewPlaces(maxNodeWaits, maxTreeWaits),
 		watches: newWatchList(), closing: closing,
 	}
 }
@@ -81,7 +82,7 @@ var listRoute = &request.Route{Ops: request.Ops{acl.List: {Fields: listFields}}}
 func unversionedRoute() *request.Route {
 	return &request.Route{Path: nameVariable, Exists: secretExists, Ops: request.Ops{
 		acl.Read:   request.Read(readUnversioned).AlsoLocally(),
-		acl.Update: request.WriteBody(writeUnversioned),
+		acl.Update: request.WriteBody(writeUnversioned).AsFrequent(),
 		acl.Delete: request.Write(nil, deleteSecret),
 		acl.List:   request.Query(listFields, listNames).AlsoLocally(),
 	}}
@@ -100,7 +101,7 @@ func (a *API) versionedRoutes() []*request.Route {
 		},
 		{Path: dataSection + nameVariable, Exists: secretExists, Ops: request.Ops{
 			acl.Read:   {Fields: readFields, Run: readData, Await: a.await, Local: true},
-			acl.Update: request.WriteWithReplay(writeFields, writeData, showWritten),
+			acl.Update: request.WriteWithReplay(writeFields, a.writeData, showWritten).AsFrequent(),
 			acl.Patch:  request.WriteWithReplay(writeFields, a.patchData, showWritten),
 			acl.Delete: request.Write(nil, deleteCurrentVersion),
 		}},

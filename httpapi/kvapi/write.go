@@ -14,8 +14,8 @@ import (
 
 var writeFields = engine.Fields{"data": engine.Object, "options": engine.Object}
 
-// The number of versions for which a write carries bindings: in its first attempt, and at most. The
-// latter exceeds the number of requests that a cluster runs at once by default.
+// The number of versions for which a write carries bindings: in a first attempt without rivals, and at most.
+// The latter exceeds the number of requests that a cluster runs at once by default.
 const (
 	minBindings = 4
 	maxBindings = 8192
@@ -25,19 +25,22 @@ const (
 const maxActor = 128
 
 // writeData adds a version.
-func writeData(rq *request.Context) (*wire.Response, error) {
+func (a *API) writeData(rq *request.Context) (*wire.Response, error) {
 	data, cas, err := decodeWrite(rq)
 	if err != nil {
 		return nil, err
 	}
 	first, count := uint64(cas), 1 // with check-and-set, only the version after the expected one can result
+	rivals := a.rivals.of(pathOf(rq))
 	if cas == 0 {
 		t, err := tableOf(rq)
 		if err != nil {
 			return nil, err
 		}
 		s, _ := t.Secret(pathOf(rq).Name)
-		first, count = s.Current+1, min(minBindings<<(3*min(rq.Auth.Evaluations-1, 4)), maxBindings)
+		expected := rivals.enter()
+		defer rivals.leave()
+		first, count = s.Current+1, min(minBindings<<(3*min(rq.Auth.Evaluations-1, 4))+2*expected, maxBindings)
 	}
 	c, err := newWrite(rq, data, first, count)
 	if err != nil {
@@ -45,6 +48,10 @@ func writeData(rq *request.Context) (*wire.Response, error) {
 	}
 	c.CAS = cas
 	r, err := rq.Propose(c)
+	if err == nil && cas == 0 {
+		v, _ := r.WrittenSecret()
+		rivals.record(v.Number - min(first, v.Number))
+	}
 	return showWritten(rq, &r, err)
 }
 

@@ -65,6 +65,8 @@ type Context struct {
 	Outcome     Outcome
 
 	decoder decoder // see ACLRequest
+
+	rareWrite bool // see AwaitOwnWrites
 }
 
 // Input is the request as the client sent it.

@@ -29,6 +29,7 @@ func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r)) {
 		r, err = rq.Node.Store.Propose(rq.Ctx, c)
 	}
+	rq.noteOwnWrite(r.Index)
 	if err == nil && r.OverBudget() {
 		rq.Node.memoryRefusals.Add(1)
 	}

@@ -115,6 +115,7 @@ type Node struct {
 	Undos UndoCounts
 
 	acls           aclCache
+	ownWrites      ownWrites
 	memoryRefusals atomic.Uint64
 	limitRefusals  atomic.Uint64
 	gateRefusals   gateRefusals

@@ -58,6 +58,7 @@ type Operation struct {
 	TakesPost      bool // a read that also accepts a POST, which keeps its fields out of the URL
 	Write          bool // Run proposes a command, which charges the caller
 	BarrierFirst   bool // a Write that often proposes no command, and then would have to run again
+	Frequent       bool // a Write whose rate matters; see Context.AwaitOwnWrites
 	IgnoresStale   bool // Run proposes no command, but has an effect that a revoked token must not cause
 	Local          bool // a listener with stale_reads may answer it from the local replica; see State.Local
 	CallerOnly     bool // Run reads no state but the caller's record
@@ -109,6 +110,12 @@ func (op Operation) AlsoByPost() Operation {
 // AlsoLocally sets Local.
 func (op Operation) AlsoLocally() Operation {
 	op.Local = true
+	return op
+}
+
+// AsFrequent sets Frequent.
+func (op Operation) AsFrequent() Operation {
+	op.Frequent = true
 	return op
 }
 

@@ -43,10 +43,10 @@ func withSlot(slots *limit.Concurrency, h request.Handler) request.Handler {
 func wrappingRoutes(slots *limit.Concurrency) []request.Route {
 	tokenField := engine.Fields{"token": engine.Text}
 	return []request.Route{
-		{Path: "sys/wrapping/wrap", Ops: request.Ops{acl.Update: request.WriteBody(wrapData)}},
+		{Path: "sys/wrapping/wrap", Ops: request.Ops{acl.Update: request.WriteBody(wrapData).AsFrequent()}},
 		{
 			Path: "sys/wrapping/unwrap", Entrance: request.ByWrappingToken,
-			Ops: request.Ops{acl.Update: request.Write(tokenField, request.With(openWrapped, unwrap))},
+			Ops: request.Ops{acl.Update: request.Write(tokenField, request.With(openWrapped, unwrap)).AsFrequent()},
 		},
 		{
 			Path: "sys/wrapping/rewrap", Entrance: request.ByWrappingToken,
@@ -239,10 +239,10 @@ func visibleMountRoutes() []request.Route {
 // These operations have several paths each.
 var (
 	renewOps = request.Ops{
-		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal),
+		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal).AsFrequent(),
 	}
 	revokeOps = request.Ops{
-		acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).WithDryRun(leaseScope),
+		acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).AsFrequent().WithDryRun(leaseScope),
 	}
 	revokePrefixOp = request.WriteWithReplay(syncField, request.With(revocationPrefix, revokePrefix), showRevokedPrefix).
 			WithDryRun(prefixScope)

@@ -13,7 +13,7 @@ import (
 
 // createOperation declares an operation that creates a token.
 func createOperation(h request.Handler) request.Operation {
-	return request.WriteWithReplay(createFields, h, showCreated).WithDefaults(creationDefaults)
+	return request.WriteWithReplay(createFields, h, showCreated).AsFrequent().WithDefaults(creationDefaults)
 }
 
 // creationRoute stands for the routes of creation when another route checks the right to create.

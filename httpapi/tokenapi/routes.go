@@ -22,10 +22,11 @@ func Routes() []request.Route {
 		{Path: createPath, Ops: request.Ops{acl.Update: createOperation(createToken)}},
 		{
 			Path: "auth/token/renew-self",
-			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed)},
+			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewSelf, showRenewed).AsFrequent()},
 		},
 		{Path: "auth/token/revoke", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeToken), showRevoked).WithDryRun(tokenScope),
+			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeToken), showRevoked).AsFrequent().
+				WithDryRun(tokenScope),
 		}},
 		{Path: "auth/token/lookup", Ops: request.Ops{
 			acl.Read:   request.Query(tokenField, lookupToken).AlsoLocally(),
@@ -37,24 +38,24 @@ func Routes() []request.Route {
 		}},
 		{
 			Path: "auth/token/renew",
-			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewToken, showRenewed)},
+			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewToken, showRenewed).AsFrequent()},
 		},
 		{Path: "auth/token/revoke-self", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked).WithDryRun(selfScope),
+			acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked).AsFrequent().WithDryRun(selfScope),
 		}},
 		{
 			Path: "auth/token/lookup-accessor",
 			Ops:  request.Ops{acl.Update: request.Query(accessorField, lookupAccessor).AlsoLocally()},
 		},
 		{Path: "auth/token/renew-accessor", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(renewAccessorFields, renewAccessor, showRenewed),
+			acl.Update: request.WriteWithReplay(renewAccessorFields, renewAccessor, showRenewed).AsFrequent(),
 		}},
 		{Path: "auth/token/revoke-accessor", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(accessorField, withSurvivors(revokeAccessor), showRevokedAccessor).
-				WithDryRun(accessorScope),
+				AsFrequent().WithDryRun(accessorScope),
 		}},
 		{Path: "auth/token/revoke-orphan", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeOrphan), showRevokedOrphan).
+			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeOrphan), showRevokedOrphan).AsFrequent().
 				WithDryRun(orphanScope),
 		}},
 		{Path: "auth/token/accessors" + request.OptionalSlash, Entrance: request.BySudo, Workload: request.LargeList,
@@ -72,7 +73,7 @@ func Routes() []request.Route {
 		{Path: "auth/token/tidy", Ops: request.Ops{acl.Update: request.Query(nil, revocation.Tidy)}},
 		{Path: "cubbyhole/{_:.*}", Exists: cubbyholeEntryExists, Ops: request.Ops{
 			acl.Read:   request.ReadThenCharge(readCubbyhole).AlsoLocally(),
-			acl.Update: request.WriteBody(writeCubbyhole),
+			acl.Update: request.WriteBody(writeCubbyhole).AsFrequent(),
 			acl.Delete: request.Write(nil, deleteCubbyhole),
 			acl.List:   request.ReadThenCharge(listCubbyhole).AlsoLocally(),
 		}},

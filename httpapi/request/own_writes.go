@@ -1,0 +1,63 @@
+package request
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// A follower learns the result of a write before it has applied the entry, so the client's next write can find
+// a state without the first one. Apply catches that if it changes the effect, but not if it only changes a
+// warning. A write therefore waits for the writes that its node has answered. That needs no message, but would
+// slow down a stream of frequent writes, so these do not wait for each other.
+
+// ownWritePatience is for how long after its result a write is waited for. A follower whose disk hangs
+// still forwards writes.
+const ownWritePatience = 2 * time.Second
+
+// changeWaiter is implemented by a Store whose replica follows the log by itself.
+type changeWaiter interface {
+	// WaitForChange returns when the replica has applied an entry after index, or ctx ends.
+	WaitForChange(ctx context.Context, index uint64)
+}
+
+// ownWrites holds the latest commands of the requests to this node.
+type ownWrites struct {
+	all, rare atomic.Pointer[ownWrite]
+}
+
+type ownWrite struct {
+	index    uint64
+	answered time.Time
+}
+
+// noteOwnWrite records that a command of the request is in the log at index.
+func (rq *Context) noteOwnWrite(index uint64) {
+	raiseTo(&rq.Node.ownWrites.all, index)
+	if rq.rareWrite {
+		raiseTo(&rq.Node.ownWrites.rare, index)
+	}
+}
+
+func raiseTo(latest *atomic.Pointer[ownWrite], index uint64) {
+	for old := latest.Load(); index > 0 && (old == nil || old.index < index); old = latest.Load() {
+		latest.CompareAndSwap(old, &ownWrite{index, time.Now()})
+	}
+}
+
+// AwaitOwnWrites precedes a write. It waits until the replica has the writes that this node has answered,
+// except for frequent ones before a frequent one. If the replica is stuck, the request continues without them.
+func (rq *Context) AwaitOwnWrites(frequent bool) {
+	w := rq.Node.ownWrites.rare.Load()
+	if rq.rareWrite = !frequent; rq.rareWrite {
+		w = rq.Node.ownWrites.all.Load()
+	}
+	if w == nil || time.Since(w.answered) >= ownWritePatience {
+		return
+	}
+	if store, ok := rq.Node.Store.(changeWaiter); ok {
+		ctx, cancel := context.WithDeadline(rq.Ctx, w.answered.Add(ownWritePatience))
+		defer cancel()
+		store.WaitForChange(ctx, w.index-1)
+	}
+}
