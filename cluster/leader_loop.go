@@ -31,6 +31,8 @@ type leaderLoop struct {
 	onCaughtUp func()
 	// onReady starts further work when this node is ready to lead. ctx ends with the leadership.
 	onReady func(ctx context.Context, r *raft.Raft)
+	// distance is Node.majorityDistance.
+	distance func() time.Duration
 }
 
 // watchLeadership follows Raft's observations until the node closes.

@@ -47,12 +47,10 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 		case wait == 0:
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{}) // all but tokens expire as time advances
 		case pending:
-			// Reclaiming is not urgent. Each pause is four times as long as the last step, so that
-			// slower followers keep up. Otherwise their reads would wait for the backlog.
 			task.Sleep(ctx, pause)
 			begin := time.Now()
 			_, err = l.proposer.Apply(ctx, &fsm.Tick{})
-			pause = min(4*time.Since(begin), expiryPause)
+			pause = reclaimPause(time.Since(begin), l.distance())
 		default:
 			pause = firstReclaimPause
 			l.sleepUntilApplied(ctx, wait)
@@ -62,6 +60,14 @@ func (l *leaderLoop) runExpiry(ctx context.Context) {
 			l.sleepUntilApplied(ctx, expiryPause)
 		}
 	}
+}
+
+// reclaimPause returns the pause after a reclaiming entry. Reclaiming is not urgent, so the pause is four times
+// as long as the work, and slower followers keep up. Otherwise their reads would wait for the backlog. The
+// wait for distant voters is no work, but a part of the pause.
+func reclaimPause(took, distance time.Duration) time.Duration {
+	work := took - distance
+	return min(max(0, 4*work-distance), expiryPause)
 }
 
 // timeUntil returns the time until deadline, at most an hour. Zero means no deadline. A state of

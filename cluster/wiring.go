@@ -179,7 +179,7 @@ func (n *Node) wireRequestPath() (err error) {
 	n.reads.confirmations = task.NewOverlappingCoalescer(n.tasks, n.reads.confirmLeadership)
 	n.proposer = propose.NewProposer(propose.ProposerConfig{
 		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Stamp: n.clocks.Stamp,
-		CheckRoom: func(size int) error { return n.members.CheckRoom(size) },
+		CheckRoom: func(size int) error { return n.members.CheckRoom(size) }, Distance: n.majorityDistance,
 	})
 	n.forwarder, err = propose.NewForwarder(propose.ForwarderConfig{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
@@ -287,7 +287,7 @@ func (n *Node) wireLifecycle() {
 	n.replaced = &replacedList{cfg: n.cfg, replica: n.replica, peers: n.peers, freshness: &n.freshness}
 	n.leaderLoop = &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, raft: n.raft, leader: n.leader, clocks: n.clocks,
-		proposer: n.proposer, onReady: n.startLeaderLoops, onCaughtUp: n.replaced.update,
+		proposer: n.proposer, onReady: n.startLeaderLoops, onCaughtUp: n.replaced.update, distance: n.majorityDistance,
 		onElected: func(ctx context.Context) {
 			n.raft.TriggerHeartbeats()
 			n.slowLeader.Lead(ctx)

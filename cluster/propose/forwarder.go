@@ -26,10 +26,6 @@ import (
 )
 
 const (
-	// batchesInFlight limits the unanswered batches of a forwarder. The limit is high because the
-	// leader merges batches again before the disk sync. Small batches are therefore cheap, and a
-	// command that waited here would wait twice.
-	batchesInFlight = 16
 	// batchWindow is the longest time for which a batch waits for returning callers; see task.Window.
 	batchWindow = time.Millisecond
 	// batchItems and batchBytes bound one batch.
@@ -84,7 +80,7 @@ type Forwarder struct {
 	answered    atomic.Int64  // results delivered since the last batch began
 	overdue     atomic.Uint64 // see Overdue
 	window      task.Window   // used only by Run
-	batchSlots  chan struct{}
+	slots       *batchSlots
 	idleSenders chan []*proposal // hands a batch to an idle sendBatches goroutine
 	session     *session
 }
@@ -96,7 +92,7 @@ func NewForwarder(cfg ForwarderConfig) (*Forwarder, error) {
 		return nil, err
 	}
 	return &Forwarder{
-		cfg: cfg, queue: make(chan *proposal, queueItems), batchSlots: make(chan struct{}, batchesInFlight),
+		cfg: cfg, queue: make(chan *proposal, queueItems), slots: newBatchSlots(),
 		idleSenders: make(chan []*proposal), session: s,
 	}, nil
 }
@@ -222,9 +218,7 @@ func (f *Forwarder) Run() {
 		case <-f.cfg.Tasks.Done():
 			return
 		}
-		select {
-		case f.batchSlots <- struct{}{}:
-		case <-f.cfg.Tasks.Done():
+		if !f.slots.acquire(f.cfg.Tasks.Done()) {
 			return
 		}
 		runtime.Gosched() // let runnable callers join this batch
@@ -241,8 +235,9 @@ func (f *Forwarder) Run() {
 // because a new one would have to grow its stack for every batch.
 func (f *Forwarder) sendBatches(batch []*proposal) {
 	for {
+		started := time.Now()
 		f.sendBatch(batch, fsm.SessionID{})
-		<-f.batchSlots
+		f.slots.release(started)
 		select {
 		case batch = <-f.idleSenders:
 		case <-f.cfg.Tasks.Done():

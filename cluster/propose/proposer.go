@@ -22,7 +22,8 @@ const (
 	// entriesInFlight limits the leader's unfinished log entries. An entry with fewer than
 	// minPipelinedItems commands waits for the previous one, because two small entries cost every
 	// node two disk syncs instead of one. A larger one leaves at once, or the processors would idle
-	// while all callers wait for the same entry.
+	// while all callers wait for the same entry. If a commit needs distant voters, up to
+	// task.MaxOverlapping entries of any size follow each other at the intervals of task.Spacing.
 	entriesInFlight   = 4
 	minPipelinedItems = 96
 	// entryWindow is the longest time for which an entry waits for returning callers; see task.Window.
@@ -47,6 +48,8 @@ type ProposerConfig struct {
 	Stamp func() (token.Instant, bool)
 	// CheckRoom returns rpc.ErrBusy or an rpc.RefusedError if the disks have no room for an entry of that size.
 	CheckRoom func(size int) error
+	// Distance returns the round trip to the nearest majority, or 0 if that is nearby.
+	Distance func() time.Duration
 }
 
 // Proposer merges the groups of all forwarders into log entries. It runs on every node, and refuses
@@ -77,14 +80,14 @@ type submission struct {
 // NewProposer returns a Proposer. It proposes nothing until Start is called.
 func NewProposer(cfg ProposerConfig) *Proposer {
 	return &Proposer{
-		cfg: cfg, queue: make(chan *submission, maxSubmissions), inflight: make(chan inflightEntry, entriesInFlight),
-		entryDone: make(chan struct{}, entriesInFlight), pauseRequests: make(chan pauseRequest),
+		cfg: cfg, queue: make(chan *submission, maxSubmissions), pauseRequests: make(chan pauseRequest),
+		inflight: make(chan inflightEntry, task.MaxOverlapping), entryDone: make(chan struct{}, task.MaxOverlapping),
 	}
 }
 
 // Start starts the goroutines of the proposer.
 func (p *Proposer) Start() {
-	p.cfg.Tasks.Go(p.proposeEntries)
+	p.cfg.Tasks.Go(func() { p.proposeEntries(p.propose) })
 	go p.waitForEntries()
 }
 
@@ -115,22 +118,29 @@ func (p *Proposer) await(ctx context.Context, s *submission) ([]fsm.Result, erro
 	}
 }
 
-// proposeEntries collects submissions and proposes them until the node closes.
-func (p *Proposer) proposeEntries() {
+// proposeEntries collects submissions and passes them to propose until the node closes.
+func (p *Proposer) proposeEntries(propose func([]*submission) bool) {
 	var next entryBatch
 	var window task.Window
+	var spacing <-chan time.Time // runs after an entry to distant voters
+	spaced := false              // spacing has ended
 	for inflight, lastItems := 0, 0; ; {
 		in := p.queue
 		if next.full() {
 			in = nil
 		}
 		gathered := len(next.batch) > 0 && (next.full() || window.Missing(next.items) == 0)
-		if inflight == 0 && gathered || inflight < entriesInFlight && next.items >= minPipelinedItems {
+		if inflight == 0 && gathered || inflight < entriesInFlight && next.items >= minPipelinedItems ||
+			inflight < task.MaxOverlapping && spaced && len(next.batch) > 0 {
 			window.Close()
 			runtime.Gosched() // let runnable submitters join this entry
 			next.addQueued(in)
-			if p.propose(next.batch) {
+			spacing, spaced = nil, false
+			if propose(next.batch) {
 				inflight++
+			}
+			if distance := p.cfg.Distance(); distance > 0 {
+				spacing = time.After(task.Spacing(distance))
 			}
 			lastItems, next = next.items, entryBatch{}
 			continue
@@ -143,6 +153,8 @@ func (p *Proposer) proposeEntries() {
 			window.Open(lastItems+next.items, entryWindow)
 		case <-window.Expired():
 			window.Close()
+		case <-spacing:
+			spaced = true
 		case w := <-p.pauseRequests:
 			inflight = p.servePause(w, inflight)
 		case <-p.cfg.Tasks.Done():
@@ -184,7 +196,7 @@ func (p *Proposer) waitForEntries() {
 		select {
 		case f := <-p.inflight:
 			err := f.future.Error()
-			p.entryDone <- struct{}{} // never blocks: the capacity is entriesInFlight
+			p.entryDone <- struct{}{} // never blocks: the capacity is task.MaxOverlapping
 			p.deliverResults(f.batch, f.future, err)
 		case <-p.cfg.Tasks.Done():
 			return
@@ -209,7 +221,7 @@ func (p *Proposer) propose(batch []*submission) bool {
 		e.Groups[i] = s.group
 		size += s.size
 	}
-	// The send never blocks: the capacity is entriesInFlight.
+	// The send never blocks: the capacity is task.MaxOverlapping.
 	p.inflight <- inflightEntry{batch, r.Apply(fsm.AppendEntry(make([]byte, 0, size), e), enqueueTimeout)}
 	return true
 }

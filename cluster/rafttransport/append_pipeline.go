@@ -30,7 +30,8 @@ type appendPipeline struct {
 	sender     *parallelSender // nil disables parallel sends
 	pacer      *idlePacer
 	onAccepted func(term, index uint64)         // receives the follower's match index; may be nil
-	extend     func(*raft.AppendEntriesRequest) // adds the entries that are committed by now; may be nil
+	extend     func(*raft.AppendEntriesRequest) // adds the entries that the log has by now; may be nil
+	distance   func() time.Duration             // the round trip of the network to the follower; may be nil
 	answered   chan struct{}                    // signals a response of the follower
 	responses  chan raft.AppendFuture
 	closed     chan struct{}
@@ -55,7 +56,8 @@ type inflightAppends struct {
 	requests   []appendRequest // in the order of sending
 	bytes      int             // total size of requests
 	matchIndex uint64          // the last entry that the follower has
-	lastAppend time.Duration   // from the last answered request with entries to its response
+	lastAppend time.Duration   // from the last answered request with entries to its response, less the distance
+	pace       appendPace
 	rejection  *raft.AppendEntriesResponse
 	pending    []*pendingAppend // Raft's appends that wait for the response to a parallel send
 }
@@ -71,7 +73,19 @@ func (in *inflightAppends) hasRoom(size int) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.rejection == nil && len(in.requests) < maxParallelRequests && in.bytes+size <= maxParallelBytes &&
-		(size == 0 || !in.followerIsBusy())
+		(size == 0 || !in.followerIsBusy() && in.pace.untilNext() <= 0)
+}
+
+// hasRoomForCommitIndex is like hasRoom(0), but disregards the requests that are on their way. Reads at the
+// follower wait for the commit index.
+func (in *inflightAppends) hasRoomForCommitIndex() bool {
+	if in.hasRoom(0) {
+		return true
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.rejection == nil && in.pace.distance > 0 && len(in.requests) < maxRequestsInFlight/2 &&
+		in.atFollower() < maxParallelRequests
 }
 
 // appendRequest is a request in flight.
@@ -201,7 +215,7 @@ func (p *appendPipeline) sendCommitIndex(committed uint64) bool {
 		p.inflight.rejected() {
 		return true
 	}
-	if !p.inflight.hasRoom(0) {
+	if !p.inflight.hasRoomForCommitIndex() {
 		return false
 	}
 	args := &raft.AppendEntriesRequest{
@@ -222,6 +236,9 @@ func (p *appendPipeline) sendRequest(
 	p.inflight.mu.Lock()
 	p.inflight.requests = append(p.inflight.requests, f)
 	p.inflight.bytes += f.size
+	if f.size > 0 {
+		p.inflight.pace.sentAt = f.sent
+	}
 	p.inflight.mu.Unlock()
 	future, err := p.AppendPipeline.AppendEntries(args, resp)
 	if err != nil { // no response will come
@@ -301,7 +318,8 @@ func (p *appendPipeline) onResponse(f raft.AppendFuture) bool {
 	case !resp.Success || resp.Term > f.Request().Term:
 		p.inflight.rejection = resp
 	case len(entries) > 0:
-		p.inflight.matchIndex, p.inflight.lastAppend = entries[len(entries)-1].Index, time.Since(flight.sent)
+		p.inflight.matchIndex = entries[len(entries)-1].Index
+		p.inflight.lastAppend = p.inflight.pace.onAnswer(flight.sent)
 		if p.onAccepted != nil {
 			p.onAccepted(f.Request().Term, p.inflight.matchIndex)
 		}

@@ -1,6 +1,7 @@
 package rafttransport
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,8 +11,10 @@ import (
 )
 
 const (
-	// maxRequestsInFlight limits the unanswered appends to one follower.
-	maxRequestsInFlight = 8
+	// maxRequestsAtFollower limits the appends that wait at one follower. maxRequestsInFlight also counts
+	// those on their way to a distant follower and back.
+	maxRequestsAtFollower = 8
+	maxRequestsInFlight   = 512
 	// maxParallelRequests and maxParallelBytes limit parallel sends by the data in flight to the
 	// follower. This much always fits in the socket buffer (tcp(7), tcp_wmem), so a stalled
 	// follower never blocks Raft's main loop.
@@ -65,15 +68,16 @@ func (s *parallelSender) scheduleCommitIndex() {
 }
 
 // sendCommitIndex sends the commit index to followers that have not received it with an append. It
-// never blocks, and retries busy pipelines later.
+// retries busy pipelines later. It sends without s.mu, because the socket to a distant follower may be full.
 func (s *parallelSender) sendCommitIndex() {
 	s.commitScheduled.Store(false)
 	committed, all := s.commitIndex(), true
 	s.mu.Lock()
-	for p := range s.pipelines {
+	pipelines := slices.Collect(maps.Keys(s.pipelines))
+	s.mu.Unlock()
+	for _, p := range pipelines {
 		all = p.sendCommitIndex(committed) && all
 	}
-	s.mu.Unlock()
 	if !all {
 		s.scheduleCommitIndex()
 	}

@@ -1,16 +1,17 @@
 package rafttransport
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
 // A follower syncs each append before it reads the next one. With a full pipeline, every request at a
-// follower with a slow disk would wait for maxRequestsInFlight syncs. Such a follower therefore gets one
-// append at a time, with all entries that were committed meanwhile.
+// follower with a slow disk would wait for maxRequestsAtFollower syncs. Such a follower therefore gets one
+// append at a time, with all entries that were written meanwhile.
 
-// slowAppend is the time for an append from which a follower counts as slow.
+// slowAppend is the time for an append from which a follower counts as slow. The distance does not count.
 const slowAppend = 200 * time.Millisecond
 
 // followerIsBusy reports whether further entries would wait long at the follower. They may follow an append
@@ -19,11 +20,21 @@ func (in *inflightAppends) followerIsBusy() bool {
 	appends, oldest := 0, time.Duration(0)
 	for _, r := range in.requests {
 		if r.size > 0 {
-			appends, oldest = appends+1, max(oldest, time.Since(r.sent))
+			appends, oldest = appends+1, max(oldest, in.pace.timeAtFollower(r.sent))
 		}
 	}
 	slow := max(in.lastAppend, oldest) >= slowAppend
-	return slow && in.rejection == nil && (appends > 1 || appends == 1 && oldest < in.lastAppend*3/4)
+	return in.rejection == nil && (in.atFollower() >= maxRequestsAtFollower ||
+		slow && (appends > 1 || appends == 1 && oldest < in.lastAppend*3/4))
+}
+
+// atFollower counts the requests that the distance does not explain. The caller holds in.mu.
+func (in *inflightAppends) atFollower() int {
+	arrived := time.Now().Add(-in.pace.distance)
+	if i := slices.IndexFunc(in.requests, func(r appendRequest) bool { return r.sent.After(arrived) }); i >= 0 {
+		return i
+	}
+	return len(in.requests)
 }
 
 // waitForFollower reports whether it had to wait. It gives up after raftTimeout without a response,
@@ -46,12 +57,21 @@ func (p *appendPipeline) waitForFollower() (waited bool) {
 	}
 }
 
-// holdBack delays an append with unsent entries while the follower is busy, and then extends it.
+// holdBack delays an append with unsent entries while the follower is busy. It extends an append that has
+// waited or is behind the commit index, as the first one to a distant follower of a busy cluster is.
 func (p *appendPipeline) holdBack(args *raft.AppendEntriesRequest) {
+	if len(args.Entries) == 0 {
+		return
+	}
+	p.updateDistance()
 	p.sent.mu.Lock()
-	unsent := len(args.Entries) > 0 && endOf(args) > p.sent.last.Index
+	unsent := endOf(args) > p.sent.last.Index
 	p.sent.mu.Unlock()
-	if unsent && p.waitForFollower() && p.extend != nil {
+	if !unsent {
+		return
+	}
+	waited, paced := p.waitForFollower(), p.waitForPace()
+	if (waited || paced || endOf(args) < args.LeaderCommitIndex) && p.extend != nil {
 		p.extend(args)
 	}
 }

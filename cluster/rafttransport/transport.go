@@ -5,6 +5,7 @@
 //   - resumes the replication as soon as a follower returns (reconnect.go);
 //   - sends larger appends to a follower that is behind (catch_up.go), and fewer to a slow one
 //     (slow_follower.go);
+//   - spaces the many appends that are on their way to a distant follower (distant_follower.go);
 //   - records which committed entries the other members have stored (acknowledgements.go);
 //   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
 //   - adapts elections to slow disks and links (election.go);
@@ -37,7 +38,7 @@ const (
 	snapshotTimeoutScale = 16 << 20
 )
 
-// Config holds the dependencies of a Transport. All fields but Compared and Target are required.
+// Config holds the dependencies of a Transport. All fields but Compared, Target and Distance are required.
 type Config struct {
 	Logger  hclog.Logger
 	Raft    *localraft.Handle
@@ -62,6 +63,8 @@ type Config struct {
 	Compared <-chan struct{}
 	// Target, if not nil, returns what the stream layer dials for a member in place of its address.
 	Target func(raft.ServerID, raft.ServerAddress) raft.ServerAddress
+	// Distance, if not nil, is rpc.Transport.Distance.
+	Distance func(raft.Server) time.Duration
 }
 
 // Transport is the library's network transport with the changes listed in the package comment.
@@ -80,6 +83,7 @@ type Transport struct {
 	// snapshot takes a snapshot that includes the entry at reach. nil disables sendSnapshot.
 	snapshot func(reach uint64) (*raft.SnapshotMeta, io.ReadCloser, error)
 	targetOf func(raft.ServerID, raft.ServerAddress) raft.ServerAddress // Config.Target
+	distance func(raft.Server) time.Duration                            // Config.Distance
 }
 
 // New returns a Transport on stream. Raft receives no requests until Run is called.
@@ -112,7 +116,8 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		receiver: in, pacer: pacer, quiescer: newQuiescer(cfg.Raft.MayQuiesce),
 		reconnect: newReconnectWaiter(replicating), acks: cfg.Acknowledgements, snapshot: cfg.Raft.TakeSnapshot,
 		heartbeats: &heartbeatSender{wait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 3)}, election: in.election,
-		catchUp: &catchUp{getLog: cfg.GetLog, replicating: replicating}, targetOf: cfg.Target,
+		catchUp:  &catchUp{getLog: cfg.GetLog, lastIndex: cfg.Raft.LastIndex, replicating: replicating},
+		targetOf: cfg.Target, distance: cfg.Distance,
 	}
 }
 
@@ -280,9 +285,12 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddre
 			// The commit index is of the request's term only if this node still leads afterwards.
 			if committed := t.sender.commitIndex(); t.catchUp.replicating(id, args.Term) {
 				args.LeaderCommitIndex = committed
-				t.catchUp.extend(id, args)
+				t.catchUp.extendUpTo(id, args, t.catchUp.lastIndex())
 			}
 		}
+	}
+	if t.distance != nil {
+		pipeline.distance = func() time.Duration { return t.distance(raft.Server{ID: id, Address: addr}) }
 	}
 	return pipeline, nil
 }
