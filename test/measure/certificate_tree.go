@@ -23,6 +23,13 @@ func revokeTiedTree(ctx context.Context, c *grovetest.Cluster, n int) (answered,
 	if err != nil {
 		return 0, 0, err
 	}
+	return revokeGrownTree(ctx, c, parent, n)
+}
+
+// revokeGrownTree is revokeTiedTree for the result of growTiedTree.
+func revokeGrownTree(
+	ctx context.Context, c *grovetest.Cluster, parent string, n int,
+) (answered, listed float64, err error) {
 	if got, _, err := revokedCount(ctx, c.Nodes[1]); err != nil || got != 0 {
 		return 0, 0, fmt.Errorf("before the revocation, the CRL has %d entries (%v), want none", got, err)
 	}

@@ -69,20 +69,28 @@ func (l *lab) issuingTargets(ctx context.Context, c *grovetest.Cluster) ([]targe
 		}
 		peer.unprofiled, targets = true, append(targets, peer)
 	}
-	role := []string{"allow_any_name=true", "key_type=ec", "key_bits=256", "ttl=24h"}
 	for _, t := range targets {
-		for _, args := range [][]string{
-			{"secrets", "enable", "-path=" + pkiMount, "pki"},
-			{"write", path.Join(pkiMount, "root/generate/internal"), "common_name=bench", "key_type=ec", "ttl=240h"},
-			slices.Concat([]string{"write", pkiMount + "/roles/bench"}, role),
-			slices.Concat([]string{"write", pkiMount + "/roles/tied", "revoke_with_token=true"}, role),
-		} {
-			if _, err := output(l.client(ctx, t, args...)); err != nil {
-				return nil, err
-			}
+		if err := l.mountPKI(ctx, t); err != nil {
+			return nil, err
 		}
 	}
 	return targets, nil
+}
+
+// mountPKI sets up pkiMount.
+func (l *lab) mountPKI(ctx context.Context, t target) error {
+	role := []string{"allow_any_name=true", "key_type=ec", "key_bits=256", "ttl=24h"}
+	for _, args := range [][]string{
+		{"secrets", "enable", "-path=" + pkiMount, "pki"},
+		{"write", path.Join(pkiMount, "root/generate/internal"), "common_name=bench", "key_type=ec", "ttl=240h"},
+		slices.Concat([]string{"write", pkiMount + "/roles/bench"}, role),
+		slices.Concat([]string{"write", pkiMount + "/roles/tied", "revoke_with_token=true"}, role),
+	} {
+		if _, err := output(l.client(ctx, t, args...)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // post sends a request that must succeed.

@@ -30,7 +30,7 @@ type experiment struct {
 
 // longExperiments run only if the caller names them.
 var longExperiments = []string{
-	"local-listener",
+	"distance", "local-listener",
 	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
 	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory",
 }
@@ -49,6 +49,7 @@ var experiments = []experiment{
 	{"failover", performancePage, measureFailover},
 	{"sick-node", performancePage, measureSickNode},
 	{"slow-failover", performancePage, measureSlowFailover},
+	{"distance", performancePage, measureDistance},
 	{"elections", performancePage, measureElections},
 	{"size", performancePage, measureSize},
 	{"many-tokens", performancePage, measureManyTokens},
@@ -107,7 +108,7 @@ func run(ctx context.Context, args []string) (err error) {
 	flags.StringVar(&l.previous, "previous", "", "binary of another build of Grove to compare with")
 	flags.StringVar(&l.profiles, "profile", "",
 		"existing folder for CPU profiles of the nodes during each round of a load")
-	flags.StringVar(&l.etcd, "etcd", "", "binary of etcd, for the experiment sick-node")
+	flags.StringVar(&l.etcd, "etcd", "", "binary of etcd, for the experiments sick-node and distance")
 	flags.IntVar(&l.parallel, "parallel", 6,
 		"clusters of Grove that sick-node and slow-failover run side by side; other products run 1.5 times as many")
 	flags.StringVar(&l.logs, "logs", "",

@@ -84,7 +84,7 @@ func (l *lab) startPeer(ctx context.Context) (t target, leaderPID int, err error
 	return t, pids[0], nil
 }
 
-// startPeerWith uses the options Hosts and Server.
+// startPeerWith uses the options Hosts, Server and Link.
 func (l *lab) startPeerWith(ctx context.Context, o grovetest.Options) (t target, pids []int, err error) {
 	var nodes []*grovetest.Node
 	for range 3 {
@@ -127,13 +127,17 @@ func (l *lab) startPeerNode(
 	if err != nil {
 		return nil, 0, err
 	}
+	advertised, err := o.AdvertisedPort(port + 1)
+	if err != nil {
+		return nil, 0, err
+	}
 	join := ""
 	if len(earlier) > 0 {
 		join = fmt.Sprintf("retry_join { leader_api_addr = %q }", earlier[0].URL)
 	}
 	config := filepath.Join(dir, "server.hcl")
 	host := o.Hosts.At(len(earlier))
-	text := fmt.Appendf(nil, peerConfig, port, port+1, dir, join, host.IP, strings.Join(o.Server, "\n"))
+	text := fmt.Appendf(nil, peerConfig, port, advertised, dir, join, host.IP, strings.Join(o.Server, "\n"))
 	if err := os.WriteFile(config, text, 0o600); err != nil {
 		return nil, 0, err
 	}

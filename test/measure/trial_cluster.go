@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/grovetest"
 )
 
@@ -53,14 +54,22 @@ func startTrialCluster(ctx context.Context, t trial) (c *trialCluster, err error
 	case peerProduct:
 		err = c.startPeer(ctx, &lab{dir: t.Dir, peer: t.Binary})
 	case etcdProduct:
-		err = c.startEtcd(&lab{dir: t.Dir, etcd: t.Binary})
+		err = c.startEtcd(&lab{dir: t.Dir, etcd: t.Binary}, grovetest.Options{})
 	}
+	if err != nil {
+		return c, err
+	}
+	return c, c.awaitService(ctx)
+}
+
+// awaitService waits until every node takes a write and a read.
+func (c *trialCluster) awaitService(ctx context.Context) (err error) {
 	for node := 0; err == nil && node < len(c.hosts); node++ {
 		err = grovetest.Await(ctx, c.addresses[node]+" serves", func() bool {
 			return c.send(ctx, node, writeRequest) == nil && c.send(ctx, node, readRequest) == nil
 		})
 	}
-	return c, err
+	return err
 }
 
 func (c *trialCluster) drainAuditPipes() error {
@@ -100,16 +109,26 @@ func (c *trialCluster) startPeer(ctx context.Context, l *lab) (err error) {
 	return err
 }
 
-func (c *trialCluster) startEtcd(l *lab) error {
+// startEtcd uses the option Link.
+func (c *trialCluster) startEtcd(l *lab, o grovetest.Options) error {
+	url := func(node, port int) string { return fmt.Sprintf("http://%s:%d", c.hosts[node].IP, port) }
 	var members []string
-	for _, h := range c.hosts {
-		members = append(members, fmt.Sprintf("%[1]s=http://%[1]s:2380", h.IP))
+	ports, advertised := make([]int, len(c.hosts)), make([]int, len(c.hosts))
+	for i := range c.hosts {
+		var err error
+		if ports[i], err = freeport.Get(3); err != nil {
+			return err
+		}
+		if advertised[i], err = o.AdvertisedPort(ports[i] + 1); err != nil {
+			return err
+		}
+		members = append(members, fmt.Sprintf("etcd%d=%s", i, url(i, advertised[i])))
 	}
-	for _, h := range c.hosts {
-		api, peers := "http://"+h.IP+":2379", "http://"+h.IP+":2380"
-		pid, err := l.startCommand(h.Command(l.etcd, "--name="+h.IP, "--data-dir="+filepath.Join(l.dir, h.IP),
-			"--listen-client-urls="+api, "--advertise-client-urls="+api, "--listen-peer-urls="+peers,
-			"--initial-advertise-peer-urls="+peers, "--initial-cluster="+strings.Join(members, ",")))
+	for i, h := range c.hosts {
+		name, api := fmt.Sprint("etcd", i), url(i, ports[i])
+		pid, err := l.startCommand(h.Command(l.etcd, "--name="+name, "--data-dir="+filepath.Join(l.dir, name),
+			"--listen-client-urls="+api, "--advertise-client-urls="+api, "--listen-peer-urls="+url(i, ports[i]+1),
+			"--initial-advertise-peer-urls="+url(i, advertised[i]), "--initial-cluster="+strings.Join(members, ",")))
 		if err != nil {
 			return err
 		}
