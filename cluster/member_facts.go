@@ -69,11 +69,12 @@ func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) (diagnosis.Node, no
 	asked := time.Now()
 	in, err := n.peers.info.Fetch(ctx, s.ID, s.Address)
 	if err != nil {
-		return diagnosis.Node{ID: s.ID, Voter: s.Voter, Silent: true}, nodeinfo.Info{}
+		return diagnosis.Node{ID: s.ID, Voter: s.Voter, Zone: s.Zone, Silent: true}, nodeinfo.Info{}
 	}
 	facts := diagnosis.Node{
 		ID: s.ID, Voter: s.Voter, Release: in.Member.Version, ClockSkew: n.clocks.SkewOf(token.Instant(in.Clock), asked),
 		Cause: string(in.Problem.Cause), Reason: in.Problem.Reason, DiskFull: in.DiskFull,
+		Zone: in.Member.Zone, RoundTrip: n.peers.info.RoundTrip(s.Address),
 	}
 	member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)}
 	var details diagnosis.Details

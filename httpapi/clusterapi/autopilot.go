@@ -96,11 +96,24 @@ func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
 			"max_cluster_version": s.MaxClusterVersion,
 		}
 		describeProblem(server, s.Problem)
+		if s.Zone != "" {
+			server["redundancy_zone"] = s.Zone
+		}
+		if s.RoundTrip > 0 {
+			server["round_trip"] = s.RoundTrip.Round(time.Microsecond).String()
+		}
 		servers[s.ID] = server
 	}
-	return wire.System(map[string]any{
+	state := map[string]any{
 		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader,
 		"cluster_version": clusterVersion(rq.Node),
 		"voters":          wire.OrEmpty(st.Voters), "non_voters": wire.OrEmpty(st.NonVoters), "servers": servers,
-	}), nil
+	}
+	describeZones(state, st)
+	rq.Node.Store.View(func(m *fsm.Machine) {
+		if ids := cleanedUp(m, st); len(ids) > 0 {
+			state["cleaned_up"] = ids
+		}
+	})
+	return wire.System(state), nil
 }

@@ -173,6 +173,9 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 	describeProblem(body, st.Health(time.Now()))
 	describeDuplicate(body, st)
 	body["voters"], body["non_voters"] = serverIDs(st.Servers)
+	if zone := ownZone(st); zone != "" {
+		body["redundancy_zone"] = zone
+	}
 	if st.CommonOutage {
 		body["common_outage"] = true
 	}

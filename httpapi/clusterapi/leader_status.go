@@ -36,13 +36,17 @@ func (a *API) haStatus(rq *request.Context) (*wire.Response, error) {
 	rq.Node.Store.View(func(m *fsm.Machine) { members = m.Membership().All() })
 	nodes := []map[string]any{}
 	for _, mb := range members {
-		nodes = append(nodes, map[string]any{
+		node := map[string]any{
 			"hostname": mb.Hostname, "api_address": mb.APIAddr, "cluster_address": clusterURL(mb.ClusterAddr),
 			"active_node": mb.ID == st.Leader.ID,
 			"last_echo":   nil, "echo_duration_ms": 0, "clock_skew_ms": nodestatus.ClockSkewMillis(st, mb.ID),
 			"replication_primary_canary_age_ms": 0,
 			"version":                           mb.Version, "upgrade_version": mb.Version, "node_id": mb.ID,
-		})
+		}
+		if mb.Zone != "" {
+			node["redundancy_zone"] = mb.Zone
+		}
+		nodes = append(nodes, node)
 	}
 	return wire.LegacySystem(map[string]any{"nodes": nodes}), nil
 }

@@ -77,6 +77,7 @@ func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
 	if !st.LastContact.IsZero() {
 		gauge(metric.RaftLastContact, max(0, time.Since(st.LastContact).Seconds()))
 	}
+	collectRoundTrips(st, yield)
 	if st.StateAge != fsm.UnknownAge {
 		gauge(metric.StateAge, st.StateAge.Seconds())
 	}

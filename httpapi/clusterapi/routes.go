@@ -173,8 +173,8 @@ func (a *API) raftRoutes() []request.Route {
 			Path: "sys/storage/raft/remove-peer",
 			Ops:  request.Ops{acl.Update: request.Query(removePeerFields, a.removePeer)},
 		},
-		{Path: "sys/storage/raft/promote", Ops: request.Ops{acl.Update: a.changeSuffrage(Voters.PromotePeer)}},
-		{Path: "sys/storage/raft/demote", Ops: request.Ops{acl.Update: a.changeSuffrage(Voters.DemotePeer)}},
+		{Path: "sys/storage/raft/promote", Ops: request.Ops{acl.Update: a.changeSuffrage(promote)}},
+		{Path: "sys/storage/raft/demote", Ops: request.Ops{acl.Update: a.changeSuffrage(demote)}},
 		{Path: "sys/storage/raft/snapshot", Entrance: request.BySudo, Workload: request.Streamed, Ops: request.Ops{
 			acl.Read:   request.Read(needs(a.Snapshots, a.saveSnapshot)),
 			acl.Update: request.Query(restoreFields, needs(a.Snapshots, a.restoreSnapshot)),

@@ -69,6 +69,7 @@ const (
 	DiskSync
 	DiskFull
 	ClockSkew
+	PeerRoundTrip
 	AuditFailures
 	BuildInfo
 	ArchiveRole
@@ -396,6 +397,11 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_clock_skew_seconds", Type: Gauge,
 		Help:    "How far this node's clock is from those of a majority of the voters.",
 		Details: "Alert before it reaches `max_clock_skew`.",
+	},
+	PeerRoundTrip: {
+		Name: "grove_peer_round_trip_seconds", Type: Gauge, Labels: []string{"peer"},
+		Help:    "The time in which another member answers the leader.",
+		Details: "Only the leader has it, and only for the members that answer.",
 	},
 	AuditFailures: {
 		Name: "grove_audit_failures_total", Type: Counter, Labels: []string{"device"},

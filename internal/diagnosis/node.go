@@ -6,9 +6,12 @@ import "time"
 type Node struct {
 	ID        string
 	Voter     bool
-	Silent    bool // it has not answered, so the further fields are unset
+	Zone      string // its redundancy zone, or ""
+	Silent    bool   // it has not answered, so the further fields are unset
 	Release   string
 	ClockSkew time.Duration
+	// RoundTrip is the time in which it answers the node that diagnoses. It is zero for that node.
+	RoundTrip time.Duration
 	// DiskFull means that the log has only its reserve left.
 	DiskFull bool
 	// Cause and Reason say why the node cannot serve. They are empty for a healthy one.

@@ -54,6 +54,17 @@ type Report struct {
 	Checks   []Check   `json:"checks"`
 	// Omitted names the checks that do not apply to a standby.
 	Omitted []string `json:"omitted,omitempty"`
+	// Members says where the members are. Earlier releases do not send it.
+	Members []Member `json:"members,omitempty"`
+}
+
+// Member is the place of a member in its cluster.
+type Member struct {
+	ID    string `json:"node_id"`
+	Zone  string `json:"redundancy_zone,omitempty"`
+	Voter bool   `json:"voter"`
+	// RoundTrip is the time in which it answers the node that diagnoses, such as "1.2ms".
+	RoundTrip string `json:"round_trip,omitempty"`
 }
 
 // NewReport returns a report without checks.

@@ -235,8 +235,9 @@ var descriptions = map[string]string{
 		"The argument is the API address of any member. " +
 		"The node needs a join token, or the cluster key in its configuration.",
 	"operator raft list-peers": "List the members of the cluster, and show which of them vote and which leads.",
-	"operator raft promote":    "Let a non-voter become a voter. It votes as soon as it has caught up.",
-	"operator raft demote":     "Make a node a non-voter until it is promoted again. It keeps serving requests.",
+	"operator raft promote": "Let a non-voter become a voter. It votes as soon as it has caught up. " +
+		"A node with a redundancy zone becomes a spare, which votes when the zones need it.",
+	"operator raft demote": "Make a node a non-voter until it is promoted again. It keeps serving requests.",
 	"operator raft remove-peer": "Remove a node from the cluster by its ID. " +
 		"The removal is refused unless a majority of the remaining voters answers, so remove dead nodes first. " +
 		"The node can return only with a new data directory.",

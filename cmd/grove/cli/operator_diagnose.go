@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -173,9 +174,30 @@ func diagnosisLines(r *diagnosis.Report) (lines []output.Line) {
 	if passed := r.Passed(); len(passed) > 0 {
 		add(diagnosis.OK, strings.Join(passed, ", "))
 	}
+	lines = append(lines, zoneLines(r.Members)...)
 	summary := fmt.Sprintf("%d of %d checks passed.", len(r.Passed()), len(r.Checks))
 	if r.Severity == diagnosis.OK {
 		summary += " There are no findings."
 	}
 	return append(lines, output.Line{Text: summary})
+}
+
+// zoneLines lists the members of a cluster that has redundancy zones.
+func zoneLines(members []diagnosis.Member) (lines []output.Line) {
+	if !slices.ContainsFunc(members, func(m diagnosis.Member) bool { return m.Zone != "" }) {
+		return nil
+	}
+	heading := "ZONES"
+	for _, m := range members {
+		role := "non-voter"
+		if m.Voter {
+			role = "voter"
+		}
+		text := fmt.Sprintf("%-10s%s: %s in %s", heading, m.ID, role, cmp.Or(m.Zone, "no zone"))
+		if m.RoundTrip != "" {
+			text += ", round trip " + m.RoundTrip
+		}
+		lines, heading = append(lines, output.Line{Text: text}), ""
+	}
+	return append(lines, output.Line{})
 }

@@ -109,6 +109,13 @@ func autopilotText(d map[string]any) string {
 	}
 	line(0, 30, "Healthy", d["healthy"])
 	line(0, 30, "Failure Tolerance", d["failure_tolerance"])
+	zones, _ := d["redundancy_zones"].(map[string]any)
+	if len(zones) > 0 {
+		line(0, 30, "Optimistic Failure Tolerance", d["optimistic_failure_tolerance"])
+	}
+	if critical, ok := d["critical_zones"].([]any); ok {
+		line(0, 30, "Survives the Loss of a Zone", len(critical) == 0)
+	}
 	line(0, 30, "Leader", d["leader"])
 	if version, ok := d["cluster_version"]; ok {
 		line(0, 30, "Cluster Version", version)
@@ -125,6 +132,8 @@ func autopilotText(d map[string]any) string {
 	}
 	names("Voters", "voters", true)
 	names("Non Voters", "non_voters", false)
+	names("Critical Zones", "critical_zones", false)
+	names("Cleaned Up", "cleaned_up", false)
 	b.WriteString("Servers:\n")
 	servers, _ := d["servers"].(map[string]any)
 	for _, id := range slices.Sorted(maps.Keys(servers)) {
@@ -137,11 +146,25 @@ func autopilotText(d map[string]any) string {
 			{"Version", "version"}, {"Node Type", "node_type"}} {
 			line(6, 23, f.head, sv[f.key])
 		}
-		if reason, ok := sv["unhealthy_reason"]; ok {
-			line(6, 23, "Problem", reason)
+		for _, f := range []column{
+			{"Redundancy Zone", "redundancy_zone"}, {"Round Trip", "round_trip"}, {"Problem", "unhealthy_reason"},
+		} {
+			if value, ok := sv[f.key]; ok {
+				line(6, 23, f.head, value)
+			}
 		}
 		if version := sv["max_cluster_version"]; version != nil {
 			line(6, 23, "Supports", "cluster version "+output.Text(version))
+		}
+	}
+	if len(zones) > 0 {
+		b.WriteString("Redundancy Zones:\n")
+	}
+	for _, name := range slices.Sorted(maps.Keys(zones)) {
+		z, _ := zones[name].(map[string]any)
+		fmt.Fprintf(&b, "   %s\n", output.SingleLine(name))
+		for _, f := range []column{{"Servers", "servers"}, {"Voters", "voters"}, {"Failure Tolerance", "failure_tolerance"}} {
+			line(6, 25, f.head, z[f.key])
 		}
 	}
 	return strings.TrimSuffix(b.String(), "\n")

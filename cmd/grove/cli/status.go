@@ -126,6 +126,7 @@ func (s *session) groveRows(whole map[string]any) (rows []output.Row) {
 	for _, c := range []column{
 		{"Grove Version", "grove_version"}, {"Cluster Version", "cluster_version"},
 		{"Max Cluster Version", "max_cluster_version"},
+		{"Redundancy Zone", "redundancy_zone"},
 		{"Unhealthy Cause", "unhealthy_cause"}, {"Unhealthy Reason", "unhealthy_reason"},
 		{"Common Outage", "common_outage"},
 	} {

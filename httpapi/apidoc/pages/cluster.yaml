@@ -204,10 +204,18 @@ routes:
     data:
       healthy: (boolean) Whether all members are healthy.
       failure_tolerance: (integer) The number of healthy voters beyond a majority.
+      optimistic_failure_tolerance: (integer) That number plus the healthy spares. So many members may
+        fail one after the other, if a spare takes each vote in between.
+      redundancy_zones: (map of redundancy_zone; optional) The [zones](../cluster.md#redundancy-zones), by
+        name. A cluster without zones does not have it.
+      critical_zones: (list of string; optional) The zones whose loss would end the quorum now. A
+        cluster without zones does not have it.
+      cleaned_up: (list of string; optional) The IDs of the nodes that were removed as dead, and may
+        [return](../cluster.md#dead-nodes-and-autopilot).
       leader: (string) The ID of the leader.
       cluster_version: (integer) The version of the replicated behavior that is in force.
       voters: (list of string) The IDs of the voters.
-      non_voters: (list of string) The IDs of the permanent non-voters.
+      non_voters: (list of string) The IDs of the other members.
       servers: (map of server) The members, by ID.
 
   - route: GET sys/grove/memory
@@ -259,14 +267,17 @@ routes:
     summary: Lets a non-voter become a voter.
     description: The autopilot gives the node its vote after the response, as soon as the node is
       healthy and has caught up. This overrides `non_voter` in the node's configuration. The request
-      is refused if no majority of the resulting voters answers.
+      is refused if no majority of the resulting voters answers. A node with a
+      [redundancy zone](../cluster.md#redundancy-zones) becomes a spare, and the request is refused if
+      it has always been one.
     parameters:
       server_id: (required) The ID of the node.
     example: {server_id: grove2}
 
   - route: POST sys/storage/raft/remove-peer
     summary: Removes a node from the cluster.
-    description: The node can return only with a new data directory. If it is no longer trusted,
+    description: The node can return only with a new data directory. That also holds for a node that was
+      cleaned up as dead before. If it is no longer trusted,
       rotate the authority afterwards.
     parameters:
       server_id: (required) The ID of the node.
@@ -341,6 +352,13 @@ routes:
         attempt.
     example: {nonce: <nonce>, key: <content of generate-root.key>}
 objects:
+  - name: redundancy_zone
+    summary: The members of a zone.
+    fields:
+      servers: (list of string) The IDs of its members.
+      voters: (list of string) The IDs of its voters.
+      failure_tolerance: (integer) The number of its healthy voters and spares beyond the first.
+
   - name: server
     summary: The health of a member.
     fields:
@@ -348,7 +366,11 @@ objects:
       name: (string) The same ID.
       address: (string) The address at which other nodes reach it.
       status: (string) Its present part, which is `leader`, `voter` or `non-voter`.
-      node_type: (string) Whether it is meant to be a `voter` or a `non-voter`.
+      node_type: (string) Whether it is meant to be a `voter` or a `non-voter`. With a zone, a voter is a
+        `zone-voter`, each further one of its zone a `zone-extra-voter`, and a spare a `zone-standby`.
+      redundancy_zone: (string; optional) Its zone, if it has one.
+      round_trip: (string; optional) The time in which it answers the leader, such as `1.2ms`. The leader
+        and a silent node do not have it.
       node_status: (string) Whether the other nodes consider it `alive`.
       healthy: (boolean) Whether it is in contact, has caught up, and reports that it can serve.
       unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from

@@ -127,6 +127,7 @@ routes:
       findings: (list of diagnosis_finding) The findings, with the critical ones first.
       checks: (list of diagnosis_check) The result of each check.
       omitted: (list of string; optional) The checks that do not apply. Only a standby has this field.
+      members: (list of diagnosis_member; optional) The members, with their zones and round trips.
 
   - route: GET sys/grove/stats
     summary: Returns the figures that `grove top` shows. They are cheap enough to read every second.

@@ -26,6 +26,7 @@ type check struct {
 // checks is the list of all checks. Their names are part of the API.
 var checks = []check{
 	{name: "quorum", members: checkQuorum, obstacle: isDuplicate},
+	{name: "zones", members: checkZones, obstacle: isDuplicate},
 	{name: "nodes", members: checkHealth, node: diagnosis.CheckJoinAddresses},
 	{name: "releases", members: checkReleases, obstacle: lacksDetails},
 	{name: "clocks", node: diagnosis.CheckClock},
@@ -52,6 +53,7 @@ var (
 
 func judge(f *facts) *diagnosis.Report {
 	report := diagnosis.NewReport()
+	report.Members = listMembers(f.nodes)
 	for _, c := range checks {
 		if c.primaryOnly && f.archive.Role != fsm.RolePrimary {
 			report.Omitted = append(report.Omitted, c.name)
