@@ -27,7 +27,8 @@ func cleanUp(c *harness.Cluster, nodes ...*harness.Node) {
 	apply(c.T, rest.Leader(), &fsm.PutAutopilot{CleanupDeadServers: new(false), DeadServerLastContactThreshold: new(time.Hour)})
 }
 
-// TestCleanedUpNodesReturn: during the cut, the log is truncated, one node restarts, and one is removed.
+// TestCleanedUpNodesReturn: during the cut, the seal key is rotated, the log is truncated, one node
+// restarts, and one is removed.
 func TestCleanedUpNodesReturn(t *testing.T) {
 	t.Parallel()
 	c := startWith(t, harness.Options{Nodes: 4, Tune: cluster.Tuning{TrailingLogs: 1}})
@@ -43,6 +44,7 @@ func TestCleanedUpNodesReturn(t *testing.T) {
 		}
 		return first.RemovePeer(ctx, removed.Name)
 	})
+	harness.Await(t, "the seal key is rotated", func() bool { return first.RotateSealKey(ctx, false) == nil })
 	written := create(c, first, 0)
 	for _, n := range c.Nodes[:3] {
 		harness.Await(t, n.Name+" truncates its log", func() bool { return n.Barrier(ctx) == nil && n.TakeSnapshot() == nil })
@@ -54,6 +56,7 @@ func TestCleanedUpNodesReturn(t *testing.T) {
 	awaitTokens(t, voter, written)
 	awaitTokens(t, reader, written)
 	awaitVoters(c, "n1 n2 n3 n4")
+	harness.Await(t, "the returned nodes have the new seal key", func() bool { return voter.HasSealKey() && reader.HasSealKey() })
 	harness.Await(t, "the removed node is refused", func() bool { st := removed.Status(); return st.IsRemoved() })
 	if _, all := serverIDs(c.Leader()); serverCount(c.Leader()) != 5 {
 		t.Errorf("got the members %q, want all but the removed node", all)

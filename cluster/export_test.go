@@ -67,6 +67,12 @@ func (n *Node) Signer() string { return n.peers.tls.Current().SignedBy }
 // Authorities returns the number of CAs that the node trusts.
 func (n *Node) Authorities() int { return len(n.peers.tls.Current().Bundle.Authorities) }
 
+// HasSealKey reports whether the node holds the seal key of the last rotation that it has applied.
+func (n *Node) HasSealKey() bool {
+	_, _, err := n.sealKeys.currentKeys()
+	return err == nil
+}
+
 // LoseAuthority makes the cluster trust a CA, discards its key, and returns its fingerprint.
 func (n *Node) LoseAuthority() (string, error) {
 	s := n.peers.tls.Current()

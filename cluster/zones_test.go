@@ -49,9 +49,16 @@ func TestSpareReplacesDeadVoter(t *testing.T) {
 	awaitVoters(c, "n1 n2 spare") // although the reader is in the dead voter's zone
 	apply(t, c.Leader(), &fsm.PutAutopilot{LastContactThreshold: new(time.Hour)})
 	awaitNodeType(c, spare.Name, "zone-extra-voter")
+	o := operatorAt(c, spare)
+	o.wantFinding("The quorum does not survive the loss of the zone b.", "three zones")
 
 	voter.Start()
 	awaitVoters(c, "n1 n3 spare")
+	o.awaitPassed("zones")
+	harness.Await(t, "the diagnosis has the zone and the round trip of n1", func() bool {
+		members := o.diagnose().Members
+		return len(members) == 5 && members[0].Zone == "a" && members[0].RoundTrip != ""
+	})
 	awaitTokens(t, voter, create(c, spare, 0))
 }
 

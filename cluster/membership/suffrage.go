@@ -82,7 +82,7 @@ func (svc *Service) checkPromotion(ctx context.Context, r *raft.Raft, id raft.Se
 	reported, _ := svc.reports.get(string(id))
 	if in := &reported.info; svc.followsZones(in) && !in.NonVoter && svc.suffrageOf(string(id)) == 0 {
 		return rpc.RefusedError(fmt.Sprintf("node %s is a spare of the redundancy zone %q, and the autopilot decides "+
-			"when it votes. For more voters, raise min_quorum. To move a vote, demote its voter", id, in.Member.Zone))
+			"when it votes. For more voters, raise min_quorum", id, in.Member.Zone))
 	}
 	return svc.checkQuorum(ctx, r, promotion, id)
 }

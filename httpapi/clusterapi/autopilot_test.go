@@ -1,7 +1,9 @@
 package clusterapi_test
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi"
@@ -41,4 +43,31 @@ func TestAutopilotState(t *testing.T) {
 	f.Err = fsm.Errorf(fsm.Unavailable, "no leader: 1 of 3 voters answer, 2 are needed")
 	s.Get(rootID, path).Refused(503, "1 of 3 voters")
 	apitest.NewServer(t).Get(rootID, path).Refused(404, "unsupported path")
+}
+
+// fixedAutopilot reports one state.
+type fixedAutopilot fsm.AutopilotStatus
+
+func (f fixedAutopilot) AutopilotStatus(context.Context) (fsm.AutopilotStatus, error) {
+	return fsm.AutopilotStatus(f), nil
+}
+
+func TestAutopilotStateShowsZones(t *testing.T) {
+	t.Parallel()
+	state := fixedAutopilot{FailureTolerance: 1, Servers: []fsm.AutopilotServer{
+		{ID: "a1", Zone: "a", Status: "leader", NodeType: "zone-voter", Healthy: true},
+		{ID: "a2", Zone: "a", Status: "voter", NodeType: "zone-extra-voter", Healthy: true},
+		{ID: "b1", Zone: "b", Status: "voter", NodeType: "zone-voter", Healthy: true, RoundTrip: 70 * time.Millisecond},
+		{ID: "b2", Zone: "b", Status: "non-voter", NodeType: "zone-standby", Healthy: true},
+		{ID: "b3", Zone: "b", Status: "non-voter", NodeType: "zone-standby"},
+		{ID: "c1", Zone: "c", Status: "non-voter", NodeType: "non-voter", Healthy: true},
+	}}
+	s := apitest.NewServer(t, func(c *httpapi.Config) { c.Autopilot = state })
+	s.Apply(&fsm.AnnounceMember{Member: fsm.Member{ID: "gone", CleanedUp: true}})
+	s.Get(rootID, "sys/storage/raft/autopilot/state").Want(200).
+		Is("data.optimistic_failure_tolerance", 2).Is("data.critical_zones", []string{"a"}).
+		Is("data.servers.b1.redundancy_zone", "b").Is("data.servers.b1.round_trip", "70ms").
+		Is("data.redundancy_zones.b.servers", []string{"b1", "b2", "b3"}).Is("data.redundancy_zones.b.voters", []string{"b1"}).
+		Is("data.redundancy_zones.b.failure_tolerance", 1).Is("data.redundancy_zones.c.failure_tolerance", 0).
+		Is("data.cleaned_up", []string{"gone"})
 }

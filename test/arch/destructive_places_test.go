@@ -47,8 +47,9 @@ var destructivePlaces = []struct{ function, calls, reason string }{
 		"it only reads"},
 	{"cluster.prepareFiles", "datadir.RemoveLeftovers",
 		"the lock proves that no process uses the temporary files"},
-	{"cluster.joiner.supersede", "datadir.MarkSuperseded",
-		"it writes only a mark, after a member has shown that another directory has run as this node"},
+	{"cluster.joiner.startAnew", "datadir.MarkSuperseded",
+		"it writes only a mark, after a member has shown that another directory has run as this node, " +
+			"or the leader that the cluster serves without this one and has rotated its CA"},
 	{"cluster.finishSuperseded", "datadir.FinishSuperseded",
 		"it only sets files aside"},
 	{"cluster.SetDataAside", "datadir.KeepAll",

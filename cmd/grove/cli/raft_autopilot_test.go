@@ -44,6 +44,17 @@ Servers:
 	if r, _ := run(state, "state", "-format=json"); !strings.Contains(r.out, `"failure_tolerance": 1`) {
 		t.Errorf("state in JSON: %+v", r)
 	}
+	const zoned = `{"data":{"optimistic_failure_tolerance":2,"critical_zones":["a"],"cleaned_up":["n9"],` +
+		`"redundancy_zones":{"a":{"servers":["n1","n2"],"voters":["n1"],"failure_tolerance":1}},` +
+		`"servers":{"n2":{"redundancy_zone":"a","round_trip":"70ms"}}}}`
+	for _, text := range []string{
+		"Optimistic Failure Tolerance: 2\nSurvives the Loss of a Zone:  false\n", "Critical Zones:\n   a\nCleaned Up:\n   n9\n",
+		"Redundancy Zone: a\n      Round Trip:      70ms\n", "Redundancy Zones:\n   a\n      Servers:           [n1 n2]\n",
+	} {
+		if r, _ := run(zoned, "state"); !strings.Contains(r.out, text) {
+			t.Errorf("no %q in\n%s%s", text, r.out, r.errOut)
+		}
+	}
 	r, _ := run(`{"data":{"cleanup_dead_servers":true,"last_contact_threshold":"10s","dead_server_last_contact_threshold":"24h0m0s","max_trailing_logs":1000,"min_quorum":3,"server_stabilization_time":"10s","disable_upgrade_migration":false}}`, "get-config")
 	for _, line := range []string{"Dead Server Last Contact Threshold    24h0m0s", "Min Quorum                            3", "Cleanup Dead Servers                  true"} {
 		if !strings.Contains(r.out, line) {

@@ -155,6 +155,7 @@ routes:
       leader_cluster_address: (string) The address at which other nodes reach the leader.
       voters: (list of string) The sorted IDs of the voters, as far as this node knows them.
       non_voters: (list of string) The sorted IDs of the other members.
+      redundancy_zone: (string; optional) The [zone](../cluster.md#redundancy-zones) of this member, if it has one.
       unhealthy_cause: (string; optional) The [cause](../health.md#causes) that keeps the node from
         serving. A healthy node does not have it.
       unhealthy_reason: (string; optional) An explanation of that cause.
@@ -268,8 +269,8 @@ routes:
     description: The autopilot gives the node its vote after the response, as soon as the node is
       healthy and has caught up. This overrides `non_voter` in the node's configuration. The request
       is refused if no majority of the resulting voters answers. A node with a
-      [redundancy zone](../cluster.md#redundancy-zones) becomes a spare, and the request is refused if
-      it has always been one.
+      [redundancy zone](../cluster.md#redundancy-zones) becomes a spare, and the request is refused for
+      a spare that was never demoted.
     parameters:
       server_id: (required) The ID of the node.
     example: {server_id: grove2}

@@ -183,6 +183,15 @@ objects:
       advice: (string) The remedy.
       commands: (list of string) The commands of the remedy. Replace their words in capitals.
 
+  - name: diagnosis_member
+    summary: The place of a member in its cluster.
+    fields:
+      node_id: (string) The ID of the node.
+      redundancy_zone: (string; optional) Its [zone](../cluster.md#redundancy-zones), if it has one.
+      voter: (boolean) Whether it votes.
+      round_trip: (string; optional) The time in which it answers the node that was asked, such as `1.2ms`.
+        That node and a silent one do not have it.
+
   - name: diagnosis_check
     summary: The result of one check.
     fields:
@@ -234,6 +243,7 @@ objects:
       active_node: (boolean) Whether it is the leader.
       version: (string) The version of Grove that it runs.
       upgrade_version: (string) The same version.
+      redundancy_zone: (string; optional) Its [zone](../cluster.md#redundancy-zones), if it has one.
       clock_skew_ms: (integer) The difference between its clock and those of a majority of the
         voters.
       last_echo: (time or null) It is always null.

@@ -1,6 +1,7 @@
 package diagnoseapi
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +22,7 @@ func checkZones(nodes []diagnosis.Node) []diagnosis.Finding {
 	}
 	return []diagnosis.Finding{{
 		Severity:    diagnosis.Warning,
-		Problem:     "The quorum does not survive the loss of the zone " + strings.Join(critical, " or ") + ".",
+		Problem:     fmt.Sprintf("The quorum does not survive the loss of the zone %s.", strings.Join(critical, " or ")),
 		Consequence: "The cluster then serves no client. Spares do not help, because their promotion needs a quorum.",
 		Advice: "Start or repair the voters that are down. Run nodes that may vote in at least three zones, " +
 			"and enough of them that no zone has half of the voters.",

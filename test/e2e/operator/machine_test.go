@@ -23,6 +23,7 @@ type machine struct {
 	named  bool      // cluster_addr has the name localhost instead of the IP address
 	leaves bool      // leave_on_terminate
 	join   []address // retry_join
+	zone   string    // autopilot_redundancy_zone
 
 	compacts bool          // see run.compacts
 	asRoot   bool          // the next process does not run as the service user
@@ -55,6 +56,9 @@ func (m *machine) config() string {
 	var storage strings.Builder
 	if m.compacts {
 		storage.WriteString("  snapshot_threshold = 16\n  snapshot_interval = \"1s\"\n  trailing_logs = 8\n")
+	}
+	if m.zone != "" {
+		fmt.Fprintf(&storage, "  autopilot_redundancy_zone = %q\n", m.zone)
 	}
 	for _, a := range m.join {
 		fmt.Fprintf(&storage, "  retry_join {\n    leader_api_addr = %q\n  }\n", a.url())

@@ -35,6 +35,7 @@ var steps = []step{
 	{name: "demote", weight: 1, possible: (*model).hasQuorum, play: (*run).demote},
 	{name: "promote", weight: 2, possible: hasDemoted, play: (*run).promote},
 	{name: "leave", weight: 1, possible: (*model).hasQuorum, play: (*run).leave},
+	{name: "zone-spare", weight: 1, possible: mayAddZoneSpare, play: (*run).failOverInZone, slow: true},
 
 	{name: "replace-same-id", weight: 1, possible: hasSpare, play: (*run).replaceWithSameID},
 	{name: "replace-new-id", weight: 2, possible: hasReplaceable, play: (*run).replaceWithNewID},
