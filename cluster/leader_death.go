@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// leaderProbeTimeout bounds one attempt to connect to the leader, and a question to a voter.
+	// leaderProbeTimeout bounds one attempt to connect to the leader, and a question to a voter. The time
+	// that their distance needs is added.
 	leaderProbeTimeout = 200 * time.Millisecond
 	// A dying process closes its sockets one by one, and the followers may still be storing its last
 	// entries. The check therefore follows a pause, and is repeated.
@@ -98,7 +99,8 @@ func (w *leaderDeathWatch) probeLeader() (report leaderDeathReport, answers bool
 	if addr == "" || r.State() != raft.Follower {
 		return report, addr != ""
 	}
-	conn, err := w.peers.port.Dial(peertls.ProtoCalls, raft.Server{ID: id, Address: addr}, leaderProbeTimeout)
+	timeout := leaderProbeTimeout + w.peers.connectTime(addr)
+	conn, err := w.peers.port.Dial(peertls.ProtoCalls, raft.Server{ID: id, Address: addr}, timeout)
 	if err == nil {
 		conn.Close()
 	}
@@ -121,13 +123,13 @@ func (w *leaderDeathWatch) serveReport(context.Context, []byte) ([]byte, error) 
 // isSuccessor reports whether a majority confirms the leader's death, and none of its members is a
 // better candidate. Between equal logs, the smaller ID wins.
 func (w *leaderDeathWatch) isSuccessor(ctx context.Context, own leaderDeathReport) bool {
-	ctx, cancel := context.WithTimeout(ctx, leaderProbeTimeout)
-	defer cancel()
 	others, need := w.raft.OtherVoters()
 	reports := make([]leaderDeathReport, len(others))
 	var asking sync.WaitGroup
 	for i, s := range others {
 		asking.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, leaderProbeTimeout+w.peers.connectTime(s.Address))
+			defer cancel()
 			// Earlier releases refuse the call, and so confirm nothing.
 			if out, err := w.peers.rpc.Call(ctx, s, rpc.CallLeaderDied, nil); err != nil ||
 				json.Unmarshal(out, &reports[i]) != nil {

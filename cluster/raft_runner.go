@@ -117,7 +117,7 @@ func (rr *raftRunner) newTransport(store *raftlog.Store) rafttransport.Transport
 		FirstIndex: store.FirstIndex, CandidacyError: rr.votes.candidacyError, Compared: rr.votes.missing.compared,
 		CheckCandidate: rr.votes.checkCandidate, Acknowledgements: rr.acks, GetLog: store.GetLog,
 		OnConflict: func(cause error) { logConflict.stop(rr.replica, rr.cfg.DataDir, cause) }, Disk: store,
-		Target: peertls.RaftTarget, Distance: rr.peers.rpc.Distance,
+		Target: peertls.RaftTarget, Distance: rr.peers.rpc.Distance, ConnectTime: rr.peers.connectTime,
 	})
 	rr.replica.SetOnProgress(trans.OnProgress)
 	store.SetHooks(raftlog.Hooks{

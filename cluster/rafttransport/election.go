@@ -23,6 +23,7 @@ func (t Transport) RequestVote(
 		return err
 	}
 	send := func() error { return t.NetworkTransport.RequestVote(id, t.target(id, to), args, resp) }
+	t.election.onVoteSent(args, to)
 	sent := time.Now()
 	err := repeatIfStale(send)
 	if t.election == nil {
@@ -83,6 +84,8 @@ type election struct {
 	raft raftlog.Candidate
 	// maxPreVoteTimeout limits the effect of a late pre-vote, whose voter may have been paused.
 	maxPreVoteTimeout time.Duration
+	// connectTime is Config.ConnectTime.
+	connectTime func(raft.ServerAddress) time.Duration
 
 	mu  sync.Mutex
 	own raft.RequestPreVoteRequest // the latest
@@ -101,6 +104,14 @@ func (e *election) onPreVoteSent(q *raft.RequestPreVoteRequest) time.Time {
 	}
 	e.own = *q
 	return time.Now()
+}
+
+// onVoteSent gives a successor the time to connect to a distant voter. Other candidates have done so for
+// their pre-votes.
+func (e *election) onVoteSent(q *raft.RequestVoteRequest, to raft.ServerAddress) {
+	if e != nil && e.connectTime != nil && q.LeadershipTransfer {
+		e.raft.GrowTimeouts(e.connectTime(to))
+	}
 }
 
 // onRival is called when another node asks for a pre-vote.

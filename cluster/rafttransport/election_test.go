@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/raftlog"
 )
 
 func TestCrossingPreVotes(t *testing.T) {
@@ -75,6 +76,25 @@ func TestVotesAreStoredByIdentity(t *testing.T) {
 	for name, voter := range map[string]*raftReceiver{"running": running, "restarted": restarted} {
 		if storedAs(voter, "b") == vote {
 			t.Errorf("a %s voter takes another node at the candidate's address for the candidate", name)
+		}
+	}
+}
+
+// growingCandidate records the longest timeout that it was asked for.
+type growingCandidate struct {
+	raftlog.Candidate
+	timeout time.Duration
+}
+
+func (c *growingCandidate) GrowTimeouts(d time.Duration) { c.timeout = max(c.timeout, d) }
+
+func TestSuccessorHasTimeToConnectToADistantVoter(t *testing.T) {
+	t.Parallel()
+	for transfer, want := range map[bool]time.Duration{true: time.Second, false: 0} {
+		c := new(growingCandidate)
+		e := &election{raft: c, connectTime: func(raft.ServerAddress) time.Duration { return time.Second }}
+		if e.onVoteSent(&raft.RequestVoteRequest{LeadershipTransfer: transfer}, "host:1"); c.timeout != want {
+			t.Errorf("transfer=%t: got a timeout of %v, want %v", transfer, c.timeout, want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ const (
 	snapshotTimeoutScale = 16 << 20
 )
 
-// Config holds the dependencies of a Transport. All fields but Compared, Target and Distance are required.
+// Config holds the dependencies of a Transport. The fields from Compared on are optional.
 type Config struct {
 	Logger  hclog.Logger
 	Raft    *localraft.Handle
@@ -65,6 +65,8 @@ type Config struct {
 	Target func(raft.ServerID, raft.ServerAddress) raft.ServerAddress
 	// Distance, if not nil, is rpc.Transport.Distance.
 	Distance func(raft.Server) time.Duration
+	// ConnectTime, if not nil, estimates the time for a request on a new connection to a member.
+	ConnectTime func(raft.ServerAddress) time.Duration
 }
 
 // Transport is the library's network transport with the changes listed in the package comment.
@@ -100,7 +102,9 @@ func New(stream raft.StreamLayer, cfg Config) Transport {
 		commitIndex: cfg.Raft.CommitIndex, compared: cfg.Compared, log: cfg.Logger,
 		checkCandidate: cfg.CheckCandidate, acks: cfg.Acknowledgements, getLog: cfg.GetLog, onConflict: cfg.OnConflict,
 		disk: cfg.Disk, heartbeats: make(chan raft.RPC), diskWait: cfg.Raft.Scale(localraft.LeaderLeaseTimeout / 4),
-		election:       &election{raft: cfg.Raft, maxPreVoteTimeout: cfg.Raft.Scale(localraft.SlowHeartbeatTimeout)},
+		election: &election{
+			raft: cfg.Raft, maxPreVoteTimeout: cfg.Raft.Scale(localraft.SlowHeartbeatTimeout), connectTime: cfg.ConnectTime,
+		},
 		hasStaleLeader: func() bool { return isCandidateWithLeader(cfg.Raft.Get()) },
 		quiesced: quiescedTimer{
 			timeout: cfg.Raft.Scale(localraft.HeartbeatTimeout), suspend: cfg.Raft.SuspendElections,
