@@ -205,6 +205,16 @@ func (n *Node) RestoreLate(file []byte) error {
 	return r.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: int64(len(file))}, backup.TermGuardReader{Reader: bytes.NewReader(file), Raft: n.raft, End: raftlog.Position{Index: r.LastIndex() + 1, Term: r.CurrentTerm() - 1}}, 0)
 }
 
+// DemoteEmpty takes the votes of nodes at once, as if they had returned without their data.
+func (n *Node) DemoteEmpty(ids ...raft.ServerID) (err error) {
+	n.members.ChangeLock().Lock()
+	defer n.members.ChangeLock().Unlock()
+	for _, id := range ids {
+		err = errors.Join(err, n.members.DemoteVoter(n.tasks.Context(), n.raft.Get(), id))
+	}
+	return err
+}
+
 // DemoteAndPromote takes the vote of a node and gives it back: two changes of the configuration.
 func (n *Node) DemoteAndPromote(id string) error {
 	n.members.ChangeLock().Lock()

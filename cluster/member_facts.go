@@ -74,12 +74,15 @@ func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) (diagnosis.Node, no
 	facts := diagnosis.Node{
 		ID: s.ID, Voter: s.Voter, Release: in.Member.Version, ClockSkew: n.clocks.SkewOf(token.Instant(in.Clock), asked),
 		Cause: string(in.Problem.Cause), Reason: in.Problem.Reason, DiskFull: in.DiskFull,
-		Zone: in.Member.Zone, RoundTrip: n.peers.info.RoundTrip(s.Address),
+		Zone: in.Member.Zone,
 	}
 	member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)}
 	var details diagnosis.Details
 	if out, err := n.callMember(ctx, member, rpc.CallDetails, nil); err == nil && json.Unmarshal(out, &details) == nil {
 		facts.Details = &details
+	}
+	if _, err := n.peers.info.Fetch(ctx, s.ID, s.Address); err == nil { // the first call may have included a handshake
+		facts.RoundTrip = n.peers.info.RoundTrip(s.Address)
 	}
 	return facts, in
 }

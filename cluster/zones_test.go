@@ -63,6 +63,7 @@ func TestSpareReplacesDeadVoter(t *testing.T) {
 }
 
 // TestZonesKeepTheNumberOfVoters: five voters without zones restart in one zone, and another zone is added.
+// Then two voters lose their votes at once, as after the loss of their disks.
 func TestZonesKeepTheNumberOfVoters(t *testing.T) {
 	t.Parallel()
 	zones := map[string]string{"other": "b"}
@@ -79,4 +80,15 @@ func TestZonesKeepTheNumberOfVoters(t *testing.T) {
 	})
 	c.Add("other")
 	awaitVoters(c, "n1 n3 n4 n5 other")
+
+	if err := c.Leader().DemoteEmpty("n3", "n4"); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitVoters(5)
+	harness.Await(t, "the leader forgets the number once it is reached", func() (forgotten bool) {
+		c.Leader().View(func(m *fsm.Machine) {
+			forgotten = !slices.ContainsFunc(m.Membership().All(), func(mb fsm.Member) bool { return mb.WantedVoters > 0 })
+		})
+		return forgotten
+	})
 }

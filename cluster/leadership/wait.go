@@ -143,7 +143,7 @@ func (l *Tracker) WaitUntilReady(ctx context.Context) (uint64, error) {
 func isIdempotent(kind byte) bool {
 	switch kind {
 	case rpc.CallTrust, rpc.CallRotate, rpc.CallCheckAll, rpc.CallSealStatus, rpc.CallArchiveStatus,
-		rpc.CallFlushArchive, rpc.CallVerifyArchive, rpc.CallCatchUpStandby, rpc.CallSwapCeremony:
+		rpc.CallFlushArchive, rpc.CallVerifyArchive, rpc.CallCatchUpStandby, rpc.CallSwapCeremony, rpc.CallAutopilot:
 		return true
 	}
 	return false

@@ -150,7 +150,7 @@ func (svc *Service) reclaimAddress(
 	}
 	svc.cfg.Logger.Warn("replacing a member with a new node at the same address", "id", claimant, "address", addr,
 		"other", old)
-	return svc.changeVoters(ctx, r, removal, old)
+	return svc.takeVote(ctx, r, removal, old)
 }
 
 // unreachableAddress returns an address that cannot be dialed. It contains id because Raft requires

@@ -87,7 +87,7 @@ func (svc *Service) DemoteVoter(ctx context.Context, r *raft.Raft, id raft.Serve
 		return nil
 	}
 	svc.cfg.Logger.Warn("a node returned without its data: demoting it until it has caught up", "id", id)
-	return svc.changeVoters(ctx, r, demotion, id)
+	return svc.takeVote(ctx, r, demotion, id)
 }
 
 // recordIncarnation replicates the current incarnation of a node ID.

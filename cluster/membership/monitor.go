@@ -68,7 +68,7 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 	behind := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
 		return !ok || in.MayNotVote || in.Problem.Exists() || in.DiskFull || in.LastIndex != r.LastIndex() ||
-			svc.storable(in.Member) != svc.recordOf(in.Member.ID) ||
+			svc.recordFor(in.Member) != svc.recordOf(in.Member.ID) ||
 			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in) && !svc.followsZones(&in)
 	}
 	for ctx.Err() == nil {
@@ -116,7 +116,7 @@ func (svc *Service) storable(member fsm.Member) fsm.Member {
 	version := svc.clusterVersion()
 	member.Sealed = member.Sealed && version >= fsm.EscrowVersion
 	if version < fsm.ZonesVersion {
-		member.Zone, member.CleanedUp = "", false
+		member.Zone, member.CleanedUp, member.WantedVoters = "", false, 0
 	}
 	return member
 }
@@ -133,14 +133,23 @@ func (svc *Service) announce(ctx context.Context, member fsm.Member) error {
 // announcePolled is announce for the result of a poll, which must not overwrite the mark of a cleanup.
 // During a change of the configuration it leaves the update to a later poll.
 func (svc *Service) announcePolled(ctx context.Context, member fsm.Member) error {
-	if svc.storable(member) == svc.recordOf(member.ID) || !svc.changeMu.TryLock() {
+	if svc.recordFor(member) == svc.recordOf(member.ID) || !svc.changeMu.TryLock() {
 		return nil
 	}
 	defer svc.changeMu.Unlock()
 	if !svc.cfg.Raft.HasServer(member.ID) {
 		return nil
 	}
-	return svc.announce(ctx, member)
+	return svc.announce(ctx, svc.recordFor(member))
+}
+
+// recordFor returns the record that follows from a member's report. It keeps the wanted number of voters
+// until the cluster has reached it.
+func (svc *Service) recordFor(reported fsm.Member) fsm.Member {
+	if wanted := svc.recordOf(reported.ID).WantedVoters; wanted > uint64(localraft.CountVoters(svc.cfg.Raft.Get())) {
+		reported.WantedVoters = wanted
+	}
+	return svc.storable(reported)
 }
 
 // forgetRemoved drops members that are no longer in the configuration, unless they were cleaned up.

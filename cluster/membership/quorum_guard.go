@@ -37,6 +37,15 @@ func (svc *Service) changeVoters(ctx context.Context, r *raft.Raft, change voter
 	return svc.applyChange(r, change, id)
 }
 
+// takeVote is changeVoters for a removal or demotion that no operator has asked for, and that passes no
+// vote on. The caller holds changeMu.
+func (svc *Service) takeVote(ctx context.Context, r *raft.Raft, change voterChange, id raft.ServerID) error {
+	if err := svc.rememberVoters(ctx, r, id); err != nil {
+		return err
+	}
+	return svc.changeVoters(ctx, r, change, id)
+}
+
 // applyChange applies a change that checkQuorum has accepted.
 func (svc *Service) applyChange(r *raft.Raft, change voterChange, id raft.ServerID) error {
 	var future raft.Future

@@ -122,7 +122,7 @@ func (svc *Service) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	if err := svc.announce(ctx, record); err != nil {
 		return err
 	}
-	if err := svc.changeVoters(ctx, p.raft, removal, id); err != nil {
+	if err := svc.takeVote(ctx, p.raft, removal, id); err != nil {
 		return err
 	}
 	svc.cfg.Logger.Warn("removed a dead node from the cluster", "id", id, "may_return", svc.recordOf(string(id)).CleanedUp,

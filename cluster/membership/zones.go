@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/internal/zone"
@@ -42,6 +43,33 @@ func (svc *Service) followsZones(in *nodeinfo.Info) bool {
 	return in.Member.Zone != "" && svc.clusterVersion() >= fsm.ZonesVersion
 }
 
+// wantedVoters returns the number of voters up to which the spares get votes.
+func (svc *Service) wantedVoters() uint64 {
+	return max(svc.settings().MinQuorum, svc.rememberedVoters())
+}
+
+// rememberedVoters returns the largest number of rememberVoters that the cluster has not reached again.
+func (svc *Service) rememberedVoters() (voters uint64) {
+	svc.cfg.Replica.View(func(m *fsm.Machine) {
+		for _, member := range m.Membership().All() {
+			voters = max(voters, member.WantedVoters)
+		}
+	})
+	return voters
+}
+
+// rememberVoters records the number of voters before the leader takes the vote of a dead or empty node
+// without passing it on. Without a zone, that node or its successor would vote again. With one, it would
+// stay a spare, and the zones would have lowered the number. The caller holds changeMu.
+func (svc *Service) rememberVoters(ctx context.Context, r *raft.Raft, id raft.ServerID) error {
+	if s, known := localraft.FindServer(r, id); !known || s.Suffrage != raft.Voter || svc.zoneOf(id) == "" {
+		return nil
+	}
+	own := svc.recordOf(svc.cfg.Raft.ID())
+	own.ID, own.WantedVoters = svc.cfg.Raft.ID(), max(svc.rememberedVoters(), uint64(localraft.CountVoters(r)))
+	return svc.announce(ctx, own)
+}
+
 // nextSpare returns the one of the ready spares that should get a vote, or "".
 func (p *Autopilot) nextSpare(s *autopilot.State, ready []raft.ServerID) raft.ServerID {
 	if len(ready) == 0 {
@@ -56,7 +84,7 @@ func (p *Autopilot) nextSpare(s *autopilot.State, ready []raft.ServerID) raft.Se
 			Ready: slices.Contains(ready, id),
 		})
 	}
-	return raft.ServerID(zone.NextStep(members, settings.MinQuorum).Promote)
+	return raft.ServerID(zone.NextStep(members, p.service.wantedVoters()).Promote)
 }
 
 // promoteSpare gives a vote to the spare that sent a report. It asks the voters and decides again, because
@@ -73,7 +101,7 @@ func (svc *Service) promoteSpare(ctx context.Context, r *raft.Raft, in *nodeinfo
 		}
 		members, dead[m.ID] = append(members, m), m.Dead
 	}
-	switch step := zone.NextStep(members, settings.MinQuorum); {
+	switch step := zone.NextStep(members, svc.wantedVoters()); {
 	case step.Promote == "":
 		return errSpare
 	case step.Demote == "":

@@ -34,7 +34,7 @@ type Step struct{ Promote, Demote string }
 // gets a vote, by the first of these rules that applies:
 //
 //  1. It takes the vote of a dead voter.
-//  2. It gets a new vote if there are fewer than MinVoters or minQuorum voters, or an even number. One
+//  2. It gets a new vote if there are fewer than MinVoters or wanted voters, or an even number. One
 //     more voter does not enlarge the quorum of an even number. This rule also completes a step that
 //     was interrupted halfway.
 //  3. It takes a vote from a zone that has at least two voters more than its own.
@@ -42,7 +42,7 @@ type Step struct{ Promote, Demote string }
 //
 // Rules 3 and 4 can wait, and apply only while the spare and all voters are healthy. No step lowers the
 // number of voters, or demotes the leader or a living member without a zone.
-func NextStep(members []Member, minQuorum uint64) Step {
+func NextStep(members []Member, wanted uint64) Step {
 	members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	voters := filter(members, func(m Member) bool { return m.Voter })
 	spares := filter(members, func(m Member) bool { return !m.Voter && m.Ready && m.Zone != "" })
@@ -57,7 +57,7 @@ func NextStep(members []Member, minQuorum uint64) Step {
 		replaced := slices.MinFunc(dead, func(a, b Member) int { return trueFirst(a.Zone == spare.Zone, b.Zone == spare.Zone) })
 		return Step{Promote: spare.ID, Demote: replaced.ID}
 	}
-	if uint64(len(voters)) < max(MinVoters, minQuorum) || len(voters)%2 == 0 {
+	if uint64(len(voters)) < max(MinVoters, wanted) || len(voters)%2 == 0 {
 		return Step{Promote: spare.ID}
 	}
 	if !spare.Healthy || slices.ContainsFunc(voters, func(m Member) bool { return !m.Healthy }) {

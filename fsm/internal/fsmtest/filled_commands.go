@@ -86,7 +86,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[site.ArchiveConfig](): {"Drills"},
 	reflect.TypeFor[site.Schedule]():      {"S3", "FolderList", "FolderRevision"},
 	reflect.TypeFor[site.UnsealKeys]():    {"Escrow", "Next", "NextEscrow", "Interim", "Tag", "Authenticator", "AdoptedAt"},
-	reflect.TypeFor[members.Member]():     {"Sealed", "Zone", "CleanedUp"},
+	reflect.TypeFor[members.Member]():     {"Sealed", "Zone", "CleanedUp", "WantedVoters"},
 	reflect.TypeFor[site.PutUnsealKeys](): {"Replaces"},
 	reflect.TypeFor[site.RotateSealKey](): {"Escrow", "NextEscrow"},
 	reflect.TypeFor[mount.Tuning]():       {"ManagedKeys", "ListedType"},

@@ -28,6 +28,9 @@ type Member struct {
 	// CleanedUp is true if the cleanup of dead servers takes or has taken the node out of the Raft
 	// configuration. Unlike a removed node, it may return with its data. It needs ZonesVersion.
 	CleanedUp bool `cbor:"8,keyasint,omitempty" json:"-"`
+	// WantedVoters is the number of voters that the cluster had when this node, as leader, took the vote of
+	// a member with a zone without passing it on. It is 0 once they are back. It needs ZonesVersion.
+	WantedVoters uint64 `cbor:"9,keyasint,omitempty" json:"-"`
 }
 
 // Membership holds what the nodes of the cluster know about each other: their addresses and data
