@@ -86,7 +86,7 @@ func TestCommitIndexPassesTheAppendsOnTheirWay(t *testing.T) {
 		if !p.sendCommitIndex(10) || w.sent[len(w.sent)-1].LeaderCommitIndex != 10 {
 			t.Error("the commit index waits for appends that cannot have been answered yet")
 		}
-		if time.Sleep(time.Second); p.sendCommitIndex(11) {
+		if <-time.After(time.Second); p.sendCommitIndex(11) {
 			t.Error("a silent follower gets further commit indexes")
 		}
 	})

@@ -60,3 +60,21 @@ func TestRaftDoesNotWaitForAnAppendThatWasNotSent(t *testing.T) {
 		}
 	})
 }
+
+func TestFewAppendsWaitAtANearbyFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, w, p := newTestPipeline(t)
+		go func() {
+			for prev := uint64(10); prev <= 10+maxRequestsAtFollower; prev++ {
+				appendAsRaft(t, p, prev, 3, commandLogs(3, prev+1)...)
+			}
+		}()
+		if synctest.Wait(); len(w.sent) != 1+maxRequestsAtFollower {
+			t.Errorf("got %d unanswered appends, want %d", len(w.sent)-1, maxRequestsAtFollower)
+		}
+		w.respond(1, raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
+		if synctest.Wait(); len(w.sent) != 2+maxRequestsAtFollower {
+			t.Error("an answer has made no room for the next append")
+		}
+	})
+}

@@ -45,7 +45,7 @@ func TestDistanceIsMeasuredOnceInItsLifetime(t *testing.T) {
 		if d.claimMeasurement() {
 			t.Error("a failed measurement is repeated at once")
 		}
-		if time.Sleep(distanceLifetime); !d.claimMeasurement() {
+		if <-time.After(distanceLifetime); !d.claimMeasurement() {
 			t.Error("an old measurement is not repeated")
 		}
 	})
