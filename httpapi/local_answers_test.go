@@ -257,6 +257,10 @@ func TestLocalListenerDoesNotWaitForALostLeader(t *testing.T) {
 			t.Errorf("%s: got %d after %d barriers, want 503 after none", name, a.Status, r.Store.Barriers)
 		}
 	}
+	written := r.home.Post(apitest.RootID, "secret/data/a", obj{"data": obj{"k": "new"}}).Header.Get("X-Vault-Index")
+	r.Call("GET", r.app, "secret/data/a", nil, "X-Vault-Index", written).Refused(503, "cut off")
+	r.cutOff = false
+	r.Call("GET", r.app, "secret/data/a", nil, "X-Vault-Index", written).Want(200).Is("data.data.k", "new")
 }
 
 func TestLocalListenerReflectsWritesThroughItsNode(t *testing.T) {

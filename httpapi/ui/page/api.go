@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -150,7 +151,9 @@ func (c *Context) apiRequest(call Call) (r *http.Request, err error) {
 			r.Header[name] = values
 		}
 	}
-	r.Header.Set("X-Grove-Consistency", "linearizable") // also at a listener with stale_reads
+	if request.ListenerOf(ctx).StaleReads { // operators act on what pages show
+		r.Header.Set("X-Grove-Consistency", "linearizable")
+	}
 	maps.Copy(r.Header, call.Header)
 	if c.Session.Token != "" {
 		r.Header.Set("X-Vault-Token", c.Session.Token)
