@@ -247,6 +247,16 @@ func TestLocalListenerRefusesNothingOnStaleState(t *testing.T) {
 	r.Call("GET", r.app, apitest.AuthorizePath+"/later", nil, "X-Original-Method", "GET", "X-Original-URI", "/a").Want(200)
 }
 
+func TestStaleReadConfirmsThatASecretIsDeleted(t *testing.T) {
+	t.Parallel()
+	r := newRegion(t)
+	r.Listener.StaleReads = false
+	r.Delete(apitest.RootID, "secret/data/a").Want(204)
+	r.Get(r.app, "secret/data/a").Want(404)
+	r.home.Post(apitest.RootID, "secret/undelete/a", obj{"versions": arr{1}}).Want(204)
+	r.Call("GET", r.app, "secret/data/a", nil, "X-Grove-Consistency", "stale").Want(200)
+}
+
 // TestLocalListenerDoesNotWaitForALostLeader: an answer that needs confirmation fails before any barrier.
 func TestLocalListenerDoesNotWaitForALostLeader(t *testing.T) {
 	t.Parallel()
