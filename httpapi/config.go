@@ -106,6 +106,9 @@ type Config struct {
 	Genesis            Genesis
 	Limits             Limits
 	Engines            Engines
+	// LocalAnswers says that a listener has request.Listener.StaleReads. A write is then answered only when
+	// the local replica has it. Without that wait, such a listener asks the leader until the write has arrived.
+	LocalAnswers bool
 }
 
 // Engines lists the auth methods and secrets engines that can be mounted.

@@ -18,9 +18,8 @@ import (
 type localAnswers struct {
 	// written is the last index of a write that this node has answered, on any listener.
 	written atomic.Uint64
-	// inUse is set by the first request to a listener with stale_reads.
-	inUse atomic.Bool
-	count atomic.Uint64 // of the answers
+	count   atomic.Uint64 // of the answers
+	offered bool          // see Config.LocalAnswers
 }
 
 // proposalTracker is a Store that knows the log indexes of its commands. Outcome.Index is not enough,
@@ -38,9 +37,6 @@ func isLocalOperation(rq *request.Context, rt *request.Route) bool {
 // canAnswerLocally reports whether a replica of that age is recent enough, and has the writes that this node
 // has answered.
 func (ro *router) canAnswerLocally(age time.Duration) bool {
-	if !ro.local.inUse.Load() {
-		ro.local.inUse.Store(true)
-	}
 	return age <= ro.maxStaleAge && ro.hasApplied(ro.local.written.Load())
 }
 
@@ -95,7 +91,7 @@ func (p *pipeline) publishWrites(err error) {
 	if tracker, ok := ro.node.Store.(proposalTracker); ok {
 		index = max(index, tracker.ProposedIndex())
 	}
-	if ro.local.inUse.Load() && !ro.hasApplied(index) {
+	if ro.local.offered && !ro.hasApplied(index) {
 		ctx, cancel := context.WithTimeout(rq.Ctx, ro.maxStaleAge-min(ro.cluster.Status().StateAge, ro.maxStaleAge))
 		_ = ro.node.Store.WaitIndex(ctx, index) // the write has succeeded in any case
 		cancel()

@@ -60,7 +60,7 @@ func newRegion(t *testing.T) *region {
 	t.Helper()
 	transit := func(c *httpapi.Config) { c.Engines.Secrets, c.Engines.Leaseless = registry.SecretsEngines() }
 	r := &region{Server: apitest.NewServer(t)}
-	r.AddOAuthClient(nil, transit, func(c *httpapi.Config) { c.Health = r })
+	r.AddOAuthClient(nil, transit, func(c *httpapi.Config) { c.Health, c.LocalAnswers = r, true })
 	r.OpenShop()
 	root := apitest.RootID
 	r.Put(root, "sys/policies/acl/app", obj{"policy": appPolicy})

@@ -85,6 +85,7 @@ func New(cfg Config) (http.Handler, error) {
 			KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey, WriteFile: cfg.WriteRootKey,
 		},
 	}
+	ro.local.offered = cfg.LocalAnswers
 	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
 	ro.clusterAPI, ro.health = cluster, cfg.Health
 	node.RateLimits = ro.rates

@@ -30,9 +30,8 @@ type experiment struct {
 
 // longExperiments run only if the caller names them.
 var longExperiments = []string{
-	"distance", "local-listener",
 	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
-	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory",
+	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory", "distance", "local-listener",
 }
 
 const (

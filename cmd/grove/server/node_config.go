@@ -90,7 +90,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		n.api.Limits.StaleAge = -1
 	}
 	if c.hasStaleReads() {
-		n.cluster.StaleAge = c.Limits.StaleAge
+		n.cluster.StaleAge, n.api.LocalAnswers = c.Limits.StaleAge, true
 	}
 	for _, l := range c.Listeners {
 		t, err := l.TLS.open()
