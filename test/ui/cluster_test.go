@@ -16,6 +16,12 @@ import (
 // startUninitialized runs a node from a configuration file with additional top-level options.
 func startUninitialized(t *testing.T, id, options string) *server {
 	t.Helper()
+	return startInZone(t, id, "", options)
+}
+
+// startInZone is startUninitialized for a node with a redundancy zone.
+func startInZone(t *testing.T, id, zone, options string) *server {
+	t.Helper()
 	port, err := freeport.Get(3)
 	if err != nil {
 		t.Fatal(err)
@@ -28,9 +34,10 @@ func startUninitialized(t *testing.T, id, options string) *server {
 		storage "raft" {
 			path    = %q
 			node_id = %q
+			autopilot_redundancy_zone = %q
 		}
 		cluster_key = "the cluster key of the nodes of this test"
-		%s`, port, t.TempDir(), id, options)
+		%s`, port, t.TempDir(), id, zone, options)
 	s := runServer(t, 0, "--config="+cmdtest.WriteFiles(t, map[string]string{"grove.hcl": config}))
 	s.URL = "http://" + s.URL
 	return s
@@ -128,12 +135,15 @@ func TestClusterPageShowsOnlyWhatTheTokenMayRead(t *testing.T) {
 
 func TestPagesWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	leader, follower := startUninitialized(t, "grove1", ""), startUninitialized(t, "grove2", "")
+	leader, follower := startInZone(t, "grove1", "east", ""), startUninitialized(t, "grove2", "")
 	leader.Root = leader.api("PUT", "sys/init", obj{}).Text("root_token")
 	u, other := leader.signIn(leader.Root), leader.signIn(leader.Root)
 	follower.api("POST", "sys/storage/raft/join", obj{"leader_api_addr": leader.URL, "non_voter": true})
 	u.url, other.url = follower.URL, follower.URL // a session is valid on every node
 	poll.Until(t, "the follower shows its role", func() bool { return strings.Contains(u.get("/ui/").Body, "non-voter") })
+	poll.Until(t, "the follower shows the critical zone", func() bool {
+		return regexp.MustCompile(`The loss of the zone .*east.* ends the quorum`).MatchString(u.get("/ui/").Body)
+	})
 
 	leader.stop()
 	poll.Until(t, "the follower misses its leader", func() bool { return u.get("/v1/sys/health").Status == 474 })
