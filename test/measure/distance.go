@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -32,19 +33,23 @@ type distantLoad struct {
 	rate      int // requests a second
 }
 
-func distantLoads() (loads []distantLoad) {
+// distantLoads returns the rows that -only selects, by parts of names such as 70ms/write/1000.
+func (l *lab) distantLoads() (loads []distantLoad) {
 	for _, roundTrip := range roundTrips {
 		for _, kind := range []requestKind{readRequest, writeRequest} {
 			loads = append(loads, distantLoad{roundTrip, kind, 1}, distantLoad{roundTrip, kind, 1000})
 		}
 	}
-	return loads
+	return slices.DeleteFunc(loads, func(ld distantLoad) bool {
+		name := fmt.Sprintf("%v/%s/%d", ld.roundTrip, ld.kind, ld.rate)
+		return len(l.only) > 0 && !slices.ContainsFunc(l.only, func(part string) bool { return strings.Contains(name, part) })
+	})
 }
 
 // measureDistance times the requests at a follower of three nodes that are all equally far apart.
 func measureDistance(ctx context.Context, l *lab) (*table, error) {
 	t := &table{header: []string{"round trip", "request", "a second"}}
-	for _, ld := range distantLoads() {
+	for _, ld := range l.distantLoads() {
 		t.add(fmt.Sprintf("%d ms", ld.roundTrip.Milliseconds()), string(ld.kind), count(ld.rate))
 	}
 	for _, p := range []product{groveProduct, etcdProduct, peerProduct} {
@@ -79,7 +84,7 @@ func (l *lab) addDistanceColumn(ctx context.Context, t *table, p product) error 
 		return err
 	}
 	t.header = append(t.header, name)
-	for i, ld := range distantLoads() {
+	for i, ld := range l.distantLoads() {
 		link.SetRoundTrip(ld.roundTrip)
 		if err := c.awaitService(ctx); err != nil { // also waits for the backlog of the previous load
 			return err
@@ -90,6 +95,7 @@ func (l *lab) addDistanceColumn(ctx context.Context, t *table, p product) error 
 		}
 		times, failed := ld.run(ctx, c, (leader+1)%len(c.hosts))
 		t.rows[i] = append(t.rows[i], ld.describe(times, failed))
+		fmt.Fprintf(os.Stderr, "%s: %s: %s\n", name, strings.Join(t.rows[i][:3], " "), ld.describe(times, failed))
 	}
 	return ctx.Err()
 }

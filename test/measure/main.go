@@ -113,7 +113,7 @@ func run(ctx context.Context, args []string) (err error) {
 	flags.StringVar(&l.logs, "logs", "",
 		"folder for the logs and the raw results of sick-node, slow-failover and soak")
 	flags.Func("only", "a `load` of the experiment requests, such as create-32, or a part of the name of a trial, "+
-		"such as grove/leader/sync-2s; may be repeated", func(name string) error {
+		"such as grove/leader/sync-2s or 70ms/write; may be repeated", func(name string) error {
 		l.only = append(l.only, name)
 		return nil
 	})
