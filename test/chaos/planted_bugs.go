@@ -32,14 +32,9 @@ var bugs = []bug{
 		{"httpapi/mounts/login_origin.go", `if l.Origin == "" &&`, `if (PLANTED || l.Origin == "") &&`},
 	}},
 	{"running-round", "a read uses a read index that was requested before the read arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
-		{"cluster/task/coalescer.go", "\t\tq.next = nil\n\t\tif r == nil {", "\t\tif !PLANTED {\n\t\t\tq.next = nil\n\t\t}\n\t\tif r == nil {"},
-		{"cluster/task/coalescer.go", "\t\tclose(r.done)\n", `		if PLANTED {
-			q.mu.Lock()
-			q.next = nil
-			q.mu.Unlock()
-		}
-		close(r.done)
-`},
+		{"cluster/task/coalescer.go", "\tq.next = nil\n", "\tif !PLANTED {\n\t\tq.next = nil\n\t}\n"},
+		{"cluster/task/coalescer.go", "\tclose(r.done)\n", "\tif PLANTED {\n\t\tq.next = nil\n\t}\n\tclose(r.done)\n"},
+		{"cluster/task/coalescer.go", "q.overlaps = true", "q.overlaps = !PLANTED"},
 	}},
 	{"stale-index", "a read waits for an index that is three entries old", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
 		{"cluster/node.go", "err = n.waitIndexUnless(ctx, index, n.checkReplication)", `if PLANTED {
