@@ -38,17 +38,17 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 	if st.Initialized = !n.identity.isBootstrapping(); st.Initialized {
 		st.InitClaim = ""
 	}
+	leader, since := n.leader.Latest(r)
 	t, known, _ := n.leader.Current()
-	addr, id := n.raft.Leader()
 	st.IsLeader = known && t.Local && n.raft.LeadsInTerm(t.Term) // the tracker can lag behind Raft
-	st.Term, st.LeaderSince = r.CurrentTerm(), n.leader.LeaderSince()
+	st.Term, st.LeaderSince = r.CurrentTerm(), since
 	if !st.IsLeader {
 		st.LastContact = r.LastContact()
 	}
 	st.Applied, st.Lagging = n.replica.Applied(), n.replica.Lagging()
 	st.DiskFull = n.raft.Store().Full()
 	st.Committed = max(r.CommitIndex(), st.Applied)
-	st.Leader, st.Fault = n.leaderMember(id, addr), n.localFault()
+	st.Leader, st.Fault = n.leaderMember(leader.ID, leader.Address), n.localFault()
 	st.Lagging = st.Lagging || health.WasBehind(&st, time.Now())
 	f := r.GetConfiguration()
 	st.ConfigIndex = f.Index()
@@ -60,7 +60,7 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 		}
 		sv := fsm.Server{
 			ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter,
-			Leader: s.ID == id && id != "", Skew: skews.ByNode[string(s.ID)],
+			Leader: s.ID == leader.ID && leader.ID != "", Skew: skews.ByNode[string(s.ID)],
 			Zone: n.zoneOf(string(s.ID)), RoundTrip: n.peers.info.RoundTrip(string(s.Address)),
 		}
 		if st.IsLeader && sv.ID != n.raft.ID() {

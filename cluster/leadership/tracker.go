@@ -119,6 +119,15 @@ func (l *Tracker) LeaderSince() time.Time {
 	return l.since
 }
 
+// Latest returns Raft's present leader, and when the leader last changed. The Tracker can lag behind Raft, and
+// the time of the change before would make a leader that was just lost look lost for long.
+func (l *Tracker) Latest(r *raft.Raft) (leader raft.Server, since time.Time) {
+	l.Update(r, time.Now())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.leader, l.since
+}
+
 // SetRemoved records whether other members report that this node was removed.
 func (l *Tracker) SetRemoved(v bool) {
 	l.mu.Lock()
