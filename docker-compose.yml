@@ -1,6 +1,6 @@
-# Three nodes on one machine, and two more in the profile five. scripts/up builds the image, starts them and
-# makes the cluster. It keeps the project, its size, its TLS and the cluster key in .env, which
-# `docker-compose` (v1.28 or later) and `docker compose` read too. docs/compose.md is the guide.
+# Three nodes on one machine, two more in the profile five, and a non-voter in the profile region. scripts/up
+# builds the image, starts them and makes the cluster. It keeps the project, its size, its TLS and the cluster key
+# in .env, which `docker-compose` (v1.28 or later) and `docker compose` read too. docs/compose.md is the guide.
 #
 # Links between nodes are mutual TLS, always. The API is plain HTTP, and therefore published on
 # loopback only; scripts/compose/tls.yml is the variant with TLS.
@@ -94,16 +94,32 @@ services:
     ports: ["127.0.0.1:${GROVE_PORT5:-8240}:8200"]
     volumes: ["grove5:/data", "grove5-audit:/var/log/grove", *backups, *archive]
 
+  # A non-voter as it would run in a distant region. Its listener answers from its own state.
+  grove6:
+    <<: *node
+    profiles: [region]
+    hostname: grove6
+    environment:
+      <<: *environment
+      GROVE_RAFT_NODE_ID: grove6
+      GROVE_API_ADDR: http://grove6:8200
+      GROVE_CLUSTER_ADDR: http://grove6:8201
+    ports: ["127.0.0.1:${GROVE_PORT6:-8250}:8200"]
+    volumes: ["grove6:/data", "grove6-audit:/var/log/grove", *backups, *archive,
+      "./scripts/compose/region/grove.hcl:/etc/grove/grove.hcl:ro"]
+
 volumes:
   grove1:
   grove2:
   grove3:
   grove4:
   grove5:
+  grove6:
   grove1-audit:
   grove2-audit:
   grove3-audit:
   grove4-audit:
   grove5-audit:
+  grove6-audit:
   backups:
   archive:

@@ -14,13 +14,13 @@ field() { sed -n "s/^$1  *//p" <<<"$2"; }
 read_volumes() {
 	local n identity reader=${project}_reader mounts=()
 	with_data='' had_tls=''
-	for n in 1 2 3 4 5; do
+	for n in 1 2 3 4 5 6; do
 		if has_volume "${project}_grove$n"; then mounts+=(-v "${project}_grove$n:/grove$n:ro"); fi
 	done
 	[ ${#mounts[@]} -gt 0 ] || return 0
 	docker rm -fv "$reader" >/dev/null 2>&1 || true
 	docker create --name "$reader" --network none "${mounts[@]}" "$image" >/dev/null
-	for n in 1 2 3 4 5; do
+	for n in 1 2 3 4 5 6; do
 		identity=$(docker cp "$reader:/grove$n/grove.json" - 2>&1 | tr -d '\0') # a tar archive, or an error
 		[[ $identity =~ ^grove\.json|No\ such\ container:path|Could\ not\ find ]] || fail "Cannot read grove$n: $identity"
 		[[ $identity =~ \"cluster_id\":\ *\"[^\"] ]] || continue
@@ -70,7 +70,7 @@ check_quorum() {
 }
 
 # serve N... reports whether the nodes vote and serve, and agree on their cluster, its leader and its members.
-# It sets voters and members.
+# grove6, the node of the region, need not vote. It sets voters and members.
 serve() {
 	local n view first=
 	for n; do
@@ -79,7 +79,8 @@ serve() {
 		view="the cluster $(field cluster_id "$state"), the leader $(field leader_id "$state") and the voters $voters"
 		problem=
 		[ "${first:=$view}" = "$view" ] || problem="grove$1 has $first, but grove$n has $view"
-		[[ $voters == *grove$n* ]] || problem="grove$n is no voter"
+		[[ $voters == *grove$n* || $n = 6 ]] || problem="grove$n is no voter"
+		[[ $members == *grove$n* ]] || problem="grove$n is no member"
 		[ "$(field leader_id "$state")" != n/a ] || problem="grove$n knows no leader"
 		[ -z "$(field unhealthy_cause "$state")" ] || problem="grove$n does not serve: $(field unhealthy_reason "$state")"
 		[ -z "$problem" ] || return
@@ -93,6 +94,14 @@ are_the_cluster() {
 	serve "$@" || return
 	problem="the voters are $voters, and not only$names"
 	[ "$voters" = "[${names# }]" ]
+}
+
+# set_aside_if_removed N lets a node that has data, and is no member, join anew at its next start.
+set_aside_if_removed() {
+	has_data "$1" && [[ $members != *grove$1* ]] || return 0
+	"${compose[@]}" stop "grove$1"
+	"${compose[@]}" run --rm -T "grove$1" operator raft set-aside -config=/etc/grove
+	with_data=${with_data/$1/}
 }
 
 # remove_member N removes a node from the cluster with a root token of its own, unless it is no member.

@@ -14,7 +14,7 @@ label=com.docker.compose
 fail() { loud "$@" && exit 1; }
 
 has_volume() { docker volume inspect "$1" >/dev/null 2>&1; }
-has_cluster() { [ -n "$1" ] && docker volume ls -q | grep -xE "$1_grove[1-5]" >/dev/null; }
+has_cluster() { [ -n "$1" ] && docker volume ls -q | grep -xE "$1_grove[1-6]" >/dev/null; }
 
 # owner PROJECT prints the folder to which a project belongs, if Docker knows it.
 owner() {
@@ -79,7 +79,7 @@ container() {
 # save_containers adds to .env what only the containers know, as after a start with Compose's own flags.
 save_containers() {
 	local n id port folder
-	for n in 1 2 3 4 5; do
+	for n in 1 2 3 4 5 6; do
 		id=$(container "$n")
 		[ -n "$id" ] || continue
 		IFS=: read -r port folder < <(docker inspect "$id" -f '{{$ports := index .HostConfig.PortBindings "8200/tcp"}}
@@ -89,7 +89,10 @@ save_containers() {
 			save_setting "GROVE_PORT$n" "$port"
 		fi
 		if [ -n "$folder" ] && ! { saved_tls && [ -n "$(setting GROVE_TLS_DIR)" ]; }; then save_tls "$folder"; fi
-		[ "$n" -le 3 ] || save_size 5
+		case $n in
+		4 | 5) save_size 5 ;;
+		6) save_profile region on ;;
+		esac
 	done
 }
 

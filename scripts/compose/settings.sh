@@ -40,16 +40,18 @@ save_setting() {
 # without ITEM SEPARATOR LIST prints the list without the item, which may begin with "./".
 without() { tr "$2" '\n' <<<"$3" | awk -v item="$1" '$0 != "" && $0 != item && $0 != "./" item' | paste -sd "$2" -; }
 
-saved_five() { [[ ,$(setting COMPOSE_PROFILES), == *,five,* ]]; }
+saved_profile() { [[ ,$(setting COMPOSE_PROFILES), == *,"$1",* ]]; }
 saved_tls() { [[ $(setting COMPOSE_FILE) == *"$tls_file"* ]]; }
 
-# save_size NODES keeps the other profiles.
-save_size() {
+# save_profile NAME on|off keeps the other profiles.
+save_profile() {
 	local profiles
-	profiles=$(without five , "$(setting COMPOSE_PROFILES)")
-	[ "$1" = 3 ] || profiles=${profiles:+$profiles,}five
+	profiles=$(without "$1" , "$(setting COMPOSE_PROFILES)")
+	[ "$2" = off ] || profiles=${profiles:+$profiles,}$1
 	save_setting COMPOSE_PROFILES "$profiles"
 }
+
+save_size() { if [ "$1" = 3 ]; then save_profile five off; else save_profile five on; fi; }
 
 # save_tls FOLDER turns TLS on, or off if FOLDER is empty. It keeps the other files. Compose reads
 # an override file by itself only while there is no list.

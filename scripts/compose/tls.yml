@@ -1,7 +1,7 @@
 # The variant of docker-compose.yml whose API speaks TLS; `scripts/up -tls=FOLDER` starts it.
 x-node: &node
   volumes:
-    - ${GROVE_TLS_DIR:?a folder with ca.crt, tls.crt and tls.key}:/etc/grove/tls:ro
+    - &certificates ${GROVE_TLS_DIR:?a folder with ca.crt, tls.crt and tls.key}:/etc/grove/tls:ro
     - ./scripts/compose/tls/grove.hcl:/etc/grove/grove.hcl:ro
   healthcheck:
     test: ["CMD", "/grove", "status", "-health", "-address=https://127.0.0.1:8200", "-tls-server-name=grove1", "-ca-cert=/etc/grove/tls/ca.crt"]
@@ -27,3 +27,7 @@ services:
   grove5:
     <<: *node
     environment: {<<: *environment, GROVE_API_ADDR: "https://grove5:8200"}
+  grove6:
+    <<: *node
+    environment: {<<: *environment, GROVE_API_ADDR: "https://grove6:8200"}
+    volumes: [*certificates, "./scripts/compose/region/tls.hcl:/etc/grove/grove.hcl:ro"]
