@@ -32,7 +32,7 @@ func TestShortRun(t *testing.T) {
 
 func TestPlantedBugsApply(t *testing.T) {
 	t.Parallel()
-	overlay, err := overlayOf(slices.Concat(bugs, spellBugs, siteBugs))
+	overlay, err := overlayOf(slices.Concat(bugs, spellBugs, regionBugs, siteBugs))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,6 +57,8 @@ func TestArguments(t *testing.T) {
 		"want more than 0":    {"-duration=0s"},
 		"unexpected":          {"now"},
 		"needs -nodes=5":      {"-nodes=3", "-faults=ring"},
+		"needs -regions":      {"-faults=kill-zone"},
+		"its own containers":  {"-regions", "-nodes=3"},
 		"no planted bug":      {"-planted", "-only=free-read,free-lunch"},
 		"needs -planted":      {"-only=free-read"},
 		"want 1 or more":      {"-planted", "-parallel=0"},

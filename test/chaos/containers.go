@@ -13,12 +13,14 @@ import (
 
 	"github.com/tokengrove/grove/test/chaos/compose"
 	"github.com/tokengrove/grove/test/chaos/fault"
+	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 )
 
 // composeOptions are the flags for -target=compose.
 type composeOptions struct {
 	nodes      int
+	regions    bool
 	faults     string
 	spell      time.Duration
 	sicknesses string
@@ -26,9 +28,11 @@ type composeOptions struct {
 
 func (o *composeOptions) flags(f *flag.FlagSet) {
 	f.IntVar(&o.nodes, "nodes", 5, "compose: containers, 3 or 5")
+	f.BoolVar(&o.regions, "regions", false,
+		"six containers in three zones and a distant non-voter, instead of -nodes; implies -target=compose")
 	f.StringVar(&o.faults, "faults", "",
 		"compose: kinds of fault, with commas, or brief for those that suit a short run; default: all of "+
-			strings.Join(fault.Kinds(), ","))
+			strings.Join(fault.Kinds(), ",")+", and with -regions "+strings.Join(fault.ZoneKinds(), ","))
 	f.DurationVar(&o.spell, "spell", 2*time.Minute, "compose: time for which one node stays sick; 0: no sick spells")
 	f.StringVar(&o.sicknesses, "sicknesses", "",
 		"compose: kinds of sick spell, with commas; default: all of "+strings.Join(fault.Sicknesses(), ","))
@@ -38,10 +42,20 @@ func (o *composeOptions) flags(f *flag.FlagSet) {
 const briefFaults = "brief"
 
 func (o *composeOptions) kinds() []string {
-	if o.faults == briefFaults {
-		return fault.BriefKinds()
+	switch {
+	case o.faults != briefFaults:
+		return list(o.faults)
+	case o.regions:
+		return append(fault.BriefKinds(), fault.ZoneKinds()...)
 	}
-	return list(o.faults)
+	return fault.BriefKinds()
+}
+
+func (o *composeOptions) layout() history.Layout {
+	if o.regions {
+		return fault.Regions()
+	}
+	return history.Layout{}
 }
 
 func (o *composeOptions) check() error {
@@ -57,7 +71,11 @@ func (o *composeOptions) check() error {
 		}
 	}
 	for _, k := range o.kinds() {
-		if !slices.Contains(fault.Kinds(), k) {
+		needsZones := slices.Contains(fault.ZoneKinds(), k)
+		if needsZones && !o.regions {
+			return fmt.Errorf("-faults=%s needs -regions", k)
+		}
+		if !needsZones && !slices.Contains(fault.Kinds(), k) {
 			return fmt.Errorf("-faults: no kind %q; want some of %s", k, strings.Join(fault.Kinds(), ", "))
 		}
 		if k == fault.Ring && o.nodes == 3 && o.faults != briefFaults {
@@ -73,6 +91,9 @@ func (o *composeOptions) arguments(target string) string {
 		return ""
 	}
 	s := fmt.Sprintf(" -nodes=%d -spell=%s", o.nodes, o.spell)
+	if o.regions {
+		s = fmt.Sprintf(" -regions -spell=%s", o.spell)
+	}
 	if o.sicknesses != "" {
 		s += " -sicknesses=" + o.sicknesses
 	}
@@ -98,7 +119,7 @@ func newCompose(o options, dir string) (target.Target, error) {
 		env[name] = value
 	}
 	return compose.New(compose.Config{
-		Root: root, Size: o.compose.nodes, Kinds: o.compose.kinds(),
+		Root: root, Size: o.compose.nodes, Layout: o.compose.layout(), Kinds: o.compose.kinds(),
 		Spells: fault.Spells{Length: o.compose.spell, Sicknesses: list(o.compose.sicknesses)},
 		Binary: o.binary, Logs: dir, Logf: say, Env: env,
 	})

@@ -4,6 +4,7 @@
 //	go run ./test/chaos -target=process -duration=1m -seed=7
 //	go run ./test/chaos -planted                 checks that every planted bug is found
 //	go run ./test/chaos -planted -only=A,B       the same for the bugs A and B
+//	go run ./test/chaos -regions                 loses nodes, zones and the link to a distant region
 //	go run ./test/chaos -sites                   loses a site, and promotes its standby
 //	go run ./test/chaos -judge=FILE              checks a recorded history again
 //
@@ -63,7 +64,14 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
+	given := map[string]bool{}
+	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	if o.compose.regions && !given["target"] {
+		o.target = "compose"
+	}
 	switch {
+	case o.compose.regions && (o.target != "compose" || given["nodes"] || o.sites):
+		return errors.New("-regions has its own containers: omit -target, -nodes and -sites")
 	case f.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q; -h lists the flags", f.Arg(0))
 	case targets[o.target] == nil:

@@ -18,6 +18,28 @@ var spellBugs = []bug{
 	}},
 }
 
+// regionBugs show only at a distant node.
+var regionBugs = []bug{
+	{"local-outlasts-bound", "a local listener answers for half as long again as max_stale_age", []string{"stale"}, []edit{
+		{"httpapi/local_answers.go", "\treturn age <= ro.maxStaleAge &&", `	if PLANTED {
+		age -= ro.maxStaleAge / 2
+	}
+	return age <= ro.maxStaleAge &&`},
+	}},
+	{"overlap-answers-late-reads", "while read indexes overlap, a read uses one that was requested before it arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
+		{"cluster/task/coalescer.go", "\toverlaps bool\n", "\toverlaps bool\n\toldest *coalescedRequest // PLANTED\n"},
+		{"cluster/task/coalescer.go", "\tif q.next == nil {\n\t\tq.next = &", `	if r := q.oldest; PLANTED && r != nil && q.running > 1 {
+		q.mu.Unlock()
+		<-r.done
+		return r.index, r.err
+	}
+	if q.next == nil {
+		q.next = &`},
+		{"cluster/task/coalescer.go", "\tbegan := q.pace.Start()\n", "\tif PLANTED && q.oldest == nil {\n\t\tq.oldest = r\n\t}\n\tbegan := q.pace.Start()\n"},
+		{"cluster/task/coalescer.go", "\tq.pace.Finish(began)\n", "\tif PLANTED && q.oldest == r {\n\t\tq.oldest = nil\n\t}\n\tq.pace.Finish(began)\n"},
+	}},
+}
+
 var bugs = []bug{
 	{"late-moment", "a restore from the archive applies one entry too many", []string{"archive"}, []edit{
 		{"cluster/archive/timeline.go", "return t.Index != 0 && index > t.Index ||", `if PLANTED {

@@ -73,6 +73,8 @@ func (o *options) knownBugs() []bug {
 	switch {
 	case o.sites:
 		return siteRuns()
+	case o.compose.regions:
+		return regionBugs
 	case o.target == "compose":
 		return spellBugs
 	}
@@ -195,7 +197,10 @@ func recordTry(ctx context.Context, o options, name string, i int, dir string) (
 	o.serverEnv = []string{planted.Variable + "=" + name}
 	o.duration, o.seed = tries[i], o.seed+uint64(i)
 	o.restoreInterval = min(o.restoreInterval, o.duration)
-	if o.target == "compose" {
+	if o.compose.regions {
+		o.compose = composeOptions{regions: true, faults: fault.CutRegion}
+		o.duration, o.restoreInterval, o.moments = max(o.duration, spellTry), 0, 0
+	} else if o.target == "compose" {
 		o.compose = composeOptions{nodes: 3, faults: fault.Kill, spell: spellTry, sicknesses: fault.Sync250ms}
 		o.duration, o.seed, o.restoreInterval = spellTry, sickLeaderSeed(o), 0
 	} else if i > 0 {

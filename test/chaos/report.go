@@ -60,6 +60,13 @@ func figures(out io.Writer, h *history.History) {
 	fmt.Fprintf(out, "outcomes    %s\n", counts(outcomes))
 	fmt.Fprintf(out, "failures    %s\n", counts(failures))
 	fmt.Fprintf(out, "faults      %d of %d kinds: %s\n", len(h.Events), len(faults), counts(faults))
+	if h.Header.Layout.HasZones() {
+		voters := map[string]int{}
+		for _, e := range h.Events {
+			voters[fmt.Sprint(e.Voters)]++
+		}
+		fmt.Fprintf(out, "voters      when the faults began: %s\n", counts(voters))
+	}
 	for _, e := range h.Events {
 		if e.Spell {
 			fmt.Fprintf(out, "sick spell  %.0f to %.0f s: %s of %v, leader: %t\n",

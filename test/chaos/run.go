@@ -70,7 +70,7 @@ func record(ctx context.Context, o options, dir string, out io.Writer) (h *histo
 	}
 	head := history.Header{
 		Target: o.target, Seed: o.seed, Duration: o.duration, Skew: max(o.skew, targets[o.target].skew),
-		StaleAge: target.StaleAge, Spells: o.hasSpells(),
+		StaleAge: target.StaleAge, Spells: o.hasSpells(), Layout: o.compose.layout(),
 	}
 	for _, n := range t.Nodes() {
 		head.Nodes = append(head.Nodes, n.Name)
@@ -91,7 +91,7 @@ func disturb(
 ) (*history.Audit, error) {
 	clock := target.NewClock()
 	l, err := load.New(ctx, load.Config{
-		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate, Probes: o.hasSpells(),
+		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate, Probes: o.hasSpells() || o.compose.regions,
 		RestoreInterval: o.restoreInterval, Moments: o.moments, Seed: o.seed, Clock: clock, Writer: w,
 		Trail: t.AuditTrail(), Deadlines: o.target == "compose",
 	})

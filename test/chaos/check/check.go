@@ -23,7 +23,7 @@ type Violation struct {
 
 // String describes the violation in one line.
 func (v Violation) String() string {
-	if v.Promise == "P20" { // concerns probes, which have no tokens
+	if v.Promise == "P20" || v.Promise == "zones" || v.Promise == "region" { // these concern no token
 		return v.Promise + ": " + v.Text
 	}
 	return fmt.Sprintf("%s: token %d: %s (operations %d)", v.Promise, v.Token, v.Text, v.Operations)
@@ -66,6 +66,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	r.Violations = append(r.Violations, run.itemViolations()...)
 	r.Violations = append(r.Violations, run.repeatedSerials()...)
 	r.Violations = append(r.Violations, run.probeViolations(s)...)
+	r.Violations = append(r.Violations, run.localListenerViolations()...)
 	run.linearizeSecrets(r, time.Now().Add(budget))
 	r.Violations = append(r.Violations, run.budgetViolations()...)
 	deadline := time.Now().Add(budget)
@@ -80,7 +81,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	}
 	run.countIdleCases()
 	run.countRefusingPorts()
-	r.Violations, r.Judged = withoutDuplicates(r.Violations), run.judged.counts()
+	r.Violations, r.Judged = withoutDuplicates(r.Violations), run.judged.counts(h.Header.Layout)
 	return r
 }
 

@@ -31,7 +31,11 @@
 //	entity    two logins of one person got different entities
 //	disabled  a token of a disabled entity or a descendant was served, or one of an enabled was refused
 //	rotation  an ended key was accepted, or a working key or a repeated rotation was refused
-//	stale     a stale read missed a revocation or a lock that is older than max_stale_age
+//	stale     a stale read missed a revocation, a lock or a version of a secret that is older than
+//	          max_stale_age, or a read at a local listener missed a write through its node
+//	region    a local listener called itself healthy after max_stale_age without its link, or did
+//	          not serve again after the return of the link
+//	zones     a spare did not get the vote of a dead voter, or the distant node voted
 //	repeat    a gateway's repeat of a paid check was refused without a cause
 //	restore   a token outlived the restore of an earlier backup, or a restore never succeeded
 //	lost      an acknowledged token is dead without a cause

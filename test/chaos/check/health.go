@@ -36,7 +36,9 @@ func (c *probeChecker) checkHealth(node int) {
 				c.violate(caseSaysHealthy, p, "of a healthy majority did not call itself healthy (%s)", outcomeOf(p))
 			}
 		}
-		if c.cannotServe(n, from, p.Return) {
+		// A restore stops the writes of healthy nodes, and a cut of the region can follow without a gap.
+		inRestore := c.h.Header.Layout.IsDistant(node) && !c.noRestore.Available(0, from, p.Invoke)
+		if c.cannotServe(n, from, p.Return) && !inRestore {
 			if c.count(caseSaysUnhealthy); healthy >= steadyProbes {
 				c.violate(caseSaysUnhealthy, p, "called itself healthy, and had served nothing for %s", noticeTime)
 			}
@@ -44,23 +46,23 @@ func (c *probeChecker) checkHealth(node int) {
 	}
 }
 
-// checkTolerance checks that the failure tolerance counts no node that cannot serve.
+// checkTolerance checks that the failure tolerance counts no node that cannot serve, and no spare.
 func (c *probeChecker) checkTolerance(p history.Probe) {
 	if p.Failure != "" {
 		return
 	}
-	serving := 0
-	for _, n := range c.nodes {
-		if !c.cannotServe(n, p.Invoke-autopilotTime, p.Return) {
+	voters, serving := c.voters(p), 0
+	for _, n := range voters {
+		if !c.cannotServe(c.nodes[n], p.Invoke-autopilotTime, p.Return) {
 			serving++
 		}
 	}
-	if c.count(caseTolerance); serving < len(c.nodes) {
+	if c.count(caseTolerance); serving < len(voters) {
 		c.count(caseLessTolerance)
 	}
-	if quorum := len(c.nodes)/2 + 1; p.Tolerance > max(0, serving-quorum) {
-		c.violate(caseTolerance, p, "reported a failure tolerance of %d, and only %d of %d nodes had served within %s",
-			p.Tolerance, serving, len(c.nodes), autopilotTime)
+	if quorum := len(voters)/2 + 1; p.Tolerance > max(0, serving-quorum) {
+		c.violate(caseTolerance, p, "reported a failure tolerance of %d, and only %d of %d voters had served within %s",
+			p.Tolerance, serving, len(voters), autopilotTime)
 	}
 }
 

@@ -1,5 +1,11 @@
 package check
 
+import (
+	"slices"
+
+	"github.com/tokengrove/grove/test/chaos/history"
+)
+
 // Case is a situation in which a rule allows only one answer, or in which a run must be seen to
 // mean something. A run without operations of a case has not tested its rule.
 type Case string
@@ -68,6 +74,29 @@ const (
 	caseLessTolerance      Case = "P20:   of them, while a node could not serve"
 )
 
+// The cases of a layout with zones.
+const (
+	caseLocalAnswer    Case = "local: reads of a secret that took less than half a round trip"
+	caseLocalInCut     Case = "local: reads of a secret that were served although the region was cut off"
+	caseLocalSecret    Case = "local: reads of a secret that had to show a write older than max_stale_age"
+	caseOwnSecret      Case = "local: reads of a secret that had to show a newer write through their node"
+	caseLocalOverdue   Case = "local: reads of a token that was dead for longer than max_stale_age"
+	caseOwnRevocation  Case = "local: reads of a token that their node had revoked more recently"
+	caseLocalNewToken  Case = "local: reads of a token that another node had just created"
+	caseLocalUse       Case = "local: reads of a limited token, which had to be charged"
+	caseLocalBudget    Case = "local: requests to a budget"
+	caseLocalStops     Case = "region: reads that had to fail, because a cut had lasted for max_stale_age"
+	caseLocalUnhealthy Case = "region: health checks of the local listener that had to fail for that reason"
+	caseRegionReturns  Case = "region: cuts after which the local listener had to serve again"
+	caseTakeover       Case = "zones: reports of the voters in which a spare had to have a dead node's vote"
+)
+
+// zoneCases lists them in the order of a report.
+var zoneCases = []Case{
+	caseLocalAnswer, caseLocalInCut, caseLocalSecret, caseOwnSecret, caseLocalOverdue, caseOwnRevocation,
+	caseLocalNewToken, caseLocalUse, caseLocalBudget, caseLocalStops, caseLocalUnhealthy, caseRegionReturns, caseTakeover,
+}
+
 // cases lists the cases in the order of a report. Those of items follow.
 var cases = []Case{
 	caseUnderLock, caseUnderTreeLock, caseAfterUnlock,
@@ -106,9 +135,13 @@ func (t tally) add(c Case, number uint64) {
 	t[c][number] = true
 }
 
-func (t tally) counts() []CaseCount {
+func (t tally) counts(layout history.Layout) []CaseCount {
 	var all []CaseCount
-	for _, c := range cases {
+	listed := cases
+	if layout.HasZones() {
+		listed = slices.Concat(cases, zoneCases)
+	}
+	for _, c := range listed {
 		all = append(all, CaseCount{c, len(t[c])})
 	}
 	for _, c := range itemCases {

@@ -74,11 +74,14 @@ func (c *probeChecker) checkCutLink(p history.Probe) {
 	}
 }
 
-// normalLatency returns the median of the healthy nodes between the spells, or 0 if there are too few probes.
-func (c *probeChecker) normalLatency(kind history.ProbeKind) time.Duration {
+// normalLatency returns the median of the healthy nodes of a node's region between the spells, or 0 if there are
+// too few probes.
+func (c *probeChecker) normalLatency(kind history.ProbeKind, node int) time.Duration {
 	var normal []history.Probe
+	isDistant := c.h.Header.Layout.IsDistant
 	for _, p := range c.h.Probes {
-		if p.Kind == kind && p.Failure == "" && !c.inSpell(p.Invoke) && c.majority.Available(p.Node, p.Invoke, p.Return) {
+		if p.Kind == kind && p.Failure == "" && isDistant(p.Node) == isDistant(node) &&
+			!c.inSpell(p.Invoke) && c.majority.Available(p.Node, p.Invoke, p.Return) {
 			normal = append(normal, p)
 		}
 	}

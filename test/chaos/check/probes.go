@@ -86,9 +86,9 @@ type nodeRule struct {
 	rule Case
 }
 
-// probeViolations checks P20 if the run has sick spells.
+// probeViolations checks P20 and the voters, if the run has sick spells or zones.
 func (x *index) probeViolations(s Availability) []Violation {
-	if !x.h.Header.Spells {
+	if !x.h.Header.Spells && !x.h.Header.Layout.HasZones() {
 		return nil
 	}
 	c := &probeChecker{
@@ -103,21 +103,21 @@ func (x *index) probeViolations(s Availability) []Violation {
 			c.restores = append(c.restores, o)
 		}
 	}
-	normal, control := c.normalLatency(history.ServiceProbe), c.normalLatency(history.HealthProbe)
 	for node, n := range c.nodes {
 		for _, p := range n.service {
 			c.checkHealthyMajority(p)
 			c.checkSlowMajority(p)
 			c.checkCutLink(p)
 		}
-		c.checkSpeed(node, normal, control)
+		c.checkSpeed(node, c.normalLatency(history.ServiceProbe, node), c.normalLatency(history.HealthProbe, node))
 		c.checkHealth(node)
 		for _, p := range n.tolerance {
 			c.checkTolerance(p)
+			c.checkVoters(p)
 		}
 	}
 	for _, rule := range []Case{caseServesInSpell, caseSpeed, caseSaysHealthy, caseTolerance} {
-		if len(x.judged[rule]) == 0 {
+		if len(x.judged[rule]) == 0 && x.h.Header.Spells {
 			c.found = append(c.found, Violation{Promise: "P20", Text: fmt.Sprintf("the run has no case of %q", rule)})
 		}
 	}
@@ -127,8 +127,13 @@ func (x *index) probeViolations(s Availability) []Violation {
 // count counts one more case of a rule.
 func (c *probeChecker) count(rule Case) { c.judged.add(rule, uint64(len(c.judged[rule]))) }
 
-// violate reports that a probe breaks a rule, unless it only continues the previous violation.
+// violate reports that a probe breaks a rule of P20.
 func (c *probeChecker) violate(rule Case, p history.Probe, format string, args ...any) {
+	c.violateAs("P20", rule, p, format, args...)
+}
+
+// violateAs reports that a probe breaks a rule of a promise, unless it only continues the previous violation.
+func (c *probeChecker) violateAs(promise string, rule Case, p history.Probe, format string, args ...any) {
 	key := nodeRule{p.Node, rule}
 	last, broken := c.lastBroken[key]
 	if c.lastBroken[key] = p.Invoke; broken && p.Invoke-last < noticeTime {
@@ -140,7 +145,7 @@ func (c *probeChecker) violate(rule Case, p history.Probe, format string, args .
 			text += fmt.Sprintf("; %s of %v since %.1f s", e.Kind, e.Nodes, e.From.Seconds())
 		}
 	}
-	c.found = append(c.found, Violation{Promise: "P20", Text: text})
+	c.found = append(c.found, Violation{Promise: promise, Text: text})
 }
 
 func (c *probeChecker) inSpell(at time.Duration) bool {

@@ -27,9 +27,10 @@ func staleReads(w *World) []Violation {
 	for n := range w.tokens {
 		t, id := &w.tokens[n], history.Token(n)
 		for _, o := range t.staleUses {
-			if o.Failed() || t.limit() > 0 {
+			if w.countLocalCase(t, o); o.Failed() || t.limit() > 0 {
 				continue
 			}
+			found = append(found, w.missedOwnRevocation(o)...)
 			served, overdue := o.Outcome == history.Applied, o.Invoke-w.h.Header.StaleAge > t.dead.at
 			switch {
 			case overdue:

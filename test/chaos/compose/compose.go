@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
+	"github.com/tokengrove/grove/test/chaos/history"
 	"github.com/tokengrove/grove/test/chaos/target"
 	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/internal/packetdelay"
@@ -23,6 +24,8 @@ type Config struct {
 	Root string
 	// Size is the number of nodes: 3 or 5.
 	Size int
+	// Layout, if it has zones, is fault.Regions, and overrides Size.
+	Layout history.Layout
 	// Kinds are the kinds of fault; empty: all.
 	Kinds []string
 	// Spells are the sick spells. With them, the nodes have an audit device.
@@ -75,7 +78,9 @@ type node struct {
 
 // New prepares a cluster. It first removes the remains of runs whose process has ended.
 func New(cfg Config) (*Cluster, error) {
-	if cfg.Size != 3 && cfg.Size != 5 {
+	if cfg.Layout.HasZones() {
+		cfg.Size = cfg.Layout.Distant + 1
+	} else if cfg.Size != 3 && cfg.Size != 5 {
 		return nil, fmt.Errorf("a cluster of %d containers: want 3 or 5", cfg.Size)
 	}
 	if os.Geteuid() != 0 {
@@ -98,7 +103,7 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	c.dir = filepath.Join(os.TempDir(), c.project)
 	c.net = &network{cluster: c, rules: map[int][]rule{}}
-	ports, err := freeport.Get(cfg.Size)
+	ports, err := freeport.Get(cfg.Size + 1) // see localPort
 	if err != nil {
 		return nil, err
 	}
@@ -136,6 +141,9 @@ func (c *Cluster) Nodes() []target.Node {
 	var all []target.Node
 	for _, n := range c.nodes {
 		all = append(all, target.Node{Name: n.name, URL: n.url()})
+		if c.cfg.Layout.IsDistant(n.index) {
+			all[n.index].LocalURL = fmt.Sprintf("http://127.0.0.1:%d", n.localPort())
+		}
 	}
 	return all
 }
@@ -160,8 +168,11 @@ func (n *node) url() string { return fmt.Sprintf("http://127.0.0.1:%d", n.port) 
 
 // Disturb implements target.Target.
 func (c *Cluster) Disturb(ctx context.Context, seed uint64, log *target.Log, beforeFault func()) error {
-	schedule := fault.New(seed, len(c.nodes), c.cfg.Kinds...).WithSpells(c.cfg.Spells)
-	return fault.Run(ctx, schedule, (*faultTarget)(c), log, beforeFault)
+	schedule := fault.New(seed, len(c.nodes), c.cfg.Kinds...)
+	if c.cfg.Layout.HasZones() {
+		schedule = fault.NewWithZones(seed, c.cfg.Layout, c.cfg.Kinds...)
+	}
+	return fault.Run(ctx, schedule.WithSpells(c.cfg.Spells), (*faultTarget)(c), log, beforeFault)
 }
 
 // Heal implements target.Target.
@@ -196,6 +207,7 @@ func (c *Cluster) Stop() error {
 			release()
 		}
 		c.mu.Unlock()
+		c.net.distance.close()
 		err = errors.Join(c.keepLogs(ctx), remove(ctx, c.project))
 		for _, n := range c.nodes {
 			if n.audit != nil {

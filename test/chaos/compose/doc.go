@@ -8,6 +8,8 @@
 // Docker daemon on the same machine. A node advertises its name at first, and its name or its IP address
 // after each change of that address. retry_join always has the names.
 //
+// In a layout with zones, NFQUEUE also delays all packets between the distant node and the others.
+//
 // All containers, files and networks of a run have the project name as a prefix. Stop removes them.
 // Each run also removes the remains of runs whose process has ended.
 package compose

@@ -52,6 +52,13 @@ var faultActions = map[string]faultAction{
 	fault.AllDisksStall:  {(*faultTarget).stallAll, (*faultTarget).release},
 	fault.AllDisksFull:   {(*faultTarget).fillAll, (*faultTarget).freeAll},
 
+	fault.KillZone:    {(*faultTarget).killAll, (*faultTarget).bootAll},
+	fault.LoseVoters:  {(*faultTarget).killAll, (*faultTarget).bootAll},
+	fault.CutZone:     {cut(drop), (*faultTarget).reconnect},
+	fault.CutZoneLink: {cut(drop), (*faultTarget).reconnect},
+	fault.CutRegion:   {cut(drop), (*faultTarget).reconnect},
+	fault.LoseRegion:  {cut(drop), (*faultTarget).reconnect},
+
 	fault.Sync250ms:    slowSyncs(250 * time.Millisecond),
 	fault.Sync500ms:    slowSyncs(500 * time.Millisecond),
 	fault.Sync2s:       slowSyncs(2 * time.Second),
@@ -102,6 +109,9 @@ func (v *faultTarget) Await(ctx context.Context, nodes []int) error {
 			errs[i] = await(ctx, v.nodes[n].name+" answers", func() error {
 				return v.nodes[n].call(ctx, http.MethodGet, "auth/token/lookup-self", v.token, nil, nil)
 			})
+			if errs[i] == nil && v.cfg.Layout.IsDistant(n) { // Docker may have restarted it without its delay
+				errs[i] = v.net.restore(ctx, v.nodes[n])
+			}
 		})
 	}
 	wg.Wait()
@@ -180,9 +190,13 @@ func dropShare(share float64) string {
 	return fmt.Sprintf("-m statistic --mode random --probability %.3f -j DROP", share)
 }
 
-// slow delays packets by 10 to 208 ms in each direction, with a jitter of 25 %.
+// slow delays packets by 10 to 208 ms in each direction, with a jitter of 25 %. The distant node has a queue
+// already, which its packets then pass twice.
 func (v *faultTarget) slow(ctx context.Context, s fault.Step) error {
 	n := v.nodes[s.Nodes[0]]
+	if v.cfg.Layout.IsDistant(n.index) {
+		return v.net.each(ctx, s.Number, n, delay)
+	}
 	pid, err := n.pid(ctx)
 	if err != nil {
 		return err
@@ -195,7 +209,7 @@ func (v *faultTarget) slow(ctx context.Context, s fault.Step) error {
 	v.mu.Lock()
 	v.delays[s.Number] = d
 	v.mu.Unlock()
-	return v.net.each(ctx, s.Number, n, "-j NFQUEUE --queue-num 0 --queue-bypass")
+	return v.net.each(ctx, s.Number, n, delay)
 }
 
 func (v *faultTarget) stopDelay(ctx context.Context, s fault.Step) error {

@@ -20,9 +20,10 @@ type rule struct {
 // network holds the iptables rules of all steps, by step number. It always writes the complete
 // rules of a node, so that overlapping steps do not remove each other's rules.
 type network struct {
-	cluster *Cluster
-	mu      sync.Mutex // guards rules, and is held while they are written
-	rules   map[int][]rule
+	cluster  *Cluster
+	mu       sync.Mutex // guards rules and distance, and is held while they are written
+	rules    map[int][]rule
+	distance distance
 }
 
 // The actions of a cut.
@@ -31,6 +32,9 @@ const (
 	// refuse also resets the established connections to the cluster port, at their next packet.
 	refuse = "-p tcp --dport 8201 -j REJECT --reject-with tcp-reset"
 )
+
+// delay hands packets to the packetdelay.Queue of their network namespace.
+const delay = "-j NFQUEUE --queue-num 0 --queue-bypass"
 
 // cut applies an action to the traffic in the given directions. Both ends apply it, so that the cut
 // survives the restart of one node.
@@ -90,6 +94,9 @@ func (w *network) writeAll(ctx context.Context, which func(n *node) bool) error 
 func (w *network) restore(ctx context.Context, n *node) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.cluster.cfg.Layout.IsDistant(n.index) {
+		return w.write(ctx, n)
+	}
 	for _, rs := range w.rules { // order: finds any rule
 		if slices.ContainsFunc(rs, func(r rule) bool { return r.node == n.index }) {
 			return w.write(ctx, n)
@@ -124,6 +131,9 @@ func (w *network) write(ctx context.Context, n *node) error {
 	}
 	b.WriteString("COMMIT\n")
 	_, err = runWith(ctx, b.String(), "nsenter", "-t", pid, "-n", "iptables-restore", "-w", "10")
+	if err == nil && w.cluster.cfg.Layout.IsDistant(n.index) {
+		err = w.keepDistance(ctx, pid)
+	}
 	if err != nil && !isRunning(pid) {
 		return nil // the node has stopped; boot writes its rules
 	}

@@ -41,10 +41,10 @@ func (v *faultTarget) rejoin(ctx context.Context, s fault.Step) error {
 	return v.awaitVoters(ctx)
 }
 
-// awaitVoters waits until all answering nodes list all nodes as voters at their present addresses. The
+// awaitVoters waits until all answering nodes list all nodes in their roles at their present addresses. The
 // answer of one node is not enough: a new node replays the log and reports outdated configurations meanwhile.
 func (v *faultTarget) awaitVoters(ctx context.Context) error {
-	return await(ctx, "all nodes vote", func() error {
+	return await(ctx, "all nodes have their roles", func() error {
 		errs := make([]error, len(v.nodes))
 		answers := 0
 		for i, asked := range v.nodes {
@@ -55,8 +55,8 @@ func (v *faultTarget) awaitVoters(ctx context.Context) error {
 			}
 			answers++
 			for _, n := range v.nodes {
-				if s := found[n.name]; !s.Voter || s.Address != n.clusterAddress() {
-					return fmt.Errorf("%s is no voter at %s in %v, says %s", n.name, n.clusterAddress(), found, asked.name)
+				if !v.hasItsRole(n, found) || found[n.name].Address != n.clusterAddress() {
+					return fmt.Errorf("%s lacks its role or the address %s in %v, says %s", n.name, n.clusterAddress(), found, asked.name)
 				}
 			}
 		}

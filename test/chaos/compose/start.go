@@ -34,7 +34,7 @@ storage "raft" {
 %s}
 log_level     = "info"
 max_stale_age = %q
-`
+%s`
 
 // makeFolders creates the folders that the containers mount: a small tmpfs for the state, and
 // folders for the clock offset and the audit pipe.
@@ -52,13 +52,23 @@ func (c *Cluster) makeFolders(ctx context.Context) error {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(c.dir, "grove.hcl"),
-		fmt.Appendf(nil, configuration, joins.String(), target.StaleAge), 0o644)
+	for _, n := range c.nodes {
+		listener := ""
+		if c.cfg.Layout.IsDistant(n.index) {
+			listener = localListener
+		}
+		text := fmt.Appendf(nil, configuration, c.placement(n)+joins.String(), target.StaleAge, listener)
+		if err := os.WriteFile(n.configFile(), text, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (n *node) data() string     { return filepath.Join(n.dir, "data") }
-func (n *node) clockDir() string { return filepath.Join(n.dir, "clock") }
-func (n *node) auditDir() string { return filepath.Join(n.dir, "audit") }
+func (n *node) configFile() string { return filepath.Join(n.dir, "grove.hcl") }
+func (n *node) data() string       { return filepath.Join(n.dir, "data") }
+func (n *node) clockDir() string   { return filepath.Join(n.dir, "clock") }
+func (n *node) auditDir() string   { return filepath.Join(n.dir, "audit") }
 
 // buildImage builds an image with the server from the Dockerfile of the repository.
 func (c *Cluster) buildImage(ctx context.Context) error {
@@ -127,7 +137,7 @@ func (c *Cluster) override() string { return filepath.Join(c.dir, "override.yml"
 func composeFiles(root, override, project string) []string {
 	return []string{
 		"--project-directory", root, "-p", project, "-f", filepath.Join(root, "docker-compose.yml"), "-f",
-		override, "--profile", "five",
+		override, "--profile", "five", "--profile", "region",
 	}
 }
 
@@ -154,7 +164,11 @@ func (c *Cluster) overrideText() string {
 	for _, n := range c.nodes {
 		fmt.Fprintf(&b, "  %s:\n    container_name: %s\n    labels:\n      grove.chaos: %s\n",
 			n.name, n.container, c.project)
+		if c.cfg.Layout.IsDistant(n.index) {
+			fmt.Fprintf(&b, distantService, n.port, n.localPort())
+		}
 		fmt.Fprintf(&b, "    environment:\n      GROVE_TEST_CLOCK_OFFSET_FILE: /chaos/offset\n")
+		fmt.Fprintf(&b, "      GROVE_RAFT_NODE_ID: %s\n      GROVE_CLUSTER_KEY: ${GROVE_CLUSTER_KEY}\n", n.name)
 		// A container keeps its variables, so the addresses come from a file instead.
 		b.WriteString("      GROVE_API_ADDR: \"\"\n      GROVE_CLUSTER_ADDR: \"\"\n")
 		for name, value := range c.cfg.Env { // order: YAML has none
@@ -162,7 +176,7 @@ func (c *Cluster) overrideText() string {
 		}
 		fmt.Fprintf(&b, "    networks:\n      default:\n        ipv4_address: %s\n", n.ip)
 		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n",
-			n.data(), n.clockDir(), filepath.Join(c.dir, "grove.hcl"))
+			n.data(), n.clockDir(), n.configFile())
 		fmt.Fprintf(&b, "      - %s:%s\n", n.auditDir(), auditFolder)
 		fmt.Fprintf(&b, "      - %s:/etc/grove/addresses.hcl:ro\n", n.addressFile())
 		// Nothing reads the result of Docker's health check, which starts several processes each time.
@@ -172,7 +186,7 @@ func (c *Cluster) overrideText() string {
 	return b.String()
 }
 
-// initialize initializes the cluster and waits until all nodes are voters.
+// initialize initializes the cluster and waits until all nodes have their roles.
 func (c *Cluster) initialize(ctx context.Context) error {
 	ctx, cancel := withTimeout(ctx, 3*time.Minute)
 	defer cancel()
@@ -190,5 +204,9 @@ func (c *Cluster) initialize(ctx context.Context) error {
 		return err
 	}
 	c.token, c.unsealKey = made.RootToken, strings.Join(made.Keys, "")
-	return errors.Join((*faultTarget)(c).awaitVoters(ctx), (*faultTarget)(c).Await(ctx, c.numbers()))
+	v := (*faultTarget)(c)
+	if !c.cfg.Layout.HasZones() {
+		return errors.Join(v.awaitVoters(ctx), v.Await(ctx, c.numbers()))
+	}
+	return errors.Join(c.hastenAutopilot(ctx), v.awaitVoters(ctx), v.Await(ctx, c.numbers()), c.checkDistance(ctx))
 }

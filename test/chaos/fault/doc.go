@@ -10,6 +10,9 @@
 // In a sick spell, one more node is slow or broken for minutes. The other faults spare that node, so
 // they can leave a majority that needs it, or none.
 //
+// In a layout with zones, the voters change. Run asks for them just before and just after it injects a fault,
+// and a group of nodes must serve if it has a majority both times. Two nodes can be two of three voters there.
+//
 // No replicated system survives damage to all copies of a write. Therefore files are damaged on one
 // node at a time, after all nodes have caught up. No other fault begins until that node is a voter
 // again, so each acknowledged write stays intact on a majority.

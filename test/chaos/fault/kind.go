@@ -77,6 +77,9 @@ const (
 	minority reach = 3 // one or more nodes, leaving a majority
 	majority reach = 4
 	everyone reach = 5
+	oneZone  reach = 6
+	twoZones reach = 7
+	region   reach = 8 // the distant node
 )
 
 // kind describes a kind of fault.
@@ -131,10 +134,12 @@ var catalogue = []kind{
 	{AllDisksFull, 2, everyone, true, degraded, [2]time.Duration{3 * second, 12 * second}},
 }
 
-// Kinds returns the names of all kinds.
-func Kinds() []string {
+// Kinds returns the names of the kinds that suit every layout.
+func Kinds() []string { return namesOf(catalogue) }
+
+func namesOf(kinds []kind) []string {
 	var names []string
-	for _, k := range catalogue {
+	for _, k := range kinds {
 		names = append(names, k.name)
 	}
 	return names
@@ -146,11 +151,12 @@ func BriefKinds() []string {
 }
 
 func kindOf(name string) kind {
-	i := slices.IndexFunc(catalogue, func(k kind) bool { return k.name == name })
+	all := slices.Concat(catalogue, zoneCatalogue)
+	i := slices.IndexFunc(all, func(k kind) bool { return k.name == name })
 	if i < 0 {
 		panic("fault: no kind " + name) // unreachable: New ignores unknown names
 	}
-	return catalogue[i]
+	return all[i]
 }
 
 // Cut is a direction between two nodes in which no traffic arrives, or no connection is accepted.
@@ -171,7 +177,7 @@ func (s *Step) Cuts(n int) []Cut {
 
 func (s *Step) cuts(from, to, n int) bool {
 	switch s.Kind {
-	case Partition:
+	case Partition, CutZone, CutRegion, LoseRegion:
 		return slices.Contains(s.Nodes, from) != slices.Contains(s.Nodes, to)
 	case CutLink:
 		return slices.Contains(s.Nodes, from) && slices.Contains(s.Nodes, to)
@@ -184,6 +190,8 @@ func (s *Step) cuts(from, to, n int) bool {
 	switch s.Kind {
 	case Bridge:
 		return a > 0 && b > 0 && (a <= n/2) != (b <= n/2)
+	case CutZoneLink:
+		return a >= 0 && b >= 0 && (a < len(s.Nodes)/2) != (b < len(s.Nodes)/2)
 	case Ring:
 		gap := (a - b + n) % n
 		return gap != 1 && gap != n-1

@@ -21,6 +21,9 @@ const stepTimeout = 2 * time.Minute
 type Cluster interface {
 	// Leader returns the index of the leader, or -1, within a time limit of its own.
 	Leader(ctx context.Context) int
+	// Voters returns the voters as each leader knows them, or as each node does if none leads. It has a time limit
+	// of its own, and is called only in a layout with zones.
+	Voters(ctx context.Context) [][]int
 	// Inject begins the fault of a step and returns without waiting for its hold time. A fault
 	// without duration, such as a leadership transfer, is complete when Inject returns.
 	Inject(ctx context.Context, s Step) error
@@ -34,7 +37,7 @@ type Cluster interface {
 // before each slot with faults. An error means that the test itself failed, or that nodes did not
 // recover.
 func Run(ctx context.Context, s *Schedule, c Cluster, log *target.Log, beforeFault func()) error {
-	r := &runner{cluster: c, log: log, state: &state{nodes: s.nodes, steps: map[int]Step{}}}
+	r := &runner{cluster: c, log: log, state: &state{nodes: s.nodes, layout: s.layout, steps: map[int]Step{}}}
 	for slot := s.Next(); ctx.Err() == nil; slot = s.Next() {
 		if err := r.changeSpell(ctx, slot.Spell); err != nil {
 			return err
@@ -75,9 +78,11 @@ func (r *runner) changeSpell(ctx context.Context, next *Step) (err error) {
 		return err
 	}
 	s, leader := *next, r.cluster.Leader(ctx)
+	voters := r.readVoters(ctx)
 	r.state.beginSpell(&s, leader)
 	r.healSpell, err = r.inject(ctx, s, history.Event{
 		Spell: true, Leader: slices.Contains(s.Nodes, leader), Cut: s.Nodes, Detail: fmt.Sprintf("fault %d", s.Number),
+		Voters: voters,
 	})
 	return err
 }
@@ -116,18 +121,31 @@ func (r *runner) steps(ctx context.Context, s Step) error {
 
 func (r *runner) step(ctx context.Context, s Step) error {
 	leader := r.cluster.Leader(context.WithoutCancel(ctx))
+	voters := r.readVoters(ctx)
 	cut := r.state.begin(&s, leader)
 	defer r.state.end(s.Number)
 	slow, patience := r.state.slowMajority()
 	heal, err := r.inject(ctx, s, history.Event{
 		Leader: slices.Contains(s.Nodes, leader), Cut: cut, Slow: slow, Patience: patience, Shift: s.Shift,
-		Detail: fmt.Sprintf("fault %d, level %d, hold %v", s.Number, s.Level, s.Hold),
+		Detail: fmt.Sprintf("fault %d, level %d, hold %v", s.Number, s.Level, s.Hold), Voters: voters,
 	})
 	if err != nil {
 		return err
 	}
 	task.Sleep(ctx, s.Hold)
 	return heal()
+}
+
+// readVoters tells the state which nodes vote, and returns them. It does nothing if all nodes vote.
+func (r *runner) readVoters(ctx context.Context) []int {
+	if !r.state.layout.HasZones() {
+		return nil
+	}
+	lists := r.cluster.Voters(context.WithoutCancel(ctx))
+	if r.state.setVoters(lists); len(lists) == 0 {
+		return nil
+	}
+	return lists[0]
 }
 
 // inject begins a fault and records it as e. heal ends the fault and waits for its nodes. Both go on after
@@ -140,15 +158,25 @@ func (r *runner) inject(ctx context.Context, s Step, e history.Event) (heal func
 	defer cancel()
 	failure := r.cluster.Inject(injecting, s)
 	entry.MarkInjected()
+	recovering := s.Nodes
+	if r.state.layout.HasZones() && !e.Spell {
+		// A vote may have moved to a node just before the fault hit that node. Later moves excuse nothing.
+		cut := r.state.addVoters(r.cluster.Voters(injecting))
+		slow, patience := r.state.slowMajority()
+		entry.SetCut(cut, slow, patience)
+		// Two voters are a quorum, so the nodes that a fault cuts off may be others than those that it hits.
+		recovering = slices.Concat(s.Nodes, r.state.spared(cut))
+	}
 	heal = func() error {
 		defer entry.End()
+		entry.MarkHealing()
 		healing, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		if err := errors.Join(failure, r.cluster.Heal(healing, s)); err != nil {
 			return fmt.Errorf("fault %d (%s of %v): %w", s.Number, s.Kind, s.Nodes, err)
 		}
 		entry.MarkHealed()
-		if err := r.cluster.Await(healing, s.Nodes); err != nil {
+		if err := r.cluster.Await(healing, recovering); err != nil {
 			return fmt.Errorf("after fault %d (%s of %v) was healed: %w", s.Number, s.Kind, s.Nodes, err)
 		}
 		return nil

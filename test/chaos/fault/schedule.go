@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/tokengrove/grove/test/chaos/history"
 )
 
 // Step is one fault with its parameters.
@@ -35,11 +37,12 @@ type Slot struct {
 // Schedule is an endless sequence of slots. It draws the kinds from a shuffled bag: first each kind
 // once, so that short runs cover many kinds, then the kinds again by weight.
 type Schedule struct {
-	rng   *rand.Rand
-	nodes int
-	kinds []kind
-	bag   []kind
-	count int
+	rng    *rand.Rand
+	nodes  int
+	layout history.Layout
+	kinds  []kind
+	bag    []kind
+	count  int
 	// ahead is the largest Step.Shift so far.
 	ahead time.Duration
 
@@ -52,13 +55,17 @@ type Schedule struct {
 // without names all kinds are used. Unknown names are ignored.
 func New(seed uint64, nodes int, names ...string) *Schedule {
 	s := &Schedule{rng: rand.New(rand.NewPCG(seed, uint64(nodes))), nodes: nodes}
-	for _, k := range catalogue {
-		if len(names) > 0 && !slices.Contains(names, k.name) || k.name == Ring && nodes < 4 {
+	s.selectKinds(catalogue, names)
+	return s
+}
+
+func (s *Schedule) selectKinds(all []kind, names []string) {
+	for _, k := range all {
+		if len(names) > 0 && !slices.Contains(names, k.name) || k.name == Ring && s.nodes < 4 {
 			continue
 		}
 		s.kinds = append(s.kinds, k)
 	}
-	return s
 }
 
 // Next returns the next slot.
@@ -78,15 +85,19 @@ func (s *Schedule) Next() Slot {
 func (s *Schedule) drawSlot() Slot {
 	k := s.draw()
 	first := s.step(k, s.minority(), nil)
+	if k.name == LoseVoters {
+		return s.withNextLeaderKilled(first)
+	}
 	slot := Slot{Steps: []Step{first}, Rest: s.between(second/10, second/2)}
 	room := s.minority()
-	if k.reach != noNode {
+	if k.reach != noNode && k.reach != region {
 		room -= len(first.Nodes)
 	}
 	together := s.rng.IntN(6) > 0
 	s.fill()
 	next := s.bag[0]
-	if !together || k.alone || next.alone || k.name == next.name || next.reach != noNode && room < 1 {
+	if !together || k.alone || next.alone || k.name == next.name || room < s.leastNodes(next) ||
+		next.reach == region && slices.Contains(first.Nodes, s.layout.Distant) {
 		return slot
 	}
 	s.draw()
@@ -95,7 +106,19 @@ func (s *Schedule) drawSlot() Slot {
 	return slot
 }
 
-func (s *Schedule) minority() int { return (s.nodes - 1) / 2 }
+// minority returns the number of nodes that faults may hit together. With zones, two voters can be among them.
+func (s *Schedule) minority() int { return (s.homeNodes() - 1) / 2 }
+
+// leastNodes returns the room that a kind needs in the minority.
+func (s *Schedule) leastNodes(k kind) int {
+	switch k.reach {
+	case noNode, region:
+		return 0
+	case oneZone:
+		return len(s.layout.Zones[0])
+	}
+	return 1
+}
 
 // draw removes the next kind from the bag.
 func (s *Schedule) draw() kind {
@@ -139,11 +162,17 @@ func (s *Schedule) step(k kind, room int, taken []int) Step {
 		size = s.nodes/2 + 1
 	case everyone:
 		size = s.nodes
+	case oneZone:
+		size = len(s.layout.Zones[0])
+	case twoZones:
+		size = 2 * len(s.layout.Zones[0])
+	case region:
+		st.Nodes, st.Leader = []int{s.layout.Distant}, false
 	}
 	if k.name == MostClocks {
 		size, st.Shift = size+s.rng.IntN(s.nodes-size+1), s.drawShift()
 	}
-	for _, n := range s.rng.Perm(s.nodes) {
+	for _, n := range s.drawNodes(k) {
 		if len(st.Nodes) < size && !slices.Contains(taken, n) {
 			st.Nodes = append(st.Nodes, n)
 		}

@@ -77,12 +77,12 @@ func (s *Schedule) drawSpell() *Step {
 	spell := s.spellBag[0]
 	s.spellBag = s.spellBag[1:]
 	s.count++
-	spell.Number, spell.Nodes = s.count, []int{s.rng.IntN(s.nodes)}
+	spell.Number, spell.Nodes = s.count, []int{s.rng.IntN(s.homeNodes())}
 	return &spell
 }
 
-// longKill returns a kill of the largest minority, with the leader. It outlasts the time in which the other
-// nodes must serve again, or must report that they cannot.
+// longKill returns a kill of the largest minority of the voters, with the leader. It outlasts the time in which
+// the other nodes must serve again, or must report that they cannot.
 func (s *Schedule) longKill(spell *Step) Step {
 	sick := sicknessOf(spell.Kind)
 	hold := max(sick.patience, maxSyncs*sick.sync)
@@ -90,8 +90,12 @@ func (s *Schedule) longKill(spell *Step) Step {
 		hold = SlowFailover
 	}
 	s.count++
-	others := slices.DeleteFunc(s.rng.Perm(s.nodes), func(n int) bool { return n == spell.Nodes[0] })
-	return Step{Number: s.count, Kind: Kill, Nodes: others[:s.minority()], Leader: true, Hold: hold + 2*second}
+	others := slices.DeleteFunc(s.rng.Perm(s.homeNodes()), func(n int) bool { return n == spell.Nodes[0] })
+	size := s.minority()
+	if s.layout.HasZones() {
+		size = (len(s.layout.Zones) - 1) / 2
+	}
+	return Step{Number: s.count, Kind: Kill, Nodes: others[:size], Leader: true, Hold: hold + 2*second}
 }
 
 // plannedTime estimates the duration of slots. A schedule that read a clock would not repeat with its seed.

@@ -19,6 +19,8 @@ type Event struct {
 	// Injected and Healed are the ends of the injection and of the healing; 0 if they are not recorded.
 	Injected time.Duration `json:"injected,omitempty"`
 	Healed   time.Duration `json:"healed,omitempty"`
+	// Healing is the start of the healing, until which the fault has its full effect.
+	Healing time.Duration `json:"healing,omitempty"`
 	// Spell is set for a sickness, which lasts while other faults happen.
 	Spell bool `json:"spell,omitempty"`
 	// Shift is how far the clocks of a majority are ahead meanwhile; negative: behind.
@@ -26,6 +28,8 @@ type Event struct {
 	// Slow are the nodes of Cut that have a majority together with a sick node. They must serve within Patience.
 	Slow     []int         `json:"slow,omitempty"`
 	Patience time.Duration `json:"patience,omitempty"`
+	// Voters are the nodes that voted when the fault began, in a layout with zones.
+	Voters []int `json:"voters,omitempty"`
 }
 
 // IdlePhase is a time in which the clients send no requests.
@@ -71,6 +75,8 @@ type Header struct {
 	StaleAge time.Duration `json:"stale_age"`
 	// Spells is set if the run has sick spells and probes.
 	Spells bool `json:"spells,omitempty"`
+	// Layout places the nodes. A run with zones has probes too.
+	Layout Layout `json:"layout,omitzero"`
 }
 
 // History is the record of a run. Operations are ordered by their return.

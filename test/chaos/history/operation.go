@@ -117,6 +117,10 @@ const (
 
 	// RotateSealKey replaces the seal key. It needs every node, so it may fail on a healthy one.
 	RotateSealKey Kind = 42
+
+	// WriteCounter writes the next version of one secret, and ReadCounter reads it at a local listener.
+	WriteCounter Kind = 43
+	ReadCounter  Kind = 44
 )
 
 // IsOfPerson reports whether operations of kind k concern a person.
@@ -140,6 +144,7 @@ var kinds = []string{
 	"put-quota", "quota-login", "quota-revoke", "manage-quota",
 	"rotate-key", "key-use", "ended-key-use", "manage-key",
 	"issue-item", "end-item", "use-item", "misuse-item", "manage-item", "rotate-seal-key",
+	"write-counter", "read-counter",
 }
 
 // Scope selects the tokens that a lock covers, relative to one token.
@@ -251,6 +256,8 @@ type Request struct {
 	Source Source `json:"source,omitempty"`
 	// Outage is set if the item's external server, the old server or S3, is out of order.
 	Outage bool `json:"outage,omitempty"`
+	// Local is set if the request went to a listener that allows stale reads.
+	Local bool `json:"local,omitempty"`
 
 	Secret SecretRequest `json:"secret,omitzero"`
 }

@@ -14,6 +14,8 @@ const (
 	ServiceProbe ProbeKind = "service"
 	// HealthProbe reads sys/health.
 	HealthProbe ProbeKind = "health"
+	// LocalHealthProbe reads sys/health at a local listener.
+	LocalHealthProbe ProbeKind = "local-health"
 	// ToleranceProbe reads the failure tolerance from the autopilot's state.
 	ToleranceProbe ProbeKind = "tolerance"
 )
@@ -27,4 +29,5 @@ type Probe struct {
 	Return    time.Duration `json:"return"`
 	Failure   string        `json:"failure,omitempty"` // "" after a success
 	Tolerance int           `json:"tolerance,omitempty"`
+	Voters    []int         `json:"voters,omitempty"` // in the answer with the tolerance
 }

@@ -92,8 +92,12 @@ func (c *client) op(k history.Kind, s *poolToken) history.Operation {
 }
 
 func (c *client) use(s *poolToken, node int) {
-	c.moveOnFailure(node,
-		c.record(c.op(history.Use, s), request{method: "GET", path: "auth/token/lookup-self", token: s.id}, node))
+	c.moveOnFailure(node, c.record(c.op(history.Use, s), exactUse(s), node))
+}
+
+// exactUse returns a lookup-self that asks for no stale answer.
+func exactUse(s *poolToken) request {
+	return request{method: "GET", path: "auth/token/lookup-self", token: s.id, charged: s.uses > 0}
 }
 
 func (c *client) lookup(s *poolToken, node int) {
@@ -163,9 +167,7 @@ func (c *client) createChild(s *poolToken, node int) {
 func (c *client) raceForUses(s *poolToken, node int) {
 	var running sync.WaitGroup
 	for range 4 {
-		running.Go(func() {
-			c.record(c.op(history.Use, s), request{method: "GET", path: "auth/token/lookup-self", token: s.id}, node)
-		})
+		running.Go(func() { c.record(c.op(history.Use, s), exactUse(s), node) })
 	}
 	running.Wait()
 }

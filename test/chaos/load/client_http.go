@@ -28,6 +28,8 @@ const requestTimeout = 35 * time.Second
 type transport struct {
 	nodes   []target.Node
 	clients []*http.Client
+	// localClients are separate, so that a combined request has parts for one listener only.
+	localClients []*http.Client
 }
 
 // newTransport returns a transport that, with combine, sends a third of the checks and token operations as
@@ -42,10 +44,12 @@ func newTransport(nodes []target.Node, combine bool) *transport {
 				MaxIdleConnsPerHost: 64,
 			}
 		}
-		sender := &combined.Transport{
-			Next: t, Timeout: requestTimeout, Choose: func() bool { return combine && rand.IntN(3) == 0 },
+		newClient := func() *http.Client {
+			return &http.Client{Timeout: requestTimeout, Transport: &combined.Transport{
+				Next: t, Timeout: requestTimeout, Choose: func() bool { return combine && rand.IntN(3) == 0 },
+			}}
 		}
-		w.clients = append(w.clients, &http.Client{Transport: sender, Timeout: requestTimeout})
+		w.clients, w.localClients = append(w.clients, newClient()), append(w.localClients, newClient())
 	}
 	return w
 }
@@ -67,6 +71,10 @@ type request struct {
 	// adopts lets the node ask the old server about a credential. Without it, a dead token gets its
 	// usual refusal, and not the 429 or 503 of a guess.
 	adopts bool
+	// local sends the request to the node's local listener.
+	local bool
+	// charged is set if the request consumes a use, and is therefore exact at every listener.
+	charged bool
 	// interpret, if set, corrects the outcome and the answer before they are recorded.
 	interpret func(*response)
 }
@@ -133,7 +141,9 @@ type body struct {
 		StateHash string `json:"state_hash"`
 		Error     string
 
-		FailureTolerance int `json:"failure_tolerance"` // of the autopilot
+		// Fields of the autopilot's state.
+		FailureTolerance int `json:"failure_tolerance"`
+		Voters           []string
 
 		// Fields of an incident, and of its secret IDs.
 		State    string
@@ -177,12 +187,19 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 	// net/http repeats requests on broken connections only if it can rewind their body. This body
 	// cannot be rewound: a hidden second request would consume a use that the history lacks.
 	rd := struct{ io.Reader }{bytes.NewReader(text)}
-	req, err := http.NewRequestWithContext(ctx, a.method, w.nodes[node].URL+"/v1/"+a.path, rd)
+	address, client := w.nodes[node].URL, w.clients[node]
+	if a.local {
+		address, client = w.nodes[node].LocalURL, w.localClients[node]
+	}
+	req, err := http.NewRequestWithContext(ctx, a.method, address+"/v1/"+a.path, rd)
 	if err != nil {
 		return failed(history.Not, 0, err.Error())
 	}
 	req.ContentLength = int64(len(text))
 	maps.Copy(req.Header, a.header)
+	if a.local {
+		req.Header.Del(consistencyHeader)
+	}
 	req.Header.Set("X-Vault-Token", a.token)
 	req.Header.Set("X-Vault-Request", "true")
 	if a.key != "" {
@@ -191,7 +208,7 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 	if !a.adopts {
 		req.Header.Set(adoption.Header, "true")
 	}
-	resp, err := w.clients[node].Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		if unsent(err) {
 			return failed(history.Not, 0, err.Error())

@@ -55,5 +55,6 @@ func (c *client) check(s *poolToken, id uint64, node int) response {
 			"path": "app/chaos/orders", "capability": "read", "charge": true, "request_id": fmt.Sprint(id),
 		}}
 	}
+	a.charged = s.uses > 0
 	return c.record(o, a, node)
 }

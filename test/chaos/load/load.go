@@ -209,6 +209,13 @@ func (l *Load) Run(ctx context.Context) {
 		if l.cfg.Probes {
 			running.Go(func() { l.probeNode(ctx, node) })
 		}
+		if l.cfg.Nodes[node].LocalURL != "" {
+			running.Go(func() { l.watchCounter(ctx, node) })
+			start(func(c *client, ctx context.Context) { c.followOwnWrites(ctx, node) })
+			start(func(c *client, ctx context.Context) { c.outrunReplication(ctx, node) })
+			start(func(c *client, ctx context.Context) { c.writeCounter(ctx, node, true) })
+			start(func(c *client, ctx context.Context) { c.writeCounter(ctx, node, false) })
+		}
 	}
 	start((*client).holdLocks)
 	start((*client).spendBudgets)
@@ -285,6 +292,7 @@ func (l *Load) record(o history.Operation, a request, node int) response {
 	defer l.gate.RUnlock()
 	o.Number = l.number.Add(1)
 	o.Node = int32(node)
+	l.chooseListener(&o, &a, node)
 	o.Invoke = l.cfg.Clock.Now()
 	r := l.transport.send(context.Background(), node, a)
 	o.Return = l.cfg.Clock.Now()

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/tokengrove/grove/cluster/task"
@@ -26,6 +27,9 @@ func (l *Load) probeNode(ctx context.Context, node int) {
 		start(history.ServiceProbe, post("cubbyhole/probe", map[string]any{"node": node, "round": round}),
 			request{method: "GET", path: "sys/policies/acl/chaos"})
 		start(history.HealthProbe, request{method: "GET", path: "sys/health"})
+		if l.cfg.Nodes[node].LocalURL != "" {
+			start(history.LocalHealthProbe, request{method: "GET", path: "sys/health", local: true})
+		}
 		if round%toleranceEvery == node {
 			start(history.ToleranceProbe, request{method: "GET", path: "sys/storage/raft/autopilot/state"})
 		}
@@ -44,6 +48,11 @@ func (l *Load) probe(kind history.ProbeKind, node int, requests []request) {
 			break
 		}
 		p.Tolerance = r.body.Data.FailureTolerance
+		for i, n := range l.cfg.Nodes {
+			if slices.Contains(r.body.Data.Voters, n.Name) {
+				p.Voters = append(p.Voters, i)
+			}
+		}
 	}
 	p.Return = l.cfg.Clock.Now()
 	l.cfg.Writer.Probe(p)

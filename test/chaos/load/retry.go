@@ -29,7 +29,9 @@ func (c *client) createWithRetries(o history.Operation, a request, node int) res
 	var r response
 	for sent := int32(1); ; sent++ {
 		begin := c.cfg.Clock.Now()
-		r = c.transport.send(context.Background(), node, a)
+		attempt := a
+		c.chooseListener(&o, &attempt, node)
+		r = c.transport.send(context.Background(), node, attempt)
 		maybe = maybe || r.outcome == history.Unknown
 		o.Request.Sent, o.Node = sent, int32(node)
 		if r.answered() || c.cfg.Clock.Now()-o.Invoke > retryTimeout {

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -25,11 +26,13 @@ const (
 	maxCanaryReads = 256
 )
 
+const consistencyHeader = "X-Grove-Consistency"
+
 // staleUse returns a lookup-self that accepts a stale answer.
 func staleUse(s *poolToken) request {
 	return request{
 		method: "GET", path: "auth/token/lookup-self", token: s.id,
-		header: http.Header{"X-Grove-Consistency": {"stale"}},
+		header: http.Header{consistencyHeader: {"stale"}},
 	}
 }
 
@@ -97,6 +100,10 @@ func (l *Load) readCanaries(ctx context.Context, node int, revoked *revokedCanar
 		if s := revoked.latestOverdue(); s != nil && waiting.TryAcquire() {
 			running.Go(func() {
 				defer waiting.Release()
+				if l.cfg.Nodes[node].LocalURL != "" && rand.IntN(2) == 0 {
+					l.useLocally(s, node)
+					return
+				}
 				l.record(history.Operation{Kind: history.StaleUse, Token: s.number, By: s.number}, staleUse(s), node)
 			})
 		}

@@ -21,6 +21,8 @@ const StaleAge = time.Second
 type Node struct {
 	Name string
 	URL  string // "http://127.0.0.1:8200", or https
+	// LocalURL is the address of a listener with stale_reads = true; "" if the node has none.
+	LocalURL string
 	// Transport connects to the node; nil for plain HTTP. The load closes its idle connections.
 	Transport *http.Transport
 }
@@ -28,7 +30,7 @@ type Node struct {
 // Target is a cluster under test. A run calls Start once, then Disturb once while clients send
 // requests, then Heal. It calls Stop in any case.
 type Target interface {
-	// Start creates the cluster and returns its root token when all nodes are voters and answer.
+	// Start creates the cluster and returns its root token when all nodes have their roles and answer.
 	Start(ctx context.Context) (root string, err error)
 	// Nodes returns the nodes. Their number and order do not change during a run; a replaced node
 	// keeps its index.
@@ -95,6 +97,14 @@ func (l *Log) Open(e history.Event) Entry {
 
 // MarkInjected records that the fault has its full effect.
 func (e Entry) MarkInjected() { e.event.Injected = e.log.clock.Now() }
+
+// SetCut replaces the nodes that may fail requests.
+func (e Entry) SetCut(cut, slow []int, patience time.Duration) {
+	e.event.Cut, e.event.Slow, e.event.Patience = cut, slow, patience
+}
+
+// MarkHealing records that the healing begins.
+func (e Entry) MarkHealing() { e.event.Healing = e.log.clock.Now() }
 
 // MarkHealed records that the cause of the fault is gone.
 func (e Entry) MarkHealed() { e.event.Healed = e.log.clock.Now() }

@@ -1,0 +1,85 @@
+package check
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/test/chaos/fault"
+	"github.com/tokengrove/grove/test/chaos/history"
+)
+
+func TestVotersInZones(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name      string
+		cut       []int // the nodes that may fail while node 0 is dead, from second 10 to 50
+		at        time.Duration
+		voters    []int
+		tolerance int
+		want      string // in a violation; "" for none
+	}{
+		{"the spare has taken over", []int{0}, 40, []int{1, 2, 3}, 1, ""},
+		{"the spare has time", []int{0}, 29, []int{0, 1, 2}, 0, ""},
+		{"the spare is late", []int{0}, 31, []int{0, 1, 2}, 0, "had been dead"},
+		{"the vote has left the zone", []int{0}, 40, []int{1, 2, 4}, 1, "had been dead"},
+		{"the spare is cut off", []int{0, 3}, 40, []int{0, 1, 2}, 0, ""},
+		{"a spare counts for the tolerance", []int{0, 3}, 40, []int{0, 1, 2}, 1, "only 2 of 3 voters"},
+		{"the distant node votes", []int{0}, 5, []int{0, 1, 6}, 1, "with the non-voter"},
+	} {
+		h := &history.History{
+			Header: history.Header{Nodes: make([]string, 7), Layout: fault.Regions()},
+			Events: []history.Event{{
+				Kind: fault.LoseVoters, Nodes: []int{0}, Cut: c.cut,
+				From: 10 * time.Second, Injected: 10 * time.Second, Healed: 50 * time.Second, To: 50 * time.Second,
+			}},
+		}
+		for at := time.Duration(0); at < 60*time.Second; at += history.ProbeInterval {
+			for node := range 7 {
+				h.Probes = append(h.Probes, history.Probe{Kind: history.ServiceProbe, Node: node, Invoke: at, Return: at})
+			}
+		}
+		refuses(0, 10, 50)(h)
+		h.Probes = append(h.Probes, history.Probe{
+			Kind: history.ToleranceProbe, Node: 1, Invoke: c.at * time.Second, Return: c.at * time.Second,
+			Voters: c.voters, Tolerance: c.tolerance,
+		})
+		got := (&index{h: h, judged: tally{}}).probeViolations(FromEvents(h.Events, 7))
+		found := slices.ContainsFunc(got, func(v Violation) bool { return strings.Contains(v.Text, c.want) })
+		if found != (c.want != "") {
+			t.Errorf("%s: got %v, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestDistantNodeHasItsOwnSpeed(t *testing.T) {
+	t.Parallel()
+	for latency, want := range map[time.Duration]int{240 * time.Millisecond: 0, 720 * time.Millisecond: 1} {
+		h := sickHistory()
+		h.Header.Layout = history.Layout{Zones: [][]int{{0}, {1}}, Distant: distant}
+		noTolerance(0, 100)(h)
+		servesIn(240*time.Millisecond, distant, 0, 100)(h)
+		servesIn(latency, distant, 10, 90)(h)
+		if got := (&index{h: h, judged: tally{}}).probeViolations(FromEvents(h.Events, 3)); len(got) != want {
+			t.Errorf("with %s in the spell: got %v, want %d violations", latency, got, want)
+		}
+	}
+}
+
+func TestDistantNodeIsHealthyInARestore(t *testing.T) {
+	t.Parallel()
+	for restoreEnd, want := range map[time.Duration]int{25: 0, 15: 1} {
+		h := sickHistory()
+		h.Header.Layout = history.Layout{Zones: [][]int{{0}, {1}}, Distant: distant}
+		h.Events = append(h.Events, history.Event{Kind: fault.CutRegion, Cut: []int{distant}, From: 20 * time.Second, To: 50 * time.Second})
+		for _, edit := range []historyEdit{
+			noTolerance(0, 100), restoreAttempt(restoreEnd-5, restoreEnd), refuses(distant, 20, 50), saysUnhealthy(distant, 32, 50),
+		} {
+			edit(h)
+		}
+		if got := (&index{h: h, judged: tally{}}).probeViolations(FromEvents(h.Events, 3)); len(got) != want {
+			t.Errorf("with a restore until second %d: got %v, want %d violations", restoreEnd, got, want)
+		}
+	}
+}
