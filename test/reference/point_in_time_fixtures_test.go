@@ -5,11 +5,17 @@ import (
 	"time"
 )
 
-func preparePointInTime(l *lab) {
+// enableArchive archives the log until the end of the page. The folder lasts as long as the node, which may
+// finish a write after that end.
+func (l *lab) enableArchive(folder string) {
 	l.asRoot("POST sys/storage/raft/archive/config", object{
-		"storage_type": "local", "path_prefix": filepath.Join(l.TempDir(), "archive"), "seal_key_saved": true,
+		"storage_type": "local", "path_prefix": filepath.Join(l.dir, folder), "seal_key_saved": true,
 	})
 	l.undo("DELETE sys/storage/raft/archive/config", nil)
+}
+
+func preparePointInTime(l *lab) {
+	l.enableArchive("point-in-time")
 	l.mount("shop", "kv-v2")
 	l.mount("former", "kv-v2")
 	l.asRoot("POST shop/data/payments/bank", object{"data": object{"iban": "DE02"}})
