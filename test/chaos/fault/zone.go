@@ -38,12 +38,12 @@ const TakeoverTime = 20 * second
 
 // zoneCatalogue lists the kinds that need zones. Its order affects the schedule of a seed.
 var zoneCatalogue = []kind{
-	{KillZone, 6, oneZone, false, down, [2]time.Duration{2 * second, 10 * second}},
-	{CutZone, 6, oneZone, false, disconnected, [2]time.Duration{2 * second, 10 * second}},
-	{CutZoneLink, 4, twoZones, true, disconnected, [2]time.Duration{3 * second, 8 * second}},
-	{CutRegion, 8, region, false, disconnected, [2]time.Duration{second / 2, 6 * second}},
-	{LoseRegion, 2, region, false, disconnected, [2]time.Duration{15 * second, 25 * second}},
-	{LoseVoters, 2, one, true, down, [2]time.Duration{TakeoverTime + 6*second, TakeoverTime + 8*second}},
+	{KillZone, 10, oneZone, false, down, [2]time.Duration{2 * second, 10 * second}},
+	{CutZone, 10, oneZone, false, disconnected, [2]time.Duration{2 * second, 10 * second}},
+	{CutZoneLink, 5, twoZones, true, disconnected, [2]time.Duration{3 * second, 8 * second}},
+	{CutRegion, 14, region, false, disconnected, [2]time.Duration{second / 2, 6 * second}},
+	{LoseRegion, 3, region, false, disconnected, [2]time.Duration{15 * second, 25 * second}},
+	{LoseVoters, 3, one, true, down, [2]time.Duration{TakeoverTime + 6*second, TakeoverTime + 8*second}},
 }
 
 // ZoneKinds returns the names of the kinds that need zones. Kinds omits them.
