@@ -215,6 +215,12 @@ func (n *Node) DemoteEmpty(ids ...raft.ServerID) (err error) {
 	return err
 }
 
+// AwaitChange waits for the end of the change of the members that is in progress.
+func (n *Node) AwaitChange() {
+	n.members.ChangeLock().Lock()
+	defer n.members.ChangeLock().Unlock()
+}
+
 // DemoteAndPromote takes the vote of a node and gives it back: two changes of the configuration.
 func (n *Node) DemoteAndPromote(id string) error {
 	n.members.ChangeLock().Lock()

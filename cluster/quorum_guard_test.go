@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -118,5 +119,69 @@ func TestSilentVoterKeepsItsVoteWithinTheThreshold(t *testing.T) {
 	harness.Await(t, "the new node votes", func() bool { return hasVote(c, added) })
 	if !hasVote(c, silent) {
 		t.Errorf("%s has lost its vote before last_contact_threshold", silent.Name)
+	}
+}
+
+// startHandover starts voters at min_quorum, kills one, and lets a further node take its vote. It calls
+// fault once, when the leader logs the message during that node's promotion. It returns after that call.
+func startHandover(
+	t *testing.T, voters int, zone, message string, fault func(c *harness.Cluster, leader, successor *harness.Node),
+) (c *harness.Cluster, dead, successor *harness.Node) {
+	t.Helper()
+	var armed, promoting, injected atomic.Bool
+	c = startWith(t, harness.Options{
+		Nodes: voters, Multiplier: steadyMultiplier, Zones: map[string]string{"successor": zone},
+		Logged: func(n *harness.Node, logged string) {
+			if armed.Load() && strings.HasPrefix(logged, "promoting a node to voter") {
+				promoting.Store(true)
+			}
+			if promoting.Load() && strings.HasPrefix(logged, message) && armed.Swap(false) {
+				fault(c, n, successor)
+				injected.Store(true)
+			}
+		},
+	})
+	successor = c.Add("successor", harness.NonVoter)
+	waitForMembership(t, successor.Node)
+	dead = c.Followers()[0]
+	dead.Kill()
+	apply(t, c.Leader(), &fsm.PutAutopilot{LastContactThreshold: new(2 * time.Second), MinQuorum: new(uint64(voters))})
+	armed.Store(true)
+	retryChange(t, "the successor may vote", func() error { return c.Leader().PromotePeer(ctx, successor.Name) })
+	harness.Await(t, "the promotion begins", injected.Load)
+	return c, dead, successor
+}
+
+func TestQuorumSurvivesTheLossOfASuccessor(t *testing.T) {
+	t.Parallel()
+	for _, zone := range []string{"", "a"} {
+		t.Run("zone="+zone, func(t *testing.T) {
+			t.Parallel()
+			c, dead, _ := startHandover(t, 3, zone, "updating configuration",
+				func(c *harness.Cluster, _, successor *harness.Node) { c.Isolate(successor) })
+			if hasVote(c, dead) {
+				t.Fatalf("the dead node %s still votes, so the quorum needs the lost successor", dead.Name)
+			}
+			create(c, c.Leader(), 0)
+		})
+	}
+}
+
+// TestInterruptedHandoverIsCompleted: the leader is cut off between the demotion and the promotion.
+func TestInterruptedHandoverIsCompleted(t *testing.T) {
+	t.Parallel()
+	for _, zone := range []string{"", "a"} {
+		t.Run("zone="+zone, func(t *testing.T) {
+			t.Parallel()
+			var cut *harness.Node
+			c, dead, successor := startHandover(t, 5, zone, "promoting a node to voter",
+				func(c *harness.Cluster, leader, _ *harness.Node) { cut = leader; c.Isolate(leader) })
+			cut.AwaitChange()
+			c.Heal()
+			harness.Await(t, "five nodes vote, with the successor", func() bool {
+				voters, _ := serverIDs(c.Leader())
+				return len(strings.Fields(voters)) == 5 && hasVote(c, successor) && !hasVote(c, dead)
+			})
+		})
 	}
 }

@@ -32,9 +32,11 @@ func (svc *Service) giveVote(ctx context.Context, r *raft.Raft, id raft.ServerID
 		// An operator who sees the new voter may stop the next machine, which the quorum must survive.
 		return fmt.Errorf("voter %s does not answer: %w", silent, errHandoverPending)
 	}
-	// The demotion comes first if min_quorum allows it. It never lowers the failure tolerance, and the
-	// next leader completes a handover that is interrupted after it.
-	return svc.replaceSilent(ctx, r, silent, id, uint64(localraft.CountVoters(r)) > settings.MinQuorum)
+	// The demotion never lowers the failure tolerance, and the autopilot completes a handover that is
+	// interrupted after it. It comes first if min_quorum allows that, and always with an odd number of
+	// voters: the promotion would enlarge their quorum, which would then depend on the new voter.
+	voters := uint64(localraft.CountVoters(r))
+	return svc.replaceSilent(ctx, r, silent, id, voters%2 == 1 || voters > settings.MinQuorum)
 }
 
 // replaceSilent gives the vote of a silent voter to the node id. The caller holds changeMu.

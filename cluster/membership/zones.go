@@ -107,9 +107,10 @@ func (svc *Service) promoteSpare(ctx context.Context, r *raft.Raft, in *nodeinfo
 	case step.Demote == "":
 		return svc.giveVote(ctx, r, id)
 	case dead[step.Demote]:
-		// A demotion that comes first and stays alone leaves an even number, which NextStep fills up again.
-		voters := uint64(len(members) - 1)
-		return svc.replaceSilent(ctx, r, raft.ServerID(step.Demote), id, voters%2 == 1 && voters > settings.MinQuorum)
+		// With an odd number, a promotion that came first would enlarge the quorum. A demotion that comes
+		// first and stays alone leaves an even number, which NextStep fills up again.
+		voters := len(members) - 1
+		return svc.replaceSilent(ctx, r, raft.ServerID(step.Demote), id, voters%2 == 1)
 	default:
 		return svc.moveVote(ctx, r, raft.ServerID(step.Demote), id)
 	}
