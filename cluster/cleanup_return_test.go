@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -77,4 +78,46 @@ func TestCleanedUpNodeReturnsAfterRotationOfCA(t *testing.T) {
 	c.Heal()
 	restartSuperseded(t, reader)
 	awaitTokens(t, reader, written)
+}
+
+// TestRecoveredNodeKeepsItsCluster: a node is recovered as the only voter. The cluster that it has left
+// has rotated its CA, and knows the node's directory as cleaned up or as replaced.
+func TestRecoveredNodeKeepsItsCluster(t *testing.T) {
+	t.Parallel()
+	for _, state := range []string{"cleaned up", "replaced"} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			c := startWith(t, harness.Options{Nodes: 1, Multiplier: 1})
+			home, far := c.Nodes[0], c.Add("far", harness.NonVoter)
+			var dir string
+			if state == "replaced" {
+				waitForMembership(t, far.Node)
+				far.Kill()
+				dir = copyData(t, far)
+				far.Wipe()
+				far.Start()
+			}
+			cleanUp(c, far)
+			peers := fmt.Sprintf(`[{"id": %q, "address": %q}]`, far.Name, far.Addr())
+			far.Kill()
+			if dir == "" {
+				dir = copyData(t, far)
+			}
+			old := home.Signer()
+			if err := home.RotateCA(ctx); err != nil {
+				t.Fatal(err)
+			}
+			harness.Await(t, "the rotation ends", func() bool { return home.Signer() != old && home.Authorities() == 1 })
+			writePeers(t, dir, peers)
+			far.Crash(dir)
+			written := create(c, far, 0)
+
+			c.Heal()
+			harness.Await(t, "the former cluster answers", func() bool { return far.AskAcrossRotation(home.Addr()) })
+			if far.IsSuperseded() {
+				t.Fatal("the recovered node gives up its data")
+			}
+			awaitTokens(t, far, written)
+		})
+	}
 }

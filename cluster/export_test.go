@@ -460,3 +460,12 @@ func (n *Node) RenewsListing() bool {
 	l.confirmed = time.Now()
 	return n.foreign.listing.Swap(&l) != nil
 }
+
+// AskAcrossRotation asks a member with a later authority about this node, and reports whether it has answered.
+func (n *Node) AskAcrossRotation(addr string) bool {
+	n.joiner.askAcrossRotation(n.tasks.Context(), addr)
+	return n.joiner.askedAcrossRotation.Load()
+}
+
+// IsSuperseded reports whether the node has decided to set its data aside.
+func (n *Node) IsSuperseded() bool { return n.joiner.votes.superseded.Load() }

@@ -38,6 +38,8 @@ type membershipAnswer struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// MayReturn means that the cleanup of dead servers has removed the directory that asks.
 	MayReturn bool `json:"may_return,omitempty"`
+	// Term is the leader's term, which shows how many recoveries its history has had.
+	Term uint64 `json:"term,omitempty"`
 }
 
 // errNothingToProve is the error of queryMembership on a node that shares no secret with other clusters.
@@ -86,7 +88,7 @@ func (ca *caService) answerMembershipQuery(ctx context.Context, frame []byte) ([
 		return nil, err
 	}
 	s, known := localraft.FindServer(ca.raft.Get(), raft.ServerID(query.ID))
-	answer := membershipAnswer{Listed: known && string(s.Address) == query.Address}
+	answer := membershipAnswer{Listed: known && string(s.Address) == query.Address, Term: ca.raft.CurrentTerm()}
 	answer.MayReturn = ca.members.MayReturn(query.ID, query.Incarnation)
 	now := ca.now()
 	ca.replica.View(func(m *fsm.Machine) {

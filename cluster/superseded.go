@@ -88,7 +88,7 @@ func (j *joiner) checkSucceededByCopy(member nodeinfo.Info) {
 // node's cluster, but has a later authority, so the two prove the cluster key or the seal instead.
 //
 // A node that was cleaned up as dead has not held up the rotation. It returns as a new node, which the same
-// proof admits.
+// proof admits. A leader whose history lacks a recovery of this directory is not believed, as in onReplaced.
 func (j *joiner) askAcrossRotation(ctx context.Context, addr string) {
 	if j.askedAcrossRotation.Load() { // each query may call the key service
 		return
@@ -98,6 +98,9 @@ func (j *joiner) askAcrossRotation(ctx context.Context, addr string) {
 		return
 	}
 	switch j.askedAcrossRotation.Store(true); {
+	case j.raft.CurrentTerm()/recoveryTermIncrement > answer.Term/recoveryTermIncrement:
+		j.cfg.Logger.Warn("ignoring a leader of the cluster that this node's recovery has abandoned: stop its nodes",
+			"address", addr)
 	case answer.Replaced:
 		j.supersede("at " + addr)
 	case answer.MayReturn:
