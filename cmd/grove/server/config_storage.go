@@ -9,10 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
+
+// maxZoneBytes bounds the name of a redundancy zone, which is part of the replicated state.
+const maxZoneBytes = 128
 
 // storageType is the label of a storage block. Grove keeps a Raft log for each type that it supports.
 type storageType string
@@ -62,6 +67,11 @@ func (s *storageBlock) check() error {
 		return &unsupportedStorageError{s}
 	case s.Path == "" && s.Type != inmemStorage:
 		return fmt.Errorf("storage %q needs a path", s.Type)
+	case len(s.Zone) > maxZoneBytes:
+		return fmt.Errorf("autopilot_redundancy_zone has %d bytes: want at most %d", len(s.Zone), maxZoneBytes)
+	case s.Zone != strings.TrimSpace(s.Zone) || strings.ContainsFunc(s.Zone, unicode.IsControl):
+		return fmt.Errorf("autopilot_redundancy_zone = %q: want a name without control characters, "+
+			"and without white space at its start or end", s.Zone)
 	}
 	return nil
 }
