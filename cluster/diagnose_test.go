@@ -288,3 +288,14 @@ func TestDiagnoseNamesStoredRestrictionsWithoutEffect(t *testing.T) {
 	})
 	o.awaitPassed("policies")
 }
+
+func TestDiagnoseAdviceRemovesACleanedUpNode(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1)
+	leader, reader := c.Nodes[0], c.Add("reader", harness.NonVoter)
+	cleanUp(c, reader)
+	o := operatorAt(c, leader)
+	o.wantFinding("The cleanup of dead servers has removed reader.", "remove it")
+	retryChange(t, "the operator removes the node", func() error { return leader.RemovePeer(ctx, reader.Name) })
+	o.awaitPassed("nodes")
+}

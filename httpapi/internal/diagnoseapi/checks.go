@@ -27,7 +27,7 @@ type check struct {
 var checks = []check{
 	{name: "quorum", members: checkQuorum, obstacle: isDuplicate},
 	{name: "zones", members: checkZones, obstacle: isDuplicate},
-	{name: "nodes", members: checkHealth, node: diagnosis.CheckJoinAddresses},
+	{name: "nodes", members: checkHealth, node: diagnosis.CheckJoinAddresses, state: checkCleanedUp},
 	{name: "releases", members: checkReleases, obstacle: lacksDetails},
 	{name: "clocks", node: diagnosis.CheckClock},
 	{name: "configuration", node: diagnosis.CheckConfiguration},

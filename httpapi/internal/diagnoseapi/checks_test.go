@@ -49,6 +49,8 @@ func TestChecks(t *testing.T) {
 		"non-voter":       {"quorum", warning, func(f *facts) { f.nodes[2].Voter = false }},
 		"sick majority":   {"quorum", critical, func(f *facts) { f.nodes[1].Silent, f.nodes[2].Cause = true, "disk_failed" }},
 		"later cause":     {"nodes", critical, func(f *facts) { f.nodes[2].Cause = "of_a_later_release" }},
+		"cleaned up":      {"nodes", warning, func(f *facts) { f.cleanedUp = []fsm.Member{{ID: "d"}} }},
+		"being removed":   {"nodes", diagnosis.OK, func(f *facts) { f.cleanedUp = []fsm.Member{{ID: "c"}} }},
 		"slow clock":      {"clocks", warning, func(f *facts) { f.nodes[2].ClockSkew = -3 * time.Second }},
 		"failing seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealFailure = "refused" }},
 		"other seal":      {"seal", critical, func(f *facts) { f.nodes[2].Details.Seal = "static" }},

@@ -33,6 +33,7 @@ type facts struct {
 	duplicate bool // another process runs as this node
 	stale     bool // the fields below may be out of date
 
+	cleanedUp    []fsm.Member
 	auditDevices []audit.Device
 	lastBackup   token.Instant
 	schedules    []fsm.Schedule
@@ -87,7 +88,7 @@ func gather(ctx context.Context, n *request.Node, c Cluster) *facts {
 func (f *facts) readSettings(m *fsm.Machine) {
 	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = m.Audit().Devices, m.SnapshotKeys(), m.Memory(), m.Metrics()
 	f.lastBackup, f.schedules = m.Maintenance().LastBackup(), m.Maintenance().Schedules()
-	f.archive = m.Maintenance().Archive()
+	f.archive, f.cleanedUp = m.Maintenance().Archive(), m.Membership().CleanedUp()
 	for _, s := range fsm.Switches() {
 		if !m.Enforces(s) {
 			f.switchesOff = append(f.switchesOff, s)

@@ -12,6 +12,26 @@ func checkHealth(nodes []diagnosis.Node) []diagnosis.Finding {
 	return checkEach(nodes, diagnosis.CheckHealth)
 }
 
+// checkCleanedUp finds the nodes that were removed as dead, and may return.
+func checkCleanedUp(f *facts) []diagnosis.Finding {
+	var ids []string
+	for _, member := range f.cleanedUp {
+		if !slices.ContainsFunc(f.nodes, func(n diagnosis.Node) bool { return n.ID == member.ID }) {
+			ids = append(ids, member.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return []diagnosis.Finding{{
+		Severity:    diagnosis.Warning,
+		Problem:     fmt.Sprintf("The cleanup of dead servers has removed %s.", strings.Join(ids, ", ")),
+		Consequence: "Such a node rejoins by itself when it reaches the cluster again, and receives all data.",
+		Advice:      "Start or reconnect each node, or remove it if it is gone for good.",
+		Commands:    []string{"grove operator raft remove-peer NODE_ID"},
+	}}
+}
+
 func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
 	var voters, answering, healthy, withRoom int
 	for _, n := range nodes {
