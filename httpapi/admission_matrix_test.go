@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -255,7 +254,6 @@ func TestAdmissionAtALocalListener(t *testing.T) {
 			for name, send := range entrances {
 				observe := func(local bool) observation {
 					clear(s.remaining)
-					httpapi.ForgetWrites(s.Handler) // each request is rolled back
 					s.Listener.StaleReads, s.Store.Barriers = local, 0
 					return send(s)
 				}

@@ -42,8 +42,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		check := gatewayapi.NewCheck(rq, gateways)
 		p.audit.check, p.begin = check, begin
 		rs, err := p.serveCheck(check)
-		p.publishWrites(err)
-		rs, err = p.confirmServing(rs, err)
+		rs, err = p.confirmServing(p.awaitLocalWrite(rs, err))
 		check.SetHeaders(w.Header(), err)
 		timer.Observe(p.respond(w, rs, err), time.Since(begin))
 	}

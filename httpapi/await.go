@@ -17,9 +17,6 @@ var errReadmit = errors.New("the request has waited, and must be admitted again"
 // client read its own writes.
 func (p *pipeline) awaitIndex() error {
 	rq, index := p.rq, p.minIndex
-	if rq.State.Local && index > rq.State.Index {
-		return apierror.ErrStale // a read barrier fails early without a leader, and the wait below does not
-	}
 	if p.minIndex = 0; index <= rq.State.Index {
 		return nil
 	}

@@ -107,7 +107,7 @@ type Config struct {
 	Limits             Limits
 	Engines            Engines
 	// LocalAnswers says that a listener has request.Listener.StaleReads. A write is then answered only when
-	// the local replica has it. Without that wait, such a listener asks the leader until the write has arrived.
+	// the local replica has it. Without that wait, a client of such a listener could miss its own write.
 	LocalAnswers bool
 }
 

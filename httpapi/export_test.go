@@ -12,6 +12,3 @@ const MaxConcurrentLists = maxConcurrentLists
 var RouteTable = routeTable
 
 func NodeOf(h http.Handler) *request.Node { return h.(Handler).router.node }
-
-// ForgetWrites lets a handler give local answers after a test has truncated the log.
-func ForgetWrites(h http.Handler) { h.(Handler).router.local.written.Store(0) }

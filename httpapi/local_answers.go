@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // A listener with stale_reads answers some requests from the local replica, without a read barrier. Such a
@@ -16,10 +17,9 @@ import (
 
 // localAnswers holds what a node must know to give local answers.
 type localAnswers struct {
-	// written is the last index of a write that this node has answered, on any listener.
-	written atomic.Uint64
-	count   atomic.Uint64 // of the answers
-	offered bool          // see Config.LocalAnswers
+	count     atomic.Uint64   // of the answers
+	offered   bool            // see Config.LocalAnswers
+	proposals proposalTracker // nil unless offered
 }
 
 // proposalTracker is a Store that knows the log indexes of its commands. Outcome.Index is not enough,
@@ -34,11 +34,8 @@ func isLocalOperation(rq *request.Context, rt *request.Route) bool {
 	return rt != nil && rt.Ops[rq.Op].Local && rq.Input.WrapTTL == 0
 }
 
-// canAnswerLocally reports whether a replica of that age is recent enough, and has the writes that this node
-// has answered.
-func (ro *router) canAnswerLocally(age time.Duration) bool {
-	return age <= ro.maxStaleAge && ro.hasApplied(ro.local.written.Load())
-}
+// canAnswerLocally reports whether a replica of that age is recent enough.
+func (ro *router) canAnswerLocally(age time.Duration) bool { return age <= ro.maxStaleAge }
 
 func (ro *router) hasApplied(index uint64) (applied bool) {
 	ro.node.Store.View(func(m *fsm.Machine) { applied = m.Index() >= index })
@@ -47,11 +44,12 @@ func (ro *router) hasApplied(index uint64) (applied bool) {
 
 // beginLocalAnswer sets State.Local if the replica allows it, and reports whether it did.
 func (p *pipeline) beginLocalAnswer() bool {
-	age := p.router.cluster.Status().StateAge
-	if !p.router.canAnswerLocally(age) {
+	ro, st := p.router, p.router.cluster.Status()
+	index, err := requestedIndex(p.rq.Input.HTTP.Header)
+	if err != nil || index > 0 && !ro.hasApplied(index) || !ro.canAnswerLocally(st.StateAge) || st.IsRemoved() {
 		return false
 	}
-	p.rq.State.Local, p.rq.State.Staleness = true, age
+	p.rq.State.Local, p.rq.State.Staleness = true, st.StateAge
 	return true
 }
 
@@ -76,27 +74,40 @@ func (p *pipeline) barrier() error {
 	return p.repeatClientLogin()
 }
 
-// publishWrites makes later local answers reflect what a request has written. err is its result.
-//
-// The response of a write reaches a follower shortly before the commit index does. Local answers stop for as
-// long as the replica lacks an answered write, so the write waits instead. Otherwise a link that fails in that
-// moment would end them before max_stale_age.
-func (p *pipeline) publishWrites(err error) {
+// arrivalTime is how long a write waits for its entry before the node asks the leader for it.
+const arrivalTime = time.Second
+
+// awaitLocalWrite holds the result of a request until the replica has its commands, so that later local answers
+// reflect them. The result of a write reaches a follower shortly before the commit index does. If the link fails in
+// between, the write is not acknowledged, and the local answers go on without it.
+func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response, error) {
 	rq, ro := p.rq, p.router
 	reads := rq.State.Local || rq.Op == acl.Read || rq.Op == acl.List || rq.Op == request.Head
-	if !rq.Outcome.Decided && (reads || err != nil) {
-		return
+	if !ro.local.offered || !rq.Outcome.Decided && (reads || err != nil) {
+		return rs, err
 	}
 	index := rq.Outcome.Index
-	if tracker, ok := ro.node.Store.(proposalTracker); ok {
-		index = max(index, tracker.ProposedIndex())
+	if proposed := ro.proposedIndex(); proposed > p.proposedBefore {
+		index = max(index, proposed)
 	}
-	if ro.local.offered && !ro.hasApplied(index) {
-		ctx, cancel := context.WithTimeout(rq.Ctx, ro.maxStaleAge-min(ro.cluster.Status().StateAge, ro.maxStaleAge))
-		_ = ro.node.Store.WaitIndex(ctx, index) // the write has succeeded in any case
-		cancel()
+	if ro.hasApplied(index) {
+		return rs, err
 	}
-	for old := ro.local.written.Load(); old < index && !ro.local.written.CompareAndSwap(old, index); {
-		old = ro.local.written.Load()
+	ctx, cancel := context.WithTimeout(rq.Ctx, arrivalTime)
+	defer cancel()
+	if ro.node.Store.WaitIndex(ctx, index) == nil {
+		return rs, err
 	}
+	if failure := ro.node.Store.Barrier(rq.Ctx); failure != nil { // which gives up early without a leader
+		return nil, fsm.Errorf(fsm.OutcomeUnknown, "this node lacks the entry of the request: %v", failure)
+	}
+	return rs, err
+}
+
+// proposedIndex returns 0 on a node without local answers, or with a Store that is no proposalTracker.
+func (ro *router) proposedIndex() uint64 {
+	if ro.local.proposals == nil {
+		return 0
+	}
+	return ro.local.proposals.ProposedIndex()
 }

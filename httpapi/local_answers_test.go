@@ -280,7 +280,7 @@ func TestLocalListenerReflectsWritesThroughItsNode(t *testing.T) {
 		id := r.home.Token(obj{"policies": arr{"app"}})
 		wantSuccess(t, name, send(r, id), true)
 
-		// The replica does not get the revocation in time, and it arrives at another listener.
+		// The replica gets the revocation late, and it arrives at another listener.
 		r.Store.WaitError, r.Listener.StaleReads = errors.New("timeout"), false
 		r.Post(id, "auth/token/revoke-self", nil).Want(204)
 		r.Store.WaitError, r.Listener.StaleReads = nil, true
@@ -291,6 +291,38 @@ func TestLocalListenerReflectsWritesThroughItsNode(t *testing.T) {
 	r.Post(r.app, "secret/data/a", obj{"data": obj{"k": "new"}}).Want(200)
 	r.cut()
 	r.Get(r.app, "secret/data/a").Want(200).Is("data.data.k", "new")
+}
+
+func TestACutDuringAWriteEndsNoLocalAnswers(t *testing.T) {
+	t.Parallel()
+	r := newRegion(t)
+	r.Store.BeforePropose = func() { r.Store.BarrierError, r.Store.WaitError = func() error { return errCutOff }, errCutOff }
+	r.Post(r.app, "secret/data/a", obj{"data": obj{"k": "new"}}).Refused(500, "whether the write was applied is unknown")
+	r.cut()
+	for name, send := range localRequests {
+		wantSuccess(t, name, send(r, r.app), true)
+	}
+}
+
+func TestLocalListenerHonorsTheIndexOfAWrite(t *testing.T) {
+	t.Parallel()
+	r := newRegion(t)
+	for _, path := range []string{apitest.ReadOrder, "sys/internal/ui/mounts/secret/a", "secret/data/a"} {
+		id := r.home.Token(obj{"policies": arr{"app"}})
+		wantSuccess(t, path, r.Get(id, path), true)
+		index := r.home.Post(id, "auth/token/revoke-self", nil).Want(204).Header.Get("X-Vault-Index")
+		wantSuccess(t, path+" after the revocation", r.Call("GET", id, path, nil, "X-Vault-Index", index), false)
+	}
+}
+
+func TestARemovedNodeGivesNoLocalAnswers(t *testing.T) {
+	t.Parallel()
+	r := newRegion(t)
+	r.cut()
+	r.Cluster.State.Servers = []fsm.Server{{ID: "another", Voter: true}}
+	for name, send := range localRequests {
+		wantSuccess(t, name, send(r, r.app), false)
+	}
 }
 
 func TestPagesAtALocalListenerAreExact(t *testing.T) {

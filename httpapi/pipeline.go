@@ -42,6 +42,8 @@ type pipeline struct {
 	loginRateKey string             // under which the login was counted against its rate limit; "" before
 	// clientInput is the request before a local login has replaced its OAuth2 credentials, or nil.
 	clientInput *request.Input
+	// proposedBefore is router.proposedIndex at the start of the request.
+	proposedBefore uint64
 }
 
 // recycledPipelines holds zeroed pipelines. A pipeline is the largest allocation of a request, and new memory
@@ -53,6 +55,7 @@ func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *reques
 	p := recycledPipelines.Get().(*pipeline)
 	initContext(p.rq, ro.node, w, r)
 	p.router, p.route, p.audit.rq, p.audit.route = ro, rt, p.rq, rt
+	p.proposedBefore = ro.proposedIndex()
 	return p
 }
 

@@ -85,7 +85,9 @@ func New(cfg Config) (http.Handler, error) {
 			KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey, WriteFile: cfg.WriteRootKey,
 		},
 	}
-	ro.local.offered = cfg.LocalAnswers
+	if ro.local.offered = cfg.LocalAnswers; ro.local.offered {
+		ro.local.proposals, _ = node.Store.(proposalTracker)
+	}
 	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
 	ro.clusterAPI, ro.health = cluster, cfg.Health
 	node.RateLimits = ro.rates
@@ -246,8 +248,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 			p.route = nil
 		}
 		rs, err := p.serve()
-		p.publishWrites(err)
-		rs, err = p.confirmServing(rs, err)
+		rs, err = p.confirmServing(p.awaitLocalWrite(rs, err))
 		status := p.deliver(w, rs, err)
 
 		timer := routeTimer

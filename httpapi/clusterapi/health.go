@@ -110,7 +110,7 @@ func (a *API) localHealth(st *fsm.ClusterStatus, problem fsm.HealthProblem) fsm.
 	}
 	if !serves && !problem.Exists() {
 		return fsm.HealthProblem{Cause: fsm.CauseBehind, Reason: "this listener has stale_reads, but the state of its " +
-			"node is older than max_stale_age, or lacks a write that the node has answered"}
+			"node is older than max_stale_age"}
 	}
 	return problem
 }
