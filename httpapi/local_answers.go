@@ -99,7 +99,8 @@ func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response
 		return rs, err
 	}
 	if failure := ro.node.Store.Barrier(rq.Ctx); failure != nil { // which gives up early without a leader
-		return nil, fsm.Errorf(fsm.OutcomeUnknown, "this node lacks the entry of the request: %v", failure)
+		return nil, fsm.Errorf(fsm.OutcomeUnknown, "this node lacks the entry of the request: %v; "+
+			"whether the write was applied is unknown", failure)
 	}
 	return rs, err
 }
