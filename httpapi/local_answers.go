@@ -98,7 +98,8 @@ func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response
 	if ro.node.Store.WaitIndex(ctx, index) == nil {
 		return rs, err
 	}
-	if failure := ro.node.Store.Barrier(rq.Ctx); failure != nil { // which gives up early without a leader
+	// A barrier gives up early without a leader.
+	if failure := ro.node.Store.Barrier(rq.Ctx); failure != nil && !ro.hasApplied(index) {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "this node lacks the entry of the request: %v; "+
 			"whether the write was applied is unknown", failure)
 	}

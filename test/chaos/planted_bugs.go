@@ -21,10 +21,12 @@ var spellBugs = []bug{
 // regionBugs show only at a distant node.
 var regionBugs = []bug{
 	{"local-outlasts-bound", "a local listener answers for half as long again as max_stale_age", []string{"stale"}, []edit{
-		{"httpapi/local_answers.go", "\treturn age <= ro.maxStaleAge &&", `	if PLANTED {
+		{"httpapi/local_answers.go", "{ return age <= ro.maxStaleAge }", `{
+	if PLANTED {
 		age -= ro.maxStaleAge / 2
 	}
-	return age <= ro.maxStaleAge &&`},
+	return age <= ro.maxStaleAge
+}`},
 	}},
 	{"overlap-answers-late-reads", "while read indexes overlap, a read uses one that was requested before it arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
 		{"cluster/task/coalescer.go", "\toverlaps bool\n", "\toverlaps bool\n\toldest *coalescedRequest // PLANTED\n"},
