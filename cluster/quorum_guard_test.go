@@ -147,7 +147,9 @@ func startHandover(
 	dead.Kill()
 	apply(t, c.Leader(), &fsm.PutAutopilot{LastContactThreshold: new(2 * time.Second), MinQuorum: new(uint64(voters))})
 	armed.Store(true)
-	retryChange(t, "the successor may vote", func() error { return c.Leader().PromotePeer(ctx, successor.Name) })
+	harness.Await(t, "the successor may vote", func() bool { // refused until the leader has recorded the member
+		return promoting.Load() || c.Leader().PromotePeer(ctx, successor.Name) == nil
+	})
 	harness.Await(t, "the promotion begins", injected.Load)
 	return c, dead, successor
 }
