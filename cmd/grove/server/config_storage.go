@@ -69,8 +69,8 @@ func (s *storageBlock) check() error {
 		return fmt.Errorf("storage %q needs a path", s.Type)
 	case len(s.Zone) > maxZoneBytes:
 		return fmt.Errorf("autopilot_redundancy_zone has %d bytes: want at most %d", len(s.Zone), maxZoneBytes)
-	case s.Zone != strings.TrimSpace(s.Zone) || strings.ContainsFunc(s.Zone, unicode.IsControl):
-		return fmt.Errorf("autopilot_redundancy_zone = %q: want a name without control characters, "+
+	case s.Zone != strings.TrimSpace(s.Zone) || strings.ContainsFunc(s.Zone, isInvisible):
+		return fmt.Errorf("autopilot_redundancy_zone = %q: want a name without invisible or control characters, "+
 			"and without white space at its start or end", s.Zone)
 	}
 	return nil
@@ -191,3 +191,6 @@ func withoutOverriddenBackend(items []item) (kept []item, warnings []string) {
 	}
 	return kept, warnings
 }
+
+// isInvisible reports whether a terminal hides r or obeys it. Two zones could otherwise look alike.
+func isInvisible(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Cf) }

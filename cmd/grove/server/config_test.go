@@ -149,6 +149,7 @@ func TestBadConfiguration(t *testing.T) {
 		"state check":         {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n state_check_interval = \"1ms\"\n}", `state_check_interval = 1ms: want 1s or more`},
 		"zone with a space":   {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n autopilot_redundancy_zone = \"a \"\n}", `autopilot_redundancy_zone = "a ": want a name without`},
 		"zone with a newline": {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n autopilot_redundancy_zone = \"a\\nb\"\n}", `autopilot_redundancy_zone = "a\nb": want a name without`},
+		"invisible in a zone": {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n autopilot_redundancy_zone = \"a\u200b\"\n}", `autopilot_redundancy_zone = "a\u200b": want a name without`},
 		"long zone":           {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n autopilot_redundancy_zone = \"" + strings.Repeat("z", 129) + "\"\n}", `autopilot_redundancy_zone has 129 bytes: want at most 128`},
 		"multiplier":          {cmdtest.PlainListener + "storage \"raft\" {\n path = \"/d\"\n performance_multiplier = 200\n}", `performance_multiplier = 200: want 0 to 100`},
 		"open brace":          {"storage \"raft\" {\n  path = \"/d\"\n", `x.hcl:3:2: object expected closing RBRACE got: EOF`},
