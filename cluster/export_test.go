@@ -26,6 +26,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/diagnosis"
 	"github.com/tokengrove/grove/test/poll"
 )
 
@@ -418,6 +419,12 @@ func (n *Node) StallFreeSpace() (release func()) {
 	query, released := n.details.freeSpace, make(chan struct{})
 	n.details.freeSpace = func(dir string) (int64, error) { <-released; return query(dir) }
 	return sync.OnceFunc(func() { close(released) })
+}
+
+// ReportFreeSpace makes the node report the value of free as the room on its disk. No diagnosis may be running.
+func (n *Node) ReportFreeSpace(free *atomic.Int64) {
+	n.details.freeSpace = func(string) (int64, error) { return free.Load(), nil }
+	n.SetServerDetails(func() diagnosis.Details { return diagnosis.Details{} })
 }
 
 // AgeArchive moves the time at which this leader's archive was last complete into the past. Shifting the clock

@@ -1,13 +1,17 @@
 package cluster_test
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/harness"
 )
 
@@ -49,5 +53,37 @@ func TestWritesOutlastASharedStall(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestRestoreNeedsRoomOnAQuorum: the leader has room for the restored state, but the followers have none.
+func TestRestoreNeedsRoomOnAQuorum(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3)
+	leader, followers := c.Lineup()
+	file := saveSnapshot(t, leader)
+	var free [2]atomic.Int64
+	for i, n := range followers {
+		n.ReportFreeSpace(&free[i])
+	}
+	restore := func() error {
+		_, err := leader.RestoreSnapshot(ctx, bytes.NewReader(file), false)
+		return err
+	}
+
+	var later token.Hash
+	harness.Await(t, "a restore is refused", func() bool { // a voter that answers late does not count
+		later = create(c, leader, 0)
+		err := restore()
+		return err != nil && strings.Contains(err.Error(), "free or enlarge the disk of")
+	})
+	if !tokenExists(t, followers[0], later) {
+		t.Error("the refused restore has removed a later token")
+	}
+
+	free[0].Store(1 << 30)
+	harness.Await(t, "a restore succeeds with room on a quorum", func() bool { return restore() == nil })
+	if tokenExists(t, followers[0], later) {
+		t.Error("a later token has outlasted the restore")
 	}
 }

@@ -265,7 +265,7 @@ func (n *Node) newBackupService() *backup.Service {
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
 		AdoptKeys: n.sealKeys.adoptKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
 		CompleteKeys: n.keys.completeRestoredKeys, HoldsSealKey: n.sealKeys.holds, DiskKey: n.peers.tls.DiskKey,
-		TickFromReserve: n.forwarder.TickFromReserve,
+		TickFromReserve: n.forwarder.TickFromReserve, CheckRestoreRoom: n.checkRestoreRoom,
 	})
 }
 

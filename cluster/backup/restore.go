@@ -202,6 +202,9 @@ func (svc *Service) replaceState(
 		return c, rpc.RefusedError(fmt.Sprintf("failed to write the restored state; nothing was changed: %v", err))
 	}
 	defer file.remove()
+	if err := svc.cfg.CheckRestoreRoom(ctx, file.Size()); err != nil {
+		return c, err
+	}
 	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster,
 		"snapshot_time", m.Calendar().Time(c.At),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,

@@ -69,6 +69,8 @@ type Config struct {
 	Calendar func() token.Calendar
 	// TickFromReserve commits an empty entry on full disks.
 	TickFromReserve func(context.Context) (fsm.Result, error)
+	// CheckRestoreRoom returns an rpc.RefusedError if the disks of the voters lack room for a state of that size.
+	CheckRestoreRoom func(ctx context.Context, size int64) error
 	// CheckServing returns an error while this node refuses clients.
 	CheckServing func(context.Context) error
 	// ConfirmLeadership returns a read index once a majority has confirmed this leader.
