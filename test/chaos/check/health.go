@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
@@ -23,10 +24,11 @@ const steadyProbes = 3
 // checkHealth checks that a node calls itself healthy only if it serves, and always in a healthy majority.
 func (c *probeChecker) checkHealth(node int) {
 	n, healthy := c.nodes[node], 0
+	lastReport := -noticeTime // of a problem
 	for _, p := range n.health {
 		from := p.Invoke - noticeTime
 		if healthy++; p.Failure != "" {
-			healthy = 0
+			healthy, lastReport = 0, p.Invoke
 		}
 		if !n.isObserved(from, p.Invoke) {
 			continue
@@ -38,12 +40,19 @@ func (c *probeChecker) checkHealth(node int) {
 		}
 		// A restore stops the writes of healthy nodes, and a cut of the region can follow without a gap.
 		inRestore := c.h.Header.Layout.IsDistant(node) && !c.noRestore.Available(0, from, p.Invoke)
-		if c.cannotServe(n, from, p.Return) && !inRestore {
+		// A node that has reported one outage and recovered gets the time to notice the next.
+		isNewOutage := healthy > 0 && lastReport > from && c.isHitAnew(node, from, p.Return+maxProbeGap)
+		if c.cannotServe(n, from, p.Return) && !inRestore && !isNewOutage {
 			if c.count(caseSaysUnhealthy); healthy >= steadyProbes {
 				c.violate(caseSaysUnhealthy, p, "called itself healthy, and had served nothing for %s", noticeTime)
 			}
 		}
 	}
+}
+
+// isHitAnew reports whether a fault that may stop a node begins in the interval.
+func (c *probeChecker) isHitAnew(node int, from, to time.Duration) bool {
+	return c.faultDuring(from, to, func(e *history.Event) bool { return e.From > from && slices.Contains(e.Cut, node) })
 }
 
 // checkTolerance checks that the failure tolerance counts no node that cannot serve, and no spare.

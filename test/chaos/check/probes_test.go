@@ -93,6 +93,14 @@ func killNode1(patience time.Duration) historyEdit {
 	}
 }
 
+func cutOff(node int, from, to time.Duration) historyEdit {
+	return func(h *history.History) {
+		h.Events = append(h.Events, history.Event{
+			Kind: fault.Partition, Nodes: []int{node}, Cut: []int{node}, From: from * time.Second, To: to * time.Second,
+		})
+	}
+}
+
 func syncsOf2s(h *history.History) { h.Events[0].Kind = fault.Sync2s }
 
 func cutLink(h *history.History) {
@@ -153,6 +161,10 @@ func TestLivenessAndHealth(t *testing.T) {
 
 		{"the sick node reports in time", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 90), noTolerance(24, 90)}, ""},
 		{"the sick node reports late", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 21, 90), noTolerance(24, 90)}, lies},
+		{"the sick node takes its report back", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 40), saysUnhealthy(0, 45, 90), noTolerance(24, 90)}, lies},
+		{"a new fault follows a recovery", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 40), cutOff(0, 40, 60), saysUnhealthy(0, 45, 90), noTolerance(24, 90)}, ""},
+		{"the new fault is reported late", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 40), cutOff(0, 40, 60), saysUnhealthy(0, 51, 90), noTolerance(24, 90)}, lies},
+		{"a new fault excuses no silence", []historyEdit{refuses(0, 10, 90), cutOff(0, 15, 60), saysUnhealthy(0, 23, 90), noTolerance(24, 90)}, lies},
 		{"the tolerance falls late", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 90), noTolerance(26, 90)}, "tolerance of 1"},
 		{"a false alarm", []historyEdit{saysUnhealthy(1, 40, 41)}, "did not call itself healthy"},
 
