@@ -57,13 +57,11 @@ func newCopier(rq *request.Context, move bool) (c *copier, err error) {
 	if c.singleRequests, err = beginFolder(rq); err != nil {
 		return nil, err
 	}
-	if c.from, err = findSelection(c.singleRequests, "from"); err != nil {
+	found, err := findSelections(c.singleRequests, "from", "to")
+	if err != nil {
 		return nil, err
 	}
-	if c.to, err = findSelection(c.singleRequests, "to"); err != nil {
-		return nil, err
-	}
-	if c.from.versioned != c.to.versioned {
+	if c.from, c.to = &found[0], &found[1]; c.from.versioned != c.to.versioned {
 		return nil, apierror.BadRequest("%s and %s have different KV versions: upgrade the mount of version 1 first",
 			c.from.Mount, c.to.Mount)
 	}

@@ -20,32 +20,52 @@ type selection struct {
 	table     kv.Table
 }
 
-// findSelection resolves a field such as "secret/team/". Only a caller with some right in a mount
-// learns whether the mount exists.
+// findSelection resolves a field such as "secret/team/".
 func findSelection(r *singleRequests, field string) (*selection, error) {
-	rq, rules := r.rq, r.acl
-	path := strings.TrimPrefix(rq.Fields.Text(field), "/")
-	if err := checkSelection(field, path); err != nil {
+	found, err := findSelections(r, field)
+	if err != nil {
 		return nil, err
 	}
-	var s selection
-	var mt mount.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, _ = m.MountTable().Containing(path)
-		s.table = m.Secrets().Table(mt.UUID)
+	return &found[0], nil
+}
+
+// findSelections resolves several fields in one state. With a source and a destination from two states, a
+// move could be refused for a conflict that has never existed.
+func findSelections(r *singleRequests, fields ...string) ([]selection, error) {
+	found, mounts := make([]selection, len(fields)), make([]mount.Mount, len(fields))
+	pathOf := func(field string) string { return strings.TrimPrefix(r.rq.Fields.Text(field), "/") }
+	r.rq.Node.Store.View(func(m *fsm.Machine) {
+		for i, field := range fields {
+			mounts[i], _ = m.MountTable().Containing(pathOf(field))
+			found[i].table = m.Secrets().Table(mounts[i].UUID)
+		}
 	})
-	if e := rq.Node.Engines.Of(&mt); e == nil || e.Match == nil || !rules.GrantsBelow(mt.Path) {
+	for i, field := range fields {
+		if err := found[i].locate(r, field, pathOf(field), &mounts[i]); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// locate sets the path of s within mt. Only a caller with some right in a mount learns whether the mount exists.
+func (s *selection) locate(r *singleRequests, field, path string, mt *mount.Mount) error {
+	rq, rules := r.rq, r.acl
+	if err := checkSelection(field, path); err != nil {
+		return err
+	}
+	if e := rq.Node.Engines.Of(mt); e == nil || e.Match == nil || !rules.GrantsBelow(mt.Path) {
 		status := http.StatusForbidden
 		if rules.Allowed(acl.Request{Op: acl.Read, Path: "sys/mounts"}).Allowed && (e == nil || e.Match == nil) {
 			status = http.StatusBadRequest
 		}
-		return nil, apierror.New(status,
+		return apierror.New(status,
 			fmt.Sprintf("%s: %q is not in a KV mount that this token may use; a folder ends in a slash, "+
 				"as in secret/team/", field, path))
 	}
 	s.SecretPath, s.versioned = fsm.SecretPath{Mount: mt.Path, UUID: mt.UUID, Name: path[len(mt.Path):]},
-		request.IsVersionedKV(&mt)
-	return &s, nil
+		request.IsVersionedKV(mt)
+	return nil
 }
 
 // checkSelection refuses a path that no URL can name, so that no secret becomes unreachable.

@@ -136,3 +136,32 @@ func TestScanIsARecursiveList(t *testing.T) {
 	s.Get(id, "secret/metadata/team?scan=true").Want(200).Is("data.keys", arr{"deep/a"})
 	s.Get(id, "secret/metadata/team?scan=false").Want(403)
 }
+
+// A rival makes the same move between any two reads of the request. The answer must fit the state before
+// that move or after it.
+func TestMoveJudgesOneState(t *testing.T) {
+	s := newServer(t)
+	s.write("from/a")
+	before, err := s.Store.Replica.Freeze().Thaw()
+	if err != nil {
+		t.Fatal(err)
+	}
+	move := obj{"from": "secret/from/", "to": "secret/to/"}
+	s.Post(root, "sys/grove/kv/move", move).Want(200)
+	after := s.Store.Replica
+
+	move["dry_run"] = true
+	for early, isLast := 0, false; !isLast; early++ {
+		views := 0
+		s.Store.BeforeView = func() {
+			if s.Store.Replica = before; views >= early {
+				s.Store.Replica = after
+			}
+			views++
+		}
+		if r := s.Post(root, "sys/grove/kv/move", move); r.Status != 200 && r.Status != 404 {
+			t.Errorf("with the rival's move after %d reads: got status %d, want 200 or 404", early, r.Status)
+		}
+		isLast = views <= early
+	}
+}
