@@ -1,7 +1,6 @@
 package check
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
@@ -40,19 +39,14 @@ func (c *probeChecker) checkHealth(node int) {
 		}
 		// A restore stops the writes of healthy nodes, and a cut of the region can follow without a gap.
 		inRestore := c.h.Header.Layout.IsDistant(node) && !c.noRestore.Available(0, from, p.Invoke)
-		// A node that has reported one outage and recovered gets the time to notice the next.
-		isNewOutage := healthy > 0 && lastReport > from && c.isHitAnew(node, from, p.Return+maxProbeGap)
+		// A node that has reported one outage gets the time to notice the next.
+		isNewOutage := healthy > 0 && lastReport > from && !c.isUndisturbed(from, p.Return+recoveryTime)
 		if c.cannotServe(n, from, p.Return) && !inRestore && !isNewOutage {
 			if c.count(caseSaysUnhealthy); healthy >= steadyProbes {
 				c.violate(caseSaysUnhealthy, p, "called itself healthy, and had served nothing for %s", noticeTime)
 			}
 		}
 	}
-}
-
-// isHitAnew reports whether a fault that may stop a node begins in the interval.
-func (c *probeChecker) isHitAnew(node int, from, to time.Duration) bool {
-	return c.faultDuring(from, to, func(e *history.Event) bool { return e.From > from && slices.Contains(e.Cut, node) })
 }
 
 // checkTolerance checks that the failure tolerance counts no node that cannot serve, and no spare.
