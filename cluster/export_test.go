@@ -427,6 +427,12 @@ func (n *Node) ReportFreeSpace(free *atomic.Int64) {
 	n.SetServerDetails(func() diagnosis.Details { return diagnosis.Details{} })
 }
 
+// HoldTransferLock makes the node look as if it were transferring its leadership, until release is called.
+func (n *Node) HoldTransferLock() (release func()) {
+	n.transfer.mu.Lock()
+	return n.transfer.mu.Unlock
+}
+
 // AgeArchive moves the time at which this leader's archive was last complete into the past. Shifting the clock
 // cannot do that, because the lag is measured with the monotonic one.
 func (n *Node) AgeArchive(by time.Duration) {

@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/token"
@@ -289,4 +290,24 @@ func TestUnwrittenSnapshotReleasesItsPlace(t *testing.T) {
 		image, err := n.SaveSnapshot(ctx)
 		return err == nil && image.Write(io.Discard) == nil
 	})
+}
+
+// TestRestoreDoesNotWaitForABusyLeader: a restore that began minutes later would erase the writes of that time,
+// perhaps after its client has left.
+func TestRestoreDoesNotWaitForABusyLeader(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 1)
+	n := c.Nodes[0]
+	file := saveSnapshot(t, n)
+	later := create(c, n, 0)
+	defer n.HoldTransferLock()()
+	patient, cancel := context.WithTimeout(ctx, 3*rpc.RequestTimeout)
+	defer cancel()
+	_, err := n.RestoreSnapshot(patient, bytes.NewReader(file), false)
+	if e, ok := errors.AsType[*fsm.Error](err); !ok || e.Code != fsm.Unavailable || patient.Err() != nil {
+		t.Errorf("got %v with a context of %v, want that the node gives up by itself", err, patient.Err())
+	}
+	if !tokenExists(t, n, later) {
+		t.Error("a later token is gone")
+	}
 }

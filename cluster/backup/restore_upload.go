@@ -65,7 +65,8 @@ func (svc *Service) Restore(ctx context.Context, body io.Reader, force bool) (fs
 	return report, err
 }
 
-// restoreWithRetry passes the file to the leader, and retries as long as attempts have no effect.
+// restoreWithRetry passes the file to the leader, and repeats attempts that have no effect, for the time of an
+// ordinary request. The client may have left by then, and would not expect its later writes to be erased.
 func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, force bool) (fsm.RestoreReport, error) {
 	start := time.Now()
 	for {
@@ -92,6 +93,9 @@ func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, force boo
 		if svc.cfg.Leader.WaitForChange(ctx, leaderCtx); errors.Is(err, rpc.ErrBusy) {
 			task.Sleep(ctx, restoreRetryInterval)
 		}
+		if time.Since(start) > rpc.RequestTimeout {
+			return c, fsm.Errorf(fsm.Unavailable, "nothing was restored within %s: %v; try again", rpc.RequestTimeout, err)
+		}
 	}
 }
 
@@ -117,7 +121,8 @@ func (svc *Service) spoolUpload(r io.Reader) (*spool, error) {
 	case err == nil:
 		return file, nil
 	case errors.As(err, &path):
-		return nil, fsm.Errorf(fsm.Unavailable, "storing the uploaded snapshot: %v", err)
+		return nil, fsm.Errorf(fsm.Unavailable, "cannot store the snapshot in the data directory, and nothing was "+
+			"restored: %v", path.Err)
 	case errors.Is(err, snapshot.ErrCorrupt):
 		return nil, fsm.Errorf(fsm.Invalid, "invalid snapshot, nothing was changed: %v", err)
 	}
@@ -219,17 +224,30 @@ func (svc *Service) serveRestore(ctx context.Context, r io.Reader, arg []byte) (
 		return nil, rpc.ErrBusy
 	}
 	defer svc.relaySem.Release()
-	file, err := svc.spoolUpload(r)
+	file, err := svc.spoolRelayed(r, in.Size)
 	if err != nil {
-		return nil, rpc.ErrBusy // nothing was restored, and the sender can retry
+		return nil, err
 	}
 	defer file.remove()
-	if file.Size() != in.Size {
-		return nil, rpc.ErrBusy
-	}
 	c, err := svc.restoreOnLeader(ctx, file, in.Force)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(c)
+}
+
+// spoolRelayed stores a file of the given size that another node sends. That node repeats an interrupted
+// transfer, but must not wait for room on this disk.
+func (svc *Service) spoolRelayed(r io.Reader, size int64) (*spool, error) {
+	file, err := svc.spoolUpload(r)
+	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.Unavailable {
+		return nil, rpc.RefusedError("the leader " + e.Message)
+	} else if err != nil {
+		return nil, rpc.ErrBusy
+	}
+	if file.Size() != size {
+		file.remove()
+		return nil, rpc.ErrBusy
+	}
+	return file, nil
 }
