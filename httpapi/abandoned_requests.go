@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"io"
 	"net/http"
 	"time"
 
@@ -28,9 +29,15 @@ var errAbandoned = apierror.New(http.StatusServiceUnavailable,
 	"this node was paused or slow, and the client may have repeated the request; nothing was done; try again")
 
 // checkAbandoned refuses a request that costs its caller something, if the client has given it up. It
-// runs before the handler, so that a client gains nothing by hanging up. rt may be nil.
+// runs before the handler, so that a client gains nothing by hanging up. An upload is checked at its end.
+// rt may be nil.
 func (p *pipeline) checkAbandoned(rt *request.Route) error {
 	rq := p.rq
+	if r := rq.Input.HTTP; rt.Has(request.Streamed) {
+		if _, watched := r.Body.(*watchedUpload); !watched {
+			r.Body = &watchedUpload{r.Body, p}
+		}
+	}
 	costs := rq.Caller.UseLimited() || rq.Caller.Budget != 0 || rq.Caller.TrackUsage || rt.Enters(request.Login)
 	if costs && !rq.Outcome.Decided && !rq.Outcome.Waited && p.isAbandoned() && !rq.EndsCredentials(rt) {
 		return errAbandoned
@@ -55,4 +62,19 @@ func (p *pipeline) isAbandoned() bool {
 	case <-time.After(max(time.Until(woke.Add(hangUpDelay)), minHangUpDelay)):
 	}
 	return client.Err() != nil
+}
+
+// watchedUpload fails at its end if the client has given the request up, which net/http cannot notice earlier.
+// A snapshot that has waited at a paused node would otherwise erase the writes that the others took meanwhile.
+type watchedUpload struct {
+	io.ReadCloser
+	pipeline *pipeline
+}
+
+func (u *watchedUpload) Read(b []byte) (int, error) {
+	n, err := u.ReadCloser.Read(b)
+	if err == io.EOF && u.pipeline.isAbandoned() {
+		return 0, errAbandoned
+	}
+	return n, err
 }

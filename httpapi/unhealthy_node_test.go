@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -86,6 +87,44 @@ func TestAbandonedRequestsAreNotCharged(t *testing.T) {
 					s.WantUses(id, 9)
 				}
 				s.Post(id, "auth/token/revoke-self", nil).Want(204)
+			})
+		})
+	}
+}
+
+// uploadReader restores every snapshot that it can read to its end.
+type uploadReader struct {
+	httpapi.Snapshots
+	restored bool
+}
+
+func (u *uploadReader) RestoreSnapshot(_ context.Context, body io.Reader, _ bool) (fsm.RestoreReport, error) {
+	_, err := io.ReadAll(body)
+	u.restored = err == nil
+	return fsm.RestoreReport{}, err
+}
+
+func TestAbandonedRestoreDoesNotBegin(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		paused, awake, patience time.Duration
+		restored                bool
+	}{
+		"a half-closed connection":           {0, time.Hour, 0, true},
+		"a short pause, the client waits":    {3 * time.Second, 0, time.Hour, true},
+		"a short pause, the client has left": {3 * time.Second, 0, time.Millisecond, false},
+		"a long pause, a proxy waits":        {40 * time.Second, time.Second, time.Hour, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				for _, path := range []string{"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force"} {
+					health, snapshots := &fakeHealth{woke: time.Now().Add(-tc.awake), paused: tc.paused}, new(uploadReader)
+					s := apitest.NewServer(t, func(c *httpapi.Config) { c.Health, c.Snapshots = health, snapshots })
+					s.Handler = hangUpAfter(tc.patience, s.Handler)
+					if a := s.Post(rootID, path, obj{}); snapshots.restored != tc.restored {
+						t.Errorf("%s: got %d %s, want restored to be %t", path, a.Status, a.Raw, tc.restored)
+					}
+				}
 			})
 		})
 	}

@@ -74,6 +74,10 @@ func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, force boo
 		if err != nil {
 			return fsm.RestoreReport{}, err
 		}
+		if time.Since(start) > rpc.RequestTimeout {
+			return fsm.RestoreReport{}, fsm.Errorf(fsm.Unavailable,
+				"nothing was restored, because no leader was ready within %s: try again", rpc.RequestTimeout)
+		}
 		var c fsm.RestoreReport
 		if t.Local {
 			c, err = svc.restoreOnLeader(ctx, file, force)
@@ -92,9 +96,6 @@ func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, force boo
 		}
 		if svc.cfg.Leader.WaitForChange(ctx, leaderCtx); errors.Is(err, rpc.ErrBusy) {
 			task.Sleep(ctx, restoreRetryInterval)
-		}
-		if time.Since(start) > rpc.RequestTimeout {
-			return c, fsm.Errorf(fsm.Unavailable, "nothing was restored within %s: %v; try again", rpc.RequestTimeout, err)
 		}
 	}
 }
