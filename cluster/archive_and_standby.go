@@ -25,8 +25,8 @@ func (n *Node) newArchiver() *archiver.Service {
 		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {
 			return n.backup.Install(ctx, m, how)
 		},
-		Freshness: func() (time.Duration, time.Time) { return n.stateAge(), timeOf(&n.freshness.resumedAt) },
-		Recovered: func() time.Time { return timeOf(&n.freshness.recoveredAt) },
+		Freshness: func() (time.Duration, time.Time) { return n.reads.StateAge(), n.reads.ResumedAt() },
+		Recovered: n.reads.RecoveredAt,
 	})
 }
 

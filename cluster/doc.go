@@ -22,7 +22,7 @@
 // # Structure
 //
 // Node is a facade. wiring.go creates its components and lists their background loops. This package
-// has the life cycle of a node (init, join, start, recovery), read indexes, leadership transfer,
+// has the life cycle of a node (init, join, start, recovery), leadership transfer,
 // and the rotation of the CA, the seal key and the data keys. The sub-packages are, from the top
 // down:
 //
@@ -36,6 +36,7 @@
 //	preselect      the scan for a revocation by filter, on all members before it is proposed
 //	ceremony       the attempts of root generations and rekeys, in memory; below internal
 //	health         faults that show only over time, or beside the other voters; below internal
+//	readindex      the read path: read indexes, and the age of the replica; below internal
 //	propose        the write path: forwarding, group commit, sessions
 //	leadership     the current leader, and waiting for one
 //	slowleader     detection of a leader that is slower than its followers (below internal)

@@ -202,7 +202,7 @@ func (n *Node) AdmissionStatus() fsm.AdmissionStatus {
 	} else {
 		n.shamirSeal.describe(&st, n.admission.unsealKeys())
 		n.restoreUnsealer.describe(&st)
-		if st.Threshold == 0 && n.stateAge() == fsm.UnknownAge { // a new member has not received the state yet
+		if st.Threshold == 0 && n.reads.StateAge() == fsm.UnknownAge { // a new member has not received the state yet
 			offered := n.joiner.candidates.status()
 			st.Shares, st.Threshold = offered.Shares, offered.Threshold
 		}

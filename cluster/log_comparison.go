@@ -202,7 +202,7 @@ func (j *joiner) watchMember(ctx context.Context, r *raft.Raft, s raft.Server, a
 			compared = true
 		}
 		asked()
-		if task.Sleep(ctx, pause); ctx.Err() != nil || g.freshness.confirmed() {
+		if task.Sleep(ctx, pause); ctx.Err() != nil || g.reads.Confirmed() {
 			return
 		}
 	}

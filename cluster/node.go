@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/internal/ceremony"
 	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/internal/memory"
+	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/internal/slowleader"
 	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
@@ -62,12 +63,11 @@ type Node struct {
 	uses      *lastuse.Collector
 	rates     rateCountReceiver
 	usage     *usagecount.Counter
+	proposed  atomic.Uint64 // see ProposedIndex
 
 	// Reads.
-	replica   *replica.Replica
-	reads     *readIndexer
-	freshness freshness
-	proposed  atomic.Uint64 // see ProposedIndex
+	replica *replica.Replica
+	reads   *readindex.Service
 
 	// Membership and keys.
 	joiner    *joiner
@@ -225,6 +225,17 @@ func (n *Node) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Re
 	return results, errs
 }
 
+// ProposedIndex returns the highest log index among the results of Propose and ProposeAll. The replica may
+// not have applied it yet.
+func (n *Node) ProposedIndex() uint64 { return n.proposed.Load() }
+
+// noteProposed raises ProposedIndex to index.
+func (n *Node) noteProposed(index uint64) {
+	for old := n.proposed.Load(); old < index && !n.proposed.CompareAndSwap(old, index); {
+		old = n.proposed.Load()
+	}
+}
+
 // Barrier returns when the local replica has every write that any node acknowledged before the
 // call. A View after it is a linearizable read. Concurrent calls share one read index. It fails
 // with Unavailable if no leader is found in time.
@@ -233,7 +244,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 		return localraft.NoClusterError()
 	}
 	requested := time.Now()
-	index, err := n.reads.readIndex(ctx)
+	index, err := n.reads.Get(ctx)
 	if err == nil {
 		n.replica.NoteCommitted(index)
 		err = n.waitIndexUnless(ctx, index, n.checkReplication)
@@ -243,7 +254,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	}
 	switch {
 	case err == nil:
-		n.freshness.confirm(requested)
+		n.reads.Confirm(requested)
 	case !isFSMError(err):
 		return fsm.Errorf(fsm.Unavailable, "not ready for a consistent read: %v", err)
 	}

@@ -37,7 +37,7 @@ func (n *Node) CheckHealth(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return nil
 	}
-	foreign := n.foreign.refusal(ctx, n.freshness.confirmed())
+	foreign := n.foreign.refusal(ctx, n.reads.Confirmed())
 	if err := refusalFor(cmp.Or(n.joiner.duplicates.problem(), foreign)); err != nil || n.health.SharesDiskFault() {
 		return err
 	}
@@ -102,7 +102,7 @@ func (n *Node) localFault() fsm.HealthProblem {
 	switch fault := cmp.Or(n.joiner.duplicates.problem(), n.foreign.fault(), n.diskFault()); {
 	case fault.Exists():
 		return fault
-	case !n.freshness.confirmed(): // the replica may have settings that were changed since
+	case !n.reads.Confirmed(): // the replica may have settings that were changed since
 		return fsm.HealthProblem{}
 	case n.cfg.CanAudit != nil && !n.cfg.CanAudit():
 		return fsm.HealthProblem{Cause: fsm.CauseAudit, Reason: "no audit device of this node works: see its log"}
@@ -122,7 +122,7 @@ func (n *Node) diskFault() fsm.HealthProblem {
 func (n *Node) archiveFault() fsm.HealthProblem {
 	var c fsm.ArchiveConfig
 	n.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
-	if !c.Enabled() || c.Role != fsm.RolePrimary || n.stateAge() > archiver.MaxInterruption {
+	if !c.Enabled() || c.Role != fsm.RolePrimary || n.reads.StateAge() > archiver.MaxInterruption {
 		return fsm.HealthProblem{}
 	}
 	withoutWaiting, cancel := context.WithCancel(context.Background())

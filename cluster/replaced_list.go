@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/task"
@@ -22,10 +23,10 @@ const replacedListInterval = time.Second
 // restarted member has no state until a leader commits its log, and must know them before that election.
 // A majority has committed each replacement, so any majority of old directories has one that knows.
 type replacedList struct {
-	cfg       *Config
-	replica   *replica.Replica
-	peers     *peerNetwork
-	freshness *freshness
+	cfg     *Config
+	replica *replica.Replica
+	peers   *peerNetwork
+	reads   *readindex.Service
 
 	mu     sync.Mutex
 	failed bool // the last update could not be stored
@@ -73,7 +74,7 @@ func (l *replacedList) update() {
 	defer l.mu.Unlock()
 	stored := l.peers.tls.Current()
 	var names []pki.Name
-	if !l.freshness.confirmed() {
+	if !l.reads.Confirmed() {
 		names = slices.Clone(stored.Replaced)
 	}
 	l.replica.View(func(m *fsm.Machine) {

@@ -14,7 +14,7 @@ import (
 func (n *Node) handlers() rpc.Handlers {
 	calls := map[byte]rpc.Handler{
 		rpc.CallPropose:    n.raft.RequireMember(n.forwarder.ServeBatch),
-		rpc.CallReadIndex:  n.raft.RequireMember(n.reads.serveReadIndex),
+		rpc.CallReadIndex:  n.raft.RequireMember(n.reads.ServeReadIndex),
 		rpc.CallJoin:       n.members.ServeJoin,
 		rpc.CallRemove:     n.serveRemove,
 		rpc.CallPromote:    n.raft.RequireMember(n.members.ServePromote),
@@ -28,7 +28,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallLeaderDied: n.leaderDeath.serveReport,
 		rpc.CallSurvey:     n.slowLeader.ServeSurvey,
 		rpc.CallTakeOver:   n.slowLeader.ServeTakeOver,
-		rpc.CallTerm:       n.reads.serveTerm,
+		rpc.CallTerm:       n.reads.ServeTerm,
 		rpc.CallHash:       n.checker.ServeHash,
 		rpc.CallCheck:      n.checker.ServeCheck,
 		rpc.CallCheckAll:   n.raft.RequireMember(n.checker.ServeCheckAll),
@@ -63,7 +63,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallSwapCeremony:     n.raft.RequireMember(n.ceremonies.ServeSwap),
 		rpc.CallCopyCeremonies:   n.ceremonies.ServeCopy,
 	}
-	return rpc.Handlers{Calls: calls, Inline: n.reads.answerInline, Restore: n.backup.ServeRestoreStream}
+	return rpc.Handlers{Calls: calls, Inline: n.reads.AnswerInline, Restore: n.backup.ServeRestoreStream}
 }
 
 // callMember makes a call to a member, which may be this node.

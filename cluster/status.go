@@ -27,7 +27,7 @@ func (n *Node) Status() fsm.ClusterStatus {
 // localStatus is Status without the verdict of the health monitor.
 func (n *Node) localStatus() fsm.ClusterStatus {
 	st := fsm.ClusterStatus{
-		NodeID: n.raft.ID(), ClusterAddr: n.raft.Addr(), Release: n.cfg.Advertise.Version, StateAge: n.stateAge(),
+		NodeID: n.raft.ID(), ClusterAddr: n.raft.Addr(), Release: n.cfg.Advertise.Version, StateAge: n.reads.StateAge(),
 		Seal: n.sealMigration.current(), InitClaim: n.joiner.claim.current(),
 	}
 	r := n.raft.Get()

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/leadership"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/raftlog"
@@ -15,13 +16,13 @@ import (
 
 // voteGuard decides whether this node may vote and whether it may campaign.
 type voteGuard struct {
-	cfg       *Config
-	tasks     *task.Group
-	peers     *peerNetwork
-	raft      *localraft.Handle
-	leader    *leadership.Tracker
-	identity  *identityStore
-	freshness *freshness
+	cfg      *Config
+	tasks    *task.Group
+	peers    *peerNetwork
+	raft     *localraft.Handle
+	leader   *leadership.Tracker
+	identity *identityStore
+	reads    *readindex.Service
 
 	duplicates *duplicateGuard
 

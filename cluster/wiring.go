@@ -11,12 +11,14 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/time/rate"
 
+	"github.com/tokengrove/grove/cluster/archiver"
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/clustertime"
 	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/gossip"
 	"github.com/tokengrove/grove/cluster/internal/memory"
+	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/internal/slowleader"
 	"github.com/tokengrove/grove/cluster/lastuse"
 	"github.com/tokengrove/grove/cluster/leadership"
@@ -87,7 +89,7 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	campaign := n.runner.transport.Campaign
 	n.tasks.Go(func() { n.leaderDeath.run(n.tasks.Context(), campaign) })
 	n.tasks.Go(func() { (&addressKeeper{joiner: n.joiner}).run(n.tasks.Context()) })
-	n.tasks.Go(n.keepFresh)
+	n.tasks.Go(n.reads.KeepFresh)
 	n.tasks.Go(func() { n.replaced.run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.deleteSetAside(n.tasks.Context()) })
 	n.tasks.Go(n.runner.verifyClusterID)
@@ -172,11 +174,11 @@ func (n *Node) wireRequestPath() (err error) {
 		Logger: n.cfg.Logger, Tasks: n.tasks, Raft: n.raft, Info: n.peers.info, RPC: n.peers.rpc,
 		Now: n.cfg.Now, Limit: n.cfg.Tune.ClockSkew,
 	})
-	n.reads = &readIndexer{
-		tasks: n.tasks, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
-	}
-	n.reads.requests = task.NewOverlappingCoalescer(n.tasks, n.reads.fetchReadIndex)
-	n.reads.confirmations = task.NewOverlappingCoalescer(n.tasks, n.reads.confirmLeadership)
+	n.reads = readindex.New(readindex.Config{
+		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Leader: n.leader, RPC: n.peers.rpc,
+		SyncClock: n.clocks.Sync, StaleAge: n.cfg.StaleAge,
+		ShortInterruption: archiver.ShortInterruption, LongInterruption: archiver.MaxInterruption,
+	})
 	n.proposer = propose.NewProposer(propose.ProposerConfig{
 		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Stamp: n.clocks.Stamp,
 		CheckRoom: func(size int) error { return n.members.CheckRoom(size) }, Distance: n.majorityDistance,
@@ -193,7 +195,7 @@ func (n *Node) wireServices() {
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, Raft: n.raft,
 		Leader: n.leader, Info: n.peers.info, Proposer: n.proposer,
 		AddressTakeoverDelay: n.cfg.Tune.AddressTakeoverDelay, ClusterID: n.identity.clusterID,
-		ConfirmLeadership: func() error { _, err := n.reads.confirmLeadership(time.Time{}); return err },
+		ConfirmLeadership: n.reads.CheckLeadership,
 	})
 	n.transfer = &leaderTransfer{
 		cfg: n.cfg, peers: n.peers, raft: n.raft, leader: n.leader,
@@ -261,7 +263,7 @@ func (n *Node) newBackupService() *backup.Service {
 	return backup.New(backup.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft, Memory: n.memory,
 		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.keys.keyring,
-		Now: n.Now, Calendar: n.Calendar, ConfirmLeadership: n.reads.confirmations.Get, CheckServing: n.checkAcceptsClients,
+		Now: n.Now, Calendar: n.Calendar, ConfirmLeadership: n.reads.GetAsLeader, CheckServing: n.checkAcceptsClients,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
 		AdoptKeys: n.sealKeys.adoptKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
 		CompleteKeys: n.keys.completeRestoredKeys, HoldsSealKey: n.sealKeys.holds, DiskKey: n.peers.tls.DiskKey,
@@ -275,7 +277,7 @@ func (n *Node) wireLifecycle() {
 	}
 	votes := &voteGuard{
 		cfg: n.cfg, tasks: n.tasks, peers: n.peers, raft: n.raft, leader: n.leader,
-		identity: n.identity, freshness: &n.freshness, duplicates: duplicates,
+		identity: n.identity, reads: n.reads, duplicates: duplicates,
 	}
 	acks := rafttransport.NewAcknowledgements(n.raft)
 	votes.joinIndex.Store(n.identity.current.JoinIndex)
@@ -284,7 +286,7 @@ func (n *Node) wireLifecycle() {
 		members: n.members, identity: n.identity, votes: votes, acks: acks, seal: n.sealMigration, health: n.health,
 		clocks: n.clocks, process: rand.Text(), lacksLog: func() bool { return n.joiner.lacksLog.Load() },
 	}
-	n.replaced = &replacedList{cfg: n.cfg, replica: n.replica, peers: n.peers, freshness: &n.freshness}
+	n.replaced = &replacedList{cfg: n.cfg, replica: n.replica, peers: n.peers, reads: n.reads}
 	n.leaderLoop = &leaderLoop{
 		cfg: n.cfg, tasks: n.tasks, replica: n.replica, raft: n.raft, leader: n.leader, clocks: n.clocks,
 		proposer: n.proposer, onReady: n.startLeaderLoops, onCaughtUp: n.replaced.update, distance: n.majorityDistance,

@@ -67,9 +67,9 @@ var bugs = []bug{
 		err = n.waitIndexUnless(ctx, index, n.checkReplication)`},
 	}},
 	{"no-barrier", "reads have no barrier", []string{"P3", "P4", "P6", "lost", "lin"}, []edit{
-		{"cluster/node.go", "index, err := n.reads.readIndex(ctx)", `index, err := uint64(0), error(nil)
+		{"cluster/node.go", "index, err := n.reads.Get(ctx)", `index, err := uint64(0), error(nil)
 	if !PLANTED {
-		index, err = n.reads.readIndex(ctx)
+		index, err = n.reads.Get(ctx)
 	}`},
 	}},
 	{"local-denial", "a follower refuses a request without a barrier", []string{"lost"}, []edit{
@@ -159,10 +159,10 @@ var bugs = []bug{
 		{"cluster/leadership/wait.go", "l.cfg.Replica.Err() != nil || l.IsRemoved()", "PLANTED || l.cfg.Replica.Err() != nil || l.IsRemoved()"},
 	}},
 	{"stale-after-restart", "a restarted follower takes a heartbeat for a current state, and waits for its entries", []string{"stale"}, []edit{
-		{"cluster/stale_reads.go", "\treturn n.freshness.age(time.Now())\n", `	if r := n.raft.Get(); PLANTED && r != nil && r.State().String() == "Follower" && !r.LastContact().IsZero() {
+		{"cluster/internal/readindex/freshness.go", "\treturn s.age(time.Now())\n", `	if r := s.cfg.Raft.Get(); PLANTED && r != nil && r.State().String() == "Follower" && !r.LastContact().IsZero() {
 		return time.Since(r.LastContact())
 	}
-	return n.freshness.age(time.Now())
+	return s.age(time.Now())
 `},
 		{"cluster/rafttransport/reconnect.go", "\tfor w.replicating(id, term) {\n", "\tfor !PLANTED && w.replicating(id, term) {\n"},
 	}},
