@@ -10,9 +10,7 @@ import (
 	"github.com/tokengrove/grove/cluster/archiver"
 	"github.com/tokengrove/grove/cluster/backup"
 	"github.com/tokengrove/grove/cluster/rpc"
-	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -20,38 +18,14 @@ func (n *Node) newArchiver() *archiver.Service {
 	return archiver.New(archiver.Config{
 		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Proposer: n.proposer,
 		DataDir: n.cfg.Lock, Now: n.Now, RealNow: n.RealNow,
-		Keyring: n.keys.keyring, SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, GivenSealKey: n.cfg.SealKey,
-		Openers: n.archiveOpeners, CallMember: n.callMember,
+		Keyring: n.Keys(), SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, GivenSealKey: n.cfg.SealKey,
+		Openers: n.keys.ArchiveOpeners, CallMember: n.callMember,
 		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {
 			return n.backup.Install(ctx, m, how)
 		},
 		Freshness: func() (time.Duration, time.Time) { return n.reads.StateAge(), n.reads.ResumedAt() },
 		Recovered: n.reads.RecoveredAt,
 	})
-}
-
-// archiveOpeners returns the seal key of the local replica, in the forms that open its snapshots.
-func (n *Node) archiveOpeners() (o archive.Openers, err error) {
-	var ring *keyring.Ring
-	var k fsm.UnsealKeys
-	n.View(func(m *fsm.Machine) { ring, k = m.Keyring(), m.UnsealKeys() })
-	key, held := n.peers.tls.SealKeys().Find(ring.Last().Seal)
-	if !held {
-		return o, fsm.Errorf(fsm.Unavailable, "this node does not have the seal key yet: try again in a moment")
-	}
-	o = archive.Openers{Key: key, Wrapped: ring.Wrapped}
-	for i, set := range k.Sets() {
-		escrow := []keyring.Escrow{k.Escrow, k.NextEscrow}[i]
-		if escrow.IsZero() {
-			continue
-		}
-		r := seal.Recipient{Keys: set}
-		if r.Authenticator, err = n.keys.keyring.Open(set.Authenticator, []byte(authenticatorContext)); err != nil {
-			return o, err
-		}
-		o.Unseal = append(o.Unseal, archive.UnsealOpener{Recipient: r, Escrow: escrow})
-	}
-	return o, nil
 }
 
 // CheckServing returns an error if this node must not serve clients, because its cluster is not known to be

@@ -21,11 +21,30 @@
 //
 // # Structure
 //
-// Node is a facade. wiring.go creates its components and lists their background loops. This package
-// has the life cycle of a node (init, join, start, recovery), leadership transfer,
-// and the rotation of the CA, the seal key and the data keys. The sub-packages are, from the top
-// down:
+// This package has the life cycle of a node, joining and leadership. Read node.go first, and then
+// wiring.go, which creates the components and lists their background loops.
 //
+//	life cycle
+//	  create a cluster       init.go, init_claim.go
+//	  start and stop         config.go, data_dir.go, node_identity.go, raft_runner.go
+//	  repair the files       startup_repair.go, set_aside.go, disk_encryption.go
+//	  lost majority          cluster_recovery.go, peers_file.go
+//	  data of another node   duplicate_guard.go, superseded.go, replaced_list.go, logged_directories.go
+//	  another cluster        foreign_cluster.go, membership_query.go, cluster_id.go, conflict.go
+//	joining
+//	  find a cluster         join.go, join_discovery.go, join_retry.go, candidates.go
+//	  prove a secret         join_admission.go, join_admission_client.go, join_seal_challenge.go
+//	  certificates           certificate_enrollment.go, ca_rotation.go
+//	  move and leave         address_change.go, member_search.go, membership_changes.go
+//	leadership
+//	  vote and campaign      vote_guard.go, log_comparison.go, leader_death.go
+//	  lead and hand over     leader_loop.go, leadership_transfer.go
+//
+// Most other files report on the node (status.go, node_health.go), or pass methods of Node on to a
+// sub-package (seals_and_keys.go, backup_and_restore.go, archive_and_standby.go). The sub-packages are,
+// from the top down:
+//
+//	keys           rotation of the seal key and the data keys; seals and rekeys; below internal
 //	membership     adding, promoting and removing servers; autopilot
 //	backup         operators' snapshots: save, restore, schedules
 //	archiver       shipping the log to the archive; the standby, its promotion, and the fence

@@ -25,6 +25,7 @@ import (
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/internal/diagnosis"
 	"github.com/tokengrove/grove/test/poll"
@@ -70,8 +71,9 @@ func (n *Node) Authorities() int { return len(n.peers.tls.Current().Bundle.Autho
 
 // HasSealKey reports whether the node holds the seal key of the last rotation that it has applied.
 func (n *Node) HasSealKey() bool {
-	_, _, err := n.sealKeys.currentKeys()
-	return err == nil
+	var ring *keyring.Ring
+	n.View(func(m *fsm.Machine) { ring = m.Keyring() })
+	return n.peers.tls.SealKeys().Following(ring).Generation >= ring.SealKey.Generation
 }
 
 // LoseAuthority makes the cluster trust a CA, discards its key, and returns its fingerprint.
@@ -396,7 +398,7 @@ func (n *Node) StallSnapshots() (release func()) {
 
 // BackupsThrough returns a service for the replays of n, which reaches the cluster through node.
 func BackupsThrough(n *Node, node backup.Node) *backup.Service {
-	return backup.New(backup.Config{Logger: n.cfg.Logger, Node: node, Replica: n.replica, HoldsSealKey: n.sealKeys.holds})
+	return backup.New(backup.Config{Logger: n.cfg.Logger, Node: node, Replica: n.replica, HoldsSealKey: n.keys.Seal.Holds})
 }
 
 // BackupsWithMemoryFor returns a backup service whose memory is full after it has measured its heap that often.
@@ -409,7 +411,7 @@ func BackupsWithMemoryFor(n *Node, measurements int) *backup.Service {
 		return 0
 	}
 	return backup.New(backup.Config{
-		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Now: n.Now, HoldsSealKey: n.sealKeys.holds,
+		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Now: n.Now, HoldsSealKey: n.keys.Seal.Holds,
 		Memory: memory.NewAccount(memory.Config{Bytes: bytes, Heap: heap}),
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster/clockskew"
 	"github.com/tokengrove/grove/cluster/internal/health"
+	"github.com/tokengrove/grove/cluster/internal/keys"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/nodeinfo"
@@ -30,7 +31,7 @@ type infoReporter struct {
 	identity *identityStore
 	votes    *voteGuard
 	acks     *rafttransport.Acknowledgements
-	seal     *sealMigration
+	seal     *keys.Migration
 	health   *health.Monitor
 	clocks   *clockskew.Monitor
 	lacksLog func() bool
@@ -55,7 +56,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
 		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
 		Clock: ir.cfg.Now().UnixNano(), Time: new(ir.clocks.Report()), ClusterVersion: fsm.ClusterVersion,
-		Memory: ir.cfg.Memory, Seal: ir.seal.current(), Problem: ir.health.Verdict().Health,
+		Memory: ir.cfg.Memory, Seal: ir.seal.Status(), Problem: ir.health.Verdict().Health,
 		Process: ir.process, Reported: ir.peers.port.ReportedAddresses(),
 	}
 	in.Member.Zone = ir.cfg.Zone

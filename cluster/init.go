@@ -39,30 +39,31 @@ func (n *Node) Init(ctx context.Context, c fsm.Initialize) error {
 	if _, err := n.Propose(ctx, &fsm.SetClusterVersion{Version: fsm.ClusterVersion}); err != nil {
 		return err
 	}
-	if err := n.addFirstDataKey(ctx); err != nil {
+	if err := n.keys.AddFirstDataKey(ctx); err != nil {
 		return err
 	}
 	return n.identity.markBootstrapped()
 }
 
-func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already initialized") }
-
-// addFirstDataKey creates the keyring of a new cluster, so that encryption works and snapshots
-// carry the wrapped seal key as soon as Init returns.
-func (n *Node) addFirstDataKey(ctx context.Context) error {
-	k, err := n.keys.keyring.Mint()
-	if err == nil && k.Term == 1 { // otherwise rotateDataKeys has added it
-		err = n.proposeAndWait(ctx, &fsm.AddKey{Key: k})
-	}
-	if err != nil {
-		return err
-	}
-	c, err := n.sealKeys.wrappedKeyUpdate(ctx)
-	if c == nil {
-		return err
-	}
-	return n.proposeAndWait(ctx, c)
+// InitSealed is Init for a node with the seal "shamir". It returns the unseal keys, which encrypt the
+// credentials from their first write on. With keys and an error, the cluster exists but does not
+// know them.
+func (n *Node) InitSealed(ctx context.Context, c fsm.Initialize, shares, threshold int) ([][]byte, error) {
+	create := func() error { return n.Init(ctx, c) }
+	return n.keys.Unseal.InitSealed(ctx, shares, threshold, n.checkUninitialized, create)
 }
+
+// checkUninitialized fails if the node has created or joined a cluster.
+func (n *Node) checkUninitialized() error {
+	var done bool
+	n.View(func(m *fsm.Machine) { done = m.Initialized() })
+	if done || n.identity.clusterID() != "" && !n.identity.isBootstrapping() {
+		return errInitialized()
+	}
+	return nil
+}
+
+func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already initialized") }
 
 // proposeAndWait returns when the local replica has applied c. A refusal is an error.
 func (n *Node) proposeAndWait(ctx context.Context, c fsm.Command) error {

@@ -39,7 +39,7 @@ func TestInitWrapsTheSealKeyIfTheLeaderHasAddedTheDataKey(t *testing.T) {
 	if err := n.proposeAndWait(t.Context(), new(fsm.PutWrappedSealKey)); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.addFirstDataKey(t.Context()); err != nil {
+	if err := n.keys.AddFirstDataKey(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	n.View(func(m *fsm.Machine) {

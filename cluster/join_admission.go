@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"context"
-	"crypto/ed25519"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -12,12 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/internal/keys"
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
-	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
-	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -31,10 +28,6 @@ const (
 	secretLength = 32
 	// offerPurpose is the purpose of the envelope in an offer.
 	offerPurpose = "join"
-	// memberKeyContext binds the encrypted fsm.UnsealKeys.MemberKey to its use.
-	memberKeyContext = "member key of the unseal keys"
-	// authenticatorContext does the same for fsm.UnsealKeySet.Authenticator.
-	authenticatorContext = "authenticator of the unseal keys"
 )
 
 // admissionOffer tells a new node how it can be admitted. Anybody may read it. The JSON names are on
@@ -47,17 +40,16 @@ type admissionOffer struct {
 
 // admissionService is a member's side of the admission by unseal keys or by a seal.
 type admissionService struct {
-	cfg     *Config
-	replica *replica.Replica
-	keyring *seal.Keyring
+	cfg        *Config
+	unsealKeys *keys.UnsealKeys
 	// sealSecret returns the secret in this node's offers. It exists only in memory.
 	sealSecret func() ([]byte, error)
 	admitted   atomic.Uint64
 }
 
-func newAdmissionService(cfg *Config, r *replica.Replica, keys *seal.Keyring) *admissionService {
+func newAdmissionService(cfg *Config, unsealKeys *keys.UnsealKeys) *admissionService {
 	return &admissionService{
-		cfg: cfg, replica: r, keyring: keys,
+		cfg: cfg, unsealKeys: unsealKeys,
 		sealSecret: sync.OnceValues(func() ([]byte, error) { return newSecret(cfg.Rand) }),
 	}
 }
@@ -68,11 +60,6 @@ func newSecret(random io.Reader) ([]byte, error) {
 		return nil, fmt.Errorf("generating a secret: %w", err)
 	}
 	return secret, nil
-}
-
-func (s *admissionService) unsealKeys() (k fsm.UnsealKeys) {
-	s.replica.View(func(m *fsm.Machine) { k = m.UnsealKeys() })
-	return k
 }
 
 // hasSeal reports whether this node admits others by its seal. A disabled seal admits nobody.
@@ -89,7 +76,7 @@ func (s *admissionService) serveOffer(conn *tls.Conn) {
 }
 
 func (s *admissionService) encodeOffer() ([]byte, error) {
-	k := s.unsealKeys()
+	k := s.unsealKeys.Present()
 	offer := admissionOffer{Threshold: int(k.Threshold), Fingerprints: k.Fingerprints}
 	if s.hasSeal() {
 		secret, err := s.sealSecret()
@@ -108,16 +95,7 @@ func (s *admissionService) memberProof(proto string) (pki.Proof, error) {
 	if proto == peertls.ProtoSeal {
 		return s.sealProof()
 	}
-	k := s.unsealKeys()
-	if !k.Exist() {
-		return pki.Proof{}, errors.New("the cluster has no unseal keys")
-	}
-	seed, err := s.keyring.Open(k.MemberKey, []byte(memberKeyContext))
-	if err != nil || len(seed) != ed25519.SeedSize {
-		return pki.Proof{}, errors.Join(
-			errors.New("the unseal keys are unusable: replace them with `grove operator rekey`"), err)
-	}
-	return pki.Proof{Key: ed25519.NewKeyFromSeed(seed), Peer: k.Applicant}, nil
+	return s.unsealKeys.MemberProof()
 }
 
 func (s *admissionService) sealProof() (pki.Proof, error) {
@@ -135,63 +113,10 @@ func (s *admissionService) sealProof() (pki.Proof, error) {
 // checkUnsealProof refuses a peer whose unseal keys were replaced after its handshake, or before
 // this node had caught up.
 func (s *admissionService) checkUnsealProof(st tls.ConnectionState) error {
-	if (pki.Proof{Peer: s.unsealKeys().Applicant}).Verify(st.PeerCertificates[0]) != nil {
+	if (pki.Proof{Peer: s.unsealKeys.Present().Applicant}).Verify(st.PeerCertificates[0]) != nil {
 		return rpc.RefusedError("the unseal keys were replaced")
 	}
 	return nil
-}
-
-// MintUnsealKeys generates unseal keys and their description. They admit nodes only after a
-// PutUnsealKeys command with that description is applied. The cluster stores neither the keys nor
-// their secret.
-func (n *Node) MintUnsealKeys(shares, threshold int) (keys [][]byte, k fsm.UnsealKeys, err error) {
-	secret, all, err := shamir.Split(n.cfg.Rand, shares, threshold)
-	if err != nil {
-		return nil, k, fsm.Errorf(fsm.Invalid, "%v", err)
-	}
-	recipient, err := seal.NewRecipient(secret, threshold, fingerprintsOf(all))
-	if err == nil {
-		k, err = n.describeUnsealKeys(secret, recipient.Keys)
-	}
-	return encodeShares(all), k, err
-}
-
-// describeUnsealKeys returns what the state holds of the keys with a secret. The escrow is zero during
-// an upgrade from a release without escrows.
-func (n *Node) describeUnsealKeys(secret []byte, set fsm.UnsealKeySet) (k fsm.UnsealKeys, err error) {
-	recipient, err := seal.VerifyKeySet(secret, set)
-	if err != nil {
-		return k, err
-	}
-	_, member := pki.DeriveProofs(secret)
-	k = fsm.UnsealKeys{Threshold: set.Threshold, Fingerprints: set.Fingerprints, Applicant: member.Peer}
-	if k.MemberKey, err = n.keys.keyring.Seal(member.Key.Seed(), []byte(memberKeyContext)); err != nil {
-		return k, err
-	}
-	var version uint32
-	n.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
-	_, sealKeys, err := n.sealKeys.currentKeys()
-	if err != nil || version < fsm.EscrowVersion {
-		return k, err
-	}
-	k.Tag = set.Tag
-	if k.Authenticator, err = n.keys.keyring.Seal(recipient.Authenticator, []byte(authenticatorContext)); err != nil {
-		return k, err
-	}
-	k.Escrow, err = sealKeys.Escrow(set.PublicKey)
-	return k, err
-}
-
-// InitUnsealKeys gives a cluster that Init has just created its unseal keys, and returns them.
-func (n *Node) InitUnsealKeys(ctx context.Context, shares, threshold int) ([][]byte, error) {
-	keys, k, err := n.MintUnsealKeys(shares, threshold)
-	if err != nil {
-		return nil, err
-	}
-	if err := n.proposeAndWait(ctx, &fsm.PutUnsealKeys{Keys: k}); err != nil {
-		return nil, err
-	}
-	return keys, nil
 }
 
 // AdmissionStatus describes the unseal keys of this node's cluster, or its progress towards one.
@@ -200,13 +125,12 @@ func (n *Node) AdmissionStatus() fsm.AdmissionStatus {
 	if n.raft.Get() == nil {
 		st = n.joiner.candidates.status()
 	} else {
-		n.shamirSeal.describe(&st, n.admission.unsealKeys())
-		n.restoreUnsealer.describe(&st)
+		st = n.keys.Unseal.Status()
 		if st.Threshold == 0 && n.reads.StateAge() == fsm.UnknownAge { // a new member has not received the state yet
 			offered := n.joiner.candidates.status()
 			st.Shares, st.Threshold = offered.Shares, offered.Threshold
 		}
 	}
-	st.WrongKeys, st.Admitted = n.joiner.wrongKeys.Load(), n.admission.admitted.Load()
+	st.WrongKeys, st.Admitted = n.joiner.wrongKeys.Load()+n.keys.Unseal.WrongKeys(), n.admission.admitted.Load()
 	return st
 }

@@ -98,14 +98,7 @@ func proofSecret(proto string, secret []byte) *joinSecret {
 // for the unseal keys of a restored snapshot, or for the new ones of an unfinished rekey.
 func (n *Node) SubmitUnsealKey(ctx context.Context, key string) error {
 	if n.raft.Get() != nil {
-		if n.cfg.Seal.WantsUnsealKeys() && !n.shamirSeal.inUse() {
-			return errNotSealedYet
-		}
-		present := n.admission.unsealKeys()
-		if f, err := n.Fingerprint(key); err == nil && present.Next.Lists(f) {
-			return n.submitNextKey(ctx, present, key)
-		}
-		return n.restoreUnsealer.submit(ctx, key)
+		return n.keys.Unseal.Submit(ctx, key)
 	}
 	err := n.joiner.submitUnsealKey(ctx, key)
 	if n.raft.Get() == nil {
@@ -118,8 +111,7 @@ func (n *Node) SubmitUnsealKey(ctx context.Context, key string) error {
 // ResetUnsealKeys discards the keys that SubmitUnsealKey has collected.
 func (n *Node) ResetUnsealKeys() {
 	n.joiner.candidates.dropShares()
-	n.restoreUnsealer.reset()
-	n.shamirSeal.keys.Reset()
+	n.keys.Unseal.Reset()
 }
 
 func (j *joiner) submitUnsealKey(ctx context.Context, key string) error {

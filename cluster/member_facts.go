@@ -92,7 +92,7 @@ func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
 	if from := rpc.CallerOf(ctx); server == nil || from != "" && !n.raft.HasServer(from) {
 		return nil, rpc.RefusedError("this node is starting, or the caller is not a member of the cluster")
 	}
-	d, seal, archive := (*server)(), n.sealMigration.current(), n.LocalArchiveStatus()
+	d, seal, archive := (*server)(), n.sealMigration.Status(), n.LocalArchiveStatus()
 	d.Time, d.Seal, d.SealPending, d.SealFailure = n.RealNow(), seal.Stored, seal.Pending, seal.Failure
 	if s := n.peers.tls.Current(); s != nil {
 		authority := s.Bundle.Issuing().Certificate

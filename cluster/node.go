@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/internal/ceremony"
 	"github.com/tokengrove/grove/cluster/internal/health"
+	"github.com/tokengrove/grove/cluster/internal/keys"
 	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/internal/slowleader"
@@ -27,7 +28,6 @@ import (
 	"github.com/tokengrove/grove/cluster/propose"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
-	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/fsm"
@@ -69,22 +69,19 @@ type Node struct {
 	replica *replica.Replica
 	reads   *readindex.Service
 
-	// Membership and keys.
+	// Membership.
 	joiner    *joiner
 	replaced  *replacedList
 	foreign   *foreignClusterWatch
 	members   *membership.Service
 	ca        *caService
-	keys      *dataKeyRotator
 	admission *admissionService
 	audit     *auditProber
 
-	// The seal key, and its protection on this node.
-	sealKeys        *sealKeyService
-	sealMigration   *sealMigration
-	shamirSeal      *shamirSeal
-	restoreUnsealer *restoreUnsealer
-	ceremonies      *ceremony.Store
+	// Seals and keys.
+	keys          *keys.Service
+	sealMigration *keys.Migration
+	ceremonies    *ceremony.Store
 
 	// Backups and checks of the state.
 	backup   *backup.Service
@@ -141,12 +138,14 @@ func openLocked(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster address: %w", err)
 	}
-	n.sealMigration = newSealMigration(n.tasks.Context(), n.cfg, n.peers.tls)
+	n.sealMigration = keys.StartMigration(n.tasks.Context(), keys.MigrationConfig{
+		Logger: cfg.Logger, DataDir: cfg.DataDir, Seal: cfg.Seal, Credentials: n.peers.tls,
+	})
 	if err := n.startComponents(l); err != nil {
 		l.Close()
 		return nil, err
 	}
-	n.tasks.Go(func() { n.sealMigration.checkService(n.tasks.Context()) })
+	n.tasks.Go(func() { n.sealMigration.MonitorService(n.tasks.Context()) })
 	n.tasks.Go(n.stopWhenDataDirIsLost)
 	if err := n.joiner.startOrJoin(); err != nil {
 		n.tasks.Stop()
@@ -161,9 +160,6 @@ func (n *Node) ID() string { return n.raft.ID() }
 
 // Addr returns the advertised cluster address.
 func (n *Node) Addr() string { return n.raft.Addr() }
-
-// Keys returns the keyring that encrypts and decrypts secrets on this node.
-func (n *Node) Keys() *seal.Keyring { return n.keys.keyring }
 
 // Failed delivers an error when the replica can no longer be trusted. The process must then exit,
 // unless the error is ErrSuperseded.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"maps"
 
 	"github.com/hashicorp/raft"
 
@@ -50,19 +51,12 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallTryArchive:     n.serveTrial(n.tryArchive),
 		rpc.CallTryAudit:       n.serveTrial(n.tryAuditDevice),
 
-		rpc.CallRotateSealKey:   n.raft.RequireMember(n.sealKeys.serveRotate),
-		rpc.CallStoreSealKey:    n.sealKeys.serveStore,
-		rpc.CallFetchSealKey:    n.sealKeys.serveFetch,
-		rpc.CallActivateSealKey: n.sealKeys.serveActivate,
-		rpc.CallCheckSeal:       n.sealKeys.serveCheck,
-		rpc.CallSealStatus:      n.raft.RequireMember(n.sealKeys.serveStatus),
-
 		rpc.CallRestoreMoment: n.raft.RequireMember(n.backup.ServeRestoreMoment),
 
-		rpc.CallFollowUnsealKeys: n.shamirSeal.serveFollow,
-		rpc.CallSwapCeremony:     n.raft.RequireMember(n.ceremonies.ServeSwap),
-		rpc.CallCopyCeremonies:   n.ceremonies.ServeCopy,
+		rpc.CallSwapCeremony:   n.raft.RequireMember(n.ceremonies.ServeSwap),
+		rpc.CallCopyCeremonies: n.ceremonies.ServeCopy,
 	}
+	maps.Copy(calls, n.keys.Calls())
 	return rpc.Handlers{Calls: calls, Inline: n.reads.AnswerInline, Restore: n.backup.ServeRestoreStream}
 }
 

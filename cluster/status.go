@@ -28,7 +28,7 @@ func (n *Node) Status() fsm.ClusterStatus {
 func (n *Node) localStatus() fsm.ClusterStatus {
 	st := fsm.ClusterStatus{
 		NodeID: n.raft.ID(), ClusterAddr: n.raft.Addr(), Release: n.cfg.Advertise.Version, StateAge: n.reads.StateAge(),
-		Seal: n.sealMigration.current(), InitClaim: n.joiner.claim.current(),
+		Seal: n.sealMigration.Status(), InitClaim: n.joiner.claim.current(),
 	}
 	r := n.raft.Get()
 	if r == nil {

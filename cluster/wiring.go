@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/clustertime"
 	"github.com/tokengrove/grove/cluster/consistency"
 	"github.com/tokengrove/grove/cluster/gossip"
+	"github.com/tokengrove/grove/cluster/internal/keys"
 	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/internal/readindex"
 	"github.com/tokengrove/grove/cluster/internal/slowleader"
@@ -32,7 +33,6 @@ import (
 	"github.com/tokengrove/grove/cluster/rafttransport"
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
-	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/fsm"
@@ -95,14 +95,10 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(n.runner.verifyClusterID)
 	n.tasks.Go(func() { n.foreign.run(n.tasks.Context()) })
 	n.tasks.Go(n.ca.followRotation)
-	n.tasks.Go(n.keys.monitorSealKey)
+	n.tasks.Go(n.keys.Data.MonitorSealKey)
 	n.tasks.Go(n.health.Run)
 	n.tasks.Go(func() { n.pauses.Run(n.tasks.Context()) })
-	n.tasks.Go(func() { n.sealKeys.followRotation(n.tasks.Context()) })
-	n.tasks.Go(func() { n.sealMigration.run(n.tasks.Context(), n.replica, n.shamirSeal.former.prepareFirstSeal) })
-	n.tasks.Go(func() { n.sealKeys.watchSnapshotSeal(n.tasks.Context()) })
-	n.tasks.Go(func() { n.shamirSeal.former.run(n.tasks.Context()) })
-	n.tasks.Go(func() { n.shamirSeal.run(n.tasks.Context()) })
+	n.keys.StartSealLoops()
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.usage.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.backup.WatchFolders(n.tasks.Context()) })
@@ -122,8 +118,8 @@ func (n *Node) startLeaderLoops(ctx context.Context, r *raft.Raft) {
 	n.tasks.Go(func() { n.backup.RunSchedules(ctx) })
 	n.tasks.Go(func() { n.archiver.Lead(ctx) })
 	n.tasks.Go(func() { n.archiver.NoteLostFollowers(ctx, r) })
-	n.tasks.Go(func() { n.keys.rotateDataKeys(ctx) })
-	n.tasks.Go(func() { n.sealKeys.publishWrappedKey(ctx) })
+	n.tasks.Go(func() { n.keys.Data.RotateWhenDue(ctx) })
+	n.tasks.Go(func() { n.keys.Seal.PublishWrappedKey(ctx) })
 	n.tasks.Go(func() { n.uses.WriteBatches(ctx) })
 	if n.cfg.LeaderTask != nil {
 		n.tasks.Go(func() { n.archiver.WhileServing(ctx, func(ctx context.Context) { n.cfg.LeaderTask(ctx, n) }) })
@@ -229,22 +225,23 @@ func (n *Node) wireServices() {
 		leader: n.leader, members: n.members, proposer: n.proposer, now: n.Now, timeInDoubt: n.TimeInDoubt,
 		enrollSem: make(task.Semaphore, maxEnrollments),
 	}
-	n.keys = &dataKeyRotator{
-		cfg: n.cfg, tasks: n.tasks, replica: n.replica, peers: n.peers, proposer: n.proposer,
-		now: n.Now, keyring: seal.NewWithKeys(n.View, n.peers.tls.SealKeys, n.cfg.Rand),
-	}
-	n.admission = newAdmissionService(n.cfg, n.replica, n.keys.keyring)
+	n.keys = n.newKeyService()
+	n.admission = newAdmissionService(n.cfg, n.keys.Unseal)
 	n.ca.admission = n.admission
-	n.sealKeys = &sealKeyService{
-		cfg: n.cfg, replica: n.replica, peers: n.peers, raft: n.raft, leader: n.leader,
-		members: n.members, proposer: n.proposer, callMembers: n.ca.callMembers, waitIndex: n.WaitIndex,
-		migration: n.sealMigration,
-	}
-	n.shamirSeal = &shamirSeal{node: n, former: &formerUnsealKeys{node: n}}
-	n.restoreUnsealer = &restoreUnsealer{node: n}
 	n.ceremonies = n.newCeremonyStore()
 	n.archiver = n.newArchiver()
 	n.backup = n.newBackupService()
+}
+
+func (n *Node) newKeyService() *keys.Service {
+	return keys.New(keys.Config{
+		Logger: n.cfg.Logger, Tasks: n.tasks, Rand: n.cfg.Rand, DataDir: n.cfg.DataDir,
+		Seal: n.cfg.Seal, GivenSealKey: n.cfg.SealKey, Credentials: n.peers.tls, Migration: n.sealMigration,
+		Replica: n.replica, Raft: n.raft, Leader: n.leader, RPC: n.peers.rpc, Info: n.peers.info, Proposer: n.proposer,
+		MembershipLock: n.members.ChangeLock(), Now: n.Now, Barrier: n.Barrier, WaitIndex: n.WaitIndex,
+		Propose: n.Propose, ProposeAndWait: n.proposeAndWait, CallMembers: n.ca.callMembers,
+		VerifyArchive: n.VerifyArchive,
+	})
 }
 
 func (n *Node) newUseCollector() *lastuse.Collector {
@@ -262,11 +259,11 @@ func (n *Node) newUseCollector() *lastuse.Collector {
 func (n *Node) newBackupService() *backup.Service {
 	return backup.New(backup.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Node: n, Replica: n.replica, Raft: n.raft, Memory: n.memory,
-		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.keys.keyring,
+		Leader: n.leader, RPC: n.peers.rpc, Proposer: n.proposer, DataDir: n.cfg.DataDir, Keys: n.Keys(),
 		Now: n.Now, Calendar: n.Calendar, ConfirmLeadership: n.reads.GetAsLeader, CheckServing: n.checkAcceptsClients,
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
-		AdoptKeys: n.sealKeys.adoptKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
-		CompleteKeys: n.keys.completeRestoredKeys, HoldsSealKey: n.sealKeys.holds, DiskKey: n.peers.tls.DiskKey,
+		AdoptKeys: n.keys.Seal.AdoptDataKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
+		CompleteKeys: n.keys.Data.CompleteRestored, HoldsSealKey: n.keys.Seal.Holds, DiskKey: n.peers.tls.DiskKey,
 		TickFromReserve: n.forwarder.TickFromReserve, CheckRestoreRoom: n.checkRestoreRoom,
 	})
 }

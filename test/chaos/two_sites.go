@@ -29,7 +29,7 @@ var siteBugs = []bug{
 		{"cluster/archiver/copy_keeper.go", `if k.id != "" {`, `if k.id != "" && !(PLANTED && k.last.Timeline != 0) {`},
 	}},
 	{"keyless-promotion", "a promotion forgets the seal key of the primary", []string{sites.Promotion, sites.Loss}, []edit{
-		{"cluster/seal_key_rotation.go", "keys.Others = slices.Concat(keys.Others, given)", `if !PLANTED {
+		{"cluster/internal/keys/seal_key_rotation.go", "keys.Others = slices.Concat(keys.Others, given)", `if !PLANTED {
 		keys.Others = slices.Concat(keys.Others, given)
 	}`},
 	}},

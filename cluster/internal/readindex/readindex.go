@@ -1,9 +1,9 @@
 // Package readindex makes reads linearizable without a log entry, and measures the age of the replica.
 //
 // Contract: a replica that has applied the result of Get has every write that any node acknowledged
-// before the call. Concurrent calls share one request, but never one that has already started. No
-// result depends on a clock. The caller waits for the index, and then calls Confirm. StateAge is
-// never less than the time since the replica last had every acknowledged write.
+// before the call. Concurrent calls share one request, but never one that has already started. A
+// read index depends on no clock. The caller waits for the index, and then calls Confirm. The replica
+// has every write that was acknowledged more than StateAge ago.
 //
 // A read index (Raft §6.4) is the leader's commit index, with proof that it still led when the read
 // arrived. The proof is that a majority of the voters, including the leader, reports the leader's

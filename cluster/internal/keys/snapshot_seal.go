@@ -1,4 +1,4 @@
-package cluster
+package keys
 
 import (
 	"context"
@@ -20,16 +20,16 @@ import (
 const sealComparisonInterval = 30 * time.Second
 
 // watchSnapshotSeal compares the seal of this node with the snapshot seal until ctx ends.
-func (s *sealKeyService) watchSnapshotSeal(ctx context.Context) {
+func (s *SealKeys) watchSnapshotSeal(ctx context.Context) {
 	for ; ctx.Err() == nil && s.cfg.Seal.Type() != ""; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
 		r, _ := s.ring()
-		s.migration.compareWith(ctx, r.Wrapped)
+		s.cfg.Migration.compareWith(ctx, r.Wrapped)
 	}
 }
 
 // compareWith records in the status whether a seal of this node's type has wrapped w with another key. A
 // failing key service proves no difference.
-func (sm *sealMigration) compareWith(ctx context.Context, w keyring.WrappedKey) {
+func (sm *Migration) compareWith(ctx context.Context, w keyring.WrappedKey) {
 	digest := w.Digest()
 	pair := [2]string{digest, sm.cfg.Seal.WrappedKey()}
 	sm.mu.Lock()
@@ -51,17 +51,17 @@ func (sm *sealMigration) compareWith(ctx context.Context, w keyring.WrappedKey) 
 }
 
 // isOutvoted reports whether the leader has another seal than the snapshots, and must leave them theirs.
-func (s *sealKeyService) isOutvoted(ctx context.Context, r *keyring.Ring) bool {
+func (s *SealKeys) isOutvoted(ctx context.Context, r *keyring.Ring) bool {
 	if !r.Wrapped.IsZero() && r.Wrapped.ID != r.Last().Seal {
 		return false // the wrapped key has come with another cluster's snapshot
 	}
-	s.migration.compareWith(ctx, r.Wrapped)
+	s.cfg.Migration.compareWith(ctx, r.Wrapped)
 	st := fsm.SealStatus{WrappedBy: r.Wrapped.Type}
-	own := s.migration.current()
+	own := s.cfg.Migration.Status()
 	if st.OpensSnapshots(fsm.MemberSeal{Seal: own, OtherKey: own.HasOtherKeyThan(r.Wrapped)}) {
 		return false
 	}
-	return !mostHaveLeft(&st, s.memberSeals(ctx), s.raft.Servers())
+	return !mostHaveLeft(&st, s.memberSeals(ctx), s.cfg.Raft.Servers())
 }
 
 // mostHaveLeft reports whether more than half of the members have another seal than the snapshots. A silent

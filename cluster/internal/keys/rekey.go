@@ -1,4 +1,4 @@
-package cluster
+package keys
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 )
 
 // A rekey must never leave a disk or a snapshot to keys that nobody has received. So it takes two log
-// entries. StageUnsealKeys lets the new keys open both besides the present ones. ActivateUnsealKeys ends
+// entries. Stage lets the new keys open both besides the present ones. Activate ends
 // the present ones once the operator has the new ones. After a crash in between, both sets work, and
 // the first use of the new keys finishes the rekey.
 
@@ -30,22 +30,22 @@ var (
 	errKeysOutdated = fsm.Errorf(fsm.Invalid, "a snapshot was restored meanwhile: start the rekey again")
 )
 
-// StageUnsealKeys lets next unseal the members and open snapshots, besides the keys whose Applicant is
+// Stage lets next unseal the members and open snapshots, besides the keys whose Applicant is
 // replaces. It returns the members that have not confirmed it.
-func (n *Node) StageUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error) {
+func (u *UnsealKeys) Stage(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error) {
 	if next.Escrow.IsZero() {
 		return nil, fsm.Errorf(fsm.Invalid, "new keys for the seal need cluster version %d: finish the upgrade",
 			fsm.EscrowVersion)
 	}
-	return n.changeUnsealKeys(ctx, replaces, func(present fsm.UnsealKeys) (fsm.UnsealKeys, error) {
+	return u.changeUnsealKeys(ctx, replaces, func(present fsm.UnsealKeys) (fsm.UnsealKeys, error) {
 		present.Next = next.Set()
-		return present, n.checkReadable(next)
+		return present, u.checkReadable(next)
 	})
 }
 
-// WithdrawUnsealKeys undoes StageUnsealKeys, unless another rekey has staged its keys since.
-func (n *Node) WithdrawUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) error {
-	_, err := n.changeUnsealKeys(ctx, replaces, func(present fsm.UnsealKeys) (fsm.UnsealKeys, error) {
+// Withdraw undoes Stage, unless another rekey has staged its keys since.
+func (u *UnsealKeys) Withdraw(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) error {
+	_, err := u.changeUnsealKeys(ctx, replaces, func(present fsm.UnsealKeys) (fsm.UnsealKeys, error) {
 		if slices.Equal(present.Next.Fingerprints, next.Fingerprints) {
 			present.Next, present.NextEscrow = fsm.UnsealKeySet{}, keyring.Escrow{}
 		}
@@ -54,34 +54,34 @@ func (n *Node) WithdrawUnsealKeys(ctx context.Context, replaces fsm.JoinHash, ne
 	return err
 }
 
-// ActivateUnsealKeys replaces the keys whose Applicant is replaces. It returns the members that have
+// Activate replaces the keys whose Applicant is replaces. It returns the members that have
 // not confirmed it.
-func (n *Node) ActivateUnsealKeys(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error) {
-	lagging, err := n.changeUnsealKeys(ctx, replaces, func(fsm.UnsealKeys) (fsm.UnsealKeys, error) {
-		return next, n.checkReadable(next)
+func (u *UnsealKeys) Activate(ctx context.Context, replaces fsm.JoinHash, next fsm.UnsealKeys) ([]string, error) {
+	lagging, err := u.changeUnsealKeys(ctx, replaces, func(fsm.UnsealKeys) (fsm.UnsealKeys, error) {
+		return next, u.checkReadable(next)
 	})
 	if err == nil {
-		n.cfg.Logger.Info("replaced the unseal keys", "shares", len(next.Fingerprints), "threshold", next.Threshold)
+		u.cfg.Logger.Info("replaced the unseal keys", "shares", len(next.Fingerprints), "threshold", next.Threshold)
 	}
 	return lagging, err
 }
 
 // checkReadable refuses a description whose secrets are encrypted with a keyring that a restore has replaced.
-func (n *Node) checkReadable(k fsm.UnsealKeys) error {
-	if _, err := n.keys.keyring.Open(k.MemberKey, []byte(memberKeyContext)); err != nil {
+func (u *UnsealKeys) checkReadable(k fsm.UnsealKeys) error {
+	if _, err := u.keyring.Open(k.MemberKey, []byte(memberKeyContext)); err != nil {
 		return errKeysOutdated
 	}
 	return nil
 }
 
-func (n *Node) changeUnsealKeys(
+func (u *UnsealKeys) changeUnsealKeys(
 	ctx context.Context, replaces fsm.JoinHash, change func(present fsm.UnsealKeys) (fsm.UnsealKeys, error),
 ) ([]string, error) {
 	for range rekeyAttempts {
-		if err := n.Barrier(ctx); err != nil {
+		if err := u.cfg.Barrier(ctx); err != nil {
 			return nil, err
 		}
-		present := n.admission.unsealKeys()
+		present := u.Present()
 		if present.Applicant != replaces {
 			return nil, errKeysReplaced
 		}
@@ -89,14 +89,14 @@ func (n *Node) changeUnsealKeys(
 		if err != nil {
 			return nil, err
 		}
-		_, sealKeys, err := n.sealKeys.currentKeys() // they may be newer than the description
+		_, sealKeys, err := u.sealKeys.currentKeys() // they may be newer than the description
 		if err == nil {
 			keys, err = withEscrows(keys, sealKeys)
 		}
 		if err != nil {
 			return nil, err
 		}
-		switch r, err := n.Propose(ctx, &fsm.PutUnsealKeys{Keys: keys, Replaces: replaces}); {
+		switch r, err := u.cfg.Propose(ctx, &fsm.PutUnsealKeys{Keys: keys, Replaces: replaces}); {
 		case err != nil:
 			return nil, err
 		case r.Stale:
@@ -104,7 +104,7 @@ func (n *Node) changeUnsealKeys(
 		case r.Err() != nil:
 			return nil, r.Err()
 		}
-		return n.awaitFollowers(ctx), nil
+		return u.awaitFollowers(ctx), nil
 	}
 	return nil, fsm.Errorf(fsm.Unavailable, "the seal key changes faster than the unseal keys can: try again")
 }
@@ -122,18 +122,18 @@ func withEscrows(k fsm.UnsealKeys, sealKeys seal.Keys) (_ fsm.UnsealKeys, err er
 
 // awaitFollowers has all members store their credentials under the present unseal keys, and returns
 // those that have not confirmed it.
-func (n *Node) awaitFollowers(ctx context.Context) (lagging []string) {
+func (u *UnsealKeys) awaitFollowers(ctx context.Context) (lagging []string) {
 	ctx, cancel := context.WithTimeout(ctx, followTimeout)
 	defer cancel()
-	servers := n.raft.Servers()
+	servers := u.cfg.Raft.Servers()
 	failures := make([]error, len(servers))
 	var calls sync.WaitGroup
 	for i, sv := range servers {
 		calls.Go(func() {
-			if string(sv.ID) == n.raft.ID() {
-				failures[i] = n.shamirSeal.follow(ctx)
+			if string(sv.ID) == u.cfg.Raft.ID() {
+				failures[i] = u.shamirSeal.follow(ctx)
 			} else {
-				_, failures[i] = n.peers.rpc.Call(ctx, sv, rpc.CallFollowUnsealKeys, nil)
+				_, failures[i] = u.cfg.RPC.Call(ctx, sv, rpc.CallFollowUnsealKeys, nil)
 			}
 		})
 	}
@@ -146,60 +146,45 @@ func (n *Node) awaitFollowers(ctx context.Context) (lagging []string) {
 	return lagging
 }
 
+// serveFollow lets the member that has made a rekey wait for this one.
+func (u *UnsealKeys) serveFollow(ctx context.Context, _ []byte) ([]byte, error) {
+	if err := u.sealKeys.checkCaller(ctx); err != nil {
+		return nil, err
+	}
+	return nil, u.shamirSeal.follow(ctx)
+}
+
 // submitNextKey takes one of the new keys of an unfinished rekey, and finishes it with the last one.
-func (n *Node) submitNextKey(ctx context.Context, present fsm.UnsealKeys, key string) error {
-	shares, err := n.shamirSeal.keys.Add(key, present.Next)
+func (u *UnsealKeys) submitNextKey(ctx context.Context, present fsm.UnsealKeys, key string) error {
+	shares, err := u.shamirSeal.keys.Add(key, present.Next)
 	if shares == nil {
 		return err
 	}
-	return n.finishRekeyWith(ctx, present, shares)
+	return u.finishRekeyWith(ctx, present, shares)
 }
 
 // finishRekeyWith activates present.Next, of which shares are a threshold.
-func (n *Node) finishRekeyWith(ctx context.Context, present fsm.UnsealKeys, shares []shamir.Share) error {
+func (u *UnsealKeys) finishRekeyWith(ctx context.Context, present fsm.UnsealKeys, shares []shamir.Share) error {
 	secret, err := shamir.Combine(shares)
 	if err != nil {
 		return err
 	}
-	next, err := n.describeUnsealKeys(secret, present.Next)
+	next, err := u.describeUnsealKeys(secret, present.Next)
 	if err == nil {
-		_, err = n.ActivateUnsealKeys(ctx, present.Applicant, next)
+		_, err = u.Activate(ctx, present.Applicant, next)
 	}
 	return err
 }
 
 // SealedByKeys reports whether unseal keys may encrypt the disk of a member. For a member that does not
 // answer, its record in the local replica decides, so the caller needs a Barrier first.
-func (n *Node) SealedByKeys(ctx context.Context) bool {
-	return slices.ContainsFunc(n.sealKeys.memberSeals(ctx), func(ms fsm.MemberSeal) bool {
+func (u *UnsealKeys) SealedByKeys(ctx context.Context) bool {
+	return slices.ContainsFunc(u.sealKeys.memberSeals(ctx), func(ms fsm.MemberSeal) bool {
 		if ms.Reachable {
 			return ms.Seal.Stored == fsm.ShamirSeal
 		}
 		var record fsm.Member
-		n.View(func(m *fsm.Machine) { record, _ = m.Membership().Get(ms.ID) })
+		u.cfg.Replica.View(func(m *fsm.Machine) { record, _ = m.Membership().Get(ms.ID) })
 		return record.Sealed
 	})
-}
-
-// Fingerprint returns the fingerprint of an unseal key in hexadecimal or base64.
-func (*Node) Fingerprint(key string) (fsm.ShareFingerprint, error) {
-	share, err := shamir.Parse(key)
-	if err != nil {
-		return fsm.ShareFingerprint{}, fsm.Errorf(fsm.Invalid, "%v", err)
-	}
-	return share.Fingerprint(), nil
-}
-
-func fingerprintsOf(shares []shamir.Share) (fingerprints []fsm.ShareFingerprint) {
-	for _, s := range shares {
-		fingerprints = append(fingerprints, s.Fingerprint())
-	}
-	return fingerprints
-}
-
-func encodeShares(shares []shamir.Share) (keys [][]byte) {
-	for _, s := range shares {
-		keys = append(keys, s.Bytes())
-	}
-	return keys
 }

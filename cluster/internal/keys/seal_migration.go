@@ -1,10 +1,12 @@
-package cluster
+package keys
 
 import (
 	"context"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
@@ -13,17 +15,6 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 )
-
-// Unseal obtains the envelope key that Open needs for a data directory. A caller that wants to wait
-// for the key service repeats it while the error is a *seal.ServiceError. A directory whose keys are
-// in clear needs no service. An empty one does, so that its keys are never written in clear.
-func Unseal(ctx context.Context, dataDir string, keeper *seal.Keeper) error {
-	c, err := pki.Open(ctx, dataDir, keeper)
-	if err != nil || c != nil || keeper.HasKey() {
-		return err
-	}
-	return keeper.Renew(ctx)
-}
 
 // sealRetryInterval is how often a node tries again to store its keys under its seal.
 const sealRetryInterval = 5 * time.Second
@@ -40,13 +31,20 @@ const (
 		"its log has the cause"
 )
 
-// sealMigration stores the node's credentials as its seal blocks say, once after each start. That
+// MigrationConfig holds the dependencies of a Migration. All fields are required.
+type MigrationConfig struct {
+	Logger      hclog.Logger
+	DataDir     string
+	Seal        *seal.Keeper
+	Credentials *peertls.Store
+}
+
+// Migration stores the node's credentials as its seal blocks say, once after each start. That
 // adds, changes or removes a seal, and moves to the newest version of the service's key. The only
 // step on disk is the atomic replacement of one file, so the same configuration starts the node
 // after a crash at any moment.
-type sealMigration struct {
-	cfg   *Config
-	store *peertls.Store
+type Migration struct {
+	cfg MigrationConfig
 
 	mu     sync.Mutex
 	status fsm.NodeSeal
@@ -55,16 +53,17 @@ type sealMigration struct {
 	comparedAt time.Time
 }
 
-// newSealMigration starts the migration of a node whose credentials are loaded.
-func newSealMigration(ctx context.Context, cfg *Config, store *peertls.Store) *sealMigration {
-	sm := &sealMigration{
-		cfg: cfg, store: store, status: fsm.NodeSeal{Configured: cfg.Seal.Type(), Stored: pki.SealType(cfg.DataDir)},
+// StartMigration starts the migration of a node whose credentials are loaded. It may change the seal,
+// so it precedes the other components of the node.
+func StartMigration(ctx context.Context, cfg MigrationConfig) *Migration {
+	sm := &Migration{
+		cfg: cfg, status: fsm.NodeSeal{Configured: cfg.Seal.Type(), Stored: pki.SealType(cfg.DataDir)},
 	}
 	if cfg.Seal.WantsUnsealKeys() {
 		sm.status.Configured = fsm.ShamirSeal
 	}
 	switch {
-	case store.Current() == nil:
+	case cfg.Credentials.Current() == nil:
 		sm.status.Stored = sm.status.Configured // Unseal, InitSealed or the join provides the key
 	case cfg.Seal.WantsUnsealKeys() && len(cfg.Seal.KeySets()) == 0:
 		sm.status.Pending = pendingKeys
@@ -82,11 +81,11 @@ func newSealMigration(ctx context.Context, cfg *Config, store *peertls.Store) *s
 
 // run completes the migration. Keys in clear stay so during a rolling upgrade, because the previous
 // release could not read the file after a rollback.
-func (sm *sealMigration) run(ctx context.Context, r *replica.Replica, prepareFirstSeal func(context.Context) error) {
+func (sm *Migration) run(ctx context.Context, r *replica.Replica, prepareFirstSeal func(context.Context) error) {
 	if sm.cfg.Seal.WantsUnsealKeys() {
 		return // shamirSeal stores the credentials
 	}
-	for status := sm.current(); status.Pending != "" && ctx.Err() == nil; status = sm.current() {
+	for status := sm.Status(); status.Pending != "" && ctx.Err() == nil; status = sm.Status() {
 		var version uint32
 		r.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
 		if status.Stored == "" && version < fsm.SealVersion {
@@ -102,11 +101,11 @@ func (sm *sealMigration) run(ctx context.Context, r *replica.Replica, prepareFir
 }
 
 // attempt stores the credentials with a new envelope key, and reports whether that succeeded.
-func (sm *sealMigration) attempt(ctx context.Context) bool {
-	before, envelope := sm.current(), pki.Envelope(sm.cfg.DataDir)
+func (sm *Migration) attempt(ctx context.Context) bool {
+	before, envelope := sm.Status(), pki.Envelope(sm.cfg.DataDir)
 	err := sm.cfg.Seal.Renew(ctx)
 	if err == nil {
-		err = sm.store.Rewrite()
+		err = sm.cfg.Credentials.Rewrite()
 	}
 	if err != nil {
 		if before.Pending != pendingFailure && ctx.Err() == nil {
@@ -123,20 +122,20 @@ func (sm *sealMigration) attempt(ctx context.Context) bool {
 	log.Info("stored the keys as the configuration says")
 	if before.Stored != before.Configured || envelope != nil && sm.cfg.Seal.HasFormerKey(envelope.WrappedKey) {
 		log.Warn("the seal of this node has changed. If that is a mistake, put the former configuration back. "+
-			"Former seals open the node until `grove operator rotate-seal-key`", "former_seals", sm.current().Former)
+			"Former seals open the node until `grove operator rotate-seal-key`", "former_seals", sm.Status().Former)
 	}
 	return true
 }
 
 // recordShamir records the result of storing the credentials under unseal keys.
-func (sm *sealMigration) recordShamir(err error) {
+func (sm *Migration) recordShamir(err error) {
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
 	switch {
 	case sm.status.Configured != fsm.ShamirSeal: // the node is leaving that seal, and run reports on that
 	case err != nil:
 		sm.status.Pending = pendingFailure
-	case sm.store.DiskKey().IsZero():
+	case sm.cfg.Credentials.DiskKey().IsZero():
 		sm.status.Stored, sm.status.Pending = fsm.ShamirSeal, pendingFiles
 	default:
 		sm.status.Stored, sm.status.Pending = fsm.ShamirSeal, ""
@@ -150,13 +149,14 @@ func sealName(sealType string) string {
 	return sealType
 }
 
-func (sm *sealMigration) setPending(reason string) {
+func (sm *Migration) setPending(reason string) {
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
 	sm.status.Pending = reason
 }
 
-func (sm *sealMigration) current() fsm.NodeSeal {
+// Status describes the seal of this node.
+func (sm *Migration) Status() fsm.NodeSeal {
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
 	st := sm.status

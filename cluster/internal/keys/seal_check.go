@@ -1,4 +1,4 @@
-package cluster
+package keys
 
 import (
 	"context"
@@ -18,9 +18,9 @@ const sealCheckVersion = 9
 // sealFailureLogInterval is how often the log repeats a failure of the key service.
 const sealFailureLogInterval = 10 * time.Minute
 
-// checkService tests the key service and renews its token until ctx ends. A serving node does not
+// MonitorService tests the key service and renews its token until ctx ends. A serving node does not
 // need the service, so without these checks a failure would first show at the next start.
-func (sm *sealMigration) checkService(ctx context.Context) {
+func (sm *Migration) MonitorService(ctx context.Context) {
 	if sm.cfg.Seal.Type() == "" {
 		return
 	}
@@ -52,7 +52,7 @@ func summarizeFailure(err error) string {
 }
 
 // serveCheck tests the key service of this node for another member, or rewraps the keys with it.
-func (s *sealKeyService) serveCheck(ctx context.Context, arg []byte) ([]byte, error) {
+func (s *SealKeys) serveCheck(ctx context.Context, arg []byte) ([]byte, error) {
 	if err := s.checkCaller(ctx); err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (s *sealKeyService) serveCheck(ctx context.Context, arg []byte) ([]byte, er
 }
 
 // checkService tests the key service now, because the last periodic check may precede a change of its key.
-func (s *sealKeyService) checkService(ctx context.Context, _ []byte) error {
+func (s *SealKeys) checkService(ctx context.Context, _ []byte) error {
 	if s.cfg.Seal.Type() == "" {
 		return nil
 	}
@@ -75,25 +75,25 @@ func (s *sealKeyService) checkService(ctx context.Context, _ []byte) error {
 }
 
 // checkServices fails unless the key service of each member opens its stored keys.
-func (s *sealKeyService) checkServices(ctx context.Context, members []fsm.MemberSeal) error {
+func (s *SealKeys) checkServices(ctx context.Context, members []fsm.MemberSeal) error {
 	var version uint32
-	s.replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+	s.cfg.Replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
 	if version >= sealCheckVersion {
 		return s.callEveryMember(ctx, rpc.CallCheckSeal, nil, s.checkService)
 	}
 	for _, m := range members {
-		if m.ID != s.raft.ID() && m.Seal.Failure != "" {
+		if m.ID != s.cfg.Raft.ID() && m.Seal.Failure != "" {
 			return fmt.Errorf("%s: %s", m.ID, m.Seal.Failure)
 		}
 	}
 	if err := s.checkService(ctx, nil); err != nil {
-		return fmt.Errorf("%s: %w", s.raft.ID(), err)
+		return fmt.Errorf("%s: %w", s.cfg.Raft.ID(), err)
 	}
 	return nil
 }
 
 // setFailure stores the result of a check, and returns the previous one.
-func (sm *sealMigration) setFailure(failure string) (before string) {
+func (sm *Migration) setFailure(failure string) (before string) {
 	sm.mu.Lock()
 	defer sm.mu.Unlock()
 	before, sm.status.Failure = sm.status.Failure, failure

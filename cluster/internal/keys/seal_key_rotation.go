@@ -1,4 +1,4 @@
-package cluster
+package keys
 
 import (
 	"context"
@@ -10,11 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tokengrove/grove/cluster/leadership"
-	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
-	"github.com/tokengrove/grove/cluster/propose"
-	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/cluster/task"
@@ -22,44 +18,32 @@ import (
 	"github.com/tokengrove/grove/fsm/keyring"
 )
 
-// sealKeyService rotates the seal key, and keeps its wrapped form in the replicated state.
+// SealKeys rotates the seal key, and keeps its wrapped form in the replicated state.
 //
 // For a rotation, every member stores the new key. Then one log entry re-encrypts the data
 // keys, and each member that sees it makes the key current. The key travels only over the links
 // between members: in the log, the old key would have to protect it. A rotation that fails before
 // the entry leaves only unused keys.
-type sealKeyService struct {
-	cfg      *Config
-	replica  *replica.Replica
-	peers    *peerNetwork
-	raft     *localraft.Handle
-	leader   *leadership.Tracker
-	members  *membership.Service
-	proposer *propose.Proposer
-	// migration holds the status of this node's seal.
-	migration *sealMigration
-	// callMembers returns the first successful answer of another member.
-	callMembers func(ctx context.Context, kind byte, arg []byte) ([]byte, error)
-	// waitIndex returns when the local replica has applied a log index.
-	waitIndex func(ctx context.Context, index uint64) error
+type SealKeys struct {
+	cfg *Config
 }
 
 // ring returns the keyring of the local replica, and whether the cluster supports this service.
-func (s *sealKeyService) ring() (r *keyring.Ring, supported bool) {
-	s.replica.View(func(m *fsm.Machine) { r, supported = m.Keyring(), m.ClusterVersion() >= fsm.SealVersion })
+func (s *SealKeys) ring() (r *keyring.Ring, supported bool) {
+	s.cfg.Replica.View(func(m *fsm.Machine) { r, supported = m.Keyring(), m.ClusterVersion() >= fsm.SealVersion })
 	return r, supported
 }
 
-// holds reports whether this node has a seal key.
-func (s *sealKeyService) holds(id keyring.SealID) bool {
-	_, held := s.peers.tls.SealKeys().Find(id)
+// Holds reports whether this node has a seal key.
+func (s *SealKeys) Holds(id keyring.SealID) bool {
+	_, held := s.cfg.Credentials.SealKeys().Find(id)
 	return held
 }
 
 // currentKeys returns the keyring, and the seal keys of this node after its last rotation.
-func (s *sealKeyService) currentKeys() (*keyring.Ring, seal.Keys, error) {
+func (s *SealKeys) currentKeys() (*keyring.Ring, seal.Keys, error) {
 	r, _ := s.ring()
-	keys := s.peers.tls.SealKeys().Following(r)
+	keys := s.cfg.Credentials.SealKeys().Following(r)
 	if keys.Generation < r.SealKey.Generation {
 		return r, keys, fsm.Errorf(fsm.Unavailable,
 			"this node has not fetched the rotated seal key yet: try again in a moment")
@@ -72,19 +56,19 @@ const revokeBatchTokensArg = "revoke batch tokens"
 
 // serveRotate rotates the seal key on the leader. If a member has not followed the rotation, the
 // result is the reason.
-func (s *sealKeyService) serveRotate(ctx context.Context, arg []byte) ([]byte, error) {
-	if _, err := s.leader.WaitUntilReady(ctx); err != nil {
+func (s *SealKeys) serveRotate(ctx context.Context, arg []byte) ([]byte, error) {
+	if _, err := s.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
 	// The lock excludes other rotations, restores and changes of the members.
-	s.members.ChangeLock().Lock()
-	defer s.members.ChangeLock().Unlock()
+	s.cfg.MembershipLock.Lock()
+	defer s.cfg.MembershipLock.Unlock()
 	c, err := s.prepareRotation(ctx)
 	if err != nil {
 		return nil, rpc.RefusedError(fmt.Sprintf("the seal key is not rotated: %v", err))
 	}
 	c.RevokeBatchTokens = string(arg) == revokeBatchTokensArg
-	result, err := s.proposer.Apply(ctx, c)
+	result, err := s.cfg.Proposer.Apply(ctx, c)
 	var refused *fsm.Error
 	switch {
 	case result.Stale:
@@ -104,11 +88,11 @@ func (s *sealKeyService) serveRotate(ctx context.Context, arg []byte) ([]byte, e
 
 // activateEverywhere returns when the seal key of the rotation at index is the current one on the disk
 // of every member. Until then, `grove operator seal-key` prints the previous key there.
-func (s *sealKeyService) activateEverywhere(ctx context.Context, index uint64) error {
+func (s *SealKeys) activateEverywhere(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
 	var version uint32
-	s.replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+	s.cfg.Replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
 	if version < fsm.EscrowVersion {
 		task.Sleep(ctx, 2*dataKeyCheckInterval) // members of an earlier release lack the call, and follow by themselves
 		return ctx.Err()
@@ -117,33 +101,33 @@ func (s *sealKeyService) activateEverywhere(ctx context.Context, index uint64) e
 }
 
 // serveActivate makes the seal key of the rotation at a log index the current one.
-func (s *sealKeyService) serveActivate(ctx context.Context, index []byte) ([]byte, error) {
+func (s *SealKeys) serveActivate(ctx context.Context, index []byte) ([]byte, error) {
 	if err := s.checkCaller(ctx); err != nil {
 		return nil, err
 	}
 	return nil, s.activate(ctx, index)
 }
 
-func (s *sealKeyService) activate(ctx context.Context, index []byte) error {
+func (s *SealKeys) activate(ctx context.Context, index []byte) error {
 	if len(index) != 8 {
 		return rpc.RefusedError("malformed log index")
 	}
-	if err := s.waitIndex(ctx, binary.BigEndian.Uint64(index)); err != nil {
+	if err := s.cfg.WaitIndex(ctx, binary.BigEndian.Uint64(index)); err != nil {
 		return err
 	}
 	return s.followRotationStep(ctx)
 }
 
 // callEveryMember makes a call to one member after the other. local serves it for this node.
-func (s *sealKeyService) callEveryMember(
+func (s *SealKeys) callEveryMember(
 	ctx context.Context, kind byte, arg []byte, local func(context.Context, []byte) error,
 ) error {
-	for _, sv := range s.raft.Servers() {
+	for _, sv := range s.cfg.Raft.Servers() {
 		var err error
-		if string(sv.ID) == s.raft.ID() {
+		if string(sv.ID) == s.cfg.Raft.ID() {
 			err = local(ctx, arg)
 		} else {
-			_, err = s.peers.rpc.Call(ctx, sv, kind, arg)
+			_, err = s.cfg.RPC.Call(ctx, sv, kind, arg)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", sv.ID, err)
@@ -154,14 +138,14 @@ func (s *sealKeyService) callEveryMember(
 
 // prepareRotation makes a seal key, has every member store it, and returns the command that
 // activates it.
-func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKey, error) {
+func (s *SealKeys) prepareRotation(ctx context.Context) (*fsm.RotateSealKey, error) {
 	r, supported := s.ring()
 	switch {
 	case !supported:
 		return nil, fmt.Errorf("that needs cluster version %d: finish the upgrade", fsm.SealVersion)
 	case !r.Wrapped.IsZero() && s.cfg.Seal.Type() == "" && !s.cfg.Seal.IsRemoving():
 		return nil, fmt.Errorf("snapshots carry it under a seal %q, but the leader %s has no seal block",
-			r.Wrapped.Type, s.raft.ID())
+			r.Wrapped.Type, s.cfg.Raft.ID())
 	}
 	members := s.memberSeals(ctx)
 	for _, m := range members {
@@ -177,7 +161,7 @@ func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKe
 	}
 	if s.isOutvoted(ctx, r) {
 		return nil, fmt.Errorf("new snapshots would need the seal of the leader %s, which differs from that of the "+
-			"other members: give all members one seal, and see `grove operator seal-status`", s.raft.ID())
+			"other members: give all members one seal, and see `grove operator seal-status`", s.cfg.Raft.ID())
 	}
 	st := fsm.SealStatus{WrappedBy: r.Wrapped.Type, Members: members}
 	if differing, _ := st.Differing(); len(differing) > 0 &&
@@ -194,17 +178,17 @@ func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKe
 		return nil, err
 	}
 	c := new(fsm.RotateSealKey)
-	if c.Keys, err = s.peers.tls.SealKeys().Reencrypt(s.cfg.Rand, r.Keys, key); err != nil {
+	if c.Keys, err = s.cfg.Credentials.SealKeys().Reencrypt(s.cfg.Rand, r.Keys, key); err != nil {
 		return nil, err
 	}
-	if c.Next, err = key.NewDataKey(s.cfg.Rand, s.peers.tls.ClusterID(), r.Last().Term+1); err != nil {
+	if c.Next, err = key.NewDataKey(s.cfg.Rand, s.cfg.Credentials.ClusterID(), r.Last().Term+1); err != nil {
 		return nil, err
 	}
 	if c.Wrapped, err = s.cfg.Seal.WrapSealKey(key); err != nil {
 		return nil, err
 	}
 	var unsealKeys fsm.UnsealKeys
-	s.replica.View(func(m *fsm.Machine) { unsealKeys = m.UnsealKeys() })
+	s.cfg.Replica.View(func(m *fsm.Machine) { unsealKeys = m.UnsealKeys() })
 	unsealKeys, err = withEscrows(unsealKeys, seal.Keys{Current: key, Generation: r.SealKey.Generation + 1})
 	if err != nil {
 		return nil, err
@@ -214,7 +198,7 @@ func (s *sealKeyService) prepareRotation(ctx context.Context) (*fsm.RotateSealKe
 }
 
 // distribute returns when every member has key on its disk.
-func (s *sealKeyService) distribute(ctx context.Context, key seal.Key) error {
+func (s *SealKeys) distribute(ctx context.Context, key seal.Key) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
 	if err := s.callEveryMember(ctx, rpc.CallStoreSealKey, key[:], s.storeNewKey); err != nil {
@@ -224,7 +208,7 @@ func (s *sealKeyService) distribute(ctx context.Context, key seal.Key) error {
 }
 
 // serveStore stores the seal key that a member has made for a rotation.
-func (s *sealKeyService) serveStore(ctx context.Context, key []byte) ([]byte, error) {
+func (s *SealKeys) serveStore(ctx context.Context, key []byte) ([]byte, error) {
 	if err := s.checkCaller(ctx); err != nil {
 		return nil, err
 	}
@@ -232,7 +216,7 @@ func (s *sealKeyService) serveStore(ctx context.Context, key []byte) ([]byte, er
 }
 
 // storeNewKey stores the key of a rotation, which the former seals of this node must never open.
-func (s *sealKeyService) storeNewKey(ctx context.Context, key []byte) error {
+func (s *SealKeys) storeNewKey(ctx context.Context, key []byte) error {
 	if err := s.endFormerSeals(ctx); err != nil {
 		return rpc.RefusedError(err.Error())
 	}
@@ -240,27 +224,27 @@ func (s *sealKeyService) storeNewKey(ctx context.Context, key []byte) error {
 }
 
 // checkCaller refuses a removed node, whose certificate stays valid for weeks.
-func (s *sealKeyService) checkCaller(ctx context.Context) error {
-	if from := rpc.CallerOf(ctx); !s.raft.HasServer(from) {
+func (s *SealKeys) checkCaller(ctx context.Context) error {
+	if from := rpc.CallerOf(ctx); !s.cfg.Raft.HasServer(from) {
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
 	}
 	return nil
 }
 
-func (s *sealKeyService) storePending(key []byte) error {
+func (s *SealKeys) storePending(key []byte) error {
 	if len(key) != seal.KeyLength {
 		return rpc.RefusedError("malformed seal key")
 	}
-	return s.peers.tls.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.With(seal.Key(key)) })
+	return s.cfg.Credentials.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.With(seal.Key(key)) })
 }
 
 // serveFetch returns the seal key with an ID to a member.
-func (s *sealKeyService) serveFetch(ctx context.Context, id []byte) ([]byte, error) {
+func (s *SealKeys) serveFetch(ctx context.Context, id []byte) ([]byte, error) {
 	if err := s.checkCaller(ctx); err != nil {
 		return nil, err
 	}
 	if len(id) == len(keyring.SealID{}) {
-		if key, held := s.peers.tls.SealKeys().Find(keyring.SealID(id)); held {
+		if key, held := s.cfg.Credentials.SealKeys().Find(keyring.SealID(id)); held {
 			return key[:], nil
 		}
 	}
@@ -268,7 +252,7 @@ func (s *sealKeyService) serveFetch(ctx context.Context, id []byte) ([]byte, err
 }
 
 // followRotation keeps the node's seal keys in line with the keyring until ctx ends.
-func (s *sealKeyService) followRotation(ctx context.Context) {
+func (s *SealKeys) followRotation(ctx context.Context) {
 	for last := ""; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
 		if err := s.followRotationStep(ctx); err != nil && err.Error() != last && ctx.Err() == nil {
 			last = err.Error()
@@ -279,16 +263,16 @@ func (s *sealKeyService) followRotation(ctx context.Context) {
 
 // followRotationStep makes the seal key of the last rotation the current one. A node lacks that
 // key if it joined during the rotation, or runs on an older copy of its data directory.
-func (s *sealKeyService) followRotationStep(ctx context.Context) error {
+func (s *SealKeys) followRotationStep(ctx context.Context) error {
 	r, _ := s.ring()
-	keys, id := s.peers.tls.SealKeys(), r.SealKey.ID
+	keys, id := s.cfg.Credentials.SealKeys(), r.SealKey.ID
 	if r.SealKey.Generation <= keys.Generation {
 		return nil
 	}
 	if _, held := keys.Find(id); !held {
 		ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 		defer cancel()
-		key, err := s.callMembers(ctx, rpc.CallFetchSealKey, id[:])
+		key, err := s.cfg.CallMembers(ctx, rpc.CallFetchSealKey, id[:])
 		if err == nil {
 			err = s.storePending(key)
 		}
@@ -296,12 +280,12 @@ func (s *sealKeyService) followRotationStep(ctx context.Context) error {
 			return fmt.Errorf("fetching the seal key %x: %w", id, err)
 		}
 	}
-	return s.peers.tls.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.Following(r) })
+	return s.cfg.Credentials.UpdateSealKeys(func(held seal.Keys) seal.Keys { return held.Following(r) })
 }
 
-// publishWrappedKey keeps the wrapped seal key of the state under the leader's seal, unless that is
+// PublishWrappedKey keeps the wrapped seal key of the state under the leader's seal, unless that is
 // outvoted. It runs while this node leads.
-func (s *sealKeyService) publishWrappedKey(ctx context.Context) {
+func (s *SealKeys) PublishWrappedKey(ctx context.Context) {
 	for ; ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(dataKeyCheckInterval)) {
 		if err := s.updateWrappedKey(ctx); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("failed to store the wrapped seal key for snapshots, will retry", "error", err)
@@ -309,10 +293,10 @@ func (s *sealKeyService) publishWrappedKey(ctx context.Context) {
 	}
 }
 
-func (s *sealKeyService) updateWrappedKey(ctx context.Context) error {
+func (s *SealKeys) updateWrappedKey(ctx context.Context) error {
 	c, err := s.wrappedKeyUpdate(ctx)
 	if c != nil {
-		_, err = s.proposer.Apply(ctx, c)
+		_, err = s.cfg.Proposer.Apply(ctx, c)
 	}
 	return err
 }
@@ -320,12 +304,12 @@ func (s *sealKeyService) updateWrappedKey(ctx context.Context) error {
 // wrappedKeyUpdate returns the command that puts the seal key under this node's envelope key, or
 // nil if none is needed. A node without any seal block leaves the wrapped key of another cluster's
 // snapshot alone, because restored secrets may need it.
-func (s *sealKeyService) wrappedKeyUpdate(ctx context.Context) (*fsm.PutWrappedSealKey, error) {
+func (s *SealKeys) wrappedKeyUpdate(ctx context.Context) (*fsm.PutWrappedSealKey, error) {
 	r, supported := s.ring()
 	keeper, id := s.cfg.Seal, r.Last().Seal
 	current := r.Wrapped.ID == id && keeper.HasKeyOf(r.Wrapped.EnvelopeKey)
 	if keeper.Type() == "" {
-		current = r.Wrapped.IsZero() || !keeper.IsRemoving() && !s.holds(r.Wrapped.ID)
+		current = r.Wrapped.IsZero() || !keeper.IsRemoving() && !s.Holds(r.Wrapped.ID)
 	}
 	switch {
 	case !supported || current || s.isOutvoted(ctx, r):
@@ -333,9 +317,9 @@ func (s *sealKeyService) wrappedKeyUpdate(ctx context.Context) (*fsm.PutWrappedS
 	case keeper.Type() == "":
 		return new(fsm.PutWrappedSealKey), nil
 	}
-	key, held := s.peers.tls.SealKeys().Find(id)
+	key, held := s.cfg.Credentials.SealKeys().Find(id)
 	if !held {
-		return nil, nil // rotateDataKeys or followRotation changes that
+		return nil, nil // RotateWhenDue or followRotation changes that
 	}
 	w, err := keeper.WrapSealKey(key)
 	if err != nil || w.IsZero() {
@@ -344,13 +328,13 @@ func (s *sealKeyService) wrappedKeyUpdate(ctx context.Context) (*fsm.PutWrappedS
 	return &fsm.PutWrappedSealKey{Wrapped: w}, nil
 }
 
-// adoptKeys re-encrypts the data keys of a snapshot with this cluster's seal key, so that no member
+// AdoptDataKeys re-encrypts the data keys of a snapshot with this cluster's seal key, so that no member
 // needs the snapshot's. If the snapshot has another seal than this node, the data keys stay unreadable
 // and the restore warns of it.
-func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine, given []seal.Key) error {
+func (s *SealKeys) AdoptDataKeys(ctx context.Context, snapshot *fsm.Machine, given []seal.Key) error {
 	_, supported := s.ring()
 	var sameCluster bool
-	s.replica.View(func(m *fsm.Machine) { sameCluster = fsm.OriginMismatch(snapshot, m) == "" })
+	s.cfg.Replica.View(func(m *fsm.Machine) { sameCluster = fsm.OriginMismatch(snapshot, m) == "" })
 	if !supported || sameCluster && len(given) == 0 {
 		return nil // the present keyring stays in a restore of this cluster's snapshot
 	}
@@ -379,7 +363,7 @@ func (s *sealKeyService) adoptKeys(ctx context.Context, snapshot *fsm.Machine, g
 
 // checkRestoreWithoutSeal decides about a snapshot whose seal key a key service has failed to unwrap. The restore
 // may go on if the service works but has another key, and the snapshot's unseal keys can take its place.
-func (s *sealKeyService) checkRestoreWithoutSeal(ctx context.Context, snapshot *fsm.Machine, failure error) error {
+func (s *SealKeys) checkRestoreWithoutSeal(ctx context.Context, snapshot *fsm.Machine, failure error) error {
 	keeper, wrapped := s.cfg.Seal, snapshot.Keyring().Wrapped
 	var remedy string
 	switch {
@@ -396,10 +380,10 @@ func (s *sealKeyService) checkRestoreWithoutSeal(ctx context.Context, snapshot *
 	return fmt.Errorf("cannot unwrap its seal key: %w. %s", failure, remedy)
 }
 
-// serveStatus returns the leader's fsm.SealStatus. It does not wait for the next round of publishWrappedKey,
+// serveStatus returns the leader's fsm.SealStatus. It does not wait for the next round of PublishWrappedKey,
 // because an operator who sees that all members are done may discard the earlier key of the service.
-func (s *sealKeyService) serveStatus(ctx context.Context, _ []byte) ([]byte, error) {
-	if _, err := s.leader.WaitUntilReady(ctx); err != nil {
+func (s *SealKeys) serveStatus(ctx context.Context, _ []byte) ([]byte, error) {
+	if _, err := s.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return nil, err
 	}
 	st := fsm.SealStatus{Members: s.memberSeals(ctx)}
@@ -413,14 +397,14 @@ func (s *sealKeyService) serveStatus(ctx context.Context, _ []byte) ([]byte, err
 }
 
 // memberSeals asks all members for their seals.
-func (s *sealKeyService) memberSeals(ctx context.Context) []fsm.MemberSeal {
-	servers := s.raft.Servers()
+func (s *SealKeys) memberSeals(ctx context.Context) []fsm.MemberSeal {
+	servers := s.cfg.Raft.Servers()
 	members := make([]fsm.MemberSeal, len(servers))
 	r, _ := s.ring()
 	var asking sync.WaitGroup
 	for i, sv := range servers {
 		asking.Go(func() {
-			in, err := s.peers.info.Fetch(ctx, string(sv.ID), string(sv.Address))
+			in, err := s.cfg.Info.Fetch(ctx, string(sv.ID), string(sv.Address))
 			members[i] = fsm.MemberSeal{
 				ID: string(sv.ID), Reachable: err == nil, Seal: in.Seal, OtherKey: in.Seal.HasOtherKeyThan(r.Wrapped),
 			}
@@ -430,14 +414,14 @@ func (s *sealKeyService) memberSeals(ctx context.Context) []fsm.MemberSeal {
 	return members
 }
 
-// RotateSealKey replaces the seal key on all members and starts a term of the keyring. When it
+// Rotate replaces the seal key on all members and starts a term of the keyring. When it
 // succeeds, the new key is the current one in every data directory. After fsm.Invalid, nothing has
 // changed. revokeBatchTokens ends all batch tokens of earlier terms.
-func (n *Node) RotateSealKey(ctx context.Context, revokeBatchTokens bool) error {
-	if err := n.Barrier(ctx); err != nil {
+func (s *SealKeys) Rotate(ctx context.Context, revokeBatchTokens bool) error {
+	if err := s.cfg.Barrier(ctx); err != nil {
 		return err
 	}
-	if _, supported := n.sealKeys.ring(); !supported {
+	if _, supported := s.ring(); !supported {
 		return fsm.Errorf(fsm.Invalid, "the seal key is not rotated: that needs cluster version %d: finish the upgrade",
 			fsm.SealVersion)
 	}
@@ -445,7 +429,7 @@ func (n *Node) RotateSealKey(ctx context.Context, revokeBatchTokens bool) error 
 	if revokeBatchTokens {
 		arg = []byte(revokeBatchTokensArg)
 	}
-	lagging, err := n.leader.Call(ctx, rpc.CallRotateSealKey, arg)
+	lagging, err := s.cfg.Leader.Call(ctx, rpc.CallRotateSealKey, arg)
 	if err == nil && len(lagging) > 0 {
 		return fsm.Errorf(fsm.OutcomeUnknown,
 			"the seal key is rotated, but `grove operator seal-key` may still print the previous key on a member: %s. "+
@@ -454,11 +438,16 @@ func (n *Node) RotateSealKey(ctx context.Context, revokeBatchTokens bool) error 
 	return err
 }
 
-// SealStatus returns the ID of the seal key and the seals of all members.
-func (n *Node) SealStatus(ctx context.Context) (fsm.SealStatus, error) {
-	if _, supported := n.sealKeys.ring(); !supported {
+// Status returns the ID of the seal key and the seals of all members.
+func (s *SealKeys) Status(ctx context.Context) (fsm.SealStatus, error) {
+	if _, supported := s.ring(); !supported {
 		return fsm.SealStatus{}, fsm.Errorf(fsm.Invalid,
 			"the status of seals needs cluster version %d: finish the upgrade", fsm.SealVersion)
 	}
-	return queryLeader[fsm.SealStatus](ctx, n.leader, rpc.CallSealStatus, nil)
+	var st fsm.SealStatus
+	out, err := s.cfg.Leader.Call(ctx, rpc.CallSealStatus, nil)
+	if err == nil {
+		err = json.Unmarshal(out, &st)
+	}
+	return st, err
 }

@@ -1,4 +1,4 @@
-package cluster
+package keys
 
 import (
 	"context"
@@ -16,24 +16,24 @@ import (
 // rewrapArg is the argument of rpc.CallCheckSeal that makes the member rewrap its keys.
 const rewrapArg = "rewrap"
 
-// RewrapSeal makes each member store its keys under the present key of its key service. A failure of one
+// Rewrap makes each member store its keys under the present key of its key service. A failure of one
 // member does not stop the others. After fsm.Invalid, nothing has changed.
-func (n *Node) RewrapSeal(ctx context.Context) error {
+func (s *SealKeys) Rewrap(ctx context.Context) error {
 	var version uint32
-	n.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+	s.cfg.Replica.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
 	switch {
 	case version < sealCheckVersion:
 		return fsm.Errorf(fsm.Invalid, "a rewrap needs cluster version %d: finish the upgrade", sealCheckVersion)
-	case n.cfg.Seal.Type() == "":
-		return fsm.Errorf(fsm.Invalid, "the node %s has no key service as its seal", n.raft.ID())
+	case s.cfg.Seal.Type() == "":
+		return fsm.Errorf(fsm.Invalid, "the node %s has no key service as its seal", s.cfg.Raft.ID())
 	}
 	var failures []string
-	for _, sv := range n.raft.Servers() {
+	for _, sv := range s.cfg.Raft.Servers() {
 		var err error
-		if string(sv.ID) == n.raft.ID() {
-			err = n.sealKeys.rewrap(ctx)
+		if string(sv.ID) == s.cfg.Raft.ID() {
+			err = s.rewrap(ctx)
 		} else {
-			_, err = n.peers.rpc.Call(ctx, sv, rpc.CallCheckSeal, []byte(rewrapArg))
+			_, err = s.cfg.RPC.Call(ctx, sv, rpc.CallCheckSeal, []byte(rewrapArg))
 		}
 		if err != nil {
 			failures = append(failures, fmt.Sprintf("%s: %v", sv.ID, err))
@@ -47,22 +47,22 @@ func (n *Node) RewrapSeal(ctx context.Context) error {
 }
 
 // rewrap stores the keys of this node under the present key of its key service, if it has one.
-func (s *sealKeyService) rewrap(ctx context.Context) error {
+func (s *SealKeys) rewrap(ctx context.Context) error {
 	if s.cfg.Seal.Type() == "" {
 		return nil
 	}
-	if pending := s.migration.current().Pending; pending != "" {
+	if pending := s.cfg.Migration.Status().Pending; pending != "" {
 		return rpc.RefusedError(pending)
 	}
-	if err := s.cfg.Seal.Rewrap(ctx, s.peers.tls.Rewrite); err != nil {
+	if err := s.cfg.Seal.Rewrap(ctx, s.cfg.Credentials.Rewrite); err != nil {
 		s.cfg.Logger.Error("failed to rewrap the keys: they stay as they were", "error", err)
 		return rpc.RefusedError("its key service or its disk fails, and its log has the cause")
 	}
 	s.cfg.Logger.Info("stored the keys under the present key of the key service", "former_seals", s.cfg.Seal.FormerSeals())
 	// The status that follows the request must show the new key.
 	_, err := s.cfg.Seal.Check(ctx)
-	s.migration.setFailure(summarizeFailure(err))
+	s.cfg.Migration.setFailure(summarizeFailure(err))
 	r, _ := s.ring()
-	s.migration.compareWith(ctx, r.Wrapped)
+	s.cfg.Migration.compareWith(ctx, r.Wrapped)
 	return nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package keys
 
 import (
 	"cmp"
@@ -10,9 +10,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// completeRestoredKeys makes the keys of a merged state usable before it replaces the present one, so
+// CompleteRestored makes the keys of a merged state usable before it replaces the present one, so
 // that the next request can encrypt and the next node can join. m is not a replica.
-func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine, promotion bool) error {
+func (kr *DataKeys) CompleteRestored(m, present *fsm.Machine, promotion bool) error {
 	// The keys of the old primary open its data keys, so those must not encrypt the new secrets in a snapshot.
 	// A full keyring takes no rotation either, so it has locked nobody out.
 	ring := m.Keyring()
@@ -52,9 +52,10 @@ func (kr *dataKeyRotator) completeRestoredKeys(m, present *fsm.Machine, promotio
 }
 
 // addOwnDataKey adds a data key to a merged state whose newest one is inherited, or under another seal key.
-func (kr *dataKeyRotator) addOwnDataKey(m *fsm.Machine, inherited bool) error {
+func (kr *DataKeys) addOwnDataKey(m *fsm.Machine, inherited bool) error {
 	ring := m.Keyring()
-	if len(ring.Keys) == 0 || !inherited && ring.Last().Seal == kr.peers.tls.SealKeys().Following(ring).Current.ID() {
+	if len(ring.Keys) == 0 ||
+		!inherited && ring.Last().Seal == kr.cfg.Credentials.SealKeys().Following(ring).Current.ID() {
 		return nil
 	}
 	k, err := kr.keyringOf(m).Mint()
@@ -64,12 +65,12 @@ func (kr *dataKeyRotator) addOwnDataKey(m *fsm.Machine, inherited bool) error {
 	if err != nil {
 		return fmt.Errorf("adding a data key: %w", err)
 	}
-	k.Installed = token.InstantOf(kr.now())
+	k.Installed = token.InstantOf(kr.cfg.Now())
 	m.AdoptKeys(ring.With(k).Keys, ring)
 	return nil
 }
 
 // keyringOf returns a keyring that uses the data keys of m, which nobody else changes meanwhile.
-func (kr *dataKeyRotator) keyringOf(m *fsm.Machine) *seal.Keyring {
-	return seal.NewWithKeys(func(read func(*fsm.Machine)) { read(m) }, kr.peers.tls.SealKeys, kr.cfg.Rand)
+func (kr *DataKeys) keyringOf(m *fsm.Machine) *seal.Keyring {
+	return seal.NewWithKeys(func(read func(*fsm.Machine)) { read(m) }, kr.cfg.Credentials.SealKeys, kr.cfg.Rand)
 }

@@ -1,4 +1,4 @@
-package cluster
+package keys
 
 import (
 	"context"
@@ -16,7 +16,9 @@ import (
 // restoreUnsealer collects the unseal keys of a restored snapshot whose seal key this cluster lacks.
 // With enough of them, it makes the secrets of the snapshot readable on all members.
 type restoreUnsealer struct {
-	node *Node
+	cfg        *Config
+	sealKeys   *SealKeys
+	unsealKeys *UnsealKeys
 
 	mu     sync.Mutex
 	shares []shamir.Share // only in memory, and only until they are complete
@@ -24,8 +26,8 @@ type restoreUnsealer struct {
 
 // awaited returns the sets of unseal keys that would make further secrets readable.
 func (u *restoreUnsealer) awaited() (sets []fsm.UnsealKeys) {
-	u.node.View(func(m *fsm.Machine) { sets = m.RestoredUnsealKeys() })
-	return slices.DeleteFunc(sets, func(k fsm.UnsealKeys) bool { return u.node.sealKeys.holds(k.Escrow.ID) })
+	u.cfg.Replica.View(func(m *fsm.Machine) { sets = m.RestoredUnsealKeys() })
+	return slices.DeleteFunc(sets, func(k fsm.UnsealKeys) bool { return u.sealKeys.Holds(k.Escrow.ID) })
 }
 
 // describe replaces the figures of st with those of the first awaited set with the most keys, if there
@@ -66,7 +68,7 @@ func (u *restoreUnsealer) submit(ctx context.Context, key string) error {
 		return slices.Contains(k.Fingerprints, share.Fingerprint())
 	})
 	if err != nil || i < 0 {
-		u.node.joiner.wrongKeys.Add(1)
+		u.unsealKeys.wrongKeys.Add(1)
 		return fsm.Errorf(fsm.Invalid,
 			"this is not one of the unseal keys that the cluster of the restored snapshot had when it "+
 				"saved the snapshot")
@@ -85,7 +87,7 @@ func (u *restoreUnsealer) submit(ctx context.Context, key string) error {
 		return fmt.Errorf("decrypting the restored snapshot: %w", err)
 	}
 	u.reset()
-	u.node.cfg.Logger.Info("decrypted a restored snapshot with its unseal keys")
+	u.cfg.Logger.Info("decrypted a restored snapshot with its unseal keys")
 	return nil
 }
 
@@ -99,27 +101,27 @@ func (u *restoreUnsealer) adopt(ctx context.Context, set fsm.UnsealKeys, shares 
 	if err != nil {
 		return err
 	}
-	if err := u.node.Barrier(ctx); err != nil {
+	if err := u.cfg.Barrier(ctx); err != nil {
 		return err
 	}
-	ring, own, err := u.node.sealKeys.currentKeys()
+	ring, own, err := u.sealKeys.currentKeys()
 	if err != nil {
 		return err
 	}
 	c := new(fsm.AdoptUnsealKeys)
-	if c.Keys, err = u.node.describeUnsealKeys(secret, set.Set()); err != nil {
+	if c.Keys, err = u.unsealKeys.describeUnsealKeys(secret, set.Set()); err != nil {
 		return err
 	}
 	locked := slices.DeleteFunc(slices.Clone(ring.Keys), func(k keyring.Key) bool { return k.Seal != set.Escrow.ID })
-	if c.DataKeys, err = (seal.Keys{Current: theirs}).Reencrypt(u.node.cfg.Rand, locked, own.Current); err != nil {
+	if c.DataKeys, err = (seal.Keys{Current: theirs}).Reencrypt(u.cfg.Rand, locked, own.Current); err != nil {
 		return err
 	}
-	if err := u.node.proposeAndWait(ctx, c); err != nil {
+	if err := u.cfg.ProposeAndWait(ctx, c); err != nil {
 		return err
 	}
-	if ring, _ := u.node.sealKeys.ring(); ring.Needs(set.Escrow.ID) {
+	if ring, _ := u.sealKeys.ring(); ring.Needs(set.Escrow.ID) {
 		return fsm.Errorf(fsm.Unavailable, "the keyring has changed meanwhile")
 	}
-	u.node.awaitFollowers(ctx) // the others follow by themselves
+	u.unsealKeys.awaitFollowers(ctx) // the others follow by themselves
 	return nil
 }
