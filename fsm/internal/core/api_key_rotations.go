@@ -253,6 +253,7 @@ func (a *rotationArea) Check(m *Machine) error {
 
 // BelongsTo lets a restore take the keys of the snapshot, which belong to its tokens.
 func (*rotationArea) BelongsTo() Side { return Data }
+func (*rotationArea) Scoped()         {}
 
 // changeOfTokenKey is the kind of the RestoreChange that names tokens by their accessors.
 const changeOfTokenKey = "token_key"

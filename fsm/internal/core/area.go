@@ -17,8 +17,8 @@ func (m *Machine) coreAreas() []Area {
 	}
 }
 
-// Area is one kind of replicated state. It may also implement initializer, linker, sweeper,
-// reclaimer, TokenDependent, Dated and Merger.
+// Area is one kind of replicated state. It may also implement Scoped, Initializer, Linker, Sweeper,
+// Reclaimer, TokenDependent, Dated and Merger.
 type Area interface {
 	// Freeze returns an immutable copy. It runs on the machine's writer for every search, scrape
 	// and snapshot, so a table that can grow must be shared and not copied.

@@ -16,6 +16,7 @@ type BatchLogin struct {
 }
 
 func (*BatchLogin) Kind() Kind                  { return KindBatchLogin }
+func (*BatchLogin) Scoped()                     {}
 func (c *BatchLogin) Sender() Caller            { return c.Transact.Sender() }
 func (c *BatchLogin) Conflicts(m *Machine) bool { return c.Transact.Conflicts(m) }
 
@@ -52,6 +53,7 @@ type IssueBatch struct {
 }
 
 func (*IssueBatch) Kind() Kind                 { return KindIssueBatch }
+func (*IssueBatch) Scoped()                    {}
 func (*IssueBatch) GoingBack(*Machine) Outcome { return Undone }
 func (c *IssueBatch) Sender() Caller           { return c.Caller }
 func (*IssueBatch) Traits() Traits             { return Traits{NeedsStoredCaller: true} }
@@ -91,6 +93,7 @@ func NewByBatch(b *BatchToken, c Command) (*ByBatch, error) {
 }
 
 func (*ByBatch) Kind() Kind                 { return KindByBatch }
+func (*ByBatch) Scoped()                    {}
 func (*ByBatch) GoingBack(*Machine) Outcome { return AsInner }
 func (*ByBatch) Traits() Traits             { return Traits{Layer: callerLayer} }
 func (c *ByBatch) Wrapped() Command         { return c.command }

@@ -5,8 +5,8 @@ import "github.com/tokengrove/grove/fsm/refusal"
 // Traits are the ways in which the machine treats a command differently from others. A command
 // declares them with a method Traits; without one, it has the zero traits.
 //
-// The other optional methods of a command are those of the interfaces authorized, versioned,
-// StaleChecker, ConflictChecker, policyGranter, grower, preselector, pricer, ResultPricer, wrapper,
+// The other optional methods of a command are those of the interfaces Scoped, Authorized, Versioned,
+// StaleChecker, ConflictChecker, policyGranter, Grower, Preselector, Pricer, ResultPricer, Wrapper,
 // AfterDecoder and FastCommand.
 type Traits struct {
 	AnyEpoch          bool // an outdated authorisation does not make it stale

@@ -104,6 +104,7 @@ func NewForRequest(request string, c Command) (*ForRequest, error) {
 }
 
 func (*ForRequest) Kind() Kind                 { return KindForRequest }
+func (*ForRequest) Scoped()                    {}
 func (*ForRequest) GoingBack(*Machine) Outcome { return AsInner }
 func (*ForRequest) Traits() Traits             { return Traits{Layer: requestLayer} }
 func (c *ForRequest) Wrapped() Command         { return c.command }

@@ -86,6 +86,7 @@ type Renewal struct {
 }
 
 func (*Transact) Kind() Kind       { return KindTransact }
+func (*Transact) Scoped()          {}
 func (c *Transact) Sender() Caller { return c.Caller }
 
 // Conflicts reports whether the mount, or an entry or listing that the engine has read, has
@@ -241,6 +242,7 @@ type Prepare struct {
 }
 
 func (*Prepare) Kind() Kind                  { return KindPrepare }
+func (*Prepare) Scoped()                     {}
 func (c *Prepare) Sender() Caller            { return c.Step.Caller }
 func (c *Prepare) Conflicts(m *Machine) bool { return c.Step.Conflicts(m) }
 func (*Prepare) Traits() Traits              { return Traits{Uncharged: true} }

@@ -93,6 +93,7 @@ const (
 )
 
 func (*IdentityArea) BelongsTo() Side { return Data }
+func (*IdentityArea) Scoped()         {}
 
 // Merge takes the identities of the snapshot. Disabled entities stay disabled, as locks stay.
 func (a *IdentityArea) Merge(mg *RestoreMerge) {

@@ -29,6 +29,7 @@ type PutSetting struct {
 }
 
 func (*PutSetting) Kind() Kind       { return KindPutSetting }
+func (*PutSetting) Scoped()          {}
 func (c *PutSetting) Sender() Caller { return c.Caller }
 
 func (*PutSetting) Needs() Requirement { return Since(FilterVersion, refusal.SettingUnsupported) }
@@ -70,6 +71,7 @@ func (t *settingTable) Memory() []MemoryCount {
 }
 
 func (*settingTable) BelongsTo() Side { return Data }
+func (*settingTable) Scoped()         {}
 
 // Merge keeps the present switches, and the present signing keys if they stay usable. The private keys
 // are sealed, so they are useless without the present data keys.

@@ -285,6 +285,7 @@ func (t *HolderLocks) Memory() []MemoryCount {
 }
 
 func (*HolderLocks) BelongsTo() Side { return Data }
+func (*HolderLocks) Scoped()         {}
 
 // Merge keeps the present locks of the restored tokens, as LockTable.Merge does. The locks of the
 // snapshot follow where a token has room for them.

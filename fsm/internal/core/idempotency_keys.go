@@ -48,6 +48,7 @@ func NewOnce(k idempotency.Key, request idempotency.Digest, memo []byte, c Comma
 }
 
 func (*Once) Kind() Kind                 { return KindOnce }
+func (*Once) Scoped()                    {}
 func (*Once) GoingBack(*Machine) Outcome { return AsInner }
 func (*Once) Traits() Traits             { return Traits{Layer: callerLayer} }
 func (c *Once) Wrapped() Command         { return c.command }
@@ -257,6 +258,7 @@ func (d *Deduplication) Memory() []MemoryCount {
 
 // BelongsTo lets a restore take the answers of the snapshot, which describe the restored state.
 func (*Deduplication) BelongsTo() Side { return Data }
+func (*Deduplication) Scoped()         {}
 
 // RowAnswer is the kind of the snapshot rows of remembered answers.
 const RowAnswer RowKind = 90

@@ -18,6 +18,7 @@ type RevokeKey struct {
 }
 
 func (*RevokeKey) Kind() Kind       { return KindRevokeKey }
+func (*RevokeKey) Scoped()          {}
 func (c *RevokeKey) Sender() Caller { return c.Caller }
 func (*RevokeKey) Traits() Traits   { return Traits{RevokesOthers: true} }
 

@@ -16,6 +16,7 @@ type EnableMount struct {
 }
 
 func (*EnableMount) Kind() Kind                 { return KindEnableMount }
+func (*EnableMount) Scoped()                    {}
 func (*EnableMount) GoingBack(*Machine) Outcome { return Undone }
 func (c *EnableMount) Sender() Caller           { return c.Caller }
 
@@ -68,6 +69,7 @@ type TuneMount struct {
 }
 
 func (*TuneMount) Kind() Kind                 { return KindTuneMount }
+func (*TuneMount) Scoped()                    {}
 func (*TuneMount) GoingBack(*Machine) Outcome { return Undone }
 func (c *TuneMount) Sender() Caller           { return c.Caller }
 
@@ -104,6 +106,7 @@ type DisableMount struct {
 }
 
 func (*DisableMount) Kind() Kind       { return KindDisableMount }
+func (*DisableMount) Scoped()          {}
 func (c *DisableMount) Sender() Caller { return c.Caller }
 func (*DisableMount) Traits() Traits   { return Traits{RevokesOthers: true} }
 
@@ -142,6 +145,7 @@ type MoveMount struct {
 }
 
 func (*MoveMount) Kind() Kind                 { return KindMoveMount }
+func (*MoveMount) Scoped()                    {}
 func (*MoveMount) GoingBack(*Machine) Outcome { return TokensHold }
 func (c *MoveMount) Sender() Caller           { return c.Caller }
 func (*MoveMount) Price() uint64              { return 1 } // it revokes only as a side effect

@@ -204,6 +204,7 @@ func (t *MountTable) Memory() []MemoryCount {
 }
 
 func (*MountTable) BelongsTo() Side { return Data }
+func (*MountTable) Scoped()         {}
 
 // Merge keeps the entries that a restore must not lose, and lowers the versions of those that come
 // from a longer log.

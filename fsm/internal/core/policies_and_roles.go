@@ -62,6 +62,7 @@ func (r *Rules) Check(m *Machine) error {
 }
 
 func (*Rules) BelongsTo() Side { return Data }
+func (*Rules) Scoped()         {}
 
 // Merge makes all earlier authorisations stale.
 func (r *Rules) Merge(mg *RestoreMerge) {

@@ -60,6 +60,7 @@ func (c *PutPolicy) Check(m *Machine, now token.Instant) Result {
 }
 
 func (*PutPolicy) Kind() Kind                 { return KindPutPolicy }
+func (*PutPolicy) Scoped()                    {}
 func (*PutPolicy) GoingBack(*Machine) Outcome { return RemovalsHold }
 func (c *PutPolicy) Sender() Caller           { return c.Caller }
 
@@ -106,6 +107,7 @@ type DeletePolicy struct {
 }
 
 func (*DeletePolicy) Kind() Kind       { return KindDeletePolicy }
+func (*DeletePolicy) Scoped()          {}
 func (c *DeletePolicy) Sender() Caller { return c.Caller }
 
 func (c *DeletePolicy) Apply(m *Machine, _ *ApplyContext) Result {
@@ -139,6 +141,7 @@ type PutRole struct {
 }
 
 func (*PutRole) Kind() Kind                 { return KindPutRole }
+func (*PutRole) Scoped()                    {}
 func (*PutRole) GoingBack(*Machine) Outcome { return RemovalsHold }
 func (c *PutRole) Sender() Caller           { return c.Caller }
 
@@ -182,6 +185,7 @@ type DeleteRole struct {
 }
 
 func (*DeleteRole) Kind() Kind       { return KindDeleteRole }
+func (*DeleteRole) Scoped()          {}
 func (c *DeleteRole) Sender() Caller { return c.Caller }
 
 func (c *DeleteRole) Apply(m *Machine, _ *ApplyContext) Result {

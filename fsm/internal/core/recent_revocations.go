@@ -99,6 +99,7 @@ func (*RecentRevocations) Check(*Machine) error { return nil }
 
 // BelongsTo lets a restore take the revocations of the snapshot, which belong to its receipts.
 func (*RecentRevocations) BelongsTo() Side { return Data }
+func (*RecentRevocations) Scoped()         {}
 
 // Memory counts nothing: recent revocations are few and small.
 func (*RecentRevocations) Memory() []MemoryCount { return nil }

@@ -37,6 +37,7 @@ func (p *revokedPaths) Memory() []MemoryCount {
 }
 
 func (*revokedPaths) BelongsTo() Side { return Data }
+func (*revokedPaths) Scoped()         {}
 
 // Merge invalidates the batch tokens that were issued between the snapshot and the restore.
 func (p *revokedPaths) Merge(mg *RestoreMerge) {

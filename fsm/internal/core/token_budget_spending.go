@@ -117,6 +117,7 @@ type SpendBudget struct {
 }
 
 func (*SpendBudget) Kind() Kind                 { return KindSpendBudget }
+func (*SpendBudget) Scoped()                    {}
 func (*SpendBudget) GoingBack(*Machine) Outcome { return FromPresent }
 func (c *SpendBudget) Sender() Caller           { return c.Caller }
 func (*SpendBudget) Price() uint64              { return 0 } // it pays its own cost

@@ -163,6 +163,7 @@ type ResizeBudget struct {
 }
 
 func (*ResizeBudget) Kind() Kind                 { return KindResizeBudget }
+func (*ResizeBudget) Scoped()                    {}
 func (*ResizeBudget) GoingBack(*Machine) Outcome { return FromPresent }
 func (c *ResizeBudget) Sender() Caller           { return c.Caller }
 
@@ -230,6 +231,7 @@ func (b *TokenBudgets) Check(m *Machine) error {
 }
 
 func (*TokenBudgets) BelongsTo() Side { return Data }
+func (*TokenBudgets) Scoped()         {}
 
 // Merge keeps the present limits and spent requests of the budgets that still exist, so that a
 // restore refills none of them. It keeps all plans and customers, whose usage may not be billed yet,

@@ -45,6 +45,7 @@ type CreateToken struct {
 }
 
 func (*CreateToken) Kind() Kind                 { return KindCreateToken }
+func (*CreateToken) Scoped()                    {}
 func (*CreateToken) GoingBack(*Machine) Outcome { return Undone }
 func (c *CreateToken) Sender() Caller           { return c.Caller }
 

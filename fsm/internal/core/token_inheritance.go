@@ -46,6 +46,7 @@ type SettleTokens struct {
 }
 
 func (*SettleTokens) Kind() Kind                 { return KindSettleTokens }
+func (*SettleTokens) Scoped()                    {}
 func (*SettleTokens) GoingBack(*Machine) Outcome { return Undone }
 
 // Growth counts settling as a part of the revocation that it prepares.

@@ -287,6 +287,7 @@ type PutLock struct {
 }
 
 func (*PutLock) Kind() Kind                 { return KindPutLock }
+func (*PutLock) Scoped()                    {}
 func (*PutLock) GoingBack(*Machine) Outcome { return FromPresent }
 func (c *PutLock) Sender() Caller           { return c.Caller }
 func (*PutLock) Traits() Traits             { return Traits{RelievesBudget: true} }
@@ -338,6 +339,7 @@ type DeleteLock struct {
 }
 
 func (*DeleteLock) Kind() Kind                 { return KindDeleteLock }
+func (*DeleteLock) Scoped()                    {}
 func (*DeleteLock) GoingBack(*Machine) Outcome { return Undone }
 func (c *DeleteLock) Sender() Caller           { return c.Caller }
 func (*DeleteLock) Traits() Traits             { return Traits{AllowsLocked: true} }
@@ -370,6 +372,7 @@ func (t *LockTable) Memory() []MemoryCount {
 }
 
 func (*LockTable) BelongsTo() Side { return Data }
+func (*LockTable) Scoped()         {}
 
 func (*LockTable) Merge(mg *RestoreMerge) {
 	ts := &mg.Restored.Tokens

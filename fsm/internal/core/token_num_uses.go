@@ -18,6 +18,7 @@ type UseToken struct {
 }
 
 func (*UseToken) Kind() Kind                 { return KindUseToken }
+func (*UseToken) Scoped()                    {}
 func (*UseToken) GoingBack(*Machine) Outcome { return TokensHold }
 func (c *UseToken) Sender() Caller           { return c.Caller }
 func (c *UseToken) Traits() Traits           { return Traits{AnyEpoch: c.AnyEpoch} }
@@ -33,6 +34,7 @@ type ChargeToken struct {
 }
 
 func (*ChargeToken) Kind() Kind                 { return KindChargeToken }
+func (*ChargeToken) Scoped()                    {}
 func (*ChargeToken) GoingBack(*Machine) Outcome { return TokensHold }
 
 func (*ChargeToken) Needs() Requirement {
@@ -99,6 +101,7 @@ func (*receiptTable) Check(*Machine) error { return nil }
 
 // BelongsTo lets a restore take the receipts of the snapshot, which describe the restored uses.
 func (*receiptTable) BelongsTo() Side { return Data }
+func (*receiptTable) Scoped()         {}
 
 func (t *receiptTable) Memory() []MemoryCount {
 	return CountedAs("receipts", func() int { return t.Footprint() })

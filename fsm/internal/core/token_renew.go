@@ -21,6 +21,7 @@ type RenewToken struct {
 }
 
 func (*RenewToken) Kind() Kind                 { return KindRenewToken }
+func (*RenewToken) Scoped()                    {}
 func (*RenewToken) GoingBack(*Machine) Outcome { return TokensHold }
 func (c *RenewToken) Sender() Caller           { return c.Caller }
 

@@ -17,6 +17,7 @@ type RevokeToken struct {
 }
 
 func (*RevokeToken) Kind() Kind       { return KindRevokeToken }
+func (*RevokeToken) Scoped()          {}
 func (c *RevokeToken) Sender() Caller { return c.Caller }
 func (*RevokeToken) Traits() Traits   { return Traits{RevokesOthers: true} }
 
@@ -56,6 +57,7 @@ type RecordSelfRevocation struct {
 }
 
 func (*RecordSelfRevocation) Kind() Kind { return KindRecordSelfRevocation }
+func (*RecordSelfRevocation) Scoped()    {}
 
 func (*RecordSelfRevocation) Needs() Requirement {
 	return Since(ArchiveVersion, refusal.ArchiveUnsupported)
@@ -76,6 +78,7 @@ type RevokeOrphan struct {
 }
 
 func (*RevokeOrphan) Kind() Kind       { return KindRevokeOrphan }
+func (*RevokeOrphan) Scoped()          {}
 func (c *RevokeOrphan) Sender() Caller { return c.Caller }
 func (*RevokeOrphan) Traits() Traits   { return Traits{KeptIfNotFound: true, RevokesOthers: true} }
 
@@ -108,6 +111,7 @@ type RevokePrefix struct {
 }
 
 func (*RevokePrefix) Kind() Kind                 { return KindRevokePrefix }
+func (*RevokePrefix) Scoped()                    {}
 func (*RevokePrefix) GoingBack(*Machine) Outcome { return TokensHold }
 func (c *RevokePrefix) Sender() Caller           { return c.Caller }
 func (*RevokePrefix) Traits() Traits             { return Traits{RevokesOthers: true} }
@@ -124,6 +128,7 @@ type RevokeForce struct {
 }
 
 func (*RevokeForce) Kind() Kind                 { return KindRevokeForce }
+func (*RevokeForce) Scoped()                    {}
 func (*RevokeForce) GoingBack(*Machine) Outcome { return TokensHold }
 func (c *RevokeForce) Sender() Caller           { return c.Caller }
 func (*RevokeForce) Traits() Traits             { return Traits{RevokesOthers: true} }

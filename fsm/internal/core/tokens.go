@@ -160,6 +160,7 @@ func (ts *Tokens) Memory() []MemoryCount {
 }
 
 func (*Tokens) BelongsTo() Side { return Data }
+func (*Tokens) Scoped()         {}
 
 func (ts *Tokens) Merge(mg *RestoreMerge) {
 	if !mg.Preview {

@@ -24,6 +24,7 @@ type RotateToken struct {
 }
 
 func (*RotateToken) Kind() core.Kind                      { return KindRotateToken }
+func (*RotateToken) Scoped()                              {}
 func (*RotateToken) GoingBack(*core.Machine) core.Outcome { return core.TokensHold }
 func (c *RotateToken) Sender() core.Caller                { return c.Caller }
 func (*RotateToken) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }

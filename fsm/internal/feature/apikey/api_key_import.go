@@ -57,6 +57,7 @@ type ImportKeys struct {
 }
 
 func (*ImportKeys) Kind() core.Kind                            { return KindImportKeys }
+func (*ImportKeys) Scoped()                                    {}
 func (*ImportKeys) GoingBack(*core.Machine) core.Outcome       { return core.Undone }
 func (c *ImportKeys) Sender() core.Caller                      { return c.Template.Caller }
 func (*ImportKeys) Traits() core.Traits                        { return core.Traits{NeedsStoredCaller: true} }
@@ -154,6 +155,7 @@ func (k *importedKeys) Check(m *core.Machine) error {
 // BelongsTo lets a restore take the keys of the snapshot. The restore removes the tokens of later imports, and
 // repeating these imports must bring them back.
 func (*importedKeys) BelongsTo() core.Side { return core.Data }
+func (*importedKeys) Scoped()              {}
 
 func (k *importedKeys) Memory() []core.MemoryCount {
 	return core.CountedAs("imported_keys", func() int { return k.set.Len() * imported.MarkBytes })

@@ -26,6 +26,7 @@ type ReportBindingRefusal struct {
 }
 
 func (*ReportBindingRefusal) Kind() core.Kind                      { return KindReportBindingRefusal }
+func (*ReportBindingRefusal) Scoped()                              {}
 func (*ReportBindingRefusal) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 
 func (*ReportBindingRefusal) Needs() core.Requirement {

@@ -32,6 +32,7 @@ type PutPlan struct {
 }
 
 func (*PutPlan) Kind() core.Kind                      { return KindPutPlan }
+func (*PutPlan) Scoped()                              {}
 func (*PutPlan) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 func (c *PutPlan) Sender() core.Caller                { return c.Caller }
 func (*PutPlan) Needs() core.Requirement              { return core.NeedsCustomers }
@@ -75,6 +76,7 @@ type DeletePlan struct {
 }
 
 func (*DeletePlan) Kind() core.Kind                      { return KindDeletePlan }
+func (*DeletePlan) Scoped()                              {}
 func (*DeletePlan) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *DeletePlan) Sender() core.Caller                { return c.Caller }
 func (*DeletePlan) Needs() core.Requirement              { return core.NeedsCustomers }
@@ -100,6 +102,7 @@ type PutCustomer struct {
 }
 
 func (*PutCustomer) Kind() core.Kind                      { return KindPutCustomer }
+func (*PutCustomer) Scoped()                              {}
 func (*PutCustomer) GoingBack(*core.Machine) core.Outcome { return core.RemovalsHold }
 func (c *PutCustomer) Sender() core.Caller                { return c.Caller }
 func (*PutCustomer) Needs() core.Requirement              { return core.NeedsCustomers }
@@ -140,6 +143,7 @@ type DeleteCustomer struct {
 }
 
 func (*DeleteCustomer) Kind() core.Kind         { return KindDeleteCustomer }
+func (*DeleteCustomer) Scoped()                 {}
 func (c *DeleteCustomer) Sender() core.Caller   { return c.Caller }
 func (*DeleteCustomer) Needs() core.Requirement { return core.NeedsCustomers }
 func (*DeleteCustomer) Traits() core.Traits     { return core.Traits{RelievesBudget: true} }

@@ -29,6 +29,7 @@ type JoinCustomer struct {
 }
 
 func (*JoinCustomer) Kind() core.Kind                  { return KindJoinCustomer }
+func (*JoinCustomer) Scoped()                          {}
 func (c *JoinCustomer) Sender() core.Caller            { return c.Caller }
 func (*JoinCustomer) Needs() core.Requirement          { return core.NeedsCustomers }
 func (*JoinCustomer) Growth(*core.Machine) core.Growth { return core.OrdinaryGrowth }

@@ -16,6 +16,7 @@ type PutEntity struct {
 }
 
 func (*PutEntity) Kind() core.Kind         { return KindPutEntity }
+func (*PutEntity) Scoped()                 {}
 func (c *PutEntity) Sender() core.Caller   { return c.Caller }
 func (*PutEntity) Needs() core.Requirement { return needsIdentity }
 
@@ -75,6 +76,7 @@ type DeleteEntities struct {
 }
 
 func (*DeleteEntities) Kind() core.Kind         { return KindDeleteEntities }
+func (*DeleteEntities) Scoped()                 {}
 func (c *DeleteEntities) Sender() core.Caller   { return c.Caller }
 func (*DeleteEntities) Traits() core.Traits     { return core.Traits{RelievesBudget: true} }
 func (*DeleteEntities) Needs() core.Requirement { return needsIdentity }
@@ -130,6 +132,7 @@ type MergeEntities struct {
 }
 
 func (*MergeEntities) Kind() core.Kind         { return KindMergeEntities }
+func (*MergeEntities) Scoped()                 {}
 func (c *MergeEntities) Sender() core.Caller   { return c.Caller }
 func (*MergeEntities) Needs() core.Requirement { return needsIdentity }
 
@@ -178,6 +181,7 @@ type PutEntityAlias struct {
 }
 
 func (*PutEntityAlias) Kind() core.Kind                    { return KindPutEntityAlias }
+func (*PutEntityAlias) Scoped()                            {}
 func (c *PutEntityAlias) Sender() core.Caller              { return c.Caller }
 func (c *PutEntityAlias) Growth(*core.Machine) core.Growth { return growthOfWrite(c.Change.Create) }
 func (*PutEntityAlias) Needs() core.Requirement            { return needsIdentity }
@@ -213,6 +217,7 @@ type DeleteEntityAlias struct {
 }
 
 func (*DeleteEntityAlias) Kind() core.Kind         { return KindDeleteEntityAlias }
+func (*DeleteEntityAlias) Scoped()                 {}
 func (c *DeleteEntityAlias) Sender() core.Caller   { return c.Caller }
 func (*DeleteEntityAlias) Needs() core.Requirement { return needsIdentity }
 
@@ -236,6 +241,7 @@ type PutGroup struct {
 }
 
 func (*PutGroup) Kind() core.Kind                    { return KindPutGroup }
+func (*PutGroup) Scoped()                            {}
 func (c *PutGroup) Sender() core.Caller              { return c.Caller }
 func (c *PutGroup) Growth(*core.Machine) core.Growth { return growthOfWrite(c.Change.Create) }
 
@@ -277,6 +283,7 @@ type DeleteGroup struct {
 }
 
 func (*DeleteGroup) Kind() core.Kind         { return KindDeleteGroup }
+func (*DeleteGroup) Scoped()                 {}
 func (c *DeleteGroup) Sender() core.Caller   { return c.Caller }
 func (*DeleteGroup) Needs() core.Requirement { return needsIdentity }
 
@@ -302,6 +309,7 @@ type PutGroupAlias struct {
 }
 
 func (*PutGroupAlias) Kind() core.Kind                    { return KindPutGroupAlias }
+func (*PutGroupAlias) Scoped()                            {}
 func (c *PutGroupAlias) Sender() core.Caller              { return c.Caller }
 func (c *PutGroupAlias) Growth(*core.Machine) core.Growth { return growthOfWrite(c.Change.Create) }
 func (*PutGroupAlias) Needs() core.Requirement            { return needsIdentity }
@@ -329,6 +337,7 @@ type DeleteGroupAlias struct {
 }
 
 func (*DeleteGroupAlias) Kind() core.Kind         { return KindDeleteGroupAlias }
+func (*DeleteGroupAlias) Scoped()                 {}
 func (c *DeleteGroupAlias) Sender() core.Caller   { return c.Caller }
 func (*DeleteGroupAlias) Needs() core.Requirement { return needsIdentity }
 

@@ -23,6 +23,7 @@ type EntityLogin struct {
 }
 
 func (*EntityLogin) Kind() core.Kind       { return KindEntityLogin }
+func (*EntityLogin) Scoped()               {}
 func (c *EntityLogin) Sender() core.Caller { return c.Transact.Caller }
 
 func (c *EntityLogin) Conflicts(m *core.Machine) bool { return c.Transact.Conflicts(m) }
@@ -95,6 +96,7 @@ type ClaimEntity struct {
 }
 
 func (*ClaimEntity) Kind() core.Kind                      { return KindClaimEntity }
+func (*ClaimEntity) Scoped()                              {}
 func (*ClaimEntity) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *ClaimEntity) Sender() core.Caller                { return c.Caller }
 func (*ClaimEntity) Traits() core.Traits                  { return core.Traits{Uncharged: true} }
@@ -123,6 +125,7 @@ type EntityRenewal struct {
 }
 
 func (*EntityRenewal) Kind() core.Kind                      { return KindEntityRenewal }
+func (*EntityRenewal) Scoped()                              {}
 func (c *EntityRenewal) Sender() core.Caller                { return c.Transact.Caller }
 func (c *EntityRenewal) Conflicts(m *core.Machine) bool     { return c.Transact.Conflicts(m) }
 func (c *EntityRenewal) Growth(m *core.Machine) core.Growth { return c.Transact.Growth(m) }
@@ -151,6 +154,7 @@ type ImportLogin struct {
 }
 
 func (*ImportLogin) Kind() core.Kind                  { return KindImportLogin }
+func (*ImportLogin) Scoped()                          {}
 func (c *ImportLogin) Sender() core.Caller            { return c.Caller }
 func (*ImportLogin) Growth(*core.Machine) core.Growth { return core.OrdinaryGrowth }
 

@@ -29,6 +29,7 @@ type PruneEntities struct {
 }
 
 func (*PruneEntities) Kind() core.Kind                      { return KindPruneEntities }
+func (*PruneEntities) Scoped()                              {}
 func (*PruneEntities) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *PruneEntities) Sender() core.Caller                { return c.Caller }
 func (c *PruneEntities) Traits() core.Traits {

@@ -24,6 +24,7 @@ type Offboard struct {
 }
 
 func (*Offboard) Kind() core.Kind         { return KindOffboard }
+func (*Offboard) Scoped()                 {}
 func (c *Offboard) Sender() core.Caller   { return c.Caller }
 func (*Offboard) Traits() core.Traits     { return core.Traits{RevokesOthers: true} }
 func (*Offboard) Needs() core.Requirement { return needsIdentity }

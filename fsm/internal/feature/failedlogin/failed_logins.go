@@ -32,6 +32,7 @@ type RecordLoginFailure struct {
 }
 
 func (*RecordLoginFailure) Kind() core.Kind                      { return KindRecordLoginFailure }
+func (*RecordLoginFailure) Scoped()                              {}
 func (*RecordLoginFailure) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 
 // Apply refuses the failure of a locked-out user. Parallel guesses would otherwise
@@ -64,6 +65,7 @@ type UnlockUser struct {
 }
 
 func (*UnlockUser) Kind() core.Kind                      { return KindUnlockUser }
+func (*UnlockUser) Scoped()                              {}
 func (*UnlockUser) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 func (c *UnlockUser) Sender() core.Caller                { return c.Caller }
 
@@ -144,6 +146,7 @@ func (lo *Lockouts) Memory() []core.MemoryCount {
 }
 
 func (*Lockouts) BelongsTo() core.Side { return core.Data }
+func (*Lockouts) Scoped()              {}
 
 // Merge takes the present failed logins for all mounts that both states have, so that a restore
 // neither ends a lockout nor repeats one that has been lifted.

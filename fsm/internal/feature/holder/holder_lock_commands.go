@@ -31,6 +31,7 @@ type LockOwn struct {
 }
 
 func (*LockOwn) Kind() core.Kind                      { return KindLockOwn }
+func (*LockOwn) Scoped()                              {}
 func (*LockOwn) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 func (c *LockOwn) Sender() core.Caller                { return c.Caller }
 func (*LockOwn) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }
@@ -116,6 +117,7 @@ type UnlockOwn struct {
 }
 
 func (*UnlockOwn) Kind() core.Kind                      { return KindUnlockOwn }
+func (*UnlockOwn) Scoped()                              {}
 func (*UnlockOwn) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *UnlockOwn) Sender() core.Caller                { return c.Caller }
 func (*UnlockOwn) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }
@@ -157,6 +159,7 @@ type DeleteHolderLocks struct {
 }
 
 func (*DeleteHolderLocks) Kind() core.Kind                      { return KindDeleteHolderLocks }
+func (*DeleteHolderLocks) Scoped()                              {}
 func (*DeleteHolderLocks) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *DeleteHolderLocks) Sender() core.Caller                { return c.Caller }
 func (*DeleteHolderLocks) Needs() core.Requirement              { return needsOwnTree }

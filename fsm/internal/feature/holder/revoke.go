@@ -33,6 +33,7 @@ type OwnSelection struct {
 }
 
 func (*RevokeOwn) Kind() core.Kind       { return KindRevokeOwn }
+func (*RevokeOwn) Scoped()               {}
 func (c *RevokeOwn) Sender() core.Caller { return c.Caller }
 func (*RevokeOwn) Traits() core.Traits {
 	return core.Traits{RevokesOthers: true, NeedsStoredCaller: true}

@@ -73,6 +73,7 @@ func (s *Secrets) Check(m *core.Machine) error {
 
 // BelongsTo lets a restore take the secrets of the snapshot.
 func (*Secrets) BelongsTo() core.Side { return core.Data }
+func (*Secrets) Scoped()              {}
 
 // The kinds of the snapshot rows of KV mounts.
 const (

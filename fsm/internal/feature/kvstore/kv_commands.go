@@ -21,6 +21,7 @@ type ChangeSecretVersions struct {
 }
 
 func (*ChangeSecretVersions) Kind() core.Kind       { return KindChangeSecretVersions }
+func (*ChangeSecretVersions) Scoped()               {}
 func (c *ChangeSecretVersions) Sender() core.Caller { return c.Caller }
 func (c *ChangeSecretVersions) Conflicts(m *core.Machine) bool {
 	return c.Path.mountChanged(m, c.Caller)
@@ -55,6 +56,7 @@ type DeleteSecret struct {
 }
 
 func (*DeleteSecret) Kind() core.Kind                      { return KindDeleteSecret }
+func (*DeleteSecret) Scoped()                              {}
 func (*DeleteSecret) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *DeleteSecret) Sender() core.Caller                { return c.Caller }
 func (c *DeleteSecret) Conflicts(m *core.Machine) bool     { return c.Path.mountChanged(m, c.Caller) }
@@ -92,6 +94,7 @@ type CustomMetadata struct {
 }
 
 func (*PutSecretMetadata) Kind() core.Kind                      { return KindPutSecretMetadata }
+func (*PutSecretMetadata) Scoped()                              {}
 func (*PutSecretMetadata) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *PutSecretMetadata) Sender() core.Caller                { return c.Caller }
 func (c *PutSecretMetadata) Growth(m *core.Machine) core.Growth {
@@ -145,6 +148,7 @@ type ConfigureSecrets struct {
 }
 
 func (*ConfigureSecrets) Kind() core.Kind                      { return KindConfigureSecrets }
+func (*ConfigureSecrets) Scoped()                              {}
 func (*ConfigureSecrets) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *ConfigureSecrets) Sender() core.Caller                { return c.Caller }
 func (c *ConfigureSecrets) Conflicts(m *core.Machine) bool     { return c.Path.mountChanged(m, c.Caller) }
@@ -165,6 +169,7 @@ type ReplaceUnusedMount struct {
 }
 
 func (*ReplaceUnusedMount) Kind() core.Kind                      { return KindReplaceUnusedMount }
+func (*ReplaceUnusedMount) Scoped()                              {}
 func (*ReplaceUnusedMount) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *ReplaceUnusedMount) Sender() core.Caller                { return c.Enable.Caller }
 func (*ReplaceUnusedMount) Growth(*core.Machine) core.Growth     { return core.OrdinaryGrowth }

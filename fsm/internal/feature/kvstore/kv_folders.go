@@ -23,6 +23,7 @@ type DeleteSecrets struct {
 }
 
 func (*DeleteSecrets) Kind() core.Kind                      { return KindDeleteSecrets }
+func (*DeleteSecrets) Scoped()                              {}
 func (*DeleteSecrets) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *DeleteSecrets) Sender() core.Caller                { return c.Caller }
 func (c *DeleteSecrets) Traits() core.Traits {
@@ -64,6 +65,7 @@ type CopySecrets struct {
 }
 
 func (*CopySecrets) Kind() core.Kind       { return KindCopySecrets }
+func (*CopySecrets) Scoped()               {}
 func (c *CopySecrets) Sender() core.Caller { return c.Caller }
 func (c *CopySecrets) Traits() core.Traits { return core.Traits{Extra: c.Extra} }
 

@@ -39,6 +39,7 @@ type ImportedVersion struct {
 }
 
 func (*ImportSecret) Kind() core.Kind                      { return KindImportSecret }
+func (*ImportSecret) Scoped()                              {}
 func (*ImportSecret) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *ImportSecret) Sender() core.Caller                { return c.Caller }
 func (c *ImportSecret) Conflicts(m *core.Machine) bool     { return c.Path.mountChanged(m, c.Caller) }

@@ -18,6 +18,7 @@ type RecoverSecrets struct {
 }
 
 func (*RecoverSecrets) Kind() core.Kind                  { return KindRecoverSecrets }
+func (*RecoverSecrets) Scoped()                          {}
 func (c *RecoverSecrets) Sender() core.Caller            { return c.Copy.Caller }
 func (c *RecoverSecrets) Traits() core.Traits            { return core.Traits{Extra: c.Copy.Extra} }
 func (*RecoverSecrets) Needs() core.Requirement          { return core.RecoveryRequirement }

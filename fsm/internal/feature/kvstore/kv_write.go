@@ -78,6 +78,7 @@ type WriteSecret struct {
 }
 
 func (*WriteSecret) Kind() core.Kind                      { return KindWriteSecret }
+func (*WriteSecret) Scoped()                              {}
 func (*WriteSecret) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (*WriteSecret) Traits() core.Traits                  { return core.Traits{CopiesTexts: true} }
 func (c *WriteSecret) Sender() core.Caller                { return c.Caller }

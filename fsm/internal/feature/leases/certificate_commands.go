@@ -62,6 +62,7 @@ const (
 )
 
 func (*ChangeCertificates) Kind() core.Kind       { return KindChangeCertificates }
+func (*ChangeCertificates) Scoped()               {}
 func (c *ChangeCertificates) Sender() core.Caller { return c.Step.Caller }
 
 func (c *ChangeCertificates) Traits() core.Traits {

@@ -47,6 +47,7 @@ func (cs *Certificates) mergeEndedIssuers(mg *core.RestoreMerge, restored map[st
 }
 
 func (*Certificates) BelongsTo() core.Side { return core.Data }
+func (*Certificates) Scoped()              {}
 
 // Merge keeps the certificates and the revocations of the present state in the restored mounts: a
 // restore takes no certificate back from its holder. The present issuers stay if their keys do; see

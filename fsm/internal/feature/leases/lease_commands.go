@@ -19,6 +19,7 @@ type IssueLease struct {
 }
 
 func (*IssueLease) Kind() core.Kind                  { return KindIssueLease }
+func (*IssueLease) Scoped()                          {}
 func (c *IssueLease) Sender() core.Caller            { return c.Step.Caller }
 func (c *IssueLease) Conflicts(m *core.Machine) bool { return c.Step.Conflicts(m) }
 func (*IssueLease) Traits() core.Traits              { return core.Traits{NeedsStoredCaller: true} }
@@ -44,6 +45,7 @@ type BeginLease struct {
 }
 
 func (*BeginLease) Kind() core.Kind                  { return KindBeginLease }
+func (*BeginLease) Scoped()                          {}
 func (c *BeginLease) Sender() core.Caller            { return c.Step.Caller }
 func (c *BeginLease) Conflicts(m *core.Machine) bool { return c.Step.Conflicts(m) }
 func (*BeginLease) Traits() core.Traits              { return core.Traits{NeedsStoredCaller: true, Uncharged: true} }
@@ -68,6 +70,7 @@ type CommitLease struct {
 }
 
 func (*CommitLease) Kind() core.Kind                      { return KindCommitLease }
+func (*CommitLease) Scoped()                              {}
 func (*CommitLease) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *CommitLease) Sender() core.Caller                { return c.Caller }
 func (*CommitLease) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true, AnyEpoch: true} }
@@ -102,6 +105,7 @@ type AbandonLease struct {
 }
 
 func (*AbandonLease) Kind() core.Kind                      { return KindAbandonLease }
+func (*AbandonLease) Scoped()                              {}
 func (*AbandonLease) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 
 // Apply revokes the intent or lease. A missing or revoked one is no error.
@@ -122,6 +126,7 @@ type RenewLease struct {
 }
 
 func (*RenewLease) Kind() core.Kind                  { return KindRenewLease }
+func (*RenewLease) Scoped()                          {}
 func (c *RenewLease) Sender() core.Caller            { return c.Step.Caller }
 func (c *RenewLease) Conflicts(m *core.Machine) bool { return c.Step.Conflicts(m) }
 
@@ -165,6 +170,7 @@ type RevokeLease struct {
 }
 
 func (*RevokeLease) Kind() core.Kind       { return KindRevokeLease }
+func (*RevokeLease) Scoped()               {}
 func (c *RevokeLease) Sender() core.Caller { return c.Caller }
 func (*RevokeLease) Price() uint64         { return 0 }
 func (*RevokeLease) Traits() core.Traits   { return core.Traits{RelievesBudget: true} }
@@ -239,6 +245,7 @@ type RetryRevocation struct {
 }
 
 func (*RetryRevocation) Kind() core.Kind                      { return KindRetryRevocation }
+func (*RetryRevocation) Scoped()                              {}
 func (*RetryRevocation) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *RetryRevocation) Sender() core.Caller                { return c.Caller }
 

@@ -287,6 +287,7 @@ func (ls *Leases) footprint() int {
 }
 
 func (*Leases) BelongsTo() core.Side { return core.Data }
+func (*Leases) Scoped()              {}
 
 func (ls *Leases) Merge(mg *core.RestoreMerge) {
 	ls.keepRenewals(Of(mg.Present))

@@ -113,6 +113,7 @@ const (
 )
 
 func (*MFA) BelongsTo() core.Side { return core.Data }
+func (*MFA) Scoped()              {}
 
 // Merge takes methods and enforcements from the snapshot, like policies. Secrets are protections:
 // where both states have the method and the entity, the present secret, or its absence, stays. So a

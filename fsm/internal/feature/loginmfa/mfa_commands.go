@@ -18,6 +18,7 @@ type PutMFAMethod struct {
 }
 
 func (*PutMFAMethod) Kind() core.Kind         { return KindPutMFAMethod }
+func (*PutMFAMethod) Scoped()                 {}
 func (c *PutMFAMethod) Sender() core.Caller   { return c.Caller }
 func (*PutMFAMethod) Needs() core.Requirement { return needsMFA }
 
@@ -54,6 +55,7 @@ type DeleteMFAMethod struct {
 }
 
 func (*DeleteMFAMethod) Kind() core.Kind       { return KindDeleteMFAMethod }
+func (*DeleteMFAMethod) Scoped()               {}
 func (c *DeleteMFAMethod) Sender() core.Caller { return c.Caller }
 
 func (c *DeleteMFAMethod) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
@@ -73,6 +75,7 @@ type PutMFAEnforcement struct {
 }
 
 func (*PutMFAEnforcement) Kind() core.Kind       { return KindPutMFAEnforcement }
+func (*PutMFAEnforcement) Scoped()               {}
 func (c *PutMFAEnforcement) Sender() core.Caller { return c.Caller }
 
 func (c *PutMFAEnforcement) Conflicts(m *core.Machine) bool {
@@ -106,6 +109,7 @@ type DeleteMFAEnforcement struct {
 }
 
 func (*DeleteMFAEnforcement) Kind() core.Kind                      { return KindDeleteMFAEnforcement }
+func (*DeleteMFAEnforcement) Scoped()                              {}
 func (*DeleteMFAEnforcement) GoingBack(*core.Machine) core.Outcome { return core.RemovalsHold }
 func (c *DeleteMFAEnforcement) Sender() core.Caller                { return c.Caller }
 
@@ -121,6 +125,7 @@ type AddMFASecret struct {
 }
 
 func (*AddMFASecret) Kind() core.Kind                  { return KindAddMFASecret }
+func (*AddMFASecret) Scoped()                          {}
 func (c *AddMFASecret) Sender() core.Caller            { return c.Caller }
 func (*AddMFASecret) Growth(*core.Machine) core.Growth { return core.OrdinaryGrowth }
 
@@ -151,6 +156,7 @@ type DestroyMFASecret struct {
 }
 
 func (*DestroyMFASecret) Kind() core.Kind       { return KindDestroyMFASecret }
+func (*DestroyMFASecret) Scoped()               {}
 func (c *DestroyMFASecret) Sender() core.Caller { return c.Caller }
 
 func (c *DestroyMFASecret) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
@@ -170,6 +176,7 @@ type UnlockMFASecret struct {
 }
 
 func (*UnlockMFASecret) Kind() core.Kind                      { return KindUnlockMFASecret }
+func (*UnlockMFASecret) Scoped()                              {}
 func (*UnlockMFASecret) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 func (c *UnlockMFASecret) Sender() core.Caller                { return c.Caller }
 
@@ -204,6 +211,7 @@ type VerifyMFA struct {
 }
 
 func (*VerifyMFA) Kind() core.Kind { return KindVerifyMFA }
+func (*VerifyMFA) Scoped()         {}
 
 func (c *VerifyMFA) Conflicts(m *core.Machine) bool {
 	return !m.HasEntity(c.Entity) || Of(m).Table.Outdates(c.verification())

@@ -30,6 +30,7 @@ const (
 )
 
 func (*RecordMiss) Kind() core.Kind                      { return KindRecordMiss }
+func (*RecordMiss) Scoped()                              {}
 func (*RecordMiss) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (*RecordMiss) Needs() core.Requirement              { return needsUndo }
 

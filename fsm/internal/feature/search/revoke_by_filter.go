@@ -18,6 +18,7 @@ type RevokeByFilter struct {
 }
 
 func (*RevokeByFilter) Kind() core.Kind       { return KindRevokeByFilter }
+func (*RevokeByFilter) Scoped()               {}
 func (c *RevokeByFilter) Sender() core.Caller { return c.Caller }
 func (*RevokeByFilter) Traits() core.Traits   { return core.Traits{RevokesOthers: true} }
 

@@ -105,6 +105,7 @@ func (u *Usage) Check(m *core.Machine) error {
 }
 
 func (*Usage) BelongsTo() core.Side { return core.Data }
+func (*Usage) Scoped()              {}
 
 // Merge keeps the present counts of the restored tokens, because a restore does not undo requests.
 func (u *Usage) Merge(mg *core.RestoreMerge) {

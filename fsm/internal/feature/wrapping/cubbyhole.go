@@ -92,6 +92,7 @@ type WriteCubbyhole struct {
 }
 
 func (*WriteCubbyhole) Kind() core.Kind                      { return KindWriteCubbyhole }
+func (*WriteCubbyhole) Scoped()                              {}
 func (*WriteCubbyhole) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *WriteCubbyhole) Sender() core.Caller                { return c.Caller }
 func (*WriteCubbyhole) Traits() core.Traits                  { return core.Traits{NeedsStoredCaller: true} }
@@ -132,6 +133,7 @@ type DeleteCubbyhole struct {
 }
 
 func (*DeleteCubbyhole) Kind() core.Kind       { return KindDeleteCubbyhole }
+func (*DeleteCubbyhole) Scoped()               {}
 func (c *DeleteCubbyhole) Sender() core.Caller { return c.Caller }
 func (*DeleteCubbyhole) Traits() core.Traits   { return core.Traits{NeedsStoredCaller: true} }
 
@@ -167,6 +169,7 @@ func (h *CubbyholeStore) Memory() []core.MemoryCount {
 }
 
 func (*CubbyholeStore) BelongsTo() core.Side { return core.Data }
+func (*CubbyholeStore) Scoped()              {}
 
 // Merge lowers the versions of entries that come from a longer log.
 func (h *CubbyholeStore) Merge(mg *core.RestoreMerge) {

@@ -54,6 +54,7 @@ type WrapHolder struct {
 }
 
 func (*Wrap) Kind() core.Kind         { return KindWrap }
+func (*Wrap) Scoped()                 {}
 func (*Wrap) Traits() core.Traits     { return core.Traits{Layer: core.ResponseLayer} }
 func (c *Wrap) Wrapped() core.Command { return c.command }
 
@@ -170,6 +171,7 @@ type Unwrap struct {
 }
 
 func (*Unwrap) Kind() core.Kind                      { return KindUnwrap }
+func (*Unwrap) Scoped()                              {}
 func (*Unwrap) GoingBack(*core.Machine) core.Outcome { return core.TokensHold }
 func (c *Unwrap) Sender() core.Caller                { return c.Caller }
 func (*Unwrap) Price() uint64                        { return 1 } // it revokes only as a side effect
