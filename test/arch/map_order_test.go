@@ -44,7 +44,7 @@ func mapRanges(t *testing.T, files []*file, imports types.Importer) []string {
 	}
 	var found []string
 	for _, f := range files {
-		excused := f.reasons()
+		excused := f.reasons("order")
 		for _, n := range f.nodes {
 			r, ok := n.(*ast.RangeStmt)
 			if !ok {
@@ -58,12 +58,12 @@ func mapRanges(t *testing.T, files []*file, imports types.Importer) []string {
 	return found
 }
 
-// reasons returns the lines that a comment "// order: …" covers: its own and the next.
-func (f *file) reasons() map[int]bool {
+// reasons returns the lines that a comment such as "// order: …" covers: its own and the next.
+func (f *file) reasons(rule string) map[int]bool {
 	lines := map[int]bool{}
 	for _, group := range f.ast.Comments {
 		for _, c := range group.List {
-			if reason, ok := strings.CutPrefix(c.Text, "// order: "); ok && len(reason) > 3 {
+			if reason, ok := strings.CutPrefix(c.Text, "// "+rule+": "); ok && len(reason) > 3 {
 				lines[f.line(c)] = true
 				lines[f.line(c)+1] = true
 			}

@@ -176,7 +176,7 @@ var bugs = []bug{
 		{"fsm/internal/core/token_entity.go", "s := a.Store.Standing(id); s != identity.Active {", `s := a.Store.Standing(id); s != identity.Active && (!PLANTED || l.Mount != "") {`},
 	}},
 	{"first-logins-race", "apply accepts a first login although another one has made the entity meanwhile", []string{"entity"}, []edit{
-		{"fsm/internal/feature/entity/entity_login.go", "case !a.Store.Expects(c, &outcome):", "case !PLANTED && !a.Store.Expects(c, &outcome):"},
+		{"fsm/internal/feature/entity/entity_login.go", "case !store.Expects(c, &outcome):", "case !PLANTED && !store.Expects(c, &outcome):"},
 	}},
 	{"budget-checked-early", "only the node that receives a request checks whether its budget is empty", []string{"P12"}, []edit{
 		{"fsm/internal/core/token_budget_spending.go", "short := chain.Short(cost); short != nil {", "short := chain.Short(cost); !PLANTED && short != nil {"},

@@ -27,7 +27,11 @@ func (c *BatchLogin) Apply(m *Machine, x *ApplyContext) Result {
 	if t.Login != nil || t.Renew != nil {
 		return Refuse(Invalid, refusal.BatchLoginWithEffect)
 	}
+	if _, r, ok := x.ResolveMount(m, t.Mount, t.UUID); !ok {
+		return r
+	}
 	for _, admit := range m.Hooks.AdmitLogin {
+		// scope: the mount is resolved.
 		if r, ok := admit(m, t, c.Alias); !ok {
 			return r
 		}
@@ -35,6 +39,7 @@ func (c *BatchLogin) Apply(m *Machine, x *ApplyContext) Result {
 	r := t.Apply(m, x)
 	if r.Code == 0 {
 		for _, hook := range m.Hooks.LoggedIn {
+			// scope: the mount is resolved.
 			hook(m, t, c.Alias)
 		}
 	}

@@ -89,19 +89,19 @@ func (m *Machine) createInBudgets(c *CreateToken, x *ApplyContext) Result {
 		return b.Create(&c.Token, outer, c.Budgets, insert)
 	}
 	name := c.Token.Meta[budget.CustomerKey]
-	if r, ok := b.CheckCustomerKey(&ro, outer, c.Customer, name); !ok {
+	customer, exists := x.ResolveCustomer(m, c.Customer)
+	if r, ok := b.CheckCustomerKey(&ro, outer, customer, name); !ok {
 		return r
 	}
-	isNew := !b.Table.Has(c.Customer)
-	if isNew {
-		b.Table.AddCustomer(c.Customer, name, ro.KeyPlan, b.date(x.At))
+	if !exists {
+		b.Table.AddCustomer(customer, name, ro.KeyPlan, b.date(x.At))
 	}
 	if outer == 0 {
-		outer = c.Customer
+		outer = customer
 	}
 	r := b.Create(&c.Token, outer, c.Budgets, insert)
-	if r.Code != 0 && isNew {
-		b.Table.DeleteCustomer(c.Customer)
+	if r.Code != 0 && !exists {
+		b.Table.DeleteCustomer(customer)
 	}
 	return r
 }

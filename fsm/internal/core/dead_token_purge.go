@@ -124,6 +124,7 @@ func (c *ForRequest) Apply(m *Machine, _ *ApplyContext) Result {
 	var applied []func()
 	if c.Note != nil && m.Meta.Supports(UndoVersion) {
 		for _, hook := range m.Hooks.NotedRequest {
+			// scope: the note names only the caller.
 			applied = append(applied, hook(m, c))
 		}
 	}

@@ -132,11 +132,14 @@ func (c *Transact) Apply(m *Machine, x *ApplyContext) Result {
 	if c.Login != nil && c.Renew != nil {
 		return Refuse(Invalid, refusal.SeveralEffects)
 	}
-	after, err := c.StorageAfterWrites(ordered.At(m.Mounts.Stores, c.UUID), &m.Meta)
+	mt, r, ok := x.ResolveMount(m, c.Mount, c.UUID)
+	if !ok {
+		return r
+	}
+	after, err := c.StorageAfterWrites(m.Mounts.Storage(mt.UUID), &m.Meta)
 	if err != nil {
 		return RefuseFor(Invalid, err)
 	}
-	var r Result
 	switch {
 	case c.Login != nil:
 		r = c.login(m, x)
@@ -144,7 +147,7 @@ func (c *Transact) Apply(m *Machine, x *ApplyContext) Result {
 		r = c.Renew.apply(m, x)
 	}
 	if r.Code == 0 {
-		m.Mounts.SetStorage(c.UUID, after)
+		m.Mounts.SetStorage(mt.UUID, after)
 	}
 	return r
 }
@@ -198,6 +201,7 @@ func (c *Transact) StorageAfterWrites(s storage.Store, md *Metadata) (storage.St
 // login creates the token.
 func (c *Transact) login(m *Machine, x *ApplyContext) Result {
 	for _, admit := range m.Hooks.AdmitLogin {
+		// scope: Apply has resolved the mount.
 		if r, ok := admit(m, c, c.Login.Alias); !ok {
 			return r
 		}
@@ -216,6 +220,7 @@ func (c *Transact) login(m *Machine, x *ApplyContext) Result {
 	r := create.Insert(m, &ApplyContext{Index: x.Index, At: x.At})
 	if r.Code == 0 {
 		for _, hook := range m.Hooks.LoggedIn {
+			// scope: Apply has resolved the mount.
 			hook(m, c, c.Login.Alias)
 		}
 	}
@@ -223,7 +228,7 @@ func (c *Transact) login(m *Machine, x *ApplyContext) Result {
 }
 
 func (c *Renewal) apply(m *Machine, x *ApplyContext) Result {
-	ref := m.Tokens.FindLive(c.Target)
+	ref := x.ResolveToken(m, c.Target)
 	if ref == 0 {
 		return Refuse(NotFound, refusal.TokenNotFound)
 	}

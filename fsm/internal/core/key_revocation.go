@@ -29,9 +29,8 @@ func (c *RevokeKey) Apply(m *Machine, x *ApplyContext) Result {
 	if c.Leaked {
 		cause = causeLeaked
 	}
-	hash, replaced := m.TokenOfRevokedKey(c.Key, x.At)
-	switch ref := ts.FindLive(Target{Token: hash}); {
-	case ref == 0 || c.Leaked && !m.AcceptsLeakReport(hash, x.At):
+	switch ref, replaced := x.ResolveKey(m, c.Key); {
+	case ref == 0 || c.Leaked && !m.AcceptsLeakReport(ts.Forest.Token(ref).Hash(), x.At):
 	case !replaced.OutlivesKey(c.Caller.Token):
 		m.RevokeTree(ref, cause)
 		return Result{Count: 1}

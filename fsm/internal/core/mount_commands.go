@@ -27,6 +27,7 @@ func (c *EnableMount) Apply(m *Machine, _ *ApplyContext) Result {
 		return r
 	}
 	for _, admit := range m.Hooks.AdmitMount {
+		// scope: the IDs of the mount are new.
 		if r, ok := admit(m, c.Mount); !ok {
 			return r
 		}
@@ -47,6 +48,7 @@ func (c *EnableMount) Check(m *Machine) Result {
 			return Refuse(Invalid, refusal.DuplicateMountID)
 		}
 	}
+	// scope: a new UUID must be unique in the cluster.
 	if _, disabled := ordered.Get(m.Mounts.Disabled, c.Mount.UUID); disabled {
 		return Refuse(Invalid, refusal.DuplicateDisabledMountID)
 	}
@@ -85,10 +87,10 @@ func (c *TuneMount) Growth(m *Machine) Growth {
 	return OrdinaryGrowth
 }
 
-func (c *TuneMount) Apply(m *Machine, _ *ApplyContext) Result {
-	old, ok := m.Mounts.MountAt(c.Mount.Path, c.Mount.UUID)
+func (c *TuneMount) Apply(m *Machine, x *ApplyContext) Result {
+	old, r, ok := x.ResolveMount(m, c.Mount.Path, c.Mount.UUID)
 	if !ok {
-		return Refuse(NotFound, refusal.MountNotFound, mount.ShortPath(c.Mount.Path))
+		return r
 	}
 	if old.Type != c.Mount.Type || old.Accessor != c.Mount.Accessor {
 		return Refuse(Invalid, refusal.MountIdentityChanged)

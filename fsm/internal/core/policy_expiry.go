@@ -19,6 +19,7 @@ func expiryKey(p *policy.Policy) string {
 
 func (r *Rules) indexExpiry(p *policy.Policy) {
 	if p.Expiration != 0 {
+		// scope: the key has no ID, only the expiration and the name.
 		r.expiring = ordered.Put(r.expiring, expiryKey(p), p.Name, 0)
 	}
 }

@@ -93,6 +93,8 @@ func (ts *Tokens) HasDead(now token.Instant) bool {
 // Create calls insert to add the token rec inside the budget of its creator, which may be 0. Before,
 // it opens a budget for each of the limits that is not zero, the outermost first, and sets
 // rec.Budget.
+//
+// scope: the token and the opened budgets are new.
 func (b *TokenBudgets) Create(
 	rec *token.Record, creator token.BudgetID, limits []budget.Limits, insert func() Result,
 ) Result {
@@ -177,16 +179,16 @@ func (c *ResizeBudget) Growth(*Machine) Growth {
 // Apply refuses a caller that is in the budget itself, whatever its policies: it would escape.
 func (c *ResizeBudget) Apply(m *Machine, x *ApplyContext) Result {
 	b := &m.Tokens.Budgets
-	chain := b.Chain(c.ID, 0)
+	chain := x.ResolveBudget(m, c.ID)
 	switch {
 	case len(chain) == 0:
 		return Refuse(NotFound, refusal.BudgetNotFound, c.ID)
 	case slices.ContainsFunc(b.Chain(x.Budget, 0), func(own budget.Budget) bool { return own.ID == c.ID }):
 		return Refuse(Invalid, refusal.OwnBudget, c.ID)
 	case chain[0].Plan != 0:
-		return Refuse(Invalid, refusal.BudgetOfCustomer, c.ID, b.Table.Customer(c.ID).Name)
+		return Refuse(Invalid, refusal.BudgetOfCustomer, c.ID, b.Table.Customer(chain[0].ID).Name)
 	}
-	l := chain[0].Limits
+	id, l := chain[0].ID, chain[0].Limits
 	SetIfPresent(&l.Requests, c.Requests)
 	SetIfPresent(&l.Tokens, c.Tokens)
 	if l.Requests == 0 {
@@ -198,8 +200,8 @@ func (c *ResizeBudget) Apply(m *Machine, x *ApplyContext) Result {
 	if r, ok := b.checkLimits(l); !ok {
 		return r
 	}
-	b.Table.Resize(c.ID, l, c.Reset, m.Date())
-	m.Meta.Events.Add(b.Event(EventBudgetChanged, c.ID))
+	b.Table.Resize(id, l, c.Reset, m.Date())
+	m.Meta.Events.Add(b.Event(EventBudgetChanged, id))
 	return Result{}
 }
 

@@ -72,7 +72,7 @@ func (c *CreateToken) Growth(*Machine) Growth {
 // Apply repeats all checks of the proposer, whose replica may have been behind.
 func (c *CreateToken) Apply(m *Machine, x *ApplyContext) Result {
 	create := *c
-	if r, ok := m.Tokens.assignEntity(&create.Token, x); !ok {
+	if r, ok := m.assignEntity(&create.Token, x); !ok {
 		return r
 	}
 	m.withholdIssuer(&create.Token, c.Token.Login.Entity)
@@ -133,12 +133,14 @@ func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 	}
 	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.At, rec.NumUses, rec.TTL, 0,
 		deadlineOf(&rec, x.At)
+	// scope: a new hash and a new accessor must be unique in the cluster.
 	ref, r := m.InsertToken(&rec, parent, holder)
 	if r.Code != 0 {
 		return r
 	}
 	if m.Dedup.Answers.Len() > 0 {
-		m.Dedup.Answers.Drop(rec.Hash) // records of an earlier token with this hash
+		// scope: the records of any earlier token with this hash must go.
+		m.Dedup.Answers.Drop(rec.Hash)
 	}
 	m.Meta.Events.AddToken(EventTokenCreated, "", m.Tokens.Forest.Token(ref))
 	return Result{Token: &rec}

@@ -102,8 +102,8 @@ func (ts *Tokens) BatchStatus(b *BatchToken, now token.Instant) TokenStatus {
 // assignEntity completes the entities of a token that its caller creates. It has the entity of its
 // parent, unless its role lets it have that of an alias. It returns a refusal and false if the
 // record claims anything else.
-func (ts *Tokens) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok bool) {
-	asked := rec.Login
+func (m *Machine) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok bool) {
+	ts, asked := &m.Tokens, rec.Login
 	if !ts.Meta.Supports(IdentityVersion) {
 		if !asked.IsZero() {
 			return Refuse(Invalid, refusal.LoginTokenWithoutLogin), false
@@ -120,7 +120,7 @@ func (ts *Tokens) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok
 		return Refuse(Invalid, refusal.LoginTokenWithoutLogin), false
 	case rec.Login.CountEntities() > token.MaxEntities:
 		return Refuse(Invalid, refusal.TooManyTokenEntities, token.MaxEntities), false
-	case rec.Login.Entity != parent.Entity && ts.Identities.Store.Standing(rec.Login.Entity) != identity.Active:
+	case rec.Login.Entity != parent.Entity && x.Identities(m).Standing(rec.Login.Entity) != identity.Active:
 		return Refuse(Forbidden, refusal.PermissionDenied), false
 	}
 	return r, true

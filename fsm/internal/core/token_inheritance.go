@@ -54,12 +54,12 @@ func (*SettleTokens) Growth(*Machine) Growth { return rescueGrowth }
 
 // Apply skips dead and settled tokens. A refusal keeps the tokens before it settled, which changes
 // nothing that clients see.
-func (c *SettleTokens) Apply(m *Machine, _ *ApplyContext) Result {
+func (c *SettleTokens) Apply(m *Machine, x *ApplyContext) Result {
 	if !m.Meta.Supports(InheritanceVersion) || len(c.Tokens) > maxSettledTokens {
 		return Refuse(Invalid, refusal.InvalidSettlement, maxSettledTokens, InheritanceVersion)
 	}
 	for _, accessor := range c.Tokens {
-		ref := m.Tokens.FindLive(Target{Accessor: accessor})
+		ref := x.ResolveToken(m, Target{Accessor: accessor})
 		if ref == 0 {
 			continue
 		}

@@ -48,7 +48,7 @@ func (c *RenewToken) Stale(m *Machine, epoch uint64) bool {
 // Apply follows Vault's CalculateTTL: a period overrides the increment, the increment overrides the
 // last granted TTL, and the deadline never exceeds the creation time plus the effective maximum.
 func (c *RenewToken) Apply(m *Machine, x *ApplyContext) Result {
-	ref := m.Tokens.FindLive(c.Target)
+	ref := x.ResolveToken(m, c.Target)
 	if ref == 0 {
 		return Refuse(NotFound, refusal.TokenNotFound)
 	}

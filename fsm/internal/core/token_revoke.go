@@ -21,13 +21,14 @@ func (*RevokeToken) Scoped()          {}
 func (c *RevokeToken) Sender() Caller { return c.Caller }
 func (*RevokeToken) Traits() Traits   { return Traits{RevokesOthers: true} }
 
-func (c *RevokeToken) Apply(m *Machine, _ *ApplyContext) Result {
-	ref := m.Tokens.FindLive(c.Target)
+func (c *RevokeToken) Apply(m *Machine, x *ApplyContext) Result {
+	ref := x.ResolveToken(m, c.Target)
 	if ref == 0 {
-		m.Dedup.Answers.DropDeadCaller(c.Target.Token, c.Target.Accessor)
-		m.Tokens.Receipts.Revoke(c.Target.Token, c.Target.Accessor)
+		ended := x.ResolveEndedToken(c.Target)
+		m.Dedup.Answers.DropDeadCaller(ended.Token, ended.Accessor)
+		m.Tokens.Receipts.Revoke(ended.Token, ended.Accessor)
 		for _, hook := range m.Hooks.RevokingUnknown {
-			hook(m, c.Target)
+			hook(m, ended)
 		}
 		return Result{}
 	}
@@ -82,8 +83,8 @@ func (*RevokeOrphan) Scoped()          {}
 func (c *RevokeOrphan) Sender() Caller { return c.Caller }
 func (*RevokeOrphan) Traits() Traits   { return Traits{KeptIfNotFound: true, RevokesOthers: true} }
 
-func (c *RevokeOrphan) Apply(m *Machine, _ *ApplyContext) Result {
-	ref := m.Tokens.FindLive(c.Target)
+func (c *RevokeOrphan) Apply(m *Machine, x *ApplyContext) Result {
+	ref := x.ResolveToken(m, c.Target)
 	if ref == 0 {
 		return Refuse(NotFound, refusal.OrphanTargetNotFound)
 	}

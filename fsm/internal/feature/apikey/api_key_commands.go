@@ -46,7 +46,7 @@ func (c *RotateToken) Stale(m *core.Machine, epoch uint64) bool {
 
 func (c *RotateToken) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	ts := &m.Tokens
-	ref := ts.FindLive(core.Target{Accessor: c.Target})
+	ref := x.ResolveToken(m, core.Target{Accessor: c.Target})
 	if ref == 0 {
 		return core.Refuse(core.NotFound, refusal.TokenNotFound)
 	}
@@ -70,6 +70,7 @@ func (c *RotateToken) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if r, ok := c.check(m, &rec, last); !ok {
 		return r
 	}
+	// scope: the rotation names only the resolved token and its keys.
 	next := c.after(last, &rec, ref == x.Caller)
 	if !m.Meta.Supports(core.LineageVersion) {
 		next.Origin = token.Hash{}
@@ -78,6 +79,7 @@ func (c *RotateToken) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.Refuse(core.Invalid, refusal.DuplicateTokenID)
 	}
 	m.Rules.Epoch++
+	// scope: the key is new.
 	next.Key, next.At, next.Epoch = c.Key, x.At, m.Rules.Epoch
 	ts.Rotations.Put(next)
 	ts.Forest.SetRotated(ref, c.Hint, rec.Login.Issuers)
@@ -129,6 +131,7 @@ func (c *RotateToken) check(m *core.Machine, rec *token.Record, last *core.Rotat
 	case !c.Reissue && overlaps && c.OverlapEnd != 0:
 		end := m.Calendar().Time(last.PreviousEnd)
 		r = core.Refuse(core.Invalid, refusal.OverlapRunning, end.Format(time.RFC3339))
+	// scope: a new key must be unique in the cluster.
 	case c.Key.IsZero() || ts.Forest.Find(c.Key) != 0 || ts.Rotations.Of(c.Key) != nil:
 		r = core.Refuse(core.Invalid, refusal.DuplicateTokenID)
 	default:

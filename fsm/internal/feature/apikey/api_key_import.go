@@ -79,6 +79,7 @@ func (c *ImportKeys) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	}
 	outcomes, created := make([]core.ImportOutcome, 0, len(c.Keys)), uint64(0)
 	for i := range c.Keys {
+		// scope: a new hash must be unique in the cluster.
 		outcome, _ := PreviewImport(m, &c.Keys[i], c.Revive, x.At)
 		if outcome == core.KeyImported {
 			if created > 0 && (m.MemoryFull() || budgets.Short(created+1) != nil) {
@@ -136,6 +137,7 @@ func (c *ImportKeys) create(m *core.Machine, x *core.ApplyContext, k *ImportedKe
 	if r.Code != 0 {
 		return r
 	}
+	// scope: the token with this hash is new.
 	importedOf(m).set = importedOf(m).set.With(imported.MarkOf(k.Hash))
 	for i := first; i < len(m.Meta.Events.List); i++ {
 		if e := &m.Meta.Events.List[i]; e.Type == core.EventTokenCreated {

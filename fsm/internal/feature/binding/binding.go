@@ -39,6 +39,7 @@ func (c *ReportBindingRefusal) Apply(m *core.Machine, _ *core.ApplyContext) core
 		e.Cause = "other_key"
 	}
 	if c.Token != "" {
+		// scope: the token is the sender of the refused request.
 		ref := m.Tokens.FindLive(core.Target{Accessor: c.Token})
 		if ref == 0 {
 			return core.Result{}

@@ -119,17 +119,18 @@ func (c *PutCustomer) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if r, ok := checkOperator(b, x); !ok {
 		return r
 	}
-	switch r, ok := b.CheckName(c.ID, c.Name); {
+	id, exists := x.ResolveCustomer(m, c.ID)
+	switch r, ok := b.CheckName(id, c.Name); {
 	case !ok:
 		return r
 	case b.Plan(c.Plan) == nil:
 		return core.Refuse(core.Invalid, refusal.PlanNotFound, c.Plan)
-	case b.Table.Has(c.ID):
-		b.Table.ChangePlan(c.ID, c.Plan, m.Date())
+	case exists:
+		b.Table.ChangePlan(id, c.Plan, m.Date())
 	default:
-		b.Table.AddCustomer(c.ID, c.Name, c.Plan, m.Date())
+		b.Table.AddCustomer(id, c.Name, c.Plan, m.Date())
 	}
-	m.Meta.Events.Add(b.Event(core.EventBudgetChanged, c.ID))
+	m.Meta.Events.Add(b.Event(core.EventBudgetChanged, id))
 	return core.Result{}
 }
 
@@ -153,17 +154,18 @@ func (c *DeleteCustomer) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	if r, ok := checkOperator(b, x); !ok {
 		return r
 	}
-	switch a, exists := b.Account(c.ID, 0); {
+	id, _ := x.ResolveCustomer(m, c.ID)
+	switch a, exists := b.Account(id, 0); {
 	case !exists:
 	case a.Name != c.Name:
 		return core.Refuse(core.Invalid, refusal.SimilarCustomer, c.Name, a.Name)
 	case a.HasUsage() && !c.EraseUsage:
 		return core.Refuse(core.Invalid, refusal.CustomerHasUsage, c.Name)
 	case a.Budget.Tokens > 0:
-		return core.Refuse(core.Invalid, refusal.CustomerHasKeys, c.Name, c.ID, a.Budget.Tokens)
+		return core.Refuse(core.Invalid, refusal.CustomerHasKeys, c.Name, id, a.Budget.Tokens)
 	default:
-		m.Meta.Events.Add(b.Event(core.EventBudgetChanged, c.ID))
-		b.Table.DeleteCustomer(c.ID)
+		m.Meta.Events.Add(b.Event(core.EventBudgetChanged, id))
+		b.Table.DeleteCustomer(id)
 	}
 	return core.Result{}
 }

@@ -47,40 +47,41 @@ func (c *JoinCustomer) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 	if r, ok := checkOperator(b, x); !ok {
 		return r
 	}
-	key, isNew := ts.FindLive(core.Target{Accessor: c.Key}), !b.Table.Has(c.ID)
-	switch r, ok := b.CheckName(c.ID, c.Name); {
+	key := x.ResolveToken(m, core.Target{Accessor: c.Key})
+	id, exists := x.ResolveCustomer(m, c.ID)
+	switch r, ok := b.CheckName(id, c.Name); {
 	case !ok:
 		return r
 	case key == 0:
 		return core.Refuse(core.NotFound, refusal.TokenNotFound)
-	case isNew && c.Plan == "":
+	case !exists && c.Plan == "":
 		return core.Refuse(core.Invalid, refusal.CustomerNeedsPlan, c.Name)
-	case isNew && b.Plan(c.Plan) == nil:
+	case !exists && b.Plan(c.Plan) == nil:
 		return core.Refuse(core.Invalid, refusal.PlanNotFound, c.Plan)
 	}
-	tree, r := c.collect(ts, key, x.Caller)
+	tree, r := c.collect(ts, id, key, x.Caller)
 	if r.Code != 0 || len(tree.refs) == 0 {
 		return r
 	}
 	plan, keys := b.Plan(c.Plan), uint64(len(tree.refs))
-	if a, exists := b.Account(c.ID, 0); exists {
+	if a, ok := b.Account(id, 0); ok {
 		plan, keys = a.Plan, keys+a.Budget.Tokens
 	}
 	if plan.MaxKeys > 0 && keys > plan.MaxKeys {
 		return core.Refuse(core.Invalid, refusal.TooManyJoiningKeys, c.Name, keys, plan.Name, plan.MaxKeys)
 	}
-	if isNew {
-		b.Table.AddCustomer(c.ID, c.Name, c.Plan, m.Date())
+	if !exists {
+		b.Table.AddCustomer(id, c.Name, c.Plan, m.Date())
 	}
 	for _, outer := range tree.outermost {
-		b.Table.Enclose(outer.ID, c.ID)
+		b.Table.Enclose(outer.ID, id)
 	}
 	for i, ref := range tree.refs {
-		ts.Forest.SetCustomer(ref, c.ID, tree.records[i].Meta)
+		ts.Forest.SetCustomer(ref, id, tree.records[i].Meta)
 		m.Meta.Events.AddToken(core.EventTokenRenewed, core.CauseKey, ts.Forest.Token(ref)) // clients drop what they cached
 	}
 	m.RecordJoin(tree.records)
-	m.Meta.Events.Add(b.Event(core.EventBudgetChanged, c.ID))
+	m.Meta.Events.Add(b.Event(core.EventBudgetChanged, id))
 	return core.Result{Count: uint64(len(tree.refs))}
 }
 
@@ -90,8 +91,10 @@ func (c *JoinCustomer) GoingBack(*core.Machine) core.Outcome {
 	})
 }
 
-// collect returns the tokens that join with key, or a refusal.
-func (c *JoinCustomer) collect(ts *core.Tokens, key, caller forest.Ref) (tree joiningTree, r core.Result) {
+// collect returns the tokens that join the customer id with key, or a refusal.
+func (c *JoinCustomer) collect(
+	ts *core.Tokens, id token.BudgetID, key, caller forest.Ref,
+) (tree joiningTree, r core.Result) {
 	refs, ok := ts.Forest.SubtreesWithin([]forest.Ref{key}, maxJoiningTokens)
 	size, members := 0, map[token.BudgetID]uint64{}
 	for _, ref := range refs {
@@ -104,7 +107,7 @@ func (c *JoinCustomer) collect(ts *core.Tokens, key, caller forest.Ref) (tree jo
 		rec := ts.Forest.Record(ref)
 		chain := ts.Budgets.Chain(rec.Budget, 0)
 		switch customer := chain.Customer(); {
-		case customer != nil && customer.ID == c.ID:
+		case customer != nil && customer.ID == id:
 			continue
 		case customer != nil || core.NamesAnotherCustomer(&rec, c.Name):
 			return tree, core.Refuse(core.Invalid, refusal.KeyOfAnotherCustomer, string(rec.Accessor))

@@ -37,9 +37,9 @@ func (c *PutEntity) Growth(*core.Machine) core.Growth {
 	return growthOfWrite(c.Change.Create)
 }
 
-func (c *PutEntity) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *PutEntity) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		return m.Entities.Store.PutEntity(&c.Change, stamp)
+		return x.Identities(m).PutEntity(&c.Change, stamp)
 	})
 }
 
@@ -81,16 +81,16 @@ func (c *DeleteEntities) Sender() core.Caller   { return c.Caller }
 func (*DeleteEntities) Traits() core.Traits     { return core.Traits{RelievesBudget: true} }
 func (*DeleteEntities) Needs() core.Requirement { return needsIdentity }
 
-func (c *DeleteEntities) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *DeleteEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(identity.Stamp) error {
 		if len(c.IDs) > identity.MaxBatch {
 			return refusal.New(refusal.TooManyEntityDeletions, identity.MaxBatch)
 		}
 		for _, id := range c.IDs {
-			if e, _ := m.Identities().Entity(id); e.Disabled && m.Meta.Supports(core.CreatorVersion) {
-				m.RecordOffboarding(id, &e) // a restore could not tell it from one that was deleted by accident
+			if e, _ := x.Identities(m).Entity(id); e.Disabled && m.Meta.Supports(core.CreatorVersion) {
+				m.RecordOffboarding(e.ID, &e) // a restore could not tell it from one that was deleted by accident
 			}
-			if deleteEntity(m, id) {
+			if deleteEntity(m, x, id) {
 				leases.CertificatesOf(m).Table.StartHolderCheck()
 			}
 		}
@@ -109,11 +109,11 @@ func (c *DeleteEntities) GoingBack(m *core.Machine) core.Outcome {
 
 // deleteEntity deletes an entity with all that belongs to it, and reports whether it existed. Its
 // tokens stay stored, and are refused.
-func deleteEntity(m *core.Machine, id identity.ID) bool {
-	loginmfa.Of(m).Table.DeleteSecretsOf(id.String())
-	before, _ := m.Identities().Entity(id)
+func deleteEntity(m *core.Machine, x *core.ApplyContext, id identity.ID) bool {
+	loginmfa.ResolveTable(m, x).DeleteSecretsOf(id.String())
+	before, _ := x.Identities(m).Entity(id)
 	defer announceChange(m, &before)
-	return m.Identities().DeleteEntity(id)
+	return x.Identities(m).DeleteEntity(id)
 }
 
 // announceChange calls Hooks.EntityChanged. before is zero if there was no such entity.
@@ -136,26 +136,26 @@ func (*MergeEntities) Scoped()                 {}
 func (c *MergeEntities) Sender() core.Caller   { return c.Caller }
 func (*MergeEntities) Needs() core.Requirement { return needsIdentity }
 
-func (c *MergeEntities) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *MergeEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		merged := *loginmfa.Of(m)
+		merged := *loginmfa.ResolveTable(m, x)
 		for _, from := range c.Merge.From[:min(len(c.Merge.From), identity.MaxMergeSources)] {
 			if from == c.Merge.To {
 				continue // the store refuses the merge
 			}
-			if err := merged.Table.MoveSecrets(from.String(), c.Merge.To.String(), c.Force); err != nil {
+			if err := merged.MoveSecrets(from.String(), c.Merge.To.String(), c.Force); err != nil {
 				return err
 			}
 		}
 		var before []identity.Entity
 		for _, id := range append([]identity.ID{c.Merge.To}, c.Merge.From[:min(len(c.Merge.From), identity.MaxMergeSources)]...) {
-			e, _ := m.Identities().Entity(id)
+			e, _ := x.Identities(m).Entity(id)
 			before = append(before, e)
 		}
-		if err := m.Entities.Store.Merge(&c.Merge, stamp); err != nil {
+		if err := x.Identities(m).Merge(&c.Merge, stamp); err != nil {
 			return err
 		}
-		*loginmfa.Of(m) = merged
+		*loginmfa.ResolveTable(m, x) = merged
 		for i := range before {
 			announceChange(m, &before[i])
 		}
@@ -192,17 +192,17 @@ func (c *PutEntityAlias) Conflicts(m *core.Machine) bool {
 	return c.Change.Create && exists || c.Change.CreateEntity && m.Entities.Store.Used(c.Change.Entity)
 }
 
-func (c *PutEntityAlias) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *PutEntityAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if c.Repeats {
 		return core.Result{}
 	}
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		if err := m.Mounts.CheckAuthAccessor(c.Change.Mount); err != nil {
+		if err := x.ResolveAuthAccessor(m, c.Change.Mount); err != nil {
 			return err
 		}
-		before, _ := m.Identities().EntityByAliasID(c.Change.ID)
+		before, _ := x.Identities(m).EntityByAliasID(c.Change.ID)
 		defer announceChange(m, &before)
-		return m.Entities.Store.PutAlias(&c.Change, stamp)
+		return x.Identities(m).PutAlias(&c.Change, stamp)
 	})
 }
 
@@ -221,11 +221,11 @@ func (*DeleteEntityAlias) Scoped()                 {}
 func (c *DeleteEntityAlias) Sender() core.Caller   { return c.Caller }
 func (*DeleteEntityAlias) Needs() core.Requirement { return needsIdentity }
 
-func (c *DeleteEntityAlias) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *DeleteEntityAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		before, _ := m.Identities().EntityByAliasID(c.ID)
+		before, _ := x.Identities(m).EntityByAliasID(c.ID)
 		defer announceChange(m, &before)
-		m.Entities.Store.DeleteAlias(c.ID, stamp)
+		x.Identities(m).DeleteAlias(c.ID, stamp)
 		return nil
 	})
 }
@@ -261,8 +261,8 @@ func (c *PutGroup) Conflicts(m *core.Machine) bool {
 	return c.Change.Create && c.Change.Name != nil && m.Entities.Store.GroupByName(*c.Change.Name) != nil
 }
 
-func (c *PutGroup) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return m.Entities.Write(func(stamp identity.Stamp) error { return m.Entities.Store.PutGroup(&c.Change, stamp) })
+func (c *PutGroup) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return m.Entities.Write(func(stamp identity.Stamp) error { return x.Identities(m).PutGroup(&c.Change, stamp) })
 }
 
 func (c *PutGroup) GoingBack(m *core.Machine) core.Outcome {
@@ -287,9 +287,9 @@ func (*DeleteGroup) Scoped()                 {}
 func (c *DeleteGroup) Sender() core.Caller   { return c.Caller }
 func (*DeleteGroup) Needs() core.Requirement { return needsIdentity }
 
-func (c *DeleteGroup) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *DeleteGroup) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		m.Entities.Store.DeleteGroup(c.ID, stamp)
+		x.Identities(m).DeleteGroup(c.ID, stamp)
 		return nil
 	})
 }
@@ -314,15 +314,15 @@ func (c *PutGroupAlias) Sender() core.Caller              { return c.Caller }
 func (c *PutGroupAlias) Growth(*core.Machine) core.Growth { return growthOfWrite(c.Change.Create) }
 func (*PutGroupAlias) Needs() core.Requirement            { return needsIdentity }
 
-func (c *PutGroupAlias) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *PutGroupAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if c.Repeats {
 		return core.Result{}
 	}
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		if err := m.Mounts.CheckAuthAccessor(c.Change.Mount); err != nil {
+		if err := x.ResolveAuthAccessor(m, c.Change.Mount); err != nil {
 			return err
 		}
-		return m.Entities.Store.PutGroupAlias(&c.Change, stamp)
+		return x.Identities(m).PutGroupAlias(&c.Change, stamp)
 	})
 }
 
@@ -341,9 +341,9 @@ func (*DeleteGroupAlias) Scoped()                 {}
 func (c *DeleteGroupAlias) Sender() core.Caller   { return c.Caller }
 func (*DeleteGroupAlias) Needs() core.Requirement { return needsIdentity }
 
-func (c *DeleteGroupAlias) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *DeleteGroupAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		m.Entities.Store.DeleteGroupAlias(c.ID, stamp)
+		x.Identities(m).DeleteGroupAlias(c.ID, stamp)
 		return nil
 	})
 }

@@ -44,15 +44,15 @@ func (c *EntityLogin) Growth(m *core.Machine) core.Growth {
 
 func (c *EntityLogin) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	t := &c.Transact
-	if ordered.At(m.Mounts.Enabled, t.Mount).Accessor != c.Claim.Mount ||
-		t.Login != nil && t.Login.Token.Login.Entity != c.Claim.Entity.String() {
+	mt, _, _ := x.ResolveMount(m, t.Mount, t.UUID)
+	if mt.Accessor != c.Claim.Mount || t.Login != nil && t.Login.Token.Login.Entity != c.Claim.Entity.String() {
 		return core.Refuse(core.Invalid, refusal.ClaimOfOtherLogin)
 	}
-	return applyLogin(&m.Entities, &c.Claim, func() core.Result {
+	return applyLogin(m, x, &c.Claim, func() core.Result {
 		if t.Login == nil {
 			return new(core.BatchLogin{Transact: *t, Alias: c.Alias}).Apply(m, x)
 		}
-		if l, contained := m.ContainmentOfAccount(c.Claim.Mount, c.Claim.Name, t.Login.Token.Login.Origin); contained {
+		if l, contained := m.ContainmentOfAccount(mt.Accessor, c.Claim.Name, t.Login.Token.Login.Origin); contained {
 			return core.Refuse(core.Forbidden, refusal.SourceContained, l.Name)
 		}
 		return t.Apply(m, x)
@@ -64,7 +64,8 @@ func (c *EntityLogin) GoingBack(m *core.Machine) core.Outcome {
 }
 
 // applyLogin verifies a claim, applies the rest of the login, and records the claim if that succeeds.
-func applyLogin(a *core.IdentityArea, c *identity.Claim, rest func() core.Result) core.Result {
+func applyLogin(m *core.Machine, x *core.ApplyContext, c *identity.Claim, rest func() core.Result) core.Result {
+	a, store := &m.Entities, x.Identities(m)
 	if !a.Meta.Supports(core.IdentityVersion) {
 		return core.Refuse(core.Invalid, refusal.IdentityUnsupported, core.IdentityVersion)
 	}
@@ -74,15 +75,15 @@ func applyLogin(a *core.IdentityArea, c *identity.Claim, rest func() core.Result
 	if err := c.Check(); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
-	outcome := a.Store.Preview(c, a.Meta.At)
+	outcome := store.Preview(c, a.Meta.At)
 	switch {
 	case outcome.Entity.Disabled:
 		return core.Refuse(core.Forbidden, refusal.PermissionDenied)
-	case !a.Store.Expects(c, &outcome):
+	case !store.Expects(c, &outcome):
 		return core.Result{Stale: true}
 	}
 	r := rest()
-	if r.Code == 0 && a.Store.RecordLogin(&outcome, a.NextStamp()) {
+	if r.Code == 0 && store.RecordLogin(&outcome, a.NextStamp()) {
 		a.BeginEpoch(outcome.GroupsChanged)
 	}
 	return r
@@ -108,11 +109,11 @@ func (c *ClaimEntity) Growth(*core.Machine) core.Growth {
 	return core.OrdinaryGrowth
 }
 
-func (c *ClaimEntity) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *ClaimEntity) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if ordered.At(m.Mounts.Enabled, core.TokenMount).Accessor != c.Claim.Mount {
 		return core.Refuse(core.Invalid, refusal.ClaimOfOtherLogin)
 	}
-	return applyLogin(&m.Entities, &c.Claim, func() core.Result { return core.Result{} })
+	return applyLogin(m, x, &c.Claim, func() core.Result { return core.Result{} })
 }
 
 // EntityRenewal is a renewal for which the login method has asked its directory again. It also
@@ -131,12 +132,12 @@ func (c *EntityRenewal) Conflicts(m *core.Machine) bool     { return c.Transact.
 func (c *EntityRenewal) Growth(m *core.Machine) core.Growth { return c.Transact.Growth(m) }
 
 func (c *EntityRenewal) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	if c.Transact.Renew == nil || ordered.At(m.Mounts.Enabled, c.Transact.Mount).Accessor != c.Claim.Mount ||
-		c.Claim.Check() != nil {
+	mt, _, _ := x.ResolveMount(m, c.Transact.Mount, c.Transact.UUID)
+	if c.Transact.Renew == nil || mt.Accessor != c.Claim.Mount || c.Claim.Check() != nil {
 		return core.Refuse(core.Invalid, refusal.ClaimOfOtherLogin)
 	}
 	r := c.Transact.Apply(m, x)
-	if r.Code == 0 && m.Entities.Store.RefreshGroups(&c.Claim, m.Entities.NextStamp()) {
+	if r.Code == 0 && x.Identities(m).RefreshGroups(&c.Claim, m.Entities.NextStamp()) {
 		m.Entities.BeginEpoch(true)
 	}
 	return r
@@ -158,13 +159,13 @@ func (*ImportLogin) Scoped()                          {}
 func (c *ImportLogin) Sender() core.Caller            { return c.Caller }
 func (*ImportLogin) Growth(*core.Machine) core.Growth { return core.OrdinaryGrowth }
 
-func (c *ImportLogin) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	if err := m.Mounts.CheckAuthAccessor(c.Claim.Mount); err != nil {
+func (c *ImportLogin) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if err := x.ResolveAuthAccessor(m, c.Claim.Mount); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
-	r := applyLogin(&m.Entities, &c.Claim, func() core.Result { return core.Result{} })
+	r := applyLogin(m, x, &c.Claim, func() core.Result { return core.Result{} })
 	if r.Code == core.Forbidden && m.Meta.Supports(core.MigrationVersion) {
-		return c.applyToDisabled(&m.Entities)
+		return c.applyToDisabled(m, x)
 	}
 	return r
 }
@@ -174,12 +175,13 @@ func (c *ImportLogin) GoingBack(m *core.Machine) core.Outcome {
 }
 
 // applyToDisabled records the claim of a disabled entity, which needs its groups when it is enabled.
-func (c *ImportLogin) applyToDisabled(a *core.IdentityArea) core.Result {
-	outcome := a.Store.Preview(&c.Claim, a.Meta.At)
-	if !a.Store.Expects(&c.Claim, &outcome) {
+func (c *ImportLogin) applyToDisabled(m *core.Machine, x *core.ApplyContext) core.Result {
+	a, store := &m.Entities, x.Identities(m)
+	outcome := store.Preview(&c.Claim, a.Meta.At)
+	if !store.Expects(&c.Claim, &outcome) {
 		return core.Result{Stale: true}
 	}
-	if a.Store.RecordLogin(&outcome, a.NextStamp()) {
+	if store.RecordLogin(&outcome, a.NextStamp()) {
 		a.BeginEpoch(outcome.GroupsChanged)
 	}
 	return core.Result{}

@@ -37,14 +37,20 @@ func (c *PruneEntities) Traits() core.Traits {
 }
 func (*PruneEntities) Needs() core.Requirement { return needsIdentity }
 
-func (c *PruneEntities) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *PruneEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	pruned := c.Pruned
 	r := m.Entities.Write(func(identity.Stamp) error {
 		if len(c.IDs) > identity.MaxBatch {
 			return refusal.New(refusal.TooManyEntityDeletions, identity.MaxBatch)
 		}
-		for _, id := range Prunable(m, c.IDs, c.Before) {
-			if deleteEntity(m, id) {
+		var stored []identity.ID
+		for _, id := range c.IDs {
+			if e, ok := x.Identities(m).Entity(id); ok {
+				stored = append(stored, e.ID)
+			}
+		}
+		for _, id := range Prunable(m, stored, c.Before) {
+			if deleteEntity(m, x, id) {
 				pruned++
 			}
 		}

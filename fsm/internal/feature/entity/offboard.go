@@ -44,19 +44,19 @@ func (c *Offboard) Preselection() core.PreselectionRequest {
 }
 
 func (c *Offboard) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	e, stored := m.Identities().OfToken(c.Entity.String())
-	if e.ID != c.Entity && (stored || c.Disable) { // the caller's policies name the ID before a merge
+	id, e, stored := x.ResolveOwner(m, c.Entity)
+	if e.ID != id && (stored || c.Disable) { // the caller's policies name the ID before a merge
 		return core.Refuse(core.Invalid, refusal.EntityNotFound, c.Entity)
 	}
-	revocation := search.RevokeByFilter{Filter: OwnerFilter(c.Entity), Expect: c.Expect, Dialect: m.FilterDialect()}
+	revocation := search.RevokeByFilter{Filter: OwnerFilter(id), Expect: c.Expect, Dialect: m.FilterDialect()}
 	r := revocation.Apply(m, x)
 	if r.Code != 0 {
 		return r
 	}
-	m.RecordOffboarding(c.Entity, &e)
+	m.RecordOffboarding(id, &e)
 	if c.Disable && !e.Disabled {
 		// This cannot be refused: the entity exists, and only its flag changes.
-		new(PutEntity{Change: identity.EntityChange{ID: c.Entity, Disabled: new(true)}}).Apply(m, x)
+		new(PutEntity{Change: identity.EntityChange{ID: id, Disabled: new(true)}}).Apply(m, x)
 	}
 	return r
 }

@@ -41,11 +41,11 @@ func (c *RecordLoginFailure) Apply(m *core.Machine, x *core.ApplyContext) core.R
 	if c.Alias == "" || len(c.Alias) > lockout.MaxAlias {
 		return core.Refuse(core.Invalid, refusal.UserNameLength, lockout.MaxAlias, len(c.Alias))
 	}
-	mt, ok := m.Mounts.MountAt(c.Mount, c.UUID)
+	mt, _, ok := x.ResolveMount(m, c.Mount, c.UUID)
 	if !ok {
 		return core.Result{}
 	}
-	user := lockout.User{Mount: c.UUID, Alias: c.Alias}
+	user := lockout.User{Mount: mt.UUID, Alias: c.Alias}
 	rule, on := lockoutRule(&mt)
 	if on && m.Meta.Supports(core.FairEvictionVersion) && !Of(m).failures.Has(user) {
 		Of(m).failures.MakeRoom()
@@ -69,8 +69,8 @@ func (*UnlockUser) Scoped()                              {}
 func (*UnlockUser) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 func (c *UnlockUser) Sender() core.Caller                { return c.Caller }
 
-func (c *UnlockUser) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	if Of(m).failures.Clear(lockout.User{Mount: c.UUID, Alias: c.Alias}) {
+func (c *UnlockUser) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if mt, ok := x.ResolveMountUUID(m, c.UUID); ok && Of(m).failures.Clear(lockout.User{Mount: mt.UUID, Alias: c.Alias}) {
 		return core.Result{Count: 1}
 	}
 	return core.Result{}

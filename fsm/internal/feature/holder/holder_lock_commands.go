@@ -57,7 +57,7 @@ func (c *LockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if m.Meta.Supports(core.WholeIncidentVersion) {
 		lock.Origin = ts.Shorten(ts.Forest.Token(x.Caller).Trail()).Pack()
 	}
-	targets, earlier := o.Targets(c.Targets, x.At), ts.HolderLocks.Of(o)
+	targets, earlier := x.ResolveOwnTokens(o, c.Targets...), ts.HolderLocks.Of(o)
 	ended := slices.DeleteFunc(slices.Clone(earlier), func(l *core.HolderLock) bool { return l.Name != c.Name })
 	if len(earlier)-len(ended)+len(targets) > core.MaxHolderLocks {
 		return core.Refuse(core.Invalid, refusal.TooManyHolderLocks, core.MaxHolderLocks)
@@ -132,7 +132,7 @@ func (c *UnlockOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 			core.Refuse(core.NotFound, refusal.LockNotFound, fmt.Sprintf("%.128s", c.Name)))
 	}
 	var locks []*core.HolderLock
-	for _, r := range o.Targets([]token.Accessor{c.Target}, x.At) {
+	for _, r := range x.ResolveOwnTokens(o, c.Target) {
 		locks = slices.DeleteFunc(ts.HolderLocks.On(ts.Forest.Token(r).Hash()), func(l *core.HolderLock) bool {
 			return !liftableBy(l, o, x.At)
 		})
@@ -164,10 +164,10 @@ func (*DeleteHolderLocks) GoingBack(*core.Machine) core.Outcome { return core.Un
 func (c *DeleteHolderLocks) Sender() core.Caller                { return c.Caller }
 func (*DeleteHolderLocks) Needs() core.Requirement              { return needsOwnTree }
 
-func (c *DeleteHolderLocks) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *DeleteHolderLocks) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	ts := &m.Tokens
 	var locks []*core.HolderLock
-	if r := ts.FindLive(core.Target{Accessor: c.Target}); r != 0 {
+	if r := x.ResolveToken(m, core.Target{Accessor: c.Target}); r != 0 {
 		locks = ts.HolderLocks.On(ts.Forest.Token(r).Hash())
 	}
 	return liftHolderLocks(ts, locks, core.CauseRequest, core.Refuse(core.NotFound, refusal.NoHolderLock))

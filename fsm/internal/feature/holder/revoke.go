@@ -51,7 +51,8 @@ func (c *RevokeOwn) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 			hook(m, core.RecentRevocation{Entity: owned.Entities[0], Filter: c.Unadopted})
 		}
 	}
-	targets := owned.Targets(c.Targets, x.At)
+	targets := x.ResolveOwnTokens(owned, c.Targets...)
+	// scope: these tokens have ended, and only those of the caller lose their answers.
 	m.Dedup.DropOwnUsedUp(ts.OwnershipOf(x.Caller, c.Entity), c.UsedUp)
 	for _, r := range targets {
 		m.RevokeTree(r, causeHolder)

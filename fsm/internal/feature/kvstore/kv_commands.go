@@ -31,8 +31,8 @@ func (c *ChangeSecretVersions) Traits() core.Traits {
 }
 func (*ChangeSecretVersions) Needs() core.Requirement { return needsSecrets }
 
-func (c *ChangeSecretVersions) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return c.Path.updateTable(m, func(t kv.Table, now token.Instant) (kv.Table, core.Result) {
+func (c *ChangeSecretVersions) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Path.updateTable(m, x, func(t kv.Table, now token.Instant) (kv.Table, core.Result) {
 		numbers := c.Versions
 		if len(numbers) > MaxChangedVersions {
 			return t, core.Refuse(core.Invalid, refusal.TooManyVersions, MaxChangedVersions)
@@ -63,8 +63,8 @@ func (c *DeleteSecret) Conflicts(m *core.Machine) bool     { return c.Path.mount
 func (*DeleteSecret) Traits() core.Traits                  { return core.Traits{RelievesBudget: true} }
 func (*DeleteSecret) Needs() core.Requirement              { return needsSecrets }
 
-func (c *DeleteSecret) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return c.Path.updateTable(m, func(t kv.Table, _ token.Instant) (kv.Table, core.Result) {
+func (c *DeleteSecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Path.updateTable(m, x, func(t kv.Table, _ token.Instant) (kv.Table, core.Result) {
 		if err := kv.CheckName(c.Path.Name); err != nil {
 			return t, core.Result{} // no secret has such a name, and it may be that of a folder
 		}
@@ -102,8 +102,8 @@ func (c *PutSecretMetadata) Growth(m *core.Machine) core.Growth {
 }
 func (*PutSecretMetadata) Needs() core.Requirement { return needsSecrets }
 
-func (c *PutSecretMetadata) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return c.Path.updateTable(m, c.write)
+func (c *PutSecretMetadata) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Path.updateTable(m, x, c.write)
 }
 
 func (c *PutSecretMetadata) Conflicts(m *core.Machine) bool {
@@ -154,8 +154,8 @@ func (c *ConfigureSecrets) Sender() core.Caller                { return c.Caller
 func (c *ConfigureSecrets) Conflicts(m *core.Machine) bool     { return c.Path.mountChanged(m, c.Caller) }
 func (*ConfigureSecrets) Needs() core.Requirement              { return needsSecrets }
 
-func (c *ConfigureSecrets) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return c.Path.updateTable(m, func(t kv.Table, _ token.Instant) (kv.Table, core.Result) {
+func (c *ConfigureSecrets) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Path.updateTable(m, x, func(t kv.Table, _ token.Instant) (kv.Table, core.Result) {
 		t.Config = t.Config.Changed(c.Settings)
 		return t, core.Result{}
 	})

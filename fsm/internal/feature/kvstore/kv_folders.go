@@ -42,8 +42,8 @@ func (c *DeleteSecrets) Conflicts(m *core.Machine) bool {
 	return sum.TooLarge || sum.Names != c.Names || c.Path.mountChanged(m, c.Caller)
 }
 
-func (c *DeleteSecrets) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return c.Path.updateTable(m, func(t kv.Table, _ token.Instant) (kv.Table, core.Result) {
+func (c *DeleteSecrets) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Path.updateTable(m, x, func(t kv.Table, _ token.Instant) (kv.Table, core.Result) {
 		return t.RemoveAll(kv.Selection(c.Path.Name)), core.Result{}
 	})
 }
@@ -133,9 +133,13 @@ func (c *CopySecrets) checkDestination(source, destination kv.Table) (r core.Res
 	return r
 }
 
-func (c *CopySecrets) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	source, from := Of(m).Table(c.From.UUID), kv.Selection(c.From.Name)
-	r := c.To.updateTable(m, func(t kv.Table, now token.Instant) (kv.Table, core.Result) {
+func (c *CopySecrets) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	mt, r, ok := x.ResolveMount(m, c.From.Mount, c.From.UUID)
+	if !ok {
+		return r
+	}
+	source, from := Of(m).Table(mt.UUID), kv.Selection(c.From.Name)
+	r = c.To.updateTable(m, x, func(t kv.Table, now token.Instant) (kv.Table, core.Result) {
 		if r := c.checkDestination(source, t); r.Code != 0 {
 			return t, r
 		}
@@ -146,7 +150,7 @@ func (c *CopySecrets) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 		return t, core.Result{}
 	})
 	if r.Code == 0 && c.Move {
-		Of(m).SetTable(c.From.UUID, Of(m).Table(c.From.UUID).RemoveAll(from))
+		Of(m).SetTable(mt.UUID, Of(m).Table(mt.UUID).RemoveAll(from))
 	}
 	return r
 }

@@ -49,8 +49,8 @@ func (*ImportSecret) Needs() core.Requirement {
 	return core.Since(core.MigrationVersion, refusal.SecretImportUnsupported)
 }
 
-func (c *ImportSecret) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return c.Path.updateTable(m, c.write)
+func (c *ImportSecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Path.updateTable(m, x, c.write)
 }
 
 func (c *ImportSecret) write(t kv.Table, now token.Instant) (kv.Table, core.Result) {

@@ -29,12 +29,12 @@ func (c *RecoverSecrets) Conflicts(m *core.Machine) bool {
 		slices.ContainsFunc(c.Writes, func(w WriteSecret) bool { return w.Conflicts(m) })
 }
 
-func (c *RecoverSecrets) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *RecoverSecrets) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	source, ok := TableOfRows(c.Rows)
 	if !ok {
 		return core.Refuse(core.Invalid, refusal.InvalidRecovery)
 	}
-	return c.Copy.To.updateTable(m, func(t kv.Table, now token.Instant) (kv.Table, core.Result) {
+	return c.Copy.To.updateTable(m, x, func(t kv.Table, now token.Instant) (kv.Table, core.Result) {
 		r := c.Copy.checkDestination(source, t)
 		if r.Code != 0 {
 			return t, r

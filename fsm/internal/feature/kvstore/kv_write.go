@@ -28,10 +28,14 @@ func (p *SecretPath) mountChanged(m *core.Machine, c core.Caller) bool {
 
 // updateTable is the apply of the commands that change one table: it stores the table that change
 // returns, unless the result is a refusal.
-func (p *SecretPath) updateTable(m *core.Machine, change tableChange) core.Result {
-	after, r := change(Of(m).Table(p.UUID), m.Meta.At)
+func (p *SecretPath) updateTable(m *core.Machine, x *core.ApplyContext, change tableChange) core.Result {
+	mt, r, ok := x.ResolveMount(m, p.Mount, p.UUID)
+	if !ok {
+		return r
+	}
+	after, r := change(Of(m).Table(mt.UUID), m.Meta.At)
 	if r.Code == 0 {
-		Of(m).SetTable(p.UUID, after)
+		Of(m).SetTable(mt.UUID, after)
 	}
 	return r
 }
@@ -85,8 +89,8 @@ func (c *WriteSecret) Sender() core.Caller                { return c.Caller }
 func (c *WriteSecret) Growth(m *core.Machine) core.Growth { return c.Path.tableGrowth(m, c.write) }
 func (*WriteSecret) Needs() core.Requirement              { return needsSecrets }
 
-func (c *WriteSecret) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return c.Path.updateTable(m, c.write)
+func (c *WriteSecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return c.Path.updateTable(m, x, c.write)
 }
 
 func (c *WriteSecret) Conflicts(m *core.Machine) bool {

@@ -73,15 +73,16 @@ func (*ChangeCertificates) Needs() core.Requirement {
 	return core.Since(CertificateVersion, refusal.CertificatesUnsupported)
 }
 
-func (c *ChangeCertificates) find(m *core.Machine, d *CertificateDescription) *certificate.Record {
-	return CertificatesOf(m).Table.Find(certificate.SerialID(c.Step.UUID, string(d.Serial)))
+// findCertificate returns the certificate with the serial of d in the mount with that UUID, or nil.
+func findCertificate(m *core.Machine, uuid string, d *CertificateDescription) *certificate.Record {
+	return CertificatesOf(m).Table.Find(certificate.SerialID(uuid, string(d.Serial)))
 }
 
 // Conflicts also reports a certificate that was revoked meanwhile, so that the response has the time
 // of its first revocation.
 func (c *ChangeCertificates) Conflicts(m *core.Machine) bool {
 	return c.Step.Conflicts(m) || slices.ContainsFunc(c.Revoked, func(r CertificateRevocation) bool {
-		old := c.find(m, &r.Certificate)
+		old := findCertificate(m, c.Step.UUID, &r.Certificate)
 		return old != nil && !old.Expired(m.Date()) &&
 			(CertificatesOf(m).Table.Listed(old) != 0 || r.stores() && old.Issuer() != r.Certificate.Issuer)
 	})
@@ -102,17 +103,22 @@ func (c *ChangeCertificates) Growth(m *core.Machine) core.Growth {
 }
 
 func (c *ChangeCertificates) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	origin := certificate.Row{Mount: c.Step.UUID, Stored: x.At, Path: c.Path, Owner: c.Owner, Account: c.Account}
+	mt, r, ok := x.ResolveMount(m, c.Step.Mount, c.Step.UUID)
+	if !ok {
+		return r
+	}
+	// scope: Owner and Account describe the caller.
+	origin := certificate.Row{Mount: mt.UUID, Stored: x.At, Path: c.Path, Owner: c.Owner, Account: c.Account}
 	if x.Caller != 0 {
 		origin.Accessor = new(m.Tokens.Forest.Token(x.Caller).Copy()).Accessor()
 	}
-	if r, ok := c.validate(m); !ok {
+	if r, ok := c.validate(m, mt.UUID); !ok {
 		return r
 	}
 	if r, ok := c.admit(m, x, &origin); !ok {
 		return r
 	}
-	r := c.applyStep(m, x)
+	r = c.applyStep(m, x)
 	if r.Code == 0 {
 		c.change(m, x, origin)
 	}
@@ -121,8 +127,8 @@ func (c *ChangeCertificates) Apply(m *core.Machine, x *core.ApplyContext) core.R
 
 func (c *ChangeCertificates) GoingBack(m *core.Machine) core.Outcome { return c.Step.GoingBack(m) }
 
-// validate returns a refusal and false if no caller could make the changes.
-func (c *ChangeCertificates) validate(m *core.Machine) (core.Result, bool) {
+// validate returns a refusal and false if no caller could make the changes in the mount with that UUID.
+func (c *ChangeCertificates) validate(m *core.Machine, uuid string) (core.Result, bool) {
 	switch {
 	case len(c.Added)+len(c.Revoked)+len(c.Issuers)+len(c.RemovedIssuers) > maxCertificateChanges:
 		return core.Refuse(core.Invalid, refusal.TooManyCertificateChanges, maxCertificateChanges), false
@@ -131,11 +137,11 @@ func (c *ChangeCertificates) validate(m *core.Machine) (core.Result, bool) {
 	case c.Step.Login != nil || c.Step.Renew != nil:
 		return core.Refuse(core.Invalid, refusal.SeveralEffects), false
 	}
-	valid := c.Step.UUID != "" && max(len(c.Path), len(c.Account)) <= lease.MaxName
+	valid := uuid != "" && max(len(c.Path), len(c.Account)) <= lease.MaxName
 	added, tied := map[string]bool{}, 0
 	for _, n := range c.Added {
 		serial := string(n.Certificate.Serial)
-		if valid = valid && n.Certificate.Valid(); valid && (added[serial] || c.find(m, &n.Certificate) != nil) {
+		if valid = valid && n.Certificate.Valid(); valid && (added[serial] || findCertificate(m, uuid, &n.Certificate) != nil) {
 			return core.Refuse(core.Invalid, refusal.DuplicateSerial, SerialText(serial)), false
 		}
 		if added[serial] = true; n.isTied() {
@@ -169,7 +175,7 @@ func (c *ChangeCertificates) admit(m *core.Machine, x *core.ApplyContext, origin
 		return core.Refuse(core.Invalid, refusal.TiedToBatchToken), false
 	case caller.UseLimited() && caller.UsesLeft() == 0:
 		return core.Refuse(core.Invalid, refusal.TiedToLastUse), false
-	case c.Added[i].Lease == "": // Leases.add asks the quotas for the others
+	case c.Added[i].Lease == "": // addLease asks the quotas for the others
 		return QuotasOf(m).admitFor(x.Caller, leasecount.OfLease(c.Path, caller.Login()))
 	}
 	return core.Result{}, true
@@ -208,7 +214,7 @@ func (c *ChangeCertificates) applyStep(m *core.Machine, x *core.ApplyContext) co
 	for _, n := range c.Added {
 		if ttl := n.Certificate.NotAfter.Sub(m.Date()); n.Lease != "" {
 			draft := LeaseDraft{ID: n.Lease, TTL: ttl, MaxTTL: ttl}
-			return Of(m).add(&c.Step, &draft, lease.Active, n.Certificate.Serial, x)
+			return addLease(m, x, &c.Step, &draft, lease.Active, n.Certificate.Serial)
 		}
 	}
 	return c.Step.Apply(m, x)
@@ -219,6 +225,7 @@ func (c *ChangeCertificates) change(m *core.Machine, x *core.ApplyContext, origi
 	table := &CertificatesOf(m).Table
 	for _, n := range c.Added {
 		row := origin
+		// scope: the lease is new.
 		if row.Description, row.Lease, row.Origin = n.Certificate, n.Lease, c.Origin; n.isTied() {
 			login := m.Tokens.Forest.Token(x.Caller).Login()
 			table.AddTied(row, c.Step.Caller.Token, leasecount.OfLease(c.Path, login).Entity)
@@ -243,7 +250,7 @@ func (c *ChangeCertificates) change(m *core.Machine, x *core.ApplyContext, origi
 		}
 	}
 	for _, issuer := range c.RemovedIssuers {
-		table.Remove(certificate.IssuerID(c.Step.UUID, issuer), x.At)
+		table.Remove(certificate.IssuerID(origin.Mount, issuer), x.At)
 	}
 	for _, d := range c.Issuers {
 		row := origin

@@ -6,7 +6,6 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/lease"
-	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -31,7 +30,7 @@ func (c *IssueLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		m.Tokens.Forest.Token(x.Caller).UsesLeft() == 0 {
 		return core.Refuse(core.Invalid, refusal.LeaseOfLastUse)
 	}
-	return Of(m).add(&c.Step, &c.Draft, lease.Active, nil, x)
+	return addLease(m, x, &c.Step, &c.Draft, lease.Active, nil)
 }
 
 func (c *IssueLease) GoingBack(m *core.Machine) core.Outcome { return c.Step.GoingBack(m) }
@@ -57,7 +56,7 @@ func (c *BeginLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		m.Tokens.Forest.Token(x.Caller).UsesLeft() <= 1 {
 		return core.Refuse(core.Invalid, refusal.LeaseOfLastUse)
 	}
-	return Of(m).add(&c.Step, &c.Draft, lease.Intended, nil, x)
+	return addLease(m, x, &c.Step, &c.Draft, lease.Intended, nil)
 }
 
 func (c *BeginLease) GoingBack(m *core.Machine) core.Outcome { return c.Step.GoingBack(m) }
@@ -81,18 +80,22 @@ func (c *CommitLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.Refuse(core.Invalid, refusal.LeaseWithoutCaller)
 	}
 	if m.Tokens.Forest.Token(x.Caller).UseLimited() && m.Tokens.Forest.Token(x.Caller).UsesLeft() == 0 {
-		return c.abort(m, refusal.New(refusal.LeaseOfLastUse))
+		return c.abort(m, x, refusal.New(refusal.LeaseOfLastUse))
 	}
-	l, err := Of(m).Table.Commit(c.ID, c.Caller.Token)
+	intent, ok := resolveLease(m, x, c.ID)
+	if !ok {
+		return core.RefuseFor(core.Invalid, lease.ErrNoIntent)
+	}
+	l, err := Of(m).Table.Commit(intent.ID, c.Caller.Token)
 	if err != nil {
-		return c.abort(m, err)
+		return c.abort(m, x, err)
 	}
 	return core.Result{Granted: l.TTL}
 }
 
 // abort revokes the intent, if it still exists, and returns a refusal.
-func (c *CommitLease) abort(m *core.Machine, why error) core.Result {
-	if l, ok := Of(m).Table.Row(c.ID); ok && l.State == lease.Intended {
+func (c *CommitLease) abort(m *core.Machine, x *core.ApplyContext, why error) core.Result {
+	if l, ok := resolveLease(m, x, c.ID); ok && l.State == lease.Intended {
 		Of(m).Table.Revoke(l, m.Meta.At, false)
 	}
 	return core.RefuseFor(core.Invalid, why)
@@ -109,8 +112,8 @@ func (*AbandonLease) Scoped()                              {}
 func (*AbandonLease) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 
 // Apply revokes the intent or lease. A missing or revoked one is no error.
-func (c *AbandonLease) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	if l, ok := Of(m).Table.Row(c.ID); ok && l.State != lease.Revoking {
+func (c *AbandonLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if l, ok := resolveLease(m, x, c.ID); ok && l.State != lease.Revoking {
 		Of(m).Table.Revoke(l, m.Meta.At, false)
 	}
 	return core.Result{}
@@ -134,9 +137,9 @@ func (c *RenewLease) Growth(m *core.Machine) core.Growth { return c.Step.Growth(
 
 // Apply extends the lease, but never past its maximum TTL.
 func (c *RenewLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	l, ok := Of(m).findLive(c.ID, x.At)
+	l, ok := resolveLease(m, x, c.ID)
 	switch {
-	case !ok || l.Mount != c.Step.UUID:
+	case !ok || !Of(m).alive(l, x.At) || l.Mount != c.Step.UUID:
 		return core.Refuse(core.Invalid, refusal.LeaseNotFound)
 	case !l.Renewable:
 		return core.Refuse(core.Invalid, refusal.NotRenewable)
@@ -151,11 +154,11 @@ func (c *RenewLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if expires <= x.At {
 		return core.Refuse(core.Invalid, refusal.PastMaxTTL)
 	}
-	after, err := c.Step.StorageAfterWrites(ordered.At(m.Mounts.Stores, c.Step.UUID), &m.Meta)
+	after, err := c.Step.StorageAfterWrites(m.Mounts.Storage(l.Mount), &m.Meta)
 	if err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
-	m.Mounts.SetStorage(c.Step.UUID, after)
+	m.Mounts.SetStorage(l.Mount, after)
 	Of(m).Table.Renew(l, x.At, expires)
 	return core.Result{Granted: expires.Sub(x.At)}
 }
@@ -175,8 +178,8 @@ func (c *RevokeLease) Sender() core.Caller { return c.Caller }
 func (*RevokeLease) Price() uint64         { return 0 }
 func (*RevokeLease) Traits() core.Traits   { return core.Traits{RelievesBudget: true} }
 
-func (c *RevokeLease) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	l, ok := Of(m).Table.Row(c.ID)
+func (c *RevokeLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	l, ok := resolveLease(m, x, c.ID)
 	switch {
 	case !ok || l.State == lease.Intended:
 		return core.Result{}
@@ -249,8 +252,8 @@ func (*RetryRevocation) Scoped()                              {}
 func (*RetryRevocation) GoingBack(*core.Machine) core.Outcome { return core.Undone }
 func (c *RetryRevocation) Sender() core.Caller                { return c.Caller }
 
-func (c *RetryRevocation) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	l, ok := Of(m).Table.Row(c.ID)
+func (c *RetryRevocation) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	l, ok := resolveLease(m, x, c.ID)
 	if !ok || l.State != lease.Revoking {
 		return core.Refuse(core.NotFound, refusal.RevocationNotFound, c.ID)
 	}

@@ -84,12 +84,15 @@ type LeaseDraft struct {
 	Data      []byte        `cbor:"6,keyasint,omitempty"` // encrypted
 }
 
-// add adds a lease of the caller and writes the storage of the engine. For certificate, see lease.Lease.
-func (ls *Leases) add(
-	step *core.Transact, d *LeaseDraft, state lease.State, certificate []byte, x *core.ApplyContext,
+// addLease adds a lease of the caller and writes the storage of the engine. For certificate, see lease.Lease.
+func addLease(
+	m *core.Machine, x *core.ApplyContext, step *core.Transact, d *LeaseDraft, state lease.State, certificate []byte,
 ) core.Result {
-	mt := ordered.At(ls.mounts.Enabled, step.Mount)
+	ls := Of(m)
+	mt, r, ok := x.ResolveMount(m, step.Mount, step.UUID)
 	switch {
+	case !ok:
+		return r
 	case x.Caller == 0:
 		return core.Refuse(core.Invalid, refusal.LeaseWithoutCaller)
 	case step.Login != nil || step.Renew != nil:
@@ -99,13 +102,14 @@ func (ls *Leases) add(
 	case d.TTL <= 0 || d.MaxTTL < d.TTL:
 		return core.Refuse(core.Invalid, refusal.InvalidLeaseTTL, d.TTL, d.MaxTTL)
 	}
-	after, err := step.StorageAfterWrites(ordered.At(ls.mounts.Stores, step.UUID), ls.meta)
+	after, err := step.StorageAfterWrites(ls.mounts.Storage(mt.UUID), ls.meta)
 	if err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
 	if ls.meta.Supports(core.MaxLifeVersion) {
 		d.TTL, d.MaxTTL = min(d.TTL, core.MaxLife), min(d.MaxTTL, core.MaxLife)
 	}
+	// scope: the ID is new, and lies below the resolved mount.
 	l := lease.Lease{
 		ID: d.ID, Owner: step.Caller.Token, Mount: mt.UUID, State: state, Resource: d.Resource, Data: d.Data,
 		Certificate: certificate,
@@ -127,14 +131,13 @@ func (ls *Leases) add(
 	default:
 		return core.RefuseFor(core.Invalid, err)
 	}
-	ls.mounts.SetStorage(step.UUID, after)
+	ls.mounts.SetStorage(mt.UUID, after)
 	return core.Result{Granted: d.TTL}
 }
 
-// findLive returns the lease with that ID if it is alive at now.
-func (ls *Leases) findLive(id string, now token.Instant) (*lease.Lease, bool) {
-	l, ok := ls.Table.Row(id)
-	return l, ok && ls.alive(l, now)
+// resolveLease returns the lease that a command names, in any state; see core.ApplyContext.ResolveToken.
+func resolveLease(m *core.Machine, _ *core.ApplyContext, id string) (*lease.Lease, bool) {
+	return Of(m).Table.Row(id)
 }
 
 // alive reports whether l is a lease that has not expired, and whose ID prefix and token are
@@ -181,8 +184,8 @@ func (ls *Leases) finishDisabledMount(uuid string) {
 
 // Get returns the live lease with that ID.
 func (ls *Leases) Get(id string, now token.Instant) (lease.Lease, bool) {
-	l, ok := ls.findLive(id, ls.meta.Now(now))
-	if !ok {
+	l, ok := ls.Table.Row(id)
+	if !ok || !ls.alive(l, ls.meta.Now(now)) {
 		return lease.Lease{}, false
 	}
 	return *l, true

@@ -25,6 +25,10 @@ type MFA struct {
 // Of returns the state of multi-factor authentication.
 func Of(m *core.Machine) *MFA { return core.AreaOf[*MFA](m) }
 
+// ResolveTable returns the table that resolves the IDs of methods and the keys of secrets for a command;
+// see core.ApplyContext.ResolveToken.
+func ResolveTable(m *core.Machine, _ *core.ApplyContext) *mfa.Table { return &Of(m).Table }
+
 // Method returns the method with that ID, or else with that name.
 func (t MFA) Method(idOrName string) (mfa.Method, bool) { return t.Table.Method(idOrName) }
 

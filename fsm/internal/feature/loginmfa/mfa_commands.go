@@ -38,8 +38,8 @@ func growthOfVersion(version uint64) core.Growth {
 	return core.OrdinaryGrowth
 }
 
-func (c *PutMFAMethod) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return core.RefuseInvalid(Of(m).Table.PutMethod(c.Method))
+func (c *PutMFAMethod) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return core.RefuseInvalid(ResolveTable(m, x).PutMethod(c.Method))
 }
 
 func (c *PutMFAMethod) GoingBack(m *core.Machine) core.Outcome {
@@ -58,8 +58,8 @@ func (*DeleteMFAMethod) Kind() core.Kind       { return KindDeleteMFAMethod }
 func (*DeleteMFAMethod) Scoped()               {}
 func (c *DeleteMFAMethod) Sender() core.Caller { return c.Caller }
 
-func (c *DeleteMFAMethod) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	return core.RefuseInvalid(Of(m).Table.DeleteMethod(c.ID))
+func (c *DeleteMFAMethod) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	return core.RefuseInvalid(ResolveTable(m, x).DeleteMethod(c.ID))
 }
 
 func (c *DeleteMFAMethod) GoingBack(m *core.Machine) core.Outcome {
@@ -87,8 +87,8 @@ func (c *PutMFAEnforcement) Growth(*core.Machine) core.Growth {
 	return growthOfVersion(c.Enforcement.Version)
 }
 
-func (c *PutMFAEnforcement) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	if err := Of(m).Table.PutEnforcement(c.Enforcement); err != nil {
+func (c *PutMFAEnforcement) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if err := ResolveTable(m, x).PutEnforcement(c.Enforcement); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
 	if m.Meta.Supports(core.ProofVersion) && len(c.Enforcement.Groups) > 0 {
@@ -113,8 +113,8 @@ func (*DeleteMFAEnforcement) Scoped()                              {}
 func (*DeleteMFAEnforcement) GoingBack(*core.Machine) core.Outcome { return core.RemovalsHold }
 func (c *DeleteMFAEnforcement) Sender() core.Caller                { return c.Caller }
 
-func (c *DeleteMFAEnforcement) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	Of(m).Table.DeleteEnforcement(c.Name)
+func (c *DeleteMFAEnforcement) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	ResolveTable(m, x).DeleteEnforcement(c.Name)
 	return core.Result{}
 }
 
@@ -140,7 +140,7 @@ func (c *AddMFASecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 		return core.RefuseFor(core.Invalid, err)
 	}
 	s.Created = x.At
-	Of(m).Table.PutSecret(s)
+	ResolveTable(m, x).PutSecret(s)
 	return core.Result{}
 }
 
@@ -159,8 +159,8 @@ func (*DestroyMFASecret) Kind() core.Kind       { return KindDestroyMFASecret }
 func (*DestroyMFASecret) Scoped()               {}
 func (c *DestroyMFASecret) Sender() core.Caller { return c.Caller }
 
-func (c *DestroyMFASecret) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	Of(m).Table.DeleteSecret(c.Method, c.Entity)
+func (c *DestroyMFASecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	ResolveTable(m, x).DeleteSecret(c.Method, c.Entity)
 	return core.Result{}
 }
 
@@ -180,10 +180,11 @@ func (*UnlockMFASecret) Scoped()                              {}
 func (*UnlockMFASecret) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
 func (c *UnlockMFASecret) Sender() core.Caller                { return c.Caller }
 
-func (c *UnlockMFASecret) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	if s, ok := Of(m).Secret(c.Method, c.Entity); ok {
+func (c *UnlockMFASecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	t := ResolveTable(m, x)
+	if s, ok := t.Secret(c.Method, c.Entity); ok {
 		s.Lockout = mfa.Lockout{}
-		Of(m).Table.PutSecret(s)
+		t.PutSecret(s)
 	}
 	return core.Result{}
 }
@@ -244,7 +245,7 @@ func (c *VerifyMFA) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	case !t.Awaits(c.Request, x.At):
 		return core.Refuse(core.Invalid, refusal.MFARequestEnded)
 	}
-	bits, err := t.Table.Verify(v, x.At)
+	bits, err := ResolveTable(m, x).Verify(v, x.At)
 	if err != nil {
 		return core.RefuseFor(core.Forbidden, err)
 	}

@@ -104,6 +104,8 @@ func (c *Wrap) applyInner(m *core.Machine) core.Result {
 }
 
 // createToken adds the wrapping token and the response, or neither.
+//
+// scope: the token is new, and all other IDs describe the caller.
 func (c *Wrap) createToken(m *core.Machine, x *core.ApplyContext) core.Result {
 	if c.TTL <= 0 || c.TTL > MaxWrapTTL {
 		return core.Refuse(core.Invalid, refusal.InvalidWrapTTL, MaxWrapTTL, c.TTL)
@@ -141,6 +143,8 @@ func (c *Wrap) createToken(m *core.Machine, x *core.ApplyContext) core.Result {
 
 // removeToken removes the wrapping token without a trace in the audit log, because no client has
 // received it.
+//
+// scope: Apply has created this token.
 func (c *Wrap) removeToken(m *core.Machine) {
 	if ref := m.Tokens.Forest.Find(c.Hash); ref != 0 {
 		m.Tokens.Forest.UndoInsert(ref)
@@ -188,14 +192,15 @@ func (c *Unwrap) Conflicts(m *core.Machine) bool {
 // Apply revokes the token. If the wrapping token is the caller, the charge of its only use ends it,
 // and its idempotency records stay accessible.
 func (c *Unwrap) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	ref := m.Tokens.FindLive(core.Target{Token: c.Token})
+	ref := x.ResolveToken(m, core.Target{Token: c.Token})
 	if ref == 0 {
 		return core.Refuse(core.Invalid, refusal.NotWrapping)
 	}
-	if rec := m.Tokens.Forest.Record(ref); !core.IsWrapping(&rec) {
+	rec := m.Tokens.Forest.Record(ref)
+	if !core.IsWrapping(&rec) {
 		return core.Refuse(core.Invalid, refusal.NotWrapping)
 	}
-	Of(m).RemoveToken(c.Token) // the dead token itself may stay until its death is audited
+	Of(m).RemoveToken(rec.Hash) // the dead token itself may stay until its death is audited
 	if ref != x.Caller {
 		m.Tokens.Forest.Token(ref).Charge() // recorded as the cause of its death
 		m.Tokens.EndTree(ref, core.EventTokenUsedUp, "")

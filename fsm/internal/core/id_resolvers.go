@@ -1,0 +1,77 @@
+package core
+
+import (
+	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// An ID has no path, so it does not tell its scope. The Apply of a Scoped command therefore resolves each
+// ID of its request here, and continues with the result. A feature that has its own kind of ID adds a
+// function whose name starts with "resolve", and which takes the ApplyContext. Root is the only scope so
+// far, so every resolver finds all objects.
+//
+// test/arch refuses an ID that reaches a table in another way. A comment that starts with "scope:" gives the
+// reason for an exception, such as a new ID, which must be unique in the whole cluster.
+
+// ResolveToken returns the live token that t names, 0 if there is none.
+func (*ApplyContext) ResolveToken(m *Machine, t Target) forest.Ref { return m.Tokens.FindLive(t) }
+
+// ResolveEndedToken returns the name of a token that is not alive, for the tables that remember such tokens.
+func (*ApplyContext) ResolveEndedToken(t Target) Target { return t }
+
+// ResolveKey returns the live token of a present or replaced key, or 0; see Machine.TokenOfRevokedKey.
+func (x *ApplyContext) ResolveKey(m *Machine, key token.Hash) (ref forest.Ref, replaced *Rotation) {
+	h, replaced := m.TokenOfRevokedKey(key, x.At)
+	return x.ResolveToken(m, Target{Token: h}), replaced
+}
+
+// ResolveOwnTokens returns the live tokens that have the accessors and belong to a holder.
+func (x *ApplyContext) ResolveOwnTokens(o *forest.Ownership, accessors ...token.Accessor) []forest.Ref {
+	return o.Targets(accessors, x.At)
+}
+
+// ResolveBudget returns a token budget and the enclosing ones, nil if there is no such budget.
+func (*ApplyContext) ResolveBudget(m *Machine, id token.BudgetID) budget.Chain {
+	return m.Tokens.Budgets.Chain(id, 0)
+}
+
+// ResolveCustomer returns the ID under which a customer is stored, or would be. exists reports that a
+// budget has that ID.
+func (*ApplyContext) ResolveCustomer(m *Machine, id token.BudgetID) (_ token.BudgetID, exists bool) {
+	return id, m.Tokens.Budgets.Table.Has(id)
+}
+
+// ResolveMount returns the mount at path if it has that UUID, or else a refusal and false. The entries of
+// its storage, its secrets and its certificates are keyed by the UUID, and need no resolver of their own.
+func (*ApplyContext) ResolveMount(m *Machine, path, uuid string) (mt mount.Mount, r Result, ok bool) {
+	if mt, ok = m.Mounts.MountAt(path, uuid); !ok {
+		return mount.Mount{}, Refuse(NotFound, refusal.MountNotFound, mount.ShortPath(path)), false
+	}
+	return mt, r, true
+}
+
+// ResolveMountUUID returns the enabled mount with that UUID. It reads all mounts.
+func (*ApplyContext) ResolveMountUUID(m *Machine, uuid string) (mount.Mount, bool) {
+	mt := m.Mounts.MountByUUID(uuid)
+	return mt, mt.Path != ""
+}
+
+// ResolveAuthAccessor returns a refusal unless a login method has that accessor.
+func (*ApplyContext) ResolveAuthAccessor(m *Machine, accessor string) error {
+	return m.Mounts.CheckAuthAccessor(accessor)
+}
+
+// Identities returns the store that resolves the IDs of entities, groups and aliases. One change names
+// many of them, and the store checks each at its turn.
+func (*ApplyContext) Identities(m *Machine) *identity.Store { return m.Entities.Store }
+
+// ResolveOwner returns the ID by which tokens name their owner, and the entity that has this ID itself or
+// through a merge. Tokens can have an ID that no stored entity has.
+func (x *ApplyContext) ResolveOwner(m *Machine, id identity.ID) (_ identity.ID, e identity.Entity, stored bool) {
+	e, stored = x.Identities(m).OfToken(id.String())
+	return id, e, stored
+}
