@@ -243,7 +243,7 @@ func (m *model) quotaRefuses(c counted) bool {
 
 // resultOfLast applies the beginning of the next entry to a copy of the machine.
 func (r *run) resultOfLast(g fsm.Group) fsm.Result {
-	replica, err := restore(r.before)
+	replica, err := r.machine.Freeze().Thaw()
 	if err != nil {
 		return fsm.Result{} // compareReplica reports it
 	}

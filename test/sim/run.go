@@ -37,26 +37,9 @@ const recordsEvery = 5
 // Run applies steps random entries made from seed and returns the number of commands
 // in them, and the first disagreement.
 func Run(seed uint64, steps int) (int, error) {
-	m := newModel()
-	r := &run{machine: fsm.New(), model: m, gen: newGenerator(seed, m)}
-	m.leases.machineRevocation, r.gen.deaths = r.machine.Leases().Revocation, r.machine.Tokens().PendingDeaths
-	r.gen.secrets = r.machine.Secrets
-	m.certificates.listed = func(mount, serial string) bool {
-		c, _ := r.machine.Certificates().Find(mount, serial, m.at)
-		return c.Listed != 0
-	}
-	if err := r.start(); err != nil {
-		return 0, fmt.Errorf("seed %d: start: %w", seed, err)
-	}
-	r.raise = r.gen.r.IntN(steps)
-	for i := range steps {
-		if i == r.raise {
-			r.gen.next, r.gen.raised = &fsm.SetClusterVersion{Version: fsm.ClusterVersion}, true
-		}
-		if err := r.step(); err != nil {
-			return int(r.seq), fmt.Errorf("seed %d step %d: %w\nrepeat: scripts/sim -seed %d -steps %d",
-				seed, i, err, seed, steps)
-		}
+	r := newRun(seed)
+	if err := r.play(steps, r.compareEntry); err != nil {
+		return int(r.seq), fmt.Errorf("seed %d %w\nrepeat: scripts/sim -seed %d -steps %d", seed, err, seed, steps)
 	}
 	if err := r.replay(); err != nil {
 		return int(r.seq), fmt.Errorf("seed %d: replay: %w\nrepeat: scripts/sim -seed %d -steps %d",
@@ -70,6 +53,56 @@ func Run(seed uint64, steps int) (int, error) {
 		return int(r.seq), fmt.Errorf("seed %d: undo: %w\nrepeat: scripts/sim -seed %d -steps %d", seed, err, seed, steps)
 	}
 	return int(r.seq), nil
+}
+
+// Log returns steps random entries made from seed, and those of an undo. It is much faster than Run,
+// because the model only guides the choice of commands.
+func Log(seed uint64, steps int) ([][]byte, error) {
+	r := newRun(seed)
+	err := r.play(steps, func(fsm.Group, []outcome, []fsm.Result) error {
+		_ = r.model.endLogin(r.machine.Epoch()) // Run reports a disagreement
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if r.before, err = encodeRows(r.machine); err != nil {
+		return nil, err
+	}
+	err = r.undo()
+	return r.log, err
+}
+
+func newRun(seed uint64) *run {
+	m := newModel()
+	r := &run{machine: fsm.New(), model: m, gen: newGenerator(seed, m)}
+	m.leases.machineRevocation, r.gen.deaths = r.machine.Leases().Revocation, r.machine.Tokens().PendingDeaths
+	r.gen.secrets = r.machine.Secrets
+	m.certificates.listed = func(mount, serial string) bool {
+		c, _ := r.machine.Certificates().Find(mount, serial, m.at)
+		return c.Listed != 0
+	}
+	return r
+}
+
+// entryCheck gets the commands of an entry, with the results of the model and of the machine.
+type entryCheck func(g fsm.Group, want []outcome, got []fsm.Result) error
+
+// play starts the log, and adds steps random entries.
+func (r *run) play(steps int, check entryCheck) error {
+	if err := r.start(); err != nil {
+		return fmt.Errorf("start: %w", err)
+	}
+	r.raise = r.gen.r.IntN(steps)
+	for i := range steps {
+		if i == r.raise {
+			r.gen.next, r.gen.raised = &fsm.SetClusterVersion{Version: fsm.ClusterVersion}, true
+		}
+		if err := r.step(check); err != nil {
+			return fmt.Errorf("step %d: %w", i, err)
+		}
+	}
+	return nil
 }
 
 // start applies the first entry, which opens the session and initializes the cluster.
@@ -104,8 +137,8 @@ func (r *run) apply(groups ...fsm.Group) ([]fsm.Result, error) {
 	return r.machine.Apply(r.index, entry)
 }
 
-// step makes one entry of a few commands, applies it, and compares everything.
-func (r *run) step() error {
+// step makes one entry of a few commands, applies it, and checks it.
+func (r *run) step(check entryCheck) error {
 	r.advanceClock()
 	r.issueBatchToken()
 	if err := r.preselect(); err != nil {
@@ -138,6 +171,11 @@ func (r *run) step() error {
 	if err != nil {
 		return err
 	}
+	return check(g, want, got)
+}
+
+// compareEntry compares the results of the last entry, and then the whole state.
+func (r *run) compareEntry(g fsm.Group, want []outcome, got []fsm.Result) error {
 	for i := range got {
 		if err := compare(want[i%len(want)], got[i]); err != nil {
 			return fmt.Errorf("command %d (%T): %w", i, mustCommand(g.Items[i%len(want)]), err)

@@ -4,10 +4,14 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fxamacker/cbor/v2"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -16,6 +20,7 @@ import (
 var (
 	firstSeed = flag.Uint64("twin.seed", 1, "the first seed")
 	seeds     = flag.Uint64("twin.seeds", 60, "the number of seeds")
+	logs      = flag.String("twin.logs", "", "a folder for the logs of the mistaken machine; see scripts/same-state")
 )
 
 const mistakeID = "mistake"
@@ -30,7 +35,8 @@ type twins struct {
 	script         []string       // for the report of a failure
 	counts         map[string]int // of accepted actions and of verdicts, over all seeds
 
-	later []action // the requests after the mistake
+	later    []action // the requests after the mistake
+	wholeLog [][]byte // of the mistaken machine
 
 	before   *fsm.Frozen // the state before the mistake, nil until then
 	log      [][]byte    // of the mistaken machine since
@@ -71,6 +77,11 @@ func runTwins(t *testing.T, makeMistake func(*twins), later []action) {
 		}
 		w.wantEqual()
 		w.check(w.mistaken.Check())
+		if *logs != "" {
+			content, err := cbor.Marshal(w.wholeLog)
+			w.check(err)
+			w.check(os.WriteFile(filepath.Join(*logs, fmt.Sprint(t.Name(), "-", seed)), content, 0o600))
+		}
 	}
 	t.Log(counts)
 	for _, a := range later {
@@ -99,6 +110,9 @@ func (w *twins) apply(m *fsm.Machine, c fsm.Command) fsm.Result {
 	entry := fsm.AppendEntry(nil, fsm.Entry{At: w.now, Groups: []fsm.Group{{Items: []fsm.Item{{Kind: kind, Body: body}}}}})
 	results, err := m.Apply(m.Index()+1, entry)
 	w.check(err)
+	if m == w.mistaken {
+		w.wholeLog = append(w.wholeLog, entry)
+	}
 	if m == w.mistaken && w.before != nil {
 		w.log = append(w.log, entry)
 	}
