@@ -13,6 +13,8 @@
 //
 // # Invariants
 //
+//   - An engine reaches the network and the node's files only through Request.Outside. A cache of
+//     connections or fetched data has that value in its key, because mounts may differ in their rights.
 //   - Secrets are stored as hashes or encrypted (Sealer), never in clear.
 //   - Wrong credentials and unknown users get the same answer after the same work.
 //
@@ -37,8 +39,9 @@
 //     Apply settles races.
 //  7. Errors: Invalid (400), ErrNotFound and Missing (404), ErrForbidden (403), Unreachable (503).
 //     Any other error is a 500, and its text goes to the log only.
-//  8. Call JSON APIs through engine/remote, and pass the context to every call. Bound all clients
-//     and caches that the method keeps.
+//  8. Call JSON APIs through a remote.Pool, and give any other client library the Dialer of
+//     Request.Outside. Pass the context to every call. Bound all clients and caches that the method
+//     keeps. A test with enginetest.NoNetwork shows that the library uses the dialer.
 //  9. Store secrets that are needed again with Request.Seal. Without a Sealer the request
 //     fails, so no clear text reaches the log.
 //  10. Test the handlers with engine/enginetest, the servers that they call with test/testservices,

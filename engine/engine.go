@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine/password"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -151,6 +152,8 @@ type Request struct {
 	Sealer Sealer
 	Rand   io.Reader // cryptographically random
 	Memo   *Memo     // see Once; may be nil
+	// Outside supplies every connection and every file of the node. nil stands for the node's own.
+	Outside *remote.Outside
 	// PasswordPolicy returns the named policy from sys/policies/password, or nil if there is none.
 	PasswordPolicy func(name string) (*password.Policy, error)
 	// HasLeasesBefore reports whether the mount has leases issued before a time, including those

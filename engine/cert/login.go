@@ -72,7 +72,7 @@ func (m method) authenticate(ctx context.Context, rq *engine.Request, name strin
 		return nil, err
 	}
 	sent := rq.Client.TLS.PeerCertificates
-	a.ocspErr, err = m.checkOCSP(ctx, a.entry, chains, sent, rq.RealNow())
+	a.ocspErr, err = m.checkOCSP(ctx, rq, a.entry, chains, sent)
 	if err != nil {
 		return nil, err
 	}

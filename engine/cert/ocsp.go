@@ -87,12 +87,12 @@ func (s *ocspConfig) applyFields(v engine.Values) error {
 // OCSP. If the status is unknown and the entry fails open, ignored holds the failure and err is
 // nil.
 func (m method) checkOCSP(
-	ctx context.Context, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate, now time.Time,
+	ctx context.Context, rq *engine.Request, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate,
 ) (ignored, err error) {
 	if !e.OCSP.Enabled {
 		return nil, nil
 	}
-	err = m.queryResponders(ctx, &e.OCSP, sent[0], issuerOf(e, chains, sent), now)
+	err = m.queryResponders(ctx, rq, &e.OCSP, sent[0], issuerOf(e, chains, sent))
 	if errors.Is(err, errRevoked) {
 		return nil, errNoMatch // the same error as for a certificate on a CRL
 	}
@@ -119,7 +119,9 @@ var errRevoked = errors.New("the certificate is revoked")
 
 // queryResponders returns nil if c is good and errRevoked if it is revoked. Any other error means
 // that the status is unknown.
-func (m method) queryResponders(ctx context.Context, s *ocspConfig, c, issuer *x509.Certificate, now time.Time) error {
+func (m method) queryResponders(
+	ctx context.Context, rq *engine.Request, s *ocspConfig, c, issuer *x509.Certificate,
+) error {
 	pending := s.Servers
 	if len(pending) == 0 {
 		pending = c.OCSPServer
@@ -132,7 +134,7 @@ func (m method) queryResponders(ctx context.Context, s *ocspConfig, c, issuer *x
 		return engine.Invalid("cannot check the revocation status of the certificate: it names no OCSP responder, " +
 			"and ocsp_servers_override is empty")
 	}
-	q := ocspQuery{config: s, cert: c, issuer: issuer, now: now}
+	q := ocspQuery{config: s, cert: c, issuer: issuer, now: rq.RealNow()}
 	var err error
 	if q.body, err = ocsp.CreateRequest(c, issuer, nil); err != nil {
 		return fmt.Errorf("creating an OCSP request: %w", err)
@@ -142,7 +144,7 @@ func (m method) queryResponders(ctx context.Context, s *ocspConfig, c, issuer *x
 		return err
 	}
 	defer m.responders.Release()
-	if q.client, err = remote.NewClient(s.Signers,
+	if q.client, err = rq.Outside.NewClient(s.Signers,
 		remote.Bounds{Timeout: m.timeout, MaxBody: maxOCSPResponse, AlsoSystem: true}); err != nil {
 		return fmt.Errorf("creating the OCSP client: %w", err)
 	}

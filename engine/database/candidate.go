@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // candidate is a login that a connection had before or after the state of a restore. Any of them may be current: a
@@ -63,11 +64,11 @@ func (a *account) splitLogins() (template string, logins []candidate) {
 }
 
 // chooseCandidate gives a the first of its candidates that the database accepts. Without any, it does nothing.
-func (a *account) chooseCandidate(ctx context.Context, p Plugin) (err error) {
+func (a *account) chooseCandidate(ctx context.Context, outside *remote.Outside, p Plugin) (err error) {
 	for _, login := range a.Candidates {
 		trial := *a
 		trial.Username, trial.Password = login.Username, login.Password
-		if err = trial.verify(ctx, p, true); err == nil {
+		if err = trial.verify(ctx, outside, p, true); err == nil {
 			a.Username, a.Password = login.Username, login.Password
 			return nil
 		} else if !isInvalid(err) {

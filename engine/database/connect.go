@@ -4,15 +4,17 @@ import (
 	"context"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // database is a decrypted connection, loaded for one request.
 type database struct {
-	d      *backend
-	name   string
-	key    string // key in pools and waitLimits
-	plugin Plugin
-	config *config
+	d       *backend
+	name    string
+	key     string // key in pools and waitLimits
+	plugin  Plugin
+	outside *remote.Outside
+	config  *config
 	*account
 	// worker marks background work on the leader. It uses a separate pool, because client requests
 	// may exhaust the main one.
@@ -33,7 +35,9 @@ func (d *backend) open(rq *engine.Request, name string, c *config, a *account) (
 	if p == nil {
 		return nil, engine.Invalid("this server has no plugin %q, which connection %q uses", c.Plugin, name)
 	}
-	return &database{d: d, name: name, key: rq.Mount.UUID + "/" + name, plugin: p, config: c, account: a}, nil
+	return &database{
+		d: d, name: name, key: rq.Mount.UUID + "/" + name, plugin: p, outside: rq.Outside, config: c, account: a,
+	}, nil
 }
 
 // loadForWorker is like load, for background work on the leader.
@@ -57,7 +61,7 @@ func (db *database) do(ctx context.Context, f func(Database) error) error {
 // withPassword calls f with a pool that uses password. purpose selects a separate pool. All calls
 // to a stored connection go through this method.
 func (db *database) withPassword(password, purpose string, f func(Database) error) error {
-	c, err := db.connection(db.plugin, password)
+	c, err := db.connection(db.outside, db.plugin, password)
 	if err != nil {
 		return err
 	}
@@ -74,7 +78,7 @@ func (db *database) withPassword(password, purpose string, f func(Database) erro
 // login to choose between the old and the new one. After a restore, it chooses among the candidates.
 func (db *database) currentPassword(ctx context.Context) (string, error) {
 	if len(db.Candidates) > 0 {
-		err := db.withinWaitLimit(func() error { return db.chooseCandidate(ctx, db.plugin) })
+		err := db.withinWaitLimit(func() error { return db.chooseCandidate(ctx, db.outside, db.plugin) })
 		return db.Password, err
 	}
 	if db.Next == "" {
@@ -100,7 +104,7 @@ func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	}
 	a := *db.account
 	a.Password = password
-	return password, db.withinWaitLimit(func() error { return a.verify(ctx, db.plugin, true) })
+	return password, db.withinWaitLimit(func() error { return a.verify(ctx, db.outside, db.plugin, true) })
 }
 
 // withinWaitLimit runs a login that uses no pool.

@@ -155,9 +155,9 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	}
 	verify := func() error {
 		if len(a.Candidates) > 0 && !c.Unverified {
-			return a.chooseCandidate(ctx, d.plugins[c.Plugin])
+			return a.chooseCandidate(ctx, rq.Outside, d.plugins[c.Plugin])
 		}
-		return a.verify(ctx, d.plugins[c.Plugin], !c.Unverified)
+		return a.verify(ctx, rq.Outside, d.plugins[c.Plugin], !c.Unverified)
 	}
 	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.

@@ -46,7 +46,7 @@ func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	if err != nil {
 		return 0 // Revoke reports the error
 	}
-	c, err := db.connection(db.plugin, "")
+	c, err := db.connection(db.outside, db.plugin, "")
 	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
 		return 0
 	}

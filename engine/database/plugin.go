@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // Plugin is the driver for one type of database. One value serves all connections of that type and
@@ -36,6 +37,8 @@ type Connection struct {
 	Username, Password string
 	// Values holds the other configuration fields, including those of Plugin.Fields.
 	engine.Values
+	// Outside supplies the connections, as in engine.Request.
+	Outside *remote.Outside `json:"-"`
 }
 
 // Database is a handle to a database. Its methods are safe for concurrent use and return when ctx

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // poolIdleTimeout is how long an unused pool stays open.
@@ -23,6 +25,7 @@ type pools struct {
 type pool struct {
 	Database
 	configHash [sha256.Size]byte // hash of the settings that it was opened with
+	outside    *remote.Outside
 	users      int
 	lastUsed   time.Time
 	evicted    bool
@@ -60,7 +63,7 @@ func (ps *pools) acquire(
 	defer ps.mu.Unlock()
 	now := ps.now()
 	p = ps.open[key]
-	if p == nil || p.configHash != configHash {
+	if p == nil || p.configHash != configHash || p.outside != c.Outside {
 		db, err := plugin.Open(c)
 		if err != nil {
 			return nil, nil, err
@@ -68,7 +71,7 @@ func (ps *pools) acquire(
 		if p != nil {
 			toClose = p.evict(toClose)
 		}
-		p = &pool{Database: db, configHash: configHash}
+		p = &pool{Database: db, configHash: configHash, outside: c.Outside}
 		ps.open[key] = p
 	}
 	p.users++

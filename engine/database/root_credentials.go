@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // account is the secret part of a config: the address and credentials of the database.
@@ -88,14 +89,14 @@ func decodeAs[T any](text []byte) (any, error) {
 }
 
 // connection returns the argument for Plugin.Open.
-func (a *account) connection(p Plugin, password string) (*Connection, error) {
+func (a *account) connection(outside *remote.Outside, p Plugin, password string) (*Connection, error) {
 	v, err := a.decode(p.Fields().Kinds())
-	return &Connection{Username: a.Username, Password: password, Values: v}, err
+	return &Connection{Username: a.Username, Password: password, Values: v, Outside: outside}, err
 }
 
 // verify checks that the plugin accepts the settings and, if ping is set, that a login succeeds.
-func (a *account) verify(ctx context.Context, p Plugin, ping bool) error {
-	c, err := a.connection(p, a.Password)
+func (a *account) verify(ctx context.Context, outside *remote.Outside, p Plugin, ping bool) error {
+	c, err := a.connection(outside, p, a.Password)
 	if err != nil {
 		return err
 	}

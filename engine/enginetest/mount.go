@@ -17,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/password"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -37,6 +38,7 @@ type TestMount struct {
 	TLS      *tls.ConnectionState
 	Locked   map[string]bool // locked-out aliases
 	Sealer   engine.Sealer
+	Outside  *remote.Outside
 	Policies map[string]string // password policies
 	Last     *engine.Tx        // the transaction of the last request
 	// DisplayName and Identity describe the caller.
@@ -64,7 +66,7 @@ func (m *TestMount) Request(op engine.Operation, path string, v engine.Values) *
 	return &engine.Request{
 		Op: op, Storage: m.Last, Path: path, Now: m.Now, Values: v, Rand: rand.Reader,
 		Client: engine.Client{Address: m.From, TLS: m.TLS, DisplayName: m.DisplayName, Identity: m.Identity},
-		Sealer: m.Sealer, Certificates: engine.NewCertificates(m.Certificates, m.Now),
+		Sealer: m.Sealer, Outside: m.Outside, Certificates: engine.NewCertificates(m.Certificates, m.Now),
 		Mount:      engine.Mount{Path: "auth/ci/", UUID: "mount-1", DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour},
 		Locked:     func(alias string) bool { return m.Locked[alias] },
 		LeaseAlive: func(string) (bool, error) { return true, nil },

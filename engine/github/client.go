@@ -35,12 +35,12 @@ type team struct {
 }
 
 // newClient returns a client for the configured GitHub server.
-func (m *method) newClient(c *config, token string) (*client, error) {
+func (m *method) newClient(outside *remote.Outside, c *config, token string) (*client, error) {
 	baseURL := defaultBaseURL
 	if c.BaseURL != "" {
 		baseURL = strings.TrimSuffix(c.BaseURL, "/")
 	}
-	s, err := m.servers.Get(baseURL, m.ca)
+	s, err := m.servers.Get(outside, baseURL, m.ca)
 	return &client{s, token}, err
 }
 
@@ -90,8 +90,8 @@ func getAllPages[T any](ctx context.Context, gh *client, path string) (all []T, 
 }
 
 // organizationID fetches the ID of the organization. The ID is public, so no token is needed.
-func (m *method) organizationID(ctx context.Context, c *config) (int64, error) {
-	gh, err := m.newClient(c, "")
+func (m *method) organizationID(ctx context.Context, outside *remote.Outside, c *config) (int64, error) {
+	gh, err := m.newClient(outside, c, "")
 	if err != nil {
 		return 0, err
 	}

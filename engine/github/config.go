@@ -72,7 +72,7 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 		return nil, err
 	}
 	if c.OrganizationID == 0 {
-		if c.OrganizationID, err = m.organizationID(ctx, c); err != nil {
+		if c.OrganizationID, err = m.organizationID(ctx, rq.Outside, c); err != nil {
 			return nil, err
 		}
 	}

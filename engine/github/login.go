@@ -63,7 +63,7 @@ func (m *method) authenticate(ctx context.Context, rq *engine.Request, text stri
 	case len(text) > maxToken, strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return nil, engine.ErrForbidden
 	}
-	gh, err := m.newClient(c, text)
+	gh, err := m.newClient(rq.Outside, c, text)
 	if err != nil {
 		return nil, err
 	}

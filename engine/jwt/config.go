@@ -9,6 +9,7 @@ import (
 	jose "github.com/go-jose/go-jose/v4"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // config is the stored configuration of a mount.
@@ -93,7 +94,7 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 		return nil, err
 	}
 	rs := &engine.Response{}
-	if rs.Advice, err = m.probeKeys(ctx, c); err != nil {
+	if rs.Advice, err = m.probeKeys(ctx, rq.Outside, c); err != nil {
 		return nil, err
 	}
 	rs.Advice = append(rs.Advice, ignored...)
@@ -186,7 +187,7 @@ func checkUnsupported(v engine.Values) (warnings []string, err error) {
 }
 
 // probeKeys verifies that keys can be fetched from the configured URL, if there is one.
-func (m *method) probeKeys(ctx context.Context, c *config) (warnings []string, err error) {
+func (m *method) probeKeys(ctx context.Context, outside *remote.Outside, c *config) (warnings []string, err error) {
 	name, endpoint := "jwks_url", c.Keys.JWKSURL
 	if c.Keys.DiscoveryURL != "" {
 		name, endpoint = "oidc_discovery_url", c.Keys.DiscoveryURL
@@ -201,7 +202,7 @@ func (m *method) probeKeys(ctx context.Context, c *config) (warnings []string, e
 	if plain {
 		warnings = []string{name + " is plain HTTP: an attacker on the network can forge logins"}
 	}
-	s, err := m.keySource(c)
+	s, err := m.keySource(outside, c)
 	switch {
 	case err != nil && c.Keys.DiscoveryURL == "":
 		return nil, engine.Invalid("error checking jwks_ca_pem: %v", err)
@@ -234,11 +235,11 @@ func (c *config) staticKeys() (staticKeys, error) {
 }
 
 // keySet returns the configured keys for signature verification.
-func (m *method) keySet(c *config) (keySet, error) {
+func (m *method) keySet(outside *remote.Outside, c *config) (keySet, error) {
 	if len(c.Keys.PublicKeys) > 0 {
 		return c.staticKeys()
 	}
-	return m.keySource(c)
+	return m.keySource(outside, c)
 }
 
 // oidcEnabled reports whether users can log in with a browser.

@@ -334,7 +334,7 @@ func TestMarksAreTidied(t *testing.T) {
 func TestExchangeConcurrencyLimit(t *testing.T) {
 	w := newTestMount(t).withOIDC(nil, nil)
 	code, state := w.issuer.login(w.authURL(nil))
-	s := must(w.method.keySource(must(loadConfig(w.Request(engine.Read, "config", values{})))))
+	s := must(w.method.keySource(nil, must(loadConfig(w.Request(engine.Read, "config", values{})))))
 	for range remote.MaxConcurrent {
 		if err := s.inFlight.Acquire(serverLabel); err != nil {
 			t.Fatal(err)

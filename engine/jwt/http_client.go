@@ -22,8 +22,8 @@ const (
 )
 
 // newClient returns a client that trusts the CAs in caPEM, or the system roots if caPEM is empty.
-func newClient(caPEM string, timeout time.Duration) (*http.Client, error) {
-	return remote.NewClient(caPEM, remote.Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: checkRedirect})
+func newClient(outside *remote.Outside, caPEM string, timeout time.Duration) (*http.Client, error) {
+	return outside.NewClient(caPEM, remote.Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: checkRedirect})
 }
 
 // checkRedirect allows a few redirects of a GET, but none from HTTPS to plain HTTP. A POST is never

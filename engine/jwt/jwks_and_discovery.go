@@ -35,6 +35,12 @@ func digestOf(parts ...string) (d digest) {
 	return d
 }
 
+// sourceKey identifies a keySource.
+type sourceKey struct {
+	outside  *remote.Outside
+	settings digest
+}
+
 // keySource fetches and caches the keys of a JWKS URL or an OpenID provider.
 type keySource struct {
 	client   *http.Client
@@ -53,16 +59,16 @@ type provider struct {
 }
 
 // keySource returns the cached source for the URL and CAs of c, and creates it on first use.
-func (m *method) keySource(c *config) (*keySource, error) {
+func (m *method) keySource(outside *remote.Outside, c *config) (*keySource, error) {
 	endpoint, ca := c.Keys.JWKSURL, c.Keys.JWKSCA
 	if c.Keys.DiscoveryURL != "" {
 		endpoint, ca = c.Keys.DiscoveryURL, c.Keys.DiscoveryCA
 	}
-	key := digestOf(endpoint, ca, c.Keys.DiscoveryURL)
+	key := sourceKey{outside, digestOf(endpoint, ca, c.Keys.DiscoveryURL)}
 	if s, ok := m.sources.Get(key); ok {
 		return s, nil
 	}
-	client, err := newClient(ca, m.timeout)
+	client, err := newClient(outside, ca, m.timeout)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ const (
 
 // method implements engine.Method.
 type method struct {
-	sources   *lru.Cache[digest, *keySource]
+	sources   *lru.Cache[sourceKey, *keySource]
 	exchanges *lru.Cache[digest, *exchange]
 	clock     func() time.Time // for cache expiry
 	timeout   time.Duration    // per request, including redirects
@@ -65,7 +65,7 @@ func newMethod(clock func() time.Time) *method {
 	m := &method{clock: clock, timeout: requestTimeout, exchanges: cache.NewLRU[digest, *exchange](maxExchanges)}
 	var err error
 	if m.sources, err = lru.NewWithEvict(maxSources,
-		func(_ digest, s *keySource) { s.client.CloseIdleConnections() }); err != nil {
+		func(_ sourceKey, s *keySource) { s.client.CloseIdleConnections() }); err != nil {
 		panic(err) // the size is positive
 	}
 	return m

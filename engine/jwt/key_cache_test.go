@@ -90,7 +90,7 @@ func TestClientBounds(t *testing.T) {
 			io.WriteString(w, "fine")
 		}
 	}
-	c, err := newClient(i.ca, time.Minute)
+	c, err := newClient(nil, i.ca, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,12 +106,12 @@ func TestClientBounds(t *testing.T) {
 	} else {
 		r.Body.Close()
 	}
-	if other, err := newClient("", time.Minute); err != nil {
+	if other, err := newClient(nil, "", time.Minute); err != nil {
 		t.Error(err)
 	} else if _, err := fetch(t.Context(), other, i.url); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("unknown CA: %v", err)
 	}
-	if _, err := newClient("no PEM", time.Minute); err == nil {
+	if _, err := newClient(nil, "no PEM", time.Minute); err == nil {
 		t.Error("newClient accepted invalid PEM")
 	}
 }

@@ -28,7 +28,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	case text == "":
 		return nil, engine.Invalid("missing token")
 	}
-	keys, err := m.keySet(c)
+	keys, err := m.keySet(rq.Outside, c)
 	if err != nil {
 		return nil, engine.Invalid("error configuring token validator: %v", err)
 	}

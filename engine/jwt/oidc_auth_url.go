@@ -55,7 +55,7 @@ func (m *method) authURL(ctx context.Context, rq *engine.Request) (*engine.Respo
 		// The form is posted to the API, not to the UI.
 		redirect = strings.Replace(redirect, "ui/vault", "v1", 1)
 	}
-	s, err := m.keySource(c)
+	s, err := m.keySource(rq.Outside, c)
 	if err != nil {
 		return nil, err
 	}

@@ -135,7 +135,7 @@ func (m *method) resumeFlow(ctx context.Context, rq *engine.Request) (*flow, err
 	if f.role == nil || f.role.Type != typeOIDC {
 		return nil, engine.Invalid(loginFailed + " Role could not be found")
 	}
-	if f.source, err = m.keySource(c); err != nil {
+	if f.source, err = m.keySource(rq.Outside, c); err != nil {
 		return nil, err
 	}
 	f.provider, err = f.source.getProvider(ctx)

@@ -174,10 +174,10 @@ func (m *method) apiServer(ctx context.Context, rq *engine.Request, c *config) (
 	}
 	if !c.DisableLocal {
 		var err error
-		if ca, err = m.orPodFile(ctx, ca, "ca.crt"); err != nil {
+		if ca, err = m.orPodFile(ctx, rq.Outside, ca, "ca.crt"); err != nil {
 			return nil, "", err
 		}
-		if reviewer, err = m.orPodFile(ctx, reviewer, "token"); err != nil {
+		if reviewer, err = m.orPodFile(ctx, rq.Outside, reviewer, "token"); err != nil {
 			return nil, "", err
 		}
 	}
@@ -185,7 +185,7 @@ func (m *method) apiServer(ctx context.Context, rq *engine.Request, c *config) (
 	if err != nil {
 		return nil, "", fmt.Errorf("parsing the stored kubernetes_host: %w", err)
 	}
-	s, err := m.servers.Get(base, ca)
+	s, err := m.servers.Get(rq.Outside, base, ca)
 	if err != nil {
 		return nil, "", engine.Unreachable("invalid CA certificate for the Kubernetes API: %v", err)
 	}
@@ -197,13 +197,13 @@ const podFileTimeout = 5 * time.Second
 
 // orPodFile returns text if it is set, and otherwise the named file of the pod's service account,
 // or "" outside a pod. The file is read on every call, because Kubernetes rotates it.
-func (m *method) orPodFile(ctx context.Context, text, name string) (string, error) {
+func (m *method) orPodFile(ctx context.Context, outside *remote.Outside, text, name string) (string, error) {
 	if text != "" {
 		return text, nil
 	}
 	file := filepath.Join(m.accountDir, name)
 	b, err := detach.Call(ctx, m.files.At(file), podFileTimeout, func(context.Context) ([]byte, error) {
-		return m.readFile(file)
+		return outside.ReadFile(file)
 	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil

@@ -17,8 +17,6 @@
 package kubernetes
 
 import (
-	"os"
-
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/engine/remote"
@@ -29,7 +27,6 @@ import (
 type method struct {
 	servers    *remote.Pool
 	accountDir string // the service account directory of this node's pod
-	readFile   func(name string) ([]byte, error)
 	files      detach.Detacher
 }
 
@@ -38,7 +35,7 @@ const defaultAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // New returns the Kubernetes login method.
 func New() engine.Method {
-	return &method{servers: remote.NewPool("the Kubernetes API"), accountDir: defaultAccountDir, readFile: os.ReadFile}
+	return &method{servers: remote.NewPool("the Kubernetes API"), accountDir: defaultAccountDir}
 }
 
 type ops = map[engine.Operation]engine.Handler

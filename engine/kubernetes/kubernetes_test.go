@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/engine/internal/folder"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/test/testservices"
@@ -341,11 +342,12 @@ func TestRoles(t *testing.T) {
 
 func TestAServiceAccountThatHangsIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &method{readFile: func(string) ([]byte, error) {
+		outside := &remote.Outside{ReadFileFunc: func(string) ([]byte, error) {
 			<-t.Context().Done()
 			return nil, nil
 		}}
-		if _, _, err := m.apiServer(t.Context(), nil, &config{}); !errors.Is(err, context.DeadlineExceeded) {
+		_, _, err := new(method).apiServer(t.Context(), &engine.Request{Outside: outside}, &config{})
+		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want a time-out", err)
 		}
 	})

@@ -43,7 +43,7 @@ func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
 		connecting, cancel = context.WithTimeout(ctx, d.Server.ConnectTimeout)
 	}
 	defer cancel()
-	plain, err := new(net.Dialer).DialContext(connecting, "tcp", s.hostPort())
+	plain, err := d.outside.Dialer(remote.DialOptions{})(connecting, "tcp", s.hostPort())
 	if err != nil {
 		return nil, &serverError{remote.Reason(err), true}
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -13,6 +14,7 @@ type directory struct {
 	*config
 	bindPass string
 	tls      *tls.Config
+	outside  *remote.Outside
 }
 
 var tlsVersions = map[string]uint16{
@@ -21,7 +23,7 @@ var tlsVersions = map[string]uint16{
 
 // open unseals the secrets and builds the TLS configuration.
 func (c *config) open(rq *engine.Request) (*directory, error) {
-	d := &directory{config: c, tls: &tls.Config{InsecureSkipVerify: c.Server.Insecure}}
+	d := &directory{config: c, outside: rq.Outside, tls: &tls.Config{InsecureSkipVerify: c.Server.Insecure}}
 	if len(c.Users.BindPass) > 0 {
 		bindPass, err := rq.Open(bindPassLabel, c.Users.BindPass)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 const (
@@ -73,9 +74,15 @@ type serverError struct {
 // Error implements error.
 func (f *serverError) Error() string { return f.text }
 
+// serverKey identifies a server. A mount that may not reach an address must not mark it as failed for others.
+type serverKey struct {
+	outside *remote.Outside
+	address address
+}
+
 // serverAt returns the server at an address, and creates it on first use.
-func (m *method) serverAt(a address) *server {
-	key := fmt.Sprint(a)
+func (m *method) serverAt(outside *remote.Outside, a address) *server {
+	key := serverKey{outside, a}
 	if s, ok := m.servers.Get(key); ok {
 		return s
 	}
@@ -87,11 +94,11 @@ func (m *method) serverAt(a address) *server {
 }
 
 // failoverOrder returns the servers in the order to try them: recently failed servers come last.
-func (m *method) failoverOrder(all []address) []*server {
+func (m *method) failoverOrder(outside *remote.Outside, all []address) []*server {
 	var healthy, failed []*server
 	now := time.Now().UnixNano()
 	for _, a := range all {
-		if s := m.serverAt(a); s.recentlyFailed(now) {
+		if s := m.serverAt(outside, a); s.recentlyFailed(now) {
 			failed = append(failed, s)
 		} else {
 			healthy = append(healthy, s)
@@ -117,7 +124,7 @@ func (m *method) withFailover(ctx context.Context, d *directory, f func(*session
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
 	var serverErr *serverError
-	for i, s := range m.failoverOrder(all) {
+	for i, s := range m.failoverOrder(d.outside, all) {
 		err := s.withSession(ctx, d, len(all)-i, f)
 		if !errors.As(err, &serverErr) {
 			return err

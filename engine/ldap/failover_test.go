@@ -75,7 +75,7 @@ func TestFailover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := m.serverAt(all[0])
+	s := m.serverAt(nil, all[0])
 	if s.backoffUntil.Load() == 0 {
 		t.Fatal("the dead server is not in backoff")
 	}

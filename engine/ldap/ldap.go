@@ -29,11 +29,11 @@ import (
 
 // method implements engine.Method.
 type method struct {
-	servers *lru.Cache[string, *server] // by URL
+	servers *lru.Cache[serverKey, *server]
 }
 
 // New returns the LDAP login method.
-func New() engine.Method { return &method{cache.NewLRU[string, *server](maxServers)} }
+func New() engine.Method { return &method{cache.NewLRU[serverKey, *server](maxServers)} }
 
 type ops = map[engine.Operation]engine.Handler
 

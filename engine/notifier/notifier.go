@@ -17,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/engine/webhook"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -34,7 +35,7 @@ type Store interface {
 	WaitIndex(ctx context.Context, index uint64) error
 }
 
-// Config holds the dependencies of Run. Only Interval is optional.
+// Config holds the dependencies of Run. Only Outside and Interval are optional.
 type Config struct {
 	Store  Store
 	Sealer engine.Sealer
@@ -44,6 +45,8 @@ type Config struct {
 	// Vouched returns a token with the display name and the metadata that a receiver may trust. It
 	// is not called inside Store.View.
 	Vouched func(*token.Record) token.Record
+	// Outside connects to the receivers. The default is the node's own network.
+	Outside *remote.Outside
 	// Interval is the shortest time between two searches for due expiries. The default is 5 s.
 	Interval time.Duration
 }
@@ -56,6 +59,7 @@ func Run(ctx context.Context, cfg Config) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	sender, workers := webhook.NewSender(), map[string]*worker{}
+	sender.Outside = cfg.Outside
 	for cfg.waitForTick(ctx) {
 		notices := cfg.notices()
 		for name, w := range workers { // order: independent

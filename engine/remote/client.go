@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -22,9 +21,12 @@ type Bounds struct {
 	Certificates []tls.Certificate
 }
 
+// NewClient is Outside.NewClient with the rights of the node, for work that belongs to no mount.
+func NewClient(ca string, b Bounds) (*http.Client, error) { return Node().NewClient(ca, b) }
+
 // NewClient returns an HTTP client that enforces b. ca holds the trusted CAs in PEM; empty means
 // the system roots.
-func NewClient(ca string, b Bounds) (*http.Client, error) {
+func (o *Outside) NewClient(ca string, b Bounds) (*http.Client, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: b.Certificates}
 	if ca != "" {
 		conf.RootCAs = x509.NewCertPool()
@@ -38,9 +40,33 @@ func NewClient(ca string, b Bounds) (*http.Client, error) {
 		}
 	}
 	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.DialContext = o.Dialer(DialOptions{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}) // as in the original
+	if !o.AllowsAmbient() {
+		t.Proxy = nil
+	}
 	t.TLSClientConfig, t.TLSHandshakeTimeout, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = conf, b.Timeout,
 		MaxConcurrent, 64<<10
 	return &http.Client{Transport: limitedTransport{t, b.MaxBody}, Timeout: b.Timeout, CheckRedirect: b.Redirect}, nil
+}
+
+// NewDirectClient returns an HTTP client that uses no proxy and follows no redirects, so that dial.Control
+// sees the address of the server in the URL. dial.Timeout also limits a TLS handshake. The caller limits the
+// whole request and its response. ca is as for NewClient, but an invalid one trusts no server.
+func (o *Outside) NewDirectClient(ca string, dial DialOptions) *http.Client {
+	conf := &tls.Config{MinVersion: tls.VersionTLS12}
+	if ca != "" {
+		conf.RootCAs = x509.NewCertPool()
+		conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(ca))
+	}
+	return &http.Client{
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: &http.Transport{
+			DialContext: o.Dialer(dial), TLSClientConfig: conf, TLSHandshakeTimeout: dial.Timeout,
+			ForceAttemptHTTP2:   true,
+			MaxIdleConnsPerHost: 4, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
+			MaxResponseHeaderBytes: 64 << 10,
+		},
+	}
 }
 
 // limitedTransport fails oversized responses with an http.MaxBytesError, and discards responses
@@ -82,7 +108,7 @@ func (s Semaphore) Acquire(name string) error {
 	case s <- struct{}{}:
 		return nil
 	default:
-		return engine.Unreachable("%s is slow, and %d requests are already waiting: try again later", name, cap(s))
+		return unreachable("%s is slow, and %d requests are already waiting: try again later", name, cap(s))
 	}
 }
 

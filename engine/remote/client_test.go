@@ -63,3 +63,16 @@ func TestAlsoSystem(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAmbientRightsUseTheProxyVariables(t *testing.T) {
+	t.Parallel()
+	for outside, want := range map[*Outside]bool{nil: true, {Ambient: true}: true, {}: false} {
+		c, err := outside.NewClient("", Bounds{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Transport.(limitedTransport).Proxy != nil; got != want {
+			t.Errorf("%+v looks for a proxy: %v, want %v", outside, got, want)
+		}
+	}
+}

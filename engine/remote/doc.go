@@ -1,6 +1,16 @@
-// Package remote calls the JSON APIs of external servers for engines.
+// Package remote gives engines their connections and the files of the node, and calls the JSON APIs of
+// external servers for them.
 //
-// # Contract
+// # Outside
+//
+// An engine receives an Outside with each request, and reaches the network and the node's files only
+// through it. So the sender of the request decides what a mount may reach. test/arch refuses an engine
+// that dials or opens a file by itself. The system's root certificates are public, and serve every engine.
+//
+// Two users of the network belong to the cluster and to no mount, and always have the node's rights:
+// audit devices, and the client of a migration's old server.
+//
+// # Calls of a Server
 //
 // A call ends within ten seconds or when its context ends, and the size of its response is limited.
 // The number of calls in flight to one server is limited too, and excess calls fail immediately.

@@ -8,7 +8,14 @@ import (
 	"net"
 	"net/http"
 	"syscall"
+
+	"github.com/tokengrove/grove/fsm"
 )
+
+// unreachable is engine.Unreachable. Package engine imports this one.
+func unreachable(format string, args ...any) error {
+	return fsm.Errorf(fsm.Unavailable, format, args...)
+}
 
 // Reason describes a failed request with a phrase that follows the server's name. Unlike the text
 // of most errors, the phrase contains no addresses or host names.

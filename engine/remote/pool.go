@@ -26,18 +26,18 @@ type Pool struct {
 // API".
 func NewPool(name string) *Pool { return &Pool{name: name} }
 
-// Get returns the server at base, a result of ParseBase. ca holds the trusted CAs in PEM; empty
-// means the system roots. Get fails only if ca is invalid.
-func (s *Pool) Get(base, ca string) (*Server, error) {
+// Get returns the server that o reaches at base, a result of ParseBase. ca holds the trusted CAs in
+// PEM; empty means the system roots. Get fails only if ca is invalid.
+func (s *Pool) Get(o *Outside, base, ca string) (*Server, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.recent, func(r *Server) bool { return r.base == base && r.ca == ca })
+	i := slices.IndexFunc(s.recent, func(r *Server) bool { return r.outside == o && r.base == base && r.ca == ca })
 	if i >= 0 {
 		found := s.recent[i]
 		s.recent = append(slices.Delete(s.recent, i, i+1), found)
 		return found, nil
 	}
-	created, err := newServer(s.name, base, ca, cmp.Or(s.Timeout, defaultTimeout))
+	created, err := newServer(o, s.name, base, ca, cmp.Or(s.Timeout, defaultTimeout))
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -35,7 +34,7 @@ func newTestServer(t *testing.T, base, ca string) *Server {
 	t.Helper()
 	all := NewPool("the oracle")
 	all.Timeout = time.Minute
-	s, err := all.Get(base, ca)
+	s, err := all.Get(nil, base, ca)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +122,6 @@ func TestFailures(t *testing.T) {
 		{"redirect loop", base, ca, "/circle", "redirects to another server"},
 		{"redirect within the server", base, ca, "/around", ""},
 		{"slow", base, ca, "/slow", "did not answer in time"},
-		{"closed port", "https://" + enginetest.ClosedPort(t), ca, "/", "refuses connections"},
 		{"not trusted", base, "", "/", "certificate that is not trusted"},
 		{"no TLS", "https://" + plain.Listener.Addr().String(), ca, "/", "does not support TLS"},
 		// The resolver rejects an empty label without sending a query.
@@ -190,7 +188,7 @@ func TestPoolCachesServers(t *testing.T) {
 	_, ca := serve(t, nil)
 	s := NewPool("x")
 	get := func(i int, ca string) *Server {
-		r, err := s.Get(fmt.Sprintf("https://host%d", i), ca)
+		r, err := s.Get(nil, fmt.Sprintf("https://host%d", i), ca)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -206,7 +204,7 @@ func TestPoolCachesServers(t *testing.T) {
 	if len(s.recent) != maxServers || get(0, "") != first || get(1, "") == second {
 		t.Errorf("%d servers are cached, want %d with the oldest evicted", len(s.recent), maxServers)
 	}
-	if _, err := s.Get("https://x", "no certificate"); err == nil || !strings.Contains(err.Error(), "PEM") {
+	if _, err := s.Get(nil, "https://x", "no certificate"); err == nil || !strings.Contains(err.Error(), "PEM") {
 		t.Errorf("got %v, want a complaint about PEM", err)
 	}
 }

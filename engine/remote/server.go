@@ -12,8 +12,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-
-	"github.com/tokengrove/grove/engine"
 )
 
 const (
@@ -25,14 +23,15 @@ const (
 // Server is a client for one external server. It is safe for concurrent use.
 type Server struct {
 	name     string // for error texts
+	outside  *Outside
 	base, ca string
 	http     *http.Client
 	inFlight Semaphore
 }
 
-func newServer(name, base, ca string, timeout time.Duration) (*Server, error) {
-	c, err := NewClient(ca, Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: sameServer})
-	return &Server{name: name, base: base, ca: ca, inFlight: NewSemaphore(), http: c}, err
+func newServer(o *Outside, name, base, ca string, timeout time.Duration) (*Server, error) {
+	c, err := o.NewClient(ca, Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: sameServer})
+	return &Server{name: name, outside: o, base: base, ca: ca, inFlight: NewSemaphore(), http: c}, err
 }
 
 var errRedirect = errors.New("redirected to another server")
@@ -74,12 +73,12 @@ func (s *Server) Do(ctx context.Context, c Call) (*Answer, error) {
 	}
 	rs, err := s.http.Do(rq)
 	if err != nil {
-		return nil, engine.Unreachable("%s %s", s.name, Reason(err))
+		return nil, unreachable("%s %s", s.name, Reason(err))
 	}
 	defer rs.Body.Close()
 	body, err := io.ReadAll(rs.Body)
 	if err != nil {
-		return nil, engine.Unreachable("%s %s", s.name, Reason(err))
+		return nil, unreachable("%s %s", s.name, Reason(err))
 	}
 	return &Answer{Status: rs.StatusCode, Header: rs.Header, name: s.name, body: body}, nil
 }
@@ -126,10 +125,10 @@ func (a *Answer) Contains(phrase string) bool {
 // Decode parses the JSON body into v. It fails if the status is not 2xx.
 func (a *Answer) Decode(v any) error {
 	if !a.OK() {
-		return engine.Unreachable("%s answers with status %d", a.name, a.Status)
+		return unreachable("%s answers with status %d", a.name, a.Status)
 	}
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return engine.Unreachable("%s does not answer with the expected JSON", a.name)
+		return unreachable("%s does not answer with the expected JSON", a.name)
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -41,6 +42,7 @@ type Store interface {
 type Config struct {
 	Engines map[string]engine.LeaseEngine // by mount type
 	Sealer  engine.Sealer
+	Outside *remote.Outside // for engines; nil: the node's own
 	// Log reports abandoned revocations and failed proposals to operators.
 	Log  func(text string, args ...any) // nil: no logging
 	Now  func() time.Time               // nil: time.Now
@@ -257,7 +259,7 @@ func (w *Worker) request(s Store, r *fsm.LeaseRevocation) (rq *engine.Request, s
 	return &engine.Request{
 		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{},
-		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand,
+		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: w.cfg.Outside,
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,
 		},

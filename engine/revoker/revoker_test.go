@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
 )
@@ -28,6 +29,14 @@ func TestRevokesEndedLeases(t *testing.T) {
 	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
 	if got := f.called(); len(got) != 101 {
 		t.Errorf("%d calls, want 101", len(got))
+	}
+}
+
+func TestEnginesGetTheSuppliedOutside(t *testing.T) {
+	outside := &remote.Outside{}
+	rq, _ := New(Config{Outside: outside}).request(newTestReplica(t), &fsm.LeaseRevocation{})
+	if rq.Outside != outside {
+		t.Errorf("got %p, want %p", rq.Outside, outside)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // Receiver is a URL that is called like a webhook, but belongs to no mount or lease. It has the
@@ -84,11 +85,16 @@ func (r *Receiver) Data() map[string]any {
 }
 
 // Sender calls receivers. It is safe for concurrent use.
-type Sender struct{ backend backend }
+type Sender struct {
+	// Outside supplies the connections; nil means the node's own network. Set it before the first use.
+	Outside *remote.Outside
+
+	backend backend
+}
 
 // NewSender returns a Sender without connections.
 func NewSender() *Sender {
-	return &Sender{backend{now: time.Now, clients: map[clientKey]*http.Client{}}}
+	return &Sender{backend: backend{now: time.Now, clients: map[clientKey]*http.Client{}}}
 }
 
 // Send posts body as signed JSON, once. id becomes the header X-Grove-Id. The error is an
@@ -98,7 +104,7 @@ func (s *Sender) Send(ctx context.Context, r *Receiver, id string, body any) err
 	if err != nil {
 		return err
 	}
-	return s.backend.send(ctx, &r.Config, to, message{
+	return s.backend.send(ctx, s.Outside, &r.Config, to, message{
 		method: http.MethodPost, id: id, secret: r.Config.Secret, body: body,
 	})
 }

@@ -5,21 +5,18 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/internal/pemfile"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // maxClients limits the cache of HTTP clients, which is cleared when it is full.
@@ -27,8 +24,9 @@ const maxClients = 256
 
 // clientKey holds the settings that distinguish cached HTTP clients.
 type clientKey struct {
-	ca     string
-	public bool
+	outside *remote.Outside
+	ca      string
+	public  bool
 }
 
 // payload is the body of a webhook call. Retries differ only in Attempt.
@@ -59,7 +57,7 @@ type message struct {
 }
 
 // send signs a message and makes one call.
-func (h *backend) send(ctx context.Context, c *config, to target, m message) error {
+func (h *backend) send(ctx context.Context, outside *remote.Outside, c *config, to target, m message) error {
 	body, err := json.Marshal(m.body)
 	if err != nil {
 		return fmt.Errorf("encoding the webhook payload: %w", err)
@@ -76,7 +74,7 @@ func (h *backend) send(ctx context.Context, c *config, to target, m message) err
 	call.Header.Set("X-Grove-Id", m.id)
 	call.Header.Set("X-Grove-Timestamp", timestamp)
 	call.Header.Set("X-Grove-Signature", Sign(m.secret, timestamp, body))
-	rs, err := h.client(clientKey{c.CA, to.public}).Do(call)
+	rs, err := h.client(clientKey{outside, c.CA, to.public}).Do(call)
 	if err != nil {
 		return withoutURL(err)
 	}
@@ -131,31 +129,12 @@ func (h *backend) client(k clientKey) *http.Client {
 		}
 		clear(h.clients)
 	}
-	c := newClient(k)
+	// The mount's timeout limits the call. This one ends dials and handshakes that outlive it.
+	dial := remote.DialOptions{Timeout: maxTimeout}
+	if k.public {
+		dial.Control = onlyPublic
+	}
+	c := k.outside.NewDirectClient(k.ca, dial)
 	h.clients[k] = c
 	return c
-}
-
-// newClient returns a client that uses no proxy and follows no redirects.
-func newClient(k clientKey) *http.Client {
-	// The mount's timeout limits the call. The timeouts here end dials and handshakes that outlive
-	// it.
-	dialer := &net.Dialer{Timeout: maxTimeout}
-	if k.public {
-		dialer.Control = onlyPublic
-	}
-	conf := &tls.Config{MinVersion: tls.VersionTLS12}
-	if k.ca != "" {
-		conf.RootCAs = x509.NewCertPool()
-		conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(k.ca))
-	}
-	return &http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			DialContext: dialer.DialContext, TLSClientConfig: conf, TLSHandshakeTimeout: maxTimeout,
-			ForceAttemptHTTP2:   true,
-			MaxIdleConnsPerHost: 4, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
-			MaxResponseHeaderBytes: 64 << 10,
-		},
-	}
 }

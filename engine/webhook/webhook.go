@@ -153,7 +153,7 @@ func (h *backend) call(ctx context.Context, rq *engine.Request, c *config, l *en
 		ID: l.ID, Event: "lease.revoked", Resource: k.Resource, Data: k.Data, Issued: rq.Time(l.Issued),
 		Attempt: l.Attempt,
 	}
-	return h.send(ctx, c, target, message{method: k.Method, id: l.ID, secret: secret, body: body})
+	return h.send(ctx, rq.Outside, c, target, message{method: k.Method, id: l.ID, secret: secret, body: body})
 }
 
 // Target implements engine.Targeted. It returns the scheme, host and port of the receiver.

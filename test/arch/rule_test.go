@@ -19,7 +19,7 @@ type snippet struct{ path, source string }
 var rules = []rule{
 	importRule, familyRule, libraryRule,
 	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule, versionRule,
-	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule, realTimeRule,
+	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule, realTimeRule, outsideRule,
 	engineNameRule, aclRule, gateRule, areaRule, stageRule,
 }
 

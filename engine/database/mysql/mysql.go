@@ -22,6 +22,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -109,6 +110,7 @@ func configure(c *database.Connection) (*driver.Config, error) {
 	}
 	conf.User, conf.Passwd = strings.ReplaceAll(conf.User, "{{username}}", c.Username), strings.ReplaceAll(conf.Passwd,
 		"{{password}}", c.Password)
+	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{})
 	conf.AllowAllFiles, conf.MultiStatements = false, false
 	conf.Logger = &driver.NopLogger{} // the returned errors have the same information
 	if err := conf.Apply(driver.AddParam("lock_wait_timeout", lockWait)); err != nil {

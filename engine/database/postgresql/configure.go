@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -25,12 +26,20 @@ func configure(c *database.Connection) (*pgxpool.Config, error) {
 		return nil, engine.Invalid(
 			"connection_url is missing, such as postgresql://{{username}}:{{password}}@localhost:5432/postgres")
 	}
+	// ParseConfig reads the variables PG*, files below the home folder, and the files that the URL names.
+	// It has no option that prevents all of that.
+	if !c.Outside.AllowsAmbient() {
+		return nil, engine.Invalid(
+			"this mount cannot use PostgreSQL, whose driver reads the node's files and environment")
+	}
 	conf, err := pgxpool.ParseConfig(
 		strings.NewReplacer("{{username}}", usernameMarker, "{{password}}", passwordMarker).Replace(url))
 	if err != nil {
 		return nil, engine.Invalid("connection_url: %v", err) // pgx redacts the password
 	}
 	conn := conf.ConnConfig
+	conn.DialFunc = c.Outside.Dialer(remote.DialOptions{Timeout: conn.ConnectTimeout})
+	conn.LookupFunc = c.Outside.LookupHost
 	if conn.User == usernameMarker {
 		conn.User = c.Username
 	}

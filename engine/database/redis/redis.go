@@ -34,6 +34,7 @@ const (
 	callTimeout    = 10 * time.Second
 	maxConnections = 8
 	maxIdleTime    = time.Second
+	plainKeepAlive = 5 * time.Minute // the default of redigo
 	defaultPort    = 6379
 	defaultRules   = `["~*", "+@read"]`
 )
@@ -87,17 +88,37 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	}
 	s.recent = &client.Pool{DialContext: s.dial, MaxIdle: maxConnections, IdleTimeout: maxIdleTime}
 	if !c.Boolean("tls") {
+		dial := c.Outside.Dialer(remote.DialOptions{KeepAlive: plainKeepAlive})
+		s.options = append(s.options, client.DialContextFunc(dial))
 		return s, nil
 	}
-	conf := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: c.Boolean("insecure_tls")}
+	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, InsecureSkipVerify: c.Boolean("insecure_tls")}
 	if ca := c.Text("ca_cert"); ca != "" {
 		conf.RootCAs = x509.NewCertPool()
 		if !conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(ca)) {
 			return nil, engine.Invalid("ca_cert has no certificate: want PEM format")
 		}
 	}
-	s.options = append(s.options, client.DialContextFunc((&tls.Dialer{Config: conf}).DialContext))
+	s.options = append(s.options, client.DialContextFunc(withTLS(c.Outside.Dialer(remote.DialOptions{}), conf)))
 	return s, nil
+}
+
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// withTLS adds a handshake to dial. The handshake of redigo would ignore the context.
+func withTLS(dial dialFunc, conf *tls.Config) dialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		plain, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		secure := tls.Client(plain, conf)
+		if err := secure.HandshakeContext(ctx); err != nil {
+			plain.Close() // err is the error to report
+			return nil, err
+		}
+		return secure, nil
+	}
 }
 
 // server implements database.Database.
