@@ -17,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/password"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -39,6 +40,7 @@ type Config struct {
 	Engines   map[string]engine.LeaseEngine
 	Leaseless map[string]engine.SecretsEngine
 	Sealer    engine.Sealer
+	Outside   *remote.Outside // for engines; nil: the node's own
 	// Schedule admits the costly work of engines. If it is nil, there is no limit.
 	Schedule func(context.Context, engine.Work) (leave func(), err error)
 	// Log reports engine failures to operators.
@@ -206,7 +208,7 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 	return &engine.Request{
 		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{}, Sealer: w.cfg.Sealer,
-		Rand: w.cfg.Rand,
+		Rand: w.cfg.Rand, Outside: w.cfg.Outside,
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
 			MaxTTL: mt.MaxTTL, Restored: restored,

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -53,6 +54,7 @@ type Engines struct {
 	Methods, Secrets map[string]*EngineType
 	Layouts          storage.Layouts
 	Sealer           engine.Sealer
+	Outside          *remote.Outside
 	Scheduler        *limit.Scheduler // for expensive work such as password hashing
 	Version          string           // reported as the running plugin version
 	SampleMount      string           // see Engines.SampleMount in package httpapi

@@ -22,7 +22,7 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 	if api.Logger != nil {
 		log = func(text string, args ...any) { api.Logger.Warn(text, args...) }
 	}
-	secrets, leaseless := api.Engines.Secrets, api.Engines.Leaseless
+	secrets, leaseless, outside := api.Engines.Secrets, api.Engines.Leaseless, api.Engines.Outside
 	var once sync.Once
 	var revocations *revoker.Worker
 	var periodicTasks *periodic.Worker
@@ -36,11 +36,11 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 		once.Do(func() {
 			sealer := n.Keys() // the same keys that API requests use
 			revocations = revoker.New(revoker.Config{
-				Engines: secrets, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader,
+				Engines: secrets, Sealer: sealer, Outside: outside, Log: log, Now: n.Now, Rand: rand.Reader,
 			})
 			periodicTasks = periodic.New(periodic.Config{
 				Engines: secrets, Leaseless: leaseless, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader,
-				Schedule: schedule,
+				Schedule: schedule, Outside: outside,
 			})
 		})
 		var tasks sync.WaitGroup
@@ -49,6 +49,7 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 			vouched := (&request.Node{Store: n}).Vouched
 			notifier.Run(ctx, notifier.Config{
 				Store: n, Sealer: n.Keys(), Audit: in.auditBroker, Log: log, Now: n.Now, Vouched: vouched,
+				Outside: outside,
 			})
 		})
 		checker := &adoption.Checker{Store: n, Keys: n.Keys(), Log: log, Now: n.Now}

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/registry"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/ui"
 )
@@ -74,6 +75,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		}
 	}
 	in.fillAdvertise(&c)
+	c.api.Engines.Outside = remote.Node()
 	c.api.Engines.Methods = registry.Methods()
 	c.api.Engines.Secrets, c.api.Engines.Leaseless = registry.SecretsEngines()
 	in.auditBroker = in.newAuditBroker(&c)
