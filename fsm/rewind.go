@@ -37,7 +37,7 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 	if err != nil {
 		return nil, report, nil, err
 	}
-	return &Machine{merged}, report, &Frozen{frozen}, nil
+	return machineOf(merged), report, frozenOf(frozen), nil
 }
 
 // HasGaps reports whether the history lacks entries after the moment.

@@ -1,4 +1,4 @@
-package fsm
+package view
 
 import (
 	"github.com/tokengrove/grove/fsm/lease"
@@ -27,15 +27,14 @@ type Metrics struct {
 }
 
 // Metrics returns the current figures in constant time.
-func (m *Machine) Metrics() Metrics {
-	ts, ls, cs := m.Tokens(), &m.Leases().Table, &m.Certificates().Table
-	t := ls.RevocationCounts()
+func (v Cluster) Metrics() Metrics {
+	ts, ls, cs := &v.m.Tokens, v.Leases(), v.Certificates()
 	return Metrics{
-		Leases: ls.Len() - t.Pending - t.Retrying - t.Parked, Revocations: t,
-		Restores: m.core.Restores.Last.StoreEpoch,
+		Leases: ls.Len(), Revocations: ls.RevocationCounts(),
+		Restores: v.m.Restores.Last.StoreEpoch,
 		Created:  ts.Forest.Created(), Charges: ts.Charges, FullScans: ts.Preselections.FullScans,
 		HolderLocks: ordered.Len(ts.HolderLocks.ByToken), HolderRevocations: ts.HolderRevocations,
-		Entities: m.Identities().Len(), Groups: m.Identities().GroupCount(),
-		Certificates: cs.Len(), TiedCertificates: cs.Ties(), RevokedCertificates: cs.ListedLen(),
+		Entities: v.Identities().Len(), Groups: v.Identities().GroupCount(),
+		Certificates: cs.Len(), TiedCertificates: cs.Tied(), RevokedCertificates: cs.of.Table.ListedLen(),
 	}
 }

@@ -1,0 +1,124 @@
+package view
+
+import (
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Identities reads the entities and groups. The groups that it returns must not be modified.
+type Identities struct{ of *identity.Store }
+
+// Identities returns the entities and groups.
+func (v Scope) Identities() Identities { return Identities{v.m.Identities()} }
+
+// AddPinned makes e a member of the groups of a pinned login that later logins have taken from it.
+func (v Identities) AddPinned(e *identity.Entity, groups token.Texts) (added bool) {
+	return v.of.AddPinned(e, groups)
+}
+
+// AddPolicies returns a new list with own and the policies of an entity and of all its groups, unsorted
+// and with duplicates.
+func (v Identities) AddPolicies(own []string, e *identity.Entity) []string {
+	return v.of.AddPolicies(own, e)
+}
+
+// CanReturn reports whether the group of a removed alias exists, and is linked to no other mount.
+func (v Identities) CanReturn(a *identity.GroupAliasChange) bool { return v.of.CanReturn(a) }
+
+// DerivesIDs reports whether a new alias at the mount takes over the derived ID of its user, unless that
+// ID is Used.
+func (v Identities) DerivesIDs(mount string) bool { return v.of.DerivesIDs(mount) }
+
+// DirectGroups returns the groups that list the entity as a member.
+func (v Identities) DirectGroups(e *identity.Entity) []*identity.Group { return v.of.DirectGroups(e) }
+
+// Entity returns the entity with that ID.
+func (v Identities) Entity(id identity.ID) (identity.Entity, bool) { return v.of.Entity(id) }
+
+// EntityByAlias returns the entity that has that name at the mount with that accessor.
+func (v Identities) EntityByAlias(mount, name string) (identity.Entity, bool) {
+	return v.of.EntityByAlias(mount, name)
+}
+
+// EntityByAliasID returns the entity that has the alias with that ID.
+func (v Identities) EntityByAliasID(id identity.ID) (identity.Entity, bool) {
+	return v.of.EntityByAliasID(id)
+}
+
+// EntityByName returns the entity with that name, in any case.
+func (v Identities) EntityByName(name string) (identity.Entity, bool) { return v.of.EntityByName(name) }
+
+// Find returns the entity with that ID, also after a merge, or else with that name.
+func (v Identities) Find(nameOrID string) (identity.Entity, bool) { return v.of.Find(nameOrID) }
+
+// Group returns the group with that ID, or nil.
+func (v Identities) Group(id identity.ID) *identity.Group { return v.of.Group(id) }
+
+// GroupByAlias returns the group that has that name, in any case, at the mount with that accessor, or
+// nil.
+func (v Identities) GroupByAlias(mount, name string) *identity.Group {
+	return v.of.GroupByAlias(mount, name)
+}
+
+// GroupByAliasID returns the group that has the alias with that ID, or nil.
+func (v Identities) GroupByAliasID(id identity.ID) *identity.Group { return v.of.GroupByAliasID(id) }
+
+// GroupByName returns the group with that name in any case, or nil.
+func (v Identities) GroupByName(name string) *identity.Group { return v.of.GroupByName(name) }
+
+// GroupCount returns the number of groups.
+func (v Identities) GroupCount() int { return v.of.GroupCount() }
+
+// Groups returns DirectGroups, followed by the groups that contain them at any depth.
+func (v Identities) Groups(e *identity.Entity) []*identity.Group { return v.of.Groups(e) }
+
+// GroupsOfMount returns the groups that have an alias at the mount with that accessor.
+func (v Identities) GroupsOfMount(mount string) (groups []*identity.Group) {
+	return v.of.GroupsOfMount(mount)
+}
+
+// InGroup reports whether the group with that ID is one of Groups.
+func (v Identities) InGroup(e *identity.Entity, id identity.ID) bool { return v.of.InGroup(e, id) }
+
+// Len returns the number of entities.
+func (v Identities) Len() int { return v.of.Len() }
+
+// MemberCount returns the number of entities that are direct members of a group.
+func (v Identities) MemberCount(g *identity.Group) int { return v.of.MemberCount(g) }
+
+// Members returns the entities that are direct members of a group, sorted.
+func (v Identities) Members(g *identity.Group) []identity.ID { return v.of.Members(g) }
+
+// NewEntityName returns a free name for a new entity.
+func (v Identities) NewEntityName(id identity.ID) string { return v.of.NewEntityName(id) }
+
+// NewGroupName returns a free name for a new group.
+func (v Identities) NewGroupName(id identity.ID) string { return v.of.NewGroupName(id) }
+
+// OfToken returns the entity that a token with that entity ID belongs to, also after a merge.
+func (v Identities) OfToken(entityID string) (identity.Entity, bool) { return v.of.OfToken(entityID) }
+
+// PinGroups returns the token.Proof.Groups of a login that reports the named groups at a mount.
+func (v Identities) PinGroups(mount string, names []string) token.Texts {
+	return v.of.PinGroups(mount, names)
+}
+
+// Policies returns the policies of an entity and of all its groups, sorted and without duplicates.
+func (v Identities) Policies(e *identity.Entity) []string { return v.of.Policies(e) }
+
+// Preview returns the effect of a login, and changes nothing.
+func (v Identities) Preview(c *identity.Claim, at token.Instant) identity.Outcome {
+	return v.of.Preview(c, at)
+}
+
+// Standing returns the standing of the entity that a token names.
+func (v Identities) Standing(entityID string) identity.Standing { return v.of.Standing(entityID) }
+
+// SubgroupCount returns the number of groups that are direct members of a group.
+func (v Identities) SubgroupCount(g *identity.Group) int { return v.of.SubgroupCount(g) }
+
+// Subgroups returns the groups that are direct members of a group, sorted.
+func (v Identities) Subgroups(g *identity.Group) []identity.ID { return v.of.Subgroups(g) }
+
+// Used reports whether id belongs to a stored entity, or is the derived ID of a deleted one.
+func (v Identities) Used(id identity.ID) bool { return v.of.Used(id) }

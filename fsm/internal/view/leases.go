@@ -1,0 +1,52 @@
+package view
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Leases reads the leases and their revocations.
+type Leases struct{ of *leases.Leases }
+
+// Leases returns the leases and their revocations.
+func (v Scope) Leases() Leases { return Leases{leases.Of(v.m)} }
+
+// Empty reports whether there is no lease, intent or pending revocation.
+func (v Leases) Empty() bool { return v.of.Empty() }
+
+// Get returns the live lease with that ID.
+func (v Leases) Get(id string, now token.Instant) (lease.Lease, bool) { return v.of.Get(id, now) }
+
+// MayHaveUnqueued reports whether leases may be dead without being revocations yet.
+func (v Leases) MayHaveUnqueued(now token.Instant) bool { return v.of.MayHaveUnqueued(now) }
+
+// OwnedBy returns at most limit live leases of a live token, oldest first, starting behind the lease
+// whose Seq is after.
+func (v Leases) OwnedBy(owner token.Hash, after uint64, limit int, now token.Instant) (rows []lease.Lease) {
+	return v.of.OwnedBy(owner, after, limit, now)
+}
+
+// Revocation returns the revocation of a lease, false if the lease is not being revoked.
+func (v Leases) Revocation(id string) (leases.LeaseRevocation, bool) { return v.of.Revocation(id) }
+
+// Scan visits the rows whose IDs start with prefix and are greater than after, in order, until visit
+// returns false.
+func (v Leases) Scan(prefix, after string, now token.Instant, visit func(l *lease.Lease, ended bool) bool) {
+	v.of.Scan(prefix, after, now, visit)
+}
+
+// TooManyToReport reports whether RevokeByFilter would leave the leases and certificates uncounted.
+func (v Leases) TooManyToReport() bool { return v.of.TooManyToReport() }
+
+// WithMount returns a dead lease as a revocation, even if it is not in the queue yet.
+func (v Leases) WithMount(l *lease.Lease) leases.LeaseRevocation { return v.of.WithMount(l) }
+
+// Len returns the number of live leases, and of some that died with their token.
+func (v Leases) Len() int {
+	ended := v.RevocationCounts()
+	return v.of.Table.Len() - ended.Pending - ended.Retrying - ended.Parked
+}
+
+// RevocationCounts counts the leases that wait for their revocation.
+func (v Leases) RevocationCounts() lease.RevocationCounts { return v.of.Table.RevocationCounts() }

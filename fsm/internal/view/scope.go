@@ -1,0 +1,186 @@
+package view
+
+import (
+	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/imported"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/adoption"
+	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
+	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
+	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
+	"github.com/tokengrove/grove/fsm/quota"
+	"github.com/tokengrove/grove/fsm/revokedpath"
+	"github.com/tokengrove/grove/fsm/setting"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Scope reads the state of one scope, and the few facts of the cluster that every request depends on: time,
+// versions, switches, audit devices and rate limits.
+type Scope struct{ m *core.Machine }
+
+// Index returns the last log index that was applied or passed.
+func (v Scope) Index() uint64 { return v.m.Index() }
+
+// Epoch returns the authorisation epoch.
+func (v Scope) Epoch() uint64 { return v.m.Epoch() }
+
+// Now returns the time for a read.
+func (v Scope) Now(local token.Instant) token.Instant { return v.m.Now(local) }
+
+// Calendar translates the instants of the state to real time.
+func (v Scope) Calendar() token.Calendar { return v.m.Calendar() }
+
+// ClusterIdentity returns the identity that Initialize has set.
+func (v Scope) ClusterIdentity() core.ClusterIdentity { return v.m.ClusterIdentity() }
+
+// ClusterVersion returns the current cluster version, which every server supports.
+func (v Scope) ClusterVersion() uint32 { return v.m.ClusterVersion() }
+
+// StateVersion returns the number of restores and the current log index.
+func (v Scope) StateVersion() revokedpath.Version { return v.m.StateVersion() }
+
+// Restored returns the time of the last restore, 0 if there was none, and whether the snapshot came from
+// another cluster.
+func (v Scope) Restored() (at token.Instant, foreign bool) { return v.m.Restored() }
+
+// Enforces reports whether a switch is on.
+func (v Scope) Enforces(s core.Switch) bool { return v.m.Enforces(s) }
+
+// EnforcesCeilings reports whether the ceilings of tokens take effect.
+func (v Scope) EnforcesCeilings() bool { return v.m.EnforcesCeilings() }
+
+// TemplatesApply reports whether the templates of policies get the values of entities.
+func (v Scope) TemplatesApply() bool { return v.m.TemplatesApply() }
+
+// FilterDialect returns the dialect of new filters.
+func (v Scope) FilterDialect() filter.Dialect { return v.m.FilterDialect() }
+
+// Audit returns the table of audit devices, never nil.
+func (v Scope) Audit() *audit.Table { return v.m.Audit() }
+
+// RateTable returns the rate limits for the decisions about requests, or nil if there are none.
+func (v Scope) RateTable() *quota.RateTable { return ratequota.RateTable(v.m) }
+
+// Lookup returns the live token with hash h.
+func (v Scope) Lookup(h token.Hash, now token.Instant) (token.Record, bool) { return v.m.Lookup(h, now) }
+
+// LookupAccessor returns the live token with accessor a.
+func (v Scope) LookupAccessor(a token.Accessor, now token.Instant) (token.Record, bool) {
+	return v.m.LookupAccessor(a, now)
+}
+
+// Rotations returns the keys of the rotated tokens.
+func (v Scope) Rotations() core.Rotations { return v.m.Rotations() }
+
+// ImportedKeys returns the keys that were ever imported.
+func (v Scope) ImportedKeys() imported.Set { return apikey.ImportedKeys(v.m) }
+
+// PreviewImport returns the outcome that the import of a key would have, unless a limit refuses it.
+func (v Scope) PreviewImport(
+	k *apikey.ImportedKey, revive bool, now token.Instant,
+) (core.ImportOutcome, token.Accessor) {
+	return apikey.PreviewImport(v.m, k, revive, now)
+}
+
+// TokenOfRevokedKey returns the Record.Hash of the token that RevokeKey acts on.
+func (v Scope) TokenOfRevokedKey(key token.Hash, now token.Instant) (h token.Hash, replaced *core.Rotation) {
+	return v.m.TokenOfRevokedKey(key, now)
+}
+
+// AcceptsLeakReport reports whether the token h is alive, and anyone may revoke it with its key.
+func (v Scope) AcceptsLeakReport(h token.Hash, now token.Instant) bool {
+	return v.m.AcceptsLeakReport(h, now)
+}
+
+// TokenCounter returns a counter that is valid as long as v.
+func (v Scope) TokenCounter(now token.Instant) *tokenusage.TokenCounter {
+	return tokenusage.NewTokenCounter(v.m, now)
+}
+
+// Usage returns the request counts of tokens.
+func (v Scope) Usage() tokenusage.Usage { return *tokenusage.Of(v.m) }
+
+// Adoptions returns the state of the adoption of tokens.
+func (v Scope) Adoptions() adoption.Adoptions { return *adoption.Of(v.m) }
+
+// ContainmentOfAccount returns a containment that refuses the login of a name at the method with that accessor.
+// makers are those of the new token.
+func (v Scope) ContainmentOfAccount(accessor, name string, makers token.Origin) (l core.Lock, contained bool) {
+	return v.m.ContainmentOfAccount(accessor, name, makers)
+}
+
+// BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The caller must not
+// modify them.
+func (v Scope) BatchIssuers() []core.BatchIssuer { return v.m.BatchIssuers() }
+
+// BatchAlive reports whether a batch token is valid.
+func (v Scope) BatchAlive(b *core.BatchToken, now token.Instant) bool { return v.m.BatchAlive(b, now) }
+
+// BatchRecord is BatchToken.Record with the entity and the ceilings that the token inherits.
+func (v Scope) BatchRecord(b *core.BatchToken, h token.Hash) token.Record { return v.m.BatchRecord(b, h) }
+
+// MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a batch
+// token of an entity.
+func (v Scope) MayHaveStoppedBatchToken(entity string, parent token.Accessor, at token.Instant) bool {
+	return v.m.MayHaveStoppedBatchToken(entity, parent, at)
+}
+
+// Origin names the issuer and the present state, for a signed token.
+func (v Scope) Origin() string { return v.m.Origin() }
+
+// HasOrigin reports whether a token with an Origin was signed by this cluster, or by a predecessor in the
+// part of its history that this cluster has.
+func (v Scope) HasOrigin(origin string, at token.Instant) bool { return v.m.HasOrigin(origin, at) }
+
+// Owner returns the present owner of the tokens that store an entity ID.
+func (v Scope) Owner(entity string) core.Owner { return v.m.Owner(entity) }
+
+// Owners returns the evaluator of conditions on owners and groups.
+func (v Scope) Owners() filter.Owners { return v.m.Owners() }
+
+// UnknownOwners returns the conditions of f that name no stored entity or group.
+func (v Scope) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
+	return v.m.UnknownOwners(f)
+}
+
+// ProvenOwner is Owner with only the groups that grant to a token.
+func (v Scope) ProvenOwner(l token.Login) core.Owner { return loginmfa.ProvenOwner(v.m, l) }
+
+// Prunable returns those of ids that are implicit and have had no login since before.
+func (v Scope) Prunable(ids []identity.ID, before token.Instant) []identity.ID {
+	return entity.Prunable(v.m, ids, before)
+}
+
+// UnprovenGroups returns the names of the groups of an entity that grant nothing to a token without a proof
+// while SwitchLoginProof is on.
+func (v Scope) UnprovenGroups(entity string) []string { return loginmfa.UnprovenGroups(v.m, entity) }
+
+// WithholdGroups takes from e the groups that grant nothing to a token with that proof, and reports whether
+// there were any.
+func (v Scope) WithholdGroups(e *identity.Entity, packed token.PackedProof) bool {
+	return loginmfa.WithholdGroups(v.m, e, packed)
+}
+
+// MFA returns the state of multi-factor authentication.
+func (v Scope) MFA() loginmfa.MFA { return *loginmfa.Of(v.m) }
+
+// Settings returns the configuration of built-in features.
+func (v Scope) Settings() setting.Table { return v.m.Settings() }
+
+// CheckPolicy returns the error with which the machine would refuse c at a time, or nil.
+func (v Scope) CheckPolicy(c *core.PutPolicy, now token.Instant) error {
+	if r := c.Check(v.m, now); r.Code != 0 {
+		return &core.Error{Code: r.Code, Message: r.Refusal.Error()}
+	}
+	return nil
+}
+
+// RevocationList returns the list of an issuer in constant time.
+func (v Scope) RevocationList(mount, issuer string) leases.RevocationList {
+	return leases.RevocationListOf(v.m, mount, issuer)
+}
