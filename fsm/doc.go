@@ -22,6 +22,7 @@
 //
 // This package has the list of features, and the names that other packages use. Package internal/core
 // is the token store, internal/restore takes a state back in time, and each folder of internal/feature
-// is one feature. Many names here are aliases. Their methods and fields that take or hold internal types
-// are for those packages only, and no release keeps them. CONTRIBUTING.md explains how to add a feature.
+// is one feature. Package internal/view has the read-only views that request handlers get. Many names here
+// are aliases. Their methods and fields that take or hold internal types are for those packages only, and
+// no release keeps them. CONTRIBUTING.md explains how to add a feature.
 package fsm

@@ -1,34 +1,15 @@
 package httpapi_test
 
 import (
-	"context"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/test/poll"
 )
-
-// futureIndex is a log index that no test reaches.
-const futureIndex = 1 << 40
-
-// indexWaitStore calls a function in place of the wait for futureIndex.
-type indexWaitStore struct {
-	*apitest.Store
-	wait func()
-}
-
-func (s indexWaitStore) WaitIndex(ctx context.Context, index uint64) error {
-	if index != futureIndex {
-		return s.Store.WaitIndex(ctx, index)
-	}
-	s.wait()
-	return nil
-}
 
 // TestRefusedRequestsDoNoWork: a request that a gate refuses waits neither for an index nor for a
 // secret, and its large body is not read.
@@ -37,7 +18,7 @@ func TestRefusedRequestsDoNoWork(t *testing.T) {
 	m := parseMatrix(routeMatrix)
 	forEachState(t, m, func(t *testing.T, s *matrixServer, state string) {
 		admitted, waited := m[state]["gate"] == "-", false
-		httpapi.NodeOf(s.Handler).Store = indexWaitStore{s.Store, func() { waited = true }}
+		s.Store.InFutureWait = func() { waited = true }
 		for _, path := range []string{"sys/mounts", "sys/health", "sys/internal/ui/mounts"} {
 			waited = false
 			s.Call("GET", s.token, path, nil, "X-Vault-Index", "1099511627776")
@@ -89,7 +70,7 @@ func TestWaitsAreAdmittedAgain(t *testing.T) {
 
 // waitForIndex brings the token into a state while its request waits for an index.
 func waitForIndex(s *matrixServer, state string) *apitest.Response {
-	httpapi.NodeOf(s.Handler).Store = indexWaitStore{s.Store, func() { s.enter(state) }}
+	s.Store.InFutureWait = func() { s.enter(state) }
 	return s.Call("GET", s.token, "sys/mounts", nil, "X-Vault-Index", "1099511627776")
 }
 

@@ -34,6 +34,7 @@ var (
 // auditTrail writes the request record and the response record of one request.
 type auditTrail struct {
 	rq                 *request.Context
+	store              Store
 	requestRecord      *audit.Record // nil until it is submitted
 	recordedEvaluation int           // rq.Auth.Evaluations at the time of requestRecord
 	usesLeft           uint32        // of the caller, before this request was charged
@@ -55,7 +56,7 @@ func (t *auditTrail) enableDeclaredDevices() error {
 		return t.declaredErr
 	}
 	var err error
-	if rq.State.AuditTable, err = rq.Node.Audit.EnableDeclared(rq.Ctx, rq.Node.Store); err != nil {
+	if rq.State.AuditTable, err = rq.Node.Audit.EnableDeclared(rq.Ctx, t.store); err != nil {
 		rq.Node.Log.Error("cannot enable the declared audit devices", "error", err)
 		t.declaredErr = apierror.New(http.StatusServiceUnavailable,
 			"the audit devices of this node's configuration cannot be enabled: see its log")
@@ -128,7 +129,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 		return nil, e
 	}
 	if rq.State.AuditTable == nil {
-		rq.Node.Store.View(func(m *fsm.Machine) { rq.State.AuditTable = m.Audit() })
+		rq.Scope().View(func(v fsm.ScopeView) { rq.State.AuditTable = v.Audit() })
 	}
 	if !rq.IsAudited() || err == errRequestNotAudited {
 		return rs, err
@@ -180,7 +181,7 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	if t.requestRecord == nil {
 		t.usesLeft = rq.Caller.UsesLeft
 	}
-	mt := rq.Node.MountOf(rq.Path)
+	mt := rq.Scope().MountOf(rq.Path)
 	if carriesClusterKeys(rq.Path, t.route) {
 		mt.Tuning = mount.Tuning{}
 	}
@@ -253,7 +254,7 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 		c.Type.String()
 	out.Origin, out.Creators = rq.Origins().CallerInRealTime(), strings.Fields(c.Login.Creators)
 	out.SetConstraints(c.Constraints)
-	out.SetOwner(rq.Node.Owner(c.Login.Owner()).Brief())
+	out.SetOwner(rq.Scope().Owner(c.Login.Owner()).Brief())
 	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits),
 		rq.Auth.Decision.RefusedByLimits && !allowed
 	if allowed {
@@ -380,7 +381,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 		out.Auth = auditIssuedToken(rq.Calendar(), rs.Auth)
 		out.Auth.Limits = auditedLimits(rq.Node, rs.Auth.Limits)
 		out.Auth.SetConstraints(rs.Auth.Constraints)
-		out.Auth.SetOwner(rq.Node.Owner(rs.Auth.EntityID).Brief())
+		out.Auth.SetOwner(rq.Scope().Owner(rs.Auth.EntityID).Brief())
 	}
 	return out
 }

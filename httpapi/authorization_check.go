@@ -16,7 +16,7 @@ import (
 
 // checkRoute describes sys/grove/authorize to the decoder. The route is not in the table: it needs
 // no policy, consumes a use only on request, and gateways call it with any method.
-var checkRoute = request.Route{Path: policycheck.Route, Entrance: request.Check}
+var checkRoute = request.Route{Path: policycheck.Route, Entrance: request.Check, Scoped: true}
 
 // isCheckPath reports whether a URL path is sys/grove/authorize or below it.
 func isCheckPath(path string) bool {

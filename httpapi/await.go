@@ -21,7 +21,7 @@ func (p *pipeline) awaitIndex() error {
 		return nil
 	}
 	return p.withoutSlot(errReadmit, func() error {
-		return apierror.AsUnavailable(rq.Node.Store.WaitIndex(rq.Ctx, index))
+		return apierror.AsUnavailable(rq.Node.WaitIndex(rq.Ctx, index))
 	})
 }
 

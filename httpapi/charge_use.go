@@ -54,7 +54,7 @@ func chargeUse(rq *request.Context, callerOnly bool) error {
 	if callerOnly && (r.Caller != nil || request.IsBatchToken(rq.Input.Token)) {
 		return nil
 	}
-	if err := rq.Node.Store.WaitIndex(rq.Ctx, r.Index); err != nil { // a 503 would say that the request was free
+	if err := rq.Node.WaitIndex(rq.Ctx, r.Index); err != nil { // a 503 would say that the request was free
 		return fsm.Errorf(fsm.OutcomeUnknown, "the request was charged, but this node cannot serve it: %v", err)
 	}
 	return nil

@@ -74,7 +74,7 @@ func (p *pipeline) recordSelfRevocation(refusal error) error {
 	if err != nil {
 		return err
 	}
-	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	r, err := rq.ProposeAside(rq.Ctx, c)
 	if r.Stale {
 		rq.Outcome.Decided = false
 		return apierror.ErrStale

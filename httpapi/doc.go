@@ -60,6 +60,9 @@
 // reads or writes; the read barrier, charging and retries follow from that. To charge a limited
 // token is to consume one of its uses.
 //
+//   - No family can reach the state machine or the Store. A handler reads through the view that its route
+//     declares, of one scope or of the cluster, and proposes through its request. testdata/scopes.txt lists
+//     the declarations.
 //   - The checks in this package only refuse early. Apply decides, atomically with the effect.
 //   - A local refusal counts only after a read barrier, because the replica may lag. The same
 //     holds for a write that appears to be a no-op.

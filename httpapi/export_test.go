@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 
+	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -10,5 +11,8 @@ import (
 const MaxConcurrentLists = maxConcurrentLists
 
 var RouteTable = routeTable
+
+// UnlistedRoutes returns the routes that the router serves without the table.
+func UnlistedRoutes() []request.Route { return append(combinedapi.Routes(), checkRoute) }
 
 func NodeOf(h http.Handler) *request.Node { return h.(Handler).router.node }

@@ -68,8 +68,8 @@ func (h Handler) ScheduleBackground(ctx context.Context, work engine.Work) (rele
 
 // SampleActivity adds a sample to the history that sys/grove/stats returns. The owner of the handler
 // calls it once in each history.Interval.
-func (h Handler) SampleActivity() { h.router.clusterAPI.SampleActivity(h.router.node) }
+func (h Handler) SampleActivity() { h.router.clusterAPI.SampleActivity(h.router.state) }
 
 // FinishEndings removes the credentials of ended incidents until ctx ends. The leader must run it, so that an
 // ending goes on after a failover or a restore.
-func (h Handler) FinishEndings(ctx context.Context) { incidentapi.FinishEndings(ctx, h.router.node) }
+func (h Handler) FinishEndings(ctx context.Context) { incidentapi.FinishEndings(ctx, h.router.state) }

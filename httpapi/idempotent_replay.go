@@ -42,7 +42,7 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	var known bool
 	var sender *request.InspectedToken
 	k := rq.Idempotency
-	rq.Node.Store.View(rq.ReadClock)
+	rq.Scope().View(rq.ReadClock)
 	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Path, Data: rq.Input.Data}
 	if x := rq.Input.Exchange; x != nil { // its scope and its actor are not among the fields
 		in.Path += fmt.Sprintf("?%x", x.Constraints.Pack())
@@ -51,12 +51,12 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 		return nil, true, err
 	}
 	caller := rq.CallerHash()
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if old, known = m.Deduplication().Answer(caller, k.Key, rq.State.Now); known {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if old, known = v.Deduplication().Answer(caller, k.Key, rq.State.Now); known {
 			sender = &request.InspectedToken{
-				Record: old.Caller, Status: m.Tokens().Status(old.Caller.Hash, rq.State.Now),
+				Record: old.Caller, Status: v.Tokens().Status(old.Caller.Hash, rq.State.Now),
 			}
-			sender.Status.Entity = m.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
+			sender.Status.Entity = v.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
 		}
 	})
 	if known {
@@ -98,8 +98,8 @@ func isRepeat(rq *request.Context) (known bool) {
 	if err != nil || k.DeriveKeys(rq.Input.Token, rq.State.Cluster.Salt, idempotency.Input{}) != nil {
 		return false
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		_, known = m.Deduplication().Answer(rq.Caller.Hash, k.Key, rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		_, known = v.Deduplication().Answer(rq.Caller.Hash, k.Key, rq.State.Now)
 	})
 	return known
 }

@@ -17,16 +17,8 @@ import (
 
 // localAnswers holds what a node must know to give local answers.
 type localAnswers struct {
-	count     atomic.Uint64   // of the answers
-	offered   bool            // see Config.LocalAnswers
-	proposals proposalTracker // nil unless offered
-}
-
-// proposalTracker is a Store that knows the log indexes of its commands. Outcome.Index is not enough,
-// because some requests propose further commands, or hide their index.
-type proposalTracker interface {
-	// ProposedIndex returns the highest index among the results of Propose.
-	ProposedIndex() uint64
+	count   atomic.Uint64 // of the answers
+	offered bool          // see Config.LocalAnswers
 }
 
 // isLocalOperation reports whether a decoded request may have a local answer. rt may be nil.
@@ -38,7 +30,7 @@ func isLocalOperation(rq *request.Context, rt *request.Route) bool {
 func (ro *router) canAnswerLocally(age time.Duration) bool { return age <= ro.maxStaleAge }
 
 func (ro *router) hasApplied(index uint64) (applied bool) {
-	ro.node.Store.View(func(m *fsm.Machine) { applied = m.Index() >= index })
+	ro.state.View(func(v fsm.ClusterView) { applied = v.Index() >= index })
 	return applied
 }
 
@@ -95,21 +87,21 @@ func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, arrivalTime)
 	defer cancel()
-	if ro.node.Store.WaitIndex(ctx, index) == nil {
+	if ro.node.WaitIndex(ctx, index) == nil {
 		return rs, err
 	}
 	// A barrier gives up early without a leader.
-	if failure := ro.node.Store.Barrier(rq.Ctx); failure != nil && !ro.hasApplied(index) {
+	if failure := ro.node.Barrier(rq.Ctx); failure != nil && !ro.hasApplied(index) {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "this node lacks the entry of the request: %v; "+
 			"whether the write was applied is unknown", failure)
 	}
 	return rs, err
 }
 
-// proposedIndex returns 0 on a node without local answers, or with a Store that is no proposalTracker.
+// proposedIndex returns 0 on a node without local answers.
 func (ro *router) proposedIndex() uint64 {
-	if ro.local.proposals == nil {
+	if !ro.local.offered {
 		return 0
 	}
-	return ro.local.proposals.ProposedIndex()
+	return ro.state.ProposedIndex()
 }

@@ -32,7 +32,7 @@ func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
 		rs, err = nil, p.barrier()
 	}
 	if apierror.IsRefusal(err) && rq.Input.Token == "" && rq.Auth.RefusedBy == request.NoGate {
-		rq.Node.Store.View(rq.ReadClock)
+		rq.Scope().View(rq.ReadClock)
 		err = rq.Gatekeeper().RefuseWithoutToken(p, err)
 	}
 	if rs != nil || err != nil {
@@ -58,7 +58,7 @@ func (p *pipeline) repeatClientLogin() error {
 func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wire.Auth, error) {
 	rq := *p.rq
 	rq.Input.Path, rq.Input.Data = loginPath, data
-	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq}, begin: p.begin}
+	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq, store: p.router.store}, begin: p.begin}
 	rs, err := inner.audit.recordResponse(inner.login())
 	if !rq.State.Local || rq.Outcome.Decided {
 		p.clientInput = nil // the login has had the current state, and may have spent a use of its secret ID

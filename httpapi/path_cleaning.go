@@ -37,7 +37,7 @@ func cleanRedirect(u *url.URL) string {
 func (ro *router) hasSlashesInData(r *http.Request) bool {
 	asked, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
 	return isAPI && r.Method == http.MethodGet && !strings.Contains(asked, "/.") &&
-		strings.Contains(mountview.PublicVariable(ro.node, asked), "//")
+		strings.Contains(mountview.PublicVariable(ro.state.Root(), asked), "//")
 }
 
 // answerUncleanPath redirects a request to its clean path, or refuses it. Many clients follow a 301

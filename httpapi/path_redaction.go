@@ -43,7 +43,7 @@ func maskTokens(rq *request.Context, text string) string {
 
 func isLiveToken(rq *request.Context, segment string) bool {
 	if rq.State.Now == 0 { // the request was refused before it read the state
-		rq.Node.Store.View(rq.ReadClock)
+		rq.Scope().View(rq.ReadClock)
 	}
 	return rq.Tokens().IsLive(segment)
 }

@@ -55,6 +55,7 @@ func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *reques
 	p := recycledPipelines.Get().(*pipeline)
 	initContext(p.rq, ro.node, w, r)
 	p.router, p.route, p.audit.rq, p.audit.route = ro, rt, p.rq, rt
+	p.audit.store = ro.store
 	p.proposedBefore = ro.proposedIndex()
 	return p
 }
@@ -257,7 +258,7 @@ func (p *pipeline) serveWithoutToken() (*wire.Response, error) {
 			return p.handlePublicPath()
 		}
 	}
-	rq.Node.Store.View(rq.ReadClock)
+	rq.Scope().View(rq.ReadClock)
 	if err := rq.Gatekeeper().RefuseWithoutToken(p, nil); err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ func (ro *router) allowsStaleRead(rq *request.Context) bool {
 	if !asksForStaleRead(rq) || !ro.withinStaleAge() {
 		return false
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { rq.State.Staleness = max(0, rq.Node.LocalInstant().Sub(m.Now(0))) })
+	rq.Scope().View(func(v fsm.ScopeView) { rq.State.Staleness = max(0, rq.Node.LocalInstant().Sub(v.Now(0))) })
 	return true
 }
 
@@ -114,9 +114,9 @@ func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
 		request.IsBatchToken(rq.Input.Token) {
 		return false
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		limited = m.Tokens().UseLimited(rq.CallerHash()) || m.Tokens().LimitsRequestsOf(rq.CallerHash())
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		limited = v.Tokens().UseLimited(rq.CallerHash()) || v.Tokens().LimitsRequestsOf(rq.CallerHash())
 	})
 	return limited
 }

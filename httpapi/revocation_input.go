@@ -35,6 +35,6 @@ func trimRevoked(rq *request.Context, rt *request.Route) {
 }
 
 func isIssued(rq *request.Context, id token.ID) bool {
-	rq.Node.Store.View(rq.ReadClock)
+	rq.Scope().View(rq.ReadClock)
 	return rq.KeyResolver().IsIssued(id)
 }

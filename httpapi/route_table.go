@@ -32,32 +32,40 @@ import (
 	"github.com/tokengrove/grove/httpapi/usageapi"
 )
 
-// routeTable returns all routes except those of mounted engines, in matching order.
+// routeTable returns all routes except those of mounted engines, in matching order. A family that has routes of
+// both kinds marks its scoped ones itself.
 func routeTable(
 	cluster *clusterapi.API, search *searchapi.API, migration *migrationapi.API, slots *limit.Concurrency,
 ) []request.Route {
-	routes := slices.Concat(tokenapi.Routes(), sysapi.Routes(slots, tokenapi.RoleSchema), cluster.Routes(),
-		search.Routes(), oauthapi.Routes(), gatewayapi.Routes(), identityapi.Routes())
-	routes = append(routes, tokenapi.KeyRoutes()...)
-	routes = append(routes, migration.Routes()...)
-	routes = append(routes, tokenapi.DelegationRoutes()...)
-	routes = append(routes, switchapi.Routes(switchTable())...)
-	routes = append(routes, diagnoseapi.Routes(cluster.Cluster)...)
-	routes = append(routes, kvapi.Routes()...)
-	routes = append(routes, quotaapi.Routes()...)
-	routes = append(routes, tokenapi.BudgetRoutes()...)
-	routes = append(routes, journalapi.Routes()...)
-	routes = append(routes, undoapi.Routes()...)
-	routes = append(routes, customerapi.Routes()...)
-	routes = append(routes, ownerapi.Routes()...)
-	routes = append(routes, incidentapi.Routes()...)
-	routes = append(routes, certificateapi.Routes()...)
-	routes = append(routes, recoveryapi.Routes()...)
-	routes = append(routes, usageapi.Routes()...)
-	routes = append(routes, mounts.LoginStepRoutes()...) // before the patterns of mfaapi
-	routes = append(routes, mfaapi.Routes()...)
+	routes := slices.Concat(
+		request.Scoped(tokenapi.Routes()),
+		sysapi.Routes(slots, tokenapi.RoleSchema),
+		cluster.Routes(),
+		search.Routes(),
+		request.Scoped(oauthapi.Routes()),
+		request.Scoped(gatewayapi.Routes()),
+		request.Scoped(identityapi.Routes()),
+		request.Scoped(tokenapi.KeyRoutes()),
+		migration.Routes(),
+		tokenapi.DelegationRoutes(),
+		switchapi.Routes(switchTable()),
+		diagnoseapi.Routes(cluster.Cluster),
+		kvapi.Routes(),
+		quotaapi.Routes(),
+		request.Scoped(tokenapi.BudgetRoutes()),
+		journalapi.Routes(),
+		undoapi.Routes(),
+		request.Scoped(customerapi.Routes()),
+		request.Scoped(ownerapi.Routes()),
+		incidentapi.Routes(),
+		request.Scoped(certificateapi.Routes()),
+		recoveryapi.Routes(),
+		request.Scoped(usageapi.Routes()),
+		request.Scoped(mounts.LoginStepRoutes()), // before the patterns of mfaapi
+		request.Scoped(mfaapi.Routes()),
+	)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
-	routes = append(routes, helpapi.Routes(describe, cluster.Version)...)
+	routes = append(routes, request.Scoped(helpapi.Routes(describe, cluster.Version))...)
 	routes = append(routes, explainapi.Routes(routes)...)
 	return routes
 }

@@ -36,6 +36,8 @@ import (
 // router is the http.Handler of the API. It finds the route of a request and starts its pipeline.
 type router struct {
 	node        *request.Node
+	store       Store
+	state       request.Cluster // the handle of store for all code outside of this package
 	cluster     Cluster
 	health      Health // may be nil
 	limits      limits
@@ -63,11 +65,19 @@ func New(cfg Config) (http.Handler, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	node := &request.Node{
-		Store: cfg.Store, Keys: cfg.Keys, Audit: cfg.Audit, Log: cfg.Logger, Now: cfg.Now, Rand: cfg.Rand,
-		DefaultTTL: cfg.DefaultTTL, MaxTTL: cfg.MaxTTL, History: cfg.History, Archive: cfg.Archive,
+	state := request.NewCluster(cfg.Store, cfg.History)
+	if missing := state.MissingMethods(); len(missing) > 0 {
+		cfg.Logger.Warn("the store lacks optional methods: a wrapper of cluster.Node must forward them",
+			"missing", strings.Join(missing, "; "))
 	}
-	ro := &router{node: node, cluster: cfg.Cluster, limits: newLimits(cfg.Limits), maxStaleAge: cfg.Limits.StaleAge}
+	node := state.Node
+	node.Keys, node.Audit, node.Archive = cfg.Keys, cfg.Audit, cfg.Archive
+	node.Log, node.Now, node.Rand = cfg.Logger, cfg.Now, cfg.Rand
+	node.DefaultTTL, node.MaxTTL = cfg.DefaultTTL, cfg.MaxTTL
+	ro := &router{
+		node: node, store: cfg.Store, state: state, cluster: cfg.Cluster, limits: newLimits(cfg.Limits),
+		maxStaleAge: cfg.Limits.StaleAge,
+	}
 	node.BodyMemory, node.LargeLookups = ro.limits.bodyMemory, request.NewLargeLookups()
 	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
@@ -85,26 +95,24 @@ func New(cfg Config) (http.Handler, error) {
 			KeyFile: cfg.RootKeyFile, SealKey: cfg.SealRootKey, WriteFile: cfg.WriteRootKey,
 		},
 	}
-	if ro.local.offered = cfg.LocalAnswers; ro.local.offered {
-		ro.local.proposals, _ = node.Store.(proposalTracker)
-	}
-	ro.rates = quotaapi.NewLimiter(node, cfg.Peers)
+	ro.local.offered = cfg.LocalAnswers
+	ro.rates = quotaapi.NewLimiter(state, cfg.Peers)
 	ro.clusterAPI, ro.health = cluster, cfg.Health
 	node.RateLimits = ro.rates
-	migration := migrationapi.New()
+	migration := migrationapi.New(state)
 	node.Adopter = migration
 	var diagnosis diagnoseapi.Metrics
 	cluster.Metrics = metric.New(func(yield func(metric.Metric)) {
-		cluster.CollectMetrics(node, yield)
-		diagnosis.Collect(node, cfg.Cluster, yield)
-		migration.CollectMetrics(node, yield)
+		cluster.CollectMetrics(state, yield)
+		diagnosis.Collect(state, cfg.Cluster, yield)
+		migration.CollectMetrics(yield)
 		ro.rates.CollectMetrics(yield)
 		collectGateMetrics(node, yield)
 		yield(metric.Metric{ID: metric.LocalAnswers, Value: float64(ro.local.count.Load())})
-		quotaapi.CollectLeaseCountMetrics(node, yield)
-		usageapi.CollectMetrics(node, yield)
-		incidentapi.CollectMetrics(node, yield)
-		customerapi.CollectMetrics(node, yield)
+		quotaapi.CollectLeaseCountMetrics(state, yield)
+		usageapi.CollectMetrics(state, yield)
+		incidentapi.CollectMetrics(state, yield)
+		customerapi.CollectMetrics(state.Root(), yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.Scheduler = cfg.Engines.Sealer, ro.limits.scheduler
@@ -115,8 +123,8 @@ func New(cfg Config) (http.Handler, error) {
 	closing := context.Background()
 	if cfg.Events != nil {
 		closing = cfg.Events.Context()
-		cfg.Events.DescribeOwners(node.Owner)
-		cfg.Events.UseCalendarOf(cfg.Store)
+		cfg.Events.DescribeOwners(state.Owner)
+		cfg.Events.UseCalendarOf(state)
 	}
 	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)
 	kv := kvapi.New(closing)
@@ -270,7 +278,7 @@ func (ro *router) combinedHandler(metrics *metric.Registry) http.HandlerFunc {
 	timer, pool := metrics.RouteTimer(combinedapi.Path), combinedapi.NewWorkerPool()
 	return func(w http.ResponseWriter, r *http.Request) {
 		begin, status := time.Now(), http.StatusOK
-		if err := combinedapi.Serve(ro.node, ro, pool, w, r); err != nil {
+		if err := combinedapi.Serve(ro.state, ro, pool, w, r); err != nil {
 			e := apierror.From(err)
 			ro.writeError(w, e)
 			status = e.Status

@@ -108,9 +108,9 @@ func (p *pipeline) admitOpen() error {
 // admitStranger passes the gates of a request without a caller.
 func (p *pipeline) admitStranger() error {
 	rq := p.rq
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		rq.State.AuditTable = m.Audit()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		rq.State.AuditTable = v.Audit()
 	})
 	return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(p))
 }

@@ -35,10 +35,10 @@ var errChildrenUnchecked = errors.New("adopted tokens may outlive their parents 
 var ErrIncomplete = errors.New("not all revocations are known, so no token with a parent is adopted: " +
 	"repeat them at the old server, and release the hold; " + releaseWarning)
 
-// Store is the replicated state machine.
+// Store reads the local replica, and proposes commands.
 type Store interface {
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	View(f func(m *fsm.Machine))
+	View(f func(v fsm.ClusterView))
 }
 
 // Checker compares the living adopted tokens with the old server. It runs on the leader.
@@ -92,7 +92,7 @@ func (c *Checker) Run(ctx context.Context) {
 }
 
 func (c *Checker) state() (a fsm.Adoptions, now token.Instant) {
-	c.Store.View(func(m *fsm.Machine) { a, now = m.Adoptions(), m.Now(token.InstantOf(c.Now())) })
+	c.Store.View(func(v fsm.ClusterView) { a, now = v.Adoptions(), v.Now(token.InstantOf(c.Now())) })
 	return a, now
 }
 
@@ -153,7 +153,7 @@ func hasFailedChildren(a fsm.Adoptions) bool {
 
 // checkChildren needs no old server once the last of these tokens has ended or is detached.
 func (c *Checker) checkChildren(ctx context.Context, a fsm.Adoptions) error {
-	isAttached := func(_ *fsm.Machine, rec *token.Record) bool { return a.IsAttached(rec.Accessor) }
+	isAttached := func(_ fsm.ClusterView, rec *token.Record) bool { return a.IsAttached(rec.Accessor) }
 	var found bool
 	for range living(c.Store, c.Now, isAttached) {
 		found = true
@@ -183,20 +183,20 @@ func (c *Checker) connect(ctx context.Context, config fsm.AdoptionConfig) (*OldS
 }
 
 // selection chooses the tokens of a check.
-type selection func(*fsm.Machine, *token.Record) bool
+type selection func(fsm.ClusterView, *token.Record) bool
 
-func everyToken(*fsm.Machine, *token.Record) bool { return true }
+func everyToken(fsm.ClusterView, *token.Record) bool { return true }
 
 // living yields the selected adopted tokens that are alive.
 func living(store Store, now func() time.Time, selects selection) iter.Seq[fsm.Adoption] {
 	return func(yield func(fsm.Adoption) bool) {
 		var a fsm.Adoptions
-		store.View(func(m *fsm.Machine) { a = m.Adoptions() })
+		store.View(func(v fsm.ClusterView) { a = v.Adoptions() })
 		for e := range a.All {
 			var wanted bool
-			store.View(func(m *fsm.Machine) {
-				rec, alive := m.LookupAccessor(e.Accessor, m.Now(token.InstantOf(now())))
-				wanted = alive && selects(m, &rec)
+			store.View(func(v fsm.ClusterView) {
+				rec, alive := v.LookupAccessor(e.Accessor, v.Now(token.InstantOf(now())))
+				wanted = alive && selects(v, &rec)
 			})
 			if wanted && !yield(e) {
 				return

@@ -22,14 +22,14 @@ const releaseWarning = "after a release, the children that revoked tokens have a
 // those that certainly match. It narrows the hold to the possible children of the matches that are left.
 func (s *OldServer) Sweep(ctx context.Context, store Store) error {
 	var hold fsm.AdoptionHold
-	store.View(func(m *fsm.Machine) { hold = m.Adoptions().Hold })
+	store.View(func(v fsm.ClusterView) { hold = v.Adoptions().Hold })
 	if hold.Unswept == 0 {
 		return nil
 	}
 	survivors, left, err := s.revokeMatches(ctx, store)
 	if err == nil && hold.HasFailedHolders() {
 		// The true children must end before the sweep lifts their suspension.
-		err = s.checkAll(ctx, store, (*fsm.Machine).IsSuspect)
+		err = s.checkAll(ctx, store, fsm.ClusterView.IsSuspect)
 	}
 	if err != nil {
 		return fmt.Errorf("searching the old server for revoked tokens: %w", err)
@@ -82,7 +82,7 @@ func (s *OldServer) sweepOne(ctx context.Context, store Store, accessor token.Ac
 	}
 	var verdict fsm.SweepVerdict
 	lookup := s.now().Sub(asked)
-	store.View(func(m *fsm.Machine) { verdict, left = m.JudgeUnswept(t.describe(token.Hash{}), lookup) })
+	store.View(func(v fsm.ClusterView) { verdict, left = v.JudgeUnswept(t.describe(token.Hash{}), lookup) })
 	if verdict != fsm.SweepRevoke || slices.Contains(t.Policies, policy.Root) {
 		return left, nil
 	}
@@ -94,7 +94,7 @@ func (s *OldServer) sweepOne(ctx context.Context, store Store, accessor token.Ac
 
 // AwaitsSweep reports whether t may descend from a match that no sweep has ended.
 func (t *Token) AwaitsSweep(store Store) (waits bool) {
-	store.View(func(m *fsm.Machine) { waits = m.AwaitsSweep(t.describe(token.Hash{})) })
+	store.View(func(v fsm.ClusterView) { waits = v.AwaitsSweep(t.describe(token.Hash{})) })
 	return waits
 }
 

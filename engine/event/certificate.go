@@ -33,12 +33,12 @@ type Certificate struct {
 	Bytes []byte `json:"certificate,omitempty"`
 }
 
-// NewCertificate describes c with its present owner in m.
-func NewCertificate(m *fsm.Machine, c *fsm.ListedCertificate) *Certificate {
+// NewCertificate describes c with its present owner.
+func NewCertificate(v fsm.ScopeView, c *fsm.ListedCertificate) *Certificate {
 	d := &Certificate{
 		Mount: c.MountPath, MountType: c.MountType, Serial: fsm.SerialText(string(c.Serial)), Issuer: c.Issuer,
 		IsIssuer: c.IsIssuer, Role: c.Role, CommonName: c.CommonName, Names: append([]string{}, c.Names...),
-		Stored: m.Calendar().Time(c.Stored), Expires: c.NotAfter.Time(), Tied: c.Holder != 0,
+		Stored: v.Calendar().Time(c.Stored), Expires: c.NotAfter.Time(), Tied: c.Holder != 0,
 		Lease: c.Lease, Accessor: c.Accessor,
 	}
 	if d.IsCA = c.IsIssuer; !d.IsCA && c.Role == "" { // no role issues a CA
@@ -46,11 +46,11 @@ func NewCertificate(m *fsm.Machine, c *fsm.ListedCertificate) *Certificate {
 		d.IsCA = err == nil && parsed.IsCA
 	}
 	if c.RevokedAt != 0 {
-		d.Revoked = new(m.Calendar().Time(c.RevokedAt))
+		d.Revoked = new(v.Calendar().Time(c.RevokedAt))
 	}
 	if !c.Owner.IsZero() {
 		d.EntityID = c.Owner.String()
-		if e, stored := m.Identities().OfToken(d.EntityID); stored {
+		if e, stored := v.Identities().OfToken(d.EntityID); stored {
 			d.EntityID, d.Owner = e.ID.String(), e.Name
 		}
 	}

@@ -97,7 +97,7 @@ func (w *worker) prepareCertificates(batch []fsm.Expiry) (ds []*delivery) {
 		for _, e := range batch {
 			if c, good := m.ExpiringCertificate(e, now); good {
 				d := w.newDelivery(name, e)
-				d.Certificate, ds = event.NewCertificate(m, &c), append(ds, d)
+				d.Certificate, ds = event.NewCertificate(m.Root(), &c), append(ds, d)
 			}
 		}
 	})

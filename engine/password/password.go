@@ -101,24 +101,20 @@ const prefix = "password-policy/"
 // Key returns the storage key of the named policy.
 func Key(name string) string { return prefix + name }
 
-// Store provides read access to the state machine.
-type Store interface {
-	// View runs f under the machine's read lock. f must not block or retain m.
-	View(f func(m *fsm.Machine))
-}
+// Policies are the password policies of a scope at one moment.
+type Policies struct{ store storage.Store }
 
-func policyStorage(s Store) (store storage.Store) {
-	s.View(func(m *fsm.Machine) {
-		if mt, ok := m.MountTable().Get(Mount); ok {
-			store = m.MountTable().Storage(mt.UUID)
-		}
-	})
-	return store
+// Stored returns the policies of a scope. They stay valid after the view.
+func Stored(v fsm.ScopeView) (ps Policies) {
+	if mt, ok := v.MountTable().Get(Mount); ok {
+		ps.store = v.MountTable().Storage(mt.UUID)
+	}
+	return ps
 }
 
 // Names returns the names of all policies, sorted.
-func Names(s Store) (names []string) {
-	policyStorage(s).Walk(prefix, func(key string, _ storage.Entry) bool {
+func (ps Policies) Names() (names []string) {
+	ps.store.Walk(prefix, func(key string, _ storage.Entry) bool {
 		names = append(names, strings.TrimPrefix(key, prefix))
 		return true
 	})
@@ -126,8 +122,8 @@ func Names(s Store) (names []string) {
 }
 
 // Load returns the named policy, or nil if it does not exist.
-func Load(s Store, name string) (*Policy, error) {
-	e := policyStorage(s).Find(Key(name))
+func (ps Policies) Load(name string) (*Policy, error) {
+	e := ps.store.Find(Key(name))
 	if e.Version == 0 {
 		return nil, nil
 	}

@@ -217,9 +217,14 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 			WaitForCPU: w.waitForCPU, Schedule: w.cfg.Schedule, Header: func(string) string { return "" },
 		},
 		Locked:          func(string) bool { return false },
-		PasswordPolicy:  func(name string) (*password.Policy, error) { return password.Load(s, name) },
+		PasswordPolicy:  func(name string) (*password.Policy, error) { return passwordPolicies(s).Load(name) },
 		HasLeasesBefore: func(before token.Instant) bool { return hasLeasesBefore(s, mt.UUID, before) },
 	}, epoch
+}
+
+func passwordPolicies(s Store) (ps password.Policies) {
+	s.View(func(m *fsm.Machine) { ps = password.Stored(m.Root()) })
+	return ps
 }
 
 // leaseScanBatch is the number of leases scanned per acquisition of the read lock.

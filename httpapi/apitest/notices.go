@@ -21,7 +21,7 @@ func (r *AuditedServer) RunNotifierUntil(done func(n *fsm.NoticeState) bool) {
 	running.Go(func() {
 		notifier.Run(ctx, notifier.Config{Store: r.Store, Sealer: r.Keys, Audit: r.Trail, Log: func(string, ...any) {},
 			Now: r.Store.Now, Interval: time.Millisecond,
-			Vouched: (&request.Node{Store: r.Store}).Vouched})
+			Vouched: request.NewCluster(r.Store, nil).Vouched})
 	})
 	poll.Until(r.T, "the notice reaches its state", func() bool {
 		var n fsm.NoticeState

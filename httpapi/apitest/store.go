@@ -34,6 +34,8 @@ type Store struct {
 	ProposeError, BarrierError func() error
 	// WaitError, if set, fails every WaitIndex, as a replica does whose disk hangs.
 	WaitError error
+	// InFutureWait, if set, runs in place of the wait for FutureIndex.
+	InFutureWait func()
 	// BeforePropose runs once, before the next command is applied.
 	BeforePropose func()
 	// BeforeView runs with the lock before each View.
@@ -156,8 +158,15 @@ func (s *Store) Barrier(context.Context) error {
 	return nil
 }
 
+// FutureIndex is a log index that no test reaches.
+const FutureIndex = 1 << 40
+
 // WaitIndex brings the replica up to date if the leader has the index.
 func (s *Store) WaitIndex(ctx context.Context, index uint64) error {
+	if s.InFutureWait != nil && index == FutureIndex {
+		s.InFutureWait()
+		return nil
+	}
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	if s.WaitError != nil {

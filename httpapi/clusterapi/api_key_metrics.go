@@ -6,9 +6,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-func collectKeyMetrics(n *request.Node, yield func(metric.Metric)) {
+func collectKeyMetrics(n request.Cluster, yield func(metric.Metric)) {
 	var imported int
-	n.Store.View(func(m *fsm.Machine) { imported = m.ImportedKeys().Len() })
+	n.View(func(v fsm.ClusterView) { imported = v.ImportedKeys().Len() })
 	yield(metric.Metric{ID: metric.ImportedKeys, Value: float64(imported)})
 	c := &n.KeyCounts
 	yield(metric.Metric{ID: metric.KeyRotations, Value: float64(c.Rotations.Load())})

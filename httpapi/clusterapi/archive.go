@@ -108,8 +108,8 @@ func (a *API) archiveRoutes() []request.Route {
 	}
 }
 
-func archiveConfig(n *request.Node) (c fsm.ArchiveConfig) {
-	n.Store.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
+func archiveConfig(n request.Cluster) (c fsm.ArchiveConfig) {
+	n.View(func(v fsm.ClusterView) { c = v.Maintenance().Archive() })
 	return c
 }
 
@@ -133,7 +133,7 @@ func readAccess(rq *request.Context) (access fsm.ArchiveAccess, err error) {
 	case storage == "aws-s3":
 		l.PathPrefix, l.S3 = strings.Trim(prefix, "/"), s3TargetOf(f)
 		return access, cmp.Or(checkS3Prefix(prefix, ""), checkS3Target(l.S3),
-			readS3Secret(rq, l.S3, archiveConfig(rq.Node).Location.S3, []byte(fsm.ArchiveSecretContext)))
+			readS3Secret(rq, l.S3, archiveConfig(rq.Cluster()).Location.S3, []byte(fsm.ArchiveSecretContext)))
 	default:
 		return access, apierror.BadRequest(`storage_type %q: only "local" and "aws-s3" are allowed, `+
 			"and a location is always given as a whole", storage)
@@ -152,10 +152,10 @@ func readSource(rq *request.Context) (fsm.ArchiveAccess, error) {
 
 // readLocation returns the configuration of the cluster with the location of the request, if it has one.
 func readLocation(rq *request.Context) (fsm.ArchiveConfig, fsm.ArchiveAccess, error) {
-	c := archiveConfig(rq.Node)
+	c := archiveConfig(rq.Cluster())
 	access, err := readAccess(rq)
 	if !c.Enabled() {
-		rq.Node.Store.View(func(m *fsm.Machine) { c.Retention = m.Maintenance().FormerArchiveRetention() })
+		rq.Cluster().View(func(v fsm.ClusterView) { c.Retention = v.Maintenance().FormerArchiveRetention() })
 		c.Retention, c.BaseInterval = max(c.Retention, defaultRetention), defaultBaseInterval
 	}
 	if c.Location = cmp.Or(access.Location, c.Location); err == nil && !c.Enabled() {
@@ -180,7 +180,7 @@ func (a *API) writeArchive(rq *request.Context) (*wire.Response, error) {
 	if rq.Fields.Boolean("take_over") && !rq.CallerIsRoot() {
 		return nil, errTakeOverNeedsRoot
 	}
-	present := archiveConfig(rq.Node)
+	present := archiveConfig(rq.Cluster())
 	moves := present.Enabled() && !c.Location.SamePlace(present.Location)
 	if c.HasStandby && moves {
 		return nil, errStandbyFollows
@@ -261,7 +261,7 @@ func confirmRetention(rq *request.Context, c fsm.ArchiveConfig) error {
 // confirmArchiveKeys refuses to begin an archive that may be unreadable after the loss of the nodes.
 func confirmArchiveKeys(rq *request.Context, present fsm.ArchiveConfig) error {
 	switch {
-	case !snapshotKeys(rq.Node).NeedsSealKey():
+	case !snapshotKeys(rq.Cluster()).NeedsSealKey():
 	case present.Enabled() || rq.Fields.Boolean("seal_key_saved"):
 		rq.Warn("only the seal key opens this archive: keep the output of `grove operator seal-key`, " +
 			"also after each rotation, or get unseal keys with `grove operator rekey`")
@@ -279,7 +279,7 @@ func putArchive(rq *request.Context, c fsm.ArchiveConfig) (*wire.Response, error
 
 // deleteArchive stops writing or following the archive, and deletes no object.
 func (a *API) deleteArchive(rq *request.Context) (*wire.Response, error) {
-	c := archiveConfig(rq.Node)
+	c := archiveConfig(rq.Cluster())
 	if c.Role != fsm.RolePrimary && !rq.Fields.Boolean("force") {
 		return nil, apierror.BadRequest("this cluster is not the primary, and without the archive it would serve its " +
 			"own outdated state: use `grove operator standby promote`, or force=true only if the other site is down for good")
@@ -316,7 +316,7 @@ func (a *API) abandonArchive(rq *request.Context) error {
 }
 
 func readArchive(rq *request.Context) (*wire.Response, error) {
-	c := archiveConfig(rq.Node)
+	c := archiveConfig(rq.Cluster())
 	if !c.Enabled() {
 		return nil, apierror.ErrNotFound
 	}

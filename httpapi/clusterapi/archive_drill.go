@@ -75,7 +75,7 @@ func runDrill(rq *request.Context) (*wire.Response, error) {
 	if err := moment.AllowReplay(rq); err != nil {
 		return nil, err
 	}
-	run, err := rq.Node.History.Drill(rq.Ctx, ask)
+	run, err := rq.Cluster().Drill(rq.Ctx, ask)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ type drillStatus struct {
 }
 
 func readDrills(rq *request.Context) (*wire.Response, error) {
-	d := archiveConfig(rq.Node).Drills
+	d := archiveConfig(rq.Cluster()).Drills
 	s := &drillStatus{
 		Interval: wire.Seconds(d.Interval), AllObjects: d.AllObjects, Failures: d.Failures,
 		Last: showDrill(rq.Calendar(), &d.Last), Good: showDrill(rq.Calendar(), &d.Good),
@@ -119,7 +119,7 @@ func scheduleDrills(rq *request.Context) (*wire.Response, error) {
 }
 
 // collectDrills yields the results of the drills, once there was one.
-func collectDrills(n *request.Node, yield func(metric.Metric)) {
+func collectDrills(n request.Cluster, yield func(metric.Metric)) {
 	d := archiveConfig(n).Drills
 	if d.Last.Start != 0 {
 		yield(metric.Metric{ID: metric.DrillFailures, Value: float64(d.Failures)})

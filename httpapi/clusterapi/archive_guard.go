@@ -167,7 +167,7 @@ func checkEscrowMayEnd(rq *request.Context) error {
 
 // checkSealKeyMayEnd refuses a rotation after which no key that the operator has opens the archive.
 func checkSealKeyMayEnd(rq *request.Context) error {
-	n := rq.Node
+	n := rq.Cluster()
 	if !n.Archives() || !n.IsPrimary() || !snapshotKeys(n).NeedsSealKey() || rq.Fields.Boolean(ignoreArchive) {
 		return nil
 	}

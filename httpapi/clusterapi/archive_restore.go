@@ -53,7 +53,7 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 		return nil, withRefusal(err, checkOtherFields(rq, ask))
 	}
 	// A replay can take minutes, and an operator who ends the command expects that nothing is restored.
-	c, err := rq.Node.History.RestoreMoment(rq.Input.HTTP.Context(), ask)
+	c, err := rq.Cluster().RestoreMoment(rq.Input.HTTP.Context(), ask)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func checkOtherFields(rq *request.Context, ask fsm.ArchiveRestore) error {
 	ctx, cancel := context.WithTimeout(rq.Ctx, flushWait)
 	defer cancel()
 	ask.DryRun = true
-	c, err := rq.Node.History.RestoreMoment(ctx, ask)
+	c, err := rq.Cluster().RestoreMoment(ctx, ask)
 	if err != nil || c.Effects == nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	if ask.Point, err = moment.Parse(rq); err != nil {
 		return ask, err
 	}
-	role := archiveConfig(rq.Node).Role
+	role := archiveConfig(rq.Cluster()).Role
 	switch atEnd := ask.Point == (fsm.RestorePoint{Timeline: ask.Point.Timeline}); {
 	case atEnd != f.Boolean("end"):
 		return ask, apierror.BadRequest("name the moment with exactly one of time, before, index and end=true")

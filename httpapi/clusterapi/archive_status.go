@@ -13,7 +13,7 @@ import (
 
 // readArchiveStatus shows the role also without a leader.
 func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
-	c := archiveConfig(rq.Node)
+	c := archiveConfig(rq.Cluster())
 	var st fsm.ArchiveStatus
 	if c.Enabled() {
 		var err error
@@ -58,7 +58,7 @@ func describeSettings(s fsm.SiteSettings) wire.SiteSettings {
 }
 
 // collectArchive yields the role of the cluster, and on the leader its progress.
-func (a *API) collectArchive(n *request.Node, yield func(metric.Metric)) {
+func (a *API) collectArchive(n request.Cluster, yield func(metric.Metric)) {
 	c := archiveConfig(n)
 	if a.Archive == nil || !c.Enabled() {
 		return

@@ -25,7 +25,7 @@ var autopilotFields = engine.Fields{
 // readAutopilot returns the autopilot configuration.
 func readAutopilot(rq *request.Context) (*wire.Response, error) {
 	var a fsm.Autopilot
-	rq.Node.Store.View(func(m *fsm.Machine) { a = m.Membership().Autopilot() })
+	rq.Cluster().View(func(v fsm.ClusterView) { a = v.Membership().Autopilot() })
 	return wire.System(map[string]any{
 		"cleanup_dead_servers": a.CleanupDeadServers, "last_contact_threshold": a.LastContactThreshold.String(),
 		"dead_server_last_contact_threshold": a.DeadServerLastContactThreshold.String(),
@@ -71,7 +71,7 @@ func deadServerThreshold(rq *request.Context) (*time.Duration, error) {
 		return d, nil
 	}
 	var cleansUp bool
-	rq.Node.Store.View(func(m *fsm.Machine) { cleansUp = m.Membership().Autopilot().CleanupDeadServers })
+	rq.Cluster().View(func(v fsm.ClusterView) { cleansUp = v.Membership().Autopilot().CleanupDeadServers })
 	if engine.Set(rq.Fields, "cleanup_dead_servers", &cleansUp); cleansUp {
 		return nil, apierror.BadRequest("%s should not be set to less than 1m; received: %s", name, *d)
 	}
@@ -106,12 +106,12 @@ func (a *API) autopilotState(rq *request.Context) (*wire.Response, error) {
 	}
 	state := map[string]any{
 		"healthy": st.Healthy, "failure_tolerance": st.FailureTolerance, "leader": st.Leader,
-		"cluster_version": clusterVersion(rq.Node),
+		"cluster_version": clusterVersion(rq.Cluster()),
 		"voters":          wire.OrEmpty(st.Voters), "non_voters": wire.OrEmpty(st.NonVoters), "servers": servers,
 	}
 	describeZones(state, st)
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if ids := cleanedUp(m, st); len(ids) > 0 {
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		if ids := cleanedUp(v, st); len(ids) > 0 {
 			state["cleaned_up"] = ids
 		}
 	})

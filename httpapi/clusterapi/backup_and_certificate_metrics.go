@@ -11,10 +11,10 @@ import (
 
 // collectBackups yields the age of the last backup, unless there was none, and the results of each
 // schedule.
-func collectBackups(n *request.Node, yield func(metric.Metric)) {
+func collectBackups(n request.Cluster, yield func(metric.Metric)) {
 	var last token.Instant
 	var schedules []fsm.Schedule
-	n.Store.View(func(m *fsm.Machine) { last, schedules = m.Maintenance().LastBackup(), m.Maintenance().Schedules() })
+	n.View(func(v fsm.ClusterView) { last, schedules = v.Maintenance().LastBackup(), v.Maintenance().Schedules() })
 	yieldAge := func(id metric.ID, label string, start token.Instant) {
 		if start != 0 {
 			yield(metric.Metric{ID: id, LabelValue: label, Value: max(0, n.LocalInstant().Sub(start).Seconds())})

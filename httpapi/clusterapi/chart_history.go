@@ -28,7 +28,7 @@ type activity struct {
 
 // SampleActivity adds the present totals to the history. It reads a few counters, unless many dead
 // tokens wait to be reclaimed.
-func (a *API) SampleActivity(n *request.Node) {
+func (a *API) SampleActivity(n request.Cluster) {
 	a.activity.mu.Lock()
 	defer a.activity.mu.Unlock()
 	var f fsm.Metrics
@@ -37,16 +37,16 @@ func (a *API) SampleActivity(n *request.Node) {
 	// The status comes first: the totals of a node that has caught up by then include all old entries.
 	replaying := !a.activity.settled && a.Cluster.Status().StateAge == fsm.UnknownAge
 	now := n.LocalInstant()
-	n.Store.View(func(m *fsm.Machine) {
-		f = m.Metrics()
-		alive, counted = m.Tokens().CountWithin(now, maxDeadToScan)
+	n.View(func(v fsm.ClusterView) {
+		f = v.Metrics()
+		alive, counted = v.Tokens().CountWithin(now, maxDeadToScan)
 	})
 	switch start := time.Now(); {
 	case replaying: // the totals are not final
 	case counted:
 		a.activity.ended, a.activity.settled = f.Created-alive, true
 	case start.After(a.activity.nextScan):
-		state, err := n.Store.Freeze()
+		state, err := n.Freeze()
 		if err != nil {
 			return // the node shuts down
 		}

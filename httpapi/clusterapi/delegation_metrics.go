@@ -7,7 +7,7 @@ import (
 )
 
 // collectDelegationMetrics yields the refusals by the limits of tokens, and the state of the switches.
-func collectDelegationMetrics(n *request.Node, yield func(metric.Metric)) {
+func collectDelegationMetrics(n request.Cluster, yield func(metric.Metric)) {
 	yield(metric.Metric{ID: metric.LimitRefusals, Value: float64(n.LimitRefusals())})
 	for _, s := range fsm.Switches() {
 		enforced := oneIf(n.Enforces(s))

@@ -366,7 +366,7 @@ func createRoot(rq *request.Context, ttl time.Duration) (token.ID, *token.Record
 	}
 	rq.State.Cluster = rq.Node.ClusterIdentity()
 	// The keys permit the token, so the command carries nothing of a caller that has sent them.
-	r, err := rq.Node.Store.Propose(rq.Ctx, &fsm.CreateToken{Elevated: true, Token: token.Record{
+	r, err := rq.ProposeAside(rq.Ctx, &fsm.CreateToken{Elevated: true, Token: token.Record{
 		Hash: rq.KeyResolver().TokenHash(id), Accessor: accessor, Type: token.Service, DisplayName: "generate-root",
 		Policies: []string{policy.Root},
 		Path:     path, TTL: ttl, ExplicitMax: ttl,
@@ -383,6 +383,6 @@ func createRoot(rq *request.Context, ttl time.Duration) (token.ID, *token.Record
 
 // isEmergency reports whether this node refuses clients although its cluster writes an archive.
 func isEmergency(rq *request.Context) bool {
-	stopped, c := rq.Node.CheckServing(rq.Ctx) != nil, archiveConfig(rq.Node)
+	stopped, c := rq.Node.CheckServing(rq.Ctx) != nil, archiveConfig(rq.Cluster())
 	return stopped && c.Enabled() && !c.Role.Follows()
 }

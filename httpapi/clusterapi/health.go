@@ -19,7 +19,7 @@ const minTolerantVoters = 3
 // reads and writes. The handler also answers without a quorum.
 func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	st, problem := a.awaitHealth(rq)
-	role, waiting := archiveConfig(rq.Node).Role, !st.Initialized && a.admissionStatus().Waiting
+	role, waiting := archiveConfig(rq.Cluster()).Role, !st.Initialized && a.admissionStatus().Waiting
 	condition, asksFor := "activecode", rq.Input.HTTP.URL.Query().Has
 	switch {
 	case waiting:
@@ -164,9 +164,9 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 		"cluster_name": rq.State.Cluster.ClusterName, "node_id": st.NodeID, "cluster_address": st.ClusterAddr,
 		"leader_id": st.Leader.ID, "leader_cluster_address": st.Leader.ClusterAddr,
 		"leader_api_address": st.Leader.APIAddr,
-		"grove_version":      st.Release, "cluster_version": clusterVersion(rq.Node),
+		"grove_version":      st.Release, "cluster_version": clusterVersion(rq.Cluster()),
 		"max_cluster_version": fsm.ClusterVersion,
-		"role":                archiveConfig(rq.Node).Role.String(),
+		"role":                archiveConfig(rq.Cluster()).Role.String(),
 		"memory_level":        rq.Node.Memory().Level(),
 		"seal":                st.Seal.Stored, "seal_pending": st.Seal.Pending, "seal_failure": st.Seal.Failure,
 	}

@@ -39,7 +39,7 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	id, c, err := newClusterState(rq.Node, a.Genesis)
+	id, c, err := newClusterState(rq.Cluster(), a.Genesis)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (a *API) addFirstKeys(rq *request.Context, body map[string]any, split keySp
 }
 
 // newClusterState generates the root token and the command that initializes a cluster.
-func newClusterState(n *request.Node, genesis Genesis) (token.ID, *fsm.Initialize, error) {
+func newClusterState(n request.Cluster, genesis Genesis) (token.ID, *fsm.Initialize, error) {
 	p, err := acl.Parse(policy.Default, acl.DefaultPolicyText)
 	if err != nil {
 		return "", nil, err

@@ -44,7 +44,7 @@ func (p *keyProof) add(f fsm.ShareFingerprint, keys fsm.UnsealKeySet) error {
 }
 
 func presentKeys(rq *request.Context) (keys fsm.UnsealKeys) {
-	rq.Node.Store.View(func(m *fsm.Machine) { keys = m.UnsealKeys() })
+	rq.Cluster().View(func(v fsm.ClusterView) { keys = v.UnsealKeys() })
 	return keys
 }
 

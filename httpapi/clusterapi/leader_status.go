@@ -33,7 +33,7 @@ func clusterURL(addr string) string {
 func (a *API) haStatus(rq *request.Context) (*wire.Response, error) {
 	st := a.Cluster.Status()
 	var members []fsm.Member
-	rq.Node.Store.View(func(m *fsm.Machine) { members = m.Membership().All() })
+	rq.Cluster().View(func(v fsm.ClusterView) { members = v.Membership().All() })
 	nodes := []map[string]any{}
 	for _, mb := range members {
 		node := map[string]any{

@@ -18,7 +18,7 @@ import (
 // raftConfiguration lists the current members. Without a quorum, when operators need the list most,
 // it returns the local view with a warning.
 func (a *API) raftConfiguration(rq *request.Context) (*wire.Response, error) {
-	if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
+	if err := rq.Node.Barrier(rq.Ctx); err != nil {
 		rq.Outcome.Warnings = append(rq.Outcome.Warnings,
 			fmt.Sprintf("this is the local view of this node and may be out of date: %v", err))
 	}
@@ -27,7 +27,7 @@ func (a *API) raftConfiguration(rq *request.Context) (*wire.Response, error) {
 	for _, s := range st.Servers {
 		servers = append(servers, map[string]any{
 			"node_id": s.ID, "address": s.Address, "leader": s.Leader, "voter": s.Voter, "protocol_version": "3",
-			"version": releaseOf(rq.Node, s.ID),
+			"version": releaseOf(rq.Cluster(), s.ID),
 		})
 	}
 	return wire.System(map[string]any{"config": map[string]any{"index": st.ConfigIndex, "servers": servers}}), nil
@@ -86,7 +86,7 @@ func (a *API) joinRaft(rq *request.Context) (*wire.Response, error) {
 // hasPeers reports whether this node is one of several members. A single member that is told to join
 // was usually initialized by mistake.
 func (a *API) hasPeers(rq *request.Context) (has bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { has = len(m.Membership().All()) > 1 })
+	rq.Cluster().View(func(v fsm.ClusterView) { has = len(v.Membership().All()) > 1 })
 	st := a.Cluster.Status()
 	return has && !st.IsRemoved()
 }

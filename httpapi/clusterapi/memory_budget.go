@@ -17,15 +17,15 @@ var memoryFields = engine.Fields{"budget": engine.Text}
 
 // readMemory returns the memory budget and the usage of each area.
 func readMemory(rq *request.Context) (*wire.Response, error) {
-	s, areas := memoryUsage(rq.Node)
+	s, areas := memoryUsage(rq.Cluster())
 	data := memorySummary(s)
 	data["areas"], data["automatic_bytes"], data["configured_bytes"], data["smallest_voter"] = areas, s.Automatic,
 		s.Configured, s.Node
 	return wire.System(data), nil
 }
 
-func memoryUsage(n *request.Node) (s fsm.MemoryStatus, areas map[string]int64) {
-	n.Store.View(func(m *fsm.Machine) { s, areas = m.Memory(), m.MemoryByArea() })
+func memoryUsage(n request.Cluster) (s fsm.MemoryStatus, areas map[string]int64) {
+	n.View(func(v fsm.ClusterView) { s, areas = v.Memory(), v.MemoryByArea() })
 	return s, areas
 }
 
@@ -67,7 +67,7 @@ func parseBudget(text string) (int64, error) {
 }
 
 // collectMemoryMetrics yields the budget and its usage.
-func collectMemoryMetrics(n *request.Node, yield func(metric.Metric)) {
+func collectMemoryMetrics(n request.Cluster, yield func(metric.Metric)) {
 	s, areas := memoryUsage(n)
 	yield(metric.Metric{ID: metric.MemoryBudget, Value: float64(s.Limit())})
 	yield(metric.Metric{ID: metric.MemoryUsed, Value: float64(s.Used)})

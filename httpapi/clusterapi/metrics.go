@@ -24,12 +24,12 @@ func (a *API) readMetrics(rq *request.Context) (*wire.Response, error) {
 }
 
 // CollectMetrics yields the current gauges of the node and its cluster.
-func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
+func (a *API) CollectMetrics(n request.Cluster, yield func(metric.Metric)) {
 	gauge := func(id metric.ID, v float64) { yield(metric.Metric{ID: id, Value: v}) }
 	var f fsm.Metrics
-	n.Store.View(func(m *fsm.Machine) { f = m.Metrics() })
+	n.View(func(view fsm.ClusterView) { f = view.Metrics() })
 	// Counting fails only while the node shuts down.
-	if count, err := CountLiveTokens(n.Store, n.LocalInstant(), maxDeadToScan); err == nil {
+	if count, err := CountLiveTokens(n.Root(), n.LocalInstant(), maxDeadToScan); err == nil {
 		gauge(metric.Tokens, float64(count))
 		for _, m := range a.tokenMetrics.get(n, count) {
 			yield(m)
@@ -97,9 +97,9 @@ func oneIf(set bool) float64 {
 	return 0
 }
 
-func (a *API) collectSecrets(n *request.Node, gauge func(metric.ID, float64)) {
+func (a *API) collectSecrets(n request.Cluster, gauge func(metric.ID, float64)) {
 	var u kv.Usage
-	n.Store.View(func(m *fsm.Machine) { u = m.Secrets().Usage() })
+	n.View(func(v fsm.ClusterView) { u = v.Secrets().Usage() })
 	gauge(metric.Secrets, float64(u.Secrets))
 	gauge(metric.SecretVersions, float64(u.Versions))
 	if a.SecretWaits != nil {
@@ -113,13 +113,13 @@ const maxDeadToScan = 10_000
 
 // CountLiveTokens counts the tokens that are alive at now. If more than maxDead tokens await
 // cleanup, as after revoking a large tree, it counts in a frozen copy without holding the lock.
-func CountLiveTokens(store request.Store, now token.Instant, maxDead int) (n uint64, err error) {
+func CountLiveTokens(s request.Scope, now token.Instant, maxDead int) (n uint64, err error) {
 	var known bool
-	store.View(func(m *fsm.Machine) { n, known = m.Tokens().CountWithin(now, maxDead) })
+	s.View(func(v fsm.ScopeView) { n, known = v.Tokens().CountWithin(now, maxDead) })
 	if known {
 		return n, nil
 	}
-	f, err := store.Freeze()
+	f, err := s.Freeze()
 	if err != nil {
 		return 0, err
 	}
@@ -127,7 +127,7 @@ func CountLiveTokens(store request.Store, now token.Instant, maxDead int) (n uin
 }
 
 func countTokens(rq *request.Context) (*wire.Response, error) {
-	n, err := CountLiveTokens(rq.Node.Store, rq.State.Now, maxDeadToScan)
+	n, err := CountLiveTokens(rq.Scope(), rq.State.Now, maxDeadToScan)
 	if err != nil {
 		return nil, err
 	}

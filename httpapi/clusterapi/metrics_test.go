@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // TestMetrics: requests are counted by route and status, and both formats work without a quorum.
@@ -70,7 +71,7 @@ func TestTokenCountWithDeadTokens(t *testing.T) {
 	}
 	s.Post(rootID, "auth/token/revoke", obj{"token": top}).Want(204)
 	for _, dead := range []int{0, 5, 6, 100} {
-		if n, err := clusterapi.CountLiveTokens(s.Store, 0, dead); n != 1 || err != nil {
+		if n, err := clusterapi.CountLiveTokens(request.NewCluster(s.Store, nil).Root(), 0, dead); n != 1 || err != nil {
 			t.Errorf("at most %d dead: %d tokens (%v), want the root token", dead, n, err)
 		}
 	}

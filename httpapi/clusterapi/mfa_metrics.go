@@ -5,7 +5,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-func collectMFAMetrics(n *request.Node, yield func(metric.Metric)) {
+func collectMFAMetrics(n request.Cluster, yield func(metric.Metric)) {
 	secrets, lockedOut := n.MFA().CountSecrets(n.LocalInstant())
 	yield(metric.Metric{ID: metric.MFASecrets, Value: float64(secrets)})
 	yield(metric.Metric{ID: metric.MFALockouts, Value: float64(lockedOut)})

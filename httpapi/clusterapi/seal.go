@@ -63,7 +63,7 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the seal key is rotated, but its status is not available: %v", err)
 	}
-	if snapshotKeys(rq.Node).NeedsSealKey() {
+	if snapshotKeys(rq.Cluster()).NeedsSealKey() {
 		rq.Warn("new snapshots need the new seal key: save the output of `grove operator seal-key` now, " +
 			"and keep the old key for older snapshots")
 	}
@@ -72,7 +72,7 @@ func (a *API) rotateSealKey(rq *request.Context) (*wire.Response, error) {
 		rq.Warn("if the old seal key may be known to others, also run `grove operator rekey -init`: " +
 			"until then, they can make a data directory that the unseal keys open")
 	}
-	return wire.System(sealData(rq.Node, st)), nil
+	return wire.System(sealData(rq.Cluster(), st)), nil
 }
 
 // rewrapSeal stores the keys of all members under the present key of their key service.
@@ -94,19 +94,19 @@ func (a *API) readSeals(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if snapshotKeys(rq.Node).NeedsSealKey() {
+	if snapshotKeys(rq.Cluster()).NeedsSealKey() {
 		rq.Warn("%s", sealKeyWarning)
 	}
 	if a.admissionStatus().Restored {
 		rq.Warn("%s", restoredKeysWarning)
-	} else if foreign := foreignKeysWarning(rq.Node); foreign != "" {
+	} else if foreign := foreignKeysWarning(rq.Cluster()); foreign != "" {
 		rq.Warn("%s", foreign)
 	}
 	if a.admissionStatus().RekeyUnfinished {
 		rq.Warn("%s", unfinishedRekeyWarning)
 	}
 	warnOfDifferingSeals(rq, st)
-	data := sealData(rq.Node, st)
+	data := sealData(rq.Cluster(), st)
 	// A restart changes the key of a service, and the keys that start a node must work without the archive.
 	// In these cases, this status is the only confirmation that an operator gets.
 	if rq.Node.Archives() && !rq.Node.IsPrimary() {
@@ -136,9 +136,9 @@ const sealKeyWarning = "another cluster can decrypt the snapshots of this one on
 	"or keep the output of `grove operator seal-key`"
 
 // foreignKeysWarning names the seal keys that restored secrets need. It returns "" if there are none.
-func foreignKeysWarning(n *request.Node) string {
+func foreignKeysWarning(n request.Cluster) string {
 	var ids []keyring.SealID
-	n.Store.View(func(m *fsm.Machine) { ids = m.Keyring().ForeignSealKeys() })
+	n.View(func(v fsm.ClusterView) { ids = v.Keyring().ForeignSealKeys() })
 	if len(ids) == 0 {
 		return ""
 	}
@@ -146,12 +146,12 @@ func foreignKeysWarning(n *request.Node) string {
 		"keep that key and the snapshot that you restored", ids)
 }
 
-func snapshotKeys(n *request.Node) (keys fsm.SnapshotKeys) {
-	n.Store.View(func(m *fsm.Machine) { keys = m.SnapshotKeys() })
+func snapshotKeys(n request.Cluster) (keys fsm.SnapshotKeys) {
+	n.View(func(v fsm.ClusterView) { keys = v.SnapshotKeys() })
 	return keys
 }
 
-func sealData(n *request.Node, st fsm.SealStatus) map[string]any {
+func sealData(n request.Cluster, st fsm.SealStatus) map[string]any {
 	nodes, protected := []map[string]any{}, true
 	differing, _ := st.Differing()
 	for _, m := range st.Members {
@@ -199,7 +199,7 @@ func addWarning(body map[string]any, text string) {
 	body["warnings"] = append(warnings, text)
 }
 
-func collectSeal(n *request.Node, s fsm.NodeSeal, yield func(metric.Metric)) {
+func collectSeal(n request.Cluster, s fsm.NodeSeal, yield func(metric.Metric)) {
 	flag := func(id metric.ID, set bool) { yield(metric.Metric{ID: id, Value: oneIf(set)}) }
 	flag(metric.Sealed, false)
 	flag(metric.SealProtected, s.Stored != "")

@@ -29,7 +29,7 @@ func revokeSiteRoots(rq *request.Context) (*wire.Response, error) {
 	accessors := []token.Accessor{}
 	for _, t := range targets {
 		// The command has no caller, who may be a descendant of an earlier target.
-		r, err := rq.Node.Store.Propose(rq.Ctx, &fsm.RevokeToken{Target: fsm.Target{Token: t.Hash}})
+		r, err := rq.ProposeAside(rq.Ctx, &fsm.RevokeToken{Target: fsm.Target{Token: t.Hash}})
 		if err := cmp.Or(err, r.Err()); err != nil && isAlive(rq, t.Hash) {
 			return nil, err
 		}
@@ -49,7 +49,7 @@ func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) 
 	case which != "others":
 		return nil, apierror.BadRequest(`tokens %q: want "self" or "others"`, which)
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Cluster().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func siteRootsToRevoke(rq *request.Context) (targets []token.Record, err error) 
 }
 
 func isRevocable(rq *request.Context, t *token.Record) (ok bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { ok = m.RevocableAtSite(t) })
+	rq.Cluster().View(func(v fsm.ClusterView) { ok = v.RevocableAtSite(t) })
 	return ok
 }
 
@@ -92,6 +92,6 @@ func isAlive(rq *request.Context, h token.Hash) (alive bool) {
 	if rq.Barrier() != nil {
 		return true
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { _, alive = m.Lookup(h, rq.Node.LocalInstant()) })
+	rq.Cluster().View(func(v fsm.ClusterView) { _, alive = v.Lookup(h, rq.Node.LocalInstant()) })
 	return alive
 }

@@ -21,7 +21,7 @@ func (a *API) saveSnapshot(rq *request.Context) (*wire.Response, error) {
 	if admission.RekeyUnfinished {
 		rq.Advise("%s", unfinishedRekeyWarning)
 	}
-	switch keys, foreign := snapshotKeys(rq.Node), foreignKeysWarning(rq.Node); {
+	switch keys, foreign := snapshotKeys(rq.Cluster()), foreignKeysWarning(rq.Cluster()); {
 	case admission.Restored:
 		rq.Advise("%s", restoredKeysWarning)
 	case foreign != "":

@@ -190,7 +190,7 @@ func warnOfPasswords(rq *request.Context, changes []fsm.RestoreChange) {
 
 // warnOfTransitKeys explains the loss of key versions, which only a snapshot of another cluster causes.
 func warnOfTransitKeys(rq *request.Context, changes []fsm.RestoreChange) {
-	_, versions, _ := transitFolders(rq.Node)
+	_, versions, _ := transitFolders(rq.Cluster())
 	kind := "transit/" + path.Base(versions)
 	lost := 0
 	for _, c := range changes {

@@ -65,7 +65,7 @@ func readRetain(rq *request.Context) (retain uint32, err error) {
 		return uint32(max(0, min(n, fsm.MaxRetain+1))), nil
 	}
 	err = rq.Barrier() // another node may just have written the schedule
-	rq.Node.Store.View(func(m *fsm.Machine) { retain = m.Maintenance().LastRetain(rq.Fields.Text("name")) })
+	rq.Cluster().View(func(v fsm.ClusterView) { retain = v.Maintenance().LastRetain(rq.Fields.Text("name")) })
 	return max(retain, 1), err
 }
 
@@ -91,8 +91,8 @@ func deleteSchedule(rq *request.Context) (*wire.Response, error) {
 
 func listSchedules(rq *request.Context) (*wire.Response, error) {
 	var names []string
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, s := range m.Maintenance().Schedules() {
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		for _, s := range v.Maintenance().Schedules() {
 			names = append(names, s.Name)
 		}
 	})
@@ -101,7 +101,7 @@ func listSchedules(rq *request.Context) (*wire.Response, error) {
 
 func findSchedule(rq *request.Context) (s fsm.Schedule, err error) {
 	var ok bool
-	rq.Node.Store.View(func(m *fsm.Machine) { s, ok = m.Maintenance().Schedule(rq.Fields.Text("name")) })
+	rq.Cluster().View(func(v fsm.ClusterView) { s, ok = v.Maintenance().Schedule(rq.Fields.Text("name")) })
 	if !ok {
 		return s, apierror.ErrNotFound
 	}

@@ -18,7 +18,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	if !rq.CallerIsRoot() {
 		return nil, errNeedsRoot
 	}
-	if c := archiveConfig(rq.Node); c.Enabled() && !c.Role.Follows() {
+	if c := archiveConfig(rq.Cluster()); c.Enabled() && !c.Role.Follows() {
 		return nil, apierror.BadRequest("this cluster writes an archive: " +
 			"`grove operator standby demote` makes it a standby without losing a write")
 	}
@@ -31,7 +31,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	// The token could otherwise confirm itself with an earlier copy of the archive.
-	if !c.Location.SamePlace(archiveConfig(rq.Node).Location) {
+	if !c.Location.SamePlace(archiveConfig(rq.Cluster()).Location) {
 		if err := rq.ConfirmRoot(); err != nil {
 			return nil, err
 		}
@@ -64,16 +64,16 @@ func confirmUnused(rq *request.Context) error {
 	if !rq.Node.IsPrimary() || rq.Fields.Boolean("force") {
 		return nil
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Cluster().Freeze()
 	if err != nil {
 		return err
 	}
 	now := rq.Node.LocalInstant()
-	mounts, others := 0, len(rq.Node.Settings().Names(setting.SigningKeyPrefix))
-	rq.Node.Store.View(func(m *fsm.Machine) { // a new cluster has the mount of the tokens, and the policy default
-		mounts = len(m.MountTable().All()) - 1
-		others += len(m.Rules().PolicyNames()) - 1 + len(m.Rules().RoleNames()) + m.Identities().Len() +
-			m.Identities().GroupCount()
+	mounts, others := 0, len(rq.Scope().Settings().Names(setting.SigningKeyPrefix))
+	rq.Cluster().View(func(v fsm.ClusterView) { // a new cluster has the mount of the tokens, and the policy default
+		mounts = len(v.MountTable().All()) - 1
+		others += len(v.Rules().PolicyNames()) - 1 + len(v.Rules().RoleNames()) + v.Identities().Len() +
+			v.Identities().GroupCount()
 	})
 	if tokens := int(state.TokenCount(now)) - len(state.RootTokens(now)); mounts+others+tokens > 0 {
 		return apierror.BadRequest("this cluster is in use (mounts: %d; policies, roles, identities and signing keys: %d; "+
@@ -87,7 +87,7 @@ func confirmUnused(rq *request.Context) error {
 // warnOfOwnWrites warns a cluster that has left an archive and served on.
 func warnOfOwnWrites(rq *request.Context) {
 	var hadArchive bool
-	rq.Node.Store.View(func(m *fsm.Machine) { hadArchive = m.OpeningKeys().SharesTokens })
+	rq.Cluster().View(func(v fsm.ClusterView) { hadArchive = v.OpeningKeys().SharesTokens })
 	if hadArchive {
 		rq.Warn("the primary LACKS THE WRITES that this cluster has made without an archive, and a promotion here " +
 			"discards them: save a snapshot here. If the primary is this cluster's successor, repeat the revocations there")
@@ -127,7 +127,7 @@ func warnOfLacks(warn warner, lacks fsm.SiteSettings) {
 }
 
 func hasLeases(rq *request.Context) (found bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { found = !m.Leases().Empty() })
+	rq.Cluster().View(func(v fsm.ClusterView) { found = !v.Leases().Empty() })
 	return found
 }
 
@@ -136,7 +136,7 @@ func (a *API) demote(rq *request.Context) (*wire.Response, error) {
 	if !rq.CallerIsRoot() {
 		return nil, errDemoteNeedsRoot
 	}
-	c := archiveConfig(rq.Node)
+	c := archiveConfig(rq.Cluster())
 	if c.Role != fsm.RolePrimary {
 		return nil, apierror.BadRequest("this cluster is not the primary: its role is %v", c.Role)
 	}

@@ -31,7 +31,7 @@ func promote(v Voters, rq *request.Context, id string) error {
 		return err
 	}
 	var member fsm.Member
-	rq.Node.Store.View(func(m *fsm.Machine) { member, _ = m.Membership().Get(id) })
+	rq.Cluster().View(func(view fsm.ClusterView) { member, _ = view.Membership().Get(id) })
 	if member.Zone != "" {
 		rq.Advise("node %s is in the redundancy zone %q, so it votes only while the zones need its vote, "+
 			"and is a spare otherwise", id, member.Zone)

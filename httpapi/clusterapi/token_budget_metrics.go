@@ -6,10 +6,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-func collectTokenBudgetMetrics(n *request.Node, yield func(metric.Metric)) {
+func collectTokenBudgetMetrics(n request.Cluster, yield func(metric.Metric)) {
 	var budgets int
 	var spent uint64
-	n.Store.View(func(m *fsm.Machine) { budgets, spent = m.TokenBudgets().Len(), m.TokenBudgets().Spent() })
+	n.View(func(v fsm.ClusterView) { budgets, spent = v.TokenBudgets().Len(), v.TokenBudgets().Spent() })
 	yield(metric.Metric{ID: metric.TokenBudgets, Value: float64(budgets)})
 	yield(metric.Metric{ID: metric.TokenBudgetSpent, Value: float64(spent)})
 	requests, tokens := n.TokenBudgetRefusals()

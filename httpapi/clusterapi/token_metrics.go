@@ -35,13 +35,13 @@ type tokenMetrics struct {
 }
 
 // get returns the metrics of a state with the given number of tokens.
-func (c *tokenMetrics) get(n *request.Node, tokens uint64) []metric.Metric {
+func (c *tokenMetrics) get(n request.Cluster, tokens uint64) []metric.Metric {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if tokens > uncachedTokens && n.Now().Sub(c.scanned).Abs() < scanInterval {
 		return c.metrics
 	}
-	state, err := n.Store.Freeze()
+	state, err := n.Freeze()
 	if err != nil {
 		return nil // the node shuts down
 	}
@@ -91,12 +91,12 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 	var tokens uint64
 	var counted bool
 	data := map[string]any{"node_id": a.Cluster.Status().NodeID, "time": rq.RealNow()}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		f, data["index"], data["locks"] = m.Metrics(), m.Index(), len(m.Tokens().Locks(rq.State.Now))
-		tokens, counted = m.Tokens().CountWithin(rq.State.Now, maxDeadToScan)
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		f, data["index"], data["locks"] = v.Metrics(), v.Index(), len(v.Tokens().Locks(rq.State.Now))
+		tokens, counted = v.Tokens().CountWithin(rq.State.Now, maxDeadToScan)
 	})
 	if !counted {
-		state, err := rq.Node.Store.Freeze()
+		state, err := rq.Cluster().Freeze()
 		if err != nil {
 			return nil, err
 		}

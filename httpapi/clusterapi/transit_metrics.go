@@ -9,7 +9,7 @@ import (
 
 // transitFolders asks the transit engine where it stores keys and their versions. ok is false if the
 // node has no such engine.
-func transitFolders(n *request.Node) (keys, versions string, ok bool) {
+func transitFolders(n request.Cluster) (keys, versions string, ok bool) {
 	if t := n.Engines.Secrets["transit"]; t != nil {
 		if e, ok := t.Engine.(interface{ KeyFolders() (string, string) }); ok {
 			keys, versions = e.KeyFolders()
@@ -19,13 +19,13 @@ func transitFolders(n *request.Node) (keys, versions string, ok bool) {
 }
 
 // collectTransitMetrics counts the storage entries of the transit engine, without the machine's lock.
-func collectTransitMetrics(n *request.Node, gauge func(metric.ID, float64)) {
+func collectTransitMetrics(n request.Cluster, gauge func(metric.ID, float64)) {
 	keys, versions, hasEngine := transitFolders(n)
 	var stores []storage.Store
-	n.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().ByPath().All {
+	n.View(func(v fsm.ClusterView) {
+		for _, mt := range v.MountTable().ByPath().All {
 			if hasEngine && mt.Type == "transit" {
-				stores = append(stores, m.MountTable().Storage(mt.UUID))
+				stores = append(stores, v.MountTable().Storage(mt.UUID))
 			}
 		}
 	})

@@ -178,7 +178,7 @@ var errRefusedKey = apierror.New(http.StatusConflict, "the restored secrets can 
 // isRefusedKey reports whether a key of a restored snapshot is locked out, and not one of the cluster.
 func (a *API) isRefusedKey(rq *request.Context, key string) bool {
 	var sets []fsm.UnsealKeys
-	rq.Node.Store.View(func(m *fsm.Machine) { sets = m.RefusedUnsealKeys() })
+	rq.Cluster().View(func(v fsm.ClusterView) { sets = v.RefusedUnsealKeys() })
 	return slices.ContainsFunc(sets, func(k fsm.UnsealKeys) bool { return a.isKeyOf(k.Set(), key) }) &&
 		!a.isKeyOf(presentKeys(rq).Set(), key)
 }

@@ -11,20 +11,20 @@ import (
 )
 
 // clusterVersion returns the cluster version that the local replica has applied.
-func clusterVersion(n *request.Node) (version uint32) {
-	n.Store.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+func clusterVersion(n request.Cluster) (version uint32) {
+	n.View(func(v fsm.ClusterView) { version = v.ClusterVersion() })
 	return version
 }
 
 // releaseOf returns the release that a member has announced, "" if it has announced none.
-func releaseOf(n *request.Node, id string) string {
+func releaseOf(n request.Cluster, id string) string {
 	var member fsm.Member
-	n.Store.View(func(m *fsm.Machine) { member, _ = m.Membership().Get(id) })
+	n.View(func(v fsm.ClusterView) { member, _ = v.Membership().Get(id) })
 	return member.Version
 }
 
 // collectVersions yields the metrics that show the progress of an upgrade.
-func collectVersions(n *request.Node, release string, yield func(metric.Metric)) {
+func collectVersions(n request.Cluster, release string, yield func(metric.Metric)) {
 	yield(metric.Metric{ID: metric.BuildInfo, LabelValue: release, Value: 1})
 	yield(metric.Metric{ID: metric.ClusterVersion, Value: float64(clusterVersion(n))})
 	yield(metric.Metric{ID: metric.MaxClusterVersion, Value: fsm.ClusterVersion})

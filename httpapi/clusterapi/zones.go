@@ -49,12 +49,12 @@ func describeZones(state map[string]any, st fsm.AutopilotStatus) {
 }
 
 // cleanedUp returns the IDs of the nodes that were removed as dead, and may return.
-func cleanedUp(m *fsm.Machine, st fsm.AutopilotStatus) (ids []string) {
+func cleanedUp(v fsm.ClusterView, st fsm.AutopilotStatus) (ids []string) {
 	listed := map[string]bool{}
 	for _, s := range st.Servers {
 		listed[s.ID] = true
 	}
-	for _, member := range m.Membership().CleanedUp() {
+	for _, member := range v.Membership().CleanedUp() {
 		if !listed[member.ID] {
 			ids = append(ids, member.ID)
 		}

@@ -110,7 +110,7 @@ func (q *question) sources() (found fsm.LimitSources) {
 	if rec.Type == token.Batch {
 		start = fsm.Target{Accessor: q.subject.BatchParent}
 	}
-	q.rq.Node.Store.View(func(m *fsm.Machine) { found = m.Tokens().LimitSources(rec, start) })
+	q.rq.Scope().View(func(v fsm.ScopeView) { found = v.Tokens().LimitSources(rec, start) })
 	return found
 }
 

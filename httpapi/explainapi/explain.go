@@ -69,14 +69,14 @@ type explainer struct {
 // Routes returns the routes of this package. others are the remaining routes, in matching order.
 func Routes(others []request.Route) []request.Route {
 	e := new(explainer)
-	own := []request.Route{
+	own := request.Scoped([]request.Route{
 		{Path: Path, Ops: request.Ops{acl.Update: request.Query(fields, e.explain)}},
 		// A token without uses to spare, or with an empty budget, must be able to ask.
 		{
 			Path: WhyPath, Entrance: request.ByToken,
 			Ops: request.Ops{acl.Update: {Fields: whyFields, Run: e.why, Free: true}},
 		},
-	}
+	})
 	e.routes = slices.Concat(others, own)
 	e.patterns = sync.OnceValue(func() (all []*mux.Route) {
 		router := mux.NewRouter()
@@ -126,7 +126,7 @@ func (q *question) judgePolicies() *Answer {
 	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.policies.Names, Rules: x.Rules}
 	if !s.forHolder { // these warnings quote policies
 		rq.Outcome.Warnings = slices.Concat(rq.Outcome.Warnings, x.Warnings,
-			s.policies.Review(rq.Node.LintAPI(), spellings(asked)...))
+			s.policies.Review(rq.Scope().LintAPI(), spellings(asked)...))
 		if text := a.namedGrantSentence(); text != "" {
 			rq.Warn("%s", text)
 		}

@@ -12,7 +12,7 @@ import (
 // the name of a secret in KV version 2, which is no path of the API: an answer about the name itself
 // would say nothing about the secret.
 func secretPath(rq *request.Context, op acl.Operation, path string) string {
-	mt := rq.Node.MountOf(path + "/")
+	mt := rq.Scope().MountOf(path + "/")
 	if rq.Node.Engines.TypeName(&mt) != request.VersionedKVType || rq.Fields.Text("capability") == "sudo" {
 		return path
 	}

@@ -20,7 +20,7 @@ func leaseQuotaObstacle(q *question) *Refusal {
 		subjects = append(subjects, q.asked.Wrapper().Subject())
 	}
 	var excess *fsm.QuotaExcess
-	q.rq.Node.Store.View(func(m *fsm.Machine) { excess = m.LeaseQuotas().Excess(subjects...) })
+	q.rq.Scope().View(func(v fsm.ScopeView) { excess = v.QuotaExcess(subjects...) })
 	if excess == nil {
 		return nil
 	}

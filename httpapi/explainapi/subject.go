@@ -104,11 +104,11 @@ func addEntity(rq *request.Context, t *request.InspectedToken, id string) error 
 	if err := requireCapability(rq, "read", "identity/entity/id/"+id, nil); err != nil {
 		return err
 	}
-	t.Record.Login.Proof = rq.Node.AssumedProof()
+	t.Record.Login.Proof = rq.Scope().AssumedProof()
 	var stored bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		_, stored = m.Identities().OfToken(id)
-		t.Record.Login.Entity, t.Status.Entity = id, m.Identities().Standing(id)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		_, stored = v.Identities().OfToken(id)
+		t.Record.Login.Entity, t.Status.Entity = id, v.Identities().Standing(id)
 	})
 	if !stored {
 		rq.Warn("no entity has the ID %s", id)

@@ -116,8 +116,8 @@ func findDescendant(rq *request.Context, accessor token.Accessor) (*request.Insp
 			"update on "+WhyPath+", from a rule without a wildcard")
 	}
 	var held bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		held = m.Tokens().Holds(fsm.OwnScope{Token: rq.Caller.Hash}, accessor, rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		held = v.Tokens().Holds(fsm.OwnScope{Token: rq.Caller.Hash}, accessor, rq.State.Now)
 	})
 	if !held {
 		return nil, errNoDescendant
@@ -211,6 +211,6 @@ func (s *subject) hidesMount(rq *request.Context, path string) bool {
 	if !s.forHolder {
 		return false
 	}
-	mt := rq.Node.MountOf(path + "/")
+	mt := rq.Scope().MountOf(path + "/")
 	return mt.Path != "" && !rq.Node.TokenACL(&s.Record, 0).GrantsBelow(mt.Path)
 }

@@ -32,7 +32,7 @@ func (c *Check) readCost(fields engine.Values) error {
 func (c *Check) findReceipt() bool {
 	if rq := c.rq; c.requestID != "" && !c.paid {
 		c.budgetReceipt = c.receiptKey(&rq.Caller)
-		rq.Node.Store.View(func(m *fsm.Machine) { c.paid = m.Tokens().HasReceipt(c.budgetReceipt, rq.State.Now) })
+		rq.Scope().View(func(v fsm.ScopeView) { c.paid = v.Tokens().HasReceipt(c.budgetReceipt, rq.State.Now) })
 	}
 	return c.paid
 }

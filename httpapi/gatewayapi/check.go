@@ -78,9 +78,9 @@ func (c *Check) Decide(rate request.RateCounter) error {
 	rq := c.rq
 	rq.Caller, rq.Auth.Decision.Allowed = token.Record{}, false
 	rq.Auth.Evaluations++
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		rq.State.Epoch, rq.State.AuditTable, c.index = m.Epoch(), m.Audit(), m.Index()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		rq.State.Epoch, rq.State.AuditTable, c.index = v.Epoch(), v.Audit(), v.Index()
 	})
 	err := c.applyGateway()
 	rq.Auth.ReportedClient = c.client
@@ -213,8 +213,8 @@ func (c *Check) findUsedUp() (t *request.InspectedToken) {
 		return nil
 	}
 	hash, now := c.rq.KeyResolver().TokenHash(c.rq.Input.Token), c.rq.State.Now
-	c.rq.Node.Store.View(func(m *fsm.Machine) {
-		if rec := m.Tokens().UsedUp(hash, now); rec != nil && m.Tokens().HasReceipt(c.receiptKey(rec), now) {
+	c.rq.Scope().View(func(v fsm.ScopeView) {
+		if rec := v.Tokens().UsedUp(hash, now); rec != nil && v.Tokens().HasReceipt(c.receiptKey(rec), now) {
 			t, c.paid = &request.InspectedToken{Record: *rec, Status: fsm.TokenStatus{LastUsed: now}}, true
 		}
 	})

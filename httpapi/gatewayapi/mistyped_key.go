@@ -15,7 +15,7 @@ var errMistypedKey = apierror.New(http.StatusUnauthorized, "invalid token: "+req
 func (c *Check) HasMistypedKey() bool {
 	id := c.rq.Input.Token
 	if c.FromGateway() {
-		g, _ := c.gateways.get(c.rq.Node, c.gatewayName) // Decide reports the errors
+		g, _ := c.gateways.get(c.rq.Scope(), c.gatewayName) // Decide reports the errors
 		if g == nil {
 			return false
 		}

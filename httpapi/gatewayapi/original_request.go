@@ -39,7 +39,7 @@ func (c *Check) applyGateway() (err error) {
 		return nil
 	}
 	r := c.rq.Input.HTTP
-	switch c.gateway, err = c.gateways.get(c.rq.Node, c.gatewayName); {
+	switch c.gateway, err = c.gateways.get(c.rq.Scope(), c.gatewayName); {
 	case err != nil:
 		return err
 	case r.Header[EnvoyRefusal] != nil:

@@ -47,11 +47,11 @@ func Routes() []request.Route {
 }
 
 func listGateways(rq *request.Context) (*wire.Response, error) {
-	return wire.List(rq.Node.Settings().Names(settingPrefix), "system")
+	return wire.List(rq.Scope().Settings().Names(settingPrefix), "system")
 }
 
 func readGateway(rq *request.Context) (*wire.Response, error) {
-	stored, _ := rq.Node.Settings().Get(settingPrefix + rq.Fields.Text("name"))
+	stored, _ := rq.Scope().Settings().Get(settingPrefix + rq.Fields.Text("name"))
 	if stored == nil {
 		return nil, apierror.ErrNotFound
 	}
@@ -67,7 +67,7 @@ func readGateway(rq *request.Context) (*wire.Response, error) {
 
 // writeGateway creates a gateway or changes the given fields.
 func writeGateway(rq *request.Context) (*wire.Response, error) {
-	name, settings := rq.Fields.Text("name"), rq.Node.Settings()
+	name, settings := rq.Fields.Text("name"), rq.Scope().Settings()
 	g := gateway{
 		PathPrefix: acl.ExternalPrefix + name, TrustedAddresses: []string{},
 		TokenFrom: []string{"header:X-Vault-Token", "bearer"}, ResponseHeaders: []string{"display_name", "accessor"},

@@ -73,7 +73,7 @@ func (a *api) readHelp(rq *request.Context) (*wire.Response, error) {
 // candidates returns the operations of the mount that serves path, if the caller may see it, and
 // otherwise the built-in ones.
 func candidates(rq *request.Context, catalog *apidoc.Catalog, path string) []apidoc.Endpoint {
-	mt := rq.Node.MountOf(path + "/")
+	mt := rq.Scope().MountOf(path + "/")
 	if page := catalog.PageOf(rq.Node.Engines.TypeName(&mt)); page != nil && mountview.IsVisible(rq, &mt, true) {
 		return page.At(mt.Path)
 	}

@@ -30,7 +30,7 @@ func putAlias(rq *request.Context) (*wire.Response, error) {
 	var c *identity.AliasChange
 	var err error
 	var changes bool
-	rq.Node.Store.View(func(m *fsm.Machine) { c, changes, err = aliasChange(rq, m) })
+	rq.Scope().View(func(v fsm.ScopeView) { c, changes, err = aliasChange(rq, v) })
 	if err == nil && !c.Create {
 		err = rq.RequireBarrier()
 	}
@@ -52,8 +52,8 @@ func putAlias(rq *request.Context) (*wire.Response, error) {
 
 // aliasChange returns the change of the alias with the field "id", or else with the mount and the
 // name, or of a new one. It reports whether anything changes.
-func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, bool, error) {
-	s := m.Identities()
+func aliasChange(rq *request.Context, v fsm.ScopeView) (*identity.AliasChange, bool, error) {
+	s := v.Identities()
 	owner, old, err := findAliasForWrite(rq, s)
 	if err != nil {
 		return nil, false, err
@@ -73,7 +73,7 @@ func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, bo
 		(c.Custom == nil || identity.PackPairs(*c.Custom) == old.AllCustom()) {
 		return c, false, nil
 	}
-	kind, err := mountTypeOf(m, c.Mount)
+	kind, err := mountTypeOf(v, c.Mount)
 	if err := cmp.Or(err, invalid(c.Check())); err != nil {
 		return nil, false, err
 	}
@@ -89,7 +89,7 @@ func aliasChange(rq *request.Context, m *fsm.Machine) (*identity.AliasChange, bo
 }
 
 // findAliasForWrite returns the alias that a write names, with its entity. Both are zero for a new one.
-func findAliasForWrite(rq *request.Context, s *identity.Store) (identity.ID, identity.Alias, error) {
+func findAliasForWrite(rq *request.Context, s fsm.IdentityView) (identity.ID, identity.Alias, error) {
 	if text := rq.Fields.Text("id"); text != "" {
 		e, ok := s.EntityByAliasID(idField(rq, "id"))
 		a, _ := e.Aliases.WithID(idField(rq, "id"))
@@ -108,8 +108,8 @@ func findAliasForWrite(rq *request.Context, s *identity.Store) (identity.ID, ide
 }
 
 // mountTypeOf returns the type of the login method with that accessor.
-func mountTypeOf(m *fsm.Machine, accessor string) (string, error) {
-	mt, ok := m.MountTable().ByAccessor(accessor)
+func mountTypeOf(v fsm.ScopeView, accessor string) (string, error) {
+	mt, ok := v.MountTable().ByAccessor(accessor)
 	if !ok || !mt.Auth() {
 		return "", apierror.BadRequest("invalid mount accessor %.64q: "+
 			"`grove auth list` shows the accessors of the login methods", accessor)
@@ -120,10 +120,10 @@ func mountTypeOf(m *fsm.Machine, accessor string) (string, error) {
 func readAlias(rq *request.Context) (*wire.Response, error) {
 	var d *aliasData
 	id := idField(rq, "id")
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		e, _ := m.Identities().EntityByAliasID(id)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		e, _ := v.Identities().EntityByAliasID(id)
 		if a, ok := e.Aliases.WithID(id); ok {
-			d = newAliasData(m, e.ID, &a)
+			d = newAliasData(v, e.ID, &a)
 		}
 	})
 	return show(d)

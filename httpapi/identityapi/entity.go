@@ -49,11 +49,11 @@ func entityRoutes() []request.Route {
 }
 
 var entities = namespace{
-	byName: func(s *identity.Store, name string) (identity.ID, bool) {
+	byName: func(s fsm.IdentityView, name string) (identity.ID, bool) {
 		e, ok := s.EntityByName(name)
 		return e.ID, ok
 	},
-	newName:  (*identity.Store).NewEntityName,
+	newName:  fsm.IdentityView.NewEntityName,
 	notFound: "entity not found from id",
 }
 

@@ -38,13 +38,13 @@ func groupRoutes() []request.Route {
 }
 
 var groups = namespace{
-	byName: func(s *identity.Store, name string) (identity.ID, bool) {
+	byName: func(s fsm.IdentityView, name string) (identity.ID, bool) {
 		if g := s.GroupByName(name); g != nil {
 			return g.ID, true
 		}
 		return identity.ID{}, false
 	},
-	newName:  (*identity.Store).NewGroupName,
+	newName:  fsm.IdentityView.NewGroupName,
 	notFound: "invalid group ID",
 }
 
@@ -97,7 +97,7 @@ func expectedVersion(rq *request.Context, id identity.ID) (uint64, error) {
 		return 0, err
 	}
 	var g *identity.Group
-	rq.Node.Store.View(func(m *fsm.Machine) { g = m.Identities().Group(id) })
+	rq.Scope().View(func(v fsm.ScopeView) { g = v.Identities().Group(id) })
 	switch {
 	case g == nil: // the command is refused
 		return 0, nil

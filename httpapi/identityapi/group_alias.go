@@ -32,7 +32,7 @@ func putGroupAlias(rq *request.Context) (*wire.Response, error) {
 	var c *identity.GroupAliasChange
 	var err error
 	var changes bool
-	rq.Node.Store.View(func(m *fsm.Machine) { c, changes, err = groupAliasChange(rq, m) })
+	rq.Scope().View(func(v fsm.ScopeView) { c, changes, err = groupAliasChange(rq, v) })
 	if err == nil && !c.Create {
 		err = rq.RequireBarrier()
 	}
@@ -49,8 +49,8 @@ func putGroupAlias(rq *request.Context) (*wire.Response, error) {
 
 // groupAliasChange returns the change of the alias with the field "id", or of a new one. It reports
 // whether anything changes, because the group then loses its members.
-func groupAliasChange(rq *request.Context, m *fsm.Machine) (*identity.GroupAliasChange, bool, error) {
-	s, text := m.Identities(), rq.Fields.Text("id")
+func groupAliasChange(rq *request.Context, v fsm.ScopeView) (*identity.GroupAliasChange, bool, error) {
+	s, text := v.Identities(), rq.Fields.Text("id")
 	c := &identity.GroupAliasChange{
 		ID: idField(rq, "id"), Create: text == "", Mount: rq.Fields.Text("mount_accessor"),
 		Name: rq.Fields.Text("name"),
@@ -74,7 +74,7 @@ func groupAliasChange(rq *request.Context, m *fsm.Machine) (*identity.GroupAlias
 	if former != nil && former.ID == c.Group && former.Alias.Name == c.Name && former.Alias.Mount == c.Mount {
 		return c, false, nil
 	}
-	_, err := mountTypeOf(m, c.Mount)
+	_, err := mountTypeOf(v, c.Mount)
 	c.CreateGroup = c.Group.IsZero()
 	return c, true, cmp.Or(err, invalid(c.Check()), fillIDs(rq, &c.ID, &c.Group, &c.Key))
 }
@@ -91,9 +91,9 @@ func fillIDs(rq *request.Context, ids ...*identity.ID) (err error) {
 
 func readGroupAlias(rq *request.Context) (*wire.Response, error) {
 	var d *aliasData
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if g := m.Identities().GroupByAliasID(idField(rq, "id")); g != nil {
-			d = newAliasData(m, g.ID, aliasOf(g))
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if g := v.Identities().GroupByAliasID(idField(rq, "id")); g != nil {
+			d = newAliasData(v, g.ID, aliasOf(g))
 		}
 	})
 	return show(d)

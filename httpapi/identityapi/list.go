@@ -21,7 +21,7 @@ type listing struct {
 }
 
 func newListing(rq *request.Context) (*listing, error) {
-	f, err := rq.Node.Store.Freeze()
+	f, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func listGroups(rq *request.Context, l *listing) (*wire.Response, error) {
 	}
 	return showPage(rq, all, func(g *identity.Group) *groupInfo {
 		info := &groupInfo{Name: g.Name, Parents: len(g.Parents)}
-		rq.Node.Store.View(func(m *fsm.Machine) { info.Members = m.Identities().MemberCount(g) })
+		rq.Scope().View(func(v fsm.ScopeView) { info.Members = v.Identities().MemberCount(g) })
 		if g.Alias != nil {
 			info.Alias = new(l.summarize(aliasOf(g)))
 		}

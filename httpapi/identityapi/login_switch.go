@@ -51,7 +51,7 @@ func readsLoginValues(template string) bool {
 }
 
 func visitPoliciesWithLoginValues(rq *request.Context, visit func(wire.SwitchEffect)) {
-	for _, p := range rq.Node.Policies() {
+	for _, p := range rq.Scope().Policies() {
 		if p.TemplatesActive() &&
 			slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return readsLoginValues(r.Path) }) {
 			visit(wire.SwitchEffect{
@@ -62,7 +62,7 @@ func visitPoliciesWithLoginValues(rq *request.Context, visit func(wire.SwitchEff
 }
 
 func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	settings := rq.Node.Settings()
+	settings := rq.Scope().Settings()
 	for name := range settings.Below(idtoken.RolePrefix) {
 		r, err := idtoken.Load[idtoken.Role](settings, idtoken.RolePrefix+name)
 		if err != nil {
@@ -88,21 +88,21 @@ func visitIdentityTokenRoles(rq *request.Context, visit func(wire.SwitchEffect))
 // visitKeysOfEarlierJWTs cannot tell which JWTs are still valid, because none is stored.
 func visitKeysOfEarlierJWTs(rq *request.Context, visit func(wire.SwitchEffect)) {
 	var issuers []fsm.BatchIssuer
-	rq.Node.Store.View(func(m *fsm.Machine) { issuers = m.BatchIssuers() })
+	rq.Scope().View(func(v fsm.ScopeView) { issuers = v.BatchIssuers() })
 	earlier := issuers[len(issuers)-1]
 	if earlier.Cluster != "" || earlier.Replaced == 0 || rq.Node.Enforces(fsm.SwitchLoginProof) {
 		return
 	}
 	effect := fmt.Sprintf("If it has signed JWTs under an earlier release, before %s, those are inactive.",
 		rq.Time(earlier.Replaced).Format(time.RFC3339))
-	for name := range rq.Node.Settings().Below(setting.SigningKeyPrefix) {
+	for name := range rq.Scope().Settings().Below(setting.SigningKeyPrefix) {
 		visit(wire.SwitchEffect{Kind: "key", ID: "identity/oidc/key/" + name, Name: name, Effect: effect})
 	}
 }
 
 // visitTokensWithoutProof scans a frozen copy, so it delays no other request.
 func visitTokensWithoutProof(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return err
 	}
@@ -119,8 +119,8 @@ func visitTokensWithoutProof(rq *request.Context, visit func(wire.SwitchEffect))
 	return apierror.AsUnavailable(rq.Ctx.Err())
 }
 
-// unprovenGroups is fsm.Machine.UnprovenGroups for the local replica.
+// unprovenGroups is fsm.ScopeView.UnprovenGroups for the local replica.
 func unprovenGroups(rq *request.Context, entity string) (names []string) {
-	rq.Node.Store.View(func(m *fsm.Machine) { names = m.UnprovenGroups(entity) })
+	rq.Scope().View(func(v fsm.ScopeView) { names = v.UnprovenGroups(entity) })
 	return names
 }

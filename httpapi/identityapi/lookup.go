@@ -85,9 +85,9 @@ func checkCriteria(rq *request.Context) error {
 
 // findEntity describes the entity that one of the lookupFields names, or returns nil.
 func findEntity(rq *request.Context) (d *entityData) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		var e identity.Entity
-		switch s, f := m.Identities(), rq.Fields; {
+		switch s, f := v.Identities(), rq.Fields; {
 		case f.Text("id") != "":
 			e, _ = s.Entity(idField(rq, "id"))
 		case f.Text("name") != "":
@@ -98,7 +98,7 @@ func findEntity(rq *request.Context) (d *entityData) {
 			e, _ = s.EntityByAlias(f.Text("alias_mount_accessor"), f.Text("alias_name"))
 		}
 		if !e.ID.IsZero() {
-			d = newEntityData(m, &e)
+			d = newEntityData(v, &e)
 		}
 	})
 	return d
@@ -110,17 +110,17 @@ func findGroup(rq *request.Context) (d *groupData, err error) {
 	var g *identity.Group
 	var members []identity.ID
 	large := false
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		s := m.Identities()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		s := v.Identities()
 		if g = namedGroup(rq, s); g == nil {
 			return
 		}
-		if d, large = newGroupData(m, g), s.MemberCount(g) > identity.MaxMembers; !large {
+		if d, large = newGroupData(v, g), s.MemberCount(g) > identity.MaxMembers; !large {
 			members = s.Members(g)
 		}
 	})
 	if large {
-		f, err := rq.Node.Store.Freeze()
+		f, err := rq.Scope().Freeze()
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func findGroup(rq *request.Context) (d *groupData, err error) {
 	return d, nil
 }
 
-func namedGroup(rq *request.Context, s *identity.Store) *identity.Group {
+func namedGroup(rq *request.Context, s fsm.IdentityView) *identity.Group {
 	switch f := rq.Fields; {
 	case f.Text("id") != "":
 		return s.Group(idField(rq, "id"))

@@ -14,11 +14,11 @@ const maxAdvised = 64
 
 // joiningEntities returns the first entities that a change adds to a group, also through new subgroups.
 func joiningEntities(rq *request.Context, c *identity.GroupChange) (joining []identity.ID) {
-	if !rq.Node.MFA().Enforced() {
+	if !rq.Scope().MFA().Enforced() {
 		return nil
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		s := m.Identities()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		s := v.Identities()
 		add := func(ids []identity.ID) {
 			for i := 0; i < len(ids) && len(joining) < maxAdvised; i++ {
 				if e, ok := s.Entity(ids[i]); ok && !s.InGroup(&e, c.ID) {
@@ -47,7 +47,7 @@ func adviseOfMissingSecrets(rq *request.Context, group identity.ID, joining []id
 	if len(joining) == 0 {
 		return
 	}
-	state, login := rq.Node.MFA(), &mfa.Login{Groups: groupWithAncestors(rq, group)}
+	state, login := rq.Scope().MFA(), &mfa.Login{Groups: groupWithAncestors(rq, group)}
 	var lacking, enforcements []string
 	for name, e := range state.Enforcements {
 		if !e.Selects(login) {
@@ -70,10 +70,10 @@ func adviseOfMissingSecrets(rq *request.Context, group identity.ID, joining []id
 }
 
 func groupWithAncestors(rq *request.Context, id identity.ID) (texts []string) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		seen := map[identity.ID]bool{}
 		for queue := []identity.ID{id}; len(queue) > 0; queue = queue[1:] {
-			if g := m.Identities().Group(queue[0]); g != nil && !seen[g.ID] {
+			if g := v.Identities().Group(queue[0]); g != nil && !seen[g.ID] {
 				seen[g.ID], texts, queue = true, append(texts, g.ID.String()), append(queue, g.Parents...)
 			}
 		}

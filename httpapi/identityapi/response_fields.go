@@ -51,13 +51,13 @@ type aliasData struct {
 	mountData
 }
 
-func newAliasData(m *fsm.Machine, owner identity.ID, a *identity.Alias) *aliasData {
-	mt, _ := m.MountTable().ByAccessor(a.Mount)
+func newAliasData(v fsm.ScopeView, owner identity.ID, a *identity.Alias) *aliasData {
+	mt, _ := v.MountTable().ByAccessor(a.Mount)
 	return &aliasData{
 		ID: a.ID.String(), Name: a.Name, CanonicalID: owner.String(), Metadata: a.Metadata.Map(),
 		CustomMetadata: a.AllCustom().Map(),
 		MergedFrom:     a.MergedFrom.Strings(), Local: bool(mt.Local), NamespaceID: rootNamespace,
-		Created: m.Calendar().Time(a.Created), Updated: m.Calendar().Time(a.Updated),
+		Created: v.Calendar().Time(a.Created), Updated: v.Calendar().Time(a.Updated),
 		mountData: newMountData(a.Mount, &mt),
 	}
 }
@@ -86,9 +86,9 @@ type entityData struct {
 	Implicit        bool              `json:"implicit"`
 }
 
-func newEntityData(m *fsm.Machine, e *identity.Entity) *entityData {
-	groups, direct := []string{}, len(m.Identities().DirectGroups(e))
-	for _, g := range m.Identities().Groups(e) {
+func newEntityData(v fsm.ScopeView, e *identity.Entity) *entityData {
+	groups, direct := []string{}, len(v.Identities().DirectGroups(e))
+	for _, g := range v.Identities().Groups(e) {
 		groups = append(groups, g.ID.String())
 	}
 	slices.Sort(groups[:direct])
@@ -98,11 +98,11 @@ func newEntityData(m *fsm.Machine, e *identity.Entity) *entityData {
 		Metadata: e.Metadata.Map(),
 		Aliases:  []*aliasData{}, DirectGroups: groups[:direct], InheritedGroups: groups[direct:], Groups: groups,
 		Merged:      e.Merged.Strings(),
-		NamespaceID: rootNamespace, Created: m.Calendar().Time(e.Created), Updated: m.Calendar().Time(e.Updated),
-		LastLogin: wire.TimeOrNull(m.Calendar(), e.LastLogin), Implicit: e.Implicit,
+		NamespaceID: rootNamespace, Created: v.Calendar().Time(e.Created), Updated: v.Calendar().Time(e.Updated),
+		LastLogin: wire.TimeOrNull(v.Calendar(), e.LastLogin), Implicit: e.Implicit,
 	}
 	for a := range e.Aliases.All {
-		d.Aliases = append(d.Aliases, newAliasData(m, e.ID, &a))
+		d.Aliases = append(d.Aliases, newAliasData(v, e.ID, &a))
 	}
 	return d
 }
@@ -133,17 +133,17 @@ const (
 )
 
 // newGroupData describes a group without its member entities.
-func newGroupData(m *fsm.Machine, g *identity.Group) *groupData {
+func newGroupData(v fsm.ScopeView, g *identity.Group) *groupData {
 	d := &groupData{
 		ID: g.ID.String(), Name: g.Name, Type: internalType, Policies: wire.OrEmpty(g.Policies), Metadata: g.Metadata,
-		Subgroups: idTexts(m.Identities().Subgroups(g)), Parents: idTexts(g.Parents), NamespaceID: rootNamespace,
-		Created: m.Calendar().Time(g.Created), Updated: m.Calendar().Time(g.Updated), Version: g.Version,
+		Subgroups: idTexts(v.Identities().Subgroups(g)), Parents: idTexts(g.Parents), NamespaceID: rootNamespace,
+		Created: v.Calendar().Time(g.Created), Updated: v.Calendar().Time(g.Updated), Version: g.Version,
 	}
 	if g.External {
 		d.Type = externalType
 	}
 	if g.Alias != nil {
-		d.Alias.aliasData = newAliasData(m, g.ID, aliasOf(g))
+		d.Alias.aliasData = newAliasData(v, g.ID, aliasOf(g))
 	}
 	return d
 }

@@ -24,7 +24,7 @@ func write(fields engine.Fields, h request.Handler) request.Operation {
 // guardEntities keeps a confined token from changing its own entity, or giving it another account.
 func guardEntities(rq *request.Context, ids ...identity.ID) error {
 	for _, id := range ids {
-		if err := rq.GuardCredentials(func(s *identity.Store) (identity.Entity, bool) {
+		if err := rq.GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) {
 			return s.Entity(id)
 		}); err != nil {
 			return err
@@ -149,8 +149,8 @@ type target struct {
 
 // namespace looks up the entities or the groups.
 type namespace struct {
-	byName   func(s *identity.Store, name string) (identity.ID, bool)
-	newName  func(s *identity.Store, id identity.ID) string
+	byName   func(s fsm.IdentityView, name string) (identity.ID, bool)
+	newName  func(s fsm.IdentityView, id identity.ID) string
 	notFound string // the start of the error for an unknown ID
 }
 
@@ -168,13 +168,13 @@ func (n *namespace) findTarget(rq *request.Context) (t target, err error) {
 	}
 	t.created = true
 	if t.id, err = identity.NewID(rq.Node.Rand); t.name == nil {
-		rq.Node.Store.View(func(m *fsm.Machine) { t.name = new(n.newName(m.Identities(), t.id)) })
+		rq.Scope().View(func(v fsm.ScopeView) { t.name = new(n.newName(v.Identities(), t.id)) })
 	}
 	return t, err
 }
 
 // find returns the object that the field "name" names on the local replica.
 func (n *namespace) find(rq *request.Context) (id identity.ID, exists bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { id, exists = n.byName(m.Identities(), rq.Fields.Text("name")) })
+	rq.Scope().View(func(v fsm.ScopeView) { id, exists = n.byName(v.Identities(), rq.Fields.Text("name")) })
 	return id, exists
 }

@@ -34,10 +34,10 @@ func findSelection(r *singleRequests, field string) (*selection, error) {
 func findSelections(r *singleRequests, fields ...string) ([]selection, error) {
 	found, mounts := make([]selection, len(fields)), make([]mount.Mount, len(fields))
 	pathOf := func(field string) string { return strings.TrimPrefix(r.rq.Fields.Text(field), "/") }
-	r.rq.Node.Store.View(func(m *fsm.Machine) {
+	r.rq.Scope().View(func(v fsm.ScopeView) {
 		for i, field := range fields {
-			mounts[i], _ = m.MountTable().Containing(pathOf(field))
-			found[i].table = m.Secrets().Table(mounts[i].UUID)
+			mounts[i], _ = v.MountTable().Containing(pathOf(field))
+			found[i].table = v.Secrets().Table(mounts[i].UUID)
 		}
 	})
 	for i, field := range fields {

@@ -24,12 +24,12 @@ func FoldersSwitch() request.Switch {
 
 // visitAffectedMounts describes each KV mount. Grove does not record which tokens send such requests.
 func visitAffectedMounts(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	frozen, err := rq.Node.Store.Freeze()
+	frozen, err := rq.Cluster().Freeze()
 	if err != nil {
 		return err
 	}
 	var quotas fsm.RateQuotas
-	rq.Node.Store.View(func(m *fsm.Machine) { quotas = m.RateQuotas() })
+	rq.Cluster().View(func(v fsm.ClusterView) { quotas = v.RateQuotas() })
 	for mt := range frozen.Mounts {
 		if mt.Type == fsm.SecretsMountType {
 			visit(wire.SwitchEffect{

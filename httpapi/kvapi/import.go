@@ -29,7 +29,7 @@ var importFields = configFields.With(engine.Fields{
 // importRoute returns the route by which a migration copies secrets with their numbers and times.
 func importRoute() request.Route {
 	return request.Route{
-		Path: "sys/grove/migration/secret", Entrance: request.BySudo, PlainFields: []string{"path"},
+		Path: "sys/grove/migration/secret", Entrance: request.BySudo, PlainFields: []string{"path"}, Scoped: true,
 		Ops: request.Ops{acl.Update: request.Write(importFields, importSecret).Needs(importFeature)},
 	}
 }
@@ -48,7 +48,7 @@ func importSecret(rq *request.Context) (*wire.Response, error) {
 // decodeImport returns the command without its version.
 func decodeImport(rq *request.Context) (c *fsm.ImportSecret, err error) {
 	f, path := rq.Fields, rq.Fields.Text("path")
-	mt := rq.Node.MountOf(path)
+	mt := rq.Scope().MountOf(path)
 	switch err := checkSelection("path", path); {
 	case err != nil:
 		return nil, err

@@ -73,7 +73,7 @@ func (p *patchTurns) run(rq *request.Context, attempt patchAttempt) (*wire.Respo
 		}
 		rs, err := attempt(t, &s)
 		if !errors.Is(err, apierror.ErrStale) {
-			_ = rq.Node.Store.WaitIndex(ctx, rq.Outcome.Index) // only spares the next patch a stale attempt
+			_ = rq.Node.WaitIndex(ctx, rq.Outcome.Index) // only spares the next patch a stale attempt
 			return rs, err
 		}
 		if err := rq.Barrier(); err != nil {

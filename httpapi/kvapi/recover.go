@@ -140,7 +140,7 @@ func newRecoverer(rq *request.Context) (r *recoverer, err error) {
 	if r.to, err = findSelection(r.singleRequests, destination); err != nil {
 		return nil, err
 	}
-	if r.data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(_ *fsm.Rewind, past *fsm.Machine) error {
+	if r.data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(past fsm.PastView) error {
 		if mt, _ := past.MountTable().Containing(path); mt.Type == fsm.SecretsMountType {
 			r.from = &selection{
 				SecretPath: fsm.SecretPath{Mount: mt.Path, UUID: mt.UUID, Name: path[len(mt.Path):]},

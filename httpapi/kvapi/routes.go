@@ -48,6 +48,7 @@ func (a *API) Register(e *request.Engines, metrics *metric.Registry) {
 	versioned := &request.EngineType{Description: "Secrets with a history of versions (KV version 2).", Timer: timer}
 	bySection := map[string]*request.Route{}
 	for _, rt := range a.versionedRoutes() {
+		rt.Scoped = true
 		versioned.Paths = append(versioned.Paths, request.EnginePath{Route: rt})
 		bySection[strings.TrimSuffix(rt.Path, nameVariable)] = rt
 	}
@@ -80,7 +81,7 @@ const (
 var listRoute = &request.Route{Ops: request.Ops{acl.List: {Fields: listFields}}}
 
 func unversionedRoute() *request.Route {
-	return &request.Route{Path: nameVariable, Exists: secretExists, Ops: request.Ops{
+	return &request.Route{Path: nameVariable, Scoped: true, Exists: secretExists, Ops: request.Ops{
 		acl.Read:   request.Read(readUnversioned).AlsoLocally(),
 		acl.Update: request.WriteBody(writeUnversioned).AsFrequent(),
 		acl.Delete: request.Write(nil, deleteSecret),
@@ -128,7 +129,7 @@ func invalidPathRoute() *request.Route {
 	commands := map[acl.Operation]string{
 		acl.Read: "get", acl.Update: "put", acl.Patch: "patch", acl.Delete: "delete", acl.List: "list",
 	}
-	rt := &request.Route{Path: nameVariable, Ops: request.Ops{}}
+	rt := &request.Route{Path: nameVariable, Scoped: true, Ops: request.Ops{}}
 	for op, command := range commands {
 		rt.Ops[op] = request.Read(func(rq *request.Context) (*wire.Response, error) {
 			rq.Outcome.IgnoredFields = nil
@@ -145,7 +146,7 @@ func invalidPathRoute() *request.Route {
 func Routes() []request.Route {
 	route := func(name string, fields engine.Fields, h request.Handler) request.Route {
 		return request.Route{
-			Path: "sys/grove/kv/" + name, Entrance: request.ByToken, Workload: request.LargeList,
+			Path: "sys/grove/kv/" + name, Entrance: request.ByToken, Workload: request.LargeList, Scoped: true,
 			PlainFields: []string{"path", "from", "to", "expect"},
 			Ops:         request.Ops{acl.Update: request.Write(fields, h)},
 		}

@@ -26,9 +26,9 @@ func callerOf(rq *request.Context) fsm.Caller {
 }
 
 // secretExists distinguishes create from update.
-func secretExists(rq *request.Context, m *fsm.Machine) bool {
+func secretExists(rq *request.Context, v fsm.ScopeView) bool {
 	p := pathOf(rq)
-	_, exists := m.Secrets().Table(p.UUID).Secret(p.Name)
+	_, exists := v.Secrets().Table(p.UUID).Secret(p.Name)
 	return exists
 }
 
@@ -36,13 +36,13 @@ func secretExists(rq *request.Context, m *fsm.Machine) bool {
 // disabled or upgraded since its route was found.
 func tableOf(rq *request.Context) (t kv.Table, err error) {
 	routed := &rq.Mount.Entry
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		t = m.Secrets().Table(routed.UUID)
-		if m.Epoch() == rq.Mount.Epoch {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		t = v.Secrets().Table(routed.UUID)
+		if v.Epoch() == rq.Mount.Epoch {
 			return
 		}
-		if mt, _ := m.MountTable().Get(routed.Path); mt.UUID != routed.UUID ||
+		if mt, _ := v.MountTable().Get(routed.Path); mt.UUID != routed.UUID ||
 			request.IsVersionedKV(&mt) != request.IsVersionedKV(routed) {
 			err = apierror.ErrStale
 		}

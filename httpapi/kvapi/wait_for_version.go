@@ -89,7 +89,7 @@ func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
 	defer a.places.Leave(share, weight)
 	w := a.watches.add(seen)
 	defer a.watches.remove(w)
-	if !seen.isCurrent(rq.Node.Store) {
+	if !seen.isCurrent(rq.Scope()) {
 		return nil
 	}
 	timeout := cmp.Or(rq.Fields.Seconds("wait"), defaultWait)
@@ -103,7 +103,7 @@ func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
 func (a *API) awaitChange(ctx context.Context, rq *request.Context, w *watch) error {
 	for barrierAt := time.Now().Add(quorumCheck); ; {
 		tick, cancel := context.WithTimeout(ctx, engine.UntilTick(callerCheck))
-		replaced := a.watches.awaitReplacement(tick, rq.Node.Store, w)
+		replaced := a.watches.awaitReplacement(tick, rq.Scope(), w)
 		cancel()
 		if replaced || ctx.Err() != nil || !a.stillReads(rq, w.version.mountUUID) {
 			return nil

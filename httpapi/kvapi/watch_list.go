@@ -35,9 +35,9 @@ func currentVersion(t kv.Table, mountUUID, name string) watchedVersion {
 	return v
 }
 
-func (v watchedVersion) isCurrent(store request.Store) bool {
+func (v watchedVersion) isCurrent(scope request.Scope) bool {
 	var t kv.Table
-	store.View(func(m *fsm.Machine) { t = m.Secrets().Table(v.mountUUID) })
+	scope.View(func(view fsm.ScopeView) { t = view.Secrets().Table(v.mountUUID) })
 	return currentVersion(t, v.mountUUID, v.name) == v
 }
 
@@ -95,7 +95,7 @@ func (l *watchList) countWaits() int {
 }
 
 // awaitReplacement returns true when the watched version is no longer current, and false when ctx ends.
-func (l *watchList) awaitReplacement(ctx context.Context, store request.Store, w *watch) bool {
+func (l *watchList) awaitReplacement(ctx context.Context, scope request.Scope, w *watch) bool {
 	select {
 	case <-w.replaced:
 		return true
@@ -112,8 +112,8 @@ func (l *watchList) awaitReplacement(ctx context.Context, store request.Store, w
 		case <-time.After(time.Until(l.nextScan)):
 			// A watch is closed only by a scan, so the scanner misses nothing while it blocks here.
 			if !w.isReplaced() {
-				_ = store.WaitIndex(ctx, l.scanned+1) // a restore may lower the index, so a time-out scans too
-				l.scan(store)
+				_ = scope.WaitIndex(ctx, l.scanned+1) // a restore may lower the index, so a time-out scans too
+				l.scan(scope)
 			}
 		}
 	}
@@ -130,13 +130,13 @@ func (w *watch) isReplaced() bool {
 }
 
 // scan closes the watches whose versions are no longer current.
-func (l *watchList) scan(store request.Store) {
-	store.View(func(m *fsm.Machine) { l.scanned = m.Index() })
+func (l *watchList) scan(scope request.Scope) {
+	scope.View(func(view fsm.ScopeView) { l.scanned = view.Index() })
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	began := time.Now()
 	for v, w := range l.watches {
-		if !v.isCurrent(store) {
+		if !v.isCurrent(scope) {
 			close(w.replaced)
 			delete(l.watches, v)
 		}

@@ -20,7 +20,8 @@ func (emptyStore) WaitIndex(context.Context, uint64) error { return nil }
 func TestScanWakesOnlyTheWaitsOfChangedSecrets(t *testing.T) {
 	l, erased := newWatchList(), watchedVersion{name: "erased", number: 1}
 	missing, first, second := l.add(watchedVersion{name: "missing"}), l.add(erased), l.add(erased)
-	if !l.awaitReplacement(t.Context(), emptyStore{machine: fsm.New()}, first) || !second.isReplaced() {
+	scope := request.NewCluster(emptyStore{machine: fsm.New()}, nil).Root()
+	if !l.awaitReplacement(t.Context(), scope, first) || !second.isReplaced() {
 		t.Error("a wait for the erased secret goes on")
 	}
 	if missing.isReplaced() {

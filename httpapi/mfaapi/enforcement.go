@@ -30,14 +30,14 @@ func enforcementData(e *mfa.Enforcement) object {
 
 func listEnforcements(rq *request.Context) (*wire.Response, error) {
 	info := map[string]object{}
-	for name, e := range rq.Node.MFA().Enforcements {
+	for name, e := range rq.Scope().MFA().Enforcements {
 		info[name] = enforcementData(&e)
 	}
 	return listWithInfo(info)
 }
 
 func readEnforcement(rq *request.Context) (*wire.Response, error) {
-	e, exists := rq.Node.MFA().Enforcement(rq.Fields.Text("name"))
+	e, exists := rq.Scope().MFA().Enforcement(rq.Fields.Text("name"))
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
@@ -46,7 +46,7 @@ func readEnforcement(rq *request.Context) (*wire.Response, error) {
 
 // writeEnforcement creates an enforcement, or replaces the given lists.
 func writeEnforcement(rq *request.Context) (*wire.Response, error) {
-	e, exists := rq.Node.MFA().Enforcement(rq.Fields.Text("name"))
+	e, exists := rq.Scope().MFA().Enforcement(rq.Fields.Text("name"))
 	if !exists {
 		random := tokencrypto.Random{Source: rq.Node.Rand}
 		if e.Name, e.ID = rq.Fields.Text("name"), random.UUID(); random.Err != nil {
@@ -85,27 +85,27 @@ type targetList struct {
 	field  string
 	values *[]string
 	want   string // describes a valid value
-	exists func(m *fsm.Machine, value string) bool
+	exists func(v fsm.ScopeView, value string) bool
 }
 
 func targetLists(rq *request.Context, e *mfa.Enforcement) []targetList {
 	types := slices.Sorted(maps.Keys(rq.Node.Engines.Methods))
 	return []targetList{
 		{"auth_method_accessors", &e.MountAccessors, "the accessor of a login method other than token",
-			func(m *fsm.Machine, accessor string) bool {
-				mt, ok := m.MountTable().ByAccessor(accessor)
+			func(v fsm.ScopeView, accessor string) bool {
+				mt, ok := v.MountTable().ByAccessor(accessor)
 				return ok && mt.Auth() && mt.Path != request.TokenMount
 			}},
 		{"auth_method_types", &e.MountTypes, "one of " + strings.Join(types, ", "),
-			func(_ *fsm.Machine, name string) bool {
+			func(_ fsm.ScopeView, name string) bool {
 				return slices.Contains(types, name)
 			}},
-		{"identity_group_ids", &e.Groups, "the ID of a group", func(m *fsm.Machine, text string) bool {
+		{"identity_group_ids", &e.Groups, "the ID of a group", func(v fsm.ScopeView, text string) bool {
 			id, ok := identity.ParseID(text)
-			return ok && id.String() == text && m.Identities().Group(id) != nil
+			return ok && id.String() == text && v.Identities().Group(id) != nil
 		}},
-		{"identity_entity_ids", &e.Entities, "the ID of an entity", func(m *fsm.Machine, text string) bool {
-			e, ok := m.Identities().OfToken(text)
+		{"identity_entity_ids", &e.Entities, "the ID of an entity", func(v fsm.ScopeView, text string) bool {
+			e, ok := v.Identities().OfToken(text)
 			return ok && e.ID.String() == text
 		}},
 	}
@@ -123,9 +123,9 @@ func updateTargets(rq *request.Context, e *mfa.Enforcement) (err error) {
 			return apierror.BadRequest("%s has %d entries, at most %d are allowed: use a group",
 				list.field, len(values), mfa.MaxTargets)
 		}
-		rq.Node.Store.View(func(m *fsm.Machine) {
+		rq.Scope().View(func(view fsm.ScopeView) {
 			if i := slices.IndexFunc(values,
-				func(v string) bool { return !list.exists(m, v) && !slices.Contains(*list.values, v) }); i >= 0 {
+				func(v string) bool { return !list.exists(view, v) && !slices.Contains(*list.values, v) }); i >= 0 {
 				err = apierror.BadRequest("%s: %.128q is invalid: it must be %s", list.field, values[i], list.want)
 			}
 		})

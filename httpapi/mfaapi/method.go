@@ -37,7 +37,7 @@ func methodData(m *mfa.Method) object {
 
 func listMethods(rq *request.Context) (*wire.Response, error) {
 	info := map[string]object{}
-	for _, m := range rq.Node.MFA().Methods() {
+	for _, m := range rq.Scope().MFA().Methods() {
 		info[m.ID] = methodData(&m)
 	}
 	return listWithInfo(info)
@@ -47,7 +47,7 @@ func listMethods(rq *request.Context) (*wire.Response, error) {
 // would give the method a second path that policies do not expect.
 func methodInPath(rq *request.Context) (mfa.Method, bool) {
 	id := rq.Fields.Text("method_id")
-	m, exists := rq.Node.MFA().Method(id)
+	m, exists := rq.Scope().MFA().Method(id)
 	return m, exists && m.ID == id
 }
 
@@ -61,7 +61,7 @@ func readMethod(rq *request.Context) (*wire.Response, error) {
 
 // createMethod updates the method with the given name if there is one.
 func createMethod(rq *request.Context) (*wire.Response, error) {
-	old, exists := rq.Node.MFA().Method(rq.Fields.Text("method_name"))
+	old, exists := rq.Scope().MFA().Method(rq.Fields.Text("method_name"))
 	random := tokencrypto.Random{Source: rq.Node.Rand}
 	if !exists {
 		old.ID = random.UUID()
@@ -78,7 +78,7 @@ func updateMethod(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		return nil, apierror.New(http.StatusNotFound, "no MFA method has this ID: create one at "+totpPath)
 	}
-	if named, taken := rq.Node.MFA().Method(rq.Fields.Text("method_name")); taken && named.ID != old.ID {
+	if named, taken := rq.Scope().MFA().Method(rq.Fields.Text("method_name")); taken && named.ID != old.ID {
 		return nil, apierror.BadRequest("an MFA method with the name %q already exists", named.Label())
 	}
 	return nil, putMethod(rq, &old)
@@ -113,7 +113,7 @@ func putMethod(rq *request.Context, old *mfa.Method) error {
 // adviseOfSelfEnrollment names the enforcements that accept a method with self-enrollment.
 func adviseOfSelfEnrollment(rq *request.Context, method string) {
 	var names []string
-	for name, e := range rq.Node.MFA().Enforcements {
+	for name, e := range rq.Scope().MFA().Enforcements {
 		if slices.Contains(e.Methods, method) {
 			names = append(names, name)
 		}

@@ -18,7 +18,7 @@ const maxListed = 1000
 
 // findEntity follows merges.
 func findEntity(rq *request.Context, id string) (e identity.Entity, exists bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { e, exists = m.Identities().OfToken(id) })
+	rq.Scope().View(func(v fsm.ScopeView) { e, exists = v.Identities().OfToken(id) })
 	return e, exists
 }
 
@@ -35,7 +35,7 @@ func callerEntity(rq *request.Context) (string, error) {
 // namedMethod returns the method of the field method_id, which may also hold a name.
 func namedMethod(rq *request.Context) (mfa.Method, error) {
 	text := rq.Fields.Text("method_id")
-	m, exists := rq.Node.MFA().Method(text)
+	m, exists := rq.Scope().MFA().Method(text)
 	switch {
 	case text == "":
 		return m, apierror.BadRequest("missing method ID: set method_id")
@@ -80,7 +80,7 @@ func generateSecret(rq *request.Context) (*wire.Response, error) {
 
 // guardSecret keeps a confined token from obtaining or removing the second factor of its owner.
 func guardSecret(rq *request.Context, entity string) error {
-	return rq.GuardCredentials(func(s *identity.Store) (identity.Entity, bool) { return s.OfToken(entity) })
+	return rq.GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) { return s.OfToken(entity) })
 }
 
 // addSecret only warns if the entity has a secret.
@@ -88,7 +88,7 @@ func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Respons
 	if err := guardSecret(rq, entity); err != nil {
 		return nil, err
 	}
-	if _, exists := rq.Node.MFA().Secret(m.ID, entity); exists {
+	if _, exists := rq.Scope().MFA().Secret(m.ID, entity); exists {
 		if !rq.State.BarrierPassed {
 			return nil, apierror.ErrStale // the replica may not know that it was destroyed
 		}
@@ -119,7 +119,7 @@ func destroySecret(rq *request.Context) (*wire.Response, error) {
 
 // adviseOfReset warns if there is no key to destroy, and names the keys that a lost phone may have too.
 func adviseOfReset(rq *request.Context, method, entity string) {
-	state := rq.Node.MFA()
+	state := rq.Scope().MFA()
 	if _, exists := state.Secret(method, entity); !exists {
 		rq.Advise("Nothing was destroyed: the entity has no secret for this MFA method")
 	}
@@ -179,7 +179,7 @@ func listSecrets(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	info := map[string]object{}
-	rq.Node.MFA().SecretsAfter(rq.Fields.Text("method_id"), rq.Fields.Text("after"), func(s mfa.Secret) bool {
+	rq.Scope().MFA().SecretsAfter(rq.Fields.Text("method_id"), rq.Fields.Text("after"), func(s mfa.Secret) bool {
 		if !rq.Fields.Boolean("locked") || s.Lockout.Active(rq.State.Now) {
 			e, _ := findEntity(rq, s.Entity)
 			info[s.Entity] = secretData(rq, &s)
@@ -196,7 +196,7 @@ func readOwnSecrets(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, methods := rq.Node.MFA(), []object{}
+	state, methods := rq.Scope().MFA(), []object{}
 	for _, m := range state.Methods() {
 		data := object{"creation_time": nil, "locked_until": nil}
 		s, enrolled := state.Secret(m.ID, entity)

@@ -58,6 +58,8 @@ var (
 
 // API adopts tokens for the requests of one node, and serves the routes of a migration.
 type API struct {
+	// cluster is not that of a request, because the requests of scoped routes adopt tokens too.
+	cluster request.Cluster
 	slots   *limit.Concurrency
 	guesses *guessLimit
 	bars    *guessLimit              // of unverified callers
@@ -72,9 +74,10 @@ type API struct {
 }
 
 // New returns an API without a connection to an old server.
-func New() *API {
+func New(cluster request.Cluster) *API {
 	return &API{
-		slots: limit.NewConcurrency(maxAsking, maxWaiting, maxWait), guesses: newGuessLimit(), bars: newGuessLimit(),
+		cluster: cluster,
+		slots:   limit.NewConcurrency(maxAsking, maxWaiting, maxWait), guesses: newGuessLimit(), bars: newGuessLimit(),
 		refused: newExpiringSet[token.Hash](refusalMemory),
 		attempts: map[string]uint64{
 			resultAdopted: 0, resultUnknown: 0, resultRefused: 0, resultLimited: 0, resultFailed: 0,
@@ -84,7 +87,7 @@ func New() *API {
 
 // Adopt implements request.Adopter.
 func (a *API) Adopt(rq *request.Context, id token.ID) (bool, error) {
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	if !state.Active(now) || !mayBeServiceToken(id) || fromAdoption(rq) {
 		return false, nil
 	}
@@ -149,7 +152,7 @@ func (a *API) ask(
 		a.count(resultLimited, nil)
 		return false, errTooManyGuesses
 	}
-	old, err := a.oldServer(rq.Node)
+	old, err := a.oldServer()
 	if err == nil {
 		known, err = question(old)
 	}
@@ -171,7 +174,7 @@ func (a *API) store(rq *request.Context, c *fsm.AdoptToken) (bool, error) {
 	if holdFeature.Missing(rq.Node) {
 		c.Lead, c.IssueTime, c.HasParent = 0, 0, false
 	}
-	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	r, err := a.cluster.Propose(rq.Ctx, c)
 	if err == nil && (r.Code == fsm.Forbidden || r.Code == fsm.Invalid) {
 		a.count(resultRefused, r.Err())
 		return false, nil
@@ -181,7 +184,7 @@ func (a *API) store(rq *request.Context, c *fsm.AdoptToken) (bool, error) {
 		return false, r.Err() // the token is valid, and can be adopted when the quota has room
 	}
 	if err == nil {
-		err = errors.Join(r.Err(), rq.Node.Store.WaitIndex(rq.Ctx, r.Index))
+		err = errors.Join(r.Err(), rq.Node.WaitIndex(rq.Ctx, r.Index))
 	}
 	if err != nil {
 		a.count(resultFailed, err)
@@ -208,7 +211,7 @@ func recordAdoption(rq *request.Context, rec *token.Record) {
 // Renew implements request.Adopter. If the old server does not renew the token, the renewal here
 // stays within the deadline that it has granted before.
 func (a *API) Renew(rq *request.Context, accessor token.Accessor, increment time.Duration) error {
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	if !state.Active(now) || !state.Has(accessor) || fromAdoption(rq) {
 		return nil
 	}
@@ -218,7 +221,7 @@ func (a *API) Renew(rq *request.Context, accessor token.Accessor, increment time
 		rq.Warn("the old server did not renew this adopted token, so it ends no later than before")
 		return nil
 	}
-	_, err = rq.Node.Store.Propose(rq.Ctx,
+	_, err = a.cluster.Propose(rq.Ctx,
 		&fsm.UpdateAdopted{Changes: []fsm.AdoptionChange{{Accessor: accessor, Deadline: deadline}}})
 	return err
 }
@@ -228,7 +231,7 @@ func (a *API) renewAtOldServer(
 ) (deadline token.Instant, err error) {
 	ctx, cancel := context.WithTimeout(rq.Ctx, renewalWait)
 	defer cancel()
-	old, err := a.oldServer(rq.Node)
+	old, err := a.oldServer()
 	if err != nil {
 		return 0, err
 	}
@@ -250,17 +253,17 @@ func (a *API) Bar(rq *request.Context, id token.ID) error {
 	if id == "" || !mayBeServiceToken(id) || fromAdoption(rq) {
 		return nil
 	}
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	if !keepsChildren(rq) {
 		var suspects token.Instant
 		if state.Active(now) {
 			suspects = fsm.AllChildren
 		}
-		if err := oweToken(rq, id, suspects); err != nil {
+		if err := a.oweToken(rq, id, suspects); err != nil {
 			return err
 		}
 	}
-	if err := barInnerID(rq, id); err != nil { // the revocation itself bars id
+	if err := a.barInnerID(rq, id); err != nil { // the revocation itself bars id
 		return err
 	}
 	if !state.Active(now) {
@@ -281,30 +284,30 @@ func (a *API) Bar(rq *request.Context, id token.ID) error {
 	}
 	if keepsChildren(rq) { // a revocation by accessor would be owed to the old server
 		ended := []fsm.AdoptionChange{{Accessor: t.Accessor}}
-		return adoption.Propose(rq.Ctx, rq.Node.Store, &fsm.UpdateAdopted{Changes: ended})
+		return adoption.Propose(rq.Ctx, a.cluster, &fsm.UpdateAdopted{Changes: ended})
 	}
-	return revoke(rq, fsm.Target{Accessor: t.Accessor})
+	return a.revoke(rq, fsm.Target{Accessor: t.Accessor})
 }
 
 // BarCaller implements request.Adopter. Any stranger gets here while the old server is down, so the bar
 // and the owed revocation each count as a guess.
 func (a *API) BarCaller(rq *request.Context, cause error) error {
-	state, _ := readState(rq.Node)
+	state, _ := readState(rq.Scope())
 	if state.Barred >= maxBarredCallers || !a.allowsWrite(rq) {
 		return cause
 	}
-	if err := barInnerID(rq, rq.Input.Token); err != nil {
+	if err := a.barInnerID(rq, rq.Input.Token); err != nil {
 		return err
 	}
 	// This also ends the token if another request has adopted it by now.
-	if err := revoke(rq, fsm.Target{Token: rq.KeyResolver().TokenHash(rq.Input.Token)}); err != nil {
+	if err := a.revoke(rq, fsm.Target{Token: rq.KeyResolver().TokenHash(rq.Input.Token)}); err != nil {
 		return err
 	}
 	if state.OwedCount() >= maxOwedForCallers || !a.allowsWrite(rq) {
 		return cause // its children are not held, so the revocation is not complete
 	}
 	adviseUnsent(rq)
-	return oweToken(rq, rq.Input.Token, 0) // a stranger suspends nobody
+	return a.oweToken(rq, rq.Input.Token, 0) // a stranger suspends nobody
 }
 
 // allowsWrite charges an unverified caller for one write.
@@ -317,20 +320,21 @@ func (a *API) allowsWrite(rq *request.Context) bool {
 }
 
 // barInnerID bars the other spellings of an ID.
-func barInnerID(rq *request.Context, id token.ID) error {
+func (a *API) barInnerID(rq *request.Context, id token.ID) error {
 	if inner := adoption.InnerID(id); inner != id {
-		return revoke(rq, fsm.Target{Token: rq.KeyResolver().TokenHash(inner)})
+		return a.revoke(rq, fsm.Target{Token: rq.KeyResolver().TokenHash(inner)})
 	}
 	return nil
 }
 
-func revoke(rq *request.Context, t fsm.Target) error {
-	return adoption.Propose(rq.Ctx, rq.Node.Store, &fsm.RevokeToken{Target: t})
+func (a *API) revoke(rq *request.Context, t fsm.Target) error {
+	return adoption.Propose(rq.Ctx, a.cluster, &fsm.RevokeToken{Target: t})
 }
 
 // oldServer returns the client for the present configuration, and keeps it for later requests.
-func (a *API) oldServer(n *request.Node) (*adoption.OldServer, error) {
-	state, _ := readState(n)
+func (a *API) oldServer() (*adoption.OldServer, error) {
+	n := a.cluster
+	state, _ := readState(n.Root())
 	config := state.Config
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -340,7 +344,7 @@ func (a *API) oldServer(n *request.Node) (*adoption.OldServer, error) {
 	if n.Keys == nil {
 		return nil, request.ErrNoKeys
 	}
-	old, err := adoption.Open(config, n.Keys, adoption.Clock{Now: n.Now, Store: n.Store})
+	old, err := adoption.Open(config, n.Keys, adoption.Clock{Now: n.Now, Store: n})
 	if err == nil {
 		a.config, a.old = config, old
 	}
@@ -363,15 +367,15 @@ func (a *API) report(problem error) {
 	a.lastProblem = problem.Error()
 }
 
-func readState(n *request.Node) (state fsm.Adoptions, now token.Instant) {
-	n.Store.View(func(m *fsm.Machine) { state, now = m.Adoptions(), m.Now(n.LocalInstant()) })
+func readState(s request.Scope) (state fsm.Adoptions, now token.Instant) {
+	s.View(func(v fsm.ScopeView) { state, now = v.Adoptions(), v.Now(s.LocalInstant()) })
 	return state, now
 }
 
 // CollectMetrics yields the metrics of an adoption while it is active, and while it fails to check the
 // tokens with a parent after its end.
-func (a *API) CollectMetrics(n *request.Node, yield func(metric.Metric)) {
-	state, now := readState(n)
+func (a *API) CollectMetrics(yield func(metric.Metric)) {
+	state, now := readState(a.cluster.Root())
 	if !state.Active(now) && !childrenUnchecked(state, now) {
 		return
 	}

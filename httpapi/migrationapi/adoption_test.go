@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine/adoption"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 type obj = apitest.Obj
@@ -76,7 +77,7 @@ func (p *pair) oldToken(more ...obj) string {
 }
 
 func (p *pair) check() error {
-	c := &adoption.Checker{Store: p.Store, Keys: p.Keys, Now: p.Store.Now}
+	c := &adoption.Checker{Store: request.NewCluster(p.Store, nil), Keys: p.Keys, Now: p.Store.Now}
 	return c.Check(p.Context())
 }
 

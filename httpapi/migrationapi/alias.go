@@ -49,9 +49,9 @@ func importEntityAlias(rq *request.Context) (*wire.Response, error) {
 		a.name = strings.ToLower(a.name)
 	}
 	var taken bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		_, taken = m.Identities().EntityByAlias(c.Mount, c.Name)
-		c.Derived = rq.Entities().UnusedDerivedID(m.Identities(), c.Mount, a.name)
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		_, taken = v.Identities().EntityByAlias(c.Mount, c.Name)
+		c.Derived = rq.Entities().UnusedDerivedID(v.Identities(), c.Mount, a.name)
 	})
 	if taken && c.Create { // the command would be stale in every attempt
 		return nil, apierror.BadRequest("another alias has the name %.64q at this login method", c.Name)
@@ -81,7 +81,7 @@ func decodeAlias(rq *request.Context) (a importedAlias, err error) {
 	owner, validOwner := identity.ParseID(f.Text("canonical_id"))
 	replaces, validReplaced := identity.ParseID(f.Text("replaces"))
 	a = importedAlias{id: id, owner: owner, replaces: replaces, name: f.Text("name")}
-	rq.Node.Store.View(func(m *fsm.Machine) { a.mount, _ = m.MountTable().ByAccessor(f.Text("mount_accessor")) })
+	rq.Cluster().View(func(v fsm.ClusterView) { a.mount, _ = v.MountTable().ByAccessor(f.Text("mount_accessor")) })
 	switch {
 	case !validID || !validOwner || id.IsZero() || owner.IsZero() || a.name == "":
 		return a, apierror.BadRequest("want a name, and an id and a canonical_id in the form of lower-case UUIDs")

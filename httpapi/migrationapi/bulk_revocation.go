@@ -52,7 +52,7 @@ func (a *API) prepareForMount(rq *request.Context, mount string) (passOn func())
 
 func allAdopted(rq *request.Context) iter.Seq[token.Accessor] {
 	return func(yield func(token.Accessor) bool) {
-		state, _ := readState(rq.Node)
+		state, _ := readState(rq.Scope())
 		state.All(func(e fsm.Adoption) bool { return yield(e.Accessor) })
 	}
 }
@@ -63,7 +63,7 @@ func allAdopted(rq *request.Context) iter.Seq[token.Accessor] {
 func (a *API) prepareForMatches(
 	rq *request.Context, candidates iter.Seq[token.Accessor], prefix, warning string,
 ) func() {
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	phase := phaseOf(state, now)
 	switch {
 	case phase == engine.NeverAdopted || fromAdoption(rq):
@@ -75,27 +75,27 @@ func (a *API) prepareForMatches(
 		return func() { adviseUnswept(rq, warning) }
 	}
 	isAlive := func(o fsm.OwedRevocation) (alive bool) {
-		rq.Node.Store.View(func(m *fsm.Machine) { _, alive = m.LookupAccessor(o.Key, now) })
+		rq.Scope().View(func(v fsm.ScopeView) { _, alive = v.LookupAccessor(o.Key, now) })
 		return alive
 	}
 	var living []fsm.OwedRevocation
 	for accessor := range candidates {
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			if rec, alive := m.LookupAccessor(accessor, now); alive && state.Has(accessor) {
-				living = append(living, fsm.OwedRevocation{Key: accessor, Suspects: m.SuspectsOf(&rec)})
+		a.cluster.View(func(v fsm.ClusterView) {
+			if rec, alive := v.LookupAccessor(accessor, now); alive && state.Has(accessor) {
+				living = append(living, fsm.OwedRevocation{Key: accessor, Suspects: v.SuspectsOf(&rec)})
 			}
 		})
 	}
 	return func() {
-		err := rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index)
-		state, now := readState(rq.Node) // the adoption may have ended just before the revocation
+		err := rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index)
+		state, now := readState(rq.Scope()) // the adoption may have ended just before the revocation
 		if state.Active(now) && prefix != "" && a.revokePrefix(rq, prefix) == nil {
 			rq.Advise(prefixFollows)
 			return
 		}
 		ended := slices.DeleteFunc(living, isAlive)
 		if !state.Active(now) {
-			if err = errors.Join(err, oweAll(rq, ended)); err != nil {
+			if err = errors.Join(err, a.oweAll(rq, ended)); err != nil {
 				a.report(err)
 				rq.Advise(matchesSurvive)
 			} else if len(ended) > 0 {
@@ -136,7 +136,7 @@ func ownWarning(c *fsm.RevokeOwn) string {
 func (a *API) revokePrefix(rq *request.Context, prefix string) error {
 	ctx, cancel := context.WithTimeout(rq.Ctx, revocationWait)
 	defer cancel()
-	old, err := a.oldServer(rq.Node)
+	old, err := a.oldServer()
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (a *API) revokePrefix(rq *request.Context, prefix string) error {
 func (a *API) revokeAll(rq *request.Context, revocations []fsm.OwedRevocation) error {
 	ctx, cancel := context.WithTimeout(rq.Ctx, revocationWait)
 	defer cancel()
-	old, err := a.oldServer(rq.Node)
+	old, err := a.oldServer()
 	if err != nil {
 		return err
 	}
@@ -160,15 +160,15 @@ func (a *API) revokeAll(rq *request.Context, revocations []fsm.OwedRevocation) e
 		sent = append(sent, r)
 	}
 	a.settle(rq, sent...)
-	return oweAll(rq, revocations[len(sent):])
+	return a.oweAll(rq, revocations[len(sent):])
 }
 
-func oweAll(rq *request.Context, revocations []fsm.OwedRevocation) error {
+func (a *API) oweAll(rq *request.Context, revocations []fsm.OwedRevocation) error {
 	if holdFeature.Missing(rq.Node) {
 		return nil
 	}
 	for batch := range slices.Chunk(revocations, fsm.MaxAdoptionChanges) {
-		err := adoption.Propose(context.WithoutCancel(rq.Ctx), rq.Node.Store, &fsm.UpdateAdopted{Owed: batch})
+		err := adoption.Propose(context.WithoutCancel(rq.Ctx), a.cluster, &fsm.UpdateAdopted{Owed: batch})
 		if err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ func startAdoption(rq *request.Context) (*wire.Response, error) {
 			return nil, err
 		}
 	}
-	if state, now := readState(rq.Node); !state.Active(now) && state.Hold.Unswept != 0 {
+	if state, now := readState(rq.Scope()); !state.Active(now) && state.Hold.Unswept != 0 {
 		rq.Advise("The revocations of many tokens that were made before this start end nothing at the old server. " +
 			"Their matches are barred, and tokens that may descend from them are held: see `grove migrate status`")
 	}
@@ -70,7 +70,7 @@ func stopAdoption(rq *request.Context) (*wire.Response, error) {
 	if detach && detachFeature.Missing(rq.Node) {
 		return nil, detachFeature.Refusal()
 	}
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	if state.Active(now) && state.Adopted > 0 {
 		rq.Advise("Renewals no longer extend adopted tokens, except for periodic ones of the token store: "+
 			"%sdependents lists them", basePath)
@@ -122,7 +122,7 @@ func isSafeAddress(address string) bool {
 
 // tryOldServer verifies that the token can do its work until the end of the adoption.
 func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoption.Credentials) error {
-	old, err := adoption.NewOldServer(c, credentials, adoption.Clock{Now: rq.Node.Now, Store: rq.Node.Store})
+	old, err := adoption.NewOldServer(c, credentials, adoption.Clock{Now: rq.Node.Now, Store: rq.Cluster()})
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoptio
 		return err
 	}
 	_, isOwn := rq.Tokens().Find(fsm.Target{Accessor: self.Accessor})
-	state, _ := readState(rq.Node)
+	state, _ := readState(rq.Scope())
 	switch {
 	case self.Accessor == "" || self.NumUses != 0:
 		return errors.New("token: want a service token without a limit of uses")
@@ -185,12 +185,12 @@ func (a *API) nodeStatus() nodeStatus {
 }
 
 func (a *API) readAdoption(rq *request.Context) (*wire.Response, error) {
-	s, now := readState(rq.Node)
+	s, now := readState(rq.Scope())
 	if s.Config.Address == fsm.NoAdoptionAddress {
 		s.Config.Address = ""
 	}
 	var version uint32
-	rq.Node.Store.View(func(m *fsm.Machine) { version = m.ClusterVersion() })
+	rq.Cluster().View(func(v fsm.ClusterView) { version = v.ClusterVersion() })
 	return wire.System(&statusData{
 		Active: s.Active(now), Address: s.Config.Address, Until: wire.TimeOrNull(rq.Calendar(), s.Config.Until),
 		CheckInterval: wire.Seconds(s.Config.CheckInterval),

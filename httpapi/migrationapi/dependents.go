@@ -48,10 +48,10 @@ func (d *dependents) add(describe func() string) {
 
 func (a *API) listDependents(rq *request.Context) (*wire.Response, error) {
 	none := dependents{Names: []string{}}
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	d := &dependentsData{none, none, none, none, none, none, []string{}, state.Detached}
 	d.addAdoptedTokens(rq, state)
-	f, err := rq.Node.Store.Freeze()
+	f, err := rq.Cluster().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (a *API) listDependents(rq *request.Context) (*wire.Response, error) {
 		d.Unchecked = append(d.Unchecked, "tokens with a parent: "+state.LastError)
 	}
 	if state.Active(now) {
-		old, err := a.oldServer(rq.Node)
+		old, err := a.oldServer()
 		if err != nil {
 			return nil, err
 		}
@@ -90,7 +90,7 @@ func (d *dependentsData) addAdoptedTokens(rq *request.Context, state fsm.Adoptio
 			d.UnknownParents.add(describe)
 		}
 		var isSuspect bool
-		if rq.Node.Store.View(func(m *fsm.Machine) { isSuspect = m.IsSuspect(&rec) }); isSuspect {
+		if rq.Cluster().View(func(v fsm.ClusterView) { isSuspect = v.IsSuspect(&rec) }); isSuspect {
 			d.SuspendedTokens.add(describe)
 		}
 		if e.Deadline != 0 && rec.Renewable &&
@@ -110,7 +110,7 @@ func describeToken(calendar token.Calendar, accessor token.Accessor, name, path 
 
 // askOldServer adds the credentials that only the old server has.
 func (d *dependentsData) askOldServer(
-	ctx context.Context, old *adoption.OldServer, state fsm.Adoptions, f *fsm.Frozen,
+	ctx context.Context, old *adoption.OldServer, state fsm.Adoptions, f fsm.FrozenCluster,
 ) {
 	ctx, cancel := context.WithTimeout(ctx, dependentsWait)
 	defer cancel()

@@ -37,14 +37,14 @@ type sweeper struct {
 }
 
 // sweep tries one sweep for each revocation.
-func (s *sweeper) sweep(rq *request.Context, old *adoption.OldServer) error {
-	state, _ := readState(rq.Node)
+func (s *sweeper) sweep(rq *request.Context, cluster request.Cluster, old *adoption.OldServer) error {
+	state, _ := readState(rq.Scope())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if last := state.Hold.LastUnswept; s.tried < last {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(rq.Ctx), sweepWait)
 		defer cancel()
-		s.tried, s.err = last, old.Sweep(ctx, rq.Node.Store)
+		s.tried, s.err = last, old.Sweep(ctx, cluster)
 	}
 	return s.err
 }
@@ -54,7 +54,7 @@ func (s *sweeper) sweep(rq *request.Context, old *adoption.OldServer) error {
 func (a *API) lookupForAdoption(
 	rq *request.Context, old *adoption.OldServer, id token.ID,
 ) (t *adoption.Token, held, err error) {
-	state, _ := readState(rq.Node) // before the lookup, whose answer a later settlement would outdate
+	state, _ := readState(rq.Scope()) // before the lookup, whose answer a later settlement would outdate
 	if t, err = old.LookupForAdoption(rq.Ctx, id); err != nil {
 		return nil, nil, err
 	}
@@ -66,7 +66,7 @@ func (a *API) lookupForAdoption(
 	case state.OwedCount() == 0 && state.Hold.Unswept == 0:
 		return t, nil, nil
 	}
-	held = old.SendOwed(rq.Ctx, rq.Node.Store, rq.Node.Keys, state.Owed(), revocationWait)
+	held = old.SendOwed(rq.Ctx, a.cluster, rq.Node.Keys, state.Owed(), revocationWait)
 	if held == nil {
 		held = a.sweepIfNeeded(rq, old, t)
 	}
@@ -78,14 +78,14 @@ func (a *API) lookupForAdoption(
 
 // sweepIfNeeded returns an error while t may descend from a match that lives at the old server.
 func (a *API) sweepIfNeeded(rq *request.Context, old *adoption.OldServer, t *adoption.Token) error {
-	store := rq.Node.Store
+	store := a.cluster
 	if err := store.Barrier(rq.Ctx); err != nil {
 		return err
 	}
 	if !t.AwaitsSweep(store) {
 		return nil
 	}
-	left := a.sweeper.sweep(rq, old)
+	left := a.sweeper.sweep(rq, a.cluster, old)
 	// The state decides, because a sweep may narrow the hold, and another node's may widen it.
 	if store.Barrier(rq.Ctx) == nil && !t.AwaitsSweep(store) {
 		return nil
@@ -96,7 +96,7 @@ func (a *API) sweepIfNeeded(rq *request.Context, old *adoption.OldServer, t *ado
 // refuseHeld answers for a token under the hold. One that is barred in any case is refused for good.
 func (a *API) refuseHeld(rq *request.Context, c *fsm.AdoptToken, cause error) error {
 	var barred bool
-	rq.Node.Store.View(func(m *fsm.Machine) { barred = m.BarsAdoption(c) })
+	a.cluster.View(func(v fsm.ClusterView) { barred = v.BarsAdoption(c) })
 	if barred {
 		a.count(resultRefused, errors.New("a revocation in Grove covers the token"))
 		return nil

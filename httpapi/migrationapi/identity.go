@@ -22,7 +22,7 @@ var (
 
 // importEntity creates an entity with a given ID. Tokens and the paths of secrets contain the ID.
 func importEntity(rq *request.Context) (*wire.Response, error) {
-	id, name, err := decodeImport(rq, func(s *identity.Store, id identity.ID, name string) bool {
+	id, name, err := decodeImport(rq, func(s fsm.IdentityView, id identity.ID, name string) bool {
 		_, taken := s.EntityByName(name)
 		return taken || s.Used(id)
 	})
@@ -38,7 +38,7 @@ func importEntity(rq *request.Context) (*wire.Response, error) {
 
 // importGroup creates a group with a given ID.
 func importGroup(rq *request.Context) (*wire.Response, error) {
-	id, name, err := decodeImport(rq, func(s *identity.Store, id identity.ID, name string) bool {
+	id, name, err := decodeImport(rq, func(s fsm.IdentityView, id identity.ID, name string) bool {
 		return s.GroupByName(name) != nil || s.Group(id) != nil
 	})
 	if err != nil {
@@ -64,7 +64,7 @@ func decodePolicies(rq *request.Context) (*[]string, error) {
 }
 
 func decodeImport(
-	rq *request.Context, inUse func(*identity.Store, identity.ID, string) bool,
+	rq *request.Context, inUse func(fsm.IdentityView, identity.ID, string) bool,
 ) (identity.ID, string, error) {
 	name := rq.Fields.Text("name")
 	id, ok := identity.ParseID(rq.Fields.Text("id"))
@@ -72,7 +72,7 @@ func decodeImport(
 		return id, name, apierror.BadRequest("want a name, and an id in the form of a lower-case UUID")
 	}
 	var taken bool
-	rq.Node.Store.View(func(m *fsm.Machine) { taken = inUse(m.Identities(), id, name) })
+	rq.Cluster().View(func(v fsm.ClusterView) { taken = inUse(v.Identities(), id, name) })
 	if taken {
 		return id, name, apierror.BadRequest("the name %.64q is in use, or the ID %s is or was in use", name, id)
 	}
@@ -88,10 +88,10 @@ func importLogin(rq *request.Context) (*wire.Response, error) {
 		Groups: f.Strings("groups"),
 	}
 	var exists bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if _, exists = m.Identities().EntityByAlias(c.Mount, c.Name); exists && c.Check() == nil {
-			e := m.Identities().Preview(&c, rq.State.Now).Entity
-			c.Entity, c.Policies = e.ID, m.Identities().Policies(&e)
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		if _, exists = v.Identities().EntityByAlias(c.Mount, c.Name); exists && c.Check() == nil {
+			e := v.Identities().Preview(&c, rq.State.Now).Entity
+			c.Entity, c.Policies = e.ID, v.Identities().Policies(&e)
 		}
 	})
 	if !exists {

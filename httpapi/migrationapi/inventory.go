@@ -36,9 +36,9 @@ func inventoryKey(name string) string {
 }
 
 func inventoryStorage(rq *request.Context) (mt mount.Mount, s storage.Store) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, _ = m.MountTable().Get(request.TokenMount)
-		s = m.MountTable().Storage(mt.UUID)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		mt, _ = v.MountTable().Get(request.TokenMount)
+		s = v.MountTable().Storage(mt.UUID)
 	})
 	return mt, s
 }
@@ -88,7 +88,7 @@ func updateInventory(rq *request.Context) (*wire.Response, error) {
 // rememberRevocations configures an adoption that is never active, unless there is one. From then on,
 // package fsm remembers the revocations of tokens that the cluster lacks.
 func rememberRevocations(rq *request.Context) error {
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	if state.OwnBarred {
 		return nil
 	}
@@ -102,10 +102,10 @@ func rememberRevocations(rq *request.Context) error {
 // barOwnTokens bars the IDs that may have been chosen before the first copy. The old server may have a
 // token with the same ID, whose adoption would make the ID work again after its revocation.
 func barOwnTokens(rq *request.Context, now token.Instant) error {
-	if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
+	if err := rq.Node.Barrier(rq.Ctx); err != nil {
 		return err
 	}
-	f, err := rq.Node.Store.Freeze()
+	f, err := rq.Cluster().Freeze()
 	if err != nil {
 		return err
 	}
@@ -117,11 +117,11 @@ func barOwnTokens(rq *request.Context, now token.Instant) error {
 		}
 	}
 	for batch := range slices.Chunk(hashes, fsm.MaxAdoptionChanges) {
-		if err := adoption.Propose(rq.Ctx, rq.Node.Store, &fsm.UpdateAdopted{Own: batch}); err != nil {
+		if err := adoption.Propose(rq.Ctx, rq.Cluster(), &fsm.UpdateAdopted{Own: batch}); err != nil {
 			return err
 		}
 	}
-	return adoption.Propose(rq.Ctx, rq.Node.Store, &fsm.UpdateAdopted{OwnBarred: true})
+	return adoption.Propose(rq.Ctx, rq.Cluster(), &fsm.UpdateAdopted{OwnBarred: true})
 }
 
 func deleteInventory(rq *request.Context) (*wire.Response, error) {

@@ -25,7 +25,7 @@ type logins struct {
 }
 
 func (l logins) Phase() engine.AdoptionPhase {
-	phase := phaseOf(readState(l.rq.Node))
+	phase := phaseOf(readState(l.rq.Scope()))
 	if phase == engine.Adopting && fromAdoption(l.rq) {
 		return engine.AdoptionEnded
 	}
@@ -33,7 +33,7 @@ func (l logins) Phase() engine.AdoptionPhase {
 }
 
 func (l logins) MountEnded() token.Instant {
-	state, _ := readState(l.rq.Node)
+	state, _ := readState(l.rq.Scope())
 	return state.MountEnded(l.rq.Mount.Entry.Type, l.rq.Mount.Entry.Path)
 }
 
@@ -87,14 +87,14 @@ func (l logins) SpendUses(ctx context.Context, login engine.AppRoleLogin, most u
 }
 
 func (l logins) Begin() (tx *engine.Tx) {
-	l.rq.Node.Store.View(func(m *fsm.Machine) { tx = engine.NewTx(m.MountTable().Storage(l.rq.Mount.Entry.UUID)) })
+	l.rq.Scope().View(func(v fsm.ScopeView) { tx = engine.NewTx(v.MountTable().Storage(l.rq.Mount.Entry.UUID)) })
 	return tx
 }
 
 func (l logins) Commit(ctx context.Context, tx *engine.Tx) error {
-	store, mount := l.rq.Node.Store, l.rq.Mount.Entry
+	store, mount := l.api.cluster, l.rq.Mount.Entry
 	c := &fsm.Transact{Mount: mount.Path, UUID: mount.UUID}
-	store.View(func(m *fsm.Machine) { c.Caller.Epoch = m.Epoch() })
+	store.View(func(v fsm.ClusterView) { c.Caller.Epoch = v.Epoch() })
 	tx.Into(c)
 	r, err := store.Propose(ctx, c)
 	if err == nil {
@@ -152,10 +152,10 @@ func (l logins) askOnce(ctx context.Context, credentials []string, q question) (
 // have changed. Another request may have adopted the secret ID and spent the original since this
 // one's read barrier.
 func (l logins) requireUnchanged(ctx context.Context) error {
-	store, mount := l.rq.Node.Store, l.rq.Mount
+	store, mount := l.api.cluster, l.rq.Mount
 	err := store.Barrier(ctx)
-	store.View(func(m *fsm.Machine) {
-		if err == nil && !mount.Request.Storage.StillValid(m.MountTable().Storage(mount.Entry.UUID)) {
+	store.View(func(v fsm.ClusterView) {
+		if err == nil && !mount.Request.Storage.StillValid(v.MountTable().Storage(mount.Entry.UUID)) {
 			err = apierror.ErrStale
 		}
 	})

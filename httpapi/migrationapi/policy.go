@@ -92,7 +92,7 @@ func copiedPolicies(rq *request.Context, names []string) (texts map[string]strin
 	for _, name := range names {
 		var p policy.Policy
 		var exists bool
-		rq.Node.Store.View(func(m *fsm.Machine) { p, exists = m.Rules().Policy(name) })
+		rq.Scope().View(func(v fsm.ScopeView) { p, exists = v.Rules().Policy(name) })
 		if !exists || !inInventory(rq, policyFolder+name) {
 			return nil, fmt.Errorf("the policy %q cannot be checked: %w", name, errPoliciesHidden)
 		}

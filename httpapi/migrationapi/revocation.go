@@ -43,13 +43,13 @@ func (a *API) PrepareRevocation(rq *request.Context, c fsm.Command, unknown toke
 		if r, ok := oldTokenOf(rq, c.Target, unknown); ok {
 			return func() { a.passOn(rq, r) }
 		}
-		if state, now := readState(rq.Node); leftChildren(state, now) && !keepsChildren(rq) {
+		if state, now := readState(rq.Scope()); leftChildren(state, now) && !keepsChildren(rq) {
 			if _, alive := rq.Tokens().Find(c.Target); !alive {
 				return func() { rq.Advise(parentsUnknown) }
 			}
 		}
 	case *fsm.PutEntity:
-		state, now := readState(rq.Node)
+		state, now := readState(rq.Scope())
 		if disabled := c.Change.Disabled; disabled != nil && *disabled && !c.Change.Create &&
 			(state.Active(now) || state.HasAttachedChildren(now)) {
 			return func() { rq.Advise(disabledOnlyHere) }
@@ -85,7 +85,7 @@ func keepsChildren(rq *request.Context) bool {
 
 // oldTokenOf returns the token that a revocation must end with its children at the old server.
 func oldTokenOf(rq *request.Context, t fsm.Target, unknown token.ID) (r adoption.Revocation, ok bool) {
-	state, now := readState(rq.Node)
+	state, now := readState(rq.Scope())
 	if !state.Configured() || fromAdoption(rq) || keepsChildren(rq) {
 		return r, false
 	}
@@ -103,7 +103,7 @@ func oldTokenOf(rq *request.Context, t fsm.Target, unknown token.ID) (r adoption
 
 // passOn revokes a token at the old server after its revocation here, and tells the client what is left.
 func (a *API) passOn(rq *request.Context, r adoption.Revocation) {
-	switch phaseOf(readState(rq.Node)) {
+	switch phaseOf(readState(rq.Scope())) {
 	case engine.AdoptionEnded:
 		adviseEnded(rq)
 		return
@@ -133,7 +133,7 @@ func (a *API) suspendChildren(rq *request.Context, r adoption.Revocation) {
 		return
 	}
 	unsent := &fsm.UpdateAdopted{Unsent: owedKey(rq, r)}
-	if err := adoption.Propose(context.WithoutCancel(rq.Ctx), rq.Node.Store, unsent); err != nil {
+	if err := adoption.Propose(context.WithoutCancel(rq.Ctx), a.cluster, unsent); err != nil {
 		a.report(err)
 	}
 }
@@ -147,8 +147,8 @@ func owedKey(rq *request.Context, r adoption.Revocation) token.Accessor {
 
 // adviseEnded warns of a revocation after the adoption. Only later cluster versions know which tokens had a parent.
 func adviseEnded(rq *request.Context) {
-	err := rq.Node.Store.Barrier(rq.Ctx) // the revocation may have raised suspects
-	switch state, _ := readState(rq.Node); {
+	err := rq.Node.Barrier(rq.Ctx) // the revocation may have raised suspects
+	switch state, _ := readState(rq.Scope()); {
 	case holdFeature.Missing(rq.Node):
 		rq.Advise(childrenSurvive)
 	case !state.Detached && (state.Hold.Suspects != 0 || err != nil):
@@ -168,7 +168,7 @@ func adviseUnsent(rq *request.Context) {
 }
 
 // oweToken stores the revocation of a token that the cluster lacks. Package fsm stores all others itself.
-func oweToken(rq *request.Context, id token.ID, suspects token.Instant) (err error) {
+func (a *API) oweToken(rq *request.Context, id token.ID, suspects token.Instant) (err error) {
 	switch {
 	case holdFeature.Missing(rq.Node):
 		return nil
@@ -180,7 +180,7 @@ func oweToken(rq *request.Context, id token.ID, suspects token.Instant) (err err
 	if o.Sealed, err = r.Seal(rq.Node.Keys); err != nil {
 		return err
 	}
-	if err := adoption.Propose(rq.Ctx, rq.Node.Store, &fsm.UpdateAdopted{Owed: []fsm.OwedRevocation{o}}); err != nil {
+	if err := adoption.Propose(rq.Ctx, a.cluster, &fsm.UpdateAdopted{Owed: []fsm.OwedRevocation{o}}); err != nil {
 		return fsm.Errorf(fsm.Unavailable, "the request has had no effect: %v", err)
 	}
 	return nil
@@ -197,7 +197,7 @@ func (a *API) settle(rq *request.Context, revocations ...adoption.Revocation) {
 		for _, r := range batch {
 			c.Settled = append(c.Settled, owedKey(rq, r))
 		}
-		if err := adoption.Propose(rq.Ctx, rq.Node.Store, c); err != nil {
+		if err := adoption.Propose(rq.Ctx, a.cluster, c); err != nil {
 			a.report(err)
 		}
 	}

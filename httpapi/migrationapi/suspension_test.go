@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 const (
@@ -246,7 +247,7 @@ func TestRevocationOfAKeyIsPassedOn(t *testing.T) {
 		rec, _ := m.LookupAccessor(token.Accessor(f.accessor), token.InstantOf(f.Clock))
 		revocation.Key = rec.Hash
 	})
-	if err := adoption.Propose(t.Context(), f.Store, &revocation); err != nil {
+	if err := adoption.Propose(t.Context(), request.NewCluster(f.Store, nil), &revocation); err != nil {
 		t.Fatal(err)
 	}
 	f.mustCheck()
@@ -298,7 +299,7 @@ func TestChildEndsWithItsParentAfterTheAdoptionUnlessItIsDetached(t *testing.T) 
 			for _, id := range []string{f.parent, f.orphan} {
 				f.old.Post(root, "auth/token/revoke", obj{"token": id}).Want(204)
 			}
-			checker := &adoption.Checker{Store: f.Store, Keys: f.Keys, Now: f.Store.Now}
+			checker := &adoption.Checker{Store: request.NewCluster(f.Store, nil), Keys: f.Keys, Now: f.Store.Now}
 			if err := checker.CheckChildren(f.Context()); err != nil {
 				t.Fatal(err)
 			}

@@ -54,7 +54,7 @@ func changeCertificates(rq *request.Context, rs *engine.Response) (*wire.Respons
 // it. That happens while the state has not recorded that cluster time is ahead of real time.
 func checkCertificatesStay(rq *request.Context) error {
 	var byState token.Date
-	rq.Node.Store.View(func(m *fsm.Machine) { byState = m.Calendar().Date(rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { byState = v.Calendar().Date(rq.State.Now) })
 	for _, c := range rq.Mount.Request.Certificates.Changes.Added {
 		if rq.NowDate() < c.NotAfter && c.NotAfter <= byState {
 			return fsm.Errorf(fsm.Unavailable, "the clocks were set back, and the cluster cannot store certificates "+

@@ -103,7 +103,9 @@ func compilePattern(p *engine.Path) (*regexp.Regexp, []string) {
 
 // routeOf converts an engine's path declaration to a route.
 func routeOf(p *engine.Path) *request.Route {
-	rt := &request.Route{Path: p.Pattern, Ops: request.Ops{}, BodyType: p.BodyType, LongTexts: p.LongTexts}
+	rt := &request.Route{
+		Path: p.Pattern, Scoped: true, Ops: request.Ops{}, BodyType: p.BodyType, LongTexts: p.LongTexts,
+	}
 	switch {
 	case p.Login:
 		rt.Entrance = request.Login
@@ -114,7 +116,7 @@ func routeOf(p *engine.Path) *request.Route {
 	}
 	rt.EndsCredentials = p.EndsCredentials && rt.Entrance.HasCaller()
 	if p.Exists != nil {
-		rt.Exists = func(rq *request.Context, _ *fsm.Machine) bool { return p.Exists(enginecall.Request(rq)) }
+		rt.Exists = func(rq *request.Context, _ fsm.ScopeView) bool { return p.Exists(enginecall.Request(rq)) }
 	}
 	for op, h := range p.Ops {
 		o := request.Operation{Fields: p.Kinds(), Run: func(rq *request.Context) (*wire.Response, error) {

@@ -102,7 +102,7 @@ var errNoSealer = apierror.New(http.StatusServiceUnavailable,
 func abandonLease(rq *request.Context, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(rq.Ctx), abandonTimeout)
 	defer cancel()
-	if _, err := rq.Node.Store.Propose(ctx, &fsm.AbandonLease{ID: id}); err != nil {
+	if _, err := rq.ProposeAside(ctx, &fsm.AbandonLease{ID: id}); err != nil {
 		rq.Node.Log.Warn("failed to abandon lease: it is revoked when its intent expires", "lease", id, "error", err)
 	}
 }

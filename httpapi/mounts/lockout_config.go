@@ -27,7 +27,7 @@ func StoreLockoutDefaults(rq *request.Context) error {
 		return apierror.ErrStale
 	}
 	mt.Tuning.Lockout = want
-	if _, err := rq.Node.Store.Propose(rq.Ctx, &fsm.TuneMount{Mount: mt}); err != nil {
+	if _, err := rq.ProposeAside(rq.Ctx, &fsm.TuneMount{Mount: mt}); err != nil {
 		return fsm.Errorf(fsm.Unavailable, "cannot apply user_lockout to %s: %v", mt.Path, err)
 	}
 	return apierror.ErrStale

@@ -23,7 +23,7 @@ import (
 // because a lagging replica may not know the entity's groups. An enforcement that the replica lacks
 // makes the login stale.
 func mayNeedPasscodes(rq *request.Context) bool {
-	for _, e := range rq.Node.MFA().Enforcements {
+	for _, e := range rq.Scope().MFA().Enforcements {
 		if e.MaySelect(rq.Mount.Entry.Accessor, rq.Mount.Entry.Type) {
 			return true
 		}
@@ -33,7 +33,7 @@ func mayNeedPasscodes(rq *request.Context) bool {
 
 // findChallenge returns the second factor that a login must show, or nil.
 func findChallenge(rq *request.Context, claim *request.EntityClaim) *passcode.Challenge {
-	state := rq.Node.MFA()
+	state := rq.Scope().MFA()
 	if claim == nil || !state.Enforced() {
 		return nil
 	}
@@ -105,7 +105,7 @@ func commitFirstFactor(rq *request.Context, l *engine.Login, claim *request.Enti
 		return err
 	}
 	rq.Outcome.Index = r.Index
-	return apierror.AsUnavailable(rq.Node.Store.WaitIndex(rq.Ctx, r.Index))
+	return apierror.AsUnavailable(rq.Node.WaitIndex(rq.Ctx, r.Index))
 }
 
 func (p *pendingLogin) askForPasscodes(rq *request.Context, c *passcode.Challenge) (*wire.Response, error) {

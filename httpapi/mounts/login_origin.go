@@ -20,7 +20,7 @@ func loginOrigin(rq *request.Context, l *engine.Login) (token.Origin, error) {
 	}
 	for _, c := range enginecall.StoredCertificates(rq, l.Chain) {
 		var isRoot bool
-		rq.Node.Store.View(func(m *fsm.Machine) { isRoot = m.Certificates().IsRoot(c.Mount, string(c.Serial)) })
+		rq.Scope().View(func(v fsm.ScopeView) { isRoot = v.Certificates().IsRoot(c.Mount, string(c.Serial)) })
 		if !isRoot {
 			return c.Trail().Pack(), nil
 		}

@@ -103,13 +103,13 @@ func confirmChain(rq *request.Context, l *engine.Login, stored token.Hash) error
 	if len(l.Chain) == 0 {
 		return nil
 	}
-	if err := rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index); err != nil {
+	if err := rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index); err != nil {
 		return apierror.AsUnavailable(err)
 	}
 	if !enginecall.ChainRevoked(rq, l.Chain) {
 		return nil
 	}
-	if _, err := rq.Node.Store.Propose(rq.Ctx, &fsm.RevokeToken{Target: fsm.Target{Token: stored}}); err != nil {
+	if _, err := rq.ProposeAside(rq.Ctx, &fsm.RevokeToken{Target: fsm.Target{Token: stored}}); err != nil {
 		rq.Node.Log.Warn("failed to revoke the token of a refused login; no client has received it", "error", err)
 	}
 	return engine.ErrCertificateRevoked
@@ -213,9 +213,9 @@ func finishBatchLogin(
 	s := rq.Mount
 	var failed bool
 	var at revokedpath.Version
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		at, rq.State.Now = m.StateVersion(), m.Now(rq.Node.LocalInstant())
-		failed = l.CountedAs != "" && m.Lockouts().HasFailures(s.Entry.UUID, l.CountedAs)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		at, rq.State.Now = v.StateVersion(), v.Now(rq.Node.LocalInstant())
+		failed = l.CountedAs != "" && v.Lockouts().HasFailures(s.Entry.UUID, l.CountedAs)
 	})
 	rq.BatchTokens().CapTTL(rec)
 	rec.Created, rec.Renewable, rec.Period, rec.ExplicitMax = rq.State.Now, false, 0, 0

@@ -45,11 +45,11 @@ var errResultNotStored = apierror.New(http.StatusServiceUnavailable,
 
 // reloadMount takes a new snapshot of the mount's storage, at index or later.
 func reloadMount(rq *request.Context, index uint64) error {
-	if err := rq.Node.Store.WaitIndex(rq.Ctx, index); err != nil {
+	if err := rq.Node.WaitIndex(rq.Ctx, index); err != nil {
 		return apierror.AsUnavailable(err)
 	}
 	s := rq.Mount
-	rq.Node.Store.View(func(m *fsm.Machine) { s.Storage, s.Epoch = m.MountTable().Storage(s.Entry.UUID), m.Epoch() })
+	rq.Scope().View(func(v fsm.ScopeView) { s.Storage, s.Epoch = v.MountTable().Storage(s.Entry.UUID), v.Epoch() })
 	s.Request = nil
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -18,7 +19,7 @@ func guardCredentials(rq *request.Context, p *engine.Path, op engine.Operation) 
 		return rq.GuardCredentials(nil)
 	}
 	alias := p.Alias(enginecall.Request(rq))
-	return rq.GuardCredentials(func(s *identity.Store) (identity.Entity, bool) {
+	return rq.GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) {
 		return s.EntityByAlias(rq.Mount.Entry.Accessor, alias)
 	})
 }

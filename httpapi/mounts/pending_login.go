@@ -62,7 +62,7 @@ func newPendingLogin(rq *request.Context, l *engine.Login, entity string) (*pend
 		Entity: entity, Login: *l,
 		Path: rq.Path, MountPath: s.Entry.Path, MountUUID: s.Entry.UUID, Epoch: s.Epoch,
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { p.StoreEpoch = m.Maintenance().LastRestore().StoreEpoch })
+	rq.Scope().View(func(v fsm.ScopeView) { p.StoreEpoch = v.StateVersion().Restores })
 	p.Resumed = rq.NoteDeadline(p.Request.Deadline)
 	p.rememberReads(enginecall.Transaction(rq))
 	random := tokencrypto.Random{Source: rq.Node.Rand}
@@ -98,14 +98,14 @@ func (p *pendingLogin) rememberReads(t *fsm.Transact) {
 // transaction. So Apply also notices a change that comes after this check.
 func (p *pendingLogin) resume(rq *request.Context) error {
 	s, same := &request.Mount{}, false
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		mounts := m.MountTable()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		mounts := v.MountTable()
 		same = mounts.SameMount(p.MountPath, p.MountUUID, p.Epoch) &&
-			m.Maintenance().LastRestore().StoreEpoch == p.StoreEpoch
+			v.StateVersion().Restores == p.StoreEpoch
 		s.Entry, _ = mounts.Get(p.MountPath)
-		s.Storage, s.Epoch = mounts.Storage(p.MountUUID), m.Epoch()
-		s.Restore.At, s.Restore.Foreign = m.Restored()
+		s.Storage, s.Epoch = mounts.Storage(p.MountUUID), v.Epoch()
+		s.Restore.At, s.Restore.Foreign = v.Restored()
 	})
 	if s.Engine = rq.Node.Engines.Of(&s.Entry); !same || s.Engine == nil {
 		return errLoginChanged
@@ -173,7 +173,7 @@ func openPendingLogin(rq *request.Context, id string) (*pendingLogin, error) {
 	if err := json.Unmarshal(plain, p); err != nil {
 		return nil, fmt.Errorf("decoding a pending login: %w", err)
 	}
-	if !rq.Node.MFA().Awaits(p.Request, rq.State.Now) {
+	if !rq.Scope().MFA().Awaits(p.Request, rq.State.Now) {
 		return nil, errInvalidRequestID
 	}
 	if err := rq.CheckDeadline(p.Resumed, p.Request.Deadline); err != nil {

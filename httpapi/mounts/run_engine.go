@@ -139,9 +139,9 @@ func readsStillValid(rq *request.Context) (valid bool) {
 	if s == nil || s.Request == nil || s.LockedOut {
 		return false // a lockout may have ended, and checking again is cheap
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		valid = m.MountTable().Unchanged(s.Entry.Path, s.Entry.UUID, s.Epoch) &&
-			s.Request.Storage.StillValid(m.MountTable().Storage(s.Entry.UUID))
+	rq.Scope().View(func(v fsm.ScopeView) {
+		valid = v.MountTable().Unchanged(s.Entry.Path, s.Entry.UUID, s.Epoch) &&
+			s.Request.Storage.StillValid(v.MountTable().Storage(s.Entry.UUID))
 	})
 	return valid
 }

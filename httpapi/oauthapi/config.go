@@ -55,7 +55,7 @@ func loadTokenConfig(settings setting.Table) (c tokenConfig) {
 }
 
 func readTokenConfig(rq *request.Context) (*wire.Response, error) {
-	c := loadTokenConfig(rq.Node.Settings())
+	c := loadTokenConfig(rq.Scope().Settings())
 	return identityData(map[string]any{"issuer": c.Issuer, "subject": c.Subject}), nil
 }
 
@@ -64,7 +64,7 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 	if !rq.Fields.Has("issuer") && !rq.Fields.Has("subject") {
 		return nil, nil
 	}
-	settings := rq.Node.Settings()
+	settings := rq.Scope().Settings()
 	c := loadTokenConfig(settings)
 	engine.Set(rq.Fields, "issuer", &c.Issuer)
 	engine.Set(rq.Fields, "subject", &c.Subject)
@@ -90,15 +90,11 @@ func writeTokenConfig(rq *request.Context) (*wire.Response, error) {
 
 // baseURL returns the configured issuer, or else the API address of the member with the lowest ID.
 func baseURL(rq *request.Context) (string, error) {
-	base := loadTokenConfig(rq.Node.Settings()).Issuer
+	base := loadTokenConfig(rq.Scope().Settings()).Issuer
 	if base != "" {
 		return base, nil
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, member := range m.Membership().All() {
-			base = cmp.Or(base, member.APIAddr)
-		}
-	})
+	rq.Scope().View(func(v fsm.ScopeView) { base = v.APIAddress() })
 	if base == "" {
 		return "", fsm.Errorf(fsm.Unavailable, "no member has an API address: set issuer in identity/oidc/config")
 	}
@@ -107,13 +103,13 @@ func baseURL(rq *request.Context) (string, error) {
 
 // clientMount returns the path, below auth/, of the AppRole mount that authenticates clients.
 func clientMount(rq *request.Context) string {
-	name, _ := rq.Node.Settings().Get(mountSetting)
+	name, _ := rq.Scope().Settings().Get(mountSetting)
 	return cmp.Or(string(name), "approle")
 }
 
 func isAppRoleMount(rq *request.Context, name string) bool {
 	mountPath := "auth/" + name + "/"
-	mt := rq.Node.MountOf(mountPath)
+	mt := rq.Scope().MountOf(mountPath)
 	return mt.Type == "approle" && mt.Path == mountPath
 }
 

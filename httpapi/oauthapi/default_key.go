@@ -42,7 +42,7 @@ func createDefaultKey(rq *request.Context, settings setting.Table, r *idtoken.Ro
 		return err
 	}
 	put := &fsm.PutSetting{Entry: setting.Entry{Key: key, Value: value}, Reads: []setting.Read{settings.Read(key)}}
-	result, err := rq.Node.Store.Propose(rq.Ctx, put)
+	result, err := rq.ProposeAside(rq.Ctx, put)
 	switch {
 	case err != nil:
 		return fsm.Errorf(fsm.Unavailable, "cannot create the key %q: %v", defaultKey, err)

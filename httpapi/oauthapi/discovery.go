@@ -34,7 +34,7 @@ func publicDocument(pattern string, document request.Handler) request.Route {
 		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}
-		rq.Node.Store.View(rq.ReadClock)
+		rq.Scope().View(rq.ReadClock)
 		return document(rq)
 	}
 	return request.Route{Path: pattern, Entrance: request.Public, Ops: request.Ops{acl.Read: request.Read(read)}}
@@ -43,7 +43,7 @@ func publicDocument(pattern string, document request.Handler) request.Route {
 // publishedKeys may be cached until the next rotation at most. An empty set is never cached, so
 // that the first key is found at once.
 func (a *api) publishedKeys(rq *request.Context) (*wire.Response, error) {
-	keys, err := a.cache.Keys(rq.Node.Settings())
+	keys, err := a.cache.Keys(rq.Scope().Settings())
 	rs := &wire.Response{PlainBody: keys.Published(rq.State.Now)}
 	if len(keys) > 0 {
 		rs.MaxAge = keysMaxAge

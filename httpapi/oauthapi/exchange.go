@@ -54,7 +54,7 @@ func Exchange(rq *request.Context, serve Subrequest) (*wire.Response, error) {
 	if err := exchangeFeature.Check(rq.Node); err != nil {
 		return nil, newError(http.StatusBadRequest, "unsupported_grant_type", err.Error())
 	}
-	rq.Node.Store.View(rq.ReadClock)
+	rq.Scope().View(rq.ReadClock)
 	x := &exchange{rq: rq, serve: serve, form: form}
 	x.terms.Constraints = token.Constraints{Scope: form.scope, Audience: form.audience}
 	if err := x.identifyActor(id, secret); err != nil {

@@ -25,7 +25,7 @@ func (x *exchange) logIn() (*wire.Response, error) {
 		return nil, err
 	}
 	path := "auth/" + strings.TrimPrefix(strings.Trim(cmp.Or(x.form.mount, "jwt"), "/"), "auth/") + "/"
-	if mt := x.rq.Node.MountOf(path); mt.Path != path || !slices.Contains(jwtMethods, mt.Type) {
+	if mt := x.rq.Scope().MountOf(path); mt.Path != path || !slices.Contains(jwtMethods, mt.Type) {
 		return nil, apierror.BadRequest("no JWT or Kubernetes login method is enabled at %.100s: "+
 			"name one with the parameter mount", path)
 	}

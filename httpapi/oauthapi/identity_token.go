@@ -72,7 +72,7 @@ func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
 
 // roleAndKey returns the role that the request names, and its key if that allows the role.
 func (a *api) roleAndKey(rq *request.Context) (*idtoken.Role, *idtoken.Key, error) {
-	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
 	role, err := idtoken.Load[idtoken.Role](settings, idtoken.RolePrefix+name)
 	if role == nil {
 		return nil, nil, cmp.Or(err, apierror.BadRequest("role %q not found", name))
@@ -89,7 +89,7 @@ func (a *api) roleAndKey(rq *request.Context) (*idtoken.Role, *idtoken.Key, erro
 // earliestDeadline returns the time at which a token expires, 0 for never. The ancestors of a
 // service token count.
 func earliestDeadline(rq *request.Context, rec *token.Record) (deadline token.Instant) {
-	rq.Node.Store.View(func(m *fsm.Machine) { deadline = m.Tokens().EarliestDeadline(rec.Hash) })
+	rq.Scope().View(func(v fsm.ScopeView) { deadline = v.Tokens().EarliestDeadline(rec.Hash) })
 	if rec.Deadline != 0 && rec.Deadline < deadline {
 		return rec.Deadline // the end of a previous key
 	}
@@ -111,7 +111,7 @@ func (a *api) introspectIdentityToken(rq *request.Context) (*wire.Response, erro
 // verifyIdentityToken returns the claims of a JWT. It returns a refusal if the JWT is invalid or not for
 // the server, or if its subject is dead, locked or disabled.
 func (a *api) verifyIdentityToken(rq *request.Context, text string, server *resourceServer) (map[string]any, error) {
-	keys, err := a.cache.Keys(rq.Node.Settings())
+	keys, err := a.cache.Keys(rq.Scope().Settings())
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func roleRoutes() []request.Route {
 }
 
 func readRole(rq *request.Context) (*wire.Response, error) {
-	r, err := idtoken.Load[idtoken.Role](rq.Node.Settings(), idtoken.RolePrefix+rq.Fields.Text("name"))
+	r, err := idtoken.Load[idtoken.Role](rq.Scope().Settings(), idtoken.RolePrefix+rq.Fields.Text("name"))
 	if r == nil {
 		return nil, cmp.Or[error](err, apierror.ErrNotFound)
 	}
@@ -54,7 +54,7 @@ func readRole(rq *request.Context) (*wire.Response, error) {
 
 // writeRole creates a role or changes the given fields.
 func writeRole(rq *request.Context) (*wire.Response, error) {
-	settings, random := rq.Node.Settings(), tokencrypto.Random{Source: rq.Node.Rand}
+	settings, random := rq.Scope().Settings(), tokencrypto.Random{Source: rq.Node.Rand}
 	r, err := loadForWrite(rq, settings, idtoken.RolePrefix, maxRoles, &idtoken.Role{
 		TTL: defaultTTL, ClientID: random.UUID(),
 	})

@@ -19,7 +19,7 @@ func (a *api) checkOwnJWT(rq *request.Context, l *engine.Login) (own bool, err e
 			return true, err
 		}
 	}
-	rq.Node.Store.View(rq.ReadClock)
+	rq.Scope().View(rq.ReadClock)
 	if _, err = a.verifyIdentityToken(rq, l.JWT, new(resourceServer)); apierror.IsRefusal(err) {
 		err = apierror.BadRequest("the JWT is an identity token of this cluster, and is not active: %v", err)
 	}
@@ -35,6 +35,6 @@ func (a *api) hasSigned(rq *request.Context, l *engine.Login) (bool, error) {
 			return err == nil, err
 		}
 	}
-	keys, err := a.cache.Keys(rq.Node.Settings())
+	keys, err := a.cache.Keys(rq.Scope().Settings())
 	return keys.HasSigned(l.JWT, rq.State.Now), err
 }

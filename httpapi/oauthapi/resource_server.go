@@ -69,9 +69,9 @@ func (s *resourceServer) isOtherClient(rq *request.Context, audience string) (ot
 		return false
 	}
 	for _, path := range []string{"auth/" + clientMount(rq) + "/", rq.Caller.Path} {
-		if mt := rq.Node.MountOf(path); mt.Type == "approle" && !other {
-			rq.Node.Store.View(func(m *fsm.Machine) {
-				other = approle.HasRoleID(engine.NewTx(m.MountTable().Storage(mt.UUID)), audience)
+		if mt := rq.Scope().MountOf(path); mt.Type == "approle" && !other {
+			rq.Scope().View(func(v fsm.ScopeView) {
+				other = approle.HasRoleID(engine.NewTx(v.MountTable().Storage(mt.UUID)), audience)
 			})
 		}
 	}
@@ -81,7 +81,7 @@ func (s *resourceServer) isOtherClient(rq *request.Context, audience string) (ot
 // bearerClient returns the client ID of a caller with a bearer token: the role ID if an AppRole login has
 // issued the token, or else the one that the caller states. It is "" for a caller that is no client.
 func bearerClient(rq *request.Context) string {
-	if mt := rq.Node.MountOf(rq.Caller.Path); mt.Type == "approle" {
+	if mt := rq.Scope().MountOf(rq.Caller.Path); mt.Type == "approle" {
 		return cmp.Or(rq.Node.EntityValues(&rq.Caller).AliasName(mt.Accessor), rq.Input.StatedClient)
 	}
 	return rq.Input.StatedClient

@@ -43,10 +43,10 @@ var validName = lazyregexp.New(`^\w([\w.-]{0,126}\w)?$`)
 // identity/.
 func collection(prefix string, ops request.Ops) []request.Route {
 	list := func(rq *request.Context) (*wire.Response, error) {
-		return wire.List(rq.Node.Settings().Names(prefix), "identity")
+		return wire.List(rq.Scope().Settings().Names(prefix), "identity")
 	}
-	exists := func(rq *request.Context, m *fsm.Machine) bool {
-		value, _ := m.Settings().Get(prefix + path.Base(rq.Path))
+	exists := func(rq *request.Context, v fsm.ScopeView) bool {
+		value, _ := v.Settings().Get(prefix + path.Base(rq.Path))
 		return value != nil
 	}
 	return []request.Route{

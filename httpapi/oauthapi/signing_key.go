@@ -32,7 +32,7 @@ func keyRoutes() []request.Route {
 }
 
 func readKey(rq *request.Context) (*wire.Response, error) {
-	k, err := idtoken.Load[idtoken.Key](rq.Node.Settings(), idtoken.KeyPrefix+rq.Fields.Text("name"))
+	k, err := idtoken.Load[idtoken.Key](rq.Scope().Settings(), idtoken.KeyPrefix+rq.Fields.Text("name"))
 	if k == nil {
 		return nil, cmp.Or[error](err, apierror.ErrNotFound)
 	}
@@ -49,7 +49,7 @@ func newKey() *idtoken.Key {
 
 // writeKey creates a key or changes the given fields. A new algorithm causes a rotation.
 func writeKey(rq *request.Context) (*wire.Response, error) {
-	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
 	k, err := loadForWrite(rq, settings, idtoken.KeyPrefix, maxKeys, newKey())
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func writeKey(rq *request.Context) (*wire.Response, error) {
 }
 
 func rotateKey(rq *request.Context) (*wire.Response, error) {
-	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
 	k, err := idtoken.Load[idtoken.Key](settings, idtoken.KeyPrefix+name)
 	if k == nil {
 		return nil, cmp.Or(err, apierror.BadRequest("no named key found at %q", name))
@@ -114,7 +114,7 @@ func withPrivateKeys(rq *request.Context, f func(engine.Sealer) error) error {
 }
 
 func deleteKey(rq *request.Context) (*wire.Response, error) {
-	settings, name := rq.Node.Settings(), rq.Fields.Text("name")
+	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
 	if roles, err := rolesOfKey(settings, name, 0); roles != "" || err != nil {
 		return nil, cmp.Or(err,
 			apierror.BadRequest("unable to delete key %q because it is currently referenced by these roles: %s",

@@ -21,7 +21,7 @@ const (
 
 // subjectKind returns the configured subject.
 func subjectKind(rq *request.Context) string {
-	return loadTokenConfig(rq.Node.Settings()).Subject
+	return loadTokenConfig(rq.Scope().Settings()).Subject
 }
 
 // subjectOf returns the "sub" of a token in an introspection, "" if it has none.
@@ -61,7 +61,7 @@ func callerClaims(
 			"Other systems accept it.")
 		claims[idtoken.NoLoginClaim] = true
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { claims[idtoken.OriginClaim] = m.Origin() })
+	rq.Scope().View(func(v fsm.ScopeView) { claims[idtoken.OriginClaim] = v.Origin() })
 	if err := rq.AdmitUnloggedToken(); err != nil || !ofEntity {
 		return claims, err
 	}
@@ -89,7 +89,7 @@ func (s *resourceServer) checkSubject(rq *request.Context, claims map[string]any
 		return s.checkToken(rq, token.Accessor(subject))
 	}
 	var standing identity.Standing
-	rq.Node.Store.View(func(m *fsm.Machine) { standing = m.Identities().Standing(subject) })
+	rq.Scope().View(func(v fsm.ScopeView) { standing = v.Identities().Standing(subject) })
 	if standing != identity.Active {
 		return apierror.BadRequest("the subject's entity is disabled or deleted")
 	}
@@ -116,8 +116,8 @@ func (s *resourceServer) checkBatchToken(rq *request.Context, claims map[string]
 	entity, _ := claims["sub"].(string)
 	parent, _ := claims[idtoken.AccessorClaim].(string)
 	var revoked bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		revoked = m.MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Calendar(), claims))
+	rq.Scope().View(func(v fsm.ScopeView) {
+		revoked = v.MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Calendar(), claims))
 	})
 	if revoked {
 		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")
@@ -138,7 +138,7 @@ func checkOrigin(rq *request.Context, claims map[string]any) error {
 		return apierror.BadRequest("the token is from before release 0.6.0, and names no cluster: fetch a new JWT")
 	}
 	var known bool
-	rq.Node.Store.View(func(m *fsm.Machine) { known = m.HasOrigin(origin, issuedAt(rq.Calendar(), claims)) })
+	rq.Scope().View(func(v fsm.ScopeView) { known = v.HasOrigin(origin, issuedAt(rq.Calendar(), claims)) })
 	if !known {
 		return apierror.BadRequest("the token comes from another cluster, or from a state that this one lacks")
 	}

@@ -68,12 +68,12 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	d, stored := newHoldingsData(rq.Calendar(), &held), false
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		var e identity.Entity
-		if e, stored = m.Identities().OfToken(id.String()); !stored {
+		if e, stored = v.Identities().OfToken(id.String()); !stored {
 			e.ID = id
 		}
-		d.Entity, d.Groups = readMountPaths(m).entityRow(rq.Calendar(), &e), wire.OrEmpty(m.Owner(id.String()).Groups)
+		d.Entity, d.Groups = readMountPaths(v).entityRow(rq.Calendar(), &e), wire.OrEmpty(v.Owner(id.String()).Groups)
 	})
 	if !stored && d.Tokens == 0 {
 		return nil, errNoEntity

@@ -20,7 +20,7 @@ func MachinesSwitch() request.Switch {
 }
 
 func visitMethodsOfMachines(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	for _, mt := range rq.Node.Mounts() {
+	for _, mt := range rq.Scope().Mounts() {
 		if mt.Auth() && mt.Type != "token" && !slices.Contains(request.MethodsOfPeople, mt.Type) {
 			visit(wire.SwitchEffect{
 				Kind: "login method", ID: mt.Path, Name: mt.Type,

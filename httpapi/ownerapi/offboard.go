@@ -28,7 +28,7 @@ func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err 
 	}
 	var e identity.Entity
 	var stored bool
-	rq.Node.Store.View(func(m *fsm.Machine) { e, stored = m.Identities().OfToken(c.Entity.String()) })
+	rq.Scope().View(func(v fsm.ScopeView) { e, stored = v.Identities().OfToken(c.Entity.String()) })
 	switch {
 	case stored && e.ID != c.Entity:
 		err = apierror.BadRequest("the entity was merged into %s: offboard that one", e.ID)
@@ -53,22 +53,22 @@ func warnOfEarlierTokens(rq *request.Context, e *identity.Entity) error {
 	for a := range e.Aliases.All {
 		var mt mount.Mount
 		var derives bool
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			mt, _ = m.MountTable().ByAccessor(a.Mount)
-			derives = m.Identities().DerivesIDs(a.Mount)
+		rq.Scope().View(func(v fsm.ScopeView) {
+			mt, _ = v.MountTable().ByAccessor(a.Mount)
+			derives = v.Identities().DerivesIDs(a.Mount)
 		})
 		if !derives || mt.Type != "ldap" && mt.Type != "github" {
 			continue
 		}
-		state, err := rq.Node.Store.Freeze()
+		state, err := rq.Scope().Freeze()
 		if err != nil {
 			return err
 		}
 		for _, owner := range state.OwnersOfUser(mt.UUID, a.Name, rq.State.Now) {
 			var unclaimed bool
-			rq.Node.Store.View(func(m *fsm.Machine) {
-				_, stored := m.Identities().OfToken(owner)
-				unclaimed = !stored && m.Identities().Standing(owner) == identity.Active
+			rq.Scope().View(func(v fsm.ScopeView) {
+				_, stored := v.Identities().OfToken(owner)
+				unclaimed = !stored && v.Identities().Standing(owner) == identity.Active
 			})
 			if unclaimed {
 				rq.Warn("the user %q of %s has tokens from before the upgrade that belong to another ID "+

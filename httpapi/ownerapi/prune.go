@@ -79,7 +79,7 @@ func decodePrune(rq *request.Context) (before token.Instant, err error) {
 			text, fsm.MinUnusedTime.Hours())
 	}
 	var paths mountPaths
-	rq.Node.Store.View(func(m *fsm.Machine) { paths = readMountPaths(m) })
+	rq.Scope().View(func(v fsm.ScopeView) { paths = readMountPaths(v) })
 	if rq.Fields.Has("mount_accessor") && paths[accessor] == "" {
 		return 0, apierror.BadRequest("mount_accessor %.64q: no login method has this accessor", accessor)
 	}
@@ -88,13 +88,13 @@ func decodePrune(rq *request.Context) (before token.Instant, err error) {
 
 // findUnused returns the entities to delete, the longest unused first.
 func findUnused(rq *request.Context, before token.Instant) (ids []identity.ID, err error) {
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
 	for batch := range slices.Chunk(state.UnusedEntities(before, rq.State.Now, rq.Fields.Text("mount_accessor")),
 		pruneBatch) {
-		rq.Node.Store.View(func(m *fsm.Machine) { ids = append(ids, m.Prunable(batch, before)...) })
+		rq.Scope().View(func(v fsm.ScopeView) { ids = append(ids, v.Prunable(batch, before)...) })
 	}
 	return ids, nil
 }
@@ -104,10 +104,10 @@ func previewPruning(rq *request.Context, ids []identity.ID) (*wire.Response, err
 		return nil, apierror.BadRequest("a dry run changes nothing, so it takes no Idempotency-Key")
 	}
 	d := &pruneData{DryRun: true, Entities: uint64(len(ids))}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		paths := readMountPaths(m)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		paths := readMountPaths(v)
 		for _, id := range ids[:min(len(ids), pruneSample)] {
-			if e, ok := m.Identities().Entity(id); ok {
+			if e, ok := v.Identities().Entity(id); ok {
 				d.Sample = append(d.Sample, paths.entityRow(rq.Calendar(), &e))
 			}
 		}

@@ -43,9 +43,9 @@ type aliasRow struct {
 // mountPaths holds the paths of the login methods by their accessors.
 type mountPaths map[string]string
 
-func readMountPaths(m *fsm.Machine) mountPaths {
+func readMountPaths(v fsm.ScopeView) mountPaths {
 	paths := mountPaths{}
-	for _, mt := range m.MountTable().All() {
+	for _, mt := range v.MountTable().All() {
 		paths[mt.Accessor] = mt.Path
 	}
 	return paths
@@ -63,7 +63,7 @@ func (p mountPaths) entityRow(calendar token.Calendar, e *identity.Entity) entit
 	return row
 }
 
-func (p mountPaths) groupRow(s *identity.Store, g *identity.Group) groupRow {
+func (p mountPaths) groupRow(s fsm.IdentityView, g *identity.Group) groupRow {
 	row := groupRow{
 		ID: g.ID.String(), Name: g.Name, Type: "internal", Policies: wire.OrEmpty(g.Policies),
 		Members: s.MemberCount(g), Subgroups: s.SubgroupCount(g),

@@ -42,7 +42,7 @@ func searchEntities(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func searchEntities(rq *request.Context) (*wire.Response, error) {
 	addEntities(p, state.Identities(), group)
 	entities, next := p.finish()
 	var paths mountPaths
-	rq.Node.Store.View(func(m *fsm.Machine) { paths = readMountPaths(m) })
+	rq.Scope().View(func(v fsm.ScopeView) { paths = readMountPaths(v) })
 	rows := make([]entityRow, len(entities))
 	for i := range entities {
 		rows[i] = paths.entityRow(rq.Calendar(), &entities[i])
@@ -89,7 +89,7 @@ func searchGroups(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -105,10 +105,10 @@ func searchGroups(rq *request.Context) (*wire.Response, error) {
 	}
 	groups, next := p.finish()
 	rows := make([]groupRow, len(groups))
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		paths := readMountPaths(m)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		paths := readMountPaths(v)
 		for i, g := range groups {
-			rows[i] = paths.groupRow(m.Identities(), g)
+			rows[i] = paths.groupRow(v.Identities(), g)
 			rows[i].Inherited = r.groupsOfEntity != nil && !r.entity.IsDirectMember(g)
 		}
 	})
@@ -137,9 +137,9 @@ func decodeRelations(rq *request.Context, all *identity.Frozen) (r relations, er
 	}
 	var stored bool
 	r.groupsOfEntity = map[identity.ID]bool{}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		r.entity, stored = m.Identities().Entity(id)
-		for _, g := range m.Identities().Groups(&r.entity) {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		r.entity, stored = v.Identities().Entity(id)
+		for _, g := range v.Identities().Groups(&r.entity) {
 			r.groupsOfEntity[g.ID] = true
 		}
 	})

@@ -18,7 +18,7 @@ func SignedLoginsSwitch() request.Switch {
 }
 
 func visitMethodsOfSignedLogins(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	for _, mt := range rq.Node.Mounts() {
+	for _, mt := range rq.Scope().Mounts() {
 		if mt.Auth() && (mt.Type == "cert" || mt.Type == "jwt" || mt.Type == "oidc") {
 			visit(wire.SwitchEffect{
 				Kind: "login method", ID: mt.Path, Name: mt.Type,

@@ -53,7 +53,7 @@ func sealContext(s *mfa.Secret) []byte { return []byte("totp\x00" + s.Method + "
 
 // Describe returns the response that hands a key to an authenticator app.
 func Describe(rq *request.Context, key totp.Key, method *mfa.Method, entity string) (*wire.Response, error) {
-	url, err := key.URL(method.Issuer, accountLabel(rq, entity)+labelSuffix(rq.Node.MFA(), method, entity))
+	url, err := key.URL(method.Issuer, accountLabel(rq, entity)+labelSuffix(rq.Scope().MFA(), method, entity))
 	var image []byte
 	if err == nil && method.QRSize > 0 {
 		image, err = totp.PNG(url, int(method.QRSize))
@@ -70,7 +70,7 @@ func Describe(rq *request.Context, key totp.Key, method *mfa.Method, entity stri
 // name of the entity, or of its first account if the former is generated.
 func accountLabel(rq *request.Context, id string) string {
 	var e identity.Entity
-	rq.Node.Store.View(func(m *fsm.Machine) { e, _ = m.Identities().OfToken(id) })
+	rq.Scope().View(func(v fsm.ScopeView) { e, _ = v.Identities().OfToken(id) })
 	name := cmp.Or(e.Name, id)
 	if strings.HasPrefix(name, "entity_") {
 		for a := range e.Aliases.All {

@@ -31,13 +31,13 @@ type configData struct {
 }
 
 func readConfig(rq *request.Context) (*wire.Response, error) {
-	c := rateQuotas(rq.Node).Config()
+	c := rateQuotas(rq.Cluster()).Config()
 	return wire.System(configData{c.Audit, c.Headers, wire.OrEmpty(c.Exempt), wire.OrEmpty(c.AbsoluteExempt)}), nil
 }
 
 // writeConfig changes only the given fields, so that turning on headers keeps sys/health exempt.
 func writeConfig(rq *request.Context) (*wire.Response, error) {
-	c := rateQuotas(rq.Node).Config()
+	c := rateQuotas(rq.Cluster()).Config()
 	engine.Set(rq.Fields, "enable_rate_limit_audit_logging", &c.Audit)
 	engine.Set(rq.Fields, "enable_rate_limit_response_headers", &c.Headers)
 	engine.Set(rq.Fields, "rate_limit_exempt_paths", &c.Exempt)

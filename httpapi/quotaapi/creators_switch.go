@@ -27,15 +27,15 @@ func CreatorsSwitch() request.Switch {
 // visitBoundTokens visits the tokens that the switch stops, or counts for another holder under one of
 // the present quotas.
 func visitBoundTokens(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Cluster().Freeze()
 	if err != nil {
 		return err
 	}
-	questions, finder := holderQuestions(rq.Node), newHolderFinder(rq.Node)
+	questions, finder := holderQuestions(rq.Cluster()), newHolderFinder(rq.Cluster())
 	for rec := range state.TokensWithLogin(rq.State.Now,
 		func(l token.Login) bool { return l.AwaitsSwitch() || l.Account != "" }) {
 		var active bool
-		rq.Node.Store.View(func(m *fsm.Machine) { active = m.Tokens().MayCreate(rec.Login) })
+		rq.Cluster().View(func(v fsm.ClusterView) { active = v.Tokens().MayCreate(rec.Login) })
 		effect := wire.SwitchEffect{Kind: wire.AffectedToken, ID: string(rec.Accessor), Name: rec.DisplayName}
 		switch {
 		case rq.Ctx.Err() != nil:
@@ -56,7 +56,7 @@ func visitBoundTokens(rq *request.Context, visit func(wire.SwitchEffect)) error 
 }
 
 // holderQuestions returns the distinct questions of the quotas that count by token, tree or metadata.
-func holderQuestions(n *request.Node) (questions []holderQuestion) {
+func holderQuestions(n request.Cluster) (questions []holderQuestion) {
 	for _, rate := range rateQuotas(n).All() {
 		q := holderQuestion{holder: rate.GroupBy.Holder(), metaKey: rate.MetaKey}
 		if q.holder != "" && q.holder != quota.ByEntity && !slices.Contains(questions, q) {

@@ -50,8 +50,8 @@ func describeCount(q fsm.LeaseQuotaStatus) countData {
 	}
 }
 
-func leaseQuotas(n *request.Node) (all []fsm.LeaseQuotaStatus) {
-	n.Store.View(func(m *fsm.Machine) { all = m.LeaseQuotas().All() })
+func leaseQuotas(n request.Cluster) (all []fsm.LeaseQuotaStatus) {
+	n.View(func(v fsm.ClusterView) { all = v.LeaseQuotas().All() })
 	return all
 }
 
@@ -59,7 +59,7 @@ func leaseQuotas(n *request.Node) (all []fsm.LeaseQuotaStatus) {
 func listCounts(rq *request.Context) (*wire.Response, error) {
 	var names []string
 	info, rights := map[string]countData{}, rq.Node.TokenACL(&rq.Caller, 0)
-	for _, q := range leaseQuotas(rq.Node) {
+	for _, q := range leaseQuotas(rq.Cluster()) {
 		names = append(names, q.Name)
 		if rights.Allowed(acl.Request{Op: acl.Read, Path: rq.Path + q.Name}).Allowed {
 			info[q.Name] = describeCount(q)
@@ -76,9 +76,9 @@ func readCount(rq *request.Context) (*wire.Response, error) {
 	var exists bool
 	var ofEntity int
 	entity, forEntity := identity.ParseID(rq.Fields.Text("entity_id"))
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		q, exists = m.LeaseQuotas().Get(rq.Fields.Text("name"))
-		ofEntity = m.LeaseQuotas().EntityCounter(q.Name, entity)
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		q, exists = v.LeaseQuotas().Get(rq.Fields.Text("name"))
+		ofEntity = v.LeaseQuotas().EntityCounter(q.Name, entity)
 	})
 	data := describeCount(q)
 	switch {
@@ -117,7 +117,7 @@ func countCommand(rq *request.Context) (c *fsm.PutLeaseQuota, err error) {
 		return nil, err
 	}
 	var old fsm.LeaseQuotaStatus
-	rq.Node.Store.View(func(m *fsm.Machine) { old, c.Update = m.LeaseQuotas().Get(c.Name) })
+	rq.Cluster().View(func(v fsm.ClusterView) { old, c.Update = v.LeaseQuotas().Get(c.Name) })
 	if c.Max, err = readLimit(rq.Fields, "max_leases"); err != nil {
 		return nil, err
 	}
@@ -153,11 +153,11 @@ func readLimit(f engine.Values, name string) (*int, error) {
 func awaitRecount(rq *request.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(rq.Ctx, recountWait)
 	defer cancel()
-	for index := rq.Outcome.Index; rq.Node.Store.WaitIndex(ctx, index) == nil; index++ {
+	for index := rq.Outcome.Index; rq.Node.WaitIndex(ctx, index) == nil; index++ {
 		var q fsm.LeaseQuotaStatus
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			q, _ = m.LeaseQuotas().Get(name)
-			index = m.Index()
+		rq.Cluster().View(func(v fsm.ClusterView) {
+			q, _ = v.LeaseQuotas().Get(name)
+			index = v.Index()
 		})
 		if !q.Counting {
 			return true
@@ -167,7 +167,7 @@ func awaitRecount(rq *request.Context, name string) bool {
 }
 
 // CollectLeaseCountMetrics yields the metrics of the lease count quotas.
-func CollectLeaseCountMetrics(n *request.Node, yield func(metric.Metric)) {
+func CollectLeaseCountMetrics(n request.Cluster, yield func(metric.Metric)) {
 	for _, q := range leaseQuotas(n) {
 		yield(metric.Metric{ID: metric.LeaseQuotaCounter, LabelValue: q.Name, Value: float64(q.Counter)})
 		yield(metric.Metric{ID: metric.LeaseQuotaRefusals, LabelValue: q.Name, Value: float64(q.Violations)})

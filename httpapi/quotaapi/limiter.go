@@ -29,7 +29,7 @@ type Peers interface {
 
 // Limiter enforces the rate limit quotas and the rates of plans on one node. It is safe for concurrent use.
 type Limiter struct {
-	node    *request.Node
+	cluster request.Cluster
 	windows *limit.Windows
 	holders *holderFinder
 
@@ -40,11 +40,11 @@ type Limiter struct {
 }
 
 // NewLimiter returns the limiter of a node. peers may be nil.
-func NewLimiter(node *request.Node, peers Peers) *Limiter {
-	l := &Limiter{node: node, holders: newHolderFinder(node), refusals: map[string]uint64{}}
-	l.windows = limit.NewWindows(node.Now, func() func(uint64) bool {
+func NewLimiter(cluster request.Cluster, peers Peers) *Limiter {
+	l := &Limiter{cluster: cluster, holders: newHolderFinder(cluster), refusals: map[string]uint64{}}
+	l.windows = limit.NewWindows(cluster.Now, func() func(uint64) bool {
 		var t *quota.RateTable
-		node.Store.View(func(m *fsm.Machine) { t = m.RateTable() })
+		cluster.View(func(v fsm.ClusterView) { t = v.RateTable() })
 		return func(id uint64) bool { return id == customerQuota || t.Has(id) }
 	})
 	if peers != nil {
@@ -191,7 +191,7 @@ func (l *Limiter) refuse(rq *request.Context, r *Request, m match) error {
 
 // CollectMetrics yields the refusals of each quota, and forgets those of deleted ones.
 func (l *Limiter) CollectMetrics(yield func(metric.Metric)) {
-	quotas := rateQuotas(l.node).All()
+	quotas := rateQuotas(l.cluster).All()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	kept := make(map[string]uint64, len(quotas))

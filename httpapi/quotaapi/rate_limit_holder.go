@@ -48,7 +48,7 @@ const (
 // A walk also caches the result for a random sample of the ancestors, the landmarks, and ends at the
 // first cached one. So a new token at any depth needs about landmarkDistance steps.
 type holderFinder struct {
-	node  *request.Node
+	node  request.Cluster
 	seed  maphash.Seed
 	cache func() *[holderCacheSize]atomic.Pointer[cachedHolder] // allocated on first use
 }
@@ -73,7 +73,7 @@ type foundHolder struct {
 	id, own holderID
 }
 
-func newHolderFinder(node *request.Node) *holderFinder {
+func newHolderFinder(node request.Cluster) *holderFinder {
 	return &holderFinder{node: node, seed: maphash.MakeSeed(),
 		cache: sync.OnceValue(func() *[holderCacheSize]atomic.Pointer[cachedHolder] {
 			return new([holderCacheSize]atomic.Pointer[cachedHolder])
@@ -210,7 +210,7 @@ func (f *holderFinder) ancestors(first token.Accessor) func(func(forest.TokenCop
 	return func(yield func(forest.TokenCopy) bool) {
 		for next, step := first, 2; next != ""; step = min(2*step, landmarkDistance) {
 			var chain []forest.TokenCopy
-			f.node.Store.View(func(m *fsm.Machine) { chain = m.Tokens().Chain(next, step) })
+			f.node.View(func(v fsm.ClusterView) { chain = v.Tokens().Chain(next, step) })
 			next = ""
 			for _, t := range chain {
 				if next = t.Parent(); !yield(t) {

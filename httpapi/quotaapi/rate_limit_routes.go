@@ -53,8 +53,8 @@ func describeRate(q *quota.Rate) rateData {
 	}
 }
 
-func rateQuotas(n *request.Node) (qs fsm.RateQuotas) {
-	n.Store.View(func(m *fsm.Machine) { qs = m.RateQuotas() })
+func rateQuotas(n request.Cluster) (qs fsm.RateQuotas) {
+	n.View(func(v fsm.ClusterView) { qs = v.RateQuotas() })
 	return qs
 }
 
@@ -62,7 +62,7 @@ func rateQuotas(n *request.Node) (qs fsm.RateQuotas) {
 func listRates(rq *request.Context) (*wire.Response, error) {
 	var names []string
 	info, rights := map[string]rateData{}, rq.Node.TokenACL(&rq.Caller, 0)
-	for _, q := range rateQuotas(rq.Node).All() {
+	for _, q := range rateQuotas(rq.Cluster()).All() {
 		names = append(names, q.Name)
 		if rights.Allowed(acl.Request{Op: acl.Read, Path: rq.Path + q.Name}).Allowed {
 			info[q.Name] = describeRate(&q)
@@ -75,7 +75,7 @@ func listRates(rq *request.Context) (*wire.Response, error) {
 }
 
 func readRate(rq *request.Context) (*wire.Response, error) {
-	q, exists := rateQuotas(rq.Node).Get(rq.Fields.Text("name"))
+	q, exists := rateQuotas(rq.Cluster()).Get(rq.Fields.Text("name"))
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
@@ -91,7 +91,7 @@ func writeRate(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	old, _ := rateQuotas(rq.Node).Get(name)
+	old, _ := rateQuotas(rq.Cluster()).Get(name)
 	q, err := updatedRate(rq, old)
 	if err != nil {
 		return nil, err
@@ -172,7 +172,7 @@ func textOr(f engine.Values, name, otherwise string) string {
 	return otherwise
 }
 
-func resolvesRoles(n *request.Node, mt *mount.Mount) (ok bool) {
+func resolvesRoles(n request.Cluster, mt *mount.Mount) (ok bool) {
 	if e := n.Engines.Of(mt); e != nil {
 		_, ok = e.Method.(engine.RoleResolver)
 	}

@@ -24,7 +24,7 @@ func Routes() []request.Route { return slices.Concat(configRoutes(), rateRoutes(
 // for the client's next request to this node, even if that passes no read barrier.
 func propose(rq *request.Context, c fsm.Command) error {
 	r, err := rq.Propose(c)
-	if err == nil && rq.Node.Store.WaitIndex(rq.Ctx, r.Index) != nil {
+	if err == nil && rq.Node.WaitIndex(rq.Ctx, r.Index) != nil {
 		rq.Node.Log.Warn("a change of quotas is committed, but this node has not applied it yet", "path", rq.Path)
 	}
 	return err

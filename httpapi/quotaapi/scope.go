@@ -75,7 +75,7 @@ func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
 			path, quota.MaxPath)
 	}
 	path += "/"
-	rq.Node.Store.View(func(m *fsm.Machine) { s.Mount = m.QuotaMount(path) })
+	rq.Cluster().View(func(v fsm.ClusterView) { s.Mount = v.QuotaMount(path) })
 	if s.Global() {
 		return s, apierror.BadRequest("invalid mount path %q", path)
 	}
@@ -88,7 +88,7 @@ func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
 }
 
 func checkRole(rq *request.Context, s quota.Scope) error {
-	mt := rq.Node.MountOf(s.Mount)
+	mt := rq.Scope().MountOf(s.Mount)
 	switch {
 	case s.Suffix != "":
 		return apierror.BadRequest("Quotas cannot contain both a path suffix and a role. If a role is provided, " +
@@ -96,7 +96,7 @@ func checkRole(rq *request.Context, s quota.Scope) error {
 	case !mt.Auth():
 		return apierror.BadRequest("Mount path %q is not a valid auth method and therefore unsuitable for use with "+
 			"role-based quotas", s.Mount)
-	case !resolvesRoles(rq.Node, &mt):
+	case !resolvesRoles(rq.Cluster(), &mt):
 		return apierror.BadRequest("Mount path %q does not support use with role-based quotas", s.Mount)
 	case len(s.Role) > quota.MaxPath || strings.ContainsFunc(s.Role, unicode.IsControl):
 		return apierror.BadRequest("role %.64q: want at most %d bytes without control characters",

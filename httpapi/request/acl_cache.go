@@ -80,18 +80,18 @@ func (n *Node) LimitACLCache(bytes int) { n.acls.maxBytes = bytes }
 
 // get returns the cached ACL, or nil if there is none or one of its policies has changed or expired. It
 // reads the clock only for an ACL that expires.
-func (c *aclCache) get(m *fsm.Machine, r *rights, clock func() token.Instant) *acl.ACL {
+func (c *aclCache) get(v fsm.ScopeView, r *rights, clock func() token.Instant) *acl.ACL {
 	var buffer [256]byte
 	found := c.find(appendCacheKey(buffer[:0], r))
 	if found == nil {
 		return nil
 	}
 	epoch := found.epoch.Load()
-	if m.Rules().PoliciesChanged(found.names, epoch) || found.until != 0 && found.until <= m.Now(clock()) {
+	if v.Rules().PoliciesChanged(found.names, epoch) || found.until != 0 && found.until <= v.Now(clock()) {
 		return nil
 	}
-	if epoch != m.Epoch() { // other policies have changed
-		found.epoch.Store(m.Epoch())
+	if epoch != v.Epoch() { // other policies have changed
+		found.epoch.Store(v.Epoch())
 	}
 	return found.acl
 }
@@ -248,7 +248,7 @@ type policySet struct {
 }
 
 // loadPolicies reads the named policies without what has expired. A missing policy grants nothing.
-func loadPolicies(m *fsm.Machine, names []string, now token.Instant) policySet {
+func loadPolicies(v fsm.ScopeView, names []string, now token.Instant) policySet {
 	p := policySet{names: names}
 	for _, n := range names {
 		switch n {
@@ -257,7 +257,7 @@ func loadPolicies(m *fsm.Machine, names []string, now token.Instant) policySet {
 		case policy.Wrapping:
 			p.list = append(p.list, acl.WrappingPolicy())
 		default:
-			if one, ok := m.Rules().LivePolicy(n, now); ok {
+			if one, ok := v.Rules().LivePolicy(n, now); ok {
 				p.list = append(p.list, one.InForce(now))
 			}
 		}

@@ -39,31 +39,31 @@ func TestACLCache(t *testing.T) {
 	put("b")
 	var c aclCache
 	r := &rights{names: []string{"a", "b", "missing"}}
-	if c.get(m, r, nil) != nil {
+	if c.get(m.Root(), r, nil) != nil {
 		t.Error("an empty cache knows an ACL")
 	}
-	first := c.compileAndStore(r, r.load(m, 0))
-	if c.get(m, r, nil) != first {
+	first := c.compileAndStore(r, r.load(m.Root(), 0))
+	if c.get(m.Root(), r, nil) != first {
 		t.Error("the ACL was not kept")
 	}
 	put("other")
 	for range 2 { // the first lookup updates the cached epoch
-		if c.get(m, r, nil) != first {
+		if c.get(m.Root(), r, nil) != first {
 			t.Error("a change of another policy dropped the ACL")
 		}
 	}
 	for _, change := range []string{"b", "missing"} {
 		put(change)
-		if c.get(m, r, nil) != nil {
+		if c.get(m.Root(), r, nil) != nil {
 			t.Errorf("a change of %s did not drop the ACL", change)
 		}
-		c.compileAndStore(r, r.load(m, 0))
+		c.compileAndStore(r, r.load(m.Root(), 0))
 	}
 	apply(&fsm.DeletePolicy{Caller: caller(), Name: "a"})
-	if c.get(m, r, nil) != nil {
+	if c.get(m.Root(), r, nil) != nil {
 		t.Error("the deletion of a policy did not drop the ACL")
 	}
-	if got := loadPolicies(m, []string{policy.Root, "gone"}, 0); len(got.list) != 1 || got.list[0].Name != policy.Root {
+	if got := loadPolicies(m.Root(), []string{policy.Root, "gone"}, 0); len(got.list) != 1 || got.list[0].Name != policy.Root {
 		t.Errorf("root and an unknown policy: %+v", got)
 	}
 }
@@ -99,7 +99,7 @@ func TestACLCacheKeepsWhatIsUsed(t *testing.T) {
 	for i := range 100 {
 		c.compileAndStore(&rights{names: []string{fmt.Sprint(i)}}, new(loadedRights))
 		c.mu.Lock() // a hit does not need it
-		got := c.get(m, busy, nil)
+		got := c.get(m.Root(), busy, nil)
 		c.mu.Unlock()
 		if got != want {
 			t.Fatalf("the list that is in use was evicted after %d others", i)

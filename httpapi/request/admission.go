@@ -57,7 +57,7 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 	return a
 }
 
-// pass is Admission.Pass for a real use of the token. It must not be called inside Store.View.
+// pass is Admission.Pass for a real use of the token. It must not be called inside a view.
 func (g Gatekeeper) pass(a Admission) (Gate, error) {
 	gate, err := a.Pass()
 	if gate == BindingGate {
@@ -94,7 +94,7 @@ func (g Gatekeeper) recordUse(a Admission) {
 		a.Now.Sub(a.Status.LastUsed) < fsm.UseResolution {
 		return
 	}
-	if uses, ok := g.rq.Node.Store.(UseRecorder); ok {
+	if uses := g.rq.Node.store.uses; uses != nil {
 		uses.RecordUse(a.Token.Hash, a.Now)
 	}
 }
@@ -194,7 +194,7 @@ func (g Gatekeeper) AdmitPage() error {
 func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admission)) error {
 	rq := g.rq
 	if rq.Input.Token == "" {
-		rq.Node.Store.View(rq.ReadClock)
+		rq.Scope().View(rq.ReadClock)
 		return g.RefuseWithoutToken(rate, apierror.ErrMissingToken)
 	}
 	for {

@@ -59,7 +59,7 @@ func (rq *Context) RevokesCaller(rt *Route) bool {
 func (ts Tokens) BarAdoption(id token.ID) (barred bool, err error) {
 	rq := ts.rq
 	var state fsm.Adoptions
-	rq.Node.Store.View(func(m *fsm.Machine) { state = m.Adoptions() })
+	rq.Scope().View(func(v fsm.ScopeView) { state = v.Adoptions() })
 	if !state.Configured() || IsBatchToken(id) || ts.IsLive(string(id)) {
 		return false, nil
 	}
@@ -72,8 +72,8 @@ func (ts Tokens) BarAdoption(id token.ID) (barred bool, err error) {
 
 // InMigration reports whether the cluster remembers revocations for the tokens of an old server.
 func (ts Tokens) InMigration() (remembers bool) {
-	ts.rq.Node.Store.View(func(m *fsm.Machine) {
-		remembers = m.Adoptions().Configured() && m.ClusterVersion() >= fsm.MigrationVersion
+	ts.rq.Scope().View(func(v fsm.ScopeView) {
+		remembers = v.Adoptions().Configured() && v.ClusterVersion() >= fsm.MigrationVersion
 	})
 	return remembers
 }
@@ -84,7 +84,7 @@ func (ts Tokens) BarOriginal(h token.Hash) error {
 	if !ts.InMigration() {
 		return nil
 	}
-	if _, err := ts.rq.Node.Store.Propose(ts.rq.Ctx, fsm.NewAdoptionBar(h)); err != nil {
+	if _, err := ts.rq.Node.store.Propose(ts.rq.Ctx, fsm.NewAdoptionBar(h)); err != nil {
 		return fsm.Errorf(fsm.Unavailable, "the token was not created: %v", err)
 	}
 	return nil

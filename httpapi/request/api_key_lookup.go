@@ -90,14 +90,14 @@ type RevokedKey struct {
 func (k RevokedKey) Target() fsm.Target { return fsm.Target{Token: k.Token, Lineage: k.Lineage} }
 
 // FindRevoked returns what the revocation of id acts on. Unlike TokenHash, it also finds the token of a
-// key that has ended by rotating itself. It must not be called inside Store.View.
+// key that has ended by rotating itself. It must not be called inside a view.
 func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
 	rq := k.rq
 	found, now := RevokedKey{Key: k.KeyHash(id)}, rq.State.Now
 	var needsLineage bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if m.Maintenance().Archive().Enabled() {
-			_, alive := m.Lookup(found.Key, now)
+	rq.Node.cluster().View(func(v fsm.ClusterView) {
+		if v.Maintenance().Archive().Enabled() {
+			_, alive := v.Lookup(found.Key, now)
 			needsLineage = !alive
 		}
 	})
@@ -111,7 +111,7 @@ func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
 	} else {
 		l = token.LineageOf(found.Key)
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { found.Token, found.Replaced = m.TokenOfRevokedKey(found.Key, now) })
+	rq.Scope().View(func(v fsm.ScopeView) { found.Token, found.Replaced = v.TokenOfRevokedKey(found.Key, now) })
 	if needsLineage && found.Token == found.Key && found.Replaced == nil && rotations.Of(found.Key) == nil {
 		found.Lineage = l
 	}
@@ -149,10 +149,10 @@ func (k KeyResolver) IsMistyped(id token.ID) bool {
 	}
 	var roles ordered.Map[role.Role]
 	var known bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		known = m.Tokens().IsAlive(k.TokenHash(id), rq.State.Now) || m.Adoptions().Active(rq.State.Now)
-		roles = m.Rules().RoleTable()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		known = v.Tokens().IsAlive(k.TokenHash(id), rq.State.Now) || v.Adoptions().Active(rq.State.Now)
+		roles = v.Rules().RoleTable()
 	})
 	return !known && rq.Node.keyPrefixesOf(roles)[prefix]
 }

@@ -21,22 +21,22 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		known bool
 		large largeCaller
 	}
-	lookUp := func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		if caller.large.postpones(rq, m, rq.CallerHash()) {
+	lookUp := func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		if caller.large.postpones(rq, v, rq.CallerHash()) {
 			return
 		}
-		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = m.Index(), m.Epoch(),
-			m.StateVersion(), m.Audit()
-		if rq.Caller, caller.known = rq.findCaller(m); !caller.known {
+		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = v.Index(), v.Epoch(),
+			v.StateVersion(), v.Audit()
+		if rq.Caller, caller.known = rq.findCaller(v); !caller.known {
 			return
 		}
-		rq.Auth.Status = statusOf(m, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
-		rq.Origins().noteCaller(m, &rq.Caller, rq.BatchTokens().ParentOfCaller())
+		rq.Auth.Status = statusOf(v, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
+		rq.Origins().noteCaller(v, &rq.Caller, rq.BatchTokens().ParentOfCaller())
 		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
-		rq.Auth.InDoubt = rq.inDoubt(m, &rq.Caller, rq.Auth.batch)
-		rq.Auth.rules = rq.Node.lookUpACL(m, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
-		g.createOrUpdate(m, rt)
+		rq.Auth.InDoubt = rq.inDoubt(v, &rq.Caller, rq.Auth.batch)
+		rq.Auth.rules = rq.Node.lookUpACL(v, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
+		g.createOrUpdate(v, rt)
 	}
 	if err := caller.large.view(rq, lookUp); err != nil {
 		return Admission{}, err
@@ -96,25 +96,25 @@ func (rq *Context) ACLRequest(rt *Route) acl.Request {
 }
 
 // createOrUpdate sets rq.Op by the route's existence check, if it has one.
-func (g Gatekeeper) createOrUpdate(m *fsm.Machine, rt *Route) {
+func (g Gatekeeper) createOrUpdate(v fsm.ScopeView, rt *Route) {
 	rq := g.rq
 	if rt == nil || rt.Exists == nil || (rq.Op != acl.Update && rq.Op != acl.Create) {
 		return
 	}
 	rq.Op = acl.Create
-	if rq.Auth.TargetExists = rt.Exists(rq, m); rq.Auth.TargetExists {
+	if rq.Auth.TargetExists = rt.Exists(rq, v); rq.Auth.TargetExists {
 		rq.Op = acl.Update
 	}
 }
 
-func (rq *Context) findCaller(m *fsm.Machine) (token.Record, bool) {
+func (rq *Context) findCaller(v fsm.ScopeView) (token.Record, bool) {
 	if rq.Auth.batch == nil {
-		return m.Lookup(rq.CallerHash(), rq.State.Now)
+		return v.Lookup(rq.CallerHash(), rq.State.Now)
 	}
-	if !rq.batchAlive(m, rq.Auth.batch) {
+	if !rq.batchAlive(v, rq.Auth.batch) {
 		return token.Record{}, false
 	}
-	return m.BatchRecord(rq.Auth.batch, rq.CallerHash()), true
+	return v.BatchRecord(rq.Auth.batch, rq.CallerHash()), true
 }
 
 // CallerHash returns the hash of the token that the client sent.

@@ -32,7 +32,7 @@ func IsBatchToken(id token.ID) bool { return strings.HasPrefix(string(id), token
 // AcceptsCredential reports whether the data key of a credential that a client presents is still
 // trusted. A rotation of the seal key can end that trust, because an old disk reveals the old keys.
 func (n *Node) AcceptsCredential(sealed []byte) (ok bool) {
-	n.Store.View(func(m *fsm.Machine) { ok = m.Keyring().AcceptsCredential(sealed) })
+	n.cluster().View(func(v fsm.ClusterView) { ok = v.Keyring().AcceptsCredential(sealed) })
 	return ok
 }
 
@@ -45,7 +45,7 @@ func (n *Node) openBatch(id token.ID) (*fsm.BatchToken, error) {
 	}
 	var ring *keyring.Ring
 	var issuers []fsm.BatchIssuer
-	n.Store.View(func(m *fsm.Machine) { ring, issuers = m.Keyring(), m.BatchIssuers() })
+	n.cluster().View(func(v fsm.ClusterView) { ring, issuers = v.Keyring(), v.BatchIssuers() })
 	sealed, err := batchEncoding.DecodeString(text)
 	if err != nil || !ring.AcceptsCredential(sealed) {
 		return nil, nil
@@ -91,8 +91,8 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	}
 	var issuer fsm.BatchIssuer
 	resumed := rq.NoteDeadline(rec.Created.Add(rec.TTL))
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if issuer = m.BatchIssuers()[0]; m.ClusterVersion() < fsm.CalendarVersion {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if issuer = v.BatchIssuers()[0]; v.ClusterVersion() < fsm.CalendarVersion {
 			resumed = 0 // earlier releases refuse the field
 		}
 	})

@@ -51,7 +51,7 @@ func (g Gatekeeper) ReportBoundLeak(h token.Hash) {
 	rq := g.rq
 	var rec token.Record
 	var alive bool
-	rq.Node.Store.View(func(m *fsm.Machine) { rec, alive = m.Lookup(h, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { rec, alive = v.Lookup(h, rq.State.Now) })
 	if alive && !rec.Constraints.Binding().IsZero() {
 		g.reportBindingRefusal(Admission{Token: &rec, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr})
 	}
@@ -70,7 +70,7 @@ func (g Gatekeeper) reportBindingRefusal(a Admission) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(g.rq.Ctx), bindingReportTimeout)
 	defer cancel()
-	if _, err := n.Store.Propose(ctx, c); err != nil {
+	if _, err := n.store.Propose(ctx, c); err != nil {
 		n.Log.Warn("failed to report the use of a bound token without its key", "address", c.Address, "error", err)
 	}
 }

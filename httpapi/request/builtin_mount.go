@@ -32,8 +32,8 @@ type auditKeys struct {
 func auditKeysSetting(mt *mount.Mount) string { return "audit-keys/" + mt.Type }
 
 // BuiltinMounts returns the mounts that always exist outside of the mount table, with their tuning.
-func (n *Node) BuiltinMounts() (all []mount.Mount) {
-	settings := n.Settings()
+func (s Scope) BuiltinMounts() (all []mount.Mount) {
+	settings := s.Settings()
 	for _, mt := range builtinMounts {
 		all = append(all, withAuditKeys(mt, settings))
 	}
@@ -52,7 +52,7 @@ func withAuditKeys(mt mount.Mount, settings setting.Table) mount.Mount {
 // TuneBuiltinMount stores the audit keys that tune gives to one of BuiltinMounts. The request starts
 // over if another one changes them meanwhile.
 func (rq *Context) TuneBuiltinMount(mt mount.Mount, tune func(*mount.Mount) error) error {
-	settings, key := rq.Node.Settings(), auditKeysSetting(&mt)
+	settings, key := rq.Scope().Settings(), auditKeysSetting(&mt)
 	mt = withAuditKeys(mt, settings)
 	if err := tune(&mt); err != nil {
 		return err

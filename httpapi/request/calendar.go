@@ -3,12 +3,16 @@ package request
 import (
 	"time"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Calendar returns the calendar that converts between cluster time and real time. It takes no lock.
-func (n *Node) Calendar() token.Calendar { return engine.CalendarOf(n.Store) }
+func (n *Node) Calendar() token.Calendar {
+	if n.store.calendar == nil {
+		return token.Calendar{}
+	}
+	return n.store.calendar.Calendar()
+}
 
 // RealNow returns the present real time.
 func (n *Node) RealNow() time.Time { return n.Calendar().Time(n.LocalInstant()) }

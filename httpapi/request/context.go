@@ -1,6 +1,10 @@
 // Package request connects the pipeline in httpapi with the handlers in its sub-packages. A Route
-// declares handlers. A handler receives a Context, reads the local replica through Node.Store or
-// proposes a command, and returns a response.
+// declares handlers. A handler receives a Context, reads the local replica or proposes a command, and
+// returns a response.
+//
+// A handler never gets the state machine. Context.Scope reads one scope through a view that cannot write,
+// and Context.Propose changes it through the log. A route that is not Route.Scoped also gets
+// Context.Cluster, and may propose the commands of the cluster.
 //
 // Context holds the state of a request, and has the methods that most handlers need. Each further
 // concern has a type of its own, which the method of the same name returns without an allocation:
@@ -67,6 +71,7 @@ type Context struct {
 	decoder decoder // see ACLRequest
 
 	rareWrite bool // see AwaitOwnWrites
+	ofCluster bool // the request has reached a route that is not Route.Scoped
 }
 
 // Input is the request as the client sent it.
@@ -212,16 +217,16 @@ func (rq *Context) ForgetCaller() {
 	rq.Caller, rq.Auth = token.Record{}, Authorization{Evaluations: rq.Auth.Evaluations}
 }
 
-// ReadClock updates State.Now and the immutable tables of State from m.
-func (rq *Context) ReadClock(m *fsm.Machine) {
-	rq.State.Cluster, rq.State.Now = m.ClusterIdentity(), m.Now(rq.Node.LocalInstant())
-	rq.State.RateTable = m.RateTable()
-	rq.State.Rotations = m.Rotations()
-	if keys := m.ImportedKeys(); keys != rq.State.ImportedKeys {
+// ReadClock updates State.Now and the immutable tables of State from v.
+func (rq *Context) ReadClock(v fsm.ScopeView) {
+	rq.State.Cluster, rq.State.Now = v.ClusterIdentity(), v.Now(rq.Node.LocalInstant())
+	rq.State.RateTable = v.RateTable()
+	rq.State.Rotations = v.Rotations()
+	if keys := v.ImportedKeys(); keys != rq.State.ImportedKeys {
 		rq.State.ImportedKeys, rq.Auth.hash = keys, token.Hash{} // the caller may be among the new ones
 	}
 	if rq.State.ImportedKeys.Len() > 0 {
-		rq.KeyResolver().findIssued(m)
+		rq.KeyResolver().findIssued(v)
 	}
 }
 
@@ -233,7 +238,7 @@ func (rq *Context) Barrier() error {
 			return apierror.AsUnavailable(err)
 		}
 	}
-	return apierror.AsUnavailable(rq.Node.Store.Barrier(rq.Ctx))
+	return apierror.AsUnavailable(rq.Node.Barrier(rq.Ctx))
 }
 
 // NeedsBarrier reports whether err is a refusal that a lagging replica may have caused. Such a

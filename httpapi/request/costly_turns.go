@@ -88,7 +88,7 @@ func (p Pacer) AwaitTurnFor(policies *TokenPolicies) error {
 
 // Pace must precede each step of a loop whose length the caller chooses. A step costs about as much
 // as an ACL check. Pace lets other requests have their turns, and fails if the client has left, the
-// caller has ended, or the time is up. It must not be called inside Store.View.
+// caller has ended, or the time is up. It must not be called inside a view.
 func (p Pacer) Pace() error {
 	if p.steps++; p.steps <= freeSteps {
 		return nil
@@ -124,9 +124,9 @@ func (p Pacer) checkCallerExists() error {
 		return nil // this request has taken the last use, and is still served
 	}
 	var known bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		_, known = rq.findCaller(m)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		_, known = rq.findCaller(v)
 	})
 	if !known {
 		return apierror.ErrPermissionDenied

@@ -9,9 +9,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// EnforcesCeilings is fsm.Machine.EnforcesCeilings for the local replica.
+// EnforcesCeilings is fsm.ScopeView.EnforcesCeilings for the local replica.
 func (n *Node) EnforcesCeilings() (enforced bool) {
-	n.Store.View(func(m *fsm.Machine) { enforced = m.EnforcesCeilings() })
+	n.root().View(func(v fsm.ScopeView) { enforced = v.EnforcesCeilings() })
 	return enforced
 }
 

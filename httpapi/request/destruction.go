@@ -87,16 +87,16 @@ func (rq *Context) destructionOf(c fsm.Command) destruction {
 
 // deletedName returns the name of a group or an entity that is deleted by its ID, so that the list finds it.
 func (rq *Context) deletedName(c fsm.Command) (suffix string) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		switch c := c.(type) {
 		case *fsm.DeleteGroup:
-			if g := m.Identities().Group(c.ID); g != nil && c.Name == "" {
+			if g := v.Identities().Group(c.ID); g != nil && c.Name == "" {
 				suffix = " (" + g.Name + ")"
 			}
 		case *fsm.DeleteEntities:
 			if len(c.IDs) != 1 || c.Name != "" {
 				return
-			} else if e, stored := m.Identities().Entity(c.IDs[0]); stored {
+			} else if e, stored := v.Identities().Entity(c.IDs[0]); stored {
 				suffix = " (" + e.Name + ")"
 			}
 		}
@@ -106,15 +106,15 @@ func (rq *Context) deletedName(c fsm.Command) (suffix string) {
 
 // ruleDestruction counts a write only if it changes a rule, because tools write all of theirs on each run.
 func (rq *Context) ruleDestruction(c fsm.Command) (d destruction) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		switch c := c.(type) {
 		case *fsm.PutPolicy:
-			old, ok := m.Rules().LivePolicy(c.Policy.Name, rq.State.Now)
+			old, ok := v.Rules().LivePolicy(c.Policy.Name, rq.State.Now)
 			if ok && (old.Text != c.Policy.Text || old.Expiration != c.PolicyAt(rq.State.Now).Expiration) {
 				d = destruction{fsm.EndsRuleVersion, "overwrite policy", c.Policy.Name}
 			}
 		case *fsm.PutRole:
-			if old, ok := m.Rules().Role(c.Role.Name); ok && !reflect.DeepEqual(old, c.Role) {
+			if old, ok := v.Rules().Role(c.Role.Name); ok && !reflect.DeepEqual(old, c.Role) {
 				d = destruction{fsm.EndsRuleVersion, "overwrite token role", c.Role.Name}
 			}
 		}
@@ -194,7 +194,7 @@ func (rq *Context) offerUndo(c fsm.Command, d destruction, r *fsm.Result) {
 // OfferUndoAgain sets Outcome.Undo for the repeat of a request with an idempotency key.
 func (rq *Context) OfferUndoAgain() {
 	var journal fsm.Journal
-	rq.Node.Store.View(func(m *fsm.Machine) { journal = m.Journal() })
+	rq.Node.cluster().View(func(v fsm.ClusterView) { journal = v.Journal() })
 	if e, ok := journal.Find(rq.ID()); ok {
 		rq.Outcome.Undo = UndoStateOf(e.Note.Subject)
 	}

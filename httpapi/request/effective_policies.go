@@ -17,13 +17,13 @@ import (
 // files from building an ACL.
 //
 // withheld lists the further policies of the groups that grant nothing to the token; see
-// fsm.Machine.WithholdGroups. It also lists those outside of the token's scope. The token may do only
+// fsm.ScopeView.WithholdGroups. It also lists those outside of the token's scope. The token may do only
 // what it could do both with and without them, so their denies hold.
 //
 // The function runs under the state machine's lock for every request. Callers must not modify the
 // results.
-func (n *Node) effectivePolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
-	names, withheld = n.unscopedPolicies(m, rec)
+func (n *Node) effectivePolicies(v fsm.ScopeView, rec *token.Record) (names, withheld []string) {
+	names, withheld = n.unscopedPolicies(v, rec)
 	names, outside := splitByScope(names, rec.Constraints.Scope())
 	if len(outside) > 0 {
 		withheld = wire.Union(withheld, outside)
@@ -31,19 +31,19 @@ func (n *Node) effectivePolicies(m *fsm.Machine, rec *token.Record) (names, with
 	return names, withheld
 }
 
-func (n *Node) unscopedPolicies(m *fsm.Machine, rec *token.Record) (names, withheld []string) {
-	e, ok := m.Identities().OfToken(rec.Login.Entity)
+func (n *Node) unscopedPolicies(v fsm.ScopeView, rec *token.Record) (names, withheld []string) {
+	e, ok := v.Identities().OfToken(rec.Login.Entity)
 	if !ok || rec.HasPolicy(policy.Root) { // root is never combined with another policy
 		return rec.Policies, nil
 	}
 	proven := e
 	proof := rec.Login.Proof.Unpack()
-	keepsEarlier := proof.GroupSource != "" && m.Identities().AddPinned(&e, proof.Groups)
-	if m.WithholdGroups(&proven, rec.Login.Proof) || keepsEarlier {
-		withheld = m.Identities().Policies(&e)
+	keepsEarlier := proof.GroupSource != "" && v.Identities().AddPinned(&e, proof.Groups)
+	if v.WithholdGroups(&proven, rec.Login.Proof) || keepsEarlier {
+		withheld = v.Identities().Policies(&e)
 	}
 	granted := rec.Policies
-	if all := m.Identities().AddPolicies(rec.Policies, &proven); all != nil {
+	if all := v.Identities().AddPolicies(rec.Policies, &proven); all != nil {
 		granted = n.acls.union(all)
 	}
 	return granted, slices.DeleteFunc(withheld, func(name string) bool {
@@ -76,27 +76,27 @@ type rights struct {
 func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0 }
 
 // effectiveRights adds the limits of a token to its effectivePolicies.
-func (n *Node) effectiveRights(m *fsm.Machine, rec *token.Record, anyCase int) rights {
+func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) rights {
 	r := rights{anyCase: anyCase, scopes: rec.Constraints.Scopes()}
 	if r.scopes != nil {
-		r.unscoped, _ = n.unscopedPolicies(m, rec)
+		r.unscoped, _ = n.unscopedPolicies(v, rec)
 	}
-	if r.names, r.withheld = n.effectivePolicies(m, rec); rec.Limits == "" {
+	if r.names, r.withheld = n.effectivePolicies(v, rec); rec.Limits == "" {
 		return r
 	}
 	has := rec.Limits.Summary()
-	if r.ceilings = has.Ceilings > 0 && m.EnforcesCeilings(); r.ceilings || has.RuleSets > 0 {
+	if r.ceilings = has.Ceilings > 0 && v.EnforcesCeilings(); r.ceilings || has.RuleSets > 0 {
 		r.limits = rec.Limits
 	}
 	if r.ceilings && has.Creator != "" {
-		n.setCreator(&r, m, rec)
+		n.setCreator(&r, v, rec)
 	}
 	return r
 }
 
-func (n *Node) setCreator(r *rights, m *fsm.Machine, rec *token.Record) {
+func (n *Node) setCreator(r *rights, v fsm.ScopeView, rec *token.Record) {
 	r.creator, r.creatorProof = rec.Limits.Summary().Creator, rec.Login.Proof
-	r.creatorNames, r.creatorWithheld = n.effectivePolicies(m, r.creatorRecord())
+	r.creatorNames, r.creatorWithheld = n.effectivePolicies(v, r.creatorRecord())
 }
 
 func (r *rights) creatorRecord() *token.Record {
@@ -104,11 +104,11 @@ func (r *rights) creatorRecord() *token.Record {
 }
 
 // creatorValues returns the values for the templates of the creator's ceilings, nil without those.
-func (r *rights) creatorValues(m *fsm.Machine) *EntityValues {
+func (r *rights) creatorValues(v fsm.ScopeView) *EntityValues {
 	if r.creator == "" {
 		return nil
 	}
-	return new(entityValues(m, r.creatorRecord(), true))
+	return new(entityValues(v, r.creatorRecord(), true))
 }
 
 // loadedRights holds the contents of rights at one epoch.
@@ -128,12 +128,12 @@ type loadedCeiling struct {
 
 // load reads the policies of r. A ceiling has all policies of the token, so adding r.names adds
 // exactly the identity policies that the creator and the token share.
-func (r *rights) load(m *fsm.Machine, local token.Instant) *loadedRights {
-	limits, now := r.limits.Unpack(), m.Now(local)
-	l := &loadedRights{epoch: m.Epoch(), own: loadPolicies(m, r.names, now), rules: limits.Rules}
+func (r *rights) load(v fsm.ScopeView, local token.Instant) *loadedRights {
+	limits, now := r.limits.Unpack(), v.Now(local)
+	l := &loadedRights{epoch: v.Epoch(), own: loadPolicies(v, r.names, now), rules: limits.Rules}
 	addWithheld := func(names, withheld []string, ofCreator bool) {
 		if len(withheld) > 0 {
-			l.withheld = append(l.withheld, loadedCeiling{loadPolicies(m, wire.Union(names, withheld), now), ofCreator})
+			l.withheld = append(l.withheld, loadedCeiling{loadPolicies(v, wire.Union(names, withheld), now), ofCreator})
 		}
 	}
 	// addScoped adds the policies that applied to each ancestor with a scope.
@@ -143,7 +143,7 @@ func (r *rights) load(m *fsm.Machine, local token.Instant) *loadedRights {
 		}
 		for _, scope := range r.scopes {
 			if within := WithinScope(names, scope); ofCreator || !slices.Equal(within, r.names) {
-				l.withheld = append(l.withheld, loadedCeiling{loadPolicies(m, within, now), ofCreator})
+				l.withheld = append(l.withheld, loadedCeiling{loadPolicies(v, within, now), ofCreator})
 			}
 		}
 	}
@@ -155,7 +155,7 @@ func (r *rights) load(m *fsm.Machine, local token.Instant) *loadedRights {
 			added, withheld = r.creatorNames, r.creatorWithheld
 		}
 		names := wire.Union(c.Policies, added)
-		l.ceilings = append(l.ceilings, loadedCeiling{loadPolicies(m, names, now), c.OfCreator})
+		l.ceilings = append(l.ceilings, loadedCeiling{loadPolicies(v, names, now), c.OfCreator})
 		addWithheld(names, withheld, c.OfCreator)
 		addScoped(names, c.OfCreator)
 	}
@@ -172,15 +172,15 @@ type pendingACL struct {
 
 // lookUpACL is the part of TokenACL that needs the state machine's lock. identifyCaller calls it in
 // the same view in which it finds the token. It stores the values for the ACL's templates in values.
-func (n *Node) lookUpACL(m *fsm.Machine, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
-	return n.lookUpRights(m, rec, n.effectiveRights(m, rec, anyCase), values)
+func (n *Node) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
+	return n.lookUpRights(v, rec, n.effectiveRights(v, rec, anyCase), values)
 }
 
-func (n *Node) lookUpRights(m *fsm.Machine, rec *token.Record, r rights, values *EntityValues) pendingACL {
-	p := pendingACL{cached: n.acls.get(m, &r, n.LocalInstant), rights: r, creator: r.creatorValues(m)}
-	*values = entityValues(m, rec, p.cached == nil || p.cached.ReadsGroups())
+func (n *Node) lookUpRights(v fsm.ScopeView, rec *token.Record, r rights, values *EntityValues) pendingACL {
+	p := pendingACL{cached: n.acls.get(v, &r, n.LocalInstant), rights: r, creator: r.creatorValues(v)}
+	*values = entityValues(v, rec, p.cached == nil || p.cached.ReadsGroups())
 	if p.cached == nil {
-		p.loaded = r.load(m, n.LocalInstant())
+		p.loaded = r.load(v, n.LocalInstant())
 	}
 	return p
 }
@@ -202,7 +202,7 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 func (n *Node) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
 	l := aclLookups.Get().(*aclLookup)
 	defer func() { *l = aclLookup{}; aclLookups.Put(l) }()
-	n.Store.View(func(m *fsm.Machine) { l.pending = n.lookUpACL(m, rec, anyCase, &l.values) })
+	n.root().View(func(v fsm.ScopeView) { l.pending = n.lookUpACL(v, rec, anyCase, &l.values) })
 	if l.values.id == "" {
 		return n.compileACL(&l.pending)
 	}
@@ -225,7 +225,7 @@ func (n *Node) HasSudo(rec *token.Record, path string) bool {
 // PolicyNames returns the names of the policies that apply to a token, including those that do not
 // exist. Callers must not modify the result.
 func (n *Node) PolicyNames(rec *token.Record) (names []string) {
-	n.Store.View(func(m *fsm.Machine) { names, _ = n.effectivePolicies(m, rec) })
+	n.root().View(func(v fsm.ScopeView) { names, _ = n.effectivePolicies(v, rec) })
 	return names
 }
 
@@ -234,18 +234,18 @@ func (n *Node) PolicyNames(rec *token.Record) (names []string) {
 func (n *Node) CeilingExcess(rec *token.Record) *acl.Excess {
 	var p pendingACL
 	values := new(EntityValues)
-	n.Store.View(func(m *fsm.Machine) {
+	n.root().View(func(v fsm.ScopeView) {
 		r := rights{limits: rec.Limits, ceilings: true}
-		r.names, _ = n.effectivePolicies(m, rec)
-		n.setCreator(&r, m, rec)
-		p = n.lookUpRights(m, rec, r, values)
+		r.names, _ = n.effectivePolicies(v, rec)
+		n.setCreator(&r, v, rec)
+		p = n.lookUpRights(v, rec, r, values)
 	})
 	return n.compileACL(&p).For(values).Excess()
 }
 
 // RightsKey returns a text that is equal for tokens with the same policies and limits.
 func (n *Node) RightsKey(rec *token.Record) (key string) {
-	n.Store.View(func(m *fsm.Machine) { key = string(appendCacheKey(nil, new(n.effectiveRights(m, rec, 0)))) })
+	n.root().View(func(v fsm.ScopeView) { key = string(appendCacheKey(nil, new(n.effectiveRights(v, rec, 0)))) })
 	return key
 }
 
@@ -268,11 +268,11 @@ type TokenPolicies struct {
 
 // TokenPolicies returns the policies from which TokenACL compiles the ACL of a token.
 func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
-	n.Store.View(func(m *fsm.Machine) {
-		r := n.effectiveRights(m, rec, 0)
-		loaded, creator := r.load(m, n.LocalInstant()), r.creatorValues(m)
+	n.root().View(func(v fsm.ScopeView) {
+		r := n.effectiveRights(v, rec, 0)
+		loaded, creator := r.load(v, n.LocalInstant()), r.creatorValues(v)
 		p = TokenPolicies{
-			Names: r.names, existing: loaded.own.list, values: entityValues(m, rec, true), Rules: loaded.rules,
+			Names: r.names, existing: loaded.own.list, values: entityValues(v, rec, true), Rules: loaded.rules,
 		}
 		p.Ceilings, p.Withheld = p.describe(loaded.ceilings, creator), p.describe(loaded.withheld, creator)
 		p.Scope = rec.Constraints.Scope()

@@ -35,7 +35,7 @@ func (es Entities) DerivedID(accessor, alias string) identity.ID {
 }
 
 // UnusedDerivedID returns the DerivedID that a new alias takes over, zero if there is none.
-func (es Entities) UnusedDerivedID(s *identity.Store, accessor, alias string) identity.ID {
+func (es Entities) UnusedDerivedID(s fsm.IdentityView, accessor, alias string) identity.ID {
 	if s.DerivesIDs(accessor) {
 		if id := es.DerivedID(accessor, alias); !s.Used(id) {
 			return id
@@ -61,15 +61,15 @@ type EntityClaim struct {
 // policies. It returns nil below fsm.IdentityVersion.
 func (es Entities) Claim(c identity.Claim) (claim *EntityClaim, err error) {
 	c.Metadata, c.Custom = es.withinMetadataBounds(c.Metadata), es.withinMetadataBounds(c.Custom)
-	es.rq.Node.Store.View(func(m *fsm.Machine) {
-		if m.ClusterVersion() >= fsm.IdentityVersion {
-			claim, err = es.previewClaim(m.Identities(), c, m.ClusterVersion() >= fsm.ProofVersion)
+	es.rq.Scope().View(func(v fsm.ScopeView) {
+		if v.ClusterVersion() >= fsm.IdentityVersion {
+			claim, err = es.previewClaim(v.Identities(), c, v.ClusterVersion() >= fsm.ProofVersion)
 		}
 	})
 	return claim, err
 }
 
-func (es Entities) previewClaim(s *identity.Store, c identity.Claim, storesProof bool) (*EntityClaim, error) {
+func (es Entities) previewClaim(s fsm.IdentityView, c identity.Claim, storesProof bool) (*EntityClaim, error) {
 	if storesProof {
 		c.Custom, c.LoginCustom = nil, c.Custom
 	} else {
@@ -100,7 +100,7 @@ func (es Entities) previewClaim(s *identity.Store, c identity.Claim, storesProof
 }
 
 // assignNewIDs chooses the IDs for the first login of a user.
-func (es Entities) assignNewIDs(s *identity.Store, c *identity.Claim) (err error) {
+func (es Entities) assignNewIDs(s fsm.IdentityView, c *identity.Claim) (err error) {
 	if c.NewAlias, err = identity.NewID(es.rq.Node.Rand); err != nil {
 		return err
 	}
@@ -136,9 +136,9 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 	if rec.Login.Entity == "" {
 		return nil
 	}
-	n.Store.View(func(m *fsm.Machine) {
-		if e, ok := m.Identities().OfToken(rec.Login.Entity); ok {
-			names = WithinScope(n.provenPolicies(m, &e, rec.Login.Proof), rec.Constraints.Scope())
+	n.root().View(func(v fsm.ScopeView) {
+		if e, ok := v.Identities().OfToken(rec.Login.Entity); ok {
+			names = WithinScope(n.provenPolicies(v, &e, rec.Login.Proof), rec.Constraints.Scope())
 		}
 	})
 	return names
@@ -146,13 +146,13 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 
 // ProvenPolicies is IdentityPolicies for an entity that need not be stored yet.
 func (n *Node) ProvenPolicies(e identity.Entity, proof token.PackedProof) (names []string) {
-	n.Store.View(func(m *fsm.Machine) { names = n.provenPolicies(m, &e, proof) })
+	n.root().View(func(v fsm.ScopeView) { names = n.provenPolicies(v, &e, proof) })
 	return names
 }
 
-func (n *Node) provenPolicies(m *fsm.Machine, e *identity.Entity, proof token.PackedProof) []string {
-	m.WithholdGroups(e, proof)
-	return slices.Clone(n.PolicyUnion(m.Identities().AddPolicies(nil, e), nil))
+func (n *Node) provenPolicies(v fsm.ScopeView, e *identity.Entity, proof token.PackedProof) []string {
+	v.WithholdGroups(e, proof)
+	return slices.Clone(n.PolicyUnion(v.Identities().AddPolicies(nil, e), nil))
 }
 
 // RememberPolicies stores the identity policies of a token for the replay of a response

@@ -23,15 +23,15 @@ type EntityValues struct {
 }
 
 // entityValues returns the values for rec. Without withGroups, the entity seems to have no groups.
-func entityValues(m *fsm.Machine, rec *token.Record, withGroups bool) EntityValues {
-	if rec.Login.Entity == "" || !m.TemplatesApply() {
+func entityValues(view fsm.ScopeView, rec *token.Record, withGroups bool) EntityValues {
+	if rec.Login.Entity == "" || !view.TemplatesApply() {
 		return EntityValues{}
 	}
-	v := EntityValues{id: rec.Login.Entity, mounts: m.MountTable().ByPath()}
-	if e, ok := m.Identities().OfToken(v.id); ok {
-		if v.entity, v.login = e, loginValuesOf(m, rec); withGroups {
-			m.WithholdGroups(&e, rec.Login.Proof)
-			v.groups = m.Identities().Groups(&e)
+	v := EntityValues{id: rec.Login.Entity, mounts: view.MountTable().ByPath()}
+	if e, ok := view.Identities().OfToken(v.id); ok {
+		if v.entity, v.login = e, loginValuesOf(view, rec); withGroups {
+			view.WithholdGroups(&e, rec.Login.Proof)
+			v.groups = view.Identities().Groups(&e)
 		}
 	}
 	return v
@@ -40,7 +40,7 @@ func entityValues(m *fsm.Machine, rec *token.Record, withGroups bool) EntityValu
 // EntityValues returns the values of selectors for a token.
 func (n *Node) EntityValues(rec *token.Record) *EntityValues {
 	v := new(EntityValues)
-	n.Store.View(func(m *fsm.Machine) { *v = entityValues(m, rec, true) })
+	n.root().View(func(view fsm.ScopeView) { *v = entityValues(view, rec, true) })
 	return v
 }
 

@@ -21,11 +21,11 @@ func (ts Tokens) Find(t fsm.Target) (rec token.Record, ok bool) {
 	case rq.Caller.Hash == t.Token, t.Accessor != "" && rq.Caller.Accessor == t.Accessor:
 		return rq.Caller, true
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		if t.Token.IsZero() {
-			rec, ok = m.LookupAccessor(t.Accessor, rq.State.Now)
+			rec, ok = v.LookupAccessor(t.Accessor, rq.State.Now)
 		} else {
-			rec, ok = m.Lookup(t.Token, rq.State.Now)
+			rec, ok = v.Lookup(t.Token, rq.State.Now)
 		}
 	})
 	return rec, ok
@@ -41,7 +41,7 @@ func (ts Tokens) IsLive(text string) bool {
 	h := rq.KeyResolver().TokenHash(token.ID(text))
 	alive := h == rq.Caller.Hash
 	if !alive {
-		rq.Node.Store.View(func(m *fsm.Machine) { alive = m.Tokens().IsAlive(h, rq.State.Now) })
+		rq.Scope().View(func(v fsm.ScopeView) { alive = v.Tokens().IsAlive(h, rq.State.Now) })
 	}
 	return alive
 }
@@ -63,7 +63,7 @@ func (ts Tokens) FindByID(id token.ID) (rec token.Record, ok bool, err error) {
 		return rec, false, err
 	}
 	hash := rq.KeyResolver().TokenHash(id)
-	rq.Node.Store.View(func(m *fsm.Machine) { rec, ok = m.BatchRecord(b, hash), rq.batchAlive(m, b) })
+	rq.Scope().View(func(v fsm.ScopeView) { rec, ok = v.BatchRecord(b, hash), rq.batchAlive(v, b) })
 	return rec, ok, nil
 }
 
@@ -88,8 +88,8 @@ func (ts Tokens) ParentAccessor(rec *token.Record, id token.ID) (parent token.Ac
 		}
 		return parent
 	}
-	ts.rq.Node.Store.View(func(m *fsm.Machine) {
-		if chain := m.Tokens().Chain(rec.Accessor, 1); len(chain) > 0 {
+	ts.rq.Scope().View(func(v fsm.ScopeView) {
+		if chain := v.Tokens().Chain(rec.Accessor, 1); len(chain) > 0 {
 			parent = chain[0].Parent()
 		}
 	})

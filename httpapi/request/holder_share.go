@@ -8,7 +8,7 @@ import (
 )
 
 // Share returns the holder for which the authorized request counts. It must not be called inside
-// Store.View.
+// a view.
 func (p Pacer) Share() limit.Share {
 	rq := p.rq
 	s := rq.Node.RateLimits.ShareOf(rq)
@@ -22,7 +22,7 @@ func (p Pacer) AcquireSlot(slots *limit.SharedSlots) (release func(), err error)
 }
 
 // AwaitCPU waits until the node's scheduler admits a piece of the request's work, for as long as the client
-// does. It must not be called inside Store.View.
+// does. It must not be called inside a view.
 func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), err error) {
 	rq := p.rq
 	job := limit.Job{Work: work, Remote: rq.Input.HTTP.RemoteAddr, Continues: rq.Outcome.UsedCPUSlot}

@@ -41,12 +41,12 @@ func (k KeyResolver) findImported(id token.ID) (token.Hash, bool) {
 }
 
 // findIssued notes which tokens of the request have a custom ID or were adopted. Their form does not
-// tell, and findImported cannot read the state, because it also runs inside Store.View.
-func (k KeyResolver) findIssued(m *fsm.Machine) {
+// tell, and findImported cannot read the state, because it also runs inside a view.
+func (k KeyResolver) findIssued(v fsm.ScopeView) {
 	rq := k.rq
 	named, _ := rq.Input.Data["token"].(string)
 	for _, id := range [...]token.ID{rq.Input.Token, token.ID(named)} {
-		if id != "" && MayBeImported(id) && !slices.Contains(rq.State.issued, id) && k.isIssued(m, id) {
+		if id != "" && MayBeImported(id) && !slices.Contains(rq.State.issued, id) && k.isIssued(v, id) {
 			rq.State.issued, rq.Auth.hash = append(slices.Clip(rq.State.issued), id), token.Hash{}
 		}
 	}
@@ -54,17 +54,17 @@ func (k KeyResolver) findIssued(m *fsm.Machine) {
 
 // IsIssued reports whether a living token that was not imported has, or has had, the value id.
 func (k KeyResolver) IsIssued(id token.ID) (issued bool) {
-	k.rq.Node.Store.View(func(m *fsm.Machine) { issued = k.isIssued(m, id) })
+	k.rq.Scope().View(func(v fsm.ScopeView) { issued = k.isIssued(v, id) })
 	return issued
 }
 
-func (k KeyResolver) isIssued(m *fsm.Machine, id token.ID) bool {
+func (k KeyResolver) isIssued(v fsm.ScopeView, id token.ID) bool {
 	rq := k.rq
 	h := rq.Node.tokenHasher(rq.State.Cluster.Salt).Hash(id)
-	if r := m.Rotations().Of(h); r != nil {
+	if r := v.Rotations().Of(h); r != nil {
 		h = r.Token
 	}
-	return m.Tokens().IsAlive(h, rq.State.Now)
+	return v.Tokens().IsAlive(h, rq.State.Now)
 }
 
 // RequireCurrentHash makes a revocation by value start over after a read barrier if the replica may

@@ -10,8 +10,8 @@ import (
 )
 
 // isLarge reports whether a stored token is costly to decode, to describe and to audit.
-func isLarge(m *fsm.Machine, t fsm.Target) bool {
-	return m.Tokens().Exceeds(t, largeBytes, largeTokenKeys)
+func isLarge(v fsm.ScopeView, t fsm.Target) bool {
+	return v.Tokens().Exceeds(t, largeBytes, largeTokenKeys)
 }
 
 // NewLargeLookups returns the slot for Node.LargeLookups.
@@ -29,17 +29,17 @@ type largeCaller struct {
 
 // postpones reports whether a lookup of the caller h must return at once, because it needs the slot.
 // A request in its turn does not, or the turn would pass while it waits.
-func (l *largeCaller) postpones(rq *Context, m *fsm.Machine, h token.Hash) bool {
-	if l.found || rq.Node.LargeLookups == nil || !isLarge(m, fsm.Target{Token: h}) || rq.Pacer().hasTurn() {
+func (l *largeCaller) postpones(rq *Context, v fsm.ScopeView, h token.Hash) bool {
+	if l.found || rq.Node.LargeLookups == nil || !isLarge(v, fsm.Target{Token: h}) || rq.Pacer().hasTurn() {
 		return false
 	}
-	l.found, l.tree = true, m.Tokens().RootHash(h)
+	l.found, l.tree = true, v.Tokens().RootHash(h)
 	return true
 }
 
-// view runs lookUp inside Store.View, and again in the slot if postpones has stopped it.
-func (l *largeCaller) view(rq *Context, lookUp func(*fsm.Machine)) error {
-	if rq.Node.Store.View(lookUp); !l.found {
+// view runs lookUp inside a view, and again in the slot if postpones has stopped it.
+func (l *largeCaller) view(rq *Context, lookUp func(fsm.ScopeView)) error {
+	if rq.Scope().View(lookUp); !l.found {
 		return nil
 	}
 	if part := rq.Input.Part; part != nil {
@@ -51,7 +51,7 @@ func (l *largeCaller) view(rq *Context, lookUp func(*fsm.Machine)) error {
 		return err
 	}
 	began := time.Now()
-	rq.Node.Store.View(lookUp)
+	rq.Scope().View(lookUp)
 	limit.ReleaseAfterRest(time.Since(began), release)
 	return nil
 }
@@ -112,8 +112,8 @@ func (p Pacer) storedSource(id token.ID) fsm.Target {
 }
 
 func (n *Node) anyIsLarge(targets []fsm.Target) (large bool) {
-	n.Store.View(func(m *fsm.Machine) {
-		large = slices.ContainsFunc(targets, func(t fsm.Target) bool { return isLarge(m, t) })
+	n.root().View(func(v fsm.ScopeView) {
+		large = slices.ContainsFunc(targets, func(t fsm.Target) bool { return isLarge(v, t) })
 	})
 	return large
 }

@@ -25,7 +25,7 @@ func (rq *Context) CheckLeaseQuotas(subjects ...leasecount.Subject) error {
 		return nil
 	}
 	var excess *fsm.QuotaExcess
-	rq.Node.Store.View(func(m *fsm.Machine) { excess = m.LeaseQuotas().Excess(subjects...) })
+	rq.Scope().View(func(v fsm.ScopeView) { excess = v.QuotaExcess(subjects...) })
 	if excess == nil {
 		return nil
 	}

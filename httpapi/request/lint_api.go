@@ -12,21 +12,21 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
-// lintAPI describes the routes and mounts of a node to the linter, for one request.
+// lintAPI describes the routes and mounts of a scope to the linter, for one request.
 type lintAPI struct {
-	node    *Node
+	scope   Scope
 	visible func(mountPath string) bool
 	routes  map[*EngineType][]acl.Route
 }
 
-// LintAPI returns the routes and mounts of the node, for a caller that may work with policies.
-func (n *Node) LintAPI() acl.API { return &lintAPI{node: n, routes: map[*EngineType][]acl.Route{}} }
+// LintAPI returns the routes and mounts of the scope, for a caller that may work with policies.
+func (s Scope) LintAPI() acl.API { return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}} }
 
 // VisibleLintAPI is LintAPI without the mounts in which the caller has no right, so that no warning
 // reveals them.
 func (rq *Context) VisibleLintAPI() acl.API {
 	rights, seen := rq.Node.TokenACL(&rq.Caller, 0), map[string]bool{}
-	return &lintAPI{node: rq.Node, routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
+	return &lintAPI{scope: rq.Scope(), routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
 		if _, ok := seen[path]; !ok {
 			seen[path] = rights.GrantsBelow(path)
 		}
@@ -34,21 +34,21 @@ func (rq *Context) VisibleLintAPI() acl.API {
 	}}
 }
 
-func (a *lintAPI) Routes() []acl.Route { return a.node.LintRoutes() }
+func (a *lintAPI) Routes() []acl.Route { return a.scope.LintRoutes() }
 
 func (a *lintAPI) MountOf(path string) acl.Mount {
 	if i := slices.IndexFunc(mount.Reserved,
 		func(prefix string) bool { return strings.HasPrefix(path, prefix) }); i >= 0 {
 		return acl.Mount{Path: mount.Reserved[i]}
 	}
-	mt := a.node.MountOf(path)
+	mt := a.scope.MountOf(path)
 	return a.describe(&mt)
 }
 
 func (a *lintAPI) Mounts(prefix string) (all []acl.Mount) {
 	var mounts []mount.Mount
-	a.node.Store.View(func(m *fsm.Machine) {
-		m.MountTable().ByPath().From(prefix, func(path string, mt mount.Mount) bool {
+	a.scope.View(func(v fsm.ScopeView) {
+		v.MountTable().ByPath().From(prefix, func(path string, mt mount.Mount) bool {
 			if strings.HasPrefix(path, prefix) {
 				mounts = append(mounts, mt)
 			}
@@ -67,7 +67,7 @@ func (a *lintAPI) describe(mt *mount.Mount) acl.Mount {
 	if mt.Path == "" || a.visible != nil && !a.visible(mt.Path) {
 		return acl.Mount{}
 	}
-	described, t := acl.Mount{Path: mt.Path}, a.node.Engines.Of(mt)
+	described, t := acl.Mount{Path: mt.Path}, a.scope.Engines.Of(mt)
 	switch {
 	case t == nil:
 		return described

@@ -16,9 +16,9 @@ const anyLogin = "*"
 
 // AssumedProof returns the proof for a question about an entity without a token. It has passed every
 // MFA method, and has the metadata of the last login of each alias. No real token may get it.
-func (n *Node) AssumedProof() token.PackedProof {
+func (s Scope) AssumedProof() token.PackedProof {
 	var ids []string
-	for _, method := range n.MFA().Methods() {
+	for _, method := range s.MFA().Methods() {
 		ids = append(ids, method.ID)
 	}
 	return token.Proof{Mount: anyLogin, Methods: token.PackTexts(ids)}.Pack()
@@ -37,13 +37,13 @@ type loginValues struct {
 	strict bool
 }
 
-func loginValuesOf(m *fsm.Machine, rec *token.Record) loginValues {
-	l := loginValues{proof: rec.Login.Proof, strict: m.Enforces(fsm.SwitchLoginProof)}
+func loginValuesOf(v fsm.ScopeView, rec *token.Record) loginValues {
+	l := loginValues{proof: rec.Login.Proof, strict: v.Enforces(fsm.SwitchLoginProof)}
 	switch {
 	case rec.Orphan():
 		l.path, l.meta = rec.Path, rec.Meta
 	case l.proof == "":
-		l.root = new(m.Tokens().Root(rec.Parent))
+		l.root = new(v.Tokens().Root(rec.Parent))
 	}
 	return l
 }

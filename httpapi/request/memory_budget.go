@@ -14,7 +14,7 @@ const maxReclaimWait = time.Second
 
 // Memory returns the memory budget and its usage on the local replica.
 func (n *Node) Memory() (s fsm.MemoryStatus) {
-	n.Store.View(func(m *fsm.Machine) { s = m.Memory() })
+	n.cluster().View(func(v fsm.ClusterView) { s = v.Memory() })
 	return s
 }
 
@@ -27,7 +27,7 @@ func (n *Node) MemoryRefusals() uint64 { return n.memoryRefusals.Load() }
 func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	r, err := rq.proposer().Propose(rq.Ctx, c)
 	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r)) {
-		r, err = rq.Node.Store.Propose(rq.Ctx, c)
+		r, err = rq.Node.store.Propose(rq.Ctx, c)
 	}
 	rq.noteOwnWrite(r.Index)
 	if err == nil && r.OverBudget() {
@@ -53,9 +53,9 @@ func (rq *Context) requireRoom() error {
 func (n *Node) waitForRoom(ctx context.Context, index uint64) (room bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxReclaimWait)
 	defer cancel()
-	for pending := true; pending && !room && ctx.Err() == nil && n.Store.WaitIndex(ctx, index) == nil; {
-		n.Store.View(func(m *fsm.Machine) {
-			room, pending, index = m.Memory().Level() != fsm.MemoryFull, m.FreesMemorySoon(), m.Index()+1
+	for pending := true; pending && !room && ctx.Err() == nil && n.WaitIndex(ctx, index) == nil; {
+		n.cluster().View(func(v fsm.ClusterView) {
+			room, pending, index = v.Memory().Level() != fsm.MemoryFull, v.FreesMemorySoon(), v.Index()+1
 		})
 	}
 	return room

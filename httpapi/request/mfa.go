@@ -32,8 +32,8 @@ func (r MFAResult) String() string {
 type mfaCounts [numberOfMFAResults]atomic.Uint64
 
 // MFA returns the state of multi-factor authentication on the local replica.
-func (n *Node) MFA() (t fsm.MFA) {
-	n.Store.View(func(m *fsm.Machine) { t = m.MFA() })
+func (s Scope) MFA() (t fsm.MFA) {
+	s.View(func(v fsm.ScopeView) { t = v.MFA() })
 	return t
 }
 

@@ -30,7 +30,7 @@ func (rq *Context) CommitMiss(miss *fsm.RecordMiss) error {
 	if err != nil {
 		return err
 	}
-	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	r, err := rq.Node.store.Propose(rq.Ctx, c)
 	if r.Stale { // an undo may have returned the target meanwhile
 		rq.Outcome.Decided = false
 		return apierror.ErrStale
@@ -44,9 +44,9 @@ const maxMissedIDs = 100
 // MissIdentities notes that the request changes entities or groups, in case it is refused because some are deleted.
 func (rq *Context) MissIdentities(ids ...identity.ID) {
 	var missing []string
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		for _, id := range ids {
-			if _, stored := m.Identities().OfToken(id.String()); !stored && m.Identities().Group(id) == nil {
+			if _, stored := v.Identities().OfToken(id.String()); !stored && v.Identities().Group(id) == nil {
 				missing = append(missing, id.String())
 			}
 		}
@@ -58,13 +58,13 @@ func (rq *Context) MissIdentities(ids ...identity.ID) {
 
 // MissOwner is MissIdentities for a text that FindEntity takes.
 func (rq *Context) MissOwner(text string) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if _, found := FindEntity(m, text); found || text == "" {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if _, found := FindEntity(v, text); found || text == "" {
 			return
 		}
 		rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: text}
-		accessor, name := parseAlias(m, text)
-		if _, isAlias := m.MountTable().ByAccessor(accessor); isAlias {
+		accessor, name := parseAlias(v, text)
+		if _, isAlias := v.MountTable().ByAccessor(accessor); isAlias {
 			rq.Outcome.Miss.Accessor, rq.Outcome.Miss.Path = accessor, name
 		}
 	})

@@ -20,20 +20,20 @@ const (
 )
 
 // MountOf returns the mount that serves a path, the zero Mount if none does.
-func (n *Node) MountOf(path string) mount.Mount {
+func (s Scope) MountOf(path string) mount.Mount {
 	for _, mt := range builtinMounts {
 		if strings.HasPrefix(path, mt.Path) {
-			return withAuditKeys(mt, n.Settings())
+			return withAuditKeys(mt, s.Settings())
 		}
 	}
 	var found mount.Mount
-	n.Store.View(func(m *fsm.Machine) { found, _ = m.MountTable().Containing(path) })
+	s.View(func(v fsm.ScopeView) { found, _ = v.MountTable().Containing(path) })
 	return found
 }
 
 // Mounts returns the stored mounts of the local replica, without the built-in ones.
-func (n *Node) Mounts() (all []mount.Mount) {
-	n.Store.View(func(m *fsm.Machine) { all = m.MountTable().All() })
+func (s Scope) Mounts() (all []mount.Mount) {
+	s.View(func(v fsm.ScopeView) { all = v.MountTable().All() })
 	return all
 }
 

@@ -11,8 +11,8 @@ import (
 
 // MountTTLs returns the effective default and maximum TTL of the mount at path.
 func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, _ := m.MountTable().Get(path)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		mt, _ := v.MountTable().Get(path)
 		defaultTTL, maxTTL = EffectiveTTLs(&mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
 	})
 	return defaultTTL, maxTTL

@@ -3,7 +3,6 @@ package request
 import (
 	"context"
 	"io"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,31 +13,12 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/keyring"
-	"github.com/tokengrove/grove/fsm/ordered"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 )
-
-// Store is the replicated state machine. Its methods are safe for concurrent use and return
-// *fsm.Error. They must time out on their own: the pipeline sets no deadline on ctx, because a
-// timer for each request would cost more than all its other bookkeeping.
-type Store interface {
-	// Propose replicates a command, applied at most once, and returns its result.
-	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// Barrier returns when View is linearizable for a read that starts now.
-	Barrier(ctx context.Context) error
-	// WaitIndex returns when the local machine has applied index.
-	WaitIndex(ctx context.Context, index uint64) error
-	// View runs f under the state machine's read lock. f must not block or retain m.
-	View(f func(m *fsm.Machine))
-	// Freeze returns an immutable copy of the local state, for long reads. It fails with
-	// fsm.Unavailable.
-	Freeze() (*fsm.Frozen, error)
-}
 
 // Keys encrypts data with the cluster's keyring. Errors that a client may see are *fsm.Error.
 type Keys interface {
@@ -50,22 +30,6 @@ type Keys interface {
 	Mint() (keyring.Key, error)
 	// Check returns an error if this node cannot decrypt one of the data keys.
 	Check() error
-}
-
-// Undoer is a History that can undo single requests.
-type Undoer interface {
-	// Undo brings back what a request has ended. It can be repeated after any error.
-	Undo(ctx context.Context, ask fsm.UndoRequest) (fsm.UndoReport, error)
-}
-
-// History reads earlier states from an archive. Its errors are *fsm.Error.
-type History interface {
-	// ReadMoment calls read with the finished Rewind. A node holds one such state at a time.
-	ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error
-	// RestoreMoment replaces the state of the cluster. After fsm.Invalid or fsm.Unavailable it is unchanged.
-	RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (fsm.RestoreReport, error)
-	// Drill restores a moment beside the state of the cluster, and verifies it. A failed drill is no error.
-	Drill(ctx context.Context, ask fsm.DrillRequest) (fsm.DrillRun, error)
 }
 
 // Archive is the archive of the cluster.
@@ -85,9 +49,9 @@ type Archive interface {
 	NoteUnloggedToken()
 }
 
-// Node holds the dependencies and caches that all requests on this node share.
+// Node holds the dependencies and caches that all requests on this node share. NewCluster makes one. Its
+// methods answer questions about a token, or about the cluster as far as every scope depends on it.
 type Node struct {
-	Store Store
 	Keys  Keys          // nil if the node has no keyring
 	Audit *audit.Broker // nil disables auditing
 	Log   hclog.Logger
@@ -97,7 +61,6 @@ type Node struct {
 	DefaultTTL, MaxTTL time.Duration
 	Engines            Engines
 	Adopter            Adopter
-	History            History // nil if the node cannot read archives
 	Archive            Archive // nil if the node cannot write one
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
@@ -113,6 +76,9 @@ type Node struct {
 
 	// Undos counts the undos of this node.
 	Undos UndoCounts
+
+	store   *replica
+	history History // nil if the node cannot read archives
 
 	acls           aclCache
 	ownWrites      ownWrites
@@ -133,20 +99,20 @@ func (n *Node) LocalInstant() token.Instant { return token.InstantOf(n.Now()) }
 
 // SupportsVersion reports whether all servers of the cluster support a cluster version.
 func (n *Node) SupportsVersion(version uint32) (ok bool) {
-	n.Store.View(func(m *fsm.Machine) { ok = m.ClusterVersion() >= version })
+	n.root().View(func(v fsm.ScopeView) { ok = v.ClusterVersion() >= version })
 	return ok
 }
 
 // ClusterIdentity returns the identity that the local replica has now.
 func (n *Node) ClusterIdentity() (id fsm.ClusterIdentity) {
-	n.Store.View(func(m *fsm.Machine) { id = m.ClusterIdentity() })
+	n.root().View(func(v fsm.ScopeView) { id = v.ClusterIdentity() })
 	return id
 }
 
 // Archives reports whether the cluster has an archive. A revocation must then reach the log even if its
 // token is dead, because a restore to an earlier moment may bring that token back.
 func (n *Node) Archives() (ok bool) {
-	n.Store.View(func(m *fsm.Machine) { ok = m.Maintenance().Archive().Enabled() })
+	n.cluster().View(func(v fsm.ClusterView) { ok = v.Maintenance().Archive().Enabled() })
 	return ok
 }
 
@@ -161,28 +127,20 @@ func (n *Node) CheckServing(ctx context.Context) error {
 
 // IsPrimary reports whether the local replica shows a cluster that serves clients.
 func (n *Node) IsPrimary() (ok bool) {
-	n.Store.View(func(m *fsm.Machine) { ok = m.Maintenance().Archive().Role == fsm.RolePrimary })
+	n.cluster().View(func(v fsm.ClusterView) { ok = v.Maintenance().Archive().Role == fsm.RolePrimary })
 	return ok
 }
 
-// IsSiteRoot is fsm.Machine.IsSiteRoot on the local replica.
+// IsSiteRoot is fsm.ClusterView.IsSiteRoot on the local replica.
 func (n *Node) IsSiteRoot(t *token.Record) (ok bool) {
-	n.Store.View(func(m *fsm.Machine) { ok = m.IsSiteRoot(t) })
+	n.cluster().View(func(v fsm.ClusterView) { ok = v.IsSiteRoot(t) })
 	return ok
 }
 
 // AuditTable returns the audit configuration of the local replica.
 func (n *Node) AuditTable() (t *table.Table) {
-	n.Store.View(func(m *fsm.Machine) { t = m.Audit() })
+	n.root().View(func(v fsm.ScopeView) { t = v.Audit() })
 	return t
-}
-
-// Policies returns the stored policies of the local replica that have not expired.
-func (n *Node) Policies() []policy.Policy {
-	var all ordered.Map[policy.Policy]
-	var now token.Instant
-	n.Store.View(func(m *fsm.Machine) { all, now = m.Rules().PolicyTable(), m.Now(n.LocalInstant()) })
-	return slices.DeleteFunc(all.Values(), func(p policy.Policy) bool { return p.Expired(now) })
 }
 
 // SyncAudit makes the broker load the current audit table, unless it already uses seen.

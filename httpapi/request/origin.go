@@ -16,10 +16,10 @@ type Origins struct{ rq *Context }
 func (rq *Context) Origins() Origins { return Origins{rq} }
 
 // noteCaller reads the trail of a live caller if the request needs it after its effect, which may end that token.
-func (o Origins) noteCaller(m *fsm.Machine, caller *token.Record, batchParent token.Accessor) {
+func (o Origins) noteCaller(v fsm.ScopeView, caller *token.Record, batchParent token.Accessor) {
 	rq := o.rq
 	if rq.Auth.trail = nil; rq.Input.WrapTTL > 0 || rq.IsAudited() {
-		rq.Auth.trail = m.Tokens().Shorten(m.Tokens().TrailOf(caller, batchParent))
+		rq.Auth.trail = v.Tokens().Shorten(v.Tokens().TrailOf(caller, batchParent))
 	}
 }
 
@@ -36,8 +36,8 @@ func (o Origins) NoteLogin(rec *token.Record) {
 func (o Origins) Caller() token.Trail {
 	rq := o.rq
 	if rq.Auth.trail == nil && rq.HasToken() && rq.BatchTokens().openCaller() == nil {
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			rq.Auth.trail = m.Tokens().Shorten(m.Tokens().TrailOf(&rq.Caller, rq.BatchTokens().ParentOfCaller()))
+		rq.Scope().View(func(v fsm.ScopeView) {
+			rq.Auth.trail = v.Tokens().Shorten(v.Tokens().TrailOf(&rq.Caller, rq.BatchTokens().ParentOfCaller()))
 		})
 	}
 	return rq.Auth.trail
@@ -63,14 +63,14 @@ func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
 
 func (o Origins) callerLives() (alive bool) {
 	rq := o.rq
-	rq.Node.Store.View(func(m *fsm.Machine) { alive = m.Tokens().IsAlive(rq.Caller.Hash, 0) })
+	rq.Scope().View(func(v fsm.ScopeView) { alive = v.Tokens().IsAlive(rq.Caller.Hash, 0) })
 	return alive || rq.Caller.Type == token.Batch
 }
 
 // Admit refuses a new credential with that trail if an incident would contain it.
 func (o Origins) Admit(t token.Trail) error {
 	var locks []fsm.Lock
-	o.rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().ContainmentsOf(t) })
+	o.rq.Scope().View(func(v fsm.ScopeView) { locks = v.Tokens().ContainmentsOf(t) })
 	if len(locks) > 0 {
 		return apierror.New(http.StatusForbidden, refusal.New(refusal.SourceContained, locks[0].Name).Error())
 	}
@@ -80,8 +80,8 @@ func (o Origins) Admit(t token.Trail) error {
 // AdmitAccount refuses a token for a name at the login method with that accessor while an incident contains the
 // account. makers are those of the token.
 func (o Origins) AdmitAccount(accessor, name string, makers token.Origin) (err error) {
-	o.rq.Node.Store.View(func(m *fsm.Machine) {
-		if l, contained := m.ContainmentOfAccount(accessor, name, makers); contained {
+	o.rq.Scope().View(func(v fsm.ScopeView) {
+		if l, contained := v.ContainmentOfAccount(accessor, name, makers); contained {
 			err = apierror.New(http.StatusForbidden, refusal.New(refusal.SourceContained, l.Name).Error())
 		}
 	})
@@ -109,7 +109,7 @@ func (o Origins) stored(t token.Trail) token.Origin {
 	if !o.rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return ""
 	}
-	o.rq.Node.Store.View(func(m *fsm.Machine) { t = m.Tokens().Shorten(t) })
+	o.rq.Scope().View(func(v fsm.ScopeView) { t = v.Tokens().Shorten(t) })
 	return t.Pack()
 }
 

@@ -46,7 +46,7 @@ func (o Origins) OpenClaim(claim string) (token.Origin, error) {
 // the time of the incident spares that.
 func (o Origins) AdmitClaim(claim string) error {
 	var hasIncidents bool
-	o.rq.Node.Store.View(func(m *fsm.Machine) { hasIncidents = len(m.Incidents()) > 0 })
+	o.rq.Node.cluster().View(func(v fsm.ClusterView) { hasIncidents = len(v.Incidents()) > 0 })
 	if !hasIncidents || claim == "" {
 		return nil
 	}

@@ -23,7 +23,7 @@ var errOwnCredentials = apierror.New(http.StatusForbidden,
 // A request concerns the owner if only a template grants it, or if target returns an entity of the
 // caller. The second case spares a plain child, with which tools such as Terraform manage the role of
 // their own login. target runs under the lock of the state, and may be nil.
-func (rq *Context) GuardCredentials(target func(*identity.Store) (identity.Entity, bool)) error {
+func (rq *Context) GuardCredentials(target func(fsm.IdentityView) (identity.Entity, bool)) error {
 	c := &rq.Caller
 	switch {
 	case isOnlyBoundLogin(c), !hasOwner(c):
@@ -103,12 +103,12 @@ func (rq *Context) isGrantedByTemplate() bool {
 }
 
 // callerComesFrom includes the issuers of a detached token, because it has their limits too.
-func (rq *Context) callerComesFrom(target func(*identity.Store) (identity.Entity, bool)) (found bool) {
+func (rq *Context) callerComesFrom(target func(fsm.IdentityView) (identity.Entity, bool)) (found bool) {
 	l := &rq.Caller.Login
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		owner, exists := target(m.Identities())
+	rq.Scope().View(func(v fsm.ScopeView) {
+		owner, exists := target(v.Identities())
 		for id := range strings.FieldsSeq(l.Entity + " " + l.Creators + " " + l.Issuers) {
-			e, _ := m.Identities().OfToken(id)
+			e, _ := v.Identities().OfToken(id)
 			found = found || exists && e.ID == owner.ID
 		}
 	})

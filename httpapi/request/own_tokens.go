@@ -19,7 +19,7 @@ const OwnPrefix = "sys/grove/own/"
 const ownEntityPath = OwnPrefix + "entity"
 
 // Holder returns the caller as the holder of its own tokens. It must not be called inside
-// Store.View.
+// a view.
 func (rq *Context) Holder() fsm.OwnScope {
 	h := fsm.OwnScope{Token: rq.Caller.Hash}
 	if rq.Caller.FromLogin() && rq.Caller.Login.Entity != "" && isOnlyBoundLogin(&rq.Caller) {
@@ -36,7 +36,7 @@ var MethodsOfPeople = []string{"userpass", "ldap", "github"}
 // isSignIn reports whether the token of a login belongs to a person, as far as its method tells.
 func (n *Node) isSignIn(rec *token.Record) bool {
 	var mt mount.Mount
-	n.Store.View(func(m *fsm.Machine) { mt, _ = m.MountTable().Containing(rec.Path) })
+	n.root().View(func(v fsm.ScopeView) { mt, _ = v.MountTable().Containing(rec.Path) })
 	if mt.Type == "jwt" || mt.Type == "oidc" {
 		return strings.HasPrefix(rec.Path, mt.Path+"oidc/") // the flow in a browser
 	}
@@ -48,9 +48,9 @@ func (n *Node) isSignIn(rec *token.Record) bool {
 func (ts Tokens) FindOwn(a token.Accessor) (rec token.Record, ok bool) {
 	rq := ts.rq
 	h := rq.Holder()
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if m.Tokens().Holds(h, a, rq.State.Now) {
-			rec, ok = m.LookupAccessor(a, rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if v.Tokens().Holds(h, a, rq.State.Now) {
+			rec, ok = v.LookupAccessor(a, rq.State.Now)
 		}
 	})
 	return rec, ok

@@ -55,7 +55,7 @@ func (rq *Context) AwaitOwnWrites(frequent bool) {
 	if w == nil || time.Since(w.answered) >= ownWritePatience {
 		return
 	}
-	if store, ok := rq.Node.Store.(changeWaiter); ok {
+	if store := rq.Node.store.changes; store != nil {
 		ctx, cancel := context.WithDeadline(rq.Ctx, w.answered.Add(ownWritePatience))
 		defer cancel()
 		store.WaitForChange(ctx, w.index-1)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
@@ -21,7 +22,7 @@ func (rq *Context) proposer() proposer {
 	if part, ok := rq.Input.Part.(proposer); ok {
 		return part
 	}
-	return rq.Node.Store
+	return rq.Node.store
 }
 
 // CommandCaller returns the Caller field for a command. It omits a batch token, which Propose
@@ -37,6 +38,9 @@ func (rq *Context) CommandCaller() fsm.Caller {
 // wrapped response. It returns a refusal by apply as an error. Handlers must pass apierror.ErrStale
 // on, so that the pipeline starts over.
 func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
+	if err := rq.checkScope(c); err != nil {
+		return fsm.Result{}, err
+	}
 	var passOn func()
 	if rq.Node.Adopter != nil {
 		passOn = rq.Node.Adopter.PrepareRevocation(rq, c, rq.Auth.adopted)
@@ -119,6 +123,9 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 // ProposeFirstStep replicates the first command of a request that needs two. It charges nothing and
 // does not decide the request; the second command does both.
 func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
+	if err := rq.checkScope(c); err != nil {
+		return fsm.Result{}, err
+	}
 	if err := rq.Meter().checkCommandCost(c); err != nil {
 		return fsm.Result{}, err
 	}
@@ -172,4 +179,22 @@ func (rq *Context) withIdempotencyKey(c fsm.Command) (fsm.Command, error) {
 		return nil, err
 	}
 	return fsm.NewOnce(k.Key, k.Digest, sealed, c)
+}
+
+// ProposeAside replicates a command that supports the request, such as a clean-up. It has no attachments,
+// and does not decide the request. A refusal by apply is in the result.
+func (rq *Context) ProposeAside(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	if err := rq.checkScope(c); err != nil {
+		return fsm.Result{}, err
+	}
+	return rq.Node.store.Propose(ctx, c)
+}
+
+// checkScope refuses a command of the cluster unless the route belongs to the cluster too. The error is
+// internal, because only a wrong declaration causes it.
+func (rq *Context) checkScope(c fsm.Command) error {
+	if rq.ofCluster || fsm.IsScoped(c) {
+		return nil
+	}
+	return fmt.Errorf("a scoped route has proposed %T, which belongs to the cluster", c)
 }

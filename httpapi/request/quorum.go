@@ -10,7 +10,7 @@ import (
 func (rq *Context) TryBarrier(timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(rq.Ctx, timeout)
 	defer cancel()
-	if rq.Node.Store.Barrier(ctx) != nil {
+	if rq.Node.Barrier(ctx) != nil {
 		return false
 	}
 	rq.State.BarrierPassed, rq.State.Staleness, rq.State.Local = true, -1, false

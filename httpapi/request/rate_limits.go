@@ -36,6 +36,6 @@ func (rq *Context) RateConfig() quota.Config {
 		return t.Config
 	}
 	var c quota.Config
-	rq.Node.Store.View(func(m *fsm.Machine) { c = m.RateQuotas().Config() })
+	rq.Node.cluster().View(func(v fsm.ClusterView) { c = v.RateQuotas().Config() })
 	return c
 }

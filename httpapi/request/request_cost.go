@@ -61,8 +61,8 @@ func (mt Meter) checkCommandCost(c fsm.Command) error {
 func (mt Meter) isAnswered() (answered bool) {
 	rq := mt.rq
 	if rq.Idempotency != nil {
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			_, answered = m.Deduplication().Answer(rq.Caller.Hash, rq.Idempotency.Key, rq.State.Now)
+		rq.Scope().View(func(v fsm.ScopeView) {
+			_, answered = v.Deduplication().Answer(rq.Caller.Hash, rq.Idempotency.Key, rq.State.Now)
 		})
 	}
 	return answered
@@ -126,10 +126,10 @@ func (mt Meter) budgetGainsRoom(r *fsm.Result) bool {
 	ctx, cancel := context.WithTimeout(rq.Ctx, maxReclaimWait)
 	defer cancel()
 	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil &&
-		rq.Node.Store.WaitIndex(ctx, index) == nil; {
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			room = hasRoom(m.TokenBudgets().Chain(id, 0))
-			pending, index = m.Tokens().HasDead(at), m.Index()+1
+		rq.Node.WaitIndex(ctx, index) == nil; {
+		rq.Scope().View(func(v fsm.ScopeView) {
+			room = hasRoom(v.TokenBudgets().Chain(id, 0))
+			pending, index = v.Tokens().HasDead(at), v.Index()+1
 		})
 	}
 	return room

@@ -117,8 +117,8 @@ func (w Wrapper) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration) (
 			TTL: ttl, Content: sealed, CountsFor: w.countsFor(),
 		},
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if m.ClusterVersion() >= wrapCreatorVersion {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if v.ClusterVersion() >= wrapCreatorVersion {
 			w.pending.command.Creator = rq.Caller.Hash
 		}
 	})
@@ -150,7 +150,7 @@ func (w Wrapper) checkStorage() error {
 		return nil
 	}
 	full := false
-	rq.Node.Store.View(func(m *fsm.Machine) { full = m.CubbyholeStore().Full() })
+	rq.Scope().View(func(v fsm.ScopeView) { full = v.CubbyholeStore().Full() })
 	if full {
 		return errCubbyholesFull
 	}

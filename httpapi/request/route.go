@@ -2,6 +2,7 @@ package request
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/gorilla/mux"
@@ -19,6 +20,9 @@ type Route struct {
 
 	Entrance Entrance
 	Workload Workload
+	// Scoped declares that the route needs one scope, and nothing else of the cluster. Its handlers cannot call
+	// Context.Cluster, and can propose only commands for which fsm.IsScoped holds.
+	Scoped bool
 	// InAnyRole marks the routes that operate the cluster itself. A standby serves no others.
 	InAnyRole bool
 
@@ -36,7 +40,16 @@ type Route struct {
 	// Canonicalize normalizes the path variables before the ACL check. It may be nil.
 	Canonicalize Canonicalizer
 	// Exists distinguishes create from update. It is nil where Vault has no existence check.
-	Exists func(rq *Context, m *fsm.Machine) bool
+	Exists func(rq *Context, v fsm.ScopeView) bool
+}
+
+// Scoped returns copies of the routes in which that field is set.
+func Scoped(routes []Route) []Route {
+	routes = slices.Clone(routes)
+	for i := range routes {
+		routes[i].Scoped = true
+	}
+	return routes
 }
 
 // InAnyRole sets that field in all routes, and returns them.
@@ -94,8 +107,9 @@ func (rt *Route) ChargesFirst(op acl.Operation) bool {
 	return ok && !o.Write && !o.ChargeAfterRun && !o.Free
 }
 
-// Resolve finds the operation for rq and decodes rq.Fields.
+// Resolve finds the operation for rq, decodes rq.Fields, and gives rq the scope that the route declares.
 func (rt *Route) Resolve(rq *Context) (Operation, error) {
+	rq.ofCluster = !rt.Scoped
 	op, ok := rt.Ops[rq.Op]
 	switch {
 	case ok:

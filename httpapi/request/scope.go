@@ -1,23 +1,42 @@
 package request
 
-import "slices"
+import (
+	"slices"
 
-// WithinScope returns the policies that a sorted scope names. An empty scope names all of them.
-func WithinScope(policies, scope []string) []string {
-	within, _ := splitByScope(policies, scope)
-	return within
+	"github.com/tokengrove/grove/engine/password"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// Scope reads one scope on the local replica. Root is the only scope so far.
+type Scope struct{ *Node }
+
+// Scope returns the scope of the request. For a route of the cluster, that is the root scope.
+func (rq *Context) Scope() Scope { return rq.Node.root() }
+
+func (n *Node) root() Scope { return Scope{n} }
+
+// View runs read under the state machine's read lock. read must not block, call View, or keep v.
+func (s Scope) View(read func(v fsm.ScopeView)) { s.store.view(read, nil) }
+
+// Freeze returns an immutable copy, for long reads. It fails with fsm.Unavailable.
+func (s Scope) Freeze() (fsm.FrozenScope, error) {
+	state, err := s.cluster().Freeze()
+	return state.Root(), err
 }
 
-func splitByScope(policies, scope []string) (within, outside []string) {
-	if len(scope) == 0 {
-		return policies, nil
-	}
-	for _, name := range policies {
-		if _, found := slices.BinarySearch(scope, name); found {
-			within = append(within, name)
-		} else {
-			outside = append(outside, name)
-		}
-	}
-	return within, outside
+// Policies returns the stored policies that have not expired.
+func (s Scope) Policies() []policy.Policy {
+	var all ordered.Map[policy.Policy]
+	var now token.Instant
+	s.View(func(v fsm.ScopeView) { all, now = v.Rules().PolicyTable(), v.Now(s.LocalInstant()) })
+	return slices.DeleteFunc(all.Values(), func(p policy.Policy) bool { return p.Expired(now) })
+}
+
+// PasswordPolicies returns the policies that generate passwords.
+func (s Scope) PasswordPolicies() (ps password.Policies) {
+	s.View(func(v fsm.ScopeView) { ps = password.Stored(v) })
+	return ps
 }

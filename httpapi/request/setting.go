@@ -6,8 +6,8 @@ import (
 )
 
 // Settings returns the built-in configuration of the local replica.
-func (n *Node) Settings() (t setting.Table) {
-	n.Store.View(func(m *fsm.Machine) { t = m.Settings() })
+func (s Scope) Settings() (t setting.Table) {
+	s.View(func(v fsm.ScopeView) { t = v.Settings() })
 	return t
 }
 

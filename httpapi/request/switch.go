@@ -24,9 +24,9 @@ type Switch struct {
 	Affected func(rq *Context, visit func(wire.SwitchEffect)) error
 }
 
-// Enforces is fsm.Machine.Enforces for the local replica.
+// Enforces is fsm.ScopeView.Enforces for the local replica.
 func (n *Node) Enforces(s fsm.Switch) (enforced bool) {
-	n.Store.View(func(m *fsm.Machine) { enforced = m.Enforces(s) })
+	n.root().View(func(v fsm.ScopeView) { enforced = v.Enforces(s) })
 	return enforced
 }
 

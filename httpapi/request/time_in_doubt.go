@@ -10,7 +10,7 @@ import (
 )
 
 // Timekeeper is implemented by a Store whose nodes have their own clocks. Its methods do not block, and
-// may be called inside Store.View.
+// may be called inside a view.
 type Timekeeper interface {
 	// TimeInDoubt returns how much later than Node.Now it may be, because all voters were off and their
 	// clocks disagree. Deadlines that were set after since are not in doubt.
@@ -26,7 +26,7 @@ var ErrInDoubt = apierror.New(http.StatusServiceUnavailable, "the credential or 
 // doubtfulUntil returns the latest time that it may be for a deadline that was set at an instant. It
 // returns 0 if Node.Now is certain for that deadline.
 func (rq *Context) doubtfulUntil(set token.Instant) token.Instant {
-	if clock, ok := rq.Node.Store.(Timekeeper); ok {
+	if clock := rq.Node.store.clock; clock != nil {
 		if pause, since := clock.TimeInDoubt(); pause > 0 && set <= since {
 			return rq.State.Now.Add(pause)
 		}
@@ -35,7 +35,7 @@ func (rq *Context) doubtfulUntil(set token.Instant) token.Instant {
 }
 
 // inDoubt reports whether a live token has expired by the clock of one voter. batch is nil for a service token.
-func (rq *Context) inDoubt(m *fsm.Machine, rec *token.Record, batch *fsm.BatchToken) bool {
+func (rq *Context) inDoubt(v fsm.ScopeView, rec *token.Record, batch *fsm.BatchToken) bool {
 	set := max(rec.Created, rec.Renewed)
 	if batch != nil {
 		set = batch.Resumed // no entry has recorded Created, which may be later than the last stamp
@@ -44,17 +44,17 @@ func (rq *Context) inDoubt(m *fsm.Machine, rec *token.Record, batch *fsm.BatchTo
 	case latest == 0:
 		return false
 	case batch != nil:
-		return !m.BatchAlive(batch, latest)
+		return !v.BatchAlive(batch, latest)
 	default:
-		return rec.Expired(latest) || !m.Tokens().IsAlive(rec.Hash, latest)
+		return rec.Expired(latest) || !v.Tokens().IsAlive(rec.Hash, latest)
 	}
 }
 
-// CheckDoubt returns ErrInDoubt if ClockGate would refuse a live token. It must not be called inside Store.View.
+// CheckDoubt returns ErrInDoubt if ClockGate would refuse a live token. It must not be called inside a view.
 func (ts Tokens) CheckDoubt(rec *token.Record) error {
 	doubtful := ts.rq.CheckDeadline(max(rec.Created, rec.Renewed), rec.Deadline) != nil
 	if !doubtful && rec.Type != token.Batch && ts.rq.doubtfulUntil(rec.Created) != 0 {
-		ts.rq.Node.Store.View(func(m *fsm.Machine) { doubtful = ts.rq.inDoubt(m, rec, nil) })
+		ts.rq.Scope().View(func(v fsm.ScopeView) { doubtful = ts.rq.inDoubt(v, rec, nil) })
 	}
 	if doubtful {
 		return ErrInDoubt
@@ -76,8 +76,8 @@ func (rq *Context) CheckDeadline(set, deadline token.Instant) error {
 // A credential that is not stored must carry the result, and pass it to CheckDeadline as set. Its time
 // of issue does not tell on which side of a pause it was made, because time resumes at the last entry.
 func (rq *Context) NoteDeadline(deadline token.Instant) (resumed token.Instant) {
-	clock, ok := rq.Node.Store.(Timekeeper)
-	if !ok {
+	clock := rq.Node.store.clock
+	if clock == nil {
 		return 0
 	}
 	clock.NoteDeadline(deadline)
@@ -87,11 +87,11 @@ func (rq *Context) NoteDeadline(deadline token.Instant) (resumed token.Instant) 
 	return 0
 }
 
-// batchAlive is fsm.Machine.BatchAlive. It notes the deadline again, because the node that has issued
+// batchAlive is fsm.ScopeView.BatchAlive. It notes the deadline again, because the node that has issued
 // the token may have stopped since.
-func (rq *Context) batchAlive(m *fsm.Machine, b *fsm.BatchToken) bool {
-	if clock, ok := rq.Node.Store.(Timekeeper); ok && b.Created.Add(b.TTL) > m.Now(0) {
+func (rq *Context) batchAlive(v fsm.ScopeView, b *fsm.BatchToken) bool {
+	if clock := rq.Node.store.clock; clock != nil && b.Created.Add(b.TTL) > v.Now(0) {
 		clock.NoteDeadline(b.Created.Add(b.TTL))
 	}
-	return m.BatchAlive(b, rq.State.Now)
+	return v.BatchAlive(b, rq.State.Now)
 }

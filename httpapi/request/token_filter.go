@@ -23,7 +23,7 @@ func (s Selection) ListFilter() (*filter.Filter, error) { return s.parse(filter.
 func (s Selection) parse(parse func(filter.Dialect, string) (*filter.Filter, error)) (*filter.Filter, error) {
 	rq := s.rq
 	var dialect filter.Dialect
-	rq.Node.Store.View(func(m *fsm.Machine) { dialect = m.FilterDialect() })
+	rq.Scope().View(func(v fsm.ScopeView) { dialect = v.FilterDialect() })
 	// The current dialect comes first, because only it bounds the work of parsing.
 	f, err := parse(filter.Current, rq.Fields.Text("filter"))
 	if err == nil {
@@ -47,7 +47,7 @@ func (s Selection) parse(parse func(filter.Dialect, string) (*filter.Filter, err
 
 // Search returns a search of a frozen copy of the local replica, which delays no other request.
 func (s Selection) Search() (*fsm.Search, error) {
-	f, err := s.rq.Node.Store.Freeze()
+	f, err := s.rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +57,8 @@ func (s Selection) Search() (*fsm.Search, error) {
 // MatchesCaller reports whether a lock with the filter would suspend the caller.
 func (s Selection) MatchesCaller(f *filter.Filter) (matches bool) {
 	rq := s.rq
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		matches = m.Tokens().WouldLock(f, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		matches = v.Tokens().WouldLock(f, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 	})
 	return matches
 }

@@ -8,7 +8,7 @@ import (
 
 // UseRecorder is implemented by a Store that replicates the last use of tokens.
 type UseRecorder interface {
-	// RecordUse collects a use in memory. It must not be called inside Store.View.
+	// RecordUse collects a use in memory. It must not be called inside a view.
 	RecordUse(h token.Hash, at token.Instant)
 }
 
@@ -37,22 +37,22 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		t.Record.Hash = rq.KeyResolver().TokenHash(id)
 	}
 	isCaller := id != "" && id == rq.Input.Token
-	err = t.large.view(rq, func(m *fsm.Machine) {
+	err = t.large.view(rq, func(v fsm.ScopeView) {
 		switch {
-		case isCaller && t.large.postpones(rq, m, t.Record.Hash):
+		case isCaller && t.large.postpones(rq, v, t.Record.Hash):
 			return
 		case batch != nil:
-			t.Record, t.alive = m.BatchRecord(batch, t.Record.Hash), rq.batchAlive(m, batch)
+			t.Record, t.alive = v.BatchRecord(batch, t.Record.Hash), rq.batchAlive(v, batch)
 			t.BatchParent = batch.Parent
 		case id != "":
-			t.Record, t.alive = m.Lookup(t.Record.Hash, now)
+			t.Record, t.alive = v.Lookup(t.Record.Hash, now)
 		default:
-			t.Record, t.alive = m.LookupAccessor(accessor, now)
+			t.Record, t.alive = v.LookupAccessor(accessor, now)
 		}
-		t.Status = statusOf(m, t.Record.Hash, batch, now)
-		t.InDoubt = t.alive && rq.inDoubt(m, &t.Record, batch)
+		t.Status = statusOf(v, t.Record.Hash, batch, now)
+		t.InDoubt = t.alive && rq.inDoubt(v, &t.Record, batch)
 		if isCaller && t.alive {
-			rq.Origins().noteCaller(m, &t.Record, t.BatchParent)
+			rq.Origins().noteCaller(v, &t.Record, t.BatchParent)
 		}
 	})
 	if err != nil {
@@ -69,11 +69,11 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 }
 
 // statusOf returns the status of batch, or of the service token h if batch is nil.
-func statusOf(m *fsm.Machine, h token.Hash, batch *fsm.BatchToken, now token.Instant) fsm.TokenStatus {
+func statusOf(v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken, now token.Instant) fsm.TokenStatus {
 	if batch != nil {
-		return m.Tokens().BatchStatus(batch, now)
+		return v.Tokens().BatchStatus(batch, now)
 	}
-	return m.Tokens().Status(h, now)
+	return v.Tokens().Status(h, now)
 }
 
 // IgnoresLocks reports whether a locked token may request op. rt may be nil.

@@ -23,8 +23,8 @@ type UsageCounter interface {
 
 // Count adds this request to the usage of a token that tracks it.
 func (u Usage) Count(rec *token.Record, allowed bool, from usage.Origin) {
-	counter, ok := u.rq.Node.Store.(UsageCounter)
-	if !ok || !rec.TrackUsage {
+	counter := u.rq.Node.store.usage
+	if counter == nil || !rec.TrackUsage {
 		return
 	}
 	counts := usage.Counts{Refused: 1}

@@ -17,9 +17,9 @@ func (n *Node) ForeignCustomerKeys(rec *token.Record) (keys []string) {
 		if !strings.EqualFold(key, budget.CustomerKey) {
 			continue
 		}
-		n.Store.View(func(m *fsm.Machine) {
-			budgets := m.TokenBudgets()
-			if ro, _ := m.Rules().Role(rec.Role); ro.KeyPlan != "" || budgets.Chain(rec.Budget, 0).Customer() != nil {
+		n.root().View(func(v fsm.ScopeView) {
+			budgets := v.TokenBudgets()
+			if ro, _ := v.Rules().Role(rec.Role); ro.KeyPlan != "" || budgets.Chain(rec.Budget, 0).Customer() != nil {
 				return
 			}
 			id, err := customername.ID(strings.TrimSpace(name))

@@ -26,7 +26,7 @@ type Profile struct {
 }
 
 // Profile returns the profile of the token id, whose record is rec. It is empty if it depends on
-// more ancestors than a request may read. It must not be called inside Store.View.
+// more ancestors than a request may read. It must not be called inside a view.
 func (ts Tokens) Profile(rec *token.Record, id token.ID) Profile {
 	parent := fsm.Target{Token: rec.Parent}
 	if rec.Type == token.Batch && rec.DependsOnParent() {
@@ -82,7 +82,7 @@ func (n *Node) profile(rec *token.Record, parent fsm.Target) (p Profile, known b
 		return storedProfile(rec), true
 	}
 	var ancestors []forest.TokenCopy
-	n.Store.View(func(m *fsm.Machine) { ancestors = m.Tokens().Lineage(parent) })
+	n.root().View(func(v fsm.ScopeView) { ancestors = v.Tokens().Lineage(parent) })
 	heirs, source := []*token.Record(nil), rec
 	for i := 0; source.DependsOnParent(); i++ {
 		if i == len(ancestors) {
@@ -189,7 +189,7 @@ func foldKey(key string) string {
 // nothing to it.
 func (n *Node) VouchedOwner(rec *token.Record) (owner fsm.Owner) {
 	if rec.Login.Entity != "" {
-		n.Store.View(func(m *fsm.Machine) { owner = m.ProvenOwner(rec.Login) })
+		n.root().View(func(v fsm.ScopeView) { owner = v.ProvenOwner(rec.Login) })
 	}
 	if rec.Limits.Summary().RuleSets > 0 || len(rec.Constraints.Scope()) > 0 {
 		owner.Groups = nil

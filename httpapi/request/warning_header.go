@@ -50,7 +50,7 @@ func ListNames(items []string) string {
 func (rq *Context) AdviseOfMissingPolicies(names []string) {
 	names = names[:min(len(names), MaxPolicyNames)]
 	// A lagging replica must not cause a false warning.
-	if len(rq.MissingPolicies(names)) == 0 || rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+	if len(rq.MissingPolicies(names)) == 0 || rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
 		return
 	}
 	missing := rq.MissingPolicies(names)
@@ -64,9 +64,9 @@ func (rq *Context) AdviseOfMissingPolicies(names []string) {
 
 // MissingPolicies returns those of the names that are no policy on the local replica.
 func (rq *Context) MissingPolicies(names []string) (missing []string) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		for _, name := range names {
-			if _, ok := m.Rules().LivePolicy(name, rq.State.Now); !ok && name != policy.Root {
+			if _, ok := v.Rules().LivePolicy(name, rq.State.Now); !ok && name != policy.Root {
 				missing = append(missing, name)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // countsFor returns the holder for which the wrapping token of this request counts, zero below
-// fsm.CreatorVersion. It must not be called inside Store.View.
+// fsm.CreatorVersion. It must not be called inside a view.
 func (w Wrapper) countsFor() fsm.WrapHolder {
 	rq := w.rq
 	if rq.Caller.Hash.IsZero() || !rq.Node.SupportsVersion(fsm.CreatorVersion) {
@@ -43,10 +43,10 @@ func (w Wrapper) CountAs(replaced *token.Record) {
 
 // countFor makes the wrapping token of the last WrapBody count for the entity of a login.
 func (w Wrapper) countFor(entity string) {
-	w.rq.Node.Store.View(func(m *fsm.Machine) {
-		if m.ClusterVersion() >= fsm.CreatorVersion {
+	w.rq.Scope().View(func(v fsm.ScopeView) {
+		if v.ClusterVersion() >= fsm.CreatorVersion {
 			w.pending.command.CountsFor = fsm.WrapHolder{
-				Login: token.Login{Entity: entity}.ForWrapping(), Decided: m.StateVersion(),
+				Login: token.Login{Entity: entity}.ForWrapping(), Decided: v.StateVersion(),
 			}
 		}
 	})

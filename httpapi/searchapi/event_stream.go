@@ -144,7 +144,7 @@ func (st *eventStream) follow(ctx context.Context) error {
 		case <-changed:
 			barrierPassed = false
 		case <-heartbeat.C:
-			if err := st.rq.Node.Store.Barrier(ctx); err != nil {
+			if err := st.rq.Node.Barrier(ctx); err != nil {
 				return apierror.AsUnavailable(err)
 			}
 			barrierPassed = true

@@ -164,7 +164,7 @@ func (st *eventStream) sendSummary(data []byte, head event.Position) error {
 
 // sendSummaryHeartbeat sends an empty summary, which shows that the node has a quorum.
 func (st *eventStream) sendSummaryHeartbeat(ctx context.Context) error {
-	if err := st.rq.Node.Store.Barrier(ctx); err != nil {
+	if err := st.rq.Node.Barrier(ctx); err != nil {
 		return apierror.AsUnavailable(err)
 	}
 	return st.sendSummary(st.summarizeUpTo(st.position), st.position)

@@ -129,7 +129,7 @@ func eventsGone(err error) error {
 
 // eventQuery holds the parameters of a request for events.
 type eventQuery struct {
-	node      *request.Node
+	scope     request.Scope
 	filter    *filter.Filter
 	types     map[fsm.EventType]bool // empty: all
 	after     *event.Position        // may be nil
@@ -152,7 +152,7 @@ func parseEventQuery(rq *request.Context) (q *eventQuery, err error) {
 		return nil, apierror.BadRequest("summary can only be combined with after and heartbeat")
 	}
 	q = &eventQuery{
-		node: rq.Node, last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat,
+		scope: rq.Scope(), last: int(rq.Fields.Integer("last")), heartbeat: defaultHeartbeat,
 		summary: rq.Fields.Boolean("summary"),
 	}
 	if text := cmp.Or(rq.Input.HTTP.Header.Get("Last-Event-ID"), rq.Fields.Text("after")); text != "" {
@@ -211,14 +211,14 @@ func (q *eventQuery) matches(m *event.Message) (matches bool) {
 	if rec == nil {
 		return m.Event.Detail == nil || m.Event.Detail.Lease == "" && m.Event.Detail.Serial == ""
 	}
-	t := filter.Token{Record: rec, Calendar: q.node.Calendar()}
+	t := filter.Token{Record: rec, Calendar: q.scope.Calendar()}
 	if parent != "" {
 		t.Ancestors = []token.Accessor{parent}
 	}
 	if !q.filter.ReadsOwners() {
 		return q.filter.Match(&t, m.At)
 	}
-	q.node.Store.View(func(state *fsm.Machine) {
+	q.scope.View(func(state fsm.ScopeView) {
 		t.Owners = state.Owners()
 		matches = q.filter.Match(&t, m.At)
 	})

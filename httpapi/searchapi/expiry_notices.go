@@ -35,7 +35,7 @@ func noticeRoutes() []request.Route {
 }
 
 func currentNotices(rq *request.Context) (ns fsm.Notices) {
-	rq.Node.Store.View(func(m *fsm.Machine) { ns = m.Notices() })
+	rq.Cluster().View(func(v fsm.ClusterView) { ns = v.Notices() })
 	return ns
 }
 
@@ -148,7 +148,7 @@ func updateNoticeSubject(rq *request.Context, c *fsm.NoticeCertificates) error {
 
 // warnUnlessCertificateMount does not judge the engine of an embedding program, which has no type name.
 func warnUnlessCertificateMount(rq *request.Context, path string) {
-	mt := rq.Node.MountOf(path)
+	mt := rq.Scope().MountOf(path)
 	switch t := rq.Node.Engines.Of(&mt); {
 	case mt.Path != path:
 		rq.Warn("no secrets engine is mounted at %.128q, so nothing is announced until there is one", path)

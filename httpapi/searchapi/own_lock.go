@@ -70,7 +70,7 @@ func decodeOwnLock(rq *request.Context) (l fsm.HolderLock, err error) {
 func listOwnLocks(rq *request.Context) (*wire.Response, error) {
 	var locks []fsm.AttachedLock
 	holder := rq.Holder()
-	rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().OwnLocks(holder, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { locks = v.Tokens().OwnLocks(holder, rq.State.Now) })
 	if len(locks) == 0 {
 		return nil, apierror.ErrNotFound
 	}
@@ -103,7 +103,7 @@ func readHolderLocks(rq *request.Context) (*wire.Response, error) {
 		return nil, errUnknownAccessor
 	}
 	var locks []fsm.AttachedLock
-	rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().HolderLocksOf(rec.Accessor, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { locks = v.Tokens().HolderLocksOf(rec.Accessor, rq.State.Now) })
 	rows := make([]*ownLockData, len(locks))
 	for i, l := range locks {
 		rows[i] = newOwnLockData(rq.Calendar(), &l.HolderLock, []token.Accessor{l.Accessor})

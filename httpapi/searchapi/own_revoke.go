@@ -72,9 +72,9 @@ func filterForUnadopted(rq *request.Context, holder fsm.OwnScope) string {
 		return ""
 	}
 	var holdsEntity, adopted bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rec, alive := m.Lookup(holder.Token, rq.State.Now)
-		holdsEntity, adopted = m.Tokens().HoldsEntity(holder), alive && m.Adoptions().Has(rec.Accessor)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rec, alive := v.Lookup(holder.Token, rq.State.Now)
+		holdsEntity, adopted = v.Tokens().HoldsEntity(holder), alive && v.Adoptions().Has(rec.Accessor)
 	})
 	if !holdsEntity {
 		if adopted {
@@ -97,8 +97,8 @@ func selectOwnUsedUp(rq *request.Context, holder fsm.OwnScope) (selected []token
 		if id := token.ID(rq.Fields.Text("token")); id != "" {
 			target.Token = rq.KeyResolver().FindRevoked(id).Token
 		}
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			if a := m.Deduplication().UsedUpAccessor(target); a != "" {
+		rq.Scope().View(func(v fsm.ScopeView) {
+			if a := v.Deduplication().UsedUpAccessor(target); a != "" {
 				selected = append(selected, a)
 			}
 		})
@@ -111,8 +111,8 @@ func selectOwnUsedUp(rq *request.Context, holder fsm.OwnScope) (selected []token
 	bounded, below := f.Bounded(), token.Accessor(rq.Fields.Text("below"))
 	for from, more := "", true; more; more = from != "" {
 		var page []token.Accessor
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			page, from = m.Deduplication().OwnUsedUp(holder, below, bounded, from, rq.State.Now)
+		rq.Scope().View(func(v fsm.ScopeView) {
+			page, from = v.Deduplication().OwnUsedUp(holder, below, bounded, from, rq.State.Now)
 		})
 		if selected = append(selected, page...); len(selected) > fsm.MaxOwnTargets {
 			rq.Warn("More than %d used-up tokens can still repeat their last request: revoke again to end the rest.",
@@ -162,9 +162,9 @@ func countOwnLeases(rq *request.Context, tokens []*ownToken) (byEngine map[strin
 			rq.Warn("only the first %d leases are counted", total)
 			break
 		}
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			for _, l := range m.Leases().OwnedBy(t.Hash, 0, maxOwnReportLeases-total, rq.State.Now) {
-				mt, _ := m.MountTable().Containing(l.ID)
+		rq.Scope().View(func(v fsm.ScopeView) {
+			for _, l := range v.Leases().OwnedBy(t.Hash, 0, maxOwnReportLeases-total, rq.State.Now) {
+				mt, _ := v.MountTable().Containing(l.ID)
 				byEngine[mt.Path]++
 				total++
 			}

@@ -43,9 +43,9 @@ func (t *ownToken) isBelow(ancestor *ownToken) bool {
 func loadOwnSet(rq *request.Context, below token.Accessor) *ownSet {
 	s := &ownSet{rq: rq, holder: rq.Holder(), byAccessor: map[token.Accessor]*ownToken{}}
 	var members []forest.Member
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		members, s.complete = m.Tokens().OwnTokens(s.holder, below, rq.State.Now)
-		s.trackedSince = m.Tokens().TrackedSince()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		members, s.complete = v.Tokens().OwnTokens(s.holder, below, rq.State.Now)
+		s.trackedSince = v.Tokens().TrackedSince()
 	})
 	forest.SortMembers(members)
 	for _, m := range members {
@@ -91,7 +91,7 @@ func parseOwnFilter(rq *request.Context, parse func(string) (*filter.Filter, err
 
 // matching returns the tokens that match a filter, oldest first.
 func (s *ownSet) matching(f *filter.Filter) (matches []*ownToken, err error) {
-	owners, readsLocks := &cachedOwners{node: s.rq.Node, results: map[ownerQuestion]bool{}}, f.Uses(filter.Locked)
+	owners, readsLocks := &cachedOwners{scope: s.rq.Scope(), results: map[ownerQuestion]bool{}}, f.Uses(filter.Locked)
 	for _, t := range s.tokens {
 		if err := s.rq.Ctx.Err(); err != nil {
 			return nil, apierror.AsUnavailable(err)
@@ -132,7 +132,7 @@ func (s *ownSet) treesOf(matches []*ownToken) (tops, all []*ownToken) {
 }
 
 func (s *ownSet) statusOf(t *ownToken) (status fsm.TokenStatus) {
-	s.rq.Node.Store.View(func(m *fsm.Machine) { status = m.Tokens().Status(t.Hash, s.rq.State.Now) })
+	s.rq.Scope().View(func(v fsm.ScopeView) { status = v.Tokens().Status(t.Hash, s.rq.State.Now) })
 	return status
 }
 
@@ -158,7 +158,7 @@ func (s *ownSet) rows(tokens []*ownToken) []tokenrow.Row {
 
 // cachedOwners implements filter.Owners outside of the replica's lock.
 type cachedOwners struct {
-	node    *request.Node
+	scope   request.Scope
 	results map[ownerQuestion]bool
 }
 
@@ -179,11 +179,11 @@ func (c *cachedOwners) InGroup(entity string, pin token.Pin, group string) bool 
 func (c *cachedOwners) answer(q ownerQuestion) bool {
 	result, known := c.results[q]
 	if !known {
-		c.node.Store.View(func(m *fsm.Machine) {
+		c.scope.View(func(v fsm.ScopeView) {
 			if q.group {
-				result = m.Owners().InGroup(q.entity, q.pin, q.value)
+				result = v.Owners().InGroup(q.entity, q.pin, q.value)
 			} else {
-				result = m.Owners().IsOwner(q.entity, q.value)
+				result = v.Owners().IsOwner(q.entity, q.value)
 			}
 		})
 		c.results[q] = result

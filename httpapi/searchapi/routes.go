@@ -26,11 +26,11 @@ type API struct {
 // Routes returns the routes of this package.
 func (a *API) Routes() []request.Route {
 	return slices.Concat(
-		tokenRoutes(),
+		request.Scoped(tokenRoutes()),
 		a.eventRoutes(),
 		noticeRoutes(),
-		lockRoutes(),
-		a.ownRoutes(),
+		request.Scoped(lockRoutes()),
+		request.Scoped(a.ownRoutes()),
 	)
 }
 

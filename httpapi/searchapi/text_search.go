@@ -96,8 +96,8 @@ func withText(rq *request.Context, tokens []*ownToken) ([]*ownToken, error) {
 // ownerName returns "" if the ID stands for no stored entity.
 func ownerName(rq *request.Context, entity string) (name string) {
 	if entity != "" {
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			e, _ := m.Identities().OfToken(entity)
+		rq.Scope().View(func(v fsm.ScopeView) {
+			e, _ := v.Identities().OfToken(entity)
 			name = e.Name
 		})
 	}

@@ -22,8 +22,8 @@ type lineageRow struct {
 // grow with the number of tokens.
 func readLineage(rq *request.Context) (*wire.Response, error) {
 	var tokens []fsm.ListedToken
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		tokens = lookupLineage(m, token.Accessor(rq.Fields.Text("accessor")), rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		tokens = lookupLineage(v, token.Accessor(rq.Fields.Text("accessor")), rq.State.Now)
 	})
 	if len(tokens) == 0 {
 		return nil, errUnknownAccessor
@@ -37,15 +37,15 @@ func readLineage(rq *request.Context) (*wire.Response, error) {
 	return wire.System(map[string]any{"tokens": rows}), nil
 }
 
-func lookupLineage(m *fsm.Machine, a token.Accessor, now token.Instant) (tokens []fsm.ListedToken) {
-	rec, alive := m.LookupAccessor(a, now)
+func lookupLineage(v fsm.ScopeView, a token.Accessor, now token.Instant) (tokens []fsm.ListedToken) {
+	rec, alive := v.LookupAccessor(a, now)
 	for alive && len(tokens) < maxLineage {
-		status := m.Tokens().Status(rec.Hash, now)
+		status := v.Tokens().Status(rec.Hash, now)
 		t := fsm.ListedToken{Record: rec, LastUsed: status.LastUsed, Locks: fsm.LockNames(status.Locks)}
-		if end := m.Tokens().EarliestDeadline(rec.Hash); end != rec.Deadline {
+		if end := v.Tokens().EarliestDeadline(rec.Hash); end != rec.Deadline {
 			t.EarlierEnd = end
 		}
-		if rec, alive = m.Lookup(rec.Parent, now); alive {
+		if rec, alive = v.Lookup(rec.Parent, now); alive {
 			t.Parent = rec.Accessor
 		}
 		tokens = append(tokens, t)

@@ -16,8 +16,8 @@ func countsOf(rq *request.Context, rec *token.Record) (counts map[string]int64) 
 		return nil
 	}
 	counts = map[string]int64{}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		counter := m.TokenCounter(rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		counter := v.TokenCounter(rq.State.Now)
 		for _, info := range countFields {
 			if n := counter.Of(rec, info.Field()); n != filter.NoCount {
 				counts[info.Name] = n
@@ -29,13 +29,13 @@ func countsOf(rq *request.Context, rec *token.Record) (counts map[string]int64) 
 
 // countOf returns one present count of a token, or filter.NoCount.
 func countOf(rq *request.Context, rec *token.Record, field filter.Field) (n int64) {
-	rq.Node.Store.View(func(m *fsm.Machine) { n = m.TokenCounter(rq.State.Now).Of(rec, field) })
+	rq.Scope().View(func(v fsm.ScopeView) { n = v.TokenCounter(rq.State.Now).Of(rec, field) })
 	return n
 }
 
 // inBudget reports whether a token is in a budget, or in one inside it.
 func inBudget(rq *request.Context, rec *token.Record, id token.BudgetID) (inside bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { inside = m.TokenCounter(rq.State.Now).InBudget(rec.Budget, id) })
+	rq.Scope().View(func(v fsm.ScopeView) { inside = v.TokenCounter(rq.State.Now).InBudget(rec.Budget, id) })
 	return inside
 }
 

@@ -214,7 +214,7 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 	}
 	after, now, next := uint64(max(0, rq.Fields.Integer("after"))), rq.State.Now, ""
 	var leases []lease.Lease
-	rq.Node.Store.View(func(m *fsm.Machine) { leases = m.Leases().OwnedBy(owner.Hash, after, limit+1, now) })
+	rq.Scope().View(func(v fsm.ScopeView) { leases = v.Leases().OwnedBy(owner.Hash, after, limit+1, now) })
 	if len(leases) > limit {
 		leases, next = leases[:limit], strconv.FormatUint(leases[limit-1].Seq, 10)
 	}

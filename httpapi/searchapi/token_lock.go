@@ -111,14 +111,14 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 }
 
 func currentLocks(rq *request.Context) (locks []fsm.Lock) {
-	rq.Node.Store.View(func(m *fsm.Machine) { locks = m.Tokens().Locks(rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { locks = v.Tokens().Locks(rq.State.Now) })
 	return locks
 }
 
 // warnOfUnknownOwners warns of a lock whose entity or group was renamed or deleted.
 func warnOfUnknownOwners(rq *request.Context, l *fsm.Lock) {
 	var unknown []*filter.Condition
-	rq.Node.Store.View(func(m *fsm.Machine) { unknown = m.UnknownOwners(m.Tokens().LockFilter(l.Name)) })
+	rq.Scope().View(func(v fsm.ScopeView) { unknown = v.UnknownOwners(v.Tokens().LockFilter(l.Name)) })
 	for _, c := range unknown {
 		rq.Warn("The lock %q names the %s %.64q, which does not exist.", l.Name, c.Name, c.Value)
 	}

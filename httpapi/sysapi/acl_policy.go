@@ -22,7 +22,7 @@ var (
 
 func policyNames(rq *request.Context) []string {
 	names := []string{policy.Root}
-	for _, p := range rq.Node.Policies() {
+	for _, p := range rq.Scope().Policies() {
 		names = append(names, p.Name)
 	}
 	slices.Sort(names)
@@ -57,7 +57,7 @@ func findPolicy(rq *request.Context) (policy.Policy, error) {
 	}
 	var p policy.Policy
 	var ok bool
-	rq.Node.Store.View(func(m *fsm.Machine) { p, ok = m.Rules().LivePolicy(name, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { p, ok = v.Rules().LivePolicy(name, rq.State.Now) })
 	if !ok {
 		return p, apierror.ErrNotFound
 	}
@@ -98,7 +98,7 @@ func deletePolicy(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.ErrStale
 	}
 	r, err := rq.Propose(&fsm.DeletePolicy{Caller: rq.CommandCaller(), Name: name})
-	if err == nil && existed && rq.Node.Store.WaitIndex(rq.Ctx, r.Index) == nil {
+	if err == nil && existed && rq.Node.WaitIndex(rq.Ctx, r.Index) == nil {
 		adviseOfPolicyUsage(rq, name)
 	}
 	return nil, err

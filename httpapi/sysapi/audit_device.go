@@ -1,7 +1,6 @@
 package sysapi
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strconv"
@@ -94,19 +93,12 @@ func enableAudit(rq *request.Context) (*wire.Response, error) {
 	return nil, changeAudit(rq, &fsm.EnableAudit{Caller: rq.CommandCaller(), Device: d})
 }
 
-// auditTrier is a store with other members.
-type auditTrier interface {
-	TryAuditDevice(ctx context.Context, d table.Device, requestID string) (failed, untested []string)
-	TryDisableAudit(ctx context.Context, path string) (failed, untested []string)
-}
-
 // tryOnOtherNodes refuses a device that fails on another node, because a node that cannot audit serves nobody.
 func tryOnOtherNodes(rq *request.Context, d table.Device) error {
-	members, ok := rq.Node.Store.(auditTrier)
-	if skip, _ := strconv.ParseBool(d.Options["skip_test"]); skip || !ok {
+	if skip, _ := strconv.ParseBool(d.Options["skip_test"]); skip {
 		return nil
 	}
-	failed, untested := members.TryAuditDevice(rq.Ctx, d, rq.ID())
+	failed, untested := rq.Cluster().TryAuditDevice(rq.Ctx, d, rq.ID())
 	if len(failed) > 0 {
 		return apierror.BadRequest("the device does not work on every node: %s. Prepare every node, or accept "+
 			"that with the option skip_test=true", strings.Join(failed, "; "))
@@ -121,11 +113,11 @@ func tryOnOtherNodes(rq *request.Context, d table.Device) error {
 // a device is enabled, so that no record is missed.
 func startDeathRecords(rq *request.Context) error {
 	var begun bool
-	rq.Node.Store.View(func(m *fsm.Machine) { begun = m.Tokens().PendingDeaths(0).Begun })
+	rq.Cluster().View(func(v fsm.ClusterView) { begun = v.Tokens().PendingDeaths(0).Begun })
 	if begun {
 		return nil
 	}
-	_, err := rq.Node.Store.Propose(rq.Ctx, &fsm.PurgeDead{})
+	_, err := rq.ProposeAside(rq.Ctx, &fsm.PurgeDead{})
 	return err
 }
 
@@ -142,11 +134,10 @@ func disableAudit(rq *request.Context) (*wire.Response, error) {
 
 // tryDisable refuses to leave a node with only devices that fail. If that hit all nodes, no request could undo it.
 func tryDisable(rq *request.Context) error {
-	members, ok := rq.Node.Store.(auditTrier)
-	if !ok || len(rq.Node.AuditTable().Devices) < 2 {
+	if len(rq.Node.AuditTable().Devices) < 2 {
 		return nil
 	}
-	if failed, _ := members.TryDisableAudit(rq.Ctx, auditPath(rq)); len(failed) > 0 {
+	if failed, _ := rq.Cluster().TryDisableAudit(rq.Ctx, auditPath(rq)); len(failed) > 0 {
 		return apierror.BadRequest("a node would refuse all requests without this device: %s. First repair or "+
 			"disable the devices that fail, or enable another one", strings.Join(failed, "; "))
 	}
@@ -160,7 +151,7 @@ func changeAudit(rq *request.Context, c fsm.Command) error {
 	if err != nil || rq.Node.Audit == nil {
 		return err
 	}
-	if err := rq.Node.Store.WaitIndex(rq.Ctx, r.Index); err != nil {
+	if err := rq.Node.WaitIndex(rq.Ctx, r.Index); err != nil {
 		return fsm.Errorf(fsm.OutcomeUnknown,
 			"the audit devices were changed, but this node has not applied the change yet: %v", err)
 	}

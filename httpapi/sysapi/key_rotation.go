@@ -17,15 +17,15 @@ var rotateFields = engine.Fields{
 }
 
 // dataKeys returns the keyring of the local replica.
-func dataKeys(n *request.Node) (r *keyring.Ring) {
-	n.Store.View(func(m *fsm.Machine) { r = m.Keyring() })
+func dataKeys(n request.Cluster) (r *keyring.Ring) {
+	n.View(func(v fsm.ClusterView) { r = v.Keyring() })
 	return r
 }
 
 // keyStatus describes the newest data key. Encryptions are not counted, because the key has no
 // usage limit.
 func keyStatus(rq *request.Context) (*wire.Response, error) {
-	k := dataKeys(rq.Node).Last()
+	k := dataKeys(rq.Cluster()).Last()
 	if k.Term == 0 {
 		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not initialized yet")
 	}
@@ -47,7 +47,7 @@ func rotateKey(rq *request.Context) (*wire.Response, error) {
 }
 
 func readRotation(rq *request.Context) (*wire.Response, error) {
-	r := dataKeys(rq.Node).Rotation
+	r := dataKeys(rq.Cluster()).Rotation
 	data := map[string]any{"enabled": !r.Disabled, "interval": 0, "max_operations": r.Limit()}
 	if r.Interval > 0 {
 		data["interval"] = r.Interval.String()

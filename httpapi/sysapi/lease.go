@@ -44,7 +44,7 @@ func findLeaseToken(rq *request.Context, id string) (token.Record, bool) {
 
 // findLease looks up a lease of a secrets engine.
 func findLease(rq *request.Context, id string) (l lease.Lease, ok bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { l, ok = m.Leases().Get(id, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { l, ok = v.Leases().Get(id, rq.State.Now) })
 	return l, ok
 }
 
@@ -75,7 +75,7 @@ func listLeases(rq *request.Context) (*wire.Response, error) {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
 	}
-	f, err := rq.Node.Store.Freeze()
+	f, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -163,13 +163,13 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 // countLiveLeases counts by the path of the mount.
 func countLiveLeases(rq *request.Context) map[string]int {
 	byUUID, byPath := map[string]int{}, map[string]int{}
-	scanLeases(rq, "", "", func(_ *fsm.Machine, l *lease.Lease, ended bool) bool {
+	scanLeases(rq, "", "", func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if l.State == lease.Active && !ended {
 			byUUID[l.Mount]++
 		}
 		return true
 	})
-	for _, mt := range rq.Node.Mounts() {
+	for _, mt := range rq.Scope().Mounts() {
 		if n := byUUID[mt.UUID]; n > 0 {
 			byPath[mt.Path] = n
 		}

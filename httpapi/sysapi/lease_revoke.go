@@ -78,7 +78,7 @@ func showRevokedPrefix(rq *request.Context, r *fsm.Result, err error) (*wire.Res
 // overlaps a mount, where it may have revoked leases or batch tokens, which are not counted.
 func warnNothingRevoked(rq *request.Context, prefix string) {
 	mounted := false
-	for _, mt := range rq.Node.Mounts() {
+	for _, mt := range rq.Scope().Mounts() {
 		mounted = mounted || mt.Path != request.TokenMount &&
 			(strings.HasPrefix(mt.Path, prefix+"/") || strings.HasPrefix(prefix+"/", mt.Path))
 	}
@@ -144,7 +144,7 @@ func awaitRevoked(rq *request.Context, name, prefix string) error {
 	if !rq.Fields.Boolean("sync") || rq.Idempotency != nil {
 		return nil
 	}
-	if err := rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index); err != nil {
+	if err := rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index); err != nil {
 		return apierror.AsUnavailable(err)
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, syncRevokeTimeout)
@@ -182,7 +182,7 @@ type unrevoked struct{ prefix, after string }
 // count inspects up to limit leases from the first one that awaits its revocation. It stops at a failed one,
 // and returns its error.
 func (u *unrevoked) count(rq *request.Context, limit int) (left int, failed string) {
-	scanLeases(rq, u.prefix, u.after, func(_ *fsm.Machine, l *lease.Lease, ended bool) bool {
+	scanLeases(rq, u.prefix, u.after, func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if ended {
 			left, failed = left+1, l.Revocation.Error
 		}

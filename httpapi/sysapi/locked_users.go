@@ -18,9 +18,9 @@ func listLockedUsers(rq *request.Context) (*wire.Response, error) {
 	only := rq.Fields.Text("mount_accessor")
 	total := 0
 	mounts := []any{}
-	all := rq.Node.Mounts()
+	all := rq.Scope().Mounts()
 	var list func() map[string][]string
-	rq.Node.Store.View(func(m *fsm.Machine) { list = m.Lockouts().PrepareListing(all, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { list = v.Lockouts().PrepareListing(all, rq.State.Now) })
 	locked := list()
 	for _, mt := range all {
 		if names := locked[mt.UUID]; len(names) > 0 && (only == "" || mt.Accessor == only) {
@@ -44,8 +44,8 @@ func unlockUser(rq *request.Context) (*wire.Response, error) {
 	accessor := rq.Fields.Text("mount_accessor")
 	found := false
 	c := &fsm.UnlockUser{Caller: rq.CommandCaller(), Alias: rq.Fields.Text("alias_identifier")}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, ok := m.MountTable().ByAccessor(accessor)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		mt, ok := v.MountTable().ByAccessor(accessor)
 		c.UUID, found = mt.UUID, ok
 	})
 	if !found {

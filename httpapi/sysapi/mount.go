@@ -83,7 +83,7 @@ func listAuth(rq *request.Context) (*wire.Response, error) {
 // listMounts lists the secrets engines and the built-in mounts, which clients expect to find.
 func listMounts(rq *request.Context) (*wire.Response, error) {
 	data := showMounts(rq, &secretMounts)
-	for _, mt := range rq.Node.BuiltinMounts() {
+	for _, mt := range rq.Scope().BuiltinMounts() {
 		data[mt.Path] = showMount(rq.Node, mt)
 	}
 	return wire.LegacySystem(data), nil
@@ -91,7 +91,7 @@ func listMounts(rq *request.Context) (*wire.Response, error) {
 
 // showMounts renders the mounts of a class, keyed by path.
 func showMounts(rq *request.Context, c *mountClass) map[string]any {
-	all := rq.Node.Mounts()
+	all := rq.Scope().Mounts()
 	data := map[string]any{}
 	for _, mt := range all {
 		if c.includes(&mt) {
@@ -110,12 +110,12 @@ func mountPath(rq *request.Context, c *mountClass) string {
 // finds auth methods.
 func findNamedMount(rq *request.Context, c *mountClass) (mt mount.Mount, ok bool) {
 	path := mountPath(rq, c)
-	for _, mt := range rq.Node.BuiltinMounts() {
+	for _, mt := range rq.Scope().BuiltinMounts() {
 		if mt.Path == path {
 			return mt, true
 		}
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { mt, ok = m.MountTable().Get(path) })
+	rq.Scope().View(func(v fsm.ScopeView) { mt, ok = v.MountTable().Get(path) })
 	return mt, ok
 }
 

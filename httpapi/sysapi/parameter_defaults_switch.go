@@ -25,7 +25,7 @@ func ParameterDefaultsSwitch() request.Switch {
 
 // visitOptionalParameters visits the rules that list values for a parameter without requiring it.
 func visitOptionalParameters(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	for _, p := range rq.Node.Policies() {
+	for _, p := range rq.Scope().Policies() {
 		for _, r := range p.Rules {
 			if names := optionalParameters(&r); len(names) > 0 {
 				visit(wire.SwitchEffect{Kind: "policy", ID: "sys/policies/acl/" + p.Name, Name: p.Name,

@@ -18,7 +18,7 @@ var passwordPolicyFields = engine.Fields{"policy": engine.Text}
 var errNoPasswordPolicy = apierror.New(http.StatusNotFound, apierror.Multi("policy does not exist"))
 
 func listPasswordPolicies(rq *request.Context) (*wire.Response, error) {
-	return wire.List(password.Names(rq.Node.Store), "system")
+	return wire.List(rq.Scope().PasswordPolicies().Names(), "system")
 }
 
 func readPasswordPolicy(rq *request.Context, p *password.Policy) (*wire.Response, error) {
@@ -35,7 +35,7 @@ func generatePassword(rq *request.Context, p *password.Policy) (*wire.Response, 
 
 // namedPasswordPolicy is the policy that the path names.
 func namedPasswordPolicy(rq *request.Context) (*password.Policy, error) {
-	p, err := password.Load(rq.Node.Store, rq.Fields.Text("name"))
+	p, err := rq.Scope().PasswordPolicies().Load(rq.Fields.Text("name"))
 	if err == nil && p == nil {
 		err = errNoPasswordPolicy
 	}
@@ -64,7 +64,7 @@ func deletePasswordPolicy(rq *request.Context) (*wire.Response, error) {
 }
 
 func changePasswordPolicies(rq *request.Context, w fsm.Write) error {
-	mt := rq.Node.MountOf(password.Mount)
+	mt := rq.Scope().MountOf(password.Mount)
 	return rq.Commit(&fsm.Transact{
 		Caller: rq.CommandCaller(), Mount: mt.Path, UUID: mt.UUID, Writes: []fsm.Write{w},
 	})

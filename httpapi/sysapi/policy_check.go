@@ -18,7 +18,7 @@ const maxCheckedText = 128 << 10
 func policyCheckRoute() request.Route {
 	authors, others := make(chan struct{}, 1), make(chan struct{}, 1)
 	check := func(rq *request.Context) (*wire.Response, error) {
-		text, api, turn := rq.Fields.Text("policy"), rq.Node.LintAPI(), authors
+		text, api, turn := rq.Fields.Text("policy"), rq.Scope().LintAPI(), authors
 		if !rq.Node.TokenACL(&rq.Caller, 0).GrantsBelow("sys/policies/acl/") {
 			if api, turn = rq.VisibleLintAPI(), others; len(text) > maxCheckedText {
 				return nil, apierror.BadRequest(
@@ -42,11 +42,11 @@ func policyCheckRoute() request.Route {
 // adviseOfMissedSecrets warns of the policies whose denies miss the secrets of the KV mounts below a
 // prefix. It follows a change of these mounts, and names only policies that the caller may read.
 func adviseOfMissedSecrets(rq *request.Context, prefix string) {
-	if rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+	if rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
 		return
 	}
-	all := rq.Node.Policies()
-	names, rights := acl.PoliciesMissingSecrets(rq.Node.LintAPI(), all, prefix), rq.Node.TokenACL(&rq.Caller, 0)
+	all := rq.Scope().Policies()
+	names, rights := acl.PoliciesMissingSecrets(rq.Scope().LintAPI(), all, prefix), rq.Node.TokenACL(&rq.Caller, 0)
 	for i, name := range names {
 		names[i] = "one that you may not read"
 		if rights.Allowed(acl.Request{Op: acl.Read, Path: "sys/policies/acl/" + name}).Allowed {

@@ -38,7 +38,7 @@ type policyUsage struct {
 // findPolicyHolders passes the holders to effects, which may be nil.
 func findPolicyHolders(rq *request.Context, name string, effects *policyEffects) (*policyUsage, error) {
 	u := &policyUsage{policy: name, effects: effects}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if u.Incomplete = err != nil; err == nil {
 		u.addTokens(state, rq.State.Now, u.addIdentities(state.Identities()))
 		u.addTokenRoles(state)
@@ -83,8 +83,8 @@ func (u *policyUsage) spend(size int) bool {
 func (u *policyUsage) holds(policies []string) bool { return slices.Contains(policies, u.policy) }
 
 // addTokens counts the tokens that list the policy, or belong to one of the owners.
-func (u *policyUsage) addTokens(state *fsm.Frozen, now token.Instant, owners map[identity.ID]bool) {
-	if state.Header().Forest.Tokens > maxUsageTokens {
+func (u *policyUsage) addTokens(state fsm.FrozenScope, now token.Instant, owners map[identity.ID]bool) {
+	if state.StoredTokens() > maxUsageTokens {
 		u.Incomplete = true
 		return
 	}
@@ -147,7 +147,7 @@ func (u *policyUsage) addIdentities(state *identity.Frozen) map[identity.ID]bool
 	return owners
 }
 
-func (u *policyUsage) addTokenRoles(state *fsm.Frozen) {
+func (u *policyUsage) addTokenRoles(state fsm.FrozenScope) {
 	const sizeOfName = 16
 	for name, role := range state.Roles {
 		if !u.spend(sizeOfName * len(role.AllowedPolicies)) {
@@ -196,7 +196,7 @@ func addsDefault(entry []byte) bool {
 	return json.Unmarshal(entry, &params) == nil && !params.NoDefault
 }
 
-func (u *policyUsage) addLoginMethods(rq *request.Context, state *fsm.Frozen) {
+func (u *policyUsage) addLoginMethods(rq *request.Context, state fsm.FrozenScope) {
 	quoted, _ := json.Marshal(u.policy) // a text cannot fail
 	encoded := quoted[1 : len(quoted)-1]
 	for mt, stored := range state.Mounts {

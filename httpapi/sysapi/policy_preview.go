@@ -43,7 +43,7 @@ func previewPolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error
 		data.Version = old.Version()
 	}
 	data.Rules, data.Settings = acl.ChangedRules(rq.Calendar(), &old, &next), changedSettings(rq.Calendar(), &old, &next)
-	effects := newPolicyEffects(rq.Node, acl.NewChange(old.InForce(now), next.InForce(now)))
+	effects := newPolicyEffects(rq.Scope(), acl.NewChange(old.InForce(now), next.InForce(now)))
 	holders, err := findPolicyHolders(rq, name, effects)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func changedSettings(calendar token.Calendar, before, after *policy.Policy) []wi
 
 // policyEffects sorts the holders of a policy by what a change does to them. Its methods do nothing on nil.
 type policyEffects struct {
-	node       *request.Node
+	scope      request.Scope
 	change     *acl.Change
 	byRights   map[string]*sharedEffect // by Node.RightsKey; nil for rights that stay as they are
 	byEffect   map[string]*sharedEffect
@@ -96,8 +96,8 @@ type sharedEffect struct {
 	entities map[identity.ID]bool
 }
 
-func newPolicyEffects(n *request.Node, c *acl.Change) *policyEffects {
-	return &policyEffects{node: n, change: c, byRights: map[string]*sharedEffect{}, byEffect: map[string]*sharedEffect{}}
+func newPolicyEffects(s request.Scope, c *acl.Change) *policyEffects {
+	return &policyEffects{scope: s, change: c, byRights: map[string]*sharedEffect{}, byEffect: map[string]*sharedEffect{}}
 }
 
 // effectOn returns the effect on a token, or nil if there is none.
@@ -105,14 +105,14 @@ func (p *policyEffects) effectOn(rec *token.Record) *sharedEffect {
 	if p == nil || p.change.Exhausted() {
 		return nil
 	}
-	key := p.node.RightsKey(rec)
+	key := p.scope.RightsKey(rec)
 	shared, known := p.byRights[key]
 	switch {
 	case known:
 	case len(p.byRights) == maxPreviewRights:
 		p.incomplete = true
 	default:
-		shared = p.share(p.change.Effect(p.node.TokenPolicies(rec).Holder()))
+		shared = p.share(p.change.Effect(p.scope.TokenPolicies(rec).Holder()))
 		p.byRights[key] = shared
 	}
 	return shared
@@ -143,8 +143,8 @@ func (p *policyEffects) addToken(rec *token.Record) {
 		return
 	}
 	shared.Tokens.Add(string(rec.Accessor))
-	p.node.Store.View(func(m *fsm.Machine) {
-		if e, ok := m.Identities().OfToken(rec.Login.Entity); ok {
+	p.scope.View(func(v fsm.ScopeView) {
+		if e, ok := v.Identities().OfToken(rec.Login.Entity); ok {
 			shared.addEntity(&e)
 		}
 	})
@@ -155,9 +155,9 @@ func (p *policyEffects) addEntity(e *identity.Entity) {
 		return
 	}
 	var names []string
-	p.node.Store.View(func(m *fsm.Machine) {
-		if present, ok := m.Identities().OfToken(e.ID.String()); ok {
-			names = m.Identities().Policies(&present)
+	p.scope.View(func(v fsm.ScopeView) {
+		if present, ok := v.Identities().OfToken(e.ID.String()); ok {
+			names = v.Identities().Policies(&present)
 		}
 	})
 	if shared := p.effectOnPolicies(names); shared != nil {

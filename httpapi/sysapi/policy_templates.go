@@ -29,7 +29,7 @@ func activateTemplates(rq *request.Context, p *policy.Policy) error {
 	}
 	if acl.Activate(p, allowSlashes); p.Templates != nil {
 		for _, path := range p.Templates.Mounts {
-			if rq.Node.MountOf(path).Path != path {
+			if rq.Scope().MountOf(path).Path != path {
 				rq.Advise("No login method is enabled at %s, so the templates that name it have no value",
 					request.QuoteName(path))
 				break
@@ -41,7 +41,7 @@ func activateTemplates(rq *request.Context, p *policy.Policy) error {
 
 // inactivePolicies returns the sorted names of the policies with inactive templates.
 func inactivePolicies(rq *request.Context) (names []string) {
-	for _, p := range rq.Node.Policies() {
+	for _, p := range rq.Scope().Policies() {
 		if p.HasInactiveTemplates() {
 			names = append(names, p.Name)
 		}

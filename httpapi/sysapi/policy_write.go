@@ -64,7 +64,7 @@ func decodePolicy(rq *request.Context, text string) (*fsm.PutPolicy, error) {
 	if err := activateTemplates(rq, &p); err != nil {
 		return nil, err
 	}
-	warnings, err := acl.Review(rq.Node.LintAPI(), &p)
+	warnings, err := acl.Review(rq.Scope().LintAPI(), &p)
 	if err := cmp.Or(rq.RefuseUnlessConfigured(acl.CheckRestrictions(&p)), err); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
@@ -105,7 +105,7 @@ func decodePolicyOptions(rq *request.Context, c *fsm.PutPolicy) error {
 
 // checkPolicyOptions returns the error that the expiry or the check-and-set of c would cause now.
 func checkPolicyOptions(rq *request.Context, c *fsm.PutPolicy) (err error) {
-	rq.Node.Store.View(func(m *fsm.Machine) { err = m.CheckPolicy(c, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { err = v.CheckPolicy(c, rq.State.Now) })
 	return err
 }
 

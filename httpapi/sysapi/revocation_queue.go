@@ -20,15 +20,15 @@ var (
 
 // findRevocation looks up a queued revocation on the local replica.
 func findRevocation(rq *request.Context, id string) (r fsm.LeaseRevocation, ok bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { r, ok = m.Leases().Revocation(id) })
+	rq.Scope().View(func(v fsm.ScopeView) { r, ok = v.Leases().Revocation(id) })
 	return r, ok
 }
 
 // findRevocations returns up to limit revocations in a state, or in any if state is "", sorted by ID.
 func findRevocations(rq *request.Context, state, after string, limit int) (rows []fsm.LeaseRevocation) {
-	scanLeases(rq, "", after, func(m *fsm.Machine, l *lease.Lease, ended bool) bool {
+	scanLeases(rq, "", after, func(v fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if ended && (state == "" || revocationState(l) == state) {
-			rows = append(rows, m.Leases().WithMount(l))
+			rows = append(rows, v.Leases().WithMount(l))
 		}
 		return len(rows) < limit
 	})
@@ -45,14 +45,14 @@ func parkedRevocations(rq *request.Context, limit int) []fsm.LeaseRevocation {
 func countRevocations(rq *request.Context) map[string]int {
 	var t lease.RevocationCounts
 	var incomplete bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		t, incomplete = m.Metrics().Revocations, m.Leases().MayHaveUnqueued(rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		t, incomplete = v.Leases().RevocationCounts(), v.Leases().MayHaveUnqueued(rq.State.Now)
 	})
 	if !incomplete {
 		return map[string]int{"pending": t.Pending, "retrying": t.Retrying, "parked": t.Parked}
 	}
 	counts := map[string]int{}
-	scanLeases(rq, "", "", func(_ *fsm.Machine, l *lease.Lease, ended bool) bool {
+	scanLeases(rq, "", "", func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if ended {
 			counts[revocationState(l)]++
 		}

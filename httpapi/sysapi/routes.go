@@ -24,8 +24,12 @@ const (
 // Routes returns the routes of this package. The first match wins. slots is the node's limit on
 // concurrent requests, and tokenRoles the schema that is published for the mount auth/token.
 func Routes(slots *limit.Concurrency, tokenRoles *engine.Schema) []request.Route {
-	return slices.Concat(wrappingRoutes(slots), policyRoutes, []request.Route{policyCheckRoute()},
-		leaseRoutes, keyringRoutes, auditRoutes, mountRoutes, visibleMountRoutes(), schemaRoutes(tokenRoles))
+	return slices.Concat(
+		request.Scoped(slices.Concat(wrappingRoutes(slots), policyRoutes, []request.Route{policyCheckRoute()}, leaseRoutes)),
+		keyringRoutes,
+		auditRoutes,
+		request.Scoped(slices.Concat(mountRoutes, visibleMountRoutes(), schemaRoutes(tokenRoles))),
+	)
 }
 
 // withSlot runs h in a request slot. The pipeline does not limit public routes, so those that

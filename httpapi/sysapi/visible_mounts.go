@@ -38,7 +38,7 @@ func findVisibleMount(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.ErrMissingToken
 	}
 	path := strings.Trim(rq.Fields.Text("path"), "/")
-	mt := rq.Node.MountOf(path + "/")
+	mt := rq.Scope().MountOf(path + "/")
 	// Both cases get the same error, so that it does not reveal which mounts exist.
 	if mt.Path == "" || !mountview.MayUse(rq, &mt) {
 		return nil, apierror.New(http.StatusForbidden, apierror.Multi("permission denied",

@@ -54,10 +54,10 @@ func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []b
 	}
 	found := false
 	t := new(request.InspectedToken)
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		rec, sealed, found = m.CubbyholeStore().Wrapped(rq.KeyResolver().TokenHash(id), rq.State.Now)
-		t.Record, t.Status = rec, m.Tokens().Status(rec.Hash, rq.State.Now)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		rec, sealed, found = v.CubbyholeStore().Wrapped(rq.KeyResolver().TokenHash(id), rq.State.Now)
+		t.Record, t.Status = rec, v.Tokens().Status(rec.Hash, rq.State.Now)
 	})
 	if !found {
 		return id, rec, nil, errNotWrapping

@@ -164,8 +164,8 @@ var importStatuses = map[fsm.ImportOutcome]wire.ImportStatus{
 }
 
 func (im *keyImport) preview(key *fsm.ImportedKey) (r wire.ImportResult) {
-	im.rq.Node.Store.View(func(m *fsm.Machine) {
-		outcome, accessor := m.PreviewImport(key, im.revive, im.rq.State.Now)
+	im.rq.Scope().View(func(v fsm.ScopeView) {
+		outcome, accessor := v.PreviewImport(key, im.revive, im.rq.State.Now)
 		r = wire.ImportResult{Status: importStatuses[outcome], Accessor: accessor}
 	})
 	return r

@@ -202,7 +202,7 @@ func (im *keyImport) entityOf(owner string) (string, error) {
 	}
 	var e identity.Entity
 	var found bool
-	im.rq.Node.Store.View(func(m *fsm.Machine) { e, found = m.Identities().Find(owner) })
+	im.rq.Scope().View(func(v fsm.ScopeView) { e, found = v.Identities().Find(owner) })
 	switch allowed := im.template.role.AllowedEntityAliases; {
 	case !found:
 		return "", errors.New("the owner is not the name or ID of an entity: create the entity, " +

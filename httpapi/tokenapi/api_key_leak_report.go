@@ -24,9 +24,9 @@ func reportLeak(rq *request.Context) (*wire.Response, error) {
 	if err := rq.Barrier(); err != nil {
 		return nil, err
 	}
-	rq.Node.Store.View(rq.ReadClock)
+	rq.Scope().View(rq.ReadClock)
 	found, accepted := rq.KeyResolver().FindRevoked(id), false
-	rq.Node.Store.View(func(m *fsm.Machine) { accepted = m.AcceptsLeakReport(found.Token, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { accepted = v.AcceptsLeakReport(found.Token, rq.State.Now) })
 	if !accepted {
 		rq.Gatekeeper().ReportBoundLeak(found.Token)
 		if rq.Node.KeyCounts.LeaksIgnored.Add(1); !rq.Node.Archives() {

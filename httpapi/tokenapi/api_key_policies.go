@@ -64,7 +64,7 @@ func APIKeysSwitch() request.Switch {
 func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 	var roles iter.Seq2[string, role.Role]
 	var policies []policy.Policy
-	rq.Node.Store.View(func(m *fsm.Machine) { roles, policies = m.Rules().RoleTable().All, m.Rules().Policies() })
+	rq.Scope().View(func(v fsm.ScopeView) { roles, policies = v.Rules().RoleTable().All, v.Rules().Policies() })
 	for name, stored := range roles {
 		if effect := (&tokenRole{stored}).keyRightsEffect(); effect != "" {
 			visit(wire.SwitchEffect{Kind: "role", ID: "auth/token/roles/" + name, Name: name, Effect: effect})
@@ -77,7 +77,7 @@ func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 					"and their owners an alias at auth/token."})
 		}
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return err
 	}

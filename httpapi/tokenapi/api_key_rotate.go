@@ -176,9 +176,9 @@ func showRotation(rq *request.Context, id token.ID, rec token.Record, c *fsm.Rot
 		end = last.PreviousEnd
 	}
 	var tokenEnd token.Instant
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		tokenEnd = m.Tokens().EarliestDeadline(rec.Hash)
-		if entries, _ := m.CubbyholeStore().Get(rec.Hash, rq.State.Now); entries.Len() > 0 {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		tokenEnd = v.Tokens().EarliestDeadline(rec.Hash)
+		if entries, _ := v.CubbyholeStore().Get(rec.Hash, rq.State.Now); entries.Len() > 0 {
 			rq.Warn("the token's cubbyhole was emptied, because only the previous key could decrypt it")
 		}
 	})

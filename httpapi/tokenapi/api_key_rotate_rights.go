@@ -35,8 +35,8 @@ func checkTakeover(rq *request.Context, target *token.Record, anyTree bool) erro
 		return apierror.BadRequest("this is the accessor of the calling token, which rotates itself at %s",
 			request.RotatesSelf)
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		t.descendant, t.status = m.Tokens().HasAncestor(target.Hash, rq.Caller.Accessor), m.Tokens().Status(target.Hash,
+	rq.Scope().View(func(v fsm.ScopeView) {
+		t.descendant, t.status = v.Tokens().HasAncestor(target.Hash, rq.Caller.Accessor), v.Tokens().Status(target.Hash,
 			rq.State.Now)
 	})
 	if !t.descendant && !anyTree {
@@ -257,9 +257,9 @@ func (t *takeover) inheritsEntity(path string) bool {
 
 // tokenAliasOf returns the name of an entity at the token store, "" if it has none.
 func tokenAliasOf(rq *request.Context, entity string) (name string) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, _ := m.MountTable().Get(request.TokenMount)
-		if e, ok := m.Identities().OfToken(entity); ok {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		mt, _ := v.MountTable().Get(request.TokenMount)
+		if e, ok := v.Identities().OfToken(entity); ok {
 			alias, _ := e.Aliases.On(mt.Accessor)
 			name = alias.Name
 		}

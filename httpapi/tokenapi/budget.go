@@ -76,11 +76,11 @@ func showBudgets(rq *request.Context, chain budget.Chain) *wire.Response {
 	for outermost.Parent != nil {
 		outermost = outermost.Parent
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if a, ok := m.TokenBudgets().Account(chain[len(chain)-1].ID, rq.State.Now); ok {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if a, ok := v.TokenBudgets().Account(chain[len(chain)-1].ID, rq.State.Now); ok {
 			outermost.Customer, outermost.Plan = a.Name, a.Plan.Name
 		}
-		history, _ := m.TokenBudgets().History(chain[0].ID, rq.State.Now)
+		history, _ := v.TokenBudgets().History(chain[0].ID, rq.State.Now)
 		for _, p := range history.Closed {
 			date := p.End
 			d.Periods = append(d.Periods, wire.BudgetPeriod{End: date.Time(), Requests: p.Requests})
@@ -95,7 +95,7 @@ func readBudget(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	var chain budget.Chain
-	rq.Node.Store.View(func(m *fsm.Machine) { chain = m.TokenBudgets().Chain(id, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { chain = v.TokenBudgets().Chain(id, rq.State.Now) })
 	if len(chain) == 0 {
 		return nil, apierror.ErrNotFound
 	}
@@ -138,11 +138,11 @@ func refuseErasingPeriods(rq *request.Context, c *fsm.ResizeBudget) error {
 	if c.KeptPeriods == nil || rq.Fields.Boolean("erase_periods") {
 		return nil
 	}
-	if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
+	if err := rq.Node.Barrier(rq.Ctx); err != nil {
 		return err
 	}
 	var history budget.History
-	rq.Node.Store.View(func(m *fsm.Machine) { history, _ = m.TokenBudgets().History(c.ID, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { history, _ = v.TokenBudgets().History(c.ID, rq.State.Now) })
 	if lost := len(history.Closed) - int(*c.KeptPeriods); lost > 0 {
 		return apierror.BadRequest("field kept_periods: this would erase %d of the closed periods: read them first, and "+
 			"then send erase_periods=true, or add -erase-periods to `grove token budget`", lost)
@@ -290,11 +290,11 @@ func exceededBudget(l budget.Limits, outer budget.Chain) *budget.Budget {
 
 // adviseOfOuterBudget warns if a budget that was just resized exceeds one in which it lies.
 func adviseOfOuterBudget(rq *request.Context, id token.BudgetID) {
-	if rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+	if rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
 		return
 	}
 	var chain budget.Chain
-	rq.Node.Store.View(func(m *fsm.Machine) { chain = m.TokenBudgets().Chain(id, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { chain = v.TokenBudgets().Chain(id, rq.State.Now) })
 	if len(chain) < 2 {
 		return
 	}

@@ -19,8 +19,8 @@ func describeLimits(rq *request.Context, rs *wire.Response, rec *token.Record, i
 	switch {
 	case rec.Type == token.Batch:
 		budgets = rq.Auth.Status.Budgets
-	case rq.Node.Store.WaitIndex(rq.Ctx, index) == nil: // the token exists even if this replica lags
-		rq.Node.Store.View(func(m *fsm.Machine) { budgets = m.Tokens().Status(rec.Hash, rq.State.Now).Budgets })
+	case rq.Node.WaitIndex(rq.Ctx, index) == nil: // the token exists even if this replica lags
+		rq.Scope().View(func(v fsm.ScopeView) { budgets = v.Tokens().Status(rec.Hash, rq.State.Now).Budgets })
 	}
 	rs.Data = &wire.NewTokenLimits{
 		BoundCIDRs: rec.BoundCIDRs, Budget: wire.NewBudget(budgets), Limits: rq.Node.ShownLimits(rec),

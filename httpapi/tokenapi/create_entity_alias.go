@@ -48,7 +48,7 @@ func claimAlias(rq *request.Context, alias string) (string, error) {
 	if err := new(identity.AliasChange{Name: alias}).Check(); err != nil {
 		return "", apierror.BadRequest("invalid 'entity_alias': %v", err)
 	}
-	mount := rq.Node.MountOf(request.TokenMount).Accessor
+	mount := rq.Scope().MountOf(request.TokenMount).Accessor
 	if err := rq.Origins().AdmitAccount(mount, alias, rq.Origins().Caller().Pack()); err != nil {
 		return "", err
 	}
@@ -63,7 +63,7 @@ func claimAlias(rq *request.Context, alias string) (string, error) {
 	}
 	r, err := rq.ProposeFirstStep(&fsm.ClaimEntity{Caller: rq.CommandCaller(), Claim: claim.Claim})
 	if err == nil {
-		err = apierror.AsUnavailable(rq.Node.Store.WaitIndex(rq.Ctx, r.Index))
+		err = apierror.AsUnavailable(rq.Node.WaitIndex(rq.Ctx, r.Index))
 	}
 	if err != nil {
 		return "", err

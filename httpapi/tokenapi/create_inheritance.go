@@ -80,8 +80,8 @@ func settleChildren(rq *request.Context, hash token.Hash) error {
 	inherited := token.Inherited(identity)
 	for after := (token.Hash{}); ; {
 		var children []forest.TokenCopy
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			children, after = m.Tokens().UnsettledChildren(hash, after, &inherited)
+		rq.Scope().View(func(v fsm.ScopeView) {
+			children, after = v.Tokens().UnsettledChildren(hash, after, &inherited)
 		})
 		if len(children) > 0 && !known {
 			return errUnknownIdentity
@@ -112,7 +112,7 @@ func settle(rq *request.Context, children []forest.TokenCopy, parent request.Pro
 	if len(c.Tokens) == 0 {
 		return nil
 	}
-	r, err := rq.Node.Store.Propose(rq.Ctx, c)
+	r, err := rq.ProposeAside(rq.Ctx, c)
 	if err := cmp.Or(err, r.Err()); err != nil {
 		return fsm.Errorf(fsm.Unavailable,
 			"nothing was revoked, because the children could not keep their parent's metadata: %v", err)

@@ -152,8 +152,8 @@ func (d *tokenDraft) inheritLimits() (err error) {
 	rq, rec := d.rq, &d.rec
 	delegation := fsm.Delegation{Creator: rq.Caller.Holder(), Elevated: d.elevated}
 	var supported bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		supported, delegation.Enforced = m.ClusterVersion() >= fsm.DelegationVersion, m.EnforcesCeilings()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		supported, delegation.Enforced = v.ClusterVersion() >= fsm.DelegationVersion, v.EnforcesCeilings()
 	})
 	if !supported {
 		return nil

@@ -103,7 +103,7 @@ func (d *tokenDraft) warnMissingPolicies(index uint64) error {
 	if len(d.missingPolicies()) == 0 {
 		return nil
 	}
-	if err := d.rq.Node.Store.WaitIndex(d.rq.Ctx, index); err != nil {
+	if err := d.rq.Node.WaitIndex(d.rq.Ctx, index); err != nil {
 		return fsm.Errorf(fsm.OutcomeUnknown,
 			"the token was created, but this node has not applied the change yet: %v", err)
 	}

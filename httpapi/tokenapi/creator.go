@@ -19,8 +19,8 @@ func (d *tokenDraft) bindToCreator() error {
 		return nil
 	}
 	var supported, mayCreate bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		supported, mayCreate = m.ClusterVersion() >= fsm.CreatorVersion, m.Tokens().MayCreate(rq.Caller.Login)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		supported, mayCreate = v.ClusterVersion() >= fsm.CreatorVersion, v.Tokens().MayCreate(rq.Caller.Login)
 	})
 	switch {
 	case !supported:

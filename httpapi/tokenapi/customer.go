@@ -23,9 +23,9 @@ func setKeyPlan(rq *request.Context, ro *tokenRole) error {
 	ro.KeyKnownCustomersOnly = ro.KeyKnownCustomersOnly && ro.KeyPlan != ""
 	engine.Set(rq.Fields, "key_known_customers_only", &ro.KeyKnownCustomersOnly)
 	var planExists, roleExists bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		planExists = m.TokenBudgets().Plan(ro.KeyPlan) != nil
-		_, roleExists = m.Rules().Role(ro.Name)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		planExists = v.TokenBudgets().Plan(ro.KeyPlan) != nil
+		_, roleExists = v.Rules().Role(ro.Name)
 	})
 	switch {
 	case ro.KeyPlan == "" && ro.KeyKnownCustomersOnly:
@@ -54,17 +54,17 @@ func (d *tokenDraft) inheritCustomer() error {
 		return nil
 	}
 	var chain budget.Chain
-	read := func(m *fsm.Machine) {
-		if chain = m.TokenBudgets().Chain(rq.Caller.Budget, 0); chain.Customer() != nil {
-			account, _ := m.TokenBudgets().Account(chain.Customer().ID, 0)
+	read := func(v fsm.ScopeView) {
+		if chain = v.TokenBudgets().Chain(rq.Caller.Budget, 0); chain.Customer() != nil {
+			account, _ := v.TokenBudgets().Account(chain.Customer().ID, 0)
 			d.ownCustomer = account.Name
 		}
 	}
-	if rq.Node.Store.View(read); len(chain) == 0 { // the replica may lag behind a batch token
-		if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
+	if rq.Scope().View(read); len(chain) == 0 { // the replica may lag behind a batch token
+		if err := rq.Node.Barrier(rq.Ctx); err != nil {
 			return err
 		}
-		rq.Node.Store.View(read)
+		rq.Scope().View(read)
 	}
 	if _, given := d.rec.Meta[budget.CustomerKey]; d.ownCustomer != "" && !given {
 		meta := map[string]string{budget.CustomerKey: d.ownCustomer}
@@ -130,8 +130,8 @@ func (im *keyImport) customerOfKey(meta map[string]string) (token.BudgetID, erro
 		return 0, errors.New("an earlier key has another spelling of this customer")
 	}
 	var ok bool
-	im.rq.Node.Store.View(func(m *fsm.Machine) {
-		_, ok = m.TokenBudgets().CheckCustomerKey(&im.template.role.Role, im.rq.Caller.Budget, id, name)
+	im.rq.Scope().View(func(v fsm.ScopeView) {
+		_, ok = v.TokenBudgets().CheckCustomerKey(&im.template.role.Role, im.rq.Caller.Budget, id, name)
 	})
 	if !ok { // the refusal would quote a value
 		return 0, errors.New("the customer is spelled differently, is unknown to a role with " +

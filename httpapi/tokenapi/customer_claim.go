@@ -33,7 +33,7 @@ func (d *tokenDraft) checkCustomerClaim(meta map[string]string) error {
 			continue
 		}
 		var exists bool
-		rq.Node.Store.View(func(m *fsm.Machine) { _, exists = m.TokenBudgets().Account(id, 0) })
+		rq.Scope().View(func(v fsm.ScopeView) { _, exists = v.TokenBudgets().Account(id, 0) })
 		if creator, _ := rq.Node.ServiceProfile(&rq.Caller); exists && creator.Meta[budget.CustomerKey] != meta[key] {
 			return errCustomerClaimed
 		}
@@ -47,9 +47,9 @@ func (d *tokenDraft) withholdCustomer(creator request.Profile) (_ request.Profil
 	if _, has := creator.Meta[budget.CustomerKey]; has || len(noCustomer.Overrides(d.rec.Meta)) == 0 {
 		return creator, false
 	}
-	d.rq.Node.Store.View(func(m *fsm.Machine) {
-		budgets := m.TokenBudgets()
-		withheld = m.Enforces(fsm.SwitchCustomerNames) && len(budgets.Plans()) > 0 &&
+	d.rq.Scope().View(func(v fsm.ScopeView) {
+		budgets := v.TokenBudgets()
+		withheld = v.Enforces(fsm.SwitchCustomerNames) && len(budgets.Plans()) > 0 &&
 			budgets.Chain(d.rq.Caller.Budget, 0).Customer() == nil
 	})
 	if withheld {

@@ -20,7 +20,7 @@ func CustomerNamesSwitch() request.Switch {
 }
 
 func visitForeignCustomers(rq *request.Context, visit func(wire.SwitchEffect)) error {
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return err
 	}

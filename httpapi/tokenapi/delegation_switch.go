@@ -108,19 +108,19 @@ func tokensWithoutCeilings(rq *request.Context) (missing []token.Accessor, err e
 func addCeilings(rq *request.Context, tokens []token.Accessor) error {
 	var index uint64
 	for len(tokens) > 0 {
-		r, err := rq.Node.Store.Propose(rq.Ctx,
+		r, err := rq.ProposeAside(rq.Ctx,
 			&fsm.AddCeilings{Tokens: tokens[:min(len(tokens), fsm.MaxCeilingTokens)]})
 		if err = cmp.Or(err, r.Err()); err != nil {
 			return err
 		}
 		tokens, index = tokens[r.Count:], r.Index
 	}
-	return rq.Node.Store.WaitIndex(rq.Ctx, index)
+	return rq.Node.WaitIndex(rq.Ctx, index)
 }
 
 // visitCeilingTokens scans a frozen copy, so it delays no other request.
 func visitCeilingTokens(rq *request.Context, visit func(*fsm.CeilingToken) bool) error {
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return err
 	}

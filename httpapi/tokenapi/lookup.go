@@ -63,7 +63,7 @@ func lookupAccessor(rq *request.Context) (*wire.Response, error) {
 }
 
 func listAccessors(rq *request.Context) (*wire.Response, error) {
-	f, err := rq.Node.Store.Freeze()
+	f, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}

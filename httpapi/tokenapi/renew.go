@@ -113,7 +113,7 @@ func proposeRenewal(
 	r, err := rq.Propose(c)
 	if err == nil && c.Kind() == fsm.KindEntityRenewal {
 		// The renewal counts even if the response shows the policies of the former groups.
-		_ = rq.Node.Store.WaitIndex(rq.Ctx, r.Index)
+		_ = rq.Node.WaitIndex(rq.Ctx, r.Index)
 	}
 	return showRenewal(rq, id, cappedPeriod, &r, err)
 }

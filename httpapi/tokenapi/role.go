@@ -79,21 +79,21 @@ func (ro *tokenRole) cidrs() []string {
 	return ro.BoundCIDRs
 }
 
-func roleExists(rq *request.Context, m *fsm.Machine) bool {
-	_, ok := m.Rules().Role(mux.Vars(rq.Input.HTTP)["role_name"])
+func roleExists(rq *request.Context, v fsm.ScopeView) bool {
+	_, ok := v.Rules().Role(mux.Vars(rq.Input.HTTP)["role_name"])
 	return ok
 }
 
 // findRole reads a role from the local replica.
 func findRole(rq *request.Context, name string) (ro *tokenRole, ok bool) {
 	ro = new(tokenRole)
-	rq.Node.Store.View(func(m *fsm.Machine) { ro.Role, ok = m.Rules().Role(name) })
+	rq.Scope().View(func(v fsm.ScopeView) { ro.Role, ok = v.Rules().Role(name) })
 	return ro, ok
 }
 
 func listRoles(rq *request.Context) (*wire.Response, error) {
 	var roles ordered.Map[role.Role]
-	rq.Node.Store.View(func(m *fsm.Machine) { roles = m.Rules().RoleTable() })
+	rq.Scope().View(func(v fsm.ScopeView) { roles = v.Rules().RoleTable() })
 	return wire.List(roles.Keys(), "token")
 }
 

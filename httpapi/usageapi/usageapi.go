@@ -57,7 +57,7 @@ func show(rq *request.Context, rec *token.Record) *wire.Response {
 		return &wire.Response{Data: d}
 	}
 	var h usage.History
-	rq.Node.Store.View(func(m *fsm.Machine) { h = m.Usage().Of(rec.Hash) })
+	rq.Scope().View(func(v fsm.ScopeView) { h = v.Usage().Of(rec.Hash) })
 	d.Allowed, d.Refused = h.Total.Allowed, h.Total.Refused
 	today := usage.DayOf(max(rq.NowDate(), h.Last))
 	for day := today - usage.Days + 1; day <= today; day++ {
@@ -79,11 +79,11 @@ func addressText(a usage.Address) string {
 }
 
 // CollectMetrics yields the metrics of usage.
-func CollectMetrics(n *request.Node, yield func(metric.Metric)) {
+func CollectMetrics(c request.Cluster, yield func(metric.Metric)) {
 	var tokens int
-	n.Store.View(func(m *fsm.Machine) { tokens = m.Usage().Len() })
+	c.Root().View(func(v fsm.ScopeView) { tokens = v.Usage().Len() })
 	yield(metric.Metric{ID: metric.UsageTokens, Value: float64(tokens)})
-	if counter, ok := n.Store.(request.UsageCounter); ok {
-		yield(metric.Metric{ID: metric.UsageLost, Value: float64(counter.LostUsage())})
+	if lost, counted := c.LostUsage(); counted {
+		yield(metric.Metric{ID: metric.UsageLost, Value: float64(lost)})
 	}
 }

@@ -19,12 +19,13 @@ var layers = map[string][]string{
 	"engine":   {"fsm", "fsm/*", "internal"},
 	"cluster":  {"snapshot", "fsm", "fsm/*", "internal"},
 	"snapshot": {"fsm", "fsm/*"},
-	"fsm":      {featureLayer, restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
+	"fsm":      {viewLayer, featureLayer, restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
 	"fsm/*":    {},
 	"internal": {},
 	"test":     {"cmd", "httpapi", "engine", "cluster", "snapshot", "fsm", "fsm/*"},
 
 	fsmTestLayer:     {"fsm", featureLayer, restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
+	viewLayer:        {featureLayer, restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
 	featureLayer:     {restoreLayer, coreLayer, "fsm/internal/*", "fsm/*"},
 	restoreLayer:     {coreLayer, "fsm/internal/*", "fsm/*"},
 	coreLayer:        {"fsm/internal/*", "fsm/*"},
@@ -36,6 +37,7 @@ const (
 	coreLayer    = "fsm/internal/core"
 	restoreLayer = "fsm/internal/restore"
 	featureLayer = "fsm/internal/feature" // see featureImports
+	viewLayer    = "fsm/internal/view"
 	fsmTestLayer = "fsm/internal/fsmtest" // only tests import it
 )
 
@@ -205,7 +207,7 @@ func layer(dir string) string {
 	if dir == "httpapi/apitest" { // only tests import it
 		return "test"
 	}
-	for _, l := range []string{coreLayer, restoreLayer, featureLayer, fsmTestLayer} {
+	for _, l := range []string{coreLayer, restoreLayer, featureLayer, viewLayer, fsmTestLayer} {
 		if strings.HasPrefix(dir+"/", l+"/") {
 			return l
 		}
@@ -252,6 +254,7 @@ var importRule = rule{
 		{"fsm/internal/restore/a.go", `import "github.com/tokengrove/grove/fsm/internal/feature/site"`},
 		{"fsm/internal/feature/site/a.go", `import "github.com/tokengrove/grove/fsm"`},
 		{"fsm/internal/feature/members/a.go", `import "github.com/tokengrove/grove/fsm/internal/feature/site"`},
+		{"fsm/internal/feature/site/a.go", `import "github.com/tokengrove/grove/fsm/internal/view"`},
 		{"fsm/a.go", `import "github.com/tokengrove/grove/fsm/internal/fsmtest"`},
 		{"httpapi/a.go", `import "github.com/tokengrove/grove/cluster"`},
 		{"httpapi/ui/a.go", `import "github.com/tokengrove/grove/snapshot"`},

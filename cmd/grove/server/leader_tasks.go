@@ -43,16 +43,16 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 				Schedule: schedule, Outside: outside,
 			})
 		})
+		state := request.NewCluster(n, nil)
 		var tasks sync.WaitGroup
 		tasks.Go(func() { revocations.Run(ctx, n) })
 		tasks.Go(func() {
-			vouched := (&request.Node{Store: n}).Vouched
 			notifier.Run(ctx, notifier.Config{
-				Store: n, Sealer: n.Keys(), Audit: in.auditBroker, Log: log, Now: n.Now, Vouched: vouched,
+				Store: n, Sealer: n.Keys(), Audit: in.auditBroker, Log: log, Now: n.Now, Vouched: state.Vouched,
 				Outside: outside,
 			})
 		})
-		checker := &adoption.Checker{Store: n, Keys: n.Keys(), Log: log, Now: n.Now}
+		checker := &adoption.Checker{Store: state, Keys: n.Keys(), Log: log, Now: n.Now}
 		tasks.Go(func() { checker.Run(ctx) })
 		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now, Schedule: schedule}
 		tasks.Go(func() { rotator.Run(ctx) })

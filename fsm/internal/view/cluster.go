@@ -83,7 +83,9 @@ func (v Cluster) NameHistory() incident.History { return *incident.HistoryOf(v.m
 func (v Cluster) MethodsAt(path string) []string { return incident.MethodsAt(v.m, path) }
 
 // RelatedMethods returns an accessor, followed by those of the mounts that have shared a path with its mount.
-func (v Cluster) RelatedMethods(accessor string) []string { return incident.RelatedMethods(v.m, accessor) }
+func (v Cluster) RelatedMethods(accessor string) []string {
+	return incident.RelatedMethods(v.m, accessor)
+}
 
 // BarsAdoption reports whether c's token has died in the cluster, or a revocation covers it.
 func (v Cluster) BarsAdoption(c *adoption.AdoptToken) bool { return adoption.BarsAdoption(v.m, c) }

@@ -67,7 +67,9 @@ func (v Scope) Audit() *audit.Table { return v.m.Audit() }
 func (v Scope) RateTable() *quota.RateTable { return ratequota.RateTable(v.m) }
 
 // Lookup returns the live token with hash h.
-func (v Scope) Lookup(h token.Hash, now token.Instant) (token.Record, bool) { return v.m.Lookup(h, now) }
+func (v Scope) Lookup(h token.Hash, now token.Instant) (token.Record, bool) {
+	return v.m.Lookup(h, now)
+}
 
 // LookupAccessor returns the live token with accessor a.
 func (v Scope) LookupAccessor(a token.Accessor, now token.Instant) (token.Record, bool) {
@@ -122,7 +124,9 @@ func (v Scope) BatchIssuers() []core.BatchIssuer { return v.m.BatchIssuers() }
 func (v Scope) BatchAlive(b *core.BatchToken, now token.Instant) bool { return v.m.BatchAlive(b, now) }
 
 // BatchRecord is BatchToken.Record with the entity and the ceilings that the token inherits.
-func (v Scope) BatchRecord(b *core.BatchToken, h token.Hash) token.Record { return v.m.BatchRecord(b, h) }
+func (v Scope) BatchRecord(b *core.BatchToken, h token.Hash) token.Record {
+	return v.m.BatchRecord(b, h)
+}
 
 // MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a batch
 // token of an entity.

@@ -33,7 +33,7 @@ func identityOf(der []byte) identity {
 func Stored(rq *request.Context, mountType, serial string) iter.Seq2[*mount.Mount, fsm.Certificate] {
 	return func(yield func(*mount.Mount, fsm.Certificate) bool) {
 		var mounts ordered.Tree[mount.Mount]
-		rq.Node.Store.View(func(m *fsm.Machine) { mounts = ordered.Tree[mount.Mount](m.MountTable().ByPath()) })
+		rq.Scope().View(func(v fsm.ScopeView) { mounts = ordered.Tree[mount.Mount](v.MountTable().ByPath()) })
 		for _, mt := range ordered.All(mounts) {
 			if mt.Type != mountType {
 				continue
@@ -46,7 +46,7 @@ func Stored(rq *request.Context, mountType, serial string) iter.Seq2[*mount.Moun
 }
 
 func find(rq *request.Context, uuid, serial string) (c fsm.Certificate, found bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { c, found = m.Certificates().Find(uuid, serial, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { c, found = v.Certificates().Find(uuid, serial, rq.State.Now) })
 	return c, found
 }
 

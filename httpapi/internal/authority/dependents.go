@@ -37,12 +37,12 @@ func OfIssuers(rq *request.Context, uuid string, names []string) *Dependents {
 
 // AdviseOfDisabling says what depends on the issuers of a mount that the request disables.
 func AdviseOfDisabling(rq *request.Context, path string) {
-	mt := rq.Node.MountOf(path)
+	mt := rq.Scope().MountOf(path)
 	if mt.Path != path {
 		return
 	}
 	var hasCertificates bool
-	rq.Node.Store.View(func(m *fsm.Machine) { hasCertificates = new(m.Certificates().View()).HasMount(mt.UUID) })
+	rq.Scope().View(func(v fsm.ScopeView) { hasCertificates = new(v.Certificates().View()).HasMount(mt.UUID) })
 	if !hasCertificates {
 		return
 	}
@@ -71,7 +71,7 @@ func readHierarchy(rq *request.Context) *hierarchy {
 		leaves: map[issuer]int{}, signedCAs: map[issuer][]identity{},
 	}
 	var view fsm.CertificateView
-	rq.Node.Store.View(func(m *fsm.Machine) { view, h.mounts = m.Certificates().View(), m.MountTable().All() })
+	rq.Scope().View(func(v fsm.ScopeView) { view, h.mounts = v.Certificates().View(), v.MountTable().All() })
 	for c := range view.ByExpiry {
 		if c.Expired(rq.NowDate()) || view.Listed(c) != 0 {
 			continue

@@ -46,9 +46,9 @@ func findRevocable(rq *request.Context, uuid string) (c fsm.Certificate, err err
 		return c, err
 	}
 	var found, isRoot bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		c, found = m.Certificates().Find(uuid, string(serial), rq.State.Now)
-		isRoot = m.Certificates().IsRoot(uuid, string(serial))
+	rq.Scope().View(func(v fsm.ScopeView) {
+		c, found = v.Certificates().Find(uuid, string(serial), rq.State.Now)
+		isRoot = v.Certificates().IsRoot(uuid, string(serial))
 	})
 	switch {
 	case !found:

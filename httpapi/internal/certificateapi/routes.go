@@ -30,7 +30,7 @@ func Routes() []request.Route {
 // findMount returns the secrets engine that the field "mount" names.
 func findMount(rq *request.Context) (mt mount.Mount, err error) {
 	path, found := strings.Trim(rq.Fields.Text("mount"), "/")+"/", false
-	rq.Node.Store.View(func(m *fsm.Machine) { mt, found = m.MountTable().Get(path) })
+	rq.Scope().View(func(v fsm.ScopeView) { mt, found = v.MountTable().Get(path) })
 	if !found || mt.Auth() {
 		return mt, apierror.BadRequest("mount %.128q: want the path of a secrets engine, such as pki",
 			rq.Fields.Text("mount"))

@@ -67,7 +67,7 @@ func search(rq *request.Context) (*wire.Response, error) {
 func describe(rq *request.Context, listed []fsm.ListedCertificate, withBytes bool) []*event.Certificate {
 	rows := make([]*event.Certificate, len(listed))
 	for i := range listed {
-		rq.Node.Store.View(func(m *fsm.Machine) { rows[i] = event.NewCertificate(m, &listed[i]) })
+		rq.Scope().View(func(v fsm.ScopeView) { rows[i] = event.NewCertificate(v, &listed[i]) })
 		if listed[i].IsIssuer {
 			rows[i].Revoked = authority.RevokedAt(rq, &listed[i])
 		}
@@ -120,8 +120,8 @@ func decodeQuery(rq *request.Context) (q fsm.CertificateQuery, err error) {
 // ownerIDs returns the ID of an entity and those of the entities that were merged into it. A deleted
 // entity can still be named by its ID.
 func ownerIDs(rq *request.Context, nameOrID string) (ids []identity.ID, err error) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if e, found := request.FindEntity(m, nameOrID); found {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if e, found := request.FindEntity(v, nameOrID); found {
 			ids = slices.AppendSeq([]identity.ID{e.ID}, e.Merged.All)
 		}
 	})

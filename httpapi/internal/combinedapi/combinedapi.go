@@ -36,17 +36,17 @@ func Routes() []request.Route {
 
 // Serve answers a combined request, and passes each of its parts to router. It returns an error if it has
 // run no part and sent nothing.
-func Serve(node *request.Node, router http.Handler, pool *WorkerPool, w http.ResponseWriter, r *http.Request) error {
+func Serve(cluster request.Cluster, router http.Handler, pool *WorkerPool, w http.ResponseWriter, r *http.Request) error {
 	specs, err := decode(w, r)
 	if err != nil {
 		return err
 	}
 	ex := &exchange{
-		node: node, router: router, pool: pool, w: w, r: r, header: sharedHeader(r.Header),
+		cluster: cluster, router: router, pool: pool, w: w, r: r, header: sharedHeader(r.Header),
 		specs: specs, responses: make([][]byte, len(specs)),
-		commands: newCommandBatch(node.Store, len(specs)),
+		commands: newCommandBatch(cluster, len(specs)),
 	}
-	defer node.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
+	defer cluster.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
 	for range len(specs) / partsPerStarter {
 		pool.start(&ex.workers, ex.runParts)
 	}
@@ -55,19 +55,19 @@ func Serve(node *request.Node, router http.Handler, pool *WorkerPool, w http.Res
 	body := joinResponses(ex.responses)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	if _, err := w.Write(body); err != nil {
-		node.Log.Debug("client disconnected before the response was sent", "error", err)
+		cluster.Log.Debug("client disconnected before the response was sent", "error", err)
 	}
 	return nil
 }
 
 // exchange holds what the parts of one combined request share.
 type exchange struct {
-	node   *request.Node
-	router http.Handler
-	pool   *WorkerPool
-	w      http.ResponseWriter
-	r      *http.Request
-	header http.Header // of the parts, which only read it
+	cluster request.Cluster
+	router  http.Handler
+	pool    *WorkerPool
+	w       http.ResponseWriter
+	r       *http.Request
+	header  http.Header // of the parts, which only read it
 
 	specs     []spec
 	responses [][]byte     // in the order of specs
@@ -114,7 +114,7 @@ func (ex *exchange) barrier() error {
 	ex.barrierMu.Lock()
 	defer ex.barrierMu.Unlock()
 	if !ex.barrierDone {
-		ex.barrierErr = ex.node.Store.Barrier(context.WithoutCancel(ex.r.Context()))
+		ex.barrierErr = ex.cluster.Barrier(context.WithoutCancel(ex.r.Context()))
 		ex.barrierDone = true
 	}
 	return ex.barrierErr

@@ -13,16 +13,10 @@ import (
 // device, or for a slot that one of those commands holds.
 const maxGathering = 5 * time.Millisecond
 
-// batchStore is a request.Store that takes many commands at once, as cluster.Node does.
-type batchStore interface {
-	// ProposeAll returns a result and an error for each command, with the meanings of Propose.
-	ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, []error)
-}
-
 // commandBatch gathers the first command of each part, and proposes them together. Otherwise they
 // would spread over several log entries, and the response would wait for the last of these.
 type commandBatch struct {
-	store    request.Store
+	cluster  request.Cluster
 	complete chan struct{} // closed when no part is missing
 
 	mu       sync.Mutex
@@ -35,23 +29,23 @@ type commandBatch struct {
 	errs     []error
 }
 
-func newCommandBatch(store request.Store, parts int) *commandBatch {
-	return &commandBatch{store: store, missing: parts, complete: make(chan struct{})}
+func newCommandBatch(cluster request.Cluster, parts int) *commandBatch {
+	return &commandBatch{cluster: cluster, missing: parts, complete: make(chan struct{})}
 }
 
-// propose is Store.Propose for a part. A command goes alone if the batch has left, or if it needs a
+// propose is Cluster.Propose for a part. A command goes alone if the batch has left, or if it needs a
 // deadline or a scan of its own. The part with the first command sends the batch.
 func (b *commandBatch) propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	store, ok := b.store.(batchStore)
-	if !ok || ctx.Done() != nil || fsm.PreselectionOf(c) != "" {
-		return b.store.Propose(ctx, c)
+	batches := b.cluster.Batches()
+	if batches == nil || ctx.Done() != nil || fsm.PreselectionOf(c) != "" {
+		return b.cluster.Propose(ctx, c)
 	}
 	i, ok := b.add(c)
 	if !ok {
-		return b.store.Propose(ctx, c)
+		return b.cluster.Propose(ctx, c)
 	}
 	if i == 0 {
-		b.send(ctx, store)
+		b.send(ctx, batches)
 	}
 	b.answered.Wait()
 	if b.results == nil { // send has panicked
@@ -90,7 +84,7 @@ func (b *commandBatch) countPartLocked() {
 	}
 }
 
-func (b *commandBatch) send(ctx context.Context, store batchStore) {
+func (b *commandBatch) send(ctx context.Context, batches request.BatchProposer) {
 	defer b.answered.Done()
 	select {
 	case <-b.complete:
@@ -99,5 +93,5 @@ func (b *commandBatch) send(ctx context.Context, store batchStore) {
 	b.mu.Lock()
 	b.sent = true
 	b.mu.Unlock()
-	b.results, b.errs = store.ProposeAll(ctx, b.commands)
+	b.results, b.errs = batches.ProposeAll(ctx, b.commands)
 }

@@ -49,7 +49,7 @@ func TestCommandsLeaveTogetherWithTheirOwnOutcomes(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store, start := new(echoStore), time.Now()
-			b := newCommandBatch(store, writers+tc.finished+tc.hanging)
+			b := newCommandBatch(request.NewCluster(store, nil), writers+tc.finished+tc.hanging)
 			spend := func(cost uint64) {
 				r, err := b.propose(context.Background(), &fsm.SpendBudget{Cost: cost})
 				if r.Count != cost || (err != nil) != (cost%2 == 1) {

@@ -98,7 +98,7 @@ func (p *part) SharedBarrier() (passed bool, err error) {
 	return true, p.exchange.barrier()
 }
 
-// Propose replaces Store.Propose for the request.
+// Propose replaces Cluster.Propose for the request.
 func (p *part) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return p.exchange.commands.propose(ctx, c)
 }
@@ -115,7 +115,7 @@ func (p *part) Reserve(n int64) error {
 	more, isLarge := max(0, n-p.reserved), n > smallResponse
 	err := error(errResponsesTooLarge)
 	if !isLarge || ex.large+more <= maxLargeResponses {
-		err = ex.node.BodyMemory.ReserveResponse(&ex.memory, ex.r.RemoteAddr, ex.reserved+more)
+		err = ex.cluster.BodyMemory.ReserveResponse(&ex.memory, ex.r.RemoteAddr, ex.reserved+more)
 	}
 	if p.dropsBody = isLarge && err != nil; err != nil {
 		return err

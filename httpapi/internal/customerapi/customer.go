@@ -28,7 +28,7 @@ func readCustomer(rq *request.Context) (*wire.Response, error) {
 	}
 	var a budget.Account
 	var exists bool
-	rq.Node.Store.View(func(m *fsm.Machine) { a, exists = m.TokenBudgets().Account(id, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { a, exists = v.TokenBudgets().Account(id, rq.State.Now) })
 	switch {
 	case !exists:
 		return nil, apierror.ErrNotFound

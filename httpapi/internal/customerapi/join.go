@@ -53,12 +53,12 @@ func joinKey(rq *request.Context) (_ *wire.Response, err error) {
 // adviseOfMaxCost names a limit that the key did not have before. Grove does not know the costs that an
 // application states.
 func adviseOfMaxCost(rq *request.Context, id token.BudgetID) {
-	if rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+	if rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
 		return
 	}
 	var a budget.Account
 	var exists bool
-	if rq.Node.Store.View(func(m *fsm.Machine) { a, exists = m.TokenBudgets().Account(id, rq.State.Now) }); exists {
+	if rq.Scope().View(func(v fsm.ScopeView) { a, exists = v.TokenBudgets().Account(id, rq.State.Now) }); exists {
 		rq.Advise("The plan %q refuses checks with a cost above %d: if your application states more, raise its max_cost",
 			a.Plan.Name, a.Plan.MaxCost)
 	}
@@ -70,9 +70,9 @@ func adviseOfMaxCost(rq *request.Context, id token.BudgetID) {
 func customerOfKey(rq *request.Context, accessor token.Accessor) (string, error) {
 	var key token.Record
 	var alive, hasCustomer bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		key, alive = m.LookupAccessor(accessor, rq.State.Now)
-		hasCustomer = m.TokenBudgets().Chain(key.Budget, 0).Customer() != nil
+	rq.Scope().View(func(v fsm.ScopeView) {
+		key, alive = v.LookupAccessor(accessor, rq.State.Now)
+		hasCustomer = v.TokenBudgets().Chain(key.Budget, 0).Customer() != nil
 	})
 	switch name := key.Meta[budget.CustomerKey]; {
 	case !rq.State.BarrierPassed:
@@ -96,7 +96,7 @@ func customerOfKey(rq *request.Context, accessor token.Accessor) (string, error)
 // its policies can pass on those of its issuers.
 func holdersMayIssue(rq *request.Context, key *token.Record) bool {
 	var ro role.Role
-	rq.Node.Store.View(func(m *fsm.Machine) { ro, _ = m.Rules().Role(key.Role) })
+	rq.Scope().View(func(v fsm.ScopeView) { ro, _ = v.Rules().Role(key.Role) })
 	if len(ro.AllowedPolicies) == 0 || len(ro.AllowedPoliciesGlob) > 0 {
 		return true
 	}

@@ -99,7 +99,7 @@ func listCustomers(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}

@@ -20,27 +20,27 @@ var planFields = engine.Fields{
 // planSettings are the fields that change a plan.
 var planSettings = []string{"requests", "max_keys", "rate", "rate_interval", "warn_percent", "max_cost"}
 
-func describePlan(m *fsm.Machine, p *budget.Plan) wire.Plan {
+func describePlan(v fsm.ScopeView, p *budget.Plan) wire.Plan {
 	return wire.Plan{
 		Name: p.Name, Requests: p.Requests, MaxKeys: p.MaxKeys, Rate: p.Rate, RateInterval: wire.Seconds(p.RateInterval),
-		WarnPercent: p.WarnPercent, MaxCost: p.MaxCost, Customers: m.TokenBudgets().CustomersOn(p.Name),
+		WarnPercent: p.WarnPercent, MaxCost: p.MaxCost, Customers: v.TokenBudgets().CustomersOn(p.Name),
 	}
 }
 
-func allPlans(n *request.Node) []wire.Plan {
+func allPlans(s request.Scope) []wire.Plan {
 	plans := []wire.Plan{}
-	n.Store.View(func(m *fsm.Machine) {
-		for _, p := range m.TokenBudgets().Plans() {
-			plans = append(plans, describePlan(m, p))
+	s.View(func(v fsm.ScopeView) {
+		for _, p := range v.TokenBudgets().Plans() {
+			plans = append(plans, describePlan(v, p))
 		}
 	})
 	return plans
 }
 
 func findPlan(rq *request.Context, name string) (d wire.Plan, exists bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if p := m.TokenBudgets().Plan(name); p != nil {
-			d, exists = describePlan(m, p), true
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if p := v.TokenBudgets().Plan(name); p != nil {
+			d, exists = describePlan(v, p), true
 		}
 	})
 	return d, exists
@@ -55,7 +55,7 @@ func requirePlan(rq *request.Context) error {
 }
 
 func listPlans(rq *request.Context) (*wire.Response, error) {
-	return wire.System(map[string]any{"plans": allPlans(rq.Node)}), nil
+	return wire.System(map[string]any{"plans": allPlans(rq.Scope())}), nil
 }
 
 func readPlan(rq *request.Context) (*wire.Response, error) {
@@ -92,7 +92,7 @@ func deletePlan(rq *request.Context) (*wire.Response, error) {
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale // the local replica decides which roles have the plan
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}

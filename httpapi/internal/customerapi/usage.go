@@ -39,7 +39,7 @@ func reportUsage(rq *request.Context) (*wire.Response, error) {
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale // a lagging replica would report a closed month with too few requests
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -66,9 +66,9 @@ func parseMonth(text string, running budget.Month) (budget.Month, error) {
 }
 
 // usageOf lists the customers that existed in a month, sorted by name.
-func usageOf(state *fsm.Frozen, month budget.Month, now token.Instant) *wire.CustomerUsage {
+func usageOf(state fsm.FrozenScope, month budget.Month, now token.Instant) *wire.CustomerUsage {
 	d := &wire.CustomerUsage{
-		Month: month.String(), Closed: state.Calendar().Date(max(state.Header().At, now.Add(-maxClockLead))) >= month.End(),
+		Month: month.String(), Closed: state.Calendar().Date(max(state.At(), now.Add(-maxClockLead))) >= month.End(),
 		Customers: []wire.CustomerRequests{},
 	}
 	for a := range state.Accounts(now) {

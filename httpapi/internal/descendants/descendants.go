@@ -15,24 +15,24 @@ import (
 // Find answers a query on the present state. The caller sets only its source and its visitors.
 func Find(rq *request.Context, q fsm.DescendantQuery) (*fsm.Descendants, error) {
 	q.Now = rq.State.Now
-	return FindAt(rq.Node, q)
+	return FindAt(rq.Scope(), q)
 }
 
 // FindAt is Find without a request.
-func FindAt(n *request.Node, q fsm.DescendantQuery) (*fsm.Descendants, error) {
-	state, err := n.Store.Freeze()
+func FindAt(s request.Scope, q fsm.DescendantQuery) (*fsm.Descendants, error) {
+	state, err := s.Freeze()
 	if err != nil {
 		return nil, err
 	}
-	q.Layouts, q.TracedTypes = n.Engines.Layouts, []string{"approle", "cert"}
+	q.Layouts, q.TracedTypes = s.Engines.Layouts, []string{"approle", "cert"}
 	return state.Descendants(q), nil
 }
 
 // OfMethod returns the source for the login method that is or was at a path, such as "github" or "auth/github/".
 func OfMethod(rq *request.Context, path string) token.Source {
 	s := token.Source{Method: "auth/" + strings.TrimPrefix(strings.Trim(path, "/"), "auth/")}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		mt, _ := m.MountTable().Get(s.Method + "/")
+	rq.Scope().View(func(v fsm.ScopeView) {
+		mt, _ := v.MountTable().Get(s.Method + "/")
 		s.Mount = mt.UUID
 	})
 	return s
@@ -41,8 +41,8 @@ func OfMethod(rq *request.Context, path string) token.Source {
 // OfOwner returns the source for the entity with an ID, which may be deleted, and for those merged into it.
 func OfOwner(rq *request.Context, id string) token.Source {
 	s := token.Source{Owners: []string{id}}
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		if e, stored := m.Identities().OfToken(id); stored {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if e, stored := v.Identities().OfToken(id); stored {
 			s.Owners = append([]string{e.ID.String()}, e.Merged.Strings()...)
 		}
 	})

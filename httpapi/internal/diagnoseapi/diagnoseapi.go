@@ -28,7 +28,7 @@ type memberAsker interface {
 // Routes returns the route of the diagnosis.
 func Routes(c Cluster) []request.Route {
 	read := func(rq *request.Context) (*wire.Response, error) {
-		return wire.System(judge(gather(rq.Ctx, rq.Node, c))), nil
+		return wire.System(judge(gather(rq.Ctx, rq.Cluster(), c))), nil
 	}
 	return []request.Route{{
 		Path: "sys/grove/diagnose", Entrance: request.BySudo, Workload: request.WithoutQuorum, InAnyRole: true,
@@ -47,7 +47,7 @@ type Metrics struct {
 }
 
 // Collect yields the severity of each check.
-func (m *Metrics) Collect(n *request.Node, c Cluster, yield func(metric.Metric)) {
+func (m *Metrics) Collect(n request.Cluster, c Cluster, yield func(metric.Metric)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n.Now().Sub(m.made).Abs() >= metricLifetime {

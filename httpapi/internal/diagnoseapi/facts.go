@@ -60,7 +60,7 @@ type issuingEngine interface {
 	ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error
 }
 
-func gather(ctx context.Context, n *request.Node, c Cluster) *facts {
+func gather(ctx context.Context, n request.Cluster, c Cluster) *facts {
 	f := &facts{now: n.LocalInstant(), calendar: n.Calendar()}
 	if members, ok := c.(memberAsker); ok {
 		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
@@ -73,9 +73,9 @@ func gather(ctx context.Context, n *request.Node, c Cluster) *facts {
 	})
 	f.duplicate = st.Fault.Cause == fsm.CauseDuplicate
 	f.stale = f.removed || f.duplicate || st.StateAge > maxStateAge || st.LacksLeader(time.Now())
-	n.Store.View(f.readSettings)
+	n.View(f.readSettings)
 	f.policies = n.Policies()
-	state, err := n.Store.Freeze()
+	state, err := n.Freeze()
 	if err != nil {
 		f.rootErr, f.issuerErr = err, err
 		return f
@@ -85,19 +85,19 @@ func gather(ctx context.Context, n *request.Node, c Cluster) *facts {
 	return f
 }
 
-func (f *facts) readSettings(m *fsm.Machine) {
-	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = m.Audit().Devices, m.SnapshotKeys(), m.Memory(), m.Metrics()
-	f.lastBackup, f.schedules = m.Maintenance().LastBackup(), m.Maintenance().Schedules()
-	f.archive, f.cleanedUp = m.Maintenance().Archive(), m.Membership().CleanedUp()
+func (f *facts) readSettings(v fsm.ClusterView) {
+	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = v.Audit().Devices, v.SnapshotKeys(), v.Memory(), v.Metrics()
+	f.lastBackup, f.schedules = v.Maintenance().LastBackup(), v.Maintenance().Schedules()
+	f.archive, f.cleanedUp = v.Maintenance().Archive(), v.Membership().CleanedUp()
 	for _, s := range fsm.Switches() {
-		if !m.Enforces(s) {
+		if !v.Enforces(s) {
 			f.switchesOff = append(f.switchesOff, s)
 		}
 	}
 }
 
 // countRootTokens is the only work that grows with the number of tokens.
-func countRootTokens(state *fsm.Frozen, now token.Instant) (int, error) {
+func countRootTokens(state fsm.FrozenCluster, now token.Instant) (int, error) {
 	roots, err := filter.Parse(rootFilter)
 	if err != nil {
 		return 0, err
@@ -106,7 +106,7 @@ func countRootTokens(state *fsm.Frozen, now token.Instant) (int, error) {
 }
 
 // readIssuers asks the engines, because the table of certificates forgets an issuer when it expires.
-func (f *facts) readIssuers(n *request.Node, state *fsm.Frozen) {
+func (f *facts) readIssuers(n request.Cluster, state fsm.FrozenCluster) {
 	for mt, store := range state.Mounts {
 		t := n.Engines.Secrets[mt.Type]
 		if t == nil {

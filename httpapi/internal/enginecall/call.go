@@ -102,7 +102,7 @@ func (c callbacks) lockedOut(alias string) bool { return LockedOut(c.rq, alias) 
 
 // LockedOut checks the user lockout on the local replica, which may lag. Apply checks it again.
 func LockedOut(rq *request.Context, alias string) (locked bool) {
-	rq.Node.Store.View(func(m *fsm.Machine) { locked = m.Lockouts().LockedOut(&rq.Mount.Entry, alias, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { locked = v.Lockouts().LockedOut(&rq.Mount.Entry, alias, rq.State.Now) })
 	rq.Mount.LockedOut = rq.Mount.LockedOut || locked
 	return locked
 }
@@ -113,7 +113,7 @@ func (c callbacks) passwordPolicy(name string) (*password.Policy, error) {
 	if !c.rq.State.BarrierPassed {
 		return nil, apierror.ErrStale
 	}
-	return password.Load(c.rq.Node.Store, name)
+	return c.rq.Scope().PasswordPolicies().Load(name)
 }
 
 // externalTimeout limits one call to an external system. Together with the other timeouts, it
@@ -139,9 +139,9 @@ func (c callbacks) leaseAlive(id string) (alive bool, err error) {
 	if !c.rq.State.BarrierPassed {
 		return false, apierror.ErrStale
 	}
-	c.rq.Node.Store.View(func(m *fsm.Machine) {
-		if l, ok := m.Leases().Get(id, c.rq.State.Now); ok {
-			holder := m.Tokens().Status(l.Owner, c.rq.State.Now)
+	c.rq.Scope().View(func(v fsm.ScopeView) {
+		if l, ok := v.Leases().Get(id, c.rq.State.Now); ok {
+			holder := v.Tokens().Status(l.Owner, c.rq.State.Now)
 			// The request comes from a host, so only the gates that suspend the holder apply.
 			a := request.Admission{Status: &holder, Waived: ^request.SetOf(request.EntityGate, request.LockGate)}
 			gate, _ := a.Pass()

@@ -20,9 +20,9 @@ const maxRenewedAncestors = 256
 // by the present settings of their roles and mounts. It returns 0 if there is no such time.
 func (t certificateTable) CallerEnd() (end token.Instant) {
 	var chain []forest.TokenCopy
-	t.rq.Node.Store.View(func(m *fsm.Machine) {
-		if chain = m.Tokens().Chain(t.rq.Caller.Accessor, maxRenewedAncestors+1); len(chain) > maxRenewedAncestors {
-			end = m.Tokens().EarliestDeadline(chain[maxRenewedAncestors].Record().Hash)
+	t.rq.Scope().View(func(v fsm.ScopeView) {
+		if chain = v.Tokens().Chain(t.rq.Caller.Accessor, maxRenewedAncestors+1); len(chain) > maxRenewedAncestors {
+			end = v.Tokens().EarliestDeadline(chain[maxRenewedAncestors].Record().Hash)
 		}
 	})
 	for i := range chain {
@@ -58,14 +58,14 @@ func latestEnd(rq *request.Context, rec *token.Record) token.Instant {
 
 func tokenStoreTerms(rq *request.Context, rec *token.Record) (terms engine.RenewalTTLs, renewable bool) {
 	_, terms.MaxTTL = rq.MountTTLs(request.TokenMount)
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		ro, found := m.Rules().Role(rec.Role)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		ro, found := v.Rules().Role(rec.Role)
 		renewable = found || rec.Role == ""
 		terms.Period = cmp.Or(rec.Period, ro.TokenPeriod, ro.Period)
 		terms.ExplicitMax = cmp.Or(ro.TokenExplicitMaxTTL, ro.ExplicitMaxTTL)
 		terms.MaxTTL = cmp.Or(ro.KeyMaxTTL, terms.MaxTTL)
 		// Without the old server, only its periodic tokens of the token store get more time.
-		if a := m.Adoptions(); a.Has(rec.Accessor) && !a.Active(rq.State.Now) {
+		if a := v.Adoptions(); a.Has(rec.Accessor) && !a.Active(rq.State.Now) {
 			renewable = renewable && terms.Period > 0 && !a.IsAttached(rec.Accessor) &&
 				strings.HasPrefix(rec.Path, request.TokenMount)
 		}

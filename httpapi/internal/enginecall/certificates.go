@@ -27,8 +27,8 @@ type certificateTable struct {
 func (t certificateTable) Find(serial engine.Serial) (engine.StoredCertificate, bool) {
 	var c fsm.Certificate
 	var found bool
-	t.rq.Node.Store.View(func(m *fsm.Machine) {
-		c, found = m.Certificates().Find(t.mount.UUID, string(serial), t.rq.State.Now)
+	t.rq.Scope().View(func(v fsm.ScopeView) {
+		c, found = v.Certificates().Find(t.mount.UUID, string(serial), t.rq.State.Now)
 	})
 	return engine.StoredCertificate{RevokedAt: c.RevokedAt, Listed: c.Listed != 0, Certificate: engine.Certificate{
 		Serial: engine.Serial(c.Serial), Issuer: c.Issuer, Role: c.Role, CommonName: c.CommonName, Names: c.Names,
@@ -38,7 +38,7 @@ func (t certificateTable) Find(serial engine.Serial) (engine.StoredCertificate, 
 
 func (t certificateTable) view() *fsm.CertificateView {
 	v := new(fsm.CertificateView)
-	t.rq.Node.Store.View(func(m *fsm.Machine) { *v = m.Certificates().View() })
+	t.rq.Scope().View(func(view fsm.ScopeView) { *v = view.Certificates().View() })
 	return v
 }
 
@@ -67,7 +67,7 @@ func serials(texts []string) []engine.Serial {
 
 func (t certificateTable) Revocations(issuer string) engine.RevocationList {
 	var l fsm.RevocationList
-	t.rq.Node.Store.View(func(m *fsm.Machine) { l = m.RevocationList(t.mount.UUID, issuer) })
+	t.rq.Scope().View(func(v fsm.ScopeView) { l = v.RevocationList(t.mount.UUID, issuer) })
 	return engine.RevocationList{Version: l.Version, Len: l.Len(), All: func(yield func(engine.RevokedCertificate) bool) {
 		for serial, e := range l.All {
 			if !yield(engine.RevokedCertificate{Serial: engine.Serial(serial), RevokedAt: e.RevokedAt, NotAfter: e.NotAfter}) {

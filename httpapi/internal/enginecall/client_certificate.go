@@ -29,9 +29,9 @@ func StoredCertificates(rq *request.Context, chain []engine.CertificateRef) (sto
 }
 
 func findCertificateRows(rq *request.Context, ref engine.CertificateRef) (rows []fsm.Certificate) {
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		for uuid := range new(m.Certificates().View()).Mounts {
-			if c, ok := m.Certificates().Find(uuid, string(ref.Serial), rq.Node.LocalInstant()); ok {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		for uuid := range new(v.Certificates().View()).Mounts {
+			if c, ok := v.Certificates().Find(uuid, string(ref.Serial), rq.Node.LocalInstant()); ok {
 				rows = append(rows, c)
 			}
 		}
@@ -74,7 +74,7 @@ func hasRevocationMark(rq *request.Context, chain []engine.CertificateRef) bool 
 		}
 	}
 	var mounts ordered.Tree[mount.Mount]
-	rq.Node.Store.View(func(m *fsm.Machine) { mounts = ordered.Tree[mount.Mount](m.MountTable().ByPath()) })
+	rq.Scope().View(func(v fsm.ScopeView) { mounts = ordered.Tree[mount.Mount](v.MountTable().ByPath()) })
 	for _, mt := range ordered.All(mounts) {
 		if mountHasMark(rq, &mt, keys) {
 			return true

@@ -59,7 +59,7 @@ func checkLoginChain(rq *request.Context, rec *token.Record) error {
 		return nil
 	}
 	// This is not rq.Barrier: the request has read its token and its mount before.
-	if err := rq.Node.Store.Barrier(rq.Ctx); err != nil {
+	if err := rq.Node.Barrier(rq.Ctx); err != nil {
 		return apierror.AsUnavailable(err)
 	}
 	if ChainRevoked(rq, chainOfLogin(rec)) {

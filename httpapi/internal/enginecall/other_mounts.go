@@ -16,9 +16,9 @@ func ReadMount(rq *request.Context, mt *mount.Mount) *engine.Request {
 		Outside: rq.Node.Engines.Outside,
 	}
 	call.Mount.DefaultTTL, call.Mount.MaxTTL = request.EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		call.Storage = engine.NewTx(m.MountTable().Storage(mt.UUID))
-		call.Mount.Restored.At, call.Mount.Restored.Foreign = m.Restored()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		call.Storage = engine.NewTx(v.MountTable().Storage(mt.UUID))
+		call.Mount.Restored.At, call.Mount.Restored.Foreign = v.Restored()
 	})
 	return call
 }

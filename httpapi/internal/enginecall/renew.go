@@ -19,9 +19,9 @@ import (
 func issuingMount(rq *request.Context, path, uuid string) *request.Mount {
 	s := &request.Mount{}
 	found := false
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		s.Entry, found = m.MountTable().Containing(path)
-		s.Storage, s.Epoch = m.MountTable().Storage(s.Entry.UUID), min(rq.State.Epoch, m.Epoch())
+	rq.Scope().View(func(v fsm.ScopeView) {
+		s.Entry, found = v.MountTable().Containing(path)
+		s.Storage, s.Epoch = v.MountTable().Storage(s.Entry.UUID), min(rq.State.Epoch, v.Epoch())
 	})
 	s.Engine = rq.Node.Engines.Of(&s.Entry)
 	if !found || s.Entry.UUID != uuid || s.Engine == nil {

@@ -37,7 +37,7 @@ func beyondReach(rq *request.Context, found *fsm.Descendants, undecided, older u
 	add(found.Counts.Certificates > 0, "certificate", found.Counts.Certificates,
 		"Certificates work at other systems until the ending revokes them, and until they expire where no CRL, "+
 			"KRL or OCSP is read.")
-	add(hasAuthority(rq.Node), "unstored_certificate", 0,
+	add(hasAuthority(rq.Cluster()), "unstored_certificate", 0,
 		"Certificates of roles with no_store are not recorded. They work, also for logins, until they expire or "+
 			"their issuer is revoked.")
 	add(found.Roots > 0, "root_certificate", found.Roots,
@@ -50,9 +50,9 @@ func beyondReach(rq *request.Context, found *fsm.Descendants, undecided, older u
 	return all
 }
 
-func hasAuthority(n *request.Node) (found bool) {
-	n.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().All() {
+func hasAuthority(n request.Cluster) (found bool) {
+	n.View(func(v fsm.ClusterView) {
+		for _, mt := range v.MountTable().All() {
 			found = found || mt.Type == "pki" || mt.Type == "ssh"
 		}
 	})

@@ -52,7 +52,7 @@ func (b *branch) compare(other *branch) int {
 }
 
 // largest returns the branches with the most credentials.
-func (s branchSet) largest(n *request.Node) []wire.Branch {
+func (s branchSet) largest(n request.Cluster) []wire.Branch {
 	top := paging.Collector[*branch, *branch]{Limit: maxBranches, Compare: (*branch).compare}
 	for _, b := range s {
 		top.Add(b, b)

@@ -71,7 +71,7 @@ func (n *newest) add(c *fsm.Credential) {
 	n.page.Add(cursor{own.At, own.ID}, c)
 }
 
-func (n *newest) describe(node *request.Node) []wire.Credential {
+func (n *newest) describe(node request.Cluster) []wire.Credential {
 	if n.total == 0 {
 		return []wire.Credential{}
 	}
@@ -99,7 +99,7 @@ func showDescendants(rq *request.Context) (*wire.Response, error) {
 
 func newListing(rq *request.Context) (l *listing, err error) {
 	l = &listing{kind: token.StepKind(rq.Fields.Text("kind")), branches: branchSet{}}
-	in, found := incidentsOf(rq.Node).Get(rq.Fields.Text("incident"))
+	in, found := incidentsOf(rq.Cluster()).Get(rq.Fields.Text("incident"))
 	switch {
 	case rq.Fields.Has("incident") && !found:
 		return nil, errNotFound
@@ -144,18 +144,20 @@ func (l *listing) describe(rq *request.Context, found *fsm.Descendants) *wire.De
 	d := &wire.Descendants{
 		Source: l.source.describe(rq.Calendar()), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
 		IncludesCaller: l.source.Covers(rq.Origins().Caller()),
-		Branches:       l.branches.largest(rq.Node), BeyondReach: beyondReach(rq, found, l.undecided.total, l.older.total), WithoutOrigin: found.WithoutOrigin,
+		Branches:       l.branches.largest(rq.Cluster()),
+		BeyondReach:    beyondReach(rq, found, l.undecided.total, l.older.total),
+		WithoutOrigin:  found.WithoutOrigin,
 	}
 	page, next := l.page.Values()
-	d.Credentials = describeCredentials(rq.Node, page)
-	d.Undecided, d.OlderLogins = l.undecided.describe(rq.Node), l.older.describe(rq.Node)
+	d.Credentials = describeCredentials(rq.Cluster(), page)
+	d.Undecided, d.OlderLogins = l.undecided.describe(rq.Cluster()), l.older.describe(rq.Cluster())
 	if next != nil {
 		d.Next = next.String()
 	}
 	return d
 }
 
-func describeCredentials(n *request.Node, credentials []*fsm.Credential) []wire.Credential {
+func describeCredentials(n request.Cluster, credentials []*fsm.Credential) []wire.Credential {
 	shown := make([]wire.Credential, len(credentials))
 	for i, c := range credentials {
 		names := namesOf(n, c.Trail[0], c.Name, c.DisplayName)
@@ -168,7 +170,7 @@ func describeCredentials(n *request.Node, credentials []*fsm.Credential) []wire.
 }
 
 // namesOf describes the last step of a line.
-func namesOf(n *request.Node, line token.Line, name, displayName string) wire.CredentialNames {
+func namesOf(n request.Cluster, line token.Line, name, displayName string) wire.CredentialNames {
 	own, owner := line[len(line)-1], n.Owner(line.Owner())
 	return wire.CredentialNames{
 		Kind: own.Kind, ID: own.ID, Name: name, DisplayName: fmt.Sprintf("%.*s", maxShownName, displayName), Path: own.Path,

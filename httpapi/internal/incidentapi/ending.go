@@ -13,7 +13,7 @@ import (
 // FinishEndings removes the credentials of ended incidents until ctx ends. It runs on the leader, and takes
 // over from a request that has failed, from an earlier leader, and after a restore. It also calls
 // regainSources once.
-func FinishEndings(ctx context.Context, n *request.Node) {
+func FinishEndings(ctx context.Context, n request.Cluster) {
 	var regained bool
 	for {
 		select {
@@ -33,16 +33,16 @@ func FinishEndings(ctx context.Context, n *request.Node) {
 }
 
 // finishEnding returns when an incident has no stored credentials left to remove.
-func finishEnding(ctx context.Context, n *request.Node, name string) error {
+func finishEnding(ctx context.Context, n request.Cluster, name string) error {
 	for ctx.Err() == nil {
 		if in, _ := incidentsOf(n).Get(name); !in.Unfinished {
 			return nil
 		}
-		state, err := n.Store.Freeze()
+		state, err := n.Freeze()
 		if err != nil {
 			return err
 		}
-		if err := proposeSteps(ctx, n.Store, state.PlanEnding(name, n.Engines.Layouts)); err != nil {
+		if err := proposeSteps(ctx, n, state.PlanEnding(name, n.Engines.Layouts)); err != nil {
 			return err
 		}
 	}
@@ -50,14 +50,14 @@ func finishEnding(ctx context.Context, n *request.Node, name string) error {
 }
 
 // proposeSteps stops at an outdated step. It returns when the local replica has applied the last one.
-func proposeSteps(ctx context.Context, store request.Store, steps []*fsm.EndCredentials) (err error) {
+func proposeSteps(ctx context.Context, n request.Cluster, steps []*fsm.EndCredentials) (err error) {
 	var r fsm.Result
 	for _, step := range steps {
-		if r, err = store.Propose(ctx, step); r.Stale {
+		if r, err = n.Propose(ctx, step); r.Stale {
 			break
 		} else if err = cmp.Or(err, r.Err()); err != nil {
 			return err
 		}
 	}
-	return store.WaitIndex(ctx, r.Index)
+	return n.WaitIndex(ctx, r.Index)
 }

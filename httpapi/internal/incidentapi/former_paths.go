@@ -17,9 +17,9 @@ import (
 type mountPart struct{ mountPath, rest string }
 
 // mountsReachedBy returns the mount that contains a path, or those below it, by their UUIDs.
-func mountsReachedBy(m *fsm.Machine, path string) map[string]mountPart {
+func mountsReachedBy(v fsm.ClusterView, path string) map[string]mountPart {
 	parts := map[string]mountPart{}
-	for _, mt := range m.MountTable().All() {
+	for _, mt := range v.MountTable().All() {
 		if rest, inside := strings.CutPrefix(path+"/", mt.Path); inside {
 			parts[mt.UUID] = mountPart{mt.Path, rest}
 		} else if strings.HasPrefix(mt.Path, path+"/") {
@@ -35,13 +35,13 @@ func mountsReachedBy(m *fsm.Machine, path string) map[string]mountPart {
 func formerPaths(rq *request.Context, s token.Source) ([]token.Move, error) {
 	var parts map[string]mountPart
 	var methods token.Source
-	rq.Node.Store.View(func(m *fsm.Machine) { parts = mountsReachedBy(m, s.Path) })
+	rq.Cluster().View(func(v fsm.ClusterView) { parts = mountsReachedBy(v, s.Path) })
 	for uuid, p := range parts {
 		if strings.HasPrefix(p.mountPath, "auth/") && s.Path != "auth" {
 			methods.Logins = append(methods.Logins, token.LoginSet{Mount: uuid})
 		}
 	}
-	s.Moves = historyOf(rq.Node).FormerPaths(s.Path)
+	s.Moves = historyOf(rq.Cluster()).FormerPaths(s.Path)
 	found := map[string]token.Move{}
 	note := func(mount string, own token.Step) {
 		p, reached := parts[mount]

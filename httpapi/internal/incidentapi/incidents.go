@@ -20,8 +20,8 @@ const endingWait = 10 * time.Second
 
 var errNotFound = fsm.Errorf(fsm.NotFound, "%v", refusal.New(refusal.IncidentNotFound))
 
-func incidentsOf(n *request.Node) (all fsm.Incidents) {
-	n.Store.View(func(m *fsm.Machine) { all = m.Incidents() })
+func incidentsOf(n request.Cluster) (all fsm.Incidents) {
+	n.View(func(v fsm.ClusterView) { all = v.Incidents() })
 	return all
 }
 
@@ -37,14 +37,14 @@ func describe(calendar token.Calendar, in *fsm.Incident) wire.Incident {
 
 func listIncidents(rq *request.Context) (*wire.Response, error) {
 	list := &wire.IncidentList{Keys: []string{}, KeyInfo: map[string]wire.Incident{}}
-	for _, in := range incidentsOf(rq.Node) {
+	for _, in := range incidentsOf(rq.Cluster()) {
 		list.Keys, list.KeyInfo[in.Name] = append(list.Keys, in.Name), describe(rq.Calendar(), in)
 	}
 	return wire.System(list), nil
 }
 
 func readIncident(rq *request.Context) (*wire.Response, error) {
-	in, found := incidentsOf(rq.Node).Get(rq.Fields.Text("name"))
+	in, found := incidentsOf(rq.Cluster()).Get(rq.Fields.Text("name"))
 	if !found {
 		return nil, errNotFound
 	}
@@ -79,10 +79,10 @@ func end(rq *request.Context) (*wire.Response, error) {
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, endingWait)
 	defer cancel()
-	if finishEnding(ctx, rq.Node, c.Name) != nil {
+	if finishEnding(ctx, rq.Cluster(), c.Name) != nil {
 		rq.Warn("the credentials are refused, and the leader goes on removing them: read the incident until its state is %q",
 			fsm.IncidentEnded)
-	} else if in, _ := incidentsOf(rq.Node).Get(c.Name); in.Ended.Total() == 0 {
+	} else if in, _ := incidentsOf(rq.Cluster()).Get(c.Name); in.Ended.Total() == 0 {
 		rq.Warn("no stored credential has matched: check the spelling of the source, and its time")
 	}
 	return describeEnding(rq, nil, nil)
@@ -90,7 +90,7 @@ func end(rq *request.Context) (*wire.Response, error) {
 
 // describeEnding answers an ending or its repeat, and says what the ending has left working.
 func describeEnding(rq *request.Context, _ *fsm.Result, err error) (*wire.Response, error) {
-	in, found := incidentsOf(rq.Node).Get(rq.Fields.Text("name"))
+	in, found := incidentsOf(rq.Cluster()).Get(rq.Fields.Text("name"))
 	if err != nil || !found || in.Unfinished {
 		return replay(rq, nil, err)
 	}
@@ -98,7 +98,7 @@ func describeEnding(rq *request.Context, _ *fsm.Result, err error) (*wire.Respon
 	if err != nil {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the incident has ended, but its remains were not counted: repeat the request")
 	}
-	if state, err := rq.Node.Store.Freeze(); err == nil {
+	if state, err := rq.Cluster().Freeze(); err == nil {
 		if n := state.CountLocksOf(&in.Source); n > 0 {
 			rq.Warn("locks that the source has set as a holder stay, because the victim may have set them: %d; "+
 				"their owner or an administrator can lift them", n)
@@ -124,7 +124,7 @@ func release(rq *request.Context) (*wire.Response, error) {
 // readCommand returns the command that a request describes, and the incident that it replaces, or zero.
 func readCommand(rq *request.Context) (*fsm.PutIncident, fsm.Incident, error) {
 	name := rq.Fields.Text("name")
-	old, found := incidentsOf(rq.Node).Get(name)
+	old, found := incidentsOf(rq.Cluster()).Get(name)
 	rq.MissOwner(strings.TrimSpace(rq.Fields.Text("owner")))
 	s, err := readSource(rq, &old)
 	switch {
@@ -146,7 +146,7 @@ func commit(rq *request.Context, c fsm.Command) error {
 		return err
 	}
 	r, err := rq.Propose(c)
-	if err == nil && rq.Node.Store.WaitIndex(rq.Ctx, r.Index) != nil {
+	if err == nil && rq.Node.WaitIndex(rq.Ctx, r.Index) != nil {
 		return fsm.Errorf(fsm.OutcomeUnknown, "the change was applied, but this node lags: read the incident at another one")
 	}
 	return err

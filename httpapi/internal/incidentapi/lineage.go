@@ -9,14 +9,14 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-func historyOf(n *request.Node) (h fsm.NameHistory) {
-	n.Store.View(func(m *fsm.Machine) { h = m.NameHistory() })
+func historyOf(n request.Cluster) (h fsm.NameHistory) {
+	n.View(func(v fsm.ClusterView) { h = v.NameHistory() })
 	return h
 }
 
 // addLineage adds to an owner or to a user's login path what the history knows of its accounts. A lineage that
 // does not fit loses its oldest names, which findDoubtful then reports.
-func addLineage(n *request.Node, s *token.Source) {
+func addLineage(n request.Cluster, s *token.Source) {
 	owners, logins := lineageOf(n, s)
 	room := func() int { return max(0, fsm.MaxSourceNames-len(s.Owners)-len(s.Logins)) }
 	s.Logins = append(s.Logins, logins[:min(len(logins), room())]...)
@@ -25,9 +25,9 @@ func addLineage(n *request.Node, s *token.Source) {
 
 // lineageOf returns the deleted entities and the logins that belong to the accounts of a source. The accounts of a
 // deleted owner are its last ones, whichever entities have them now.
-func lineageOf(n *request.Node, s *token.Source) (owners []string, logins []token.LoginSet) {
+func lineageOf(n request.Cluster, s *token.Source) (owners []string, logins []token.LoginSet) {
 	isStored := func(entity string) (stored bool) {
-		n.Store.View(func(m *fsm.Machine) { _, stored = m.Identities().OfToken(entity) })
+		n.View(func(v fsm.ClusterView) { _, stored = v.Identities().OfToken(entity) })
 		return stored
 	}
 	history := historyOf(n)
@@ -36,7 +36,7 @@ func lineageOf(n *request.Node, s *token.Source) (owners []string, logins []toke
 		accounts = history.LastAccounts(s.Owners[0])
 		logins = presentLogins(n, accounts)
 	} else {
-		n.Store.View(func(m *fsm.Machine) { accounts = accountsOf(m, s) })
+		n.View(func(v fsm.ClusterView) { accounts = accountsOf(v, s) })
 	}
 	lineage := history.TraceAccounts(accounts, s.Owners, isStored)
 	logins = withMountUUIDs(n, append(logins, lineage.Logins...))
@@ -44,10 +44,10 @@ func lineageOf(n *request.Node, s *token.Source) (owners []string, logins []toke
 }
 
 // presentLogins returns the logins of accounts under the entities that have them now. The Mount of each is an accessor.
-func presentLogins(n *request.Node, accounts []fsm.FormerAccount) (logins []token.LoginSet) {
-	n.Store.View(func(m *fsm.Machine) {
+func presentLogins(n request.Cluster, accounts []fsm.FormerAccount) (logins []token.LoginSet) {
+	n.View(func(v fsm.ClusterView) {
 		for _, a := range accounts {
-			if e, stored := m.Identities().EntityByAlias(a.Accessor, a.Name); stored {
+			if e, stored := v.Identities().EntityByAlias(a.Accessor, a.Name); stored {
 				alias, _ := e.Aliases.On(a.Accessor)
 				for _, id := range append(alias.MergedFrom.Strings(), e.ID.String()) {
 					logins = append(logins, token.LoginSet{Mount: a.Accessor, Owner: id})
@@ -59,10 +59,10 @@ func presentLogins(n *request.Node, accounts []fsm.FormerAccount) (logins []toke
 }
 
 // withMountUUIDs replaces the accessors in logins by UUIDs. It omits the logins at disabled methods.
-func withMountUUIDs(n *request.Node, logins []token.LoginSet) (found []token.LoginSet) {
-	n.Store.View(func(m *fsm.Machine) {
+func withMountUUIDs(n request.Cluster, logins []token.LoginSet) (found []token.LoginSet) {
+	n.View(func(v fsm.ClusterView) {
 		for _, l := range logins {
-			if mt, enabled := m.MountTable().ByAccessor(l.Mount); enabled {
+			if mt, enabled := v.MountTable().ByAccessor(l.Mount); enabled {
 				l.Mount = mt.UUID
 				found = append(found, l)
 			}
@@ -72,20 +72,20 @@ func withMountUUIDs(n *request.Node, logins []token.LoginSet) (found []token.Log
 }
 
 // accountsOf returns the present accounts of an owner or of a user's login path.
-func accountsOf(m *fsm.Machine, s *token.Source) (accounts []fsm.FormerAccount) {
+func accountsOf(v fsm.ClusterView, s *token.Source) (accounts []fsm.FormerAccount) {
 	if len(s.Owners) > 0 {
-		for a := range aliasesOf(m, s.Owners[0]).All {
+		for a := range aliasesOf(v, s.Owners[0]).All {
 			accounts = append(accounts, fsm.FormerAccount{Accessor: a.Mount, Name: a.Name})
 		}
 	}
 	mountPath, name, isUser := token.SplitUserPath(s.Path)
-	mt, enabled := m.MountTable().Get(mountPath)
+	mt, enabled := v.MountTable().Get(mountPath)
 	if !isUser || !enabled {
 		return accounts
 	}
 	accounts = append(accounts, fsm.FormerAccount{Accessor: mt.Accessor, Name: name})
 	for _, l := range s.Logins { // the name may be a mail address
-		if a, has := aliasesOf(m, l.Owner).On(mt.Accessor); has && l.Mount == mt.UUID && l.Until == 0 {
+		if a, has := aliasesOf(v, l.Owner).On(mt.Accessor); has && l.Mount == mt.UUID && l.Until == 0 {
 			accounts = append(accounts, fsm.FormerAccount{Accessor: a.Mount, Name: a.Name})
 		}
 	}
@@ -93,8 +93,8 @@ func accountsOf(m *fsm.Machine, s *token.Source) (accounts []fsm.FormerAccount) 
 }
 
 // aliasesOf returns nothing for an entity that was merged into another, whose own accounts are not the source's.
-func aliasesOf(m *fsm.Machine, owner string) identity.Aliases {
+func aliasesOf(v fsm.ClusterView, owner string) identity.Aliases {
 	id, _ := identity.ParseID(owner)
-	e, _ := m.Identities().Entity(id)
+	e, _ := v.Identities().Entity(id)
 	return e.Aliases
 }

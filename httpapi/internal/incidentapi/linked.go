@@ -18,7 +18,7 @@ type login struct{ entity, accessor string }
 
 // linkedLogins returns the owners that the history links to an owner, and the test for their linked logins. The
 // test is nil if there are none.
-func linkedLogins(n *request.Node, s *token.Source) (owners token.Source, _ stepTest) {
+func linkedLogins(n request.Cluster, s *token.Source) (owners token.Source, _ stepTest) {
 	if len(s.Owners) == 0 {
 		return owners, nil
 	}
@@ -32,8 +32,8 @@ func linkedLogins(n *request.Node, s *token.Source) (owners token.Source, _ step
 		return owners, nil
 	}
 	accessors := map[string]string{} // by the Mount of a step, which is "" for the method token
-	n.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().All() {
+	n.View(func(v fsm.ClusterView) {
+		for _, mt := range v.MountTable().All() {
 			if accessors[mt.UUID] = mt.Accessor; mt.Type == "token" {
 				accessors[""] = mt.Accessor
 			}
@@ -52,11 +52,11 @@ func hasEntityAlias(line token.Line, i int) bool {
 
 // followLinks starts from the accounts that an owner has or had. It returns their logins under every entity, and
 // goes on with the other names that such an entity had at the same method.
-func followLinks(n *request.Node, s *token.Source) map[login]bool {
+func followLinks(n request.Cluster, s *token.Source) map[login]bool {
 	var pending []fsm.FormerAccount
-	n.Store.View(func(m *fsm.Machine) { // no LoginSet selects a token with an entity_alias
-		pending = slices.DeleteFunc(accountsOf(m, s), func(a fsm.FormerAccount) bool {
-			mt, _ := m.MountTable().ByAccessor(a.Accessor)
+	n.View(func(v fsm.ClusterView) { // no LoginSet selects a token with an entity_alias
+		pending = slices.DeleteFunc(accountsOf(v, s), func(a fsm.FormerAccount) bool {
+			mt, _ := v.MountTable().ByAccessor(a.Accessor)
 			return mt.Type != "token"
 		})
 	})

@@ -19,19 +19,19 @@ import (
 // those are its logins from before a move. For a user, they also include the other names of the account.
 func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
 	mountPath, name, isUser := token.SplitUserPath(path)
-	if !isUser || rq.Node.MountOf(path+"/").Path == path+"/" {
-		return methodsBelow(rq.Node, path), nil
+	if !isUser || rq.Scope().MountOf(path+"/").Path == path+"/" {
+		return methodsBelow(rq.Cluster(), path), nil
 	}
 	logins, err := tracedLogins(rq, path)
-	if mt := rq.Node.MountOf(mountPath); mt.Path == mountPath {
+	if mt := rq.Scope().MountOf(mountPath); mt.Path == mountPath {
 		alias := aliasOf(rq, &mt, name)
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			e, stored := m.Identities().EntityByAlias(mt.Accessor, alias)
+		rq.Cluster().View(func(v fsm.ClusterView) {
+			e, stored := v.Identities().EntityByAlias(mt.Accessor, alias)
 			if !stored {
 				return
 			}
 			logins = slices.DeleteFunc(logins, func(l token.LoginSet) bool { // a former owner of the alias
-				other, _ := m.Identities().OfToken(l.Owner)
+				other, _ := v.Identities().OfToken(l.Owner)
 				_, hasOtherAccount := other.Aliases.On(mt.Accessor)
 				return l.Mount == mt.UUID && other.ID != e.ID && hasOtherAccount
 			})
@@ -54,7 +54,7 @@ func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
 // aliasOf returns the alias for a name in a login path. It asks the directory unless the name is a stored alias.
 func aliasOf(rq *request.Context, mt *mount.Mount, name string) string {
 	var stored bool
-	rq.Node.Store.View(func(m *fsm.Machine) { _, stored = m.Identities().EntityByAlias(mt.Accessor, name) })
+	rq.Cluster().View(func(v fsm.ClusterView) { _, stored = v.Identities().EntityByAlias(mt.Accessor, name) })
 	if stored {
 		return name
 	}
@@ -66,9 +66,9 @@ func aliasOf(rq *request.Context, mt *mount.Mount, name string) string {
 }
 
 // methodsBelow returns the logins of the methods at and below a path. No move leaves the path auth.
-func methodsBelow(n *request.Node, path string) (logins []token.LoginSet) {
-	n.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().All() {
+func methodsBelow(n request.Cluster, path string) (logins []token.LoginSet) {
+	n.View(func(v fsm.ClusterView) {
+		for _, mt := range v.MountTable().All() {
 			if mt.Auth() && path != "auth" && strings.HasPrefix(mt.Path, path+"/") {
 				logins = append(logins, token.LoginSet{Mount: mt.UUID})
 			}
@@ -82,12 +82,12 @@ func methodsBelow(n *request.Node, path string) (logins []token.LoginSet) {
 func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all []token.LoginSet, _ error) {
 	var paths []string
 	enabled := map[string]bool{} // by UUID
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().All() {
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		for _, mt := range v.MountTable().All() {
 			enabled[mt.UUID] = true
 		}
 		for a := range e.Aliases.All {
-			if mt, _ := m.MountTable().ByAccessor(a.Mount); mt.Type == "userpass" || mt.Type == "ldap" {
+			if mt, _ := v.MountTable().ByAccessor(a.Mount); mt.Type == "userpass" || mt.Type == "ldap" {
 				paths = append(paths, mt.Path+"login/"+a.Name)
 			}
 		}
@@ -98,7 +98,7 @@ func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all
 		if err != nil {
 			return nil, err
 		}
-		own := rq.Node.MountOf(path).UUID
+		own := rq.Scope().MountOf(path).UUID
 		all = append(all, slices.DeleteFunc(logins, func(l token.LoginSet) bool {
 			return slices.Contains(owners, l.Owner) || l.Mount != own && enabled[l.Mount] // a namesake at a moved method
 		})...)
@@ -107,10 +107,10 @@ func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all
 }
 
 // hasLostAccounts reports whether a source is an entity that is deleted, or has no alias.
-func hasLostAccounts(n *request.Node, s *token.Source) (lost bool) {
+func hasLostAccounts(n request.Cluster, s *token.Source) (lost bool) {
 	if len(s.Owners) > 0 {
-		n.Store.View(func(m *fsm.Machine) {
-			e, _ := m.Identities().OfToken(s.Owners[0])
+		n.View(func(v fsm.ClusterView) {
+			e, _ := v.Identities().OfToken(s.Owners[0])
 			lost = len(slices.Collect(e.Aliases.All)) == 0
 		})
 	}

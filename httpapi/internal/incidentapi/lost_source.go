@@ -16,7 +16,7 @@ import (
 // The origins of the credentials that such an incident contains can still lead to its source.
 
 // hasLostSource reports whether an incident that was contained earlier may know no way to its source any more.
-func hasLostSource(n *request.Node, in *fsm.Incident) (lost bool) {
+func hasLostSource(n request.Cluster, in *fsm.Incident) (lost bool) {
 	s := &in.Source
 	switch {
 	case in.ContainedAt == in.EndedAt || len(in.Accounts) > 0 || s.CoversUse:
@@ -24,13 +24,13 @@ func hasLostSource(n *request.Node, in *fsm.Incident) (lost bool) {
 	case len(s.Owners) > 0:
 		return hasLostAccounts(n, s)
 	case s.Path != "" && len(s.Moves) == 0:
-		n.Store.View(func(m *fsm.Machine) { lost = len(mountsReachedBy(m, s.Path)) == 0 })
+		n.View(func(v fsm.ClusterView) { lost = len(mountsReachedBy(v, s.Path)) == 0 })
 	}
 	return lost
 }
 
 // regainSources stores the result of regainSource for each contained incident, and reports success.
-func regainSources(ctx context.Context, n *request.Node) (done bool) {
+func regainSources(ctx context.Context, n request.Cluster) (done bool) {
 	for _, in := range incidentsOf(n) {
 		if in.State() != fsm.IncidentContained {
 			continue
@@ -38,7 +38,7 @@ func regainSources(ctx context.Context, n *request.Node) (done bool) {
 		s, err := regainSource(n, in)
 		var r fsm.Result
 		if err == nil && len(s.Moves) > len(in.Source.Moves) {
-			r, err = n.Store.Propose(ctx, &fsm.PutIncident{
+			r, err = n.Propose(ctx, &fsm.PutIncident{
 				Name: in.Name, Source: s, SourceName: in.SourceName, Reason: in.Reason, Replaces: in.Revision,
 			})
 		}
@@ -51,14 +51,14 @@ func regainSources(ctx context.Context, n *request.Node) (done bool) {
 
 // regainSource returns the source of an incident. One from before fsm.WholeIncidentVersion gains the present
 // paths of its moved mounts, or the login paths of the accounts that have left its owner.
-func regainSource(n *request.Node, in *fsm.Incident) (token.Source, error) {
+func regainSource(n request.Cluster, in *fsm.Incident) (token.Source, error) {
 	s := in.Source
 	if s.CoversUse || s.Path == "" && len(s.Owners) == 0 || !n.SupportsVersion(fsm.WholeIncidentVersion) {
 		return s, nil
 	}
 	mountPaths := map[string]string{} // by UUID
-	n.Store.View(func(m *fsm.Machine) {
-		for _, mt := range m.MountTable().All() {
+	n.View(func(v fsm.ClusterView) {
+		for _, mt := range v.MountTable().All() {
 			mountPaths[mt.UUID] = mt.Path
 		}
 	})
@@ -68,7 +68,7 @@ func regainSource(n *request.Node, in *fsm.Incident) (token.Source, error) {
 			found[presentPath(&s, &step, now)] = true
 		}
 	}
-	_, err := descendants.FindAt(n, fsm.DescendantQuery{Source: *s.Timeless(), VisitMounted: note, Visit: func(c *fsm.Credential) {
+	_, err := descendants.FindAt(n.Root(), fsm.DescendantQuery{Source: *s.Timeless(), VisitMounted: note, Visit: func(c *fsm.Credential) {
 		visitMountedSteps(c.Trail, note)
 	}})
 	for _, path := range slices.Sorted(maps.Keys(found)) {
@@ -103,12 +103,12 @@ func presentPath(s *token.Source, step *token.Step, mountPath string) string {
 }
 
 // isAccountOf reports whether the user of a login path belongs to an entity, or to the one that it was merged into.
-func isAccountOf(n *request.Node, loginPath, entity string) (is bool) {
+func isAccountOf(n request.Cluster, loginPath, entity string) (is bool) {
 	mountPath, name, _ := token.SplitUserPath(loginPath)
-	n.Store.View(func(m *fsm.Machine) {
-		mt, _ := m.MountTable().Get(mountPath)
-		holder, stored := m.Identities().EntityByAlias(mt.Accessor, name)
-		owner, _ := m.Identities().OfToken(entity)
+	n.View(func(v fsm.ClusterView) {
+		mt, _ := v.MountTable().Get(mountPath)
+		holder, stored := v.Identities().EntityByAlias(mt.Accessor, name)
+		owner, _ := v.Identities().OfToken(entity)
 		is = stored && holder.ID == owner.ID
 	})
 	return is

@@ -16,7 +16,7 @@ import (
 
 // uncoveredNamesakes describes the entities that have had a name of the source at such a method, or at a disabled one
 // of its own. It omits those that this incident covers, or that another one has ended.
-func uncoveredNamesakes(n *request.Node, in *fsm.Incident) (names []string) {
+func uncoveredNamesakes(n request.Cluster, in *fsm.Incident) (names []string) {
 	ended := map[string]bool{}
 	for _, other := range wholeIncidents(n, in) {
 		for _, id := range other.Source.Owners {
@@ -24,21 +24,21 @@ func uncoveredNamesakes(n *request.Node, in *fsm.Incident) (names []string) {
 		}
 	}
 	accounts := map[identity.Account]bool{}
-	note := func(m *fsm.Machine, a fsm.FormerAccount, entity string) {
-		if !ended[entity] && !coversLogins(m, &in.Source, a.Accessor, entity) {
+	note := func(v fsm.ClusterView, a fsm.FormerAccount, entity string) {
+		if !ended[entity] && !coversLogins(v, &in.Source, a.Accessor, entity) {
 			names = append(names, fmt.Sprintf("%.64q of the entity %s", a.Name, entity))
 		}
 	}
 	for _, own := range userNames(n, &in.Source) {
-		n.Store.View(func(m *fsm.Machine) {
-			for _, accessor := range m.RelatedMethods(own.Accessor) {
+		n.View(func(v fsm.ClusterView) {
+			for _, accessor := range v.RelatedMethods(own.Accessor) {
 				a := fsm.FormerAccount{Accessor: accessor, Name: own.Name}
-				if _, enabled := m.MountTable().ByAccessor(accessor); enabled && a == own && len(in.Source.Owners) > 0 {
+				if _, enabled := v.MountTable().ByAccessor(accessor); enabled && a == own && len(in.Source.Owners) > 0 {
 					continue // see lineageOf and uncoveredNames
 				}
 				accounts[accountKey(a)] = true
-				if e, stored := m.Identities().EntityByAlias(a.Accessor, a.Name); stored {
-					note(m, a, e.ID.String())
+				if e, stored := v.Identities().EntityByAlias(a.Accessor, a.Name); stored {
+					note(v, a, e.ID.String())
 				}
 			}
 		})
@@ -46,7 +46,7 @@ func uncoveredNamesakes(n *request.Node, in *fsm.Incident) (names []string) {
 	for _, c := range historyOf(n).Departures() {
 		for _, a := range c.Accounts {
 			if accounts[accountKey(a)] {
-				n.Store.View(func(m *fsm.Machine) { note(m, a, c.Entities[0]) })
+				n.View(func(v fsm.ClusterView) { note(v, a, c.Entities[0]) })
 			}
 		}
 	}
@@ -55,9 +55,9 @@ func uncoveredNamesakes(n *request.Node, in *fsm.Incident) (names []string) {
 
 // userNames returns the accounts that an owner has or had. For a user's login path, it returns the names of the user
 // at one of the methods that have had the path.
-func userNames(n *request.Node, s *token.Source) (accounts []fsm.FormerAccount) {
+func userNames(n request.Cluster, s *token.Source) (accounts []fsm.FormerAccount) {
 	if len(s.Owners) > 0 {
-		n.Store.View(func(m *fsm.Machine) { accounts = accountsOf(m, s) })
+		n.View(func(v fsm.ClusterView) { accounts = accountsOf(v, s) })
 		for _, c := range historyOf(n).Departures() {
 			if slices.Contains(s.Owners, c.Entities[0]) {
 				accounts = append(accounts, c.Accounts...)
@@ -66,15 +66,15 @@ func userNames(n *request.Node, s *token.Source) (accounts []fsm.FormerAccount) 
 		return accounts
 	}
 	mountPath, name, isUser := token.SplitUserPath(s.Path)
-	n.Store.View(func(m *fsm.Machine) {
-		methods := m.MethodsAt(mountPath)
+	n.View(func(v fsm.ClusterView) {
+		methods := v.MethodsAt(mountPath)
 		if !isUser || !s.CoversUse || len(methods) == 0 {
 			return
 		}
 		accounts = []fsm.FormerAccount{{Accessor: methods[0], Name: name}}
-		related := m.RelatedMethods(methods[0])
+		related := v.RelatedMethods(methods[0])
 		for _, l := range s.Logins {
-			for a := range aliasesOf(m, l.Owner).All {
+			for a := range aliasesOf(v, l.Owner).All {
 				if l.Until == 0 && slices.Contains(related, a.Mount) {
 					accounts = append(accounts, fsm.FormerAccount{Accessor: a.Mount, Name: a.Name})
 				}
@@ -86,10 +86,10 @@ func userNames(n *request.Node, s *token.Source) (accounts []fsm.FormerAccount) 
 
 // coversLogins reports whether a source names the logins of an entity at a method. A source knows a method by its
 // UUID, which no longer tells the accessor of a disabled one.
-func coversLogins(m *fsm.Machine, s *token.Source, accessor, entity string) bool {
-	_, enabled := m.MountTable().ByAccessor(accessor)
+func coversLogins(v fsm.ClusterView, s *token.Source, accessor, entity string) bool {
+	_, enabled := v.MountTable().ByAccessor(accessor)
 	return slices.ContainsFunc(s.Logins, func(l token.LoginSet) bool {
-		own := m.MountTable().MountByUUID(l.Mount).Accessor
+		own := v.MountTable().MountByUUID(l.Mount).Accessor
 		return l.Owner == entity && (own == accessor || own == "" && !enabled)
 	})
 }
@@ -99,10 +99,10 @@ func coversLogins(m *fsm.Machine, s *token.Source, accessor, entity string) bool
 func hasUnknownNames(rq *request.Context, in *fsm.Incident) (unknown bool, _ error) {
 	s := &in.Source
 	mountPath, _, isUser := token.SplitUserPath(s.Path)
-	if !isUser || !s.CoversUse || rq.Node.MountOf(s.Path+"/").Path == s.Path+"/" {
+	if !isUser || !s.CoversUse || rq.Scope().MountOf(s.Path+"/").Path == s.Path+"/" {
 		return false, nil
 	}
-	present, vacated := rq.Node.MountOf(mountPath), len(historyOf(rq.Node).Vacancies(mountPath)) > 0
+	present, vacated := rq.Scope().MountOf(mountPath), len(historyOf(rq.Cluster()).Vacancies(mountPath)) > 0
 	if len(s.Logins) == 0 && (present.Type != "userpass" || vacated) {
 		return true, nil
 	} else if vacated {

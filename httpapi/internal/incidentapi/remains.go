@@ -46,7 +46,7 @@ func findRemains(rq *request.Context, in *fsm.Incident) (r remains, _ error) {
 	r.add(left.Total(), "that could not be ended (repeat the request)")
 	r.add(later, "that older credentials of the source have made since its time (`grove incident show` without -since "+
 		"lists their branches: end the suspicious ones with a further incident)")
-	names := slices.Concat(uncoveredNames(rq.Node, in), uncoveredNamesakes(rq.Node, in))
+	names := slices.Concat(uncoveredNames(rq.Cluster(), in), uncoveredNamesakes(rq.Cluster(), in))
 	slices.Sort(names)
 	if names = slices.Compact(names); len(names) > 0 {
 		r.add(uint64(len(names)), "of the accounts and entities that may be the same user's, with their tokens "+
@@ -57,7 +57,7 @@ func findRemains(rq *request.Context, in *fsm.Incident) (r remains, _ error) {
 		r.add(1, "account whose other names are unknown (find its entity with `grove identity entity list`, and "+
 			"open a further incident with -owner)")
 	}
-	if hasLostSource(rq.Node, in) {
+	if hasLostSource(rq.Cluster(), in) {
 		r.add(1, "source that was deleted or moved before the incident could follow it (open a new incident for its "+
 			"present owner or path, if it has one)")
 	}

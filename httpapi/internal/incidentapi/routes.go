@@ -59,7 +59,7 @@ func withSource(own engine.Fields) engine.Fields {
 }
 
 // CollectMetrics yields the metrics of incidents.
-func CollectMetrics(n *request.Node, yield func(metric.Metric)) {
+func CollectMetrics(n request.Cluster, yield func(metric.Metric)) {
 	var open, ending float64
 	for _, in := range incidentsOf(n) {
 		if in.ReleasedAt == 0 {

@@ -48,12 +48,12 @@ func readSource(rq *request.Context, in *fsm.Incident) (source, error) {
 	case s.name == "" && stored.name == "":
 		return s, errOneSource
 	case s.name != "" && in.State() == fsm.IncidentReleased:
-	case s.name == "" && in.State() == fsm.IncidentReleased && len(in.Accounts) > 0 && hasLostAccounts(rq.Node, &in.Source):
+	case s.name == "" && in.State() == fsm.IncidentReleased && len(in.Accounts) > 0 && hasLostAccounts(rq.Cluster(), &in.Source):
 		return s, apierror.BadRequest("the owner of this released incident has lost its accounts since, so their new " +
 			"logins belong to another entity: name the source again")
 	case s.name == "", s.sameAs(&stored):
 		if s = stored; in.State() == fsm.IncidentContained {
-			if s.Source, err = regainSource(rq.Node, in); err != nil {
+			if s.Source, err = regainSource(rq.Cluster(), in); err != nil {
 				return s, err
 			}
 		}
@@ -101,20 +101,20 @@ func ofMethod(rq *request.Context, path string) (source, error) {
 	if s.Mount == "" && s.Method != "auth/token" {
 		rq.Warn("no login method is enabled at %.128q: only logins that were made at this path match", s.Method+"/")
 	}
-	s.Moves = historyOf(rq.Node).FormerPaths(s.Method) // an earlier method may have moved here before it was disabled
+	s.Moves = historyOf(rq.Cluster()).FormerPaths(s.Method) // an earlier method may have moved here before it was disabled
 	return source{s, s.Method + "/"}, refusePattern("method", path)
 }
 
 func ofPath(rq *request.Context, path string) (source, error) {
 	path, _ = mountview.PolicyPath(rq, strings.Trim(path, "/")) // as origins record it
-	if path != "auth" && rq.Node.MountOf(path+"/").Path == "" {
+	if path != "auth" && rq.Scope().MountOf(path+"/").Path == "" {
 		rq.Warn("nothing is mounted at %.128q: only credentials that were issued there earlier match; "+
 			"most methods record the names of users and roles in lower case", path)
 	}
 	s, err := source{token.Source{Path: path}, path}, refusePattern("path", path)
 	if err == nil && rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 		if s.Logins, err = loginsAt(rq, path); err == nil {
-			addLineage(rq.Node, &s.Source)
+			addLineage(rq.Cluster(), &s.Source)
 			s.Moves, err = formerPaths(rq, s.Source)
 		}
 	}
@@ -131,13 +131,13 @@ func refusePattern(name, path string) error {
 func ofOwner(rq *request.Context, name string) (source, error) {
 	var e identity.Entity
 	var found bool
-	rq.Node.Store.View(func(m *fsm.Machine) { e, found = request.FindEntity(m, name) })
+	rq.Cluster().View(func(v fsm.ClusterView) { e, found = request.FindEntity(v.Root(), name) })
 	if found {
 		s := source{descendants.OfOwner(rq, e.ID.String()), e.Name}
 		var err error
 		if rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 			s.Logins, err = formerLogins(rq, &e, s.Owners)
-			addLineage(rq.Node, &s.Source)
+			addLineage(rq.Cluster(), &s.Source)
 		}
 		return s, err
 	}
@@ -148,7 +148,7 @@ func ofOwner(rq *request.Context, name string) (source, error) {
 	}
 	rq.Warn("no entity has the ID %s: only the credentials of a deleted one match", id)
 	s := source{descendants.OfOwner(rq, id.String()), id.String()}
-	addLineage(rq.Node, &s.Source)
+	addLineage(rq.Cluster(), &s.Source)
 	return s, nil
 }
 

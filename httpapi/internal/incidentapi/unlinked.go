@@ -16,11 +16,11 @@ import (
 // findDoubtful visits the credentials that a source would cover if it named their linked and unlinked steps. It
 // omits those that the source covers, or that are undecided for another reason.
 func findDoubtful(rq *request.Context, s *token.Source, visit func(*fsm.Credential)) error {
-	among, isUnlinked := unlinkedLogins(rq.Node, s)
+	among, isUnlinked := unlinkedLogins(rq.Cluster(), s)
 	if isUnlinked == nil {
-		among, isUnlinked = unlinkedCertificates(rq.Node, s)
+		among, isUnlinked = unlinkedCertificates(rq.Cluster(), s)
 	}
-	linked, isLinked := linkedLogins(rq.Node, s)
+	linked, isLinked := linkedLogins(rq.Cluster(), s)
 	if isUnlinked == nil && isLinked == nil {
 		return nil
 	}
@@ -48,11 +48,11 @@ type stepTest func(line token.Line, i int) bool
 
 // unlinkedLogins returns the methods at which a source has accounts, and the test for their logins. The test is
 // nil if there are none.
-func unlinkedLogins(n *request.Node, s *token.Source) (methods token.Source, _ stepTest) {
+func unlinkedLogins(n request.Cluster, s *token.Source) (methods token.Source, _ stepTest) {
 	accessors := map[string]string{} // by UUID
-	n.Store.View(func(m *fsm.Machine) {
-		own := accountsOf(m, s)
-		for _, mt := range m.MountTable().All() {
+	n.View(func(v fsm.ClusterView) {
+		own := accountsOf(v, s)
+		for _, mt := range v.MountTable().All() {
 			accessors[mt.UUID] = mt.Accessor
 			if slices.ContainsFunc(own, func(a fsm.FormerAccount) bool { return a.Accessor == mt.Accessor }) && mt.Type != "token" {
 				methods.Logins = append(methods.Logins, token.LoginSet{Mount: mt.UUID})
@@ -81,8 +81,8 @@ func unlinkedLogins(n *request.Node, s *token.Source) (methods token.Source, _ s
 		}
 		l := login{step.Owner, accessors[step.Mount]}
 		if _, judged := linked[l]; !judged {
-			n.Store.View(func(m *fsm.Machine) {
-				e, _ := m.Identities().OfToken(l.entity)
+			n.View(func(v fsm.ClusterView) {
+				e, _ := v.Identities().OfToken(l.entity)
 				_, linked[l] = e.Aliases.On(l.accessor)
 			})
 		}
@@ -92,11 +92,11 @@ func unlinkedLogins(n *request.Node, s *token.Source) (methods token.Source, _ s
 
 // unlinkedCertificates returns all logins, and the test for their certificates. The test is nil unless the source
 // reaches a mount that issues some.
-func unlinkedCertificates(n *request.Node, s *token.Source) (logins token.Source, _ stepTest) {
+func unlinkedCertificates(n request.Cluster, s *token.Source) (logins token.Source, _ stepTest) {
 	var issues bool
-	n.Store.View(func(m *fsm.Machine) {
-		for _, p := range mountsReachedBy(m, s.Path) {
-			mt, _ := m.MountTable().Get(p.mountPath)
+	n.View(func(v fsm.ClusterView) {
+		for _, p := range mountsReachedBy(v, s.Path) {
+			mt, _ := v.MountTable().Get(p.mountPath)
 			issues = issues || mt.Type == "pki"
 		}
 	})

@@ -36,8 +36,8 @@ func list(rq *request.Context) (*wire.Response, error) {
 	var journal fsm.Journal
 	var archive fsm.ArchiveConfig
 	var restores uint64
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		journal, archive, restores = m.Journal(), m.Maintenance().Archive(), m.StateVersion().Restores
+	rq.Cluster().View(func(v fsm.ClusterView) {
+		journal, archive, restores = v.Journal(), v.Maintenance().Archive(), v.StateVersion().Restores
 	})
 	search := strings.ToLower(rq.Fields.Text("search"))
 	entries, total := journal.Select(limit, func(e *fsm.JournalEntry) bool {

@@ -72,7 +72,7 @@ func Format(calendar token.Calendar, at token.Instant) string {
 
 // AllowReplay gives the connection the time for replaying an archive, if the node can do that.
 func AllowReplay(rq *request.Context) error {
-	if rq.Node.History == nil {
+	if !rq.Cluster().HasHistory() {
 		return apierror.ErrUnsupportedPath
 	}
 	return rq.AllowTime(fsm.ReplayTimeout)
@@ -108,7 +108,7 @@ type Recovery struct {
 
 // Read calls read with the state at the moment of a recovery. read must not keep past.
 func Read(
-	rq *request.Context, mode fsm.RewindMode, read func(rw *fsm.Rewind, past *fsm.Machine) error,
+	rq *request.Context, mode fsm.RewindMode, read func(past fsm.PastView) error,
 ) (r Recovery, err error) {
 	p, err := Parse(rq)
 	switch {
@@ -123,18 +123,14 @@ func Read(
 		return r, err
 	}
 	ask := fsm.ArchiveRewind{Point: p, Mode: mode, AllowGaps: rq.Fields.Boolean("allow_gaps")}
-	err = rq.Node.History.ReadMoment(rq.Ctx, ask, func(rw *fsm.Rewind) error {
-		if rw.HasGaps() {
+	err = rq.Cluster().ReadMoment(rq.Ctx, ask, func(past fsm.PastView) error {
+		if past.HasGaps() {
 			rq.Warn("THE ARCHIVE LACKS WRITES after the moment. What they have deleted, destroyed or changed comes back " +
 				"as it was at the moment")
 		}
-		past, err := rw.Past()
-		if err != nil {
-			return err
-		}
-		index, at := rw.Moment()
+		index, at := past.Moment()
 		r = Recovery{DryRun: rq.Fields.Boolean("dry_run"), Time: Format(rq.Calendar(), at), Index: index}
-		return read(rw, past)
+		return read(past)
 	})
 	return r, err
 }

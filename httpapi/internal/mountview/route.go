@@ -26,11 +26,11 @@ func FindRoute(rq *request.Context) *request.Route {
 	}
 	s := &request.Mount{}
 	found := false
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		rq.ReadClock(m)
-		if s.Entry, found = m.MountTable().Containing(rq.Path); found {
-			s.Storage, s.Epoch = m.MountTable().Storage(s.Entry.UUID), m.Epoch()
-			s.Restore.At, s.Restore.Foreign = m.Restored()
+	rq.Scope().View(func(v fsm.ScopeView) {
+		rq.ReadClock(v)
+		if s.Entry, found = v.MountTable().Containing(rq.Path); found {
+			s.Storage, s.Epoch = v.MountTable().Storage(s.Entry.UUID), v.Epoch()
+			s.Restore.At, s.Restore.Foreign = v.Restored()
 		}
 	})
 	if !found {
@@ -68,14 +68,14 @@ func matchPath(rq *request.Context) *request.Route {
 }
 
 // PublicVariable returns the last variable of a path that a mount serves without a token, or "".
-func PublicVariable(n *request.Node, path string) string {
+func PublicVariable(s request.Scope, path string) string {
 	var entry mount.Mount
 	var found bool
-	n.Store.View(func(m *fsm.Machine) { entry, found = m.MountTable().Containing(path) })
+	s.View(func(v fsm.ScopeView) { entry, found = v.MountTable().Containing(path) })
 	if !found {
 		return ""
 	}
-	e := n.Engines.Of(&entry)
+	e := s.Engines.Of(&entry)
 	if e == nil || e.Match != nil { // such an engine has no patterns, and no public routes
 		return ""
 	}

@@ -15,8 +15,8 @@ func IsVisible(rq *request.Context, mt *mount.Mount, known bool) bool {
 
 // Visible returns the mounts for which IsVisible holds.
 func Visible(rq *request.Context, known bool) []mount.Mount {
-	all := rq.Node.Mounts()
-	return slices.DeleteFunc(slices.Concat(all, rq.Node.BuiltinMounts()), func(mt mount.Mount) bool {
+	all := rq.Scope().Mounts()
+	return slices.DeleteFunc(slices.Concat(all, rq.Scope().BuiltinMounts()), func(mt mount.Mount) bool {
 		return !IsVisible(rq, &mt, known)
 	})
 }

@@ -38,9 +38,9 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 	}
 	data := &recoveredMount{recovered: recovered{Path: to, Effect: returns}, Entries: map[string]int{}}
 	var steps []fsm.Command
-	if data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(rw *fsm.Rewind, past *fsm.Machine) (err error) {
+	if data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(past fsm.PastView) (err error) {
 		if mt, existed := past.MountTable().Get(from); existed {
-			steps, err = data.plan(rq, rw, mt, past.Identities().GroupsOfMount(mt.Accessor))
+			steps, err = data.plan(rq, past, mt, past.Identities().GroupsOfMount(mt.Accessor))
 		}
 		return err
 	}); err != nil {
@@ -58,7 +58,7 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 
 // plan returns the steps for a mount of the moment, which had these groups.
 func (data *recoveredMount) plan(
-	rq *request.Context, rw *fsm.Rewind, mt mount.Mount, groups []*identity.Group,
+	rq *request.Context, past fsm.PastView, mt mount.Mount, groups []*identity.Group,
 ) ([]fsm.Command, error) {
 	err := checkDisabled(rq, &mt, data.Path)
 	if err != nil {
@@ -67,7 +67,7 @@ func (data *recoveredMount) plan(
 	rq.Warn("the tokens and leases of %s stay revoked", mt.Path)
 	revival := "the users, roles and secret IDs of " + mt.Path + " can log in again"
 	mt.Path = data.Path
-	p := rw.PlanMount(mt)
+	p := past.PlanMount(mt)
 	if p.Replaced {
 		revival = "another login method has had this path, and what was done to its users (offboardings, groups, MFA) " +
 			"does not apply to the recovered one: " + revival
@@ -118,10 +118,10 @@ func completeGroupAliases(rq *request.Context, c *fsm.MountPlan, atMoment []*ide
 	for _, g := range atMoment {
 		skipped[g.ID] = g.Name
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) {
+	rq.Cluster().View(func(v fsm.ClusterView) {
 		c.GroupAliases = slices.DeleteFunc(c.GroupAliases, func(a identity.GroupAliasChange) bool {
-			g := m.Identities().Group(a.Group)
-			if m.Identities().CanReturn(&a) {
+			g := v.Identities().Group(a.Group)
+			if v.Identities().CanReturn(&a) {
 				delete(skipped, g.ID)
 				return false
 			} else if g != nil {
@@ -156,7 +156,7 @@ func mountPaths(rq *request.Context) (from, to string, err error) {
 
 // checkDisabled refuses a mount that is still enabled, and a new path that is taken.
 func checkDisabled(rq *request.Context, mt *mount.Mount, to string) (err error) {
-	for _, other := range rq.Node.Mounts() {
+	for _, other := range rq.Scope().Mounts() {
 		if other.UUID == mt.UUID {
 			return fsm.Errorf(fsm.Conflict, "that mount is enabled at %s: recover its secrets or roles instead",
 				other.Path)

@@ -101,7 +101,7 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 	var err error
 	var old, present policy.Policy
 	var existed, exists bool
-	if data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(_ *fsm.Rewind, past *fsm.Machine) error {
+	if data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(past fsm.PastView) error {
 		old, existed = past.Rules().Policy(name)
 		return nil
 	}); err != nil {
@@ -112,7 +112,7 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("the policy %s of that moment has expired at %s: write it again instead",
 			request.QuoteName(name), moment.Format(rq.Calendar(), old.Expiration))
 	}
-	rq.Node.Store.View(func(m *fsm.Machine) { present, exists = m.Rules().Policy(name) })
+	rq.Cluster().View(func(v fsm.ClusterView) { present, exists = v.Rules().Policy(name) })
 	equal := old.Text == present.Text && reflect.DeepEqual(old.Templates, present.Templates) &&
 		old.Expiration == present.Expiration && old.CASRequired == present.CASRequired
 	if data.Policy, data.Effect = old.Text, effectOf(exists, equal); data.Effect == unchanged {

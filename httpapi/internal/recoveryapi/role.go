@@ -34,7 +34,7 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 		compare = r.compareTokenRole
 	}
 	var c fsm.Command
-	if r.data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(_ *fsm.Rewind, past *fsm.Machine) (err error) {
+	if r.data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(past fsm.PastView) (err error) {
 		c, err = compare(past)
 		return err
 	}); err != nil {
@@ -61,7 +61,7 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 // findRole resolves the field "path".
 func findRole(rq *request.Context) (*roleRecovery, error) {
 	r, path := &roleRecovery{rq: rq}, strings.TrimPrefix(rq.Fields.Text("path"), "/")
-	rq.Node.Store.View(func(m *fsm.Machine) { r.mount, _ = m.MountTable().Containing(path) })
+	rq.Cluster().View(func(v fsm.ClusterView) { r.mount, _ = v.MountTable().Containing(path) })
 	var objects []storage.Object
 	if r.mount.Path == request.TokenMount {
 		objects = []storage.Object{{RolePath: "roles/"}}
@@ -83,22 +83,22 @@ func findRole(rq *request.Context) (*roleRecovery, error) {
 }
 
 // compareTokenRole sets the effect, and returns the command, or nil if past lacks the role.
-func (r *roleRecovery) compareTokenRole(past *fsm.Machine) (fsm.Command, error) {
+func (r *roleRecovery) compareTokenRole(past fsm.PastView) (fsm.Command, error) {
 	old, existed := past.Rules().Role(r.name)
 	if !existed {
 		return nil, nil
 	}
 	var present role.Role
 	var exists bool
-	r.rq.Node.Store.View(func(m *fsm.Machine) { present, exists = m.Rules().Role(r.name) })
+	r.rq.Cluster().View(func(v fsm.ClusterView) { present, exists = v.Rules().Role(r.name) })
 	r.data.Effect = effectOf(exists, reflect.DeepEqual(old, present))
 	return &fsm.PutRole{Caller: r.rq.CommandCaller(), Role: old}, nil
 }
 
 // compareEntries is compareTokenRole for the role of an engine.
-func (r *roleRecovery) compareEntries(past *fsm.Machine) (fsm.Command, error) {
+func (r *roleRecovery) compareEntries(past fsm.PastView) (fsm.Command, error) {
 	var present storage.Store
-	r.rq.Node.Store.View(func(m *fsm.Machine) { present = m.MountTable().Storage(r.mount.UUID) })
+	r.rq.Cluster().View(func(v fsm.ClusterView) { present = v.MountTable().Storage(r.mount.UUID) })
 	old, key := past.MountTable().Storage(r.mount.UUID), r.object.Prefix+r.name
 	if old.Find(key).Version == 0 {
 		return nil, nil

@@ -27,7 +27,7 @@ func identityPolicyNotice(rq *request.Context, f *filter.Filter) string {
 			return c.Field == filter.Policies && !f.Negates(c) && c.MatchText(name)
 		})
 	}
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return ""
 	}

@@ -54,13 +54,13 @@ func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Respons
 }
 
 // stateBefore returns the state just before a revocation. It must be current if apply will not count the leases.
-func stateBefore(rq *request.Context) (*fsm.Frozen, error) {
+func stateBefore(rq *request.Context) (fsm.FrozenScope, error) {
 	var countsLeases bool
-	rq.Node.Store.View(func(m *fsm.Machine) { countsLeases = m.Leases().TooManyToReport() })
+	rq.Scope().View(func(v fsm.ScopeView) { countsLeases = v.Leases().TooManyToReport() })
 	if countsLeases && !rq.State.BarrierPassed {
-		return nil, apierror.ErrStale
+		return fsm.FrozenScope{}, apierror.ErrStale
 	}
-	return rq.Node.Store.Freeze()
+	return rq.Scope().Freeze()
 }
 
 // Replay renders the stored result of Propose for a retry.
@@ -82,7 +82,7 @@ func decodeReport(rq *request.Context, r *fsm.Result, err error) (fsm.Revocation
 
 // DryRun reports the effect that revoking the scope would have.
 func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
-	state, err := rq.Node.Store.Freeze()
+	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func WarnOfUnadoptedTokens(rq *request.Context) {
 	const uncounted = "tokens of the old server that are not adopted yet are not counted: " +
 		"even if this revocation selects nothing here, it bars its matches among them"
 	var state fsm.Adoptions
-	rq.Node.Store.View(func(m *fsm.Machine) { state = m.Adoptions() })
+	rq.Scope().View(func(v fsm.ScopeView) { state = v.Adoptions() })
 	if state.Active(rq.State.Now) {
 		rq.Warn(uncounted + ", and it may revoke them at the old server, with their children and leases")
 	} else if state.Config.Address == fsm.NoAdoptionAddress {

@@ -42,8 +42,8 @@ func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
 		s.source.Method, s.flag = only[0].Value, sourceFlag("path", only[0].Value)
 	case only[0].Field == filter.Owner && only[0].Value != "":
 		id := only[0].Value
-		rq.Node.Store.View(func(m *fsm.Machine) {
-			if e, found := m.Identities().EntityByName(id); found {
+		rq.Scope().View(func(v fsm.ScopeView) {
+			if e, found := v.Identities().EntityByName(id); found {
 				id = e.ID.String()
 			}
 		})
@@ -68,8 +68,8 @@ func (s survivors) isEmpty() bool {
 func (s survivors) command() string { return "`grove incident show" + s.flag + "`" }
 
 // notice counts the survivors in a state. It is "" if there are none.
-func (s survivors) notice(rq *request.Context, state *fsm.Frozen) string {
-	if state.Header().Version < fsm.OriginVersion || s.isEmpty() {
+func (s survivors) notice(rq *request.Context, state fsm.FrozenScope) string {
+	if state.ClusterVersion() < fsm.OriginVersion || s.isEmpty() {
 		return ""
 	}
 	search := state.Search(rq.State.Now)
@@ -99,14 +99,13 @@ func (s survivors) advise(rq *request.Context) bool {
 		return false
 	}
 	var few bool
-	rq.Node.Store.View(func(m *fsm.Machine) {
-		figures := m.Metrics()
-		tokens, counted := m.Tokens().CountWithin(rq.State.Now, maxDeadToScan)
-		few = counted && int(tokens)+figures.Leases+figures.Certificates <= maxCounted
+	rq.Scope().View(func(v fsm.ScopeView) {
+		tokens, counted := v.Tokens().CountWithin(rq.State.Now, maxDeadToScan)
+		few = counted && int(tokens)+v.Leases().Len()+v.Certificates().Len() <= maxCounted
 	})
 	text := "Any orphans, secret IDs and certificates that these tokens have made keep working: see " + s.command() + "."
-	if few && rq.Node.Store.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
-		if state, err := rq.Node.Store.Freeze(); err == nil {
+	if few && rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
+		if state, err := rq.Scope().Freeze(); err == nil {
 			text = s.notice(rq, state)
 		}
 	}
@@ -155,7 +154,7 @@ func AdviseOfOwnerSurvivors(rq *request.Context, id identity.ID) {
 
 // WarnOfLockSurvivors says what a lock leaves alive outside of the trees of its matches.
 func WarnOfLockSurvivors(rq *request.Context, f *filter.Filter) {
-	if state, err := rq.Node.Store.Freeze(); err == nil {
+	if state, err := rq.Scope().Freeze(); err == nil {
 		s := survivorsOf(rq, fsm.Scope{Filter: f})
 		s.suspends = true
 		tell(rq.Warn, s.notice(rq, state))

@@ -9,7 +9,7 @@ import (
 // has tied ones.
 func AdviseOfTiedCertificates(rq *request.Context) {
 	tied := 0
-	rq.Node.Store.View(func(m *fsm.Machine) { tied = m.Metrics().TiedCertificates })
+	rq.Scope().View(func(v fsm.ScopeView) { tied = v.Certificates().Tied() })
 	if tied > 0 {
 		rq.Advise("Certificates that are tied to the suspended tokens stay valid. To revoke them, revoke the " +
 			"tokens or offboard their owner.")

@@ -19,7 +19,7 @@ func permitter(rq *request.Context) func(kind, name, id string) error {
 			return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: this undo writes to %.256q, which "+
 				"your token is denied: use a token without that restriction", path))
 		}
-		for _, path := range pathsOf(rq.Node, kind, name, id) {
+		for _, path := range pathsOf(rq.Cluster(), kind, name, id) {
 			if rules.Forbids(acl.Request{Op: acl.Update, Path: path}) {
 				return refuse(path)
 			}
@@ -41,7 +41,7 @@ var folders = map[string][]string{
 }
 
 // pathsOf returns the paths of the API that stand for a thing in the report of an undo.
-func pathsOf(n *request.Node, kind, name, id string) (paths []string) {
+func pathsOf(n request.Cluster, kind, name, id string) (paths []string) {
 	switch kind {
 	case "mount":
 		if rest, isMethod := strings.CutPrefix(name, "auth/"); isMethod {

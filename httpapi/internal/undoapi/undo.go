@@ -35,7 +35,7 @@ func undoRequest(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	undoer, ok := rq.Node.History.(request.Undoer)
+	undoer, ok := rq.Cluster().Undoer()
 	if !ok || !rq.Node.Archives() {
 		return nil, apierror.BadRequest("there is no undo without an archive: see `grove operator archive enable`")
 	}
