@@ -94,27 +94,12 @@ type idFlow struct {
 	found   []string
 }
 
-// typedFunc is the declaration of a function with its types.
-type typedFunc struct {
-	*types.Func
-	decl    *ast.FuncDecl
-	file    *file
-	info    *types.Info
-	excused map[int]bool // lines of the file
-}
-
 func newIDFlow(t *testing.T) *idFlow {
 	flow := &idFlow{
 		imports: coreImporter(t), functions: map[string]*typedFunc{}, visited: map[*types.Var]bool{},
 		tables: map[string]bool{module + "/" + coreLayer + ".Machine": true},
 	}
-	packages := map[string][]*file{}
-	for _, f := range load(t) {
-		if f.inMachine() && f.in(coreLayer, featureLayer) {
-			packages[f.dir()] = append(packages[f.dir()], f)
-		}
-	}
-	for _, files := range packages {
+	for _, files := range builtPackages(t, func(f *file) bool { return f.inMachine() && f.in(coreLayer, featureLayer) }) {
 		flow.addPackage(t, files)
 	}
 	return flow
@@ -122,25 +107,9 @@ func newIDFlow(t *testing.T) *idFlow {
 
 func (flow *idFlow) addPackage(t *testing.T, files []*file) {
 	t.Helper()
-	info := &types.Info{
-		Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
-	}
-	var asts []*ast.File
-	for _, f := range files {
-		asts = append(asts, f.ast)
-	}
-	if _, err := new(types.Config{Importer: flow.imports}).Check(module+"/"+files[0].dir(), fset, asts, info); err != nil {
-		t.Fatalf("checking types: %v", err)
-	}
-	for _, f := range files {
-		excused := f.reasons("scope")
-		for _, d := range f.ast.Decls {
-			if d, ok := d.(*ast.FuncDecl); ok {
-				fn := &typedFunc{info.Defs[d.Name].(*types.Func), d, f, info, excused}
-				if flow.functions[fn.FullName()] = fn; fn.Name() == "BelongsTo" {
-					flow.addTables(fn.Signature().Recv().Type())
-				}
-			}
+	for name, fn := range typedFunctions(t, flow.imports, files) {
+		if flow.functions[name] = fn; fn.Name() == "BelongsTo" {
+			flow.addTables(fn.Signature().Recv().Type())
 		}
 	}
 }
@@ -182,7 +151,7 @@ func (flow *idFlow) checkCommands(dir string) (n int) {
 // follow searches a function for the uses of a parameter that has unresolved IDs. callers lists the calls
 // that lead there.
 func (flow *idFlow) follow(fn *typedFunc, param *types.Var, callers string) {
-	if flow.visited[param] || fn.excused[fn.file.line(fn.decl)] {
+	if flow.visited[param] || fn.file.reasons("scope")[fn.file.line(fn.decl)] {
 		return
 	}
 	flow.visited[param] = true
@@ -240,7 +209,7 @@ func (s *idScan) assign(to, value ast.Expr) {
 // hasID reports whether the value of e may contain an unresolved ID.
 func (s *idScan) hasID(e ast.Expr) bool {
 	t := s.fn.info.TypeOf(e)
-	if t == nil || s.fn.excused[s.fn.file.line(e)] || !holdsID(t, true) {
+	if t == nil || s.fn.file.reasons("scope")[s.fn.file.line(e)] || !holdsID(t, true) {
 		return false
 	}
 	switch e := e.(type) {
@@ -258,7 +227,7 @@ func (s *idScan) hasID(e ast.Expr) bool {
 			return s.hasID(element)
 		})
 	case *ast.CallExpr:
-		_, operands := s.callee(e)
+		_, operands := s.fn.callee(e)
 		return !s.isResolved(e) && slices.ContainsFunc(operands, s.hasID)
 	}
 	inner := operandOf(e)
@@ -275,7 +244,7 @@ func (s *idScan) isResolved(e ast.Expr) bool {
 	case *ast.Ident:
 		return s.resolved[s.fn.info.ObjectOf(e)]
 	case *ast.CallExpr:
-		callee, operands := s.callee(e)
+		callee, operands := s.fn.callee(e)
 		if callee != nil && callee.Signature().Recv() != nil {
 			return isContext(operands[0]) || s.isResolved(operands[0])
 		}
@@ -286,23 +255,10 @@ func (s *idScan) isResolved(e ast.Expr) bool {
 	return inner != nil && s.isResolved(inner)
 }
 
-// callee returns the function of a call, nil if it has no name. The operands start with the receiver.
-func (s *idScan) callee(call *ast.CallExpr) (callee *types.Func, operands []ast.Expr) {
-	switch fun := call.Fun.(type) {
-	case *ast.Ident:
-		callee, _ = s.fn.info.Uses[fun].(*types.Func)
-	case *ast.SelectorExpr:
-		if callee, _ = s.fn.info.Uses[fun.Sel].(*types.Func); callee != nil && callee.Signature().Recv() != nil {
-			operands = append(operands, fun.X)
-		}
-	}
-	return callee, append(operands, call.Args...)
-}
-
 // checkCall follows the IDs into a function of the core or a feature. It reports any other function that
 // gets them together with a table, and a function value, such as a hook.
 func (s *idScan) checkCall(call *ast.CallExpr) {
-	callee, operands := s.callee(call)
+	callee, operands := s.fn.callee(call)
 	if s.isResolved(call) || !slices.ContainsFunc(operands, s.hasID) {
 		return
 	}
@@ -379,32 +335,4 @@ func holdsID(t types.Type, textIsID bool, enclosing ...*types.Struct) bool {
 		})
 	}
 	return false
-}
-
-func isPointer(t types.Type) bool {
-	_, ok := t.(*types.Pointer)
-	return ok
-}
-
-func withoutPointer(t types.Type) types.Type {
-	if p, ok := t.(*types.Pointer); ok {
-		t = p.Elem()
-	}
-	return types.Unalias(t)
-}
-
-// fieldsOf returns the fields of a struct, or of a pointer to one.
-func fieldsOf(t types.Type) []*types.Var {
-	if s, ok := withoutPointer(t).Underlying().(*types.Struct); ok {
-		return slices.Collect(s.Fields())
-	}
-	return nil
-}
-
-// qualifiedName returns the import path and the name of a named type or of a pointer to one, or "".
-func qualifiedName(t types.Type) string {
-	if named, ok := withoutPointer(t).(*types.Named); ok && named.Obj().Pkg() != nil {
-		return named.Obj().Pkg().Path() + "." + named.Obj().Name()
-	}
-	return ""
 }

@@ -2,46 +2,15 @@ package arch
 
 import (
 	"go/ast"
-	"go/build"
-	"go/importer"
 	"go/types"
-	"io"
-	"os"
-	"os/exec"
-	"path"
 	"strings"
 	"testing"
 )
 
-// coreImporter reads the compiled type information of the packages that the core imports.
-func coreImporter(t *testing.T) types.Importer {
-	t.Helper()
-	cmd := exec.Command("go", "list", "-export", "-deps", "-f={{.ImportPath}} {{.Export}}", "./fsm/...", "./snapshot")
-	cmd.Dir, cmd.Stderr = root, t.Output()
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
-	exports := map[string]string{}
-	for line := range strings.SplitSeq(string(out), "\n") {
-		name, export, _ := strings.Cut(line, " ")
-		exports[name] = export
-	}
-	return importer.ForCompiler(fset, "gc", func(name string) (io.ReadCloser, error) { return os.Open(exports[name]) })
-}
-
 // mapRanges returns the ranges over maps, in files of one package, that give no reason.
 func mapRanges(t *testing.T, files []*file, imports types.Importer) []string {
 	t.Helper()
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
-	conf := types.Config{Importer: imports}
-	var asts []*ast.File
-	for _, f := range files {
-		asts = append(asts, f.ast)
-	}
-	if _, err := conf.Check(files[0].dir(), fset, asts, info); err != nil {
-		t.Fatalf("checking types: %v", err)
-	}
+	info := checkTypes(t, imports, files)
 	var found []string
 	for _, f := range files {
 		excused := f.reasons("order")
@@ -75,20 +44,7 @@ func (f *file) reasons(rule string) map[int]bool {
 // TestMapOrder checks the packages in which the order of a map must not reach state, a result or
 // bytes. A range over a map there says in a comment "// order: why" it does not.
 func TestMapOrder(t *testing.T) {
-	packages, imports := map[string][]*file{}, coreImporter(t)
-	for _, f := range load(t) {
-		if !f.isDeterministic() {
-			continue
-		}
-		// The files for other systems declare the same names.
-		built, err := build.Default.MatchFile(path.Join(root, f.dir()), path.Base(f.path))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if built {
-			packages[f.dir()] = append(packages[f.dir()], f)
-		}
-	}
+	packages, imports := builtPackages(t, (*file).isDeterministic), coreImporter(t)
 	for _, files := range packages {
 		for _, finding := range mapRanges(t, files, imports) {
 			t.Error(finding)

@@ -3,6 +3,7 @@ package arch
 import (
 	"go/ast"
 	"go/types"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -184,8 +185,10 @@ func addHeldTypes(held map[string]bool, t types.Type) {
 // TestViewsCannotWrite: no method of a view changes the state, and a view hands out no part of the state that
 // has such a method.
 func TestViewsCannotWrite(t *testing.T) {
-	imports := coreImporter(t)
-	functions := typedFunctions(t, imports, (*file).inMachine)
+	imports, functions := coreImporter(t), map[string]*typedFunc{}
+	for _, files := range builtPackages(t, (*file).inMachine) {
+		maps.Copy(functions, typedFunctions(t, imports, files))
+	}
 	e, held := effectsOf(functions), map[string]bool{}
 	for _, fn := range functions {
 		if fn.Name() == "BelongsTo" { // of an area
