@@ -6,9 +6,11 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -37,6 +39,9 @@ func (m *Machine) ExpiringCertificate(e Expiry, now token.Instant) (ListedCertif
 
 // NextExpiry returns the earliest end of a notice's subjects, 0 if there is none.
 func (m *Machine) NextExpiry(n *Notice) token.Instant { return notice.NextExpiry(m.core, n) }
+
+// RateTable returns the rate limits for the decisions about requests, or nil if there are none.
+func (m *Machine) RateTable() *quota.RateTable { return ratequota.RateTable(m.core) }
 
 // ReencryptArchive replaces the configuration in a merged state with a copy whose secrets its keyring
 // decrypts. It must not be called on a replica.

@@ -10,6 +10,7 @@ type (
 	FrozenCluster = view.FrozenCluster
 	PastView      = view.Past
 	IdentityView  = view.Identities
+	RateView      = view.Rates
 	Metrics       = view.Metrics
 )
 

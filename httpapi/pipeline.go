@@ -321,7 +321,7 @@ func (p *pipeline) admitLogin(decoded bool) error {
 	if rq.Input.EphemeralLogin {
 		return nil
 	}
-	if t := rq.State.RateTable; decoded && t != nil && !rq.Outcome.RateCounted && t.HasRoles(rq.Mount.Entry.Path) {
+	if t := rq.State.Rates; decoded && t.Exist() && !rq.Outcome.RateCounted && t.HasRoles(rq.Mount.Entry.Path) {
 		p.loginRole = mounts.LoginRole(rq)
 	}
 	return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(p))

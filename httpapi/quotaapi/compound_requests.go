@@ -12,7 +12,7 @@ func (l *Limiter) CountTally(rq *request.Context, t *request.RateTally, dryRun b
 	if len(t.Costs) == 0 {
 		return nil
 	}
-	if rq.State.RateTable != t.Table {
+	if rq.State.Rates != t.Table {
 		return apierror.ErrStale
 	}
 	own := &Request{Path: rq.Path, Authenticated: true}

@@ -20,7 +20,7 @@ const customerQuota = 0
 var questionRate = limit.Allowance{Requests: 10, Interval: time.Second}
 
 // HasRates reports whether a quota or the plan of the caller may limit the rate of a request.
-func HasRates(rq *request.Context) bool { return rq.State.RateTable != nil || ratedPlan(rq) != nil }
+func HasRates(rq *request.Context) bool { return rq.State.Rates.Exist() || ratedPlan(rq) != nil }
 
 // ratedPlan returns the plan of the caller's customer if it has a rate, and otherwise nil.
 func ratedPlan(rq *request.Context) *budget.Plan {
@@ -33,7 +33,7 @@ func ratedPlan(rq *request.Context) *budget.Plan {
 // allMatches appends the quotas of a request and the plan of its caller, which applies besides them. A
 // request that the plan refuses counts in no quota, and the other way round.
 func (l *Limiter) allMatches(matches []match, rq *request.Context, r *Request) []match {
-	if t := rq.State.RateTable; t != nil {
+	if t := rq.State.Rates; t.Exist() {
 		matches = r.appendMatches(matches, t)
 	}
 	plan := ratedPlan(rq)

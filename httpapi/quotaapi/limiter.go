@@ -43,8 +43,8 @@ type Limiter struct {
 func NewLimiter(cluster request.Cluster, peers Peers) *Limiter {
 	l := &Limiter{cluster: cluster, holders: newHolderFinder(cluster), refusals: map[string]uint64{}}
 	l.windows = limit.NewWindows(cluster.Now, func() func(uint64) bool {
-		var t *quota.RateTable
-		cluster.View(func(v fsm.ClusterView) { t = v.RateTable() })
+		var t fsm.RateView
+		cluster.View(func(v fsm.ClusterView) { t = v.Rates() })
 		return func(id uint64) bool { return id == customerQuota || t.Has(id) }
 	})
 	if peers != nil {
@@ -79,9 +79,9 @@ type match struct {
 }
 
 // appendMatches appends the distinct quotas of r.
-func (r *Request) appendMatches(matches []match, t *quota.RateTable) []match {
+func (r *Request) appendMatches(matches []match, t fsm.RateView) []match {
 	own := t.Find(r.Path, r.Role)
-	if own != nil && t.Config.Exempts(r.Path) {
+	if own != nil && t.Exempts(r.Path) {
 		own = nil
 	}
 	if own != nil && len(r.Applications) == 0 {
@@ -92,7 +92,7 @@ func (r *Request) appendMatches(matches []match, t *quota.RateTable) []match {
 		if rule == nil {
 			rule = own
 		}
-		if rule != nil && !t.Config.Exempts(path) &&
+		if rule != nil && !t.Exempts(path) &&
 			!slices.ContainsFunc(matches, func(m match) bool { return m.rule == rule }) {
 			matches = append(matches, match{rule: rule, path: path})
 		}
@@ -183,7 +183,7 @@ func (l *Limiter) refuse(rq *request.Context, r *Request, m match) error {
 	l.mu.Lock()
 	l.refusals[m.rule.Name]++
 	l.mu.Unlock()
-	if rq.State.RateTable.Config.Audit {
+	if rq.State.Rates.Config().Audit {
 		rq.Warn("refused by the rate limit quota %q", m.rule.Name) // an error sends no warnings to the client
 	}
 	return apierror.New(http.StatusTooManyRequests, fmt.Sprintf("request path %q: rate limit quota exceeded", m.path))

@@ -41,7 +41,6 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/imported"
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -133,7 +132,7 @@ type State struct {
 	Epoch      uint64
 	Version    revokedpath.Version
 	AuditTable *table.Table
-	RateTable  *quota.RateTable // nil without rate limit quotas
+	Rates      fsm.RateView
 	Rotations  fsm.Rotations
 	// ImportedKeys decides under which hash a key is stored.
 	ImportedKeys imported.Set
@@ -220,7 +219,7 @@ func (rq *Context) ForgetCaller() {
 // ReadClock updates State.Now and the immutable tables of State from v.
 func (rq *Context) ReadClock(v fsm.ScopeView) {
 	rq.State.Cluster, rq.State.Now = v.ClusterIdentity(), v.Now(rq.Node.LocalInstant())
-	rq.State.RateTable = v.RateTable()
+	rq.State.Rates = v.Rates()
 	rq.State.Rotations = v.Rotations()
 	if keys := v.ImportedKeys(); keys != rq.State.ImportedKeys {
 		rq.State.ImportedKeys, rq.Auth.hash = keys, token.Hash{} // the caller may be among the new ones

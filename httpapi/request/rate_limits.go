@@ -30,10 +30,10 @@ type RateAccount struct {
 	FromLogin   bool
 }
 
-// RateConfig returns the settings of all rate limits. The rates of plans need them without a RateTable.
+// RateConfig returns the settings of all rate limits. The rates of plans need them without any quota.
 func (rq *Context) RateConfig() quota.Config {
-	if t := rq.State.RateTable; t != nil {
-		return t.Config
+	if t := rq.State.Rates; t.Exist() {
+		return t.Config()
 	}
 	var c quota.Config
 	rq.Node.cluster().View(func(v fsm.ClusterView) { c = v.RateQuotas().Config() })

@@ -3,12 +3,13 @@ package request
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/quota"
 )
 
 // RateTally collects the costs in rate limit quotas of a request that stands for many others.
 type RateTally struct {
-	Table *quota.RateTable // nil without quotas
+	Table fsm.RateView
 	Costs []RateCost
 	index map[*quota.RateRule]int // into Costs
 }
@@ -42,11 +43,11 @@ func (t *RateTally) Add(paths ...string) {
 
 // find returns the position of the quota of a path in Costs.
 func (t *RateTally) find(path string) (i int, ok bool) {
-	if t.Table == nil {
+	if !t.Table.Exist() {
 		return 0, false
 	}
 	rule := t.Table.Find(path, "")
-	if rule == nil || t.Table.Config.Exempts(path) {
+	if rule == nil || t.Table.Exempts(path) {
 		return 0, false
 	}
 	if i, ok := t.index[rule]; ok {

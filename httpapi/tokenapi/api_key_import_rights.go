@@ -88,7 +88,7 @@ func (im *keyImport) authorizeKey(in *wire.ImportKey, key *fsm.ImportedKey) erro
 // interval cannot hold. A quota that also covers the route of imports has counted the request.
 func (im *keyImport) countRates() error {
 	rq := im.rq
-	tally := request.RateTally{Table: rq.State.RateTable}
+	tally := request.RateTally{Table: rq.State.Rates}
 	tally.Include(im.creationPath())
 	if len(tally.Costs) == 0 || tally.Costs[0].Rule == tally.Table.Find(rq.Path, "") {
 		return nil

@@ -92,7 +92,7 @@ func rotateOther(rq *request.Context, target *token.Record, anyTree bool) (*wire
 	if err := checkTakeover(rq, target, anyTree); err != nil {
 		return nil, err
 	}
-	creation := request.RateTally{Table: rq.State.RateTable}
+	creation := request.RateTally{Table: rq.State.Rates}
 	creation.Include(path.Join(createPath, target.Role))
 	if err := rq.CountRates(&creation); err != nil {
 		return nil, err

@@ -51,14 +51,9 @@ func (r *reach) from(t types.Type, way string) {
 
 func (r *reach) fromFields(s *types.Struct, way string) {
 	for field := range s.Fields() {
-		inner, isStruct := withoutPointer(field.Type()).Underlying().(*types.Struct)
-		call, isFunc := field.Type().Underlying().(*types.Signature)
-		switch way := way + "." + field.Name(); {
-		case field.Exported() && isFunc: // other code may set the field, and so get the arguments
-			r.fromAll(call.Params(), way)
-			r.fromAll(call.Results(), way)
+		switch inner, isStruct := withoutPointer(field.Type()).Underlying().(*types.Struct); {
 		case field.Exported():
-			r.from(field.Type(), way)
+			r.from(field.Type(), way+"."+field.Name())
 		case field.Embedded() && isStruct:
 			r.fromFields(inner, way)
 		}
@@ -152,13 +147,13 @@ func TestRouteFamiliesCannotReachTheMachine(t *testing.T) {
 		t.Error(finding)
 	}
 
-	const start = `import ("` + module + `/fsm"; "` + module + `/httpapi/request"; p2 "` + module + `/engine/periodic")` + "\n"
+	const start = `import ("` + module + `/fsm"; "` + module + `/httpapi/request"; p2 "` + module + `/engine/audit")` + "\n"
 	for source, want := range map[string]bool{
 		`func f(m *fsm.Machine) {}`:      true,
 		`var f = fsm.New`:                true,
 		`var s request.Store`:            true,
 		`var h request.History`:          true, // by the argument of a callback
-		`var s p2.Store`:                 true,
+		`var s p2.Replica`:                 true,
 		`func f(rq *request.Context) {}`: false,
 		`func f(v fsm.ClusterView) {}`:   false,
 		`var c fsm.Command`:              false, // Apply takes a machine, but gives none

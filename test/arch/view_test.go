@@ -182,6 +182,19 @@ func addHeldTypes(held map[string]bool, t types.Type) {
 	}
 }
 
+// isPlainData reports whether all fields of a struct are exported. Its methods can do nothing that an assignment
+// could not, and Go cannot prevent those.
+func isPlainData(t types.Type) bool {
+	fields := fieldsOf(t)
+	return fields != nil && !slices.ContainsFunc(fields, func(f *types.Var) bool { return !f.Exported() })
+}
+
+// workspaces are made for one search of a frozen copy, and their methods write only that search's notes. The
+// machine has some of its own, for its preselections.
+var workspaces = []string{
+	module + "/fsm/forest.LiveView", module + "/fsm/forest.Selection", module + "/fsm/forest.Revocation",
+}
+
 // TestViewsCannotWrite: no method of a view changes the state, and a view hands out no part of the state that
 // has such a method.
 func TestViewsCannotWrite(t *testing.T) {
@@ -202,7 +215,8 @@ func TestViewsCannotWrite(t *testing.T) {
 	writersFrom := func(names ...string) (found []string) {
 		r := reach{seen: map[string]bool{}, visit: func(t types.Type, way string) bool {
 			name := qualifiedName(t)
-			if held[withoutPointer(t).String()] || strings.HasPrefix(name, module+"/"+viewLayer+".") {
+			isState := held[withoutPointer(t).String()] && !isPlainData(t) && !slices.Contains(workspaces, name)
+			if isState || strings.HasPrefix(name, module+"/"+viewLayer+".") {
 				for _, method := range e.writingMethods(t) {
 					found = append(found, way+"."+method)
 				}

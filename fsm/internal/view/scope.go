@@ -11,9 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
-	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
-	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
@@ -62,9 +60,6 @@ func (v Scope) FilterDialect() filter.Dialect { return v.m.FilterDialect() }
 
 // Audit returns the table of audit devices, never nil.
 func (v Scope) Audit() *audit.Table { return v.m.Audit() }
-
-// RateTable returns the rate limits for the decisions about requests, or nil if there are none.
-func (v Scope) RateTable() *quota.RateTable { return ratequota.RateTable(v.m) }
 
 // Lookup returns the live token with hash h.
 func (v Scope) Lookup(h token.Hash, now token.Instant) (token.Record, bool) {
