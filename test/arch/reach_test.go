@@ -68,7 +68,13 @@ func (r *reach) fromMethods(t types.Type, way string) {
 	}
 }
 
+// fromCall skips a function that takes the whole state, because only code that has it can call that.
 func (r *reach) fromCall(call *types.Signature, way string) {
+	for param := range call.Params().Variables() {
+		if slices.Contains(wholeState, qualifiedName(param.Type())) {
+			return
+		}
+	}
 	r.fromAll(call.Results(), way)
 	for param := range call.Params().Variables() {
 		if callback, ok := param.Type().Underlying().(*types.Signature); ok {

@@ -189,10 +189,10 @@ func isPlainData(t types.Type) bool {
 	return fields != nil && !slices.ContainsFunc(fields, func(f *types.Var) bool { return !f.Exported() })
 }
 
-// workspaces are made for one search of a frozen copy, and their methods write only that search's notes. The
-// machine has some of its own, for its preselections.
+// workspaces are made for one search of a copy of the state, and their methods write only that search's notes.
 var workspaces = []string{
 	module + "/fsm/forest.LiveView", module + "/fsm/forest.Selection", module + "/fsm/forest.Revocation",
+	module + "/" + viewLayer + ".Past",
 }
 
 // TestViewsCannotWrite: no method of a view changes the state, and a view hands out no part of the state that
@@ -215,8 +215,8 @@ func TestViewsCannotWrite(t *testing.T) {
 	writersFrom := func(names ...string) (found []string) {
 		r := reach{seen: map[string]bool{}, visit: func(t types.Type, way string) bool {
 			name := qualifiedName(t)
-			isState := held[withoutPointer(t).String()] && !isPlainData(t) && !slices.Contains(workspaces, name)
-			if isState || strings.HasPrefix(name, module+"/"+viewLayer+".") {
+			isState := held[withoutPointer(t).String()] && !isPlainData(t) || strings.HasPrefix(name, module+"/"+viewLayer+".")
+			if isState && !slices.Contains(workspaces, name) {
 				for _, method := range e.writingMethods(t) {
 					found = append(found, way+"."+method)
 				}
