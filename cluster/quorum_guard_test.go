@@ -97,6 +97,7 @@ func TestReplacedMachinesHandOverTheirVotes(t *testing.T) {
 				harness.Await(t, successor.Name+" has the vote of "+n.Name, func() bool {
 					return hasVote(c, successor) && (minQuorum == 0 || !hasVote(c, n))
 				})
+				create(c, c.Leader(), 0) // the leader shows a change of the voters before that is committed
 			}
 			if voters, all := serverIDs(c.Leader()); voters != "n4 n5 n6" || len(strings.Fields(all)) != 6 {
 				t.Fatalf("got the voters %q of %q, want n4 to n6 of all six", voters, all)
