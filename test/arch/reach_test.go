@@ -159,7 +159,7 @@ func TestRouteFamiliesCannotReachTheMachine(t *testing.T) {
 		`var f = fsm.New`:                true,
 		`var s request.Store`:            true,
 		`var h request.History`:          true, // by the argument of a callback
-		`var s p2.Replica`:                 true,
+		`var s p2.Replica`:               true,
 		`func f(rq *request.Context) {}`: false,
 		`func f(v fsm.ClusterView) {}`:   false,
 		`var c fsm.Command`:              false, // Apply takes a machine, but gives none
