@@ -26,6 +26,7 @@ func (a *Authenticator) login(ctx context.Context) (*api.Secret, error) {
 	case config.TokenFile:
 		return a.adoptToken(ctx, credential)
 	case config.Cert:
+		_, _ = a.readCredential(a.certificateFile()) // for watchCredential; the connection reports a bad file
 		body = map[string]any{"name": a.method.Role}
 	case config.JWT, config.Kubernetes:
 		body = map[string]any{"role": a.method.Role, "jwt": credential}

@@ -21,8 +21,9 @@ func (a *Authenticator) watchCredential(ctx context.Context) error {
 	}
 	source := a.method.Credential
 	if a.method.Type == config.Cert {
-		source = config.Credential{Path: a.method.Variables["CLIENT_CERT"]}
-		_, _ = a.readCredential(source) // the login has not read it here
+		if source = a.certificateFile(); a.credentials[source.Path] == "" {
+			_, _ = a.readCredential(source) // a restored token has had no login
+		}
 	}
 	for keepalive.Pause(ctx, a.method.ReadPeriod) {
 		last := a.credentials[source.Path]
@@ -34,4 +35,8 @@ func (a *Authenticator) watchCredential(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+func (a *Authenticator) certificateFile() config.Credential {
+	return config.Credential{Path: a.method.Variables["CLIENT_CERT"]}
 }
