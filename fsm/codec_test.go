@@ -85,6 +85,7 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&apikey.ImportKeys{Keys: []apikey.ImportedKey{{Accessor: "a", Customer: 9}}}, "\x61a\x0b\x09"},
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ManagedKeys: []string{"k"}}}}, "\x0d\x81\x61k"},
 		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{ListedType: "kv"}}}, "\x0e\x62kv"},
+		{&core.TuneMount{Mount: mount.Mount{Tuning: mount.Tuning{Plugin: mount.Plugin{Name: "n", Version: "v"}}}}, "\x0f\xa2\x01\x61n\x02\x61v"},
 		{&entity.PutEntityAlias{Change: identity.AliasChange{NewID: identity.ID{7}}}, "\x09\x50\x07"},
 		{&entity.PutGroup{IfVersion: 7}, "\x03\x07"},
 		{&entity.PutGroupAlias{Change: identity.GroupAliasChange{NewID: identity.ID{7}}}, "\x08\x50\x07"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -26,6 +27,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/feature/plugincatalog"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
@@ -399,6 +401,18 @@ var workCases = append(mfaWorkCases(), []workCase{
 		}
 		c.M.ApplyCommand(&incident.PutIncident{Name: step.Name, Source: source, End: true})
 		return step
+	}},
+	{plugincatalog.KindRegisterPlugin, func(c *largeState) core.Command {
+		return &plugincatalog.RegisterPlugin{Plugin: catalog.Plugin{Ref: catalog.Ref{Type: catalog.Auth, Name: "p"}, Command: "p"}}
+	}},
+	{plugincatalog.KindPinPlugin, func(c *largeState) core.Command {
+		return &plugincatalog.PinPlugin{Plugin: catalog.Ref{Type: catalog.Auth, Name: "p"}}
+	}},
+	{plugincatalog.KindReloadPlugins, func(c *largeState) core.Command {
+		return &plugincatalog.ReloadPlugins{Plugins: []catalog.Ref{{Type: catalog.Auth, Name: "p"}}, Mounts: []string{c.auth.Path}}
+	}},
+	{plugincatalog.KindDeregisterPlugin, func(c *largeState) core.Command {
+		return &plugincatalog.DeregisterPlugin{Plugin: catalog.Ref{Type: catalog.Auth, Name: "p"}}
 	}},
 	{ratequota.KindPutRateQuota, func(c *largeState) core.Command {
 		return &ratequota.PutRateQuota{Caller: c.As(c.Root), Quota: quota.Rate{Name: "q", Rate: "1", Interval: time.Second, GroupBy: quota.ByAddress, ID: 1}}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
@@ -59,7 +60,7 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	s.addUndo(t)
 	for _, add := range []func(){
 		s.addTokens, s.addRevocations, s.addLocks, s.addRules, s.addMounts, s.addLeases, s.addSecrets, s.addBudgets,
-		s.addEntities, s.addGroups, s.addMFA, s.addAdoption, s.addMembers, s.addSite, s.addKeys,
+		s.addEntities, s.addGroups, s.addMFA, s.addAdoption, s.addMembers, s.addSite, s.addKeys, s.addCatalog,
 	} {
 		add()
 	}
@@ -268,6 +269,16 @@ func (s *contractTable) addRules() {
 	s.eachChanges("rate_quotas", &PutRateQuota{Quota: rate}, &DeleteRateQuota{Name: "q"})
 	s.changes("quota_config", &ConfigureQuotas{Config: quota.Config{Audit: true}})
 	s.eachChanges("lease_count_quotas", &PutLeaseQuota{Name: "q", Max: new(9)}, &DeleteLeaseQuota{Name: "q"})
+}
+
+func (s *contractTable) addCatalog() {
+	aws := catalog.Ref{Type: catalog.Secret, Name: "aws", Version: "v1.0.0"}
+	register := &RegisterPlugin{Plugin: catalog.Plugin{Ref: aws, Command: "aws"}}
+	s.changes("plugins", register)
+	s.takes("plugins", register, &DeregisterPlugin{Plugin: aws})
+	s.changes("plugin_pins", register, &PinPlugin{Plugin: aws})
+	s.changes("plugins.Revision", register, &ReloadPlugins{Plugins: []catalog.Ref{aws}})
+	s.changes("plugin_reloads", &ReloadPlugins{Mounts: []string{"db/"}})
 }
 
 func (s *contractTable) addMounts() {

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/feature/plugincatalog"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
@@ -323,6 +324,17 @@ const (
 	KindUnlockUser         = failedlogin.KindUnlockUser
 	RowFailures            = failedlogin.RowFailures
 )
+
+// The types of package [plugincatalog]; see `go doc ./fsm/internal/feature/plugincatalog NAME`.
+type (
+	DeregisterPlugin = plugincatalog.DeregisterPlugin
+	PinPlugin        = plugincatalog.PinPlugin
+	RegisterPlugin   = plugincatalog.RegisterPlugin
+	ReloadPlugins    = plugincatalog.ReloadPlugins
+)
+
+// CatalogVersion is the cluster version from which plugins can be registered and mounted.
+const CatalogVersion = plugincatalog.CatalogVersion
 
 // The types of package [ratequota]; see `go doc ./fsm/internal/feature/ratequota NAME`.
 type (

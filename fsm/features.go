@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
 	"github.com/tokengrove/grove/fsm/internal/feature/notice"
+	"github.com/tokengrove/grove/fsm/internal/feature/plugincatalog"
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
@@ -49,6 +50,7 @@ var features = []core.Feature{
 	recovery.Feature,
 	undo.Feature,
 	binding.Feature,
+	plugincatalog.Feature,
 }
 
 var registry = core.NewRegistry(features...)

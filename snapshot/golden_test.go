@@ -88,6 +88,7 @@ func writeFixtures(t *testing.T) {
 		"restored":   sampleRestored(t),
 		"burials":    samplePendingDeaths(t).machine,
 
+		"catalog":         sampleCatalog(t),
 		"calendar":        sampleCalendar(t),
 		"backup-folders":  sampleBackupFolders(t),
 		"undo":            sampleUndo(t),

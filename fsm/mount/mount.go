@@ -2,6 +2,7 @@
 package mount
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -46,7 +47,21 @@ type Tuning struct {
 	TrimTrailingSlashes bool              `cbor:"12,keyasint,omitempty"` // without effect
 	ManagedKeys         []string          `cbor:"13,keyasint,omitempty"` // without effect; since cluster version 7
 	ListedType          string            `cbor:"14,keyasint,omitempty"` // a spelling of Type; since cluster version 7
+	Plugin              Plugin            `cbor:"15,keyasint,omitzero"`  // since cluster version 9
 }
+
+// PluginType is the Type of every mount of an external plugin. A plugin may have the name of a built-in type, and
+// must not get that type's routes or layout.
+const PluginType = "plugin"
+
+// Plugin names the registration that a mount of PluginType has selected; see package catalog.
+type Plugin struct {
+	Name    string `cbor:"1,keyasint"`
+	Version string `cbor:"2,keyasint,omitempty"`
+}
+
+// ShownType returns the type that clients know: Type, or the name of the external plugin.
+func (m *Mount) ShownType() string { return cmp.Or(m.Tuning.Plugin.Name, m.Type) }
 
 // Reserved are paths at and below which nothing can be mounted.
 var Reserved = []string{"sys/", "cubbyhole/", "identity/"}
@@ -95,7 +110,7 @@ func Footprint(mt Mount) int {
 	t := &mt.Tuning
 	return mountBytes +
 		footprint.Texts(mt.Path, mt.Path, mt.Type, mt.Accessor, mt.UUID, mt.Description, t.IdentityTokenKey) +
-		len(t.ListedType) + footprint.Map(t.Options, footprint.Texts) +
+		len(t.ListedType) + footprint.Texts(t.Plugin.Name, t.Plugin.Version) + footprint.Map(t.Options, footprint.Texts) +
 		footprint.Lists(t.AuditRequestKeys, t.AuditResponseKeys, t.PassthroughHeaders, t.AllowedHeaders,
 			t.DelegatedAccessors, t.ManagedKeys)
 }

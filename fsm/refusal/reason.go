@@ -473,6 +473,16 @@ const EraUnsupported Reason = 2080
 // ScheduleFoldersUnsupported is the reason for a record of a schedule's folders before its cluster version.
 const ScheduleFoldersUnsupported Reason = 2085
 
+// The reasons of the plugin catalog.
+const (
+	PluginsUnsupported   Reason = 2072
+	InvalidPluginName    Reason = 2073
+	InvalidPluginCommand Reason = 2074
+	TooManyPlugins       Reason = 2075
+	PluginPinned         Reason = 2076
+	PinnedPluginNotFound Reason = 2077
+)
+
 // GroupCASUnsupported is the reason for a conditional write of a group before its cluster version.
 const (
 	GroupCASUnsupported Reason = 2020

@@ -479,6 +479,14 @@ var texts = map[Reason]string{
 	InvalidScope:           "a scope has at most %d policies, with printable names of at most %d bytes, and can shrink %d times",
 	ScopeExceedsCreator:    "the caller has a scope, so it can obtain only tokens with that scope or a part of it",
 
+	PluginsUnsupported: "plugins need cluster version %d: finish the upgrade of all servers first",
+	InvalidPluginName: "a plugin has the type auth, database or secret, and a name of 1 to %d letters, digits and " +
+		"characters of -_. that does not start with a dot",
+	InvalidPluginCommand: "a plugin needs a command, which may have %d bytes with its arguments and environment",
+	TooManyPlugins:       "the catalog may have %d registrations: deregister the versions that no mount uses",
+	PluginPinned:         "cannot deregister the %s, which is pinned: change or delete sys/plugins/pins/%s/%s first",
+	PinnedPluginNotFound: "cannot pin the %s, which is not in the catalog: register it first",
+
 	CertificatesUnsupported: "certificates need cluster version %d",
 
 	ScheduleFoldersUnsupported: "recognizing the folders of schedules needs cluster version %d",

@@ -110,6 +110,8 @@ var libraries = map[string][]string{
 	"github.com/fxamacker/cbor": {coreLayer, fsmTestLayer, "snapshot", "cluster"},
 	// The filter syntax of Consul and Nomad.
 	"github.com/hashicorp/go-bexpr": {"fsm/filter"},
+	// Versions of plugins, spelled and ordered as in Vault.
+	"github.com/hashicorp/go-version": {"fsm/catalog"},
 	// Zstd without cgo.
 	"github.com/klauspost/compress": {"snapshot", "cmd/grove/auditlog"},
 	// Metrics and their text format.
@@ -287,6 +289,8 @@ func mayImport(from, to string) bool {
 	case from == "fsm/role" && to == "fsm/budget": // a role holds the limits of its tokens' budgets
 		return true
 	case from == "fsm/leasecount" && (to == "fsm/quota" || to == "fsm/identity"): // it counts by scope and by entity ID
+		return true
+	case from == "fsm/catalog" && to == "fsm/mount": // a mount names its registration
 		return true
 	case to == pagedMap:
 		return a == "fsm/*" || a == "fsm/internal/*"

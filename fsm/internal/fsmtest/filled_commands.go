@@ -89,7 +89,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[members.Member]():     {"Sealed", "Zone", "CleanedUp", "WantedVoters"},
 	reflect.TypeFor[site.PutUnsealKeys](): {"Replaces"},
 	reflect.TypeFor[site.RotateSealKey](): {"Escrow", "NextEscrow"},
-	reflect.TypeFor[mount.Tuning]():       {"ManagedKeys", "ListedType"},
+	reflect.TypeFor[mount.Tuning]():       {"ManagedKeys", "ListedType", "Plugin"},
 
 	reflect.TypeFor[leases.ChangeCertificates](): {"Origin"},
 	reflect.TypeFor[certificate.Row]():           {"Origin"},

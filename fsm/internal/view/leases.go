@@ -48,5 +48,8 @@ func (v Leases) Len() int {
 	return v.of.Table.Len() - ended.Pending - ended.Retrying - ended.Parked
 }
 
+// OfMount counts the leases of the mount with that UUID, including those that wait for their revocation.
+func (v Leases) OfMount(uuid string) int { return v.of.Table.OfMount(uuid) }
+
 // RevocationCounts counts the leases that wait for their revocation.
 func (v Leases) RevocationCounts() lease.RevocationCounts { return v.of.Table.RevocationCounts() }

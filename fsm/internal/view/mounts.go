@@ -18,6 +18,9 @@ func (v Scope) MountTable() MountTable { return MountTable{&v.m.Mounts} }
 // All returns all mounts, sorted by path.
 func (v MountTable) All() []mount.Mount { return v.of.All() }
 
+// Disabled returns the disabled mounts whose leases await their revocation.
+func (v MountTable) Disabled() []mount.Mount { return ordered.Values(v.of.Disabled) }
+
 // ByAccessor returns the mount with that accessor.
 func (v MountTable) ByAccessor(accessor string) (mount.Mount, bool) { return v.of.ByAccessor(accessor) }
 
