@@ -31,6 +31,8 @@ var destructivePlaces = []struct{ function, calls, reason string }{
 		"only a program that embeds the API and names its own key file gets there"},
 	{"httpapi/clusterapi.RootGeneration.removeKey", "os.Remove",
 		"the one-time key has ended"},
+	{"engine/plugin.socketDir.remove", "os.RemoveAll",
+		"the folder has the sockets of one plugin process, and its lock proves that no server uses it"},
 
 	// Setting files aside, and cleaning up. Package datadir touches only the names of its layout.
 	{"cluster/internal/datadir.remove", "syscall.Rmdir syscall.Unlink",

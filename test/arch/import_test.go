@@ -87,11 +87,15 @@ var libraries = map[string][]string{
 	"github.com/gorilla/mux": {"httpapi"},
 	// Envoy's ext_authz protocol.
 	"github.com/envoyproxy/go-control-plane": {"httpapi/extauthz"},
-	"google.golang.org/grpc":                 {"httpapi/extauthz"},
+	"google.golang.org/grpc":                 {"httpapi/extauthz", "engine/plugin"},
+	// Starts the plugins of Vault and OpenBao, and performs their handshake.
+	"github.com/hashicorp/go-plugin": {"engine/plugin"},
+	// The messages of their protocols. Vault's SDK agrees on the wire, and is three times as large.
+	"github.com/openbao/openbao/sdk": {"engine/plugin"},
 	// Vault's token IDs are protocol buffers, which must be read exactly as Vault reads them.
-	"google.golang.org/protobuf/encoding/protowire": {"engine/adoption"},
+	"google.golang.org/protobuf/encoding/protowire": {"engine/adoption", "engine/plugin"},
 	// The logger of raft.
-	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi"},
+	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi", "engine/plugin"},
 	// Policies and configurations are written in it.
 	"github.com/hashicorp/hcl": {"httpapi/acl", "engine/password", "cmd"},
 	// Address templates.
@@ -153,7 +157,7 @@ var libraries = map[string][]string{
 	// Exchange of codes.
 	"golang.org/x/oauth2": {"engine/jwt"},
 	// How often keys are fetched.
-	"golang.org/x/time": {"cluster", "engine/jwt"},
+	"golang.org/x/time": {"cluster", "engine/jwt", "engine/plugin"},
 	// Bounded caches.
 	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap", "engine/internal"},
 	// AES key wrap with padding, for the import of transit keys.
@@ -166,8 +170,8 @@ var libraries = map[string][]string{
 	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername"},
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},
-	// The timer slack; the foreground of a terminal; statx; faccessat.
-	"golang.org/x/sys": {"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit", "cluster/internal/datadir"},
+	// The timer slack; the foreground of a terminal; statx; faccessat; sealed files in memory.
+	"golang.org/x/sys": {"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit", "engine/plugin", "cluster/internal/datadir"},
 	// A password that is typed is not shown.
 	"golang.org/x/term": {"cmd"},
 	// JWS and JWK, with a list of allowed algorithms.
@@ -181,7 +185,7 @@ var libraries = map[string][]string{
 	// A certified provider to log in at.
 	"github.com/zitadel/oidc": {"tests"},
 	// Validates the configuration of Envoy, and builds malformed messages; encodes wrapped keys.
-	"google.golang.org/protobuf": {"cmd/grove/keyservice"},
+	"google.golang.org/protobuf": {"cmd/grove/keyservice", "engine/plugin"},
 	// Logins and pages in a browser.
 	"github.com/chromedp": {"tests"},
 	// Compatibility with the public client; the errors of a transit seal; the requests of the agent.

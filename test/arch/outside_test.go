@@ -14,6 +14,7 @@ var withNodeRights = []string{
 	"engine/remote",     // supplies them
 	"engine/audit",      // the devices belong to the cluster, and open what its operators and its configuration allow
 	"engine/adoption",   // the old server of a migration belongs to the cluster
+	"engine/plugin",     // runs the binaries that operators have registered, with the rights of the node
 	"engine/enginetest", // only tests import it
 }
 
