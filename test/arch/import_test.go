@@ -102,6 +102,8 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/go-sockaddr": {"cmd"},
 	// Shamir's secret sharing, for unseal keys.
 	"github.com/cloudflare/circl": {"cluster/shamir"},
+	// OpenPGP, for unseal keys and root tokens; the maintained fork of x/crypto/openpgp.
+	"github.com/ProtonMail/go-crypto": {"internal/pgpkey"},
 	// The PROXY protocol, versions 1 and 2.
 	"github.com/pires/go-proxyproto": {"cmd/grove/server"},
 	// S3 with its signatures, retries and multipart uploads; much lighter than the SDK of AWS.
