@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/pgpkey"
 )
 
 // Default and maximum TTL of a generated root token.
@@ -37,6 +38,8 @@ type rootAttempt struct {
 	attempt
 	OTP []byte        // one-time pad that encodes the token
 	TTL time.Duration // the shortest that a step has named; 0 if none has
+	// Holder is the PGP key that encrypts the token. An attempt has either that or OTP.
+	Holder *pgpkey.Recipient `json:",omitempty"`
 	// Local marks the attempt of an operator with the disk, which neither blocks nor hides another one. It
 	// takes no unseal keys, because their holders can neither see nor cancel it.
 	Local bool
@@ -152,10 +155,24 @@ func (at *rootAttempt) admitControl(rq *request.Context) error {
 }
 
 func (at *rootAttempt) status(keys fsm.UnsealKeySet) rootStatus {
-	return rootStatus{
+	status := rootStatus{
 		Nonce: at.Nonce, Started: at.exists(), Progress: at.Proof.progress(keys), Required: max(1, int(keys.Threshold)),
 		OTPLength: token.IDLength,
 	}
+	if at.Holder != nil {
+		status.PGPFingerprint = at.Holder.Fingerprint
+	}
+	return status
+}
+
+// encodeToken hides the token from all but the client that has begun the attempt, or the owner of its PGP key.
+func (at *rootAttempt) encodeToken(id token.ID) (string, error) {
+	if at.Holder != nil {
+		return encryptToken(at.Holder, string(id))
+	}
+	encoded := make([]byte, token.IDLength)
+	subtle.XORBytes(encoded, []byte(id), at.OTP)
+	return base64.RawStdEncoding.EncodeToString(encoded), nil
 }
 
 func (a *API) readRootGeneration(rq *request.Context, c rootCeremony) (*wire.Response, error) {
@@ -204,12 +221,16 @@ func (a *API) newRootAttempt(rq *request.Context, keys fsm.UnsealKeySet) (at roo
 	if at.TTL, err = parseRootTTL(rq); err != nil {
 		return at, "", err
 	}
+	if at.Holder, err = parseTokenHolder(rq, "pgp_key"); err != nil {
+		return at, "", err
+	}
 	m := tokencrypto.Random{Source: rq.Node.Rand}
 	switch at.OTP = []byte(rq.Fields.Text("otp")); {
-	case rq.Fields.Text("pgp_key") != "":
-		return at, "", apierror.BadRequest("PGP keys are not supported: use an OTP")
+	case at.Holder != nil && len(at.OTP) > 0:
+		return at, "", apierror.BadRequest(`only one of "otp" and "pgp_key" must be specified`)
 	case !rq.Node.SupportsVersion(1):
 		return at, "", apierror.BadRequest("a root token can be generated once all servers run this release")
+	case at.Holder != nil: // it needs no pad
 	case len(at.OTP) == 0:
 		at.OTP = fmt.Appendf(nil, "%.*s", token.IDLength, m.Accessor()+m.Accessor())
 	case len(at.OTP) != token.IDLength:
@@ -323,9 +344,10 @@ func grantRoot(rq *request.Context, at rootAttempt, out rootStatus, byUnsealKeys
 	}
 	rq.Node.Log.Warn("a root token was generated with "+with, "accessor", rec.Accessor, "ttl", rec.TTL,
 		"client", rq.Input.HTTP.RemoteAddr)
-	encoded := make([]byte, token.IDLength)
-	subtle.XORBytes(encoded, []byte(id), at.OTP)
-	out.Progress, out.Complete, out.EncodedToken = out.Required, true, base64.RawStdEncoding.EncodeToString(encoded)
+	if out.EncodedToken, err = at.encodeToken(id); err != nil {
+		return nil, err
+	}
+	out.Progress, out.Complete = out.Required, true
 	out.EncodedRootToken, out.Warnings = out.EncodedToken, siteRootWarnings(rq, rec)
 	// Auth is only for the audit record.
 	return &wire.Response{PlainBody: out, Auth: wire.NewAuth(id, rec, rec.TTL)}, nil

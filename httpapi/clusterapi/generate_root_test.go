@@ -88,7 +88,7 @@ func TestGenerateRootRefusals(t *testing.T) {
 	s, file := newRootGenerationServer(t)
 	s.Put("", apitest.RootUpdatePath, obj{"nonce": "", "key": ""}).Refused(400, "no root generation in progress")
 	s.Put("", apitest.RootAttemptPath, obj{"otp": "short"}).Refused(400, "OTP string is wrong length")
-	s.Put("", apitest.RootAttemptPath, obj{"pgp_key": "x"}).Refused(400, "PGP keys are not supported")
+	s.Put("", apitest.RootAttemptPath, obj{"pgp_key": "x"}).Refused(400, "not an OpenPGP public key")
 	first := s.Put("", apitest.RootAttemptPath, nil).Want(200).Text("nonce")
 	old := rootKeyIn(t, file)
 	s.Put("", apitest.RootAttemptPath, nil).Refused(400, "already in progress")

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/pgpkey"
 )
 
 var initFields = engine.Fields{
@@ -31,11 +32,11 @@ func (a *API) readInit(rq *request.Context) (*wire.Response, error) {
 // initialize creates the cluster, and returns the root token and the requested unseal keys.
 func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	if a.admissionStatus().Waiting { // readInit reports such a node as initialized
-		return nil, fsm.Errorf(fsm.Invalid, "Vault is already initialized")
+		return nil, errInitialized()
 	}
 	sealType := a.Cluster.Status().Seal.Configured
 	hasSeal := sealType != "" && sealType != fsm.ShamirSeal
-	split, err := parseInitKeys(rq, hasSeal)
+	wanted, err := a.parseInitRequest(rq, hasSeal)
 	if err != nil {
 		return nil, err
 	}
@@ -43,15 +44,21 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	root := string(id)
+	if wanted.rootHolder != nil {
+		if root, err = encryptToken(wanted.rootHolder, root); err != nil {
+			return nil, err
+		}
+	}
 	if sealType == fsm.ShamirSeal && !a.Cluster.Status().Initialized {
-		return a.initializeSealed(rq, id, c, split)
+		return a.initializeSealed(rq, root, c, wanted)
 	}
 	if err := a.Cluster.Init(rq.Ctx, *c); err != nil {
 		return nil, err
 	}
-	body := map[string]any{"keys": []string{}, "keys_base64": []string{}, "root_token": id}
-	if split.shares > 0 && a.Admission != nil {
-		a.addFirstKeys(rq, body, split, hasSeal)
+	body := map[string]any{"keys": []string{}, "keys_base64": []string{}, "root_token": root}
+	if wanted.shares > 0 && a.Admission != nil {
+		a.addFirstKeys(rq, body, wanted, hasSeal)
 	}
 	return &wire.Response{PlainBody: body}, nil
 }
@@ -59,18 +66,17 @@ func (a *API) initialize(rq *request.Context) (*wire.Response, error) {
 // initializeSealed creates a cluster whose unseal keys are its seal. As in Vault, the node is sealed
 // afterwards.
 func (a *API) initializeSealed(
-	rq *request.Context, root token.ID, c *fsm.Initialize, split keySplit,
+	rq *request.Context, root string, c *fsm.Initialize, wanted initRequest,
 ) (*wire.Response, error) {
-	if split.shares == 0 {
+	if wanted.shares == 0 {
 		return nil, apierror.BadRequest("invalid seal configuration: unseal keys are the seal of this node, "+
 			"so it needs secret_shares from 1 to %d, and you must keep the keys", fsm.MaxUnsealKeys)
 	}
-	keys, err := a.UnsealKeys.InitSealed(rq.Ctx, *c, split.shares, split.threshold)
+	keys, err := a.UnsealKeys.InitSealed(rq.Ctx, *c, wanted.shares, wanted.threshold)
 	if keys == nil {
 		return nil, err
 	}
 	body := map[string]any{"root_token": root, "note": sealingKeysNote, "sealed_by_keys": true}
-	body["keys"], body["keys_base64"] = encodeKeys(keys)
 	if err != nil {
 		rq.Node.Log.Error("failed to store the description of the unseal keys", "error", err)
 		body["warnings"] = []string{
@@ -78,27 +84,52 @@ func (a *API) initializeSealed(
 				"run `grove operator rekey -lost-keys`",
 		}
 	}
+	body["keys"], body["keys_base64"], err = wanted.holders.encode(keys)
 	a.SealNode()
-	return &wire.Response{PlainBody: body}, nil
+	return &wire.Response{PlainBody: body}, err
 }
 
-// parseInitKeys reads the request for keys. With a seal, Vault calls them recovery keys.
-func parseInitKeys(rq *request.Context, hasSeal bool) (keySplit, error) {
+func errInitialized() error { return fsm.Errorf(fsm.Invalid, "Vault is already initialized") }
+
+// initRequest describes the unseal keys of a new cluster, and who gets them and the root token.
+type initRequest struct {
+	keySplit
+	holders    shareHolders
+	rootHolder *pgpkey.Recipient // nil returns the root token in clear
+}
+
+// parseInitRequest reads the request for keys. With a seal, Vault calls them recovery keys.
+func (a *API) parseInitRequest(rq *request.Context, hasSeal bool) (r initRequest, err error) {
 	f := rq.Fields
-	switch {
-	case f.Text("root_token_pgp_key") != "", len(f.Strings("pgp_keys")) > 0,
-		hasSeal && len(f.Strings("recovery_pgp_keys")) > 0:
-		return keySplit{}, errNoPGP
-	case hasSeal && f.Has("recovery_shares"):
-		return parseKeySplit(rq, "recovery")
+	prefix, field, otherField := "secret", "pgp_keys", "recovery_pgp_keys"
+	if hasSeal && (f.Has("recovery_shares") || len(f.Strings("recovery_pgp_keys")) > 0) {
+		prefix, field, otherField = "recovery", otherField, field
 	}
-	return parseKeySplit(rq, "secret")
+	if r.keySplit, err = parseKeySplit(rq, prefix); err != nil {
+		return r, err
+	}
+	switch hasKeys := len(f.Strings(field)) > 0; {
+	case a.Cluster.Status().Initialized && (hasKeys || f.Text("root_token_pgp_key") != ""):
+		return r, errInitialized() // this route has no rate limit, so a running cluster checks no keys
+	case !hasKeys && len(f.Strings(otherField)) > 0:
+		return r, apierror.BadRequest("%s would not encrypt the keys, because this node makes them from %s_shares: "+
+			"use %s", otherField, prefix, field)
+	}
+	if r.holders, err = parseShareHolders(rq, field, r.shares); err != nil {
+		return r, err
+	}
+	r.rootHolder, err = parseTokenHolder(rq, "root_token_pgp_key")
+	return r, err
 }
 
 // addFirstKeys adds the keys of a new cluster to the body. A failure is only a warning, because an
 // error would lose the root token.
-func (a *API) addFirstKeys(rq *request.Context, body map[string]any, split keySplit, hasSeal bool) {
-	keys, err := a.Admission.InitUnsealKeys(rq.Ctx, split.shares, split.threshold)
+func (a *API) addFirstKeys(rq *request.Context, body map[string]any, wanted initRequest, hasSeal bool) {
+	var inHex, inBase64 []string
+	keys, err := a.Admission.InitUnsealKeys(rq.Ctx, wanted.shares, wanted.threshold)
+	if err == nil {
+		inHex, inBase64, err = wanted.holders.encode(keys)
+	}
 	if err != nil {
 		rq.Node.Log.Error("failed to create the unseal keys", "error", err)
 		body["warnings"] = []string{
@@ -110,7 +141,7 @@ func (a *API) addFirstKeys(rq *request.Context, body map[string]any, split keySp
 	if hasSeal {
 		field = "recovery_keys"
 	}
-	body[field], body[field+"_base64"] = encodeKeys(keys)
+	body[field], body[field+"_base64"] = inHex, inBase64
 	body["note"] = keysNote
 }
 

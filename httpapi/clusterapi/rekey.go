@@ -51,6 +51,7 @@ type rekeyAttempt struct {
 	attempt
 	Shares, Threshold int
 	Verify            bool
+	Holders           shareHolders `json:",omitempty"`
 
 	// These are set during the verification.
 	VerificationNonce string
@@ -135,7 +136,7 @@ func (a *API) awaitCurrentKeys(rq *request.Context) error {
 func (at *rekeyAttempt) status(keys fsm.UnsealKeySet) *wire.Response {
 	return &wire.Response{PlainBody: rekeyStatus{
 		Nonce: at.Nonce, Started: at.exists(), Threshold: at.Threshold, Shares: at.Shares,
-		Progress: at.Proof.progress(keys), Required: int(keys.Threshold),
+		Progress: at.Proof.progress(keys), Required: int(keys.Threshold), PGPFingerprints: at.Holders.fingerprints(),
 		VerificationRequired: at.Verify, VerificationNonce: at.VerificationNonce,
 	}}
 }
@@ -155,20 +156,23 @@ func (a *API) startRekey(rq *request.Context, c rekeyCeremony) (*wire.Response, 
 		return nil, err
 	case split.shares == 0:
 		return nil, apierror.BadRequest("secret_shares is required: want 1 to %d", fsm.MaxUnsealKeys)
-	case len(rq.Fields.Strings("pgp_keys")) > 0:
-		return nil, errNoPGP
 	case rq.Fields.Boolean("backup"):
-		return nil, apierror.BadRequest("a backup of the new keys needs PGP keys, which are not supported: use " +
-			"require_verification")
+		return nil, apierror.BadRequest("backup is not supported, because Grove stores no copy of the new keys: use " +
+			"require_verification, with which the present keys stay active until the new ones have arrived")
 	case a.provableKeys(rq).IsZero():
 		return nil, apierror.BadRequest("the cluster has no unseal keys, or only keys that admit nodes: " +
 			"create new ones with `grove operator rekey` and a root token")
+	}
+	holders, err := parseShareHolders(rq, "pgp_keys", split.shares)
+	if err != nil {
+		return nil, err
 	}
 	at, err := c.change(rq, func(at *rekeyAttempt) (err error) {
 		if at.exists() {
 			return apierror.BadRequest("rekey already in progress")
 		}
 		at.Shares, at.Threshold, at.Verify = split.shares, split.threshold, rq.Fields.Boolean("require_verification")
+		at.Holders = holders
 		at.attempt, err = newAttempt(rq, ceremonyLife)
 		return err
 	})
@@ -246,7 +250,14 @@ func (a *API) addRekeyKey(rq *request.Context, at *rekeyAttempt, step, nonce str
 func (a *API) issueKeys(
 	rq *request.Context, c rekeyCeremony, proven rekeyAttempt, replaces fsm.JoinHash,
 ) (*wire.Response, error) {
+	result := rekeyResult{
+		Nonce: proven.Nonce, Complete: true, PGPFingerprints: proven.Holders.fingerprints(),
+		VerificationRequired: proven.Verify,
+	}
 	keys, next, err := a.Admission.MintUnsealKeys(proven.Shares, proven.Threshold)
+	if err == nil {
+		result.Keys, result.KeysBase64, err = proven.Holders.encode(keys)
+	}
 	if err == nil && !proven.Verify {
 		err = a.checkHandOver(rq)
 	}
@@ -271,10 +282,7 @@ func (a *API) issueKeys(
 	if err != nil {
 		return nil, err
 	}
-	result := rekeyResult{
-		Nonce: at.Nonce, Complete: true, VerificationRequired: at.Verify, VerificationNonce: at.VerificationNonce,
-	}
-	result.Keys, result.KeysBase64 = encodeKeys(keys)
+	result.VerificationNonce = at.VerificationNonce
 	return &wire.Response{PlainBody: result}, nil
 }
 

@@ -2,8 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"net/http"
 	"slices"
@@ -91,7 +89,6 @@ var (
 
 	errSealNeedsRoot = apierror.New(http.StatusForbidden, "the unseal keys are the seal of this cluster: "+
 		"replace them with `grove operator rekey -init` and the present keys, or with a root token and -lost-keys")
-	errNoPGP = apierror.BadRequest("PGP keys are not supported: the keys and the root token are shown once, in clear")
 )
 
 // admissionStatus returns zero if the node has no Admission.
@@ -260,15 +257,6 @@ func parseKeySplit(rq *request.Context, prefix string) (keySplit, error) {
 	return s, nil
 }
 
-// encodeKeys returns the keys in the two encodings of Vault's responses.
-func encodeKeys(keys [][]byte) (inHex, inBase64 []string) {
-	inHex, inBase64 = []string{}, []string{}
-	for _, k := range keys {
-		inHex, inBase64 = append(inHex, hex.EncodeToString(k)), append(inBase64, base64.StdEncoding.EncodeToString(k))
-	}
-	return inHex, inBase64
-}
-
 // replaceUnsealKeys generates unseal keys, which end the earlier ones. They only admit nodes, unless the
 // caller is a root token without limits.
 func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
@@ -278,8 +266,10 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	case split.shares == 0:
 		return nil, apierror.BadRequest("secret_shares is required: want 1 to %d", fsm.MaxUnsealKeys)
-	case len(rq.Fields.Strings("pgp_keys")) > 0:
-		return nil, errNoPGP
+	}
+	holders, err := parseShareHolders(rq, "pgp_keys", split.shares)
+	if err != nil {
+		return nil, err
 	}
 	if a.Admission == nil {
 		return nil, apierror.ErrUnsupportedPath
@@ -293,6 +283,13 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	keys, description, err := a.Admission.MintUnsealKeys(split.shares, split.threshold)
 	if err != nil {
 		return nil, err
+	}
+	data := map[string]any{"n": split.shares, "t": split.threshold}
+	if data["keys"], data["keys_base64"], err = holders.encode(keys); err != nil {
+		return nil, err
+	}
+	if len(holders) > 0 {
+		data["pgp_fingerprints"] = holders.fingerprints()
 	}
 	sealing, byRoot := a.sealedByKeys(rq), rq.CallerIsRoot()
 	if !byRoot {
@@ -319,8 +316,7 @@ func (a *API) replaceUnsealKeys(rq *request.Context) (*wire.Response, error) {
 	if a.admissionStatus().Restored {
 		rq.Warn("%s", restoredKeysWarning)
 	}
-	data := map[string]any{"n": split.shares, "t": split.threshold, "note": note}
-	data["keys"], data["keys_base64"] = encodeKeys(keys)
+	data["note"] = note
 	if sealing {
 		data["note"], data["sealed_by_keys"] = sealingKeysNote, true
 	}

@@ -16,6 +16,8 @@ import (
 type initFlags struct {
 	status           bool
 	unseal, recovery *keySplitFlags
+
+	unsealPGP, recoveryPGP, rootPGP *pgpFlag
 }
 
 func newOperatorInit(env *process.Env) *cobra.Command {
@@ -25,6 +27,9 @@ func newOperatorInit(env *process.Env) *cobra.Command {
 	fl.BoolVar(&f.status, "status", false, "only report whether the node is initialized: exit code 0 if so, 2 if not")
 	f.unseal = addKeySplitFlags(c, "key", "unseal keys", "n", "t")
 	f.recovery = addKeySplitFlags(c, "recovery", "recovery keys (with a seal)", "", "")
+	f.unsealPGP = addPGPKeysFlag(c, "pgp-keys", "unseal keys")
+	f.recoveryPGP = addPGPKeysFlag(c, "recovery-pgp-keys", "recovery keys")
+	f.rootPGP = addPGPKeyFlag(c, "root-token-pgp-key")
 	fl.Int("stored-shares", 0, "ignored, accepted for Vault compatibility; no keys are stored")
 	return c
 }
@@ -36,17 +41,23 @@ func (f *initFlags) run(s *session, _ []string) error {
 	shares, threshold := f.unseal.values()
 	body := map[string]any{"secret_shares": shares, "secret_threshold": threshold}
 	recoveryThreshold := threshold
-	if hasShares, hasThreshold := f.recovery.given(); hasShares || hasThreshold {
+	if hasShares, hasThreshold := f.recovery.given(); hasShares || hasThreshold || f.recoveryPGP.given() {
 		shares, recoveryThreshold = f.recovery.values()
 		body["recovery_shares"], body["recovery_threshold"] = shares, recoveryThreshold
 	}
 	// The cluster would count on keys that nobody has seen, and not warn that its backups need some.
 	if field := s.print.Field; field != "" && !strings.HasSuffix(field, "_b64") && !strings.HasSuffix(field, "_hex") {
+		if f.unsealPGP.given() || f.recoveryPGP.given() {
+			return fmt.Errorf("-field=%s creates no keys that the PGP keys could encrypt: use -format=json", field)
+		}
 		body = map[string]any{"secret_shares": 0}
 	} else if field != "" {
 		if err := s.checkKeysField(field); err != nil {
 			return err
 		}
+	}
+	if err := errors.Join(f.unsealPGP.addTo(body), f.recoveryPGP.addTo(body), f.rootPGP.addTo(body)); err != nil {
+		return err
 	}
 	a, err := s.put("initializing", "sys/init", body)
 	switch {
@@ -63,6 +74,9 @@ func (f *initFlags) run(s *session, _ []string) error {
 	if keys, _ := a.Fields["recovery_keys_base64"].([]any); len(keys) > 0 {
 		lists += listKeys("Recovery", keys) + "\n"
 		notes += explainKeys(recoveryThreshold, false) + "\n\n"
+	}
+	if f.unsealPGP.given() || f.recoveryPGP.given() || f.rootPGP.given() {
+		notes += pgpNote + "\n\n"
 	}
 	// Scripts find the values by their line, or by words such as "root token" in any case. Those for
 	// Vault expect the keys first, and those for earlier releases of Grove expect the token first.

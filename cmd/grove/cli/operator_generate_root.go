@@ -35,6 +35,7 @@ type generateRootFlags struct {
 	init, status, cancel bool
 	generateOTP          bool
 	decode, otp, nonce   string
+	pgp                  *pgpFlag
 }
 
 // rootAttemptPath starts, reads and cancels a root generation attempt.
@@ -69,6 +70,7 @@ func newOperatorGenerateRoot(env *process.Env) *cobra.Command {
 	fl.StringVar(&f.nonce, "nonce", "", "the nonce of the attempt that KEY is for")
 	fl.StringVar(&f.decode, "decode", "", "decode an encoded token with -otp")
 	fl.StringVar(&f.otp, "otp", "", "the one-time password for -init and -decode")
+	f.pgp = addPGPKeyFlag(c, "pgp-key")
 	return c
 }
 
@@ -82,6 +84,8 @@ func (f *generateRootFlags) run(s *session, args []string) error {
 			f.dir = cmp.Or(f.dir, configuredDir)
 			return f.generate(s, keeper)
 		})
+	case f.pgp.given() && (!f.init || f.decode != "" || f.generateOTP || f.cancel):
+		return errors.New("-pgp-key belongs to -init, and cannot change an attempt: -status shows its PGP key")
 	case f.decode != "":
 		if f.ttl != "" {
 			fmt.Fprintln(s.env.Stderr, "WARNING! -ttl has no effect on a token that exists: give it with -init or KEY.")
@@ -98,6 +102,9 @@ func (f *generateRootFlags) run(s *session, args []string) error {
 		body := map[string]any{"otp": f.otp}
 		if f.ttl != "" {
 			body["ttl"] = f.ttl
+		}
+		if err := f.pgp.addTo(body); err != nil {
+			return err
 		}
 		return s.printRootStatus(s.put("starting a root generation", rootAttemptPath, body))
 	case f.status:
@@ -121,11 +128,14 @@ func (f *generateRootFlags) generate(s *session, keeper *seal.Keeper) (err error
 	if !s.flags.Changed("address") && addr != "" {
 		s.client.Addr = addr
 	}
-	local := url.Values{"local": {"true"}}
+	local, body := url.Values{"local": {"true"}}, map[string]any{"local": true}
+	if err := f.pgp.addTo(body); err != nil {
+		return err
+	}
 	if err := s.cancelRoot(local); err != nil {
 		return f.explain(err)
 	}
-	started, err := s.put("starting a root generation", rootAttemptPath, map[string]any{"local": true})
+	started, err := s.put("starting a root generation", rootAttemptPath, body)
 	if err != nil {
 		return f.explain(err)
 	}
@@ -151,6 +161,8 @@ func (f *generateRootFlags) generate(s *session, keeper *seal.Keeper) (err error
 	done, err := s.updateRoot(output.Text(started.Fields["nonce"]), key, f.ttl)
 	if err != nil {
 		return f.explain(err)
+	} else if f.pgp.given() {
+		return s.printRootStatus(done, nil)
 	}
 	token, err := decodeRoot(output.Text(done.Fields["encoded_token"]), output.Text(started.Fields["otp"]))
 	if err != nil {
@@ -211,6 +223,7 @@ func (s *session) printRootStatus(a *client.Response, err error) error {
 		{Key: "Progress", Value: output.Text(a.Fields["progress"]) + "/" + output.Text(a.Fields["required"])},
 		{Key: "Complete", Value: a.Fields["complete"]},
 	}
+	rows = append(rows, pgpRows(a.Fields)...)
 	for _, r := range []output.Row{
 		{Key: "Encoded Token", Value: a.Fields["encoded_token"]},
 		{Key: "OTP", Value: a.Fields["otp"]},

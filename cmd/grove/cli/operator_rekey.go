@@ -19,6 +19,8 @@ import (
 type rekeyFlags struct {
 	path                         string // of the routes, up to the name of the step
 	split                        *keySplitFlags
+	pgp                          *pgpFlag
+	backup                       bool // any of Vault's flags for a stored copy of the new keys
 	init, status, cancel, verify bool
 	nonce, target                string
 	remove, lostKeys, discard    bool // only of rekey
@@ -29,12 +31,20 @@ func newRekeyCommand(
 	env *process.Env, f *rekeyFlags, use, short string, run func(*session, []string) error,
 ) *cobra.Command {
 	c := clientCommand(env, use, short, cobra.MaximumNArgs(1), func(s *session, args []string) error {
+		if f.backup {
+			return errors.New("-backup, -backup-retrieve and -backup-delete are not supported, because Grove stores " +
+				"no copy of the new keys: use -init -verify, which keeps the present keys until the new ones have arrived")
+		}
 		s.allowReadBack()
 		return run(s, args)
 	})
 	f.split = addKeySplitFlags(c, "key", "unseal keys", "n", "t")
+	f.pgp = addPGPKeysFlag(c, "pgp-keys", "new keys")
 	f.ignoreArchive.register(c)
 	fl := c.Flags()
+	for _, name := range []string{"backup", "backup-retrieve", "backup-delete"} {
+		fl.BoolVar(&f.backup, name, false, "refused, because Grove stores no copy of the new keys; use -verify")
+	}
 	fl.BoolVar(&f.init, "init", false, "start an attempt that the holders of the present keys complete")
 	fl.BoolVar(&f.status, "status", false, "only show the attempt")
 	fl.BoolVar(&f.cancel, "cancel", false, "cancel the attempt; with -verify, only restart its verification")
@@ -79,9 +89,11 @@ func (f *rekeyFlags) runRekey(s *session, args []string) error {
 	case isStep && (f.remove || f.lostKeys || f.discard):
 		return errors.New("-remove, -lost-keys and -discard-unfinished act in one step: " +
 			"omit KEY and the flags of an attempt")
+	case f.remove && f.pgp.given():
+		return errors.New("-remove creates no keys: omit -pgp-keys")
 	case f.remove:
 		return f.removeKeys(s)
-	case isStep, !f.lostKeys && !hasShares && !hasThreshold && f.joinsAttempt(s):
+	case isStep, !f.lostKeys && !hasShares && !hasThreshold && !f.pgp.given() && f.joinsAttempt(s):
 		return f.runStep(s, args)
 	}
 	return f.replaceAtOnce(s)
@@ -113,9 +125,14 @@ func (f *rekeyFlags) runStep(s *session, args []string) error {
 		return fmt.Errorf("-target=%s: want barrier or recovery", f.target)
 	case f.init && bool(f.ignoreArchive):
 		return errors.New("-ignore-archive belongs to the step with the last key, not to -init")
+	case !f.init && f.pgp.given():
+		return errors.New("-pgp-keys belongs to -init, and cannot change an attempt: -status shows its PGP keys")
 	case f.init:
 		shares, threshold := f.split.values()
 		body := map[string]any{"secret_shares": shares, "secret_threshold": threshold, "require_verification": f.verify}
+		if err := f.pgp.addTo(body); err != nil {
+			return err
+		}
 		return s.printRekey(s.put("starting a rekey", attempt, body))
 	case f.status:
 		return s.printRekey(s.get("reading the rekey", attempt))
@@ -158,6 +175,9 @@ func (s *session) readAttemptKey(path, nonce string, args []string) (key, forNon
 		if shares, isRekey := fields["n"]; isRekey {
 			fmt.Fprintf(s.env.Stderr, "New shares: %v\nNew threshold: %v\n", shares, fields["t"])
 		}
+		for _, row := range pgpRows(fields) {
+			fmt.Fprintf(s.env.Stderr, "%s: %v\n", row.Key, row.Value)
+		}
 	}
 	key, err = s.readUnsealKey(args)
 	return key, nonce, err
@@ -185,8 +205,16 @@ func (s *session) printRekey(a *client.Response, err error) error {
 		return s.printLine("Rekey verification successful. The new keys are active, and the old ones have ended.")
 	}
 	var b strings.Builder
+	fingerprints, _ := fields["pgp_fingerprints"].([]any)
 	for i, key := range keys {
-		fmt.Fprintf(&b, "Key %d: %v\n", i+1, key)
+		if i < len(fingerprints) { // scripts look for Vault's words
+			fmt.Fprintf(&b, "Key %d fingerprint: %v; value: %v\n", i+1, fingerprints[i], key)
+		} else {
+			fmt.Fprintf(&b, "Key %d: %v\n", i+1, key)
+		}
+	}
+	if len(fingerprints) > 0 {
+		fmt.Fprintf(&b, "\n%s\n", pgpNote)
 	}
 	fmt.Fprintf(&b, "\nOperation nonce: %v\n\nThe keys are shown only this once. Keep the old ones for older "+
 		"snapshots.", fields["nonce"])
@@ -214,7 +242,7 @@ func rekeyRows(fields map[string]any) []output.Row {
 			rows = append(rows, output.Row{Key: c.head, Value: value})
 		}
 	}
-	return rows
+	return append(rows, pgpRows(fields)...)
 }
 
 func (f *rekeyFlags) replaceAtOnce(s *session) error {
@@ -231,6 +259,9 @@ func (f *rekeyFlags) replaceAtOnce(s *session) error {
 	if f.discard {
 		body["discard_unfinished"] = true
 	}
+	if err := f.pgp.addTo(body); err != nil {
+		return err
+	}
 	a, err := s.put("replacing the unseal keys", "sys/grove/unseal-keys", f.ignoreArchive.addTo(body))
 	if err != nil {
 		return err
@@ -243,7 +274,11 @@ func (f *rekeyFlags) replaceAtOnce(s *session) error {
 		return s.print.Response(a)
 	}
 	keys, _ := a.Data()["keys_base64"].([]any)
-	return s.printLine("%s\n%s", listKeys("Unseal", keys), explainKeys(threshold, a.Data()["sealed_by_keys"] == true))
+	notes := explainKeys(threshold, a.Data()["sealed_by_keys"] == true)
+	if f.pgp.given() {
+		notes += "\n\n" + pgpNote
+	}
+	return s.printLine("%s\n%s", listKeys("Unseal", keys), notes)
 }
 
 // awaitNewKeys lets the next command rely on the new keys. A node activates them after its response, and

@@ -19,9 +19,9 @@ routes:
       stored_shares: (compat) It has no effect.
       recovery_shares: On a node with a key service, it replaces `secret_shares`. Otherwise it has no effect.
       recovery_threshold: The threshold of `recovery_shares`.
-      recovery_pgp_keys: (compat) It is refused on a node with a key service.
-      pgp_keys: (compat) It is refused.
-      root_token_pgp_key: (compat) It is refused.
+      recovery_pgp_keys: On a node with a key service, one PGP public key for each of `recovery_shares`.
+      pgp_keys: One [PGP public key](../pgp.md#the-api) for each of `secret_shares`, which encrypts that share.
+      root_token_pgp_key: A PGP public key that encrypts `root_token`.
     plain:
       root_token: (string) A token that may do everything and never expires. Grove cannot show it
         again.
@@ -34,7 +34,7 @@ routes:
       warnings: (list of string; optional) It is present if the cluster was created without the
         requested keys.
     errors:
-      400: The node is already initialized, or its `retry_join` names a member of a cluster.
+      400: A PGP key is unusable, the node is already initialized, or its `retry_join` names a member of a cluster.
 
   - route: GET sys/init
     summary: Tells whether this node is part of a cluster.
@@ -49,13 +49,14 @@ routes:
     parameters:
       secret_shares: (required) The number of keys, at most 255.
       secret_threshold: The number of keys that admit a node. The default is a majority.
-      pgp_keys: (compat) It is refused.
+      pgp_keys: One [PGP public key](../pgp.md#the-api) for each share, which encrypts it.
       lost_keys: Confirms that keys which are the seal are to be replaced without the present ones.
       discard_unfinished: Confirms that nobody has received the new keys of an interrupted rekey.
     data:
       sealed_by_keys: (boolean; optional) It is true if the keys are the seal.
       keys: (list of string) The keys, in hexadecimal. Grove cannot show them again.
       keys_base64: (list of string) The same keys in base64.
+      pgp_fingerprints: (list of string; optional) The fingerprints of `pgp_keys`.
       n: (integer) The number of keys.
       t: (integer) The threshold.
       note: (string) It says what the keys are for.
@@ -313,11 +314,11 @@ routes:
       ttl: The lifetime of the root token, at most 24 hours. The shortest of all steps applies.
       local: It selects the [attempt of this node](../root-token.md#a-lost-root-token), and not that of
         the cluster.
-      pgp_key: (compat) It is refused.
+      pgp_key: A [PGP public key](../pgp.md#the-api) that encrypts the token, in place of `otp`.
     plain:
       +: root_generation
     errors:
-      400: An attempt is already under way.
+      400: An attempt is already under way, or the PGP key is unusable.
 
   - route: GET sys/generate-root/attempt
     summary: Tells whether the generation of a root token is under way.
@@ -419,8 +420,8 @@ objects:
       otp_length: (integer) The length that a one-time pad must have.
       complete: (boolean) Whether the token was generated.
       encoded_token: (string) The root token, combined with the one-time pad by XOR, in base64
-        without padding.
+        without padding. With `pgp_key`, it is a PGP message in base64.
       encoded_root_token: (string) The same value.
       progress: (integer) The number of keys that were accepted.
       required: (integer) The threshold of the unseal keys, or 1 without any.
-      pgp_fingerprint: (string) It is always empty.
+      pgp_fingerprint: (string) The fingerprint of `pgp_key`, or empty.

@@ -22,12 +22,12 @@ routes:
       secret_threshold: The number of them that will be needed. The default is a majority.
       require_verification: The present keys stay active until enough new ones are sent back.
       stored_shares: (compat) It has no effect.
-      pgp_keys: (compat) It is refused.
-      backup: (compat) It is refused, because it needs PGP keys.
+      pgp_keys: One [PGP public key](../pgp.md#the-api) for each new key, which encrypts it.
+      backup: (compat) It is refused, because Grove stores no copy of the new keys.
     plain:
       +: rekey
     errors:
-      400: A rekey is under way, a number is out of range, or the cluster has no unseal keys.
+      400: A rekey is under way, a number is out of range, a PGP key is unusable, or the cluster has no unseal keys.
       405: The listener has `disable_unauthed_rekey_endpoints`.
     example: {secret_shares: 1, secret_threshold: 1, require_verification: true}
 
@@ -176,7 +176,7 @@ routes:
       ttl: The lifetime of the root token, at most 24 hours. The shortest of all steps applies.
       local: It selects the [attempt of this node](../root-token.md#a-lost-root-token), and not that of
         the cluster.
-      pgp_key: (compat) It is refused.
+      pgp_key: A [PGP public key](../pgp.md#the-api) that encrypts the token, in place of `otp`.
     data:
       +: root_generation
 
@@ -226,7 +226,7 @@ objects:
       verification_required: (boolean) Whether the new keys must be sent back.
       verification_nonce: (string; optional) The ID of the verification, once it has begun.
       backup: (boolean) It is always false.
-      pgp_fingerprints: (list of string or null) It is always null.
+      pgp_fingerprints: (list of string or null) The fingerprints of `pgp_keys`, or null without any.
   - name: rekey_step
     summary: The response to a present key. Before the last one, it has the fields of a `rekey`.
     fields:

@@ -60,7 +60,7 @@ var keyBackups = []string{
 // 405, because Vault's clients drop the text of a 404 and report an empty result.
 func unservedError(rq *request.Context) error {
 	if slices.Contains(keyBackups, rq.Path) {
-		return apierror.BadRequest("no backed-up keys found: a backup needs PGP keys, which Grove does not support")
+		return apierror.BadRequest("no backed-up keys found: Grove stores no copy of unseal keys")
 	}
 	status := http.StatusNotFound
 	if rq.Op == acl.Read || rq.Op == acl.List {
