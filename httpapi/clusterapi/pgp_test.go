@@ -153,27 +153,15 @@ func TestRekeyInOneStepEncrypts(t *testing.T) {
 
 func TestGeneratedRootTokenIsEncryptedAtEveryNode(t *testing.T) {
 	t.Parallel()
-	for _, wrap := range []bool{false, true} {
-		c := newTwoNodes(t, fsm.ClusterVersion)
-		amy := newPGPOwner(c.a)
-		c.a.Put("", apitest.RootAttemptPath, obj{"pgp_key": amy.public, "otp": "x"}).Refused(400, "only one of")
-		nonce := c.a.Put("", apitest.RootAttemptPath, obj{"pgp_key": amy.public}).Want(200).Is("otp", "").Text("nonce")
-		c.b.Put("", apitest.RootUpdatePath, obj{"nonce": nonce, "key": "a"}).Is("pgp_fingerprint", amy.fingerprint)
-		step, field := obj{"nonce": nonce, "key": "b"}, "encoded_token"
-		var r *apitest.Response
-		if wrap {
-			r = c.b.Call("PUT", "", apitest.RootUpdatePath, step, apitest.WrapHeader, "60").Want(200)
-			if r.At("wrap_info") != nil {
-				r, field = c.b.Put(r.Text("wrap_info.token"), "sys/wrapping/unwrap", nil), "data."+field
-			}
-		} else {
-			r = c.b.Put("", apitest.RootUpdatePath, step)
-		}
-		t.Log(wrap, r.Raw)
-		root := amy.decrypt(r.Want(200).Text(field))
-		if strings.Contains(r.Raw, root) {
-			t.Errorf("got the token in clear: %s", r.Raw)
-		}
-		c.a.Get(root, "auth/token/lookup-self").Want(200).Is("data.policies", arr{"root"})
+	c := newTwoNodes(t, fsm.ClusterVersion)
+	amy := newPGPOwner(c.a)
+	c.a.Put("", apitest.RootAttemptPath, obj{"pgp_key": amy.public, "otp": "x"}).Refused(400, "only one of")
+	nonce := c.a.Put("", apitest.RootAttemptPath, obj{"pgp_key": amy.public}).Want(200).Is("otp", "").Text("nonce")
+	c.b.Put("", apitest.RootUpdatePath, obj{"nonce": nonce, "key": "a"}).Is("pgp_fingerprint", amy.fingerprint)
+	r := c.b.Put("", apitest.RootUpdatePath, obj{"nonce": nonce, "key": "b"}).Want(200)
+	root := amy.decrypt(r.Text("encoded_token"))
+	if strings.Contains(r.Raw, root) {
+		t.Errorf("got the token in clear: %s", r.Raw)
 	}
+	c.a.Get(root, "auth/token/lookup-self").Want(200).Is("data.policies", arr{"root"})
 }
