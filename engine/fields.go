@@ -22,6 +22,8 @@ const (
 	SignedSeconds Kind = 9
 	// Batch is the kind of BatchField; see Values.Items.
 	Batch Kind = 10
+	// TextOrObject is an Object if one was sent, and otherwise a Text.
+	TextOrObject Kind = 11
 )
 
 // Fields declares the fields that a path accepts. Pattern variables are added automatically.

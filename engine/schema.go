@@ -153,6 +153,7 @@ func (g Group) Within(parent string, kind Kind) Group {
 var kindNames = []string{
 	Text: "text", Integer: "integer", Boolean: "boolean", Seconds: "seconds", Strings: "strings",
 	Array: "array", Pairs: "pairs", Object: "object", SignedSeconds: "signed_seconds", Batch: "batch",
+	TextOrObject: "text_or_object",
 }
 
 // MarshalText implements encoding.TextMarshaler.

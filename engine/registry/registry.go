@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine/database/postgresql"
 	"github.com/tokengrove/grove/engine/database/redis"
 	"github.com/tokengrove/grove/engine/github"
+	"github.com/tokengrove/grove/engine/internal/awsiam"
 	"github.com/tokengrove/grove/engine/internal/pki"
 	"github.com/tokengrove/grove/engine/internal/sshca"
 	"github.com/tokengrove/grove/engine/internal/transit"
@@ -26,6 +27,7 @@ func Methods() map[string]engine.Method {
 	all := map[string]engine.Method{"oidc": jwt.New()}
 	for _, m := range []engine.Method{
 		approle.New(),
+		awsiam.New(),
 		cert.New(),
 		github.New(),
 		jwt.New(),

@@ -66,7 +66,7 @@ var parameterTypes = map[engine.Kind]ParameterType{
 	engine.Text: StringParameter, engine.Integer: IntegerParameter, engine.Boolean: BooleanParameter,
 	engine.Seconds: DurationParameter, engine.SignedSeconds: DurationParameter, engine.Strings: ListParameter,
 	engine.Array: ArrayParameter, engine.Pairs: MapParameter, engine.Object: ObjectParameter,
-	engine.Batch: ObjectsParameter,
+	engine.Batch: ObjectsParameter, engine.TextOrObject: StringParameter,
 }
 
 // addParameters describes the variables and fields that d declares.

@@ -22,6 +22,11 @@ func convert(k engine.Kind, v any) (any, error) {
 			return v, nil // without another allocation
 		}
 		return toText("", v)
+	case engine.TextOrObject:
+		if _, isObject := v.(map[string]any); isObject {
+			return v, nil
+		}
+		return toText("", v)
 	case engine.Integer:
 		return toInt(v)
 	case engine.Boolean:

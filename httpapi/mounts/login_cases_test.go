@@ -39,6 +39,9 @@ func loginCases(s *apitest.Server) map[string]loginCase {
 	directory.Put("uid=bob,dc=x", "pw")
 	directory.Find("(uid=bob)", ldap.NewEntry("uid=bob,dc=x", nil))
 	directory.Slow(30 * time.Millisecond)
+	aws := servers.NewAWS(s.T)
+	machine, database := aws.Create("111122223333", "role/web"), aws.Create("111122223333", "role/db")
+	signed := servers.NewAWSLogin().Sign(aws.Keys(machine))
 	trusted := loginCase{ // only this cluster is a trusted JWT issuer
 		set: []attempt{
 			{"config", obj{"jwt_validation_pubkeys": cluster.PublicKey()}}, {"role/web", obj{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "grove"}},
@@ -58,6 +61,14 @@ func loginCases(s *apitest.Server) map[string]loginCase {
 			set:     []attempt{{"role/r", obj{"role_id": "rid"}}, {"role/r/custom-secret-id", obj{"secret_id": "sid"}}},
 			passing: attempt{"login", obj{"role_id": "rid", "secret_id": "sid"}},
 			failing: []attempt{{"login", obj{"role_id": "rid", "secret_id": "no"}}, {"login", obj{"role_id": "none", "secret_id": "sid"}}},
+		},
+		"aws": {
+			set: []attempt{
+				{"config/client", aws.Client("111122223333")},
+				{"role/web", obj{"bound_iam_principal_arn": machine.ARN}}, {"role/db", obj{"bound_iam_principal_arn": database.ARN}},
+			},
+			passing: attempt{"login", signed.Fields("web")},
+			failing: []attempt{{"login", signed.Fields("db")}, {"login", signed.Fields("none")}},
 		},
 		"cert": {
 			set:     []attempt{{"certs/web", obj{"certificate": ca.PEM()}}, {"certs/db", obj{"certificate": ca.PEM(), "allowed_common_names": "db"}}},

@@ -21,6 +21,7 @@ func TestLoginHidesUnknownUsers(t *testing.T) {
 		c.Limits.LoginRate = -1
 		c.Engines.Methods = registry.Methods() // with the real cost of password hashes
 	})
+	s.RaiseClusterVersion()
 	cases := loginCases(s)
 	for kind := range registry.Methods() {
 		c, ok := cases[kind]
@@ -69,6 +70,7 @@ func TestLoginRateOfEveryMethod(t *testing.T) {
 	t.Parallel()
 	const rate = 1
 	s := apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) { c.Limits.LoginRate = rate })
+	s.RaiseClusterVersion()
 	verbs := map[engine.Operation]string{engine.Read: "GET", engine.Write: "POST", engine.Delete: "DELETE", engine.List: "LIST"}
 	vars := regexp.MustCompile(`\{[^}]*\}`)
 	for kind, m := range registry.Methods() {

@@ -13,6 +13,7 @@ import (
 func TestEveryLoginMethodWarnsAboutItsPolicies(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t, apitest.AllEngines)
+	s.RaiseClusterVersion()
 	cases := loginCases(s)
 	mappings := map[string][]struct{ path, field string }{
 		"ldap":     {{"groups/g", "policies"}, {"users/u", "policies"}},
@@ -41,7 +42,7 @@ func TestEveryLoginMethodWarnsAboutItsPolicies(t *testing.T) {
 			post("auth/"+kind+"/"+set.path, set.body).Advises()
 		}
 		set := cases[kind].set[0]
-		if kind == "jwt" || kind == "oidc" || kind == "kubernetes" {
+		if kind == "jwt" || kind == "oidc" || kind == "kubernetes" || kind == "aws" {
 			set = cases[kind].set[1]
 		}
 		check("auth/"+kind, set.path, "token_policies", apitest.Merged(obj{}, set.body))

@@ -200,10 +200,12 @@ var libraries = map[string][]string{
 	"cloud.google.com/go/kms": {"tests"},
 	// They render the chart and decode its objects, in a module of their own.
 	"helm.sh/helm": {"test/helm"}, "k8s.io": {"test/helm"}, "github.com/prometheus-operator": {"test/helm"},
-	// Credentials and signatures for EC2, and the client of KMS.
-	"github.com/aws/aws-sdk-go-v2": {"cmd/grove/discover", "cmd/grove/keyservice"},
+	// Credentials and signatures for EC2 and the AWS login, and the client of KMS.
+	"github.com/aws/aws-sdk-go-v2": {
+		"cmd/grove/discover", "cmd/grove/keyservice", "cmd/grove/internal/awslogin", "engine/internal/awsiam",
+	},
 	// The logger of that SDK.
-	"github.com/aws/smithy-go": {"cmd/grove/discover", "cmd/grove/keyservice"},
+	"github.com/aws/smithy-go": {"cmd/grove/discover", "cmd/grove/keyservice", "cmd/grove/internal/awslogin"},
 	// Checks histories for linearizability.
 	"github.com/anishathalye/porcupine": {"tests"},
 	// Lines and a bitmap font for PNG files. None of its decoders is imported.

@@ -24,6 +24,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"net":           oneOf(`Conn|Error|IP|IPNet|ParseIP|ParseCIDR|JoinHostPort|SplitHostPort`),
 	"net/http":      oneOf(`\*Client|Request|Response|Header|NewRequestWithContext|ParseTime|TimeFormat|(Method|Status|Err)\w+`),
 	"net/netip":     oneOf(`.*`),
+	"net/textproto": oneOf(`CanonicalMIMEHeaderKey`),
 	"net/url":       oneOf(`.*`),
 	"crypto/tls":    oneOf(`Client|Config|Certificate|ConnectionState|X509KeyPair|VersionTLS\d+`),
 	"database/sql":  oneOf(`\*DB|\*Conn|OpenDB`),
@@ -65,6 +66,8 @@ var connectingNames = []connectingName{
 	{"github.com/go-sql-driver/mysql", oneOf(`MySQLDriver|Register\w+`), nil},
 	{"github.com/jackc/pgx", oneOf(`ParseConfig`), []string{"DialFunc", "LookupFunc", "Dialer", "AllowsAmbient"}},
 	{"github.com/coreos/go-oidc", oneOf(`NewProvider|NewRemoteKeySet`), []string{"ClientContext"}},
+	{"github.com/aws/aws-sdk-go-v2", oneOf(`Load\w*Config\w*|NewEnvConfig`), []string{"AllowsAmbient"}},
+	{"github.com/aws/aws-sdk-go-v2", oneOf(`New|NewFromConfig`), nil},
 	{"golang.org/x/oauth2", oneOf(`NewClient`), nil},
 }
 

@@ -18,7 +18,7 @@ type obj = apitest.Obj
 
 // engineCases has a history for each engine. It writes every object of the layout, and marks the moment.
 var engineCases = map[string]func(*engineMount){
-	"approle": appRoleCase, "cert": certCase, "database": databaseCase, "github": gitHubCase, "jwt": jwtCase,
+	"approle": appRoleCase, "aws": awsCase, "cert": certCase, "database": databaseCase, "github": gitHubCase, "jwt": jwtCase,
 	"kubernetes": kubernetesCase, "ldap": ldapCase, "oidc": jwtCase, "pki": pkiCase, "ssh": sshCase,
 	"toy": toyCase, "transit": transitCase, "userpass": userpassCase, "webhook": webhookCase,
 }
@@ -75,6 +75,19 @@ func appRoleCase(m *engineMount) {
 	m.staysRefused("login", obj{"role_id": "id", "secret_id": "used"})
 	m.staysRefused("login", obj{"role_id": "id", "secret_id": "destroyed"})
 	m.holds = append(m.holds, func() { m.write("login", obj{"role_id": "id", "secret_id": "stays"}) })
+}
+
+func awsCase(m *engineMount) {
+	aws := testservices.NewAWS(m.T)
+	web, db := aws.Create("111122223333", "role/web"), aws.Create("111122223333", "role/db")
+	m.editLater("config/client", aws.Client("111122223333"), obj{"max_retries": 1})
+	m.editLater("config/identity", obj{"iam_alias": "role_id"}, obj{"iam_alias": "unique_id"})
+	m.fillFolder("config/sts/", obj{"sts_role": web.ARN}, obj{"sts_role": db.ARN})
+	m.fillFolder("role/", obj{"bound_iam_principal_arn": web.ARN}, obj{"bound_iam_principal_arn": db.ARN})
+	login := testservices.NewAWSLogin().Sign(aws.Keys(web)).Fields("edited")
+	m.write("login", login)
+	m.markMoment()
+	m.staysRefused("login", login)
 }
 
 func certCase(m *engineMount) {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"crypto/ed25519"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -38,6 +39,20 @@ func TestKubernetesGuide(t *testing.T) {
 	p.WriteFile("kubernetes-ca.crt", api.CA)
 	p.WriteFile("reviewer-token", testservices.Reviewer)
 	p.WriteFile("token", api.Issue(testservices.Account{Namespace: "shop", Name: "web", UID: "u-1", Audience: "grove"}, time.Now()))
+	p.Follow()
+}
+
+func TestAWSGuide(t *testing.T) {
+	t.Parallel()
+	aws := testservices.NewAWS(t)
+	own, web := aws.Keys(aws.Create("111122223333", "user/grove")), aws.Keys(aws.Create("111122223333", "role/web"))
+	aws.Create("444455556666", "role/grove")
+	aws.Create("444455556666", "role/reports")
+	p := start(t, 1).OpenPage("docs/login/aws.md",
+		"iam_server_id_header_value=grove.example.com", fmt.Sprintf("iam_server_id_header_value=grove.example.com "+
+			"sts_endpoint=%[1]s iam_endpoint=%[1]s access_key=%s secret_key=%s", aws.URL, own.ID, own.Secret),
+		"grove login", fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_SESSION_TOKEN=%s "+
+			"AWS_EC2_METADATA_DISABLED=true grove login", web.ID, web.Secret, web.Token))
 	p.Follow()
 }
 

@@ -34,6 +34,17 @@ func prepareAppRole(l *lab) {
 	l.values["<secret ID accessor>"] = func() string { return generate().at("data", "secret_id_accessor") }
 }
 
+func prepareAWS(l *lab) {
+	aws := testservices.NewAWS(l.T)
+	own, web := aws.Keys(aws.Create("111122223333", "user/grove")), aws.Keys(aws.Create("111122223333", "role/web"))
+	l.standIns["https://sts.us-east-1.amazonaws.com"] = aws.URL
+	l.standIns["https://iam.amazonaws.com"] = strings.Replace(aws.URL, "127.0.0.1", "localhost", 1)
+	l.constant("<ID of the access key>", own.ID)
+	l.constant("<secret of the access key>", own.Secret)
+	login := testservices.NewAWSLogin().With("X-Vault-AWS-IAM-Server-ID", "grove.example.com").Sign(web)
+	l.constant("<signed headers>", login.Fields("")["iam_request_headers"].(string))
+}
+
 func prepareCert(l *lab) {
 	authority := testservices.NewAuthority(l.T, "Example CA", time.Now())
 	l.constant("<CA certificate>", authority.PEM())

@@ -144,7 +144,8 @@ sections:
 
   - title: Variables of AWS
     intro: The commands that take an `s3://` URL read these variables. A server reads those for the
-      credentials if a schedule has no `aws_access_key_id`.
+      credentials if a schedule has no `aws_access_key_id`. The [AWS login](../login/aws.md) uses the SDK of AWS,
+      which reads all variables of the AWS tools, and also supports profiles that assume a role or use SSO.
     foreign: true
     entries:
       AWS_ACCESS_KEY_ID: The ID of an access key. Without it, Grove uses the shared credentials

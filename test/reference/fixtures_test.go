@@ -23,6 +23,7 @@ var fixtures = map[string]func(*lab){
 	"unseal":       prepareUnseal,
 	"auth-approle": prepareAppRole, "auth-cert": prepareCert, "auth-github": prepareGitHub, "auth-jwt": prepareJWT,
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
+	"auth-aws":       prepareAWS,
 	"point-in-time":  preparePointInTime,
 	"undo":           prepareUndo,
 	"api-keys":       prepareAPIKeys,

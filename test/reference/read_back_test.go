@@ -16,6 +16,9 @@ import (
 var readBackRoutes = map[string]object{
 	"auth/token/roles/{role_name}":  {},
 	"auth/approle/role/{role_name}": {},
+	"auth/aws/config/client":        {},
+	"auth/aws/config/identity":      {},
+	"auth/aws/role/{role}":          {"bound_iam_principal_arn": "arn:aws:iam::111122223333:*", "resolve_aws_unique_ids": false},
 	"auth/jwt/role/{name}":          {"role_type": "jwt", "user_claim": "sub", "bound_subject": "a"},
 	"auth/kubernetes/role/{name}":   {"bound_service_account_names": "a", "bound_service_account_namespaces": "a"},
 	"auth/ldap/config":              {},
@@ -81,7 +84,7 @@ func TestWrittenValuesReadBack(t *testing.T) {
 }
 
 // unreadParameters are those that no read shows.
-var unreadParameters = []string{"bindpass", "client_tls_cert", "client_tls_key", "role_id", "metadata_cas"}
+var unreadParameters = []string{"bindpass", "secret_key", "client_tls_cert", "client_tls_key", "role_id", "metadata_cas"}
 
 func checkReadBack(t *testing.T, n *node, root, route string, base object, p apidoc.Parameter) {
 	t.Helper()

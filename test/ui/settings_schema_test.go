@@ -76,6 +76,7 @@ func restrictedSamples(t *testing.T) entries {
 	at, _ := url.Parse(stub.URL)
 	ca := testservices.NewAuthority(t, "test", time.Now())
 	samples := entries{
+		"iam_metadata": "client_arn", "allowed_sts_header_values": "X-Sample",
 		"key_prefix": "sample_", "key_plan": "free",
 		"cidr_list": "10.0.0.0/8", "exclude_cidr_list": "10.9.0.0/16", "allowed_user_key_lengths": "{\n  \"rsa\": [\n    4096\n  ]\n}",
 		"token_type": "service", "token_bound_cidrs": "10.0.0.0/8", "secret_id_bound_cidrs": "10.0.0.0/8",
@@ -87,7 +88,7 @@ func restrictedSamples(t *testing.T) entries {
 		"postgresql-database-plugin connection_url": "postgresql://{{username}}:{{password}}@" + at.Host + "/app",
 	}
 	for text, names := range (entries{
-		stub.URL + "/": "base_url kubernetes_host allowed_urls ocsp_servers_override",
+		stub.URL + "/": "sts_endpoint iam_endpoint base_url kubernetes_host allowed_urls ocsp_servers_override",
 		strings.TrimSpace(ca.PEM()): `certificate ocsp_ca_certificates jwt_validation_pubkeys pem_keys
 			kubernetes_ca_cert ca_pem tls_ca ca_cert`,
 		"": `role_id password_hash oidc_discovery_url oidc_client_id oidc_client_secret jwks_url client_tls_cert client_tls_key

@@ -24,7 +24,7 @@ var descriptions = map[string]string{
 
 	"auth disable": "Disable a login method. All its tokens are revoked, with their descendants and leases, " +
 		"and its users and roles are deleted.",
-	"auth enable": "Enable a login method, which exchanges credentials for tokens. TYPE is approle, cert, github, " +
+	"auth enable": "Enable a login method, which exchanges credentials for tokens. TYPE is approle, aws, cert, github, " +
 		"jwt, kubernetes, ldap, oidc or userpass. " +
 		"Its routes then lie below auth/TYPE, or below the path that -path names.",
 	"auth list": "List the login methods with their paths, types and accessors.",
@@ -291,9 +291,12 @@ var descriptions = map[string]string{
 		"  jwt, kubernetes  role=NAME jwt=@FILE\n" +
 		"  oidc             [role=NAME] [port=8250]; prints an address to open in a browser\n" +
 		"  github           [token=TOKEN]\n" +
+		"  aws              [role=NAME] [header_value=SERVER_ID] [region=REGION|auto]\n" +
 		"  cert             [name=ENTRY], with -client-cert and -client-key\n\n" +
 		"If the browser of an oidc login runs elsewhere, listenaddress, callbackhost, " +
 		"callbackport and callbackmethod change the address that it returns to. " +
+		"An aws login finds credentials as the tools of AWS do, unless aws_access_key_id, " +
+		"aws_secret_access_key and aws_security_token give them. " +
 		"For approle, write role_id and secret_id to auth/approle/login.\n\n" +
 		"If the login needs an MFA passcode, the command asks for it, unless -mfa=METHOD:PASSCODE gives it. " +
 		"With -non-interactive, it prints the mfa_request_id for sys/mfa/validate instead, and stores no token.",

@@ -72,7 +72,7 @@ type loginMethod func(s *session, at string, fields map[string]any) (*client.Res
 // loginMethods returns all methods except "token" by name. The name is also the default mount path.
 func loginMethods() map[string]loginMethod {
 	return map[string]loginMethod{
-		"cert": loginCert, "github": loginGitHub, "jwt": loginJWT, "kubernetes": loginKubernetes,
+		"aws": loginAWS, "cert": loginCert, "github": loginGitHub, "jwt": loginJWT, "kubernetes": loginKubernetes,
 		"ldap": loginPassword("ldap"), "oidc": loginOIDC, "userpass": loginPassword("userpass"),
 	}
 }

@@ -6,6 +6,7 @@ import "strings"
 var loginLayouts = map[string][]string{
 	"token":      nil,
 	"approle":    {"role/"},
+	"aws":        {"config/client", "config/identity", "config/sts/", "role/"},
 	"cert":       {"config", "certs/"},
 	"github":     {"config", "map/teams/", "map/users/"},
 	"jwt":        {"config", "role/"},
@@ -30,7 +31,7 @@ func (m *migration) copyLoginEntries() error {
 			return err
 		}
 		for _, place := range loginLayouts[method.kind] {
-			if place == "config" {
+			if !strings.HasSuffix(place, "/") {
 				configs, kinds[method.path+place] = append(configs, method.path+place), method.kind
 				continue
 			}
@@ -53,6 +54,9 @@ func (m *migration) copyLoginEntries() error {
 // copyLoginConfig never replaces a configuration with a secret that the old server does not reveal,
 // because that would remove the secret that an operator has added in Grove.
 func (m *migration) copyLoginConfig(path, kind string) (outcome, error) {
+	if kind == "aws" {
+		return m.copyAWSEntry(path)
+	}
 	old, present, err := m.readBoth(path)
 	if old == nil || err != nil {
 		return unchanged, err
@@ -102,6 +106,8 @@ func (m *migration) copyLoginEntry(path, kind string) (outcome, error) {
 		return m.copyEntry(path, object{"adopt_password": true})
 	case "approle":
 		return m.copyAppRole(path)
+	case "aws":
+		return m.copyAWSEntry(path)
 	case "ldap":
 		if err := m.checkLDAPCase(path); err != nil {
 			return 0, err

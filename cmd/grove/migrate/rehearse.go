@@ -18,7 +18,7 @@ func (m *migration) rehearse(name, path string, body object) (object, error) {
 	if restrictions := field.Unenforceable(body); len(restrictions) > 0 {
 		return nil, unenforceable(restrictions)
 	}
-	if err := m.post(m.stage, name, path, body); err != nil {
+	if err := m.post(m.stage, name, writeRoute(path, body), body); err != nil {
 		return nil, err
 	}
 	return m.read(m.stage, path, nil)

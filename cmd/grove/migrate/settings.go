@@ -8,9 +8,9 @@ import (
 
 var (
 	// descriptiveFields only describe a role or a configuration.
-	descriptiveFields = []string{"name", "key", "status", "token_reviewer_jwt_set"}
+	descriptiveFields = []string{"name", "key", "status", "token_reviewer_jwt_set", "secret_key_set"}
 	// omittedFields are those that Vault shows only while they have a value.
-	omittedFields = []string{"token_bound_cidrs", "token_bind_certificate", "token_num_uses", "audience", "value"}
+	omittedFields = []string{"token_bound_cidrs", "token_bind_certificate", "token_num_uses", "audience", "value", "external_id"}
 	// deprecatedFields have a twin with the prefix token_, which they also set.
 	deprecatedFields = []string{"policies", "ttl", "max_ttl", "explicit_max_ttl", "period", "bound_cidrs", "num_uses"}
 )
@@ -53,7 +53,7 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 		}
 		body := withOneTwin(settings).asWrite(nil)
 		maps.Copy(body, initial)
-		return created, m.write(path, path, body)
+		return created, m.write(path, writeRoute(path, settings), body)
 	}
 	// A setting that only Grove has is left alone, because it may restrict something.
 	for key := range writableFields(present) {
@@ -67,7 +67,7 @@ func (m *migration) copySettings(path string, old, present, initial object) (out
 	if !m.mayUpdate(path, want.only(keys...).differences(present.only(keys...))...) {
 		return unchanged, nil
 	}
-	return updated, m.write(path, path, withOneTwin(settings.pick(keys...)).asWrite(present))
+	return updated, m.write(path, writeRoute(path, settings), withOneTwin(settings.pick(keys...)).asWrite(present))
 }
 
 // writableFields drops the fields of a read that only describe the object.

@@ -41,7 +41,7 @@ routes:
     summary: Enables a login method below `auth/`.
     parameters:
       path: (example staff) The path of the mount, without `auth/`. It may contain slashes.
-      type: The type of the login method, which is one of `approle`, `cert`, `github`, `jwt`,
+      type: The type of the login method, which is one of `approle`, `aws`, `cert`, `github`, `jwt`,
         `kubernetes`, `ldap`, `oidc` and `userpass`.
     errors:
       400: The type is unknown, or the path is in use or lies above or below another mount.

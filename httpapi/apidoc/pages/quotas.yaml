@@ -45,7 +45,7 @@ routes:
       path: A mount, a path below one, or a path below `app/` for the checks of gateways. A final `*`
         makes it a prefix. A new quota without a path is global.
       role: Limits only the logins with this role at the login method in `path`. AppRole, JWT, OIDC,
-        Kubernetes and certificates have roles.
+        AWS, Kubernetes and certificates have roles.
       inheritable: (compat) It has no effect, because Grove has no namespaces.
       rate: (required; type number) The requests that each group may make in an interval. A fraction
         is rounded, and at least one request is admitted.
@@ -90,7 +90,7 @@ routes:
       path: A mount, or a path below one at which tokens or leases are made. A final `*` makes it a
         prefix. A new quota without a path is global.
       role: Limits only the tokens of logins with this role at the login method in `path`. AppRole, JWT,
-        OIDC, Kubernetes and certificates have roles.
+        OIDC, AWS, Kubernetes and certificates have roles.
       inheritable: (compat) It has no effect, because Grove has no namespaces.
       max_leases: The limit of all service tokens and leases together. A quota needs this limit, the
         next one, or both.

@@ -30,6 +30,10 @@ func (a *Authenticator) login(ctx context.Context) (*api.Secret, error) {
 		body = map[string]any{"name": a.method.Role}
 	case config.JWT, config.Kubernetes:
 		body = map[string]any{"role": a.method.Role, "jwt": credential}
+	case config.AWS:
+		if body, err = a.method.AWS.Body(ctx, a.method.Role); err != nil {
+			return nil, err
+		}
 	case config.AppRole:
 		if body, err = a.appRoleBody(ctx, credential); err != nil {
 			return nil, err

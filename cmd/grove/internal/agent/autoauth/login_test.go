@@ -16,6 +16,9 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
+	"github.com/tokengrove/grove/cmd/grove/internal/awslogin"
+	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/test/testservices"
 )
 
 func TestEachLoginSendsTheNewestCredential(t *testing.T) {
@@ -50,5 +53,30 @@ func TestEachLoginSendsTheNewestCredential(t *testing.T) {
 				t.Errorf("%s: got %v for the file, want its removal to be %t", kind, err, removes)
 			}
 		}
+	}
+}
+
+func TestAWSLoginIsSigned(t *testing.T) {
+	aws, s := testservices.NewAWS(t), apitest.NewServer(t, apitest.AllEngines)
+	web := aws.Create("111122223333", "role/web")
+	s.RaiseClusterVersion()
+	s.Post(apitest.RootID, "sys/auth/aws", apitest.Obj{"type": "aws"}).Want(204)
+	s.Post(apitest.RootID, "auth/aws/config/client", apitest.Obj{"sts_endpoint": aws.URL, "iam_server_id_header_value": "ours"}).Want(204)
+	s.Post(apitest.RootID, "auth/aws/role/shop", apitest.Obj{"bound_iam_principal_arn": web.ARN, "resolve_aws_unique_ids": false}).Want(204)
+	grove := httptest.NewServer(s.Handler)
+	defer grove.Close()
+	server, err := upstream.New(upstream.Config{
+		Address: grove.URL, LoadTLS: func() (*tls.Config, error) { return &tls.Config{}, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := aws.Keys(web)
+	got, err := New(&config.Method{
+		Type: config.AWS, MountPath: "auth/aws", Role: "shop",
+		AWS: awslogin.Options{ServerID: "ours", AccessKey: k.ID, SecretKey: k.Secret, SessionToken: k.Token},
+	}, server, hclog.NewNullLogger()).login(t.Context())
+	if err != nil || got.Auth.Metadata["account_id"] != "111122223333" {
+		t.Errorf("got %+v, %v, want a token of the account", got, err)
 	}
 }

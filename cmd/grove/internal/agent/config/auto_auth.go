@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"strings"
 	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/internal/awslogin"
 )
 
 // MethodType names a way to get a token.
@@ -13,6 +15,7 @@ type MethodType string
 // The methods of auto_auth.
 const (
 	AppRole    MethodType = "approle"
+	AWS        MethodType = "aws"
 	Cert       MethodType = "cert"
 	JWT        MethodType = "jwt"
 	Kubernetes MethodType = "kubernetes"
@@ -34,6 +37,7 @@ type Method struct {
 	RoleID       string     // without RoleIDFile
 	Credential   Credential // the secret ID, JWT or token
 	WrappingPath string     // the creation path of a wrapped secret ID
+	AWS          awslogin.Options
 	// Variables holds the TLS files of a login by certificate, which override the environment.
 	Variables map[string]string
 	// KeepsCertificate is reload = false: the certificate of the start stays in use.
@@ -122,6 +126,8 @@ func decodeMethod(b *block) *Method {
 		m.RoleIDFile, m.WrappingPath = c.required("role_id_file_path"), c.text("secret_id_response_wrapping_path")
 		m.Credential.Path = c.text("secret_id_file_path")
 		m.Credential.Remove = c.boolean("remove_secret_id_file_after_reading", true)
+	case AWS:
+		m.Role, m.AWS = c.text("role"), decodeAWS(c)
 	case Cert:
 		m.Role = c.text("name")
 		m.Variables = map[string]string{
@@ -149,9 +155,24 @@ func decodeMethod(b *block) *Method {
 			b.fail("wrap_ttl", "token_file has no login to wrap: set wrap_ttl on the sink")
 		}
 	default:
-		b.fail("type", "got %q, want approle, cert, jwt, kubernetes or token_file", b.label)
+		b.fail("type", "got %q, want approle, aws, cert, jwt, kubernetes or token_file", b.label)
 	}
 	return m
+}
+
+func decodeAWS(c *block) awslogin.Options {
+	if kind := c.required("type"); kind != "iam" && kind != "" {
+		c.fail("type", "got %q, but the agent has only iam: a login by EC2 document needs Vault's agent", kind)
+	}
+	c.ignore("each login looks for the current credentials", "credential_poll_interval")
+	o := awslogin.Options{
+		Region: c.text("region"), ServerID: c.text("header_value"),
+		AccessKey: c.text("access_key"), SecretKey: c.text("secret_key"), SessionToken: c.text("session_token"),
+	}
+	if err := o.Validate(); err != nil {
+		c.fail("access_key", "%v", err)
+	}
+	return o
 }
 
 func decodeSink(b *block) Sink {

@@ -77,7 +77,9 @@ func TestHarmlessOptionsAreNamedInWarnings(t *testing.T) {
 func TestUnsafeAndWrongOptionsAreErrors(t *testing.T) {
 	for _, c := range [][2]string{
 		{``, "neither auto_auth nor a listener"},
-		{`auto_auth { method "aws" {} }`, `got "aws", want approle`},
+		{`auto_auth { method "gcp" {} }`, `got "gcp", want approle`},
+		{`auto_auth { method "aws" { config { type = "ec2" } } }`, `the agent has only iam`},
+		{`auto_auth { method "aws" { config { type = "iam", access_key = "a" } } }`, `needed together`},
 		{`auto_auth { method "approle" {} }`, "config.role_id_file_path: this option is required"},
 		{`auto_auth { method "cert" { namespace = "team" } }`, "only the root namespace"},
 		{`auto_auth { method "cert" { wrap_ttl = 60 } }, cache { use_auto_auth_token = true }`, "hides the token"},

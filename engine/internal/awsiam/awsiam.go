@@ -1,0 +1,84 @@
+// Package awsiam implements the IAM part of Vault's login method for AWS. A client signs a
+// GetCallerIdentity request without sending it. Grove sends that request to STS, which verifies the
+// signature and names the caller. A role lists the IAM principals that may log in.
+//
+// The client chooses the request, so Grove trusts neither the request nor the shape of its answer:
+//
+//   - The request is a POST of that one action, with listed headers (signed_request.go).
+//   - It goes only to the endpoint that the mount chooses, and follows no redirect (endpoint.go).
+//   - The answer is exactly one identity in XML (caller.go).
+//   - A unique ID or a path counts only in the caller's own account (binding.go, iam.go).
+//
+// An unknown role gets the same answer as a role that does not admit the caller. A login stores
+// nothing. Logins by EC2 document, and roles that ask EC2 about an instance, are refused (ec2.go).
+//
+// Storage:
+//
+//	config/client       the endpoints and Grove's own key, with its secret sealed
+//	config/identity     the source of aliases and metadata
+//	config/sts/ACCOUNT  the IAM role that Grove assumes to read the IAM of an account
+//	role/NAME           a role; names are lower case
+package awsiam
+
+import (
+	"github.com/aws/aws-sdk-go-v2/aws"
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/internal/cache"
+	"github.com/tokengrove/grove/engine/internal/folder"
+)
+
+// method implements engine.Method.
+type method struct {
+	endpoints *lru.Cache[endpointKey, *endpoint]
+	sessions  *lru.Cache[accessKey, aws.Credentials] // of assumed roles
+	paths     *lru.Cache[pathKey, cachedPath]
+	node      nodeCredentials
+}
+
+// New returns the AWS login method.
+func New() engine.Method {
+	return &method{
+		endpoints: cache.NewLRU[endpointKey, *endpoint](64),
+		sessions:  cache.NewLRU[accessKey, aws.Credentials](1024),
+		paths:     cache.NewLRU[pathKey, cachedPath](8192),
+	}
+}
+
+type ops = map[engine.Operation]engine.Handler
+
+// Paths implements engine.Method.
+func (m *method) Paths() []engine.Path {
+	return []engine.Path{
+		{Pattern: "login", Login: true, Fields: loginFields, Ops: ops{engine.Write: m.login}},
+		{
+			Pattern: clientKey, Schema: clientSchema, Exists: clientExists,
+			Ops: ops{engine.Read: readClient, engine.Write: writeClient, engine.Delete: deleteClient},
+		},
+		{Pattern: "config/rotate-root", Ops: ops{engine.Write: refuseRotation}},
+		{Pattern: identityKey, Schema: identitySchema, Ops: ops{engine.Read: readIdentity, engine.Write: writeIdentity}},
+		{Pattern: "config/sts", Ops: ops{engine.List: folder.List(accountPrefix)}},
+		{
+			Pattern: "config/sts/{account_id}", Name: engine.LowerCase, Schema: accountSchema,
+			Exists: folder.Exists(accountPrefix, accountID),
+			Ops: ops{
+				engine.Read: readAccount, engine.Write: writeAccount,
+				engine.Delete: folder.Delete(accountPrefix, accountID),
+			},
+		},
+		{Pattern: "role", Ops: ops{engine.List: folder.List(rolePrefix)}},
+		{Pattern: "roles", Ops: ops{engine.List: folder.List(rolePrefix)}},
+		{
+			Pattern: "role/{role}", Name: engine.LowerCase, Schema: roleSchema,
+			Exists: folder.Exists(rolePrefix, roleName),
+			Ops: ops{
+				engine.Read: readRole, engine.Write: m.writeRole, engine.Delete: folder.Delete(rolePrefix, roleName),
+			},
+		},
+		{
+			Pattern: "role/{role}/import", Name: engine.LowerCase, Sudo: true, Fields: importFields,
+			Ops: ops{engine.Write: importRole},
+		},
+	}
+}
