@@ -12,12 +12,13 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/plugindir"
 )
 
 func (n *Node) newArchiver() *archiver.Service {
 	return archiver.New(archiver.Config{
 		Logger: n.cfg.Logger, Node: n, Replica: n.replica, Raft: n.raft, Proposer: n.proposer,
-		DataDir: n.cfg.Lock, Now: n.Now, RealNow: n.RealNow,
+		DataDir: n.cfg.Lock, Now: n.Now, RealNow: n.RealNow, PluginDirectory: plugindir.Dir(n.cfg.PluginDirectory),
 		Keyring: n.Keys(), SealKeys: n.peers.tls.SealKeys, Seal: n.cfg.Seal, GivenSealKey: n.cfg.SealKey,
 		Openers: n.keys.ArchiveOpeners, CallMember: n.callMember,
 		Install: func(ctx context.Context, m *fsm.Machine, how backup.Installation) (fsm.RestoreReport, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -119,6 +120,7 @@ type Engines struct {
 	Leaseless map[string]engine.SecretsEngine // by type; both KV versions are always added
 	Sealer    engine.Sealer
 	Outside   *remote.Outside          // the network and files of engines; nil: the node's own
+	Plugins   *plugin.Runner           // runs external plugins; nil: there are none
 	Lockouts  map[string]mount.Lockout // defaults for mounts, by type of auth method
 	// SampleMount is the path of the KV mount that a development server provides, or "". While that
 	// mount is empty, an engine of another type may take its place.

@@ -45,6 +45,23 @@ var accesses = []access{
 	{"DELETE sys/grove/migration/inventory", ``, 403, 403, 403},
 	{"GET sys/grove/migration/dependents", ``, 403, 403, 403},
 
+	// Plugins.
+	{"GET sys/plugins/catalog", ``, 403, 403, 200},
+	{"LIST sys/plugins/catalog/auth", ``, 403, 403, 403},
+	{"GET sys/plugins/catalog/auth/x", ``, 403, 403, 403},
+	{"POST sys/plugins/catalog/auth/x", `{}`, 403, 403, 403},
+	{"DELETE sys/plugins/catalog/auth/x", ``, 403, 403, 403},
+	{"GET sys/plugins/catalog/x", ``, 403, 403, 403},
+	{"POST sys/plugins/catalog/x", `{}`, 403, 403, 403},
+	{"DELETE sys/plugins/catalog/x", ``, 403, 403, 403},
+	{"GET sys/plugins/pins", ``, 403, 403, 200},
+	{"GET sys/plugins/pins/auth/x", ``, 403, 403, 404},
+	{"POST sys/plugins/pins/auth/x", `{}`, 403, 403, 400},
+	{"DELETE sys/plugins/pins/auth/x", ``, 403, 403, 204},
+	{"POST sys/plugins/reload/backend", `{"plugin":"userpass"}`, 403, 403, 200},
+	{"POST sys/plugins/reload/auth/userpass", ``, 403, 403, 200},
+	{"GET sys/grove/plugins", ``, 403, 403, 403},
+
 	// Restores to a moment.
 	{"POST sys/storage/raft/archive/restore", `{}`, 403, 403, 403},
 	{"POST sys/storage/raft/archive/recover/secrets", `{}`, 403, 403, 403},

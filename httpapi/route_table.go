@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/diagnoseapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/journalapi"
+	"github.com/tokengrove/grove/httpapi/internal/pluginapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
 	"github.com/tokengrove/grove/httpapi/internal/undoapi"
@@ -52,6 +53,7 @@ func routeTable(
 		diagnoseapi.Routes(cluster.Cluster),
 		kvapi.Routes(),
 		quotaapi.Routes(),
+		pluginapi.Routes(),
 		request.Scoped(tokenapi.BudgetRoutes()),
 		journalapi.Routes(),
 		undoapi.Routes(),

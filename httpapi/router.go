@@ -116,7 +116,7 @@ func New(cfg Config) (http.Handler, error) {
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.Scheduler = cfg.Engines.Sealer, ro.limits.scheduler
-	node.Engines.Outside = cfg.Engines.Outside
+	node.Engines.Outside, node.Engines.Plugins = cfg.Engines.Outside, cfg.Engines.Plugins
 	node.Engines.Layouts = cfg.shareLayouts()
 	mounts.SetLockouts(&node.Engines, cfg.Engines.Lockouts)
 

@@ -47,6 +47,7 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/internal/detach"
+	"github.com/tokengrove/grove/internal/plugindir"
 )
 
 // Node is the read and write path of cluster.Node.
@@ -63,8 +64,10 @@ type Config struct {
 	Raft     *localraft.Handle
 	Proposer *propose.Proposer
 	DataDir  *datadir.Lock
-	Now      func() time.Time // cluster time
-	RealNow  func() time.Time
+	// PluginDirectory is the folder into which no archive writes.
+	PluginDirectory plugindir.Dir
+	Now             func() time.Time // cluster time
+	RealNow         func() time.Time
 
 	Keyring  backup.Keys
 	SealKeys func() seal.Keys
@@ -190,6 +193,9 @@ func (s *Service) openStore(ctx context.Context, l fsm.ArchiveLocation) (archive
 	})
 	if err != nil {
 		return nil, err
+	}
+	if l.S3 == nil && s.cfg.PluginDirectory != "" {
+		store = guardedStore{store, s.cfg.PluginDirectory}
 	}
 	return archive.Detached(store, &s.calls), nil
 }

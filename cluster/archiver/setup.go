@@ -21,6 +21,11 @@ func (s *Service) Prepare(ctx context.Context, access fsm.ArchiveAccess, takeOve
 		return fsm.ArchiveSetup{}, fsm.Errorf(fsm.Invalid,
 			"the folder is in the data directory, and would be lost with it: choose another")
 	}
+	if l := access.Location; l.S3 == nil && !s.config().Location.SamePlace(l) {
+		if err := s.cfg.PluginDirectory.CheckSetting(ctx, l.PathPrefix); err != nil {
+			return fsm.ArchiveSetup{}, fsm.Errorf(fsm.Invalid, "path_prefix %v", err)
+		}
+	}
 	t, err := s.prepare(ctx, access, takeOver)
 	if isReplaced(err) || errors.Is(err, archive.ErrForeign) {
 		err = fmt.Errorf("%w. Choose another folder. To replace that cluster and keep its writes, use "+

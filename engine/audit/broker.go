@@ -15,6 +15,7 @@ import (
 
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/internal/detach"
+	"github.com/tokengrove/grove/internal/plugindir"
 )
 
 // Config configures a Broker.
@@ -27,6 +28,8 @@ type Config struct {
 	Syslog string           // path of the syslog socket; "": the standard paths
 	// Permissions restricts the devices that Probe accepts. nil accepts all.
 	Permissions *Permissions
+	// PluginDirectory is the folder into which no device writes, whatever its origin and age.
+	PluginDirectory plugindir.Dir
 	// Declared are the devices of the node's configuration. Permissions do not apply to them. On
 	// this node, their settings override those in the table.
 	Declared []table.Device
@@ -198,6 +201,12 @@ func (b *Broker) Close() { b.Sync(func() *table.Table { return &table.Table{} })
 // checks them against Config.Permissions. Unless skip_test is set, it then opens d temporarily and,
 // like Vault, writes a test record with the given request ID.
 func (b *Broker) Probe(d table.Device, request string) error {
+	o, _ := b.cfg.parse(&d) // probe reports the error
+	if f, ok := o.sink.(*file); ok {
+		if err := b.cfg.PluginDirectory.CheckSetting(context.Background(), f.path); err != nil {
+			return fmt.Errorf("file_path %w", err)
+		}
+	}
 	failed, err := b.probe(d, request, b.cfg.Permissions)
 	if failed != nil {
 		failed.writer.close()

@@ -78,6 +78,9 @@ func inDirectory[T any](ctx context.Context, r *Runner, b Binary, call func(cont
 
 // resolveDirectory checks the directory, and returns its absolute path without symbolic links.
 func (r *Runner) resolveDirectory(b Binary) (string, error) {
+	if r.cfg.Unusable != nil { // its text may have paths, which only CheckConfigured shows
+		return "", b.errorf(NoDirectory, "the plugin options of the configuration are unusable: see `grove operator diagnose`")
+	}
 	if r.cfg.Directory == "" {
 		return "", b.errorf(NoDirectory, noDirectoryText)
 	}

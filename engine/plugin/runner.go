@@ -16,6 +16,8 @@ import (
 type Config struct {
 	// Directory holds the binaries.
 	Directory string
+	// Unusable, if set, is the fault of the configuration for which Directory is empty.
+	Unusable error
 	// FileUID, if set, must own the directory and each binary.
 	FileUID *int
 	// FilePermissions, if set, has all permissions that the directory and the binaries may give to their

@@ -80,6 +80,9 @@ func readFolderFields(rq *request.Context, s *fsm.Schedule) error {
 	case rq.Fields.Text("aws_s3_bucket") != "":
 		rq.Warn("aws_s3_bucket has no effect with storage_type=local: the snapshots stay on the leader's machine")
 	}
+	if err := rq.Node.Engines.PluginDirectory().CheckSetting(rq.Ctx, s.PathPrefix); err != nil {
+		return apierror.BadRequest("path_prefix %v", err)
+	}
 	s.MaxSpace = uint64(space)
 	return nil
 }

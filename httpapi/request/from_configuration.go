@@ -21,4 +21,7 @@ func (rq *Context) RefuseUnlessConfigured(refusal error) error {
 }
 
 // IsFromConfiguration reports whether an initialize block has made the request.
-func (rq *Context) IsFromConfiguration() bool { return rq.Ctx.Value(fromConfigurationKey{}) != nil }
+func (rq *Context) IsFromConfiguration() bool { return IsFromConfiguration(rq.Ctx) }
+
+// IsFromConfiguration reports whether a context has the mark of FromConfiguration.
+func IsFromConfiguration(ctx context.Context) bool { return ctx.Value(fromConfigurationKey{}) != nil }

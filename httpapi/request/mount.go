@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -55,6 +56,7 @@ type Engines struct {
 	Layouts          storage.Layouts
 	Sealer           engine.Sealer
 	Outside          *remote.Outside
+	Plugins          *plugin.Runner   // may be nil
 	Scheduler        *limit.Scheduler // for expensive work such as password hashing
 	Version          string           // reported as the running plugin version
 	SampleMount      string           // see Engines.SampleMount in package httpapi
@@ -115,7 +117,7 @@ type EnginePath struct {
 	Canonicalize Canonicalizer
 }
 
-// BuiltinVersionSuffix ends the version of every engine, since all are built into the server.
+// BuiltinVersionSuffix ends the version of every engine that is built into the server.
 const BuiltinVersionSuffix = "+builtin.grove"
 
 // TokenTypes are the values of token_type in token roles and mounts.

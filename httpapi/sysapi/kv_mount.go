@@ -24,7 +24,7 @@ func shownType(mt *mount.Mount) string {
 	if mt.Type == request.KVType && strings.HasPrefix(mt.Accessor, genericType+"_") {
 		return cmp.Or(mt.Tuning.ListedType, genericType)
 	}
-	return cmp.Or(mt.Tuning.ListedType, mt.Type)
+	return cmp.Or(mt.Tuning.ListedType, mt.ShownType())
 }
 
 // tuneListedType changes the type that the listings show, and keeps the secrets. Releases before 0.6.0

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -21,7 +22,7 @@ import (
 )
 
 // showMount renders a mount as the listings do.
-func showMount(n *request.Node, mt mount.Mount) map[string]any {
+func showMount(n request.Scope, mt mount.Mount) map[string]any {
 	config := map[string]any{
 		"default_lease_ttl": wire.Seconds(mt.DefaultTTL), "max_lease_ttl": wire.Seconds(mt.MaxTTL),
 		"force_no_cache": mt.Tuning.ForceNoCache,
@@ -44,6 +45,7 @@ func showMount(n *request.Node, mt mount.Mount) map[string]any {
 		data["deprecation_status"] = "supported"
 		data["options"] = orEmptyMap(mt.Tuning.Options)
 	}
+	showPlugin(n, &mt, data)
 	return data
 }
 
@@ -60,16 +62,17 @@ type mountClass struct {
 	notFoundText string // error format for a missing mount
 	versionText  string // error format for a request with options.version
 	types        func(*request.Engines) map[string]*request.EngineType
+	pluginType   catalog.Type
 }
 
 var (
 	authMounts = mountClass{
 		"auth/", "No auth engine at %s", "auth method %q does not allow setting a version",
-		func(e *request.Engines) map[string]*request.EngineType { return e.Methods },
+		func(e *request.Engines) map[string]*request.EngineType { return e.Methods }, catalog.Auth,
 	}
 	secretMounts = mountClass{
 		"", "No secret engine mount at %s", "secrets engine %q does not allow setting a version",
-		func(e *request.Engines) map[string]*request.EngineType { return e.Secrets },
+		func(e *request.Engines) map[string]*request.EngineType { return e.Secrets }, catalog.Secret,
 	}
 )
 
@@ -84,7 +87,7 @@ func listAuth(rq *request.Context) (*wire.Response, error) {
 func listMounts(rq *request.Context) (*wire.Response, error) {
 	data := showMounts(rq, &secretMounts)
 	for _, mt := range rq.Scope().BuiltinMounts() {
-		data[mt.Path] = showMount(rq.Node, mt)
+		data[mt.Path] = showMount(rq.Scope(), mt)
 	}
 	return wire.LegacySystem(data), nil
 }
@@ -95,7 +98,7 @@ func showMounts(rq *request.Context, c *mountClass) map[string]any {
 	data := map[string]any{}
 	for _, mt := range all {
 		if c.includes(&mt) {
-			data[strings.TrimPrefix(mt.Path, c.prefix)] = showMount(rq.Node, mt)
+			data[strings.TrimPrefix(mt.Path, c.prefix)] = showMount(rq.Scope(), mt)
 		}
 	}
 	return data
@@ -124,7 +127,7 @@ func (c *mountClass) readMount(rq *request.Context) (*wire.Response, error) {
 	if !ok {
 		return nil, apierror.BadRequest(c.notFoundText, strings.TrimPrefix(mountPath(rq, c), c.prefix))
 	}
-	return wire.LegacySystem(showMount(rq.Node, mt)), nil
+	return wire.LegacySystem(showMount(rq.Scope(), mt)), nil
 }
 
 // enableAuth mounts a login method.
@@ -181,16 +184,20 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 		return nil, apierror.BadRequest("local mounts are available once all servers run this release")
 	case rq.Fields.Boolean(anyCaseField) && (c != &authMounts || !rq.Node.SupportsVersion(fsm.MigrationVersion)):
 		return nil, apierror.BadRequest("%s is for login methods, once all servers run this release", anyCaseField)
+	}
+	external, err := c.selectPlugin(rq, kind)
+	switch {
+	case err != nil:
+		return nil, err
+	case external.Name != "":
+		kind = mount.PluginType
 	case c == &secretMounts && isKV(&rq.Node.Engines, kind):
-		var err error
 		if options, err = kvOptions(rq, kind); err != nil {
 			return nil, err
 		}
 		kind = request.KVType
 	case options["version"] != "":
 		return nil, apierror.BadRequest(c.versionText, kind)
-	case c.types(&rq.Node.Engines)[kind] == nil:
-		return nil, apierror.BadRequest("plugin not found in the catalog: %s", kind)
 	case !rq.Node.SupportsVersion(c.types(&rq.Node.Engines)[kind].MountType.ClusterVersion):
 		return nil, apierror.BadRequest("the type %s is available once all servers run this release", kind)
 	}
@@ -198,12 +205,12 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	var suffix [4]byte
 	m.Fill(suffix[:])
 	mt := mount.Mount{
-		Path: mountPath(rq, c), Type: kind, Accessor: newAccessor(rq, accessor, kind, suffix),
+		Path: mountPath(rq, c), Type: kind, Accessor: newAccessor(rq, accessor, cmp.Or(external.Name, kind), suffix),
 		UUID: m.UUID(), Description: rq.Fields.Text("description"), TokenType: "default-service",
 		Local: mount.Local(rq.Fields.Boolean("local")),
 		Tuning: mount.Tuning{
 			Options: options, SealWrap: rq.Fields.Boolean("seal_wrap"),
-			ExternalEntropy: rq.Fields.Boolean("external_entropy_access"),
+			ExternalEntropy: rq.Fields.Boolean("external_entropy_access"), Plugin: external,
 		},
 	}
 	if m.Err != nil {
@@ -213,7 +220,7 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	if err := configureMount(rq, &mt); err != nil {
 		return nil, err
 	}
-	_, err := rq.Propose(enableCommand(rq, &mt))
+	_, err = rq.Propose(enableCommand(rq, &mt))
 	if err == nil && mt.Type == request.KVType {
 		adviseOfMissedSecrets(rq, mt.Path)
 	}
@@ -241,7 +248,7 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 		return err
 	}
 	adviseOfUnknownKeys(rq, "config", ignored)
-	if err := checkVersion(rq, mt, cmp.Or(rq.Fields.Text("plugin_version"), tuned.Text("plugin_version"))); err != nil {
+	if err := checkVersion(mt, requestedVersion(rq)); err != nil {
 		return err
 	}
 	if err := tune(rq, mt, tuned); err != nil {

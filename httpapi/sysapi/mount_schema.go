@@ -73,7 +73,7 @@ var (
 // anyCaseField makes a new login method ignore the case of aliases.
 const anyCaseField = "case_insensitive_aliases"
 
-// mountCompat holds the fields without effect that both new and existing mounts accept.
+// mountCompat holds the fields outside of the forms that both new and existing mounts accept.
 var mountCompat = engine.Fields{
 	"path": engine.Text, "options": engine.Pairs, "plugin_name": engine.Text, "plugin_version": engine.Text,
 	"identity_token_key": engine.Text,

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -68,6 +67,9 @@ func (c *mountClass) showTune(rq *request.Context) (*wire.Response, error) {
 	if len(mt.Tuning.Options) > 0 {
 		data["options"] = mt.Tuning.Options
 	}
+	if version := mt.Tuning.Plugin.Version; version != "" {
+		data["plugin_version"] = version
+	}
 	showTuning(&mt, data)
 	if mt.Tuning.Lockout != (mount.Lockout{}) {
 		maps.Copy(data, showLockout(mt.Tuning.Lockout))
@@ -85,7 +87,7 @@ func (c *mountClass) tuneMount(rq *request.Context) (*wire.Response, error) {
 	case !ok:
 		return nil, apierror.BadRequest("tune of path %q failed: no mount entry found", path)
 	}
-	if err := checkVersion(rq, &mt, rq.Fields.Text("plugin_version")); err != nil {
+	if err := tuneVersion(rq, &mt); err != nil {
 		return nil, err
 	}
 	mt.Tuning.Lockout = rq.Node.Engines.LockoutOf(&mt)
@@ -121,24 +123,12 @@ func tuneBuiltinMount(rq *request.Context, mt mount.Mount) error {
 		// Clients send the other fields with empty values, so the result is compared.
 		mt.Tuning.AuditRequestKeys = tuned.Tuning.AuditRequestKeys
 		mt.Tuning.AuditResponseKeys = tuned.Tuning.AuditResponseKeys
-		if !reflect.DeepEqual(showMount(rq.Node, mt), showMount(rq.Node, *tuned)) || len(tuned.Tuning.Options) > 0 {
+		if !reflect.DeepEqual(showMount(rq.Scope(), mt), showMount(rq.Scope(), *tuned)) || len(tuned.Tuning.Options) > 0 {
 			return apierror.BadRequest("cannot tune %q: a built-in mount takes only "+
 				"audit_non_hmac_request_keys and audit_non_hmac_response_keys", mt.Path)
 		}
 		return nil
 	})
-}
-
-// checkVersion refuses plugin versions other than built-in ones.
-func checkVersion(rq *request.Context, mt *mount.Mount, version string) error {
-	switch {
-	// Accept any built-in version, since a client may have read it from an earlier release.
-	case version == "" || strings.HasSuffix(version, request.BuiltinVersionSuffix):
-		return nil
-	case mt.Auth():
-		return apierror.BadRequest("cannot select non-builtin version of auth plugin %s", mt.Type)
-	}
-	return apierror.BadRequest("cannot select non-builtin version of secrets plugin %s", mt.Type)
 }
 
 // tune applies the fields that were sent to mt.

@@ -19,7 +19,7 @@ func listVisibleMounts(rq *request.Context) (*wire.Response, error) {
 	known := rq.HasToken()
 	auth, secret := map[string]any{}, map[string]any{}
 	for _, mt := range mountview.Visible(rq, known) {
-		data := showMount(rq.Node, mt)
+		data := showMount(rq.Scope(), mt)
 		if !known {
 			data = map[string]any{"type": data["type"], "description": data["description"], "options": data["options"]}
 		}
@@ -45,7 +45,7 @@ func findVisibleMount(rq *request.Context) (*wire.Response, error) {
 			fmt.Sprintf("preflight capability check returned 403, "+
 				"please ensure client's policies grant access to path %q", path+"/")))
 	}
-	data := showMount(rq.Node, mt)
+	data := showMount(rq.Scope(), mt)
 	data["path"] = strings.TrimPrefix(mt.Path, authMounts.prefix)
 	return wire.System(data), nil
 }

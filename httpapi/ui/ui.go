@@ -23,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/internal/customerui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/incidentui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/pluginui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/sshui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/transitui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/undoui"
@@ -58,6 +59,7 @@ func families() []page.Family {
 		mfaui.Family(),
 		incidentui.Family(),
 		quotaui.Family(),
+		pluginui.Family(),
 		undoui.Family(),
 		backups.Family(),
 		archiveui.Family(),

@@ -54,6 +54,8 @@ type Details struct {
 	// ProxyLoginListeners has the addresses of the listeners at which a proxy's own certificate logs in.
 	ProxyLoginListeners []string `json:"proxy_login_listeners"`
 
+	Plugins Plugins `json:"plugins"`
+
 	AuditDirectory string `json:"audit_directory"`
 	DataDirectory  string `json:"data_directory"`
 

@@ -23,7 +23,7 @@ var engineNameRule = rule{
 		}
 		for _, n := range f.nodes {
 			isStepKind := f.in("fsm/token") && stringLiteral(n) == "secret_id" // a word of audit records, not a stored key
-			if engineText.MatchString(stringLiteral(n)) && !isStepKind {
+			if engineText.MatchString(stringLiteral(n)) && !isStepKind && !isPluginType(f, n) {
 				found = append(found, f.at(n, "%q belongs to an engine: declare it in its layout.go", stringLiteral(n)))
 			}
 		}
@@ -39,6 +39,11 @@ var engineNameRule = rule{
 		{"fsm/a_test.go", `const mountType = "approle"`},
 		{"engine/jwt/layout.go", `const prefix = "role/"`},
 	},
+}
+
+// isPluginType reports whether n is the type of plugins that shares its name with the database engine.
+func isPluginType(f *file, n ast.Node) bool {
+	return f.in("fsm/catalog") && stringLiteral(n) == "database"
 }
 
 // stringLiteral returns the value of a string literal, and "" for any other node.
@@ -69,7 +74,7 @@ func TestStateMachineNamesNoEngine(t *testing.T) {
 			continue
 		}
 		for _, n := range f.nodes {
-			if name, _, _ := strings.Cut(stringLiteral(n), "/"); types[name] {
+			if name, _, _ := strings.Cut(stringLiteral(n), "/"); types[name] && !isPluginType(f, n) {
 				t.Error(f.at(n, "names the engine %s", name))
 			}
 		}

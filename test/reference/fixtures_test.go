@@ -25,6 +25,7 @@ var fixtures = map[string]func(*lab){
 	"auth-kubernetes": prepareKubernetes, "auth-ldap": prepareLDAP, "engine-database": prepareDatabase,
 	"auth-aws":       prepareAWS,
 	"point-in-time":  preparePointInTime,
+	"plugins":        preparePlugins,
 	"undo":           prepareUndo,
 	"api-keys":       prepareAPIKeys,
 	"kv-folders":     prepareKVFolders,

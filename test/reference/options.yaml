@@ -35,6 +35,13 @@ sections:
         a change.
       log_format: (default standard) Either `standard` or `json`. The log goes to the standard
         error.
+      plugin_directory: The folder with the binaries of [plugins](../plugins.md). Without it, the node
+        runs none. It must not be writable by everyone, or hold the node's data or logs.
+      plugin_file_uid: The number of the user who must own the plugin directory and each binary.
+      plugin_file_permissions: An octal mode, such as `"0750"`. The plugin directory and the binaries
+        may give their group and others no further permission.
+      plugin_auto_register: Registers the plugins of the `plugin` blocks. SIGHUP applies a change.
+      plugin: Declares a [plugin](#plugin).
       pid_file: A file into which the server writes its process ID.
       leave_on_terminate: Makes a node that is stopped leave the cluster, if at least three voters
         remain and a majority of them answers.
@@ -254,6 +261,20 @@ sections:
       description: A note for other operators.
       options: The [options of the device](audit.md#post-sysauditpath), such as `file_path`.
       local: It is stored, and has no effect.
+
+  - title: plugin
+    intro: |
+      `plugin "TYPE" "NAME" { … }` [registers a plugin](../plugins.md#registering-in-the-configuration)
+      of the type `auth`, `database` or `secret`, if `plugin_auto_register` is set. The blocks of the
+      leader apply, and SIGHUP reads them again. A faulty block is a warning, and never stops a node.
+    entries:
+      command: The name of the binary in `plugin_directory`. It is required.
+      sha256sum: The SHA-256 of the binary, in hexadecimal. It is required.
+      version: A semantic version, such as `v1.2.3`. Blocks of one plugin can differ in it.
+      args: The arguments of the program.
+      env: Its variables, each of the form `KEY=value`.
+      image: Grove downloads no OCI images, so a block with this option has no effect.
+      binary_name: It concerns only `image`.
 
   - title: user_lockout
     intro: |

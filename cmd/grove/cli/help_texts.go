@@ -33,6 +33,19 @@ var descriptions = map[string]string{
 	"auth tune": "Change the settings of a login method. Omitted settings are unchanged. " +
 		"The path token stands for the tokens that `grove token create` issues.",
 
+	"plugin register": "Add a plugin to the catalog, or replace its registration. TYPE is auth, database or secret; " +
+		"without it, the server asks the binary. The binary must lie in the plugin_directory of the nodes. " +
+		"Replacing a registration restarts the processes that run it.",
+	"plugin deregister": "Remove one version of a plugin from the catalog. The server refuses while mounts need it " +
+		"to revoke their leases, and warns of other mounts that use it.",
+	"plugin info": "Show the command, the arguments and the hash of a plugin. The values of its environment stay hidden.",
+	"plugin list": "List the types that can be mounted, and the database plugins, with their versions. " +
+		"TYPE is auth, database or secret.",
+	"plugin reload": "Replace the processes of a plugin, or those of some mounts, on all nodes. " +
+		"Storage, leases and tokens stay.",
+	"plugin status": "List the registered plugins with the mounts and database connections that use them, " +
+		"and whether the node that answers has their binaries.",
+
 	"secrets disable": "Disable a secrets engine. A KV mount loses all its secrets. " +
 		"A transit mount loses its keys, so that nothing decrypts their ciphertexts. " +
 		"A PKI or SSH mount loses the keys of its CAs and serves no revocation lists. " +

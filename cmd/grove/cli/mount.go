@@ -57,11 +57,12 @@ func newMountList(env *process.Env, m mountClass) *cobra.Command {
 			{"Path", "path"}, {"Type", "type"}, {"Accessor", "accessor"}, {"Description", "description"},
 		}
 		if detailed {
-			columns = append(columns, column{"UUID", "uuid"}, column{"Options", "options"}, column{"Config", "config"})
+			columns = append(columns, column{"UUID", "uuid"}, column{"Options", "options"}, column{"Config", "config"},
+				column{"Version", "plugin_version"}, column{"Running Version", "running_plugin_version"})
 		}
 		return s.printColumns(list, columns)
 	})
-	c.Flags().BoolVar(&detailed, "detailed", false, "also show UUIDs, options and tuning settings")
+	c.Flags().BoolVar(&detailed, "detailed", false, "also show UUIDs, options, tuning settings and versions")
 	return c
 }
 
@@ -164,6 +165,7 @@ var mountOptions = []struct {
 	{"default-lease-ttl", "default TTL of tokens and leases", false},
 	{"max-lease-ttl", "maximum TTL of tokens and leases", false},
 	{"token-type", "default-service, default-batch, service or batch", false},
+	{"plugin-version", "version of an external plugin in the catalog", false},
 	{"listing-visibility", "hidden or unauth", false},
 	{"audit-non-hmac-request-keys", "request field that audit devices record unhashed; may be repeated", true},
 	{"audit-non-hmac-response-keys", "response field that audit devices record unhashed; may be repeated", true},

@@ -125,6 +125,7 @@ func topLevelCommands() commandTable {
 		"patch":       newPatch,
 		"path-help":   newPathHelp,
 		"pki":         newPKI,
+		"plugin":      newPlugin,
 		"policy":      newPolicyGroup,
 		"print":       newPrintGroup,
 		"proxy":       newProxy,

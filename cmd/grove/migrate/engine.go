@@ -13,7 +13,7 @@ var engineContents = map[string]func(m *migration, mountPath string) error{
 	"transit": (*migration).copyTransit,
 }
 
-// copyEngine copies a mount of a type in engineContents, and then its content.
+// copyEngine copies a mount of a type in engineContents or of a plugin, and then its content.
 func (m *migration) copyEngine(old, present mount) error {
 	o, err := unchanged, error(nil)
 	switch {
@@ -24,10 +24,14 @@ func (m *migration) copyEngine(old, present mount) error {
 	default:
 		o, err = m.copyMount("sys/mounts/"+old.path, old, present)
 	}
-	if m.record(Engines, old.path, o, err); err != nil {
+	kind, copyContent := Engines, engineContents[old.kind]
+	if _, isPlugin := m.plugins[old.path]; isPlugin {
+		kind, copyContent = PluginEngines, (*migration).copyPluginContent
+	}
+	if m.record(kind, old.path, o, err); err != nil {
 		return nil
 	}
-	return engineContents[old.kind](m, old.path)
+	return copyContent(m, old.path)
 }
 
 // copyFolder copies the entries of a folder of an engine, unless the old server hides them.

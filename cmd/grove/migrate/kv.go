@@ -30,8 +30,12 @@ func (m *migration) copyKV() error {
 		return err
 	}
 	builtIn := maps.Clone(present)
+	isPlugin := map[string]bool{}
+	for path, mt := range old {
+		isPlugin[path] = mt.kvVersion() == "" && mt.kind != "database" && m.choosePlugin(mt)
+	}
 	uncopied := func(path string) bool {
-		return old[path].object != nil && old[path].kvVersion() == "" && engineContents[old[path].kind] == nil
+		return old[path].object != nil && old[path].kvVersion() == "" && engineContents[old[path].kind] == nil && !isPlugin[path]
 	}
 	maps.DeleteFunc(present, func(_ string, mt mount) bool { return slices.Contains(builtInEngines, mt.kind) })
 	oldPaths := slices.DeleteFunc(slices.Collect(maps.Keys(old)), uncopied)
@@ -42,18 +46,21 @@ func (m *migration) copyKV() error {
 			if err := m.copyKVMount(mt, present[path]); err != nil {
 				return err
 			}
-		case engineContents[mt.kind] != nil:
+		case engineContents[mt.kind] != nil || isPlugin[path]:
 			if err := m.copyEngine(mt, present[path]); err != nil {
 				return err
 			}
 		case mt.kind == "database":
 			m.note(path, "The old server does not reveal database passwords. Configure the engine in Grove; "+
 				"the old leases stay with the old server.")
+			if err := m.noteConnections(path); err != nil {
+				return err
+			}
 		case slices.Contains(builtInEngines, mt.kind):
 			audit := mt.settings().pick("audit_non_hmac_request_keys", "audit_non_hmac_response_keys")
 			m.checkValues(path, audit, builtIn[path].settings().only(slices.Collect(maps.Keys(audit))...))
 		default:
-			m.note(path+" ("+mt.kind+")",
+			m.noteUnregistered(mt,
 				"Grove lacks this type of secrets engine. Keep the old server for it, or replace it.")
 		}
 	}

@@ -27,6 +27,12 @@ func (m *migration) copyLoginEntries() error {
 	var configs, entries []string
 	kinds := map[string]string{}
 	for _, method := range m.methods {
+		if _, isPlugin := m.plugins[method.path]; isPlugin {
+			if err := m.copyPluginContent(method.path); err != nil {
+				return err
+			}
+			continue
+		}
 		if err := m.listCELRoles(method); err != nil {
 			return err
 		}

@@ -75,6 +75,8 @@ type migration struct {
 	policyRules  func() (map[string][]policy.Rule, error) // see readRules; set by listPolicies
 	ownText      func() string                            // see findOwnText; set by listPolicies
 	slashRule    func() (slashRule, error)                // set by listPolicies
+	catalog      []map[string]any                         // Grove's plugins
+	plugins      map[string]pluginMount                   // by path; see choosePlugin
 	policies     []string                                 // the paths of the policies to copy
 
 	countsMu sync.Mutex
@@ -90,7 +92,7 @@ type migration struct {
 // because they may slow all requests down.
 var phases = [][]func(*migration) error{
 	{
-		(*migration).checkServers, (*migration).listPolicies, (*migration).copyLoginMethods,
+		(*migration).checkServers, (*migration).readCatalog, (*migration).listPolicies, (*migration).copyLoginMethods,
 		(*migration).compareSeals, (*migration).copyPolicies, (*migration).copyTokenRoles,
 		(*migration).copyIdentities, (*migration).copyLoginEntries, (*migration).copyKV,
 		(*migration).copyPasswordPolicies, (*migration).listRemainder,
@@ -133,6 +135,7 @@ func newPass(ctx context.Context, abort context.CancelCauseFunc, c Config, found
 		Config: c, findings: found, ctx: ctx, abort: abort,
 		accessors: map[string]string{}, counts: map[Kind]*Count{}, outdated: map[string][]string{},
 		standIns: map[string]standIn{}, made: map[string]bool{}, ownText: func() string { return "" },
+		plugins: map[string]pluginMount{},
 	}
 	for _, kind := range kinds {
 		m.counts[kind] = &Count{Kind: kind}

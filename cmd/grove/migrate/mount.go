@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/fsm/catalog"
 )
 
 // mount is a login method or a secrets engine.
@@ -132,17 +134,26 @@ func (m *migration) rehearseMount(route, path string, s object) (object, error) 
 // copyMount creates a mount at its route in a table, or tunes the present one.
 func (m *migration) copyMount(route string, old, present mount) (outcome, error) {
 	route, s := strings.TrimSuffix(route, "/"), old.settings()
-	if !m.oldIsGrove && slices.Contains(caseSensitiveMethods, old.kind) {
+	plugin, isPlugin := m.plugins[old.path]
+	if !m.oldIsGrove && old.pluginType() == catalog.Auth && (isPlugin || slices.Contains(caseSensitiveMethods, old.kind)) {
 		s[anyCaseField] = true
 	}
-	want, err := m.rehearseMount(route, old.path, s)
+	rehearse := m.rehearseMount
+	if isPlugin {
+		rehearse = m.rehearsePluginMount
+	}
+	want, err := rehearse(route, old.path, s)
 	if err != nil {
 		return 0, err
 	}
 	m.checkFields(old.path, s, slices.Collect(maps.Keys(want)))
 	m.checkValues(old.path, s, want)
 	if present.object == nil {
-		return created, m.write(old.path, route, enableBody(old.path, s))
+		body := enableBody(old.path, s)
+		if plugin.version != "" {
+			body["plugin_version"] = plugin.version
+		}
+		return created, m.write(old.path, route, body)
 	}
 	have := present.settings()
 	m.checkMountFlags(old.path, want, have)
@@ -194,10 +205,10 @@ func (m *migration) copyLoginMethods() error {
 	}
 	var paths []string
 	for _, path := range slices.Sorted(maps.Keys(old)) {
-		if _, ok := loginLayouts[old[path].kind]; ok {
+		if _, ok := loginLayouts[old[path].kind]; m.choosePlugin(old[path]) || ok {
 			paths = append(paths, path)
 		} else {
-			m.note(path+" ("+old[path].kind+")",
+			m.noteUnregistered(old[path],
 				"Grove lacks this type of login method. Move its clients to another one, such as JWT or AppRole.")
 		}
 	}

@@ -58,7 +58,8 @@ func (m *migration) quotaMounts() ([]string, error) {
 		}
 		paths = slices.AppendSeq(paths, maps.Keys(present))
 		for path, mt := range old { // a dry run has not created them
-			if _, isMethod := loginLayouts[mt.kind]; table == "sys/auth" && isMethod || mt.kvVersion() != "" {
+			_, isPlugin := m.plugins[mt.path]
+			if _, isMethod := loginLayouts[mt.kind]; table == "sys/auth" && isMethod || isPlugin || mt.kvVersion() != "" {
 				paths = append(paths, path)
 			}
 		}

@@ -26,13 +26,14 @@ func (m *migration) rehearse(name, path string, body object) (object, error) {
 
 // post writes to a route for the named object, and reports the warnings of the answer.
 func (m *migration) post(c *client.Client, name, path string, body object) error {
-	a, err := m.call(c, http.MethodPost, path, nil, body)
+	plugin, isPlugin := m.pluginAt(path)
+	a, err := m.call(c, http.MethodPost, path, nil, plugin.encode(body))
 	if err != nil {
 		return err
 	}
 	for _, text := range object(a.Fields).texts("warnings") {
 		switch {
-		case c == m.stage && strings.HasPrefix(text, ignoredWarning): // reading the object back shows these fields
+		case (c == m.stage || isPlugin) && strings.HasPrefix(text, ignoredWarning): // reading the object back shows these fields
 		case isAdvice(text):
 			m.add(m.advice, name, text)
 		default:

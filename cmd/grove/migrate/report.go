@@ -21,12 +21,14 @@ const (
 	KVMounts      Kind = "KV mounts"
 	Secrets       Kind = "secrets"
 	Engines       Kind = "transit, PKI and SSH mounts"
+	PluginEngines Kind = "secrets plugins"
 	EngineEntries Kind = "their settings, roles and keys"
 	Quotas        Kind = "quotas"
 )
 
 var kinds = []Kind{
-	LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, KVMounts, Secrets, Engines, EngineEntries, Quotas,
+	LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, KVMounts, Secrets, Engines, PluginEngines,
+	EngineEntries, Quotas,
 }
 
 // DifferenceKind is the name by which an operator accepts differences.

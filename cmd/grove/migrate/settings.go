@@ -104,6 +104,9 @@ mhrmZC+kt8VQnar+47j3geYbmCVHrqTX87D88eDxDzyCpSc50AMx2ZcSSg==
 // rehearseSettings returns how Grove shows an object with these settings. It replaces those that a
 // login method would check at another server, which only the cluster may be able to reach.
 func (m *migration) rehearseSettings(path string, settings, initial object) (object, error) {
+	if _, isPlugin := m.pluginAt(path); isPlugin { // see copyPluginObject
+		return settings, nil
+	}
 	body, replaced := withOneTwin(settings).asWrite(nil), object{}
 	maps.Copy(body, initial)
 	if body.has("jwks_url") || body.has("oidc_discovery_url") {

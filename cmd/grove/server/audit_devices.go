@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/internal/plugindir"
 )
 
 // auditSyncInterval is how often an idle node opens and closes devices to match the replicated
@@ -18,6 +19,7 @@ const auditSyncInterval = time.Second
 // newAuditBroker returns a broker that logs device failures and recoveries. No device is open yet.
 func (in *instance) newAuditBroker(c *nodeConfig) *audit.Broker {
 	return audit.New(audit.Config{Stdout: c.stdout, Permissions: c.permissions, Declared: c.auditDevices,
+		PluginDirectory: plugindir.Dir(c.plugins.Directory),
 		Report: func(path string, err error) {
 			if err != nil {
 				in.log.Error("audit device failed", "device", path, "error", err)

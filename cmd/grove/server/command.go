@@ -191,8 +191,8 @@ func startNodeInterruptibly(ctx context.Context, c nodeConfig) (*instance, error
 	}
 }
 
-// reload handles SIGHUP: it reloads certificates, the authorities of retry_join and the log level, and
-// reopens audit devices. After an error the previous setting stays in effect.
+// reload handles SIGHUP: it reloads certificates, the authorities of retry_join, the plugin blocks and the log
+// level, and reopens audit devices. After an error the previous setting stays in effect.
 func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, started startOptions, log hclog.Logger) {
 	in.reload()
 	c, _, err := loadConfig(f.config, env)
@@ -202,6 +202,10 @@ func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, sta
 	}
 	if changed := started.changedIn(c.startOptions()); len(changed) > 0 {
 		log.Warn("these options have changed, but keep their values until the node restarts", "options", changed)
+	}
+	nc.pluginOptions.Store(&c.Plugins)
+	for _, failure := range c.Plugins.blockErrors() {
+		log.Warn("a plugin block has no effect: " + failure)
 	}
 	if err := nc.reloadJoin(c); err != nil {
 		log.Error("cannot reload the TLS settings of retry_join, keeping the current ones", "error", err)

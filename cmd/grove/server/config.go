@@ -38,6 +38,7 @@ type config struct {
 	Seal                              sealConfig
 	Limits                            httpapi.Limits
 	Audit                             auditOptions
+	Plugins                           pluginOptions
 	Discovery                         discover.Services  // for auto_join
 	Registration                      *registrationBlock // nil: none
 	Initialize                        []initializeBlock

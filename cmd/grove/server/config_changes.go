@@ -30,6 +30,7 @@ func (c *config) startOptions() startOptions {
 		add(fmt.Sprintf("listener[%d].", i), c.Listeners[i].decoder(nil).values)
 	}
 	delete(options, "log_level")
+	delete(options, "plugin_auto_register")
 	if c.Storage.Type == inmemStorage { // each start makes a folder
 		delete(options, "storage.path")
 	}

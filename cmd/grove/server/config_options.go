@@ -12,7 +12,7 @@ import (
 var (
 	ignoredTop = []string{
 		"disable_mlock", "enable_ui", "telemetry", "raw_storage_endpoint", "disable_cache", "cache_size",
-		"plugin_directory", "plugin_tmpdir", "plugin_file_uid", "plugin_file_permissions", "introspection_endpoint",
+		"plugin_tmpdir", "introspection_endpoint",
 		"enable_response_header_hostname", "enable_response_header_raft_node_id", "entropy", "license_path",
 		"disable_clustering", "disable_performance_standby", "disable_sealwrap", "disable_indexing",
 		"disable_printable_check",
@@ -27,7 +27,7 @@ var (
 		"plugin_oci_auth", "ha_backend", "cloud",
 		"sentinel", "replication", "kms_library", "enable_multiseal", "disable_ssc_tokens",
 		"allow_unauthenticated_workflows",
-		"plugin", "plugin_auto_download", "plugin_auto_register", "plugin_download_max_size", "unsafe_relative_paths",
+		"plugin_auto_download", "plugin_download_max_size", "unsafe_relative_paths",
 		"retain_logs",
 	}
 	ignoredListener = []string{
@@ -62,7 +62,7 @@ var sealBlockNames = []string{"seal", "kms", "hsm"}
 
 // topLevelDecoder returns the decoder for the top level of a file.
 func (c *config) topLevelDecoder(warnings *[]string) *decoder {
-	d := &decoder{ignored: ignoredTop, warnings: warnings, values: map[string]any{
+	d := &decoder{ignored: ignoredTop, warnings: warnings, lost: &c.Plugins.Unreadable, values: map[string]any{
 		"api_addr": &c.APIAddr, "cluster_addr": &c.ClusterAddr, "cluster_name": &c.ClusterName,
 		"log_level":  &c.LogLevel,
 		"log_format": &c.LogFormat, "default_lease_ttl": &c.DefaultTTL, "max_lease_ttl": &c.MaxTTL,
@@ -79,6 +79,9 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 		"log_file":      &c.LogFile.Path, "log_rotate_bytes": &c.LogFile.MaxBytes,
 		"log_rotate_duration":  &c.LogFile.MaxAge,
 		"log_rotate_max_files": &c.LogFile.MaxFiles,
+
+		"plugin_directory": &c.Plugins.Directory, "plugin_auto_register": &c.Plugins.AutoRegister,
+		"plugin_file_uid": &c.Plugins.FileUID, "plugin_file_permissions": &c.Plugins.FilePermissions,
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{
@@ -89,6 +92,10 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 		"autopilot":            ignoreAutopilot(warnings),
 		"audit":                func(it item) error { return c.Audit.decodeAudit(it, warnings) },
 		"service_registration": func(it item) error { return c.decodeRegistration(it, warnings) },
+		"plugin": func(it item) error {
+			c.decodePlugin(it, warnings)
+			return nil
+		},
 		"user_lockout": func(it item) error {
 			c.Lockouts = append(c.Lockouts, it)
 			return decodeLockout(it, new(mount.Lockout), warnings)

@@ -31,6 +31,7 @@ func ConfigBlocks() map[string]ConfigBlock {
 		new(listenerBlock).telemetryDecoder(nil),
 		new(storageBlock).decoder(nil), new(joinBlock).decoder(nil), new(registrationBlock).decoder(nil),
 		auditDecoder(new(table.Device), nil), lockoutDecoder(new(mount.Lockout), new(int64), nil),
+		new(pluginBlock).decoder(nil),
 	} {
 		blocks[d.where] = d.describe()
 	}

@@ -16,6 +16,7 @@ var restrictingOptions = []string{
 	"max_json_token", "max_json_string_value_length", "max_json_object_entry_count", "max_json_array_element_count",
 	"max_request_size", "proxy_protocol_authorized_addrs",
 	"disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
+	"plugin_directory", "plugin_file_uid", "plugin_file_permissions", // of the top level
 }
 
 // restricts reports whether an option of a listener asks for a restriction. A negative limit lifts one.

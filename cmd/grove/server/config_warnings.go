@@ -13,7 +13,8 @@ import (
 // review returns warnings about a valid configuration that will not work as its author expects.
 // They are no errors, because a node that ran before must still start.
 func (c *config) review(now time.Time) []string {
-	return slices.Concat(c.reviewPaths(), c.reviewLogFile(), c.reviewListeners(), c.reviewCertificates(now))
+	return slices.Concat(c.reviewPaths(), c.reviewLogFile(), c.reviewListeners(), c.reviewCertificates(now),
+		c.reviewPlugins())
 }
 
 // reviewPaths warns of paths that are written for a shell.

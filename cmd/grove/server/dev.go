@@ -58,6 +58,7 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	}
 	ins, err := d.start(ctx)
 	if err == nil {
+		d.registerPlugins(ctx, ins[0].plugins)
 		d.storeToken(ctx, ins[0])
 		d.printBanner(env)
 	}

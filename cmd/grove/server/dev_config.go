@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -22,7 +23,6 @@ func loadDevConfig(f *serverFlags, env *process.Env) (*config, []string, error) 
 	ignore(c.Storage != nil && c.Storage.Type != inmemStorage, "the storage block: -dev-data=FOLDER keeps its state")
 	ignore(c.Seal.active != nil || c.Seal.unusable != nil, "the seal")
 	ignore(len(c.Initialize) > 0, "initialize blocks")
-	ignore(f.devPlugins != "", "-dev-plugin-dir: Grove has no plugins")
 	c.Listeners = slices.DeleteFunc(c.Listeners, func(l listenerBlock) bool {
 		taken := samePort(l.Address, f.devListen)
 		ignore(taken, "the listener %s, which has the port of -dev-listen-address", l.Address)
@@ -33,5 +33,6 @@ func loadDevConfig(f *serverFlags, env *process.Env) (*config, []string, error) 
 	if f.devNodes > 1 {
 		c.APIAddr = ""
 	}
-	return c, warnings, nil
+	c.Plugins.Directory = cmp.Or(f.devPlugins, c.Plugins.Directory)
+	return c, append(warnings, c.reviewPlugins()...), nil
 }

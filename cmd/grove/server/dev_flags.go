@@ -13,6 +13,7 @@ type devFlags struct {
 	devCertDir                  string
 	devHosts                    []string
 	devPlugins                  string
+	devPluginInit               bool
 }
 
 func (f *devFlags) register(c *cobra.Command) {
@@ -35,8 +36,8 @@ func (f *devFlags) register(c *cobra.Command) {
 	fl.BoolVar(&f.devThreeNodes, "dev-three-node", false, "the same as -dev -dev-nodes=3")
 	fl.BoolVar(&f.devHA, "dev-ha", false, "the same as -dev: every node can be part of a cluster")
 	fl.Bool("dev-transactional", false, "ignored, accepted for Vault compatibility")
-	fl.StringVar(&f.devPlugins, "dev-plugin-dir", "", "ignored with a warning: Grove has no plugins")
-	fl.Bool("dev-plugin-init", true, "ignored, accepted for Vault compatibility")
+	fl.StringVar(&f.devPlugins, "dev-plugin-dir", "", "plugin directory of a development cluster, whose files are registered")
+	fl.BoolVar(&f.devPluginInit, "dev-plugin-init", true, "register the files of -dev-plugin-dir under their names")
 }
 
 // wantDev reports whether the flags ask for a development cluster. As in Vault, some imply -dev.

@@ -50,6 +50,7 @@ func (in *instance) reportDetails(c *nodeConfig) {
 	in.node.SetServerDetails(func() diagnosis.Details {
 		d, listeners := fixed, in.allTLSListeners()
 		d.CertificateEnds, d.FailingAudit = earliestEnds(listeners), in.auditBroker.Failing()
+		d.Plugins = in.declarations.diagnose(in.node)
 		for _, l := range listeners {
 			if err := l.failure.Load(); err != nil {
 				d.ReloadErrors = append(d.ReloadErrors, (*err).Error())

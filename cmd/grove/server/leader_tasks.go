@@ -57,6 +57,7 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 		rotator := &idtoken.Rotator{Store: n, Sealer: n.Keys(), Log: log, Now: n.Now, Schedule: schedule}
 		tasks.Go(func() { rotator.Run(ctx) })
 		tasks.Go(func() { in.api.FinishEndings(ctx) })
+		tasks.Go(func() { in.declarations.run(ctx, n) })
 		periodicTasks.Run(ctx, n)
 		tasks.Wait()
 	}

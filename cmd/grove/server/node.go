@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/httpapi"
@@ -31,6 +32,8 @@ type instance struct {
 	handler                   http.Handler
 	log                       hclog.Logger
 	auditBroker               *audit.Broker
+	plugins                   *plugin.Runner
+	declarations              *pluginDeclarations
 	events                    *event.Buffer
 	servers                   []*http.Server
 	tlsListeners              []*listenerTLS
@@ -75,6 +78,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		}
 	}
 	in.fillAdvertise(&c)
+	in.preparePlugins(&c)
 	c.api.Engines.Outside = remote.Node()
 	c.api.Engines.Methods = registry.Methods()
 	c.api.Engines.Secrets, c.api.Engines.Leaseless = registry.SecretsEngines()
@@ -106,6 +110,14 @@ func startNode(c nodeConfig) (*instance, error) {
 	in.running.Go(in.syncAuditDevices)
 	in.running.Go(in.recordDeaths)
 	return in, nil
+}
+
+// preparePlugins creates the runner, which starts no process yet.
+func (in *instance) preparePlugins(c *nodeConfig) {
+	c.plugins.Logger, c.plugins.Version = in.log.Named("plugin"), apiVersion
+	in.plugins = plugin.NewRunner(c.plugins)
+	in.declarations = &pluginDeclarations{options: c.pluginOptions, runner: in.plugins, log: in.log}
+	c.api.Engines.Plugins = in.plugins
 }
 
 // newHandler connects the HTTP API to the open node, its audit devices and the engines, and adds

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/selfinit"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/plugin"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
 )
@@ -32,6 +34,8 @@ type nodeConfig struct {
 	gate                *gate                 // nil unless unseal keys are or become the seal
 	auditDevices        []table.Device        // declared in the configuration
 	ignoredRestrictions []string              // for a diagnosis
+	plugins             plugin.Config
+	pluginOptions       *atomic.Pointer[pluginOptions] // for the blocks, which SIGHUP replaces
 	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
 	// the cluster.
 	transferLeadership, leave bool
@@ -79,6 +83,9 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	}
 	n.cluster.Seal = c.Seal.keeper()
 	n.disableUI = !c.UI
+	n.plugins, n.pluginOptions = c.runnerConfig(), new(atomic.Pointer[pluginOptions])
+	n.pluginOptions.Store(&c.Plugins)
+	n.cluster.PluginDirectory = n.plugins.Directory
 	n.permissions = &audit.Permissions{
 		Directory: c.Audit.Directory, DataDir: c.Storage.Path, Raw: c.Audit.Raw, Prefix: c.Audit.Prefix,
 	}

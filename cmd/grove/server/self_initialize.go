@@ -46,7 +46,7 @@ func (in *instance) startInitializer(si *selfinit.Initializer, api http.Handler)
 		return api
 	}
 	in.initializes = true
-	si.Attach(in.node, in.node.Keys(), api)
+	si.Attach(in.node, in.node.Keys(), in.declarations.beforeInitializeBlocks(in.node, api))
 	ctx, cancel := context.WithCancel(request.FromConfiguration(context.Background()))
 	in.running.Go(func() {
 		<-in.done

@@ -107,6 +107,7 @@ func (in *instance) stop() error {
 		}
 	}
 	err = errors.Join(err, in.node.Close())
+	in.plugins.Close()
 	in.running.Wait()
 	in.auditBroker.Close()
 	return err

@@ -14,6 +14,7 @@ pages:
   - leases
   - certificates
   - mounts
+  - plugins
   - mfa
   - audit
   - search

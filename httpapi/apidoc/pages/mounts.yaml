@@ -19,7 +19,8 @@ parameters:
   user_lockout_config.lockout_disable: Turns the lockout off.
   options: It is stored, and has no effect.
   plugin_name: With the `type` `plugin`, it names the type. Otherwise it has no effect.
-  plugin_version: Only the version of the built-in engine is accepted.
+  plugin_version: The version of an [external plugin](../plugins.md#register-and-mount-it). Tuning it
+    replaces the process at once, and keeps the storage, leases and tokens.
   identity_token_key: It has no effect.
   local: It is stored, and has no effect.
   seal_wrap: It is stored, and has no effect.
@@ -217,18 +218,20 @@ objects:
       accessor: (string) An ID of the mount that stays the same when it is moved.
       uuid: (string) The ID of its storage.
       config: (tuning) Its settings. A lifetime of 0 stands for that of the server.
-      running_plugin_version: (string) The version of the server.
+      running_plugin_version: (string) The version that serves it, which may be pinned. For a
+        built-in type it is that of the server.
       options: (map of string or null) The stored options, which have no effect.
       local: (boolean) It has no effect.
       seal_wrap: (boolean) It has no effect.
       external_entropy_access: (boolean) It has no effect.
       case_insensitive_aliases: (boolean; optional) The login method was enabled with this setting.
-      plugin_version: (string) It is always empty.
-      running_sha256: (string) It is always empty.
-      deprecation_status: (string; optional) It is always `supported`.
+      plugin_version: (string) The selected version of an external plugin, or an empty text.
+      running_sha256: (string) The hash of the external plugin that serves it, or an empty text.
+      deprecation_status: (string; optional) It is `supported` for a built-in type.
   - name: tuning
     summary: The settings of a mount. The optional ones appear once they are set.
     fields:
+      plugin_version: (string; optional) The selected version of an external plugin.
       default_lease_ttl: (seconds) The lifetime of new tokens and leases.
       max_lease_ttl: (seconds) The lifetime that renewals cannot exceed.
       allowed_managed_keys: (list of string; optional) It has no effect.

@@ -42,6 +42,7 @@ var checks = []check{
 	{name: "root-tokens", state: checkRootTokens, obstacle: func(f *facts) error { return f.rootErr }, primaryOnly: true},
 	{name: "switches", state: checkSwitches, primaryOnly: true},
 	{name: "policies", state: checkPolicies, primaryOnly: true},
+	{name: "plugins", node: diagnosis.CheckPlugins, state: checkPluginUses, obstacle: lacksPluginHashes},
 	{name: "revocations", state: checkRevocations, primaryOnly: true},
 	{name: "issuers", state: checkIssuers, obstacle: func(f *facts) error { return f.issuerErr }, primaryOnly: true},
 }

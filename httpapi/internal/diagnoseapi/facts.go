@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/pluginuse"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
@@ -43,6 +45,8 @@ type facts struct {
 	policies     []policy.Policy
 	memory       fsm.MemoryStatus
 	metrics      fsm.Metrics
+	plugins      catalog.Table
+	pluginUses   pluginuse.Uses
 
 	rootTokens         int
 	issuers            []issuer
@@ -75,6 +79,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster) *facts {
 	f.stale = f.removed || f.duplicate || st.StateAge > maxStateAge || st.LacksLeader(time.Now())
 	n.View(f.readSettings)
 	f.policies = n.Policies()
+	f.plugins, f.pluginUses = pluginuse.Read(n.Root().View)
 	state, err := n.Freeze()
 	if err != nil {
 		f.rootErr, f.issuerErr = err, err

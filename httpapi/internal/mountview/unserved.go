@@ -21,7 +21,9 @@ type unservedPaths struct {
 // unserved omits namespaces and the paths of Vault Enterprise. Vault's free edition answers them
 // with 404, and clients rely on that to detect the edition.
 var unserved = []unservedPaths{
-	{nil, []string{"sys/plugins"}, "all engines are built in"},
+	{nil, []string{"sys/plugins/runtimes"}, "plugins run as child processes, and not in containers"},
+	{nil, []string{"sys/plugins/reload/backend/status"}, "a reload reaches all nodes, and sys/grove/diagnose reports failures"},
+	{nil, []string{"sys/plugins/catalog"}, "a plugin has the type auth, database or secret, and a name without slashes"},
 	{nil, []string{"sys/raw"}, "a snapshot has the stored data"},
 	{nil, []string{"sys/monitor", "sys/loggers"}, "each node writes its log as its configuration says"},
 	{nil, []string{"sys/policies/detailed"}, "list sys/policies/acl, and read each policy"},

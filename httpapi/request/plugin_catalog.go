@@ -1,0 +1,59 @@
+package request
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/catalog"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/internal/plugindir"
+)
+
+// PluginCatalog returns the registrations of external plugins on the local replica.
+func (s Scope) PluginCatalog() (t catalog.Table) {
+	s.View(func(v fsm.ScopeView) { t = v.Plugins() })
+	return t
+}
+
+// PluginDirectory returns the folder in which nothing may be written.
+func (e *Engines) PluginDirectory() plugindir.Dir { return plugindir.Dir(e.Plugins.Directory()) }
+
+// IsBuiltin reports whether the server has a login method, secrets engine or database driver of that name.
+func (e *Engines) IsBuiltin(typ catalog.Type, name string) bool {
+	return slices.Contains(e.Builtins(typ), name)
+}
+
+// Builtins returns the sorted names of the engines that the catalog lists as built in.
+func (e *Engines) Builtins(typ catalog.Type) []string {
+	types := e.Secrets
+	switch typ {
+	case catalog.Auth:
+		types = e.Methods
+	case catalog.Database:
+		if t := e.Secrets["database"]; t != nil {
+			if d, ok := t.Engine.(interface{ BuiltinPlugins() []string }); ok {
+				return d.BuiltinPlugins()
+			}
+		}
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(types)), func(name string) bool {
+		return name == mount.PluginType || name == VersionedKVType
+	})
+}
+
+// CheckPluginFile precedes a change that starts a plugin. It refuses a file with another hash, which suggests a
+// forgotten registration. It only warns of other problems, because another node may have the binary.
+func (rq *Context) CheckPluginFile(p catalog.Plugin) error {
+	err := rq.Node.Engines.Plugins.CheckRegistrations(rq.Ctx, []catalog.Plugin{p})[0]
+	if plugin.HasReason(err, plugin.Altered) {
+		return apierror.BadRequest("%v", err)
+	}
+	if err != nil {
+		rq.Advise("this node cannot run the plugin: %+.300q", err)
+	}
+	return nil
+}

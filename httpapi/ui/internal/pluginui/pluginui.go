@@ -1,0 +1,39 @@
+// Package pluginui has the page of the plugin catalog.
+//
+// Contract: the page registers nothing, because an operator must first put the binary on the nodes.
+package pluginui
+
+import (
+	"embed"
+
+	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+//go:embed templates
+var files embed.FS
+
+const (
+	pluginsURL  = "/ui/plugins"
+	pluginsPath = "sys/grove/plugins"
+)
+
+// Family returns the pages of this package.
+func Family() page.Family {
+	return page.Family{
+		Name: "plugins", Files: files,
+		Links: []page.Link{{
+			Group: page.OperationsGroup, Label: "Plugins", URL: pluginsURL, Icon: "engine",
+			Needs: page.Need(pluginsPath, "read", "sudo"),
+		}},
+		Routes: []page.Route{{Path: pluginsURL, Get: showCatalog}},
+	}
+}
+
+func showCatalog(c *page.Context) error {
+	var list wire.PluginList
+	if err := c.Read(page.Path(pluginsPath).Sudo(), nil, &list); err != nil {
+		return err
+	}
+	return c.Render(page.View{Template: "catalog", Title: "Plugins", Data: &list})
+}

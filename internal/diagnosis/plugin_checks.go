@@ -1,0 +1,54 @@
+package diagnosis
+
+import (
+	"maps"
+	"slices"
+)
+
+// Plugins are the facts about the external plugins of one node.
+type Plugins struct {
+	DirectoryError string   `json:"directory_error"` // why a configured plugin_directory is unusable
+	BlockErrors    []string `json:"block_errors"`    // of the plugin blocks that have no effect
+	// Errors says why the node cannot run a registration, by texts such as "secret plugin aws v1.2.3".
+	Errors map[string]string `json:"errors"`
+	// Incomplete is set if some binaries could not be read in time.
+	Incomplete bool `json:"incomplete"`
+}
+
+// PluginStatusCommand lists the registrations with the mounts that use them.
+const PluginStatusCommand = "grove plugin status"
+
+// CheckPlugins finds an unusable directory, blocks without effect, and registrations that do not run on a node.
+// Other nodes may serve their mounts, so these are warnings. It needs n.Details.
+func CheckPlugins(n Node) (found []Finding) {
+	p := n.Details.Plugins
+	if p.DirectoryError != "" {
+		found = append(found, Finding{
+			Severity:    Warning,
+			Problem:     "The plugin directory is unusable: " + p.DirectoryError,
+			Consequence: "The node runs no plugin.",
+			Advice:      "Repair the directory. If you correct or remove an option instead, restart the node.",
+			Commands:    []string{restartCommand},
+		})
+	}
+	for _, failure := range p.BlockErrors {
+		found = append(found, Finding{
+			Severity:    Warning,
+			Problem:     "A plugin block has no effect: " + failure,
+			Consequence: "The catalog does not have the plugin as this node declares it.",
+			Advice:      "Correct or remove the block on all nodes, and reload them. The blocks of the leader apply.",
+			Commands:    []string{reloadCommand},
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Errors)) {
+		found = append(found, Finding{
+			Severity:    Warning,
+			Problem:     "The node cannot run the " + name + ": " + p.Errors[name],
+			Consequence: "Its mounts depend on the other nodes, and its database connections fail on this one.",
+			Advice: "Copy the registered binary into the node's plugin directory, or register the one that is there " +
+				"if you trust it. The node's log has the output of a plugin that fails.",
+			Commands: []string{PluginStatusCommand, LogCommand},
+		})
+	}
+	return found
+}

@@ -1,0 +1,26 @@
+package reference
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/tokengrove/grove/test/plugintest"
+)
+
+func preparePlugins(l *lab) {
+	dir := l.TempDir()
+	b := plugintest.Install(l.T, dir)
+	if err := os.Rename(filepath.Join(dir, b.Command), filepath.Join(dir, "example")); err != nil {
+		l.Fatal(err)
+	}
+	l.use(startNode(l.T, "grove1", fmt.Sprintf("plugin_directory = %q", dir)))
+	l.root = l.call(l.T, "", "POST sys/init", object{"secret_shares": 1}).at("root_token")
+	l.standIns["/usr/lib/grove/plugins"] = dir
+	l.standIns["9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"] = b.SHA256
+	l.before["GET sys/grove/plugins"] = func() { l.asRoot("POST sys/mounts/example", object{"type": "example"}) }
+	l.before["DELETE sys/plugins/catalog/{name}"] = func() {
+		l.asRoot("DELETE sys/mounts/example", nil)
+		l.asRoot("DELETE sys/plugins/pins/secret/example", nil)
+	}
+}
