@@ -32,12 +32,22 @@ func (n *Node) checkAcceptsClients(ctx context.Context) error {
 // RestoreSnapshot replaces the state of the whole cluster with a snapshot. After an Invalid or
 // Unavailable error nothing was restored. See backup.Service.Restore.
 func (n *Node) RestoreSnapshot(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
-	return n.backup.Restore(ctx, body, force)
+	return n.RestoreSnapshotWith(ctx, body, fsm.RestoreOptions{Force: force})
 }
 
 // PreviewRestore reports the effects of RestoreSnapshot, and changes nothing.
 func (n *Node) PreviewRestore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
-	return n.backup.Preview(ctx, body, force)
+	return n.PreviewRestoreWith(ctx, body, fsm.RestoreOptions{Force: force})
+}
+
+// RestoreSnapshotWith is RestoreSnapshot with all options.
+func (n *Node) RestoreSnapshotWith(ctx context.Context, body io.Reader, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
+	return n.backup.Restore(ctx, body, o)
+}
+
+// PreviewRestoreWith is PreviewRestore with all options.
+func (n *Node) PreviewRestoreWith(ctx context.Context, body io.Reader, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
+	return n.backup.Preview(ctx, body, o)
 }
 
 // RestoreMoment restores the whole cluster to a moment of an archive. See backup.Service.RestoreMoment.

@@ -27,7 +27,7 @@ func TestWorkIsRefusedWheneverMemoryRunsOut(t *testing.T) {
 			return err
 		},
 		"dry run of a restore": func(svc *backup.Service) error {
-			_, err := svc.Preview(ctx, bytes.NewReader(file.Bytes()), false)
+			_, err := svc.Preview(ctx, bytes.NewReader(file.Bytes()), fsm.RestoreOptions{})
 			return err
 		},
 		"drill": func(svc *backup.Service) error {

@@ -69,6 +69,8 @@ type Node struct {
 	replica *replica.Replica
 	reads   *readindex.Service
 
+	plugins pluginCallReceiver
+
 	// Membership.
 	joiner    *joiner
 	replaced  *replacedList

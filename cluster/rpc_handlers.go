@@ -40,6 +40,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallGatherUses: n.uses.ServeGather,
 		rpc.CallRateCounts: n.rates.serveCounts,
 
+		rpc.CallPlugin:        n.servePluginCall,
 		rpc.CallCompareClocks: n.clocks.ServeWake,
 
 		rpc.CallArchiveStatus:  n.raft.RequireMember(n.serveArchiveStatus),

@@ -25,6 +25,13 @@ type ServerError struct{ Text string }
 // Error implements error.
 func (e *ServerError) Error() string { return e.Text }
 
+// Unanswered is the 503 for a request that a plugin has not answered, and may have acted on. Unlike other 503s, it
+// does not invite clients to repeat the request. Text reaches the client.
+type Unanswered struct{ Text string }
+
+// Error implements error.
+func (e *Unanswered) Error() string { return e.Text }
+
 // ErrForbidden is the 403 error for a locked-out user or a disallowed client address.
 var ErrForbidden error = fsm.Errorf(fsm.Forbidden, "permission denied")
 

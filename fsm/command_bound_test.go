@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/hosting"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
@@ -57,6 +58,8 @@ type largeState struct {
 	*fsmtest.Fixture
 	auth, secrets mount.Mount
 }
+
+var pluginMount = mount.Mount{Path: "hosted/", Type: mount.PluginType, UUID: "uuid-hosted", Accessor: "hosted_1"}
 
 func newLargeState(t *testing.T) *largeState {
 	c := &largeState{Fixture: fsmtest.NewFixture(t)}
@@ -401,6 +404,35 @@ var workCases = append(mfaWorkCases(), []workCase{
 		}
 		c.M.ApplyCommand(&incident.PutIncident{Name: step.Name, Source: source, End: true})
 		return step
+	}},
+	{hosting.KindSetPluginOwner, func(c *largeState) core.Command {
+		c.MustApply(&core.EnableMount{Mount: pluginMount})
+		return &hosting.SetPluginOwner{Mount: pluginMount.UUID, Node: "n"}
+	}},
+	{hosting.KindDescribePlugin, func(c *largeState) core.Command {
+		return &hosting.DescribePlugin{Mount: pluginMount.UUID, Epoch: hosting.OwnersOf(c.M).Of(pluginMount.UUID).Epoch}
+	}},
+	{hosting.KindWritePluginStorage, func(c *largeState) core.Command {
+		return &hosting.WritePluginStorage{
+			Mount: pluginMount.UUID, Epoch: hosting.OwnersOf(c.M).Of(pluginMount.UUID).Epoch,
+			Write: core.Write{Kind: core.WritePut, Key: "data/k"},
+		}
+	}},
+	{hosting.KindBeginPluginCall, func(c *largeState) core.Command {
+		return &hosting.BeginPluginCall{
+			Caller: c.As(c.Root), Mount: pluginMount.Path, UUID: pluginMount.UUID, MayLend: true,
+			Call: hosting.PluginCall{ID: pluginMount.Path + "creds/1"},
+		}
+	}},
+	{hosting.KindEndPluginCall, func(*largeState) core.Command {
+		return &hosting.EndPluginCall{Mount: pluginMount.UUID, ID: pluginMount.Path + "creds/1", Outcome: hosting.CallLost}
+	}},
+	{hosting.KindDismissIntents, func(*largeState) core.Command {
+		name := hosting.IntentName{Mount: pluginMount.UUID, ID: pluginMount.Path + "creds/1"}
+		return &hosting.DismissIntents{Intents: slices.Repeat([]hosting.IntentName{name}, hosting.MaxIntents)}
+	}},
+	{hosting.KindAmendAnswer, func(*largeState) core.Command {
+		return &hosting.AmendAnswer{Caller: fsmtest.NthHash(-1), Key: idempotency.Key{1}, Memo: []byte("memo")}
 	}},
 	{plugincatalog.KindRegisterPlugin, func(c *largeState) core.Command {
 		return &plugincatalog.RegisterPlugin{Plugin: catalog.Plugin{Ref: catalog.Ref{Type: catalog.Auth, Name: "p"}, Command: "p"}}

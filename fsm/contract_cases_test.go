@@ -34,6 +34,7 @@ type contractTable struct {
 	db, auth     mount.Mount
 	bytes        []byte
 	soon         token.Instant
+	index        uint64 // of the state from which the cases start
 }
 
 // contractCases returns the cases, and the state from which they start.
@@ -48,7 +49,7 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	}, &SetClusterVersion{Version: ClusterVersion}
 	base = empty.after(t, initialize, upgrade, &AddKey{Key: s.key(1)}, s.archive(0, "/a"))
 	s.system.Epoch = base.frozen.Header().Epoch
-	s.root = s.caller("root")
+	s.root, s.index = s.caller("root"), base.thaw(t).Index()
 
 	s.changes("header.ClusterID", initialize).bare = true
 	s.changes("header.Version", initialize, upgrade).bare = true
@@ -57,10 +58,12 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	s.changes("calendar", &BeginEra{Era: token.Era{From: contractStart, Offset: time.Millisecond}}).exception = exceptFromPrimary
 
 	s.addWrappers(t)
+	s.addAmendedAnswer(t)
 	s.addUndo(t)
 	for _, add := range []func(){
 		s.addTokens, s.addRevocations, s.addLocks, s.addRules, s.addMounts, s.addLeases, s.addSecrets, s.addBudgets,
 		s.addEntities, s.addGroups, s.addMFA, s.addAdoption, s.addMembers, s.addSite, s.addKeys, s.addCatalog,
+		s.addHosting,
 	} {
 		add()
 	}
@@ -269,6 +272,34 @@ func (s *contractTable) addRules() {
 	s.eachChanges("rate_quotas", &PutRateQuota{Quota: rate}, &DeleteRateQuota{Name: "q"})
 	s.changes("quota_config", &ConfigureQuotas{Config: quota.Config{Audit: true}})
 	s.eachChanges("lease_count_quotas", &PutLeaseQuota{Name: "q", Max: new(9)}, &DeleteLeaseQuota{Name: "q"})
+}
+
+func (s *contractTable) addHosting() {
+	mt := s.mount("p/", mount.PluginType)
+	enable := &EnableMount{Mount: mt}
+	claim := &SetPluginOwner{Mount: mt.UUID, Node: "n"}
+	epoch := s.index + 2
+	// Every way back releases the mounts, and keeps only the special paths.
+	s.changes("plugin_owners", enable, claim).exception = []contractWay{wayAtStandby}
+	describe := &DescribePlugin{Mount: mt.UUID, Epoch: epoch, Paths: PluginPaths{Sudo: []string{"a"}}}
+	s.changes("plugin_owners.Paths", enable, claim, describe).exception = []contractWay{wayAtPrimary}
+	write := &WritePluginStorage{Mount: mt.UUID, Epoch: epoch, Write: Write{Kind: WritePut, Key: "data/k", Value: s.bytes}}
+	s.takes("stored.Key", enable, claim, write).exception = []contractWay{waySnapshot, wayUndo} // the storage is opaque
+
+	const id = "p/creds/1"
+	begin := &BeginPluginCall{Caller: Caller{Epoch: s.system.Epoch + 1}, Mount: mt.Path, UUID: mt.UUID, Call: PluginCall{ID: id}}
+	lost := &EndPluginCall{Mount: mt.UUID, ID: id, Outcome: CallLost}
+	s.changes("plugin_intents", enable, begin)
+	s.changes("plugin_intents", enable, begin, lost)
+	s.changes("plugin_intents", enable, begin, lost, &DismissIntents{Intents: []IntentName{{Mount: mt.UUID, ID: id}}})
+}
+
+func (s *contractTable) addAmendedAnswer(t *testing.T) {
+	once, err := NewOnce([32]byte{1}, [32]byte{2}, s.bytes, &UseToken{Caller: s.root})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.changes("idempotent_answers", once, &AmendAnswer{Caller: s.root.Token, Key: once.Key, Request: once.Request})
 }
 
 func (s *contractTable) addCatalog() {

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/hosting"
 	"github.com/tokengrove/grove/fsm/internal/feature/journal"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
@@ -323,6 +324,31 @@ const (
 	KindRecordLoginFailure = failedlogin.KindRecordLoginFailure
 	KindUnlockUser         = failedlogin.KindUnlockUser
 	RowFailures            = failedlogin.RowFailures
+)
+
+// The types of package [hosting]; see `go doc ./fsm/internal/feature/hosting NAME`.
+type (
+	AmendAnswer        = hosting.AmendAnswer
+	BeginPluginCall    = hosting.BeginPluginCall
+	CallOutcome        = hosting.CallOutcome
+	DescribePlugin     = hosting.DescribePlugin
+	DismissIntents     = hosting.DismissIntents
+	EndPluginCall      = hosting.EndPluginCall
+	IntentName         = hosting.IntentName
+	PluginCall         = hosting.PluginCall
+	PluginIntent       = hosting.PluginIntent
+	PluginOwner        = hosting.PluginOwner
+	PluginPaths        = hosting.PluginPaths
+	SetPluginOwner     = hosting.SetPluginOwner
+	WritePluginStorage = hosting.WritePluginStorage
+)
+
+// The constants of package [hosting].
+const (
+	CallAnswered     = hosting.CallAnswered
+	CallLost         = hosting.CallLost
+	CallWithheld     = hosting.CallWithheld
+	MaxPluginIntents = hosting.MaxIntents
 )
 
 // The types of package [plugincatalog]; see `go doc ./fsm/internal/feature/plugincatalog NAME`.

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/failedlogin"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/hosting"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/journal"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
@@ -51,6 +52,7 @@ var features = []core.Feature{
 	undo.Feature,
 	binding.Feature,
 	plugincatalog.Feature,
+	hosting.Feature,
 }
 
 var registry = core.NewRegistry(features...)

@@ -30,6 +30,17 @@ func (m *Machine) MergeClusterState(now *Machine) RestoreReport {
 	return restore.Merge(m.core, now.core, core.Way{})
 }
 
+// RestoreOptions are the choices of an operator who restores a snapshot.
+type RestoreOptions struct {
+	Force bool `json:"force"` // allows the snapshot of another cluster
+	// RevertPlugins is the argument of Machine.RevertPlugins.
+	RevertPlugins []string `json:"revert_plugins,omitempty"`
+}
+
+// RevertPlugins names the mounts of plugins in m, a restored snapshot, that get the storage of the snapshot. All others
+// keep their present storage, which may have the only copy of a password. It must precede the merge.
+func (m *Machine) RevertPlugins(paths []string) error { return m.core.RevertPlugins(paths) }
+
 // MergeConfiguration is the part of MergeClusterState that decides about access. It is all that
 // DescribeRestore needs, and it looks tokens up only for renewals and locks of descendants. A preview
 // uses it to keep the time short for which it reads now.

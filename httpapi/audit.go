@@ -341,7 +341,7 @@ func auditedMount(n *request.Node, mt *mount.Mount) audit.Mount {
 		class = "auth"
 	}
 	return audit.Mount{
-		Accessor: mt.Accessor, Class: class, Point: mt.Path, RunningVersion: n.Engines.Version, Type: mt.Type,
+		Accessor: mt.Accessor, Class: class, Point: mt.Path, RunningVersion: n.Engines.Version, Type: mt.ShownType(),
 	}
 }
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -53,11 +54,37 @@ func (p *pipeline) awaitOperation(op *request.Operation) error {
 	return p.withoutSlot(apierror.ErrStale, wait)
 }
 
+// awaitExistence lets a plugin tell whether a write creates or updates. refusal is the verdict of the gates without
+// that. The result is nil if the verdict stands.
+func (p *pipeline) awaitExistence(rt *request.Route, refusal error) error {
+	rq := p.rq
+	if rt == nil || rt.CheckExistence == nil || !rq.HasToken() ||
+		refusal != nil && rq.Auth.RefusedBy != request.PolicyGate {
+		return nil
+	}
+	ask := rt.CheckExistence(rq)
+	if ask == nil {
+		return nil
+	}
+	rq.Auth.RefusedBy = request.NoGate
+	return p.withoutSlot(errReadmit, ask)
+}
+
+// leaveSlotFor gives up the request's slot if the route has places of its own.
+func (p *pipeline) leaveSlotFor(rt *request.Route) {
+	if rt.CallsPlugin {
+		p.releaseSlot()
+	}
+}
+
 // withoutSlot gives up the request's slot while wait runs. It returns next if all goes well.
 func (p *pipeline) withoutSlot(next error, wait func() error) error {
 	slots := p.slot
 	p.releaseSlot()
 	waitErr := wait()
+	if slots == nil { // an earlier attempt has called leaveSlotFor
+		return cmp.Or(waitErr, next)
+	}
 	// A client that has only half-closed its connection still gets its answer.
 	if err := slots.Acquire(p.rq.Ctx, p.rq.Input.HTTP.RemoteAddr); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -122,6 +123,8 @@ type Engines struct {
 	Outside   *remote.Outside          // the network and files of engines; nil: the node's own
 	Plugins   *plugin.Runner           // runs external plugins; nil: there are none
 	Lockouts  map[string]mount.Lockout // defaults for mounts, by type of auth method
+	// PluginHost serves the mounts of external plugins. Without it, they answer 503.
+	PluginHost *pluginhost.Host
 	// SampleMount is the path of the KV mount that a development server provides, or "". While that
 	// mount is empty, an engine of another type may take its place.
 	SampleMount string

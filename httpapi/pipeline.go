@@ -199,8 +199,9 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 			return rs, err
 		}
 	}
-	if done, err := p.admitCaller(rt); done {
-		return nil, err
+	done, err := p.admitCaller(rt)
+	if again := p.awaitExistence(rt, err); again != nil || done {
+		return nil, cmp.Or(again, err)
 	}
 	if mustLeaveLocal(rq, rt) {
 		return nil, apierror.ErrStale
@@ -238,6 +239,7 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	if err := p.awaitOperation(&op); err != nil {
 		return nil, err
 	}
+	p.leaveSlotFor(rt)
 	rs, err := chargeAndRun(rq, op)
 	if err == nil && rq.State.Staleness >= 0 && rs != nil && rs.Status >= http.StatusBadRequest {
 		return nil, apierror.ErrStale // a refusal with data, such as that of a deleted secret
@@ -311,6 +313,7 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if err := mounts.StoreLockoutDefaults(rq); err != nil {
 		return nil, err
 	}
+	p.leaveSlotFor(rt)
 	return rq.Wrapper().WrapIfRequested(op.Run(rq))
 }
 

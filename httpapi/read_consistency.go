@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -20,7 +21,7 @@ func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
 		return nil
 	case "dry-run": // releases that would ignore dry_run and revoke refuse this value
 		if rt != nil && (rq.Input.Data["dry_run"] == true ||
-			rt.Has(request.Streamed) && rq.Input.HTTP.URL.RawQuery == "dry_run=true") {
+			rt.Has(request.Streamed) && slices.Equal(queryOf(rq.Input.HTTP)["dry_run"], []string{"true"})) {
 			if _, declared := rt.Ops[rq.Op].Fields["dry_run"]; declared {
 				return nil
 			}

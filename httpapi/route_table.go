@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
 	"github.com/tokengrove/grove/httpapi/internal/diagnoseapi"
+	"github.com/tokengrove/grove/httpapi/internal/hostingapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/journalapi"
 	"github.com/tokengrove/grove/httpapi/internal/pluginapi"
@@ -60,6 +61,7 @@ func routeTable(
 		request.Scoped(customerapi.Routes()),
 		request.Scoped(ownerapi.Routes()),
 		incidentapi.Routes(),
+		hostingapi.Routes(),
 		request.Scoped(certificateapi.Routes()),
 		recoveryapi.Routes(),
 		request.Scoped(usageapi.Routes()),

@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
 	"github.com/tokengrove/grove/httpapi/internal/diagnoseapi"
+	"github.com/tokengrove/grove/httpapi/internal/hostingapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/kvapi"
@@ -112,6 +113,7 @@ func New(cfg Config) (http.Handler, error) {
 		quotaapi.CollectLeaseCountMetrics(state, yield)
 		usageapi.CollectMetrics(state, yield)
 		incidentapi.CollectMetrics(state, yield)
+		hostingapi.CollectMetrics(state.Root(), cfg.Engines.Plugins.Status(), yield)
 		customerapi.CollectMetrics(state.Root(), yield)
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
@@ -127,6 +129,7 @@ func New(cfg Config) (http.Handler, error) {
 		cfg.Events.UseCalendarOf(state)
 	}
 	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)
+	mounts.AddPlugins(&node.Engines, cfg.Engines.PluginHost, cluster.Metrics)
 	kv := kvapi.New(closing)
 	kv.Register(&node.Engines, cluster.Metrics)
 	node.Engines.SampleMount, cluster.SecretWaits = cfg.Engines.SampleMount, kv.Waits

@@ -143,5 +143,6 @@ func (p *pipeline) handlePublicPath() (*wire.Response, error) {
 	if err := p.audit.recordRequest(nil); err != nil {
 		return nil, err
 	}
+	p.leaveSlotFor(rt)
 	return op.Run(rq)
 }

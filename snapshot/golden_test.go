@@ -89,6 +89,7 @@ func writeFixtures(t *testing.T) {
 		"burials":    samplePendingDeaths(t).machine,
 
 		"catalog":         sampleCatalog(t),
+		"hosting":         sampleHosting(t),
 		"calendar":        sampleCalendar(t),
 		"backup-folders":  sampleBackupFolders(t),
 		"undo":            sampleUndo(t),

@@ -25,3 +25,23 @@ func sampleCatalog(t testing.TB) *fsm.Machine {
 	)
 	return b.machine
 }
+
+// sampleHosting has the mount of a plugin with an owner, a stored value and an unanswered request.
+func sampleHosting(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.CatalogVersion)
+	mt := mount.Mount{Path: "aws/", Type: mount.PluginType, UUID: "uuid-aws", Accessor: "aws_1"}
+	b.applyEach(&fsm.EnableMount{Mount: mt}, &fsm.SetPluginOwner{Mount: mt.UUID, Node: "n1"})
+	epoch := b.machine.PluginOwner(mt.UUID).Epoch
+	call := fsm.PluginCall{ID: "aws/creds/r/1", Operation: "read", Request: "request", Accessor: "a", DisplayName: "token"}
+	b.applyEach(
+		&fsm.DescribePlugin{Mount: mt.UUID, Epoch: epoch, Paths: fsm.PluginPaths{
+			Sudo: []string{"config/*"}, Unauthenticated: []string{"public"},
+		}},
+		&fsm.WritePluginStorage{Mount: mt.UUID, Epoch: epoch, Write: fsm.Write{
+			Kind: fsm.WritePut, Key: "data/config", Value: []byte("sealed"),
+		}},
+		&fsm.BeginPluginCall{Caller: fsm.Caller{Epoch: b.machine.Epoch()}, Mount: mt.Path, UUID: mt.UUID, Call: call},
+		&fsm.EndPluginCall{Mount: mt.UUID, ID: call.ID, Outcome: fsm.CallLost},
+	)
+	return b.machine
+}

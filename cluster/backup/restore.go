@@ -62,7 +62,7 @@ func (svc *Service) Install(ctx context.Context, m *fsm.Machine, how Installatio
 }
 
 // restoreOnLeader restores a snapshot file on this node, with the errors of Install.
-func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, force bool) (fsm.RestoreReport, error) {
+func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
 	var mem *memory.Reservation
 	defer func() {
 		if mem != nil {
@@ -76,8 +76,11 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, force bool
 		if m, err = readSnapshot(file, mem); err != nil {
 			return nil, cmp.Or(refusal(mem.Err()), err)
 		}
+		if err := m.RevertPlugins(o.RevertPlugins); err != nil {
+			return nil, rpc.RefusedError(err.Error())
+		}
 		return m, refusal(svc.reserveInstallation(mem, m))
-	}, Installation{Force: force})
+	}, Installation{Force: o.Force})
 }
 
 func (svc *Service) install(

@@ -14,7 +14,9 @@ const previewListLimit = 10_000
 
 // Preview reports what Restore would do, and refuses the snapshots that Restore refuses. It changes
 // nothing. This node compares the snapshot with its own replica, while writes continue.
-func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (report fsm.RestoreReport, err error) {
+func (svc *Service) Preview(
+	ctx context.Context, body io.Reader, o fsm.RestoreOptions,
+) (report fsm.RestoreReport, err error) {
 	if svc.cfg.Raft.Get() == nil {
 		return report, localraft.NoClusterError()
 	}
@@ -28,7 +30,10 @@ func (svc *Service) Preview(ctx context.Context, body io.Reader, force bool) (re
 	if err != nil {
 		return report, fsm.Errorf(fsm.Invalid, "%v", err)
 	}
-	return svc.preview(ctx, m, Installation{Force: force})
+	if err := m.RevertPlugins(o.RevertPlugins); err != nil {
+		return report, err
+	}
+	return svc.preview(ctx, m, Installation{Force: o.Force})
 }
 
 // preview reports what Install would do.

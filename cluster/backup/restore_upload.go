@@ -33,14 +33,14 @@ const (
 
 // restoreHeader is the argument of rpc.CallRestore. The snapshot follows it on the stream.
 type restoreHeader struct {
-	Size  int64 `json:"size"`
-	Force bool  `json:"force"`
+	Size int64 `json:"size"`
+	fsm.RestoreOptions
 }
 
 // Restore replaces the state of the running cluster with a snapshot. It works on any member. It
 // first reads all of body, without a timeout, and the leader verifies the whole file before
 // restoring it. After an Invalid or Unavailable error nothing was restored.
-func (svc *Service) Restore(ctx context.Context, body io.Reader, force bool) (fsm.RestoreReport, error) {
+func (svc *Service) Restore(ctx context.Context, body io.Reader, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
 	if svc.cfg.Raft.Get() == nil {
 		return fsm.RestoreReport{}, localraft.NoClusterError()
 	}
@@ -58,7 +58,7 @@ func (svc *Service) Restore(ctx context.Context, body io.Reader, force bool) (fs
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	secrets := svc.openS3Secrets()
-	report, err := svc.restoreWithRetry(ctx, file, force)
+	report, err := svc.restoreWithRetry(ctx, file, o)
 	if err == nil {
 		svc.resealS3Secrets(ctx, secrets)
 	}
@@ -67,7 +67,7 @@ func (svc *Service) Restore(ctx context.Context, body io.Reader, force bool) (fs
 
 // restoreWithRetry passes the file to the leader, and repeats attempts that have no effect, for the time of an
 // ordinary request. The client may have left by then, and would not expect its later writes to be erased.
-func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, force bool) (fsm.RestoreReport, error) {
+func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, o fsm.RestoreOptions) (fsm.RestoreReport, error) {
 	start := time.Now()
 	for {
 		t, leaderCtx, err := svc.cfg.Leader.Wait(ctx, start)
@@ -80,9 +80,9 @@ func (svc *Service) restoreWithRetry(ctx context.Context, file *spool, force boo
 		}
 		var c fsm.RestoreReport
 		if t.Local {
-			c, err = svc.restoreOnLeader(ctx, file, force)
+			c, err = svc.restoreOnLeader(ctx, file, o)
 		} else {
-			c, err = svc.sendRestore(ctx, t.Server, file, restoreHeader{file.Size(), force})
+			c, err = svc.sendRestore(ctx, t.Server, file, restoreHeader{file.Size(), o})
 		}
 		var refused rpc.RefusedError
 		switch {
@@ -230,7 +230,7 @@ func (svc *Service) serveRestore(ctx context.Context, r io.Reader, arg []byte) (
 		return nil, err
 	}
 	defer file.remove()
-	c, err := svc.restoreOnLeader(ctx, file, in.Force)
+	c, err := svc.restoreOnLeader(ctx, file, in.RestoreOptions)
 	if err != nil {
 		return nil, err
 	}

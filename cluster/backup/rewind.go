@@ -114,7 +114,7 @@ func (r *replay) start(ctx context.Context, own fsm.ClusterIdentity, layouts sto
 	r.history.SetLayouts(layouts)
 	r.rewind, err = fsm.NewRewind(r.history, fsm.RewindConfig{
 		Before: p.Before, Undo: r.ask.Undo, Mode: r.ask.Mode, Time: p.At, AtEnd: p == fsm.RestorePoint{Timeline: p.Timeline},
-		ListFrom: r.ask.ListFrom, Reserve: r.memory.Reserve,
+		ListFrom: r.ask.ListFrom, Reserve: r.memory.Reserve, RevertPlugins: r.ask.RevertPlugins,
 	})
 	if err != nil || r.ask.Mode != fsm.RewindExactly {
 		return cmp.Or(err, r.catchUp(ctx))

@@ -55,6 +55,8 @@ const (
 	CallTryAudit       byte = 62
 	CallStandbyCopy    byte = 63
 
+	CallPlugin byte = 71
+
 	CallRotateSealKey   byte = 40
 	CallStoreSealKey    byte = 41
 	CallFetchSealKey    byte = 42
@@ -78,6 +80,8 @@ const (
 	RequestTimeout = 30 * time.Second
 	// CheckTimeout bounds a consistency check of all replicas.
 	CheckTimeout = 5 * time.Minute
+	// pluginTimeout covers the start of a plugin, its work on a request and the commit of its lease.
+	pluginTimeout = 90 * time.Second
 	// promotionTimeout covers a standby that has yet to read its base.
 	promotionTimeout = 30 * time.Minute
 )
@@ -91,6 +95,8 @@ func TimeoutOf(kind byte) time.Duration {
 		return fsm.ReplayTimeout
 	case CallVerifyArchive, CallCatchUpStandby:
 		return fsm.VerifyTimeout
+	case CallPlugin:
+		return pluginTimeout
 	case CallPromoteStandby:
 		return promotionTimeout
 	}

@@ -74,13 +74,14 @@ func (c *Transport) ServeConn(conn net.Conn, peer string) {
 			return
 		}
 		slots <- struct{}{} // cannot block forever: calls have deadlines
-		if !c.cfg.Tasks.Go(func() { c.serveStream(ctx, st); <-slots }) {
+		release := sync.OnceFunc(func() { <-slots })
+		if !c.cfg.Tasks.Go(func() { c.serveStream(ctx, st, release); release() }) {
 			return
 		}
 	}
 }
 
-func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream) {
+func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream, releaseSlot func()) {
 	defer st.Close()
 	st.SetDeadline(time.Now().Add(RequestTimeout))
 	in := bufio.NewReaderSize(st, 4096)
@@ -88,6 +89,9 @@ func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream) {
 	if err != nil {
 		c.cfg.Logger.Warn("invalid call from a peer", "from", st.RemoteAddr(), "error", err)
 		return
+	}
+	if kind == CallPlugin {
+		releaseSlot() // the caller bounds these for each mount, and a slow plugin must not delay other calls
 	}
 	if kind == CallRestore {
 		c.handlers.Restore(ctx, st, in, arg)

@@ -185,6 +185,15 @@ func (t *Table) anyRecord(s *callerRecords) *Record {
 	return nil
 }
 
+// Remove forgets a record that Find has returned.
+func (t *Table) Remove(caller token.Hash, k Key) {
+	if s := t.callers[caller]; len(s.places) > 1 {
+		t.removeRecord(s, s.places[k])
+	} else {
+		t.Drop(caller)
+	}
+}
+
 // Drop forgets all records of a caller.
 func (t *Table) Drop(caller token.Hash) {
 	s := t.callers[caller]

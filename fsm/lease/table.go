@@ -220,15 +220,35 @@ func (z *indexes) Holds(l *Lease, now token.Instant) bool {
 // Commit turns an intent of owner into a lease.
 func (t *Table) Commit(id string, owner token.Hash) (*Lease, error) {
 	l, ok := ordered.Get(t.rows, id)
-	if !ok || l.Owner != owner || l.State != Intended {
+	if !ok || l.Owner != owner || !t.MayCommit(l) {
 		return nil, ErrNoIntent
 	}
 	after := *l
 	after.State, after.Until = Active, 0
-	if !t.Holds(&after, l.Issued) || l.OwnerRemoved {
-		return nil, ErrNoIntent
-	}
 	return t.replace(l, after), nil
+}
+
+// MayCommit reports whether l is an intent whose owner is not removed and whose prefix is not revoked.
+func (t *Table) MayCommit(l *Lease) bool {
+	after := *l
+	after.State = Active
+	return l.State == Intended && !l.OwnerRemoved && t.Holds(&after, l.Issued)
+}
+
+// Withdraw deletes a row that stands for no resource.
+func (t *Table) Withdraw(l *Lease) {
+	if l.State == Revoking {
+		t.requeue(l, nil)
+	} else {
+		t.removeRow(l)
+	}
+}
+
+// AddRevocation stores a new row that no token holds. No bound refuses it, because its resource exists.
+func (t *Table) AddRevocation(l Lease, at token.Instant) {
+	t.next.Seq++
+	l.Seq = t.next.Seq
+	t.insertRevocation(&l, at, false)
 }
 
 // Renew sets the deadline of an active lease.

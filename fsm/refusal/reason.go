@@ -473,6 +473,15 @@ const EraUnsupported Reason = 2080
 // ScheduleFoldersUnsupported is the reason for a record of a schedule's folders before its cluster version.
 const ScheduleFoldersUnsupported Reason = 2085
 
+// The reasons of the mounts of plugins.
+const (
+	PluginFenced       Reason = 2091
+	PluginMountGone    Reason = 2092
+	TooManyPluginPaths Reason = 2093
+	InvalidPluginCall  Reason = 2094
+	TooManyIntents     Reason = 2095
+)
+
 // The reasons of the plugin catalog.
 const (
 	PluginsUnsupported   Reason = 2072

@@ -479,6 +479,13 @@ var texts = map[Reason]string{
 	InvalidScope:           "a scope has at most %d policies, with printable names of at most %d bytes, and can shrink %d times",
 	ScopeExceedsCreator:    "the caller has a scope, so it can obtain only tokens with that scope or a part of it",
 
+	PluginFenced:       "this process of the plugin no longer serves its mount",
+	PluginMountGone:    "the mount of the plugin no longer exists",
+	TooManyPluginPaths: "the special paths of a plugin may take %d bytes",
+	InvalidPluginCall:  "the call of a plugin needs a new ID below its mount, and a path of less than %d bytes",
+	TooManyIntents: "the mount %s has %d requests without an answer: " +
+		"review and dismiss them at sys/grove/plugin-intents",
+
 	PluginsUnsupported: "plugins need cluster version %d: finish the upgrade of all servers first",
 	InvalidPluginName: "a plugin has the type auth, database or secret, and a name of 1 to %d letters, digits and " +
 		"characters of -_. that does not start with a dot",

@@ -15,6 +15,9 @@ type Error struct {
 	Messages []string
 	InData   bool // the messages are repeated in data.error
 	NoEffect bool // a 500 has certainly done nothing, and says so in the header X-Grove-No-Effect
+	// OutcomeUnknown marks a 503 that may have had an effect. It has the header X-Grove-Outcome in place of
+	// Retry-After, by which clients recognize a 503 that they may repeat.
+	OutcomeUnknown bool
 	// RetryAfter is sent in the header of that name if it is positive.
 	RetryAfter time.Duration
 }

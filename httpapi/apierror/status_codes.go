@@ -33,6 +33,9 @@ func From(err error) *Error {
 	if e, ok := errors.AsType[*engine.ServerError](err); ok {
 		return New(http.StatusInternalServerError, e.Text)
 	}
+	if e, ok := errors.AsType[*engine.Unanswered](err); ok {
+		return &Error{Status: http.StatusServiceUnavailable, Messages: []string{e.Text}, OutcomeUnknown: true}
+	}
 	var e *fsm.Error
 	if !errors.As(err, &e) {
 		return New(http.StatusInternalServerError, "internal error")

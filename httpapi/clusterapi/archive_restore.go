@@ -24,8 +24,8 @@ var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
 		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean, "list_from": engine.Text,
-		"hold_again": engine.Boolean,
-		"dry_run":    engine.Boolean, ignoreArchive: engine.Boolean,
+		"hold_again": engine.Boolean, revertPlugins: engine.Strings,
+		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
 )
@@ -101,7 +101,7 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	ask.Force, ask.DryRun, ask.AllowGaps, ask.Undo = f.Boolean("force"), f.Boolean("dry_run"), f.Boolean("allow_gaps"),
 		f.Strings("undo")
 	ask.RevertRules, ask.KeepUnlisted = f.Boolean("revert_rules"), f.Boolean("keep_unlisted")
-	ask.HoldAgain = f.Boolean("hold_again")
+	ask.HoldAgain, ask.RevertPlugins = f.Boolean("hold_again"), f.Strings(revertPlugins)
 	if !ask.DryRun && !rq.CallerIsRoot() {
 		return ask, moment.ErrNeedsRoot
 	}

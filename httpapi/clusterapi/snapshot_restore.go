@@ -2,7 +2,9 @@ package clusterapi
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"io"
 	"path"
 	"strings"
 	"time"
@@ -10,12 +12,16 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // restoreFields come from the query, because the body is the snapshot.
-var restoreFields = engine.Fields{"dry_run": engine.Boolean, ignoreArchive: engine.Boolean}
+var restoreFields = engine.Fields{"dry_run": engine.Boolean, ignoreArchive: engine.Boolean, revertPlugins: engine.Strings}
+
+// revertPlugins names the mounts of plugins whose storage goes back in a restore.
+const revertPlugins = "revert_plugins"
 
 // restoreSnapshot restores a snapshot that was taken from this cluster.
 func (a *API) restoreSnapshot(rq *request.Context) (*wire.Response, error) {
@@ -32,14 +38,38 @@ func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, erro
 		return a.previewRestore(rq, force)
 	}
 	if err := requireArchive(rq, riskOfRestore); err != nil {
-		_, other := a.Snapshots.PreviewRestore(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
+		_, other := a.restoreUpload(rq, force, true)
 		return nil, withRefusal(err, other)
 	}
-	c, err := a.Snapshots.RestoreSnapshot(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
+	c, err := a.restoreUpload(rq, force, false)
 	if err != nil {
 		return nil, err
 	}
 	return wire.System(showRestore(rq, &c, "snapshot")), nil
+}
+
+// restorer is implemented by Snapshots that take all options of a restore.
+type restorer interface {
+	RestoreSnapshotWith(context.Context, io.Reader, fsm.RestoreOptions) (fsm.RestoreReport, error)
+	PreviewRestoreWith(context.Context, io.Reader, fsm.RestoreOptions) (fsm.RestoreReport, error)
+}
+
+// restoreUpload restores the snapshot in the body of the request, or previews that.
+func (a *API) restoreUpload(rq *request.Context, force, preview bool) (fsm.RestoreReport, error) {
+	body, o := wire.Upload(rq.Input.Writer, rq.Input.HTTP), fsm.RestoreOptions{Force: force}
+	o.RevertPlugins = rq.Fields.Strings(revertPlugins)
+	switch r, ok := a.Snapshots.(restorer); {
+	case len(o.RevertPlugins) == 0 && preview:
+		return a.Snapshots.PreviewRestore(rq.Ctx, body, force)
+	case len(o.RevertPlugins) == 0:
+		return a.Snapshots.RestoreSnapshot(rq.Ctx, body, force)
+	case !ok || !rq.Node.SupportsVersion(fsm.CatalogVersion):
+		return fsm.RestoreReport{}, apierror.BadRequest("%s: this cluster has no plugins", revertPlugins)
+	case preview:
+		return r.PreviewRestoreWith(rq.Ctx, body, o)
+	default:
+		return r.RestoreSnapshotWith(rq.Ctx, body, o)
+	}
 }
 
 // showRestore returns the data of a finished restore, and adds its warnings. They call the
@@ -72,7 +102,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 }
 
 func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, error) {
-	c, err := a.Snapshots.PreviewRestore(rq.Ctx, wire.Upload(rq.Input.Writer, rq.Input.HTTP), force)
+	c, err := a.restoreUpload(rq, force, true)
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +206,8 @@ func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 func warnOfPasswords(rq *request.Context, changes []fsm.RestoreChange) {
 	for _, c := range changes {
 		switch {
+		case c.Kind == "plugin_storage" && c.Effect == fsm.RestoreReverts:
+			rq.Warn("PASSWORDS may be lost that these plugins have rotated since: %s", c.Summary())
 		case c.Effect != fsm.RestoreRemoves:
 		case c.Kind == "database/password":
 			rq.Warn("static roles get NEW PASSWORDS at once, because their current ones are unknown: %s", c.Summary())

@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apidoc"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -59,6 +61,9 @@ func (a *api) readHelp(rq *request.Context) (*wire.Response, error) {
 	if len(path) > maxPath {
 		return nil, apierror.BadRequest("the path has %d bytes: help is available for paths of up to %d",
 			len(path), maxPath)
+	}
+	if mt := rq.Scope().MountOf(path + "/"); mt.Type == mount.PluginType && mountview.IsVisible(rq, &mt, true) {
+		return enginecall.PluginHelp(rq, &mt, path)
 	}
 	help := catalog.FindHelp(candidates(rq, catalog, path), path)
 	if help == nil {

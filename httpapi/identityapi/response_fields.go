@@ -33,7 +33,7 @@ type mountData struct {
 }
 
 func newMountData(accessor string, mt *mount.Mount) mountData {
-	return mountData{MountAccessor: accessor, MountPath: mt.Path, MountType: mt.Type}
+	return mountData{MountAccessor: accessor, MountPath: mt.Path, MountType: mt.ShownType()}
 }
 
 // aliasData describes the alias of an entity or of a group.

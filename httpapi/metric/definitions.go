@@ -56,6 +56,11 @@ const (
 	UsageLost
 	IncidentsOpen
 	IncidentsEnding
+	PluginIntents
+	PluginProcesses
+	PluginStarts
+	PluginCalls
+	PluginFailures
 	ImportedKeys
 	RaftLeader
 	RaftTerm
@@ -310,6 +315,31 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_usage_lost_requests_total", Type: Counter,
 		Help:    "Requests to this node that may be missing in the usage of their tokens.",
 		Details: "It rises if the node could not write its counts, or if the memory budget is full.",
+	},
+	PluginIntents: {
+		Name: "grove_plugin_unanswered_intents", Type: Gauge,
+		Help:    "Requests that a plugin has not answered.",
+		Details: "Each may have left [an account without a lease](../plugins.md#unanswered-requests).",
+	},
+	PluginProcesses: {
+		Name: "grove_plugin_processes", Type: Gauge, Labels: []string{"plugin"},
+		Help:    "Running processes of plugins on this node.",
+		Details: "A login method or secrets engine has one process in the whole cluster.",
+	},
+	PluginStarts: {
+		Name: "grove_plugin_starts_total", Type: Counter, Labels: []string{"plugin"},
+		Help:    "Starts of the processes that this node supervises.",
+		Details: "It rises while a plugin crashes. A reload or a new owner resets it.",
+	},
+	PluginCalls: {
+		Name: "grove_plugin_calls_total", Type: Counter, Labels: []string{"plugin"},
+		Help:    "Calls of the processes that this node supervises.",
+		Details: "They include existence checks, revocations and the periodic calls.",
+	},
+	PluginFailures: {
+		Name: "grove_plugin_failures_total", Type: Counter, Labels: []string{"plugin"},
+		Help:    "Calls that the processes on this node have not answered.",
+		Details: "An error that a plugin returns is an answer.",
 	},
 	IncidentsOpen: {
 		Name: "grove_incidents_open", Type: Gauge,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -89,7 +90,14 @@ type targetList struct {
 }
 
 func targetLists(rq *request.Context, e *mfa.Enforcement) []targetList {
-	types := slices.Sorted(maps.Keys(rq.Node.Engines.Methods))
+	types := slices.Collect(maps.Keys(rq.Node.Engines.Methods))
+	for _, p := range rq.Scope().PluginCatalog().All() {
+		if p.Type == catalog.Auth {
+			types = append(types, p.Name)
+		}
+	}
+	slices.Sort(types)
+	types = slices.Compact(types)
 	return []targetList{
 		{"auth_method_accessors", &e.MountAccessors, "the accessor of a login method other than token",
 			func(v fsm.ScopeView, accessor string) bool {

@@ -24,7 +24,7 @@ import (
 // makes the login stale.
 func mayNeedPasscodes(rq *request.Context) bool {
 	for _, e := range rq.Scope().MFA().Enforcements {
-		if e.MaySelect(rq.Mount.Entry.Accessor, rq.Mount.Entry.Type) {
+		if e.MaySelect(rq.Mount.Entry.Accessor, rq.Mount.Entry.ShownType()) {
 			return true
 		}
 	}
@@ -39,7 +39,7 @@ func findChallenge(rq *request.Context, claim *request.EntityClaim) *passcode.Ch
 	}
 	entity := claim.Entity.ID.String()
 	l := mfa.Login{
-		MountAccessor: rq.Mount.Entry.Accessor, MountType: rq.Mount.Entry.Type,
+		MountAccessor: rq.Mount.Entry.Accessor, MountType: rq.Mount.Entry.ShownType(),
 		Entities: append(claim.Entity.Merged.Strings(), entity),
 	}
 	for _, g := range claim.Groups {

@@ -169,6 +169,7 @@ type Outcome struct {
 	Secret           AuditedSecret
 	// EngineMemo outlasts the attempts at the request.
 	EngineMemo engine.Memo
+	Existence  Existence
 	// Undo is "" unless the request has ended something.
 	Undo wire.UndoState
 	// ArchivedRevocation also holds if no token has ended. Such a request holds against the undo of an earlier one.

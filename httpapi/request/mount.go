@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -40,14 +41,16 @@ func (s Scope) Mounts() (all []mount.Mount) {
 
 // Mount is a request's snapshot of the mount that serves it. Package mounts fills it in.
 type Mount struct {
-	Entry     mount.Mount
-	Storage   storage.Store
-	Epoch     uint64
-	Restore   engine.Restore
-	Engine    *EngineType       // nil if this build does not know the mount's type
-	Vars      map[string]string // path variables
-	Request   *engine.Request   // created on first use
-	LockedOut bool              // the engine was told that a user is locked out
+	Entry   mount.Mount
+	Storage storage.Store
+	Epoch   uint64
+	Restore engine.Restore
+	Engine  *EngineType       // nil if this build does not know the mount's type
+	Vars    map[string]string // path variables
+	Request *engine.Request   // created on first use
+	// PluginPaths is nil unless an external plugin serves the mount, and has described itself.
+	PluginPaths *fsm.PluginPaths
+	LockedOut   bool // the engine was told that a user is locked out
 }
 
 // Engines holds the mountable engine types by name, and the resources that they share.
@@ -64,11 +67,20 @@ type Engines struct {
 	Lockouts map[string]mount.Lockout // the user_lockout settings, by type of auth method
 	// IsNewLockoutOverride reports true once for the UUID of each mount, so that its override is logged once.
 	IsNewLockoutOverride func(uuid string) bool
+
+	// PluginMethod and PluginSecrets serve all mounts of external plugins, through PluginHost. That may be nil.
+	PluginMethod, PluginSecrets *EngineType
+	PluginHost                  *pluginhost.Host
 }
 
 // Of returns the type of a mount, nil if this build does not know it.
 func (e *Engines) Of(mt *mount.Mount) *EngineType {
-	if mt.Auth() {
+	switch {
+	case mt.Type == mount.PluginType && mt.Auth():
+		return e.PluginMethod
+	case mt.Type == mount.PluginType:
+		return e.PluginSecrets
+	case mt.Auth():
 		return e.Methods[mt.Type]
 	}
 	return e.Secrets[e.TypeName(mt)]
@@ -105,6 +117,8 @@ type EngineType struct {
 	// Match returns the route of a path below the mount, instead of the patterns of Paths. Only the
 	// KV types have it; their handlers run outside package engine, and call no other system.
 	Match func(path string) *Route
+	// Route returns the route of a request, instead of the patterns of Paths. Only the types of plugins have it.
+	Route func(rq *Context) *Route
 }
 
 // EnginePath is one route of an engine.

@@ -41,6 +41,19 @@ type Route struct {
 	Canonicalize Canonicalizer
 	// Exists distinguishes create from update. It is nil where Vault has no existence check.
 	Exists func(rq *Context, v fsm.ScopeView) bool
+	// CheckExistence is for a route that must ask another process for that. It follows the gates for a known caller.
+	// Unless it returns nil, the pipeline calls ask without a request slot, and admits the request again.
+	CheckExistence func(rq *Context) (ask func() error)
+	// CallsPlugin makes a request give up its slot before the handler runs, so that a slow plugin delays only its
+	// own mount.
+	CallsPlugin bool
+}
+
+// Existence is what a plugin has said about the object of a write.
+type Existence struct {
+	Mount string // UUID; "" until a plugin has answered
+	// Checked is false if the path makes no difference between create and update.
+	Checked, Exists bool
 }
 
 // Scoped returns copies of the routes in which that field is set.

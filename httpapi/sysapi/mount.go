@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/internal/authority"
 	"github.com/tokengrove/grove/httpapi/internal/descendants"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
@@ -223,6 +224,8 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	_, err = rq.Propose(enableCommand(rq, &mt))
 	if err == nil && mt.Type == request.KVType {
 		adviseOfMissedSecrets(rq, mt.Path)
+	} else if err == nil {
+		enginecall.AwaitPlugin(rq, &mt)
 	}
 	return nil, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -105,6 +106,8 @@ func (c *mountClass) tuneMount(rq *request.Context) (*wire.Response, error) {
 	_, err := rq.Propose(&fsm.TuneMount{Caller: rq.CommandCaller(), Mount: mt})
 	if err == nil && request.IsVersionedKV(&mt) && !wasVersioned {
 		adviseOfMissedSecrets(rq, mt.Path)
+	} else if err == nil {
+		enginecall.AwaitPlugin(rq, &mt)
 	}
 	return nil, err
 }

@@ -104,7 +104,7 @@ func showRevocation(calendar token.Calendar, r *fsm.LeaseRevocation) map[string]
 	v := &r.Revocation
 	data := map[string]any{
 		"lease_id": r.ID, "state": revocationState(&r.Lease), "mount": r.Mount.Path,
-		"mount_accessor": r.Mount.Accessor, "type": r.Mount.Type, "resource": r.Resource,
+		"mount_accessor": r.Mount.Accessor, "type": r.Mount.ShownType(), "resource": r.Resource,
 		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": wire.TimeOrNull(calendar, v.Since),
 		"next_attempt": nil,
 	}

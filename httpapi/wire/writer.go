@@ -74,7 +74,9 @@ func (w Writer) WritePlain(rs *Response, path string) {
 
 // WriteError sends an error response.
 func (w Writer) WriteError(e *apierror.Error) {
-	if e.Status == http.StatusServiceUnavailable {
+	if e.OutcomeUnknown {
+		w.HTTP.Header().Set("X-Grove-Outcome", "unknown")
+	} else if e.Status == http.StatusServiceUnavailable {
 		w.HTTP.Header().Set("Retry-After", apierror.DefaultRetryAfter)
 	}
 	e.SetRetryAfter(w.HTTP.Header())

@@ -13,6 +13,7 @@ var featureImports = map[string][]string{
 	"journal":  {"kvstore"},
 	"undo":     {"adoption", "wrapping", "leases", "search", "entity", "customer", "holder", "recovery", "journal", "incident"},
 	"search":   {"tokenusage", "leases"},
+	"hosting":  {"leases"},
 	"incident": {"leases", "entity"},
 	"notice":   {"leases", "search"},
 	"entity":   {"loginmfa", "leases", "search"},

@@ -58,7 +58,7 @@ type archiveRestore struct {
 	ignoreArchive             ignoreArchiveFlag
 	moment                    momentFlags
 	access                    accessFlags
-	undo                      nameList
+	undo, revertPlugins       nameList
 	listFrom                  string
 	end, allowGaps, force     bool
 	holdAgain                 bool
@@ -91,6 +91,7 @@ func newArchiveRestore(env *process.Env) *cobra.Command {
 	f.access.register(c)
 	f.ignoreArchive.register(c)
 	c.Flags().BoolVar(&f.end, "end", false, "the moment: the end of the archive, or of -timeline")
+	c.Flags().Var(&f.revertPlugins, "revert-plugin", revertPluginHelp)
 	c.Flags().Var(&f.undo, "undo",
 		"undo the later changes with this name, request ID or caller's accessor; may be repeated")
 	c.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "go on if the archive lacks some writes after the moment")
@@ -118,6 +119,9 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	body["revert_rules"], body["keep_unlisted"], body["hold_again"] = f.revertRules, f.keepUnlisted, f.holdAgain
 	if s.flags.Changed("list-from") {
 		body["list_from"], f.details = f.listFrom, true
+	}
+	if len(f.revertPlugins) > 0 {
+		body["revert_plugins"] = f.revertPlugins
 	}
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,11 @@ type restoreFlags struct {
 	force         bool
 	s3            s3Flags
 	ignoreArchive ignoreArchiveFlag
+	revertPlugins nameList
 }
+
+const revertPluginHelp = "also restore the storage of the plugin that is mounted at this path, " +
+	"and lose the passwords that it has rotated since; may be repeated"
 
 func newSnapshotRestore(env *process.Env) *cobra.Command {
 	f := &restoreFlags{}
@@ -35,6 +41,7 @@ func newSnapshotRestore(env *process.Env) *cobra.Command {
 	f.s3.register(c)
 	f.ignoreArchive.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "allow a snapshot of another cluster")
+	c.Flags().Var(&f.revertPlugins, "revert-plugin", revertPluginHelp)
 	f.planFlags.register(c)
 	return c
 }
@@ -113,11 +120,16 @@ func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client
 		bar = s.newProgressBar(size, activity)
 		return io.NopCloser(io.TeeReader(io.NewSectionReader(file, 0, size), bar)), nil
 	}
+	query := url.Values{}
+	if len(f.revertPlugins) > 0 {
+		query.Set("revert_plugins", strings.Join(f.revertPlugins, ","))
+	}
 	if f.dryRun {
 		activity = "comparing"
-		return s.client.DryRunUpload(s.ctx, path, body, size)
+		return s.client.DryRunUpload(s.ctx, path, query, body, size)
 	}
-	return s.client.Upload(s.ctx, path, f.ignoreArchive.query(), body, size)
+	maps.Copy(query, f.ignoreArchive.query())
+	return s.client.Upload(s.ctx, path, query, body, size)
 }
 
 var restoredTokenColumns = []column{

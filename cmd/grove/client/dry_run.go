@@ -37,10 +37,12 @@ func (c *Client) previewPut(ctx context.Context, done, path string, body map[str
 
 // DryRunUpload previews a restore. It fails without effect on a server that cannot preview one.
 func (c *Client) DryRunUpload(
-	ctx context.Context, path string, body func() (io.ReadCloser, error), size int64,
+	ctx context.Context, path string, query url.Values, body func() (io.ReadCloser, error), size int64,
 ) (*Response, error) {
+	dryRun := url.Values{"dry_run": {"true"}}
+	maps.Copy(dryRun, query)
 	return c.preview(ctx, "restored", func(preview *Client) (*Response, error) {
-		return preview.Upload(ctx, path, url.Values{"dry_run": {"true"}}, body, size)
+		return preview.Upload(ctx, path, dryRun, body, size)
 	})
 }
 

@@ -102,7 +102,7 @@ func decodeLockout(it item, l *mount.Lockout, warnings *[]string) error {
 // lockoutDefaults returns the settings by login method. A method's block overrides the block "all".
 func lockoutDefaults(blocks []item) map[string]mount.Lockout {
 	byMethod := map[string]mount.Lockout{}
-	for _, method := range lockoutMethods {
+	for _, method := range append([]string{mount.PluginType}, lockoutMethods...) { // plugins have only "all"
 		var l mount.Lockout
 		for _, label := range []string{"all", method} {
 			for _, it := range blocks {

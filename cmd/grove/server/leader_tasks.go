@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"crypto/rand"
+	"maps"
 	"sync"
 
 	"github.com/tokengrove/grove/cluster"
@@ -11,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/engine/notifier"
 	"github.com/tokengrove/grove/engine/periodic"
 	"github.com/tokengrove/grove/engine/revoker"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -35,8 +37,10 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 		schedule := in.api.ScheduleBackground
 		once.Do(func() {
 			sealer := n.Keys() // the same keys that API requests use
+			revoking := maps.Clone(secrets)
+			revoking[mount.PluginType] = in.pluginHost.LeaseEngine()
 			revocations = revoker.New(revoker.Config{
-				Engines: secrets, Sealer: sealer, Outside: outside, Log: log, Now: n.Now, Rand: rand.Reader,
+				Engines: revoking, Sealer: sealer, Outside: outside, Log: log, Now: n.Now, Rand: rand.Reader,
 			})
 			periodicTasks = periodic.New(periodic.Config{
 				Engines: secrets, Leaseless: leaseless, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader,
@@ -46,6 +50,7 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 		state := request.NewCluster(n, nil)
 		var tasks sync.WaitGroup
 		tasks.Go(func() { revocations.Run(ctx, n) })
+		tasks.Go(func() { in.pluginHost.WatchOwners(ctx) })
 		tasks.Go(func() {
 			notifier.Run(ctx, notifier.Config{
 				Store: n, Sealer: n.Keys(), Audit: in.auditBroker, Log: log, Now: n.Now, Vouched: state.Vouched,

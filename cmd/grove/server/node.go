@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/httpapi"
@@ -33,6 +34,7 @@ type instance struct {
 	log                       hclog.Logger
 	auditBroker               *audit.Broker
 	plugins                   *plugin.Runner
+	pluginHost                *pluginhost.Host
 	declarations              *pluginDeclarations
 	events                    *event.Buffer
 	servers                   []*http.Server
@@ -145,8 +147,12 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }
 	}
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
+	if err := in.startPluginHost(&c.api); err != nil {
+		return nil, err
+	}
 	api, err := httpapi.New(c.api)
 	if err != nil {
+		in.pluginHost.Close()
 		return nil, err
 	}
 	in.api = api.(httpapi.Handler)

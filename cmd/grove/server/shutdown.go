@@ -98,6 +98,7 @@ func (in *instance) stop() error {
 	if in.gate != nil {
 		err = errors.Join(err, in.gate.drain(ctx))
 	}
+	in.pluginHost.Close() // before the node, because the plugins store what their last calls have changed
 	if flushed {
 		in.flushUses()
 	}

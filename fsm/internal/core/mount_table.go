@@ -33,6 +33,8 @@ type MountTable struct {
 	rules *Rules
 
 	Layouts storage.Layouts // not part of the state; see Machine.SetLayouts
+	// reverted has the UUIDs from Machine.RevertPlugins. It is not part of the state.
+	reverted []string
 }
 
 func (t *MountTable) Init(m *Machine) {

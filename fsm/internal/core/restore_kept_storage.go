@@ -18,6 +18,23 @@ const KeptStorageVersion = 7
 // Rewind. Apply never reads them.
 func (m *Machine) SetLayouts(l storage.Layouts) { m.Mounts.Layouts = l }
 
+// RevertPlugins names the mounts of plugins in m, a restored state, that do not keep their present storage.
+func (m *Machine) RevertPlugins(paths []string) error {
+	m.Mounts.reverted = nil
+	for _, path := range paths {
+		mt, _ := m.Mounts.Get(strings.Trim(path, "/") + "/")
+		if mt.Type != mount.PluginType {
+			return Errorf(Invalid, "revert_plugins: the restored state has no mount of a plugin at %.200q: "+
+				"use a path that a dry run lists as plugin_storage", path)
+		}
+		m.Mounts.reverted = append(m.Mounts.reverted, mt.UUID)
+	}
+	return nil
+}
+
+// RevertsStorageOf reports whether the operator of a restore has named the mount of a plugin.
+func (t *MountTable) RevertsStorageOf(uuid string) bool { return slices.Contains(t.reverted, uuid) }
+
 // LayoutOf returns the layout of a mount's engine.
 func LayoutOf(l storage.Layouts, mt *mount.Mount) storage.Layout {
 	if mt.Auth() {

@@ -77,6 +77,8 @@ type RewindConfig struct {
 	// Undo has names of later changes, IDs of requests, and accessors of the tokens that made them.
 	Undo []string
 	Mode RewindMode
+	// RevertPlugins is the argument of core.Machine.RevertPlugins for the copy.
+	RevertPlugins []string
 	// ListFrom leaves the earlier changes out of LaterChanges.Listed.
 	ListFrom ChangeName
 	// Time is that of the moment, if it is later than the last entry. AtEnd reports the end of a timeline instead.
@@ -118,6 +120,7 @@ func (rw *Rewind) copyState() {
 	if rw.Past, rw.err = rw.History.Freeze().Thaw(); rw.err == nil {
 		rw.moment, rw.restore = rw.Past.Meta, rw.Past.Restores.Last
 		rw.momentStorage, rw.Past.Mounts.Layouts = rw.Past.Mounts.Stores, rw.History.Mounts.Layouts
+		rw.err = rw.Past.RevertPlugins(rw.Config.RevertPlugins)
 	}
 }
 

@@ -48,6 +48,9 @@ func (v Leases) Len() int {
 	return v.of.Table.Len() - ended.Pending - ended.Retrying - ended.Parked
 }
 
+// Lends reports whether a plugin is known to issue leases at a path.
+func (v Leases) Lends(path string) bool { return v.of.Lends(path) }
+
 // OfMount counts the leases of the mount with that UUID, including those that wait for their revocation.
 func (v Leases) OfMount(uuid string) int { return v.of.Table.OfMount(uuid) }
 

@@ -18,6 +18,11 @@ func (v Scope) MountTable() MountTable { return MountTable{&v.m.Mounts} }
 // All returns all mounts, sorted by path.
 func (v MountTable) All() []mount.Mount { return v.of.All() }
 
+// DisabledByUUID returns one of Disabled.
+func (v MountTable) DisabledByUUID(uuid string) (mount.Mount, bool) {
+	return ordered.Get(v.of.Disabled, uuid)
+}
+
 // Disabled returns the disabled mounts whose leases await their revocation.
 func (v MountTable) Disabled() []mount.Mount { return ordered.Values(v.of.Disabled) }
 

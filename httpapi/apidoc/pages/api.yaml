@@ -89,6 +89,7 @@ intro: |
   | `Idempotency-Replayed` | It is `true` if the response is the stored one of an earlier request. |
   | `X-Grove-No-Effect` | It is `true` on the 500 of a request that no audit device has recorded. The request had no effect, and another node may serve it. |
   | `Retry-After` | The seconds to wait after a 503. |
+  | `X-Grove-Outcome` | `unknown` replaces `Retry-After` in the only 503 that may have had an effect: a [plugin has not answered](../plugins.md#unanswered-requests). |
 
   ## Idempotency-Key
 

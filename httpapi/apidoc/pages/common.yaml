@@ -41,6 +41,8 @@ pages:
 
 # The parameters that mean the same on several pages.
 parameters:
+  revert_plugins: The paths of the [mounts of plugins](../plugins.md#restores) whose storage goes back, too. All others
+    keep their present storage.
   ignore_archive: Goes on although the [archive](../archive.md#requests-that-need-the-archive) would lack the
     change, or might not open with the keys that you have. Without it, the request is then refused.
   # The location of an archive, and its keys.

@@ -75,7 +75,7 @@ objects:
     summary: Something that an incident does not stop.
     fields:
       kind: (string) One of `undecided`, `older_login`, `undecided_batch`, `login`, `untraced_login`, `without_origin`,
-        `jwt`, `certificate`, `unstored_certificate`, `root_certificate`, `lease` and `secret`.
+        `jwt`, `certificate`, `unstored_certificate`, `root_certificate`, `lease`, `plugin_intent` and `secret`.
       count: (integer; optional) Their number, if Grove knows it.
       text: (string) Where and for how long they work.
 routes:

@@ -43,6 +43,7 @@ var checks = []check{
 	{name: "switches", state: checkSwitches, primaryOnly: true},
 	{name: "policies", state: checkPolicies, primaryOnly: true},
 	{name: "plugins", node: diagnosis.CheckPlugins, state: checkPluginUses, obstacle: lacksPluginHashes},
+	{name: "plugin-intents", state: checkIntents, primaryOnly: true},
 	{name: "revocations", state: checkRevocations, primaryOnly: true},
 	{name: "issuers", state: checkIssuers, obstacle: func(f *facts) error { return f.issuerErr }, primaryOnly: true},
 }

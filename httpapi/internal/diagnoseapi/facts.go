@@ -48,6 +48,7 @@ type facts struct {
 	plugins      catalog.Table
 	pluginUses   pluginuse.Uses
 
+	intents            []fsm.PluginIntent
 	rootTokens         int
 	issuers            []issuer
 	rootErr, issuerErr error
@@ -80,6 +81,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster) *facts {
 	n.View(f.readSettings)
 	f.policies = n.Policies()
 	f.plugins, f.pluginUses = pluginuse.Read(n.Root().View)
+	f.intents = slices.Collect(n.Root().UnansweredIntents())
 	state, err := n.Freeze()
 	if err != nil {
 		f.rootErr, f.issuerErr = err, err

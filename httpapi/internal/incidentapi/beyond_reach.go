@@ -4,13 +4,16 @@ import (
 	"fmt"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // beyondReach lists what may go on working outside of Grove. Grove stores nothing about some of it, and so
 // names it whenever the cluster could have issued it.
-func beyondReach(rq *request.Context, found *fsm.Descendants, undecided, older uint64) (all []wire.BeyondReach) {
+func beyondReach(
+	rq *request.Context, s *token.Source, found *fsm.Descendants, undecided, older uint64,
+) (all []wire.BeyondReach) {
 	add := func(applies bool, kind string, count uint64, text string) {
 		if applies {
 			all = append(all, wire.BeyondReach{Kind: kind, Count: count, Text: text})
@@ -45,6 +48,8 @@ func beyondReach(rq *request.Context, found *fsm.Descendants, undecided, older u
 			"no longer trust.")
 	add(found.Counts.Leases > 0, "lease", found.Counts.Leases,
 		"Leased credentials, such as database users, work at their systems until the ending revokes them.")
+	intents := unansweredIntents(rq, s)
+	add(len(intents) > 0, "plugin_intent", uint64(len(intents)), "The source has made "+describeIntents(intents)+".")
 	add(true, "secret", 0, "Secrets that were read stay known, and changed policies, roles and users stay changed. "+
 		"The report lists them.")
 	return all

@@ -145,7 +145,7 @@ func (l *listing) describe(rq *request.Context, found *fsm.Descendants) *wire.De
 		Source: l.source.describe(rq.Calendar()), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
 		IncludesCaller: l.source.Covers(rq.Origins().Caller()),
 		Branches:       l.branches.largest(rq.Cluster()),
-		BeyondReach:    beyondReach(rq, found, l.undecided.total, l.older.total),
+		BeyondReach:    beyondReach(rq, &l.source.Source, found, l.undecided.total, l.older.total),
 		WithoutOrigin:  found.WithoutOrigin,
 	}
 	page, next := l.page.Values()

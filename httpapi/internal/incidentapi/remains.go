@@ -46,6 +46,8 @@ func findRemains(rq *request.Context, in *fsm.Incident) (r remains, _ error) {
 	r.add(left.Total(), "that could not be ended (repeat the request)")
 	r.add(later, "that older credentials of the source have made since its time (`grove incident show` without -since "+
 		"lists their branches: end the suspicious ones with a further incident)")
+	intents := unansweredIntents(rq, &in.Source)
+	r.add(uint64(len(intents)), "of the "+describeIntents(intents))
 	names := slices.Concat(uncoveredNames(rq.Cluster(), in), uncoveredNamesakes(rq.Cluster(), in))
 	slices.Sort(names)
 	if names = slices.Compact(names); len(names) > 0 {

@@ -31,6 +31,9 @@ func FindRoute(rq *request.Context) *request.Route {
 		if s.Entry, found = v.MountTable().Containing(rq.Path); found {
 			s.Storage, s.Epoch = v.MountTable().Storage(s.Entry.UUID), v.Epoch()
 			s.Restore.At, s.Restore.Foreign = v.Restored()
+			if s.Entry.Type == mount.PluginType {
+				s.PluginPaths = v.PluginOwner(s.Entry.UUID).Paths
+			}
 		}
 	})
 	if !found {
@@ -49,6 +52,8 @@ func matchPath(rq *request.Context) *request.Route {
 	rest := rq.Path[len(s.Entry.Path):]
 	if s.Engine.Match != nil {
 		return s.Engine.Match(rest)
+	} else if s.Engine.Route != nil {
+		return s.Engine.Route(rq)
 	}
 	for i := range s.Engine.Paths {
 		p := &s.Engine.Paths[i]

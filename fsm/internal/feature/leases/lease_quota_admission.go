@@ -125,9 +125,19 @@ func admitToken(m *core.Machine, rec *token.Record, holder forest.Ref) (core.Res
 
 // admitFor is admit for a subject that the token holder makes. That may be 0.
 func (qs *LeaseQuotas) admitFor(holder forest.Ref, s leasecount.Subject) (core.Result, bool) {
+	return qs.admit(qs.madeBy(holder, s))
+}
+
+// hasRoomFor reports whether admitFor would succeed, and counts no violation.
+func (qs *LeaseQuotas) hasRoomFor(holder forest.Ref, s leasecount.Subject) bool {
+	s = qs.madeBy(holder, s)
+	return !qs.counts.AwaitsRecount(s) && qs.Excess(s) == nil
+}
+
+func (qs *LeaseQuotas) madeBy(holder forest.Ref, s leasecount.Subject) leasecount.Subject {
 	s.ByHolder = qs.meta.Supports(core.CreatorVersion) && holder != 0 &&
 		!quotacount.IsPlainRoot(qs.tokens.Forest.Token(holder))
-	return qs.admit(s)
+	return s
 }
 
 // admit returns a refusal and false if a quota has no room for s.

@@ -29,6 +29,8 @@ type ArchiveRewind struct {
 	Point  RestorePoint       `json:"point"`
 	Undo   []string           `json:"undo,omitempty"` // see RewindConfig
 	Mode   restore.RewindMode `json:"mode,omitempty"`
+	// RevertPlugins is that of RewindConfig.
+	RevertPlugins []string `json:"revert_plugins,omitempty"`
 	// AllowGaps accepts that the archive lacks entries after the moment.
 	AllowGaps bool `json:"allow_gaps,omitempty"`
 	// ListFrom is that of RewindConfig, for a dry run.

@@ -1,0 +1,113 @@
+package pluginhost
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/fsm"
+)
+
+const (
+	// gracePeriod is the time in which the running calls may finish before their process is killed.
+	gracePeriod = 15 * time.Second
+	// rollbackInterval is that of Vault, whose plugins also do their periodic work in this call.
+	rollbackInterval = time.Minute
+)
+
+// instance is the plugin of a mount during one epoch. Its backend restarts a process that has crashed.
+type instance struct {
+	host       *Host
+	supervisor *supervisor
+	epoch      uint64
+	started    placement
+	backend    *plugin.Backend
+	storage    *fencedStorage
+
+	// ctx ends after the process, and bounds the commands of the last calls.
+	ctx    context.Context
+	cancel context.CancelFunc
+	calls  sync.WaitGroup
+
+	revocations  revocationMemory
+	lastRollback time.Time // only the supervisor uses it
+	rollingBack  atomic.Bool
+}
+
+func newInstance(s *supervisor, p *placement, binary plugin.Binary, epoch uint64) *instance {
+	in := &instance{
+		host: s.host, supervisor: s, epoch: epoch, started: *p, lastRollback: time.Now(),
+		storage: &fencedStorage{host: s.host, mount: s.uuid, epoch: epoch},
+	}
+	in.ctx, in.cancel = context.WithCancel(context.Background())
+	in.storage.ctx = in.ctx
+	in.backend = s.host.cfg.Runner.Backend(plugin.BackendConfig{
+		Binary: binary, Kind: plugin.Kind(p.registration.Type), Mount: p.mount.Path, UUID: s.uuid,
+		Options: p.mount.Tuning.Options, Storage: in.storage, System: system{s},
+	})
+	return in
+}
+
+// stop ends the process after its calls, or after the grace period. No call may enter any more.
+func (in *instance) stop() {
+	grace, cancel := context.WithTimeout(context.Background(), gracePeriod)
+	defer cancel()
+	drained := make(chan struct{})
+	go func() { in.calls.Wait(); close(drained) }()
+	select {
+	case <-drained:
+	case <-grace.Done():
+	}
+	// Without a quorum, the last writes would be repeated for long.
+	defer time.AfterFunc(releaseTimeout, in.cancel).Stop()
+	in.backend.Close(grace)
+	<-drained
+	in.cancel()
+}
+
+// describe waits until the process runs and the cluster knows its special paths, and returns those.
+func (in *instance) describe(ctx context.Context) (plugin.SpecialPaths, error) {
+	d, err := in.backend.Start(ctx)
+	if err != nil {
+		return d.Paths, err
+	}
+	c, uuid := in.host.cfg.Cluster, in.supervisor.uuid
+	var known *fsm.PluginPaths
+	c.View(func(m *fsm.Machine) { known = m.View().PluginOwner(uuid).Paths })
+	if known != nil && slices.Equal(known.Sudo, d.Paths.Root) &&
+		slices.Equal(known.Unauthenticated, d.Paths.Unauthenticated) {
+		return d.Paths, nil
+	}
+	r, err := c.Propose(ctx, &fsm.DescribePlugin{
+		Mount: uuid, Epoch: in.epoch, Paths: fsm.PluginPaths{Sudo: d.Paths.Root, Unauthenticated: d.Paths.Unauthenticated},
+	})
+	if err = cmp.Or(err, r.Err()); err != nil {
+		return d.Paths, err
+	}
+	return d.Paths, c.WaitIndex(ctx, r.Index)
+}
+
+// rollBackIfDue lets the plugin finish or undo the changes that its write-ahead log names.
+func (in *instance) rollBackIfDue() {
+	if time.Since(in.lastRollback) < rollbackInterval || !in.rollingBack.CompareAndSwap(false, true) {
+		return
+	}
+	in.lastRollback = time.Now()
+	in.calls.Go(func() {
+		defer in.rollingBack.Store(false)
+		p, log := in.supervisor.placement(), in.host.cfg.Logger
+		if err := cmp.Or(in.host.cfg.Cluster.CheckServing(in.ctx), in.storage.check(in.ctx)); err != nil {
+			log.Debug("skipping the rollback call of a plugin", "mount", p.mount.Path, "error", err)
+			return
+		}
+		_, err := in.backend.Handle(in.ctx, withMount(plugin.Request{Operation: plugin.Rollback}, &p.mount))
+		if r, refused := errors.AsType[*plugin.Refusal](err); err != nil && !(refused && r.Unsupported) {
+			log.Warn("the periodic work of a plugin has failed", "mount", p.mount.Path, "error", err)
+		}
+	})
+}

@@ -1,0 +1,78 @@
+package pluginhost
+
+import (
+	"encoding/hex"
+	"fmt"
+	"maps"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/catalog"
+	"github.com/tokengrove/grove/fsm/mount"
+)
+
+// placement is what the local replica says about a mount: which process it needs, and where.
+type placement struct {
+	mount    mount.Mount // zero if it is gone
+	disabled bool
+	owner    fsm.PluginOwner
+	primary  bool // the cluster serves clients
+	index    uint64
+
+	registration catalog.Plugin
+	generation   uint64
+	unresolved   error // the catalog lacks the plugin
+}
+
+// readPlacement finds a mount by its UUID. path is its last known one, which saves a scan of all mounts.
+func readPlacement(c Cluster, uuid, path string) (p placement) {
+	var table catalog.Table
+	c.View(func(m *fsm.Machine) {
+		v := m.View()
+		p.owner, p.index, table = v.PluginOwner(uuid), v.Index(), v.Plugins()
+		p.primary = v.Maintenance().Archive().Role == fsm.RolePrimary
+		if p.mount, _ = v.MountTable().Get(path); p.mount.UUID != uuid {
+			if p.mount, p.disabled = v.MountTable().DisabledByUUID(uuid); !p.disabled {
+				p.mount = v.MountTable().MountByUUID(uuid)
+			}
+		}
+	})
+	if ref, ok := catalog.OfMount(&p.mount); ok {
+		p.registration, p.unresolved = table.Resolve(ref)
+		p.generation = table.Generation(p.registration, uuid)
+	} else {
+		p.mount = mount.Mount{}
+	}
+	return p
+}
+
+func (p *placement) exists() bool { return p.mount.UUID != "" }
+
+// needsSameProcess reports whether a process that was started for earlier suits p.
+func (p *placement) needsSameProcess(earlier *placement) bool {
+	return p.primary && p.unresolved == nil && p.disabled == earlier.disabled && p.generation == earlier.generation &&
+		p.registration.Ref == earlier.registration.Ref && maps.Equal(p.mount.Tuning.Options, earlier.mount.Tuning.Options)
+}
+
+// usableBinary returns the binary of the mount, or the reason why this node cannot run it.
+func (h *Host) usableBinary(p *placement) (plugin.Binary, error) {
+	if p.unresolved != nil {
+		return plugin.Binary{}, p.unresolved
+	}
+	r := &p.registration
+	env, err := r.Env(h.cfg.Sealer)
+	if err != nil {
+		return plugin.Binary{}, fmt.Errorf("cannot decrypt the environment of the %s: %w", r.Ref, err)
+	}
+	b := plugin.Binary{
+		Name: r.Name, Version: r.Version, Command: r.Command, Args: r.Args, Env: env,
+		SHA256: hex.EncodeToString(r.SHA256[:]),
+	}
+	return b, h.cfg.Runner.Check(b)
+}
+
+// unavailable returns the 503 for a call that has not reached the plugin.
+func (p *placement) unavailable(format string, args ...any) error {
+	return engine.Unreachable("the mount %s is unavailable: %s", p.mount.Path, fmt.Sprintf(format, args...))
+}

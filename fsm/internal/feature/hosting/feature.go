@@ -1,0 +1,45 @@
+// Package hosting keeps the state of the login methods and secrets engines that external plugins serve.
+//
+// Such a mount has one process, on its owner node. Each process has an epoch of its own, and only the writes of the
+// present epoch commit. A request that may create something outside of Grove has an intent, from before it reaches
+// the plugin until its answer is committed. So every account that a plugin makes has a lease or an intent.
+//
+// The storage of such a mount is opaque: all values are encrypted, and no restore picks among them.
+package hosting
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// version is the cluster version from which mounts have owners.
+const version = 9
+
+// The kinds of the commands; see core.Kind.
+const (
+	KindSetPluginOwner     core.Kind = 626
+	KindDescribePlugin     core.Kind = 627
+	KindWritePluginStorage core.Kind = 628
+	KindBeginPluginCall    core.Kind = 629
+	KindEndPluginCall      core.Kind = 630
+	KindDismissIntents     core.Kind = 631
+	KindAmendAnswer        core.Kind = 632
+)
+
+// The kinds of the snapshot rows.
+const (
+	RowPluginOwner  core.RowKind = 240
+	RowPluginIntent core.RowKind = 241
+)
+
+// Feature describes this package to the core.
+var Feature = core.Feature{
+	Commands: []core.Command{
+		new(SetPluginOwner), new(DescribePlugin), new(WritePluginStorage),
+		new(BeginPluginCall), new(EndPluginCall), new(DismissIntents), new(AmendAnswer),
+	},
+	Areas:    func() []core.Area { return []core.Area{new(Owners), new(Intents)} },
+	AddHooks: func(h *core.Hooks) { h.MountLeft.Add(leaveMount) },
+}
+
+func requirement() core.Requirement { return core.Since(version, refusal.PluginsUnsupported) }

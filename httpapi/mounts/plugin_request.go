@@ -1,0 +1,105 @@
+package mounts
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/engine/pluginhost"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// withPlugin runs h in one of the mount's places, which the request takes instead of a slot of the node.
+func withPlugin(h request.Handler) request.Handler {
+	return func(rq *request.Context) (*wire.Response, error) {
+		rq.Outcome.IgnoredFields = nil // the plugin warns of the fields that it does not know
+		leave, err := enginecall.AdmitPluginCall(rq, &rq.Mount.Entry)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+		return h(rq)
+	}
+}
+
+// askPlugin serves a request that needs no intent. The replica has passed a read barrier, or applied the charge.
+func askPlugin(rq *request.Context) (*wire.Response, error) {
+	c, err := newPluginCall(rq)
+	if err != nil {
+		return nil, err
+	}
+	a, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, c)
+	if rq.State.BarrierPassed = true; err != nil { // the pipeline must not repeat the call
+		return nil, err
+	}
+	return pluginResponse(rq, a)
+}
+
+var pluginOperations = map[acl.Operation]plugin.Operation{
+	acl.Create: plugin.Create, acl.Read: plugin.Read, acl.Update: plugin.Update, acl.Patch: plugin.Patch,
+	acl.Delete: plugin.Delete, acl.List: plugin.List,
+}
+
+// newPluginCall describes a request to its plugin, which learns only a hash of the token.
+func newPluginCall(rq *request.Context) (*pluginhost.Call, error) {
+	mt := &rq.Mount.Entry
+	sent := plugin.Request{
+		ID: rq.ID(), Operation: pluginOperations[rq.Op], Path: rq.Path[len(mt.Path):], Headers: passedHeaders(rq),
+		WrapTTL: rq.Input.WrapTTL, Unauthenticated: !rq.HasToken(), Connection: describeConnection(rq.Input.HTTP),
+	}
+	if c := &rq.Caller; rq.HasToken() {
+		sent.TokenHash, sent.TokenAccessor, sent.EntityID = c.Hash.String(), string(c.Accessor), c.Login.Entity
+		sent.DisplayName, sent.RemainingUses = rq.Tokens().Profile(c, rq.Input.Token).DisplayName, int(c.UsesLeft)
+	}
+	if len(rq.Input.Data) > 0 {
+		var err error
+		if sent.Data, err = json.Marshal(rq.Input.Data); err != nil {
+			return nil, fmt.Errorf("encoding the request for a plugin: %w", err)
+		}
+	}
+	c := &pluginhost.Call{Purpose: pluginhost.Handle, Mount: mt.UUID, Request: sent, Sudo: rq.Auth.Decision.Sudo}
+	rq.Scope().View(func(v fsm.ScopeView) { c.Index = v.Index() })
+	return c, nil
+}
+
+// passedHeaders returns the headers that the mount's passthrough_request_headers names, without a token of Grove.
+func passedHeaders(rq *request.Context) http.Header {
+	var passed http.Header
+	for _, name := range rq.Mount.Entry.Tuning.PassthroughHeaders {
+		name = http.CanonicalHeaderKey(name)
+		values := slices.DeleteFunc(slices.Clone(rq.Input.HTTP.Header[name]), func(v string) bool {
+			return rq.Input.Token != "" && strings.Contains(v, string(rq.Input.Token))
+		})
+		if len(values) > 0 && name != "X-Vault-Token" && name != "X-Vault-Mfa" {
+			if passed == nil {
+				passed = http.Header{}
+			}
+			passed[name] = values
+		}
+	}
+	return passed
+}
+
+func describeConnection(r *http.Request) *plugin.Connection {
+	c := &plugin.Connection{RemoteAddr: r.RemoteAddr}
+	if host, port, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		c.RemoteAddr = host
+		c.RemotePort, _ = strconv.Atoi(port)
+	}
+	if state, _ := request.ClientTLS(r); state != nil {
+		c.TLS, c.ServerName = true, state.ServerName
+		for _, certificate := range state.PeerCertificates {
+			c.PeerCertificates = append(c.PeerCertificates, certificate.Raw)
+		}
+	}
+	return c
+}
