@@ -22,7 +22,7 @@ func loginAWS(s *session, at string, fields map[string]any) (*client.Response, e
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if known[name] == nil {
-			return nil, fmt.Errorf("aws has no argument %.40q; its arguments are %s",
+			return nil, fmt.Errorf("the method aws has no argument %.40q; its arguments are %s",
 				name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 		*known[name] = strings.TrimSpace(output.Text(fields[name]))

@@ -12,6 +12,9 @@ func (m *migration) copyAWSEntry(path string) (outcome, error) {
 		return 0, &objectError{kind: Restriction, text: "These roles need EC2, so they are not copied. " +
 			"Bind IAM principals instead, or serve them with the plugin auth-aws."}
 	}
+	if err := m.checkAWSServerID(path); err != nil {
+		return 0, err
+	}
 	if old.text("access_key") != "" && !present.flag("secret_key_set") {
 		m.note(path, "The old server does not reveal secret_key. Write it, because wildcards and new roles "+
 			"need it; later runs leave the key alone.")
@@ -22,7 +25,27 @@ func (m *migration) copyAWSEntry(path string) (outcome, error) {
 	if strings.HasSuffix(path, "/config/identity") {
 		return m.copyAWSIdentity(path, old, present)
 	}
-	return m.copySettings(path, old, present, nil)
+	for _, key := range awsCredentialFields {
+		if !isUnset(old[key]) {
+			m.note(path, "Grove neither rotates an AWS key nor gets one with an identity token. "+
+				"Give the nodes an IAM role.")
+		}
+	}
+	return m.copySettings(path, old.without(awsCredentialFields...), present, nil)
+}
+
+// awsCredentialFields are the settings of config/client that Grove refuses. They restrict no login.
+var awsCredentialFields = []string{"role_arn", "identity_token_audience", "rotation_schedule", "rotation_period"}
+
+// checkAWSServerID refuses a role whose mount lacks the configuration, which may require a server ID.
+func (m *migration) checkAWSServerID(path string) error {
+	for _, method := range m.methods {
+		if strings.HasPrefix(path, method.path+"role/") && m.hasFailed(method.path+"config/client") {
+			return conflict("config/client was not copied, so these roles might accept logins " +
+				"that were signed for other servers: correct it, and run again")
+		}
+	}
+	return nil
 }
 
 // copyAWSIdentity does not use copySettings, which would omit an empty list and so restore its default.

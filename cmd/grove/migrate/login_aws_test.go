@@ -20,12 +20,13 @@ func TestAWSRolesKeepTheirIDs(t *testing.T) {
 	p.writeOld("auth/aws/role/web", obj{"bound_iam_principal_arn": web.ARN, "ttl": "1h"})
 	p.writeOld("auth/aws/role/inferred", obj{"bound_iam_principal_arn": web.ARN})
 	p.set("auth/aws/role/inferred", "inferred_entity_type", "ec2_instance")
+	p.set("auth/aws/config/client", "rotation_period", 3600)
 	entity := p.old.Post("", "auth/aws/login", login).Want(200).Text("auth.entity_id")
 	successor := aws.Create("111122223333", "role/web")
 	aws.Requests()
 
 	report := fmt.Sprintf("%+v", p.run(func(*migrate.Config) {}))
-	for _, want := range []string{"does not reveal secret_key", "These roles need EC2"} {
+	for _, want := range []string{"does not reveal secret_key", "These roles need EC2", "neither rotates"} {
 		if !strings.Contains(report, want) {
 			t.Errorf("the report lacks %q: %s", want, report)
 		}
@@ -46,4 +47,17 @@ func TestAWSRolesKeepTheirIDs(t *testing.T) {
 	p.Get(root, "auth/aws/config/client").Is("data.access_key", "NEW").Is("data.secret_key_set", true).
 		Is("data.iam_server_id_header_value", "ours")
 	p.Get(root, "auth/aws/role/web").Is("data.bound_iam_principal_id", []any{successor.ID})
+}
+
+func TestAWSRolesWaitForTheirConfiguration(t *testing.T) {
+	p := newPair(t)
+	p.writeOld("sys/auth/aws", obj{"type": "aws"})
+	p.writeOld("auth/aws/config/client", obj{"iam_server_id_header_value": "ours"})
+	p.writeOld("auth/aws/role/web", obj{"bound_iam_principal_arn": "arn:aws:iam::111122223333:role/*"})
+	p.set("auth/aws/config/client", "sts_region", "no region")
+	p.run(func(*migrate.Config) {})
+	p.Get(root, "auth/aws/role/web").Want(404)
+	delete(p.edits, "auth/aws/config/client")
+	p.run(func(*migrate.Config) {})
+	p.Get(root, "auth/aws/role/web").Want(200)
 }
