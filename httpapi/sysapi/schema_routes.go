@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -81,6 +82,10 @@ func findTypeSchemas(rq *request.Context, tokenRoles *engine.Schema) any {
 	switch table, name := rq.Fields.Text("table"), rq.Fields.Text("type"); {
 	case table == "auth" && name == "token":
 		return TypeSchemas{plainTuneSchema, []PathSchema{{"roles/{role_name}", tokenRoles}}}
+	case table == "auth" && name == mount.PluginType: // the paths of a plugin have no forms
+		return TypeSchemas{authTuneSchema, []PathSchema{}}
+	case table == "mounts" && name == mount.PluginType:
+		return TypeSchemas{plainTuneSchema, []PathSchema{}}
 	case table == "auth" && engines.Methods[name] != nil:
 		return TypeSchemas{authTuneSchema, pathSchemas(engines.Methods[name])}
 	case table == "mounts" && engines.Secrets[name] != nil:

@@ -54,6 +54,7 @@ func (r *run) compareState() error {
 		r.model.audits.compare(r.machine.Audit()),
 		r.model.mounts.compare(r.machine),
 		r.model.rates.compare(r.machine),
+		r.model.catalog.compare(r.machine),
 		r.model.compareSecrets(r.machine),
 		r.model.leases.compare(r.machine, r.model.at),
 		r.model.certificates.compare(r.machine, r.model.at),

@@ -140,6 +140,9 @@ func (g *generator) plain() fsm.Command {
 	if g.r.IntN(200) == 0 || g.raised && g.r.IntN(25) == 0 {
 		return g.rateQuotaCommand()
 	}
+	if g.r.IntN(400) == 0 || g.raised && g.r.IntN(40) == 0 {
+		return g.catalogCommand()
+	}
 	if g.r.IntN(100) == 0 || g.raised && g.r.IntN(8) == 0 {
 		return g.delegationCommand()
 	}

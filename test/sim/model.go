@@ -27,6 +27,7 @@ type model struct {
 	identities identityModel
 	secrets    secretModel
 	rates      rateQuotaModel
+	catalog    catalogModel
 	mfa        mfaModel
 
 	certificates certificateModel
@@ -53,6 +54,7 @@ func newModel() *model {
 		filters: filterModel{locks: map[string]fsm.Lock{}},
 
 		certificates: certificateModel{lists: map[[2]string]seenList{}},
+		catalog:      catalogModel{versions: map[string]modelPlugin{}},
 		imported:     map[token.Hash]bool{},
 	}
 }
@@ -245,6 +247,8 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 		*fsm.DeleteSecrets, *fsm.CopySecrets,
 		*fsm.ImportSecret:
 		return m.applySecrets(c), nil
+	case *fsm.RegisterPlugin, *fsm.DeregisterPlugin, *fsm.PinPlugin, *fsm.ReloadPlugins:
+		return m.applyCatalog(c), nil
 	case *fsm.PutRateQuota, *fsm.DeleteRateQuota:
 		return m.applyRateQuota(c), nil
 	case *fsm.PutLeaseQuota, *fsm.DeleteLeaseQuota:

@@ -20,6 +20,7 @@ type mount struct {
 	Name, Type, Description string
 	Tabs                    []*collection
 	CanDisable              bool
+	external                bool // a plugin serves it, even if a built-in type has the same name
 }
 
 // table holds the data of mounts or audit devices, by their path without the final slash.
@@ -86,6 +87,7 @@ func (a *area) findMount(c *page.Context) (*mount, error) {
 			a.prefix, m.Name)
 	}
 	m.Type, _ = data["type"].(string)
+	m.external = data["deprecation_status"] == nil && m.Type != tokenMount
 	m.Description, _ = data["description"].(string)
 	m.CanDisable = m.Type != tokenMount && c.Can(a.tableNeed(a.tablePath().JoinNested(m.Name), "delete"))
 	return m, nil
@@ -94,7 +96,11 @@ func (a *area) findMount(c *page.Context) (*mount, error) {
 // addTabs adds a collection for each schema of the mount's type.
 func (a *area) addTabs(c *page.Context, m *mount) error {
 	var schemas sysapi.TypeSchemas
-	if err := c.Read(page.Path(schemaPath, a.table, m.Type), nil, &schemas); err != nil {
+	kind := m.Type
+	if m.external {
+		kind = "plugin"
+	}
+	if err := c.Read(page.Path(schemaPath, a.table, kind), nil, &schemas); err != nil {
 		return err
 	}
 	for _, p := range schemas.Paths {
