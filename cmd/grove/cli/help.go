@@ -103,6 +103,13 @@ var examples = map[string]string{
 	"secrets move":    "grove secrets move database pg",
 	"secrets tune":    "grove secrets tune -max-lease-ttl=24h database",
 
+	"plugin deregister": "grove plugin deregister -version=v1.0.0 secret aws",
+	"plugin info":       "grove plugin info -version=v1.0.0 secret aws",
+	"plugin list":       "grove plugin list secret",
+	"plugin register":   "grove plugin register -sha256=$SUM -command=aws-1.0.0 -version=v1.0.0 secret aws",
+	"plugin reload":     "grove plugin reload -plugin=aws",
+	"plugin status":     "grove plugin status",
+
 	"identity add-team":      "grove identity add-team sales -issuer=Example",
 	"identity add-person":    "grove identity add-person amy -group=team -passcodes=app",
 	"identity alias add":     "grove identity alias add amy ldap amy.adams",

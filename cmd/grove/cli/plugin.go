@@ -19,23 +19,25 @@ import (
 
 const pluginCatalogPath = "sys/plugins/catalog"
 
-func newPlugin(env *process.Env) *cobra.Command {
-	return group("plugin", "Register and reload the plugins of Vault and OpenBao",
-		newPluginRegister(env), newPluginDeregister(env), newPluginInfo(env), newPluginList(env), newPluginReload(env),
-		clientCommand(env, "status", "List the registered plugins with the mounts that use them", cobra.NoArgs, showPluginStatus),
-		unsupportedPluginCommand("reload-status", "a reload is replicated, and reaches every node. "+
-			"`grove operator diagnose` names the nodes that cannot run a plugin"),
-		unsupportedPluginCommand("runtime", "Grove runs a plugin as a child process, and has no container runtimes"),
-		unsupportedPluginCommand("init", "Grove downloads no plugins. Copy the binaries into plugin_directory"))
+// missingPluginCommands explains the commands of Vault and OpenBao that Grove lacks.
+var missingPluginCommands = map[string]string{
+	"reload-status": "a reload reaches every node, and `grove operator diagnose` names those that cannot run a plugin",
+	"runtime":       "Grove runs a plugin as a child process, and has no container runtimes",
+	"init":          "Grove downloads no plugins, so copy the binaries into plugin_directory",
 }
 
-// unsupportedPluginCommand explains a command of Vault or OpenBao, whatever its flags are.
-func unsupportedPluginCommand(name, reason string) *cobra.Command {
-	return &cobra.Command{
-		Use: name, Short: "Not supported", Long: "This command only fails, because " + reason + ".", Hidden: true,
-		DisableFlagParsing: true,
-		RunE:               func(*cobra.Command, []string) error { return fmt.Errorf("there is no `plugin %s`: %s", name, reason) },
+func newPlugin(env *process.Env) *cobra.Command {
+	c := group("plugin", "Register and reload the plugins of Vault and OpenBao",
+		newPluginRegister(env), newPluginDeregister(env), newPluginInfo(env), newPluginList(env), newPluginReload(env),
+		clientCommand(env, "status", "List the registered plugins with the mounts that use them", cobra.NoArgs, showPluginStatus))
+	c.FParseErrWhitelist.UnknownFlags = true // those of the missing commands
+	c.Args = func(_ *cobra.Command, args []string) error {
+		if len(args) > 0 && missingPluginCommands[args[0]] != "" {
+			return fmt.Errorf("there is no `plugin %s`: %s", args[0], missingPluginCommands[args[0]])
+		}
+		return nil
 	}
+	return c
 }
 
 func checkPluginType(typ string) error {
@@ -166,7 +168,8 @@ func (s *session) printPlugins(data map[string]any, typ string, detailed bool) e
 	all, _ := data["detailed"].([]any)
 	listed := []any{}
 	for _, entry := range all {
-		if p, _ := entry.(map[string]any); typ == "" || p["type"] == typ {
+		if p, ok := entry.(map[string]any); ok && (typ == "" || p["type"] == typ) {
+			p["sha256"], _ = p["sha256"].(string) // a built-in engine has none
 			listed = append(listed, entry)
 		}
 	}
