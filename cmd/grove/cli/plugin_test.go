@@ -11,7 +11,7 @@ func TestPluginCommands(t *testing.T) {
 		{"type":"auth","name":"radius","version":"v1.0.0","sha256":"ab12"}]}}`))
 	vars := map[string]string{"VAULT_ADDR": f.URL, "VAULT_TOKEN": "root", "HOME": t.TempDir()}
 	for _, c := range []struct{ args, request, body, out string }{
-		{"plugin register -sha256=ab -args=a -args=b,c -env=A=b,c auth radius", "PUT /v1/sys/plugins/catalog/auth/radius", `"args":["a","b","c"],"command":"radius","download":false,"env":["A=b,c"]`, "Registered plugin: radius"},
+		{"plugin register -sha256=ab -args=a -args=b,c -env=A=b,c auth radius", "PUT /v1/sys/plugins/catalog/auth/radius", `"args":["a","b,c"],"command":"radius","download":false,"env":["A=b,c"]`, "Registered plugin: radius"},
 		{"plugin register -sha256=ab -command=file radius", "PUT /v1/sys/plugins/catalog/radius", `"command":"file"`, "Registered"},
 		{"plugin deregister -version=v1.0.0 auth radius", "DELETE /v1/sys/plugins/catalog/auth/radius?version=v1.0.0", "", "Deregistered"},
 		{"plugin info -field=command auth radius", "GET /v1/sys/plugins/catalog/auth/radius", "", "file"},

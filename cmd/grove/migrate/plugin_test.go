@@ -140,14 +140,14 @@ func TestWhatAPluginRefusesOrDropsIsADifference(t *testing.T) {
 func TestConnectionsNameTheirPlugins(t *testing.T) {
 	p := newPair(t)
 	p.writeOld("sys/mounts/db", obj{"type": "database"})
-	p.set("db/config/", "keys", []string{"a", "b", "c"})
+	p.set("db/config", "keys", []string{"a", "b", "c"})
 	for name, plugin := range map[string]string{"a": "cassandra", "b": "mssql", "c": "mysql"} {
 		p.set("db/config/"+name, "plugin_name", plugin+"-database-plugin")
 	}
 	p.Apply(registration(catalog.Database, "mssql-database-plugin", ""))
 	manual := p.copyExactly().Manual
 	wantMention(t, manual, "plugins/database/cassandra", "catalog has mssql-database-plugin")
-	if len(manual) != 3 {
-		t.Errorf("got %+v, want notes of the mount and of two connections", manual)
+	if len(manual) != 4 {
+		t.Errorf("got %+v, want notes of sys/grove, the mount and two connections", manual)
 	}
 }

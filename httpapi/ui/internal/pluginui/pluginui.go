@@ -23,7 +23,7 @@ func Family() page.Family {
 	return page.Family{
 		Name: "plugins", Files: files,
 		Links: []page.Link{{
-			Group: page.OperationsGroup, Label: "Plugins", URL: pluginsURL, Icon: "engine",
+			Group: page.SecretsGroup, Label: "Plugins", URL: pluginsURL, Icon: "engine",
 			Needs: page.Need(pluginsPath, "read", "sudo"),
 		}},
 		Routes: []page.Route{{Path: pluginsURL, Get: showCatalog}},
