@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -154,6 +155,8 @@ type Request struct {
 	Memo   *Memo     // see Once; may be nil
 	// Outside supplies every connection and every file of the node. nil stands for the node's own.
 	Outside *remote.Outside
+	// Plugins returns the catalog of external plugins on the local replica. It may be nil.
+	Plugins func() catalog.Table
 	// PasswordPolicy returns the named policy from sys/policies/password, or nil if there is none.
 	PasswordPolicy func(name string) (*password.Policy, error)
 	// HasLeasesBefore reports whether the mount has leases issued before a time, including those
@@ -225,7 +228,9 @@ type Response struct {
 	Warnings []string
 	// Advice are warnings for a header. Unlike Warnings, they leave a 204 as it is.
 	Advice []string
-	Status int // 0: 200, or 204 without data
+	// UsedAllFields drops the warning about undeclared fields, because the handler has read them from Client.Sent.
+	UsedAllFields bool
+	Status        int // 0: 200, or 204 without data
 	// Then runs as a separate transaction after the handler's writes are replicated, and its result
 	// replaces this response. Use it to store a value, such as a new password, before changing an
 	// external system, or to keep the writes of a refused request. If the node crashes before Then

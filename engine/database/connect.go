@@ -31,9 +31,9 @@ func (d *backend) load(rq *engine.Request, name string) (*database, error) {
 }
 
 func (d *backend) open(rq *engine.Request, name string, c *config, a *account) (*database, error) {
-	p := d.plugins[c.Plugin]
-	if p == nil {
-		return nil, engine.Invalid("this server has no plugin %q, which connection %q uses", c.Plugin, name)
+	p, err := d.pluginOf(rq, name, c)
+	if err != nil {
+		return nil, err
 	}
 	return &database{
 		d: d, name: name, key: rq.Mount.UUID + "/" + name, plugin: p, outside: rq.Outside, config: c, account: a,
@@ -66,7 +66,7 @@ func (db *database) withPassword(password, purpose string, f func(Database) erro
 		return err
 	}
 	use := func(key string) error {
-		return db.d.pools.use(key, db.plugin, []any{db.config.Plugin, db.config.Resets}, c, f)
+		return db.d.pools.use(key, db.plugin, []any{db.config.Plugin, db.config.Resets, generationOf(db.plugin)}, c, f)
 	}
 	if db.worker {
 		return use(db.key + purpose + "/worker")

@@ -34,6 +34,9 @@ type config struct {
 	Generation int `json:"place,omitempty"`
 	// Later has the encrypted accounts that a restore has replaced, until the next save; see keepRootPasswords.
 	Later [][]byte `json:"later,omitempty"`
+	// External is true if Plugin and PluginVersion name a registration in the catalog, and not a built-in plugin.
+	External      bool   `json:"external,omitempty"`
+	PluginVersion string `json:"plugin_version,omitempty"`
 }
 
 func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }
@@ -86,7 +89,7 @@ func (d *backend) readConfig(_ context.Context, rq *engine.Request) (*engine.Res
 		return nil, err
 	}
 	return &engine.Response{Data: map[string]any{
-		"plugin_name": c.Plugin, "plugin_version": "", "allowed_roles": engine.OrEmpty(c.AllowedRoles),
+		"plugin_name": c.Plugin, "plugin_version": c.PluginVersion, "allowed_roles": engine.OrEmpty(c.AllowedRoles),
 		"connection_details": details, "password_policy": c.PasswordPolicy,
 		"root_credentials_rotate_statements": engine.OrEmpty(c.Rotation), "verify_connection": !c.Unverified,
 	}}, nil
@@ -100,6 +103,11 @@ func (d *backend) details(c *config, a *account) (map[string]any, error) {
 	}
 	if c.UsernameTemplate != "" {
 		details["username_template"] = c.UsernameTemplate
+	}
+	if c.External {
+		v, err := a.sentValues()
+		maps.Copy(details, redactFields(v))
+		return details, err
 	}
 	p := d.plugins[c.Plugin]
 	if p == nil {
@@ -153,18 +161,22 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	if err != nil {
 		return nil, err
 	}
+	p, err := d.pluginOf(rq, name, c)
+	if err != nil {
+		return nil, err
+	}
 	verify := func() error {
 		if len(a.Candidates) > 0 && !c.Unverified {
-			return a.chooseCandidate(ctx, rq.Outside, d.plugins[c.Plugin])
+			return a.chooseCandidate(ctx, rq.Outside, p)
 		}
-		return a.verify(ctx, rq.Outside, d.plugins[c.Plugin], !c.Unverified)
+		return a.verify(ctx, rq.Outside, p, !c.Unverified)
 	}
 	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.
 	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
 		return nil, err
 	}
-	rs := &engine.Response{Warnings: warnings}
+	rs := &engine.Response{Warnings: warnings, UsedAllFields: c.External}
 	moved := exists && before != a.databaseID(c)
 	if moved {
 		rs.Warnings = append(rs.Warnings,
@@ -187,7 +199,11 @@ func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]str
 	if err != nil {
 		return nil, err
 	}
-	engine.Set(rq.Values, "plugin_name", &c.Plugin)
+	more, err := d.choosePlugin(rq, c)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, more...)
 	engine.Set(rq.Values, "allowed_roles", &c.AllowedRoles)
 	engine.Set(rq.Values, "root_rotation_statements", &c.Rotation)
 	if rq.Has("verify_connection") {
@@ -199,10 +215,13 @@ func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]str
 	} else if rq.Has("username") {
 		a.Candidates = slices.DeleteFunc(a.Candidates, func(login candidate) bool { return login.Username != a.Username })
 	}
-	p := d.plugins[c.Plugin]
-	if p == nil {
-		return nil, engine.Invalid("plugin_name %q is unknown: want one of %s",
-			c.Plugin, strings.Join(d.pluginNames(), ", "))
+	if c.External {
+		more, err := d.updateExternalValues(rq, a)
+		return append(warnings, more...), err
+	}
+	p, err := d.pluginOf(rq, nameOf(rq), c)
+	if err != nil {
+		return nil, err
 	}
 	if err := a.updateValues(rq, p.Fields().Kinds()); err != nil {
 		return nil, err

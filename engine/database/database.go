@@ -5,17 +5,19 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/folder"
+	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/remote"
 )
 
 // backend implements engine.LeaseEngine and engine.Periodic for all database mounts.
 type backend struct {
-	plugins    map[string]Plugin
+	plugins    map[string]Plugin // the built-in ones
+	runner     *plugin.Runner    // for those of the catalog
 	pools      pools
 	waitLimits waitLimits
 }
 
-// New returns the engine. The keys of plugins are the valid values of plugin_name.
+// New returns the engine. The keys of plugins are the values of plugin_name that need no registration.
 func New(plugins map[string]Plugin) engine.LeaseEngine {
 	return &backend{
 		plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now},

@@ -19,6 +19,11 @@
 // engine/registry, and run the tests of test/databasetest on a real server. The package postgresql
 // is the example.
 //
+// # External plugins
+//
+// A connection may instead name a plugin of the catalog; externalPlugin adapts it to Plugin. Every node runs
+// its own process of it. The engine still names each user first, and refuses a plugin that changes the name.
+//
 // # Passwords
 //
 // A password changes in three steps: the new one is stored next to the old one, set in the

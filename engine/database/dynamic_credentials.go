@@ -71,6 +71,9 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 	if user.Username, err = db.config.newUsername(rq, name, db.usernameLength()); err != nil {
 		return nil, err
 	}
+	if external, ok := db.plugin.(*externalPlugin); ok && db.config.UsernameTemplate == "" {
+		user.Username = external.nameRule().apply(user.Username)
+	}
 	password, err := db.config.newPassword(rq)
 	if err != nil {
 		return nil, err
@@ -83,7 +86,7 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 		Data: map[string]any{"username": user.Username, "password": password},
 		Secret: &engine.Secret{TTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Internal: user,
 			Make: func(ctx context.Context, until time.Time) error {
-				u := User{Name: user.Username, Password: password, Expires: until.Add(expiryGrace)}
+				u := User{Name: user.Username, Password: password, Expires: until.Add(expiryGrace), roleName: name, role: r}
 				return db.do(ctx, func(x Database) error { return x.Create(ctx, u, r.Creation) })
 			}},
 	}, nil

@@ -75,6 +75,7 @@ var connectionSchema = engine.Schema{
 				Help:   "Statements that change the password of the account."},
 		}},
 	},
+	Compat: engine.Fields{"plugin_version": engine.Text},
 	Actions: []engine.Action{
 		{Title: "Reset sessions", Result: "Reset the sessions", Pattern: "reset/{name}", Write: true,
 			Help: "Every node closes its connections to the database and opens new ones."},

@@ -69,4 +69,8 @@ type Users interface {
 type User struct {
 	Name, Password string
 	Expires        time.Time
+
+	// External plugins need more of the role than its creation statements.
+	roleName string
+	role     *role
 }

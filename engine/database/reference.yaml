@@ -13,7 +13,9 @@ routes:
       change the password later.
     parameters:
       name: (example main) The name of the connection.
-      plugin_name: The kind of database. Use the plugin for MySQL for MariaDB too.
+      plugin_name: The kind of database. Use the plugin for MySQL for MariaDB too. It may also name a
+        [registered plugin](../plugins.md#database-plugins), which gets all other parameters as they are sent.
+      plugin_version: The version of a registered plugin. A write without it keeps the present one.
     errors:
       400: The database refuses the account, or a parameter belongs to another plugin.
     example:
@@ -34,7 +36,7 @@ routes:
       verify_connection: (boolean) Whether a write logs in to the database first.
       password_policy: (string) The name of the password policy, or an empty text.
       root_credentials_rotate_statements: (list of string) The `root_rotation_statements`.
-      plugin_version: (string) It is always empty.
+      plugin_version: (string) The version of a registered plugin, or an empty text.
 
   - route: LIST config
     summary: Lists the connections.
@@ -61,7 +63,7 @@ routes:
     summary: Creates or changes a role.
     parameters:
       name: (example reader) The name of the role.
-      rollback_statements: They are stored but never run, because a failed creation is revoked.
+      rollback_statements: Only registered plugins get them. The built-in ones revoke a failed creation.
     example:
       db_name: main
       creation_statements:

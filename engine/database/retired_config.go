@@ -143,6 +143,10 @@ func (d *backend) loadRetired(
 	if err != nil {
 		return nil, nil, err
 	}
+	if c, _ := engine.LoadOrNil(rq.Storage, configPrefix+name, &config{}); c != nil && c.External && retired.External &&
+		c.Plugin == retired.Plugin {
+		retired.PluginVersion = c.PluginVersion // the earlier version may no longer be registered
+	}
 	if original, err = d.open(rq, name, &retired.config, a); err != nil {
 		return nil, nil, err
 	}

@@ -89,9 +89,14 @@ func decodeAs[T any](text []byte) (any, error) {
 }
 
 // connection returns the argument for Plugin.Open.
-func (a *account) connection(outside *remote.Outside, p Plugin, password string) (*Connection, error) {
-	v, err := a.decode(p.Fields().Kinds())
-	return &Connection{Username: a.Username, Password: password, Values: v, Outside: outside}, err
+func (a *account) connection(outside *remote.Outside, p Plugin, password string) (c *Connection, err error) {
+	c = &Connection{Username: a.Username, Password: password, Outside: outside}
+	if _, external := p.(*externalPlugin); external {
+		c.Values, err = a.sentValues()
+	} else {
+		c.Values, err = a.decode(p.Fields().Kinds())
+	}
+	return c, err
 }
 
 // verify checks that the plugin accepts the settings and, if ping is set, that a login succeeds.
@@ -105,21 +110,24 @@ func (a *account) verify(ctx context.Context, outside *remote.Outside, p Plugin,
 		return err
 	}
 	defer db.Close()
-	if !ping {
-		return nil
+	if ping {
+		return db.Ping(ctx)
 	}
-	return db.Ping(ctx)
+	if external, ok := db.(*externalDatabase); ok {
+		return external.validate(ctx)
+	}
+	return nil
 }
 
 // serverID identifies the server of a connection, regardless of the database.
 func (a *account) serverID(c *config) string {
 	host, _, _ := strings.Cut(a.address(), "/")
-	return fmt.Sprintf("%s %s %s %s", c.Plugin, host, a.Values["host"], a.Values["port"])
+	return fmt.Sprintf("%s %s %s %s", c.Plugin, host, a.Values["host"], a.Values["port"]) + a.otherAddresses()
 }
 
 // databaseID identifies the server and database of a connection.
 func (a *account) databaseID(c *config) string {
-	return fmt.Sprintf("%s %s %s %s", c.Plugin, a.address(), a.Values["host"], a.Values["port"])
+	return fmt.Sprintf("%s %s %s %s", c.Plugin, a.address(), a.Values["host"], a.Values["port"]) + a.otherAddresses()
 }
 
 // address returns the host and database from connection_url, without credentials and options.

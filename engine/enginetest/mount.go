@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -39,8 +40,11 @@ type TestMount struct {
 	Locked   map[string]bool // locked-out aliases
 	Sealer   engine.Sealer
 	Outside  *remote.Outside
+	Plugins  catalog.Table
 	Policies map[string]string // password policies
 	Last     *engine.Tx        // the transaction of the last request
+	// SendsAll puts the values of a request into Client.Sent too, including undeclared ones.
+	SendsAll bool
 	// DisplayName and Identity describe the caller.
 	DisplayName  string
 	Identity     Identity
@@ -69,6 +73,7 @@ func (m *TestMount) Request(op engine.Operation, path string, v engine.Values) *
 		Sealer: m.Sealer, Outside: m.Outside, Certificates: engine.NewCertificates(m.Certificates, m.Now),
 		Mount:      engine.Mount{Path: "auth/ci/", UUID: "mount-1", DefaultTTL: time.Hour, MaxTTL: 24 * time.Hour},
 		Locked:     func(alias string) bool { return m.Locked[alias] },
+		Plugins:    func() catalog.Table { return m.Plugins },
 		LeaseAlive: func(string) (bool, error) { return true, nil },
 		PasswordPolicy: func(name string) (*password.Policy, error) {
 			if text, ok := m.Policies[name]; ok {
@@ -100,7 +105,11 @@ func (m *TestMount) DoIn(
 				vars[name] = x
 			}
 		}
-		return m.Serve(ctx, m.Request(op, path, vars), p.Ops[op])
+		rq := m.Request(op, path, vars)
+		if m.SendsAll {
+			rq.Client.Sent = v
+		}
+		return m.Serve(ctx, rq, p.Ops[op])
 	}
 	m.Fatalf("no handler for operation %d at %q", op, path)
 	return nil, nil

@@ -208,7 +208,7 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 	return &engine.Request{
 		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{}, Sealer: w.cfg.Sealer,
-		Rand: w.cfg.Rand, Outside: w.cfg.Outside,
+		Rand: w.cfg.Rand, Outside: w.cfg.Outside, Plugins: engine.CatalogOf(s),
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
 			MaxTTL: mt.MaxTTL, Restored: restored,

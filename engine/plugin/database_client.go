@@ -48,6 +48,16 @@ func (r *Runner) DatabaseClient(b Binary, config json.RawMessage) (*DatabaseClie
 	return c, nil
 }
 
+// Start waits until the plugin runs. It is cheap while the plugin runs.
+func (c *DatabaseClient) Start(ctx context.Context) error {
+	return c.withHost(ctx, func(host *databaseHost) error {
+		if _, err := host.awaitProcess(ctx); err != nil {
+			return err
+		}
+		return nil
+	})
+}
+
 // Verify lets the plugin check the configuration and, if login is set, log in to the database anew.
 func (c *DatabaseClient) Verify(ctx context.Context, login bool) error {
 	return c.call(ctx, func(ctx context.Context, p *process) error {
@@ -135,6 +145,15 @@ func (c *DatabaseClient) initialize(ctx context.Context, p *process, login bool)
 }
 
 func (c *DatabaseClient) call(ctx context.Context, rpc func(context.Context, *process) error) error {
+	err := c.withHost(ctx, func(host *databaseHost) error { return host.call(ctx, rpc) })
+	if _, known := errors.AsType[*Error](err); err != nil && !known {
+		return &Refusal{Status: http.StatusInternalServerError, Text: status.Convert(err).Message()}
+	}
+	return err
+}
+
+// withHost keeps the client attached to its host while f runs.
+func (c *DatabaseClient) withHost(ctx context.Context, f func(*databaseHost) error) error {
 	if !c.enter() {
 		return c.binary.errorf(Closed, "")
 	}
@@ -145,13 +164,10 @@ func (c *DatabaseClient) call(ctx context.Context, rpc func(context.Context, *pr
 		host = c.host
 		return err
 	})
-	if err == nil {
-		err = host.call(ctx, rpc)
+	if err != nil {
+		return err
 	}
-	if _, known := errors.AsType[*Error](err); err != nil && !known {
-		return &Refusal{Status: http.StatusInternalServerError, Text: status.Convert(err).Message()}
-	}
-	return err
+	return f(host)
 }
 
 // attach finds a host for the client. It keeps a host that fails to start, so that its pauses apply.

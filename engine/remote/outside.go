@@ -28,6 +28,9 @@ type Outside struct {
 	// uses the proxy variables, and DialFunc sees only the address of the proxy. The driver of
 	// PostgreSQL cannot work without this right.
 	Ambient bool
+	// Plugins lets the mount run the plugins of the catalog. They are programs with all rights of the node, which
+	// none of the other fields restricts.
+	Plugins bool
 }
 
 // Node returns a new Outside with all rights of the node. A supplier may narrow it before its first use.
@@ -36,7 +39,7 @@ func Node() *Outside {
 		DialFunc: func(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
 			return d.DialContext(ctx, network, address)
 		},
-		LookupHostFunc: net.DefaultResolver.LookupHost, ReadFileFunc: os.ReadFile, Ambient: true,
+		LookupHostFunc: net.DefaultResolver.LookupHost, ReadFileFunc: os.ReadFile, Ambient: true, Plugins: true,
 	}
 }
 
@@ -85,3 +88,9 @@ func (o *Outside) ReadFile(name string) ([]byte, error) {
 
 // AllowsAmbient reports whether a library may read the node's environment and files by itself.
 func (o *Outside) AllowsAmbient() bool { return o.orNode().Ambient }
+
+// AllowsPlugins reports whether the mount may run external plugins. That needs every other right too.
+func (o *Outside) AllowsPlugins() bool {
+	o = o.orNode()
+	return o.Plugins && o.Ambient && o.DialFunc != nil && o.ReadFileFunc != nil
+}

@@ -259,7 +259,7 @@ func (w *Worker) request(s Store, r *fsm.LeaseRevocation) (rq *engine.Request, s
 	return &engine.Request{
 		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{},
-		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: w.cfg.Outside,
+		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: w.cfg.Outside, Plugins: engine.CatalogOf(s),
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,
 		},

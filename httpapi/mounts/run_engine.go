@@ -32,6 +32,9 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	if rs == nil {
 		rs = &engine.Response{}
 	}
+	if rs.UsedAllFields {
+		rq.Outcome.IgnoredFields = nil
+	}
 	addWarnings(rq, rs)
 	written := call.Storage.Written()
 	writes := written || rq.Op == acl.Update || rq.Op == acl.Create || rq.Op == acl.Delete || rq.Op == acl.Patch

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -42,6 +43,7 @@ func Request(rq *request.Context) *engine.Request {
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
 			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers, Deadlines: rq, Outside: rq.Node.Engines.Outside,
+			Plugins: h.plugins,
 		}
 		s.Request.Client.TLS, s.Request.Client.Forwarded = request.ClientTLS(rq.Input.HTTP)
 	}
@@ -96,6 +98,11 @@ type callbacks struct{ rq *request.Context }
 // waitForCPU waits for a slot for CPU-intensive work.
 func (c callbacks) waitForCPU(ctx context.Context) (release func(), err error) {
 	return c.rq.Pacer().AwaitCPU(ctx, engine.ShortWork)
+}
+
+func (c callbacks) plugins() (t catalog.Table) {
+	c.rq.Scope().View(func(v fsm.ScopeView) { t = v.Plugins() })
+	return t
 }
 
 func (c callbacks) lockedOut(alias string) bool { return LockedOut(c.rq, alias) }

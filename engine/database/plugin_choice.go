@@ -1,0 +1,71 @@
+package database
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/fsm/catalog"
+)
+
+// HostPlugins lets the engine from New run the plugins of the catalog. Call it before the first request.
+func HostPlugins(e engine.LeaseEngine, r *plugin.Runner) { e.(*backend).runner = r }
+
+func catalogOf(rq *engine.Request) catalog.Table {
+	if rq.Plugins == nil {
+		return catalog.Table{}
+	}
+	return rq.Plugins()
+}
+
+// choosePlugin applies plugin_name and plugin_version. Tools repeat the name in every write, so only another
+// name or an explicit version moves a connection between a built-in plugin and a registered one.
+func (d *backend) choosePlugin(rq *engine.Request, c *config) (warnings []string, err error) {
+	name, version := c.Plugin, rq.Text("plugin_version")
+	engine.Set(rq.Values, "plugin_name", &name)
+	builtins := strings.Join(d.pluginNames(), ", ")
+	same, builtin := name == c.Plugin, d.plugins[name] != nil
+	switch {
+	case name == "":
+		return nil, engine.Invalid("plugin_name is missing: want one of %s, or a registered plugin", builtins)
+	case same && version == "" && (!c.External || !rq.Has("plugin_version")):
+		return nil, nil
+	case same && version == "":
+		builtin = false
+	}
+	p, external, err := catalogOf(rq).Select(catalog.Database, name, version, builtin)
+	if errors.Is(err, catalog.ErrNotFound) {
+		return nil, engine.Invalid("%.300v; want one of %s, or register it with `grove plugin register`", err, builtins)
+	} else if err != nil {
+		return nil, engine.Invalid("%v", err)
+	}
+	if external && builtin && version == "" {
+		warnings = []string{fmt.Sprintf("the connection uses the registered %s instead of the built-in one", p.Ref)}
+	}
+	c.Plugin, c.External, c.PluginVersion = name, external, p.Version
+	return warnings, nil
+}
+
+// pluginOf returns the plugin that serves the named connection.
+func (d *backend) pluginOf(rq *engine.Request, name string, c *config) (Plugin, error) {
+	if !c.External {
+		if p := d.plugins[c.Plugin]; p != nil {
+			return p, nil
+		}
+		return nil, engine.Invalid("this server has no plugin %q, which connection %q uses", c.Plugin, name)
+	}
+	if !rq.Outside.AllowsPlugins() {
+		return nil, engine.Invalid("this mount may not run plugin %q, which has all rights of the node: "+
+			"use one of %s", c.Plugin, strings.Join(d.pluginNames(), ", "))
+	}
+	table := catalogOf(rq)
+	registration, err := table.Resolve(catalog.Ref{Type: catalog.Database, Name: c.Plugin, Version: c.PluginVersion})
+	if err != nil {
+		return nil, engine.Unreachable("connection %q: %v", name, err)
+	}
+	binary, err := plugin.BinaryOf(registration, rq.Sealer)
+	binary.Generation = table.Generation(registration, rq.Mount.UUID)
+	return &externalPlugin{runner: d.runner, binary: binary}, err
+}
