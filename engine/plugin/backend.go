@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/openbao/openbao/sdk/v2/logical"
 	"github.com/openbao/openbao/sdk/v2/plugin/pb"
 	"google.golang.org/grpc/codes"
@@ -53,7 +54,7 @@ func (r *Runner) Backend(c BackendConfig) *Backend {
 		if p.description.Kind != c.Kind {
 			return wrongKind(p.description.Kind, c.Kind)
 		}
-		return initializeBackend(withInstance(p.ctx, c.UUID), p)
+		return initializeBackend(withInstance(p.ctx, c.UUID), p, r.cfg.Logger.With("plugin", c.Binary.label(), "mount", c.Mount))
 	})}
 }
 
@@ -95,14 +96,18 @@ func setUpBackend(p *process, c *BackendConfig, serverVersion string) error {
 	return nil
 }
 
-func initializeBackend(ctx context.Context, p *process) error {
+// initializeBackend lets the instance load its state. If the storage failed meanwhile, a new process must try
+// again. After any other error the plugin serves, as in Vault, so that an operator can correct its configuration.
+func initializeBackend(ctx context.Context, p *process, log hclog.Logger) error {
 	switch reply, err := pb.NewBackendClient(p.conn).Initialize(ctx, &pb.InitializeArgs{}); {
 	case status.Code(err) == codes.Unimplemented:
 		return nil
 	case err != nil:
 		return err
+	case p.storageFailed.Load():
+		return errors.New("its storage was unavailable")
 	case reply.Err != nil:
-		return errors.New(reply.Err.ErrMsg)
+		log.Error("a plugin failed to initialize: check the configuration of its mount", "error", reply.Err.ErrMsg)
 	}
 	return nil
 }

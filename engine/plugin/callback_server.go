@@ -29,7 +29,7 @@ func serveCallbacks(p *process, c *BackendConfig, serverVersion string) (brokerI
 		grpc.Creds(credentials.NewTLS(p.tls)), grpc.MaxRecvMsgSize(maxMessage), grpc.MaxConcurrentStreams(maxCallbacks),
 		grpc.WaitForHandlers(true), grpc.UnaryInterceptor(detachCallback), grpc.UnknownServiceHandler(answerVaultCall),
 	)
-	pb.RegisterStorageServer(server, &storageServer{storage: c.Storage})
+	pb.RegisterStorageServer(server, &storageServer{storage: c.Storage, failed: &p.storageFailed})
 	pb.RegisterSystemViewServer(server, &systemServer{system: c.System, version: serverVersion})
 	served := make(chan struct{})
 	go func() {

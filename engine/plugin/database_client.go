@@ -12,12 +12,12 @@ import (
 	dbpb "github.com/openbao/openbao/sdk/v2/database/dbplugin/v5/proto"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/structpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // DatabaseClient is one configured instance of a database plugin. It gets a process at its first call, and
 // gives that up after five minutes without calls. Its methods are safe for concurrent use, and fail with
-// a *Refusal or an *Error. The text of a Refusal may contain secrets.
+// a *Refusal or an *Error. The text of a Refusal may contain secrets. If this node lacks the binary, one of
+// its Peers makes the calls.
 type DatabaseClient struct {
 	runner   *Runner
 	binary   Binary
@@ -34,6 +34,9 @@ type DatabaseClient struct {
 	calls     int
 	closed    bool
 	idleTimer *time.Timer
+
+	onIdle func() // may be nil
+	relay  relay
 }
 
 // DatabaseClient returns a client with the connection's fields in config, a JSON object. It starts nothing
@@ -41,83 +44,12 @@ type DatabaseClient struct {
 func (r *Runner) DatabaseClient(b Binary, config json.RawMessage) (*DatabaseClient, error) {
 	c := &DatabaseClient{
 		runner: r.orEmpty(), binary: b, config: &structpb.Struct{}, instance: rand.Text(), turn: make(chan struct{}, 1),
+		relay: relay{config: config},
 	}
 	if c.config.UnmarshalJSON(config) != nil { // its error could quote a secret
 		return nil, &Refusal{Status: http.StatusBadRequest, Text: "a field of the connection cannot be sent to the plugin"}
 	}
 	return c, nil
-}
-
-// Start waits until the plugin runs. It is cheap while the plugin runs.
-func (c *DatabaseClient) Start(ctx context.Context) error {
-	return c.withHost(ctx, func(host *databaseHost) error {
-		if _, err := host.awaitProcess(ctx); err != nil {
-			return err
-		}
-		return nil
-	})
-}
-
-// Verify lets the plugin check the configuration and, if login is set, log in to the database anew.
-func (c *DatabaseClient) Verify(ctx context.Context, login bool) error {
-	return c.call(ctx, func(ctx context.Context, p *process) error {
-		instance := rand.Text() // plugins do not expect a second Initialize, so it gets an instance of its own
-		if p.multiplexed {
-			defer closeInstance(p, instance)
-		}
-		return c.initialize(withInstance(ctx, instance), p, login)
-	})
-}
-
-// NewUser describes a user to create.
-type NewUser struct {
-	DisplayName, Role    string // for the plugin's username_template
-	Password             string
-	Expires              time.Time
-	Statements, Rollback []string
-}
-
-// CreateUser creates a user, and returns the name that the plugin has given it.
-func (c *DatabaseClient) CreateUser(ctx context.Context, u NewUser) (name string, err error) {
-	err = c.callInstance(ctx, func(ctx context.Context, client dbpb.DatabaseClient) error {
-		reply, err := client.NewUser(ctx, &dbpb.NewUserRequest{
-			UsernameConfig: &dbpb.UsernameConfig{DisplayName: u.DisplayName, RoleName: u.Role},
-			Password:       u.Password, Expiration: timestamppb.New(u.Expires),
-			Statements: &dbpb.Statements{Commands: u.Statements}, RollbackStatements: &dbpb.Statements{Commands: u.Rollback},
-		})
-		name = reply.GetUsername()
-		return err
-	})
-	return name, err
-}
-
-// SetExpiry changes the time until which a user can log in.
-func (c *DatabaseClient) SetExpiry(ctx context.Context, name string, until time.Time, statements []string) error {
-	return c.updateUser(ctx, &dbpb.UpdateUserRequest{Username: name, Expiration: &dbpb.ChangeExpiration{
-		NewExpiration: timestamppb.New(until), Statements: &dbpb.Statements{Commands: statements},
-	}})
-}
-
-// SetPassword changes the password of a user.
-func (c *DatabaseClient) SetPassword(ctx context.Context, name, password string, statements []string) error {
-	return c.updateUser(ctx, &dbpb.UpdateUserRequest{Username: name, Password: &dbpb.ChangePassword{
-		NewPassword: password, Statements: &dbpb.Statements{Commands: statements},
-	}})
-}
-
-func (c *DatabaseClient) updateUser(ctx context.Context, rq *dbpb.UpdateUserRequest) error {
-	return c.callInstance(ctx, func(ctx context.Context, client dbpb.DatabaseClient) error {
-		_, err := client.UpdateUser(ctx, rq)
-		return err
-	})
-}
-
-// DeleteUser removes a user. Some plugins refuse if the user does not exist.
-func (c *DatabaseClient) DeleteUser(ctx context.Context, name string, statements []string) error {
-	return c.callInstance(ctx, func(ctx context.Context, client dbpb.DatabaseClient) error {
-		_, err := client.DeleteUser(ctx, &dbpb.DeleteUserRequest{Username: name, Statements: &dbpb.Statements{Commands: statements}})
-		return err
-	})
 }
 
 // callInstance is call for the client's own instance, which it creates in each new process.
@@ -224,6 +156,9 @@ func (c *DatabaseClient) detachIfIdle() {
 	c.mu.Lock()
 	idle := c.calls == 0
 	c.mu.Unlock()
+	if idle && c.onIdle != nil {
+		c.onIdle()
+	}
 	if !idle || c.host == nil {
 		return
 	}
@@ -242,6 +177,7 @@ func (c *DatabaseClient) Close() {
 	}
 	c.mu.Unlock()
 	c.detachIfIdle()
+	c.closeOnPeer()
 }
 
 func closeInstance(p *process, instance string) {

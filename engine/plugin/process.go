@@ -41,8 +41,9 @@ type process struct {
 	description Description // of a backend
 	multiplexed bool        // a database plugin serves several connections
 
-	suspect  atomic.Bool // the last health check had no answer
-	timeouts timeoutStreak
+	storageFailed atomic.Bool // a call of the plugin to its storage has failed
+	suspect       atomic.Bool // the last health check had no answer
+	timeouts      timeoutStreak
 }
 
 func newProcess(b Binary, l *limits) *process {

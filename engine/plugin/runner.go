@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -63,6 +64,8 @@ type Runner struct {
 	sums   sumCache
 	images imageCache
 	hosts  databaseHosts
+	peers  atomic.Pointer[Peers]
+	guests sync.Map // the clients that serve peers, by the instance of the peer's client
 
 	mu          sync.Mutex
 	closed      bool

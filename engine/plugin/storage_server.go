@@ -3,6 +3,7 @@ package plugin
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 
 	"github.com/openbao/openbao/sdk/v2/plugin/pb"
 )
@@ -22,6 +23,14 @@ type Storage interface {
 type storageServer struct {
 	pb.UnimplementedStorageServer
 	storage Storage
+	failed  *atomic.Bool
+}
+
+func (s *storageServer) report(err error) string {
+	if err != nil {
+		s.failed.Store(true)
+	}
+	return errorText(err)
 }
 
 func (*storageServer) IsTransactional(context.Context, *pb.Empty) (*pb.StorageIsTransactionalReply, error) {
@@ -31,17 +40,17 @@ func (*storageServer) IsTransactional(context.Context, *pb.Empty) (*pb.StorageIs
 func (s *storageServer) Get(ctx context.Context, args *pb.StorageGetArgs) (*pb.StorageGetReply, error) {
 	value, found, err := s.storage.Get(ctx, args.Key)
 	if err != nil || !found {
-		return &pb.StorageGetReply{Err: errorText(err)}, nil
+		return &pb.StorageGetReply{Err: s.report(err)}, nil
 	}
 	return &pb.StorageGetReply{Entry: &pb.StorageEntry{Key: args.Key, Value: value}}, nil
 }
 
 func (s *storageServer) Put(ctx context.Context, args *pb.StoragePutArgs) (*pb.StoragePutReply, error) {
-	return &pb.StoragePutReply{Err: errorText(s.storage.Put(ctx, args.Entry.GetKey(), args.Entry.GetValue()))}, nil
+	return &pb.StoragePutReply{Err: s.report(s.storage.Put(ctx, args.Entry.GetKey(), args.Entry.GetValue()))}, nil
 }
 
 func (s *storageServer) Delete(ctx context.Context, args *pb.StorageDeleteArgs) (*pb.StorageDeleteReply, error) {
-	return &pb.StorageDeleteReply{Err: errorText(s.storage.Delete(ctx, args.Key))}, nil
+	return &pb.StorageDeleteReply{Err: s.report(s.storage.Delete(ctx, args.Key))}, nil
 }
 
 func (s *storageServer) List(ctx context.Context, args *pb.StorageListArgs) (*pb.StorageListReply, error) {
@@ -50,7 +59,7 @@ func (s *storageServer) List(ctx context.Context, args *pb.StorageListArgs) (*pb
 
 func (s *storageServer) ListPage(ctx context.Context, args *pb.StorageListPageArgs) (*pb.StorageListReply, error) {
 	names, err := s.storage.List(ctx, args.Prefix, args.After, int(args.Limit))
-	return &pb.StorageListReply{Keys: names, Err: errorText(err)}, nil
+	return &pb.StorageListReply{Keys: names, Err: s.report(err)}, nil
 }
 
 // errorText returns the text for a reply. An error never gets the empty text, which means success.

@@ -2,10 +2,12 @@ package plugin_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -238,5 +240,31 @@ func TestProbe(t *testing.T) {
 		sum, _ := r.Sum(name)
 		_, err := r.Probe(t.Context(), plugin.Binary{Name: name, Command: name, SHA256: sum})
 		wantError(t, err, plugin.StartFailed, false)
+	}
+}
+
+// flakyStorage fails its first read.
+type flakyStorage struct {
+	plugin.MemoryStorage
+	failed atomic.Bool
+}
+
+func (s *flakyStorage) Get(ctx context.Context, key string) ([]byte, bool, error) {
+	if !s.failed.Swap(true) {
+		return nil, false, errors.New("no leader")
+	}
+	return s.MemoryStorage.Get(ctx, key)
+}
+
+func TestInitializationIsRepeatedOnlyAfterAFailureOfTheStorage(t *testing.T) {
+	t.Parallel()
+	r, binary := newRunner(t)
+	binary.Env = []string{"TESTPLUGIN_START=initialize"}
+	cfg := backendConfig(binary, plugin.Secret)
+	cfg.Storage = &flakyStorage{}
+	b := r.Backend(cfg)
+	poll.Until(t, "a process that serves", func() bool { _, err := b.Start(t.Context()); return err == nil })
+	if configure(t, b); r.Status()[0].Starts != 2 {
+		t.Errorf("got %+v, want two starts", r.Status())
 	}
 }

@@ -3,6 +3,7 @@
 // The plugin is built on OpenBao's SDK. Its first argument selects its type: "secret" (the default), "auth",
 // "database", or "database-single" for a database plugin that does not multiplex. It reports the version in
 // the variable TESTPLUGIN_VERSION. If TESTPLUGIN_START is "exit", "hang" or "refuse", it fails to start.
+// With "initialize" it reads its storage, and then reports that its initialization has failed.
 //
 // # The outside system
 //

@@ -51,11 +51,12 @@ func newBackend(kind logical.BackendType, conf *logical.BackendConfig) *backend 
 			path("fault", textFields("fault"), readOrWrite(onlyFault)),
 			path("log", fields{"text": {Type: framework.TypeString}, "count": {Type: framework.TypeInt}}, readOrWrite(writeLog)),
 		},
-		InitializeFunc: func(context.Context, *logical.InitializationRequest) error {
-			if b.initialized.Store(true); startFault == "refuse" {
-				return errors.New("told to refuse the start")
+		InitializeFunc: func(ctx context.Context, rq *logical.InitializationRequest) error {
+			if b.initialized.Store(true); startFault != "initialize" {
+				return nil
 			}
-			return nil
+			_, _ = rq.Storage.Get(ctx, "config")
+			return errors.New("told to fail the initialization")
 		},
 		PeriodicFunc: func(context.Context, *logical.Request) error { b.rollbacks.Add(1); return nil },
 		Invalidate:   func(context.Context, string) { b.invalidations.Add(1) },

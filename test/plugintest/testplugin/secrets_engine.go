@@ -21,6 +21,9 @@ type config struct {
 }
 
 func newSecretsEngine(ctx context.Context, conf *logical.BackendConfig) (logical.Backend, error) {
+	if startFault == "refuse" {
+		return nil, errors.New("told to refuse the start")
+	}
 	b := newBackend(logical.TypeLogical, conf)
 	creds := textFields("role", "fault")
 	creds["ttl"] = &framework.FieldSchema{Type: framework.TypeDurationSecond}
