@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/event"
+	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/engine/registry"
@@ -84,6 +85,7 @@ func startNode(c nodeConfig) (*instance, error) {
 	c.api.Engines.Outside = remote.Node()
 	c.api.Engines.Methods = registry.Methods()
 	c.api.Engines.Secrets, c.api.Engines.Leaseless = registry.SecretsEngines()
+	database.HostPlugins(c.api.Engines.Secrets["database"], in.plugins)
 	in.auditBroker = in.newAuditBroker(&c)
 	c.cluster.LeaderTask = in.leaderTasks(&c.api)
 	c.cluster.CanAudit = in.auditBroker.Works
