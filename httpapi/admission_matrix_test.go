@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/test/plugintest"
 )
 
 // The matrices state what each entrance does with a token in each state. A cell has four parts:
@@ -213,6 +214,33 @@ func TestAdmissionOfRoutes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestAdmissionAtAPlugin: the routes of a plugin's mount follow routeMatrix, too.
+func TestAdmissionAtAPlugin(t *testing.T) {
+	t.Parallel()
+	m, dir := parseMatrix(routeMatrix), t.TempDir()
+	binary := plugintest.Install(t, dir)
+	mountPlugin := func(s *apitest.Server) {
+		s.Post(rootID, "sys/plugins/catalog/secret/p", obj{"sha256": binary.SHA256, "command": binary.Command}).Want(204)
+		s.Post(rootID, "sys/mounts/p", obj{"type": "p"}).Want(204)
+	}
+	for state := range tokenStates {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			s := newMatrixServerWith(t, state, nil, matrixAddition{apitest.HostPlugins(t, dir), mountPlugin})
+			for _, r := range []*routeRequest{
+				{line: "GET p/echo"}, {line: "POST p/echo", body: "{}"}, {line: "DELETE p/echo"}, {line: "LIST p/data"},
+				{line: "GET p/admin", entrance: request.BySudo}, {line: "GET p/public/echo", entrance: request.Public},
+			} {
+				got := s.observe(func() *apitest.Response { return s.send(r) })
+				if want := m.expected(state, r, got.response.Status); got.outcome != want ||
+					want.status == "ok" && got.response.Status >= 500 {
+					t.Errorf("%s: got %v, want %v: %d %.100q", r.line, got.outcome, want, got.response.Status, got.response.Raw)
+				}
+			}
+		})
+	}
 }
 
 // TestAdmissionOfOtherEntrances: the entrances of entranceMatrix and exchangeMatrix do as these say.

@@ -124,14 +124,26 @@ func newMatrixServer(t *testing.T, state string) *matrixServer {
 var unmetered = obj{"num_uses": nil, "budget_requests": nil}
 
 // newMatrixServerWith changes the default fields of the token and of its parent.
-func newMatrixServerWith(t *testing.T, state string, defaults obj) *matrixServer {
+// matrixAddition gives the server of one test more than all need.
+type matrixAddition struct {
+	configure func(*httpapi.Config)
+	prepare   func(*apitest.Server)
+}
+
+func newMatrixServerWith(t *testing.T, state string, defaults obj, additions ...matrixAddition) *matrixServer {
 	t.Helper()
 	broker, events := audit.New(audit.Config{}), event.NewBuffer(1024)
 	t.Cleanup(broker.Close)
 	server, names := accessServer(t, func(c *httpapi.Config) {
 		c.Audit, c.Events, c.Limits.LoginRate = broker, events, -1
 		c.Engines.Leaseless["notary"] = new(enginetest.Notary)
+		for _, a := range additions {
+			a.configure(c)
+		}
 	})
+	for _, a := range additions {
+		a.prepare(server)
+	}
 	s := &matrixServer{Server: server, names: names, remaining: map[string]int{}}
 	for path, kind := range s.mountTypes() {
 		s.Post(rootID, strings.Replace("sys/mounts/"+path, "mounts/auth/", "auth/", 1), obj{"type": kind}).Want(204)

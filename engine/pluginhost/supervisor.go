@@ -156,7 +156,7 @@ func (s *supervisor) tend(in *instance) (reason string) {
 		return "its registration, its mount or the role of the cluster has changed"
 	case in.storage.inDoubt.Load():
 		return "the outcome of a write is unknown"
-	case time.Since(*h.confirmed.Load()) > maxIsolation && h.confirm(h.ctx) != nil:
+	case h.isIsolated():
 		return "the node has no contact to a quorum"
 	}
 	// A start that hangs must not hide a change of the placement.
@@ -170,6 +170,13 @@ func (s *supervisor) tend(in *instance) (reason string) {
 		in.rollBackIfDue()
 	}
 	return ""
+}
+
+// isIsolated reports whether the node has reached no quorum for maxIsolation. It tries long before that, so that a
+// single election does not count.
+func (h *Host) isIsolated() bool {
+	age := time.Since(*h.confirmed.Load())
+	return age > maxIsolation/9 && h.confirm(h.ctx) != nil && age > maxIsolation
 }
 
 // lacksBinary reports an error that another node may not have.

@@ -124,6 +124,8 @@ func (s *Store) Restart() {
 
 // Truncate returns the leader and the replica to their state at index.
 func (s *Store) Truncate(index uint64) {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
 	s.Index, s.entries = index, s.entries[:index]
 	for range 2 { // the first rebuilt machine becomes the leader
 		s.Leader, s.Replica, s.unapplied = s.Replica, fsm.New(), s.entries

@@ -225,6 +225,11 @@ func TestIdempotencyKeyAtAPlugin(t *testing.T) {
 	}
 	s.wantUsers(2)
 
+	lastUse := s.TokenWithPolicy(allOfPlugin, obj{"num_uses": 1})
+	for range 2 {
+		s.Call("GET", lastUse, "p/creds/r", nil, "Idempotency-Key", "last").Refused(400, "use")
+	}
+
 	finish := s.hold(rootID, "Idempotency-Key", "held")
 	repeat := func() *apitest.Response {
 		return s.Call("GET", rootID, "p/creds/r?fault=hold", nil, "Idempotency-Key", "held")

@@ -95,7 +95,7 @@ var libraries = map[string][]string{
 	// Vault's token IDs are protocol buffers, which must be read exactly as Vault reads them.
 	"google.golang.org/protobuf/encoding/protowire": {"engine/adoption", "engine/plugin"},
 	// The logger of raft.
-	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi", "engine/plugin"},
+	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi", "engine/plugin", "engine/pluginhost"},
 	// Policies and configurations are written in it.
 	"github.com/hashicorp/hcl": {"httpapi/acl", "engine/password", "cmd"},
 	// Address templates.

@@ -26,6 +26,7 @@ var fixtures = map[string]func(*lab){
 	"auth-aws":       prepareAWS,
 	"point-in-time":  preparePointInTime,
 	"plugins":        preparePlugins,
+	"plugin-mounts":  preparePluginMounts,
 	"undo":           prepareUndo,
 	"api-keys":       prepareAPIKeys,
 	"kv-folders":     prepareKVFolders,

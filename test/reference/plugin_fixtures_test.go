@@ -24,3 +24,12 @@ func preparePlugins(l *lab) {
 		l.asRoot("DELETE sys/plugins/pins/secret/example", nil)
 	}
 }
+
+// preparePluginMounts leaves a mount with an unanswered request.
+func preparePluginMounts(l *lab) {
+	preparePlugins(l)
+	sum := l.standIns["9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"]
+	l.asRoot("POST sys/plugins/catalog/secret/example", object{"command": "example", "sha256": sum})
+	l.asRoot("POST sys/mounts/example", object{"type": "example"})
+	l.call(l.T, l.root, "POST example/fault", object{"fault": "crash"})
+}

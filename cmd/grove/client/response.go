@@ -148,7 +148,7 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 	isJSON, isCSV := a.decode(), strings.HasPrefix(resp.Header.Get("Content-Type"), "text/csv")
 	a.noEffect = client.IsGroveUnavailable(resp, a.Body)
 	switch {
-	case a.leavesOutcomeOpen(method):
+	case a.leavesOutcomeOpen(method) && resp.Header.Get("X-Grove-Outcome") == "": // Grove's own text says that
 		return a, process.Exit(2, fmt.Errorf("%w\n\n%s", a.apiError(method, target), proxyErrorHint))
 	case a.status >= 400:
 		return a, process.Exit(2, a.apiError(method, target))

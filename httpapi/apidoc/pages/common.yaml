@@ -15,6 +15,7 @@ pages:
   - certificates
   - mounts
   - plugins
+  - plugin-mounts
   - mfa
   - audit
   - search

@@ -5,12 +5,12 @@ intro: |
   request that may change another system has an *intent* until its answer is committed. An intent
   without an answer may stand for an account that no lease names.
 parameters:
-  mount: (example ldap/) The path that the mount had at the time of the requests.
+  mount: The path that the mount had at the time of the requests.
 routes:
   - route: GET sys/grove/plugin-mounts
     summary: Lists the mounts of plugins with their owners.
     data:
-      mounts: (list of plugin mount) The enabled mounts, and the disabled ones that still have leases.
+      mounts: (list of plugin_mount) The enabled mounts, and the disabled ones that still have leases.
 
   - route: GET sys/grove/plugin-intents
     summary: Lists the requests that plugins have not answered.
@@ -19,17 +19,18 @@ routes:
       after: The `next_after` of the previous page.
     data:
       total: (integer) The number of intents on all pages.
-      intents: (list of plugin intent) One page, sorted by ID.
+      intents: (list of plugin_intent) One page, sorted by ID.
       next_after: (string; optional) The value of `after` for the next page, if there is one.
 
   - route: POST sys/grove/plugin-intents/dismiss
     summary: Deletes unanswered intents, after you have looked for their accounts.
     parameters:
       ids: The IDs of intents, in place of `mount`. Unknown ones are ignored.
+    example: {mount: example/}
     data:
       dismissed: (integer) The number of deleted intents, at most 4096 for one request.
 objects:
-  - name: plugin mount
+  - name: plugin_mount
     summary: A mount that a plugin serves.
     fields:
       path: (string) The path of the mount.
@@ -38,7 +39,7 @@ objects:
       owner: (string) The ID of the node that runs the plugin, or an empty text if none does.
       epoch: (integer) It grows with each new owner, and with each reload.
       unanswered_intents: (integer) The number of its requests without an answer.
-  - name: plugin intent
+  - name: plugin_intent
     summary: A request on which a plugin may have acted.
     fields:
       id: (string) The path of the request, and a random name.
