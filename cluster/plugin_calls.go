@@ -11,33 +11,61 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// pluginCallReceiver passes the calls of other members to the host of this node's plugins.
+// pluginCallReceiver passes the calls of other members to this node's plugins. Each handler is nil until it is set.
 type pluginCallReceiver struct {
-	serve atomic.Pointer[rpc.Handler] // nil until the host has started
+	mounts, databases atomic.Pointer[rpc.Handler]
 }
 
 // SetPluginHost sets the function that answers CallPluginHost of the other members.
 func (n *Node) SetPluginHost(serve func(ctx context.Context, message []byte) ([]byte, error)) {
-	n.plugins.serve.Store(new(rpc.Handler(serve)))
+	n.plugins.mounts.Store(new(rpc.Handler(serve)))
 }
 
-// servePluginCall refuses a removed node on followers too, because its certificate stays valid for weeks.
-func (n *Node) servePluginCall(ctx context.Context, message []byte) ([]byte, error) {
-	serve := n.plugins.serve.Load()
-	if serve == nil || !n.raft.HasServer(rpc.CallerOf(ctx)) {
-		return nil, rpc.RefusedError("this node is starting, or the caller is not a member of the cluster")
+// SetDatabasePluginHost sets the function that answers CallDatabasePlugin of the other members.
+func (n *Node) SetDatabasePluginHost(serve func(ctx context.Context, message []byte) ([]byte, error)) {
+	n.plugins.databases.Store(new(rpc.Handler(serve)))
+}
+
+// servePluginCalls refuses a removed node on followers too, because its certificate stays valid for weeks.
+func (n *Node) servePluginCalls(handler *atomic.Pointer[rpc.Handler]) rpc.Handler {
+	return func(ctx context.Context, message []byte) ([]byte, error) {
+		serve := handler.Load()
+		if serve == nil || !n.raft.HasServer(rpc.CallerOf(ctx)) {
+			return nil, rpc.RefusedError("this node is starting, or the caller is not a member of the cluster")
+		}
+		return (*serve)(ctx, message)
 	}
-	return (*serve)(ctx, message)
+}
+
+// PeerIDs returns the other members, in the order of Raft's configuration.
+func (n *Node) PeerIDs() (ids []string) {
+	if r := n.raft.Get(); r != nil {
+		for _, s := range r.GetConfiguration().Configuration().Servers {
+			if string(s.ID) != n.ID() {
+				ids = append(ids, string(s.ID))
+			}
+		}
+	}
+	return ids
 }
 
 // CallPluginHost sends a message to the host of another member's plugins, at most once. An error with the code
 // fsm.Unavailable guarantees that the host has not got it.
 func (n *Node) CallPluginHost(ctx context.Context, node string, message []byte) ([]byte, error) {
+	return n.callPlugins(ctx, node, rpc.CallPlugin, message)
+}
+
+// CallDatabasePlugin is CallPluginHost for a database plugin that this node lacks.
+func (n *Node) CallDatabasePlugin(ctx context.Context, node string, message []byte) ([]byte, error) {
+	return n.callPlugins(ctx, node, rpc.CallDatabasePlugin, message)
+}
+
+func (n *Node) callPlugins(ctx context.Context, node string, kind byte, message []byte) ([]byte, error) {
 	member := raft.Server{ID: raft.ServerID(node), Address: n.raft.ConfiguredAddress(raft.ServerID(node))}
 	if member.Address == "" {
 		return nil, fsm.Errorf(fsm.Unavailable, "it is not a member of the cluster")
 	}
-	out, err := n.peers.rpc.Call(ctx, member, rpc.CallPlugin, message)
+	out, err := n.peers.rpc.Call(ctx, member, kind, message)
 	if rpc.NotApplied(err) {
 		return nil, fsm.Errorf(fsm.Unavailable, "%v", err)
 	} else if err != nil {

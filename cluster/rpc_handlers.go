@@ -40,8 +40,9 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallGatherUses: n.uses.ServeGather,
 		rpc.CallRateCounts: n.rates.serveCounts,
 
-		rpc.CallPlugin:        n.servePluginCall,
-		rpc.CallCompareClocks: n.clocks.ServeWake,
+		rpc.CallPlugin:         n.servePluginCalls(&n.plugins.mounts),
+		rpc.CallDatabasePlugin: n.servePluginCalls(&n.plugins.databases),
+		rpc.CallCompareClocks:  n.clocks.ServeWake,
 
 		rpc.CallArchiveStatus:  n.raft.RequireMember(n.serveArchiveStatus),
 		rpc.CallFlushArchive:   n.raft.RequireMember(n.serveFlushArchive),

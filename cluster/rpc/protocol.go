@@ -55,7 +55,8 @@ const (
 	CallTryAudit       byte = 62
 	CallStandbyCopy    byte = 63
 
-	CallPlugin byte = 71
+	CallPlugin         byte = 71
+	CallDatabasePlugin byte = 72
 
 	CallRotateSealKey   byte = 40
 	CallStoreSealKey    byte = 41
@@ -95,7 +96,7 @@ func TimeoutOf(kind byte) time.Duration {
 		return fsm.ReplayTimeout
 	case CallVerifyArchive, CallCatchUpStandby:
 		return fsm.VerifyTimeout
-	case CallPlugin:
+	case CallPlugin, CallDatabasePlugin:
 		return pluginTimeout
 	case CallPromoteStandby:
 		return promotionTimeout

@@ -90,7 +90,7 @@ func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream, releaseSl
 		c.cfg.Logger.Warn("invalid call from a peer", "from", st.RemoteAddr(), "error", err)
 		return
 	}
-	if kind == CallPlugin {
+	if kind == CallPlugin || kind == CallDatabasePlugin {
 		releaseSlot() // the caller bounds these for each mount, and a slow plugin must not delay other calls
 	}
 	if kind == CallRestore {

@@ -13,11 +13,18 @@ import (
 func TestDatabasePluginServesEveryNode(t *testing.T) {
 	t.Parallel()
 	dir, outside := t.TempDir(), plugintest.NewOutside(t)
-	b, c := plugintest.Install(t, dir), start(t, 3, pluginDirectoryOption(dir))
+	b, c := plugintest.Install(t, dir), newCluster(t, 3)
+	for _, node := range c.Nodes[1:] { // the first leader lacks the binary, and must use a peer's
+		if err := node.PrependConfig(pluginDirectoryOption(dir)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Restart(c.Nodes...)
+	c.Initialize()
 	audit := filepath.Join(t.TempDir(), "audit.log")
 	c.Write("sys/audit/file", fields{"type": "file", "options": fields{"file_path": audit}})
 	c.Write("sys/mounts/database", fields{"type": "database"})
-	c.AwaitStatus(204, c.Nodes[0], "PUT", "sys/plugins/catalog/database/test", c.Root,
+	c.AwaitStatus(204, c.Nodes[1], "PUT", "sys/plugins/catalog/database/test", c.Root,
 		fields{"command": b.Command, "sha256": b.SHA256, "args": []string{"database"}})
 	c.Expect(204, c.Nodes[1], "PUT", "database/config/main", c.Root, fields{ // a 200 would bring a warning
 		"plugin_name": "test", "directory": string(outside), "username": "root", "password": plugintest.RootPassword,
