@@ -2,6 +2,7 @@ package reference
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 
@@ -31,5 +32,5 @@ func preparePluginMounts(l *lab) {
 	sum := l.standIns["9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"]
 	l.asRoot("POST sys/plugins/catalog/secret/example", object{"command": "example", "sha256": sum})
 	l.asRoot("POST sys/mounts/example", object{"type": "example"})
-	l.call(l.T, l.root, "POST example/fault", object{"fault": "crash"})
+	l.send(l.T, http.MethodGet, "example/fault?fault=crash", http.Header{"X-Vault-Token": {l.root}}, nil)
 }

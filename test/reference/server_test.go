@@ -118,7 +118,7 @@ func (n *node) send(t *testing.T, method, path string, header http.Header, body 
 		if err != nil {
 			t.Fatalf("%s %s: %v", method, path, err)
 		}
-		busy := r.status == http.StatusServiceUnavailable ||
+		busy := r.status == http.StatusServiceUnavailable && rs.Header.Get("X-Grove-Outcome") == "" ||
 			r.status == http.StatusBadRequest && bytes.Contains(r.body, []byte("leadership was not transferred"))
 		if !busy || time.Now().After(deadline) {
 			return r
