@@ -37,12 +37,17 @@ func parseTokenHolder(rq *request.Context, field string) (*pgpkey.Recipient, err
 	return &recipients[0], nil
 }
 
-// checkPGPKeys waits for the scheduler, because a client without a token chooses the work.
+// checkPGPKeys waits for the scheduler, because crafted keys take seconds. A client without a token shares
+// the lane of other invented input, or it could keep token holders from generating RSA keys.
 func checkPGPKeys(rq *request.Context, field string, keys []string) ([]pgpkey.Recipient, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	release, err := rq.Pacer().AwaitCPU(rq.Ctx, engine.LongWork)
+	work := engine.PublicGuess
+	if rq.HasToken() {
+		work = engine.LongWork
+	}
+	release, err := rq.Pacer().AwaitCPU(rq.Ctx, work)
 	if err != nil {
 		return nil, err
 	}
