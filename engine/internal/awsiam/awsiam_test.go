@@ -81,16 +81,55 @@ func TestPathsAreCachedForOneConfiguration(t *testing.T) {
 	first := m.Login(login)
 	m.wantActions("GetCallerIdentity", "GetRole", "GetCallerIdentity")
 
-	m.Now = m.Now.Add(pathLifetime)
 	if _, err := m.Renew(first); err != nil {
 		t.Error(err)
 	}
 	m.wantActions()
-	m.Login(login)
-	m.wantActions("GetCallerIdentity", "GetRole")
 
 	m.Write(clientKey, m.aws.Client(foreign))
 	m.Refused(fsm.Invalid, "write config/sts/"+home, engine.Write, "login", login)
+}
+
+func TestOnlyThePathOfAUserIsAskedAgain(t *testing.T) {
+	m := newTestMount(t)
+	m.Write("role/web", bound(shop, "arn:aws:iam::"+home+":user/shop/*"))
+	ofRole, ofUser := m.loginOf(m.web), m.loginOf(m.aws.Create(home, "user/shop/amy"))
+	m.Login(ofRole)
+	user := m.Login(ofUser)
+	m.aws.Requests()
+
+	m.Now = m.Now.Add(pathLifetime)
+	m.Login(ofRole)
+	if _, err := m.Renew(user); err != nil {
+		t.Error(err)
+	}
+	m.wantActions("GetCallerIdentity")
+	m.Login(ofUser)
+	m.wantActions("GetCallerIdentity", "GetUser")
+}
+
+func TestAFleetWaitsForSTSTogether(t *testing.T) {
+	const fleet = 100
+	aws, m := testservices.NewAWS(t), New().(*method)
+	arrived, results, answer := make(chan struct{}, fleet), make(chan error, fleet), make(chan struct{})
+	aws.Intercept(func(w http.ResponseWriter, _ *http.Request) {
+		arrived <- struct{}{}
+		<-answer
+		w.Header().Set("Content-Type", "text/xml")
+	})
+	defer close(answer)
+	to := endpointKey{remote.Node(), "STS", aws.URL}
+	for i := range fleet {
+		go func() {
+			_, err := m.send(t.Context(), to, &signedRequest{header: http.Header{}}, 0)
+			results <- err
+		}()
+		select {
+		case <-arrived:
+		case err := <-results:
+			t.Fatalf("with %d requests in flight: got %v, want one more at STS", i, err)
+		}
+	}
 }
 
 func TestStrangersCauseNoCallOfIAM(t *testing.T) {

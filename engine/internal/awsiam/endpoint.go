@@ -23,6 +23,10 @@ const (
 	maxAnswerSize  = 256 << 10
 	defaultRetries = 3
 	firstBackoff   = 50 * time.Millisecond
+	// maxInFlight bounds the requests to one endpoint. It exceeds remote.MaxConcurrent, because a fleet starts
+	// at once and STS may be on another continent. One silent endpoint leaves three quarters of the default
+	// request slots free.
+	maxInFlight = 256
 )
 
 // baseURL returns a configured endpoint, which was validated when it was written, or else the fallback.
@@ -67,7 +71,7 @@ func (m *method) send(ctx context.Context, to endpointKey, r *signedRequest, ret
 		if err != nil {
 			return nil, err
 		}
-		e = &endpoint{to, client, remote.NewSemaphore()}
+		e = &endpoint{to, client, make(remote.Semaphore, maxInFlight)}
 		m.endpoints.Add(to, e)
 	}
 	if err := e.inFlight.Acquire(e.service); err != nil {

@@ -95,8 +95,8 @@ func (m *method) query(
 	return m.send(ctx, to, &signedRequest{host: rq.Host, header: rq.Header, body: body}, retries)
 }
 
-// pathLifetime is the time for which a node remembers the path of a principal. IAM throttles a fleet's
-// worth of requests, and only a user's path can change.
+// pathLifetime is the time for which a node remembers the path of a user. The path of a role cannot change,
+// so it does not expire, and a known role logs in while IAM is down or throttles.
 const pathLifetime = 10 * time.Minute
 
 type pathKey struct {
@@ -116,7 +116,7 @@ func (m *method) fullARN(ctx context.Context, rq *engine.Request, who *caller) (
 		return "", err
 	}
 	key := pathKey{a.accessKey, who.canonicalARN(), who.uniqueID}
-	if cached, ok := m.paths.Get(key); ok && rq.Now < cached.until {
+	if cached, ok := m.paths.Get(key); ok && (who.kind == "role" || rq.Now < cached.until) {
 		return cached.fullARN, nil
 	}
 	found, err := m.lookUp(ctx, a, who.principal)
