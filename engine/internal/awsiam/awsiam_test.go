@@ -244,6 +244,10 @@ func TestBadSettingsAreRefused(t *testing.T) {
 	}
 	m.wantActions()
 	m.Advises("role/web", bound("arn:aws:iam::*:role/*"), "only a final *")
+	for _, arn := range []string{"arn:aws:sts::" + home + ":assumed-role/web/*", "arn:aws:iam::" + home + ":assumed-role/*"} {
+		m.Advises("role/web", bound(arn), "not with that of a session")
+	}
+	m.Advises("role/web", bound("arn:aws:iam::"+home+":role/assumed-role/*"))
 	m.Advises("role/a", values{"bound_iam_principal_arn": []string{m.web.ARN}, "resolve_aws_unique_ids": false}, "without its path")
 	m.Advises(accountPrefix+foreign, values{"sts_role": m.web.ARN}, "not the ARN of an IAM role in the account")
 }

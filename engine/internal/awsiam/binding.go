@@ -125,6 +125,9 @@ func (b *binding) advice() []string {
 		switch {
 		case strings.Contains(strings.TrimSuffix(arn, "*"), "*"):
 			return []string{fmt.Sprintf("%.200q admits nobody: only a final * is a wildcard", arn)}
+		case strings.Contains(arn, ":sts:") || strings.Contains(arn, ":assumed-role/"):
+			return []string{fmt.Sprintf("%.200q admits nobody: Grove compares it with the ARN of the IAM role, "+
+				"such as arn:aws:iam::111122223333:role/web, and not with that of a session", arn)}
 		case !b.Resolves && !isWildcard(arn) && (err != nil || arn != p.canonicalARN()):
 			return []string{fmt.Sprintf("%.200q admits nobody: without resolve_aws_unique_ids, "+
 				"write the ARN of an IAM role or user without its path", arn)}
