@@ -10,6 +10,7 @@ package plugindir
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -28,9 +29,13 @@ func (d Dir) CheckSetting(ctx context.Context, path string) error {
 	if d == "" {
 		return nil
 	}
+	id := d.identify()
+	if id == (identity{}) {
+		return fmt.Errorf("%q cannot be compared with plugin_directory, which does not answer", path)
+	}
 	return new(detach.Detacher).At(path).Do(ctx, checkTimeout, func(context.Context) error {
 		for at := resolve(path); ; at = filepath.Dir(at) {
-			if d.is(at) {
+			if id.is(at) {
 				return d.refusal(path)
 			}
 			if at == filepath.Dir(at) {
@@ -42,7 +47,7 @@ func (d Dir) CheckSetting(ctx context.Context, path string) error {
 
 // CheckFolder refuses to write into folder if that is the directory.
 func (d Dir) CheckFolder(folder string) error {
-	if d != "" && d.is(resolve(folder)) {
+	if d != "" && d.identify().is(resolve(folder)) {
 		return d.refusal(folder)
 	}
 	return nil
@@ -50,7 +55,7 @@ func (d Dir) CheckFolder(folder string) error {
 
 // CheckFile refuses to write a file that is, or would be created, directly in the directory.
 func (d Dir) CheckFile(file string) error {
-	if d != "" && d.is(filepath.Dir(resolve(file))) {
+	if d != "" && d.identify().is(filepath.Dir(resolve(file))) {
 		return d.refusal(file)
 	}
 	return nil
@@ -60,14 +65,36 @@ func (d Dir) refusal(path string) error {
 	return fmt.Errorf("%q is in plugin_directory, %q, where Grove writes nothing: choose another folder", path, string(d))
 }
 
-// is reports whether a resolved path is the directory, which may not exist yet.
-func (d Dir) is(path string) bool {
-	own, ownErr := os.Stat(string(d))
-	if ownErr != nil {
-		return path == resolve(string(d))
+// lookupTimeout bounds the look at the directory itself, which must not stall audit devices and backups elsewhere.
+const lookupTimeout = 2 * time.Second
+
+// lookups is shared by all checks, because it bounds the threads that the process loses to a hanging directory.
+var lookups detach.Detacher
+
+// identity describes the directory: by its file, or by its resolved path while it does not exist.
+type identity struct {
+	info fs.FileInfo
+	path string
+}
+
+// identify returns the zero identity, which matches nothing, if the directory hangs. So would a write into it.
+func (d Dir) identify() identity {
+	id, _ := detach.Call(context.Background(), lookups.At(string(d)), lookupTimeout, func(context.Context) (identity, error) {
+		if info, err := os.Stat(string(d)); err == nil {
+			return identity{info: info}, nil
+		}
+		return identity{path: resolve(string(d))}, nil
+	})
+	return id
+}
+
+// is reports whether a resolved path is the directory.
+func (id identity) is(path string) bool {
+	if id.info == nil {
+		return path == id.path
 	}
 	other, err := os.Stat(path)
-	return err == nil && os.SameFile(own, other)
+	return err == nil && os.SameFile(id.info, other)
 }
 
 // maxLinks is the number of links after which Linux gives up, so that nothing can be written.

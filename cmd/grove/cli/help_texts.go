@@ -25,7 +25,7 @@ var descriptions = map[string]string{
 	"auth disable": "Disable a login method. All its tokens are revoked, with their descendants and leases, " +
 		"and its users and roles are deleted.",
 	"auth enable": "Enable a login method, which exchanges credentials for tokens. TYPE is approle, aws, cert, github, " +
-		"jwt, kubernetes, ldap, oidc or userpass. " +
+		"jwt, kubernetes, ldap, oidc or userpass, or the name of a registered plugin. " +
 		"Its routes then lie below auth/TYPE, or below the path that -path names.",
 	"auth list": "List the login methods with their paths, types and accessors.",
 	"auth move": "Move a login method to another path. It keeps its users and roles, but all its tokens are revoked. " +
@@ -51,7 +51,7 @@ var descriptions = map[string]string{
 		"A PKI or SSH mount loses the keys of its CAs and serves no revocation lists. " +
 		"The leases of a lease engine end at once, and their resources are removed in the background.",
 	"secrets enable": "Enable a secrets engine. TYPE is, for example, kv-v2 to store secrets, " +
-		"or database or webhook to tie resources in other systems to tokens. " +
+		"or database or webhook to tie resources in other systems to tokens. It can also be a registered plugin. " +
 		"Its routes then lie below TYPE, or below the path that -path names.",
 	"secrets list": "List the secrets engines and the built-in mounts, with their paths, types and accessors.",
 	"secrets move": "Move a secrets engine to another path. It keeps its configuration and its secrets, " +

@@ -43,7 +43,7 @@ routes:
     parameters:
       path: (example staff) The path of the mount, without `auth/`. It may contain slashes.
       type: The type of the login method, which is one of `approle`, `aws`, `cert`, `github`, `jwt`,
-        `kubernetes`, `ldap`, `oidc` and `userpass`.
+        `kubernetes`, `ldap`, `oidc` and `userpass`, or the name of a registered [plugin](../plugins.md).
     errors:
       400: The type is unknown, or the path is in use or lies above or below another mount.
     example: {type: userpass, description: Employees, config: {max_lease_ttl: 12h}}
@@ -106,7 +106,8 @@ routes:
       path: (example builds) The path of the mount. It cannot lie at or below `auth/`, `sys/`,
         `cubbyhole/` or `identity/`.
       type: The type of the secrets engine, such as `kv-v2` or `database`. The
-        [index](README.md#login-methods-and-secrets-engines) has a page for each type.
+        [index](README.md#login-methods-and-secrets-engines) has a page for each built-in type.
+        It can also be the name of a registered [plugin](../plugins.md).
     errors:
       400: The type is unknown, or the path is in use or lies above or below another mount.
     example: {type: webhook, description: Build machines}
