@@ -36,7 +36,9 @@ func (d *backend) choosePlugin(rq *engine.Request, c *config) (warnings []string
 		builtin = false
 	}
 	p, external, err := catalogOf(rq).Select(catalog.Database, name, version, builtin)
-	if errors.Is(err, catalog.ErrNotFound) {
+	if errors.Is(err, catalog.ErrNotFound) && plugin.Source(catalog.Database, name) != "" {
+		return nil, engine.Invalid("%v. %s", err, plugin.RegistrationAdvice(catalog.Database, name))
+	} else if errors.Is(err, catalog.ErrNotFound) {
 		return nil, engine.Invalid("%.300v; want one of %s, or register it with `grove plugin register`", err, builtins)
 	} else if err != nil {
 		return nil, engine.Invalid("%v", err)

@@ -44,7 +44,7 @@ func CheckPlugins(n Node) (found []Finding) {
 		found = append(found, Finding{
 			Severity:    Warning,
 			Problem:     "The node cannot run the " + name + ": " + p.Errors[name],
-			Consequence: "Its mounts depend on the other nodes, and its database connections fail on this one.",
+			Consequence: "Its mounts and database connections depend on the other nodes.",
 			Advice: "Copy the registered binary into the node's plugin directory, or register the one that is there " +
 				"if you trust it. The node's log has the output of a plugin that fails.",
 			Commands: []string{PluginStatusCommand, LogCommand},

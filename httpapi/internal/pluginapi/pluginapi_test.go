@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
@@ -35,7 +36,10 @@ func newServer(t *testing.T) *server {
 	s.sum = plugintest.Install(t, s.dir).SHA256
 	runner := plugin.NewRunner(plugin.Config{Directory: s.dir})
 	t.Cleanup(runner.Close)
-	s.Server = apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) { c.Engines.Plugins = runner })
+	s.Server = apitest.NewServer(t, apitest.AllEngines, func(c *httpapi.Config) {
+		c.Engines.Plugins = runner
+		database.HostPlugins(c.Engines.Secrets["database"], runner)
+	})
 	s.RaiseClusterVersion()
 	return s
 }
@@ -244,4 +248,23 @@ func TestDeregistrationWarnsOfMounts(t *testing.T) {
 	s.Delete(root, example).Want(204)
 	s.Delete(root, "sys/plugins/catalog/unknown").Want(204)
 	s.Delete(root, "sys/plugins/catalog/secret/pki?version=v1.2.3%2Bbuiltin.grove").Refused(400, "cannot be deleted")
+}
+
+func TestConnectionKeepsItsPluginWhileItHasLeases(t *testing.T) {
+	s := newServer(t)
+	const registration = "sys/plugins/catalog/database/cassandra-database-plugin"
+	connection := obj{
+		"plugin_name": "cassandra-database-plugin", "directory": string(plugintest.NewOutside(t)), "username": "root",
+		"password": plugintest.RootPassword, "allowed_roles": "*",
+	}
+	s.Post(root, "sys/mounts/db", obj{"type": "database"}).Want(204)
+	s.Post(root, "db/config/main", connection).Refused(400, "plugins/database/cassandra")
+	s.register(registration, obj{"args": "database"}).Want(204)
+	s.Post(root, "db/config/main", connection).Want(204)
+	s.Post(root, "db/roles/app", obj{"db_name": "main"}).Want(204)
+	s.Get(root, "db/creds/app").Want(200)
+	s.wantText(s.Get(root, "sys/grove/plugins"), "leases:1 mount:db/ path:db/config/main removed:false")
+	s.Delete(root, registration).Refused(400, "must revoke the leases of db/config/main")
+	s.Delete(root, "db/config/main").Want(204)
+	s.Delete(root, registration).Refused(400, "db/config/main (removed)")
 }
