@@ -114,7 +114,7 @@ func (d dataFields) raw() (*Raw, error) {
 	if raw.Status == http.StatusNoContent {
 		return raw, nil
 	}
-	if raw.ContentType == "" {
+	if d["http_content_type"] == nil { // an empty one is valid, and usual with the status 304
 		return nil, errors.New("a raw response has no content type")
 	}
 	// Bytes arrive in base64 and a string arrives as it is. The protocol does not tell which it was.

@@ -27,6 +27,14 @@ func TestMalformedResponsesAreNoRefusals(t *testing.T) {
 	}
 }
 
+func TestRawResponseWithAnEmptyContentType(t *testing.T) {
+	notModified := &pb.Response{Data: `{"http_status_code":304,"http_content_type":""}`}
+	rs, err := decodeReply(&pb.HandleRequestReply{Response: notModified})
+	if err != nil || rs.Raw.Status != 304 || len(rs.Raw.Body) != 0 {
+		t.Errorf("got %+v, %v, want the status 304 without a body", rs, err)
+	}
+}
+
 func FuzzDecodeReply(f *testing.F) {
 	for _, data := range []string{`{"error":"x"}`, `{"keys":[]}`, `{"http_status_code":200,"http_content_type":"a","http_raw_body":"AA=="}`} {
 		seed, _ := proto.Marshal(&pb.HandleRequestReply{Response: &pb.Response{Data: data}, Err: &pb.ProtoError{ErrType: 3}})
