@@ -301,6 +301,7 @@ var descriptions = map[string]string{
 		"the argument is a token, or the command asks for one. " +
 		"The methods take these arguments, and ask for a missing password:\n\n" +
 		"  userpass, ldap   username=NAME [password=PASSWORD]\n" +
+		"  radius           the same, at a mount of that plugin\n" +
 		"  jwt, kubernetes  role=NAME jwt=@FILE\n" +
 		"  oidc             [role=NAME] [port=8250]; prints an address to open in a browser\n" +
 		"  github           [token=TOKEN]\n" +

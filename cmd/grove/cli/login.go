@@ -73,7 +73,8 @@ type loginMethod func(s *session, at string, fields map[string]any) (*client.Res
 func loginMethods() map[string]loginMethod {
 	return map[string]loginMethod{
 		"aws": loginAWS, "cert": loginCert, "github": loginGitHub, "jwt": loginJWT, "kubernetes": loginKubernetes,
-		"ldap": loginPassword("ldap"), "oidc": loginOIDC, "userpass": loginPassword("userpass"),
+		"ldap": loginPassword("ldap"), "oidc": loginOIDC, "radius": loginPassword("radius"),
+		"userpass": loginPassword("userpass"),
 	}
 }
 

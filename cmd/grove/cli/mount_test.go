@@ -40,6 +40,7 @@ func TestAuthCommands(t *testing.T) {
 		{"login -method=kubernetes -no-store role=web jwt=a.b.c", "", "PUT", "/v1/auth/kubernetes/login", `{"jwt":"a.b.c","role":"web"}`, "hvs.new"},
 		{"login -method=kubernetes -no-store role=web", "a.b.c\n", "PUT", "/v1/auth/kubernetes/login", `{"jwt":"a.b.c","role":"web"}`, "hvs.new"},
 		{"login -method=userpass -no-store username=bob password=pw", "", "PUT", "/v1/auth/userpass/login/bob", `{"password":"pw"}`, "hvs.new"},
+		{"login -method=radius -no-store username=amy", "pw\n", "PUT", "/v1/auth/radius/login/amy", `{"password":"pw"}`, "hvs.new"},
 		{"login -method=ldap -no-store username=amy@x.org", "pw\n", "PUT", "/v1/auth/ldap/login/amy@x.org", `{"password":"pw"}`, "hvs.new"},
 		{"login -method=jwt role=ci jwt=a.b.c", "", "PUT", "/v1/auth/jwt/login", `{"jwt":"a.b.c","role":"ci"}`, "hvs.new"},
 		{"login -method=jwt -path=/gitlab/", "a.b.c\r\n", "PUT", "/v1/auth/gitlab/login", `{"jwt":"a.b.c"}`, "hvs.new"},
