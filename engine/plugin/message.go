@@ -1,7 +1,10 @@
 package plugin
 
 import (
+	"crypto/tls"
 	"encoding/json"
+	"net"
+	"strconv"
 	"time"
 )
 
@@ -54,6 +57,22 @@ type Connection struct {
 	TLS              bool
 	ServerName       string
 	PeerCertificates [][]byte // in DER, the leaf first
+}
+
+// NewConnection describes the client at an address of the form host:port. state is nil without TLS.
+func NewConnection(address string, state *tls.ConnectionState) *Connection {
+	c := &Connection{RemoteAddr: address}
+	if host, port, err := net.SplitHostPort(address); err == nil {
+		c.RemoteAddr = host
+		c.RemotePort, _ = strconv.Atoi(port)
+	}
+	if state != nil {
+		c.TLS, c.ServerName = true, state.ServerName
+		for _, certificate := range state.PeerCertificates {
+			c.PeerCertificates = append(c.PeerCertificates, certificate.Raw)
+		}
+	}
+	return c
 }
 
 // Lifetime holds the times of a lease or a token. Zero TTLs stand for those of the mount.

@@ -72,8 +72,8 @@ func RenewalData(rq *engine.Request, auth *plugin.Login) (string, error) {
 
 func openRenewalData(rq *engine.Request, data string) (auth *plugin.Login, err error) {
 	sealed, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(data))
-	if err != nil || len(sealed) == 0 {
-		return nil, engine.Invalid("this token was not issued by the plugin of its mount, and cannot be renewed")
+	if err != nil || len(sealed) == 0 { // the plugin has issued the token as not renewable, or has not issued it
+		return nil, engine.Invalid("lease is not renewable")
 	}
 	plain, err := rq.Open(loginDataName, sealed)
 	if err != nil {
@@ -97,7 +97,8 @@ func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record
 	groups := groupNames(auth)
 	auth.Policies, auth.Metadata, auth.TTL, auth.IssueTime = rec.Policies, rec.Meta, rec.TTL, rq.Time(rec.Created)
 	auth.Accessor, auth.EntityID = string(rec.Accessor), rec.Login.Entity
-	rs, err := m.host.callOnce(ctx, rq, plugin.Request{Operation: plugin.Renew, Path: rq.Path, Auth: auth})
+	client := plugin.NewConnection(rq.Client.Address, rq.Client.TLS) // certificate logins renew only for its holder
+	rs, err := m.host.callOnce(ctx, rq, plugin.Request{Operation: plugin.Renew, Path: rq.Path, Auth: auth, Connection: client})
 	if err != nil {
 		return terms, err
 	} else if rs == nil || rs.Auth == nil {

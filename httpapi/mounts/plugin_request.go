@@ -3,10 +3,8 @@ package mounts
 import (
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/tokengrove/grove/engine/plugin"
@@ -46,15 +44,17 @@ func askPlugin(rq *request.Context) (*wire.Response, error) {
 
 var pluginOperations = map[acl.Operation]plugin.Operation{
 	acl.Create: plugin.Create, acl.Read: plugin.Read, acl.Update: plugin.Update, acl.Patch: plugin.Patch,
-	acl.Delete: plugin.Delete, acl.List: plugin.List,
+	acl.Delete: plugin.Delete, acl.List: plugin.List, request.Head: plugin.Header,
 }
 
 // newPluginCall describes a request to its plugin, which learns only a hash of the token.
 func newPluginCall(rq *request.Context) (*pluginhost.Call, error) {
 	mt := &rq.Mount.Entry
+	state, _ := request.ClientTLS(rq.Input.HTTP)
 	sent := plugin.Request{
 		ID: rq.ID(), Operation: pluginOperations[rq.Op], Path: rq.Path[len(mt.Path):], Headers: passedHeaders(rq),
-		WrapTTL: rq.Input.WrapTTL, Unauthenticated: !rq.HasToken(), Connection: describeConnection(rq.Input.HTTP),
+		WrapTTL: rq.Input.WrapTTL, Unauthenticated: !rq.HasToken(),
+		Connection: plugin.NewConnection(rq.Input.HTTP.RemoteAddr, state),
 	}
 	if c := &rq.Caller; rq.HasToken() {
 		sent.TokenHash, sent.TokenAccessor, sent.EntityID = c.Hash.String(), string(c.Accessor), c.Login.Entity
@@ -87,19 +87,4 @@ func passedHeaders(rq *request.Context) http.Header {
 		}
 	}
 	return passed
-}
-
-func describeConnection(r *http.Request) *plugin.Connection {
-	c := &plugin.Connection{RemoteAddr: r.RemoteAddr}
-	if host, port, err := net.SplitHostPort(r.RemoteAddr); err == nil {
-		c.RemoteAddr = host
-		c.RemotePort, _ = strconv.Atoi(port)
-	}
-	if state, _ := request.ClientTLS(r); state != nil {
-		c.TLS, c.ServerName = true, state.ServerName
-		for _, certificate := range state.PeerCertificates {
-			c.PeerCertificates = append(c.PeerCertificates, certificate.Raw)
-		}
-	}
-	return c
 }

@@ -70,6 +70,9 @@ func pluginRoute(e request.Entrance, fields engine.Fields, h request.Handler) *r
 		writes := e.HasCaller() || op != acl.Read && op != acl.List
 		rt.Ops[op] = request.Operation{Fields: fields, Run: withPlugin(h), Write: writes}
 	}
+	if e == request.Public { // ACME clients ask for their nonces with HEAD
+		rt.Ops[request.Head] = rt.Ops[acl.Read]
+	}
 	return rt
 }
 

@@ -151,6 +151,8 @@ func TestPoliciesAtAPlugin(t *testing.T) {
 	s.Get(s.TokenWithPolicy(`path "p/admin" { capabilities = ["read", "sudo"] }`), "p/admin").Want(200)
 	s.Get("", "p/echo").Want(403)
 	s.Get("", "p/public/echo").Want(200)
+	s.Call("HEAD", "", "p/public/echo", nil).Want(200)
+	s.Call("HEAD", rootID, "p/echo", nil).Want(405)
 	s.Post("", "auth/p/public/echo", obj{}).Want(200)
 }
 
@@ -298,6 +300,9 @@ func TestLoginAtAPlugin(t *testing.T) {
 
 	write("admin", obj{"policies": "root"})
 	login("admin", password).Refused(400, "root")
+	write("fixed", nil)
+	fixed := login("fixed", password).Want(200).Is("auth.renewable", false).Text("auth.client_token")
+	s.Post(fixed, "auth/token/renew-self", nil).Refused(400, "lease is not renewable")
 	write("job", obj{"token_type": "batch"})
 	login("job", password).Want(200).Is("auth.token_type", "batch")
 

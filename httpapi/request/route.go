@@ -83,7 +83,7 @@ const (
 // Ops holds the operations of a route.
 type Ops = map[acl.Operation]Operation
 
-// Head is the operation of a HEAD request. No policy grants it, and only sys/health serves it.
+// Head is the operation of a HEAD request. No policy grants it, so only routes without a token serve it.
 const Head acl.Operation = 0
 
 // Reads reports whether op is served from local state, without a command. rt may be nil.

@@ -26,7 +26,8 @@
 //
 //	users/NAME     write password, policies, groups and the usual token_ fields. The policy root is accepted.
 //	login/NAME     needs password, and keeps it in the data for renewals, as RADIUS does. A renewal fails if the
-//	               password or the policies have changed.
+//	               password, the policies or the client's address have changed. The tokens of the user
+//	               "fixed" are not renewable.
 //
 // # Both
 //

@@ -33,7 +33,7 @@ type backend struct {
 
 func newBackend(kind logical.BackendType, conf *logical.BackendConfig) *backend {
 	b := &backend{options: conf.Config}
-	echo := handlers{logical.ReadOperation: echo, logical.UpdateOperation: echo}
+	echo := handlers{logical.ReadOperation: echo, logical.UpdateOperation: echo, logical.HeaderOperation: echo}
 	b.Backend = &framework.Backend{
 		BackendType: kind, RunningVersion: version, Help: "A plugin for the tests of Grove.",
 		PathsSpecial: &logical.Paths{Root: []string{"admin"}, Unauthenticated: []string{"public/*"}},

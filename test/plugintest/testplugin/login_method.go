@@ -69,7 +69,7 @@ func logIn(ctx context.Context, rq *logical.Request, d *framework.FieldData) (*l
 	}
 	auth := &logical.Auth{
 		DisplayName: name, Alias: &logical.Alias{Name: name}, Metadata: map[string]string{"username": name},
-		InternalData: object{"password": password},
+		InternalData: object{"password": password, "address": rq.Connection.RemoteAddr},
 	}
 	for _, group := range a.Groups {
 		auth.GroupAliases = append(auth.GroupAliases, &logical.Alias{Name: group})
@@ -77,6 +77,7 @@ func logIn(ctx context.Context, rq *logical.Request, d *framework.FieldData) (*l
 	if err := a.PopulateTokenAuth(auth, rq); err != nil {
 		return nil, err
 	}
+	auth.Renewable = name != "fixed"
 	return &logical.Response{Auth: auth}, nil
 }
 
@@ -85,6 +86,9 @@ func renewToken(ctx context.Context, rq *logical.Request, _ *framework.FieldData
 	a, err := authenticate(ctx, rq, rq.Auth.Metadata["username"], password)
 	if err != nil {
 		return nil, err
+	}
+	if rq.Auth.InternalData["address"] != rq.Connection.RemoteAddr {
+		return logical.ErrorResponse("the client is not the one that has logged in"), nil
 	}
 	if !policyutil.EquivalentPolicies(a.TokenPolicies, rq.Auth.TokenPolicies) {
 		return nil, errors.New("the policies have changed")
