@@ -140,7 +140,8 @@ func (db *externalDatabase) Create(ctx context.Context, u User, statements []str
 		outcome = fmt.Sprintf("Drop that user yourself, because Grove could not (%v)", err)
 	}
 	return engine.Invalid("plugin %s named a user %.256q instead of %q, so its lease could not revoke it. %s. "+
-		"Set a username_template whose names the plugin keeps", db.plugin, name, u.Name, outcome)
+		"Set a username_template whose names the plugin keeps. The plugins for Redis and Valkey keep none: "+
+		"use the built-in redis-database-plugin for their dynamic roles", db.plugin, name, u.Name, outcome)
 }
 
 const strayUserTimeout = 10 * time.Second
