@@ -115,7 +115,9 @@ func (t *Table) BuildIndexes() error {
 // with its mount. A restore uses it to revoke the resources issued after the snapshot.
 func (t *Table) RevokeUnknown(now *Table, at token.Instant, added func(mount string)) {
 	walkPrefix(now.rows, "", "", func(id string, l *Lease) bool {
-		if t.hasRow(id) {
+		if known, ok := t.Row(id); ok && known.Data == nil && l.Data != nil {
+			t.Withdraw(known) // it only held the place of this lease, and could not revoke its resource
+		} else if ok {
 			return true
 		}
 		next := *l

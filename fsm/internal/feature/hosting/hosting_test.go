@@ -236,3 +236,18 @@ func TestRestoreKeepsTheStorageUnlessTheMountIsNamed(t *testing.T) {
 		t.Error("a misspelled path was accepted")
 	}
 }
+
+func TestRestoreRevokesTheLeaseOfACallThatWasRunning(t *testing.T) {
+	const id = "ldap/creds/r/1"
+	f := newFixture(t)
+	f.MustApply(f.begin(id))
+	snapshot := f.Clone()
+	f.MustApply(f.lend(id))
+	restore.Merge(snapshot, f.M, core.Way{})
+	if l, ok := leases.Of(snapshot).Table.Row(id); !ok || l.State != lease.Revoking || string(l.Data) != "sealed" {
+		t.Errorf("got the row %+v, want a revocation with the data of the lease", l)
+	}
+	if err := snapshot.Check(); err != nil {
+		t.Error(err)
+	}
+}
