@@ -18,6 +18,7 @@ const maxChunksInFlight = 1024
 // delays no TCP handshake and has no congestion window. The zero value adds no delay.
 type Link struct {
 	roundTrip atomic.Int64
+	isolation atomic.Pointer[isolation] // nil while all nodes are connected
 
 	mu        sync.Mutex
 	listeners []net.Listener
@@ -73,13 +74,14 @@ func (l *Link) serve(listener net.Listener, target string) {
 			client.Close()
 			continue
 		}
-		go l.copyLate(server, client)
-		go l.copyLate(client, server)
+		route := route{client: portOf(client.RemoteAddr()), relay: portOf(client.LocalAddr()), server: portOf(server.RemoteAddr())}
+		go l.copyLate(server, client, route)
+		go l.copyLate(client, server, route)
 	}
 }
 
 // copyLate delivers the data of from after half a round trip, and then closes to.
-func (l *Link) copyLate(to, from net.Conn) {
+func (l *Link) copyLate(to, from net.Conn, r route) {
 	type chunk struct {
 		data []byte
 		due  time.Time
@@ -99,6 +101,7 @@ func (l *Link) copyLate(to, from net.Conn) {
 	defer to.Close()
 	for c := range chunks {
 		time.Sleep(time.Until(c.due))
+		l.isolation.Load().hold(r)
 		if _, err := to.Write(c.data); err != nil {
 			from.Close()
 		}

@@ -21,6 +21,7 @@
 //	               in the User. Revoking a missing user is an error, as it is with LDAP.
 //	rotate-root    changes the root password outside and then in storage, and undoes that if the storage refuses
 //	once/NAME      a write stores value, and a read returns it once. Only a lock in the process guards it.
+//	overwrite/KEY  writes rising numbers to data/KEY until three writes have failed, and returns their errors
 //
 // # Login method
 //

@@ -19,8 +19,18 @@ const Command = "testplugin"
 // Package is the import path of the plugin's main package.
 const Package = "github.com/tokengrove/grove/test/plugintest/testplugin"
 
-// build returns the binary. Unlike go build, go run keeps it in the build cache, so the test binaries of a run
-// share one link step.
+// Build writes the plugin to a file. env holds further variables of the compiler. Unlike go build, go run keeps the
+// binary in the build cache, so the test binaries of a run share one link step.
+func Build(file string, env ...string) error {
+	cmd := exec.Command("go", "run", "-exec", "cp", Package, file)
+	cmd.Env = append(os.Environ(), env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("building the test plugin: %w\n%s", err, out)
+	}
+	return nil
+}
+
+// build returns the binary.
 var build = sync.OnceValues(func() ([]byte, error) {
 	dir, err := os.MkdirTemp("", "plugintest")
 	if err != nil {
@@ -28,8 +38,8 @@ var build = sync.OnceValues(func() ([]byte, error) {
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, Command)
-	if out, err := exec.Command("go", "run", "-exec", "cp", Package, path).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("building the test plugin: %w\n%s", err, out)
+	if err := Build(path); err != nil {
+		return nil, err
 	}
 	return os.ReadFile(path)
 })

@@ -165,7 +165,7 @@ func TestInterruptedEncryption(t *testing.T) {
 			nd.Kill()
 			c.wantNames(blocks != shamirBlock, names, nd.Data())
 			format := map[string]string{shamirBlock: `"format_version": 2`, disabledShamirBlock: `"format_version": 1`}
-			if !anyContains(readFiles(in("grove.json")), format[blocks]) {
+			if !e2etest.AnyContains(e2etest.ReadFiles(in("grove.json")), format[blocks]) {
 				t.Errorf("grove.json lacks %s", format[blocks])
 			}
 		})

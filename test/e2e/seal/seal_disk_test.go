@@ -2,24 +2,17 @@ package seal
 
 import (
 	"bytes"
-	"compress/gzip"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/hex"
 	"encoding/pem"
 	"fmt"
-	"io"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/klauspost/compress/zstd"
 
 	"golang.org/x/crypto/ssh"
 
@@ -28,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/cluster/shamir"
 	"github.com/tokengrove/grove/cmd/grove/keyservice"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/transittest"
 )
@@ -118,16 +112,16 @@ func (c *cluster) searchDisks(secrets map[string][]byte, open envelopeOpener, op
 			c.wantNames(inClear, names, filepath.Join(nd.Data(), folder))
 		}
 	}
-	if !anyContains(readFiles(filepath.Join(dir, "audit.log")), "sys/grove/rotate-seal-key") {
+	if !e2etest.AnyContains(e2etest.ReadFiles(filepath.Join(dir, "audit.log")), "sys/grove/rotate-seal-key") {
 		t.Error("the rotation of the seal key has no audit record")
 	}
 	roots := []string{dir}
 	for _, nd := range c.Nodes {
 		roots = append(roots, nd.Data(), nd.Log())
 	}
-	for file, content := range readFiles(roots...) {
+	for file, content := range e2etest.ReadFiles(roots...) {
 		for what, secret := range secrets {
-			for _, form := range encodings(secret) {
+			for _, form := range e2etest.Encodings(secret) {
 				if bytes.Contains(content, []byte(form)) {
 					t.Errorf("%s contains %s", file, what)
 				}
@@ -246,9 +240,9 @@ func (c *cluster) storeNames() map[string]string {
 // wantNames checks that the files below root contain all names, or none.
 func (c *cluster) wantNames(want bool, names map[string]string, root string) {
 	c.T.Helper()
-	files := readFiles(root)
+	files := e2etest.ReadFiles(root)
 	for what, name := range names {
-		got := slices.ContainsFunc(encodings([]byte(name)), func(form string) bool { return anyContains(files, form) })
+		got := slices.ContainsFunc(e2etest.Encodings([]byte(name)), func(form string) bool { return e2etest.AnyContains(files, form) })
 		if got != want {
 			c.T.Errorf("whether %s contains %s: got %t, want %t", root, what, got, want)
 		}
@@ -333,61 +327,6 @@ func (c *cluster) collectKeys(open envelopeOpener, when string, secrets map[stri
 			add(nd, "the envelope key", envelopeKey)
 		}
 	}
-}
-
-// encodings returns a secret raw, in hex, and in base64 at each of the three alignments.
-func encodings(secret []byte) []string {
-	forms := []string{string(secret), hex.EncodeToString(secret)}
-	for skip := range 3 {
-		whole := secret[skip : skip+(len(secret)-skip)/3*3]
-		forms = append(forms, base64.StdEncoding.EncodeToString(whole), base64.URLEncoding.EncodeToString(whole))
-	}
-	return forms
-}
-
-// readFiles returns the content of all files below the roots, by path, followed by all that can be
-// decompressed from it. It skips files that a running node removes meanwhile.
-func readFiles(roots ...string) map[string][]byte {
-	files := map[string][]byte{}
-	for _, root := range roots {
-		filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error {
-			if content, err := os.ReadFile(path); err == nil {
-				files[path] = withDecompressed(content)
-			}
-			return nil
-		})
-	}
-	return files
-}
-
-// withDecompressed appends the content of a gzip archive and of each zstd frame.
-func withDecompressed(content []byte) []byte {
-	if archive, err := gzip.NewReader(bytes.NewReader(content)); err == nil {
-		unpacked, _ := io.ReadAll(archive) // a part is searched, too
-		content = append(content, unpacked...)
-	}
-	const zstdMagic = "\x28\xb5\x2f\xfd"
-	for rest := content; ; rest = rest[len(zstdMagic):] {
-		at := bytes.Index(rest, []byte(zstdMagic))
-		if at < 0 {
-			return content
-		}
-		rest = rest[at:]
-		if frame, err := zstd.NewReader(bytes.NewReader(rest), zstd.WithDecoderConcurrency(1)); err == nil {
-			plain, _ := io.ReadAll(frame) // fails on the bytes after the frame
-			frame.Close()
-			content = append(content, plain...)
-		}
-	}
-}
-
-func anyContains(files map[string][]byte, text string) bool {
-	for _, content := range files {
-		if bytes.Contains(content, []byte(text)) {
-			return true
-		}
-	}
-	return false
 }
 
 // storeSSHSecrets imports an issuer, and obtains a private key and a one-time password.

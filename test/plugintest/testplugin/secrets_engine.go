@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,6 +32,7 @@ func newSecretsEngine(ctx context.Context, conf *logical.BackendConfig) (logical
 	b.Paths = append(b.Paths,
 		path("creds/"+framework.GenericNameRegex("role"), creds, readOrWrite(b.issue)),
 		path("rotate-root", textFields("fault"), handlers{logical.UpdateOperation: b.rotateRoot}),
+		path("overwrite/(?P<key>.+)", textFields("key"), handlers{logical.UpdateOperation: overwrite}),
 		path("once/(?P<key>.+)", textFields("key", "value"), handlers{
 			logical.UpdateOperation: writeData, logical.ReadOperation: b.readOnce,
 		}),
@@ -147,4 +149,18 @@ func (b *backend) readOnce(ctx context.Context, rq *logical.Request, d *framewor
 		return nil, err
 	}
 	return rs, nil
+}
+
+// overwrite behaves like the timer of a rotation that has not noticed the loss of its mount: it writes without
+// reading, and goes on after an error.
+func overwrite(ctx context.Context, rq *logical.Request, d *framework.FieldData) (*logical.Response, error) {
+	const maxErrors = 3
+	var errs []string
+	for i := 1; len(errs) < maxErrors; i++ {
+		if err := save(ctx, rq, "data/"+text(d, "key"), object{"value": strconv.Itoa(i)}); err != nil {
+			errs = append(errs, err.Error())
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	return &logical.Response{Data: object{"errors": errs}}, nil
 }

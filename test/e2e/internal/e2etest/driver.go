@@ -73,11 +73,20 @@ func New(t *testing.T, n int, options ...string) *Driver {
 // NewOf is New with another binary.
 func NewOf(t *testing.T, bin string, n int, options ...string) *Driver {
 	t.Helper()
-	o := grovetest.Options{Server: append(options, `audit_directory = "/"`)}
+	o := grovetest.Options{Server: options}
 	if os.Getenv("GROVE_FAILOVERS") == "" { // measurements use the default time-outs
-		// the processes share the machine with other tests
-		o.Storage = []string{"performance_multiplier = 3"}
+		o.Storage = []string{PatientTimeouts}
 	}
+	return NewWith(t, bin, n, o)
+}
+
+// PatientTimeouts is the storage option for processes that share the machine with other tests.
+const PatientTimeouts = "performance_multiplier = 3"
+
+// NewWith is NewOf with all options.
+func NewWith(t *testing.T, bin string, n int, o grovetest.Options) *Driver {
+	t.Helper()
+	o.Server = append(o.Server, `audit_directory = "/"`)
 	c, err := grovetest.New(bin, t.TempDir(), n, o)
 	if err != nil {
 		t.Fatal(err)
