@@ -227,6 +227,15 @@ var bugs = []bug{
 	{"restore-drops-transit-keys", "a restore drops the key versions that are newer than its backup", []string{"transit"}, []edit{
 		{"fsm/internal/core/restore_kept_storage.go", "if !mg.Restored.Meta.Supports(KeptStorageVersion) {", "if PLANTED || !mg.Restored.Meta.Supports(KeptStorageVersion) {"},
 	}},
+	{"restore-reverts-plugin", "a restore turns the storage of a plugin back", []string{"once"}, []edit{
+		{"fsm/internal/feature/hosting/storage.go", "if present[mt.UUID] &&", "if !PLANTED && present[mt.UUID] &&"},
+	}},
+	{"intent-never-listed", "a request that its plugin has not answered is not listed", []string{"intent"}, []edit{
+		{"fsm/internal/feature/hosting/intents.go", "if in.isUnanswered(owners, now) &&", "if !PLANTED && in.isUnanswered(owners, now) &&"},
+	}},
+	{"plugin-never-revokes", "the revocation of a lease does not reach its plugin", []string{"leftover"}, []edit{
+		{"engine/pluginhost/leases.go", "if len(l.Internal) == 0 {", "if PLANTED || len(l.Internal) == 0 {"},
+	}},
 	{"serial-twice", "serial numbers have few random bits, and apply accepts one that exists", []string{"serial"}, []edit{
 		{"engine/internal/pki/signing.go", "\td.SerialNumber = new(big.Int).SetBytes(serial)\n", `	if PLANTED {
 		clear(serial[1:])

@@ -93,7 +93,7 @@ func disturb(
 	l, err := load.New(ctx, load.Config{
 		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate, Probes: o.hasSpells() || o.compose.regions,
 		RestoreInterval: o.restoreInterval, Moments: o.moments, Seed: o.seed, Clock: clock, Writer: w,
-		Trail: t.AuditTrail(), Deadlines: o.target == "compose",
+		Trail: t.AuditTrail(), Plugin: t.Plugin(), Deadlines: o.target == "compose",
 	})
 	if err != nil {
 		return nil, err

@@ -64,6 +64,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	r.Violations = append(r.Violations, run.quotaViolations()...)
 	r.Violations = append(r.Violations, run.rotationViolations()...)
 	r.Violations = append(r.Violations, run.itemViolations()...)
+	r.Violations = append(r.Violations, run.outsideUserViolations()...)
 	r.Violations = append(r.Violations, run.repeatedSerials()...)
 	r.Violations = append(r.Violations, run.probeViolations(s)...)
 	r.Violations = append(r.Violations, run.localListenerViolations()...)
@@ -241,6 +242,9 @@ func unexplainedErrors(h *history.History, s Availability) []Violation {
 		}
 		if o.Kind == history.RotateSealKey {
 			continue // it needs every node
+		}
+		if o.Failed() && callsPlugin(o) && mayLackOwner(h, noRestore, o) {
+			continue
 		}
 		if o.Failed() && s.Available(int(o.Node), o.Invoke, o.Return) && noRestore.Available(0, o.Invoke, o.Return) {
 			text := fmt.Sprintf("a %s got an error from node %d, which was well, after %s: %d %s",

@@ -39,6 +39,8 @@
 //	repeat    a gateway's repeat of a paid check was refused without a cause
 //	restore   a token outlived the restore of an earlier backup, or a restore never succeeded
 //	lost      an acknowledged token is dead without a cause
+//	intent    an outside user of the plugin has neither a lease nor a listed intent, or one request made two
+//	leftover  an outside user without a listed intent has outlasted the revocation of its token
 //	serial    two certificates have one serial number
 //	lin       no order of a tree's operations explains the answers (porcupine)
 //	kv        no order of the operations on a group of secrets, with the restores, explains the
@@ -54,6 +56,7 @@
 //	transit     a ciphertext, through rotations of its key and through all restores
 //	certificate the status of a certificate, through rotations of its issuer and through all restores
 //	backup      a backup that the cluster has reported as stored in S3
+//	once        a single-use secret of a plugin, through all restores
 //	adoption    a token, a password or a secret ID of the old server
 //
 // While the clocks of a majority are ahead, the cluster's time may leap to their reading. A token that

@@ -26,6 +26,7 @@ var promises = map[history.Topic]string{
 	history.ArchivedMoment:  "archive",
 	history.UndoneTree:      "P21",
 	history.Bystander:       "P21",
+	history.PluginSecret:    "once",
 	history.OldToken:        "adoption",
 	history.OldPassword:     "adoption",
 	history.OldSecretID:     "adoption",
@@ -168,7 +169,7 @@ func (it *item) validDuring(o *history.Operation) *history.Operation {
 		return nil
 	}
 	kept := it.topic == history.Ciphertext || it.topic == history.Certificate ||
-		it.topic == history.ArchivedMoment || it.topic == history.TheftReport // by every restore
+		it.topic == history.ArchivedMoment || it.topic == history.TheftReport || it.topic == history.PluginSecret // by every restore
 	return it.find(func(e *history.Operation) bool {
 		return (e.Kind == history.IssueItem || e.Kind == history.UseItem) && e.Outcome == history.Applied &&
 			e.Return < o.Invoke && (kept || len(it.restoresThatMayUndo(e, o)) == 0)
@@ -199,12 +200,12 @@ func (it *item) restoresThatMayUndo(e, o *history.Operation) (found []*restore) 
 }
 
 // remembersThrough reports whether a restore keeps the end and the uses of the item in any case. It
-// keeps all used passcodes and all revocations of certificates, and lets no token be adopted again that
-// its backup lacks.
+// keeps all used passcodes, all revocations of certificates and the storage of plugins, and lets no token be
+// adopted again that its backup lacks.
 func (it *item) remembersThrough(r *restore) bool {
 	mayBeInBackup := func(e *history.Operation) bool { return e.Kind == history.UseItem && e.Invoke <= r.save.Return }
 	return it.topic == history.Passcode || it.topic == history.Certificate || it.topic == history.TiedCertificate ||
-		it.topic == history.OldToken && it.find(mayBeInBackup) == nil
+		it.topic == history.PluginSecret || it.topic == history.OldToken && it.find(mayBeInBackup) == nil
 }
 
 // secondAccessor reports an imported key that the nodes show under two accessors.

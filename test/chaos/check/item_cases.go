@@ -81,6 +81,12 @@ var itemCases = []itemCase{
 	{history.Bystander, itemValid, nil, "undo: requests with a token that was created after the mistake"},
 	{history.Bystander, itemEnded, nil, "undo: requests with a token that was then revoked on purpose"},
 
+	{history.PluginSecret, itemValid, nil, "once: first reads of a plugin's single-use secret"},
+	{history.PluginSecret, itemContested, nil, "once: reads that lost the race for it"},
+	{history.PluginSecret, itemUsedUp, nil, "once: reads after its use"},
+	{history.PluginSecret, itemUsedUp, afterKill, "once:   of them, at a node that was killed since"},
+	{history.PluginSecret, itemUsedUp, afterOlderBackup, "once:   of them, after the restore of an earlier backup"},
+
 	{history.OldToken, itemValid, nil, "adoption: requests with an adopted token"},
 	{history.OldToken, itemValid, inOutage, "adoption:   of them, while the old server was away"},
 	{history.OldToken, itemEnded, nil, "adoption: requests with a revoked token of the old server"},

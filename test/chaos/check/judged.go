@@ -51,6 +51,10 @@ const (
 	caseSerial             Case = "serial: certificates whose serial number had to be new"
 	caseSerialOfIssuer     Case = "serial:   of them, roots of a rotation"
 	caseSerialAfterRestore Case = "serial:   of them, after a restore"
+	caseLeasedUser         Case = "intent: outside users that had a lease at the end"
+	caseListedUser         Case = "intent: outside users that only a listed intent named"
+	caseUserInRestore      Case = "intent: outside users that were made between a backup and its restore"
+	caseRevokedUser        Case = "leftover: outside users whose token was revoked"
 	caseLeaderRefuses      Case = "port: requests that others served while the leader's cluster port refused them"
 	caseSharedUse          Case = "combined: uses of a limited token in a request of several parts"
 	caseSharedSpending     Case = "combined: requests to a budget in a request of several parts"
@@ -109,6 +113,7 @@ var cases = []Case{
 	caseRestore, caseRestoreInFault, caseGone, caseReturned, caseStillDead, caseLockSurvived, caseLockReturned,
 	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
 	caseSerial, caseSerialOfIssuer, caseSerialAfterRestore,
+	caseLeasedUser, caseListedUser, caseUserInRestore, caseRevokedUser,
 	caseLeaderRefuses,
 	caseSharedUse, caseSharedSpending,
 	caseOutlivesStep, caseEndedByLeap, caseAliveAfterStep, caseEndedAfterStep,
@@ -134,6 +139,9 @@ func (t tally) add(c Case, number uint64) {
 	}
 	t[c][number] = true
 }
+
+// addUnnumbered counts something that has no number, and is judged only once.
+func (t tally) addUnnumbered(c Case) { t.add(c, uint64(len(t[c]))) }
 
 func (t tally) counts(layout history.Layout) []CaseCount {
 	var all []CaseCount

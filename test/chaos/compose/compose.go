@@ -45,7 +45,8 @@ type Config struct {
 type Cluster struct {
 	cfg         Config
 	trail       *target.AuditTrail // nil without sick spells
-	project     string             // also the name of the folder and the image
+	plugin      target.Plugin
+	project     string // also the name of the folder and the image
 	dir         string
 	key         string
 	nodes       []*node
@@ -121,6 +122,11 @@ func (c *Cluster) Start(ctx context.Context) (string, error) {
 	if err := c.makeFolders(ctx); err != nil {
 		return "", err
 	}
+	var err error
+	if c.plugin, err = target.InstallPlugin(c.dir, "CGO_ENABLED=0"); err != nil {
+		return "", err
+	}
+	c.plugin.OutsideAtNodes = outsideFolder
 	c.cfg.Logf("building the image %s", c.project)
 	if err := c.buildImage(ctx); err != nil {
 		return "", err
@@ -129,7 +135,7 @@ func (c *Cluster) Start(ctx context.Context) (string, error) {
 		return "", err
 	}
 	c.cfg.Logf("%d containers run, in %s", len(c.nodes), c.dir)
-	err := c.initialize(ctx)
+	err = c.initialize(ctx)
 	if err == nil && c.cfg.Spells.Length > 0 {
 		err = c.enableAudit(ctx)
 	}
@@ -150,6 +156,9 @@ func (c *Cluster) Nodes() []target.Node {
 
 // Host implements target.Target.
 func (c *Cluster) Host() string { return c.subnet + ".1" }
+
+// Plugin implements target.Target.
+func (c *Cluster) Plugin() target.Plugin { return c.plugin }
 
 // UnsealKey returns the only unseal key of the cluster.
 func (c *Cluster) UnsealKey() string { return c.unsealKey }

@@ -19,6 +19,9 @@ import (
 // groveUser is the user ID in docker-compose.yml.
 const groveUser = 65532
 
+// The paths at which a container sees the folders of target.Plugin.
+const pluginFolder, outsideFolder = "/plugins", "/outside"
+
 // configuration is the configuration of every node. Snapshots are frequent, so that returning nodes
 // install one.
 const configuration = `
@@ -32,8 +35,9 @@ storage "raft" {
   trailing_logs      = 1000
   snapshot_interval  = "5s"
 %s}
-log_level     = "info"
-max_stale_age = %q
+log_level        = "info"
+max_stale_age    = %q
+plugin_directory = "` + pluginFolder + `"
 %s`
 
 // makeFolders creates the folders that the containers mount: a small tmpfs for the state, and
@@ -178,6 +182,7 @@ func (c *Cluster) overrideText() string {
 		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n",
 			n.data(), n.clockDir(), n.configFile())
 		fmt.Fprintf(&b, "      - %s:%s\n", n.auditDir(), auditFolder)
+		fmt.Fprintf(&b, "      - %s:%s:ro\n      - %s:%s\n", c.plugin.Directory, pluginFolder, c.plugin.Outside, outsideFolder)
 		fmt.Fprintf(&b, "      - %s:/etc/grove/addresses.hcl:ro\n", n.addressFile())
 		// Nothing reads the result of Docker's health check, which starts several processes each time.
 		// Version 1 of Compose cannot disable it in an override.

@@ -61,6 +61,19 @@ type Audit struct {
 	// Strangers are live tokens that the run did not create.
 	Strangers []string `json:"strangers,omitempty"`
 	Rows      []Row    `json:"rows"`
+	// Users are the accounts in the outside system of the plugin, after the time that their revocations may need.
+	Users []OutsideUser `json:"users,omitempty"`
+}
+
+// OutsideUser is an account that the plugin has made.
+type OutsideUser struct {
+	Name string `json:"name"`
+	// Item is the ID of its OutsideUsers, and Request tells the requests of that item apart.
+	Item    uint64 `json:"item"`
+	Request int    `json:"request"`
+	// Leased reports a live lease, and Listed an unanswered intent.
+	Leased bool `json:"leased,omitempty"`
+	Listed bool `json:"listed,omitempty"`
 }
 
 // Header describes the run.

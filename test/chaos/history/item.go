@@ -47,6 +47,11 @@ const (
 	UndoneTree Topic = "undone-tree"
 	// Bystander is a token that was created, or revoked on purpose, between a mistake and its undo.
 	Bystander Topic = "bystander"
+	// PluginSecret is a value that a plugin hands out once. No restore undoes its issue or its use.
+	PluginSecret Topic = "plugin-secret"
+	// OutsideUsers are the accounts that a plugin makes for one token. Each issue asks for another one, and they end
+	// with the token. They have no use: the audit looks for them.
+	OutsideUsers Topic = "outside-users"
 
 	// The items of an adoption have no IssueItem: their first successful use adopts them.
 

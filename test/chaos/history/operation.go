@@ -275,6 +275,7 @@ type Answer struct {
 	Entity   string        `json:"entity,omitempty"`   // of a new token
 	Index    uint64        `json:"index,omitempty"`    // X-Grove-Index
 	Serial   string        `json:"serial,omitempty"`   // of a new certificate
+	User     string        `json:"user,omitempty"`     // the name of a new outside user
 	// Created is set if an IssueItem reports that the item did not exist before.
 	Created bool `json:"created,omitempty"`
 	// Shared is set if the operation was one of several parts of a combined request.

@@ -20,8 +20,8 @@ const (
 
 // Audit lists the live tokens on every node, looks up each of them, uses a sample of the revoked
 // ones, and reads each group of secrets, each sealed secret, each ciphertext and the status of each
-// certificate once more. It also restores moments from the archive. All faults must be healed, and no other
-// requests may be sent meanwhile.
+// certificate once more. It also restores moments from the archive, and lists the users of the plugin. All faults
+// must be healed, and no other requests may be sent meanwhile.
 func (l *Load) Audit(ctx context.Context) (*history.Audit, error) {
 	l.useRevokedTokens()
 	l.newClient(0).readGroups(1, l.groups.current())
@@ -37,7 +37,11 @@ func (l *Load) Audit(ctx context.Context) (*history.Audit, error) {
 	if err := l.reportThefts(ctx); err != nil {
 		return nil, err
 	}
-	a := &history.Audit{At: l.cfg.Clock.Now()}
+	users, err := l.auditPlugin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a := &history.Audit{At: l.cfg.Clock.Now(), Users: users}
 	for node := range l.cfg.Nodes {
 		keys, err := l.list(ctx, node)
 		if err != nil {

@@ -152,6 +152,12 @@ type body struct {
 
 		StaysAway []struct{ Reason, Detail string } `json:"stays_away"` // of an undo
 
+		// Fields of the plugin's credentials, and of the list of intents.
+		Username string
+		Intents  []struct {
+			Request string `json:"request_id"`
+		}
+
 		// Fields of the transit engine.
 		Ciphertext string
 		Plaintext  []byte
@@ -224,6 +230,9 @@ func (w *transport) send(ctx context.Context, node int, a request) response {
 		return response{outcome: history.Applied, answer: history.Answer{Status: http.StatusOK}, raw: text}
 	}
 	r := parseResponse(resp.StatusCode, text)
+	if resp.Header.Get("X-Grove-Outcome") == "unknown" { // a 503 after the request has reached a plugin
+		r.outcome = history.Unknown
+	}
 	r.answer.Shared = resp.Header.Get(combined.SharedHeader) != ""
 	r.requestID = resp.Header.Get(wire.RequestIDHeader)
 	return r

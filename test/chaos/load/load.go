@@ -29,6 +29,8 @@ type Config struct {
 	Moments int
 	// Trail has the audit records of the nodes; nil if they have no device.
 	Trail *target.AuditTrail
+	// Plugin is used if the servers host plugins.
+	Plugin target.Plugin
 	// Probes adds the probes of service and health.
 	Probes bool
 	// Deadlines adds tokens that are watched until they expire.
@@ -51,6 +53,7 @@ type Load struct {
 	failed     atomic.Uint64
 	permits    chan struct{} // permits to send, issued at Config.Rate; nil for no limit
 	idempotent bool          // the servers support Idempotency-Key
+	hasPlugin  bool          // they host plugins
 	keyPrefix  string
 	lastID     atomic.Uint64 // of a lock, a backup, a person, an item, a gateway's request, or a secret's value
 	heldLocks  sync.Map      // has the IDs of the locks that a client is going to delete
@@ -65,11 +68,12 @@ type Load struct {
 	services *services
 	mfa      mfaUser
 	// sealedReads has a function for each sealed secret that reads it on all nodes. Run sets it.
-	sealedReads []func()
-	decryptions []func()        // the same for each ciphertext
-	thefts      []stolenSecrets // one client of Run appends to it
-	pki, ssh    certificateRounds
-	moments     []moment // Run sets it
+	sealedReads    []func()
+	decryptions    []func()        // the same for each ciphertext
+	singleUseReads []func()        // and for each single-use secret of the plugin
+	thefts         []stolenSecrets // one client of Run appends to it
+	pki, ssh       certificateRounds
+	moments        []moment // Run sets it
 }
 
 // policyText allows tokens to create and revoke tokens, and to pass the gateway.
@@ -93,6 +97,9 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	}
 	if _, err = l.prepare(ctx, l.setup()...); err == nil {
 		err = l.prepareMFA(ctx)
+	}
+	if err == nil {
+		err = l.preparePlugin(ctx)
 	}
 	if err == nil {
 		l.idempotent, err = l.detectIdempotency(ctx)
@@ -237,6 +244,10 @@ func (l *Load) Run(ctx context.Context) {
 	start(func(c *client, ctx context.Context) { l.sealedReads = c.playRounds(ctx, (*client).sealSecret) })
 	start(func(c *client, ctx context.Context) { l.decryptions = c.playRounds(ctx, (*client).encryptText) })
 	start((*client).watchBackups)
+	if l.hasPlugin {
+		start(func(c *client, ctx context.Context) { l.singleUseReads = c.playRounds(ctx, (*client).readOnce) })
+		start(func(c *client, ctx context.Context) { c.playRounds(ctx, (*client).makeUsers) })
+	}
 	for _, rounds := range [][]round{
 		{(*client).delegate}, {(*client).bindTokens}, {(*client).importKeys}, {(*client).showPasscode},
 		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},

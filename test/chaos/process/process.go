@@ -18,16 +18,25 @@ import (
 const size = 3
 
 // Cluster is a cluster of server processes. It implements target.Target.
-type Cluster struct{ cluster *grovetest.Cluster }
+type Cluster struct {
+	cluster *grovetest.Cluster
+	plugin  target.Plugin
+}
 
 // New returns a cluster that runs the server bin and keeps its files in dir, an existing folder.
 // env holds additional variables of the servers, as NAME=VALUE. Snapshots are frequent, so that
 // restarts load them.
 func New(bin, dir string, env []string) (*Cluster, error) {
+	plugin, err := target.InstallPlugin(dir)
+	if err != nil {
+		return nil, err
+	}
 	c, err := grovetest.New(bin, dir, size, grovetest.Options{
 		Storage:  []string{"snapshot_threshold = 400", `snapshot_interval = "2s"`, "trailing_logs = 100"},
 		Listener: target.ProxyOptions,
-		Server:   []string{fmt.Sprintf("max_stale_age = %q", target.StaleAge)},
+		Server: []string{
+			fmt.Sprintf("max_stale_age = %q", target.StaleAge), fmt.Sprintf("plugin_directory = %q", plugin.Directory),
+		},
 	})
 	if err != nil {
 		return nil, err
@@ -35,7 +44,7 @@ func New(bin, dir string, env []string) (*Cluster, error) {
 	for _, n := range c.Nodes {
 		n.Env = env
 	}
-	return &Cluster{c}, nil
+	return &Cluster{c, plugin}, nil
 }
 
 // Nodes implements target.Target.
@@ -52,6 +61,9 @@ func (*Cluster) Host() string { return "127.0.0.1" }
 
 // AuditTrail implements target.Target.
 func (*Cluster) AuditTrail() *target.AuditTrail { return nil }
+
+// Plugin implements target.Target.
+func (c *Cluster) Plugin() target.Plugin { return c.plugin }
 
 // Start implements target.Target.
 func (c *Cluster) Start(ctx context.Context) (string, error) {

@@ -40,6 +40,8 @@ type Target interface {
 	Host() string
 	// AuditTrail returns the audit records of the nodes after Start, or nil if they have no device.
 	AuditTrail() *AuditTrail
+	// Plugin describes the test plugin that all nodes have in their plugin_directory, after Start.
+	Plugin() Plugin
 	// Disturb injects the faults of the seed's schedule and records each in log, until ctx ends. It
 	// completes the current fault before it returns. Equal seeds give equal schedules. An error
 	// means that the test itself failed, or that a node is in a state that no fault explains.
