@@ -74,7 +74,7 @@ func (l *Link) serve(listener net.Listener, target string) {
 			client.Close()
 			continue
 		}
-		route := route{client: portOf(client.RemoteAddr()), relay: portOf(client.LocalAddr()), server: portOf(server.RemoteAddr())}
+		route := route{portOf(client.RemoteAddr()), portOf(client.LocalAddr()), portOf(server.RemoteAddr())}
 		go l.copyLate(server, client, route)
 		go l.copyLate(client, server, route)
 	}

@@ -18,7 +18,8 @@
 //
 //	config         write directory and password; a read returns only the directory
 //	creds/ROLE     read or write: a new user with a lease, with optional ttl and max_ttl. Renewals are counted
-//	               in the User. Revoking a missing user is an error, as it is with LDAP.
+//	               in the User. Revoking a missing user is an error, as it is with LDAP, unless the mount has
+//	               the option ignore_missing.
 //	rotate-root    changes the root password outside and then in storage, and undoes that if the storage refuses
 //	once/NAME      a write stores value, and a read returns it once. Only a lock in the process guards it.
 //	overwrite/KEY  writes rising numbers to data/KEY until three writes have failed, and returns their errors

@@ -169,7 +169,8 @@ func (it *item) validDuring(o *history.Operation) *history.Operation {
 		return nil
 	}
 	kept := it.topic == history.Ciphertext || it.topic == history.Certificate ||
-		it.topic == history.ArchivedMoment || it.topic == history.TheftReport || it.topic == history.PluginSecret // by every restore
+		it.topic == history.ArchivedMoment || it.topic == history.TheftReport ||
+		it.topic == history.PluginSecret // by every restore
 	return it.find(func(e *history.Operation) bool {
 		return (e.Kind == history.IssueItem || e.Kind == history.UseItem) && e.Outcome == history.Applied &&
 			e.Return < o.Invoke && (kept || len(it.restoresThatMayUndo(e, o)) == 0)

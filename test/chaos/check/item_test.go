@@ -200,7 +200,8 @@ func TestEveryItemCaseIsCounted(t *testing.T) {
 			s.op(issue, yes, 50, 55).op(use, yes, 50, 55).op(misuse, no, 50, 55)
 		}
 		if c.topic == history.Ciphertext || c.topic == history.Certificate ||
-			c.topic == history.TiedCertificate && c.state == itemEnded {
+			c.topic == history.TiedCertificate && c.state == itemEnded ||
+			c.topic == history.PluginSecret && c.state == itemUsedUp {
 			s.restored(-10, 7)
 		}
 		if c.topic == history.ArchivedMoment {

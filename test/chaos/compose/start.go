@@ -182,7 +182,8 @@ func (c *Cluster) overrideText() string {
 		fmt.Fprintf(&b, "    volumes:\n      - %s:/data\n      - %s:/chaos:ro\n      - %s:/etc/grove/grove.hcl:ro\n",
 			n.data(), n.clockDir(), n.configFile())
 		fmt.Fprintf(&b, "      - %s:%s\n", n.auditDir(), auditFolder)
-		fmt.Fprintf(&b, "      - %s:%s:ro\n      - %s:%s\n", c.plugin.Directory, pluginFolder, c.plugin.Outside, outsideFolder)
+		fmt.Fprintf(&b, "      - %s:%s:ro\n", c.plugin.Directory, pluginFolder)
+		fmt.Fprintf(&b, "      - %s:%s\n", c.plugin.Outside, outsideFolder)
 		fmt.Fprintf(&b, "      - %s:/etc/grove/addresses.hcl:ro\n", n.addressFile())
 		// Nothing reads the result of Docker's health check, which starts several processes each time.
 		// Version 1 of Compose cannot disable it in an override.

@@ -37,7 +37,8 @@ func (l *Load) preparePlugin(ctx context.Context) error {
 			map[string]any{"command": plugintest.Command, "sha256": l.cfg.Plugin.SHA256}),
 		request{
 			method: "POST", path: "sys/mounts/" + pluginMount, key: l.keyPrefix + pluginMount,
-			body: map[string]any{"type": pluginMount},
+			// Kills and restores repeat revocations. Their failures would keep the log busy in idle phases.
+			body: map[string]any{"type": pluginMount, "options": map[string]string{"ignore_missing": "true"}},
 		},
 		post(pluginMount+"/config",
 			map[string]any{"directory": l.cfg.Plugin.OutsideAtNodes, "password": plugintest.RootPassword}),

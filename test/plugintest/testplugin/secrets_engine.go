@@ -112,6 +112,9 @@ func (b *backend) revoke(ctx context.Context, rq *logical.Request, _ *framework.
 		return nil, err
 	}
 	name, _ := rq.Secret.InternalData["username"].(string)
+	if _, err := system.User(name); err != nil && b.options["ignore_missing"] != "" {
+		return nil, nil
+	}
 	return nil, system.DeleteUser(name)
 }
 
