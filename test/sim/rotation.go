@@ -108,7 +108,7 @@ func (m *model) revokeKey(c *fsm.RevokeKey, caller *modelToken) fsm.Code {
 		}
 	}
 	switch {
-	case n == nil || c.Leaked && n.rec.Hint == "":
+	case n == nil || c.Leaked && (n.rec.Hint == "" || !n.rec.Constraints.Binding().IsZero()):
 	case n.keys.all == nil || c.Key == n.keys.all[len(n.keys.all)-1] || n.keys.bySelf && n != caller:
 		n.revoked = true
 	case m.at < n.keys.previousEnd && (c.Key == n.keys.previous || !n.keys.bySelf):
