@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -118,13 +119,13 @@ type Renewal struct {
 }
 
 // LeaseContext returns the Sealer context that binds encrypted data to its lease.
-func LeaseContext(id string) []byte { return []byte("lease " + id) }
+func LeaseContext(id string) []byte { return []byte("lease " + namespace.NameOf(id)) }
 
 // OpenLease decrypts a stored lease and returns the engine's view of it.
 func OpenLease(row *lease.Lease, mountPath string, s Sealer) (*Lease, error) {
 	l := &Lease{
-		ID: row.ID, Path: strings.TrimPrefix(row.Path(), mountPath), Issued: row.Issued, Expires: row.Expires,
-		TTL:     row.TTL,
+		ID: namespace.NameOf(row.ID), Path: strings.TrimPrefix(row.Path(), mountPath), Issued: row.Issued,
+		Expires: row.Expires, TTL: row.TTL,
 		Attempt: int(row.Revocation.Attempts) + 1,
 	}
 	if len(row.Data) == 0 {

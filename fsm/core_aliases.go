@@ -395,3 +395,19 @@ const (
 	RewindForRecovery = restore.RewindForRecovery
 	RewindForRestore  = restore.RewindForRestore
 )
+
+// The types of namespaces; see `go doc ./fsm/internal/core NAME`.
+type (
+	InNamespace       = core.InNamespace
+	CreateNamespace   = core.CreateNamespace
+	DescribeNamespace = core.DescribeNamespace
+	LockNamespace     = core.LockNamespace
+	UnlockNamespace   = core.UnlockNamespace
+	DeleteNamespace   = core.DeleteNamespace
+)
+
+// The constants of namespaces.
+const (
+	NamespaceVersion      = core.NamespaceVersion
+	EventNamespaceChanged = core.EventNamespaceChanged
+)

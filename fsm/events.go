@@ -12,5 +12,6 @@ func EventTypes() []EventType {
 		EventPolicyChanged, EventLeaderChanged,
 		EventQuotaChanged, EventQuotaExceeded,
 		EventIncidentChanged,
+		EventNamespaceChanged,
 	}
 }

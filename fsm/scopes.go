@@ -4,6 +4,8 @@ import (
 	"reflect"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // IsScoped reports whether c acts within one scope, and not on the cluster. A wrapper of a request, such
@@ -23,4 +25,18 @@ func Declarations() (commands, areas map[string]bool) {
 		_, areas[reflect.TypeOf(a).Elem().String()] = a.(core.Scoped)
 	}
 	return commands, areas
+}
+
+// NewInNamespace returns the command that applies c in a namespace other than the root namespace. It fails
+// unless c has declared its names.
+func NewInNamespace(id namespace.ID, c Command) (*InNamespace, error) {
+	return registry.NewInNamespace(id, c)
+}
+
+// NamesOnlyRoot reports whether no name in a command of the root namespace could pass for a key of another.
+func NamesOnlyRoot(c Command) bool { return core.Qualify(c, namespace.Root) }
+
+// CheckCreationBelow returns a refusal unless creator may create a token in a namespace below its own.
+func CheckCreationBelow(creator *token.Record, sudo bool) error {
+	return core.CheckCreationBelow(sudo, creator.Limits, creator.Constraints)
 }

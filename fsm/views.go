@@ -10,6 +10,7 @@ type (
 	FrozenCluster = view.FrozenCluster
 	PastView      = view.Past
 	IdentityView  = view.Identities
+	MountPaths    = view.MountPaths
 	RateView      = view.Rates
 	Metrics       = view.Metrics
 )

@@ -194,7 +194,8 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	r.Request = &audit.Request{
 		ClientID: clientID(rq), ClientToken: string(rq.Input.Token), ClientTokenAccessor: string(rq.Caller.Accessor),
 		Data: rq.Input.Data,
-		ID:   rq.ID(), Mount: auditedMount(rq.Node, &mt), Namespace: &audit.Namespace{ID: "root"},
+		ID:   rq.ID(), Mount: auditedMount(rq.Node, &mt),
+		Namespace: &audit.Namespace{ID: string(rq.Namespace.ID), Path: rq.Namespace.Path},
 		Operation: auditOperation(rq.Op), Path: recordedPath(rq), KVVersion: auditedKVVersion(&mt),
 	}
 	if t.route != nil && t.route.PlainFields != nil {
@@ -288,7 +289,7 @@ func auditError(err error) (plain string, data map[string]any) {
 func (t *auditTrail) grantingPolicies() (out []audit.Policy) {
 	for _, name := range t.matchingPolicies() {
 		if name == policy.Root || t.grants(name) {
-			out = append(out, audit.Policy{Name: name, NamespaceID: "root", Type: "acl"})
+			out = append(out, audit.Policy{Name: name, NamespaceID: string(t.rq.Caller.Namespace()), Type: "acl"})
 		}
 	}
 	return out
@@ -311,11 +312,11 @@ func (t *auditTrail) matchingPolicies() (names []string) {
 
 // grants reports whether a token that has only the named policy could make the request.
 func (t *auditTrail) grants(name string) bool {
-	rec := token.Record{Policies: []string{name}}
+	rec := token.Record{Policies: []string{name}, Path: t.rq.Caller.Path}
 	if t.check != nil {
 		return t.check.GrantsAny(&rec)
 	}
-	return t.rq.Node.TokenACL(&rec, t.rq.Auth.CaseInsensitiveFrom).Allowed(t.rq.ACLRequest(t.route)).Allowed
+	return t.rq.Scope().TokenACL(&rec, t.rq.Auth.CaseInsensitiveFrom).Allowed(t.rq.ACLRequest(t.route)).Allowed
 }
 
 // clientID derives a client ID from the caller's policies, as Vault does for tokens without an
@@ -328,7 +329,7 @@ func clientID(rq *request.Context) string {
 	if !slices.IsSorted(names) {
 		names = slices.Sorted(slices.Values(names))
 	}
-	sum := sha256.Sum256([]byte(strings.Join(names, "\x7f") + "\x00root"))
+	sum := sha256.Sum256([]byte(strings.Join(names, "\x7f") + "\x00" + string(rq.Caller.Namespace())))
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,8 @@ import (
 // after http_read_timeout, which a restore may outlast.
 func initContext(rq *request.Context, node *request.Node, w http.ResponseWriter, r *http.Request) {
 	rq.Ctx, rq.Node, rq.Path = context.WithoutCancel(r.Context()), node, strings.TrimPrefix(r.URL.Path, "/v1/")
-	rq.Input = request.Input{HTTP: r, Writer: w, Path: rq.Path, Token: tokenFromHeader(r)}
+	rq.Namespace = addressedNamespace(r)
+	rq.Input = request.Input{HTTP: r, Writer: w, Namespace: rq.Namespace, Path: rq.Path, Token: tokenFromHeader(r)}
 	if part, ok := w.(request.Part); ok {
 		rq.Input.Part, rq.Input.Token = part, part.Token()
 	}
@@ -55,7 +57,7 @@ func (p *pipeline) decodeRequest(rt *request.Route) error {
 	if rq.Op = op; op == acl.Update && rt != nil && rt.Ops[acl.Read].TakesPost {
 		rq.Op = acl.Read
 	}
-	if err := decodePath(rq, rt); err != nil {
+	if err := cmp.Or(decodePath(rq, rt), checkReach(rq, rt)); err != nil {
 		return err
 	}
 	if err := readWrapTTL(rq); err != nil {
@@ -86,14 +88,11 @@ func readStreamedFields(r *http.Request, fields engine.Fields) (map[string]any, 
 	return field.ReadQuery(query)
 }
 
-// decodePath validates the path and the namespace, and sets the path that policies see.
+// decodePath validates the path, and sets the path that policies see.
 func decodePath(rq *request.Context, rt *request.Route) error {
 	switch {
 	case !utf8.ValidString(rq.Path):
 		return apierror.BadRequest("the path is not valid UTF-8")
-	case !inRootNamespace(rq.Input.HTTP.Header):
-		return apierror.BadRequest("X-Vault-Namespace: %.64q: there is only the root namespace, and nothing was done",
-			rq.Input.HTTP.Header.Get("X-Vault-Namespace"))
 	case (rq.Op == acl.Update || rq.Op == acl.Patch) && strings.HasSuffix(rq.Path, "/") && !rt.TakesPrefix():
 		return apierror.BadRequest("cannot write to a path ending in '/'")
 	case rq.Op == acl.Update, rq.Op == acl.Patch:
@@ -171,17 +170,6 @@ func adviseOfUnreadInput(rq *request.Context, rt *request.Route, fields engine.F
 				request.ListNames(unread))
 		}
 	}
-}
-
-// inRootNamespace reports whether a request addresses the root namespace, the only one in Grove.
-// Ignoring the header would put data meant for another namespace into the shared one.
-func inRootNamespace(h http.Header) bool {
-	for _, name := range h["X-Vault-Namespace"] {
-		if name = strings.Trim(name, "/ "); name != "" && name != "root" {
-			return false
-		}
-	}
-	return true
 }
 
 func readWrapTTL(rq *request.Context) error {

@@ -51,7 +51,7 @@ func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), e
 	if err := rq.Gatekeeper().AdmitPage(); err != nil {
 		return nil, err
 	}
-	rq.Auth.Decision.Sudo = rq.Node.TokenACL(&rq.Caller, 0).Allowed(acl.Request{
+	rq.Auth.Decision.Sudo = rq.Scope().TokenACL(&rq.Caller, 0).Allowed(acl.Request{
 		Op: acl.Read, Path: "sys/grove/tokens",
 	}).Sudo
 	return rq.Pacer().AcquireSlot(h.router.limits.pageShares)

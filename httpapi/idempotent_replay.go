@@ -43,7 +43,7 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	var sender *request.InspectedToken
 	k := rq.Idempotency
 	rq.Scope().View(rq.ReadClock)
-	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Path, Data: rq.Input.Data}
+	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Namespace.ID.Key(rq.Input.Path), Data: rq.Input.Data}
 	if x := rq.Input.Exchange; x != nil { // its scope and its actor are not among the fields
 		in.Path += fmt.Sprintf("?%x", x.Constraints.Pack())
 	}

@@ -28,6 +28,7 @@ func (p *pipeline) countLogin() error {
 }
 
 func (p *pipeline) takeLoginAttempt(key string) bool {
+	key = p.rq.Key(key)
 	allowed := p.router.limits.loginRates.Allow(key, p.rq.Input.HTTP.RemoteAddr, p.rq.Node.Now())
 	if allowed {
 		p.loginRateKey = key

@@ -324,8 +324,12 @@ func (p *pipeline) admitLogin(decoded bool) error {
 	if rq.Input.EphemeralLogin {
 		return nil
 	}
-	if t := rq.State.Rates; decoded && t.Exist() && !rq.Outcome.RateCounted && t.HasRoles(rq.Mount.Entry.Path) {
+	if t := rq.State.Rates; decoded && t.Exist() && !rq.Outcome.RateCounted && t.HasRoles(rq.Key(rq.Mount.Entry.Path)) {
 		p.loginRole = mounts.LoginRole(rq)
 	}
-	return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(p))
+	err := rq.Gatekeeper().AdmitRequest(rq.Gatekeeper().StrangerAdmission(p))
+	if rq.Auth.RefusedBy == request.NamespaceGate && !rq.State.BarrierPassed {
+		return apierror.ErrStale // the replica may lack an unlock
+	}
+	return err
 }

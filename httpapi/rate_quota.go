@@ -13,7 +13,7 @@ func (p *pipeline) CountRate(party request.Party, refused bool) (err error) {
 		return nil
 	}
 	r := &quotaapi.Request{
-		Path: rq.Path, Role: p.loginRole, Authenticated: party == request.Caller, MayRetry: p.retries,
+		Path: rq.Key(rq.Path), Role: p.loginRole, Authenticated: party == request.Caller, MayRetry: p.retries,
 		Question: quotaapi.IsQuestion(rq, p.audit.route),
 	}
 	switch check := p.audit.check; {

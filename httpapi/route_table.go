@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/hostingapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/journalapi"
+	"github.com/tokengrove/grove/httpapi/internal/namespaceapi"
 	"github.com/tokengrove/grove/httpapi/internal/pluginapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
@@ -65,9 +66,11 @@ func routeTable(
 		request.Scoped(certificateapi.Routes()),
 		recoveryapi.Routes(),
 		request.Scoped(usageapi.Routes()),
+		request.Scoped(namespaceapi.Routes()),
 		request.Scoped(mounts.LoginStepRoutes()), // before the patterns of mfaapi
 		request.Scoped(mfaapi.Routes()),
 	)
+	declareReaches(routes)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, request.Scoped(helpapi.Routes(describe, cluster.Version))...)
 	routes = append(routes, explainapi.Routes(routes)...)

@@ -204,7 +204,12 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ro.answerUncleanPath(w, r, to)
 		return
 	}
-	if helpapi.Requested(r) {
+	inside, err := ro.resolveNamespace(r)
+	if err != nil {
+		ro.writeError(w, apierror.From(err))
+		return
+	}
+	if r = inside; helpapi.Requested(r) {
 		r = helpapi.Redirect(r)
 	}
 	// Lists are routed with a trailing slash. Unauthenticated routes have no lists.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apitest"
@@ -93,6 +94,7 @@ func TestRequestGetsWhatItsRouteDeclares(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := apitest.NewServer(t)
 			rq := &request.Context{Ctx: t.Context(), Node: httpapi.NodeOf(s.Handler), Op: acl.Read}
+			rq.Namespace = namespace.RootNamespace()
 			rq.Input.HTTP = httptest.NewRequest(http.MethodGet, "/", nil)
 			if c.route != nil {
 				if _, err := c.route.Resolve(rq); err != nil {

@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -297,5 +298,5 @@ func (m *tokenMask) memberNames(data []byte) []byte {
 
 // maskStoredToken masks the description of a token in a record that no request has caused.
 func (ro *router) maskStoredToken(a *audit.Auth) {
-	(&tokenMask{rq: &request.Context{Node: ro.node}}).auth(a)
+	(&tokenMask{rq: &request.Context{Node: ro.node, Namespace: namespace.RootNamespace()}}).auth(a)
 }

@@ -112,7 +112,7 @@ func (p *pipeline) admitStranger() error {
 		rq.ReadClock(v)
 		rq.State.AuditTable = v.Audit()
 	})
-	return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(p))
+	return rq.Gatekeeper().AdmitRequest(rq.Gatekeeper().StrangerAdmission(p))
 }
 
 // servePublicPath serves a public path of an engine, in a slot that no token and no login needs.

@@ -112,7 +112,7 @@ type Origin struct {
 	WrapTTL       int64  `json:"wrap_ttl,omitempty"`
 }
 
-// Namespace identifies a Vault namespace. Grove has only the root namespace.
+// Namespace identifies a namespace.
 type Namespace struct {
 	ID   string `json:"id,omitempty"`
 	Path string `json:"path,omitempty"`

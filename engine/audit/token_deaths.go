@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -166,10 +167,13 @@ func (d *DeathRecorder) purge(ctx context.Context, b fsm.PurgeDead) bool {
 func deathRecord(calendar token.Calendar, d *fsm.TokenDeath) *Record {
 	t := &d.Token
 	return &Record{PlainRequest: plainReason, Entry: Entry{Type: "death", Auth: storedTokenAuth(calendar, t), Request: &Request{
-		ID: d.Request, Operation: "revoke", Path: t.Path, Namespace: &Namespace{ID: "root"},
+		ID: d.Request, Operation: "revoke", Path: namespace.NameOf(t.Path), Namespace: namespaceOf(t.Path),
 		Data: map[string]any{"reason": d.Reason},
 	}}}
 }
+
+// namespaceOf identifies the namespace of a stored path. It has no path, because the namespace may be gone.
+func namespaceOf(key string) *Namespace { return &Namespace{ID: string(namespace.Of(key))} }
 
 var plainReason = []string{"reason"}
 
@@ -177,7 +181,7 @@ var plainReason = []string{"reason"}
 func NoticeRecord(calendar token.Calendar, id, notice string, t *token.Record) *Record {
 	return &Record{PlainRequest: []string{"expire_time", "notice"},
 		Entry: Entry{Type: "notice", Auth: storedTokenAuth(calendar, t), Request: &Request{
-			ID: id, Operation: "notify", Path: t.Path, Namespace: &Namespace{ID: "root"},
+			ID: id, Operation: "notify", Path: namespace.NameOf(t.Path), Namespace: namespaceOf(t.Path),
 			Data: map[string]any{"notice": notice, "expire_time": calendar.Time(t.Deadline).Format(time.RFC3339Nano)},
 		}}}
 }
@@ -186,7 +190,7 @@ func NoticeRecord(calendar token.Calendar, id, notice string, t *token.Record) *
 func CertificateNoticeRecord(id, notice, mount, serial string, expires time.Time) *Record {
 	return &Record{PlainRequest: []string{"expire_time", "notice", "serial_number"},
 		Entry: Entry{Type: "notice", Auth: &Auth{}, Request: &Request{
-			ID: id, Operation: "notify", Path: mount, Namespace: &Namespace{ID: "root"},
+			ID: id, Operation: "notify", Path: namespace.NameOf(mount), Namespace: namespaceOf(mount),
 			Data: map[string]any{
 				"notice": notice, "serial_number": serial, "expire_time": expires.Format(time.RFC3339Nano),
 			},

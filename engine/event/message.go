@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -85,6 +86,8 @@ type Token struct {
 	Budget       string            `json:"budget_id,omitempty"`
 	CreationTime int64             `json:"creation_time"`
 	ExpireTime   *time.Time        `json:"expire_time"`
+	// NamespaceID is empty for the root namespace. Path, policies and role are names of that namespace.
+	NamespaceID namespace.ID `json:"namespace_id,omitempty"`
 	// Narrowed reports that the token has inline rules, addresses or a depth from its creators.
 	Narrowed bool `json:"narrowed,omitempty"`
 	fsm.Owner
@@ -97,6 +100,9 @@ func NewToken(calendar token.Calendar, rec *token.Record, parent token.Accessor)
 		Meta: rec.Meta, Role: rec.Role,
 		Type: rec.Type.String(), Orphan: parent == "", Parent: parent, NumUses: rec.UsesLeft,
 		CreationTime: calendar.Time(rec.Created).Unix(),
+	}
+	if home, path := namespace.Split(rec.Path); home != namespace.Root {
+		t.NamespaceID, t.Path = home, path
 	}
 	t.Budget = rec.Budget.String()
 	t.Narrowed = rec.Limits.Narrowed()

@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -208,7 +209,7 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 	return &engine.Request{
 		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{}, Sealer: w.cfg.Sealer,
-		Rand: w.cfg.Rand, Outside: w.cfg.Outside, Plugins: engine.CatalogOf(s),
+		Rand: w.cfg.Rand, Outside: w.cfg.Outside.For(namespace.Of(mt.Path)), Plugins: engine.CatalogOf(s),
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
 			MaxTTL: mt.MaxTTL, Restored: restored,

@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Outside supplies all that an engine may reach beyond its storage: the network, and the files and the
@@ -41,6 +43,18 @@ func Node() *Outside {
 		},
 		LookupHostFunc: net.DefaultResolver.LookupHost, ReadFileFunc: os.ReadFile, Ambient: true, Plugins: true,
 	}
+}
+
+// nothing grants no right.
+var nothing = new(Outside)
+
+// For returns what the engines of a namespace may reach. Only the root namespace has the rights of o: the
+// administrator of another one is not trusted with the node's network, files and environment.
+func (o *Outside) For(id namespace.ID) *Outside {
+	if id == namespace.Root {
+		return o
+	}
+	return nothing
 }
 
 func (o *Outside) orNode() *Outside {

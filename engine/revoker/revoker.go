@@ -23,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -259,7 +260,7 @@ func (w *Worker) request(s Store, r *fsm.LeaseRevocation) (rq *engine.Request, s
 	return &engine.Request{
 		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{},
-		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: w.cfg.Outside, Plugins: engine.CatalogOf(s),
+		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: w.cfg.Outside.For(namespace.Of(r.ID)), Plugins: engine.CatalogOf(s),
 		Mount: engine.Mount{
 			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,
 		},

@@ -206,3 +206,6 @@ func withoutUser(path string) string {
 	}
 	return path
 }
+
+// Path returns the source path of a token.
+func (c *LiveView) Path(r Ref) string { return c.paths.at(c.nodes.at(uint32(r)).path).name }

@@ -120,3 +120,6 @@ func (f *Forest) Parent(r Ref) Ref {
 	}
 	return p
 }
+
+// Path returns the source path of the token.
+func (t Token) Path() string { return t.forest.paths.at(t.forest.nodes.get(t.ref).path).name }

@@ -23,6 +23,8 @@ type AliasChange struct {
 	Derived ID `cbor:"8,keyasint,omitzero"`
 	// NewID, if set, replaces the ID of an existing alias. It is used since cluster version 7.
 	NewID ID `cbor:"9,keyasint,omitzero"`
+
+	home homePrefix
 }
 
 // Check validates the fields, without regard to the state.
@@ -40,7 +42,7 @@ func (s *Store) PutAlias(c *AliasChange, stamp Stamp) error {
 	if err != nil {
 		return err
 	}
-	e, err := s.entityForWrite(c.Entity, c.CreateEntity, stamp)
+	e, err := s.entityForWrite(c.Entity, c.CreateEntity, c.home, stamp)
 	if err != nil {
 		return err
 	}

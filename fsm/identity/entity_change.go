@@ -17,6 +17,8 @@ type EntityChange struct {
 	Policies *[]string          `cbor:"4,keyasint,omitzero"`
 	Metadata *map[string]string `cbor:"5,keyasint,omitzero"`
 	Disabled *bool              `cbor:"6,keyasint,omitzero"`
+
+	home homePrefix
 }
 
 // Check validates the fields, without regard to the state.
@@ -30,7 +32,7 @@ func (s *Store) PutEntity(c *EntityChange, stamp Stamp) error {
 	if err := c.Check(); err != nil {
 		return err
 	}
-	e, err := s.entityForWrite(c.ID, c.Create, stamp)
+	e, err := s.entityForWrite(c.ID, c.Create, c.home, stamp)
 	if err != nil {
 		return err
 	}
@@ -54,12 +56,12 @@ func (s *Store) PutEntity(c *EntityChange, stamp Stamp) error {
 }
 
 // entityForWrite returns a stored entity, or a new one with a generated name.
-func (s *Store) entityForWrite(id ID, create bool, stamp Stamp) (Entity, error) {
+func (s *Store) entityForWrite(id ID, create bool, home homePrefix, stamp Stamp) (Entity, error) {
 	if create {
 		if id.IsZero() || s.Used(id) {
 			return Entity{}, refusal.New(refusal.IdentityIDInUse, id)
 		}
-		return s.newEntity(id, stamp), nil
+		return s.newEntity(id, home, stamp), nil
 	}
 	e, ok := s.Entity(id)
 	if !ok {
@@ -68,8 +70,8 @@ func (s *Store) entityForWrite(id ID, create bool, stamp Stamp) (Entity, error) 
 	return e, nil
 }
 
-func (s *Store) newEntity(id ID, stamp Stamp) Entity {
-	return Entity{ID: id, Name: s.NewEntityName(id), Created: stamp.At, Updated: stamp.At}
+func (s *Store) newEntity(id ID, home homePrefix, stamp Stamp) Entity {
+	return Entity{ID: id, Name: s.NewEntityNameAt(string(home), id), Created: stamp.At, Updated: stamp.At}
 }
 
 // write stores an entity that an operator has changed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
@@ -16,13 +17,14 @@ type Frozen struct {
 	groups            ordered.Tree[*Group]
 	keyDropped        uint64
 	deriving, retired ordered.Tree[struct{}]
+	sees              namespace.ID // see In
 }
 
 // Freeze returns an immutable copy. It copies the page table of the entities, and shares the rest.
 func (s *Store) Freeze() *Frozen {
 	return &Frozen{
 		records: s.records.freeze(), count: s.Len(), groups: s.groups.sorted, keyDropped: s.groups.keyDropped,
-		deriving: s.deriving, retired: s.retired,
+		deriving: s.deriving, retired: s.retired, sees: namespace.All,
 	}
 }
 
@@ -31,12 +33,18 @@ func (f *Frozen) Len() int { return f.count }
 
 // Entities yields the entities in an order that differs between replicas.
 func (f *Frozen) Entities(yield func(Entity) bool) {
-	f.records.all(func(i slot) bool { return yield(f.records.at(i).entity()) })
+	f.records.all(func(i slot) bool {
+		e, ok := f.records.at(i).entity().In(f.sees)
+		return !ok || yield(e)
+	})
 }
 
 // SortedEntities yields the entities in the order of their IDs.
 func (f *Frozen) SortedEntities(yield func(Entity) bool) {
-	f.sortedRecords(func(r *record) bool { return yield(r.entity()) })
+	f.sortedRecords(func(r *record) bool {
+		e, ok := r.entity().In(f.sees)
+		return !ok || yield(e)
+	})
 }
 
 // sortedRecords sorts by the first half of the ID, so that few comparisons read a record.
@@ -65,11 +73,14 @@ func (f *Frozen) sortedRecords(yield func(*record) bool) {
 
 // Groups yields the groups in the order of their IDs.
 func (f *Frozen) Groups(yield func(*Group) bool) {
-	ordered.From(f.groups, "", func(_ string, g *Group) bool { return yield(g) })
+	ordered.From(f.groups, "", func(_ string, g *Group) bool {
+		g = g.In(f.sees)
+		return g == nil || yield(g)
+	})
 }
 
 // Group returns the group with that ID, or nil.
-func (f *Frozen) Group(id ID) *Group { return ordered.At(f.groups, id.key()) }
+func (f *Frozen) Group(id ID) *Group { return ordered.At(f.groups, id.key()).In(f.sees) }
 
 // Members returns the entities that are direct members of a group, sorted. It reads all entities.
 func (f *Frozen) Members(g *Group) (ids []ID) {

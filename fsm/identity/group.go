@@ -77,6 +77,7 @@ type groupTable struct {
 	byAlias                map[mountedName]*Group
 	members                map[ID]map[slot]struct{} // by key, also a dropped one: an undo can bring it back
 	subgroups              map[ID]map[ID]struct{}
+	byNamespace            namespaceIndex
 }
 
 // mountedName is the folded name of a group alias with the accessor of its mount.
@@ -98,6 +99,7 @@ func (t *groupTable) put(g *Group) {
 		}
 	}
 	t.sorted = ordered.Put(t.sorted, g.ID.key(), g, g.footprint())
+	t.byNamespace.add(g.Name, g.ID)
 	t.byID[g.ID], t.byKey[g.key()], t.byName[fold(g.Name)] = g, g, g
 	if a := g.Alias; a != nil {
 		t.byAliasID[a.ID], t.byAlias[mountedName{a.Mount, fold(a.Name)}] = g, g
@@ -112,6 +114,7 @@ func (t *groupTable) remove(g *Group, epoch uint64) {
 	t.unindex(g)
 	t.keyDropped = epoch
 	t.sorted = ordered.Delete(t.sorted, g.ID.key())
+	t.byNamespace.remove(g.Name, g.ID)
 }
 
 func (t *groupTable) unindex(g *Group) {
@@ -225,8 +228,11 @@ func (s *Store) GroupByAlias(mount, name string) *Group {
 func (s *Store) GroupByAliasID(id ID) *Group { return s.groups.byAliasID[id] }
 
 // NewGroupName returns a free name for a new group.
-func (s *Store) NewGroupName(id ID) string {
-	return generatedName("group_", id, func(name string) bool { return s.GroupByName(name) != nil })
+func (s *Store) NewGroupName(id ID) string { return s.NewGroupNameAt("", id) }
+
+// NewGroupNameAt is NewGroupName for the namespace whose keys start with prefix.
+func (s *Store) NewGroupNameAt(prefix string, id ID) string {
+	return generatedName(prefix+"group_", id, func(name string) bool { return s.GroupByName(name) != nil })
 }
 
 // DirectGroups returns the groups that list the entity as a member.

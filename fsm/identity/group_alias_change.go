@@ -20,6 +20,8 @@ type GroupAliasChange struct {
 	Key         ID   `cbor:"7,keyasint"` // random; see GroupAlias.Key
 	// NewID, if set, replaces the ID of an existing alias. It is used since cluster version 7.
 	NewID ID `cbor:"8,keyasint,omitzero"`
+
+	home homePrefix
 }
 
 // Check validates the fields, without regard to the state.
@@ -48,7 +50,7 @@ func (s *Store) PutGroupAlias(c *GroupAliasChange, stamp Stamp) error {
 		s.groups.put(g)
 		return nil
 	}
-	g, err := s.groupForWrite(c.Group, c.CreateGroup, stamp)
+	g, err := s.groupForWrite(c.Group, c.CreateGroup, c.home, stamp)
 	switch {
 	case err != nil:
 		return err

@@ -19,6 +19,8 @@ type GroupChange struct {
 	Metadata  *map[string]string `cbor:"6,keyasint,omitzero"`
 	Members   *[]ID              `cbor:"7,keyasint,omitzero"`
 	Subgroups *[]ID              `cbor:"8,keyasint,omitzero"`
+
+	home homePrefix
 }
 
 // Check validates the fields, without regard to the state.
@@ -35,7 +37,7 @@ func (s *Store) PutGroup(c *GroupChange, stamp Stamp) error {
 	if err := c.Check(); err != nil {
 		return err
 	}
-	g, err := s.groupForWrite(c.ID, c.Create, stamp)
+	g, err := s.groupForWrite(c.ID, c.Create, c.home, stamp)
 	if err != nil {
 		return err
 	}
@@ -54,7 +56,7 @@ func (s *Store) PutGroup(c *GroupChange, stamp Stamp) error {
 }
 
 // groupForWrite returns the next version of a stored group, or a new group with a generated name.
-func (s *Store) groupForWrite(id ID, create bool, stamp Stamp) (*Group, error) {
+func (s *Store) groupForWrite(id ID, create bool, home homePrefix, stamp Stamp) (*Group, error) {
 	switch old := s.Group(id); {
 	case !create && old == nil:
 		return nil, refusal.New(refusal.GroupNotFound, id)
@@ -65,7 +67,8 @@ func (s *Store) groupForWrite(id ID, create bool, stamp Stamp) (*Group, error) {
 	case s.GroupCount() >= maxGroups:
 		return nil, refusal.New(refusal.TooManyGroups, maxGroups)
 	}
-	return &Group{ID: id, Name: s.NewGroupName(id), Created: stamp.At, Updated: stamp.At, Version: 1}, nil
+	name := s.NewGroupNameAt(string(home), id)
+	return &Group{ID: id, Name: name, Created: stamp.At, Updated: stamp.At, Version: 1}, nil
 }
 
 // next returns a copy of g as its next version.

@@ -35,6 +35,8 @@ type Claim struct {
 	// the alias must exist.
 	NewAlias ID       `cbor:"6,keyasint,omitzero"`
 	Policies []string `cbor:"7,keyasint,omitempty"` // Store.Policies after the login
+
+	home homePrefix
 }
 
 // Check validates the fields, without regard to the state.
@@ -61,7 +63,7 @@ func (s *Store) Preview(c *Claim, at token.Instant) Outcome {
 	e, exists := s.EntityByAlias(c.Mount, c.Name)
 	a, _ := e.Aliases.On(c.Mount)
 	if !exists {
-		e, a = s.newEntity(c.Entity, Stamp{At: at}), Alias{ID: c.NewAlias, Mount: c.Mount, Name: c.Name, Created: at}
+		e, a = s.newEntity(c.Entity, c.home, Stamp{At: at}), Alias{ID: c.NewAlias, Mount: c.Mount, Name: c.Name, Created: at}
 		e.Implicit = true
 	}
 	next := a

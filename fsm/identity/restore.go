@@ -170,7 +170,7 @@ func (s *Store) KeepBareGroup(present *Store, id ID, hasMount func(accessor stri
 	if from == nil {
 		return
 	}
-	g, err := s.groupForWrite(id, true, stamp)
+	g, err := s.groupForWrite(id, true, "", stamp)
 	if err != nil {
 		return
 	}

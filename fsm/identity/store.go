@@ -19,7 +19,8 @@ type Store struct {
 	entityBytes int // see Footprint
 	scratch     []byte
 
-	groups groupTable
+	groups      groupTable
+	byNamespace namespaceIndex
 
 	deriving ordered.Tree[struct{}] // the accessors of the mounts whose users have derived IDs
 	retired  ordered.Tree[struct{}] // the derived IDs of deleted entities
@@ -119,8 +120,11 @@ func (s *Store) EntityByAliasID(id ID) (Entity, bool) {
 }
 
 // NewEntityName returns a free name for a new entity.
-func (s *Store) NewEntityName(id ID) string {
-	return generatedName("entity_", id, func(name string) bool {
+func (s *Store) NewEntityName(id ID) string { return s.NewEntityNameAt("", id) }
+
+// NewEntityNameAt is NewEntityName for the namespace whose keys start with prefix.
+func (s *Store) NewEntityNameAt(prefix string, id ID) string {
+	return generatedName(prefix+"entity_", id, func(name string) bool {
 		_, taken := s.EntityByName(name)
 		return taken
 	})
@@ -133,6 +137,7 @@ func (s *Store) put(e *Entity) {
 	before, after := buffers[0][:0], s.appendHashes(buffers[1][:0], e)
 	if at == 0 {
 		at = s.records.allocate()
+		s.byNamespace.add(e.Name, e.ID)
 	} else {
 		before = s.appendHashes(before, &old)
 		s.entityBytes -= entityFootprint(s.records.at(at), len(before), &old)
@@ -154,6 +159,7 @@ func (s *Store) remove(id ID) {
 	s.reindex(at, hashes, nil)
 	s.groups.moveMember(at, e.groups, "")
 	s.records.release(at)
+	s.byNamespace.remove(e.Name, id)
 }
 
 func (s *Store) reindex(at slot, before, after []uint64) {
@@ -178,8 +184,8 @@ func entityFootprint(r *record, keys int, e *Entity) int {
 
 // Footprint returns the estimated memory of the entities and of the groups.
 func (s *Store) Footprint() (entities, groups int) {
-	return s.entityBytes + (ordered.Len(s.retired)+ordered.Len(s.deriving))*footprint.TreeEntry,
-		ordered.Weight(s.groups.sorted)
+	return s.entityBytes + s.byNamespace.footprint() + (ordered.Len(s.retired)+ordered.Len(s.deriving))*footprint.TreeEntry,
+		ordered.Weight(s.groups.sorted) + s.groups.byNamespace.footprint()
 }
 
 // AllIDs returns the IDs that stand for the same entity as that of a token, the current one first.

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -23,8 +24,8 @@ type Subject struct {
 
 // OfToken returns the subject of a token with the given source path, token role and login.
 func OfToken(path, role string, login token.Login) Subject {
-	if role != "" && strings.HasPrefix(path, rolePath) {
-		path = rolePath + role // without the path_suffix of the role
+	if home, name := namespace.Split(path); role != "" && strings.HasPrefix(name, rolePath) {
+		path = home.Key(rolePath + role) // without the path_suffix of the role
 	}
 	return Subject{Path: path, Role: login.Role(), Entity: ownerOf(login)}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -67,7 +68,7 @@ func (m *Mount) ShownType() string { return cmp.Or(m.Tuning.Plugin.Name, m.Type)
 var Reserved = []string{"sys/", "cubbyhole/", "identity/"}
 
 // Auth reports whether the mount is that of a login method.
-func (m *Mount) Auth() bool { return strings.HasPrefix(m.Path, "auth/") }
+func (m *Mount) Auth() bool { return strings.HasPrefix(namespace.NameOf(m.Path), "auth/") }
 
 // Conflict reports whether two paths overlap: they are equal, or one is below the other.
 func Conflict(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
@@ -76,8 +77,9 @@ func Conflict(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasP
 const maxPath = 512
 
 // CheckPath refuses an invalid or reserved path, and one that overlaps with a mount other than that
-// at except.
-func CheckPath(path, except string, mounts ordered.Tree[Mount]) error {
+// at except. Both are keys, and only the mounts of one namespace can overlap.
+func CheckPath(key, except string, mounts ordered.Tree[Mount]) error {
+	home, path := namespace.Split(key)
 	switch {
 	case len(path) > maxPath:
 		return refusal.New(refusal.MountPathTooLong, maxPath, len(path))
@@ -90,8 +92,8 @@ func CheckPath(path, except string, mounts ordered.Tree[Mount]) error {
 			return refusal.New(refusal.ReservedMountPath, path, p)
 		}
 	}
-	for _, mt := range ordered.All(mounts) {
-		if mt.Path != except && Conflict(mt.Path, path) {
+	for other, mt := range namespace.Entries(mounts, home) {
+		if mt.Path != except && Conflict(other, path) {
 			return refusal.New(refusal.MountPathInUse, ShortPath(mt.Path))
 		}
 	}
@@ -99,7 +101,7 @@ func CheckPath(path, except string, mounts ordered.Tree[Mount]) error {
 }
 
 // ShortPath returns the path of a mount without "auth/", as the API shows it.
-func ShortPath(path string) string { return strings.TrimPrefix(path, "auth/") }
+func ShortPath(path string) string { return strings.TrimPrefix(namespace.NameOf(path), "auth/") }
 
 // mountBytes is the estimated memory of a mount without its texts, including the record of its last
 // change.

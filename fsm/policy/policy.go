@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -105,7 +106,9 @@ func (p *Policy) HasInactiveTemplates() bool { return !p.TemplatesActive() && p.
 // TemplatesActive reports whether the templates of p take effect. Those that an earlier release has
 // stored matched nothing, and an upgrade must not grant access. The default policy is the
 // exception, because every cluster has stored its templates for a token's own entity.
-func (p *Policy) TemplatesActive() bool { return p.Templates != nil || p.Name == Default }
+func (p *Policy) TemplatesActive() bool {
+	return p.Templates != nil || namespace.NameOf(p.Name) == Default
+}
 
 // Estimated memory of policies without their texts, including the record of the last change.
 const (

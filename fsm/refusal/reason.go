@@ -507,3 +507,22 @@ const (
 	InvalidScope           Reason = 2000
 	ScopeExceedsCreator    Reason = 2001
 )
+
+// The reasons of namespaces.
+const (
+	NamespacesUnsupported     Reason = 2125
+	InvalidNamespaceName      Reason = 2126
+	IncompleteNamespace       Reason = 2127
+	TooManyNamespaces         Reason = 2128
+	NamespaceMetadataTooLarge Reason = 2129
+	NamespaceNotFound         Reason = 2130
+	NamespaceLocked           Reason = 2131
+	NamespaceNotLocked        Reason = 2132
+	WrongUnlockKey            Reason = 2133
+	NamespaceHasChildren      Reason = 2134
+	PathOfNamespace           Reason = 2135
+	RootPolicyInNamespace     Reason = 2136
+	CreationBelowNeedsSudo    Reason = 2137
+	CreationBelowWithLimits   Reason = 2138
+	IdentityOfOtherNamespace  Reason = 2139
+)

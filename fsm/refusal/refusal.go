@@ -7,6 +7,8 @@ package refusal
 import (
 	"fmt"
 	"io"
+
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Refusal is a reason with its arguments. It is immutable. The CBOR keys are on disk: never renumber
@@ -22,7 +24,7 @@ type Refusal struct {
 func New(reason Reason, args ...any) *Refusal {
 	r := &Refusal{Reason: reason}
 	for _, a := range args {
-		r.Args = append(r.Args, fmt.Sprint(a))
+		r.Args = append(r.Args, namespace.NameOf(fmt.Sprint(a))) // the client knows a key by its name
 	}
 	return r
 }

@@ -500,6 +500,24 @@ var texts = map[Reason]string{
 
 	InvalidCertificate: "a stored certificate needs an issuer, an expiry after 1970 and a serial number of 1 to %d bytes, " +
 		"and may have %d bytes with its names",
+	NamespacesUnsupported: "namespaces need cluster version %d: finish the upgrade of all servers",
+	InvalidNamespaceName: "the name of a namespace has 1 to %d letters, digits, _, - and dots, does not start with a dot, " +
+		"and is none of %s",
+	IncompleteNamespace:       "the namespace lacks a new ID, its default policy, its token store or the key of its lock",
+	TooManyNamespaces:         "a cluster has at most %d namespaces, which nest at most %d deep",
+	NamespaceMetadataTooLarge: "the custom_metadata of a namespace may have at most %d bytes",
+	NamespaceNotFound:         "namespace not found",
+	NamespaceLocked:           "the namespace %q is already locked",
+	NamespaceNotLocked:        "the namespace %q is not locked",
+	WrongUnlockKey:            "incorrect unlock key for the namespace %q",
+	NamespaceHasChildren:      "the namespace %q has child namespaces: delete them first",
+	PathOfNamespace:           "path is already in use by the namespace %q",
+	RootPolicyInNamespace:     "the policy root exists only in the root namespace: name the policies of the token",
+	CreationBelowNeedsSudo:    "root or sudo privileges required to create a token in a child namespace",
+	CreationBelowWithLimits: "a token with inline rules, ceilings or a scope cannot create tokens in a child namespace, " +
+		"where these would not hold",
+	IdentityOfOtherNamespace: "this namespace has no entity, group or alias with the ID %s",
+
 	TooManyCertificateChanges: "one request may change %d certificates and issuers",
 	DuplicateSerial:           "the mount already has a certificate with the serial number %s",
 	TiedToBatchToken: "the certificates of this role end with their token, which must be stored: " +

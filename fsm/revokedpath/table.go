@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -178,8 +179,12 @@ func (t *Table) MergeLargestMount() {
 	}
 }
 
-// mountOf returns the part of a path that names a mount.
+// mountOf returns the part of a path that names a mount. All paths of a namespace count as one mount, so
+// that a team cannot spread its revocations over many.
 func mountOf(path string) string {
+	if home := namespace.Of(path); home != namespace.Root {
+		return strings.TrimSuffix(home.Prefix(), "/")
+	}
 	first, rest, _ := strings.Cut(path, "/")
 	if first != "auth" || rest == "" {
 		return first

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Source selects credentials by their trails. It has a login method, a path, owners or tokens. The CBOR
@@ -167,7 +169,7 @@ func (s *Source) isAt(step *Step, prefix string, at Instant) bool {
 func SplitUserPath(loginPath string) (mount, name string, ok bool) {
 	folder, name := path.Split(loginPath)
 	mount, ok = strings.CutSuffix(folder, "/login/")
-	return mount + "/", name, ok && name != "" && strings.HasPrefix(mount, "auth/")
+	return mount + "/", name, ok && name != "" && strings.HasPrefix(namespace.NameOf(mount), "auth/")
 }
 
 // isBelow reports whether the path of the step starts with the whole segments of prefix, or may have done

@@ -1,6 +1,10 @@
 package token
 
-import "time"
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+)
 
 // Record holds all fields of a token. Only UsesLeft, Deadline, Renewed, LeaseTTL and, through
 // revoke-orphan, Parent, Settled and Inherited change after the creation.
@@ -15,7 +19,7 @@ type Record struct {
 	DisplayName string            `cbor:"5,keyasint,omitempty"`
 	Meta        map[string]string `cbor:"6,keyasint,omitempty"`
 	Policies    []string          `cbor:"7,keyasint,omitempty"` // sorted, no duplicates
-	Path        string            `cbor:"8,keyasint,omitempty"` // source, e.g. auth/token/create
+	Path        string            `cbor:"8,keyasint,omitempty"` // key of the source, e.g. auth/token/create
 	Role        string            `cbor:"9,keyasint,omitempty"` // token role, "" if none
 	BoundCIDRs  []string          `cbor:"10,keyasint,omitempty"`
 	Created     Instant           `cbor:"11,keyasint"`
@@ -88,3 +92,6 @@ func (r *Record) HasPolicy(name string) bool {
 	}
 	return false
 }
+
+// Namespace returns the namespace of the token. Its policies and its role are names of that namespace.
+func (r *Record) Namespace() namespace.ID { return namespace.Of(r.Path) }

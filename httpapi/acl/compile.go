@@ -19,6 +19,7 @@ type ACL struct {
 
 	limits  *limits  // nil for most; see Limit
 	creator Identity // see ForCreator
+	prefix  string   // see Below
 }
 
 // permission is the merged rule of all policies for one pattern.

@@ -83,6 +83,7 @@ type Decision struct {
 // Allowed authorizes r. It does not allocate unless the rule has parameter constraints or merges
 // several rules, or a template for the path has a "+" or denies without a value.
 func (a *ACL) Allowed(r Request) Decision {
+	r.Path = a.ruled(r.Path)
 	d := a.ownDecision(&r)
 	if a.limits == nil || r.Op == Help {
 		return d
@@ -108,7 +109,7 @@ func (a *ACL) ownDecision(r *Request) Decision {
 
 // Capabilities returns the sorted capabilities on path, or ["deny"] if there are none.
 func (a *ACL) Capabilities(path string) []string {
-	if a.limits != nil {
+	if path = a.ruled(path); a.limits != nil {
 		return a.permissionWithinLimits(path, true).capabilities()
 	}
 	if a.root {
@@ -226,7 +227,7 @@ func (p *permission) resultant() map[string]any {
 // GrantsBelow reports whether the rules grant any capability on a path that starts with prefix.
 // prefix ends in a slash.
 func (a *ACL) GrantsBelow(prefix string) bool {
-	if a.limits != nil && !a.limitsGrantBelow(prefix) {
+	if prefix = a.ruled(prefix); a.limits != nil && !a.limitsGrantBelow(prefix) {
 		return false
 	}
 	if a.root {

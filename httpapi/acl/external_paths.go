@@ -16,7 +16,7 @@ const ExternalPrefix = "app/"
 // therefore always wins. If one glob covers both spellings, a narrower rule for the other one must
 // grant c as well.
 func (a *ACL) Grants(c policy.Capability, path string) bool {
-	if a.limits != nil && !a.limitsGrant(c, path) {
+	if path = a.ruled(path); a.limits != nil && !a.limitsGrant(c, path) {
 		return false
 	}
 	if a.root {

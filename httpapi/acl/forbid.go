@@ -10,7 +10,7 @@ import (
 // Forbids reports whether a rule speaks against r, which is more than the lack of a grant: a policy,
 // an inline rule or a ceiling denies the path, or grants the operation under conditions that r misses.
 func (a *ACL) Forbids(r Request) bool {
-	if a.ownForbids(&r) {
+	if r.Path = a.ruled(r.Path); a.ownForbids(&r) {
 		return true
 	}
 	if a.limits == nil {
@@ -33,6 +33,7 @@ func (a *ACL) ownForbids(r *Request) bool {
 
 // Covers reports whether a rule of a policy or of a ceiling matches the path of r, whatever it grants.
 func (a *ACL) Covers(r Request) bool {
+	r.Path = a.ruled(r.Path)
 	covers := func(one *ACL) bool { return one.permissionFor(r.Path, r.Op == List) != nil }
 	return covers(a) || a.limits != nil && a.anyCeiling(covers)
 }
@@ -45,6 +46,7 @@ func (a *ACL) Withholds(r Request, strict bool) bool {
 
 // MayDenyBelow reports whether an inline rule may deny a path that starts with prefix.
 func (a *ACL) MayDenyBelow(prefix string) bool {
+	prefix = a.ruled(prefix)
 	return a.limits != nil && slices.ContainsFunc(a.limits.rules, func(rules *inlineRules) bool {
 		return slices.ContainsFunc(rules.deny, func(r inlineRule) bool {
 			return strings.HasPrefix(r.head, prefix) || !r.exact && strings.HasPrefix(prefix, r.head)

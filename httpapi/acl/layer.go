@@ -70,7 +70,7 @@ func (a *ACL) exactPermission(path string) (p *permission) {
 
 // Names reports whether a rule of the token's own policies has exactly that path, without a wildcard
 // or a template.
-func (a *ACL) Names(path string) bool { return a.exactPermission(path) != nil }
+func (a *ACL) Names(path string) bool { return a.exactPermission(a.ruled(path)) != nil }
 
 // findExact returns the merged rule for exactly that path, given the matches of templates with it.
 func (a *ACL) findExact(path string, templates []match) match {

@@ -12,7 +12,7 @@ func (a *ACL) AppendMatchingPolicies(names []string, path string) []string {
 	if a.root {
 		names = append(names, policy.Root)
 	}
-	path = strings.TrimLeft(path, "/")
+	path = strings.TrimLeft(a.ruled(path), "/")
 	other, hasSlash := strings.CutSuffix(path, "/")
 	if !hasSlash {
 		other += "/"

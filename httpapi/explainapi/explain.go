@@ -184,7 +184,7 @@ func (e *explainer) route(rq *request.Context, s *subject, capability string) (*
 	if !hidden {
 		path = secretPath(rq, op, path)
 	}
-	asked := &request.Context{Ctx: rq.Ctx, Node: rq.Node, State: rq.State, Op: op, Path: path, Input: request.Input{
+	asked := &request.Context{Ctx: rq.Ctx, Node: rq.Node, Namespace: rq.Namespace, State: rq.State, Op: op, Path: path, Input: request.Input{
 		HTTP: rq.Input.HTTP, Path: path, Data: rq.Fields.Object("parameters"),
 		WrapTTL: min(rq.Fields.Seconds("wrap_ttl"), rq.Node.MaxTTL),
 	}}

@@ -61,7 +61,7 @@ func metadataObstacle(q *question) *Refusal {
 	mount, r := asked.Mount.Entry.Path, asked.ACLRequest(q.route)
 	folder, detailed := strings.CutPrefix(asked.Path, mount+"detailed-"+acl.KVMetadata)
 	r.Path = mount + acl.KVMetadata + folder
-	if !detailed || !node.TokenACL(&q.subject.Record, 0).Withholds(r, node.Enforces(fsm.SwitchKVFolders)) {
+	if !detailed || !q.rq.Scope().TokenACL(&q.subject.Record, 0).Withholds(r, node.Enforces(fsm.SwitchKVFolders)) {
 		return nil
 	}
 	return &Refusal{Kind: acl.MissingCapability, Message: "a detailed list also needs list on " + r.Path}

@@ -16,7 +16,7 @@ const LeaseQuota acl.Reason = "lease_count_quota"
 func leaseQuotaObstacle(q *question) *Refusal {
 	subjects := q.madeByRequest()
 	if q.asked.Input.WrapTTL > 0 {
-		q.asked.Auth.Decision.Sudo = q.rq.Node.HasSudo(&q.subject.Record, q.asked.Path)
+		q.asked.Auth.Decision.Sudo = q.rq.Scope().HasSudo(&q.subject.Record, q.asked.Path)
 		subjects = append(subjects, q.asked.Wrapper().Subject())
 	}
 	var excess *fsm.QuotaExcess
@@ -60,5 +60,5 @@ func (q *question) madeByTokenStore() []leasecount.Subject {
 		return nil // a root token
 	}
 	return q.madeByCaller(leasecount.OfToken(path, "", caller.Login.ForChild("")),
-		!withRole && q.rq.Node.HasSudo(caller, path))
+		!withRole && q.rq.Scope().HasSudo(caller, path))
 }

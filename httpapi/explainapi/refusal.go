@@ -80,7 +80,7 @@ func (q *question) admission() request.Admission {
 	asked := q.asked
 	if q.ignoresToken() {
 		asked.Caller = token.Record{}
-		return request.StrangerAdmission(q)
+		return asked.Gatekeeper().StrangerAdmission(q)
 	}
 	asked.Auth.Status, asked.Auth.InDoubt, asked.Input.Token = q.subject.Status, q.subject.InDoubt, q.rq.Input.Token
 	if q.rq.Fields.Has("token") {

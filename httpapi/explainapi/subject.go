@@ -130,7 +130,7 @@ func lookUpToken(rq *request.Context, path, field string) (*request.InspectedTok
 
 func requireCapability(rq *request.Context, capability, path string, data map[string]any) error {
 	path, anyCase := mountview.PolicyPath(rq, path)
-	if rq.Node.TokenACL(&rq.Caller, anyCase).
+	if rq.Scope().TokenACL(&rq.Caller, anyCase).
 		Allowed(acl.Request{Op: operations[capability], Path: path, Data: data}).Allowed {
 		return nil
 	}

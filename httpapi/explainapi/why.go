@@ -110,7 +110,7 @@ func findDescendant(rq *request.Context, accessor token.Accessor) (*request.Insp
 	if accessor == "" {
 		return nil, apierror.BadRequest("accessor is empty: leave it out to ask about your own token")
 	}
-	named := rq.Caller.HasPolicy(policy.Root) || rq.Node.TokenACL(&rq.Caller, 0).Names(WhyPath)
+	named := rq.Caller.HasPolicy(policy.Root) || rq.Scope().TokenACL(&rq.Caller, 0).Names(WhyPath)
 	if !named || requireCapability(rq, "update", WhyPath, rq.Input.Data) != nil {
 		return nil, apierror.New(http.StatusForbidden, "permission denied: a question about a descendant needs "+
 			"update on "+WhyPath+", from a rule without a wildcard")
@@ -140,7 +140,7 @@ type disclosure struct {
 
 func (q *question) disclosure() disclosure {
 	rec := &q.subject.Record
-	rights := q.rq.Node.TokenACL(rec, 0)
+	rights := q.rq.Scope().TokenACL(rec, 0)
 	reads := func(path string) bool { return rights.Allowed(acl.Request{Op: acl.Read, Path: path}).Allowed }
 	return disclosure{
 		limits: rec.Hash != q.rq.Caller.Hash || reads("auth/token/lookup-self"),
@@ -212,5 +212,5 @@ func (s *subject) hidesMount(rq *request.Context, path string) bool {
 		return false
 	}
 	mt := rq.Scope().MountOf(path + "/")
-	return mt.Path != "" && !rq.Node.TokenACL(&s.Record, 0).GrantsBelow(mt.Path)
+	return mt.Path != "" && !rq.Scope().TokenACL(&s.Record, 0).GrantsBelow(mt.Path)
 }

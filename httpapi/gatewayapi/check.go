@@ -90,7 +90,7 @@ func (c *Check) Decide(rate request.RateCounter) error {
 		return c.refuseRequest(rate, err)
 	case c.preflight:
 		rq.Auth.Decision.Allowed = true
-		return rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(rate))
+		return rq.Gatekeeper().AdmitRequest(rq.Gatekeeper().StrangerAdmission(rate))
 	case rq.Input.Token == "":
 		return rq.Gatekeeper().RefuseWithoutToken(rate, errMissingToken)
 	}
@@ -114,7 +114,7 @@ func (c *Check) refuseRequest(rate request.RateCounter, reason error) error {
 	if !apierror.IsRefusal(reason) {
 		return reason
 	}
-	return cmp.Or(c.rq.Gatekeeper().AdmitRequest(request.StrangerAdmission(rate)), reason)
+	return cmp.Or(c.rq.Gatekeeper().AdmitRequest(c.rq.Gatekeeper().StrangerAdmission(rate)), reason)
 }
 
 // refusalOf words the refusal of a gate for the clients of a gateway.

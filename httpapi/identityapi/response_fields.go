@@ -13,8 +13,6 @@ import (
 
 const (
 	mountType = "identity"
-	// rootNamespace is Vault's name for the only namespace that Grove has.
-	rootNamespace = "root"
 )
 
 // show answers with data, or with 404 if it is nil.
@@ -56,7 +54,7 @@ func newAliasData(v fsm.ScopeView, owner identity.ID, a *identity.Alias) *aliasD
 	return &aliasData{
 		ID: a.ID.String(), Name: a.Name, CanonicalID: owner.String(), Metadata: a.Metadata.Map(),
 		CustomMetadata: a.AllCustom().Map(),
-		MergedFrom:     a.MergedFrom.Strings(), Local: bool(mt.Local), NamespaceID: rootNamespace,
+		MergedFrom:     a.MergedFrom.Strings(), Local: bool(mt.Local), NamespaceID: string(v.Namespace()),
 		Created: v.Calendar().Time(a.Created), Updated: v.Calendar().Time(a.Updated),
 		mountData: newMountData(a.Mount, &mt),
 	}
@@ -98,7 +96,7 @@ func newEntityData(v fsm.ScopeView, e *identity.Entity) *entityData {
 		Metadata: e.Metadata.Map(),
 		Aliases:  []*aliasData{}, DirectGroups: groups[:direct], InheritedGroups: groups[direct:], Groups: groups,
 		Merged:      e.Merged.Strings(),
-		NamespaceID: rootNamespace, Created: v.Calendar().Time(e.Created), Updated: v.Calendar().Time(e.Updated),
+		NamespaceID: string(v.Namespace()), Created: v.Calendar().Time(e.Created), Updated: v.Calendar().Time(e.Updated),
 		LastLogin: wire.TimeOrNull(v.Calendar(), e.LastLogin), Implicit: e.Implicit,
 	}
 	for a := range e.Aliases.All {
@@ -136,7 +134,7 @@ const (
 func newGroupData(v fsm.ScopeView, g *identity.Group) *groupData {
 	d := &groupData{
 		ID: g.ID.String(), Name: g.Name, Type: internalType, Policies: wire.OrEmpty(g.Policies), Metadata: g.Metadata,
-		Subgroups: idTexts(v.Identities().Subgroups(g)), Parents: idTexts(g.Parents), NamespaceID: rootNamespace,
+		Subgroups: idTexts(v.Identities().Subgroups(g)), Parents: idTexts(g.Parents), NamespaceID: string(v.Namespace()),
 		Created: v.Calendar().Time(g.Created), Updated: v.Calendar().Time(g.Updated), Version: g.Version,
 	}
 	if g.External {

@@ -39,7 +39,7 @@ func (versionedDecoder) Decoding() *acl.Decoding { return &versionedDecoding }
 
 func newSingleRequests(rq *request.Context) *singleRequests {
 	return &singleRequests{
-		rq: rq, acl: rq.Node.TokenACL(&rq.Caller, 0), exact: rq.Node.Enforces(fsm.SwitchKVFolders),
+		rq: rq, acl: rq.Scope().TokenACL(&rq.Caller, 0), exact: rq.Node.Enforces(fsm.SwitchKVFolders),
 		rates: request.RateTally{Table: rq.State.Rates},
 	}
 }

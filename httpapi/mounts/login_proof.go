@@ -33,5 +33,5 @@ func identityPolicies(rq *request.Context, claim *request.EntityClaim, rec *toke
 	if claim == nil || len(claim.Claim.Policies) == 0 {
 		return nil
 	}
-	return rq.Node.ProvenPolicies(claim.Entity, rec.Login.Proof)
+	return rq.Scope().ProvenPolicies(claim.Entity, rec.Login.Proof)
 }

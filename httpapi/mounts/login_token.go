@@ -119,7 +119,7 @@ func confirmChain(rq *request.Context, l *engine.Login, stored token.Hash) error
 func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, err error) {
 	mt := &rq.Mount.Entry
 	rec = token.Record{
-		Type: token.Service, Path: rq.Path, Meta: l.Metadata, BoundCIDRs: l.BoundCIDRs, NumUses: l.NumUses,
+		Type: token.Service, Path: rq.Key(rq.Path), Meta: l.Metadata, BoundCIDRs: l.BoundCIDRs, NumUses: l.NumUses,
 		Period:      l.Period,
 		ExplicitMax: l.ExplicitMax, Renewable: !l.NotRenewable,
 		Policies:    request.SanitizePolicies(l.Policies, !l.NoDefault),

@@ -26,7 +26,7 @@ func createDefaultKey(rq *request.Context, settings setting.Table, r *idtoken.Ro
 	switch {
 	case !rq.State.BarrierPassed: // the command below has no caller that Apply could check
 		return apierror.ErrStale
-	case !rq.Node.TokenACL(&rq.Caller, 0).Allowed(creation).Allowed:
+	case !rq.Scope().TokenACL(&rq.Caller, 0).Allowed(creation).Allowed:
 		return apierror.BadRequest("cannot find key %q, and this token may not create %s", defaultKey, creation.Path)
 	case len(settings.Names(idtoken.KeyPrefix)) >= maxKeys:
 		return apierror.BadRequest("identity/%s has %d entries: delete one first", idtoken.KeyPrefix, maxKeys)

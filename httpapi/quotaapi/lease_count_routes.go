@@ -58,7 +58,7 @@ func leaseQuotas(n request.Cluster) (all []fsm.LeaseQuotaStatus) {
 // listCounts describes only those quotas in key_info that the caller may read.
 func listCounts(rq *request.Context) (*wire.Response, error) {
 	var names []string
-	info, rights := map[string]countData{}, rq.Node.TokenACL(&rq.Caller, 0)
+	info, rights := map[string]countData{}, rq.Scope().TokenACL(&rq.Caller, 0)
 	for _, q := range leaseQuotas(rq.Cluster()) {
 		names = append(names, q.Name)
 		if rights.Allowed(acl.Request{Op: acl.Read, Path: rq.Path + q.Name}).Allowed {

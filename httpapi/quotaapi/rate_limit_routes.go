@@ -61,7 +61,7 @@ func rateQuotas(n request.Cluster) (qs fsm.RateQuotas) {
 // listRates describes only those quotas in key_info that the caller may read.
 func listRates(rq *request.Context) (*wire.Response, error) {
 	var names []string
-	info, rights := map[string]rateData{}, rq.Node.TokenACL(&rq.Caller, 0)
+	info, rights := map[string]rateData{}, rq.Scope().TokenACL(&rq.Caller, 0)
 	for _, q := range rateQuotas(rq.Cluster()).All() {
 		names = append(names, q.Name)
 		if rights.Allowed(acl.Request{Op: acl.Read, Path: rq.Path + q.Name}).Allowed {

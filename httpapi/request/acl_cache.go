@@ -221,7 +221,8 @@ func (c *aclCache) remove(e *cachedACL) {
 // appendCacheKey appends the cache key of an ACL. Lists and names are length-prefixed: with a
 // separator, a single crafted name could get the key, and thus the rights, of a whole list.
 func appendCacheKey(b []byte, r *rights) []byte {
-	b = appendNames(binary.AppendUvarint(append(b, aclKey), uint64(r.anyCase)), r.names)
+	b = append(append(append(b, aclKey), r.home...), 0)
+	b = appendNames(binary.AppendUvarint(b, uint64(r.anyCase)), r.names)
 	if !r.hasLimits() {
 		return b
 	}

@@ -16,8 +16,8 @@ type Gatekeeper struct{ rq *Context }
 func (rq *Context) Gatekeeper() Gatekeeper { return Gatekeeper{rq} }
 
 // StrangerAdmission returns the admission of a request that needs no token.
-func StrangerAdmission(rate RateCounter) Admission {
-	return Admission{Rate: rate, Waived: ^SetOf(RateGate)}
+func (g Gatekeeper) StrangerAdmission(rate RateCounter) Admission {
+	return Admission{Rate: rate, NamespaceRefusal: g.rq.namespaceRefusal(nil, nil), Waived: ^SetOf(NamespaceGate, RateGate)}
 }
 
 // Admission returns the admission of a token that a request names. It is not counted and costs
@@ -27,6 +27,7 @@ func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
 	a.Calendar, a.Certificate = rq.Calendar(), (*requestCertificate)(rq.Input.HTTP)
 	if t != nil {
 		a.Token, a.Status, a.InDoubt = &t.Record, &t.Status, t.InDoubt
+		a.NamespaceRefusal = rq.homeRefusal(&t.Record)
 	}
 	return a
 }
@@ -38,7 +39,8 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 	a := Admission{
 		Token: &rq.Caller, Status: &rq.Auth.Status, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr,
 		Certificate: (*requestCertificate)(rq.Input.HTTP), Calendar: rq.Calendar(),
-		Waived: SetOf(WrappingGate), // its policy confines a wrapping token
+		NamespaceRefusal: rq.namespaceRefusal(rt, &rq.Caller),
+		Waived:           SetOf(WrappingGate), // its policy confines a wrapping token
 	}
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
 	if len(a.Status.Locks) > 0 && !a.Status.Contained() && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||

@@ -33,7 +33,7 @@ type Adopter interface {
 // nothing, because the token may be a new one of this cluster.
 func (ts Tokens) adoptUnknown(id token.ID) (bool, error) {
 	rq := ts.rq
-	if rq.Node.Adopter == nil || !rq.State.BarrierPassed || id == "" || id == rq.Auth.adopted {
+	if rq.Node.Adopter == nil || !rq.InRoot() || !rq.State.BarrierPassed || id == "" || id == rq.Auth.adopted {
 		return false, nil
 	}
 	adopted, err := rq.Node.Adopter.Adopt(rq, id)

@@ -17,6 +17,7 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	if err := rq.BatchTokens().openCaller(); err != nil {
 		return Admission{}, err
 	}
+	g.openNamed(rt)
 	var caller struct { // one allocation
 		known bool
 		large largeCaller
@@ -31,11 +32,12 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		if rq.Caller, caller.known = rq.findCaller(v); !caller.known {
 			return
 		}
+		g.enterNamespace(v, rt)
 		rq.Auth.Status = statusOf(v, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 		rq.Origins().noteCaller(v, &rq.Caller, rq.BatchTokens().ParentOfCaller())
 		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
 		rq.Auth.InDoubt = rq.inDoubt(v, &rq.Caller, rq.Auth.batch)
-		rq.Auth.rules = rq.Node.lookUpACL(v, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
+		rq.Auth.rules = rq.Scope().lookUpACL(v, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		g.createOrUpdate(v, rt)
 	}
 	if err := caller.large.view(rq, lookUp); err != nil {
@@ -109,9 +111,9 @@ func (g Gatekeeper) createOrUpdate(v fsm.ScopeView, rt *Route) {
 
 func (rq *Context) findCaller(v fsm.ScopeView) (token.Record, bool) {
 	if rq.Auth.batch == nil {
-		return v.Lookup(rq.CallerHash(), rq.State.Now)
+		return v.LookupCaller(rq.CallerHash(), rq.State.Now)
 	}
-	if !rq.batchAlive(v, rq.Auth.batch) {
+	if !rq.batchAlive(v.HomeOfBatch(rq.Auth.batch), rq.Auth.batch) {
 		return token.Record{}, false
 	}
 	return v.BatchRecord(rq.Auth.batch, rq.CallerHash()), true

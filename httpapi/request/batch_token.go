@@ -83,6 +83,8 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	rq := bt.rq
 	if rq.Node.Keys == nil {
 		return "", ErrNoKeys
+	} else if rec.Namespace() != rq.Namespace.ID {
+		return "", errors.New("a batch token was drafted outside of the namespace of its request")
 	}
 	limits, elevated := bt.limitsFor(rec)
 	login := rec.Login

@@ -52,6 +52,9 @@ func withAuditKeys(mt mount.Mount, settings setting.Table) mount.Mount {
 // TuneBuiltinMount stores the audit keys that tune gives to one of BuiltinMounts. The request starts
 // over if another one changes them meanwhile.
 func (rq *Context) TuneBuiltinMount(mt mount.Mount, tune func(*mount.Mount) error) error {
+	if err := rq.RequireRoot("tuning a built-in mount"); err != nil {
+		return err
+	}
 	settings, key := rq.Scope().Settings(), auditKeysSetting(&mt)
 	mt = withAuditKeys(mt, settings)
 	if err := tune(&mt); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Cluster reads the whole local replica, and proposes commands that belong to no request. It also has the
@@ -28,7 +29,7 @@ func (n *Node) cluster() Cluster { return Cluster{n.root(), n.store} }
 
 // Cluster returns the cluster. It panics unless the request has reached a route that is not Route.Scoped.
 func (rq *Context) Cluster() Cluster {
-	if !rq.ofCluster {
+	if !rq.ofCluster || !rq.InRoot() {
 		panic("a scoped route has asked for the cluster")
 	}
 	return rq.Node.cluster()
@@ -38,7 +39,7 @@ func (rq *Context) Cluster() Cluster {
 func (c Cluster) Root() Scope { return c.rootScope }
 
 // View runs read under the state machine's read lock. read must not block, call View, or keep v.
-func (c Cluster) View(read func(v fsm.ClusterView)) { c.state.view(nil, read) }
+func (c Cluster) View(read func(v fsm.ClusterView)) { c.state.view(namespace.All, nil, read) }
 
 // Freeze returns an immutable copy, for long reads. It fails with fsm.Unavailable.
 func (c Cluster) Freeze() (fsm.FrozenCluster, error) {

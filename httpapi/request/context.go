@@ -40,6 +40,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/imported"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
@@ -55,6 +56,9 @@ type Context struct {
 	Ctx   context.Context
 	Node  *Node
 	Input Input
+
+	// Namespace is the one in which the request reads and writes. Only its ID and its path are current.
+	Namespace *namespace.Namespace
 
 	Op     acl.Operation
 	Path   string        // canonical form of Input.Path, used by policies and audit devices
@@ -75,13 +79,15 @@ type Context struct {
 
 // Input is the request as the client sent it.
 type Input struct {
-	HTTP    *http.Request
-	Writer  http.ResponseWriter // only for deadlines and body limits
-	Path    string              // without /v1/; ends with a slash for a list
-	Data    map[string]any      // body or query
-	Token   token.ID
-	Part    Part          // nil for a single request
-	WrapTTL time.Duration // positive if the response must be wrapped
+	HTTP   *http.Request
+	Writer http.ResponseWriter // only for deadlines and body limits
+	Path   string              // without /v1/; ends with a slash for a list
+	Data   map[string]any      // body or query
+	// Namespace is the one that header and path name. Path is relative to it.
+	Namespace *namespace.Namespace
+	Token     token.ID
+	Part      Part          // nil for a single request
+	WrapTTL   time.Duration // positive if the response must be wrapped
 	// Exchange is nil unless the request is the creation or the login of a token exchange, or of
 	// client credentials with an audience.
 	Exchange *Exchange
@@ -116,6 +122,7 @@ type Authorization struct {
 	// adoptionFailed reports that the last token that the cluster lacks may be one of the old server.
 	adoptionFailed bool
 	batch          *fsm.BatchToken // the caller's decrypted batch token
+	named          *fsm.BatchToken // see openNamed
 	trail          token.Trail     // see Origins.Caller
 	entity         EntityValues    // for the templates of the caller's policies
 	hash           token.Hash      // cached hash of Input.Token
@@ -134,6 +141,7 @@ type State struct {
 	AuditTable *table.Table
 	Rates      fsm.RateView
 	Rotations  fsm.Rotations
+	Namespaces namespace.Table
 	// ImportedKeys decides under which hash a key is stored.
 	ImportedKeys imported.Set
 	issued       []token.ID // see findIssued
@@ -220,7 +228,7 @@ func (rq *Context) ForgetCaller() {
 // ReadClock updates State.Now and the immutable tables of State from v.
 func (rq *Context) ReadClock(v fsm.ScopeView) {
 	rq.State.Cluster, rq.State.Now = v.ClusterIdentity(), v.Now(rq.Node.LocalInstant())
-	rq.State.Rates = v.Rates()
+	rq.State.Rates, rq.State.Namespaces = v.Rates(), v.Namespaces()
 	rq.State.Rotations = v.Rotations()
 	if keys := v.ImportedKeys(); keys != rq.State.ImportedKeys {
 		rq.State.ImportedKeys, rq.Auth.hash = keys, token.Hash{} // the caller may be among the new ones

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
@@ -24,7 +25,7 @@ var lastUse = token.Record{NumUses: 1}
 func newCostlyRequest(turns *limit.SharedSlots, caller token.Record, data map[string]any) *Context {
 	node := &Node{RateLimits: oneShare{}}
 	node.Engines.Scheduler = &limit.Scheduler{Turns: turns}
-	return &Context{Node: node, Caller: caller, Input: Input{HTTP: httptest.NewRequest("POST", "/", nil), Data: data}}
+	return &Context{Node: node, Namespace: namespace.RootNamespace(), Caller: caller, Input: Input{HTTP: httptest.NewRequest("POST", "/", nil), Data: data}}
 }
 
 func TestCostlyRequestsTakeTurns(t *testing.T) {

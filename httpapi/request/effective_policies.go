@@ -2,9 +2,11 @@ package request
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -57,8 +59,9 @@ func (n *Node) PolicyUnion(a, b []string) []string { return n.acls.union(slices.
 
 // rights names all that decides the requests of a token. Tokens with equal rights share one ACL.
 type rights struct {
-	names, withheld []string // see effectivePolicies
-	anyCase         int      // see acl.CompileCaseInsensitive
+	home            namespace.ID // of the policies
+	names, withheld []string     // see effectivePolicies
+	anyCase         int          // see acl.CompileCaseInsensitive
 	// limits is "" unless it has inline rules, or ceilings that are enforced.
 	limits   token.PackedLimits
 	ceilings bool // they are enforced
@@ -77,7 +80,7 @@ func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0
 
 // effectiveRights adds the limits of a token to its effectivePolicies.
 func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) rights {
-	r := rights{anyCase: anyCase, scopes: rec.Constraints.Scopes()}
+	r := rights{home: v.Namespace(), anyCase: anyCase, scopes: rec.Constraints.Scopes()}
 	if r.scopes != nil {
 		r.unscoped, _ = n.unscopedPolicies(v, rec)
 	}
@@ -168,12 +171,26 @@ type pendingACL struct {
 	rights  rights
 	loaded  *loadedRights
 	creator *EntityValues
+	prefix  string // see acl.ACL.Below
 }
 
 // lookUpACL is the part of TokenACL that needs the state machine's lock. identifyCaller calls it in
 // the same view in which it finds the token. It stores the values for the ACL's templates in values.
-func (n *Node) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
-	return n.lookUpRights(v, rec, n.effectiveRights(v, rec, anyCase), values)
+func (s Scope) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
+	prefix := ""
+	if v = v.HomeOf(rec); v.Namespace() != s.in {
+		home, below := v.Namespaces().Get(v.Namespace()), v.Namespaces().Get(s.in)
+		if home == nil || below == nil || !home.Contains(below) {
+			*values = EntityValues{}
+			return pendingACL{cached: acl.Compile(nil)}
+		}
+		if prefix = below.Path[len(home.Path):]; anyCase > 0 {
+			anyCase += strings.Count(prefix, "/")
+		}
+	}
+	p := s.lookUpRights(v, rec, s.effectiveRights(v, rec, anyCase), values)
+	p.prefix = prefix
+	return p
 }
 
 func (n *Node) lookUpRights(v fsm.ScopeView, rec *token.Record, r rights, values *EntityValues) pendingACL {
@@ -193,20 +210,21 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 		compiled = n.acls.compileAndStore(&p.rights, p.loaded)
 	}
 	if p.creator != nil {
-		return compiled.ForCreator(p.creator)
+		compiled = compiled.ForCreator(p.creator)
 	}
-	return compiled
+	return compiled.Below(p.prefix)
 }
 
-// TokenACL returns the ACL of a token. For anyCase, see acl.CompileCaseInsensitive.
-func (n *Node) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
+// TokenACL returns the ACL of a token for the paths of the scope. It allows nothing unless the scope is the
+// token's namespace or lies below it. For anyCase, see acl.CompileCaseInsensitive.
+func (s Scope) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
 	l := aclLookups.Get().(*aclLookup)
 	defer func() { *l = aclLookup{}; aclLookups.Put(l) }()
-	n.root().View(func(v fsm.ScopeView) { l.pending = n.lookUpACL(v, rec, anyCase, &l.values) })
+	s.View(func(v fsm.ScopeView) { l.pending = s.lookUpACL(v, rec, anyCase, &l.values) })
 	if l.values.id == "" {
-		return n.compileACL(&l.pending)
+		return s.compileACL(&l.pending)
 	}
-	return n.compileACL(&l.pending).For(new(l.values))
+	return s.compileACL(&l.pending).For(new(l.values))
 }
 
 // aclLookup holds the results of the view in TokenACL, which would otherwise allocate a kilobyte for each call.
@@ -218,14 +236,14 @@ type aclLookup struct {
 var aclLookups = sync.Pool{New: func() any { return new(aclLookup) }}
 
 // HasSudo reports whether a token has sudo on path.
-func (n *Node) HasSudo(rec *token.Record, path string) bool {
-	return n.TokenACL(rec, 0).Allowed(acl.Request{Op: acl.Update, Path: path}).Sudo
+func (s Scope) HasSudo(rec *token.Record, path string) bool {
+	return s.TokenACL(rec, 0).Allowed(acl.Request{Op: acl.Update, Path: path}).Sudo
 }
 
 // PolicyNames returns the names of the policies that apply to a token, including those that do not
 // exist. Callers must not modify the result.
 func (n *Node) PolicyNames(rec *token.Record) (names []string) {
-	n.root().View(func(v fsm.ScopeView) { names, _ = n.effectivePolicies(v, rec) })
+	n.homeOf(rec).View(func(v fsm.ScopeView) { names, _ = n.effectivePolicies(v, rec) })
 	return names
 }
 
@@ -234,8 +252,8 @@ func (n *Node) PolicyNames(rec *token.Record) (names []string) {
 func (n *Node) CeilingExcess(rec *token.Record) *acl.Excess {
 	var p pendingACL
 	values := new(EntityValues)
-	n.root().View(func(v fsm.ScopeView) {
-		r := rights{limits: rec.Limits, ceilings: true}
+	n.homeOf(rec).View(func(v fsm.ScopeView) {
+		r := rights{home: v.Namespace(), limits: rec.Limits, ceilings: true}
 		r.names, _ = n.effectivePolicies(v, rec)
 		n.setCreator(&r, v, rec)
 		p = n.lookUpRights(v, rec, r, values)
@@ -245,7 +263,7 @@ func (n *Node) CeilingExcess(rec *token.Record) *acl.Excess {
 
 // RightsKey returns a text that is equal for tokens with the same policies and limits.
 func (n *Node) RightsKey(rec *token.Record) (key string) {
-	n.root().View(func(v fsm.ScopeView) { key = string(appendCacheKey(nil, new(n.effectiveRights(v, rec, 0)))) })
+	n.homeOf(rec).View(func(v fsm.ScopeView) { key = string(appendCacheKey(nil, new(n.effectiveRights(v, rec, 0)))) })
 	return key
 }
 
@@ -268,7 +286,7 @@ type TokenPolicies struct {
 
 // TokenPolicies returns the policies from which TokenACL compiles the ACL of a token.
 func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
-	n.root().View(func(v fsm.ScopeView) {
+	n.homeOf(rec).View(func(v fsm.ScopeView) {
 		r := n.effectiveRights(v, rec, 0)
 		loaded, creator := r.load(v, n.LocalInstant()), r.creatorValues(v)
 		p = TokenPolicies{

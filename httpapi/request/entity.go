@@ -136,7 +136,7 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 	if rec.Login.Entity == "" {
 		return nil
 	}
-	n.root().View(func(v fsm.ScopeView) {
+	n.homeOf(rec).View(func(v fsm.ScopeView) {
 		if e, ok := v.Identities().OfToken(rec.Login.Entity); ok {
 			names = WithinScope(n.provenPolicies(v, &e, rec.Login.Proof), rec.Constraints.Scope())
 		}
@@ -145,8 +145,8 @@ func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
 }
 
 // ProvenPolicies is IdentityPolicies for an entity that need not be stored yet.
-func (n *Node) ProvenPolicies(e identity.Entity, proof token.PackedProof) (names []string) {
-	n.root().View(func(v fsm.ScopeView) { names = n.provenPolicies(v, &e, proof) })
+func (s Scope) ProvenPolicies(e identity.Entity, proof token.PackedProof) (names []string) {
+	s.View(func(v fsm.ScopeView) { names = s.provenPolicies(v, &e, proof) })
 	return names
 }
 

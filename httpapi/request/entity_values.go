@@ -6,8 +6,6 @@ import (
 	"github.com/tokengrove/grove/engine/selector"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
-	"github.com/tokengrove/grove/fsm/mount"
-	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -19,7 +17,7 @@ type EntityValues struct {
 	entity identity.Entity
 	groups []*identity.Group // those that grant to the token
 	login  loginValues
-	mounts ordered.Map[mount.Mount]
+	mounts fsm.MountPaths
 }
 
 // entityValues returns the values for rec. Without withGroups, the entity seems to have no groups.
@@ -27,7 +25,7 @@ func entityValues(view fsm.ScopeView, rec *token.Record, withGroups bool) Entity
 	if rec.Login.Entity == "" || !view.TemplatesApply() {
 		return EntityValues{}
 	}
-	v := EntityValues{id: rec.Login.Entity, mounts: view.MountTable().ByPath()}
+	v := EntityValues{id: rec.Login.Entity, mounts: view.MountTable().Paths()}
 	if e, ok := view.Identities().OfToken(v.id); ok {
 		if v.entity, v.login = e, loginValuesOf(view, rec); withGroups {
 			view.WithholdGroups(&e, rec.Login.Proof)
@@ -40,7 +38,7 @@ func entityValues(view fsm.ScopeView, rec *token.Record, withGroups bool) Entity
 // EntityValues returns the values of selectors for a token.
 func (n *Node) EntityValues(rec *token.Record) *EntityValues {
 	v := new(EntityValues)
-	n.root().View(func(view fsm.ScopeView) { *v = entityValues(view, rec, true) })
+	n.homeOf(rec).View(func(view fsm.ScopeView) { *v = entityValues(view, rec, true) })
 	return v
 }
 

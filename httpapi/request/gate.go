@@ -21,6 +21,7 @@ const (
 	// NoGate means that no gate has refused a request.
 	NoGate Gate = iota
 	TokenGate
+	NamespaceGate
 	WrappingGate
 	AddressGate
 	BindingGate
@@ -45,17 +46,18 @@ var gates = [...]struct {
 	// counted tells for whom a rate limit quota counts a refused request.
 	counted Party
 }{
-	TokenGate:    {name: "token", check: checkToken, counted: Stranger},
-	WrappingGate: {name: "wrapping", check: checkWrapping, counted: Stranger},
-	AddressGate:  {name: "address", check: checkAddress, counted: Stranger},
-	BindingGate:  {name: "binding", check: checkBinding, counted: Stranger},
-	AudienceGate: {name: "audience", check: checkAudience, counted: Stranger},
-	EntityGate:   {name: "entity", check: checkEntity, counted: Stranger},
-	LockGate:     {name: "lock", check: checkLocks, counted: Stranger},
-	ClockGate:    {name: "clock", check: checkClock, counted: Stranger},
-	PolicyGate:   {name: "policy", check: checkPolicy, counted: Caller, charged: true},
-	RateGate:     {name: "rate", check: checkRate, counted: Nobody},
-	BudgetGate:   {name: "budget", check: checkBudget, counted: Caller},
+	TokenGate:     {name: "token", check: checkToken, counted: Stranger},
+	NamespaceGate: {name: "namespace", check: checkNamespace, counted: Stranger},
+	WrappingGate:  {name: "wrapping", check: checkWrapping, counted: Stranger},
+	AddressGate:   {name: "address", check: checkAddress, counted: Stranger},
+	BindingGate:   {name: "binding", check: checkBinding, counted: Stranger},
+	AudienceGate:  {name: "audience", check: checkAudience, counted: Stranger},
+	EntityGate:    {name: "entity", check: checkEntity, counted: Stranger},
+	LockGate:      {name: "lock", check: checkLocks, counted: Stranger},
+	ClockGate:     {name: "clock", check: checkClock, counted: Stranger},
+	PolicyGate:    {name: "policy", check: checkPolicy, counted: Caller, charged: true},
+	RateGate:      {name: "rate", check: checkRate, counted: Nobody},
+	BudgetGate:    {name: "budget", check: checkBudget, counted: Caller},
 }
 
 // Gates yields all gates in their order.
@@ -106,11 +108,13 @@ type RateCounter interface {
 // Admission is all that the gates know about a request. It is passed by value, so that admitting a
 // request allocates nothing.
 type Admission struct {
-	Token    *token.Record // nil if the request has no live token
-	Status   *fsm.TokenStatus
-	InDoubt  bool // see InspectedToken
-	Now      token.Instant
-	Calendar token.Calendar
+	Token   *token.Record // nil if the request has no live token
+	Status  *fsm.TokenStatus
+	InDoubt bool // see InspectedToken
+	// NamespaceRefusal is nil if the token reaches the namespace of the request, and that is open.
+	NamespaceRefusal error
+	Now              token.Instant
+	Calendar         token.Calendar
 	// Address is that of the client, with a port. Via is that of a sender that reports the client's
 	// address and is not trusted to, or nil.
 	Address string
@@ -157,6 +161,8 @@ func checkToken(a Admission) error {
 	}
 	return nil
 }
+
+func checkNamespace(a Admission) error { return a.NamespaceRefusal }
 
 // checkWrapping refuses a wrapping token, which means nothing to other systems.
 func checkWrapping(a Admission) error {

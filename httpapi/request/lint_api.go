@@ -25,7 +25,7 @@ func (s Scope) LintAPI() acl.API { return &lintAPI{scope: s, routes: map[*Engine
 // VisibleLintAPI is LintAPI without the mounts in which the caller has no right, so that no warning
 // reveals them.
 func (rq *Context) VisibleLintAPI() acl.API {
-	rights, seen := rq.Node.TokenACL(&rq.Caller, 0), map[string]bool{}
+	rights, seen := rq.Scope().TokenACL(&rq.Caller, 0), map[string]bool{}
 	return &lintAPI{scope: rq.Scope(), routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
 		if _, ok := seen[path]; !ok {
 			seen[path] = rights.GrantsBelow(path)

@@ -7,7 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
-	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -70,7 +70,7 @@ func (v *EntityValues) ownAlias() (accessor string, metadata pairs) {
 // earlierLogin is ownAlias for the top of a tree that has no proof. The metadata of a login's token
 // tells what the releases without proofs, and Vault, have written to its alias.
 func (v *EntityValues) earlierLogin(path string, meta map[string]string) (accessor string, metadata pairs) {
-	mt, ok := loginMountOf(v.mounts, path)
+	mt, ok := loginMountOf(v.mounts, namespace.NameOf(path))
 	if !ok {
 		return "", pairs{}
 	}
@@ -91,7 +91,7 @@ func (v *EntityValues) earlierLogin(path string, meta map[string]string) (access
 }
 
 // loginMountOf returns the login method that has issued a token with that source path.
-func loginMountOf(mounts ordered.Map[mount.Mount], path string) (mount.Mount, bool) {
+func loginMountOf(mounts fsm.MountPaths, path string) (mount.Mount, bool) {
 	for i := range len(path) {
 		if path[i] != '/' {
 			continue

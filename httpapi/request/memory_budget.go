@@ -25,6 +25,10 @@ func (n *Node) MemoryRefusals() uint64 { return n.memoryRefusals.Load() }
 // reclaimed, so a refused command waits for that and is proposed once more. A client that has just
 // revoked tokens can thus create new ones.
 func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
+	c, err := rq.confine(c)
+	if err != nil {
+		return fsm.Result{}, err
+	}
 	r, err := rq.proposer().Propose(rq.Ctx, c)
 	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r)) {
 		r, err = rq.Node.store.Propose(rq.Ctx, c)

@@ -21,7 +21,7 @@ func (rq *Context) RecordMiss(refusal error) error {
 
 // CommitMiss logs a miss, which may be nil, if an undo could need it.
 func (rq *Context) CommitMiss(miss *fsm.RecordMiss) error {
-	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() ||
+	if miss == nil || !rq.InRoot() || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() ||
 		miss.Target == fsm.MissedIdentity && !rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
 		return nil
 	}

@@ -157,3 +157,9 @@ func fillLockout(l, from mount.Lockout) mount.Lockout {
 	l.Reset = cmp.Or(l.Reset, from.Reset)
 	return l
 }
+
+// WorksInNamespaces reports whether the type of a mount may be enabled outside of the root namespace.
+func (e *Engines) WorksInNamespaces(mt *mount.Mount) bool {
+	t := e.Of(mt)
+	return t != nil && (t.MountType.InNamespaces || mt.Type == KVType && t.Match != nil)
+}

@@ -58,7 +58,7 @@ func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
 	if makers == nil || !makers.IsComplete() && !o.callerLives() {
 		return nil, apierror.ErrPermissionDenied
 	}
-	return makers, o.Admit(makers.Then(token.NewStep(kind, 0, rq.State.Now, rq.Path)))
+	return makers, o.Admit(makers.Then(token.NewStep(kind, 0, rq.State.Now, rq.Key(rq.Path))))
 }
 
 func (o Origins) callerLives() (alive bool) {

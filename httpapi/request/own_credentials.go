@@ -99,7 +99,7 @@ func mayComeFromRole(t token.Trail) bool {
 }
 
 func (rq *Context) isGrantedByTemplate() bool {
-	return !rq.Node.TokenACL(&rq.Caller, rq.Auth.CaseInsensitiveFrom).AllowsWithoutTemplates(rq.ACLRequest(rq.Auth.route))
+	return !rq.Scope().TokenACL(&rq.Caller, rq.Auth.CaseInsensitiveFrom).AllowsWithoutTemplates(rq.ACLRequest(rq.Auth.route))
 }
 
 // callerComesFrom includes the issuers of a detached token, because it has their limits too.

@@ -23,7 +23,7 @@ const ownEntityPath = OwnPrefix + "entity"
 func (rq *Context) Holder() fsm.OwnScope {
 	h := fsm.OwnScope{Token: rq.Caller.Hash}
 	if rq.Caller.FromLogin() && rq.Caller.Login.Entity != "" && isOnlyBoundLogin(&rq.Caller) {
-		rules := rq.Node.TokenACL(&rq.Caller, 0)
+		rules := rq.Scope().TokenACL(&rq.Caller, 0)
 		h.Entity = rules.Allowed(acl.Request{Op: acl.Read, Path: ownEntityPath}).Allowed &&
 			(rules.Names(ownEntityPath) || rq.Node.isSignIn(&rq.Caller) || !rq.Node.Enforces(fsm.SwitchMachines))
 	}

@@ -42,7 +42,7 @@ func (rq *Context) Propose(c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	var passOn func()
-	if rq.Node.Adopter != nil {
+	if rq.Node.Adopter != nil && rq.InRoot() {
 		passOn = rq.Node.Adopter.PrepareRevocation(rq, c, rq.Auth.adopted)
 	}
 	r, err := rq.proposeWithAttachments(c)
@@ -185,6 +185,10 @@ func (rq *Context) withIdempotencyKey(c fsm.Command) (fsm.Command, error) {
 // and does not decide the request. A refusal by apply is in the result.
 func (rq *Context) ProposeAside(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := rq.checkScope(c); err != nil {
+		return fsm.Result{}, err
+	}
+	c, err := rq.confine(c)
+	if err != nil {
 		return fsm.Result{}, err
 	}
 	return rq.Node.store.Propose(ctx, c)

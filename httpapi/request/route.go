@@ -23,6 +23,8 @@ type Route struct {
 	// Scoped declares that the route needs one scope, and nothing else of the cluster. Its handlers cannot call
 	// Context.Cluster, and can propose only commands for which fsm.IsScoped holds.
 	Scoped bool
+	// Reach is set for the routes of the table that serve other namespaces than the root namespace.
+	Reach Reach
 	// InAnyRole marks the routes that operate the cluster itself. A standby serves no others.
 	InAnyRole bool
 

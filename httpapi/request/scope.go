@@ -5,26 +5,33 @@ import (
 
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Scope reads one scope on the local replica. Root is the only scope so far.
-type Scope struct{ *Node }
+// Scope reads one namespace on the local replica.
+type Scope struct {
+	*Node
+	in namespace.ID
+}
 
 // Scope returns the scope of the request. For a route of the cluster, that is the root scope.
-func (rq *Context) Scope() Scope { return rq.Node.root() }
+func (rq *Context) Scope() Scope { return Scope{rq.Node, rq.Namespace.ID} }
 
-func (n *Node) root() Scope { return Scope{n} }
+func (n *Node) root() Scope { return Scope{n, namespace.Root} }
+
+// homeOf returns the scope in which a token has its policies and its entity.
+func (n *Node) homeOf(rec *token.Record) Scope { return Scope{n, rec.Namespace()} }
 
 // View runs read under the state machine's read lock. read must not block, call View, or keep v.
-func (s Scope) View(read func(v fsm.ScopeView)) { s.store.view(read, nil) }
+func (s Scope) View(read func(v fsm.ScopeView)) { s.store.view(s.in, read, nil) }
 
 // Freeze returns an immutable copy, for long reads. It fails with fsm.Unavailable.
 func (s Scope) Freeze() (fsm.FrozenScope, error) {
 	state, err := s.cluster().Freeze()
-	return state.Root(), err
+	return state.In(s.in), err
 }
 
 // Policies returns the stored policies that have not expired.

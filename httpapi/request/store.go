@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	table "github.com/tokengrove/grove/fsm/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -100,6 +101,7 @@ func optional[T any](r *replica, consequence string) T {
 
 // viewCall adapts a function that takes a view to Store.View. A closure would cost an allocation for each call.
 type viewCall struct {
+	in        namespace.ID
 	ofScope   func(fsm.ScopeView)
 	ofCluster func(fsm.ClusterView)
 	ofMachine func(*fsm.Machine) // calls the one that is set
@@ -109,7 +111,7 @@ var viewCalls = sync.Pool{New: func() any {
 	call := new(viewCall)
 	call.ofMachine = func(m *fsm.Machine) {
 		if call.ofScope != nil {
-			call.ofScope(m.View().Root())
+			call.ofScope(m.View().In(call.in))
 		} else {
 			call.ofCluster(m.View())
 		}
@@ -118,9 +120,9 @@ var viewCalls = sync.Pool{New: func() any {
 }}
 
 // view runs the function that is not nil under the read lock.
-func (r *replica) view(ofScope func(fsm.ScopeView), ofCluster func(fsm.ClusterView)) {
+func (r *replica) view(in namespace.ID, ofScope func(fsm.ScopeView), ofCluster func(fsm.ClusterView)) {
 	call := viewCalls.Get().(*viewCall)
-	call.ofScope, call.ofCluster = ofScope, ofCluster
+	call.in, call.ofScope, call.ofCluster = in, ofScope, ofCluster
 	r.View(call.ofMachine)
 	call.ofScope, call.ofCluster = nil, nil
 	viewCalls.Put(call)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -91,7 +92,7 @@ func (n *Node) profile(rec *token.Record, parent fsm.Target) (p Profile, known b
 		creator := ancestors[i].Record()
 		// A token that does not store whether it was made with sudo counts as such if its parent
 		// could make it now.
-		if n.HasSudo(&creator, source.Path) {
+		if n.homeOf(source).HasSudo(&creator, namespace.NameOf(source.Path)) {
 			break
 		}
 		heirs, source = append(heirs, source), &creator

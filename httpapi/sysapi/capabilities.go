@@ -71,7 +71,7 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 			return nil, err
 		}
 		path, anyCase := mountview.PolicyPath(rq, p)
-		cs := rq.Node.TokenACL(rec, anyCase).Capabilities(path)
+		cs := rq.Scope().TokenACL(rec, anyCase).Capabilities(path)
 		warnOfLimits(rq, rec, path, anyCase, cs)
 		data[p] = cs
 		if len(paths) == 1 {
@@ -91,7 +91,7 @@ func warnOfLimits(rq *request.Context, rec *token.Record, path string, anyCase i
 	}
 	withoutLimits := *rec
 	withoutLimits.Limits = ""
-	if granted := rq.Node.TokenACL(&withoutLimits, anyCase).Capabilities(path); !slices.Equal(granted, left) {
+	if granted := rq.Scope().TokenACL(&withoutLimits, anyCase).Capabilities(path); !slices.Equal(granted, left) {
 		rq.Warn("the token's policies grant %s on %.200q, but its inline rules or its ancestors limit it",
 			strings.Join(granted, ", "), path)
 	}
@@ -101,7 +101,7 @@ func warnOfLimits(rq *request.Context, rec *token.Record, path string, anyCase i
 func resultantACL(rq *request.Context) (*wire.Response, error) {
 	data := map[string]any{"root": rq.Auth.Decision.Root}
 	if !rq.Auth.Decision.Root {
-		data["exact_paths"], data["glob_paths"] = rq.Node.TokenACL(&rq.Caller, 0).Resultant()
+		data["exact_paths"], data["glob_paths"] = rq.Scope().TokenACL(&rq.Caller, 0).Resultant()
 	}
 	return wire.LegacySystem(data), nil
 }

@@ -94,7 +94,7 @@ func checkKVUpgrade(rq *request.Context, wasVersioned bool, tuned *mount.Mount) 
 // gives way to an engine of another type.
 func enableCommand(rq *request.Context, mt *mount.Mount) fsm.Command {
 	c := &fsm.EnableMount{Caller: rq.CommandCaller(), Mount: *mt}
-	if sample := rq.Node.Engines.SampleMount; sample != "" && mt.Type != request.KVType &&
+	if sample := rq.Node.Engines.SampleMount; sample != "" && rq.InRoot() && mt.Type != request.KVType &&
 		mount.Conflict(sample, mt.Path) && rq.Node.SupportsVersion(fsm.SecretsVersion) {
 		return &fsm.ReplaceUnusedMount{Enable: *c, Unused: sample}
 	}

@@ -39,7 +39,7 @@ func findLeaseToken(rq *request.Context, id string) (token.Record, bool) {
 		return token.Record{}, false
 	}
 	rec, ok := rq.Tokens().Find(fsm.Target{Token: h})
-	return rec, ok && rec.Path == path && rec.Deadline != 0
+	return rec, ok && rec.Path == rq.Key(path) && rec.Deadline != 0
 }
 
 // findLease looks up a lease of a secrets engine.

@@ -33,7 +33,8 @@ func listLockedUsers(rq *request.Context) (*wire.Response, error) {
 	spaces := []any{}
 	if total > 0 {
 		spaces = append(spaces, map[string]any{
-			"namespace_id": "root", "namespace_path": "", "counts": total, "mount_accessors": mounts,
+			"namespace_id": rq.Namespace.ID, "namespace_path": rq.Namespace.Path, "counts": total,
+			"mount_accessors": mounts,
 		})
 	}
 	return wire.LegacySystem(map[string]any{"by_namespace": spaces, "total": total}), nil

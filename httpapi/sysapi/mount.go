@@ -217,6 +217,9 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	if m.Err != nil {
 		return nil, m.Err
 	}
+	if !rq.InRoot() && !rq.Node.Engines.WorksInNamespaces(&mt) {
+		return nil, rq.RequireRoot("the type " + kind)
+	}
 	mt.Tuning.Lockout = rq.Node.Engines.LockoutOf(&mt)
 	if err := configureMount(rq, &mt); err != nil {
 		return nil, err

@@ -115,7 +115,7 @@ func (c *mountClass) tuneMount(rq *request.Context) (*wire.Response, error) {
 // tuneBuiltinMount changes the keys that audit devices record in clear. It needs sudo, also for audit
 // devices, because a rule for sys/mounts/* is meant for secrets engines.
 func tuneBuiltinMount(rq *request.Context, mt mount.Mount) error {
-	if !rq.Auth.Decision.Sudo || !rq.Node.HasSudo(&rq.Caller, "sys/audit/") {
+	if !rq.Auth.Decision.Sudo || !rq.Scope().HasSudo(&rq.Caller, "sys/audit/") {
 		return apierror.New(http.StatusForbidden,
 			apierror.Multi("permission denied: tuning "+mt.Path+" needs sudo, also on sys/audit/*"))
 	}

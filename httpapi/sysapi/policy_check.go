@@ -19,7 +19,7 @@ func policyCheckRoute() request.Route {
 	authors, others := make(chan struct{}, 1), make(chan struct{}, 1)
 	check := func(rq *request.Context) (*wire.Response, error) {
 		text, api, turn := rq.Fields.Text("policy"), rq.Scope().LintAPI(), authors
-		if !rq.Node.TokenACL(&rq.Caller, 0).GrantsBelow("sys/policies/acl/") {
+		if !rq.Scope().TokenACL(&rq.Caller, 0).GrantsBelow("sys/policies/acl/") {
 			if api, turn = rq.VisibleLintAPI(), others; len(text) > maxCheckedText {
 				return nil, apierror.BadRequest(
 					"field policy: at most %d bytes are allowed without a right on policies", maxCheckedText)
@@ -46,7 +46,7 @@ func adviseOfMissedSecrets(rq *request.Context, prefix string) {
 		return
 	}
 	all := rq.Scope().Policies()
-	names, rights := acl.PoliciesMissingSecrets(rq.Scope().LintAPI(), all, prefix), rq.Node.TokenACL(&rq.Caller, 0)
+	names, rights := acl.PoliciesMissingSecrets(rq.Scope().LintAPI(), all, prefix), rq.Scope().TokenACL(&rq.Caller, 0)
 	for i, name := range names {
 		names[i] = "one that you may not read"
 		if rights.Allowed(acl.Request{Op: acl.Read, Path: "sys/policies/acl/" + name}).Allowed {

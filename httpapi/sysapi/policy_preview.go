@@ -25,7 +25,7 @@ const (
 
 // previewPolicy tells what a write would change. It is refused whenever the write would be.
 func previewPolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error) {
-	name, now, rights := c.Policy.Name, rq.State.Now, rq.Node.TokenACL(&rq.Caller, 0)
+	name, now, rights := c.Policy.Name, rq.State.Now, rq.Scope().TokenACL(&rq.Caller, 0)
 	reads := func(path string) acl.Decision { return rights.Allowed(acl.Request{Op: acl.Read, Path: path}) }
 	if !reads(rq.Path).Allowed {
 		return nil, apierror.New(http.StatusForbidden,

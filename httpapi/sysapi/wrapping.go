@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/idempotency"
@@ -59,7 +60,7 @@ func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []b
 		rec, sealed, found = v.CubbyholeStore().Wrapped(rq.KeyResolver().TokenHash(id), rq.State.Now)
 		t.Record, t.Status = rec, v.Tokens().Status(rec.Hash, rq.State.Now)
 	})
-	if !found {
+	if !found || rq.HasToken() && rec.Namespace() != rq.Namespace.ID {
 		return id, rec, nil, errNotWrapping
 	}
 	t.InDoubt = rq.Tokens().CheckDoubt(&rec) != nil
@@ -158,7 +159,7 @@ func unwrap(rq *request.Context, w *unwrappedResponse) (*wire.Response, error) {
 
 // rewrap moves a response to a new wrapping token with at most the original TTL.
 func rewrap(rq *request.Context, w *unwrappedResponse) (*wire.Response, error) {
-	rs, err := rq.Wrapper().WrapBody([]byte(w.body), &wire.WrapInfo{CreationPath: w.rec.Path},
+	rs, err := rq.Wrapper().WrapBody([]byte(w.body), &wire.WrapInfo{CreationPath: namespace.NameOf(w.rec.Path)},
 		request.MinNonZero(w.rec.TTL, rq.Input.WrapTTL, rq.Node.MaxTTL))
 	if err != nil {
 		return nil, err
@@ -180,6 +181,7 @@ func lookupWrapping(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	return &wire.Response{Data: map[string]any{
-		"creation_path": rec.Path, "creation_time": rq.Time(rec.Created), "creation_ttl": wire.Seconds(rec.TTL),
+		"creation_path": namespace.NameOf(rec.Path), "creation_time": rq.Time(rec.Created),
+		"creation_ttl": wire.Seconds(rec.TTL),
 	}}, nil
 }

@@ -43,7 +43,7 @@ func (im *keyImport) creationRequest(fields map[string]any) acl.Request {
 func (im *keyImport) authorizeCreation() error {
 	rq, r := im.rq, im.creationRequest(map[string]any{})
 	r.Unknown = func(string) bool { return true } // each key has fields of its own
-	im.rules = rq.Node.TokenACL(&rq.Caller, 0)
+	im.rules = rq.Scope().TokenACL(&rq.Caller, 0)
 	decision := im.rules.Allowed(r)
 	switch rq.Auth.Decision.Sudo = decision.Sudo && decision.Allowed; {
 	case decision.Allowed:

@@ -71,7 +71,7 @@ func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 		}
 	}
 	for _, p := range policies {
-		if rq.Ctx.Err() == nil && mayImport(rq.Node, p, roles) {
+		if rq.Ctx.Err() == nil && mayImport(rq.Scope(), p, roles) {
 			visit(wire.SwitchEffect{Kind: "policy", ID: "sys/policies/acl/" + p.Name, Name: p.Name,
 				Effect: "Its imports also need update on auth/token/create/ROLE, " +
 					"and their owners an alias at auth/token."})
@@ -98,14 +98,14 @@ func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 }
 
 // mayImport reports whether a policy names the route of imports, or grants it for one of the roles.
-func mayImport(n *request.Node, p policy.Policy, roles iter.Seq2[string, role.Role]) bool {
+func mayImport(s request.Scope, p policy.Policy, roles iter.Seq2[string, role.Role]) bool {
 	if strings.Contains(p.Text, importPath) {
 		return true
 	}
 	if !slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return r.Capabilities&policy.Sudo != 0 }) {
 		return false
 	}
-	rules := n.TokenACL(&token.Record{Policies: []string{p.Name}}, 0)
+	rules := s.TokenACL(&token.Record{Policies: []string{p.Name}}, 0)
 	for name := range roles {
 		if d := rules.Allowed(acl.Request{Op: acl.Update, Path: importPath + "/" + name}); d.Allowed && d.Sudo &&
 			!rules.Allowed(acl.Request{Op: acl.Update, Path: "auth/token/create/" + name}).Allowed {

@@ -166,7 +166,7 @@ func (t *takeover) obstacleWithoutRole() string {
 	path, fields := createPath, t.creationFields()
 	switch {
 	case t.descendant:
-	case t.rq.Node.HasSudo(caller, path):
+	case t.rq.Scope().HasSudo(caller, path):
 		fields["no_parent"] = true
 	default:
 		path += "-orphan"
@@ -252,7 +252,7 @@ func (t *takeover) inheritsEntity(path string) bool {
 	caller := &t.rq.Caller
 	its := &t.target.Login
 	return its.Entity == caller.Login.Entity && its.Proof == caller.Login.Proof &&
-		(t.descendant || t.rq.Node.HasSudo(caller, path))
+		(t.descendant || t.rq.Scope().HasSudo(caller, path))
 }
 
 // tokenAliasOf returns the name of an entity at the token store, "" if it has none.
@@ -338,7 +338,7 @@ func asObject(meta map[string]string) map[string]any {
 // had those that are required, so their absence does not count for a descendant.
 func (t *takeover) decide(path string, fields map[string]any, usual []string) acl.Decision {
 	rq := t.rq
-	rules := rq.Node.TokenACL(&rq.Caller, 0)
+	rules := rq.Scope().TokenACL(&rq.Caller, 0)
 	r := acl.Request{Op: acl.Update, Path: path, Data: fields}
 	settings := t.settings(fields["policies"])
 	// A creation gets the default TTL without naming it. A descendant may have named one that was cut.

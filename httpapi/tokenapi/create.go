@@ -64,10 +64,10 @@ type tokenDraft struct {
 // Vault's order, so a request with several faults gets the same error as from Vault.
 func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*tokenDraft, error) {
 	d := &tokenDraft{rq: rq, role: ro, orphan: orphan, elevated: rq.Auth.Decision.Sudo, rec: token.Record{
-		Type: token.Service, Parent: rq.Caller.Hash, Path: path,
+		Type: token.Service, Parent: rq.Caller.Hash, Path: rq.Key(path),
 	}}
 	for _, step := range []func() error{
-		d.checkKind, d.checkExchange, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames,
+		d.checkNamespace, d.checkKind, d.checkExchange, d.checkKeyRole, d.chooseBudgets, d.checkSizes, d.applyRole, d.applyNames,
 		d.choosePolicies, d.refuseRootBatch, d.chooseParent, d.narrow,
 		d.parseTTLs, d.chooseTTL, d.checkDepth, d.inherit, d.chooseEntity, d.withholdIssuer, d.inheritLimits,
 		d.bindToCreator, d.constrain,
@@ -105,7 +105,7 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	rs, err := d.store()
 	if e, refused := errors.AsType[*fsm.Error](err); refused && e.Code == fsm.Forbidden {
 		// The caller may work although an incident covers its new tokens, so "invalid token" would mislead.
-		err = cmp.Or(rq.Origins().Admit(rq.Origins().Caller().Then(token.NewStep(token.TokenStep, 0, rq.State.Now, rq.Path))), err)
+		err = cmp.Or(rq.Origins().Admit(rq.Origins().Caller().Then(token.NewStep(token.TokenStep, 0, rq.State.Now, d.rec.Path))), err)
 	}
 	return rs, err
 }
@@ -171,6 +171,24 @@ func showCreated(rq *request.Context, r *fsm.Result, err error) (*wire.Response,
 
 func showToken(rq *request.Context, id token.ID, r *fsm.Result) *wire.Response {
 	return &wire.Response{Auth: rq.NewAuth(id, r.Token, r.Token.TTL), MountType: "token"}
+}
+
+// isBelowCreator reports whether the token belongs to a namespace below that of its creator.
+func (d *tokenDraft) isBelowCreator() bool { return d.rq.Caller.Namespace() != d.rq.Namespace.ID }
+
+// checkNamespace refuses what only the root namespace, or the creator's own, allows. A chosen ID would tell
+// whether another namespace has a token with it.
+func (d *tokenDraft) checkNamespace() error {
+	rq := d.rq
+	if d.isBelowCreator() {
+		if err := fsm.CheckCreationBelow(&rq.Caller, rq.Auth.Decision.Sudo); err != nil {
+			return apierror.BadRequest("%v", err)
+		}
+	}
+	if rq.Fields.Text("id") != "" {
+		return rq.RequireRoot("a chosen token ID")
+	}
+	return nil
 }
 
 // checkKind checks that the caller may create tokens, and validates type, uses and alias.

@@ -69,7 +69,7 @@ func checkInheritedSize(rec *token.Record, creator request.Profile) error {
 func settleChildren(rq *request.Context, hash token.Hash) error {
 	parent, alive := rq.Tokens().Find(fsm.Target{Token: hash})
 	switch {
-	case alive && rq.Node.HasSudo(&parent, createPath):
+	case alive && rq.Scope().HasSudo(&parent, createPath):
 		return nil
 	case !rq.State.BarrierPassed:
 		return apierror.ErrStale // the replica may lack the token or its children

@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -24,16 +25,19 @@ func (d *tokenDraft) choosePolicies() error {
 		return apierror.BadRequest("field policies: at most %d are allowed", request.MaxPolicyNames)
 	}
 	wantDefault := !rq.Fields.Boolean("no_default_policy")
-	addDefault := false
+	addDefault, inherited := false, caller.Policies
+	if d.isBelowCreator() {
+		inherited = nil // those names mean nothing here
+	}
 	switch {
 	case d.role != nil && d.role.restricts():
 		var err error
-		if asked, err = d.role.policies(asked, caller.Policies,
+		if asked, err = d.role.policies(asked, inherited,
 			wantDefault && !d.role.TokenNoDefaultPolicy); err != nil {
 			return err
 		}
 		d.elevated = true
-	case len(asked) == 0:
+	case len(asked) == 0 && !d.isBelowCreator():
 		asked = caller.Policies
 	case rq.Auth.Decision.Sudo:
 		addDefault = wantDefault
@@ -50,6 +54,9 @@ func (d *tokenDraft) choosePolicies() error {
 		ps = slices.DeleteFunc(ps, func(p string) bool { return p == policy.Default })
 	}
 	d.rec.Policies = ps
+	if !rq.InRoot() && slices.Contains(ps, policy.Root) {
+		return apierror.BadRequest("%v", refusal.New(refusal.RootPolicyInNamespace))
+	}
 	return request.CheckPolicies(ps, caller.HasPolicy(policy.Root))
 }
 

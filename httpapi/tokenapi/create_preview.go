@@ -68,7 +68,7 @@ func authorizeCreation(rq *request.Context) (*request.Context, *tokenRole, error
 	if name != "" {
 		creation.Path += "/" + name
 	}
-	if creation.Auth.Decision = rq.Node.TokenACL(&rq.Caller, 0).
+	if creation.Auth.Decision = rq.Scope().TokenACL(&rq.Caller, 0).
 		Allowed(creation.ACLRequest(creationRoute)); !creation.Auth.Decision.Allowed {
 		return nil, nil, apierror.ErrPermissionDenied
 	}
@@ -91,7 +91,7 @@ func (d *tokenDraft) preview() *tokenPreview {
 	if d.role != nil && d.role.Budget != (budget.Limits{}) {
 		p.RoleBudget = &budgetPreview{d.role.Budget.Requests, d.role.Budget.Tokens, d.role.Budget.Refill.String()}
 	}
-	rights := n.TokenACL(rec, 0)
+	rights := d.rq.Scope().TokenACL(rec, 0)
 	if p.Rights.Root = rights.Allowed(acl.Request{Op: acl.Read, Path: createPath}).Root; !p.Rights.Root {
 		p.Rights.Exact, p.Rights.Prefixes = rights.Resultant()
 	}

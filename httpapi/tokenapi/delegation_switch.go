@@ -135,10 +135,10 @@ func visitCeilingTokens(rq *request.Context, visit func(*fsm.CeilingToken) bool)
 // made it now. A token does not store that.
 func wouldBeElevated(rq *request.Context, parent, child *token.Record) bool {
 	if child.Role == "" {
-		return rq.Node.HasSudo(parent, child.Path)
+		return rq.Scope().HasSudo(parent, child.Path)
 	}
 	ro, exists := findRole(rq, child.Role)
-	return !exists || ro.restricts() || rq.Node.HasSudo(parent, createPath+"/"+child.Role)
+	return !exists || ro.restricts() || rq.Scope().HasSudo(parent, createPath+"/"+child.Role)
 }
 
 // Affected lists the tokens that have more rights than an ancestor, and so lose some by the switch.

@@ -83,6 +83,7 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
 	rq.KeyResolver().LimitToKey(rec, id, &status) // the charge of a use has replaced the record
 	d := wire.NewTokenData(rq.Calendar(), rec, id, rq.State.Now)
+	d.NamespacePath = rq.PathOf(rec.Namespace())
 	rq.KeyResolver().ShowRotation(d, status.Rotation)
 	d.IdentityPolicies = rq.Entities().ShownPolicies(rec)
 	d.Limits = rq.Node.ShownLimits(rec)

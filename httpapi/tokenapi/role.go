@@ -153,6 +153,9 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	if err := ro.check(); err != nil {
 		return nil, err
 	}
+	if err := rq.RequireRoot("a role for API keys"); err != nil && ro.HasKeyFields() {
+		return nil, err
+	}
 	_, err := rq.Propose(&fsm.PutRole{Caller: rq.CommandCaller(), Role: ro.Role})
 	if err == nil {
 		// A misspelled name among the disallowed policies leaves the intended one allowed.

@@ -323,6 +323,10 @@ func (w *jsonWriter) token(d *TokenData) {
 	}
 	w.name("meta")
 	w.pairs(d.Meta)
+	if d.NamespacePath != "" {
+		w.name("namespace_path")
+		w.text(d.NamespacePath)
+	}
 	w.name("num_uses")
 	w.int(int64(d.NumUses))
 	w.name("orphan")

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -32,6 +33,7 @@ type TokenData struct {
 	Limits           *Limits           `json:"limits,omitempty"`
 	Locks            []string          `json:"locks,omitempty"`
 	Meta             map[string]string `json:"meta"`
+	NamespacePath    string            `json:"namespace_path,omitempty"`
 	NumUses          uint32            `json:"num_uses"`
 	Orphan           bool              `json:"orphan"`
 	Path             string            `json:"path"`
@@ -56,7 +58,7 @@ func NewTokenData(calendar token.Calendar, rec *token.Record, id token.ID, now t
 		CreationTTL: Seconds(rec.TTL),
 		DisplayName: rec.DisplayName, EntityID: rec.Login.Entity, ExplicitMaxTTL: Seconds(rec.ExplicitMax), ID: id,
 		KeyHint: rec.Hint, Meta: rec.Meta, NumUses: rec.UsesLeft,
-		Orphan: rec.Orphan(), Path: rec.Path, Period: Seconds(rec.Period), Policies: OrEmpty(rec.Policies),
+		Orphan: rec.Orphan(), Path: namespace.NameOf(rec.Path), Period: Seconds(rec.Period), Policies: OrEmpty(rec.Policies),
 		Role: rec.Role,
 		TTL:  RemainingSeconds(rec.Deadline, now), Type: rec.Type.String(),
 	}

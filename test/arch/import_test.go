@@ -56,6 +56,9 @@ const pagedMap = "fsm/internal/paged"
 // footprints estimates the memory that the leaves count against the budget.
 const footprints = "fsm/footprint"
 
+// namespaceKeys tells the namespace of the names and paths that the leaves store.
+const namespaceKeys = "fsm/namespace"
+
 // refusals lists the reasons that the validations of the leaves return.
 const refusals = "fsm/refusal"
 
@@ -303,7 +306,8 @@ func mayImport(from, to string) bool {
 	case to == pagedMap:
 		return a == "fsm/*" || a == "fsm/internal/*"
 	case a == "fsm/*":
-		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter
+		return to == tokenTypes || to == orderedMap || to == footprints || to == refusals || to == tokenFilter ||
+			to == namespaceKeys
 	case a == featureLayer && b == featureLayer:
 		return slices.Contains(featureImports[path.Base(from)], path.Base(to))
 	case a == b && a != "fsm/internal/*":

@@ -27,7 +27,9 @@ func New() *Engine { return &Engine{} }
 
 // MountType implements engine.Typed.
 func (*Engine) MountType() engine.MountType {
-	return engine.MountType{Name: "ssh", ClusterVersion: 7, Reference: reference, Certificates: true, Layout: layout}
+	return engine.MountType{
+		Name: "ssh", ClusterVersion: 7, Reference: reference, Certificates: true, Layout: layout, InNamespaces: true,
+	}
 }
 
 // Description implements engine.Described.

@@ -35,7 +35,7 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*backend) MountType() engine.MountType {
-	return engine.MountType{Name: "transit", ClusterVersion: 7, Reference: reference, Layout: layout}
+	return engine.MountType{Name: "transit", ClusterVersion: 7, Reference: reference, Layout: layout, InNamespaces: true}
 }
 
 // Description implements engine.Described.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -195,13 +196,17 @@ func (m *Machine) authorizeCaller(c Command, x *ApplyContext) (*token.Record, *R
 	if ref == 0 || !m.Tokens.Forest.Alive(ref, m.Meta.At) {
 		return nil, new(Refuse(Forbidden, refusal.PermissionDenied))
 	}
-	login := m.Tokens.Forest.Token(ref).Login()
-	if m.decisionStale(c, caller.Epoch, login, func(changed func(string) bool) bool {
+	source := m.Tokens.Forest.Token(ref).Path()
+	if !m.Namespaces.admits(source) {
+		return nil, new(Refuse(Forbidden, refusal.PermissionDenied))
+	}
+	login, home := m.Tokens.Forest.Token(ref).Login(), namespace.Of(source)
+	if m.decisionStale(c, caller.Epoch, home, login, func(changed func(string) bool) bool {
 		return m.Tokens.Forest.Token(ref).AnyPolicy(changed)
 	}) && !TraitsOf(c).AnyEpoch {
 		return nil, &Result{Stale: true}
 	}
-	if m.ceilingsChanged(m.Tokens.Forest.Token(ref).Limits(), login, caller.Epoch) && !TraitsOf(c).AnyEpoch {
+	if m.ceilingsChanged(m.Tokens.Forest.Token(ref).Limits(), home, login, caller.Epoch) && !TraitsOf(c).AnyEpoch {
 		return nil, &Result{Stale: true}
 	}
 	if caller.Epoch != m.Rules.Epoch && m.Tokens.Rotations.changedSince(caller.Token, caller.Epoch) &&

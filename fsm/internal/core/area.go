@@ -14,6 +14,7 @@ func (m *Machine) coreAreas() []Area {
 		&m.calendar, &m.Restores, &m.Keys, &m.RevokedPaths, &m.issuers,
 		ts, &ts.FilterLocks, &ts.HolderLocks, &ts.Receipts, &ts.Recent, &ts.Budgets, &ts.Rotations,
 		&m.Rules, &m.settings, &m.Mounts, &m.Entities, &m.sessions, &m.Dedup, &m.audit, &m.Budget,
+		&m.Namespaces,
 	}
 }
 

@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -41,9 +42,9 @@ func (r *Rules) BumpEpoch(key string) Result {
 // policies or its entity has changed since, or other state that the command relies on. Unrelated changes do not
 // count, so writing many policies does not delay all other requests.
 //
-// policies calls changed for each of the caller's policies until one has changed.
+// names calls changed for each of the caller's policies until one has changed. home is its namespace.
 func (m *Machine) decisionStale(
-	c Command, epoch uint64, login token.Login, policies func(changed func(string) bool) bool,
+	c Command, epoch uint64, home namespace.ID, login token.Login, names func(changed func(string) bool) bool,
 ) bool {
 	if epoch == m.Rules.Epoch {
 		return false
@@ -57,6 +58,7 @@ func (m *Machine) decisionStale(
 	if m.Rules.Changes.Since(switchKey, epoch) {
 		return true
 	}
+	policies := policyKeys(home, names)
 	if policies(func(p string) bool {
 		return m.Rules.policyChanged(p, epoch)
 	}) {
@@ -79,8 +81,9 @@ func (r *Rules) PoliciesChanged(names []string, epoch uint64) bool {
 }
 
 // creationChanged reports whether the token store or the role, which may be "", has changed after epoch.
-func (r *Rules) creationChanged(role string, epoch uint64) bool {
-	return r.Changes.Since(MountKey(TokenMount), epoch) || role != "" && r.Changes.Since(RoleKey(role), epoch)
+func (r *Rules) creationChanged(in namespace.ID, role string, epoch uint64) bool {
+	return r.Changes.Since(MountKey(in.Key(TokenMount)), epoch) ||
+		role != "" && r.Changes.Since(RoleKey(in.Key(role)), epoch)
 }
 
 // readsChanged reports whether state that c depends on has changed since the proposer read it.
@@ -91,7 +94,7 @@ func (m *Machine) readsChanged(c Command) bool {
 
 // TokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo
 // contains warnings about policies that do not exist.
-func (r *Rules) TokenPoliciesChanged(c Command, epoch uint64) bool {
+func (m *Machine) TokenPoliciesChanged(c Command, epoch uint64) bool {
 	g, ok := c.(policyGranter)
-	return ok && r.PoliciesChanged(g.grantedPolicies(), epoch)
+	return ok && m.Rules.PoliciesChanged(m.Namespaces.Acting().Keys(g.grantedPolicies()), epoch)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -66,7 +67,8 @@ func (*IssueBatch) Traits() Traits             { return Traits{NeedsStoredCaller
 // Stale reports a change of the role, of the mount's TTLs or of a policy, all of which shaped the
 // token and its answer.
 func (c *IssueBatch) Stale(m *Machine, epoch uint64) bool {
-	return m.Rules.creationChanged(c.Role, epoch) || m.Rules.PoliciesChanged(c.Policies, epoch)
+	in := m.Namespaces.Acting()
+	return m.Rules.creationChanged(in, c.Role, epoch) || m.Rules.PoliciesChanged(in.Keys(c.Policies), epoch)
 }
 
 // Apply repeats the checks of the proposer.
@@ -119,15 +121,15 @@ func (c *ByBatch) AfterDecode(decode InnerDecoder) (err error) {
 
 // Apply applies the wrapped command if the batch token is valid and the authorisation is current.
 func (c *ByBatch) Apply(m *Machine, x *ApplyContext) Result {
-	if !m.BatchAlive(&c.Token, m.Meta.At) {
+	if !m.BatchAlive(&c.Token, m.Meta.At) || !m.Namespaces.admits(c.Token.Path) {
 		return Refuse(Forbidden, refusal.PermissionDenied)
 	}
-	epoch, login := CallerOf(c.command).Epoch, m.Tokens.batchLogin(&c.Token)
-	if m.decisionStale(c.command, epoch, login,
+	epoch, home, login := CallerOf(c.command).Epoch, namespace.Of(c.Token.Path), m.Tokens.batchLogin(&c.Token)
+	if m.decisionStale(c.command, epoch, home, login,
 		func(changed func(string) bool) bool { return slices.ContainsFunc(c.Token.Policies, changed) }) {
 		return Result{Stale: true}
 	}
-	if epoch != m.Rules.Epoch && m.ceilingsChanged(m.Tokens.batchLimits(&c.Token), login, epoch) {
+	if epoch != m.Rules.Epoch && m.ceilingsChanged(m.Tokens.batchLimits(&c.Token), home, login, epoch) {
 		return Result{Stale: true}
 	}
 	if m.readsChanged(c.command) ||

@@ -57,6 +57,12 @@ const (
 	KindRevokeKey            Kind = 341
 	KindRecordSelfRevocation Kind = 482
 	KindBeginEra             Kind = 620
+	KindInNamespace          Kind = 645
+	KindCreateNamespace      Kind = 646
+	KindDescribeNamespace    Kind = 647
+	KindLockNamespace        Kind = 648
+	KindUnlockNamespace      Kind = 649
+	KindDeleteNamespace      Kind = 650
 )
 
 // coreFeature describes the core to a Registry.
@@ -72,6 +78,8 @@ var coreFeature = Feature{
 		new(ChargeToken), new(PutSetting), new(DeriveMemoryBudget), new(PutMemoryBudget), new(SettleTokens),
 		new(PutDelegation), new(AddCeilings), new(PutSwitch), new(SpendBudget), new(ResizeBudget),
 		new(RevokeKey), new(RecordSelfRevocation), new(BeginEra),
+		new(InNamespace), new(CreateNamespace), new(DescribeNamespace), new(LockNamespace), new(UnlockNamespace),
+		new(DeleteNamespace),
 	},
 	// Even a policy that only grants can restrict, because its rule for a longer path replaces a wider one.
 	RestrictingEdits:     []string{"policy", "token_role", "setting", "mount", ChangeOfEntity, changeOfGroup},

@@ -5,7 +5,7 @@ import "github.com/tokengrove/grove/fsm/refusal"
 // Traits are the ways in which the machine treats a command differently from others. A command
 // declares them with a method Traits; without one, it has the zero traits.
 //
-// The other optional methods of a command are those of the interfaces Scoped, Authorized, Versioned,
+// The other optional methods of a command are those of the interfaces Scoped, Namespaced, Authorized, Versioned,
 // StaleChecker, ConflictChecker, policyGranter, Grower, Preselector, Pricer, ResultPricer, Wrapper,
 // AfterDecoder and FastCommand.
 type Traits struct {
@@ -33,9 +33,10 @@ const ExtraRequestsVersion = 7
 
 // The layers of the commands that wrap another one, from the inside out.
 const (
-	callerLayer   = 1 // Once or ByBatch
-	ResponseLayer = 2 // Wrap
-	requestLayer  = 3 // ForRequest
+	callerLayer    = 1 // Once or ByBatch
+	ResponseLayer  = 2 // Wrap
+	namespaceLayer = 3 // InNamespace
+	requestLayer   = 4 // ForRequest
 )
 
 // TraitsOf returns the traits that c declares.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -71,6 +72,10 @@ type EventDetail struct {
 	Serial   string `json:"serial_number,omitempty"`
 	IssuedAt string `json:"request_path,omitempty"` // of the request that stored the certificate
 
+	// Namespace is the path of the namespace that has changed.
+	Namespace   string       `json:"namespace_path,omitempty"`
+	NamespaceID namespace.ID `json:"namespace_id,omitempty"`
+
 	Descendants bool `json:"descendants,omitempty"` // the lock covers them
 }
 
@@ -78,7 +83,7 @@ type EventDetail struct {
 func (e *Event) Size() int {
 	if d := e.Detail; d != nil {
 		return e.Token.Size() + len(d.Prefix) + len(d.Filter) + len(d.Lock) + len(d.Lease) + len(d.Policy) +
-			len(d.Serial) + len(d.IssuedAt) + len(d.Customer) + len(d.Plan) + len(d.Address)
+			len(d.Serial) + len(d.IssuedAt) + len(d.Customer) + len(d.Plan) + len(d.Address) + len(d.Namespace)
 	}
 	return e.Token.Size()
 }

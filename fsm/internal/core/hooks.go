@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -45,6 +46,9 @@ type Hooks struct {
 	MountLeft Hook[func(m *Machine, mt mount.Mount, to string)]
 	// EntityChanged follows a change in which an entity may have lost aliases, or was deleted.
 	EntityChanged Hook[func(m *Machine, before *identity.Entity)]
+
+	// ClearNamespace removes a bounded part of a deleted namespace, and reports whether nothing is left.
+	ClearNamespace Hook[func(*Machine, namespace.ID) (done bool)]
 
 	Revived Hook[func(*Machine)] // see Machine.Revived
 

@@ -5,23 +5,52 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // An ID has no path, so it does not tell its scope. The Apply of a Scoped command therefore resolves each
 // ID of its request here, and continues with the result. A feature that has its own kind of ID adds a
-// function whose name starts with "resolve", and which takes the ApplyContext. Root is the only scope so
-// far, so every resolver finds all objects.
+// function whose name starts with "resolve", and which takes the ApplyContext. Inside of an InNamespace,
+// a resolver finds only the objects of that namespace.
 //
 // test/arch refuses an ID that reaches a table in another way. A comment that starts with "scope:" gives the
 // reason for an exception, such as a new ID, which must be unique in the whole cluster.
 
 // ResolveToken returns the live token that t names, 0 if there is none.
-func (*ApplyContext) ResolveToken(m *Machine, t Target) forest.Ref { return m.Tokens.FindLive(t) }
+func (*ApplyContext) ResolveToken(m *Machine, t Target) forest.Ref {
+	if ref := m.Tokens.FindLive(t); ref != 0 && m.Namespaces.Reach().Owns(m.Tokens.Forest.Token(ref).Path()) {
+		return ref
+	}
+	return 0
+}
 
 // ResolveEndedToken returns the name of a token that is not alive, for the tables that remember such tokens.
-func (*ApplyContext) ResolveEndedToken(t Target) Target { return t }
+// It is zero for a token of another namespace.
+func (*ApplyContext) ResolveEndedToken(m *Machine, t Target) Target {
+	reach := m.Namespaces.Reach()
+	if reach == namespace.All {
+		return t
+	}
+	if ref := m.Tokens.FindStored(t); ref != 0 {
+		if reach.Owns(m.Tokens.Forest.Token(ref).Path()) {
+			return t
+		}
+	} else if u, ok := m.Dedup.Answers.FindUsedUp(t.Token, t.Accessor); ok && reach.Owns(u.Path) {
+		return t
+	}
+	return Target{}
+}
+
+// ResolveNamespace returns a copy of a namespace that is that of the request or lies below it, or else a
+// refusal and false. It never returns the root namespace.
+func (*ApplyContext) ResolveNamespace(m *Machine, id namespace.ID) (n namespace.Namespace, r Result, ok bool) {
+	if id == namespace.Root || !m.Namespaces.Table.Reaches(m.Namespaces.Acting(), id) {
+		return n, Refuse(NotFound, refusal.NamespaceNotFound), false
+	}
+	return *m.Namespaces.Table.Get(id), r, true
+}
 
 // ResolveKey returns the live token of a present or replaced key, or 0; see Machine.TokenOfRevokedKey.
 func (x *ApplyContext) ResolveKey(m *Machine, key token.Hash) (ref forest.Ref, replaced *Rotation) {
@@ -56,18 +85,32 @@ func (*ApplyContext) ResolveMount(m *Machine, path, uuid string) (mt mount.Mount
 
 // ResolveMountUUID returns the enabled mount with that UUID. It reads all mounts.
 func (*ApplyContext) ResolveMountUUID(m *Machine, uuid string) (mount.Mount, bool) {
-	mt := m.Mounts.MountByUUID(uuid)
+	mt := m.Mounts.MountByUUIDIn(m.Namespaces.Reach(), uuid)
 	return mt, mt.Path != ""
 }
 
 // ResolveAuthAccessor returns a refusal unless a login method has that accessor.
 func (*ApplyContext) ResolveAuthAccessor(m *Machine, accessor string) error {
-	return m.Mounts.CheckAuthAccessor(accessor)
+	return m.Mounts.checkAuthAccessorIn(m.Namespaces.Acting(), accessor)
 }
 
 // Identities returns the store that resolves the IDs of entities, groups and aliases. One change names
 // many of them, and the store checks each at its turn.
 func (*ApplyContext) Identities(m *Machine) *identity.Store { return m.Entities.Store }
+
+// ResolveIdentities returns a refusal if one of the IDs is that of an entity, a group or an alias of another
+// namespace. This also holds for the root namespace, because no group or merge may span two.
+func (*ApplyContext) ResolveIdentities(m *Machine, ids ...identity.ID) error {
+	if m.Namespaces.Table.Len() == 0 {
+		return nil
+	}
+	for _, id := range ids {
+		if name, ok := m.Entities.Store.NameOf(id); ok && !m.Namespaces.Acting().Owns(name) {
+			return refusal.New(refusal.IdentityOfOtherNamespace, id)
+		}
+	}
+	return nil
+}
 
 // ResolveOwner returns the ID by which tokens name their owner, and the entity that has this ID itself or
 // through a merge. Tokens can have an ID that no stored entity has.

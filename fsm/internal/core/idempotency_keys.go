@@ -104,7 +104,7 @@ func (c *Once) Apply(m *Machine, _ *ApplyContext) Result {
 		return Refuse(TooMany, refusal.KeysOverShare, idempotency.Lifetime)
 	case m.Dedup.Answers.Full():
 		return Refuse(Unavailable, refusal.KeysFull, idempotency.TotalBytes>>20, idempotency.Lifetime)
-	case m.Rules.TokenPoliciesChanged(c.command, caller.Epoch):
+	case m.TokenPoliciesChanged(c.command, caller.Epoch):
 		return Result{Stale: true}
 	}
 	return c.applyAndRemember(m, ref, &rec)

@@ -24,6 +24,7 @@ type Machine struct {
 	Meta     Metadata
 	Areas    areaTable
 
+	Namespaces   Namespaces
 	Tokens       Tokens
 	Rules        Rules
 	settings     settingTable

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -40,22 +41,43 @@ func (c *EnableMount) Check(m *Machine) Result {
 	if c.Mount.Type == "" || c.Mount.UUID == "" || c.Mount.Accessor == "" {
 		return Refuse(Invalid, refusal.IncompleteMount)
 	}
-	if err := mount.CheckPath(c.Mount.Path, "", m.Mounts.Enabled); err != nil {
+	if err := m.checkMountPath(c.Mount.Path, ""); err != nil {
 		return RefuseFor(Invalid, err)
 	}
-	for _, mt := range ordered.All(m.Mounts.Enabled) {
-		if mt.UUID == c.Mount.UUID || mt.Accessor == c.Mount.Accessor {
-			return Refuse(Invalid, refusal.DuplicateMountID)
-		}
+	// scope: the IDs are new, and must be unique in the cluster.
+	if r := m.Mounts.checkNewIDs(&c.Mount); r.Code != 0 {
+		return r
 	}
-	// scope: a new UUID must be unique in the cluster.
-	if _, disabled := ordered.Get(m.Mounts.Disabled, c.Mount.UUID); disabled {
-		return Refuse(Invalid, refusal.DuplicateDisabledMountID)
-	}
-	if ordered.Len(m.Mounts.Enabled)+ordered.Len(m.Mounts.Disabled) >= MaxMounts {
+	if ordered.Len(m.Mounts.Enabled)+ordered.Len(m.Mounts.Disabled) >= MaxMounts+m.Namespaces.Table.Len() {
 		return Refuse(Invalid, refusal.TooManyMounts, MaxMounts)
 	}
 	return Result{}
+}
+
+// checkNewIDs returns a refusal if another mount has the UUID or the accessor of a new one.
+func (t *MountTable) checkNewIDs(added *mount.Mount) Result {
+	for _, mt := range ordered.All(t.Enabled) {
+		if mt.UUID == added.UUID || mt.Accessor == added.Accessor {
+			return Refuse(Invalid, refusal.DuplicateMountID)
+		}
+	}
+	if _, disabled := ordered.Get(t.Disabled, added.UUID); disabled {
+		return Refuse(Invalid, refusal.DuplicateDisabledMountID)
+	}
+	return Result{}
+}
+
+// checkMountPath is mount.CheckPath, and also refuses a path that leads into a child namespace.
+func (m *Machine) checkMountPath(key, except string) error {
+	id, path := namespace.Split(key)
+	home := m.Namespaces.Table.Get(id)
+	if home == nil {
+		return refusal.New(refusal.NamespaceNotFound)
+	}
+	if child, _ := m.Namespaces.Table.Descend(home, path); child != home {
+		return refusal.New(refusal.PathOfNamespace, child.Path)
+	}
+	return mount.CheckPath(key, except, m.Mounts.Enabled)
 }
 
 // Add adds the mount after Check has accepted it.
@@ -113,14 +135,20 @@ func (c *DisableMount) Sender() Caller { return c.Caller }
 func (*DisableMount) Traits() Traits   { return Traits{RevokesOthers: true} }
 
 func (c *DisableMount) Apply(m *Machine, _ *ApplyContext) Result {
-	if c.Path == TokenMount {
+	if namespace.NameOf(c.Path) == TokenMount {
 		return Refuse(Invalid, refusal.TokenMountNotRemovable)
 	}
 	mt, ok := ordered.Get(m.Mounts.Enabled, c.Path)
 	if !ok {
 		return Result{}
 	}
-	m.Mounts.Enabled = ordered.Delete(m.Mounts.Enabled, c.Path)
+	m.removeMount(mt)
+	return Result{Count: m.RevokeTokensBelow(strings.TrimSuffix(c.Path, "/"))}
+}
+
+// removeMount disables a mount, and leaves its tokens alone.
+func (m *Machine) removeMount(mt mount.Mount) {
+	m.Mounts.Enabled = ordered.Delete(m.Mounts.Enabled, mt.Path)
 	for _, hook := range m.Hooks.MountLeft {
 		hook(m, mt, "")
 	}
@@ -128,9 +156,7 @@ func (c *DisableMount) Apply(m *Machine, _ *ApplyContext) Result {
 		m.Mounts.SetStorage(mt.UUID, storage.Store{})
 	}
 	m.Entities.Store.RemoveMount(mt.Accessor, m.Entities.NextStamp())
-	r := m.Rules.BumpEpoch(MountKey(c.Path))
-	r.Count = m.RevokeTokensBelow(strings.TrimSuffix(c.Path, "/"))
-	return r
+	m.Rules.BumpEpoch(MountKey(mt.Path))
 }
 
 func (c *DisableMount) GoingBack(m *Machine) Outcome {
@@ -158,12 +184,12 @@ func (c *MoveMount) Apply(m *Machine, _ *ApplyContext) Result {
 	switch {
 	case !ok:
 		return Refuse(Invalid, refusal.RemountSourceNotFound, c.From)
-	case c.From == TokenMount:
+	case namespace.NameOf(c.From) == TokenMount:
 		return Refuse(Invalid, refusal.MountNotMovable, c.From)
-	case mt.Auth() != strings.HasPrefix(c.To, "auth/"):
+	case mt.Auth() != strings.HasPrefix(namespace.NameOf(c.To), "auth/"):
 		return Refuse(Invalid, refusal.RemountAcrossAuth, c.From, c.To)
 	}
-	if err := mount.CheckPath(c.To, c.From, m.Mounts.Enabled); err != nil {
+	if err := m.checkMountPath(c.To, c.From); err != nil {
 		return RefuseFor(Invalid, err)
 	}
 	m.Mounts.Enabled = ordered.Delete(m.Mounts.Enabled, c.From)
@@ -203,7 +229,7 @@ func (c *PutMount) Apply(m *Machine, _ *ApplyContext) Result {
 	if old, ok := ordered.Get(m.Mounts.Enabled, c.Mount.Path); ok && old.UUID != c.Mount.UUID {
 		return Refuse(Invalid, refusal.MountPathTaken, mount.ShortPath(c.Mount.Path))
 	} else if !ok {
-		if err := mount.CheckPath(c.Mount.Path, "", m.Mounts.Enabled); err != nil {
+		if err := m.checkMountPath(c.Mount.Path, ""); err != nil {
 			return RefuseFor(Invalid, err)
 		}
 	}

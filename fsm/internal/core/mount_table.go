@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
-// MaxMounts is the largest number of mounts.
+// MaxMounts is the largest number of mounts, without the token stores of the namespaces.
 const MaxMounts = 1 << 14
 
 // SecretsMountType is the type of the mounts of both KV versions.
@@ -52,7 +53,12 @@ func (t *MountTable) ByPath() ordered.Map[mount.Mount] { return ordered.Map[moun
 
 // MountByUUID returns the enabled mount with that UUID, zero if there is none.
 func (t *MountTable) MountByUUID(uuid string) mount.Mount {
-	for _, mt := range ordered.All(t.Enabled) {
+	return t.MountByUUIDIn(namespace.All, uuid)
+}
+
+// MountByUUIDIn is MountByUUID for the mounts of one namespace.
+func (t *MountTable) MountByUUIDIn(in namespace.ID, uuid string) mount.Mount {
+	for _, mt := range namespace.Entries(t.Enabled, in) {
 		if mt.UUID == uuid {
 			return mt
 		}
@@ -106,7 +112,12 @@ func (t *MountTable) Containing(path string) (mount.Mount, bool) {
 
 // ByAccessor returns the mount with that accessor.
 func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
-	for _, mt := range ordered.All(t.Enabled) {
+	return t.ByAccessorIn(namespace.All, accessor)
+}
+
+// ByAccessorIn is ByAccessor for the mounts of one namespace.
+func (t *MountTable) ByAccessorIn(in namespace.ID, accessor string) (mount.Mount, bool) {
+	for _, mt := range namespace.Entries(t.Enabled, in) {
 		if mt.Accessor == accessor {
 			return mt, true
 		}
@@ -116,7 +127,11 @@ func (t *MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
 
 // CheckAuthAccessor returns a refusal unless a login method has that accessor.
 func (t *MountTable) CheckAuthAccessor(accessor string) error {
-	if mt, ok := t.ByAccessor(accessor); !ok || !mt.Auth() {
+	return t.checkAuthAccessorIn(namespace.All, accessor)
+}
+
+func (t *MountTable) checkAuthAccessorIn(in namespace.ID, accessor string) error {
+	if mt, ok := t.ByAccessorIn(in, accessor); !ok || !mt.Auth() {
 		return refusal.New(refusal.UnknownMountAccessor, accessor)
 	}
 	return nil
@@ -133,7 +148,7 @@ func (t *MountTable) MountAt(path, uuid string) (mount.Mount, bool) {
 func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
 	changes := &t.rules.Changes
 	return t.SameMount(path, uuid, epoch) && !changes.Since(auditKey, epoch) &&
-		!(strings.HasPrefix(path, "auth/") && changes.Since(EnforcementsKey, epoch))
+		!(strings.HasPrefix(namespace.NameOf(path), "auth/") && changes.Since(EnforcementsKey, epoch))
 }
 
 // SameMount reports whether the mount with that UUID is still at path, and has not changed after

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/internal/change"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
@@ -145,7 +146,7 @@ func (r *Rules) policyChanged(name string, epoch uint64) bool {
 	p, _ := ordered.Get(r.policies, name)
 	return p.Templates != nil &&
 		slices.ContainsFunc(p.Templates.Mounts, func(path string) bool {
-			return r.Changes.Since(MountKey(path), epoch)
+			return r.Changes.Since(MountKey(namespace.Of(name).Key(path)), epoch)
 		})
 }
 

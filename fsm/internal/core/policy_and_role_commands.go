@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -44,7 +45,7 @@ func (c *PutPolicy) Check(m *Machine, now token.Instant) Result {
 	switch p := c.PolicyAt(now); {
 	case c.UsesOptions() && !m.Meta.Supports(PolicyOptionsVersion):
 		return Refuse(Invalid, refusal.PolicyOptionsUnsupported, PolicyOptionsVersion)
-	case p.Expiration != 0 && p.Name == policy.Default:
+	case p.Expiration != 0 && namespace.NameOf(p.Name) == policy.Default:
 		return Refuse(Invalid, refusal.DefaultPolicyExpires)
 	case p.Expired(now):
 		return Refuse(Invalid, refusal.PolicyExpired)
@@ -80,7 +81,7 @@ func (c *PutPolicy) Apply(m *Machine, _ *ApplyContext) Result {
 
 // StorePolicy writes a policy without a check-and-set, and gives it the next version.
 func (m *Machine) StorePolicy(p policy.Policy) Result {
-	switch p.Name {
+	switch namespace.NameOf(p.Name) {
 	case "":
 		return Refuse(Invalid, refusal.PolicyWithoutName)
 	case policy.Root:
@@ -111,7 +112,7 @@ func (*DeletePolicy) Scoped()          {}
 func (c *DeletePolicy) Sender() Caller { return c.Caller }
 
 func (c *DeletePolicy) Apply(m *Machine, _ *ApplyContext) Result {
-	switch c.Name {
+	switch namespace.NameOf(c.Name) {
 	case policy.Root:
 		return Refuse(Invalid, refusal.PolicyNotDeletable, policy.Root)
 	case policy.Default:

@@ -58,7 +58,7 @@ func (c *CreateToken) Traits() Traits {
 
 // Stale reports a change of the role or of the mount's TTLs, which shaped the token.
 func (c *CreateToken) Stale(m *Machine, epoch uint64) bool {
-	return m.Rules.creationChanged(c.Token.Role, epoch)
+	return m.Rules.creationChanged(c.Token.Namespace(), c.Token.Role, epoch)
 }
 
 // Growth always admits the root token of an operator with access to a node's disk.
@@ -113,6 +113,9 @@ func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 	}
 	if !m.Meta.Supports(FullNameVersion) {
 		rec.FullName = ""
+	}
+	if r, ok := m.Tokens.checkNamespace(c, x.Caller); !ok {
+		return r
 	}
 	if r, ok := m.Tokens.checkPrivileges(c, x); !ok {
 		return r

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -111,6 +112,9 @@ func (ts *Tokens) batchLimits(b *BatchToken) token.PackedLimits {
 		return b.Limits
 	}
 	parent := ts.Forest.Token(ref)
+	if namespace.Of(parent.Path()) != namespace.Of(b.Path) {
+		return b.Limits // only sudo creates such a token
+	}
 	if parent.HasPolicy(policy.Root) || parent.Limits().Summary().Ceilings == 0 && parent.HasExactly(b.Policies) {
 		return b.Limits
 	}
@@ -131,7 +135,7 @@ func isSubset(names, all []string) bool {
 
 // ceilingsChanged reports whether the ceilings of a caller make an authorisation at epoch outdated:
 // the switch, one of their policies or their entity has changed since.
-func (m *Machine) ceilingsChanged(packed token.PackedLimits, login token.Login, epoch uint64) bool {
+func (m *Machine) ceilingsChanged(packed token.PackedLimits, home namespace.ID, login token.Login, epoch uint64) bool {
 	if packed == "" || epoch == m.Rules.Epoch || packed.Summary().Ceilings == 0 {
 		return false
 	}
@@ -144,8 +148,9 @@ func (m *Machine) ceilingsChanged(packed token.PackedLimits, login token.Login, 
 		if c.OfCreator {
 			owner = token.Login{Entity: l.Creator}
 		}
-		anyPolicy := func(match func(string) bool) bool { return slices.ContainsFunc(c.Policies, match) }
-		return m.Rules.PoliciesChanged(c.Policies, epoch) || m.Entities.callerChanged(owner, epoch, anyPolicy)
+		keys := home.Keys(c.Policies)
+		anyPolicy := func(match func(string) bool) bool { return slices.ContainsFunc(keys, match) }
+		return m.Rules.PoliciesChanged(keys, epoch) || m.Entities.callerChanged(owner, epoch, anyPolicy)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -43,7 +44,7 @@ func (a *IdentityArea) callerChanged(l token.Login, epoch uint64, anyPolicy func
 	if !ok {
 		return false
 	}
-	policies := a.Store.Policies(&e)
+	policies := namespace.Of(e.Name).Keys(a.Store.Policies(&e))
 	if a.Store.ChangedSince(&e, epoch) || a.rules.PoliciesChanged(policies, epoch) {
 		return true
 	}

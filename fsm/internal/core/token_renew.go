@@ -34,7 +34,8 @@ func (c *RenewToken) Price() uint64 {
 
 // Stale reports a change of the role or of the mount's TTLs, which determine the new deadline.
 func (c *RenewToken) Stale(m *Machine, epoch uint64) bool {
-	if m.Rules.Changes.Since(MountKey(TokenMount), epoch) || m.Tokens.Rotations.changedSince(c.Target.Token, epoch) {
+	in := m.Namespaces.Acting()
+	if m.Rules.Changes.Since(MountKey(in.Key(TokenMount)), epoch) || m.Tokens.Rotations.changedSince(c.Target.Token, epoch) {
 		return true
 	}
 	ref := m.Tokens.FindLive(c.Target)
@@ -42,7 +43,7 @@ func (c *RenewToken) Stale(m *Machine, epoch uint64) bool {
 		return false
 	}
 	role := m.Tokens.Forest.Record(ref).Role
-	return role != "" && m.Rules.Changes.Since(RoleKey(role), epoch)
+	return role != "" && m.Rules.Changes.Since(RoleKey(in.Key(role)), epoch)
 }
 
 // Apply follows Vault's CalculateTTL: a period overrides the increment, the increment overrides the

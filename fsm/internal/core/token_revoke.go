@@ -24,7 +24,7 @@ func (*RevokeToken) Traits() Traits   { return Traits{RevokesOthers: true} }
 func (c *RevokeToken) Apply(m *Machine, x *ApplyContext) Result {
 	ref := x.ResolveToken(m, c.Target)
 	if ref == 0 {
-		ended := x.ResolveEndedToken(c.Target)
+		ended := x.ResolveEndedToken(m, c.Target)
 		m.Dedup.Answers.DropDeadCaller(ended.Token, ended.Accessor)
 		m.Tokens.Receipts.Revoke(ended.Token, ended.Accessor)
 		for _, hook := range m.Hooks.RevokingUnknown {

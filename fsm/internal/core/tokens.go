@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -239,13 +240,24 @@ func (f *Frozen) TokenCounts(now token.Instant, idleFor, within time.Duration) f
 // Accessors returns the accessors of all live tokens, sorted. Like all long lists, it reads a
 // Frozen, because the machine's lock would block all other requests.
 func (f *Frozen) Accessors(now token.Instant) []token.Accessor {
+	return f.AccessorsIn(namespace.All, now)
+}
+
+// AccessorsIn is Accessors for the tokens of one namespace.
+func (f *Frozen) AccessorsIn(in namespace.ID, now token.Instant) []token.Accessor {
 	c := f.Forest().LiveView(max(f.header.At, now))
 	n := int(f.header.Forest.Tokens)
+	if in.Prefix() != "" {
+		n = 0 // it may have few of them
+	}
 	as := make([]token.Accessor, 0, n)
 	// one string for all: a million small ones would burden the garbage collector
 	var all strings.Builder
 	all.Grow(n * token.AccessorLength)
 	for ref := range c.Tokens {
+		if !in.Owns(c.Path(ref)) {
+			continue
+		}
 		begin := all.Len()
 		c.WriteAccessor(&all, ref)
 		as = append(as, token.Accessor(all.String()[begin:]))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -36,7 +37,8 @@ type Rewind struct {
 	later    LaterChanges
 	listed   map[laterList]int // counts later.Listed
 	Step     rewindStep
-	removals []removal // in the order of the log
+	reach    namespace.ID // of the step; see core.ReachOf
+	removals []removal    // in the order of the log
 	held     []heldChange
 	// taken has the elements of lists that later writes have taken away; see TakeElement.
 	taken map[ListElement]bool
@@ -92,7 +94,7 @@ type RewindConfig struct {
 // NewRewind observes m from now on.
 func NewRewind(m *core.Machine, cfg RewindConfig) (*Rewind, error) {
 	rw := &Rewind{
-		Config: cfg, History: m, undo: map[string]bool{}, Revived: map[token.Hash]revival{},
+		Config: cfg, History: m, reach: namespace.All, undo: map[string]bool{}, Revived: map[token.Hash]revival{},
 		formerKeys: map[token.Hash]token.Hash{},
 		taken:      map[ListElement]bool{}, listed: map[laterList]int{},
 	}
@@ -140,6 +142,7 @@ func (rw *Rewind) observe(c core.Command) core.Result {
 		return h.ApplyCommand(c)
 	}
 	inner := core.Innermost(c)
+	rw.reach = core.ReachOf(c)
 	rw.beginStep(inner, request)
 	r := h.ApplyCommand(c)
 	if !r.Stale {

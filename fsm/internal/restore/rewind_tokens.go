@@ -281,7 +281,7 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 
 // revokeRevived repeats a revocation that has found its token dead in the history. ref may be 0.
 func (rw *Rewind) revokeRevived(ref forest.Ref) {
-	if rw.IsRevived(ref) {
+	if rw.IsRevived(ref) && rw.reach.Owns(rw.Past.Tokens.Forest.Token(ref).Path()) {
 		rw.EndTrees(LaterRevocation, "token "+string(rw.AccessorOf(ref)), ref)
 	}
 }

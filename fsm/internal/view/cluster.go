@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/keyring"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -22,10 +23,10 @@ type Cluster struct{ root }
 type root = Scope
 
 // Of returns the view of m.
-func Of(m *core.Machine) Cluster { return Cluster{Scope{m}} }
+func Of(m *core.Machine) Cluster { return Cluster{Scope{m, namespace.All}} }
 
 // Root returns the view of the root scope.
-func (v Cluster) Root() Scope { return v.root }
+func (v Cluster) Root() Scope { return v.In(namespace.Root) }
 
 // Memory returns the memory budget and its usage in constant time.
 func (v Cluster) Memory() core.MemoryStatus { return v.m.Memory() }

@@ -4,6 +4,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -14,10 +15,10 @@ type FrozenCluster struct{ frozenRoot }
 type frozenRoot = FrozenScope
 
 // OfFrozen returns the view of f.
-func OfFrozen(f *core.Frozen) FrozenCluster { return FrozenCluster{FrozenScope{f}} }
+func OfFrozen(f *core.Frozen) FrozenCluster { return FrozenCluster{FrozenScope{f, namespace.All}} }
 
 // Root returns the view of the root scope.
-func (v FrozenCluster) Root() FrozenScope { return v.frozenRoot }
+func (v FrozenCluster) Root() FrozenScope { return v.In(namespace.Root) }
 
 // Header returns the first snapshot row.
 func (v FrozenCluster) Header() core.HeaderRow { return v.f.Header() }

@@ -2,14 +2,39 @@ package view
 
 import (
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Identities reads the entities and groups. The groups that it returns must not be modified.
-type Identities struct{ of *identity.Store }
+type Identities struct {
+	of *identity.Store
+	in namespace.ID
+}
 
 // Identities returns the entities and groups.
-func (v Scope) Identities() Identities { return Identities{v.m.Identities()} }
+func (v Scope) Identities() Identities { return Identities{v.m.Identities(), v.in} }
+
+// entity passes on the result of a lookup if the entity belongs to the scope.
+func (v Identities) entity(e identity.Entity, ok bool) (identity.Entity, bool) {
+	if !ok {
+		return e, false
+	}
+	return e.In(v.in)
+}
+
+// groups returns the groups of an entity or a mount of the scope under their names.
+func (v Identities) groups(stored []*identity.Group) (own []*identity.Group) {
+	if seesRoot(v.in) {
+		return stored
+	}
+	for _, g := range stored {
+		if g = g.In(v.in); g != nil {
+			own = append(own, g)
+		}
+	}
+	return own
+}
 
 // AddPinned makes e a member of the groups of a pinned login that later logins have taken from it.
 func (v Identities) AddPinned(e *identity.Entity, groups token.Texts) (added bool) {
@@ -30,51 +55,64 @@ func (v Identities) CanReturn(a *identity.GroupAliasChange) bool { return v.of.C
 func (v Identities) DerivesIDs(mount string) bool { return v.of.DerivesIDs(mount) }
 
 // DirectGroups returns the groups that list the entity as a member.
-func (v Identities) DirectGroups(e *identity.Entity) []*identity.Group { return v.of.DirectGroups(e) }
+func (v Identities) DirectGroups(e *identity.Entity) []*identity.Group {
+	return v.groups(v.of.DirectGroups(e))
+}
 
 // Entity returns the entity with that ID.
-func (v Identities) Entity(id identity.ID) (identity.Entity, bool) { return v.of.Entity(id) }
+func (v Identities) Entity(id identity.ID) (identity.Entity, bool) { return v.entity(v.of.Entity(id)) }
 
 // EntityByAlias returns the entity that has that name at the mount with that accessor.
 func (v Identities) EntityByAlias(mount, name string) (identity.Entity, bool) {
-	return v.of.EntityByAlias(mount, name)
+	return v.entity(v.of.EntityByAlias(mount, name))
 }
 
 // EntityByAliasID returns the entity that has the alias with that ID.
 func (v Identities) EntityByAliasID(id identity.ID) (identity.Entity, bool) {
-	return v.of.EntityByAliasID(id)
+	return v.entity(v.of.EntityByAliasID(id))
 }
 
 // EntityByName returns the entity with that name, in any case.
-func (v Identities) EntityByName(name string) (identity.Entity, bool) { return v.of.EntityByName(name) }
+func (v Identities) EntityByName(name string) (identity.Entity, bool) {
+	return v.entity(v.of.EntityByName(v.in.Key(name)))
+}
 
 // Find returns the entity with that ID, also after a merge, or else with that name.
-func (v Identities) Find(nameOrID string) (identity.Entity, bool) { return v.of.Find(nameOrID) }
+func (v Identities) Find(nameOrID string) (identity.Entity, bool) {
+	if e, ok := v.OfToken(nameOrID); ok {
+		return e, true
+	}
+	return v.EntityByName(nameOrID)
+}
 
 // Group returns the group with that ID, or nil.
-func (v Identities) Group(id identity.ID) *identity.Group { return v.of.Group(id) }
+func (v Identities) Group(id identity.ID) *identity.Group { return v.of.Group(id).In(v.in) }
 
 // GroupByAlias returns the group that has that name, in any case, at the mount with that accessor, or
 // nil.
 func (v Identities) GroupByAlias(mount, name string) *identity.Group {
-	return v.of.GroupByAlias(mount, name)
+	return v.of.GroupByAlias(mount, name).In(v.in)
 }
 
 // GroupByAliasID returns the group that has the alias with that ID, or nil.
-func (v Identities) GroupByAliasID(id identity.ID) *identity.Group { return v.of.GroupByAliasID(id) }
+func (v Identities) GroupByAliasID(id identity.ID) *identity.Group {
+	return v.of.GroupByAliasID(id).In(v.in)
+}
 
 // GroupByName returns the group with that name in any case, or nil.
-func (v Identities) GroupByName(name string) *identity.Group { return v.of.GroupByName(name) }
+func (v Identities) GroupByName(name string) *identity.Group {
+	return v.of.GroupByName(v.in.Key(name)).In(v.in)
+}
 
 // GroupCount returns the number of groups.
 func (v Identities) GroupCount() int { return v.of.GroupCount() }
 
 // Groups returns DirectGroups, followed by the groups that contain them at any depth.
-func (v Identities) Groups(e *identity.Entity) []*identity.Group { return v.of.Groups(e) }
+func (v Identities) Groups(e *identity.Entity) []*identity.Group { return v.groups(v.of.Groups(e)) }
 
 // GroupsOfMount returns the groups that have an alias at the mount with that accessor.
 func (v Identities) GroupsOfMount(mount string) (groups []*identity.Group) {
-	return v.of.GroupsOfMount(mount)
+	return v.groups(v.of.GroupsOfMount(mount))
 }
 
 // InGroup reports whether the group with that ID is one of Groups.
@@ -90,13 +128,19 @@ func (v Identities) MemberCount(g *identity.Group) int { return v.of.MemberCount
 func (v Identities) Members(g *identity.Group) []identity.ID { return v.of.Members(g) }
 
 // NewEntityName returns a free name for a new entity.
-func (v Identities) NewEntityName(id identity.ID) string { return v.of.NewEntityName(id) }
+func (v Identities) NewEntityName(id identity.ID) string {
+	return nameIn(v.in, v.of.NewEntityNameAt(v.in.Prefix(), id))
+}
 
 // NewGroupName returns a free name for a new group.
-func (v Identities) NewGroupName(id identity.ID) string { return v.of.NewGroupName(id) }
+func (v Identities) NewGroupName(id identity.ID) string {
+	return nameIn(v.in, v.of.NewGroupNameAt(v.in.Prefix(), id))
+}
 
 // OfToken returns the entity that a token with that entity ID belongs to, also after a merge.
-func (v Identities) OfToken(entityID string) (identity.Entity, bool) { return v.of.OfToken(entityID) }
+func (v Identities) OfToken(entityID string) (identity.Entity, bool) {
+	return v.entity(v.of.OfToken(entityID))
+}
 
 // PinGroups returns the token.Proof.Groups of a login that reports the named groups at a mount.
 func (v Identities) PinGroups(mount string, names []string) token.Texts {
@@ -108,7 +152,11 @@ func (v Identities) Policies(e *identity.Entity) []string { return v.of.Policies
 
 // Preview returns the effect of a login, and changes nothing.
 func (v Identities) Preview(c *identity.Claim, at token.Instant) identity.Outcome {
-	return v.of.Preview(c, at)
+	claim := *c
+	claim.Qualify(v.in)
+	o := v.of.Preview(&claim, at)
+	o.Entity.Name = nameIn(v.in, o.Entity.Name)
+	return o
 }
 
 // Standing returns the standing of the entity that a token names.

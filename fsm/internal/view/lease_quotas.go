@@ -1,9 +1,12 @@
 package view
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // LeaseQuotas reads the lease count quotas.
@@ -26,5 +29,11 @@ func (v LeaseQuotas) Get(name string) (leases.LeaseQuotaStatus, bool) { return v
 
 // QuotaExcess returns the lease count quota that has no room for the subjects, or nil.
 func (v Scope) QuotaExcess(subjects ...leasecount.Subject) *leases.QuotaExcess {
+	if !seesRoot(v.in) {
+		subjects = slices.Clone(subjects)
+		for i := range subjects {
+			subjects[i].Path = v.in.Key(namespace.NameOf(subjects[i].Path)) // that of a token is a key already
+		}
+	}
 	return leases.QuotasOf(v.m).Excess(subjects...)
 }

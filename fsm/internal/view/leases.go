@@ -3,20 +3,28 @@ package view
 import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Leases reads the leases and their revocations.
-type Leases struct{ of *leases.Leases }
+type Leases struct {
+	of *leases.Leases
+	in namespace.ID
+}
 
 // Leases returns the leases and their revocations.
-func (v Scope) Leases() Leases { return Leases{leases.Of(v.m)} }
+func (v Scope) Leases() Leases { return Leases{leases.Of(v.m), v.in} }
 
 // Empty reports whether there is no lease, intent or pending revocation.
 func (v Leases) Empty() bool { return v.of.Empty() }
 
 // Get returns the live lease with that ID.
-func (v Leases) Get(id string, now token.Instant) (lease.Lease, bool) { return v.of.Get(id, now) }
+func (v Leases) Get(id string, now token.Instant) (lease.Lease, bool) {
+	l, ok := v.of.Get(v.in.Key(id), now)
+	l.ID = nameIn(v.in, l.ID)
+	return l, ok
+}
 
 // MayHaveUnqueued reports whether leases may be dead without being revocations yet.
 func (v Leases) MayHaveUnqueued(now token.Instant) bool { return v.of.MayHaveUnqueued(now) }
@@ -28,19 +36,48 @@ func (v Leases) OwnedBy(owner token.Hash, after uint64, limit int, now token.Ins
 }
 
 // Revocation returns the revocation of a lease, false if the lease is not being revoked.
-func (v Leases) Revocation(id string) (leases.LeaseRevocation, bool) { return v.of.Revocation(id) }
+func (v Leases) Revocation(id string) (leases.LeaseRevocation, bool) {
+	r, ok := v.of.Revocation(v.in.Key(id))
+	r.ID, r.Mount = nameIn(v.in, r.ID), mountIn(v.in, r.Mount)
+	return r, ok
+}
 
 // Scan visits the rows whose IDs start with prefix and are greater than after, in order, until visit
 // returns false.
 func (v Leases) Scan(prefix, after string, now token.Instant, visit func(l *lease.Lease, ended bool) bool) {
-	v.of.Scan(prefix, after, now, visit)
+	if after != "" {
+		after = v.in.Key(after)
+	}
+	for prefix = v.in.Key(prefix); ; {
+		resume := ""
+		v.of.Scan(prefix, after, now, func(l *lease.Lease, ended bool) bool {
+			name, own := v.in.Name(l.ID)
+			if !own { // only the root namespace has other keys within its range
+				resume = namespace.AfterMark
+				return false
+			}
+			if name != l.ID {
+				l = new(*l)
+				l.ID = name
+			}
+			return visit(l, ended)
+		})
+		if resume <= after {
+			return
+		}
+		after = resume
+	}
 }
 
 // TooManyToReport reports whether RevokeByFilter would leave the leases and certificates uncounted.
 func (v Leases) TooManyToReport() bool { return v.of.TooManyToReport() }
 
 // WithMount returns a dead lease as a revocation, even if it is not in the queue yet.
-func (v Leases) WithMount(l *lease.Lease) leases.LeaseRevocation { return v.of.WithMount(l) }
+func (v Leases) WithMount(l *lease.Lease) leases.LeaseRevocation {
+	r := v.of.WithMount(l)
+	r.Mount = mountIn(v.in, r.Mount)
+	return r
+}
 
 // Len returns the number of live leases, and of some that died with their token.
 func (v Leases) Len() int {

@@ -5,18 +5,45 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
 // MountTable reads the mounts and their storage.
-type MountTable struct{ of *core.MountTable }
+type MountTable struct {
+	of *core.MountTable
+	in namespace.ID
+}
 
 // MountTable returns the mounts and their storage.
-func (v Scope) MountTable() MountTable { return MountTable{&v.m.Mounts} }
+func (v Scope) MountTable() MountTable { return MountTable{&v.m.Mounts, v.in} }
+
+func mountIn(in namespace.ID, mt mount.Mount) mount.Mount {
+	mt.Path = nameIn(in, mt.Path)
+	return mt
+}
+
+// MountPaths finds the mounts of one scope in an immutable copy. Unlike ByPath, it costs nothing to make.
+type MountPaths struct {
+	all ordered.Map[mount.Mount]
+	in  namespace.ID
+}
+
+// Paths returns the MountPaths of the scope.
+func (v MountTable) Paths() MountPaths { return MountPaths{v.of.ByPath(), v.in} }
+
+// Get returns the mount at path, which ends in a slash.
+func (v MountPaths) Get(path string) (mount.Mount, bool) {
+	if v.all.Len() == 0 {
+		return mount.Mount{}, false
+	}
+	mt, ok := v.all.Get(v.in.Key(path))
+	return mountIn(v.in, mt), ok
+}
 
 // All returns all mounts, sorted by path.
-func (v MountTable) All() []mount.Mount { return v.of.All() }
+func (v MountTable) All() []mount.Mount { return v.ByPath().Values() }
 
 // DisabledByUUID returns one of Disabled.
 func (v MountTable) DisabledByUUID(uuid string) (mount.Mount, bool) {
@@ -27,23 +54,33 @@ func (v MountTable) DisabledByUUID(uuid string) (mount.Mount, bool) {
 func (v MountTable) Disabled() []mount.Mount { return ordered.Values(v.of.Disabled) }
 
 // ByAccessor returns the mount with that accessor.
-func (v MountTable) ByAccessor(accessor string) (mount.Mount, bool) { return v.of.ByAccessor(accessor) }
+func (v MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
+	mt, ok := v.of.ByAccessorIn(v.in, accessor)
+	return mountIn(v.in, mt), ok
+}
 
 // ByPath returns an immutable copy of the mounts, by their paths.
-func (v MountTable) ByPath() ordered.Map[mount.Mount] { return v.of.ByPath() }
+func (v MountTable) ByPath() ordered.Map[mount.Mount] {
+	return part(v.of.Enabled, v.in, mountIn)
+}
 
 // Containing returns the mount that contains path.
-func (v MountTable) Containing(path string) (mount.Mount, bool) { return v.of.Containing(path) }
+func (v MountTable) Containing(path string) (mount.Mount, bool) {
+	mt, ok := v.of.Containing(v.in.Key(path))
+	return mountIn(v.in, mt), ok
+}
 
 // Get returns the mount at path, which ends in a slash.
-func (v MountTable) Get(path string) (mount.Mount, bool) { return v.of.Get(path) }
+func (v MountTable) Get(path string) (mount.Mount, bool) { return v.Paths().Get(path) }
 
 // MountByUUID returns the enabled mount with that UUID, zero if there is none.
-func (v MountTable) MountByUUID(uuid string) mount.Mount { return v.of.MountByUUID(uuid) }
+func (v MountTable) MountByUUID(uuid string) mount.Mount {
+	return mountIn(v.in, v.of.MountByUUIDIn(v.in, uuid))
+}
 
 // SameMount reports whether the mount with that UUID is still at path, and has not changed after epoch.
 func (v MountTable) SameMount(path, uuid string, epoch uint64) bool {
-	return v.of.SameMount(path, uuid, epoch)
+	return v.of.SameMount(v.in.Key(path), uuid, epoch)
 }
 
 // Storage returns the storage of a mount.
@@ -52,7 +89,7 @@ func (v MountTable) Storage(uuid string) storage.Store { return v.of.Storage(uui
 // Unchanged reports whether SameMount holds, and neither the audit devices nor, for a login method, the
 // MFA enforcements have changed after epoch.
 func (v MountTable) Unchanged(path, uuid string, epoch uint64) bool {
-	return v.of.Unchanged(path, uuid, epoch)
+	return v.of.Unchanged(v.in.Key(path), uuid, epoch)
 }
 
 // Secrets reads the content of the KV mounts.

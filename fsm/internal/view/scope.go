@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
@@ -19,7 +20,13 @@ import (
 
 // Scope reads the state of one scope, and the few facts of the cluster that every request depends on: time,
 // versions, switches, audit devices and rate limits.
-type Scope struct{ m *core.Machine }
+//
+// A Scope takes and returns the names that its namespace uses, and does not find the objects of another one.
+// Only the source path of a token stays a key, so that each record tells its namespace.
+type Scope struct {
+	m  *core.Machine
+	in namespace.ID
+}
 
 // Index returns the last log index that was applied or passed.
 func (v Scope) Index() uint64 { return v.m.Index() }
@@ -63,12 +70,12 @@ func (v Scope) Audit() *audit.Table { return v.m.Audit() }
 
 // Lookup returns the live token with hash h.
 func (v Scope) Lookup(h token.Hash, now token.Instant) (token.Record, bool) {
-	return v.m.Lookup(h, now)
+	return v.own(v.m.Lookup(h, now))
 }
 
 // LookupAccessor returns the live token with accessor a.
 func (v Scope) LookupAccessor(a token.Accessor, now token.Instant) (token.Record, bool) {
-	return v.m.LookupAccessor(a, now)
+	return v.own(v.m.LookupAccessor(a, now))
 }
 
 // Rotations returns the keys of the rotated tokens.
@@ -103,7 +110,12 @@ func (v Scope) TokenCounter(now token.Instant) *tokenusage.TokenCounter {
 func (v Scope) Usage() tokenusage.Usage { return *tokenusage.Of(v.m) }
 
 // Adoptions returns the state of the adoption of tokens.
-func (v Scope) Adoptions() adoption.Adoptions { return *adoption.Of(v.m) }
+func (v Scope) Adoptions() (a adoption.Adoptions) {
+	if seesRoot(v.in) {
+		a = *adoption.Of(v.m)
+	}
+	return a
+}
 
 // ContainmentOfAccount returns a containment that refuses the login of a name at the method with that accessor.
 // makers are those of the new token.
@@ -116,7 +128,9 @@ func (v Scope) ContainmentOfAccount(accessor, name string, makers token.Origin) 
 func (v Scope) BatchIssuers() []core.BatchIssuer { return v.m.BatchIssuers() }
 
 // BatchAlive reports whether a batch token is valid.
-func (v Scope) BatchAlive(b *core.BatchToken, now token.Instant) bool { return v.m.BatchAlive(b, now) }
+func (v Scope) BatchAlive(b *core.BatchToken, now token.Instant) bool {
+	return v.in.Owns(b.Path) && v.m.BatchAlive(b, now)
+}
 
 // BatchRecord is BatchToken.Record with the entity and the ceilings that the token inherits.
 func (v Scope) BatchRecord(b *core.BatchToken, h token.Hash) token.Record {
@@ -162,18 +176,30 @@ func (v Scope) UnprovenGroups(entity string) []string { return loginmfa.Unproven
 // WithholdGroups takes from e the groups that grant nothing to a token with that proof, and reports whether
 // there were any.
 func (v Scope) WithholdGroups(e *identity.Entity, packed token.PackedProof) bool {
-	return loginmfa.WithholdGroups(v.m, e, packed)
+	return seesRoot(v.in) && loginmfa.WithholdGroups(v.m, e, packed)
 }
 
 // MFA returns the state of multi-factor authentication.
-func (v Scope) MFA() loginmfa.MFA { return *loginmfa.Of(v.m) }
+func (v Scope) MFA() (mfa loginmfa.MFA) {
+	if seesRoot(v.in) {
+		mfa = *loginmfa.Of(v.m)
+	}
+	return mfa
+}
 
 // Settings returns the configuration of built-in features.
-func (v Scope) Settings() setting.Table { return v.m.Settings() }
+func (v Scope) Settings() (t setting.Table) {
+	if seesRoot(v.in) {
+		t = v.m.Settings()
+	}
+	return t
+}
 
 // CheckPolicy returns the error with which the machine would refuse c at a time, or nil.
 func (v Scope) CheckPolicy(c *core.PutPolicy, now token.Instant) error {
-	if r := c.Check(v.m, now); r.Code != 0 {
+	keyed := *c
+	keyed.Policy.Name = v.in.Key(c.Policy.Name)
+	if r := keyed.Check(v.m, now); r.Code != 0 {
 		return &core.Error{Code: r.Code, Message: r.Refusal.Error()}
 	}
 	return nil

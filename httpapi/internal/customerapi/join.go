@@ -102,7 +102,7 @@ func holdersMayIssue(rq *request.Context, key *token.Record) bool {
 	}
 	// Each policy counts alone, because a holder can omit one that denies.
 	return slices.ContainsFunc(slices.Concat(ro.AllowedPolicies, key.Policies), func(name string) bool {
-		rights := rq.Node.TokenACL(&token.Record{Policies: []string{name}}, 0)
+		rights := rq.Scope().TokenACL(&token.Record{Policies: []string{name}}, 0)
 		return slices.ContainsFunc(rights.Capabilities("auth/token/create/"+key.Role), func(capability string) bool {
 			return capability == "update" || capability == "root"
 		})

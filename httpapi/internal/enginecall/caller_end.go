@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -79,7 +80,7 @@ type storedTTLs interface {
 }
 
 func loginTerms(rq *request.Context, rec *token.Record) (terms engine.RenewalTTLs, renewable bool) {
-	s := issuingMount(rq, rec.Path, rec.Login.Mount)
+	s := issuingMount(rq, namespace.NameOf(rec.Path), rec.Login.Mount)
 	if s == nil {
 		return terms, false
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -33,12 +34,13 @@ func issuingMount(rq *request.Context, path, uuid string) *request.Mount {
 // LoginRenewal asks the auth method that issued a token for its current TTLs, and returns the
 // command that renews the token, with those TTLs.
 func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Renewal, error) {
-	s := issuingMount(rq, rec.Path, rec.Login.Mount)
+	source := namespace.NameOf(rec.Path)
+	s := issuingMount(rq, source, rec.Login.Mount)
 	if s == nil || s.Engine.Method == nil {
 		return nil, nil, apierror.BadRequest("the mount that issued this token no longer exists")
 	}
 	path, fields := rq.Path, rq.Fields
-	rq.Mount, rq.Path, rq.Fields = s, rec.Path, engine.Values{}
+	rq.Mount, rq.Path, rq.Fields = s, source, engine.Values{}
 	defer func() { rq.Path, rq.Fields = path, fields }()
 	ctx, cancel := context.WithTimeout(rq.Ctx, Timeout)
 	defer cancel()

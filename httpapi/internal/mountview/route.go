@@ -119,13 +119,18 @@ func HasDotDot(path string) bool {
 // The path need not be that of rq.
 func PolicyPath(rq *request.Context, path string) (canonical string, anyCase int) {
 	path = strings.TrimLeft(path, "/") // the ACL also ignores leading slashes
+	inner, path := rq.State.Namespaces.Descend(rq.Namespace, path)
+	prefix := inner.Path[len(rq.Namespace.Path):]
 	other := &request.Context{
-		Ctx: rq.Ctx, Node: rq.Node, Input: request.Input{HTTP: rq.Input.HTTP, Path: path}, Path: path,
+		Ctx: rq.Ctx, Node: rq.Node, Namespace: inner, Input: request.Input{HTTP: rq.Input.HTTP, Path: path}, Path: path,
 	}
 	if strings.HasPrefix(path, "sys/") || strings.HasPrefix(path, "identity/") {
 		other.CanonicalizeSystemPath()
 	} else {
 		FindRoute(other)
 	}
-	return other.Path, other.Auth.CaseInsensitiveFrom
+	if anyCase = other.Auth.CaseInsensitiveFrom; anyCase > 0 {
+		anyCase += strings.Count(prefix, "/")
+	}
+	return prefix + other.Path, anyCase
 }

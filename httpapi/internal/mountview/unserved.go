@@ -18,7 +18,7 @@ type unservedPaths struct {
 	hint       string
 }
 
-// unserved omits namespaces and the paths of Vault Enterprise. Vault's free edition answers them
+// unserved omits the paths of Vault Enterprise. Vault's free edition answers them
 // with 404, and clients rely on that to detect the edition.
 var unserved = []unservedPaths{
 	{nil, []string{"sys/plugins/runtimes"}, "plugins run as child processes, and not in containers"},

@@ -23,5 +23,5 @@ func Visible(rq *request.Context, known bool) []mount.Mount {
 
 // MayUse reports whether the policies of the caller grant anything in a mount.
 func MayUse(rq *request.Context, mt *mount.Mount) bool {
-	return rq.Node.TokenACL(&rq.Caller, 0).GrantsBelow(mt.Path)
+	return rq.Scope().TokenACL(&rq.Caller, 0).GrantsBelow(mt.Path)
 }

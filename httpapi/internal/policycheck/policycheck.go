@@ -87,12 +87,12 @@ func Ask(rq *request.Context, rec *token.Record, name, path string) Answer {
 	if !external {
 		path, anyCase = mountview.PolicyPath(rq, path)
 	}
-	a := Answer{rules: rq.Node.TokenACL(rec, anyCase), path: path}
+	a := Answer{rules: rq.Scope().TokenACL(rec, anyCase), path: path}
 	if a.Granted = a.rules.Grants(capability, path); !a.Granted || !external {
 		return a
 	}
 	if folded := strings.Map(foldCase, path); folded != path || a.rules.HasUpperCase() {
-		rules := rq.Node.TokenACL(rec, 1)
+		rules := rq.Scope().TokenACL(rec, 1)
 		a.Granted = rules.Grants(capability, folded) && rules.Grants(capability, strings.ToLower(path))
 	}
 	return a

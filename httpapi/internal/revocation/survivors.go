@@ -95,7 +95,7 @@ func (s survivors) notice(rq *request.Context, state fsm.FrozenScope) string {
 
 // advise follows a successful write that needs no scan itself. It reports whether it has added a notice.
 func (s survivors) advise(rq *request.Context) bool {
-	if s.isEmpty() || !rq.Node.SupportsVersion(fsm.OriginVersion) {
+	if s.isEmpty() || !rq.InRoot() || !rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return false
 	}
 	var few bool
@@ -138,7 +138,7 @@ func AdviseOfTokenSurvivors(rq *request.Context, a token.Accessor) {
 // AdviseOfMethodSurvivors says what the disabling or the move of a login method has left alive.
 func AdviseOfMethodSurvivors(rq *request.Context, method token.Source) {
 	s := survivors{source: method, flag: sourceFlag("method", method.Method)}
-	if !s.advise(rq) && method.Mount != "" && rq.Node.SupportsVersion(fsm.OriginVersion) {
+	if !s.advise(rq) && rq.InRoot() && method.Mount != "" && rq.Node.SupportsVersion(fsm.OriginVersion) {
 		rq.Advise("Any orphan batch tokens and JWTs that its tokens have made keep working: see %s.", s.command())
 	}
 }

@@ -13,7 +13,7 @@ import (
 // permitter returns fsm.UndoRequest.Permit. An undo needs no grant for what it brings back, but it writes
 // nothing to a path that its caller is denied.
 func permitter(rq *request.Context) func(kind, name, id string) error {
-	rules := rq.Node.TokenACL(&rq.Caller, 0)
+	rules := rq.Scope().TokenACL(&rq.Caller, 0)
 	return func(kind, name, id string) error {
 		refuse := func(path string) error {
 			return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: this undo writes to %.256q, which "+

@@ -39,6 +39,9 @@ func (c *PutEntity) Growth(*core.Machine) core.Growth {
 
 func (c *PutEntity) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
+		if err := x.ResolveIdentities(m, c.Change.ID); err != nil {
+			return err
+		}
 		return x.Identities(m).PutEntity(&c.Change, stamp)
 	})
 }
@@ -85,6 +88,9 @@ func (c *DeleteEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	return m.Entities.Write(func(identity.Stamp) error {
 		if len(c.IDs) > identity.MaxBatch {
 			return refusal.New(refusal.TooManyEntityDeletions, identity.MaxBatch)
+		}
+		if err := x.ResolveIdentities(m, c.IDs...); err != nil {
+			return err
 		}
 		for _, id := range c.IDs {
 			if e, _ := x.Identities(m).Entity(id); e.Disabled && m.Meta.Supports(core.CreatorVersion) {
@@ -138,6 +144,9 @@ func (*MergeEntities) Needs() core.Requirement { return needsIdentity }
 
 func (c *MergeEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
+		if err := x.ResolveIdentities(m, append([]identity.ID{c.Merge.To}, c.Merge.From[:min(len(c.Merge.From), identity.MaxMergeSources)]...)...); err != nil {
+			return err
+		}
 		merged := *loginmfa.ResolveTable(m, x)
 		for _, from := range c.Merge.From[:min(len(c.Merge.From), identity.MaxMergeSources)] {
 			if from == c.Merge.To {
@@ -200,6 +209,9 @@ func (c *PutEntityAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 		if err := x.ResolveAuthAccessor(m, c.Change.Mount); err != nil {
 			return err
 		}
+		if err := x.ResolveIdentities(m, c.Change.ID, c.Change.Entity); err != nil {
+			return err
+		}
 		before, _ := x.Identities(m).EntityByAliasID(c.Change.ID)
 		defer announceChange(m, &before)
 		return x.Identities(m).PutAlias(&c.Change, stamp)
@@ -223,6 +235,9 @@ func (*DeleteEntityAlias) Needs() core.Requirement { return needsIdentity }
 
 func (c *DeleteEntityAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
+		if err := x.ResolveIdentities(m, c.ID); err != nil {
+			return err
+		}
 		before, _ := x.Identities(m).EntityByAliasID(c.ID)
 		defer announceChange(m, &before)
 		x.Identities(m).DeleteAlias(c.ID, stamp)
@@ -262,7 +277,12 @@ func (c *PutGroup) Conflicts(m *core.Machine) bool {
 }
 
 func (c *PutGroup) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	return m.Entities.Write(func(stamp identity.Stamp) error { return x.Identities(m).PutGroup(&c.Change, stamp) })
+	return m.Entities.Write(func(stamp identity.Stamp) error {
+		if err := x.ResolveIdentities(m, c.Change.IDs()...); err != nil {
+			return err
+		}
+		return x.Identities(m).PutGroup(&c.Change, stamp)
+	})
 }
 
 func (c *PutGroup) GoingBack(m *core.Machine) core.Outcome {
@@ -289,6 +309,9 @@ func (*DeleteGroup) Needs() core.Requirement { return needsIdentity }
 
 func (c *DeleteGroup) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
+		if err := x.ResolveIdentities(m, c.ID); err != nil {
+			return err
+		}
 		x.Identities(m).DeleteGroup(c.ID, stamp)
 		return nil
 	})
@@ -322,6 +345,9 @@ func (c *PutGroupAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 		if err := x.ResolveAuthAccessor(m, c.Change.Mount); err != nil {
 			return err
 		}
+		if err := x.ResolveIdentities(m, c.Change.ID, c.Change.Group); err != nil {
+			return err
+		}
 		return x.Identities(m).PutGroupAlias(&c.Change, stamp)
 	})
 }
@@ -343,6 +369,9 @@ func (*DeleteGroupAlias) Needs() core.Requirement { return needsIdentity }
 
 func (c *DeleteGroupAlias) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
+		if err := x.ResolveIdentities(m, c.ID); err != nil {
+			return err
+		}
 		x.Identities(m).DeleteGroupAlias(c.ID, stamp)
 		return nil
 	})

@@ -110,7 +110,7 @@ func (c *ClaimEntity) Growth(*core.Machine) core.Growth {
 }
 
 func (c *ClaimEntity) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
-	if ordered.At(m.Mounts.Enabled, core.TokenMount).Accessor != c.Claim.Mount {
+	if ordered.At(m.Mounts.Enabled, m.Namespaces.Acting().Key(core.TokenMount)).Accessor != c.Claim.Mount {
 		return core.Refuse(core.Invalid, refusal.ClaimOfOtherLogin)
 	}
 	return applyLogin(m, x, &c.Claim, func() core.Result { return core.Result{} })

@@ -37,7 +37,10 @@ var Feature = core.Feature{
 		new(EntityLogin), new(ClaimEntity), new(EntityRenewal), new(Offboard), new(PruneEntities),
 		new(ImportLogin), new(ReturnEntities), new(ReturnGroup),
 	},
-	AddHooks: func(h *core.Hooks) { h.DeathsApplied.Add(restore.With((*rewind).keepDisabled)) },
+	AddHooks: func(h *core.Hooks) {
+		h.DeathsApplied.Add(restore.With((*rewind).keepDisabled))
+		h.ClearNamespace.Add(clearNamespace)
+	},
 }
 
 var needsIdentity = core.Since(core.IdentityVersion, refusal.IdentityUnsupported)

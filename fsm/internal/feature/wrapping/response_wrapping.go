@@ -97,7 +97,7 @@ func (c *Wrap) GoingBack(*core.Machine) core.Outcome {
 // applyInner applies the inner command. The result is Stale if a policy that the response mentions has
 // changed.
 func (c *Wrap) applyInner(m *core.Machine) core.Result {
-	if m.Rules.TokenPoliciesChanged(c.command, core.CallerOf(c.command).Epoch) {
+	if m.TokenPoliciesChanged(c.command, core.CallerOf(c.command).Epoch) {
 		return core.Result{Stale: true}
 	}
 	return m.ApplyCommand(c.command)

@@ -1,0 +1,130 @@
+package identity
+
+import (
+	"cmp"
+
+	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
+)
+
+// The name of an entity or a group is a key, and tells its namespace. An alias belongs to the namespace of its
+// owner. The changes that generate a name have a field home, which is not stored: Qualify sets it after each
+// decoding.
+
+// homePrefix is the start of the names that a change generates.
+type homePrefix string
+
+func (p *homePrefix) set(id namespace.ID) bool {
+	if id != namespace.Root {
+		*p = homePrefix(id.Prefix())
+	}
+	return true
+}
+
+// Qualify makes the change act in a namespace; see namespace.ID.Qualify.
+func (c *EntityChange) Qualify(id namespace.ID) bool { return c.home.set(id) && id.Qualify(c.Name) }
+
+// Qualify is that of EntityChange.
+func (c *GroupChange) Qualify(id namespace.ID) bool { return c.home.set(id) && id.Qualify(c.Name) }
+
+// Qualify is that of EntityChange.
+func (c *AliasChange) Qualify(id namespace.ID) bool { return c.home.set(id) }
+
+// Qualify is that of EntityChange.
+func (c *GroupAliasChange) Qualify(id namespace.ID) bool { return c.home.set(id) }
+
+// Qualify is that of EntityChange.
+func (c *Claim) Qualify(id namespace.ID) bool { return c.home.set(id) }
+
+// IDs returns the group and its members, within the bounds that Check demands.
+func (c *GroupChange) IDs() []ID {
+	ids := []ID{c.ID}
+	if c.Members != nil {
+		ids = append(ids, (*c.Members)[:min(len(*c.Members), MaxMembers)]...)
+	}
+	if c.Subgroups != nil {
+		ids = append(ids, (*c.Subgroups)[:min(len(*c.Subgroups), MaxSubgroups)]...)
+	}
+	return ids
+}
+
+// NameOf returns the name of the entity or group that has an ID itself, through a merge or in an alias.
+func (s *Store) NameOf(id ID) (string, bool) {
+	if e, ok := s.OfToken(id.String()); ok {
+		return e.Name, true
+	}
+	if e, ok := s.EntityByAliasID(id); ok {
+		return e.Name, true
+	}
+	if g := cmp.Or(s.Group(id), s.GroupByAliasID(id)); g != nil {
+		return g.Name, true
+	}
+	return "", false
+}
+
+// namespaceIndex lists the entities or the groups outside of the root namespace, by namespace and ID.
+type namespaceIndex struct{ ids ordered.Tree[ID] }
+
+func (x *namespaceIndex) add(name string, id ID) {
+	if home := namespace.Of(name); home != namespace.Root {
+		x.ids = ordered.Put(x.ids, home.Key(id.key()), id, 0)
+	}
+}
+
+func (x *namespaceIndex) remove(name string, id ID) {
+	if home := namespace.Of(name); home != namespace.Root {
+		x.ids = ordered.Delete(x.ids, home.Key(id.key()))
+	}
+}
+
+func (x *namespaceIndex) footprint() int { return ordered.Len(x.ids) * (footprint.TreeEntry + 64) }
+
+func (x *namespaceIndex) first(home namespace.ID, most int) (ids []ID) {
+	for _, id := range namespace.Entries(x.ids, home) {
+		if len(ids) == most {
+			break
+		}
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// InNamespace returns the next identities to delete with a namespace: some entities, or else one group.
+func (s *Store) InNamespace(home namespace.ID, most int) (entities, groups []ID) {
+	if entities = s.byNamespace.first(home, most); len(entities) > 0 {
+		return entities, nil
+	}
+	return nil, s.groups.byNamespace.first(home, 1)
+}
+
+// In returns the entity as a namespace sees it. ok is false if it belongs to another one.
+func (e Entity) In(id namespace.ID) (_ Entity, ok bool) {
+	if e.Name, ok = id.Name(e.Name); !ok {
+		return Entity{}, false
+	}
+	return e, true
+}
+
+// In returns the group as a namespace sees it, or nil. g may be nil.
+func (g *Group) In(id namespace.ID) *Group {
+	if g == nil {
+		return nil
+	}
+	switch name, ok := id.Name(g.Name); {
+	case !ok:
+		return nil
+	case name != g.Name:
+		named := *g
+		named.Name = name
+		return &named
+	}
+	return g
+}
+
+// In returns a copy whose methods Entities, SortedEntities, Groups and Group see only one namespace.
+func (f *Frozen) In(id namespace.ID) *Frozen {
+	part := *f
+	part.sees = id
+	return &part
+}

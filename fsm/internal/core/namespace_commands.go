@@ -1,0 +1,222 @@
+package core
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// EventNamespaceChanged reports that a namespace was written, locked, unlocked or deleted.
+const EventNamespaceChanged EventType = "namespace.changed"
+
+// putNamespace stores a row, and adds its event.
+func (m *Machine) putNamespace(n namespace.Namespace, cause string) Result {
+	m.Namespaces.Table = m.Namespaces.Table.Put(n)
+	m.Meta.Events.Add(Event{
+		Type: EventNamespaceChanged, Cause: cause, Detail: &EventDetail{Namespace: n.Path, NamespaceID: n.ID},
+	})
+	return Result{}
+}
+
+// CreateNamespace adds a child to the namespace of the request. The proposer has generated the IDs.
+type CreateNamespace struct {
+	Caller   Caller            `cbor:"1,keyasint"`
+	ID       namespace.ID      `cbor:"2,keyasint"`
+	Name     string            `cbor:"3,keyasint"`
+	Metadata map[string]string `cbor:"4,keyasint,omitempty"`
+	// Default and TokenStore are the policy and the mount with which every namespace starts.
+	Default    policy.Policy `cbor:"5,keyasint"`
+	TokenStore mount.Mount   `cbor:"6,keyasint"`
+}
+
+func (*CreateNamespace) Kind() Kind                 { return KindCreateNamespace }
+func (*CreateNamespace) Scoped()                    {}
+func (*CreateNamespace) Qualify(namespace.ID) bool  { return true }
+func (*CreateNamespace) GoingBack(*Machine) Outcome { return Undone }
+func (*CreateNamespace) Needs() Requirement         { return needsNamespaces }
+func (*CreateNamespace) Growth(*Machine) Growth     { return OrdinaryGrowth }
+func (c *CreateNamespace) Sender() Caller           { return c.Caller }
+
+// Conflicts reports that the name exists by now, which makes the request an update.
+func (c *CreateNamespace) Conflicts(m *Machine) bool {
+	return m.Namespaces.Table.Child(m.Namespaces.Acting(), c.Name) != nil
+}
+
+// Apply adds the row with its policy and its mount.
+//
+// scope: the IDs are new.
+func (c *CreateNamespace) Apply(m *Machine, _ *ApplyContext) Result {
+	table := m.Namespaces.Table
+	parent := table.Get(m.Namespaces.Acting())
+	switch {
+	case !namespace.ValidName(c.Name):
+		return Refuse(Invalid, refusal.InvalidNamespaceName, namespace.MaxName, strings.Join(namespace.Reserved, ", "))
+	case !c.ID.IsGenerated() || table.Used(c.ID) || c.Default.Name != policy.Default ||
+		c.TokenStore.Path != TokenMount || c.TokenStore.UUID == "" || c.TokenStore.Accessor == "":
+		return Refuse(Invalid, refusal.IncompleteNamespace)
+	case parent.Depth() >= namespace.MaxDepth || table.Len() >= namespace.MaxCount:
+		return Refuse(Invalid, refusal.TooManyNamespaces, namespace.MaxCount, namespace.MaxDepth)
+	case metadataSize(c.Metadata) > namespace.MaxMetadataBytes:
+		return Refuse(Invalid, refusal.NamespaceMetadataTooLarge, namespace.MaxMetadataBytes)
+	}
+	for path := range namespace.Entries(m.Mounts.Enabled, parent.ID) {
+		if strings.HasPrefix(path, c.Name+"/") {
+			return Refuse(Invalid, refusal.MountPathInUse, path)
+		}
+	}
+	if r := m.Mounts.checkNewIDs(&c.TokenStore); r.Code != 0 {
+		return r
+	}
+	p, store := c.Default, c.TokenStore
+	p.Expiration = 0
+	c.ID.Qualify(&p.Name, &store.Path)
+	PutCounted(&m.Rules.policies, p.Name, p, policy.Footprint)
+	PutCounted(&m.Mounts.Enabled, store.Path, store, mount.Footprint)
+	return m.putNamespace(namespace.Namespace{
+		ID: c.ID, Parent: parent.ID, Path: parent.Path + c.Name + "/", Metadata: c.Metadata,
+	}, CauseWritten)
+}
+
+func metadataSize(pairs map[string]string) (size int) {
+	for key, value := range pairs { // order: a sum
+		size += len(key) + len(value) + 1
+	}
+	return size
+}
+
+// DescribeNamespace replaces the metadata of a namespace.
+type DescribeNamespace struct {
+	Caller   Caller            `cbor:"1,keyasint"`
+	ID       namespace.ID      `cbor:"2,keyasint"`
+	Metadata map[string]string `cbor:"3,keyasint,omitempty"`
+	// Replaces is the metadata that the proposer has read, and may have patched.
+	Replaces map[string]string `cbor:"4,keyasint,omitempty"`
+}
+
+func (*DescribeNamespace) Kind() Kind                 { return KindDescribeNamespace }
+func (*DescribeNamespace) Scoped()                    {}
+func (*DescribeNamespace) Qualify(namespace.ID) bool  { return true }
+func (*DescribeNamespace) GoingBack(*Machine) Outcome { return Undone }
+func (*DescribeNamespace) Needs() Requirement         { return needsNamespaces }
+func (c *DescribeNamespace) Sender() Caller           { return c.Caller }
+
+func (c *DescribeNamespace) Growth(*Machine) Growth {
+	return replacing(metadataSize(c.Replaces), metadataSize(c.Metadata))
+}
+
+// Conflicts reports that the namespace is gone, or has other metadata.
+func (c *DescribeNamespace) Conflicts(m *Machine) bool {
+	n := m.Namespaces.Table.Get(c.ID)
+	return n == nil || !maps.Equal(n.Metadata, c.Replaces)
+}
+
+func (c *DescribeNamespace) Apply(m *Machine, x *ApplyContext) Result {
+	n, r, ok := x.ResolveNamespace(m, c.ID)
+	switch {
+	case !ok:
+		return r
+	case metadataSize(c.Metadata) > namespace.MaxMetadataBytes:
+		return Refuse(Invalid, refusal.NamespaceMetadataTooLarge, namespace.MaxMetadataBytes)
+	}
+	n.Metadata = c.Metadata
+	return m.putNamespace(n, CauseWritten)
+}
+
+// LockNamespace refuses all requests to a namespace and below it, and all tokens of those namespaces.
+type LockNamespace struct {
+	Caller Caller              `cbor:"1,keyasint"`
+	ID     namespace.ID        `cbor:"2,keyasint"`
+	Key    namespace.KeyDigest `cbor:"3,keyasint"`
+}
+
+func (*LockNamespace) Kind() Kind                 { return KindLockNamespace }
+func (*LockNamespace) Scoped()                    {}
+func (*LockNamespace) Qualify(namespace.ID) bool  { return true }
+func (*LockNamespace) GoingBack(*Machine) Outcome { return FromPresent }
+func (*LockNamespace) Needs() Requirement         { return needsNamespaces }
+func (c *LockNamespace) Sender() Caller           { return c.Caller }
+
+func (c *LockNamespace) Apply(m *Machine, x *ApplyContext) Result {
+	n, r, ok := x.ResolveNamespace(m, c.ID)
+	if !ok {
+		return r
+	}
+	if locked := m.Namespaces.Table.LockOver(&n); locked != nil {
+		return Refuse(Invalid, refusal.NamespaceLocked, locked.Path)
+	}
+	if n.Lock = c.Key; !n.Locked() {
+		return Refuse(Invalid, refusal.IncompleteNamespace)
+	}
+	return m.putNamespace(n, "locked")
+}
+
+// UnlockNamespace removes the lock of a namespace.
+type UnlockNamespace struct {
+	Caller Caller       `cbor:"1,keyasint"`
+	ID     namespace.ID `cbor:"2,keyasint"`
+	// Key is zero if the caller may unlock without the key.
+	Key namespace.KeyDigest `cbor:"3,keyasint,omitzero"`
+}
+
+func (*UnlockNamespace) Kind() Kind                 { return KindUnlockNamespace }
+func (*UnlockNamespace) Scoped()                    {}
+func (*UnlockNamespace) Qualify(namespace.ID) bool  { return true }
+func (*UnlockNamespace) GoingBack(*Machine) Outcome { return FromPresent }
+func (*UnlockNamespace) Needs() Requirement         { return needsNamespaces }
+func (c *UnlockNamespace) Sender() Caller           { return c.Caller }
+
+func (c *UnlockNamespace) Apply(m *Machine, x *ApplyContext) Result {
+	n, r, ok := x.ResolveNamespace(m, c.ID)
+	if !ok {
+		return r
+	}
+	switch locked := m.Namespaces.Table.LockOver(&n); {
+	case locked != nil && locked.ID != n.ID:
+		return Refuse(Invalid, refusal.NamespaceLocked, locked.Path)
+	case locked == nil:
+		return Refuse(Invalid, refusal.NamespaceNotLocked, n.Path)
+	case c.Key != namespace.KeyDigest{} && c.Key != n.Lock:
+		return Refuse(Invalid, refusal.WrongUnlockKey, n.Path)
+	}
+	n.Lock = namespace.KeyDigest{}
+	return m.putNamespace(n, "unlocked")
+}
+
+// DeleteNamespace ends a namespace without children, and revokes its tokens, leases and tied certificates
+// as one prefix. Later entries remove its content; see Namespaces.Reclaim. A missing one is no error.
+type DeleteNamespace struct {
+	Caller Caller       `cbor:"1,keyasint"`
+	ID     namespace.ID `cbor:"2,keyasint"`
+}
+
+func (*DeleteNamespace) Kind() Kind                { return KindDeleteNamespace }
+func (*DeleteNamespace) Scoped()                   {}
+func (*DeleteNamespace) Qualify(namespace.ID) bool { return true }
+func (*DeleteNamespace) Traits() Traits            { return Traits{RevokesOthers: true} }
+func (*DeleteNamespace) Needs() Requirement        { return needsNamespaces }
+func (c *DeleteNamespace) Sender() Caller          { return c.Caller }
+
+func (c *DeleteNamespace) Apply(m *Machine, x *ApplyContext) Result {
+	n, _, ok := x.ResolveNamespace(m, c.ID)
+	switch {
+	case !ok:
+		return Result{}
+	case m.Namespaces.Table.HasChildren(n.ID):
+		return Refuse(Invalid, refusal.NamespaceHasChildren, n.Path)
+	}
+	n.Deleted, n.Metadata = true, nil
+	m.putNamespace(n, CauseDeleted)
+	return m.revokePrefix(n.ID.Prefix(), false)
+}
+
+func (c *DeleteNamespace) GoingBack(m *Machine) Outcome {
+	target := "namespace " + string(c.ID)
+	if n := m.Namespaces.Table.Get(c.ID); n != nil {
+		target = "namespace " + n.Path
+	}
+	return DeletionHolds(c, target, func(m *Machine) bool { return m.Namespaces.Table.Get(c.ID) != nil })
+}

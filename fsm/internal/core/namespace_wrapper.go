@@ -1,0 +1,98 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+// Namespaced is implemented by the commands that a request may send outside of the root namespace.
+type Namespaced interface {
+	// Qualify replaces each name and path in the command by its key. It reports false if the command cannot
+	// act in the namespace. It changes nothing for the root namespace; see namespace.ID.Qualify.
+	Qualify(id namespace.ID) bool
+}
+
+// Qualify calls that method of c and of the commands that it wraps. Only the root namespace may send a
+// command that lacks it.
+func Qualify(c Command, id namespace.ID) bool {
+	for c != nil {
+		if n, ok := c.(Namespaced); ok && !n.Qualify(id) || !ok && id != namespace.Root {
+			return false
+		}
+		w, ok := c.(Wrapper)
+		if !ok {
+			break
+		}
+		c = w.Wrapped()
+	}
+	return true
+}
+
+// InNamespace is the command of a request outside of the root namespace. The wrapped command keeps its own
+// kind and bytes, with the names that the client has used. Decoding turns them into keys, so neither Apply
+// nor a restore can see a name without its namespace.
+type InNamespace struct {
+	ID    namespace.ID `cbor:"1,keyasint"`
+	Inner Kind         `cbor:"2,keyasint"`
+	Body  []byte       `cbor:"3,keyasint"`
+
+	command Command // the decoded Inner and Body
+}
+
+// NewInNamespace wraps a copy of c. It fails if c is not for that namespace.
+func (r *Registry) NewInNamespace(id namespace.ID, c Command) (o *InNamespace, err error) {
+	o = &InNamespace{ID: id, Inner: c.Kind()}
+	if o.Body, _, err = marshalCommand(c); err != nil {
+		return nil, err
+	}
+	return o, o.AfterDecode(r.decodeInside)
+}
+
+func (*InNamespace) Kind() Kind                 { return KindInNamespace }
+func (*InNamespace) Scoped()                    {}
+func (*InNamespace) GoingBack(*Machine) Outcome { return AsInner }
+func (*InNamespace) Traits() Traits             { return Traits{Layer: namespaceLayer} }
+func (*InNamespace) Needs() Requirement         { return needsNamespaces }
+func (c *InNamespace) Wrapped() Command         { return c.command }
+
+var needsNamespaces = Since(NamespaceVersion, refusal.NamespacesUnsupported)
+
+// AfterDecode decodes the wrapped command, and qualifies its names.
+func (c *InNamespace) AfterDecode(decode InnerDecoder) (err error) {
+	if c.command, err = decode(namespaceLayer, c.Inner, c.Body); err != nil {
+		return err
+	}
+	if !c.ID.IsGenerated() || !Qualify(c.command, c.ID) {
+		return fmt.Errorf("a command of kind %d cannot act in the namespace %q", Innermost(c.command).Kind(), c.ID)
+	}
+	return nil
+}
+
+// Apply is stale if the namespace is locked or deleted, so the proposer refuses the request as it does
+// any later one. Only the command that opens a namespace's own lock passes that.
+func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
+	n := m.Namespaces.Table.Get(c.ID)
+	if n == nil {
+		return Result{Stale: true}
+	}
+	unlock, _ := Innermost(c).(*UnlockNamespace)
+	if locked := m.Namespaces.Table.LockOver(n); locked != nil && (locked != n || unlock == nil || unlock.ID != n.ID) {
+		return Result{Stale: true}
+	}
+	m.Namespaces.acting = c.ID
+	defer func() { m.Namespaces.acting = "" }()
+	return m.ApplyCommand(c.command)
+}
+
+// ReachOf returns the namespace that c is confined to, or namespace.All.
+func ReachOf(c Command) namespace.ID {
+	if r, ok := c.(*ForRequest); ok {
+		c = r.command
+	}
+	if in, ok := c.(*InNamespace); ok {
+		return in.ID
+	}
+	return namespace.All
+}

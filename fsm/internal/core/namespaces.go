@@ -1,0 +1,153 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
+)
+
+// NamespaceVersion is the cluster version from which there are namespaces.
+const NamespaceVersion = 9
+
+// Namespaces holds the tree of namespaces. Their content is in the other areas, under keys; see package
+// namespace.
+type Namespaces struct {
+	Table namespace.Table
+	// acting is the namespace of the InNamespace that is being applied, and "" outside of one.
+	acting  namespace.ID
+	machine *Machine
+}
+
+func (ns *Namespaces) Init(m *Machine) { ns.machine = m }
+
+// Acting returns the namespace of the request whose command is being applied.
+func (ns *Namespaces) Acting() namespace.ID {
+	if ns.acting == "" {
+		return namespace.Root
+	}
+	return ns.acting
+}
+
+// Reach returns the namespace whose tokens, mounts and leases the command may name. A command without a
+// wrapper comes from the root namespace, the leader or a restore, and reaches all of them.
+func (ns *Namespaces) Reach() namespace.ID {
+	if ns.acting == "" {
+		return namespace.All
+	}
+	return ns.acting
+}
+
+// admits reports whether the token with a source path may send the command that is being applied.
+func (ns *Namespaces) admits(sourcePath string) bool {
+	home := namespace.Of(sourcePath)
+	return home == namespace.Root || ns.Table.Reaches(home, ns.Acting())
+}
+
+// ClearStep is the number of policies, roles or identities of a deleted namespace that one log entry removes.
+const ClearStep = 64
+
+func (ns *Namespaces) ReclaimPending() bool { return ns.Table.NextDeleted() != nil }
+
+// Reclaim removes a part of the content of a deleted namespace, and finally its row.
+func (ns *Namespaces) Reclaim() {
+	n, m := ns.Table.NextDeleted(), ns.machine
+	if n == nil {
+		return
+	}
+	for _, mt := range namespace.Entries(m.Mounts.Enabled, n.ID) {
+		m.removeMount(mt) // its storage stays until its leases have ended
+		return
+	}
+	if !m.clearRules(n.ID) {
+		return
+	}
+	for _, clear := range m.Hooks.ClearNamespace {
+		if !clear(m, n.ID) {
+			return
+		}
+	}
+	ns.Table = ns.Table.Remove(n.ID)
+}
+
+// clearRules removes at most ClearStep policies and roles of a namespace, and reports whether none is left.
+func (m *Machine) clearRules(id namespace.ID) (done bool) {
+	left := ClearStep
+	for _, p := range namespace.Entries(m.Rules.policies, id) {
+		if left--; left < 0 {
+			return false
+		}
+		m.deletePolicy(&p)
+	}
+	for _, ro := range namespace.Entries(m.Rules.roles, id) {
+		if left--; left < 0 {
+			return false
+		}
+		m.Rules.roles = ordered.Delete(m.Rules.roles, ro.Name)
+	}
+	return true
+}
+
+func (ns *Namespaces) Check(m *Machine) error {
+	if ns.Table.Len() > 0 && !m.Meta.Supports(NamespaceVersion) {
+		return fmt.Errorf("namespaces at cluster version %d", m.Meta.Version)
+	}
+	return ns.Table.Check()
+}
+
+func (ns *Namespaces) Memory() []MemoryCount {
+	return CountedAs("namespaces", func() int { return ns.Table.Footprint() })
+}
+
+func (*Namespaces) BelongsTo() Side { return Data }
+func (*Namespaces) Scoped()         {}
+
+// Merge gives each restored namespace its present lock, because a restore is often part of the same
+// incident as the lock.
+func (ns *Namespaces) Merge(mg *RestoreMerge) {
+	for _, n := range ns.Table.Rows() {
+		present := mg.Present.Namespaces.Table.Get(n.ID)
+		if present == nil || present.Lock == n.Lock {
+			continue
+		}
+		kept := *n
+		kept.Lock = present.Lock
+		ns.Table = ns.Table.Put(kept)
+		if kept.Locked() {
+			mg.Kept.Add("namespace_lock", RestoreKeeps, n.Path)
+		}
+	}
+}
+
+// RowNamespace is the kind of the snapshot rows of namespaces.
+const RowNamespace RowKind = 250
+
+func (ns *Namespaces) RowTypes(*Restorer) []RowType {
+	return []RowType{NewRowType(RowNamespace, "namespaces", func(n namespace.Namespace) error {
+		if ns.Table.Used(n.ID) {
+			return fmt.Errorf("duplicate namespace %s", n.ID)
+		}
+		ns.Table = ns.Table.Put(n)
+		return nil
+	})}
+}
+
+type frozenNamespaces struct{ table namespace.Table }
+
+func (ns *Namespaces) Freeze(*Machine) FrozenArea { return frozenNamespaces{ns.Table} }
+func (f frozenNamespaces) Portable() FrozenArea   { return f }
+func (f frozenNamespaces) Rows() []RowSet         { return []RowSet{RowsOf(RowNamespace, f.rows(true))} }
+
+func (f frozenNamespaces) rows(withDeleted bool) (rows []namespace.Namespace) {
+	for _, n := range f.table.Rows() {
+		if withDeleted || !n.Deleted {
+			rows = append(rows, *n)
+		}
+	}
+	return rows
+}
+
+func (f frozenNamespaces) Compare(c *RestoreComparison) {
+	CompareByName(&c.Changes, "namespace", f.rows(false), FrozenOf[frozenNamespaces](c.Present).rows(false),
+		func(n namespace.Namespace) (string, string) { return n.Path, fmt.Sprintf("%s %q", n.ID, n.Metadata) })
+}

@@ -1,0 +1,46 @@
+package core
+
+import (
+	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// CheckCreationBelow returns a refusal unless a token may create one in a namespace below its own. Inline
+// rules, ceilings and scopes name the paths and policies of the creator's namespace, so they could not
+// restrict the new token.
+func CheckCreationBelow(elevated bool, limits token.PackedLimits, constraints token.PackedConstraints) error {
+	switch {
+	case !elevated:
+		return refusal.New(refusal.CreationBelowNeedsSudo)
+	case limits != "" || constraints.Scopes() != nil:
+		return refusal.New(refusal.CreationBelowWithLimits)
+	}
+	return nil
+}
+
+// checkNamespace returns a refusal and false if the namespace of a new token does not allow it.
+func (ts *Tokens) checkNamespace(c *CreateToken, caller forest.Ref) (r Result, ok bool) {
+	home := c.Token.Namespace()
+	if home == namespace.Root {
+		return r, true
+	}
+	if c.Token.HasPolicy(policy.Root) {
+		return Refuse(Invalid, refusal.RootPolicyInNamespace), false
+	}
+	if creator := ts.Forest.Token(caller); caller != 0 && namespace.Of(creator.Path()) != home {
+		if err := CheckCreationBelow(c.Elevated, creator.Limits(), creator.Constraints()); err != nil {
+			return RefuseFor(Invalid, err), false
+		}
+	}
+	return r, true
+}
+
+// policyKeys turns a search among the names of a token's policies into one among their keys.
+func policyKeys(home namespace.ID, anyName func(match func(string) bool) bool) func(match func(string) bool) bool {
+	return func(match func(string) bool) bool {
+		return anyName(func(name string) bool { return match(home.Key(name)) })
+	}
+}

@@ -1,0 +1,81 @@
+package view
+
+import (
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// In returns the scope of a namespace.
+func (v Cluster) In(id namespace.ID) Scope { return Scope{v.m, id} }
+
+// In returns the scope of a namespace.
+func (v FrozenCluster) In(id namespace.ID) FrozenScope { return FrozenScope{v.f, id} }
+
+// Namespace returns the namespace that v reads.
+func (v Scope) Namespace() namespace.ID { return v.in }
+
+// Namespaces returns the tree of all namespaces.
+func (v Scope) Namespaces() namespace.Table { return v.m.Namespaces.Table }
+
+// HomeOf returns the scope in which a token has its policies, its role and its entity.
+func (v Scope) HomeOf(rec *token.Record) Scope { return Scope{v.m, rec.Namespace()} }
+
+// HomeOfBatch is HomeOf for a batch token.
+func (v Scope) HomeOfBatch(b *core.BatchToken) Scope { return Scope{v.m, namespace.Of(b.Path)} }
+
+// LookupCaller is Lookup among the tokens of all namespaces. The admission decides what the token reaches.
+func (v Scope) LookupCaller(h token.Hash, now token.Instant) (token.Record, bool) {
+	return v.m.Lookup(h, now)
+}
+
+// NamespaceOfToken returns the namespace of a stored token, or "".
+func (v Scope) NamespaceOfToken(t core.Target) namespace.ID {
+	if ref := v.m.Tokens.FindStored(t); ref != 0 {
+		return namespace.Of(v.m.Tokens.Forest.Token(ref).Path())
+	}
+	return ""
+}
+
+// own passes on the result of a lookup if the token belongs to the scope.
+func (v Scope) own(rec token.Record, ok bool) (token.Record, bool) {
+	if !ok || !v.in.Owns(rec.Path) {
+		return token.Record{}, false
+	}
+	return rec, true
+}
+
+// seesRoot reports whether a scope has the state that only the root namespace has so far.
+func seesRoot(in namespace.ID) bool { return in.Prefix() == "" }
+
+// whole returns the state for a query that cannot tell namespaces apart. In the root namespace it reaches
+// into all others. Elsewhere it panics, because only a wrongly declared route can ask.
+func (v FrozenScope) whole() *core.Frozen {
+	if !seesRoot(v.in) {
+		panic("a query of the root namespace was made in another one")
+	}
+	return v.f
+}
+
+// nameIn returns the name that a key of a namespace has there.
+func nameIn(in namespace.ID, key string) string {
+	name, _ := in.Name(key)
+	return name
+}
+
+// part returns the entries that a namespace has in a table, by their names. rename gives a value its name.
+func part[V any](t ordered.Tree[V], in namespace.ID, rename func(namespace.ID, V) V) ordered.Map[V] {
+	var own ordered.Tree[V]
+	switch in {
+	case namespace.All:
+		own = t
+	case namespace.Root:
+		own, _ = ordered.Cut(t, namespace.Mark)
+	default:
+		for name, v := range namespace.Entries(t, in) {
+			own = ordered.Put(own, name, rename(in, v), 0)
+		}
+	}
+	return ordered.Map[V](own)
+}

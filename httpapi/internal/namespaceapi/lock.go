@@ -1,0 +1,49 @@
+package namespaceapi
+
+import (
+	"crypto/sha256"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// findLockTarget returns the descendant that the path names, or else the namespace of the request.
+func findLockTarget(rq *request.Context) (namespace.ID, error) {
+	if err := rq.RequireBarrier(); err != nil { // the path may name a newer namespace by now
+		return "", err
+	}
+	switch n := rq.State.Namespaces.Find(rq.Namespace, rq.Fields.Text("path")); {
+	case n == nil:
+		return "", apierror.BadRequest("requested namespace does not exist")
+	case n.ID == namespace.Root:
+		return "", apierror.BadRequest("the root namespace cannot be locked or unlocked")
+	default:
+		return n.ID, nil
+	}
+}
+
+func lock(rq *request.Context, id namespace.ID) (*wire.Response, error) {
+	key, err := token.NewAccessor(rq.Node.Rand)
+	if err != nil {
+		return nil, err
+	}
+	return rq.CommitAndRespond(&fsm.LockNamespace{Caller: rq.CommandCaller(), ID: id, Key: sha256.Sum256([]byte(key))},
+		wire.System(map[string]any{"unlock_key": string(key)}))
+}
+
+// unlock accepts sudo in place of the key only from outside of the namespace, because a lock is often meant
+// to stop that namespace's own administrator.
+func unlock(rq *request.Context, id namespace.ID) (*wire.Response, error) {
+	c := &fsm.UnlockNamespace{Caller: rq.CommandCaller(), ID: id}
+	if key := rq.Fields.Text("unlock_key"); key != "" {
+		c.Key = sha256.Sum256([]byte(key))
+	} else if !rq.Auth.Decision.Sudo || rq.Caller.Namespace() == id {
+		return nil, apierror.BadRequest("missing unlock_key: only a token of a parent namespace with sudo on this " +
+			"path can unlock without it")
+	}
+	return nil, rq.Commit(c)
+}

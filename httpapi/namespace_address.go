@@ -1,0 +1,107 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+const namespaceHeader = "X-Vault-Namespace"
+
+// addressKey is the context key of the namespace that resolveNamespace has found.
+type addressKey struct{}
+
+// addressedNamespace returns the namespace that the header and the path of r name.
+func addressedNamespace(r *http.Request) *namespace.Namespace {
+	if n, ok := r.Context().Value(addressKey{}).(*namespace.Namespace); ok {
+		return n
+	}
+	return namespace.RootNamespace()
+}
+
+// resolveNamespace follows the header and then the first segments of the path, once and before routing. It
+// returns a request whose path is relative to the namespace that it carries.
+func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
+	path, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
+	named, err := namespaceInHeader(r.Header)
+	switch {
+	case err != nil:
+		return nil, err
+	case named == "" && (!isAPI || strings.HasPrefix(path, "auth/") || strings.HasPrefix(path, "sys/")):
+		return r, nil
+	case path == combinedapi.Path, path == "sys/health", path == "sys/seal-status", path == "sys/leader":
+		return r, nil // each part resolves the header itself, and a sealed node must tell its status
+	}
+	table := ro.namespaces()
+	n := table.Find(namespace.RootNamespace(), named)
+	if n == nil {
+		if table, err = ro.currentNamespaces(r); err != nil {
+			return nil, err
+		} else if n = table.Find(namespace.RootNamespace(), named); n == nil {
+			return nil, request.ErrNoNamespace
+		}
+	}
+	n, rest := table.Descend(n, path)
+	if n.ID == namespace.Root {
+		return r, nil
+	} else if rest == combinedapi.Path {
+		return nil, apierror.BadRequest("a combined request names its namespace in the header %s", namespaceHeader)
+	}
+	r = r.WithContext(context.WithValue(r.Context(), addressKey{}, n))
+	if rest != path {
+		r.URL = new(*r.URL)
+		r.URL.Path, r.URL.RawPath = "/v1/"+rest, ""
+	}
+	return r, nil
+}
+
+func (ro *router) namespaces() (table namespace.Table) {
+	ro.state.View(func(v fsm.ClusterView) { table = v.Namespaces() })
+	return table
+}
+
+// currentNamespaces passes a read barrier, because a lagging replica may lack a namespace.
+func (ro *router) currentNamespaces(r *http.Request) (namespace.Table, error) {
+	slots := ro.limits.publicPathSlots
+	if err := slots.Acquire(r.Context(), r.RemoteAddr); err != nil {
+		return namespace.Table{}, err
+	}
+	defer slots.Release()
+	err := ro.state.Barrier(r.Context())
+	return ro.namespaces(), apierror.AsUnavailable(err)
+}
+
+// namespaceInHeader returns the path that the header names, which is "" for the root namespace.
+func namespaceInHeader(h http.Header) (path string, err error) {
+	for i, value := range h[namespaceHeader] {
+		if value = strings.Trim(value, "/ "); value == string(namespace.Root) {
+			value = ""
+		}
+		if i > 0 && value != path {
+			return "", apierror.BadRequest("%s is sent with different values, and nothing was done", namespaceHeader)
+		}
+		path = value
+	}
+	return path, nil
+}
+
+// checkReach refuses a route of the table outside of the namespaces that it serves. rt may be nil.
+func checkReach(rq *request.Context, rt *request.Route) error {
+	switch {
+	case rt == nil || rt.Reach != request.RootOnly:
+		return nil
+	case rt.Enters(request.Check): // the router resolves nothing there, because gateways pass on foreign headers
+		if named, err := namespaceInHeader(rq.Input.HTTP.Header); named != "" || err != nil {
+			return apierror.BadRequest("%s is available only in the root namespace: send no %s", rt.Path, namespaceHeader)
+		}
+	case !rq.InRoot():
+		return rq.RequireRoot("the path " + rq.Path[:min(len(rq.Path), 200)])
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package request
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Reach declares in which namespace a route of the table serves a request.
+type Reach uint8
+
+// The reaches.
+const (
+	// RootOnly refuses a request to any other namespace.
+	RootOnly Reach = iota
+	// Addressed serves the namespace that the header and the path name.
+	Addressed
+	// OfCaller serves the namespace of the caller's token, whatever the request names.
+	OfCaller
+	// OfNamedToken serves the namespace of the token in the field "token", if the caller reaches that. Without
+	// the field, it is OfCaller.
+	OfNamedToken
+	// OfNamedAccessor serves the namespace of the token in the field "accessor", if that lies below the
+	// addressed one.
+	OfNamedAccessor
+	// AddressedDespiteLock is Addressed, and passes the namespace's own lock.
+	AddressedDespiteLock
+)
+
+// reach returns Addressed for the paths of mounts, whose type decides whether a namespace can have one.
+func (rt *Route) reach() Reach {
+	if rt == nil {
+		return Addressed
+	}
+	return rt.Reach
+}
+
+// InRoot reports whether the request is served in the root namespace.
+func (rq *Context) InRoot() bool { return rq.Namespace.ID == namespace.Root }
+
+// Key returns the text under which the namespace of the request stores a name or a path.
+func (rq *Context) Key(name string) string { return rq.Namespace.ID.Key(name) }
+
+// RequireRoot refuses a feature outside of the root namespace.
+func (rq *Context) RequireRoot(feature string) error {
+	if rq.InRoot() {
+		return nil
+	}
+	return apierror.BadRequest("%s is available only in the root namespace, not in %q, and nothing was done",
+		feature, rq.Namespace.Path)
+}
+
+// ErrNoNamespace answers a request to a namespace that does not exist.
+var ErrNoNamespace = apierror.New(http.StatusNotFound, "namespace not found")
+
+var errNamespaceIsNew = apierror.New(http.StatusServiceUnavailable,
+	"the namespace of this request was created a moment ago, and nothing was done: send the request again")
+
+// enterNamespace sets the namespace of an attempt whose caller is known.
+func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
+	rq, table := g.rq, g.rq.State.Namespaces
+	if rq.Input.Namespace == nil || table.Len() == 0 {
+		return // the request is derived from another one, or there is nothing to enter
+	}
+	within, home := rq.Caller.Namespace(), namespace.ID("")
+	switch rt.reach() {
+	case OfCaller:
+		home = within
+	case OfNamedToken:
+		if id, _ := rq.Input.Data["token"].(string); id == "" || id == string(rq.Input.Token) {
+			home = within
+		} else if b := rq.Auth.named; b != nil {
+			home = namespace.Of(b.Path)
+		} else {
+			key, _ := v.TokenOfRevokedKey(rq.KeyResolver().TokenHash(token.ID(id)), rq.State.Now)
+			home = v.NamespaceOfToken(fsm.Target{Token: key})
+		}
+	case OfNamedAccessor:
+		accessor, _ := rq.Input.Data["accessor"].(string)
+		home = v.NamespaceOfToken(fsm.Target{Accessor: token.Accessor(accessor)})
+		if !table.Reaches(rq.Input.Namespace.ID, home) {
+			home = ""
+		}
+	}
+	if rq.Namespace = rq.Input.Namespace; table.Reaches(within, home) {
+		rq.Namespace = table.Get(home)
+	}
+}
+
+// openNamed decrypts the batch token that a request names, for enterNamespace. The handler reports an error.
+func (g Gatekeeper) openNamed(rt *Route) {
+	if rq := g.rq; rt.reach() == OfNamedToken && rq.Auth.named == nil {
+		id, _ := rq.Input.Data["token"].(string)
+		rq.Auth.named, _ = rq.Node.openBatch(token.ID(id))
+	}
+}
+
+// namespaceRefusal returns the verdict of NamespaceGate on a request to rt, whose caller may be nil.
+func (rq *Context) namespaceRefusal(rt *Route, caller *token.Record) error {
+	table := rq.State.Namespaces
+	if table.Len() == 0 && rq.InRoot() && (caller == nil || caller.Namespace() == namespace.Root) {
+		return nil
+	}
+	n := table.Get(rq.Namespace.ID)
+	if n == nil {
+		if table.Find(namespace.RootNamespace(), rq.Namespace.Path) != nil {
+			return errNamespaceIsNew
+		}
+		return ErrNoNamespace
+	}
+	if rq.Input.Namespace != nil { // the router has resolved the address on an earlier state
+		if _, rest := table.Descend(rq.Input.Namespace, rq.Input.Path); rest != rq.Input.Path && rest != "" {
+			return errNamespaceIsNew
+		}
+	}
+	if caller != nil && !table.Reaches(caller.Namespace(), n.ID) {
+		return apierror.ErrPermissionDenied
+	}
+	if locked := table.LockOver(n); locked != nil && (locked != n || rt.reach() != AddressedDespiteLock) {
+		return lockedError(locked)
+	}
+	return nil
+}
+
+// homeRefusal returns the verdict of NamespaceGate on a token that a request names.
+func (rq *Context) homeRefusal(rec *token.Record) error {
+	home := rq.State.Namespaces.Get(rec.Namespace())
+	if home == nil {
+		return apierror.ErrInvalidToken
+	}
+	if locked := rq.State.Namespaces.LockOver(home); locked != nil {
+		return lockedError(locked)
+	}
+	return nil
+}
+
+func lockedError(n *namespace.Namespace) error {
+	return apierror.New(http.StatusLocked, fmt.Sprintf("API access to the namespace %q has been locked by an "+
+		"administrator: unlock it at sys/namespaces/api-lock/unlock", strings.TrimSuffix(n.Path, "/")))
+}
+
+var errReservedName = apierror.BadRequest("names and paths that start with %q are reserved for namespaces", namespace.Mark)
+
+// confine returns the command that applies c in the namespace of the request. Every command of a request passes
+// through here.
+func (rq *Context) confine(c fsm.Command) (fsm.Command, error) {
+	if rq.InRoot() {
+		if !rq.ofCluster && !fsm.NamesOnlyRoot(c) {
+			return nil, errReservedName
+		}
+		return c, nil
+	}
+	if named, ok := c.(*fsm.ForRequest); ok { // it must stay outermost
+		confined, err := rq.confine(named.Wrapped())
+		if err != nil {
+			return nil, err
+		}
+		outer, err := fsm.NewForRequest(named.Request, confined)
+		outer.Note = named.Note
+		return outer, err
+	}
+	confined, err := fsm.NewInNamespace(rq.Namespace.ID, c)
+	if err != nil {
+		rq.Node.Log.Debug("refused a command outside of the root namespace", "error", err)
+		return nil, rq.RequireRoot("this change")
+	}
+	return confined, nil
+}
+
+// PathOf returns the path of a namespace, which is "" for the root namespace and for one that is gone.
+func (rq *Context) PathOf(id namespace.ID) string {
+	if n := rq.State.Namespaces.Get(id); n != nil {
+		return n.Path
+	}
+	return ""
+}
