@@ -144,6 +144,18 @@ type workCase struct {
 var workCases = append(mfaWorkCases(), []workCase{
 	{core.KindInitialize, func(*largeState) core.Command { return &core.Initialize{ClusterID: "again"} }},
 	{core.KindOpenSession, func(*largeState) core.Command { return &core.OpenSession{Session: core.SessionID{0xff}, Node: "n1"} }},
+	{core.KindCreateNamespace, func(*largeState) core.Command { return fsmtest.NewNamespace(1) }},
+	{core.KindDescribeNamespace, func(*largeState) core.Command {
+		return &core.DescribeNamespace{ID: fsmtest.NamespaceID(1), Metadata: map[string]string{"a": "b"}}
+	}},
+	{core.KindInNamespace, func(c *largeState) core.Command {
+		return c.InNamespace(fsmtest.NamespaceID(1), &core.PutRole{Role: role.Role{Name: "r"}})
+	}},
+	{core.KindLockNamespace, func(*largeState) core.Command {
+		return &core.LockNamespace{ID: fsmtest.NamespaceID(1), Key: [32]byte{1}}
+	}},
+	{core.KindUnlockNamespace, func(*largeState) core.Command { return &core.UnlockNamespace{ID: fsmtest.NamespaceID(1)} }},
+	{core.KindDeleteNamespace, func(*largeState) core.Command { return &core.DeleteNamespace{ID: fsmtest.NamespaceID(1)} }},
 	{core.KindBeginEra, func(*largeState) core.Command { return &core.BeginEra{Era: token.Era{Offset: time.Hour}} }},
 	{core.KindTick, func(*largeState) core.Command { return &core.Tick{} }},
 	{core.KindSetClusterVersion, func(*largeState) core.Command { return &core.SetClusterVersion{Version: core.ClusterVersion} }},

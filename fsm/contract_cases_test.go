@@ -60,6 +60,7 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	s.addWrappers(t)
 	s.addAmendedAnswer(t)
 	s.addUndo(t)
+	s.addNamespaces(t)
 	for _, add := range []func(){
 		s.addTokens, s.addRevocations, s.addLocks, s.addRules, s.addMounts, s.addLeases, s.addSecrets, s.addBudgets,
 		s.addEntities, s.addGroups, s.addMFA, s.addAdoption, s.addMembers, s.addSite, s.addKeys, s.addCatalog,
@@ -70,6 +71,25 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	s.grants("passes", &toy.PutPass{Mount: "db/"}, &toy.DeletePass{Mount: "db/"})
 	s.takes("passes", &toy.PutPass{Mount: "db/"}, &DisableMount{Path: "db/"})
 	return base, s.cases
+}
+
+func (s *contractTable) addNamespaces(t *testing.T) {
+	const id = "0123456789abcdef"
+	store := mount.Mount{Path: "auth/token/", Type: "token", UUID: "team", Accessor: "team"}
+	create := &CreateNamespace{ID: id, Name: "team", Default: policy.Policy{Name: policy.Default}, TokenStore: store}
+	inside := func(c Command) Command {
+		confined, err := NewInNamespace(id, c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return confined
+	}
+	lock := &LockNamespace{ID: id, Key: [32]byte{1}}
+	s.eachChanges("namespaces", create, &DescribeNamespace{ID: id, Metadata: map[string]string{"a": "b"}})
+	s.takes("namespaces", create, lock)
+	s.changes("namespaces", create, lock, &UnlockNamespace{ID: id})
+	s.takes("namespaces", create, &DeleteNamespace{ID: id})
+	s.grants("roles", create, inside(&PutRole{Role: role.Role{Name: "r"}}), inside(&DeleteRole{Name: "r"}))
 }
 
 func (s *contractTable) addUndo(t *testing.T) {

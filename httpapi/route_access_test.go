@@ -29,6 +29,16 @@ type access struct {
 
 // accesses covers every route. A 400 or 404 means that the request was authorized.
 var accesses = []access{
+	// Namespaces.
+	{"LIST sys/namespaces", ``, 403, 403, 404},
+	{"GET sys/namespaces/team", ``, 403, 403, 404},
+	{"POST sys/namespaces/sys", ``, 403, 403, 400},
+	{"PATCH sys/namespaces/team", `{}`, 403, 403, 404},
+	{"DELETE sys/namespaces/team", ``, 403, 403, 200},
+	{"POST sys/namespaces/api-lock/lock", ``, 403, 403, 400},
+	{"POST sys/namespaces/api-lock/lock/team", ``, 403, 403, 400},
+	{"POST sys/namespaces/api-lock/unlock", ``, 403, 403, 400},
+	{"POST sys/namespaces/api-lock/unlock/team", ``, 403, 403, 400},
 	// Migration.
 	{"GET sys/grove/migration/adoption", ``, 403, 403, 403},
 	{"POST sys/grove/migration/adoption", ``, 403, 403, 403},

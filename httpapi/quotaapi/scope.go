@@ -60,7 +60,7 @@ func readScope(rq *request.Context, old quota.Scope) (s quota.Scope, err error) 
 		}
 	}
 	if rq.Fields.Has("inheritable") && rq.Fields.Boolean("inheritable") != s.Global() {
-		rq.Advise("inheritable has no effect, because Grove has no namespaces")
+		rq.Advise("inheritable has no effect, because only a quota without a path applies in other namespaces")
 	}
 	return s, nil
 }

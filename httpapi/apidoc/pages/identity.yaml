@@ -385,7 +385,7 @@ objects:
         accurate to an hour. The introspections of an OAuth2 client do not count.
       creation_time: (time) The time of the creation.
       last_update_time: (time) The last change by an operator.
-      namespace_id: (string) It is always `root`.
+      namespace_id: (string) The ID of the namespace, or `root`.
   - name: alias
     summary: The name of an entity or of a group at one login method.
     fields:
@@ -401,7 +401,7 @@ objects:
       local: (boolean) Whether the mount is marked as local.
       creation_time: (time) The time of the creation.
       last_update_time: (time) The time of the last change.
-      namespace_id: (string) It is always `root`.
+      namespace_id: (string) The ID of the namespace, or `root`.
   - name: group
     summary: A set of entities and groups, with the policies that it grants them.
     fields:
@@ -417,7 +417,7 @@ objects:
       modify_index: (integer) The number of its writes.
       creation_time: (time) The time of the creation.
       last_update_time: (time) The time of the last write.
-      namespace_id: (string) It is always `root`.
+      namespace_id: (string) The ID of the namespace, or `root`.
   - name: entity_info
     summary: An entity in a list.
     fields:

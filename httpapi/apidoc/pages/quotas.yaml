@@ -46,7 +46,8 @@ routes:
         makes it a prefix. A new quota without a path is global.
       role: Limits only the logins with this role at the login method in `path`. AppRole, JWT, OIDC,
         AWS, Kubernetes and certificates have roles.
-      inheritable: (compat) It has no effect, because Grove has no namespaces.
+      inheritable: (compat) It has no effect. A quota without a path applies in all namespaces, and any other
+        only in the root namespace.
       rate: (required; type number) The requests that each group may make in an interval. A fraction
         is rounded, and at least one request is admitted.
       interval: (default 1s) The length of an interval, at most 366 days.
@@ -91,7 +92,8 @@ routes:
         prefix. A new quota without a path is global.
       role: Limits only the tokens of logins with this role at the login method in `path`. AppRole, JWT,
         OIDC, AWS, Kubernetes and certificates have roles.
-      inheritable: (compat) It has no effect, because Grove has no namespaces.
+      inheritable: (compat) It has no effect. A quota without a path applies in all namespaces, and any other
+        only in the root namespace.
       max_leases: The limit of all service tokens and leases together. A quota needs this limit, the
         next one, or both.
       max_leases_per_entity: The limit of the service tokens and leases of each entity.

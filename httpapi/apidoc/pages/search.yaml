@@ -345,7 +345,8 @@ objects:
         `token.binding_refused`, `lease.issued`, `lease.renewed`,
         `lease.revoking`, `lease.failed`, `lease.parked`, `lease.revoked`, `certificate.issued`,
         `certificate.revoked`, `policy.changed`,
-        `budget.low`, `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded`, `incident.changed` and
+        `budget.low`, `budget.exhausted`, `budget.changed`, `quota.changed`, `quota.exceeded`, `incident.changed`,
+        `namespace.changed` and
         `leader.changed`.
       token: (object; optional) The token that the event concerns, with its `accessor`, its
         `parent`, the main fields of a lookup, and its `entity_id`, `owner` and `groups`. It has

@@ -293,6 +293,8 @@ objects:
       path: (string) The source path, at which the token was created, such as
         `auth/userpass/login/amy`.
       role: (string; optional) The token role that created it.
+      namespace_path: (string; optional) The path of its [namespace](../namespaces.md), unless that is the
+        root namespace.
       creators: (list of string; optional) The IDs of further entities for which the token
         [counts](../creators.md). It stops with each of them.
       issuers: (list of string; optional) The IDs of the entities that have

@@ -1,0 +1,93 @@
+title: Namespaces
+summary: Create, lock and delete the namespaces below that of the request.
+intro: |
+  The [guide to namespaces](../namespaces.md) explains how a request names its namespace, and what works
+  inside one.
+objects:
+  - name: namespace
+    summary: A namespace.
+    fields:
+      id: (string) The ID, which no other namespace ever gets.
+      path: (string) The path from the root namespace, with a final slash.
+      custom_metadata: (map of string) The texts that describe the namespace.
+      locked: (boolean) Whether the namespace has a lock of its own.
+      tainted: (boolean) It is always false, because a deletion takes effect at once.
+routes:
+  - route: POST sys/namespaces/{path}
+    summary: Creates a child namespace, or replaces its metadata.
+    description: A warning names the policies of the ancestors whose patterns grant access in a new namespace.
+    parameters:
+      path: (example red) The name of the child, without a slash.
+      custom_metadata: Texts that describe the namespace, at most 16 KiB.
+      seal: (compat) It must be empty, because a namespace has no seal of its own.
+    data:
+      +: namespace
+    errors:
+      400: The name is invalid or reserved, or a mount has that path.
+    example: {custom_metadata: {owner: amy}}
+
+  - route: PATCH sys/namespaces/{path}
+    summary: Changes some of the metadata of a child namespace.
+    parameters:
+      path: (example red) The name of the child.
+      custom_metadata: (required) The keys to set. The value null removes a key.
+    data:
+      +: namespace
+    example: {custom_metadata: {channel: red-team}}
+
+  - route: GET sys/namespaces/{path}
+    summary: Describes a child namespace.
+    parameters:
+      path: (example red) The name of the child.
+    data:
+      +: namespace
+
+  - route: LIST sys/namespaces
+    summary: Lists the child namespaces.
+    data:
+      keys: (list of string) The names, each with a final slash.
+      key_info: (map of namespace) The namespace for each key.
+
+  - route: POST sys/namespaces/api-lock/lock/{path}
+    summary: Locks a namespace below that of the request.
+    description: All requests to it and to the namespaces below it then get 423, and so do their tokens.
+    parameters:
+      path: (example red) The path of the namespace, from that of the request.
+    data:
+      unlock_key: (string) The key that opens this lock. It is shown only once.
+    errors:
+      400: The namespace does not exist, or is locked already.
+
+  - route: POST sys/namespaces/api-lock/unlock/{path}
+    summary: Unlocks a namespace below that of the request.
+    parameters:
+      path: (example red) The path of the namespace, from that of the request.
+      unlock_key: The key of the lock. A token of a parent namespace with `sudo` on this path may omit it.
+    errors:
+      400: The key is wrong, the namespace is not locked, or a namespace above it is locked.
+    example: {unlock_key: <unlock_key>}
+
+  - route: POST sys/namespaces/api-lock/lock
+    summary: Locks the namespace of the request.
+    data:
+      unlock_key: (string) The key that opens this lock. It is shown only once.
+    errors:
+      400: The request is for the root namespace.
+
+  - route: POST sys/namespaces/api-lock/unlock
+    summary: Unlocks the namespace of the request.
+    description: This is the only request that a locked namespace serves.
+    parameters:
+      unlock_key: The key of the lock. A token of a parent namespace with `sudo` on this path may omit it.
+    errors:
+      400: The key is wrong, or the namespace is not locked.
+
+  - route: DELETE sys/namespaces/{path}
+    summary: Deletes a child namespace with all its content.
+    description: Its tokens and leases end at once, and its name is free again. A missing namespace is no error.
+    parameters:
+      path: (example red) The name of the child.
+    data:
+      status: (string) It is always `deleted`.
+    errors:
+      400: The namespace has children.
