@@ -83,6 +83,9 @@ func namespaceInHeader(h http.Header) (path string, err error) {
 		if value = strings.Trim(value, "/ "); value == string(namespace.Root) {
 			value = ""
 		}
+		if len(value) > namespace.MaxDepth*(namespace.MaxName+1) {
+			return "", apierror.BadRequest("%s is longer than the path of any namespace", namespaceHeader)
+		}
 		if i > 0 && value != path {
 			return "", apierror.BadRequest("%s is sent with different values, and nothing was done", namespaceHeader)
 		}

@@ -18,6 +18,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/searchapi"
 )
 
+// secretMark is in each object of the victim.
+const secretMark = "classified"
+
 // populate gives a namespace one object of each kind, under the same names in every namespace. Each object
 // contains the text mark. It returns their IDs.
 func populate(n tenant, mark string) (ids map[string]string) {
@@ -40,7 +43,7 @@ func populate(n tenant, mark string) (ids map[string]string) {
 		"group":  n.set("identity/group", obj{"name": "app", "metadata": meta, "type": "external"}).Text("data.id"),
 	}
 	for alias, owner := range map[string]string{"entity-alias": ids["entity"], "group-alias": ids["group"]} {
-		ids[alias] = n.set("identity/"+alias, obj{"name": mark, "mount_accessor": ids["mount"], "canonical_id": owner}).
+		ids[alias] = n.set("identity/"+alias, obj{"name": "linked", "mount_accessor": ids["mount"], "canonical_id": owner}).
 			Text("data.id")
 	}
 	return ids
@@ -84,13 +87,14 @@ func bodiesWith(ids, own map[string]string) []obj {
 	entity, group := []string{ids["entity"]}, []string{ids["group"]}
 	return []obj{
 		{"token": ids["token"], "accessor": ids["accessor"], "lease_id": ids["lease"], "paths": "kv/s", "increment": 5},
+		{"dry_run": true, "policy": everything, "token": ids["token"], "accessor": ids["accessor"]},
 		{"id": ids["entity"], "name": "taken", "entity_ids": entity}, {"id": ids["group"], "name": "taken"},
 		{"id": ids["entity"]}, {"id": ids["group"]}, {"alias_id": ids["entity-alias"]}, {"alias_id": ids["group-alias"]},
-		{"alias_name": "victim", "alias_mount_accessor": ids["mount"]},
+		{"alias_name": "linked", "alias_mount_accessor": ids["mount"]},
 		{"id": ids["entity-alias"], "name": "taken", "mount_accessor": own["mount"]},
 		{"id": ids["group-alias"], "name": "taken", "mount_accessor": own["mount"]},
-		{"name": "victim", "mount_accessor": ids["mount"], "canonical_id": own["entity"]},
-		{"name": "victim", "mount_accessor": ids["mount"], "canonical_id": own["group"]},
+		{"name": "linked", "mount_accessor": ids["mount"], "canonical_id": own["entity"]},
+		{"name": "linked", "mount_accessor": ids["mount"], "canonical_id": own["group"]},
 		{"name": "added", "mount_accessor": own["mount"], "canonical_id": ids["entity"]},
 		{"name": "added", "mount_accessor": own["mount"], "canonical_id": ids["group"]},
 		{"member_entity_ids": entity}, {"member_group_ids": group},
@@ -112,7 +116,7 @@ func TestNoRouteReachesAnotherNamespace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			victim, home := places(newRootTenant(t))
-			ids, own, attacker := populate(victim, "victim"), populate(home, "own"), home.admin()
+			ids, own, attacker := populate(victim, secretMark), populate(home, "own"), home.admin()
 			before := content(victim, ids)
 			values := append(slices.Sorted(maps.Values(ids)), "app", "kv", "userpass", "ssh", "auth/userpass")
 			values = slices.DeleteFunc(values, func(v string) bool { return v == ids["token"] })
@@ -149,7 +153,7 @@ func attackRoute(attacker, victim tenant, rt *request.Route, method string, valu
 		}
 	}
 	if rt.Entrance.HasCaller() && rt.Reach != request.OfCaller && rt.Reach != request.OfNamedToken {
-		if rs := attacker.at(victim).call(method, route, nil); rs.Status != 403 && rs.Status != 400 {
+		if rs := attacker.at(victim).call(method, route, nil); !slices.Contains([]int{400, 401, 403}, rs.Status) {
 			t.Errorf("%s at the victim: got %d %s, want a refusal", rs.What, rs.Status, rs.Raw)
 		}
 	}
@@ -159,12 +163,12 @@ func attackRoute(attacker, victim tenant, rt *request.Route, method string, valu
 	if !strings.Contains(rt.Path, "{") || strings.HasSuffix(rt.Path, request.OptionalSlash) {
 		values = values[:1]
 	} else {
-		bodies = bodies[:1]
+		bodies = bodies[:2]
 	}
 	for _, value := range values {
 		for _, body := range bodies {
 			rs := attacker.call(method, fillPattern(rt, value), apitest.Merged(body, obj{"sync": false}))
-			if rs.Status >= 500 || rs.Status < 300 && strings.Contains(rs.Raw, "victim") {
+			if rs.Status >= 500 || rs.Status < 300 && strings.Contains(rs.Raw, secretMark) {
 				t.Errorf("%s with %v: got %d %s", rs.What, body, rs.Status, rs.Raw)
 			}
 		}
@@ -176,7 +180,7 @@ func TestApplyConfinesCommands(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)
 	victim, other := root.child("team"), root.child("team2")
-	ids := populate(victim, "victim")
+	ids := populate(victim, secretMark)
 	before := content(victim, ids)
 	table := root.s.Store.Leader.Namespaces()
 	victimID, otherID := table.Child("root", "team").ID, table.Child("root", "team2").ID

@@ -300,6 +300,23 @@ func (n tenant) withLeases() tenant {
 	return n
 }
 
+func TestFiltersTellEqualNamesApart(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	holders := []tenant{root.admin(), root.child("red").admin(), root.child("blue").admin()}
+	red := namespace.ID(root.get("sys/namespaces/red").Text("data.id"))
+	for selected, name := range []string{"admin", red.Key("admin")} {
+		filter := obj{"filter": fmt.Sprintf("%q in policies", name)}
+		root.set("sys/grove/locks/admins", filter)
+		for i, n := range holders {
+			if status := n.get("auth/token/lookup-self").Status; (status == 403) != (i == selected) {
+				t.Errorf("lock of %s: the token of %q gets %d", name, n.path, status)
+			}
+		}
+		root.post("sys/grove/tokens/revoke", apitest.Merged(filter, obj{"dry_run": true})).Want(200).Is("data.tokens", 1)
+	}
+}
+
 func TestDeletionLeavesNothing(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)
@@ -337,6 +354,7 @@ func TestAuditRecordsNameTheNamespace(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewAuditedServer(t)
 	s.RaiseClusterVersion()
+	s.Enable("f", s.File)
 	root := tenant{s: s.Server, token: apitest.RootID}
 	admin := root.child("team").admin()
 	id := root.get("sys/namespaces/team").Text("data.id")

@@ -20,7 +20,7 @@ func TestUnprintablePaths(t *testing.T) {
 func TestOtherNamespaces(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t)
-	for name, status := range map[string]int{"": 200, "/": 200, "root": 200, "root/": 200, "team-a": 400, "root/a": 400} {
+	for name, status := range map[string]int{"": 200, "/": 200, "root": 200, "root/": 200, "team-a": 404, "root/a": 404} {
 		s.Call("POST", rootID, "auth/token/create", obj{"ttl": "1m"}, "X-Vault-Namespace", name).Want(status)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"regexp"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -38,6 +39,8 @@ type Condition struct {
 	// See Filter.Bounded.
 	limit     int
 	undecided bool
+
+	home namespace.ID // see Concerns
 }
 
 // ReadsRealEnd reports whether the condition compares the earliest deadline of a token and its

@@ -47,9 +47,9 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 	case Path:
 		return c.MatchText(rec.Path)
 	case Policies:
-		return t.matchPolicies(c)
+		return c.Concerns(rec.Path) && t.matchPolicies(c)
 	case Role:
-		return c.MatchText(rec.Role)
+		return c.Concerns(rec.Path) && c.MatchText(rec.Role)
 	case MetaValue:
 		if value, present := rec.Meta[c.Key]; present {
 			return t.matchName(c, value)

@@ -130,7 +130,7 @@ func (s *Subject) satisfies(c *filter.Condition) bool {
 	case filter.Owner, filter.Group, filter.Issuer:
 		return c.MatchLogin(env.Owners, f.properties.at(n.properties).decodeLogin())
 	default:
-		return f.properties.at(n.properties).satisfies(c, c.MatchText)
+		return c.Concerns(f.paths.at(n.path).name) && f.properties.at(n.properties).satisfies(c, c.MatchText)
 	}
 }
 

@@ -288,7 +288,13 @@ func (m *matcher) compileInterned(c *filter.Condition) blockTest {
 			})
 		}
 	}
-	return m.compileProperties(c, func(p *properties) bool { return p.satisfies(c, match) })
+	test := m.compileProperties(c, func(p *properties) bool { return p.satisfies(c, match) })
+	if !c.ReadsRuleName() {
+		return test
+	}
+	return func(b block, open uint64) uint64 {
+		return b.where(test(b, open), func(_ Ref, n *node) bool { return c.Concerns(m.view.paths.at(n.path).name) })
+	}
 }
 
 // screenLabels adds the properties that certainly lack one of the labels to rejected. It reads the

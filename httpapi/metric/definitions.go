@@ -548,8 +548,9 @@ var definitions = [numberOfIDs]Definition{
 	},
 	GateRefusals: {
 		Name: "grove_gate_refusals_total", Type: Counter, Labels: []string{"gate"},
-		Help:    "Requests to this node that a gate of the admission has refused.",
-		Details: "The gates are token, wrapping, address, binding, audience, entity, lock, clock, policy, rate and budget.",
+		Help: "Requests to this node that a gate of the admission has refused.",
+		Details: "The gates are token, namespace, wrapping, address, binding, audience, entity, lock, clock, policy, " +
+			"rate and budget.",
 	},
 	RateQuotaRefusals: {
 		Name: "grove_rate_quota_refusals_total", Type: Counter, Labels: []string{"quota"},

@@ -102,7 +102,7 @@ func (c *Transact) Conflicts(m *Machine) bool {
 
 func (c *Transact) Growth(m *Machine) Growth {
 	if c.Login != nil {
-		return m.Rules.GrowthOfHolder(func(match func(string) bool) bool {
+		return m.GrowthOfHolder(func(match func(string) bool) bool {
 			return slices.ContainsFunc(c.Login.Token.Policies, match)
 		})
 	}

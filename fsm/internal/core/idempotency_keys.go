@@ -72,7 +72,7 @@ func (c *Once) Growth(m *Machine) Growth {
 		return NoGrowth
 	}
 	if t := TraitsOf(c.command); t.RevokesOthers || t.RelievesBudget {
-		return max(RevocationGrowth, m.Rules.GrowthOfHolder(m.Tokens.Forest.Token(ref).AnyPolicy))
+		return max(RevocationGrowth, m.GrowthOfHolder(m.Tokens.Forest.Token(ref).AnyPolicy))
 	}
 	return keyGrowth
 }

@@ -1,6 +1,9 @@
 package core
 
-import "github.com/tokengrove/grove/fsm/policy"
+import (
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/policy"
+)
 
 // Growth classifies what a command adds to the state, and so how long a full budget admits it. Each
 // class above OrdinaryGrowth has one more step of reserve, which the classes below cannot use up.
@@ -33,9 +36,12 @@ func replacing(before, after int) Growth {
 	return OrdinaryGrowth
 }
 
-// GrowthOfHolder returns the reserve that the policies of a token give it for making room.
-func (r *Rules) GrowthOfHolder(anyPolicy func(match func(name string) bool) bool) Growth {
-	switch {
+// GrowthOfHolder returns the reserve that the policies of a token give it for making room. The reserve is
+// for the root namespace alone, because any team could write such policies.
+func (m *Machine) GrowthOfHolder(anyPolicy func(match func(name string) bool) bool) Growth {
+	switch r := &m.Rules; {
+	case m.Namespaces.Acting() != namespace.Root:
+		return OrdinaryGrowth
 	case anyPolicy(r.isAdministrative):
 		return rescueGrowth
 	case anyPolicy(r.revokesTokens):

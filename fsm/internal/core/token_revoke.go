@@ -28,7 +28,8 @@ func (c *RevokeToken) Apply(m *Machine, x *ApplyContext) Result {
 		m.Dedup.Answers.DropDeadCaller(ended.Token, ended.Accessor)
 		m.Tokens.Receipts.Revoke(ended.Token, ended.Accessor)
 		for _, hook := range m.Hooks.RevokingUnknown {
-			hook(m, ended)
+			// scope: an undo must see the name of a token that is gone, and an adoption ignores other namespaces.
+			hook(m, c.Target)
 		}
 		return Result{}
 	}

@@ -1,6 +1,8 @@
 package view
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -166,7 +168,10 @@ func (v Scope) ProvenOwner(l token.Login) core.Owner { return loginmfa.ProvenOwn
 
 // Prunable returns those of ids that are implicit and have had no login since before.
 func (v Scope) Prunable(ids []identity.ID, before token.Instant) []identity.ID {
-	return entity.Prunable(v.m, ids, before)
+	return slices.DeleteFunc(entity.Prunable(v.m, ids, before), func(id identity.ID) bool {
+		_, own := v.Identities().Entity(id)
+		return !own
+	})
 }
 
 // UnprovenGroups returns the names of the groups of an entity that grant nothing to a token without a proof
@@ -176,7 +181,7 @@ func (v Scope) UnprovenGroups(entity string) []string { return loginmfa.Unproven
 // WithholdGroups takes from e the groups that grant nothing to a token with that proof, and reports whether
 // there were any.
 func (v Scope) WithholdGroups(e *identity.Entity, packed token.PackedProof) bool {
-	return seesRoot(v.in) && loginmfa.WithholdGroups(v.m, e, packed)
+	return loginmfa.WithholdGroups(v.m, e, packed)
 }
 
 // MFA returns the state of multi-factor authentication.

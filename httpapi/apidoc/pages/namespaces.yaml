@@ -73,6 +73,7 @@ routes:
       unlock_key: (string) The key that opens this lock. It is shown only once.
     errors:
       400: The request is for the root namespace.
+    headers: {X-Vault-Namespace: red}
 
   - route: POST sys/namespaces/api-lock/unlock
     summary: Unlocks the namespace of the request.
@@ -81,6 +82,8 @@ routes:
       unlock_key: The key of the lock. A token of a parent namespace with `sudo` on this path may omit it.
     errors:
       400: The key is wrong, or the namespace is not locked.
+    headers: {X-Vault-Namespace: red}
+    example: {unlock_key: <unlock_key>}
 
   - route: DELETE sys/namespaces/{path}
     summary: Deletes a child namespace with all its content.

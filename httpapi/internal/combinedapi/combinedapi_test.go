@@ -151,8 +151,8 @@ func TestHeadersHoldForEachPart(t *testing.T) {
 	if r, _ := send(s, create, apitest.WrapHeader, "1m"); partOf(r, 0).At("body.wrap_info") == nil {
 		t.Errorf("got %s, want a wrapped token", r.Raw)
 	}
-	if _, got := send(s, create, "X-Vault-Namespace", "team"); got[0] != 400 {
-		t.Errorf("got the status %d in another namespace, want 400", got[0])
+	if _, got := send(s, create, "X-Vault-Namespace", "team"); got[0] != 404 {
+		t.Errorf("got the status %d in an unknown namespace, want 404", got[0])
 	}
 }
 

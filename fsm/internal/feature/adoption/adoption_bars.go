@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -24,7 +25,7 @@ func cutoffKey(kind, name string) token.Accessor {
 
 // cutOff follows the end of a login method at its path.
 func cutOff(m *core.Machine, mt mount.Mount, _ string) {
-	if mt.Auth() && holdsAdoption(m) {
+	if mt.Auth() && namespace.Root.Owns(mt.Path) && holdsAdoption(m) {
 		Of(m).put(Adoption{Accessor: cutoffKey(mt.Type, mt.Path), Deadline: m.Meta.At})
 	}
 }

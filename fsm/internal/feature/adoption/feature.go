@@ -5,6 +5,7 @@ package adoption
 import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // The kinds of the commands; see core.Kind.
@@ -22,10 +23,20 @@ var Feature = core.Feature{
 		h.HoldToken.Add(holdSuspect)
 		h.LimitRenewal.Add(limitRenewal)
 		h.RevokingToken.Add(oweIfAdopted)
-		h.RevokingUnknown.Add(barTarget)
-		h.RevokingUnknown.Add(oweUnknown)
-		h.RevokingMatches.Add(barMatching)
+		h.RevokingUnknown.Add(inRootNamespace(barTarget))
+		h.RevokingUnknown.Add(inRootNamespace(oweUnknown))
+		h.RevokingMatches.Add(inRootNamespace(barMatching))
 		h.MountLeft.Add(cutOff)
 		h.MomentMerged.Add(restore.With(cutOffRemovedMounts))
 	},
+}
+
+// inRootNamespace keeps the revocations of other namespaces from a hook. Tokens are adopted only into the root
+// namespace, so no team may bar them, or have them revoked at the old server.
+func inRootNamespace[T any](hook func(*core.Machine, T)) func(*core.Machine, T) {
+	return func(m *core.Machine, revoked T) {
+		if m.Namespaces.Acting() == namespace.Root {
+			hook(m, revoked)
+		}
+	}
 }

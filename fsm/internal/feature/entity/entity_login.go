@@ -30,7 +30,7 @@ func (c *EntityLogin) Conflicts(m *core.Machine) bool { return c.Transact.Confli
 
 // Growth gives an administrator the same reserve by the policies of a group as by the token's own.
 func (c *EntityLogin) Growth(m *core.Machine) core.Growth {
-	byIdentity := m.Rules.GrowthOfHolder(func(match func(string) bool) bool {
+	byIdentity := m.GrowthOfHolder(func(match func(string) bool) bool {
 		return slices.ContainsFunc(c.Claim.Policies, match)
 	})
 	switch own := c.Transact.Growth(m); {
