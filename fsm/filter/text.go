@@ -17,8 +17,9 @@ var loginNameKeys = []string{"username", "role", "role_name", "cert_name"}
 // in the names of policies, and in those of the users and roles of login methods. It respects it in
 // mounts, token roles and all other metadata.
 func (c *Condition) prepareNames() {
-	if c.ReadsRuleName() && c.Operator == Equal {
-		c.home, c.Value = namespace.Split(c.Value)
+	isWholeName := c.Field == Policies && c.Operator == Contains || c.Field == Role && c.Operator == Equal
+	if home, name := namespace.Split(c.Value); isWholeName && name != "" {
+		c.home, c.Value = home, name
 	}
 	c.lower = strings.ToLower(c.Value)
 	c.namesLogin = c.Field == DisplayName || c.Field == MetaValue && slices.Contains(loginNameKeys, c.Key)
