@@ -325,7 +325,7 @@ func TestOrderOfGates(t *testing.T) {
 	for gate := range request.Gates {
 		names = append(names, gate.String())
 	}
-	if got, want := strings.Join(names, " "), "token wrapping address binding audience entity lock clock policy rate budget"; got != want {
+	if got, want := strings.Join(names, " "), "token namespace wrapping address binding audience entity lock clock policy rate budget"; got != want {
 		t.Fatalf("the gates are %q, want %q", got, want)
 	}
 	// Each further defect is one that an earlier gate refuses.

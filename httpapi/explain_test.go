@@ -15,7 +15,7 @@ func TestExplainAgreesWithEveryRoute(t *testing.T) {
 	t.Parallel()
 	s, names := accessServer(t)
 	weak, strong := s.Token(obj{"policies": arr{"default"}}), s.TokenWithPolicy(apitest.EverythingButSudo)
-	capabilities := map[string]string{"GET": "read", "HEAD": "read", "POST": "update", "DELETE": "delete", "LIST": "list"}
+	capabilities := map[string]string{"GET": "read", "HEAD": "read", "POST": "update", "PATCH": "patch", "DELETE": "delete", "LIST": "list"}
 	for _, tc := range accesses {
 		method, path, _ := strings.Cut(names.Replace(tc.request), " ")
 		path, _, _ = strings.Cut(path, "?")

@@ -45,7 +45,7 @@ func TestUnservedPathsDoNotLookEmpty(t *testing.T) {
 		s.Get(s.Token(obj{"policies": "default"}), path).Want(403)
 	}
 	s.Get(rootID, "sys/rekey/backup").Refused(400, "no backed-up keys")
-	for _, path := range []string{"sys/pluginsx", "sys/namespaces", "identity/unknown", "auth/apps/cel/role"} {
+	for _, path := range []string{"sys/pluginsx", "sys/license/status", "identity/unknown", "auth/apps/cel/role"} {
 		s.Get(rootID, path).Refused(404, "* unsupported path\n")
 	}
 }

@@ -337,5 +337,5 @@ func TestInheritableHasNoEffect(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewServer(t)
 	s.RaiseClusterVersion()
-	s.Post(rootID, "sys/quotas/rate-limit/q", obj{"rate": 1000, "inheritable": false}).Want(204).Advises("no namespaces")
+	s.Post(rootID, "sys/quotas/rate-limit/q", obj{"rate": 1000, "inheritable": false}).Want(204).Advises("other namespaces")
 }

@@ -540,8 +540,12 @@ func TestAccess(t *testing.T) {
 	start := s.Store.Index
 	for _, tc := range accesses {
 		method, path, _ := strings.Cut(names.Replace(tc.request), " ")
+		var headers []string
+		if method == "PATCH" {
+			headers = []string{"Content-Type", "application/merge-patch+json"}
+		}
 		for i, want := range []int{tc.none, tc.byDefault, tc.most} {
-			if got := s.Call(method, callers[i].id, path, names.Replace(tc.body)); got.Status != want {
+			if got := s.Call(method, callers[i].id, path, names.Replace(tc.body), headers...); got.Status != want {
 				t.Errorf("%s by %s: %d %s, want %d", tc.request, callers[i].name, got.Status, strings.TrimSpace(got.Raw), want)
 			}
 			if s.Store.Index != start {

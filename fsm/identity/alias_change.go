@@ -24,7 +24,7 @@ type AliasChange struct {
 	// NewID, if set, replaces the ID of an existing alias. It is used since cluster version 7.
 	NewID ID `cbor:"9,keyasint,omitzero"`
 
-	home homePrefix
+	home homePrefix `cbor:"-"`
 }
 
 // Check validates the fields, without regard to the state.

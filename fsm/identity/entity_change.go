@@ -18,7 +18,7 @@ type EntityChange struct {
 	Metadata *map[string]string `cbor:"5,keyasint,omitzero"`
 	Disabled *bool              `cbor:"6,keyasint,omitzero"`
 
-	home homePrefix
+	home homePrefix `cbor:"-"`
 }
 
 // Check validates the fields, without regard to the state.

@@ -21,7 +21,7 @@ type GroupAliasChange struct {
 	// NewID, if set, replaces the ID of an existing alias. It is used since cluster version 7.
 	NewID ID `cbor:"8,keyasint,omitzero"`
 
-	home homePrefix
+	home homePrefix `cbor:"-"`
 }
 
 // Check validates the fields, without regard to the state.

@@ -20,7 +20,7 @@ type GroupChange struct {
 	Members   *[]ID              `cbor:"7,keyasint,omitzero"`
 	Subgroups *[]ID              `cbor:"8,keyasint,omitzero"`
 
-	home homePrefix
+	home homePrefix `cbor:"-"`
 }
 
 // Check validates the fields, without regard to the state.

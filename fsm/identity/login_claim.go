@@ -36,7 +36,7 @@ type Claim struct {
 	NewAlias ID       `cbor:"6,keyasint,omitzero"`
 	Policies []string `cbor:"7,keyasint,omitempty"` // Store.Policies after the login
 
-	home homePrefix
+	home homePrefix `cbor:"-"`
 }
 
 // Check validates the fields, without regard to the state.

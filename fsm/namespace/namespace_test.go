@@ -3,6 +3,7 @@ package namespace
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -12,7 +13,7 @@ const red, blue ID = "00000000000000aa", "00000000000000bb"
 
 // FuzzKeys verifies that no name leads into another namespace.
 func FuzzKeys(f *testing.F) {
-	for _, name := range []string{"", "app", "../x/app", "/", Mark, blue.Key("app"), Mark + "root/app"} {
+	for _, name := range []string{"", "app", "../x/app", "/", Mark, blue.Key("app"), Mark + "root/app", Mark + string(red)} {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
@@ -24,6 +25,12 @@ func FuzzKeys(f *testing.F) {
 		}
 		if key := Root.Key(name); red.Owns(key) || blue.Owns(key) {
 			t.Errorf("the root namespace's name %q has the key %q of another one", name, key)
+		}
+		if prefix := name; Root.Qualify(&prefix) && prefix != "" && strings.HasPrefix(red.Key("a"), prefix+"/") {
+			t.Errorf("the root namespace may revoke the prefix %q, which covers another one", name)
+		}
+		if key := red.Key(name); strings.HasPrefix(blue.Key("a"), key) || strings.HasPrefix(key, blue.Prefix()) {
+			t.Errorf("a scan at %q meets the keys of another namespace", key)
 		}
 		if kept := name; Root.Qualify(&kept) && (kept != name || Of(kept) != Root) {
 			t.Errorf("the root namespace may store %q as %q", name, kept)

@@ -41,8 +41,8 @@ type Namespace struct {
 	Deleted bool `cbor:"6,keyasint,omitempty"`
 }
 
-// Locked reports whether the namespace has a lock of its own.
-func (n *Namespace) Locked() bool { return n.Lock != KeyDigest{} }
+// HasLock reports whether the namespace has a lock of its own.
+func (n *Namespace) HasLock() bool { return n.Lock != KeyDigest{} }
 
 // Name returns the last segment of the path.
 func (n *Namespace) Name() string {
@@ -147,7 +147,7 @@ func (t Table) Reaches(outer, inner ID) bool {
 // LockOver returns the outermost locked namespace among n and its ancestors, or nil.
 func (t Table) LockOver(n *Namespace) (locked *Namespace) {
 	for ; n != nil && n.ID != Root; n = t.Get(n.Parent) {
-		if n.Locked() {
+		if n.HasLock() {
 			locked = n
 		}
 	}

@@ -53,7 +53,7 @@ func (c *C) Apply(m *core.Machine, x *core.ApplyContext) {
 		{"raw lookup", "m.Tokens.FindLive(c.Target)", true},
 		{"resolver", "x.ResolveToken(m, c.Target)", false},
 		{"raw lookup after the resolver", "x.ResolveToken(m, c.Target)\nm.Tokens.Forest.Find(c.Target.Token)", true},
-		{"result of the resolver", "m.Tokens.Forest.Find(x.ResolveEndedToken(c.Target).Token)", false},
+		{"result of the resolver", "m.Tokens.Forest.Find(x.ResolveEndedToken(m, c.Target).Token)", false},
 		{"through a variable and a function", "for _, a := range c.Others {\nfind(m, a)\n}", true},
 		{"through a closure", "_ = slices.IndexFunc(c.Others, func(a token.Accessor) bool { return find(m, a) })", true},
 		{"through a literal", "m.Tokens.FindLive(core.Target{Accessor: c.Others[0]})", true},

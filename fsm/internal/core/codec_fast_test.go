@@ -23,7 +23,9 @@ func randomize(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			randomize(v.Field(i), r)
+			if v.Type().Field(i).Tag.Get("cbor") != "-" {
+				randomize(v.Field(i), r)
+			}
 		}
 	case reflect.String:
 		v.SetString(randomText(r))

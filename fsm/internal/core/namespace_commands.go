@@ -148,7 +148,7 @@ func (c *LockNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	if locked := m.Namespaces.Table.LockOver(&n); locked != nil {
 		return Refuse(Invalid, refusal.NamespaceLocked, locked.Path)
 	}
-	if n.Lock = c.Key; !n.Locked() {
+	if n.Lock = c.Key; !n.HasLock() {
 		return Refuse(Invalid, refusal.IncompleteNamespace)
 	}
 	return m.putNamespace(n, "locked")

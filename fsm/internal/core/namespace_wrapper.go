@@ -72,6 +72,8 @@ func (c *InNamespace) AfterDecode(decode InnerDecoder) (err error) {
 
 // Apply is stale if the namespace is locked or deleted, so the proposer refuses the request as it does
 // any later one. Only the command that opens a namespace's own lock passes that.
+//
+// scope: the ID is that of the scope itself.
 func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	n := m.Namespaces.Table.Get(c.ID)
 	if n == nil {

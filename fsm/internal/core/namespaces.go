@@ -113,14 +113,14 @@ func (ns *Namespaces) Merge(mg *RestoreMerge) {
 		kept := *n
 		kept.Lock = present.Lock
 		ns.Table = ns.Table.Put(kept)
-		if kept.Locked() {
+		if kept.HasLock() {
 			mg.Kept.Add("namespace_lock", RestoreKeeps, n.Path)
 		}
 	}
 }
 
 // RowNamespace is the kind of the snapshot rows of namespaces.
-const RowNamespace RowKind = 250
+const RowNamespace RowKind = 249
 
 func (ns *Namespaces) RowTypes(*Restorer) []RowType {
 	return []RowType{NewRowType(RowNamespace, "namespaces", func(n namespace.Namespace) error {

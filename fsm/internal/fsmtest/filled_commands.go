@@ -155,6 +155,12 @@ func Filled(k core.Kind) core.Command {
 			panic(err)
 		}
 		return c
+	case core.KindInNamespace:
+		c, err := Registry.NewInNamespace(NamespaceID(1), Filled(core.KindDeleteRole))
+		if err != nil {
+			panic(err)
+		}
+		return c
 	case core.KindForRequest:
 		c, err := core.NewForRequest("request", Filled(core.KindRevokePrefix))
 		if err != nil {

@@ -3,7 +3,6 @@ package fsmtest
 import (
 	"fmt"
 
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -25,7 +24,7 @@ func NewNamespace(n int) *core.CreateNamespace {
 // InNamespace returns c as the command of a request to a namespace.
 func (f *Fixture) InNamespace(id namespace.ID, c core.Command) core.Command {
 	f.Helper()
-	confined, err := fsm.NewInNamespace(id, c)
+	confined, err := Registry.NewInNamespace(id, c)
 	if err != nil {
 		f.Fatal(err)
 	}

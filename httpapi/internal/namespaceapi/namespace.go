@@ -37,7 +37,7 @@ func describe(n *namespace.Namespace) map[string]any {
 		metadata = map[string]string{}
 	}
 	return map[string]any{
-		"id": n.ID, "path": n.Path, "custom_metadata": metadata, "locked": n.Locked(), "tainted": false,
+		"id": n.ID, "path": n.Path, "custom_metadata": metadata, "locked": n.HasLock(), "tainted": false,
 	}
 }
 
