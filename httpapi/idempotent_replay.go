@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -43,8 +44,9 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	var sender *request.InspectedToken
 	k := rq.Idempotency
 	rq.Scope().View(rq.ReadClock)
-	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Namespace.ID.Key(rq.Input.Path), Data: rq.Input.Data}
-	if x := rq.Input.Exchange; x != nil { // its scope and its actor are not among the fields
+	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Path, Data: rq.Input.Data}
+	in.Path = cmp.Or(rq.Input.Namespace, rq.Namespace).ID.Key(in.Path) // an exchange makes its own Input
+	if x := rq.Input.Exchange; x != nil {                              // its scope and its actor are not among the fields
 		in.Path += fmt.Sprintf("?%x", x.Constraints.Pack())
 	}
 	if err := k.DeriveKeys(rq.Input.Token, rq.State.Cluster.Salt, in); err != nil {

@@ -31,12 +31,12 @@ func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 	path, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
 	named, err := namespaceInHeader(r.Header)
 	switch {
-	case err != nil:
-		return nil, err
-	case named == "" && (!isAPI || strings.HasPrefix(path, "auth/") || strings.HasPrefix(path, "sys/")):
+	case err == nil && named == "" && (!isAPI || strings.HasPrefix(path, "auth/") || strings.HasPrefix(path, "sys/")):
 		return r, nil
 	case path == combinedapi.Path, path == "sys/health", path == "sys/seal-status", path == "sys/leader":
 		return r, nil // each part resolves the header itself, and a sealed node must tell its status
+	case err != nil:
+		return nil, err
 	}
 	table := ro.namespaces()
 	n := table.Find(namespace.RootNamespace(), named)

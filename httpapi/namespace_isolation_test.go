@@ -145,7 +145,7 @@ func attackRoute(attacker, victim tenant, rt *request.Route, method string, valu
 		return // they tell the status of the node to anyone
 	}
 	if rt.Reach == request.RootOnly {
-		if rs := attacker.call(method, route, nil); rs.Status != 400 && rs.Status != 404 {
+		if rs := attacker.call(method, route, nil); !slices.Contains([]int{400, 404, 405}, rs.Status) {
 			t.Errorf("%s: got %d %s, want a refusal outside of the root namespace", rs.What, rs.Status, rs.Raw)
 		}
 		if !rt.Entrance.HasCaller() {

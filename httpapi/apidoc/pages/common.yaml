@@ -31,6 +31,7 @@ pages:
   - archive
   - undo
   - point-in-time
+  - namespaces
   - quotas
   - migration
   - tools

@@ -33,6 +33,7 @@ routes:
       custom_metadata: (required) The keys to set. The value null removes a key.
     data:
       +: namespace
+    headers: {Content-Type: application/merge-patch+json}
     example: {custom_metadata: {channel: red-team}}
 
   - route: GET sys/namespaces/{path}
