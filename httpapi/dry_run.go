@@ -124,9 +124,6 @@ func (ro *router) dryRunHandler(op request.Operation) request.Handler {
 		if op.Preview != nil {
 			return inSlot(rq, op.Preview)
 		}
-		if err := rq.RequireRoot("the dry run of a revocation"); err != nil {
-			return nil, err
-		}
 		scope, err := op.DryRun(rq)
 		if err != nil {
 			return nil, err

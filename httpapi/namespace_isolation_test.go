@@ -42,6 +42,9 @@ func populate(n tenant, mark string) (ids map[string]string) {
 		"entity": n.set("identity/entity", obj{"name": "app", "metadata": meta}).Text("data.id"),
 		"group":  n.set("identity/group", obj{"name": "app", "metadata": meta, "type": "external"}).Text("data.id"),
 	}
+	ids["method"] = n.set("identity/mfa/method/totp", obj{"method_name": "app", "issuer": mark}).Text("data.method_id")
+	n.set("identity/mfa/method/totp/admin-generate", obj{"method_id": ids["method"], "entity_id": ids["entity"]})
+	n.set("identity/mfa/login-enforcement/app", obj{"mfa_method_ids": ids["method"], "identity_entity_ids": ids["entity"]})
 	for alias, owner := range map[string]string{"entity-alias": ids["entity"], "group-alias": ids["group"]} {
 		ids[alias] = n.set("identity/"+alias, obj{"name": "linked", "mount_accessor": ids["mount"], "canonical_id": owner}).
 			Text("data.id")
@@ -55,12 +58,13 @@ func content(n tenant, ids map[string]string) (shown []string) {
 	for _, route := range []string{
 		"sys/namespaces/app", "sys/mounts", "sys/auth", "kv/s", "sys/policies/acl/app", "auth/token/roles/app",
 		"auth/userpass/users/app", "identity/entity/name/app", "identity/group/name/app",
+		"identity/mfa/login-enforcement/app",
 	} {
 		add(n.get(route))
 	}
 	for _, route := range []string{
 		"auth/token/accessors", "auth/token/roles", "sys/policies/acl", "identity/entity/id", "identity/group/id",
-		"sys/leases/lookup/ssh/creds/r",
+		"sys/leases/lookup/ssh/creds/r", "identity/mfa/method", "identity/mfa/method/totp/" + ids["method"] + "/entities",
 	} {
 		add(n.call("LIST", route, nil))
 	}
@@ -88,6 +92,10 @@ func bodiesWith(ids, own map[string]string) []obj {
 	return []obj{
 		{"token": ids["token"], "accessor": ids["accessor"], "lease_id": ids["lease"], "paths": "kv/s", "increment": 5},
 		{"dry_run": true, "policy": everything, "token": ids["token"], "accessor": ids["accessor"]},
+		{"issuer": "taken", "mfa_method_ids": ids["method"], "auth_method_types": "userpass"},
+		{"mfa_method_ids": own["method"], "identity_group_ids": ids["group"], "auth_method_accessors": ids["mount"]},
+		{"method_id": ids["method"], "entity_id": ids["entity"]}, {"method_id": ids["method"], "entity_id": own["entity"]},
+		{"method_id": own["method"], "entity_id": ids["entity"]},
 		{"id": ids["entity"], "name": "taken", "entity_ids": entity}, {"id": ids["group"], "name": "taken"},
 		{"id": ids["entity"]}, {"id": ids["group"]}, {"alias_id": ids["entity-alias"]}, {"alias_id": ids["group-alias"]},
 		{"alias_name": "linked", "alias_mount_accessor": ids["mount"]},
@@ -163,7 +171,7 @@ func attackRoute(attacker, victim tenant, rt *request.Route, method string, valu
 	if !strings.Contains(rt.Path, "{") || strings.HasSuffix(rt.Path, request.OptionalSlash) {
 		values = values[:1]
 	} else {
-		bodies = bodies[:2]
+		bodies = bodies[:4]
 	}
 	for _, value := range values {
 		for _, body := range bodies {
@@ -199,6 +207,8 @@ func TestApplyConfinesCommands(t *testing.T) {
 	propose(fsm.NewInNamespace(otherID, &fsm.DeleteRole{Name: victimID.Key("app")}))
 	propose(fsm.NewInNamespace(otherID, &fsm.LockNamespace{ID: victimID, Key: [32]byte{1}}))
 	propose(fsm.NewInNamespace(otherID, &fsm.DeleteNamespace{ID: table.Child(victimID, "app").ID}))
+	propose(fsm.NewInNamespace(otherID, &fsm.DestroyMFASecret{Method: ids["method"], Entity: ids["entity"]}))
+	propose(&fsm.DestroyMFASecret{Method: ids["method"], Entity: ids["entity"]}, nil)
 	if after := content(victim, ids); !slices.Equal(after, before) {
 		t.Errorf("the victim's content has changed:\n got %s\nwant %s", after, before)
 	}

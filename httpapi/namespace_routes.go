@@ -11,7 +11,9 @@ import (
 // a route is added, each command that it proposes needs the method Qualify, and each query that it makes must
 // tell namespaces apart.
 var namespacedRoutes = map[request.Reach][]string{
-	request.OfCaller: {"auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self"},
+	request.OfCaller: {
+		"auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self", "sys/grove/budgets/self",
+	},
 	request.OfNamedToken: {
 		"auth/token/lookup", "auth/token/renew", "auth/token/revoke", "auth/token/revoke-orphan",
 		"sys/wrapping/unwrap", "sys/wrapping/rewrap",
@@ -52,6 +54,13 @@ var namespacedRoutes = map[request.Reach][]string{
 		"identity/group", "identity/group/id/", "identity/group/id/{id}", "identity/group/name/",
 		"identity/group/name/{name:.+}", "identity/group-alias", "identity/group-alias/id/",
 		"identity/group-alias/id/{id}", "identity/lookup/entity", "identity/lookup/group",
+
+		"identity/mfa/method/", "identity/mfa/method/{method_id}", "identity/mfa/method/totp",
+		"identity/mfa/method/totp/", "identity/mfa/method/totp/{method_id}",
+		"identity/mfa/method/totp/{method_id}/entities/", "identity/mfa/method/totp/generate",
+		"identity/mfa/method/totp/admin-generate", "identity/mfa/method/totp/admin-destroy",
+		"identity/mfa/method/totp/admin-unlock", "identity/mfa/method/totp/self-enroll", "identity/mfa/self",
+		"identity/mfa/login-enforcement/", "identity/mfa/login-enforcement/{name}", "sys/mfa/validate",
 
 		"sys/tools/hash", "sys/tools/hash/{algorithm}", "sys/tools/random", "sys/tools/random/{source}",
 		"sys/tools/random/{source}/{bytes}",

@@ -282,6 +282,44 @@ func TestLoginInANamespace(t *testing.T) {
 	}
 }
 
+func TestEnforcementsHoldInTheirNamespace(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	red, blue := root.child("red"), root.child("blue")
+	login := func(n tenant) *apitest.Response {
+		return n.as("").set("auth/userpass/login/amy", obj{"password": "secret"})
+	}
+	for _, n := range []tenant{root, red, blue} {
+		n.set("sys/auth/userpass", obj{"type": "userpass"})
+		n.set("auth/userpass/users/amy", obj{"password": "secret"})
+	}
+	entity := login(red).Text("auth.entity_id")
+	method := red.set("identity/mfa/method/totp", obj{"method_name": "phone", "issuer": "red"}).Text("data.method_id")
+	red.set("identity/mfa/method/totp/admin-generate", obj{"method_id": method, "entity_id": entity})
+	red.set("identity/mfa/login-enforcement/all", obj{"mfa_method_ids": method, "auth_method_types": "userpass"})
+	for n, asks := range map[tenant]bool{root: false, red: true, blue: false} {
+		if rs := login(n); (rs.Text("auth.client_token") == "") != asks {
+			t.Errorf("login at %q: got %s, want a request for a passcode: %t", n.path, rs.Raw, asks)
+		}
+	}
+	pending := obj{
+		"mfa_request_id": login(red).Text("auth.mfa_requirement.mfa_request_id"),
+		"mfa_payload":    obj{method: []string{"000000"}},
+	}
+	blue.as("").post("sys/mfa/validate", pending).Refused(403, "has changed since the login began")
+}
+
+func TestDryRunCountsOneNamespace(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	red, blue := root.child("red"), root.child("blue")
+	for _, n := range []tenant{root, red, blue} {
+		n.admin()
+	}
+	red.set("sys/leases/revoke-prefix/auth/token/create", obj{"dry_run": true}).Is("data.tokens", 1).
+		Is("data.by_path", obj{"auth/token/create": 1.0})
+}
+
 func TestLeaseEndsWithItsTokenInAnyNamespace(t *testing.T) {
 	t.Parallel()
 	team := newRootTenant(t).child("team")
@@ -340,7 +378,7 @@ func TestDeletionLeavesNothing(t *testing.T) {
 	root.call("DELETE", "sys/namespaces/team", nil).Want(200)
 	root.settle()
 	after := root.s.Store.Leader.MemoryByArea()
-	for _, area := range []string{"namespaces", "policies", "roles", "entities", "groups"} {
+	for _, area := range []string{"namespaces", "policies", "roles", "entities", "groups", "mfa"} {
 		if after[area] != before[area] {
 			t.Errorf("%s take %d bytes, want %d as before", area, after[area], before[area])
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -60,7 +61,7 @@ func (e *Enforcement) SatisfiedBy(methods token.Texts) bool {
 // Check returns a refusal if the enforcement is invalid.
 func (e *Enforcement) Check() error {
 	switch {
-	case !validID(e.ID) || !validName(e.Name):
+	case !validID(e.ID) || !validName(namespace.NameOf(e.Name)):
 		return refusal.New(refusal.MFAName, "name", maxName)
 	case len(e.Methods) == 0:
 		return refusal.New(refusal.MFAEnforcementWithoutMethod)

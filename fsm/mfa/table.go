@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -18,12 +19,15 @@ type Table struct {
 }
 
 // Method returns the method with that ID, or else with that name.
-func (t Table) Method(idOrName string) (Method, bool) {
-	if method, ok := ordered.Get(t.methods, idOrName); ok || idOrName == "" {
-		return method, ok
+func (t Table) Method(idOrName string) (Method, bool) { return t.MethodIn(namespace.All, idOrName) }
+
+// MethodIn is Method for the methods of one namespace.
+func (t Table) MethodIn(in namespace.ID, idOrName string) (Method, bool) {
+	if method, ok := ordered.Get(t.methods, idOrName); ok && method.IsIn(in) {
+		return method, true
 	}
 	for _, method := range ordered.All(t.methods) {
-		if method.Name == idOrName {
+		if method.Name == idOrName && idOrName != "" && method.IsIn(in) {
 			return method, true
 		}
 	}
@@ -106,7 +110,7 @@ func (t Table) Protects(entity string, merged []string) bool {
 // MethodConflicts reports whether m replaces another version than the present one, or another method
 // has its name.
 func (t Table) MethodConflicts(m *Method) bool {
-	named, taken := t.Method(m.Name)
+	named, taken := t.MethodIn(m.Home(), m.Name)
 	return ordered.At(t.methods, m.ID).Version != m.Version || taken && named.ID != m.ID
 }
 
@@ -115,8 +119,8 @@ func (t *Table) PutMethod(m Method) error {
 	if err := m.Check(); err != nil {
 		return err
 	}
-	if m.Version == 0 && ordered.Len(t.methods) >= MaxMethods {
-		return refusal.New(refusal.TooManyMFAMethods, MaxMethods)
+	if most, full := t.methodsFull(m.Home()); m.Version == 0 && full {
+		return refusal.New(refusal.TooManyMFAMethods, most)
 	}
 	m.Version++
 	t.methods = ordered.Put(t.methods, m.ID, m, m.Footprint())
@@ -145,8 +149,8 @@ func (t *Table) PutEnforcement(e Enforcement) error {
 	if err := cmp.Or(e.Check(), t.checkMethods(&e)); err != nil {
 		return err
 	}
-	if e.Version == 0 && ordered.Len(t.enforcements) >= MaxEnforcements {
-		return refusal.New(refusal.TooManyMFAEnforcements, MaxEnforcements)
+	if most, full := t.enforcementsFull(namespace.Of(e.Name)); e.Version == 0 && full {
+		return refusal.New(refusal.TooManyMFAEnforcements, most)
 	}
 	e.Version++
 	t.enforcements = ordered.Put(t.enforcements, e.Name, e, e.Footprint())

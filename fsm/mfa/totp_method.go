@@ -8,12 +8,14 @@
 package mfa
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -68,7 +70,15 @@ type Method struct {
 	// SelfEnrollment lets an entity without any secret get one during a login.
 	SelfEnrollment bool   `cbor:"8,keyasint,omitempty"`
 	Version        uint64 `cbor:"9,keyasint,omitempty"` // counts the writes
+	// Namespace is "" for the root namespace. Since cluster version 9.
+	Namespace namespace.ID `cbor:"10,keyasint,omitempty"`
 }
+
+// Home returns the namespace of the method.
+func (m *Method) Home() namespace.ID { return cmp.Or(m.Namespace, namespace.Root) }
+
+// IsIn reports whether the method belongs to a namespace, which may be namespace.All.
+func (m *Method) IsIn(id namespace.ID) bool { return id == namespace.All || id == m.Home() }
 
 // Check returns a refusal if the method is invalid.
 func (m *Method) Check() error {
@@ -100,7 +110,7 @@ func (m *Method) Label() string {
 
 // Footprint returns the estimated memory of the method.
 func (m Method) Footprint() int {
-	return footprint.TreeEntry + 128 + footprint.Texts(m.ID, m.Name, m.Issuer)
+	return footprint.TreeEntry + 128 + footprint.Texts(m.ID, m.Name, m.Issuer) + len(m.Namespace)
 }
 
 // validName excludes the separators of the header X-Vault-MFA.

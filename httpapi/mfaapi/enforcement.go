@@ -21,9 +21,10 @@ var enforcementFields = engine.Fields{
 	"identity_group_ids": engine.Strings, "identity_entity_ids": engine.Strings,
 }
 
-func enforcementData(e *mfa.Enforcement) object {
+func enforcementData(rq *request.Context, e *mfa.Enforcement) object {
 	return object{
-		"id": e.ID, "name": e.Name, "namespace_id": "root", "namespace_path": "", "mfa_method_ids": e.Methods,
+		"id": e.ID, "name": e.Name, "namespace_id": rq.Namespace.ID, "namespace_path": rq.Namespace.Path,
+		"mfa_method_ids":        e.Methods,
 		"auth_method_accessors": wire.OrEmpty(e.MountAccessors), "auth_method_types": wire.OrEmpty(e.MountTypes),
 		"identity_group_ids": wire.OrEmpty(e.Groups), "identity_entity_ids": wire.OrEmpty(e.Entities),
 	}
@@ -32,7 +33,7 @@ func enforcementData(e *mfa.Enforcement) object {
 func listEnforcements(rq *request.Context) (*wire.Response, error) {
 	info := map[string]object{}
 	for name, e := range rq.Scope().MFA().Enforcements {
-		info[name] = enforcementData(&e)
+		info[name] = enforcementData(rq, &e)
 	}
 	return listWithInfo(info)
 }
@@ -42,7 +43,7 @@ func readEnforcement(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
-	return respond(enforcementData(&e)), nil
+	return respond(enforcementData(rq, &e)), nil
 }
 
 // writeEnforcement creates an enforcement, or replaces the given lists.

@@ -25,9 +25,10 @@ var methodFields = engine.Fields{
 
 const defaultMaxAttempts = 5
 
-func methodData(m *mfa.Method) object {
+func methodData(rq *request.Context, m *mfa.Method) object {
 	return object{
-		"id": m.ID, "name": m.Name, "type": "totp", "namespace_id": "root", "namespace_path": "", "issuer": m.Issuer,
+		"id": m.ID, "name": m.Name, "type": "totp", "issuer": m.Issuer,
+		"namespace_id": rq.Namespace.ID, "namespace_path": rq.Namespace.Path,
 		"algorithm": m.Parameters.Algorithm, "digits": m.Parameters.Digits, "period": wire.Seconds(m.Parameters.Period),
 		"skew":     m.Parameters.Skew,
 		"key_size": m.KeySize, "qr_size": m.QRSize, "max_validation_attempts": m.MaxAttempts,
@@ -38,7 +39,7 @@ func methodData(m *mfa.Method) object {
 func listMethods(rq *request.Context) (*wire.Response, error) {
 	info := map[string]object{}
 	for _, m := range rq.Scope().MFA().Methods() {
-		info[m.ID] = methodData(&m)
+		info[m.ID] = methodData(rq, &m)
 	}
 	return listWithInfo(info)
 }
@@ -56,7 +57,7 @@ func readMethod(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
-	return respond(methodData(&m)), nil
+	return respond(methodData(rq, &m)), nil
 }
 
 // createMethod updates the method with the given name if there is one.

@@ -75,7 +75,7 @@ func registerHiddenAgentFlags(f *pflag.FlagSet, o *agent.Options) {
 	hidden := pflag.NewFlagSet("", pflag.ContinueOnError)
 	hidden.BoolVar(&o.LogsToStdout, "combine-logs", false, "write the log to standard output")
 	hidden.BoolVar(&o.OnlyVerifies, "test-verify-only", false, "exit after reading the configuration")
-	hidden.StringVar(&o.Namespace, "namespace", "", "only root is accepted, because Grove has no namespaces")
+	hidden.StringVar(&o.Namespace, "namespace", "", "only root is accepted, because the agent serves no other namespace")
 	hidden.StringVar(&o.Namespace, "ns", "", "the same as -namespace")
 	hidden.Bool("disable-redirects", false, "the agent never follows a redirect")
 	hidden.Bool("non-interactive", false, "the agent never prompts")

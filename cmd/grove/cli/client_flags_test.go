@@ -25,12 +25,21 @@ func TestAcceptedFlags(t *testing.T) {
 	if r := runCLI(t.Context(), vars, "", append([]string{"token", "lookup"}, strings.Fields(flags)...)...); r.code != 0 {
 		t.Errorf("%+v", r)
 	}
-	vars["VAULT_NAMESPACE"] = "team-a"
-	if r := runCLI(t.Context(), vars, "", "token", "lookup"); r.code != 1 || !strings.Contains(r.errOut, `Namespace "team-a": there is only the root namespace`) {
-		t.Errorf("another namespace: %+v", r)
-	}
-	if r := runCLI(t.Context(), vars, "", "token", "lookup", "-namespace=root/"); r.code != 0 {
-		t.Errorf("the flag does not go before the variable: %+v", r)
+}
+
+func TestNamespaceIsSentAsAHeader(t *testing.T) {
+	t.Parallel()
+	for flag, want := range map[string]string{"-non-interactive": "team-a", "-namespace=/red/dev/": "red/dev", "-ns=root/": ""} {
+		f := newFakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+			if got := r.Header.Get("X-Vault-Namespace"); got != want {
+				t.Errorf("%s: got the namespace %q, want %q", flag, got, want)
+			}
+			respondWith(200, `{"data":{"id":"x"}}`)(w, r)
+		})
+		vars := map[string]string{"VAULT_ADDR": f.URL, "VAULT_NAMESPACE": "team-a"}
+		if r := runCLI(t.Context(), vars, "", "token", "lookup", flag); r.code != 0 {
+			t.Errorf("%s: %+v", flag, r)
+		}
 	}
 }
 

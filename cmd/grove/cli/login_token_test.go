@@ -34,11 +34,10 @@ func TestLoginToken(t *testing.T) {
 		t.Errorf("kept %q, %v", got, err)
 	}
 	for args, want := range map[string]string{
-		"-non-interactive":                                 "token=… is needed",
-		"-non-interactive -method=ldap username=amy":       "password=… is needed",
-		"hvs.1 lookup=perhaps":                             "lookup=perhaps: want true or false",
-		"-method=userpass -non-interactive password=x":     "serpass needs username=NAME",
-		"-method=userpass -non-interactive -ns=x username": `namespace "x"`,
+		"-non-interactive":                             "token=… is needed",
+		"-non-interactive -method=ldap username=amy":   "password=… is needed",
+		"hvs.1 lookup=perhaps":                         "lookup=perhaps: want true or false",
+		"-method=userpass -non-interactive password=x": "serpass needs username=NAME",
 	} {
 		if r := runCLI(t.Context(), vars, "", append([]string{"login"}, strings.Fields(args)...)...); r.code != 1 || !strings.Contains(strings.ToLower(r.errOut), strings.ToLower(want)) {
 			t.Errorf("grove login %s: %+v, want %q", args, r, want)

@@ -60,27 +60,21 @@ func (r *repeatedFlag) Set(value string) error {
 	return nil
 }
 
-// registerCompatibility adds hidden Vault flags so that existing scripts keep working. Only the
-// namespace is checked.
+// registerCompatibility adds -namespace, and hidden Vault flags so that existing scripts keep working.
 func (f *Flags) registerCompatibility(c *cobra.Command) {
 	fl := c.Flags()
 	const use = "ignored, accepted for Vault compatibility"
-	const namespaceUse = "only root is accepted, because Grove has no namespaces"
-	fl.StringVar(&f.namespace, "namespace", "", namespaceUse)
-	fl.StringVar(&f.namespace, "ns", "", namespaceUse)
+	fl.StringVar(&f.namespace, "namespace", "", "path of the namespace that the command is for (env GROVE_NAMESPACE)")
+	fl.StringVar(&f.namespace, "ns", "", "the same as -namespace")
 	fl.String("unlock-key", "", use)
 	fl.Bool("policy-override", false, use)
-	for _, name := range []string{"namespace", "ns", "unlock-key", "policy-override"} {
+	for _, name := range []string{"ns", "unlock-key", "policy-override"} {
 		fl.Lookup(name).Hidden = true
 	}
 }
 
 // NewClient builds a client from the flags and the environment.
 func (f *Flags) NewClient(env *process.Env) (*Client, error) {
-	name := env.Setting(f.namespace, "NAMESPACE")
-	if ns := strings.Trim(strings.TrimSpace(name), "/"); ns != "" && ns != "root" {
-		return nil, fmt.Errorf("namespace %q: there is only the root namespace", name)
-	}
 	t, err := f.connection.TLSConfig(env)
 	if err != nil {
 		return nil, err
@@ -113,6 +107,9 @@ func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 // setHeaders applies the flags -header and -mfa.
 func (f *Flags) setHeaders(env *process.Env, c *Client) error {
 	c.header = http.Header{}
+	if path := strings.Trim(strings.TrimSpace(env.Setting(f.namespace, "NAMESPACE")), "/"); path != "" && path != "root" {
+		c.header.Set("X-Vault-Namespace", path)
+	}
 	if passcodes := cmp.Or(strings.Join(f.passcodes, ","), env.Setting("", "MFA")); passcodes != "" {
 		c.header["X-Vault-Mfa"] = strings.Split(passcodes, ",")
 	}

@@ -30,6 +30,9 @@ const auditKey = "a"
 // are under way stale, so that a lagging node cannot admit one without a passcode.
 const EnforcementsKey = "f"
 
+// EnforcementsKeyOf is EnforcementsKey for the enforcements of one namespace.
+func EnforcementsKeyOf(id namespace.ID) string { return EnforcementsKey + id.Prefix() }
+
 // BumpEpoch increments the authorisation epoch and records the changed key. Decisions that relied
 // on that key are stale from now on.
 func (r *Rules) BumpEpoch(key string) Result {

@@ -148,7 +148,7 @@ func (t *MountTable) MountAt(path, uuid string) (mount.Mount, bool) {
 func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
 	changes := &t.rules.Changes
 	return t.SameMount(path, uuid, epoch) && !changes.Since(auditKey, epoch) &&
-		!(strings.HasPrefix(namespace.NameOf(path), "auth/") && changes.Since(EnforcementsKey, epoch))
+		!(strings.HasPrefix(namespace.NameOf(path), "auth/") && changes.Since(EnforcementsKeyOf(namespace.Of(path)), epoch))
 }
 
 // SameMount reports whether the mount with that UUID is still at path, and has not changed after

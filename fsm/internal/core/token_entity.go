@@ -48,7 +48,7 @@ func (a *IdentityArea) callerChanged(l token.Login, epoch uint64, anyPolicy func
 	if a.Store.ChangedSince(&e, epoch) || a.rules.PoliciesChanged(policies, epoch) {
 		return true
 	}
-	if a.Meta.Supports(ProofVersion) && a.rules.Changes.Since(EnforcementsKey, epoch) {
+	if a.Meta.Supports(ProofVersion) && a.rules.Changes.Since(EnforcementsKeyOf(namespace.Of(e.Name)), epoch) {
 		return true // a group may now require a passcode
 	}
 	return e.LoginMetadataChangedSince(epoch) &&

@@ -23,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/site"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
+	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/role"
@@ -83,6 +84,7 @@ var laterFields = map[reflect.Type][]string{
 
 	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound", "Origin"},
 	reflect.TypeFor[policy.Policy]():      {"Templates"},
+	reflect.TypeFor[mfa.Method]():         {"Namespace"},
 	reflect.TypeFor[site.ArchiveConfig](): {"Drills"},
 	reflect.TypeFor[site.Schedule]():      {"S3", "FolderList", "FolderRevision"},
 	reflect.TypeFor[site.UnsealKeys]():    {"Escrow", "Next", "NextEscrow", "Interim", "Tag", "Authenticator", "AdoptedAt"},

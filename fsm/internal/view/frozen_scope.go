@@ -3,6 +3,7 @@ package view
 import (
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
@@ -74,6 +75,24 @@ func (v FrozenScope) CeilingTokens(
 
 // Search returns a search of the tokens that are alive at now.
 func (v FrozenScope) Search(now token.Instant) *search.Search { return search.New(v.whole(), now) }
+
+// PreviewRevocation is Search.Preview for the token, the prefixes or the lease that a request names. The report
+// has the paths of the scope as names, and those of the namespaces below it as keys.
+func (v FrozenScope) PreviewRevocation(
+	of search.Scope, caller token.Hash, now token.Instant,
+) (core.RevocationReport, error) {
+	of.Filter, of.Prefixes = nil, v.in.Keys(of.Prefixes)
+	v.in.Qualify(&of.Lease)
+	report, err := search.New(v.f, now).Preview(of, caller)
+	for _, counts := range []*map[string]uint64{&report.ByPath, &report.Leases} {
+		named := map[string]uint64{}
+		for key, n := range *counts { // order: fills a map
+			named[strings.TrimPrefix(key, v.in.Prefix())] = n
+		}
+		*counts = named
+	}
+	return report, err
+}
 
 // CountMatches returns the number of live service tokens that match a filter.
 func (v FrozenScope) CountMatches(by *filter.Filter, now token.Instant) (int, error) {

@@ -181,16 +181,11 @@ func (v Scope) UnprovenGroups(entity string) []string { return loginmfa.Unproven
 // WithholdGroups takes from e the groups that grant nothing to a token with that proof, and reports whether
 // there were any.
 func (v Scope) WithholdGroups(e *identity.Entity, packed token.PackedProof) bool {
-	return loginmfa.WithholdGroups(v.m, e, packed)
+	return loginmfa.WithholdGroups(v.m, v.in, e, packed)
 }
 
 // MFA returns the state of multi-factor authentication.
-func (v Scope) MFA() (mfa loginmfa.MFA) {
-	if seesRoot(v.in) {
-		mfa = *loginmfa.Of(v.m)
-	}
-	return mfa
-}
+func (v Scope) MFA() loginmfa.MFA { return loginmfa.Of(v.m).In(v.in) }
 
 // Settings returns the configuration of built-in features.
 func (v Scope) Settings() (t setting.Table) {

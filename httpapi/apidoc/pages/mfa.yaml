@@ -217,8 +217,8 @@ objects:
       qr_size: (integer) The width of a QR code in pixels.
       max_validation_attempts: (integer) The number of wrong passcodes that locks an entity out.
       enable_self_enrollment: (boolean) Whether an entity without secrets can get one during a login.
-      namespace_id: (string) It is always `root`.
-      namespace_path: (string) It is always empty.
+      namespace_id: (string) The ID of the namespace, or `root`.
+      namespace_path: (string) The path of the namespace, which is empty for the root namespace.
   - name: own_mfa_method
     summary: A method, with the state of the caller's secret.
     fields:
@@ -250,5 +250,5 @@ objects:
       auth_method_types: (list of string) The types of mounts whose logins it selects.
       identity_group_ids: (list of string) The groups whose members it selects.
       identity_entity_ids: (list of string) The entities that it selects.
-      namespace_id: (string) It is always `root`.
-      namespace_path: (string) It is always empty.
+      namespace_id: (string) The ID of the namespace, or `root`.
+      namespace_path: (string) The path of the namespace, which is empty for the root namespace.

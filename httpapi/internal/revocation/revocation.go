@@ -86,6 +86,9 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !rq.InRoot() {
+		return dryRunInNamespace(rq, state, scope)
+	}
 	s := state.Search(rq.State.Now)
 	report, err := s.Preview(scope, rq.Caller.Hash)
 	if err != nil {
@@ -117,6 +120,18 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 		}
 	}
 	return wire.System(data), nil
+}
+
+// dryRunInNamespace is DryRun without the parts that need a filter, an incident or a migration.
+func dryRunInNamespace(rq *request.Context, state fsm.FrozenScope, scope fsm.Scope) (*wire.Response, error) {
+	report, err := state.PreviewRevocation(scope, rq.Caller.Hash, rq.State.Now)
+	if err != nil {
+		return nil, err
+	}
+	if !rq.Auth.Decision.Sudo {
+		report.Sample = nil
+	}
+	return wire.System(reportData(rq, &report, rq.State.Index, rq.State.Now, true)), nil
 }
 
 // WarnOfUnadoptedTokens tells a dry run what its revocation does to the tokens of an old server.

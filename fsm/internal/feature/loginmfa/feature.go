@@ -28,6 +28,7 @@ var Feature = core.Feature{
 	},
 	Areas: func() []core.Area { return []core.Area{new(MFA)} },
 	AddHooks: func(h *core.Hooks) {
+		h.ClearNamespace.Add(clearNamespace)
 		h.RemovalsApplied.Add(restore.With((*rewind).keepLastSecrets))
 		h.RemovalsApplied.Add(restore.With((*rewind).endMethods))
 		h.RemovalsApplied.Add(restore.With((*rewind).keepEnforcedIdentities))

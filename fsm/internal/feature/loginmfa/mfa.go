@@ -1,6 +1,7 @@
 package loginmfa
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -20,6 +22,23 @@ const MFAVersion = 5
 type MFA struct {
 	Table     mfa.Table
 	completed ordered.Tree[MFARequest] // by MFARequest.key, until the deadline has passed
+	in        namespace.ID             // of a copy from In; "" in the state
+}
+
+// In returns a copy whose methods see one namespace.
+func (t MFA) In(id namespace.ID) MFA {
+	t.in = id
+	return t
+}
+
+func (t MFA) sees() namespace.ID { return cmp.Or(t.in, namespace.All) }
+
+func (t MFA) hides(method string) bool {
+	if !t.Table.HasMethod(method) {
+		return false
+	}
+	m, _ := t.Table.Method(method)
+	return !m.IsIn(t.sees())
 }
 
 // Of returns the state of multi-factor authentication.
@@ -30,26 +49,42 @@ func Of(m *core.Machine) *MFA { return core.AreaOf[*MFA](m) }
 func ResolveTable(m *core.Machine, _ *core.ApplyContext) *mfa.Table { return &Of(m).Table }
 
 // Method returns the method with that ID, or else with that name.
-func (t MFA) Method(idOrName string) (mfa.Method, bool) { return t.Table.Method(idOrName) }
+func (t MFA) Method(idOrName string) (mfa.Method, bool) { return t.Table.MethodIn(t.sees(), idOrName) }
 
 // Methods returns all methods, sorted by ID.
-func (t MFA) Methods() []mfa.Method { return t.Table.Methods() }
+func (t MFA) Methods() []mfa.Method { return t.Table.MethodsIn(t.sees()) }
 
 // Enforcement returns the enforcement with that name.
-func (t MFA) Enforcement(name string) (mfa.Enforcement, bool) { return t.Table.Enforcement(name) }
+func (t MFA) Enforcement(name string) (mfa.Enforcement, bool) {
+	e, ok := t.Table.Enforcement(t.sees().Key(name))
+	e.Name, _ = t.sees().Name(e.Name)
+	return e, ok
+}
 
 // Enforced reports whether there is any enforcement.
-func (t MFA) Enforced() bool { return t.Table.Enforced() }
+func (t MFA) Enforced() (found bool) {
+	t.Enforcements(func(string, mfa.Enforcement) bool { found = true; return false })
+	return found
+}
 
 // Enforcements yields all enforcements, sorted by name.
-func (t MFA) Enforcements(yield func(string, mfa.Enforcement) bool) { t.Table.Enforcements(yield) }
+func (t MFA) Enforcements(yield func(string, mfa.Enforcement) bool) {
+	t.Table.EnforcementsIn(t.sees(), yield)
+}
 
 // Secret returns the secret of an entity for a method.
-func (t MFA) Secret(method, entity string) (mfa.Secret, bool) { return t.Table.Secret(method, entity) }
+func (t MFA) Secret(method, entity string) (mfa.Secret, bool) {
+	if t.hides(method) {
+		return mfa.Secret{}, false
+	}
+	return t.Table.Secret(method, entity)
+}
 
 // SecretsAfter yields the secrets of a method, sorted by entity, that follow the given entity.
 func (t MFA) SecretsAfter(method, entity string, yield func(mfa.Secret) bool) {
-	t.Table.SecretsAfter(method, entity, yield)
+	if !t.hides(method) {
+		t.Table.SecretsAfter(method, entity, yield)
+	}
 }
 
 // SecretsOf returns the secrets of an entity.

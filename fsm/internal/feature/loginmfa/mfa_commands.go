@@ -39,6 +39,9 @@ func growthOfVersion(version uint64) core.Growth {
 }
 
 func (c *PutMFAMethod) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if r, ok := resolveOwn(m, x, []string{c.Method.ID}); !ok {
+		return r
+	}
 	return core.RefuseInvalid(ResolveTable(m, x).PutMethod(c.Method))
 }
 
@@ -59,6 +62,9 @@ func (*DeleteMFAMethod) Scoped()               {}
 func (c *DeleteMFAMethod) Sender() core.Caller { return c.Caller }
 
 func (c *DeleteMFAMethod) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if r, ok := resolveOwn(m, x, []string{c.ID}); !ok {
+		return r
+	}
 	return core.RefuseInvalid(ResolveTable(m, x).DeleteMethod(c.ID))
 }
 
@@ -88,13 +94,17 @@ func (c *PutMFAEnforcement) Growth(*core.Machine) core.Growth {
 }
 
 func (c *PutMFAEnforcement) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	e := &c.Enforcement
+	if r, ok := resolveOwn(m, x, e.Methods, slices.Concat(e.Groups, e.Entities)...); !ok {
+		return r
+	}
 	if err := ResolveTable(m, x).PutEnforcement(c.Enforcement); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
 	if m.Meta.Supports(core.ProofVersion) && len(c.Enforcement.Groups) > 0 {
 		m.Meta.Events.Add(core.Event{Type: core.EventPolicyChanged, Cause: core.CauseIdentity, More: true})
 	}
-	return m.Rules.BumpEpoch(core.EnforcementsKey)
+	return m.Rules.BumpEpoch(core.EnforcementsKeyOf(m.Namespaces.Acting()))
 }
 
 func (c *PutMFAEnforcement) GoingBack(m *core.Machine) core.Outcome {
@@ -135,6 +145,9 @@ func (c *AddMFASecret) Conflicts(m *core.Machine) bool {
 }
 
 func (c *AddMFASecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if r, ok := resolveOwn(m, x, []string{c.Secret.Method}, c.Secret.Entity); !ok {
+		return r
+	}
 	s := c.Secret
 	if err := s.Check(); err != nil {
 		return core.RefuseFor(core.Invalid, err)
@@ -160,6 +173,9 @@ func (*DestroyMFASecret) Scoped()               {}
 func (c *DestroyMFASecret) Sender() core.Caller { return c.Caller }
 
 func (c *DestroyMFASecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if r, ok := resolveOwn(m, x, []string{c.Method}, c.Entity); !ok {
+		return r
+	}
 	ResolveTable(m, x).DeleteSecret(c.Method, c.Entity)
 	return core.Result{}
 }
@@ -181,6 +197,9 @@ func (*UnlockMFASecret) GoingBack(*core.Machine) core.Outcome { return core.From
 func (c *UnlockMFASecret) Sender() core.Caller                { return c.Caller }
 
 func (c *UnlockMFASecret) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	if r, ok := resolveOwn(m, x, []string{c.Method}, c.Entity); !ok {
+		return r
+	}
 	t := ResolveTable(m, x)
 	if s, ok := t.Secret(c.Method, c.Entity); ok {
 		s.Lockout = mfa.Lockout{}
@@ -238,6 +257,13 @@ func (c *VerifyMFA) Growth(*core.Machine) core.Growth {
 // Apply counts wrong passcodes even though it refuses the command. It uses up right ones only if they
 // complete the login.
 func (c *VerifyMFA) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
+	var methods []string
+	for _, a := range c.Attempts {
+		methods = append(methods, a.Method)
+	}
+	if r, ok := resolveOwn(m, x, methods, c.Entity); !ok {
+		return r
+	}
 	t, v := Of(m), c.verification()
 	switch {
 	case !v.WellFormed():

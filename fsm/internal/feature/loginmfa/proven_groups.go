@@ -6,13 +6,14 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // WithholdGroups takes from e the groups that grant nothing to a token with that proof, and reports
 // whether there were any. It does not change the state. The token stays a member of those groups for
 // locks and denies.
-func WithholdGroups(m *core.Machine, e *identity.Entity, packed token.PackedProof) bool {
+func WithholdGroups(m *core.Machine, in namespace.ID, e *identity.Entity, packed token.PackedProof) bool {
 	if !e.HasGroups() || packed == "" && !m.Enforces(core.SwitchLoginProof) {
 		return false
 	}
@@ -20,7 +21,7 @@ func WithholdGroups(m *core.Machine, e *identity.Entity, packed token.PackedProo
 	unreported := m.Entities.Store.WithholdUnreported(e, &proof) ||
 		packed == "" && m.Entities.Store.WithholdGained(e)
 	var buffer [8][]string
-	guarded := Of(m).appendGuardedGroups(buffer[:0], proof.Methods)
+	guarded := Of(m).In(in).appendGuardedGroups(buffer[:0], proof.Methods)
 	return len(guarded) > 0 && m.Entities.Store.WithholdGuarded(e, func(id identity.ID) bool {
 		return slices.ContainsFunc(guarded, func(sorted []string) bool { return containsID(sorted, id) })
 	}) || unreported
@@ -33,7 +34,7 @@ func UnprovenGroups(m *core.Machine, entity string) []string {
 	e, _ := store.OfToken(entity)
 	all := store.Groups(&e)
 	store.WithholdGained(&e)
-	WithholdGroups(m, &e, token.EmptyProof)
+	WithholdGroups(m, namespace.Of(e.Name), &e, token.EmptyProof)
 	granting := store.Groups(&e)
 	return core.GroupNames(slices.DeleteFunc(all, func(g *identity.Group) bool { return slices.Contains(granting, g) }))
 }
@@ -44,7 +45,7 @@ func ProvenOwner(m *core.Machine, l token.Login) core.Owner {
 	if !stored {
 		return core.Owner{ID: l.Entity}
 	}
-	WithholdGroups(m, &e, l.Proof)
+	WithholdGroups(m, namespace.Of(e.Name), &e, l.Proof)
 	return m.OwnerOf(&e)
 }
 

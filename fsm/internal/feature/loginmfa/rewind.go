@@ -81,7 +81,7 @@ func (rw *rewind) putEnforcement(e mfa.Enforcement, written MFA) {
 	}
 	for _, id := range e.Methods {
 		if method, _ := written.Method(id); !t.HasMethod(id) {
-			if _, taken := t.Method(method.Name); taken {
+			if _, taken := t.MethodIn(method.Home(), method.Name); taken {
 				method.Name = ""
 			}
 			present, _ := Of(rw.History).Method(id)

@@ -8,11 +8,12 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // enforcementsOf returns the MFA enforcements that select all logins at a mount.
 func enforcementsOf(m *core.Machine, mt *mount.Mount) (all []mfa.Enforcement) {
-	for _, e := range loginmfa.Of(m).Enforcements {
+	for _, e := range loginmfa.Of(m).In(namespace.Of(mt.Path)).Enforcements {
 		if mt.Auth() && e.Selects(&mfa.Login{MountAccessor: mt.Accessor, MountType: mt.Type}) {
 			all = append(all, e)
 		}

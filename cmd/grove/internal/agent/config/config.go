@@ -136,7 +136,7 @@ func (c *Config) decodeServer(b *block) {
 // CheckNamespace refuses every namespace but the root.
 func CheckNamespace(name string) error {
 	if ns := strings.Trim(name, "/ "); ns != "" && ns != "root" {
-		return fmt.Errorf("namespace %q: Grove has only the root namespace", name)
+		return fmt.Errorf("namespace %q: the agent serves only the root namespace", name)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func decodeProxy(root *block, program Program) Proxy {
 	cache.ignore("stored secrets are always read from the server", "cache_static_secrets",
 		"static_secret_token_capability_refresh_interval", "static_secret_token_capability_refresh_behavior")
 	p.Persist = decodePersist(cache)
-	api.ignore("Grove has only the root namespace", "prepend_configured_namespace")
+	api.ignore("the agent serves only the root namespace", "prepend_configured_namespace")
 	for _, b := range []*block{cache, api} {
 		b.ignore("every node of Grove answers consistently", "enforce_consistency", "when_inconsistent")
 	}
