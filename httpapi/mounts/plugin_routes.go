@@ -99,7 +99,7 @@ func checkExistence(rq *request.Context) (ask func() error) {
 	if rq.Op != acl.Update && rq.Op != acl.Create || rq.Outcome.Existence.Mount == s.Entry.UUID {
 		return nil
 	}
-	if !rq.Auth.Decision.Allowed && !slices.ContainsFunc(rq.Node.TokenACL(&rq.Caller, 0).Capabilities(rq.Path),
+	if !rq.Auth.Decision.Allowed && !slices.ContainsFunc(rq.Scope().TokenACL(&rq.Caller, 0).Capabilities(rq.Path),
 		func(c string) bool { return c == "create" || c == "update" }) {
 		return nil
 	}

@@ -30,12 +30,13 @@ func TestAcceptedFlags(t *testing.T) {
 func TestNamespaceIsSentAsAHeader(t *testing.T) {
 	t.Parallel()
 	for flag, want := range map[string]string{"-non-interactive": "team-a", "-namespace=/red/dev/": "red/dev", "-ns=root/": ""} {
-		f := newFakeServer(t, func(w http.ResponseWriter, r *http.Request) {
+		f := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if got := r.Header.Get("X-Vault-Namespace"); got != want {
 				t.Errorf("%s: got the namespace %q, want %q", flag, got, want)
 			}
-			respondWith(200, `{"data":{"id":"x"}}`)(w, r)
-		})
+			respondWith(200, `{"data":{"id":"x"}}`)(0, w)
+		}))
+		t.Cleanup(f.Close)
 		vars := map[string]string{"VAULT_ADDR": f.URL, "VAULT_NAMESPACE": "team-a"}
 		if r := runCLI(t.Context(), vars, "", "token", "lookup", flag); r.code != 0 {
 			t.Errorf("%s: %+v", flag, r)
