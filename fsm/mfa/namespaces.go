@@ -23,7 +23,7 @@ func (t Table) MethodsIn(in namespace.ID) []Method {
 
 // EnforcementsIn yields the enforcements of a namespace under their names.
 func (t Table) EnforcementsIn(in namespace.ID, yield func(string, Enforcement) bool) {
-	namespace.Entries(t.enforcements, in)(func(name string, e Enforcement) bool {
+	namespace.Walk(t.enforcements, in, func(name string, e Enforcement) bool {
 		e.Name = name
 		return yield(name, e)
 	})

@@ -138,17 +138,20 @@ func NameOf(key string) string {
 // Entries yields the names and values that a namespace has in a table, in order. It does not visit the
 // entries of other namespaces.
 func Entries[V any](t ordered.Tree[V], id ID) iter.Seq2[string, V] {
-	return func(yield func(string, V) bool) {
-		prefix, skips := id.Prefix(), false
-		ordered.From(t, prefix, func(key string, v V) bool {
-			if skips = id == Root && strings.HasPrefix(key, Mark); skips {
-				return false
-			}
-			name, ok := strings.CutPrefix(key, prefix)
-			return ok && yield(name, v)
-		})
-		if skips {
-			ordered.From(t, AfterMark, yield)
+	return func(yield func(string, V) bool) { Walk(t, id, yield) }
+}
+
+// Walk is Entries without an allocation.
+func Walk[V any](t ordered.Tree[V], id ID, yield func(name string, v V) bool) {
+	prefix, skips := id.Prefix(), false
+	ordered.From(t, prefix, func(key string, v V) bool {
+		if skips = id == Root && strings.HasPrefix(key, Mark); skips {
+			return false
 		}
+		name, ok := strings.CutPrefix(key, prefix)
+		return ok && yield(name, v)
+	})
+	if skips {
+		ordered.From(t, AfterMark, yield)
 	}
 }
