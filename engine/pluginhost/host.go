@@ -71,6 +71,8 @@ type Host struct {
 	tasks sync.WaitGroup
 	// confirmed is the start of the last read barrier or claim that has succeeded.
 	confirmed atomic.Pointer[time.Time]
+	// pinged is the leader's log index in the last ping that has passed a read barrier.
+	pinged atomic.Uint64
 
 	mu          sync.Mutex
 	supervisors map[string]*supervisor // by the UUID of the mount

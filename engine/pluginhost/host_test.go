@@ -50,6 +50,7 @@ type testNode struct {
 	id, directory string
 	host          *Host
 	cutOff        atomic.Bool
+	barriers      atomic.Int64
 }
 
 var errCutOff = fsm.Errorf(fsm.Unavailable, "cut off")
@@ -59,7 +60,7 @@ func (n *testNode) WaitIndex(context.Context, uint64) error { return nil }
 func (n *testNode) CheckServing(ctx context.Context) error  { return n.Barrier(ctx) }
 
 func (n *testNode) Barrier(context.Context) error {
-	if n.cutOff.Load() {
+	if n.barriers.Add(1); n.cutOff.Load() {
 		return errCutOff
 	}
 	return nil
@@ -321,6 +322,32 @@ func TestRevocationReachesThePluginUntilItSucceeds(t *testing.T) {
 	for i, want := range []error{results[0], nil, nil} {
 		if got := m.once("lease", func() error { return results[i] }); got != want {
 			t.Errorf("attempt %d: got %v, want %v", i, got, want)
+		}
+	}
+}
+
+func TestPingPassesABarrierOnlyIfTheLogHasGrown(t *testing.T) {
+	n := &testNode{}
+	h := &Host{cfg: Config{Cluster: n}}
+	for _, step := range []struct {
+		name               string
+		index              uint64
+		confirmed          time.Duration // ago
+		cutOff, hasBarrier bool
+	}{
+		{"the first ping", 7, time.Second, false, true},
+		{"an idle cluster", 7, time.Second, false, false},
+		{"idle for long", 7, maxIsolation, false, true},
+		{"a write that the owner cannot confirm", 8, time.Second, true, true},
+		{"the next ping", 8, time.Second, true, true},
+	} {
+		h.confirmed.Store(new(time.Now().Add(-step.confirmed)))
+		n.cutOff.Store(step.cutOff)
+		message, _ := json.Marshal(Call{Purpose: ping, Index: step.index})
+		_, err := h.Serve(t.Context(), message)
+		if got := n.barriers.Swap(0) > 0; got != step.hasBarrier || (err != nil) != step.cutOff {
+			t.Errorf("%s: got a barrier: %t and the error %v, want %t and an error: %t",
+				step.name, got, err, step.hasBarrier, step.cutOff)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func (h *Host) Serve(ctx context.Context, message []byte) ([]byte, error) {
 		return nil, fmt.Errorf("decoding the call of a plugin: %w", err)
 	}
 	if c.Purpose == ping {
-		return nil, h.confirm(ctx) // an owner that cannot follow the log is of no use
+		return nil, h.answerPing(ctx, c.Index)
 	}
 	r := h.serve(ctx, &c)
 	if r.Failure != "" {

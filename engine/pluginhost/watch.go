@@ -53,7 +53,9 @@ func (h *Host) WatchOwners(ctx context.Context) {
 func (h *Host) pingOwners(ctx context.Context, owners []fsm.PluginOwner, before map[string]silence) map[string]silence {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	message, _ := json.Marshal(Call{Purpose: ping}) // it has no value that could fail
+	call := Call{Purpose: ping}
+	h.cfg.Cluster.View(func(m *fsm.Machine) { call.Index = m.View().Index() })
+	message, _ := json.Marshal(call) // it has no value that could fail
 	begun, failures := time.Now(), map[string]chan error{}
 	for _, o := range owners {
 		if o.Node != "" && o.Node != h.cfg.Cluster.ID() && failures[o.Node] == nil {
@@ -77,6 +79,19 @@ func (h *Host) pingOwners(ctx context.Context, owners []fsm.PluginOwner, before 
 		silent[node] = s
 	}
 	return silent
+}
+
+// answerPing fails unless this node can follow the log, whose end at the leader is index. While the log stands still
+// it rarely checks that, because a read barrier each second would keep an idle cluster from quiescing.
+func (h *Host) answerPing(ctx context.Context, index uint64) error {
+	if h.pinged.Load() == index && time.Since(*h.confirmed.Load()) < maxIsolation {
+		return nil
+	}
+	if err := h.confirm(ctx); err != nil {
+		return err
+	}
+	h.pinged.Store(index)
+	return nil
 }
 
 // isGone reports whether a disabled mount has lost its last lease.
