@@ -37,7 +37,7 @@ type Description struct {
 // methods are safe for concurrent use.
 //
 // The context of a call reaches the plugin, which may abandon its work halfway when that ends. A call
-// without a deadline gets 90 seconds. 64 calls run at once, 1024 wait, and further ones fail as Busy.
+// without a deadline gets 90 seconds. 256 calls run at once, 1024 wait, and further ones fail as Busy.
 type Backend struct {
 	supervisor *supervisor
 	instance   string

@@ -52,7 +52,7 @@ var defaultLimits = limits{
 	start: time.Minute, startWait: 15 * time.Second, call: 90 * time.Second,
 	checkInterval: time.Second, checkTimeout: 2 * time.Second, missedChecks: 3, stuck: 3 * time.Minute,
 	minPause: 125 * time.Millisecond, maxPause: 8 * time.Second, healthyRun: 10 * time.Second,
-	idle: 5 * time.Minute, running: 64, waiting: 1024,
+	idle: 5 * time.Minute, running: 256, waiting: 1024,
 }
 
 // Runner starts and supervises the plugins of a node. It is safe for concurrent use. A nil Runner

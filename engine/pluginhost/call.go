@@ -190,11 +190,14 @@ func (h *Host) forward(ctx context.Context, s *supervisor, p *placement, c *Call
 }
 
 // awaitDeposal returns a moment after node has lost the mount, or when ctx ends. In that moment the last answer of a
-// planned stop arrives.
+// planned stop arrives. A disabled mount loses its owner at once, and that owner still finishes its calls.
 func (s *supervisor) awaitDeposal(ctx context.Context, node string) {
 	for owns := true; owns; {
-		owns = s.placement().owner.Node == node
-		owns = pause(ctx, pollInterval/2) && owns
+		p, wait := s.placement(), pollInterval/2
+		if owns = p.owner.Node == node; !owns && (p.disabled || !p.exists()) {
+			wait += gracePeriod
+		}
+		owns = pause(ctx, wait) && owns
 	}
 }
 

@@ -119,6 +119,11 @@ func (c *testCluster) owner() (o fsm.PluginOwner) {
 	return o
 }
 
+func (c *testCluster) epoch() (epoch uint64) {
+	c.View(func(m *fsm.Machine) { epoch = m.Epoch() })
+	return epoch
+}
+
 func newTestCluster(t *testing.T) *testCluster {
 	t.Parallel()
 	c := &testCluster{T: t, machine: fsm.New(), outside: plugintest.NewOutside(t), sealer: enginetest.NewSealer()}
@@ -250,6 +255,30 @@ func TestPlannedStopFinishesItsCallsAndHandsOver(t *testing.T) {
 		t.Error("the stopped node still owns the mount")
 	}
 	c.c.must(plugin.Update, "rotate-root", "") // it needs the stored password
+}
+
+func TestForwardedCallOutlastsItsDisabledMount(t *testing.T) {
+	c := newTestCluster(t)
+	const intent = "p/creds/r/1"
+	begun := c.apply(&fsm.BeginPluginCall{
+		Caller: fsm.Caller{Token: token.Hash{1}, Epoch: c.epoch()}, Mount: testMount.Path, UUID: testMount.UUID,
+		Call: fsm.PluginCall{ID: intent}, MayLend: true,
+	})
+	if begun.Count != 1 {
+		t.Fatalf("the call has no place for a lease: %+v", begun)
+	}
+	done := make(chan error, 1)
+	go func() {
+		_, err := c.c.host.Call(t.Context(), &Call{Purpose: Handle, Mount: testMount.UUID, Intent: intent, Request: plugin.Request{
+			Operation: plugin.Read, Path: "creds/r", Data: []byte(`{"fault": "3s"}`), Connection: &plugin.Connection{},
+		}})
+		done <- err
+	}()
+	poll.Until(t, "the user", func() bool { return len(c.outside.Users()) == 1 })
+	c.apply(&fsm.DisableMount{Path: testMount.Path})
+	if err := <-done; err != nil {
+		t.Errorf("the call has ended with %v, want an answer whose lease is revoked", err)
+	}
 }
 
 func TestReloadStartsANewProcessInANewEpoch(t *testing.T) {

@@ -23,9 +23,10 @@ type pluginLogin struct {
 
 // loginAtPlugin serves an unauthenticated path of a login method. The plugin is asked once, however often the token
 // must be proposed, because it may have spent a one-time secret.
-func loginAtPlugin(rq *request.Context) (*wire.Response, error) {
+func (qs *strangerQueues) loginAtPlugin(rq *request.Context) (*wire.Response, error) {
+	rq.Outcome.IgnoredFields = nil
 	call := enginecall.Request(rq)
-	v, err := engine.Once(call, "login at "+call.Mount.UUID, func() (pluginLogin, error) { return askForLogin(rq) })
+	v, err := engine.Once(call, "login at "+call.Mount.UUID, func() (pluginLogin, error) { return qs.askForLogin(rq) })
 	if err != nil {
 		return nil, err
 	}
@@ -50,10 +51,15 @@ func loginAtPlugin(rq *request.Context) (*wire.Response, error) {
 }
 
 // askForLogin asks the plugin who wants to log in, and then passes the request on unless that user is locked out.
-func askForLogin(rq *request.Context) (v pluginLogin, err error) {
+func (qs *strangerQueues) askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if !rq.State.BarrierPassed { // for the owner and the lockouts; it also keeps the pipeline from repeating a refusal
 		return v, apierror.ErrStale
 	}
+	leave, err := qs.admit(rq)
+	if err != nil {
+		return v, err
+	}
+	defer leave()
 	host := rq.Node.Engines.PluginHost
 	c, err := newPluginCall(rq)
 	if err != nil {

@@ -11,12 +11,13 @@ import (
 	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// withPlugin runs h in one of the mount's places, which the request takes instead of a slot of the node.
+// withPlugin runs a request with a token in one of the mount's places, which it takes instead of a slot of the node.
 func withPlugin(h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
 		rq.Outcome.IgnoredFields = nil // the plugin warns of the fields that it does not know
@@ -27,6 +28,25 @@ func withPlugin(h request.Handler) request.Handler {
 		defer leave()
 		return h(rq)
 	}
+}
+
+var errPublicWrapping = apierror.BadRequest("the answer at a plugin's path without a token cannot be wrapped")
+
+// askPublicPath serves a path of a secrets engine that needs no token.
+func (qs *strangerQueues) askPublicPath(rq *request.Context) (*wire.Response, error) {
+	if rq.Outcome.IgnoredFields = nil; rq.Input.WrapTTL > 0 {
+		return nil, errPublicWrapping
+	}
+	leave, err := qs.admit(rq)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	rs, err := askPlugin(rq)
+	if err == nil && rq.Input.WrapTTL > 0 { // the plugin demands it
+		return nil, errPublicWrapping
+	}
+	return rs, err
 }
 
 // askPlugin serves a request that needs no intent. The replica has passed a read barrier, or applied the charge.

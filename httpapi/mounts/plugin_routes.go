@@ -42,12 +42,13 @@ var loginPluginFields = engine.Fields{"policies": engine.Strings, "token_policie
 func newPluginRoutes(isLogin bool) *pluginRoutes {
 	rs := &pluginRoutes{withCaller: map[callerRoute]*request.Route{}}
 	var fields engine.Fields
-	if rs.unauthenticated = pluginRoute(request.Public, nil, askPlugin); isLogin {
-		rs.unauthenticated, fields = pluginRoute(request.Login, nil, loginAtPlugin), loginPluginFields
+	strangers := new(strangerQueues)
+	if rs.unauthenticated = pluginRoute(request.Public, nil, strangers.askPublicPath); isLogin {
+		rs.unauthenticated, fields = pluginRoute(request.Login, nil, strangers.loginAtPlugin), loginPluginFields
 		rs.assumed.Unauthenticated = []string{"login", "login/*"}
 	}
 	for _, key := range []callerRoute{{false, false}, {false, true}, {true, false}, {true, true}} {
-		rt := pluginRoute(request.ByPolicy, fields, chargeAndAskPlugin)
+		rt := pluginRoute(request.ByPolicy, fields, withPlugin(chargeAndAskPlugin))
 		if rt.CheckExistence = checkExistence; key.sudo {
 			rt.Entrance = request.BySudo
 		}
@@ -68,7 +69,7 @@ func pluginRoute(e request.Entrance, fields engine.Fields, h request.Handler) *r
 	rt := &request.Route{Path: "{path...}", Entrance: e, Scoped: true, CallsPlugin: true, Ops: request.Ops{}}
 	for _, op := range []acl.Operation{acl.Read, acl.List, acl.Update, acl.Patch, acl.Delete} {
 		writes := e.HasCaller() || op != acl.Read && op != acl.List
-		rt.Ops[op] = request.Operation{Fields: fields, Run: withPlugin(h), Write: writes}
+		rt.Ops[op] = request.Operation{Fields: fields, Run: h, Write: writes}
 	}
 	if e == request.Public { // ACME clients ask for their nonces with HEAD
 		rt.Ops[request.Head] = rt.Ops[acl.Read]

@@ -156,6 +156,29 @@ func TestPoliciesAtAPlugin(t *testing.T) {
 	s.Post("", "auth/p/public/echo", obj{}).Want(200)
 }
 
+func TestOtherLetterCasePassesNoRuleAtAPlugin(t *testing.T) {
+	s := newPluginServer(t)
+	token := s.TokenWithPolicy(`
+		path "p/data/*"       { capabilities = ["create", "read", "update"] }
+		path "p/data/admin*"  { capabilities = ["deny"] }
+		path "p/data/Boss"    { capabilities = ["deny"] }
+		path "p/data/fixed"   { capabilities = ["read"] }
+		path "p/data/teams/*" { capabilities = ["deny"] }
+		path "p/data/teams/Red" { capabilities = ["create"] }`)
+	for name, status := range map[string]int{
+		"ADMIN": 403, "Admin/x": 403, "boss": 403, "FIXED": 403, "teams/red": 403, "teams/Red": 204, "Other": 204,
+	} {
+		s.Post(token, "p/data/"+name, obj{"value": "v"}).Want(status)
+	}
+	s.List(rootID, "p/data").Is("data.keys", arr{"Other", "teams/"})
+}
+
+func TestPluginAnswerIsWrappedOrRefused(t *testing.T) {
+	s := newPluginServer(t)
+	s.Call("GET", "", "p/public/echo", nil, apitest.WrapHeader, "60").Refused(400, "cannot be wrapped")
+	s.Call("GET", rootID, "p/answer/raw", nil, apitest.WrapHeader, "60").Refused(500, "the request succeeded")
+}
+
 func TestPluginLeaseEndsWithItsToken(t *testing.T) {
 	s := newPluginServer(t)
 	s.Post(rootID, "sys/mounts/p/tune", obj{"max_lease_ttl": "2h"}).Want(204)

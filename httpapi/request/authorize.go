@@ -2,6 +2,7 @@ package request
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -63,12 +64,24 @@ func (p *callerPermission) Permitted() bool {
 	rules, asked := rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity), rq.ACLRequest(rt)
 	*d, rq.Auth.DecidedBy = rules.Allowed(asked), rules
 	d.Allowed = d.Allowed || rt.Enters(ByToken) && !rules.Forbids(asked)
+	if d.Allowed && !d.Root && rt != nil && rt.CallsPlugin {
+		folded := rq.decideInLowerCase(asked)
+		d.Allowed, d.Sudo = folded.Allowed, d.Sudo && folded.Sudo
+	}
 	rq.Auth.Evaluations++
 	permitted := d.Allowed && (d.Sudo || !rt.Enters(BySudo))
 	if !permitted && d.RefusedByLimits {
 		rq.Gatekeeper().CountLimitRefusal()
 	}
 	return permitted
+}
+
+// decideInLowerCase judges a request as if letter case did not matter below its mount. Many plugins take Admin for
+// admin, and none says where it does, so their requests must be allowed in both readings.
+func (rq *Context) decideInLowerCase(asked acl.Request) acl.Decision {
+	mount := rq.Mount.Entry.Path
+	asked.Path = mount + strings.ToLower(asked.Path[len(mount):])
+	return rq.Scope().TokenACL(&rq.Caller, strings.Count(mount, "/")).Allowed(asked)
 }
 
 // pathPermission tells whether callerPermission could allow a request whose body is not read yet.
