@@ -246,6 +246,24 @@ func TestRegistrationLeavesBuiltinConnectionsAlone(t *testing.T) {
 	}
 }
 
+func TestVersionOfABuiltinPluginIsIgnoredUntilOneIsRegistered(t *testing.T) {
+	m := newExternalMount(t)
+	for _, version := range []string{"v1.2.3", "latest", "v1.0.0+builtin.vault"} {
+		m.Warns("config/old", engine.Values{"plugin_name": "builtin", "plugin_version": version}, "plugin_version is ignored")
+		m.Is(m.Must(engine.Read, "config/old", nil), "plugin_version", "")
+	}
+	unregistered := m.Plugins
+	m.register("builtin", "v1.0.0")
+	m.Refused(fsm.Invalid, "registered: v1.0.0", engine.Write, "config/old", engine.Values{"plugin_version": "v1.2.3"})
+
+	// A connection whose plugin was deregistered must not fall back to the built-in one.
+	moved := m.connection("builtin")
+	moved["plugin_version"] = "v1.0.0"
+	m.Must(engine.Write, "config/moved", moved)
+	m.Plugins = unregistered
+	m.Refused(fsm.Invalid, "not found in the catalog", engine.Write, "config/moved", moved)
+}
+
 func TestGuessesAboutExternalPlugins(t *testing.T) {
 	for name, want := range map[string]bool{
 		"password": true, "sslpassword": true, "tls_certificate_key": true, "pem_bundle": true, "service_account_json": true,

@@ -35,7 +35,14 @@ func (d *backend) choosePlugin(rq *engine.Request, c *config) (warnings []string
 	case same && version == "":
 		builtin = false
 	}
-	p, external, err := catalogOf(rq).Select(catalog.Database, name, version, builtin)
+	table := catalogOf(rq)
+	// Configurations from Vault name versions of plugins that are built in here, and release 0.7.0 accepted them.
+	if builtin && version != "" && !(same && c.External) && len(table.Versions(catalog.Database, name)) == 0 {
+		c.Plugin, c.External, c.PluginVersion = name, false, ""
+		return []string{fmt.Sprintf("plugin_version is ignored: %s is built in, and the catalog has no plugin "+
+			"of that name", name)}, nil
+	}
+	p, external, err := table.Select(catalog.Database, name, version, builtin)
 	if errors.Is(err, catalog.ErrNotFound) && plugin.Source(catalog.Database, name) != "" {
 		return nil, engine.Invalid("%v. %s", err, plugin.RegistrationAdvice(catalog.Database, name))
 	} else if errors.Is(err, catalog.ErrNotFound) {

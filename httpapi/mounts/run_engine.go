@@ -19,6 +19,9 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	if rq.Fields.Boolean(engine.BindCertificateField) && request.ConstraintsFeature.Missing(rq.Node) {
 		return nil, request.ConstraintsFeature.Refusal() // an older node would issue unbound tokens
 	}
+	if rq.Fields.Text("plugin_version") != "" && !rq.State.BarrierPassed {
+		return nil, apierror.ErrStale // a replica that lacks the registration would ignore the version
+	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
 	defer cancel()
 	call := enginecall.Request(rq)
