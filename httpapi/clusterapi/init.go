@@ -108,6 +108,9 @@ func (a *API) parseInitRequest(rq *request.Context, hasSeal bool) (r initRequest
 	if r.keySplit, err = parseKeySplit(rq, prefix); err != nil {
 		return r, err
 	}
+	if err := checkKeyList(rq, otherField); err != nil {
+		return r, err
+	}
 	switch hasKeys := len(f.Strings(field)) > 0; {
 	case a.Cluster.Status().Initialized && (hasKeys || f.Text("root_token_pgp_key") != ""):
 		return r, errInitialized() // this route has no rate limit, so a running cluster checks no keys

@@ -16,12 +16,26 @@ type shareHolders []pgpkey.Recipient
 
 // parseShareHolders reads a field that has no PGP keys, or one for each share.
 func parseShareHolders(rq *request.Context, field string, shares int) (shareHolders, error) {
+	if err := checkKeyList(rq, field); err != nil {
+		return nil, err
+	}
 	keys := rq.Fields.Strings(field)
 	if len(keys) > 0 && len(keys) != shares {
 		return nil, apierror.BadRequest("count mismatch between number of provided PGP keys and number of shares: "+
 			"%s has %d keys, want %d", field, len(keys), shares)
 	}
 	return checkPGPKeys(rq, field, keys)
+}
+
+// checkKeyList refuses a value such as {}, which the lenient decoder reads as no keys. The new keys would be
+// returned in clear. Clients send null, [] or "" if they want that.
+func checkKeyList(rq *request.Context, field string) error {
+	sent := rq.Input.Data[field]
+	if list, isList := sent.([]any); sent == nil || sent == "" || isList && len(list) == 0 ||
+		len(rq.Fields.Strings(field)) > 0 {
+		return nil
+	}
+	return apierror.BadRequest("%s must be a list of PGP keys: omit it to get the new keys in clear", field)
 }
 
 // parseTokenHolder reads a field with the PGP key for a root token. Without a key, the result is nil.

@@ -89,6 +89,9 @@ func TestInitEncryptsEachKeyForItsHolder(t *testing.T) {
 		s.Put("", "sys/init", obj{c.shares: 2, c.wrongField: both}).Refused(400, "use "+c.field)
 		s.Put("", "sys/init", obj{c.shares: 2, c.field: arr{amy.public, "x"}}).Refused(400, "PGP key 2 of "+c.field)
 		s.Put("", "sys/init", obj{c.shares: 1, c.field: arr{""}}).Refused(400, "PGP key 1 of "+c.field)
+		for _, field := range []string{"pgp_keys", "recovery_pgp_keys", "root_token_pgp_key"} {
+			s.Put("", "sys/init", obj{c.shares: 1, field: obj{}}).Refused(400, field)
+		}
 		s.Put("", "sys/init", obj{"root_token_pgp_key": " "}).Refused(400, "root_token_pgp_key")
 		s.Get("", "sys/init").Is("initialized", false)
 
@@ -140,6 +143,20 @@ func TestRekeyRefusesBeforeItBegins(t *testing.T) {
 	s.Get("", "sys/rekey/init").Is("started", false).Is("required", 2)
 	if len(keys.steps) > 0 {
 		t.Errorf("got the steps %v, want none", keys.steps)
+	}
+}
+
+func TestOnlyEmptyValuesMeanNoPGPKeys(t *testing.T) {
+	t.Parallel()
+	s, _ := newKeyServer(t, escrow)
+	for _, wrong := range []any{obj{}, obj{"amy": "key"}, arr{obj{}}, arr{nil}, arr{""}, false, 0, " ", ","} {
+		for _, path := range []string{"sys/rekey/init", "sys/rotate/recovery/init", "sys/grove/unseal-keys"} {
+			s.Put(rootID, path, obj{"secret_shares": 1, "pgp_keys": wrong}).Refused(400, "pgp_keys")
+		}
+	}
+	for _, none := range []any{nil, arr{}, ""} {
+		s.Put("", "sys/rekey/init", obj{"secret_shares": 1, "pgp_keys": none}).Want(200).Is("started", true)
+		s.Delete(rootID, "sys/rekey/init").Want(204)
 	}
 }
 
