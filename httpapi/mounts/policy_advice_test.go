@@ -24,7 +24,8 @@ func TestEveryLoginMethodWarnsAboutItsPolicies(t *testing.T) {
 	post := func(path string, body obj) *apitest.Response {
 		a := s.Post(rootID, path, body)
 		a.Header[wire.WarningHeader] = slices.DeleteFunc(a.Header[wire.WarningHeader], func(text string) bool {
-			return strings.Contains(text, "in clear text") // the directory of the test has no TLS
+			// The directory of the test has no TLS, and its AWS logins sign no server ID.
+			return strings.Contains(text, "in clear text") || strings.Contains(text, "no iam_server_id_header_value")
 		})
 		return a
 	}

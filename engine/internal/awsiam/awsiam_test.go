@@ -243,6 +243,7 @@ func TestBadSettingsAreRefused(t *testing.T) {
 		m.Refused(fsm.Invalid, c.want, engine.Write, c.path, c.body)
 	}
 	m.wantActions()
+	m.Write(clientKey, values{"iam_server_id_header_value": "ours"})
 	m.Advises("role/web", bound("arn:aws:iam::*:role/*"), "only a final *")
 	for _, arn := range []string{"arn:aws:sts::" + home + ":assumed-role/web/*", "arn:aws:iam::" + home + ":assumed-role/*"} {
 		m.Advises("role/web", bound(arn), "not with that of a session")
@@ -250,6 +251,15 @@ func TestBadSettingsAreRefused(t *testing.T) {
 	m.Advises("role/web", bound("arn:aws:iam::"+home+":role/assumed-role/*"))
 	m.Advises("role/a", values{"bound_iam_principal_arn": []string{m.web.ARN}, "resolve_aws_unique_ids": false}, "without its path")
 	m.Advises(accountPrefix+foreign, values{"sts_role": m.web.ARN}, "not the ARN of an IAM role in the account")
+}
+
+func TestRoleWithoutAServerIDGetsAdvice(t *testing.T) {
+	m := newTestMount(t)
+	m.Advises("role/web", bound(shop), "no iam_server_id_header_value")
+	m.Write(clientKey, values{"iam_server_id_header_value": "ours"})
+	m.Advises("role/web", bound(shop))
+	m.Must(engine.Delete, clientKey, nil)
+	m.Advises("role/new", bound(shop), "no iam_server_id_header_value")
 }
 
 func TestAmbiguousRequestsAreNotSent(t *testing.T) {

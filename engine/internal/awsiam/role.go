@@ -100,7 +100,15 @@ func updatedRole(rq *engine.Request) (*role, error) {
 }
 
 func (r *role) save(rq *engine.Request) (*engine.Response, error) {
+	client, err := loadClient(rq)
+	if err != nil {
+		return nil, err
+	}
 	rs := &engine.Response{Advice: r.advice()}
+	if client.ServerID == "" {
+		rs.Advice = append(rs.Advice, "config/client has no iam_server_id_header_value, so another server that "+
+			"receives a client's AWS login can use it here: set one, and let the clients send it")
+	}
 	if r.MaxTTL > rq.Mount.MaxTTL {
 		rs.Warnings = []string{"token_max_ttl is greater than the mount's maximum TTL, which limits the tokens instead"}
 	}
