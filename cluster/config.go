@@ -28,7 +28,7 @@ type Config struct {
 	// Lock is the result of LockDataDir for DataDir, if the caller reads the directory before Open. By
 	// default, Open locks the directory.
 	Lock *DataDirLock
-	// PluginDirectory is the absolute path of a folder into which no snapshot and no archive is written, or "".
+	// PluginDirectory is the absolute path of a folder that is refused as a new location of the archive, or "".
 	PluginDirectory string
 	// NodeID is the node's permanent name. The default is the ID stored in DataDir, or a random
 	// one.

@@ -36,7 +36,6 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/internal/plugindir"
 )
 
 // loadCredentials reads the node's TLS credentials, if it has any.
@@ -266,7 +265,6 @@ func (n *Node) newBackupService() *backup.Service {
 		AdoptKeys: n.keys.Seal.AdoptDataKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
 		CompleteKeys: n.keys.Data.CompleteRestored, HoldsSealKey: n.keys.Seal.Holds, DiskKey: n.peers.tls.DiskKey,
 		TickFromReserve: n.forwarder.TickFromReserve, CheckRestoreRoom: n.checkRestoreRoom,
-		PluginDirectory: plugindir.Dir(n.cfg.PluginDirectory),
 	})
 }
 

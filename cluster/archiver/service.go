@@ -64,7 +64,7 @@ type Config struct {
 	Raft     *localraft.Handle
 	Proposer *propose.Proposer
 	DataDir  *datadir.Lock
-	// PluginDirectory is the folder into which no archive writes.
+	// PluginDirectory is the folder that is refused as a new location.
 	PluginDirectory plugindir.Dir
 	Now             func() time.Time // cluster time
 	RealNow         func() time.Time
@@ -193,9 +193,6 @@ func (s *Service) openStore(ctx context.Context, l fsm.ArchiveLocation) (archive
 	})
 	if err != nil {
 		return nil, err
-	}
-	if l.S3 == nil && s.cfg.PluginDirectory != "" {
-		store = guardedStore{store, s.cfg.PluginDirectory}
 	}
 	return archive.Detached(store, &s.calls), nil
 }

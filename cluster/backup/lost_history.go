@@ -98,9 +98,6 @@ func (svc *Service) writeMarker(ctx context.Context, s fsm.Schedule, name string
 		})
 	}
 	return svc.calls.At(s.PathPrefix).Do(ctx, detach.CallTimeout, func(context.Context) error {
-		if err := svc.cfg.PluginDirectory.CheckFolder(s.PathPrefix); err != nil {
-			return err
-		}
 		if err := os.WriteFile(filepath.Join(s.PathPrefix, name), []byte(markerText), 0o600); err != nil {
 			return err
 		}

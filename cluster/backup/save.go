@@ -38,7 +38,6 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/internal/detach"
-	"github.com/tokengrove/grove/internal/plugindir"
 	"github.com/tokengrove/grove/snapshot"
 )
 
@@ -92,8 +91,6 @@ type Config struct {
 	CompleteKeys func(merged, present *fsm.Machine, promotion bool) error
 	// HoldsSealKey reports whether this node has a seal key.
 	HoldsSealKey func(keyring.SealID) bool
-	// PluginDirectory is the folder into which no schedule writes.
-	PluginDirectory plugindir.Dir
 	// DiskKey returns the key for temporary files in DataDir, or zero.
 	DiskKey func() seal.DiskKey
 }

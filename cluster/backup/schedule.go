@@ -228,9 +228,6 @@ type scheduleFolder struct {
 // prepareFolder creates the folder, deletes the schedule's unfinished files, and measures its
 // snapshots. Files without the schedule's tag are never deleted.
 func (svc *Service) prepareFolder(ctx context.Context, s fsm.Schedule) (d scheduleFolder, err error) {
-	if err := svc.cfg.PluginDirectory.CheckFolder(s.PathPrefix); err != nil {
-		return d, fmt.Errorf("path_prefix %w", err)
-	}
 	if err := disk.MkdirAll(s.PathPrefix); err != nil {
 		return d, err
 	}

@@ -28,7 +28,7 @@ type Config struct {
 	Syslog string           // path of the syslog socket; "": the standard paths
 	// Permissions restricts the devices that Probe accepts. nil accepts all.
 	Permissions *Permissions
-	// PluginDirectory is the folder into which no device writes, whatever its origin and age.
+	// PluginDirectory is the folder in which Probe accepts no file.
 	PluginDirectory plugindir.Dir
 	// Declared are the devices of the node's configuration. Permissions do not apply to them. On
 	// this node, their settings override those in the table.

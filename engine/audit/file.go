@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/tokengrove/grove/internal/fileowner"
-	"github.com/tokengrove/grove/internal/plugindir"
 )
 
 // file reads the options of a file device.
@@ -27,7 +26,7 @@ func (p *optionParser) file(c *Config) sink {
 	case "discard":
 		return stream{io.Discard}
 	}
-	return &file{path: path, mode: mode, plugins: c.PluginDirectory}
+	return &file{path: path, mode: mode}
 }
 
 // stream is a sink that needs no opening or closing.
@@ -45,14 +44,10 @@ type file struct {
 	out  *os.File
 	in   *os.File // read handle; nil unless the file is regular and readable
 	// named is set if the file had a name when it was opened. The file behind /dev/stdout may have none.
-	named   bool
-	plugins plugindir.Dir
+	named bool
 }
 
 func (f *file) open() error {
-	if err := f.plugins.CheckFile(f.path); err != nil {
-		return fmt.Errorf("file_path %w", err)
-	}
 	createMode := cmp.Or(f.mode, 0o600)
 	err := fileowner.MkdirAll(filepath.Dir(f.path), 0o700)
 	var out *os.File

@@ -98,6 +98,9 @@ func (r *Runner) resolveDirectory(b Binary) (string, error) {
 	if err == nil {
 		err = r.checkAccess(info)
 	}
+	if err == nil && r.cfg.CheckWriters != nil {
+		err = r.cfg.CheckWriters()
+	}
 	if err != nil {
 		return "", b.errorf(NoDirectory, "plugin_directory is unusable: %v", withoutPath(err))
 	}

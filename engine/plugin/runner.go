@@ -19,6 +19,9 @@ type Config struct {
 	Directory string
 	// Unusable, if set, is the fault of the configuration for which Directory is empty.
 	Unusable error
+	// CheckWriters, if set, returns an error while the server writes files into Directory. No binary passes its
+	// check or starts then. Clients without a token may see the error, so it must not name a file.
+	CheckWriters func() error
 	// FileUID, if set, must own the directory and each binary.
 	FileUID *int
 	// FilePermissions, if set, has all permissions that the directory and the binaries may give to their

@@ -80,10 +80,15 @@ func readFolderFields(rq *request.Context, s *fsm.Schedule) error {
 	case rq.Fields.Text("aws_s3_bucket") != "":
 		rq.Warn("aws_s3_bucket has no effect with storage_type=local: the snapshots stay on the leader's machine")
 	}
+	s.MaxSpace = uint64(space)
+	var old fsm.Schedule
+	rq.Cluster().View(func(v fsm.ClusterView) { old, _ = v.Maintenance().Schedule(s.Name) })
+	if old.S3 == nil && old.PathPrefix == s.PathPrefix { // the schedule may be older than plugin_directory
+		return nil
+	}
 	if err := rq.Node.Engines.PluginDirectory().CheckSetting(rq.Ctx, s.PathPrefix); err != nil {
 		return apierror.BadRequest("path_prefix %v", err)
 	}
-	s.MaxSpace = uint64(space)
 	return nil
 }
 

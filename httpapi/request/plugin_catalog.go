@@ -18,7 +18,7 @@ func (s Scope) PluginCatalog() (t catalog.Table) {
 	return t
 }
 
-// PluginDirectory returns the folder in which nothing may be written.
+// PluginDirectory returns the folder into which no new setting may point.
 func (e *Engines) PluginDirectory() plugindir.Dir { return plugindir.Dir(e.Plugins.Directory()) }
 
 // IsBuiltin reports whether the server has a login method, secrets engine or database driver of that name.

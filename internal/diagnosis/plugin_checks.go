@@ -27,8 +27,9 @@ func CheckPlugins(n Node) (found []Finding) {
 			Severity:    Warning,
 			Problem:     "The plugin directory is unusable: " + p.DirectoryError,
 			Consequence: "The node runs no plugin.",
-			Advice:      "Repair the directory. If you correct or remove an option instead, restart the node.",
-			Commands:    []string{restartCommand},
+			Advice: "Repair the directory, or move what writes into it. If you correct or remove an option " +
+				"instead, restart the node.",
+			Commands: []string{restartCommand},
 		})
 	}
 	for _, failure := range p.BlockErrors {

@@ -20,35 +20,34 @@ func TestChecks(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		dir, path             string
-		setting, folder, file bool // whether the check refuses
+		dir, path string
+		want      bool
 	}{
-		{"plugins", "plugins", true, true, false},
-		{"plugins", "plugins//", true, true, false},
-		{"plugins", "plugins/a", true, false, true},
-		{"plugins", "plugins/sub/a", true, false, false},
-		{"plugins", "plugins/missing/a", true, false, false},
-		{"plugins", "missing/../plugins/a", true, false, true},
-		{"plugins", "link", true, true, false},
-		{"plugins", "link/a", true, false, true},
-		{"plugins", "dangling", true, false, true},
-		{"plugins", "deep/../a", true, false, true},
-		{"link", "plugins/a", true, false, true},
-		{"missing", "missing", true, true, false},
-		{"missing", "missing/a", true, false, true},
-		{"plugins", "plugins2/a", false, false, false},
-		{"plugins", "plugins/out/a", false, false, false},
-		{"plugins", "plugins/../a", false, false, false},
-		{"plugins", "loop/a", false, false, false},
+		{"plugins", "plugins", true},
+		{"plugins", "plugins//", true},
+		{"plugins", "plugins/a", true},
+		{"plugins", "plugins/sub/a", true},
+		{"plugins", "plugins/missing/a", true},
+		{"plugins", "missing/../plugins/a", true},
+		{"plugins", "link", true},
+		{"plugins", "link/a", true},
+		{"plugins", "dangling", true},
+		{"plugins", "deep/../a", true},
+		{"link", "plugins/a", true},
+		{"missing", "missing", true},
+		{"missing", "missing/a", true},
+		{"plugins", "plugins2/a", false},
+		{"plugins", "plugins/out/a", false},
+		{"plugins", "plugins/../a", false},
+		{"plugins", "loop/a", false},
 	} {
 		d, path := Dir(root+"/"+c.dir), root+"/"+c.path
-		got := [3]bool{d.CheckSetting(t.Context(), path) != nil, d.CheckFolder(path) != nil, d.CheckFile(path) != nil}
-		if want := [3]bool{c.setting, c.folder, c.file}; got != want {
-			t.Errorf("%s with the directory %s: got the refusals %v, want %v", c.path, c.dir, got, want)
+		if got, err := d.Contains(path), d.CheckSetting(t.Context(), path); got != c.want || (err != nil) != c.want {
+			t.Errorf("%s with the directory %s: got %v and the refusal %v, want %v", c.path, c.dir, got, err, c.want)
 		}
 	}
 	t.Chdir(root)
-	if Dir(root+"/plugins").CheckFile("link/a") == nil || Dir("").CheckFile("a") != nil {
+	if !Dir(root+"/plugins").Contains("link/a") || Dir("").Contains("a") {
 		t.Error("want a relative path refused, and nothing refused without a directory")
 	}
 }

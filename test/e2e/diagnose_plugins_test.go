@@ -121,37 +121,40 @@ initialize "all" {
 	c.AwaitStatus(404, node, "GET", "sys/plugins/catalog/secret/example", "operator", nil)
 }
 
-func TestNothingWritesIntoThePluginDirectory(t *testing.T) {
+func TestEarlierWritersIntoThePluginDirectoryStopOnlyPlugins(t *testing.T) {
 	t.Parallel()
 	o := newOperator(start(t, 1))
 	node, dir := o.Nodes[0], o.shell.Dir+"/plugins"
 	const schedule = "grove write sys/storage/raft/snapshot-auto/config/s interval=1s storage_type=local path_prefix="
-	o.run(`mkdir plugins other; ln -s other link; ln -s plugins later
-grove audit enable -path=below file file_path=$PWD/plugins/logs/audit.log
-grove audit enable -path=linked file file_path=$PWD/link/audit.log
+	o.run(`mkdir plugins; ln -s plugins link
 grove operator archive enable $PWD/link
-` + schedule + "$PWD/link")
+grove audit enable file file_path=$PWD/link/audit.log
+` + schedule + "$PWD/plugins")
 	node.Kill()
-	o.run("cp -r other/. plugins; ln -sfn plugins link; find plugins -type f ! -path '*/logs/*' -printf '%p %s\\n' | sort > before")
+	b := plugintest.Install(t, dir)
 	if err := node.PrependConfig(pluginDirectoryOption(dir)); err != nil {
 		t.Fatal(err)
 	}
 	o.Restart(node)
 	o.AwaitLeader()
 
-	o.awaitFinding("The audit device linked/ fails")
 	o.Write("cubbyhole/a", map[string]any{"b": "c"})
-	for _, problem := range []string{"The snapshot schedule s fails", "archive lags"} {
-		if f := o.awaitFinding(problem); !strings.Contains(f.Problem, "is in plugin_directory") {
-			t.Errorf("got %q, want the plugin directory as the cause", f.Problem)
-		}
-	}
-	o.shell.RunChecked(`grove audit enable file file_path=$PWD/later/new skip_test=true # refused: is in plugin_directory
-grove audit enable file file_path=$PWD/plugins/sub/new # refused: is in plugin_directory
-` + schedule + `$PWD/later/sub # refused: is in plugin_directory
-grove operator archive enable $PWD/later/sub # refused: is in plugin_directory
-grep -c cubbyhole/a plugins/logs/audit.log # prints: 2
+	o.awaitFinding("The plugin directory is unusable")
+	register := fmt.Sprintf("grove plugin register -sha256=%s -command=%s secret example", b.SHA256, b.Command)
+	o.shell.RunChecked(`grep -c cubbyhole/a plugins/audit.log # prints: 2
+` + schedule + `$PWD/plugins file_prefix=upgraded
+timeout 60 sh -c 'until ls plugins/upgraded*.snap; do sleep 0.1; done'
+grove audit enable -path=new file file_path=$PWD/link/new skip_test=true # refused: is in plugin_directory
+grove audit enable -path=new file file_path=$PWD/plugins/sub/new # refused: is in plugin_directory
+` + schedule + `$PWD/link/sub # refused: is in plugin_directory
+grove operator archive enable $PWD/link/sub # refused: is in plugin_directory
 test ! -e plugins/sub
-find plugins -type f ! -path '*/logs/*' -printf '%p %s\n' | sort | diff before -
+` + register + ` # refused: for the audit device file/, the snapshot schedule s, the archive:
+grove audit disable file
+` + schedule + `$PWD/snapshots
+` + register + ` # refused: for the archive:
+grove operator archive enable $PWD/archive
 `)
+	o.awaitEnd("The plugin directory is unusable")
+	o.run(register)
 }

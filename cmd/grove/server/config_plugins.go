@@ -141,19 +141,12 @@ func (o *pluginOptions) parse() (rc plugin.Config, err error) {
 // checkOwnFiles refuses a directory into which the configuration makes the node write. The node then runs as it
 // did before it knew plugins.
 func (c *config) checkOwnFiles(dir plugindir.Dir) error {
-	if err := dir.CheckFolder(c.Storage.Path); c.Storage.Path != "" && err != nil {
-		return fmt.Errorf("the data directory: %w", err)
-	}
-	files := []string{c.LogFile.Path}
+	writers := []fileWriter{{"the node's storage", c.Storage.Path}, {"a log of the configuration", c.LogFile.Path}}
 	for _, d := range c.Audit.Devices {
-		if path := cmp.Or(d.Options["file_path"], d.Options["path"]); path != "stdout" && path != "discard" {
-			files = append(files, path)
-		}
+		writers = append(writers, fileWriter{"a log of the configuration", auditFile(d.Options)})
 	}
-	for _, file := range files {
-		if err := dir.CheckFile(file); file != "" && err != nil {
-			return fmt.Errorf("a log of the configuration: %w", err)
-		}
+	if err := checkWriters(dir, writers); err != nil {
+		return fmt.Errorf("plugin_directory = %q: %w", string(dir), err)
 	}
 	return nil
 }

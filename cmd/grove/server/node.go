@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,11 +25,13 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/ui"
+	"github.com/tokengrove/grove/internal/plugindir"
 )
 
 // instance is a running node. Its goroutines end with stop.
 type instance struct {
 	node                      *cluster.Node
+	openNode                  atomic.Pointer[cluster.Node] // node, for the tasks that cluster.Open starts
 	api                       httpapi.Handler
 	apiReady                  chan struct{} // closed when api is set
 	handler                   http.Handler
@@ -93,6 +96,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		closeAll()
 		return nil, ExplainStartError(err)
 	}
+	in.openNode.Store(in.node)
 	handler, err := in.newHandler(&c)
 	if err != nil {
 		closeAll()
@@ -119,6 +123,7 @@ func startNode(c nodeConfig) (*instance, error) {
 // preparePlugins creates the runner, which starts no process yet.
 func (in *instance) preparePlugins(c *nodeConfig) {
 	c.plugins.Logger, c.plugins.Version = in.log.Named("plugin"), apiVersion
+	c.plugins.CheckWriters = func() error { return in.checkStoredWriters(plugindir.Dir(in.plugins.Directory())) }
 	in.plugins = plugin.NewRunner(c.plugins)
 	in.declarations = &pluginDeclarations{options: c.pluginOptions, runner: in.plugins, log: in.log}
 	c.api.Engines.Plugins = in.plugins
