@@ -52,7 +52,7 @@ type Cluster interface {
 	CallPluginHost(ctx context.Context, node string, message []byte) ([]byte, error)
 }
 
-// Config holds the dependencies of a Host. All fields are required.
+// Config holds the dependencies of a Host. All exported fields are required.
 type Config struct {
 	Cluster Cluster
 	Runner  *plugin.Runner
@@ -61,6 +61,8 @@ type Config struct {
 	Rand    io.Reader
 	// LeaseTTLs returns the TTLs of a mount, with the system's defaults and limits.
 	LeaseTTLs func(mt *mount.Mount) (defaultTTL, maxTTL time.Duration)
+
+	rollbackClock func() time.Time // only tests replace time.Now
 }
 
 // Host owns some mounts, and forwards the calls of the others. It is safe for concurrent use.
@@ -83,6 +85,9 @@ const pollInterval = time.Second
 
 // Start returns a running Host.
 func Start(cfg Config) *Host {
+	if cfg.rollbackClock == nil {
+		cfg.rollbackClock = time.Now
+	}
 	h := &Host{cfg: cfg, supervisors: map[string]*supervisor{}}
 	h.ctx, h.close = context.WithCancel(context.Background())
 	h.confirmed.Store(new(time.Time))

@@ -42,6 +42,7 @@ type testCluster struct {
 	a, b, c *testNode
 	outside plugintest.Outside
 	sealer  engine.Sealer
+	clock   rollbackClock
 }
 
 // testNode implements Cluster.
@@ -156,7 +157,8 @@ func (c *testCluster) startNode(id string) *testNode {
 	runner := plugin.NewRunner(plugin.Config{Directory: n.directory})
 	n.host = Start(Config{
 		Cluster: n, Runner: runner, Sealer: c.sealer, Logger: hclog.NewNullLogger(), Rand: rand.Reader,
-		LeaseTTLs: func(*mount.Mount) (_, _ time.Duration) { return time.Hour, time.Hour },
+		LeaseTTLs:     func(*mount.Mount) (_, _ time.Duration) { return time.Hour, time.Hour },
+		rollbackClock: c.clock.now,
 	})
 	c.Cleanup(runner.Close)
 	c.Cleanup(n.host.Close)

@@ -41,7 +41,7 @@ type instance struct {
 
 func newInstance(s *supervisor, p *placement, binary plugin.Binary, epoch uint64) *instance {
 	in := &instance{
-		host: s.host, supervisor: s, epoch: epoch, started: *p, lastRollback: time.Now(),
+		host: s.host, supervisor: s, epoch: epoch, started: *p, lastRollback: s.host.cfg.rollbackClock(),
 		storage: &fencedStorage{host: s.host, mount: s.uuid, epoch: epoch},
 	}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
@@ -94,10 +94,11 @@ func (in *instance) describe(ctx context.Context) (plugin.SpecialPaths, error) {
 
 // rollBackIfDue lets the plugin finish or undo the changes that its write-ahead log names.
 func (in *instance) rollBackIfDue() {
-	if time.Since(in.lastRollback) < rollbackInterval || !in.rollingBack.CompareAndSwap(false, true) {
+	now := in.host.cfg.rollbackClock()
+	if now.Sub(in.lastRollback) < rollbackInterval || !in.rollingBack.CompareAndSwap(false, true) {
 		return
 	}
-	in.lastRollback = time.Now()
+	in.lastRollback = now
 	in.calls.Go(func() {
 		defer in.rollingBack.Store(false)
 		p, log := in.supervisor.placement(), in.host.cfg.Logger
