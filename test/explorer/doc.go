@@ -17,6 +17,7 @@
 //	step_*.go             the steps, each with its effect on the model
 //	entrances.go          the ways to present a credential, and the checks after each step
 //	binding.go            the client certificates of the holders, and a thief who lacks their key
+//	plugin.go             the login method and the secrets engine that plugins serve
 //	script.go             generating, playing and shrinking scripts
 //
 // The files theft_*.go play a second kind of script, in which an operator contains and ends a stolen

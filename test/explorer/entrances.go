@@ -53,6 +53,7 @@ var entrances = []entrance{
 	}},
 	{"Envoy", applicationRights, (*world).envoyAdmits},
 	{"transit", []rights{encrypt, decrypt}, (*world).transitAdmits},
+	{"plugin", []rights{usePlugin}, (*world).pluginAdmits},
 	{"OAuth2", []rights{introspectOthers}, func(w *world, token string, a access) bool {
 		c := postForm(introspectionPath, url.Values{"token": {"unknown"}})
 		return w.send(c.with("Authorization", "Bearer "+token).from(a.outside)).ok()

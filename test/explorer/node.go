@@ -34,6 +34,8 @@ type node struct {
 	events      *event.Buffer
 	layouts     storage.Layouts
 	scripts     int // that it has served
+	// pluginRequests counts the requests that have reached the secrets engine of a plugin.
+	pluginRequests int
 
 	mu      sync.Mutex
 	machine *fsm.Machine
@@ -47,10 +49,12 @@ func newNode(f *fixture) *node {
 	n := &node{t: f.t, events: event.NewBuffer(256), now: f.start}
 	n.machine = n.load(f.state)
 	keys := seal.New(n.View, func() seal.Key { return seal.Key{1} }, rand.Reader)
+	engines := f.engines(keys)
+	engines.PluginHost = n.newPluginHost(keys)
 	api, err := httpapi.New(httpapi.Config{
 		Store: n, Cluster: &apitest.Cluster{State: f.status}, Now: func() time.Time { return n.now }, Version: "1.2.3",
 		Operations: httpapi.Operations{Keys: keys, Events: n.events, History: n, Audit: f.audit},
-		Engines:    f.engines(keys),
+		Engines:    engines,
 		Limits:     httpapi.Limits{LoginRate: -1},
 	})
 	n.check(err)

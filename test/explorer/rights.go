@@ -8,7 +8,7 @@ import (
 
 // rights is a set of things that a token may do. Each stands for fixed patterns, and a pattern that
 // denies is never less specific than one that grants, so the model needs no rules of priority.
-type rights uint32
+type rights uint64
 
 const (
 	readShop rights = 1 << iota
@@ -42,8 +42,9 @@ const (
 	revokeSSHCertificates
 	manageCustomers
 	endPreviousKeys
+	usePlugin
 
-	allRights   = endPreviousKeys<<1 - 1
+	allRights   = usePlugin<<1 - 1
 	readTenants = readTenantA | readTenantB
 )
 
@@ -89,6 +90,7 @@ var rightRules = []rightRule{
 	{revokeSSHCertificates, "ssh-revoke", "update", []string{"ssh/revoke"}},
 	{manageCustomers, "customers", "update,sudo", []string{"sys/grove/customer*"}},
 	{endPreviousKeys, "end-previous", "update,sudo", []string{"sys/grove/keys/revoke-previous"}},
+	{usePlugin, "plugin", allCapabilities, []string{pluginMount + "/*"}},
 }
 
 func (r rights) has(wanted rights) bool { return r&wanted == wanted }

@@ -47,7 +47,7 @@ const (
 )
 
 const staffRights = readShop | readPayroll | useSecrets | createChild | createOrphan | useRoles | rotateSelf |
-	signIdentity | changePassword | introspectOthers |
+	signIdentity | changePassword | introspectOthers | usePlugin |
 	encrypt | decrypt | issueCertificates | signRequests | revokeCertificates | signSSHKeys | revokeSSHCertificates
 
 var initialPolicies = map[string]policy{
@@ -154,6 +154,7 @@ var accounts = []*account{
 		method: "kubernetes", mount: "kubernetes", role: "pod", alias: "pod-uid", holder: "pod",
 		policies: []string{"staff", "operator"},
 	},
+	pluginAccount,
 }
 
 func (a *account) String() string {
@@ -233,6 +234,7 @@ func newFixture(t *testing.T) *fixture {
 	s := apitest.NewServer(t, func(c *httpapi.Config) { c.Engines = f.engines(c.Engines.Sealer) })
 	s.RaiseClusterVersion()
 	f.start, f.status = s.Clock, s.Cluster.State
+	setUpPlugins(s)
 	f.setUpLogins(s)
 	for name, p := range initialPolicies {
 		if name != "default" {

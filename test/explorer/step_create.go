@@ -90,7 +90,7 @@ var optionKinds = []struct {
 		return option{object{"num_uses": uses}, func(t *token, _ time.Time) { t.uses = uses }}
 	}},
 	{10, func(g *generator) option {
-		allowed := rights(g.Uint32()|g.Uint32())&allRights | readShop
+		allowed := rights(g.Uint64()|g.Uint64())&allRights | readShop
 		allowed &^= useProdSecrets | useFolderRoutes | reachEntity
 		return option{object{"allow": allowed.allowRules()}, func(t *token, _ time.Time) {
 			t.inline, t.hasRules = t.inline&allowed.withImplied(), true

@@ -70,7 +70,7 @@ func (l login) call(w *world) call {
 	switch a.method {
 	case "userpass":
 		return post(path+"/"+a.alias, object{"password": w.passwords[w.password.number].text})
-	case "ldap":
+	case "ldap", pluginAccount.method:
 		return post(path+"/"+a.alias, object{"password": "password"})
 	case "github":
 		return post(path, object{"token": "token-of-" + a.alias})

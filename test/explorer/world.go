@@ -103,6 +103,7 @@ var neighbours = []combined.Part{{Path: "auth/token/lookup-self", Token: root}}
 
 // send passes the requests of every second step in combined requests, where they can be parts.
 func (w *world) send(c call) *reply {
+	w.node.claimPluginMounts()
 	var h http.Handler = w.node.http
 	switch {
 	case !w.combines():
