@@ -126,6 +126,9 @@ func (c *Client) AllowedFor(ctx context.Context, from Peer, token, capability, p
 func (c *Client) check(
 	ctx context.Context, from Peer, token, capability, path, brief string,
 ) (_ *Caller, allowed bool, err error) {
+	if c.config.namespace() != "" {
+		return nil, false, errChecksNeedRoot
+	}
 	if token == "" || len(token) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
 		return nil, false, nil
 	}

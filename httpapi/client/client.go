@@ -39,12 +39,17 @@ var ErrOutcomeUnknown = errors.New("whether the write was applied is unknown")
 var errNeedsGateway = errors.New(
 	"grove: a caller's certificate needs a Gateway whose trusted_addresses include this service")
 
+var errChecksNeedRoot = errors.New("grove: only the root namespace checks tokens: use a Client without Namespace for that")
+
 // Config configures a Client.
 type Config struct {
 	// Addresses are the URLs of nodes of one cluster, such as "https://grove-1:8200".
 	Addresses []string
 	// Token authorizes reads, writes and the event stream.
 	Token string
+	// Namespace is the path of the namespace of all reads and writes, such as "red/dev"; "" means the root
+	// namespace. Only the root namespace checks tokens, so Allowed and Require fail with any other.
+	Namespace string
 	// CacheSize is the number of decisions that Allowed keeps; 0 turns the cache off. It needs
 	// a Token with read and sudo on sys/grove/events.
 	CacheSize int
@@ -69,6 +74,14 @@ type Config struct {
 	Transport http.RoundTripper
 }
 
+// namespace returns "" for every spelling of the root namespace.
+func (c *Config) namespace() string {
+	if path := strings.Trim(c.Namespace, "/"); path != "root" {
+		return path
+	}
+	return ""
+}
+
 // Validate reports the first invalid field.
 func (c Config) Validate() error {
 	switch {
@@ -78,6 +91,10 @@ func (c Config) Validate() error {
 		return errors.New("grove: CacheSize and Timeout must not be negative")
 	case c.CacheSize > 0 && c.Token == "":
 		return errors.New("grove: CacheSize needs a Token that may read sys/grove/events")
+	case strings.ContainsFunc(c.namespace(), func(r rune) bool { return r <= ' ' || r > '~' }):
+		return fmt.Errorf("grove: Namespace %q: want a path such as red/dev", c.Namespace)
+	case c.namespace() != "" && (c.CacheSize > 0 || c.Gateway != "" || c.Audience != ""):
+		return errChecksNeedRoot
 	case c.CallerCertificate != nil && c.Gateway == "":
 		return errNeedsGateway
 	}
@@ -292,6 +309,9 @@ func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response
 		return nil, &Error{http.StatusBadRequest, []string{err.Error()}}
 	}
 	r.Header = rq.header()
+	if path := c.config.namespace(); path != "" && rq.path != authorizePath { // readsAreFree asks the root namespace
+		r.Header.Set("X-Vault-Namespace", path)
+	}
 	if rq.key != "" {
 		// net/http silently repeats such a request, unless it has a body that cannot be read again.
 		// The repetition would hide an unknown outcome.

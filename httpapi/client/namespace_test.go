@@ -1,0 +1,31 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"testing"
+)
+
+func TestNamespaceIsSentAsAHeader(t *testing.T) {
+	for name, want := range map[string]string{"": "", "root/": "", "/red/dev/": "red/dev"} {
+		got := "no request"
+		c := newClient(t, Config{Addresses: []string{"http://ok"}, Namespace: name,
+			Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+				got = r.Header.Get("X-Vault-Namespace")
+				return respond(200, "{}")
+			})})
+		if _, err := c.Read(t.Context(), "kv/app"); err != nil || got != want {
+			t.Errorf("%q: got %q and %v, want %q", name, got, err, want)
+		}
+	}
+}
+
+func TestAClientOfANamespaceChecksNoTokens(t *testing.T) {
+	config := Config{Addresses: []string{"http://ok"}, Token: "t", Namespace: "red", Transport: transportFunc(respondByHost)}
+	if allowed, err := newClient(t, config).Allowed(t.Context(), "t", "read", "a"); allowed || !errors.Is(err, errChecksNeedRoot) {
+		t.Errorf("got %v and %v, want %v", allowed, err, errChecksNeedRoot)
+	}
+	if config.CacheSize = 1; !errors.Is(config.Validate(), errChecksNeedRoot) {
+		t.Errorf("got %v with a cache, want %v", config.Validate(), errChecksNeedRoot)
+	}
+}
