@@ -42,7 +42,7 @@ sections:
       FORMAT: The format of the output, which is `table`, `json` or `yaml`.
       CLI_NO_COLOR: With any value, the output has no colors.
       WRAP_TTL: A duration for which each response is [wrapped](wrapping.md).
-      NAMESPACE: The [namespace](../namespaces.md) of a command. The agent and `grove run` accept only `root`.
+      NAMESPACE: The [namespace](../namespaces.md) of a command, or of the agent.
       LDAP_PASSWORD: The password for `grove login -method=ldap`.
       AUTH_GITHUB_TOKEN: The access token for `grove login -method=github`.
 

@@ -31,6 +31,7 @@ func withAgentFlags(env *process.Env, o agent.Options, configVariable string, c 
 	f := c.Flags()
 	f.StringArrayVar(&o.ConfigPaths, "config", nil,
 		"configuration file in HCL or JSON, or a folder of them; repeatable; also GROVE_"+configVariable)
+	f.StringVar(&o.Namespace, "namespace", "", "namespace of the login and the secrets; also GROVE_NAMESPACE or VAULT_NAMESPACE")
 	exit := f.Bool("exit-after-auth", false, "exit when all files are written")
 	headers := f.StringArray("header", nil, "NAME=VALUE of a header for every request to the server; repeatable")
 	registerAgentLogFlags(f, &o)
@@ -75,7 +76,6 @@ func registerHiddenAgentFlags(f *pflag.FlagSet, o *agent.Options) {
 	hidden := pflag.NewFlagSet("", pflag.ContinueOnError)
 	hidden.BoolVar(&o.LogsToStdout, "combine-logs", false, "write the log to standard output")
 	hidden.BoolVar(&o.OnlyVerifies, "test-verify-only", false, "exit after reading the configuration")
-	hidden.StringVar(&o.Namespace, "namespace", "", "only root is accepted, because the agent serves no other namespace")
 	hidden.StringVar(&o.Namespace, "ns", "", "the same as -namespace")
 	hidden.Bool("disable-redirects", false, "the agent never follows a redirect")
 	hidden.Bool("non-interactive", false, "the agent never prompts")

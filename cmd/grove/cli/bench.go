@@ -58,7 +58,12 @@ func newBench(env *process.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "bench WORKLOAD...", Short: "Benchmark servers that implement the token API", Long: benchHelp(),
 		ValidArgs: bench.Workloads(),
-		RunE:      func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), env, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if name := process.NamespacePath(env.Setting("", "NAMESPACE")); name != "" {
+				fmt.Fprintf(env.Stderr, "The workloads run in the root namespace, and not in %q.\n", name)
+			}
+			return f.run(cmd.Context(), env, args)
+		},
 	}
 	f.register(c)
 	return c

@@ -103,6 +103,14 @@ var examples = map[string]string{
 	"secrets move":    "grove secrets move database pg",
 	"secrets tune":    "grove secrets tune -max-lease-ttl=24h database",
 
+	"namespace create": "grove namespace create -custom-metadata=owner=amy red",
+	"namespace delete": "grove namespace delete red",
+	"namespace list":   "grove namespace list -detailed",
+	"namespace lock":   "grove namespace lock red",
+	"namespace lookup": "grove namespace lookup -namespace=red dev",
+	"namespace patch":  "grove namespace patch -custom-metadata=owner=bob -remove-custom-metadata=cost red",
+	"namespace unlock": "grove namespace unlock -unlock-key=@red.key red",
+
 	"plugin deregister": "grove plugin deregister -version=v1.0.0 secret aws",
 	"plugin info":       "grove plugin info -version=v1.0.0 secret aws",
 	"plugin list":       "grove plugin list secret",

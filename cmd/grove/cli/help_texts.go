@@ -33,6 +33,20 @@ var descriptions = map[string]string{
 	"auth tune": "Change the settings of a login method. Omitted settings are unchanged. " +
 		"The path token stands for the tokens that `grove token create` issues.",
 
+	"namespace create": "Create a namespace below the one that -namespace names, or below the root namespace. " +
+		"If it exists, its metadata is replaced. A warning names each policy of an ancestor that grants access in it.",
+	"namespace delete": "Delete a namespace that has no children. Its tokens and leases are revoked at once, and its " +
+		"secrets, policies and identities are removed. At a terminal, the command asks first.",
+	"namespace list": "List the direct children of the namespace that -namespace names, or of the root namespace. " +
+		"The exit code is 2 if there are none.",
+	"namespace lock": "Lock a descendant or, without PATH, the namespace that -namespace names. All requests and " +
+		"tokens in it and below it are refused from then on. The command prints the key that opens the lock. " +
+		"At a terminal, it asks first.",
+	"namespace lookup": "Show the ID, the full path and the metadata of a direct child, and whether it has a lock.",
+	"namespace patch":  "Set or remove keys of the metadata of a direct child. Other keys are unchanged.",
+	"namespace unlock": "Unlock a descendant or, without PATH, the namespace that -namespace names. " +
+		"A token of an ancestor with sudo on the route needs no key.",
+
 	"plugin register": "Add a plugin to the catalog, or replace its registration. TYPE is auth, database or secret; " +
 		"without it, the server asks the binary. The binary must lie in the plugin_directory of the nodes. " +
 		"Replacing a registration restarts the processes that run it.",

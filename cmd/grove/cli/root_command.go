@@ -121,6 +121,7 @@ func topLevelCommands() commandTable {
 		"man":         newMan,
 		"mfa":         newMFA,
 		"migrate":     newMigrate,
+		"namespace":   newNamespace,
 		"operator":    newOperatorGroup,
 		"patch":       newPatch,
 		"path-help":   newPathHelp,

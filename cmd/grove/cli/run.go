@@ -155,7 +155,7 @@ func (s *session) locateWith(c *client.Client, path string) (run.Location, error
 // connectionSettings returns the variables, without their prefix, with which another client reaches the
 // server as this session does.
 func (s *session) connectionSettings() map[string]string {
-	settings := map[string]string{}
+	settings := map[string]string{"NAMESPACE": s.client.Namespace()}
 	for flag, name := range map[string]string{
 		"address": "ADDR", "agent-address": "AGENT_ADDR", "ca-cert": "CACERT", "ca-path": "CAPATH",
 		"client-cert": "CLIENT_CERT", "client-key": "CLIENT_KEY", "tls-server-name": "TLS_SERVER_NAME",

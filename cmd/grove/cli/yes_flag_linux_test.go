@@ -83,3 +83,16 @@ func TestASwitchoverChecksTheOtherSiteAndAsks(t *testing.T) {
 	b.prints("operator standby switchover "+a.addr, "May Be Missing +nothing")
 	a.wantWorking(true, token)
 }
+
+func TestNamespacesAreLockedAndDeletedOnlyAfterAYes(t *testing.T) {
+	t.Parallel()
+	s := startDevServer(t)
+	l := &archiveLab{T: t, addr: s.addrs[0], root: s.root}
+	l.run("namespace create red")
+	l.answers("no", "namespace lock red", "Lock the namespace red/?")
+	l.answers("no", "namespace delete red", "Delete the namespace red/ ")
+	l.prints("namespace lookup -field=locked red", "false")
+	l.answers("yes", "namespace lock red", "unlock_key")
+	l.run("namespace unlock red")
+	l.answers("yes", "namespace delete red", "deleted at: red/")
+}

@@ -59,6 +59,11 @@ func (c *Client) SetHeader(name, value string) {
 	c.header = header
 }
 
+const namespaceHeader = "X-Vault-Namespace"
+
+// Namespace returns the path of the namespace that requests go to, which is "" for the root namespace.
+func (c *Client) Namespace() string { return c.header.Get(namespaceHeader) }
+
 // ExtendTimeout lets later requests take longer by d.
 func (c *Client) ExtendTimeout(d time.Duration) { c.http.Timeout += d }
 

@@ -64,7 +64,8 @@ func (r *repeatedFlag) Set(value string) error {
 func (f *Flags) registerCompatibility(c *cobra.Command) {
 	fl := c.Flags()
 	const use = "ignored, accepted for Vault compatibility"
-	fl.StringVar(&f.namespace, "namespace", "", "path of the namespace that the command is for (env GROVE_NAMESPACE)")
+	fl.StringVar(&f.namespace, "namespace", "",
+		"namespace of the requests; also -ns, GROVE_NAMESPACE or VAULT_NAMESPACE")
 	fl.StringVar(&f.namespace, "ns", "", "the same as -namespace")
 	fl.String("unlock-key", "", use)
 	fl.Bool("policy-override", false, use)
@@ -107,8 +108,8 @@ func (f *Flags) NewClient(env *process.Env) (*Client, error) {
 // setHeaders applies the flags -header and -mfa.
 func (f *Flags) setHeaders(env *process.Env, c *Client) error {
 	c.header = http.Header{}
-	if path := strings.Trim(strings.TrimSpace(env.Setting(f.namespace, "NAMESPACE")), "/"); path != "" && path != "root" {
-		c.header.Set("X-Vault-Namespace", path)
+	if path := process.NamespacePath(env.Setting(f.namespace, "NAMESPACE")); path != "" {
+		c.header.Set(namespaceHeader, path)
 	}
 	if passcodes := cmp.Or(strings.Join(f.passcodes, ","), env.Setting("", "MFA")); passcodes != "" {
 		c.header["X-Vault-Mfa"] = strings.Split(passcodes, ",")

@@ -95,7 +95,8 @@ func (a *agent) serve(parent context.Context, hangup <-chan os.Signal, reload fu
 	a.store = credential.NewStore(credential.Config{Client: a.server.Client, Log: a.log})
 	defer a.store.Close()
 	p := proxy.New(proxy.Config{
-		Proxy: a.Proxy, Server: a.server, Store: a.store, Retries: a.Retries, Log: a.log, Quit: func() { stop(errFinished) },
+		Proxy: a.Proxy, Namespace: a.Namespace, Server: a.server, Store: a.store, Retries: a.Retries, Log: a.log,
+		Quit:  func() { stop(errFinished) },
 		Token: func(ctx context.Context) string { return a.token.after(ctx, "") },
 	})
 	defer a.tasks.Wait()

@@ -26,12 +26,18 @@ func (a *agent) openPersistentCache() error {
 	return nil
 }
 
-// origin describes the server and the login. It leaves out the credential, which may be rotated.
+// origin describes the server, the namespaces and the login. It leaves out the credential, which may be rotated.
 func (a *agent) origin() string {
 	parts := []string{strings.TrimRight(a.address, "/")}
 	if m := a.Method; m != nil {
 		roleID, _ := textfile.Read(m.RoleIDFile) // only AppRole has one
 		parts = append(parts, string(m.Type), m.MountPath, m.Role, strings.TrimSpace(roleID), m.WrapTTL.String())
+		if m.Namespace != "" {
+			parts = append(parts, "login in "+m.Namespace)
+		}
+	}
+	if a.Namespace != "" { // the origin of the root namespace stays that of earlier releases
+		parts = append(parts, "secrets in "+a.Namespace)
 	}
 	return fmt.Sprintf("%q", parts)
 }

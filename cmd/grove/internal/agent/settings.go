@@ -77,7 +77,8 @@ func loadSettings(env *process.Env, o Options) (*settings, error) {
 			return nil, fmt.Errorf("template.source: %w", err)
 		}
 	}
-	return s, cmp.Or(config.CheckNamespace(s.env.Setting(o.Namespace, "NAMESPACE")), s.applyLogOptions(o))
+	c.SetNamespace(env.Setting(o.Namespace, "NAMESPACE"))
+	return s, s.applyLogOptions(o)
 }
 
 // layered returns an environment in which overrides win over the variables, and defaults stand in for
@@ -138,7 +139,7 @@ func (s *settings) connect(o Options, log hclog.Logger) (*upstream.Server, error
 	}
 	c := upstream.Config{
 		Address: s.address, Proxy: s.env.Setting(s.env.Setting("", "PROXY_ADDR"), "HTTP_PROXY"),
-		Timeout: timeout, NoKeepAlives: s.NoKeepAlives, Header: o.Header, Log: log,
+		Timeout: timeout, NoKeepAlives: s.NoKeepAlives, Header: o.Header, Namespace: s.Namespace, Log: log,
 		LoadTLS: func() (*tls.Config, error) { return o.LoadTLS(s.guestEnv) },
 	}
 	if s.Method == nil || s.Method.Variables["CLIENT_CERT"]+s.Method.Variables["CLIENT_KEY"] == "" {
@@ -173,6 +174,11 @@ func (s *settings) connectionVariables() []string {
 	for _, name := range []string{"CACERT", "CAPATH", "CLIENT_CERT", "CLIENT_KEY", "TLS_SERVER_NAME", "SKIP_VERIFY"} {
 		if value := s.env.Setting("", name); value != "" && value != "false" {
 			variables = append(variables, "VAULT_"+name+"="+value, "BAO_"+name+"="+value)
+		}
+	}
+	if s.Namespace != "" || s.env.Setting("", "NAMESPACE") != "" { // a flag may have overridden the variable
+		for _, prefix := range process.VariablePrefixes {
+			variables = append(variables, prefix+"NAMESPACE="+s.Namespace)
 		}
 	}
 	return variables

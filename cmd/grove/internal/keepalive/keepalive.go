@@ -62,7 +62,7 @@ func IsRefusal(err error) bool {
 // HasEnded reports whether err says that the token or the lease of a request no longer exists.
 func HasEnded(err error) bool {
 	says := func(text string) bool { return Says(err, text) }
-	return slices.ContainsFunc([]string{InvalidToken, "lease not found", "invalid lease"}, says)
+	return slices.ContainsFunc([]string{InvalidToken, "lease not found", "invalid lease", "namespace not found"}, says)
 }
 
 // InvalidToken is part of the refusal of a request whose own token does not exist.

@@ -121,7 +121,7 @@ func (a *Authenticator) storeLogin(store *credential.Store, secret *api.Secret) 
 	if err != nil {
 		return nil, err
 	}
-	answer := credential.Answer{Key: loginKey, Path: a.method.MountPath + "/login", Body: body}
+	answer := credential.Answer{Key: loginKey, Namespace: a.method.Namespace, Path: a.method.MountPath + "/login", Body: body}
 	return store.Add(answer, keepalive.NewLifetime(keepalive.Terms(secret)), a.details.Metered)
 }
 
@@ -206,7 +206,7 @@ func (a *Authenticator) watchBinding(ctx context.Context, store *credential.Stor
 		if now == changes {
 			continue
 		}
-		switch err := credential.Probe(ctx, a.server.Client(login.Secret.Auth.ClientToken)); {
+		switch err := credential.Probe(ctx, a.client(login.Secret.Auth.ClientToken)); {
 		case err == nil:
 			changes = now
 		case keepalive.IsRefusal(err):

@@ -39,7 +39,7 @@ func (a *Authenticator) login(ctx context.Context) (*api.Secret, error) {
 			return nil, err
 		}
 	}
-	client := a.details.Observe(a.server.WrappingClient("", a.method.WrapTTL))
+	client := a.details.Observe(a.server.WrappingClient("", a.method.WrapTTL).WithNamespace(a.method.Namespace))
 	secret, err := client.Logical().WriteWithContext(ctx, a.method.MountPath+"/login", body)
 	switch wraps := a.method.WrapTTL > 0; {
 	case err != nil:
@@ -48,6 +48,11 @@ func (a *Authenticator) login(ctx context.Context) (*api.Secret, error) {
 		return nil, errors.New("the response has no token: check mount_path, and that the login needs no MFA")
 	}
 	return secret, nil
+}
+
+// client returns a client for the namespace of the login.
+func (a *Authenticator) client(token string) *api.Client {
+	return a.server.Client(token).WithNamespace(a.method.Namespace)
 }
 
 // readCredential returns the content of a file, or its last content if it is now missing or empty.
@@ -104,14 +109,14 @@ func (a *Authenticator) appRoleBody(ctx context.Context, secretID string) (map[s
 
 // unwrapSecretID checks the creation path first, which reveals a secret ID that was wrapped again.
 func (a *Authenticator) unwrapSecretID(ctx context.Context, token string) (string, error) {
-	info, err := a.server.Client("").Logical().WriteWithContext(ctx, "sys/wrapping/lookup", map[string]any{"token": token})
+	info, err := a.client("").Logical().WriteWithContext(ctx, "sys/wrapping/lookup", map[string]any{"token": token})
 	if err != nil {
 		return "", err
 	}
 	if got := field(info, "creation_path"); got != a.method.WrappingPath {
 		return "", fmt.Errorf("it was wrapped at %q, but secret_id_response_wrapping_path is %q", got, a.method.WrappingPath)
 	}
-	secret, err := a.server.Client(token).Logical().UnwrapWithContext(ctx, "")
+	secret, err := a.client(token).Logical().UnwrapWithContext(ctx, "")
 	if err == nil && field(secret, "secret_id") == "" {
 		err = errors.New("it holds no secret_id")
 	}
@@ -128,7 +133,7 @@ func field(s *api.Secret, name string) string {
 
 // adoptToken describes an existing token as a login would.
 func (a *Authenticator) adoptToken(ctx context.Context, token string) (*api.Secret, error) {
-	info, err := a.details.Observe(a.server.Client(token)).Auth().Token().LookupSelfWithContext(ctx)
+	info, err := a.details.Observe(a.client(token)).Auth().Token().LookupSelfWithContext(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ const (
 // Method describes the login.
 type Method struct {
 	Type                   MethodType
-	MountPath              string
+	Namespace, MountPath   string
 	WrapTTL                time.Duration
 	MinBackoff, MaxBackoff time.Duration
 	// OutageBackoff takes the place of MaxBackoff while the server is away, and a token needs its replacement.
@@ -118,9 +118,7 @@ func decodeMethod(b *block) *Method {
 	if m.MaxBackoff = b.duration("max_backoff", max(m.MinBackoff, 30*time.Second)); m.MaxBackoff < m.MinBackoff {
 		b.fail("max_backoff", "must not be less than min_backoff, which is %s", m.MinBackoff)
 	}
-	if err := CheckNamespace(b.text("namespace")); err != nil {
-		b.fail("namespace", "%v", err)
-	}
+	m.Namespace = b.text("namespace")
 	switch c := b.merged("config"); m.Type {
 	case AppRole:
 		m.RoleIDFile, m.WrappingPath = c.required("role_id_file_path"), c.text("secret_id_response_wrapping_path")

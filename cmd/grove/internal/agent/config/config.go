@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/logfile"
+	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 )
 
@@ -30,6 +31,7 @@ const (
 type Config struct {
 	// Variables holds the options that an environment variable overrides, by its name without VAULT_.
 	Variables     map[string]string
+	Namespace     string // of the templates and the sinks; see SetNamespace
 	Retries       int
 	NoKeepAlives  bool
 	ExitAfterAuth bool
@@ -125,20 +127,21 @@ func decode(program Program, files []file) (*Config, error) {
 func (c *Config) decodeServer(b *block) {
 	for option, variable := range map[string]string{
 		"address": "ADDR", "ca_cert": "CACERT", "ca_path": "CAPATH", "client_cert": "CLIENT_CERT",
-		"client_key": "CLIENT_KEY", "tls_server_name": "TLS_SERVER_NAME", "namespace": "NAMESPACE",
+		"client_key": "CLIENT_KEY", "tls_server_name": "TLS_SERVER_NAME",
 	} {
 		c.Variables[variable] = b.text(option)
 	}
 	c.Variables["SKIP_VERIFY"] = strconv.FormatBool(b.boolean("tls_skip_verify", false))
+	c.Namespace = b.text("namespace")
 	c.Retries = max(cmp.Or(b.merged("retry").integer("num_retries"), defaultRetries), 0)
 }
 
-// CheckNamespace refuses every namespace but the root.
-func CheckNamespace(name string) error {
-	if ns := strings.Trim(name, "/ "); ns != "" && ns != "root" {
-		return fmt.Errorf("namespace %q: the agent serves only the root namespace", name)
-	}
-	return nil
+// SetNamespace settles the namespaces of the agent and of its login. override, from a flag or a variable, replaces
+// both. Otherwise each of the options vault.namespace and auto_auth.method.namespace stands in for the other.
+func (c *Config) SetNamespace(override string) {
+	login := cmp.Or(c.Method, &Method{})
+	own, ofLogin := cmp.Or(override, c.Namespace, login.Namespace), cmp.Or(override, login.Namespace, c.Namespace)
+	c.Namespace, login.Namespace = process.NamespacePath(own), process.NamespacePath(ofLogin)
 }
 
 func (c *Config) validate() error {

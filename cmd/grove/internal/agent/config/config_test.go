@@ -81,7 +81,6 @@ func TestUnsafeAndWrongOptionsAreErrors(t *testing.T) {
 		{`auto_auth { method "aws" { config { type = "ec2" } } }`, `the agent has only iam`},
 		{`auto_auth { method "aws" { config { type = "iam", access_key = "a" } } }`, `needed together`},
 		{`auto_auth { method "approle" {} }`, "config.role_id_file_path: this option is required"},
-		{`auto_auth { method "cert" { namespace = "team" } }`, "only the root namespace"},
 		{`auto_auth { method "cert" { wrap_ttl = 60 } }, cache { use_auto_auth_token = true }`, "hides the token"},
 		{login + `auto_auth { sink "file" { dh_type = "curve25519" } }`, "dh_path: dh_type needs"},
 		{login + `auto_auth { sink "file" { derive_key = true } }`, "needs curve25519"},

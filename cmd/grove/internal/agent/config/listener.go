@@ -19,6 +19,8 @@ type Proxy struct {
 	ForcesToken bool // also replaces the token of a request
 	Caches      bool
 	Persist     *Persist // nil: the cache is only in memory
+	// PrependsNamespace makes the namespace that a client names relative to the agent's.
+	PrependsNamespace bool
 }
 
 // RoutePrefix returns the start of the paths that a listener answers itself.
@@ -66,7 +68,7 @@ func decodeProxy(root *block, program Program) Proxy {
 	cache.ignore("stored secrets are always read from the server", "cache_static_secrets",
 		"static_secret_token_capability_refresh_interval", "static_secret_token_capability_refresh_behavior")
 	p.Persist = decodePersist(cache)
-	api.ignore("the agent serves only the root namespace", "prepend_configured_namespace")
+	p.PrependsNamespace = api.boolean("prepend_configured_namespace", false)
 	for _, b := range []*block{cache, api} {
 		b.ignore("every node of Grove answers consistently", "enforce_consistency", "when_inconsistent")
 	}

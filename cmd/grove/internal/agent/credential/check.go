@@ -51,7 +51,7 @@ func (s *Store) isMetered(ctx context.Context, token string) (bool, error) {
 	if metered || known {
 		return metered, nil
 	}
-	budget, err := s.cfg.Client(token).Logical().ReadWithContext(ctx, budgetPath)
+	budget, err := s.cfg.Client(token).WithNamespace("").Logical().ReadWithContext(ctx, budgetPath)
 	if keepalive.HasEnded(err) || err != nil && !keepalive.IsRefusal(err) {
 		return false, err
 	}
@@ -92,7 +92,7 @@ func (s *Store) endIfRefused(ctx context.Context, e *Entry) error {
 	if !suspect {
 		return nil
 	}
-	err := Probe(ctx, s.cfg.Client(e.ownToken()))
+	err := Probe(ctx, s.clientOf(e))
 	if keepalive.IsRefusal(err) {
 		s.endByServer(e, err)
 		return nil
@@ -107,7 +107,7 @@ func (s *Store) lookUp(ctx context.Context, e *Entry) error {
 	s.mu.Unlock()
 	var info *api.Secret
 	var err error
-	client, sent := s.cfg.Client(e.authority()), time.Now()
+	client, sent := s.clientOf(e), time.Now()
 	switch {
 	case e.ownToken() == "":
 		info, err = client.Sys().LookupWithContext(ctx, e.Secret.LeaseID)
@@ -143,14 +143,15 @@ func IssuingMount(path string) string {
 // checkCertificate uses routes that need no token. It passes over all other credentials.
 func (s *Store) checkCertificate(ctx context.Context, e *Entry) (err error) {
 	mount, revoked := IssuingMount(e.Path), false
+	client := s.cfg.Client("").WithNamespace(e.Namespace)
 	serial, _ := e.Secret.Data["serial_number"].(string)
 	switch ssh := parseSSHCertificate(e.Secret.Data); {
 	case mount == "":
 	case ssh != nil:
-		revoked, err = s.isInRevocationList(ctx, mount, ssh.Serial)
+		revoked, err = isInRevocationList(ctx, client, mount, ssh.Serial)
 	case serial != "":
 		var status CertificateStatus
-		status, err = s.CertificateStatus(ctx, mount, serial)
+		status, err = readCertificateStatus(ctx, client, mount, serial)
 		revoked = status.Revoked
 	}
 	if revoked {
@@ -164,7 +165,11 @@ type CertificateStatus struct{ Stored, Revoked, Tied bool }
 
 // CertificateStatus asks a mount about a serial number. A refusal counts as "not stored".
 func (s *Store) CertificateStatus(ctx context.Context, mount, serial string) (CertificateStatus, error) {
-	info, err := s.cfg.Client("").Logical().ReadWithContext(ctx, mount+"/cert/"+serial)
+	return readCertificateStatus(ctx, s.cfg.Client(""), mount, serial)
+}
+
+func readCertificateStatus(ctx context.Context, client *api.Client, mount, serial string) (CertificateStatus, error) {
+	info, err := client.Logical().ReadWithContext(ctx, mount+"/cert/"+serial)
 	if keepalive.IsRefusal(err) {
 		return CertificateStatus{}, nil
 	}
@@ -178,12 +183,12 @@ func (s *Store) CertificateStatus(ctx context.Context, mount, serial string) (Ce
 }
 
 // isInRevocationList searches the bytes of the list, which has each serial number as 64 random bits.
-func (s *Store) isInRevocationList(ctx context.Context, mount string, serial uint64) (bool, error) {
+func isInRevocationList(ctx context.Context, client *api.Client, mount string, serial uint64) (bool, error) {
 	const maxListSize = 16 << 20
 	if serial <= math.MaxUint32 {
 		return false, nil
 	}
-	response, err := s.cfg.Client("").Logical().ReadRawWithContext(ctx, mount+"/krl")
+	response, err := client.Logical().ReadRawWithContext(ctx, mount+"/krl")
 	if response != nil {
 		defer response.Body.Close()
 	}

@@ -90,7 +90,7 @@ func (s *Store) restore(f *File, sealed []byte) error {
 		return err
 	}
 	if c.Origin != f.Origin {
-		return errors.New("it belongs to another server, login method or role")
+		return errors.New("it belongs to another server, namespace, login method or role")
 	}
 	var entries []*Entry
 	for _, r := range c.Records {

@@ -99,7 +99,7 @@ func (s *Store) hasDependents(token *Entry) bool {
 }
 
 func (s *Store) renew(ctx context.Context, e *Entry, life keepalive.Lifetime) {
-	err := life.Renew(ctx, s.cfg.Client(e.authority()), e.Secret)
+	err := life.Renew(ctx, s.clientOf(e), e.Secret)
 	switch {
 	case ctx.Err() != nil:
 		return

@@ -44,9 +44,10 @@ type Key struct {
 // Answer is a response together with its request.
 type Answer struct {
 	Key       Key       `json:"key"`
-	Path      string    `json:"path"`      // without /v1/
-	Arguments string    `json:"arguments"` // of the request, if they are not part of the key
-	Token     string    `json:"token"`     // of the request
+	Namespace string    `json:"namespace,omitempty"` // in the header; Path may continue it
+	Path      string    `json:"path"`                // without /v1/
+	Arguments string    `json:"arguments"`           // of the request, if they are not part of the key
+	Token     string    `json:"token"`               // of the request
 	Body      []byte    `json:"body"`
 	Received  time.Time `json:"received"`
 	Tied      bool      `json:"tied"` // it ends with Token

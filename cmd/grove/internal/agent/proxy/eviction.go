@@ -78,9 +78,9 @@ func (p *Proxy) revokedBy(r *http.Request, body []byte) selector {
 	rest, isSystem := strings.CutPrefix(route, "sys/")
 	switch verb, argument, _ := strings.Cut(rest, "/"); {
 	case isSystem && verb == "revoke":
-		return byLease(cmp.Or(fields.LeaseID, argument))
+		return within(namespaceOf(r), byLease(cmp.Or(fields.LeaseID, argument)))
 	case isSystem && (verb == "revoke-prefix" || verb == "revoke-force"):
-		return byLeasePrefix(argument)
+		return within(namespaceOf(r), byLeasePrefix(argument))
 	}
 	return nil
 }
@@ -88,12 +88,15 @@ func (p *Proxy) revokedBy(r *http.Request, body []byte) selector {
 // clearCache stops serving and renewing cached responses, and those below a cleared token. It revokes
 // nothing, and leaves the agent's own token and the secrets of its templates.
 func (p *Proxy) clearCache(w http.ResponseWriter, r *http.Request) {
-	var request struct{ Type, Value string }
+	var request struct{ Type, Value, Namespace string }
 	err := json.NewDecoder(io.LimitReader(r.Body, maxBuffered)).Decode(&request)
 	selects := map[string]selector{
 		"all": isCached, "token": byToken(request.Value), "token_accessor": byAccessor(request.Value),
-		"lease":        byLease(request.Value),
-		"request_path": func(e *credential.Entry) bool { return isCached(e) && strings.HasPrefix("/v1/"+e.Path, request.Value) },
+		"lease": byLease(request.Value),
+		"request_path": func(e *credential.Entry) bool {
+			return isCached(e) && e.Namespace == p.resolveNamespace(request.Namespace) &&
+				strings.HasPrefix("/v1/"+e.Path, request.Value)
+		},
 	}[request.Type]
 	if err != nil || selects == nil || request.Type != "all" && request.Value == "" {
 		respondWithError(w, http.StatusBadRequest,

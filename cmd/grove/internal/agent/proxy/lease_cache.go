@@ -75,7 +75,8 @@ func (c *leaseCache) accepts(r *http.Request, body []byte) bool {
 		DisplayName string `json:"display_name"`
 	}
 	switch {
-	case strings.Contains(r.Header.Get("Cache-Control"), "no-store"), strings.HasPrefix(route, "sys/"):
+	case strings.Contains(r.Header.Get("Cache-Control"), "no-store"), strings.HasPrefix(route, "sys/"),
+		namespacedSystemRoute.MatchString(route):
 		return false
 	case createsToken(route) && json.Unmarshal(body, &fields) == nil && fields.DisplayName == runDisplayName:
 		return false
@@ -125,7 +126,7 @@ func (c *leaseCache) find(r *http.Request, key credential.Key) *http.Response {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), confirmTimeout)
 	defer cancel()
-	if _ = c.store.Confirm(ctx, entry); entry.Due().Err() != nil {
+	if isLocked(c.store.Confirm(ctx, entry)) || entry.Due().Err() != nil {
 		return nil
 	}
 	return &http.Response{
@@ -158,7 +159,7 @@ func (c *leaseCache) add(r *http.Request, key credential.Key, response *http.Res
 		c.log.Warn("the cache is full, so the agent does not renew this lease", "path", r.URL.Path)
 		return
 	}
-	answer := credential.Answer{Key: key, Path: route, Body: body}
+	answer := credential.Answer{Key: key, Namespace: namespaceOf(r), Path: route, Body: body}
 	if !isLogin(route) {
 		answer.Token, answer.Tied = tokenOf(r), terms.Tied
 	}

@@ -27,10 +27,11 @@ import (
 // Config connects the listeners to the rest of the agent.
 type Config struct {
 	config.Proxy
-	Server  *upstream.Server
-	Store   *credential.Store
-	Retries int // of a request for which no connection could be opened
-	Log     hclog.Logger
+	Namespace string // of the agent
+	Server    *upstream.Server
+	Store     *credential.Store
+	Retries   int // of a request for which no connection could be opened
+	Log       hclog.Logger
 	// Token waits for the first login and returns the current token, or "" if ctx ends first.
 	Token func(ctx context.Context) string
 	Quit  func()
@@ -57,6 +58,7 @@ func New(c Config) *Proxy {
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(c.Server.URL)
 			r.Out.Header.Del("Accept-Encoding") // the proxy reads some responses
+			p.prependNamespace(r.Out.Header)
 		},
 		Transport: p,
 		ErrorLog:  c.Log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),

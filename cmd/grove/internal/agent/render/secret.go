@@ -116,8 +116,8 @@ func (s *session) hold(r secretRequest, secret *api.Secret, life keepalive.Lifet
 		return nil, nil, err
 	}
 	entry, err := s.Store.Add(credential.Answer{
-		Key:  credential.Key{Source: credential.Template, Name: r.key},
-		Path: r.route(), Arguments: r.arguments(), Token: s.client.Token(), Tied: tied, Body: body,
+		Key:       credential.Key{Source: credential.Template, Name: r.key},
+		Namespace: s.client.Namespace(), Path: r.route(), Arguments: r.arguments(), Token: s.client.Token(), Tied: tied, Body: body,
 	}, life, metered)
 	return secret, entry, err
 }

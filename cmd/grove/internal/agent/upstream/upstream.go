@@ -27,6 +27,7 @@ type Config struct {
 	Timeout      time.Duration // of a request; 0: none
 	NoKeepAlives bool
 	Header       http.Header // for every request
+	Namespace    string      // of the clients; forwarded requests keep their own
 	// Guest, if not nil, lacks the certificate with which the agent logs in. It gets the forwarded requests
 	// that would otherwise log in as the agent.
 	Guest   *Server
@@ -98,7 +99,7 @@ func (s *Server) Client(token string) *api.Client { return s.WrappingClient(toke
 
 // WrappingClient is like Client, and asks for wrapped responses unless ttl is 0.
 func (s *Server) WrappingClient(token string, ttl time.Duration) *api.Client {
-	client := s.client.WithNamespace("") // a copy; Clone would read the environment again
+	client := s.client.WithNamespace(s.cfg.Namespace) // a copy; Clone would read the environment again
 	client.SetToken(token)
 	client.SetWrappingLookupFunc(func(string, string) string {
 		if ttl == 0 {
