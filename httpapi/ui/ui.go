@@ -22,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/internal/certificateui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/customerui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/incidentui"
+	"github.com/tokengrove/grove/httpapi/ui/internal/namespaceui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pkiui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/pluginui"
 	"github.com/tokengrove/grove/httpapi/ui/internal/sshui"
@@ -58,6 +59,7 @@ func families() []page.Family {
 		transitui.Family(),
 		mfaui.Family(),
 		incidentui.Family(),
+		namespaceui.Family(),
 		quotaui.Family(),
 		pluginui.Family(),
 		undoui.Family(),

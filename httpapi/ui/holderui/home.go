@@ -22,6 +22,7 @@ const tokensPerPage = "25"
 type home struct {
 	Self          wire.TokenData
 	EndsAtSignOut bool
+	InRoot        bool // only the root namespace has the page of a token
 	Search, Below string
 	Tokens        *tokenTable // nil if the user may not list tokens
 	Secrets       []readableSecret
@@ -44,6 +45,7 @@ func showHome(c *page.Context) (err error) {
 		return err
 	}
 	h.Self.ID = "" // must never reach a page
+	h.InRoot = c.Namespace == ""
 	can := c.CanEach(page.Need(ownTokensPath, "read"), needCreate, needDiagnosis)
 	if can[2] && h.Search == "" && h.Below == "" && c.Query("after") == "" {
 		h.Diagnosis = readDiagnosis(c)

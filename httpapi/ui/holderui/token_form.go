@@ -27,9 +27,10 @@ type tokenForm struct {
 	Roles              []string
 	Role               string // the chosen one; "" for a child
 
-	Policies []string // that the picker offers
-	Preview  *preview // nil if the API refuses the values
-	Err      error
+	Policies     []string // that the picker offers
+	Preview      *preview // nil if the API refuses the values
+	LacksPreview bool     // only the root namespace has one
+	Err          error
 }
 
 // Picked reports whether the user has chosen a policy.
@@ -128,7 +129,7 @@ func (f *tokenForm) body() (map[string]any, error) {
 
 func (f *tokenForm) render(c *page.Context) error {
 	body, err := f.body()
-	if err == nil {
+	if f.LacksPreview = c.Namespace != ""; err == nil && !f.LacksPreview {
 		f.Preview, err = readPreview(c, f.Role, body)
 	}
 	if f.Err = cmp.Or(f.Err, err); page.Status(f.Err) >= http.StatusInternalServerError && c.Form("create") == "" {

@@ -154,6 +154,9 @@ func (c *Context) apiRequest(call Call) (r *http.Request, err error) {
 	if request.ListenerOf(ctx).StaleReads { // operators act on what pages show
 		r.Header.Set("X-Grove-Consistency", "linearizable")
 	}
+	if c.Namespace != "" && !call.ignoresNamespace() {
+		r.Header.Set("X-Vault-Namespace", c.Namespace)
+	}
 	maps.Copy(r.Header, call.Header)
 	if c.Session.Token != "" {
 		r.Header.Set("X-Vault-Token", c.Session.Token)

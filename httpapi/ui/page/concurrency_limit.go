@@ -33,7 +33,9 @@ type API interface {
 // that the client has sent.
 func (c *Context) requireLiveToken() error {
 	err := c.site.api.CheckToken(c.Request, c.Session.Token)
-	if apierror.IsRefusal(err) {
+	if apierror.IsRefusal(err) && c.Session.Home != "" {
+		return c.requireTokenOfNamespace()
+	} else if apierror.IsRefusal(err) {
 		// The API audits this refusal, and its answer tells the reason.
 		return cmp.Or[error](c.checkSession(), &sessionEnded{})
 	}

@@ -16,6 +16,9 @@ type Context struct {
 	Session Session // zero on a public route
 	Node    Node
 	Cookies Cookies
+	// Namespace is where calls go: a path with a final slash, or "" for the root namespace. It is that of the
+	// session, unless a public route sets it.
+	Namespace string
 
 	writer    http.ResponseWriter
 	site      *site
@@ -26,12 +29,15 @@ type Context struct {
 	typed     url.Values // nil unless the request is a query form
 	warnings  []string   // of the page's changes, for RedirectWithFlash
 	undo      undoOffer  // of its last destructive request, likewise
+	// lacksShare is set for a token of a namespace. Its pages wait for the slots of the public ones.
+	lacksShare bool
 }
 
 // serve runs the checks of a route and then its handler.
 func (c *Context) serve(route Route, handle Handler) error {
 	if !route.Public {
 		c.Cookies.Get(sessionCookie, &c.Session)
+		c.Namespace = c.Session.Namespace
 	}
 	if err := c.readNode(); err != nil {
 		return err
@@ -56,7 +62,7 @@ func (c *Context) serve(route Route, handle Handler) error {
 			return err
 		}
 	}
-	if err := c.acquireSlot(route.needsLiveToken()); err != nil {
+	if err := c.acquireSlot(route.needsLiveToken() && !c.lacksShare); err != nil {
 		return err
 	}
 	return handle(c)

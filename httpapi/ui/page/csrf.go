@@ -42,7 +42,7 @@ func (c *Context) readForm(route Route) error {
 	case http.NewCrossOriginProtection().Check(r) != nil:
 		return Errorf(http.StatusForbidden, "The form came from another site. Nothing was changed.")
 	case !c.validFormToken(c.Form("csrf")):
-		return Errorf(http.StatusForbidden, "The form belongs to another session, or cookies are blocked. "+
+		return Errorf(http.StatusForbidden, "The form belongs to another session or namespace, or cookies are blocked. "+
 			"Nothing was changed. Reload its page and try again.")
 	}
 	return nil
@@ -54,6 +54,8 @@ func (c *Context) formKey() string {
 	key := c.Session.Token
 	if key == "" {
 		c.Cookies.Get(formCookie, &key)
+	} else if c.Session.Namespace != "" { // a form in an older tab must not act on an equal name in another namespace
+		key += "\n" + c.Session.Namespace
 	}
 	return key
 }

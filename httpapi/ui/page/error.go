@@ -68,6 +68,7 @@ var errorTitles = map[int]string{
 	http.StatusBadRequest:         "The request is not valid",
 	http.StatusForbidden:          "Permission denied",
 	http.StatusNotFound:           "Not found",
+	http.StatusLocked:             "The namespace is locked",
 	http.StatusTooManyRequests:    "Too many requests",
 	http.StatusServiceUnavailable: "The cluster is not available",
 }
@@ -98,7 +99,9 @@ func (c *Context) renderError(err error) error {
 	if c.wantsJSON() {
 		return c.sendJSON(e.Status, map[string]string{"error": e.Message})
 	}
-	return c.render(c.site.shared, View{
-		Template: "failure", Title: cmp.Or(errorTitles[e.Status], "The request failed"), Status: e.Status, Data: e,
-	})
+	title := cmp.Or(errorTitles[e.Status], "The request failed")
+	if strings.Contains(e.Message, rootOnlyRefusal) {
+		title = "This needs the root namespace"
+	}
+	return c.render(c.site.shared, View{Template: "failure", Title: title, Status: e.Status, Data: e})
 }

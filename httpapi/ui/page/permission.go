@@ -54,6 +54,7 @@ func (c *Context) CanEach(needs ...Permission) []bool {
 type grants map[string][]string
 
 func (c *Context) readGrants(needs []Permission) (granted grants, err error) {
+	granted = grants{}
 	paths := []string{lookupSelf} // the API refuses an empty list
 	for _, need := range needs {
 		if need.Path != "" {
@@ -62,6 +63,11 @@ func (c *Context) readGrants(needs []Permission) (granted grants, err error) {
 	}
 	if c.Node.Serving() {
 		err = c.Write(Path("sys/capabilities-self"), map[string]any{"paths": paths}, &granted)
+	}
+	for _, path := range paths {
+		if c.Namespace != "" && needsRoot(path) {
+			granted[path] = nil
+		}
 	}
 	return granted, err
 }

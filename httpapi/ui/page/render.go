@@ -34,6 +34,7 @@ type layout struct {
 	View            View
 	Node            Node
 	User            string
+	Namespace       string      // as in Session
 	Navigation      *navigation // nil without a session
 	Flash           flash
 	Theme           string
@@ -75,7 +76,7 @@ func (c *Context) render(t *templates, v View) error {
 const formTokenMark = "<form-token>"
 
 func (c *Context) newLayout(family string, v View) (l *layout, err error) {
-	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Metered: c.Session.Metered}
+	l = &layout{View: v, Node: c.Node, User: c.Session.Name, Namespace: c.Session.Namespace, Metered: c.Session.Metered}
 	l.Posted = c.typed != nil || c.Posted()
 	if c.isLiveUpdate() {
 		return l, nil // only the content is used

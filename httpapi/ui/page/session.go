@@ -21,6 +21,9 @@ type Session struct {
 	Issued bool `json:"issued,omitempty"`
 	// Metered is set if the token has a budget. Pages then send no requests in the background.
 	Metered bool `json:"metered,omitempty"`
+	// Home is the namespace of the token, and Namespace is the one that the user has picked.
+	Home      string `json:"namespace_path,omitempty"`
+	Namespace string `json:"picked,omitempty"`
 }
 
 // sessionEnded is the error of a request that needs a new sign-in.
@@ -78,7 +81,10 @@ func (c *Context) StartSession(token string, issued bool) error {
 			"and every page would consume several. This check has consumed one.")
 	}
 	self.Token, self.Issued, self.Name = token, issued, truncate(self.Name, shortLength)
-	self.Metered = self.Budget != nil
+	self.Metered, self.Namespace = self.Budget != nil, self.Home
+	if strings.HasPrefix(c.Namespace, self.Home) {
+		self.Namespace = c.Namespace
+	}
 	return c.Cookies.Set(sessionCookie, self.Session, 0)
 }
 
@@ -123,8 +129,12 @@ func (c *Context) redirectToSignIn(reason string) error {
 	if reason != "" {
 		c.Cookies.setFlash("warn", reason, c.undo)
 	}
+	query := url.Values{}
 	if here := c.Request.URL.RequestURI(); c.Request.Method == http.MethodGet && here != Home {
-		return c.Redirect(SignIn + "?next=" + url.QueryEscape(here))
+		query.Set("next", here)
 	}
-	return c.Redirect(SignIn)
+	if c.Session.Home != "" {
+		query.Set("namespace", c.Session.Home)
+	}
+	return c.Redirect(strings.TrimSuffix(SignIn+"?"+query.Encode(), "?"))
 }

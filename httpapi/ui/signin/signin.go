@@ -23,6 +23,7 @@ var files embed.FS
 func Family() page.Family {
 	return page.Family{Name: "signin", Files: files, Routes: []page.Route{
 		{Path: page.SignIn, Get: withForm(showForm), Post: withForm(signIn), Public: true, OnStandby: true},
+		{Path: page.SignIn + "/namespace", Post: withForm(chooseNamespace), Public: true},
 		{Path: passcodePath, Post: withForm(checkPasscodes), Public: true},
 		{Path: callbackPrefix + "{mount...}", Get: withForm(finishOIDC), Public: true},
 		{Path: vaultCallbackPrefix + "{mount...}", Get: finishAtVaultCallback, Public: true},
@@ -33,12 +34,13 @@ func Family() page.Family {
 
 // form is the state of the sign-in form.
 type form struct {
-	Methods []method
-	Method  method            // the selected one
-	Next    string            // the page after sign-in
-	Values  map[string]string // of the fields that are not secret
-	Standby bool              // as in page.Node
-	Err     error
+	Methods   []method
+	Method    method            // the selected one
+	Next      string            // the page after sign-in
+	Values    map[string]string // of the fields that are not secret
+	Standby   bool              // as in page.Node
+	Namespace string            // as in page.Context
+	Err       error
 }
 
 // withForm runs a step of a sign-in. If the step is refused, the form shows the reason.
@@ -49,9 +51,16 @@ func withForm(step func(*page.Context, *form) error) func(*page.Context) error {
 			home = page.StandbyHome
 		}
 		f := &form{Next: page.LocalURL(cmp.Or(c.Query("next"), home)), Values: map[string]string{}, Standby: c.Node.Standby()}
-		if f.Methods, err = publicMethods(c); err != nil {
+		if c.Namespace, err = page.ParseNamespace(c.Query("namespace")); err == nil {
+			f.Methods, err = publicMethods(c)
+		}
+		if page.IsRefusal(err) && c.Query("namespace") != "" { // the form lets the user correct it
+			f.Methods, f.Method, f.Err = []method{tokenMethod}, tokenMethod, err
+			return showForm(c, f)
+		} else if err != nil {
 			return err
 		}
+		f.Namespace = c.Namespace
 		if f.Method, f.Err = selectMethod(c, f.Methods); f.Err == nil {
 			f.Err = step(c, f)
 		}
@@ -67,6 +76,17 @@ func showForm(c *page.Context, f *form) error {
 		Template: "form", Title: "Sign in to " + cmp.Or(c.Node.ClusterName, "Grove"),
 		Status: page.Status(f.Err), Data: f,
 	})
+}
+
+// chooseNamespace leads to the form of a namespace. The typed text reaches the address only if it names one.
+func chooseNamespace(c *page.Context, f *form) (err error) {
+	if c.Namespace, err = page.ParseNamespace(c.Form("namespace")); err != nil {
+		return err
+	}
+	if _, err := publicMethods(c); err != nil {
+		return err
+	}
+	return c.Redirect(page.URL(page.SignIn, "namespace", c.Namespace, "next", f.Next))
 }
 
 func signIn(c *page.Context, f *form) error {
@@ -132,11 +152,15 @@ func startSession(c *page.Context, f *form, token string) error {
 // use elsewhere, so it stays valid.
 func signOut(c *page.Context) error {
 	c.EndSession()
+	form := page.SignIn
+	if c.Session.Home != "" {
+		form = page.URL(form, "namespace", c.Session.Home)
+	}
 	if !c.Session.Issued || !c.Node.Serving() {
-		return c.RedirectWithFlash(page.SignIn, "You are signed out. Your token was not revoked.")
+		return c.RedirectWithFlash(form, "You are signed out. Your token was not revoked.")
 	} else if c.Write(page.Path("auth/token/revoke-self"), nil, nil) != nil {
-		return c.RedirectWithFlash(page.SignIn,
+		return c.RedirectWithFlash(form,
 			"You are signed out. The revocation of your token has failed, perhaps because the token had ended already.")
 	}
-	return c.RedirectWithFlash(page.SignIn, "You are signed out, and the token of this session is revoked.")
+	return c.RedirectWithFlash(form, "You are signed out, and the token of this session is revoked.")
 }

@@ -53,7 +53,10 @@ func Family() page.Family {
 			},
 			{Group: page.TokensGroup, Label: "Trees", URL: treesURL, Icon: "tree", Needs: needSearch},
 			{Group: page.TokensGroup, Label: "Locks", URL: locksURL, Icon: "lock", Needs: needListLocks},
-			{Group: page.TokensGroup, Label: "My token", URL: selfURL, Icon: "token"},
+			{
+				Group: page.TokensGroup, Label: "My token", URL: selfURL, Icon: "token",
+				OrIf: func(c *page.Context) bool { return c.Namespace == "" }, // the page needs the token's lineage
+			},
 		},
 		Routes: routes(),
 	}

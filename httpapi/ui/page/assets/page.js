@@ -67,6 +67,7 @@ async function updateRegions() {
   if (response.status >= 429) throw new Error(`status ${response.status}`);
   const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
   if (url !== location.href) return updateRegions(); // a script has changed the query meanwhile
+  if (fresh.documentElement.dataset.namespace !== root.dataset.namespace) return 0; // another tab has switched
   localize(fresh);
   const pairs = liveRegions().map((region) => [region, fresh.getElementById(region.id)]);
   if (pairs.every(([, update]) => update)) {

@@ -1,0 +1,98 @@
+package ui
+
+import (
+	"html"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func (u *user) switchTo(namespace string) response {
+	return u.post("/ui/namespaces/switch", url.Values{"namespace": {namespace}})
+}
+
+var namespaceIDField = regexp.MustCompile(`name="id" value="([^"]+)"`)
+
+// confirmNamespace opens the page of an action, which must show text, and confirms it.
+func (u *user) confirmNamespace(action, name, text string) response {
+	u.t.Helper()
+	address := "/ui/namespaces/" + action + "?name=" + name
+	id := namespaceIDField.FindStringSubmatch(u.get(address).want(200, text).Body)[1]
+	return u.post(address, url.Values{"id": {id}})
+}
+
+func TestNamespacePages(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	u := s.signIn(s.Root)
+	u.get("/ui/namespaces").want(200, "no namespace below").wantNo("namespace-picker")
+	u.post("/ui/namespaces", url.Values{"name": {"red"}}).want(200, "Created the namespace red/")
+	u.post("/ui/namespaces", url.Values{"name": {"red"}}).want(400, "exists already")
+	u.post("/ui/namespaces", url.Values{"name": {"api-lock/lock/red"}}).want(400, "slash")
+	u.switchTo("blue").want(404, "does not exist")
+
+	ofRoot := u.formToken
+	u.switchTo("red").want(200, "namespace-picker", "Up to")
+	u.formToken = ofRoot
+	u.post("/ui/namespaces", url.Values{"name": {"dev"}}).want(403, "another session or namespace")
+	u.post("/ui/namespaces", url.Values{"name": {"dev"}}).want(200, "Created the namespace red/dev/")
+	u.get("/ui/audit-devices").want(400, "only in the root namespace")
+	u.get("/ui/plugins").want(400, "This needs the root namespace")
+
+	u.confirmNamespace("lock", "dev", "stop working").want(200, "Unlock key")
+	u.switchTo("red/dev").want(423, "locked")
+	u.confirmNamespace("unlock", "dev", "Unlock key").want(200, "Unlocked")
+	u.post("/ui/namespaces/delete?name=dev", url.Values{"id": {"earlier"}}).want(409, "Nothing was changed")
+	u.confirmNamespace("delete", "dev", "cannot be undone").want(200, "Deleted the namespace red/dev/")
+
+	s.api("DELETE", "sys/namespaces/red", nil)
+	u.get("/ui/namespaces").want(404, "namespace not found", "Up to")
+	u.switchTo("root").want(200, "no namespace below")
+}
+
+func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "sys/namespaces/red", obj{})
+	s.api("PUT", "red/sys/policies/acl/admin",
+		obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }`})
+	s.api("POST", "red/sys/auth/userpass", obj{"type": "userpass", "config": obj{"listing_visibility": "unauth"}})
+	s.api("POST", "red/auth/userpass/users/amy", obj{"password": "a long password", "token_policies": "admin"})
+	s.api("POST", "red/sys/mounts/kv", obj{"type": "kv-v2"})
+	s.api("POST", "red/kv/data/shop", obj{"data": obj{"key": "value"}})
+	s.api("POST", "red/auth/token/roles/ci", obj{})
+
+	u := s.visit()
+	u.get("/ui/sign-in?namespace=blue").want(404, "namespace not found")
+	u.post("/ui/sign-in/namespace", url.Values{"namespace": {"blue"}}).want(404, "namespace not found")
+	u.post("/ui/sign-in/namespace", url.Values{"namespace": {" red/ "}}).want(200, "with=userpass", "namespace=red")
+	u.post("/ui/sign-in?with=userpass&namespace=red", url.Values{"username": {"amy"}, "password": {"a long password"}}).
+		want(200, "namespace-picker", "/ui/policies").wantNo("/ui/audit-devices")
+	links := regexp.MustCompile(`<a [^>]*href="(/ui/[^"#]*)"`)
+	seen := map[string]bool{"/ui/home": true}
+	for queue := []string{"/ui/home"}; len(queue) > 0 && len(seen) < 400; queue = queue[1:] {
+		r := u.get(queue[0])
+		if !strings.HasPrefix(queue[0], "/ui/leases/revoke") { // the API refuses the prefix auth/ everywhere
+			r.want(200)
+		}
+		for _, link := range links.FindAllStringSubmatch(r.Body, -1) {
+			if address := html.UnescapeString(link[1]); !seen[address] {
+				seen[address], queue = true, append(queue, address)
+			}
+		}
+	}
+	u.get("/ui/new-token").want(200, "A preview needs the root namespace")
+	u.post("/ui/new-token", url.Values{"create": {"true"}, "policy": {"admin"}}).want(200, "Copy the secret now")
+	u.switchTo("root").want(403, "works only in the namespace red/")
+
+	s.api("POST", "sys/namespaces/api-lock/lock/red", obj{})
+	u.get("/ui/policies").want(423, "locked")
+	s.api("POST", "sys/namespaces/api-lock/unlock/red", obj{})
+	u.get("/ui/home")
+	u.post("/ui/sign-out", url.Values{}).want(200, "is revoked", "with=userpass")
+
+	u.post("/ui/sign-in?with=userpass&namespace=red", url.Values{"username": {"amy"}, "password": {"a long password"}})
+	s.api("POST", "red/sys/leases/revoke-prefix/auth/userpass", obj{})
+	u.get("/ui/policies").want(200, "Your token was revoked", "with=userpass")
+}
