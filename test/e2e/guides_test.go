@@ -14,6 +14,7 @@ func TestGuides(t *testing.T) {
 		"docs/api-keys.md":          nil,
 		"docs/agent.md":             nil,
 		"docs/quotas.md":            nil,
+		"docs/namespaces.md":        {"openssl"},
 		"docs/budgets.md":           nil,
 		"docs/certificates.md":      nil,
 		"docs/combined-requests.md": nil,
