@@ -40,7 +40,7 @@
 //	restore   a token outlived the restore of an earlier backup, or a restore never succeeded
 //	lost      an acknowledged token is dead without a cause
 //	intent    an outside user of the plugin has neither a lease nor a listed intent, or one request made two
-//	leftover  an outside user without a listed intent has outlasted the revocation of its token
+//	leftover  an outside user that got a lease has outlasted the revocation of its token
 //	serial    two certificates have one serial number
 //	lin       no order of a tree's operations explains the answers (porcupine)
 //	kv        no order of the operations on a group of secrets, with the restores, explains the

@@ -66,7 +66,7 @@ func (it *item) judgeUsers(users []history.OutsideUser) (found []Violation) {
 		switch {
 		case slices.ContainsFunc(users[:i], func(e history.OutsideUser) bool { return e.Request == u.Request }):
 			report("intent", "is the second one of its request", nil)
-		case revoked && (answer != nil || !u.Listed):
+		case revoked && (answer != nil || u.Leased):
 			report("leftover", "has outlasted the revocation of its token", end)
 		case u.Leased:
 			it.run.judged.addUnnumbered(caseLeasedUser)

@@ -52,6 +52,7 @@ func TestOutsideUsers(t *testing.T) {
 		"gone with its token":               counting(answered().op(end, yes, 20, 25).finding(), caseRevokedUser),
 		"left after the revocation":         answered().op(end, yes, 20, 25).finding(bare).breaks("leftover"),
 		"leased after the revocation":       lost().op(end, yes, 20, 25).finding(leased).breaks("leftover"),
+		"unanswered, and never listed":      lost().op(end, yes, 20, 25).finding(bare).breaks("intent"),
 		"listed after the revocation":       lost().op(end, yes, 20, 25).finding(listed).keeps(),
 		"answered, but only listed":         answered().op(end, yes, 20, 25).finding(listed).breaks("leftover"),
 		"an unknown revocation":             answered().op(end, maybe, 20, 25).finding(leased).keeps(),
