@@ -79,11 +79,12 @@ const (
 	callTimeout = 45 * time.Second
 	// commitTimeout bounds the command that ends a call.
 	commitTimeout = 30 * time.Second
-	// maxAdmitted bounds the requests that one node holds for one mount.
+	// maxAdmitted bounds the calls of Admit that one node holds for one mount.
 	maxAdmitted = 512
 )
 
-// Admit takes one of a mount's places for requests, so that a slow plugin does not occupy the whole node.
+// Admit bounds the calls that keep a slot of the node, such as renewals, so that a slow plugin does not occupy all
+// of them. The requests to a mount's own paths have queues instead.
 func (h *Host) Admit(uuid string) (leave func(), err error) {
 	s := h.supervisorOf(uuid)
 	s.mu.Lock()

@@ -23,7 +23,7 @@ type pluginLogin struct {
 
 // loginAtPlugin serves an unauthenticated path of a login method. The plugin is asked once, however often the token
 // must be proposed, because it may have spent a one-time secret.
-func (qs *strangerQueues) loginAtPlugin(rq *request.Context) (*wire.Response, error) {
+func (qs *pluginQueues) loginAtPlugin(rq *request.Context) (*wire.Response, error) {
 	rq.Outcome.IgnoredFields = nil
 	call := enginecall.Request(rq)
 	v, err := engine.Once(call, "login at "+call.Mount.UUID, func() (pluginLogin, error) { return qs.askForLogin(rq) })
@@ -51,7 +51,7 @@ func (qs *strangerQueues) loginAtPlugin(rq *request.Context) (*wire.Response, er
 }
 
 // askForLogin asks the plugin who wants to log in, and then passes the request on unless that user is locked out.
-func (qs *strangerQueues) askForLogin(rq *request.Context) (v pluginLogin, err error) {
+func (qs *pluginQueues) askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if !rq.State.BarrierPassed { // for the owner and the lockouts; it also keeps the pipeline from repeating a refusal
 		return v, apierror.ErrStale
 	}

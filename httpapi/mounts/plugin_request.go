@@ -12,16 +12,15 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// withPlugin runs a request with a token in one of the mount's places, which it takes instead of a slot of the node.
-func withPlugin(h request.Handler) request.Handler {
+// inTurn runs h in one of the mount's places, which the request takes instead of a slot of the node.
+func (qs *pluginQueues) inTurn(h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
 		rq.Outcome.IgnoredFields = nil // the plugin warns of the fields that it does not know
-		leave, err := enginecall.AdmitPluginCall(rq, &rq.Mount.Entry)
+		leave, err := qs.admit(rq)
 		if err != nil {
 			return nil, err
 		}
@@ -33,15 +32,10 @@ func withPlugin(h request.Handler) request.Handler {
 var errPublicWrapping = apierror.BadRequest("the answer at a plugin's path without a token cannot be wrapped")
 
 // askPublicPath serves a path of a secrets engine that needs no token.
-func (qs *strangerQueues) askPublicPath(rq *request.Context) (*wire.Response, error) {
-	if rq.Outcome.IgnoredFields = nil; rq.Input.WrapTTL > 0 {
+func askPublicPath(rq *request.Context) (*wire.Response, error) {
+	if rq.Input.WrapTTL > 0 {
 		return nil, errPublicWrapping
 	}
-	leave, err := qs.admit(rq)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
 	rs, err := askPlugin(rq)
 	if err == nil && rq.Input.WrapTTL > 0 { // the plugin demands it
 		return nil, errPublicWrapping

@@ -42,21 +42,21 @@ var loginPluginFields = engine.Fields{"policies": engine.Strings, "token_policie
 func newPluginRoutes(isLogin bool) *pluginRoutes {
 	rs := &pluginRoutes{withCaller: map[callerRoute]*request.Route{}}
 	var fields engine.Fields
-	strangers := new(strangerQueues)
-	if rs.unauthenticated = pluginRoute(request.Public, nil, strangers.askPublicPath); isLogin {
-		rs.unauthenticated, fields = pluginRoute(request.Login, nil, strangers.loginAtPlugin), loginPluginFields
+	queues := new(pluginQueues)
+	if rs.unauthenticated = pluginRoute(request.Public, nil, queues.inTurn(askPublicPath)); isLogin {
+		rs.unauthenticated, fields = pluginRoute(request.Login, nil, queues.loginAtPlugin), loginPluginFields
 		rs.assumed.Unauthenticated = []string{"login", "login/*"}
 	}
 	for _, key := range []callerRoute{{false, false}, {false, true}, {true, false}, {true, true}} {
-		rt := pluginRoute(request.ByPolicy, fields, withPlugin(chargeAndAskPlugin))
-		if rt.CheckExistence = checkExistence; key.sudo {
+		rt := pluginRoute(request.ByPolicy, fields, queues.inTurn(chargeAndAskPlugin))
+		if rt.CheckExistence = queues.checkExistence; key.sudo {
 			rt.Entrance = request.BySudo
 		}
 		if key.checked {
 			rt.Exists = func(rq *request.Context, _ fsm.ScopeView) bool { return rq.Outcome.Existence.Exists }
 		}
 		// These operations make no account, so they need no intent.
-		read := request.Operation{Run: withPlugin(askPlugin), IgnoresStale: true}
+		read := request.Operation{Run: queues.inTurn(askPlugin), IgnoresStale: true}
 		if rt.Ops[acl.List] = read; isLogin {
 			rt.Ops[acl.Read] = read
 		}
@@ -95,7 +95,7 @@ func (rs *pluginRoutes) find(rq *request.Context) *request.Route {
 
 // checkExistence implements request.Route.CheckExistence. A caller that may write nothing there does not reach the
 // plugin.
-func checkExistence(rq *request.Context) (ask func() error) {
+func (qs *pluginQueues) checkExistence(rq *request.Context) (ask func() error) {
 	s := rq.Mount
 	if rq.Op != acl.Update && rq.Op != acl.Create || rq.Outcome.Existence.Mount == s.Entry.UUID {
 		return nil
@@ -105,7 +105,7 @@ func checkExistence(rq *request.Context) (ask func() error) {
 		return nil
 	}
 	return func() error {
-		leave, err := enginecall.AdmitPluginCall(rq, &s.Entry)
+		leave, err := qs.admit(rq)
 		if err != nil {
 			return err
 		}

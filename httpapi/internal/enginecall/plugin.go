@@ -13,13 +13,12 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// AdmitPluginCall must precede the calls of a mount's plugin; see pluginhost.Host.Admit.
-func AdmitPluginCall(rq *request.Context, mt *mount.Mount) (leave func(), err error) {
-	host := rq.Node.Engines.PluginHost
-	if host == nil {
-		return nil, engine.Unreachable("the mount %s is unavailable: this server hosts no plugins", mt.Path)
+// RequirePluginHost must precede the calls of a mount's plugin.
+func RequirePluginHost(rq *request.Context, mt *mount.Mount) error {
+	if rq.Node.Engines.PluginHost == nil {
+		return engine.Unreachable("the mount %s is unavailable: this server hosts no plugins", mt.Path)
 	}
-	return host.Admit(mt.UUID)
+	return nil
 }
 
 // PluginError returns the error that Vault's clients expect for a refusal.
@@ -34,7 +33,10 @@ func PluginError(r *plugin.Refusal) error {
 }
 
 func callPlugin(rq *request.Context, mt *mount.Mount, c pluginhost.Call) (*pluginhost.Answer, error) {
-	leave, err := AdmitPluginCall(rq, mt)
+	if err := RequirePluginHost(rq, mt); err != nil {
+		return nil, err
+	}
+	leave, err := rq.Node.Engines.PluginHost.Admit(mt.UUID)
 	if err != nil {
 		return nil, err
 	}

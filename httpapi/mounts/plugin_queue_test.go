@@ -33,3 +33,24 @@ func TestStrangersLeaveRoomAtAPlugin(t *testing.T) {
 		t.Errorf("the plugin has %d requests of strangers, want %d", got, places)
 	}
 }
+
+func TestHoldersWaitForTheirTurnAtAPlugin(t *testing.T) {
+	const holders, places = 140, 128
+	s := newPluginServer(t)
+	var answered atomic.Int32
+	for range holders {
+		go func() {
+			s.Get(rootID, "p/fault?fault=hold")
+			answered.Add(1)
+		}()
+	}
+	defer poll.Until(t, "the end of the requests", func() bool {
+		s.outside.Release()
+		return answered.Load() == holders
+	})
+	poll.Until(t, "the held requests", func() bool { return len(s.outside.Held()) >= places })
+	s.Get("", "p/public/echo").Want(200)
+	if got := len(s.outside.Held()); got != places {
+		t.Errorf("the plugin has %d requests with a token, want %d", got, places)
+	}
+}
