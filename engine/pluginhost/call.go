@@ -79,27 +79,7 @@ const (
 	callTimeout = 45 * time.Second
 	// commitTimeout bounds the command that ends a call.
 	commitTimeout = 30 * time.Second
-	// maxAdmitted bounds the calls of Admit that one node holds for one mount.
-	maxAdmitted = 512
 )
-
-// Admit bounds the calls that keep a slot of the node, such as renewals, so that a slow plugin does not occupy all
-// of them. The requests to a mount's own paths have queues instead.
-func (h *Host) Admit(uuid string) (leave func(), err error) {
-	s := h.supervisorOf(uuid)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.admitted == maxAdmitted {
-		return nil, engine.Unreachable("the plugin of %s is busy with %d requests of this node: try again later",
-			s.path, maxAdmitted)
-	}
-	s.admitted++
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.admitted--
-	}, nil
-}
 
 // Call takes a call to the owner of its mount, and waits for one if there is none. The error is an
 // *engine.Unanswered if the plugin may have acted. Otherwise it has the code fsm.Unavailable.

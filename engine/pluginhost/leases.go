@@ -126,11 +126,6 @@ func (e leaseEngine) call(
 // callOnce makes a call for an engine's request, which may run several times. Later runs get the first answer.
 func (h *Host) callOnce(ctx context.Context, rq *engine.Request, sent plugin.Request) (*plugin.Response, error) {
 	a, err := engine.Once(rq, "plugin call", func() (*Answer, error) {
-		leave, err := h.Admit(rq.Mount.UUID)
-		if err != nil {
-			return nil, err
-		}
-		defer leave()
 		return h.Call(ctx, &Call{Purpose: Handle, Mount: rq.Mount.UUID, Request: sent})
 	})
 	switch {

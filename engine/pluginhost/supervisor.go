@@ -29,7 +29,6 @@ type supervisor struct {
 	path     string    // of the mount, when it was last seen
 	instance *instance // nil unless this node owns the mount and accepts calls
 	unowned  time.Time // since when this node has seen no owner; zero while there is one
-	admitted int       // see Host.Admit
 }
 
 // wake makes the supervisor look at the state now.

@@ -23,10 +23,10 @@ type pluginLogin struct {
 
 // loginAtPlugin serves an unauthenticated path of a login method. The plugin is asked once, however often the token
 // must be proposed, because it may have spent a one-time secret.
-func (qs *pluginQueues) loginAtPlugin(rq *request.Context) (*wire.Response, error) {
+func loginAtPlugin(rq *request.Context) (*wire.Response, error) {
 	rq.Outcome.IgnoredFields = nil
 	call := enginecall.Request(rq)
-	v, err := engine.Once(call, "login at "+call.Mount.UUID, func() (pluginLogin, error) { return qs.askForLogin(rq) })
+	v, err := engine.Once(call, "login at "+call.Mount.UUID, func() (pluginLogin, error) { return askForLogin(rq) })
 	if err != nil {
 		return nil, err
 	}
@@ -51,11 +51,11 @@ func (qs *pluginQueues) loginAtPlugin(rq *request.Context) (*wire.Response, erro
 }
 
 // askForLogin asks the plugin who wants to log in, and then passes the request on unless that user is locked out.
-func (qs *pluginQueues) askForLogin(rq *request.Context) (v pluginLogin, err error) {
+func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if !rq.State.BarrierPassed { // for the owner and the lockouts; it also keeps the pipeline from repeating a refusal
 		return v, apierror.ErrStale
 	}
-	leave, err := qs.admit(rq)
+	leave, err := enginecall.AwaitPluginTurn(rq, &rq.Mount.Entry, request.StrangerLane)
 	if err != nil {
 		return v, err
 	}

@@ -12,15 +12,16 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// inTurn runs h in one of the mount's places, which the request takes instead of a slot of the node.
-func (qs *pluginQueues) inTurn(h request.Handler) request.Handler {
+// inTurn runs h in a place of the mount's lane, which the request takes instead of a slot of the node.
+func inTurn(lane request.PluginLane, h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
 		rq.Outcome.IgnoredFields = nil // the plugin warns of the fields that it does not know
-		leave, err := qs.admit(rq)
+		leave, err := enginecall.AwaitPluginTurn(rq, &rq.Mount.Entry, lane)
 		if err != nil {
 			return nil, err
 		}

@@ -17,11 +17,12 @@ import (
 // AddPlugins adds the two types that serve the mounts of external plugins. Without a host, those answer 503.
 func AddPlugins(e *request.Engines, host *pluginhost.Host, r *metric.Registry) {
 	timer := r.RouteTimer(mount.PluginType)
-	e.PluginHost = host
+	e.PluginHost, e.PluginQueues = host, new(request.PluginQueues)
 	e.PluginMethod = &request.EngineType{Timer: timer, Route: newPluginRoutes(true).find}
 	e.PluginSecrets = &request.EngineType{Timer: timer, Route: newPluginRoutes(false).find}
 	if host != nil {
-		e.PluginMethod.Method, e.PluginSecrets.Secrets = host.Method(), host.LeaseEngine()
+		e.PluginMethod.Method = queuedMethod{host.Method(), e.PluginQueues}
+		e.PluginSecrets.Secrets = queuedLeases{host.LeaseEngine(), e.PluginQueues}
 	}
 }
 
@@ -42,21 +43,20 @@ var loginPluginFields = engine.Fields{"policies": engine.Strings, "token_policie
 func newPluginRoutes(isLogin bool) *pluginRoutes {
 	rs := &pluginRoutes{withCaller: map[callerRoute]*request.Route{}}
 	var fields engine.Fields
-	queues := new(pluginQueues)
-	if rs.unauthenticated = pluginRoute(request.Public, nil, queues.inTurn(askPublicPath)); isLogin {
-		rs.unauthenticated, fields = pluginRoute(request.Login, nil, queues.loginAtPlugin), loginPluginFields
+	if rs.unauthenticated = pluginRoute(request.Public, nil, inTurn(request.StrangerLane, askPublicPath)); isLogin {
+		rs.unauthenticated, fields = pluginRoute(request.Login, nil, loginAtPlugin), loginPluginFields
 		rs.assumed.Unauthenticated = []string{"login", "login/*"}
 	}
 	for _, key := range []callerRoute{{false, false}, {false, true}, {true, false}, {true, true}} {
-		rt := pluginRoute(request.ByPolicy, fields, queues.inTurn(chargeAndAskPlugin))
-		if rt.CheckExistence = queues.checkExistence; key.sudo {
+		rt := pluginRoute(request.ByPolicy, fields, inTurn(request.HolderLane, chargeAndAskPlugin))
+		if rt.CheckExistence = checkExistence; key.sudo {
 			rt.Entrance = request.BySudo
 		}
 		if key.checked {
 			rt.Exists = func(rq *request.Context, _ fsm.ScopeView) bool { return rq.Outcome.Existence.Exists }
 		}
 		// These operations make no account, so they need no intent.
-		read := request.Operation{Run: queues.inTurn(askPlugin), IgnoresStale: true}
+		read := request.Operation{Run: inTurn(request.HolderLane, askPlugin), IgnoresStale: true}
 		if rt.Ops[acl.List] = read; isLogin {
 			rt.Ops[acl.Read] = read
 		}
@@ -95,7 +95,7 @@ func (rs *pluginRoutes) find(rq *request.Context) *request.Route {
 
 // checkExistence implements request.Route.CheckExistence. A caller that may write nothing there does not reach the
 // plugin.
-func (qs *pluginQueues) checkExistence(rq *request.Context) (ask func() error) {
+func checkExistence(rq *request.Context) (ask func() error) {
 	s := rq.Mount
 	if rq.Op != acl.Update && rq.Op != acl.Create || rq.Outcome.Existence.Mount == s.Entry.UUID {
 		return nil
@@ -105,7 +105,7 @@ func (qs *pluginQueues) checkExistence(rq *request.Context) (ask func() error) {
 		return nil
 	}
 	return func() error {
-		leave, err := qs.admit(rq)
+		leave, err := enginecall.AwaitPluginTurn(rq, &s.Entry, request.HolderLane)
 		if err != nil {
 			return err
 		}

@@ -71,6 +71,7 @@ type Engines struct {
 	// PluginMethod and PluginSecrets serve all mounts of external plugins, through PluginHost. That may be nil.
 	PluginMethod, PluginSecrets *EngineType
 	PluginHost                  *pluginhost.Host
+	PluginQueues                *PluginQueues
 }
 
 // Of returns the type of a mount, nil if this build does not know it.

@@ -13,12 +13,13 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// RequirePluginHost must precede the calls of a mount's plugin.
-func RequirePluginHost(rq *request.Context, mt *mount.Mount) error {
-	if rq.Node.Engines.PluginHost == nil {
-		return engine.Unreachable("the mount %s is unavailable: this server hosts no plugins", mt.Path)
+// AwaitPluginTurn must precede the calls of a mount's plugin.
+func AwaitPluginTurn(rq *request.Context, mt *mount.Mount, lane request.PluginLane) (leave func(), err error) {
+	e, r := &rq.Node.Engines, rq.Input.HTTP
+	if e.PluginHost == nil {
+		return nil, engine.Unreachable("the mount %s is unavailable: this server hosts no plugins", mt.Path)
 	}
-	return nil
+	return e.PluginQueues.Await(r.Context(), mt.UUID, lane, r.RemoteAddr)
 }
 
 // PluginError returns the error that Vault's clients expect for a refusal.
@@ -33,10 +34,7 @@ func PluginError(r *plugin.Refusal) error {
 }
 
 func callPlugin(rq *request.Context, mt *mount.Mount, c pluginhost.Call) (*pluginhost.Answer, error) {
-	if err := RequirePluginHost(rq, mt); err != nil {
-		return nil, err
-	}
-	leave, err := rq.Node.Engines.PluginHost.Admit(mt.UUID)
+	leave, err := AwaitPluginTurn(rq, mt, request.SlotLane)
 	if err != nil {
 		return nil, err
 	}
