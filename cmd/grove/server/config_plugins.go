@@ -70,7 +70,7 @@ func readPluginBlock(it item, warnings *[]string) (b pluginBlock, err error) {
 // complete validates a block, and brings its values into their canonical form.
 func (b *pluginBlock) complete() (err error) {
 	if b.image != "" {
-		return errors.New("Grove downloads no OCI images: copy the binary into plugin_directory, and name it in command")
+		return errors.New("the server downloads no OCI images: copy the binary into plugin_directory, and name it in command")
 	}
 	if b.Version, err = catalog.ParseVersion(b.Version); err != nil {
 		return err

@@ -24,7 +24,7 @@ func checkWriters(dir plugindir.Dir, writers []fileWriter) error {
 	if len(inside) == 0 {
 		return nil
 	}
-	return fmt.Errorf("Grove writes into it for %s: give each another folder", strings.Join(inside, ", "))
+	return fmt.Errorf("the server writes into it for %s: give each another folder", strings.Join(inside, ", "))
 }
 
 // checkStoredWriters is checkWriters for the settings of the API. Those can be older than plugin_directory, or
