@@ -18,23 +18,22 @@ func startCountingCampaigns(t *testing.T, multiplier float64) (*harness.Cluster,
 	}}), campaigns
 }
 
-// TestEndOfTheLeaderStartsAnElection repeats the kill if a busy machine has made the probes late.
+// TestEndOfTheLeaderStartsAnElection repeats the kill if a busy machine has made the probes late. A late probe
+// causes no campaign, or a second one that its node drops because the term has passed.
 func TestEndOfTheLeaderStartsAnElection(t *testing.T) {
 	t.Parallel()
 	c, campaigns := startCountingCampaigns(t, 3)
-	harness.Await(t, "an election without a timeout", func() bool {
+	harness.Await(t, "exactly one election without a timeout", func() bool {
 		h := create(c, c.Any(), 0)
 		awaitEqualStates(t, c.Nodes)
 		leader, followers := c.Lineup()
+		campaigns.Store(0)
 		leader.Kill()
 		awaitTokens(t, awaitLeaderAmong(t, followers), h)
 		leader.Start()
 		awaitTokens(t, leader, h)
-		return campaigns.Load() > 0
+		return campaigns.Load() == 1
 	})
-	if got := campaigns.Load(); got != 1 {
-		t.Errorf("got %d elections without a timeout, want 1", got)
-	}
 }
 
 func TestOneRejectedFollowerDoesNotDeposeTheLeader(t *testing.T) {
