@@ -98,6 +98,15 @@ func (m *Machine) readsChanged(c Command) bool {
 // TokenPoliciesChanged reports whether a policy of a new token has changed since epoch. The memo
 // contains warnings about policies that do not exist.
 func (m *Machine) TokenPoliciesChanged(c Command, epoch uint64) bool {
+	return m.Rules.tokenPoliciesChanged(m.Namespaces.Acting(), c, epoch)
+}
+
+// TokenPoliciesChanged is Machine.TokenPoliciesChanged for a command of the root namespace.
+func (r *Rules) TokenPoliciesChanged(c Command, epoch uint64) bool {
+	return r.tokenPoliciesChanged(namespace.Root, c, epoch)
+}
+
+func (r *Rules) tokenPoliciesChanged(in namespace.ID, c Command, epoch uint64) bool {
 	g, ok := c.(policyGranter)
-	return ok && m.Rules.PoliciesChanged(m.Namespaces.Acting().Keys(g.grantedPolicies()), epoch)
+	return ok && r.PoliciesChanged(in.Keys(g.grantedPolicies()), epoch)
 }

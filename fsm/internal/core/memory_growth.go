@@ -39,9 +39,15 @@ func replacing(before, after int) Growth {
 // GrowthOfHolder returns the reserve that the policies of a token give it for making room. The reserve is
 // for the root namespace alone, because any team could write such policies.
 func (m *Machine) GrowthOfHolder(anyPolicy func(match func(name string) bool) bool) Growth {
-	switch r := &m.Rules; {
-	case m.Namespaces.Acting() != namespace.Root:
+	if m.Namespaces.Acting() != namespace.Root {
 		return OrdinaryGrowth
+	}
+	return m.Rules.GrowthOfHolder(anyPolicy)
+}
+
+// GrowthOfHolder is Machine.GrowthOfHolder for a token of the root namespace.
+func (r *Rules) GrowthOfHolder(anyPolicy func(match func(name string) bool) bool) Growth {
+	switch {
 	case anyPolicy(r.isAdministrative):
 		return rescueGrowth
 	case anyPolicy(r.revokesTokens):
