@@ -30,12 +30,8 @@ func printUsage(c *cobra.Command) error {
 		b.WriteString("  " + c.UseLine() + "\n")
 	}
 	if c.HasAvailableSubCommands() {
-		b.WriteString("  " + c.CommandPath() + " COMMAND\n\nCommands:\n")
-		for _, sub := range c.Commands() {
-			if sub.IsAvailableCommand() {
-				fmt.Fprintf(&b, "  %-*s  %s\n", sub.NamePadding(), sub.Name(), sub.Short)
-			}
-		}
+		b.WriteString("  " + c.CommandPath() + " COMMAND\n")
+		writeCommandList(&b, c)
 	}
 	if c.HasExample() {
 		b.WriteString("\nExamples:\n" + c.Example + "\n")
@@ -315,6 +311,9 @@ func addHelpTexts(c *cobra.Command, path string) {
 			sub.Example = "  " + text
 		}
 		sub.Long = cmp.Or(sub.Long, descriptions[name])
+		if taught := taughtInstead[name]; taught != "" {
+			sub.Long = cmp.Or(sub.Long, sub.Short+".") + "\n\nThe manual uses `grove " + taught + "` for this job."
+		}
 		addHelpTexts(sub, name+" ")
 	}
 }

@@ -76,3 +76,34 @@ func TestShellsCompleteTheFormat(t *testing.T) {
 		t.Errorf("got %q, want it to begin with %q", r.out, want)
 	}
 }
+
+func TestHelpGroupsCommandsByJob(t *testing.T) {
+	t.Parallel()
+	for parent := range helpGroups {
+		help := runCLI(t.Context(), nil, "", strings.Fields(parent+" --help")...).out
+		if _, ungrouped, found := strings.Cut(help, "\nCommands:\n"); found {
+			t.Errorf("grove %s: add these commands to helpGroups:\n%s", parent, ungrouped)
+		}
+		if want := "COMMAND\n\nTokens:\n  token "; parent == "" && !strings.Contains(help, want) {
+			t.Errorf("got %q, want the tokens first", help)
+		}
+	}
+}
+
+func TestHelpTeachesOneCommandForEachJob(t *testing.T) {
+	t.Parallel()
+	isListed := func(command string) bool {
+		words := strings.Fields(command)
+		name := words[len(words)-1]
+		words[len(words)-1] = "--help"
+		return strings.Contains(runCLI(t.Context(), nil, "", words...).out, "\n  "+name+" ")
+	}
+	for other, taught := range taughtInstead {
+		if isListed(other) || !isListed(taught) {
+			t.Errorf("want the help to list %q, and not %q", taught, other)
+		}
+		if r := runCLI(t.Context(), nil, "", strings.Fields(other+" --help")...); !strings.Contains(r.out, "`grove "+taught+"`") {
+			t.Errorf("%s: got the help %q, want it to name %q", other, r.out, taught)
+		}
+	}
+}
