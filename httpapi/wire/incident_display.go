@@ -37,6 +37,9 @@ func (s *IncidentSource) Field() string {
 	return s.Kind
 }
 
+// Label names the source for people. Requests accept it in place of Name.
+func (s *IncidentSource) Label() string { return cmp.Or(s.Alias, s.Name) }
+
 // SuggestName returns a name for a new incident with this source.
 func (s *IncidentSource) SuggestName(now time.Time) string {
 	return s.Kind + now.UTC().Format("-0102-150405")

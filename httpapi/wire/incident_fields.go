@@ -13,6 +13,8 @@ type IncidentSource struct {
 	Name  string         `json:"name"`
 	Since time.Time      `json:"since,omitzero"`
 	Spare []token.StepID `json:"spare"`
+	// Alias names an owner as METHOD:NAME if nobody has named its entity.
+	Alias string `json:"alias,omitempty"`
 	// Selector decides whether the origin in an audit record descends from the source.
 	Selector token.Source `json:"selector"`
 }
@@ -68,6 +70,8 @@ type CredentialNames struct {
 	Path        string    `json:"path"`
 	Owner       string    `json:"owner"` // the name of the nearest entity in its origin, or else its ID
 	Created     time.Time `json:"created,omitzero"`
+	// OwnerAlias names the owner as METHOD:NAME if nobody has named its entity.
+	OwnerAlias string `json:"owner_alias,omitempty"`
 }
 
 // Credential is a descendant of a source.

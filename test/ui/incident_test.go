@@ -54,6 +54,11 @@ func TestIncidentIsShownContainedAndEnded(t *testing.T) {
 	b.waitText("grove incident report")
 	b.follow("#release")
 	b.waitText("closed")
+	steps := evaluate[string](b, `[...document.querySelectorAll("#timeline strong")].map((e) => e.textContent).join(", ")`)
+	if want := "Contained, Ended, Released"; !strings.HasSuffix(steps, want) {
+		t.Errorf("got the timeline %q, want it to end with %q", steps, want)
+	}
+	b.audit("incident-closed")
 	s.wantLookup(service, 200)
 	s.wantLookup(stolen, 403)
 }

@@ -107,7 +107,7 @@ func (s *session) addLaterCredentials(a *client.Response, d *wire.Descendants, b
 // containCommand returns the command that contains what was shown. It has a fixed time in place of a
 // duration, and an accessor in place of a token.
 func containCommand(source *wire.IncidentSource, now time.Time) string {
-	command := "grove incident contain " + source.SuggestName(now) + " -" + source.Field() + "=" + quoteForShell(source.Name)
+	command := "grove incident contain " + source.SuggestName(now) + " -" + source.Field() + "=" + quoteForShell(source.Label())
 	if !source.Since.IsZero() {
 		command += " -since=" + source.Since.Format(time.RFC3339Nano)
 	}

@@ -31,6 +31,7 @@ objects:
     fields:
       kind: (string) One of `method`, `path`, `owner` and `token`.
       name: (string) The path, the name of the entity, or the accessor.
+      alias: (string; optional) An account of the owner as `METHOD:NAME`, if nobody has named the entity.
       since: (time; optional) The time of the theft.
       spare: (list of string) The IDs of the spared branches.
       selector: (object) The source in the form that `grove incident report` compares with audit records.
@@ -58,6 +59,7 @@ objects:
       display_name: (string) The name of a token, the role of a secret ID or the common name of a certificate.
       path: (string) The path of the request that has made it.
       owner: (string) The name of the nearest entity in its origin, or the ID of a deleted one.
+      owner_alias: (string; optional) An account of that entity as `METHOD:NAME`, if nobody has named it.
       created: (time; optional) The time of its creation.
   - name: descendant
     summary: A credential that descends from a source.
@@ -98,7 +100,8 @@ routes:
       next: (string) The parameter `after` for the next page, empty on the last one.
       branches: (list of incident_branch) The 100 largest of the source's own credentials and of those that they
         have made directly.
-      beyond_reach: (list of beyond_reach) What may go on working outside of Grove.
+      beyond_reach: (list of beyond_reach) What may go on working outside of Grove. It omits the kinds that
+        cannot apply to this cluster or source.
       undecided: (list of descendant) The 100 newest credentials whose origins are too long or too old to tell. They keep working.
       older_logins: (list of descendant) The 100 newest logins of the source that only `since` spares. They keep working.
       without_origin: (credential_counts) The other credentials of the cluster whose makers are not recorded.

@@ -2,18 +2,19 @@ package incidentapi
 
 import (
 	"fmt"
+	"strings"
 
+	"github.com/tokengrove/grove/engine/idtoken"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // beyondReach lists what may go on working outside of Grove. Grove stores nothing about some of it, and so
 // names it whenever the cluster could have issued it.
-func beyondReach(
-	rq *request.Context, s *token.Source, found *fsm.Descendants, undecided, older uint64,
-) (all []wire.BeyondReach) {
+func (l *listing) beyondReach(rq *request.Context, found *fsm.Descendants) (all []wire.BeyondReach) {
+	s, undecided, older, types := &l.source.Source, l.undecided.total, l.older.total, mountTypes(rq.Cluster())
 	add := func(applies bool, kind string, count uint64, text string) {
 		if applies {
 			all = append(all, wire.BeyondReach{Kind: kind, Count: count, Text: text})
@@ -24,23 +25,23 @@ func beyondReach(
 		"suspicious one with a further incident that starts at an ID from its origin.", undecided))
 	add(older > 0, "older_login", older, fmt.Sprintf("Logins of the source from before its time keep working: %d. "+
 		"If one may be stolen, as with a laptop, end it with a further incident that starts at its accessor.", older))
-	add(true, "undecided_batch", 0, "If the source has a long origin itself, like a service that often replaces its "+
+	add(l.mayBeDeep(found), "undecided_batch", 0, "If the source has a long origin itself, like a service that often replaces its "+
 		"own secret ID, further hops can hide it in a batch token. Then also end its login method.")
-	add(true, "login", 0, "Logins with a role ID alone, with a password that the thief has set or read, or with a "+
-		"no_store certificate start a new origin, and keep working. Change what the report lists. Then end their "+
-		"tokens, starting with `grove incident show -method=METHOD -since=TIME`.")
+	ways := types.untracedLogins()
+	add(ways != "", "login", 0, "Logins with "+ways+" keep working. The report lists them, with the commands that "+
+		"find their tokens.")
 	add(found.Untraced > 0, "untraced_login", found.Untraced, fmt.Sprintf("Tokens from AppRole and certificate logins "+
 		"whose credential Grove has not recorded, such as all from before release 0.7.0, keep working: %d. Review "+
 		"them with `grove incident show -method=METHOD`.", found.Untraced))
 	add(found.WithoutOrigin.Total() > 0, "without_origin", found.WithoutOrigin.Total(),
 		"Credentials that are too old to have an origin keep working: "+wire.CountsText(found.WithoutOrigin)+
 			", and any orphan batch tokens of that age. `grove incident show -owner=NAME` finds those with an owner.")
-	add(true, "jwt", 0, "Signed JWTs work until they expire wherever they are verified offline. Introspection and "+
+	add(hasSigningKey(rq), "jwt", 0, "Signed JWTs work until they expire wherever they are verified offline. Introspection and "+
 		"the logins of this cluster refuse them.")
 	add(found.Counts.Certificates > 0, "certificate", found.Counts.Certificates,
 		"Certificates work at other systems until the ending revokes them, and until they expire where no CRL, "+
 			"KRL or OCSP is read.")
-	add(hasAuthority(rq.Cluster()), "unstored_certificate", 0,
+	add(types.hasAuthority(), "unstored_certificate", 0,
 		"Certificates of roles with no_store are not recorded. They work, also for logins, until they expire or "+
 			"their issuer is revoked.")
 	add(found.Roots > 0, "root_certificate", found.Roots,
@@ -55,11 +56,52 @@ func beyondReach(
 	return all
 }
 
-func hasAuthority(n request.Cluster) (found bool) {
+// longOrigin is the number of steps from which an origin may lose the facts of further ones.
+const longOrigin = 16
+
+// mayBeDeep reports whether the source may stand so late in an origin that further hops hide it. Without a stored
+// descendant, nothing tells where it stands.
+func (l *listing) mayBeDeep(found *fsm.Descendants) bool {
+	return l.longestLine >= longOrigin || found.Total() == 0
+}
+
+func hasSigningKey(rq *request.Context) bool {
+	for range rq.Scope().Settings().Below(idtoken.KeyPrefix) {
+		return true
+	}
+	return false
+}
+
+// enabledTypes holds the types of the cluster's login methods and secrets engines.
+type enabledTypes struct{ methods, engines map[string]bool }
+
+func mountTypes(n request.Cluster) enabledTypes {
+	t := enabledTypes{map[string]bool{}, map[string]bool{}}
 	n.View(func(v fsm.ClusterView) {
 		for _, mt := range v.MountTable().All() {
-			found = found || mt.Type == "pki" || mt.Type == "ssh"
+			if !strings.HasPrefix(namespace.NameOf(mt.Path), "auth/") {
+				t.engines[mt.Type] = true
+			} else if mt.Type != "token" {
+				t.methods[mt.Type] = true
+			}
 		}
 	})
-	return found
+	return t
+}
+
+func (t enabledTypes) hasAuthority() bool { return t.engines["pki"] || t.engines["ssh"] }
+
+// untracedLogins names the credentials with which a login starts a new origin, or returns "" without a login method.
+func (t enabledTypes) untracedLogins() string {
+	var ways []string
+	if len(t.methods) > 0 {
+		ways = append(ways, "a password or key that the thief has set or read")
+	}
+	if t.methods["approle"] {
+		ways = append(ways, "a role ID alone")
+	}
+	if t.methods["cert"] && t.engines["pki"] {
+		ways = append(ways, "a no_store certificate")
+	}
+	return strings.Join(ways, ", or with ")
 }

@@ -55,6 +55,7 @@ type listing struct {
 	// undecided have origins that do not tell, and older are the logins that the time spares.
 	undecided, older newest
 	withGap          uint64 // results that may have lost the ID of a spared branch
+	longestLine      int    // in the origins of the results
 }
 
 // newest counts credentials, and keeps the last maxNewest.
@@ -123,6 +124,9 @@ func (l *listing) add(c *fsm.Credential) {
 	if len(l.source.Spared) > 0 && slices.ContainsFunc(c.Trail, token.Line.HasGap) {
 		l.withGap++
 	}
+	for _, line := range c.Trail {
+		l.longestLine = max(l.longestLine, len(line))
+	}
 	l.branches.add(c, &l.source.Source)
 }
 
@@ -142,10 +146,10 @@ func (l *listing) warn(rq *request.Context, found *fsm.Descendants) {
 
 func (l *listing) describe(rq *request.Context, found *fsm.Descendants) *wire.Descendants {
 	d := &wire.Descendants{
-		Source: l.source.describe(rq.Calendar()), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
+		Source: l.source.describe(rq), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
 		IncludesCaller: l.source.Covers(rq.Origins().Caller()),
 		Branches:       l.branches.largest(rq.Cluster()),
-		BeyondReach:    beyondReach(rq, &l.source.Source, found, l.undecided.total, l.older.total),
+		BeyondReach:    l.beyondReach(rq, found),
 		WithoutOrigin:  found.WithoutOrigin,
 	}
 	page, next := l.page.Values()
@@ -174,6 +178,6 @@ func namesOf(n request.Cluster, line token.Line, name, displayName string) wire.
 	own, owner := line[len(line)-1], n.Owner(line.Owner())
 	return wire.CredentialNames{
 		Kind: own.Kind, ID: own.ID, Name: name, DisplayName: fmt.Sprintf("%.*s", maxShownName, displayName), Path: own.Path,
-		Owner: cmp.Or(owner.Name, owner.ID), Created: timeOf(n.Calendar(), own.At),
+		Owner: cmp.Or(owner.Name, owner.ID), Created: timeOf(n.Calendar(), own.At), OwnerAlias: ownerAlias(n, owner.ID),
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/refusal"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -27,9 +26,10 @@ func incidentsOf(n request.Cluster) (all fsm.Incidents) {
 
 func sourceOf(in *fsm.Incident) source { return source{in.Source, in.SourceName} }
 
-func describe(calendar token.Calendar, in *fsm.Incident) wire.Incident {
+func describe(rq *request.Context, in *fsm.Incident) wire.Incident {
+	calendar := rq.Calendar()
 	return wire.Incident{
-		Name: in.Name, State: in.State(), Reason: in.Reason, Source: new(sourceOf(in)).describe(calendar), Ended: in.Ended,
+		Name: in.Name, State: in.State(), Reason: in.Reason, Source: new(sourceOf(in)).describe(rq), Ended: in.Ended,
 		ContainedAt: timeOf(calendar, in.ContainedAt), EndedAt: timeOf(calendar, in.EndedAt),
 		ReleasedAt: timeOf(calendar, in.ReleasedAt), LiftedLocks: in.LiftedLocks,
 	}
@@ -38,7 +38,7 @@ func describe(calendar token.Calendar, in *fsm.Incident) wire.Incident {
 func listIncidents(rq *request.Context) (*wire.Response, error) {
 	list := &wire.IncidentList{Keys: []string{}, KeyInfo: map[string]wire.Incident{}}
 	for _, in := range incidentsOf(rq.Cluster()) {
-		list.Keys, list.KeyInfo[in.Name] = append(list.Keys, in.Name), describe(rq.Calendar(), in)
+		list.Keys, list.KeyInfo[in.Name] = append(list.Keys, in.Name), describe(rq, in)
 	}
 	return wire.System(list), nil
 }
@@ -48,7 +48,7 @@ func readIncident(rq *request.Context) (*wire.Response, error) {
 	if !found {
 		return nil, errNotFound
 	}
-	return wire.System(new(describe(rq.Calendar(), &in))), nil
+	return wire.System(new(describe(rq, &in))), nil
 }
 
 // replay answers a repeated write with the present state, because an ending goes on after its command.
@@ -104,7 +104,7 @@ func describeEnding(rq *request.Context, _ *fsm.Result, err error) (*wire.Respon
 				"their owner or an administrator can lift them", n)
 		}
 	}
-	shown := describe(rq.Calendar(), &in)
+	shown := describe(rq, &in)
 	if shown.StillWorking = &left.total; left.total > 0 {
 		rq.Warn("the ending is incomplete, because these still work: %s", strings.Join(left.texts, "; "))
 	}

@@ -426,12 +426,42 @@ func TestLoginWithRoleIDAloneIsBeyondReach(t *testing.T) {
 	}
 }
 
-func TestBatchTokensWithLongOriginsAreNamedWithoutAnyStoredOne(t *testing.T) {
+func TestOnlyCaveatsThatMayApplyAreNamed(t *testing.T) {
 	t.Parallel()
-	got := newScene(t).show(obj{"method": "staff"}).BeyondReach
-	if !slices.ContainsFunc(got, func(b wire.BeyondReach) bool { return b.Kind == "undecided_batch" }) {
-		t.Errorf("got %+v, want the kind undecided_batch", got)
+	s := newScene(t)
+	want := func(when string, source obj, want ...string) {
+		t.Helper()
+		var got []string
+		for _, b := range s.show(source).BeyondReach {
+			got = append(got, b.Kind)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", when, got, want)
+		}
 	}
+	want("a plain login", obj{"method": "staff"}, "login", "secret")
+	want("no stored descendant", obj{"method": "apps"}, "undecided_batch", "login", "secret")
+	want("a long origin", obj{"accessor": s.accessor(s.renewLogin(root, 20))}, "undecided_batch", "login", "secret")
+	s.Post(root, "identity/oidc/key/k", obj{"algorithm": "ES256"}).Want(204)
+	want("a signing key", obj{"method": "staff"}, "login", "jwt", "secret")
+}
+
+func TestUnnamedOwnerIsShownByItsAccount(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	want := func(when, owner, alias string) {
+		t.Helper()
+		if d := s.show(obj{"owner": owner}); d.Source.Alias != alias || d.Branches[0].OwnerAlias != alias {
+			t.Errorf("%s: got %q and %q, want %q", when, d.Source.Alias, d.Branches[0].OwnerAlias, alias)
+		}
+	}
+	id := s.Get(s.thief, "auth/token/lookup-self").Text("data.entity_id")
+	want("a generated name", id, "staff:bob")
+	s.Post(root, "identity/entity", obj{"name": "staff:bob"}).Want(200)
+	want("a decoy with the name of the account", id, "")
+	s.Delete(root, "identity/entity/name/staff:bob").Want(204)
+	s.Post(root, "identity/entity/id/"+id, obj{"name": "robert"}).Want(204)
+	want("a chosen name", id, "")
 }
 
 func TestCapitalsDoNotEvadeAPath(t *testing.T) {

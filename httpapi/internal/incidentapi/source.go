@@ -238,11 +238,15 @@ func (s *source) kind() string {
 	return "token"
 }
 
-func (s *source) describe(calendar token.Calendar) wire.IncidentSource {
-	return wire.IncidentSource{
-		Kind: s.kind(), Name: s.name, Since: timeOf(calendar, s.Since), Spare: append([]token.StepID{}, s.Spared...),
-		Selector: s.Source.InRealTime(calendar),
+func (s *source) describe(rq *request.Context) wire.IncidentSource {
+	shown := wire.IncidentSource{
+		Kind: s.kind(), Name: s.name, Since: timeOf(rq.Calendar(), s.Since), Spare: append([]token.StepID{}, s.Spared...),
+		Selector: s.Source.InRealTime(rq.Calendar()),
 	}
+	if shown.Kind == "owner" {
+		shown.Alias = ownerAlias(rq.Cluster(), s.Owners[0])
+	}
+	return shown
 }
 
 // timeOf returns the zero time for the zero instant.

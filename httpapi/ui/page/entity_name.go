@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Alias is an account or a group at a login method.
@@ -21,32 +23,29 @@ func (a Alias) Method() string {
 }
 
 var (
-	generatedName = regexp.MustCompile(`^entity_[0-9a-f]{8}[0-9a-f_.-]*$`)
-	entityID      = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	entityID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 	// entityMark matches the results of entityText that nameEntities replaces. Escaped text cannot.
 	entityMark = regexp.MustCompile(`<bdi data-entity="([^"]+)" class="short">[^<]*</bdi>`)
 )
 
 // EntityLabel returns the name of an entity, or its first alias as METHOD:NAME if nobody has named it.
 func EntityLabel(name string, aliases []Alias) string {
-	if len(aliases) == 0 || !generatedName.MatchString(name) {
+	if len(aliases) == 0 || !wire.IsGeneratedEntityName(name) {
 		return name
 	}
 	return aliases[0].Method() + ":" + aliases[0].Name
 }
 
-// entityText shows an entity of which a page knows the ID, the name or both. The name may be an ID too.
+// entityText shows an entity of which a page knows the ID, and perhaps the name. The name may be an ID too.
 func entityText(id, name string) template.HTML {
 	const mark = `<bdi data-entity="%s" class="short">%s</bdi>`
 	switch text := cmp.Or(name, id); {
 	case text == "":
 		return ""
-	case !generatedName.MatchString(text) && !entityID.MatchString(text):
-		return shortText(text)
-	case entityID.MatchString(cmp.Or(id, text)):
-		return markup(mark, "id/"+cmp.Or(id, text), text)
+	case (wire.IsGeneratedEntityName(text) || entityID.MatchString(text)) && entityID.MatchString(cmp.Or(id, text)):
+		return markup(mark, cmp.Or(id, text), text)
 	default:
-		return markup(mark, "name/"+text, text)
+		return shortText(text)
 	}
 }
 
@@ -59,7 +58,7 @@ const (
 // nameEntities replaces the IDs and generated names in a page by labels. It reads each entity with the
 // user's token, and leaves those that the user may not read.
 func (c *Context) nameEntities(html []byte) []byte {
-	const folder = "identity/entity/"
+	const folder = "identity/entity/id/"
 	limit := maxLabels
 	if c.Session.Metered {
 		limit = maxMeteredLabels

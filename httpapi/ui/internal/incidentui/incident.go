@@ -140,7 +140,7 @@ func (p *content) search(c *page.Context) (err error) {
 		}
 	}
 	p.Found, p.Branches = found, branchRows(whole.Branches, source)
-	p.Field, p.Value, p.Name = source.Field(), source.Name, cmp.Or(p.Name, source.SuggestName(time.Now()))
+	p.Field, p.Value, p.Name = source.Field(), source.Label(), cmp.Or(p.Name, source.SuggestName(time.Now()))
 	if !source.Since.IsZero() {
 		p.Since = source.Since.Format(time.RFC3339Nano)
 	}
