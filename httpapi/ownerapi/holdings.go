@@ -73,7 +73,7 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 		if e, stored = v.Identities().OfToken(id.String()); !stored {
 			e.ID = id
 		}
-		d.Entity, d.Groups = readMountPaths(v).entityRow(rq.Calendar(), &e), wire.OrEmpty(v.Owner(id.String()).Groups)
+		d.Entity, d.Groups = readMountPaths(v).entityRow(v, &e), wire.OrEmpty(v.Owner(id.String()).Groups)
 	})
 	if !stored && d.Tokens == 0 {
 		return nil, errNoEntity

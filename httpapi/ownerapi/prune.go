@@ -108,7 +108,7 @@ func previewPruning(rq *request.Context, ids []identity.ID) (*wire.Response, err
 		paths := readMountPaths(v)
 		for _, id := range ids[:min(len(ids), pruneSample)] {
 			if e, ok := v.Identities().Entity(id); ok {
-				d.Sample = append(d.Sample, paths.entityRow(rq.Calendar(), &e))
+				d.Sample = append(d.Sample, paths.entityRow(v, &e))
 			}
 		}
 	})

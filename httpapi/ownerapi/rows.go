@@ -1,11 +1,11 @@
 package ownerapi
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -19,6 +19,8 @@ type entityRow struct {
 	Policies  []string   `json:"policies"`
 	Aliases   []aliasRow `json:"aliases"`
 	Inherited bool       `json:"inherited,omitempty"`
+	// GroupPolicies has the further policies that the entity has through its groups.
+	GroupPolicies []string `json:"group_policies,omitempty"`
 }
 
 // groupRow describes a group in a list.
@@ -51,15 +53,22 @@ func readMountPaths(v fsm.ScopeView) mountPaths {
 	return paths
 }
 
-func (p mountPaths) entityRow(calendar token.Calendar, e *identity.Entity) entityRow {
+func (p mountPaths) entityRow(v fsm.ScopeView, e *identity.Entity) entityRow {
 	row := entityRow{
 		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit,
-		LastLogin: wire.TimeOrNull(calendar, e.LastLogin),
+		LastLogin: wire.TimeOrNull(v.Calendar(), e.LastLogin),
 		Policies:  wire.OrEmpty(e.Policies.List()), Aliases: []aliasRow{},
 	}
 	for a := range e.Aliases.All {
 		row.Aliases = append(row.Aliases, aliasRow{a.ID.String(), a.Name, a.Mount, p[a.Mount]})
 	}
+	for _, g := range v.Identities().Groups(e) {
+		row.GroupPolicies = append(row.GroupPolicies, g.Policies...)
+	}
+	slices.Sort(row.GroupPolicies)
+	row.GroupPolicies = slices.DeleteFunc(slices.Compact(row.GroupPolicies), func(name string) bool {
+		return slices.Contains(row.Policies, name)
+	})
 	return row
 }
 

@@ -56,7 +56,8 @@ func searchEntities(rq *request.Context) (*wire.Response, error) {
 	rq.Scope().View(func(v fsm.ScopeView) { paths = readMountPaths(v) })
 	rows := make([]entityRow, len(entities))
 	for i := range entities {
-		rows[i] = paths.entityRow(rq.Calendar(), &entities[i])
+		// A view for each row keeps the lock short, even if the entities have thousands of groups.
+		rq.Scope().View(func(v fsm.ScopeView) { rows[i] = paths.entityRow(v, &entities[i]) })
 		rows[i].Inherited = group != nil && !entities[i].IsDirectMember(group)
 	}
 	return &wire.Response{

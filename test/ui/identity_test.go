@@ -147,3 +147,19 @@ func TestOffboardingListsDetachedTokens(t *testing.T) {
 	u.get("/ui/entities/"+amy+"/offboard").want(200, "Tokens that keep working", "token-acme", "/ui/tokens/"+accessor)
 	u.get("/ui/tokens/"+accessor).want(200, "Detached by", "/ui/entities/"+amy)
 }
+
+func TestListOfEntitiesHasThePoliciesOfTheirGroups(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	amy := s.api("POST", "identity/entity", obj{"name": "amy", "policies": "reader"}).Text("data", "id")
+	s.api("POST", "identity/entity", obj{"name": "bob"})
+	team := s.api("POST", "identity/group", obj{"name": "team", "member_entity_ids": amy}).Text("data", "id")
+	s.api("POST", "identity/group", obj{"name": "staff", "member_group_ids": team, "policies": "administrator,reader"})
+	b := s.browse(s.Root)
+	b.open("/ui/entities")
+	got := evaluate[string](b, `[...document.querySelectorAll("#entities td:nth-child(3)")].map((td) => td.innerText).join("|")`)
+	if want := "reader\nadministrator|Only those of its logins"; got != want {
+		t.Errorf("got the policies %q, want %q", got, want)
+	}
+	b.audit("entities-with-groups")
+}

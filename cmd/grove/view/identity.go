@@ -29,7 +29,11 @@ type Entity struct {
 	LastLogin time.Time `json:"last_login_time"`
 	Policies  []string
 	Aliases   []Alias
+	// GroupPolicies has the further policies that the entity has through its groups.
+	GroupPolicies []string `json:"group_policies"`
 }
+
+func (e *Entity) policies() string { return listOrNone(slices.Concat(e.Policies, e.GroupPolicies)) }
 
 func (e *Entity) aliases() string {
 	names := make([]string, len(e.Aliases))
@@ -50,7 +54,7 @@ func Entities(entities []Entity, now time.Time, width int) []output.Line {
 			state = "disabled"
 		}
 		rows[i] = []string{
-			e.Name, e.aliases(), state, relativeTime(e.LastLogin, now, "never"), listOrNone(e.Policies), e.ID,
+			e.Name, e.aliases(), state, relativeTime(e.LastLogin, now, "never"), e.policies(), e.ID,
 		}
 	}
 	return output.FitTable(width, []string{"Name", "Aliases", "State", "Last Login", "Policies", "ID"}, rows)
@@ -109,7 +113,7 @@ func (h *Holdings) entityLines(now time.Time) []output.Line {
 		{Text: "ID          " + e.ID},
 		{Text: "Aliases     " + e.aliases()},
 		{Text: "Groups      " + listOrNone(h.Groups)},
-		{Text: "Policies    " + listOrNone(e.Policies)},
+		{Text: "Policies    " + e.policies()},
 		{Text: "Last login  " + relativeTime(e.LastLogin, now, "never")},
 		{},
 	}

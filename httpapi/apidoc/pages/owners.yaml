@@ -102,6 +102,7 @@ objects:
       implicit: (boolean) Whether a login has created it, and no operator has changed it since.
       last_login_time: (time or null) The time of its last login.
       policies: (list of string) Its own policies, without those of its groups.
+      group_policies: (list of string; optional) The further policies that it has through its groups.
       aliases: (list of listed_alias) Its aliases.
       inherited: (boolean; optional) In a search by `group`, whether it is a member only through a
         subgroup.

@@ -1,6 +1,7 @@
 package identityui
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/ui/page"
@@ -18,6 +19,7 @@ type object struct {
 	LastLogin          *time.Time `json:"last_login_time"`
 	Aliases            []alias
 	MergedIDs          []string `json:"merged_entity_ids"`
+	GroupPolicies      []string `json:"group_policies"` // only in a search
 
 	// These fields belong to a group. Only a search has the numbers of members.
 	Type               string
@@ -30,6 +32,9 @@ type object struct {
 
 // External reports whether a login method decides about the members of a group.
 func (o *object) External() bool { return o.Type == "external" }
+
+// AllPolicies returns the policies of an entity in a search, followed by those of its groups.
+func (o object) AllPolicies() []string { return slices.Concat(o.Policies, o.GroupPolicies) }
 
 // Label returns the name under which pages show the object.
 func (o object) Label() string { return page.EntityLabel(o.Name, o.Aliases) }
