@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -129,4 +130,33 @@ func TestSearchByKeyboard(t *testing.T) {
 	b.fill("main [name=find]", "shop")
 	b.follow("main form button")
 	b.audit("search-page")
+}
+
+func TestOverlappingPagesAreTabsOfOneEntry(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.createShop()
+	b := s.browse(s.Root)
+	for _, tt := range []struct{ entry, first, second string }{
+		{"Tokens", "/ui/tokens?filter=orphan+%3D%3D+false", "/ui/trees?filter=orphan+%3D%3D+false"},
+		{"Secrets", "/ui/secrets", "/ui/lease-engines"},
+		{"Backups", "/ui/backups", "/ui/archive"},
+	} {
+		b.open(tt.first)
+		for _, want := range []string{tt.second, tt.first} {
+			b.follow("#page-tabs a:not([aria-current])")
+			got := evaluate[[]string](b, `[location.pathname + location.search,
+				...["h1", "#menu [aria-current]"].map((part) => document.querySelector(part).textContent)]`)
+			if !slices.Equal(got, []string{want, tt.entry, tt.entry}) {
+				t.Errorf("got the address, title and entry %q, want %s below %s", got, want, tt.entry)
+			}
+			b.audit("tab-" + filepath.Base(evaluate[string](b, "location.pathname")))
+		}
+	}
+	s.signIn(s.Root).find("archive").want(200).wantNo("Nothing that you may see")
+
+	// A tab takes the place of an entry that the user may not see.
+	b = s.browse(s.tokenWithPolicy(`path "sys/storage/raft/archive/status" { capabilities = ["read"] }`))
+	b.open("/ui/archive")
+	b.waitFor(`document.querySelector("#menu [aria-current]").textContent === "Archive" && !document.getElementById("page-tabs")`)
 }

@@ -21,7 +21,7 @@ func TestDrawingHasFourColourings(t *testing.T) {
 	b.open("/ui/trees")
 	b.audit("trees")
 	for colouring, entry := range map[string]string{
-		"lifetime": "Under 1 hour\n3", "path": "auth/token/create\n8", "policy": "prod\n2", "use": "Never used",
+		"lifetime": "Under 1 hour\n3", "path": "auth/token/create\n8", "policy": "prod\n2", "use": "No use recorded",
 	} {
 		b.click("[value=" + colouring + "]")
 		b.waitFor(`legend.innerText.includes(` + jsLiteral(entry) + `)`)

@@ -4,6 +4,8 @@ import (
 	"net/url"
 	"path/filepath"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 )
 
 func TestUndoInTheBrowser(t *testing.T) {
@@ -34,6 +36,10 @@ func TestUndoInTheBrowser(t *testing.T) {
 	b.open("/ui/undo")
 	b.waitText("Undone")
 	b.audit("undo-list")
+	b.do(chromedp.EmulateViewport(390, 800))
+	if right := evaluate[float64](b, `document.querySelector("#requests .button").getBoundingClientRect().right`); right > 390 {
+		t.Errorf("the button of an undo ends at %v px, want it within the 390 px of a phone", right)
+	}
 	u.post("/ui/undo", url.Values{"search": {"POLICY"}}).want(200, "delete policy old").wantNo("meta.team")
 	s.signIn(s.tokenWithPolicy(`path "a" { capabilities = ["read"] }`)).get("/ui/undo").want(403, "sudo")
 }

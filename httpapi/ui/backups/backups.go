@@ -35,7 +35,7 @@ func Family() page.Family {
 		Name: "backups", Files: files,
 		Links: []page.Link{{
 			Group: page.OperationsGroup, Label: "Backups", URL: listURL, Icon: "refresh",
-			Needs: page.Need(configPath+"/", "list", "sudo"),
+			Needs: page.Need(configPath+"/", "list", "sudo"), Tab: "Snapshots",
 		}},
 		Routes: []page.Route{
 			{Path: listURL, Get: showList},

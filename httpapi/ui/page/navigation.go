@@ -32,6 +32,11 @@ type Link struct {
 	OrIf func(c *Context) bool
 	// Find, if it is set, adds the objects of the page to the search of users who see the link.
 	Find Finder
+	// TabOf is the URL of the entry whose page has this one as a tab. A user who cannot see that entry
+	// gets this link in the menu instead.
+	TabOf string
+	// Tab names the first tab of an entry that has further ones.
+	Tab string
 }
 
 func (l Link) isShown(c *Context, granted grants) bool {
@@ -91,12 +96,51 @@ func (n *navigation) add(link Link, pagePath string) {
 	}
 }
 
-// Groups returns the links by group. A short menu has only one, without a name.
-func (n *navigation) Groups() (groups []linkGroup) {
-	if len(n.Links) <= maxUnfoldedLinks {
-		return []linkGroup{{Links: n.Links}}
+// entryOf returns the entry of the menu that leads to a link. That is the link itself unless it is a tab.
+func (n *navigation) entryOf(link Link) Link {
+	if i := slices.IndexFunc(n.Links, func(entry Link) bool { return entry.URL == link.TabOf }); i >= 0 {
+		return n.Links[i]
 	}
-	for _, link := range n.Links {
+	return link
+}
+
+func (n *navigation) isTab(link Link) bool { return n.entryOf(link).URL != link.URL }
+
+// Entry returns the entry of the menu that the page belongs to.
+func (n *navigation) Entry() Link { return n.entryOf(n.Current) }
+
+// AllTabs returns the links that the menu omits, and that the search finds nevertheless.
+func (n *navigation) AllTabs() []Link {
+	return slices.DeleteFunc(slices.Clone(n.Links), func(link Link) bool { return !n.isTab(link) })
+}
+
+// tab leads to one part of a page.
+type tab struct {
+	Label, URL string
+	Current    bool
+}
+
+// tabs returns the tabs of the current entry with a query in their addresses, or nil if it has only one.
+func (n *navigation) tabs(query string) (tabs []tab) {
+	entry := n.Entry()
+	for _, link := range n.AllTabs() {
+		if link.TabOf == entry.URL {
+			tabs = append(tabs, tab{link.Label, link.URL + query, link.URL == n.Current.URL})
+		}
+	}
+	if tabs == nil {
+		return nil
+	}
+	return append([]tab{{entry.Tab, entry.URL + query, entry.URL == n.Current.URL}}, tabs...)
+}
+
+// Groups returns the entries of the menu by group. A short menu has only one, without a name.
+func (n *navigation) Groups() (groups []linkGroup) {
+	entries := slices.DeleteFunc(slices.Clone(n.Links), n.isTab)
+	if len(entries) <= maxUnfoldedLinks {
+		return []linkGroup{{Links: entries}}
+	}
+	for _, link := range entries {
 		i := slices.IndexFunc(groups, func(g linkGroup) bool { return g.Name == link.Group })
 		if i < 0 {
 			i, groups = len(groups), append(groups, linkGroup{Name: link.Group})

@@ -27,6 +27,8 @@ type View struct {
 	// Found states that each text of a QueryForm is the name of an existing object or a part of one,
 	// and may therefore appear in an address.
 	Found bool
+	// TabQuery, with its question mark, is added to the addresses of the page's tabs.
+	TabQuery string
 }
 
 // layout is the dot of layout.html.
@@ -36,6 +38,7 @@ type layout struct {
 	User            string
 	Namespace       string      // as in Session
 	Navigation      *navigation // nil without a session
+	Tabs            []tab
 	Flash           flash
 	Theme           string
 	Styles, Scripts []string
@@ -84,6 +87,12 @@ func (c *Context) newLayout(family string, v View) (l *layout, err error) {
 	if c.Session.Token != "" && c.Node.Initialized {
 		if l.Navigation, err = c.navigation(); err != nil {
 			return nil, err
+		}
+		if c.Request.URL.Path == l.Navigation.Current.URL && len(v.Crumbs) == 0 {
+			l.Tabs = l.Navigation.tabs(v.TabQuery)
+		}
+		if l.Tabs != nil && v.Title == l.Navigation.Current.Label {
+			l.View.Title = l.Navigation.Entry().Label
 		}
 	}
 	l.Flash = c.Cookies.takeFlash()

@@ -29,7 +29,7 @@ func Family() page.Family {
 		Name: "secrets", Files: files,
 		Links: []page.Link{{
 			Group: page.SecretsGroup, Label: "Secrets", URL: homeURL, Icon: "secret",
-			Needs: page.Need("sys/mounts", "read"), OrIf: seesMount, Find: findSecrets,
+			Needs: page.Need("sys/mounts", "read"), OrIf: seesMount, Find: findSecrets, Tab: "Stored secrets",
 		}},
 		Routes: []page.Route{
 			{Path: homeURL, Get: showPath, Post: page.QueryFormOr(showPath, openPath)},

@@ -41,7 +41,7 @@ var (
 	}}
 	secretsEngines = &area{table: "mounts", Link: page.Link{
 		Group: page.SecretsGroup, Label: "Secrets engines", URL: "/ui/lease-engines", Icon: "engine",
-		Needs: page.Need("sys/mounts", "read"), OrIf: managesEngine,
+		Needs: page.Need("sys/mounts", "read"), OrIf: managesEngine, TabOf: "/ui/secrets",
 	}}
 	auditDevices = &area{table: "audit", Link: page.Link{
 		Group: page.OperationsGroup, Label: "Audit devices", URL: "/ui/audit-devices", Icon: "audit",

@@ -49,7 +49,7 @@ func (s scale) groupOf(d time.Duration) colourGroup {
 func (t token) ColourGroups() map[string]colourGroup {
 	groups := map[string]colourGroup{
 		"lifetime": {"Never expires", 5},
-		"use":      {"Never used", 5},
+		"use":      {"No use recorded", 5},
 		"path":     {Label: t.Path},
 		"policy":   {Label: cmp.Or(strings.Join(t.ownPolicies(), ", "), "No policy")},
 	}

@@ -49,9 +49,9 @@ func Family() page.Family {
 		Links: []page.Link{
 			{
 				Group: page.TokensGroup, Label: "Tokens", URL: tokensURL, Icon: "search", Needs: needSearch,
-				Find: findTokens,
+				Find: findTokens, Tab: "Table",
 			},
-			{Group: page.TokensGroup, Label: "Trees", URL: treesURL, Icon: "tree", Needs: needSearch},
+			{Group: page.TokensGroup, Label: "Trees", URL: treesURL, Icon: "tree", Needs: needSearch, TabOf: tokensURL},
 			{Group: page.TokensGroup, Label: "Locks", URL: locksURL, Icon: "lock", Needs: needListLocks},
 			{
 				Group: page.TokensGroup, Label: "My token", URL: selfURL, Icon: "token",

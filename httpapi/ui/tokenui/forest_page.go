@@ -45,7 +45,7 @@ func showTrees(c *page.Context) (err error) {
 	}
 	p.Tops = linkOmitted(connect(p.List.Tokens))
 	return c.Render(page.View{
-		Template: "trees", Title: "Trees", Data: p, Status: p.Filter.status(),
+		Template: "trees", Title: "Trees", Data: p, Status: p.Filter.status(), TabQuery: p.Criteria.URL(""),
 		Assets: slices.Concat(searchAssets, treeAssets),
 	})
 }

@@ -59,7 +59,7 @@ func showTable(c *page.Context) error {
 		return err
 	}
 	return c.Render(page.View{
-		Template: "table", Title: "Tokens", Data: s, Status: s.Filter.status(),
+		Template: "table", Title: "Tokens", Data: s, Status: s.Filter.status(), TabQuery: s.Criteria.URL(""),
 		Assets: slices.Concat(searchAssets, []string{"selection.js"}),
 	})
 }

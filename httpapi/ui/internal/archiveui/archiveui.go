@@ -35,7 +35,7 @@ func Family() page.Family {
 		Name: "archive", Files: files,
 		Links: []page.Link{{
 			Group: page.OperationsGroup, Label: "Archive", URL: statusURL, Icon: "folder",
-			Needs: page.Need(archivePath+"status", "read"),
+			Needs: page.Need(archivePath+"status", "read"), TabOf: "/ui/backups",
 		}},
 		Routes: []page.Route{
 			{Path: statusURL, Get: showStatus, WithoutQuorum: true},

@@ -15,7 +15,7 @@ const opener = document.getElementById("open-find");
 // Requests cost a token with a budget several units, so its search waits for Enter.
 const metered = "metered" in document.documentElement.dataset;
 
-const pages = [...document.querySelectorAll("#menu nav a")].map((a) => ({
+const pages = [...document.querySelectorAll("#menu nav a, #menu-tabs a")].map((a) => ({
   name: a.textContent.trim(),
   kind: "Page",
   group: a.closest("details")?.querySelector("summary").textContent ?? "",
