@@ -187,5 +187,8 @@ func runExperiment(ctx context.Context, l *lab, e experiment, write bool) error 
 	if !write || e.page == "" {
 		return nil
 	}
-	return writeTable(e.page, e.name, t)
+	if err := writeTable(e.page, e.name, t); err != nil {
+		return err
+	}
+	return updateComparison(e.page)
 }
