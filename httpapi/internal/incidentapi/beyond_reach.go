@@ -59,10 +59,10 @@ func (l *listing) beyondReach(rq *request.Context, found *fsm.Descendants) (all 
 // longOrigin is the number of steps from which an origin may lose the facts of further ones.
 const longOrigin = 16
 
-// mayBeDeep reports whether the source may stand so late in an origin that further hops hide it. Without a stored
-// descendant, nothing tells where it stands.
+// mayBeDeep reports whether the source may stand so late in an origin that further hops hide it. A stolen token
+// without a stored descendant can stand anywhere. Other sources stay visible through any number of like hops.
 func (l *listing) mayBeDeep(found *fsm.Descendants) bool {
-	return l.longestLine >= longOrigin || found.Total() == 0
+	return l.longestLine >= longOrigin || found.Total() == 0 && len(l.source.Tokens) > 0
 }
 
 func hasSigningKey(rq *request.Context) bool {

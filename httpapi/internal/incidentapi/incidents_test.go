@@ -440,7 +440,8 @@ func TestOnlyCaveatsThatMayApplyAreNamed(t *testing.T) {
 		}
 	}
 	want("a plain login", obj{"method": "staff"}, "login", "secret")
-	want("no stored descendant", obj{"method": "apps"}, "undecided_batch", "login", "secret")
+	want("a method without logins", obj{"method": "apps"}, "login", "secret")
+	want("an ended token", obj{"accessor": "fSFDDbwrfN8BL0mbLMd8Evxl"}, "undecided_batch", "login", "secret")
 	want("a long origin", obj{"accessor": s.accessor(s.renewLogin(root, 20))}, "undecided_batch", "login", "secret")
 	s.Post(root, "identity/oidc/key/k", obj{"algorithm": "ES256"}).Want(204)
 	want("a signing key", obj{"method": "staff"}, "login", "jwt", "secret")
