@@ -22,4 +22,7 @@
 //
 // The files theft_*.go play a second kind of script, in which an operator contains and ends a stolen
 // login. Its model, theft_model.go, is exact: all credentials but the thief's must keep working.
+//
+// The files team_*.go play a third kind, in which a busy team sends every route beside a quiet one, each in
+// its namespace. It needs no model: the quiet team must get the same answers from a node without the other.
 package explorer

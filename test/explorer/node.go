@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/storage"
 	fsmtoken "github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi"
@@ -36,6 +37,8 @@ type node struct {
 	scripts     int // that it has served
 	// pluginRequests counts the requests that have reached the secrets engine of a plugin.
 	pluginRequests int
+	// revokesLeases finishes the revocation of a lease at once, as if its engine had answered.
+	revokesLeases bool
 
 	mu      sync.Mutex
 	machine *fsm.Machine
@@ -71,6 +74,37 @@ func (n *node) check(err error) {
 
 // Propose implements httpapi.Store.
 func (n *node) Propose(_ context.Context, c fsm.Command) (fsm.Result, error) {
+	r, err := n.append(c)
+	if n.revokesLeases {
+		n.settle()
+	}
+	return r, err
+}
+
+// apply applies a command that must succeed.
+func (n *node) apply(c fsm.Command) {
+	r, err := n.append(c)
+	n.check(errors.Join(err, r.Err()))
+}
+
+// settle does the background work of a leader, until no clean-up and no revocation is left.
+func (n *node) settle() {
+	for range 10_000 {
+		queue := n.machine.Leases().Revocations("", 1, fsmtoken.InstantOf(n.now), func(*lease.Lease) bool { return true })
+		switch {
+		case len(queue) > 0 && queue[0].Revocation.Turn > 0:
+			n.apply(&fsm.FinishRevocation{ID: queue[0].ID, Turn: queue[0].Revocation.Turn})
+		case len(queue) > 0 || n.machine.ReclaimPending():
+			n.apply(&fsm.ExpireTokens{Limit: 1000})
+		default:
+			return
+		}
+	}
+	n.t.Fatal("the clean-up does not end")
+}
+
+// append applies a command as one log entry.
+func (n *node) append(c fsm.Command) (fsm.Result, error) {
 	kind, body, err := fsm.EncodeCommand(c)
 	if err != nil {
 		return fsm.Result{}, err

@@ -3,6 +3,7 @@ package explorer
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,9 @@ import (
 
 var huntPlanted = flag.Bool("explorer.planted", false, "build the explorer with the planted bugs, and look for each")
 
+// hunts has the planted bugs by the test that must find them.
+var hunts = map[string][]plantedBug{"TestExplore": plantedBugs, "TestTheft": theftBugs, "TestTeams": teamBugs}
+
 // controlSeeds is the number of seeds that must pass while no planted bug is active.
 const controlSeeds = 200
 
@@ -24,7 +28,7 @@ func overlayOfBugs(t *testing.T) *planted.Overlay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, b := range slices.Concat(plantedBugs, theftBugs) {
+	for _, b := range slices.Concat(plantedBugs, theftBugs, teamBugs) {
 		for _, e := range b.edits {
 			if err := overlay.Edit(b.name, e.file, e.old, e.new); err != nil {
 				t.Error(err)
@@ -55,20 +59,20 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	if out, err := explore("TestExplore|TestTheft", "", controlSeeds); err != nil {
-		t.Fatalf("the run without an active bug fails: %v\n%s", err, out)
-	}
-	for i, b := range slices.Concat(plantedBugs, theftBugs) {
-		test := "TestExplore"
-		if i >= len(plantedBugs) {
-			test = "TestTheft"
-		}
-		t.Run(b.name, func(t *testing.T) {
-			out, err := explore(test, b.name, *seeds)
-			if err == nil || !strings.Contains(out, b.finding) {
-				t.Errorf("want a finding with %q", b.finding)
+	for _, test := range slices.Sorted(maps.Keys(hunts)) {
+		t.Run(test, func(t *testing.T) {
+			if out, err := explore(test, "", controlSeeds); err != nil {
+				t.Fatalf("the run without an active bug fails: %v\n%s", err, out)
 			}
-			t.Logf("%s\n%s", b.what, out)
+			for _, b := range hunts[test] {
+				t.Run(b.name, func(t *testing.T) {
+					out, err := explore(test, b.name, *seeds)
+					if err == nil || !strings.Contains(out, b.finding) {
+						t.Errorf("want a finding with %q", b.finding)
+					}
+					t.Logf("%s\n%s", b.what, out)
+				})
+			}
 		})
 	}
 }

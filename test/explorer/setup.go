@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/engine/registry"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
@@ -206,7 +207,8 @@ type fixture struct {
 	status  fsm.ClusterStatus
 	methods map[string]engine.Method
 	node    *node
-	audit   *audit.Broker // nil without a device
+	audit   *audit.Broker   // nil without a device
+	outside *remote.Outside // nil lets engines call the services of the fixture
 
 	accessors      map[string]string // of mounts
 	entityIDs      map[string]string // by holder
@@ -256,7 +258,7 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) engines(sealer engine.Sealer) httpapi.Engines {
 	withLeases, leaseless := registry.SecretsEngines()
 	withLeases["loan"] = loanEngine{}
-	return httpapi.Engines{Methods: f.methods, Secrets: withLeases, Leaseless: leaseless, Sealer: sealer}
+	return httpapi.Engines{Methods: f.methods, Secrets: withLeases, Leaseless: leaseless, Sealer: sealer, Outside: f.outside}
 }
 
 // write sends a request of the administrator that must succeed.
