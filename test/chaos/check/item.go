@@ -12,6 +12,8 @@ import (
 var promises = map[history.Topic]string{
 	history.NarrowedTokens:  "delegation",
 	history.BoundTokens:     "P23",
+	history.TeamToken:       "P25",
+	history.LockedTeam:      "P25",
 	history.ImportedKeys:    "import",
 	history.Passcode:        "mfa",
 	history.ContainedLogin:  "P22",
@@ -201,12 +203,13 @@ func (it *item) restoresThatMayUndo(e, o *history.Operation) (found []*restore) 
 }
 
 // remembersThrough reports whether a restore keeps the end and the uses of the item in any case. It
-// keeps all used passcodes, all revocations of certificates and the storage of plugins, and lets no token be
-// adopted again that its backup lacks.
+// keeps all used passcodes, all revocations of certificates, the storage of plugins and the locks of namespaces,
+// and lets no token be adopted again that its backup lacks.
 func (it *item) remembersThrough(r *restore) bool {
 	mayBeInBackup := func(e *history.Operation) bool { return e.Kind == history.UseItem && e.Invoke <= r.save.Return }
 	return it.topic == history.Passcode || it.topic == history.Certificate || it.topic == history.TiedCertificate ||
-		it.topic == history.PluginSecret || it.topic == history.OldToken && it.find(mayBeInBackup) == nil
+		it.topic == history.PluginSecret || it.topic == history.LockedTeam ||
+		it.topic == history.OldToken && it.find(mayBeInBackup) == nil
 }
 
 // secondAccessor reports an imported key that the nodes show under two accessors.

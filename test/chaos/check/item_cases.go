@@ -1,6 +1,7 @@
 package check
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,16 @@ var itemCases = []itemCase{
 	{history.BoundTokens, itemValid, nil, "binding: requests of bound and exchanged tokens with their key"},
 	{history.BoundTokens, itemMisused, nil, "binding: requests without their key"},
 	{history.BoundTokens, itemEnded, nil, "binding: requests after the revocation of their source"},
+
+	{history.TeamToken, itemValid, nil, "namespace: requests of a team at home, after an unlock"},
+	{history.TeamToken, itemValid, afterRestore, "namespace:   of them, after a later restore"},
+	{history.TeamToken, itemMisused, nil, "namespace: requests across two namespaces, or before the unlock"},
+	{history.TeamToken, itemEnded, nil, "namespace: requests of a deleted team"},
+	{history.TeamToken, itemEnded, afterKill, "namespace:   of them, at a node that was killed since"},
+	{history.TeamToken, itemEnded, afterRestore, "namespace:   of them, after a later restore"},
+	{history.LockedTeam, itemEnded, nil, "namespace: requests of a locked team"},
+	{history.LockedTeam, itemEnded, afterKill, "namespace:   of them, at a node that was killed since"},
+	{history.LockedTeam, itemEnded, lockedThroughRestore, "namespace:   of them, after the restore of a backup without the lock"},
 
 	{history.ImportedKeys, itemValid, nil, "import: requests with a key of an acknowledged import"},
 	{history.ImportedKeys, itemExists, nil, "import: imports of keys that another one had created"},
@@ -122,6 +133,11 @@ func afterOlderBackup(x *index, f finding) bool {
 	return slices.ContainsFunc(x.restores, func(r *restore) bool {
 		return r.save.Return < f.by.Invoke && r.from > f.by.Return && r.to < f.op.Invoke
 	})
+}
+
+// lockedThroughRestore leaves out the namespaces that the restore has removed, which get another status.
+func lockedThroughRestore(x *index, f finding) bool {
+	return f.op.Answer.Status == http.StatusLocked && afterOlderBackup(x, f)
 }
 
 func afterSealRotation(x *index, f finding) bool {

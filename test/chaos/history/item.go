@@ -13,6 +13,11 @@ const (
 	// BoundTokens are a token that is bound to a key, the result of its exchange, and that token's
 	// descendants. They end with the first one. A request without the key is a misuse.
 	BoundTokens Topic = "bound-tokens"
+	// TeamToken is the administrator of a namespace. Its issue is the end of a lock, and it ends with the deletion
+	// of the namespace. A request under that lock or across two namespaces is a misuse.
+	TeamToken Topic = "team-token"
+	// LockedTeam is such a token that ends with a lock of its namespace. No restore undoes its end.
+	LockedTeam Topic = "locked-team"
 	// ImportedKeys are the keys of one import. They end with their revocation.
 	ImportedKeys Topic = "imported-keys"
 	// Passcode is a TOTP passcode, which has one use. A login without it is a misuse.

@@ -54,9 +54,11 @@ type Load struct {
 	permits    chan struct{} // permits to send, issued at Config.Rate; nil for no limit
 	idempotent bool          // the servers support Idempotency-Key
 	hasPlugin  bool          // they host plugins
-	keyPrefix  string
-	lastID     atomic.Uint64 // of a lock, a backup, a person, an item, a gateway's request, or a secret's value
-	heldLocks  sync.Map      // has the IDs of the locks that a client is going to delete
+	// neighborToken is that of the namespace neighbor, or "" if the servers have no namespaces.
+	neighborToken string
+	keyPrefix     string
+	lastID        atomic.Uint64 // of a lock, a backup, a person, an item, a gateway's request, or a secret's value
+	heldLocks     sync.Map      // has the IDs of the locks that a client is going to delete
 	// backupEpoch increases before a backup is saved and after it is restored. While it is odd,
 	// writes are going to be undone.
 	backupEpoch atomic.Uint64
@@ -100,6 +102,9 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	}
 	if err == nil {
 		err = l.preparePlugin(ctx)
+	}
+	if err == nil {
+		err = l.prepareNamespaces(ctx)
 	}
 	if err == nil {
 		l.idempotent, err = l.detectIdempotency(ctx)
@@ -252,6 +257,7 @@ func (l *Load) Run(ctx context.Context) {
 		{(*client).delegate}, {(*client).bindTokens}, {(*client).importKeys}, {(*client).showPasscode},
 		{(*client).adoptToken, (*client).adoptSecretID, (*client).adoptToken, (*client).adoptPassword},
 		{l.pki.play}, {l.ssh.play}, {(*client).stealLogin},
+		{(*client).runTeam, (*client).runTeam, (*client).lockTeam},
 	} {
 		start(func(c *client, ctx context.Context) { c.playRounds(ctx, rounds...) })
 	}

@@ -44,6 +44,7 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false
 	}
+	team := c.newTeam(history.LockedTeam, history.IssueItem)
 	unlockEarlier := c.lock(lockedBefore)
 	old, savedGroup := c.pool.currentTokens(), c.groups.current()
 	c.backupEpoch.Add(1)
@@ -54,6 +55,10 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 		return false
 	}
 	unlockLater := c.lock(lockedAfter)
+	if team != nil {
+		team.lockForEver()
+		defer team.tryAll()
+	}
 	task.Sleep(ctx, time.Duration(500+c.rand.IntN(3500))*time.Millisecond)
 	recent := c.pool.currentTokens()
 	if !c.restore(id, backup) {
