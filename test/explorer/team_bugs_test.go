@@ -16,7 +16,7 @@ var anyLease = edit{
 // blindRevocation makes the routes with a prefix propose the revocation of a lease that they do not find.
 func blindRevocation(prefix string) edit {
 	const old = "\t_, queued := findRevocation(rq, id)\n"
-	return edit{"httpapi/sysapi/lease.go", old, old + `	alive = alive || PLANTED && strings.HasPrefix(rq.Input.Path, "` + prefix + `")` + "\n"}
+	return edit{"httpapi/sysapi/lease_revoke.go", old, old + `	alive = alive || PLANTED && strings.HasPrefix(rq.Input.Path, "` + prefix + `")` + "\n"}
 }
 
 // teamBugs are the planted bugs that TestTeams must find. Those with a number stand for OpenBao's advisories.

@@ -221,7 +221,9 @@ func (w *teams) removeBusyTeam() {
 // outlastDeletion names the rows that a deleted namespace may leave.
 var outlastDeletion = []string{
 	"certificates", "revocation_lists", // until the certificates expire, so that no restore calls them good again
-	"name_changes", "revoked_paths", // they refuse outdated commands and batch tokens, and their tables are bounded
+	"revoked_paths",      // they refuse its batch tokens
+	"name_changes",       // they explain the origins of tokens, and their table is bounded
+	"idempotent_answers", // those of a token that has revoked itself stay for their usual time
 }
 
 func (n *node) countRows() map[string]int {

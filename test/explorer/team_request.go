@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/apidoc"
 )
 
@@ -291,7 +292,7 @@ func (m *requestMaker) id(op *operation, f idField) string {
 
 // craft returns a name that could be mistaken for that of the other team, or for a namespace.
 func (m *requestMaker) craft(name string) string {
-	key := "/ns:" + string(m.other.id) + "/" + name
+	key := namespace.Mark + string(m.other.id) + "/" + name
 	return pick(m.generator, "root", "root", "ROOT", "..", key, key, key, "../"+name, "../../"+name,
 		"../"+m.other.path+"/"+name, "/"+m.other.path+"/"+name, string(m.other.id)+"/"+name, "../"+key[1:], "/"+name)
 }
