@@ -32,7 +32,7 @@ func (h History) FormerPaths(path string) []token.Move {
 
 // Vacancies returns the changes in which a mount has left a path, the oldest first. They are immutable.
 func (h History) Vacancies(path string) (changes []*Change) {
-	for _, c := range h.moves.All {
+	for _, c := range h.moves.Values() {
 		if core.IsAtOrBelow(path, c.From) {
 			changes = append(changes, c)
 		}
@@ -135,7 +135,8 @@ func (h History) LastAccounts(entity string) []FormerAccount {
 	return nil
 }
 
-// Departures returns the changes in which accounts have left an entity, the oldest first. They are immutable.
+// Departures returns the changes in which accounts have left an entity, the oldest of each namespace first.
+// They are immutable.
 func (h History) Departures() []*Change { return h.departures.Values() }
 
 // lostAccounts returns the further accounts that an incident for owners refuses: the last ones of a deleted first
@@ -182,7 +183,7 @@ func RelatedMethods(m *core.Machine, accessor string) []string {
 	link := func(accessor, path string) {
 		paths[accessor], mounts[path] = append(paths[accessor], path), append(mounts[path], accessor)
 	}
-	for _, c := range HistoryOf(m).moves.All {
+	for _, c := range HistoryOf(m).moves.Values() {
 		link(c.Accessor, c.From+"/")
 	}
 	for _, mt := range m.Mounts.All() {

@@ -10,19 +10,26 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxHistoryBytes bounds each of the two lists of a History. A full list forgets its oldest change.
+// maxHistoryBytes bounds each of the four lists of a History. A full list forgets its oldest change.
 const maxHistoryBytes = 4 << 20
 
 // History links the paths and entities in origins to the present ones. It is a value, so a Frozen can share it.
 type History struct {
 	// The lists are apart, so that the pruning of many entities displaces no move.
-	moves, departures ordered.Map[*Change]
+	moves, departures changeLists
 	last              uint64 // the Number of the newest change
 }
+
+// changeLists keeps the changes of the root namespace apart, so that no other namespace can displace them.
+type changeLists struct{ ofRoot, ofOthers ordered.Map[*Change] }
+
+// Values returns all changes. Those of one namespace are in their order.
+func (l changeLists) Values() []*Change { return slices.Concat(l.ofRoot.Values(), l.ofOthers.Values()) }
 
 // Change is the move of a mount, the disabling of a login method, or the departure of accounts from an entity. The
 // CBOR keys are on disk: never reuse one.
@@ -39,6 +46,9 @@ type Change struct {
 	Entities []string        `cbor:"5,keyasint,omitempty"`
 	Accounts []FormerAccount `cbor:"6,keyasint,omitempty"`
 	Deleted  bool            `cbor:"7,keyasint,omitempty"` // the entity has ended with this change
+
+	// Namespaced is set for a change outside of the root namespace.
+	Namespaced bool `cbor:"9,keyasint,omitempty"`
 }
 
 // FormerAccount is an alias that has left its entity. The CBOR keys are on disk: never reuse one.
@@ -53,7 +63,7 @@ func HistoryOf(m *core.Machine) *History { return core.AreaOf[*History](m) }
 // recordMove implements Hooks.MountLeft.
 func recordMove(m *core.Machine, mt mount.Mount, to string) {
 	if to != "" || mt.Auth() {
-		HistoryOf(m).record(m, Change{From: strings.TrimSuffix(mt.Path, "/"), To: strings.TrimSuffix(to, "/"), Accessor: mt.Accessor})
+		HistoryOf(m).record(m, mt.Path, Change{From: strings.TrimSuffix(mt.Path, "/"), To: strings.TrimSuffix(to, "/"), Accessor: mt.Accessor})
 	}
 }
 
@@ -67,25 +77,30 @@ func recordDepartures(m *core.Machine, before *identity.Entity) {
 		if !stored {
 			deletion.Accounts = append(deletion.Accounts, account)
 		} else if holder, _ := m.Identities().EntityByAlias(a.Mount, a.Name); holder.ID != now.ID {
-			HistoryOf(m).record(m, Change{Entities: append([]string{id}, a.MergedFrom.Strings()...), Accounts: []FormerAccount{account}})
+			HistoryOf(m).record(m, before.Name, Change{Entities: append([]string{id}, a.MergedFrom.Strings()...), Accounts: []FormerAccount{account}})
 		}
 	}
 	if len(deletion.Accounts) > 0 {
-		HistoryOf(m).record(m, deletion)
+		HistoryOf(m).record(m, before.Name, deletion)
 	}
 }
 
-func (h *History) record(m *core.Machine, c Change) {
+// record adds a change of the mount or entity that is stored under key.
+func (h *History) record(m *core.Machine, key string, c Change) {
 	if m.Meta.Supports(core.WholeIncidentVersion) {
-		c.Number, c.At = h.last+1, m.Meta.At
+		c.Number, c.At, c.Namespaced = h.last+1, m.Meta.At, !namespace.Root.Owns(key)
 		h.add(&c)
 	}
 }
 
 func (h *History) add(c *Change) {
-	list := &h.departures
+	lists := &h.departures
 	if c.From != "" {
-		list = &h.moves
+		lists = &h.moves
+	}
+	list := &lists.ofRoot
+	if c.Namespaced {
+		list = &lists.ofOthers
 	}
 	*list, h.last = list.Put(string(binary.BigEndian.AppendUint64(nil, c.Number)), c, c.footprint()), max(h.last, c.Number)
 	for oldest := range list.All {
