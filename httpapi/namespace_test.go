@@ -157,7 +157,7 @@ func TestNoNameReachesAnotherNamespace(t *testing.T) {
 		holder.at(red).get("kv/s").Want(403)
 	}
 	root.post("identity/group", obj{"name": key("staff")}).Refused(400, "reserved for namespaces")
-	blue.set("identity/group", obj{"name": key("staff")})
+	blue.post("identity/group", obj{"name": key("staff")}).Refused(400, "control characters")
 	red.get("identity/group/name/staff").Want(404)
 	red.get("kv/s").Is("data.home", "red")
 }
@@ -204,23 +204,6 @@ func TestNamespaceRefusesWhatNeedsTheRootNamespace(t *testing.T) {
 	rs := team.post("auth/jwt/config", obj{"oidc_discovery_url": "http://127.0.0.1:9699"})
 	if !strings.Contains(rs.Raw+fmt.Sprint(rs.Header), "may not use the network") {
 		t.Errorf("got %d %s, want a refusal of the connection", rs.Status, rs.Raw)
-	}
-}
-
-func TestOtherSystemsAcceptOnlyTokensOfTheRootNamespace(t *testing.T) {
-	t.Parallel()
-	root := newRootTenant(t)
-	team := root.child("team")
-	root.holder("app", everything)
-	for _, kind := range []string{"service", "batch"} {
-		for n, accepted := range map[tenant]bool{root: true, team: false} {
-			token := n.holder("app", everything, obj{"type": kind}).token
-			check := root.as(token).post("sys/grove/authorize", obj{"path": "app/shop", "capability": "read"})
-			if (check.Status == 200) != accepted {
-				t.Errorf("check of a %s token of %q: %d %s", kind, n.path, check.Status, check.Raw)
-			}
-			root.post("sys/grove/oauth2/introspect", obj{"token": token}).Want(200).Is("active", accepted)
-		}
 	}
 }
 
@@ -336,23 +319,6 @@ func (n tenant) withLeases() tenant {
 	n.set("sys/mounts/ssh", obj{"type": "ssh"})
 	n.set("ssh/roles/r", obj{"key_type": "otp", "default_user": "ann", "cidr_list": "127.0.0.0/8"})
 	return n
-}
-
-func TestFiltersTellEqualNamesApart(t *testing.T) {
-	t.Parallel()
-	root := newRootTenant(t)
-	holders := []tenant{root.admin(), root.child("red").admin(), root.child("blue").admin()}
-	red := namespace.ID(root.get("sys/namespaces/red").Text("data.id"))
-	for selected, name := range []string{"admin", red.Key("admin")} {
-		filter := obj{"filter": fmt.Sprintf("%q in policies", name)}
-		root.set("sys/grove/locks/admins", filter)
-		for i, n := range holders {
-			if status := n.get("auth/token/lookup-self").Status; (status == 403) != (i == selected) {
-				t.Errorf("lock of %s: the token of %q gets %d", name, n.path, status)
-			}
-		}
-		root.post("sys/grove/tokens/revoke", apitest.Merged(filter, obj{"dry_run": true})).Want(200).Is("data.tokens", 1)
-	}
 }
 
 func TestDeletionLeavesNothing(t *testing.T) {

@@ -126,6 +126,7 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Events != nil {
 		closing = cfg.Events.Context()
 		cfg.Events.DescribeOwners(state.Owner)
+		cfg.Events.DescribeNamespaces(state.NamespacePath)
 		cfg.Events.UseCalendarOf(state)
 	}
 	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)

@@ -77,6 +77,7 @@ func (s *slot) share(b *Buffer) *Message {
 	if s.message == nil {
 		s.message = &Message{
 			Event: s.event, Position: s.position, At: s.at, owners: b.owners, calendar: engine.CalendarOf(b.store),
+			paths: b.paths,
 		}
 	}
 	return s.message
@@ -93,6 +94,7 @@ type Buffer struct {
 	bytes        int
 	maxBytes     int
 	owners       OwnerFunc
+	paths        PathFunc
 	store        any           // see UseCalendarOf
 	floor, head  Position      // the ring has all events after floor, up to head
 	changed      chan struct{} // nil while no reader waits
@@ -118,6 +120,13 @@ func (b *Buffer) DescribeOwners(owners OwnerFunc) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.owners = owners
+}
+
+// DescribeNamespaces is DescribeOwners for the paths of namespaces.
+func (b *Buffer) DescribeNamespaces(paths PathFunc) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.paths = paths
 }
 
 // UseCalendarOf converts the times of events with the calendar of a store; see engine.CalendarOf.

@@ -2,6 +2,7 @@ package event
 
 import (
 	"encoding/json"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +15,9 @@ import (
 // OwnerFunc returns the present owner of the tokens that store an entity ID.
 type OwnerFunc func(entity string) fsm.Owner
 
+// PathFunc returns the path of a namespace, which is "" if it is gone.
+type PathFunc func(namespace.ID) string
+
 // Message is an event that all readers share. They must not change it or its methods' results.
 type Message struct {
 	Event    fsm.Event
@@ -22,6 +26,7 @@ type Message struct {
 
 	calendar       token.Calendar
 	owners         OwnerFunc // may be nil
+	paths          PathFunc  // may be nil
 	decode, encode sync.Once
 	record         *token.Record
 	parent         token.Accessor
@@ -59,16 +64,39 @@ func (m *Message) Encoded() (id string, data []byte) {
 		m.id = m.Position.String()
 		b := body{
 			ID: m.id, Index: m.Position.Index, Time: m.calendar.Time(m.At), Type: e.Type, Cause: e.Cause,
-			More: e.More, EventDetail: e.Detail,
+			More: e.More, EventDetail: m.detail(),
 		}
 		if rec, parent := m.Token(); rec != nil {
 			if b.Token = NewToken(m.calendar, rec, parent); m.owners != nil {
 				b.Token.Owner = m.owners(rec.Login.Entity).Brief()
 			}
+			b.Token.NamespacePath = m.pathOf(b.Token.NamespaceID)
 		}
 		m.data, _ = json.Marshal(b) // texts, numbers and the time of an Instant cannot fail
 	})
 	return m.id, m.data
+}
+
+// detail returns the detail of the event with plain names, and the namespace that they belong to.
+func (m *Message) detail() *fsm.EventDetail {
+	if m.Event.Detail == nil {
+		return nil
+	}
+	d := *m.Event.Detail
+	for _, key := range []*string{&d.Prefix, &d.Lease, &d.Policy, &d.IssuedAt} {
+		// The prefix of a whole namespace has no final slash.
+		if home, name := namespace.Split(*key + "/"); home != namespace.Root {
+			*key, d.NamespaceID, d.Namespace = strings.TrimSuffix(name, "/"), home, m.pathOf(home)
+		}
+	}
+	return &d
+}
+
+func (m *Message) pathOf(id namespace.ID) string {
+	if id == "" || m.paths == nil {
+		return ""
+	}
+	return m.paths(id)
 }
 
 // Token describes a token in events and notices, with the field names of a lookup.
@@ -86,8 +114,10 @@ type Token struct {
 	Budget       string            `json:"budget_id,omitempty"`
 	CreationTime int64             `json:"creation_time"`
 	ExpireTime   *time.Time        `json:"expire_time"`
-	// NamespaceID is empty for the root namespace. Path, policies and role are names of that namespace.
-	NamespaceID namespace.ID `json:"namespace_id,omitempty"`
+	// NamespaceID and NamespacePath are empty for the root namespace. Path, policies and role are names
+	// of that namespace.
+	NamespaceID   namespace.ID `json:"namespace_id,omitempty"`
+	NamespacePath string       `json:"namespace_path,omitempty"`
 	// Narrowed reports that the token has inline rules, addresses or a depth from its creators.
 	Narrowed bool `json:"narrowed,omitempty"`
 	fsm.Owner

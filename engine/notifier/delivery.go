@@ -35,11 +35,12 @@ type delivery struct {
 	Budget  *lowBudget `json:"budget,omitempty"`
 	Attempt int        `json:"attempt"` // of this leader, from 1
 
-	expiry fsm.Expiry
-	record token.Record
-	parent token.Accessor
-	owner  fsm.Owner
-	err    error
+	expiry    fsm.Expiry
+	record    token.Record
+	parent    token.Accessor
+	owner     fsm.Owner
+	namespace string // the path of that of the token
+	err       error
 }
 
 // lowCustomer describes a customer at the time of the delivery.
@@ -142,7 +143,8 @@ func (w *worker) prepareBudgets(batch []fsm.Expiry) (ds []*delivery) {
 // readToken keeps a token with its parent and its owner for describeTokens.
 func (d *delivery) readToken(m *fsm.Machine, rec token.Record, now token.Instant) {
 	parent, _ := m.Lookup(rec.Parent, now)
-	d.record, d.parent, d.owner = rec, parent.Accessor, m.Owner(rec.Login.Entity).Brief()
+	d.record, d.parent, d.owner = rec, parent.Accessor, m.View().Owner(rec.Login.Entity).Brief()
+	d.namespace, _ = m.View().Namespaces().PathOf(rec.Namespace())
 }
 
 // describeTokens must not be called inside Store.View.
@@ -151,7 +153,7 @@ func (w *worker) describeTokens(ds []*delivery) []*delivery {
 	for _, d := range ds {
 		if d.record.Accessor != "" {
 			d.Token = event.NewToken(calendar, new(w.cfg.Vouched(&d.record)), d.parent)
-			d.Token.Owner = d.owner
+			d.Token.Owner, d.Token.NamespacePath = d.owner, d.namespace
 		}
 	}
 	return ds

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"regexp"
 
-	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -22,7 +21,7 @@ type Condition struct {
 	dialect Dialect
 	bounds  Range // relative to origin
 	origin  origin
-	// excludes is Filter.Negates for a condition that ReadsOwners.
+	// excludes is Filter.Negates.
 	excludes bool
 
 	// A pattern has exact, and folded if it may ignore letter case. In the original dialect it has
@@ -40,7 +39,10 @@ type Condition struct {
 	limit     int
 	undecided bool
 
-	home namespace.ID // see Concerns
+	// See ByNamespace.
+	namespacePath string
+	isName        bool // the result of comparesName
+	ownNames      bool // "and" joins it to a condition on the namespace
 }
 
 // ReadsRealEnd reports whether the condition compares the earliest deadline of a token and its
@@ -53,7 +55,9 @@ func (c *Condition) compile(fieldType string) (negated bool, err error) {
 	if c.dialect != Original {
 		c.prepareNames()
 	}
-	switch {
+	switch c.isName = c.comparesName(); {
+	case c.ReadsNamespace():
+		return false, c.compileNamespace()
 	case c.ReadsOwners():
 		return c.compileOwner()
 	case c.Field.IsCount():

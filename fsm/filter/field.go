@@ -35,6 +35,10 @@ const (
 	Issuer      Field = 21
 	Budget      Field = 28 // only in lists
 
+	Namespace   Field = 29
+	Within      Field = 30
+	NamespaceID Field = 31
+
 	// The counts; see Field.IsCount.
 	BudgetLeft    Field = 22
 	BudgetUsed    Field = 23
@@ -115,6 +119,9 @@ func Fields() []FieldInfo {
 			"issuer", nil, "text", []string{Equal, "!=", IsEmpty},
 			"name or ID of the entity that detached the token with sudo or a role", Issuer,
 		},
+		{"namespace", nil, "text", equal, `path of the token's namespace, or "root"`, Namespace},
+		{"within", nil, "text", equal, "path of the token's namespace, or of one above it", Within},
+		{"namespace_id", nil, "text", equal, "ID of the token's namespace", NamespaceID},
 		{"renewable", nil, "boolean", equal, "the token can be renewed", Renewable},
 		{"locked", nil, "boolean", equal, "a lock suspends the token", Locked},
 		{"budget_id", nil, "text", equal, "lists only: ID of its budget or of an enclosing one", Budget},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -56,22 +57,31 @@ func (c *Condition) compileOwner() (negated bool, err error) {
 //
 // Only the groups that grant to a pinned login exempt it from a filter, and not those of other logins.
 func (c *Condition) MatchLogin(owners Owners, login token.Login) bool {
+	return c.MatchLoginAt(owners, login, "")
+}
+
+// MatchLoginAt is MatchLogin for the token with a source path; see NamesLocalOwner.
+func (c *Condition) MatchLoginAt(owners Owners, login token.Login, sourcePath string) bool {
+	value := c.Value
+	if c.NamesLocalOwner() {
+		value = namespace.Of(sourcePath).Key(value)
+	}
 	if c.Field == Issuer {
 		login = token.Login{Creators: login.Issuers}
 	}
 	_, lenient := owners.(LenientOwners)
 	needsAll := c.excludes && c.Value != "" && login.Creators != "" && !lenient
 	for entity := range login.Entities {
-		if c.matchEntity(owners, entity, login.Proof) != needsAll {
+		if c.matchEntity(owners, entity, value, login.Proof) != needsAll {
 			return !needsAll
 		}
 	}
 	return needsAll
 }
 
-func (c *Condition) matchEntity(owners Owners, entity string, proof token.PackedProof) bool {
+func (c *Condition) matchEntity(owners Owners, entity, value string, proof token.PackedProof) bool {
 	if c.Field == Group {
-		return owners.InGroup(entity, proof.Pin(c.excludes), c.Value)
+		return owners.InGroup(entity, proof.Pin(c.excludes), value)
 	}
-	return c.Value == "" || c.Value == entity || owners.IsOwner(entity, c.Value)
+	return value == "" || value == entity || owners.IsOwner(entity, value)
 }

@@ -70,7 +70,7 @@ func (d Dialect) parse(text string, forList bool) (*Filter, error) {
 		return nil, fmt.Errorf("invalid filter: %w", err)
 	}
 	for _, c := range p.filter.conditions {
-		c.excludes = c.ReadsOwners() && p.filter.Negates(c)
+		c.excludes = p.filter.Negates(c)
 	}
 	return p.filter, nil
 }
@@ -204,6 +204,8 @@ func (p *parser) compile(tree any) (*expression, error) {
 		if tree.Operator == grammar.BinaryOpOr {
 			return not(&expression{left: not(left), right: not(right)}), nil
 		}
+		left.joinNamespace(right)
+		right.joinNamespace(left)
 		return &expression{left: left, right: right}, nil
 	}
 	return nil, p.syntaxError(0)

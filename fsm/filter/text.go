@@ -1,13 +1,10 @@
 package filter
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // loginNameKeys are the metadata keys in which login methods store the names of users and roles.
@@ -17,10 +14,6 @@ var loginNameKeys = []string{"username", "role", "role_name", "cert_name"}
 // in the names of policies, and in those of the users and roles of login methods. It respects it in
 // mounts, token roles and all other metadata.
 func (c *Condition) prepareNames() {
-	isWholeName := c.Field == Policies && c.Operator == Contains || c.Field == Role && c.Operator == Equal
-	if home, name := namespace.Split(c.Value); isWholeName && name != "" {
-		c.home, c.Value = home, name
-	}
 	c.lower = strings.ToLower(c.Value)
 	c.namesLogin = c.Field == DisplayName || c.Field == MetaValue && slices.Contains(loginNameKeys, c.Key)
 	switch c.Field {
@@ -123,15 +116,3 @@ func equalsLower(s, lower string) bool {
 
 // Cost returns the steps that a scan in the original dialect is charged for MatchText(s).
 func (c *Condition) Cost(s string) int64 { return int64(c.patternSize) * int64(len(s)+1) }
-
-// ReadsRuleName reports whether the condition compares the name of a policy or of a role. Equal names in two
-// namespaces are different rules, so such a condition holds only for the tokens that it Concerns.
-func (c *Condition) ReadsRuleName() bool {
-	return (c.Field == Policies || c.Field == Role) && c.Operator != IsEmpty && c.Value != ""
-}
-
-// Concerns reports whether the condition can hold for a token with that source path. The name of a rule is that
-// of the root namespace, unless it is the key of another one.
-func (c *Condition) Concerns(sourcePath string) bool {
-	return !c.ReadsRuleName() || namespace.Of(sourcePath) == cmp.Or(c.home, namespace.Root)
-}

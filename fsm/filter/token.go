@@ -3,6 +3,7 @@ package filter
 import (
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -21,6 +22,7 @@ type Token struct {
 	Calendar          token.Calendar // translates the dates in a filter
 	Locked            bool
 	Owners            Owners // needed if the filter ReadsOwners
+	Namespaces        namespace.Table
 	// Only a filter for a list needs Count, which may return NoCount, and InBudget.
 	Count    func(Field) int64
 	InBudget func(token.BudgetID) bool
@@ -39,17 +41,20 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 	if t.TooDeep && c.LimitsDepth() || t.Unknown != nil && t.Unknown(c) {
 		return c.undecided
 	}
+	if holds, decided := c.ByNamespace(t.Namespaces, t.Record.Path); decided {
+		return holds
+	}
 	switch rec := t.Record; c.Field {
 	case Accessor:
 		return c.MatchText(string(rec.Accessor))
 	case DisplayName:
 		return t.matchName(c, rec.DisplayName)
 	case Path:
-		return c.MatchText(rec.Path)
+		return c.MatchText(namespace.NameOf(rec.Path))
 	case Policies:
-		return c.Concerns(rec.Path) && t.matchPolicies(c)
+		return t.matchPolicies(c)
 	case Role:
-		return c.Concerns(rec.Path) && c.MatchText(rec.Role)
+		return c.MatchText(rec.Role)
 	case MetaValue:
 		if value, present := rec.Meta[c.Key]; present {
 			return t.matchName(c, value)
@@ -64,7 +69,7 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 	case Entity:
 		return c.MatchText(rec.Login.Entity)
 	case Owner, Group, Issuer:
-		return c.MatchLogin(t.Owners, rec.Login)
+		return c.MatchLoginAt(t.Owners, rec.Login, rec.Path)
 	case Renewable:
 		return rec.Renewable
 	case Orphan:

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -19,6 +20,7 @@ type Environment struct {
 	TrackedSince token.Instant  // see filter.IdleSince
 	Locks        []*Lock        // that are in force
 	Owners       filter.Owners
+	Namespaces   namespace.Table
 	// LockedTrees yields the tops of the trees that holders have locked. It is nil if there are none.
 	// Only scans read it.
 	LockedTrees iter.Seq[Ref]
@@ -99,11 +101,16 @@ func (s *Subject) satisfies(c *filter.Condition) bool {
 		return c.Undecided()
 	}
 	f, env := s.forest, &s.env
-	switch n, d := f.nodes.get(s.ref), f.nodes.detail(s.ref); c.Field {
+	n, d := f.nodes.get(s.ref), f.nodes.detail(s.ref)
+	source := f.paths.at(n.path).name
+	if holds, decided := c.ByNamespace(env.Namespaces, source); decided {
+		return holds
+	}
+	switch c.Field {
 	case filter.Accessor:
 		return n.matchesAccessor(c, d, f.properties.at(n.properties))
 	case filter.Path:
-		return c.MatchText(f.paths.at(n.path).name)
+		return c.MatchText(namespace.NameOf(source))
 	case filter.Orphan:
 		return f.Parent(s.ref) == 0
 	case filter.Parent:
@@ -128,9 +135,9 @@ func (s *Subject) satisfies(c *filter.Condition) bool {
 	case filter.Locked:
 		return slices.ContainsFunc(env.Locks, s.LockedBy)
 	case filter.Owner, filter.Group, filter.Issuer:
-		return c.MatchLogin(env.Owners, f.properties.at(n.properties).decodeLogin())
+		return c.MatchLoginAt(env.Owners, f.properties.at(n.properties).decodeLogin(), source)
 	default:
-		return c.Concerns(f.paths.at(n.path).name) && f.properties.at(n.properties).satisfies(c, c.MatchText)
+		return f.properties.at(n.properties).satisfies(c, c.MatchText)
 	}
 }
 

@@ -249,7 +249,7 @@ func (u *update) withoutChanged() *Revocation {
 		}
 		if before.members.contains(r) {
 			after.byPath.add(n.path, -1)
-			removed.add(n.properties)
+			removed.add(n.properties, old.paths.at(n.path).name)
 		}
 	}
 	after.byPolicy.byName = before.byPolicy.totals()

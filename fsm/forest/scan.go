@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -202,6 +203,9 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 
 // compileCondition is Subject.satisfies for blocks.
 func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTest {
+	if c.ReadsNamespace() || c.DependsOnNamespace() && env.Namespaces.Len() > 0 {
+		return m.compileByNamespace(c, env)
+	}
 	test := m.compileField(c, env)
 	if !c.LimitsDepth() {
 		return test
@@ -209,6 +213,32 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 	return func(b block, open uint64) uint64 {
 		deep := b.where(open, func(r Ref, _ *node) bool { return m.view.Depth(r) > filter.DepthLimit })
 		return test(b, open&^deep) | deep*bit(c.Undecided())
+	}
+}
+
+// compileByNamespace leaves only those tokens to compileField whose namespace does not decide.
+func (m *matcher) compileByNamespace(c *filter.Condition, env Environment) blockTest {
+	var test blockTest
+	if !c.ReadsNamespace() {
+		test = m.compileField(c, env)
+	}
+	pages := len(m.view.paths.pages)
+	decided, holds := newResultCache(pages), newRefSet(pages)
+	return func(b block, open uint64) uint64 {
+		settled := b.where(open, func(_ Ref, n *node) bool {
+			if i := Ref(n.path); !decided.known.has(i) {
+				result, ok := c.ByNamespace(env.Namespaces, m.view.paths.at(n.path).name)
+				if decided.set(i, ok); result {
+					holds.add(i)
+				}
+			}
+			return decided.holds.has(Ref(n.path))
+		})
+		matches := b.where(settled, func(_ Ref, n *node) bool { return holds.has(Ref(n.path)) })
+		if open &^= settled; open != 0 {
+			matches |= test(b, open)
+		}
+		return matches
 	}
 }
 
@@ -266,6 +296,13 @@ func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 	case filter.Budget:
 		return m.compileProperties(c, func(p *properties) bool { return env.Counter.InBudget(p.budget(), c.Budget) })
 	case filter.Owner, filter.Group, filter.Issuer:
+		if c.NamesLocalOwner() { // tokens of two namespaces can share their properties
+			return func(b block, open uint64) uint64 {
+				return b.where(open, func(_ Ref, n *node) bool {
+					return c.MatchLoginAt(env.Owners, v.properties.at(n.properties).decodeLogin(), v.paths.at(n.path).name)
+				})
+			}
+		}
 		return m.compileProperties(c, func(p *properties) bool { return c.MatchLogin(env.Owners, p.decodeLogin()) })
 	}
 	return m.compileInterned(c)
@@ -282,19 +319,13 @@ func (m *matcher) compileInterned(c *filter.Condition) blockTest {
 		return func(b block, open uint64) uint64 {
 			return b.where(open, func(_ Ref, n *node) bool {
 				if i := n.path; !cache.known.has(Ref(i)) {
-					cache.set(Ref(i), match(m.view.paths.at(i).name))
+					cache.set(Ref(i), match(namespace.NameOf(m.view.paths.at(i).name)))
 				}
 				return cache.holds.has(Ref(n.path))
 			})
 		}
 	}
-	test := m.compileProperties(c, func(p *properties) bool { return p.satisfies(c, match) })
-	if !c.ReadsRuleName() {
-		return test
-	}
-	return func(b block, open uint64) uint64 {
-		return b.where(test(b, open), func(_ Ref, n *node) bool { return c.Concerns(m.view.paths.at(n.path).name) })
-	}
+	return m.compileProperties(c, func(p *properties) bool { return p.satisfies(c, match) })
 }
 
 // screenLabels adds the properties that certainly lack one of the labels to rejected. It reads the

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -88,7 +89,7 @@ func (s *Revocation) count(b block, added uint64) {
 		n := &b.nodes[i]
 		t := numbered{n.seq, uint32(b.first) + uint32(i)}
 		s.byPath.add(n.path, 1)
-		s.byPolicy.add(n.properties)
+		s.byPolicy.add(n.properties, s.view.paths.at(n.path).name)
 		if t.seq < s.last.seq || t.ref < s.last.ref {
 			s.unsorted = true
 		}
@@ -179,8 +180,15 @@ func newPolicyCounter(table *frozenArena[properties]) *policyCounter {
 	}
 }
 
-// add counts one token with the properties i.
-func (c *policyCounter) add(i uint32) {
+// add counts one token with the properties i and a source path. Outside of the root namespace, it counts keys.
+func (c *policyCounter) add(i uint32, source string) {
+	if home := namespace.Of(source); home != namespace.Root {
+		d := decoder{data: c.table.at(i).encodedPolicies()}
+		for _, name := range d.texts() {
+			c.byName[home.Key(name)]++
+		}
+		return
+	}
 	c.seen.add(Ref(i))
 	if c.low[i]++; c.low[i] == 0 {
 		c.high.add(i, 1<<8)

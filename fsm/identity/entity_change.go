@@ -23,7 +23,7 @@ type EntityChange struct {
 
 // Check validates the fields, without regard to the state.
 func (c *EntityChange) Check() error {
-	return cmp.Or(checkIfSet(c.Name, checkName), checkIfSet(c.Policies, checkPolicies),
+	return cmp.Or(checkIfSet(c.Name, checkKey), checkIfSet(c.Policies, checkPolicies),
 		checkIfSet(c.Metadata, checkMetadata))
 }
 

@@ -28,7 +28,7 @@ func (c *GroupChange) Check() error {
 	if c.Members != nil && len(*c.Members) > MaxMembers || c.Subgroups != nil && len(*c.Subgroups) > MaxSubgroups {
 		return refusal.New(refusal.TooManyGroupMembers, MaxMembers, MaxSubgroups)
 	}
-	return cmp.Or(checkIfSet(c.Name, checkName), checkIfSet(c.Policies, checkPolicies),
+	return cmp.Or(checkIfSet(c.Name, checkKey), checkIfSet(c.Policies, checkPolicies),
 		checkIfSet(c.Metadata, checkMetadata))
 }
 

@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -63,6 +64,9 @@ func checkName(name string) error {
 	}
 	return nil
 }
+
+// checkKey is checkName for the name of an entity or a group.
+func checkKey(key string) error { return checkName(namespace.NameOf(key)) }
 
 func checkPolicies(names []string) error {
 	if len(names) > MaxPolicies {

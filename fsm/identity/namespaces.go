@@ -2,6 +2,7 @@ package identity
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -96,6 +97,11 @@ func (s *Store) InNamespace(home namespace.ID, most int) (entities, groups []ID)
 		return entities, nil
 	}
 	return nil, s.groups.byNamespace.first(home, 1)
+}
+
+// AllInNamespace returns the identities of a namespace other than the root namespace.
+func (s *Store) AllInNamespace(home namespace.ID) (entities, groups []ID) {
+	return s.byNamespace.first(home, math.MaxInt), s.groups.byNamespace.first(home, math.MaxInt)
 }
 
 // In returns the entity as a namespace sees it. ok is false if it belongs to another one.

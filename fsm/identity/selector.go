@@ -2,7 +2,9 @@ package identity
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -60,13 +62,15 @@ func outsideOf(pin token.Pin) func(*Group) bool {
 func (e *Entity) standsFor(id ID) bool { return e.ID == id || e.Merged.Has(id) }
 
 // FrozenSelector is Selector for a Frozen, which has no indexes. It decides only the conditions that
-// it was made for, and reads all entities once, on its first use. It is not safe for concurrent use.
+// it was made for, and reads all entities once, on its first use. It knows each of those names in
+// every namespace. It is not safe for concurrent use.
 type FrozenSelector struct {
 	frozen         *Frozen
 	owners, groups []string
 
 	found     map[string]*Entity  // by the values of owners; nil before the first use
-	groupSets map[string]GroupSet // by the values of groups
+	named     map[string]*Entity  // by their folded keys
+	groupSets map[string]GroupSet // by the values of groups, and by the folded keys of those in other namespaces
 	members   map[ID]IDs          // the group keys of the members of these groups, by every ID of theirs
 }
 
@@ -79,7 +83,7 @@ func (f *Frozen) NewSelector(owners, groups []string) *FrozenSelector {
 func (s *FrozenSelector) IsOwner(entity, owner string) bool {
 	s.prepare()
 	id, valid := ParseID(entity)
-	e := s.found[owner]
+	e := cmp.Or(s.found[owner], s.named[fold(owner)])
 	return valid && e != nil && e.standsFor(id)
 }
 
@@ -87,7 +91,10 @@ func (s *FrozenSelector) IsOwner(entity, owner string) bool {
 func (s *FrozenSelector) InGroup(entity string, pin token.Pin, group string) bool {
 	s.prepare()
 	id, valid := ParseID(entity)
-	set := s.groupSets[group]
+	set, known := s.groupSets[group]
+	if !known {
+		set = s.groupSets[fold(group)]
+	}
 	if pin.Limits != "" {
 		return valid && set.hasAny(s.members[id], outsideOf(pin))
 	}
@@ -98,26 +105,26 @@ func (s *FrozenSelector) prepare() {
 	if s.found != nil {
 		return
 	}
-	byID, byName := map[ID]*Entity{}, map[string]*Entity{}
+	byID, byName := map[ID]*Entity{}, map[string]bool{}
 	for _, owner := range s.owners {
 		id, _ := ParseID(owner) // no entity has the zero ID
-		byID[id], byName[fold(owner)] = nil, nil
+		byID[id], byName[fold(owner)] = nil, true
 	}
 	s.scan(byID, byName, s.resolveGroups())
 	s.found = map[string]*Entity{}
 	for _, owner := range s.owners {
 		id, _ := ParseID(owner)
-		s.found[owner] = cmp.Or(byID[id], byName[fold(owner)])
+		s.found[owner] = byID[id]
 	}
 }
 
-// scan sets the values of the keys that byID and byName have, and collects the members of groups.
-func (s *FrozenSelector) scan(byID map[ID]*Entity, byName map[string]*Entity, groups GroupSet) {
-	s.members = map[ID]IDs{}
+// scan sets the values of the keys that byID has, and collects the entities with the names and the members of groups.
+func (s *FrozenSelector) scan(byID map[ID]*Entity, byName map[string]bool, groups GroupSet) {
+	s.members, s.named = map[ID]IDs{}, map[string]*Entity{}
 	for e := range s.frozen.Entities {
-		name, isMember := fold(e.Name), groups.Includes(&e)
-		if _, wanted := byName[name]; wanted {
-			byName[name] = new(e)
+		isMember := groups.Includes(&e)
+		if byName[fold(namespace.NameOf(e.Name))] {
+			s.named[fold(e.Name)] = new(e)
 		}
 		for id := range e.allIDs {
 			if _, wanted := byID[id]; wanted {
@@ -144,6 +151,12 @@ func (s *FrozenSelector) resolveGroups() GroupSet {
 	for _, group := range s.groups {
 		tops := s.frozen.findGroups(group)
 		s.groupSets[group], all = s.frozen.WithSubgroups(tops...), append(all, tops...)
+	}
+	for g := range s.frozen.Groups {
+		home, name := namespace.Split(g.Name)
+		if home != namespace.Root && slices.ContainsFunc(s.groups, func(wanted string) bool { return SameName(wanted, name) }) {
+			s.groupSets[fold(g.Name)], all = s.frozen.WithSubgroups(g), append(all, g)
+		}
 	}
 	return s.frozen.WithSubgroups(all...)
 }

@@ -4,12 +4,12 @@
 // another namespace has:
 //
 //	root      kv/app
-//	another   /ns:4f1c9a07be52d386/kv/app
-//	          └Mark┘└──── ID ─────┘ └name┘
+//	another   /NS\x7f4f1c9a07be52d386/kv/app
+//	          └Mark─┘└───── ID ─────┘ └name┘
 //
 // Snapshots, epochs, origins, revoked paths and restores treat keys as opaque texts, so they cannot confuse
 // equal names of two namespaces. The keys of one namespace are one range of an ordered table. The root
-// namespace cannot use a name that starts with Mark.
+// namespace cannot use a name that starts with Mark. Keys are not for people; see Table.Show.
 package namespace
 
 import (
@@ -33,9 +33,12 @@ const (
 )
 
 // Mark starts each key outside of the root namespace. AfterMark is the first text behind all of them.
+//
+// No name of an earlier release starts with Mark: those of policies have no capital letter, those of entities and
+// groups have no control character, and no other starts with a slash. Origins can hold this one.
 const (
-	Mark      = "/ns:"
-	AfterMark = "/ns;"
+	Mark      = "/NS\x7f"
+	AfterMark = "/NS\x80"
 )
 
 const (

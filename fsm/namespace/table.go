@@ -39,10 +39,13 @@ type Namespace struct {
 	Lock     KeyDigest         `cbor:"5,keyasint,omitzero"`
 	// Deleted marks a namespace whose content is being removed. Its path is free.
 	Deleted bool `cbor:"6,keyasint,omitempty"`
+	// Returning marks a namespace whose content an undo is bringing back. It is locked meanwhile, so that no
+	// request finds a login without its MFA, or a group without its denies.
+	Returning bool `cbor:"20,keyasint,omitempty"`
 }
 
 // HasLock reports whether the namespace has a lock of its own.
-func (n *Namespace) HasLock() bool { return n.Lock != KeyDigest{} }
+func (n *Namespace) HasLock() bool { return n.Lock != KeyDigest{} || n.Returning }
 
 // Name returns the last segment of the path.
 func (n *Namespace) Name() string {
@@ -79,8 +82,11 @@ func (t Table) Footprint() int { return ordered.Weight(t.rows) }
 // Rows returns all rows in the order of their IDs, with those of deleted namespaces.
 func (t Table) Rows() []*Namespace { return ordered.Values(t.rows) }
 
+// Row returns the row with that ID, also that of a deleted namespace, or nil.
+func (t Table) Row(id ID) *Namespace { return ordered.At(t.rows, string(id)) }
+
 // Used reports whether a row has that ID.
-func (t Table) Used(id ID) bool { return ordered.At(t.rows, string(id)) != nil }
+func (t Table) Used(id ID) bool { return t.Row(id) != nil }
 
 // Get returns a namespace, or nil if it does not exist or is deleted.
 func (t Table) Get(id ID) *Namespace {
@@ -91,6 +97,12 @@ func (t Table) Get(id ID) *Namespace {
 		return n
 	}
 	return nil
+}
+
+// IsWhole reports whether a namespace exists, and is not Returning.
+func (t Table) IsWhole(id ID) bool {
+	n := t.Get(id)
+	return n != nil && !n.Returning
 }
 
 // Child returns the child of a namespace that has the name, or nil.

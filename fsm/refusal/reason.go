@@ -508,6 +508,12 @@ const (
 	ScopeExceedsCreator    Reason = 2001
 )
 
+// The undo of the deletion of a namespace.
+const (
+	NamespaceReturning   Reason = 2170
+	NamespaceStillEnding Reason = 2171
+)
+
 // The reasons of namespaces.
 const (
 	NamespacesUnsupported     Reason = 2125

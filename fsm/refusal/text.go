@@ -509,6 +509,8 @@ var texts = map[Reason]string{
 	NamespaceNotFound:         "namespace not found",
 	NamespaceLocked:           "the namespace %q is already locked",
 	NamespaceNotLocked:        "the namespace %q is not locked",
+	NamespaceReturning:        "an undo has not yet brought back all of the namespace %q: repeat the undo, or delete the namespace",
+	NamespaceStillEnding:      "the content of the deleted namespace %q is still being removed: repeat the undo",
 	WrongUnlockKey:            "incorrect unlock key for the namespace %q",
 	NamespaceHasChildren:      "the namespace %q has child namespaces: delete them first",
 	PathOfNamespace:           "path is already in use by the namespace %q",

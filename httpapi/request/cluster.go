@@ -38,6 +38,18 @@ func (rq *Context) Cluster() Cluster {
 // Root returns the root scope.
 func (c Cluster) Root() Scope { return c.rootScope }
 
+// In returns the scope of a namespace.
+func (c Cluster) In(id namespace.ID) Scope { return Scope{c.Node, id} }
+
+// All returns a scope of the whole cluster, whose names are keys.
+func (c Cluster) All() Scope { return c.In(namespace.All) }
+
+// NamespacePath returns the path of a namespace, or "". It must not be called inside a view.
+func (c Cluster) NamespacePath(id namespace.ID) (path string) {
+	c.View(func(v fsm.ClusterView) { path, _ = v.Namespaces().PathOf(id) })
+	return path
+}
+
 // View runs read under the state machine's read lock. read must not block, call View, or keep v.
 func (c Cluster) View(read func(v fsm.ClusterView)) { c.state.view(namespace.All, nil, read) }
 

@@ -287,7 +287,7 @@ func (rq *Context) IsAudited() bool {
 
 // Warn adds a warning to the response.
 func (rq *Context) Warn(format string, args ...any) {
-	rq.Outcome.Warnings = append(rq.Outcome.Warnings, fmt.Sprintf(format, args...))
+	rq.Outcome.Warnings = append(rq.Outcome.Warnings, rq.Show(fmt.Sprintf(format, args...)))
 }
 
 // randomRequestID generates a request ID. The ID is not secret, so an error of the random source

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -45,6 +46,34 @@ func (rq *Context) InRoot() bool { return rq.Namespace.ID == namespace.Root }
 
 // Key returns the text under which the namespace of the request stores a name or a path.
 func (rq *Context) Key(name string) string { return rq.Namespace.ID.Key(name) }
+
+// Inside runs read with a request of the root namespace in another one. It serves the routes by which the root
+// namespace examines a token there.
+func (rq *Context) Inside(n *namespace.Namespace, read func()) {
+	defer func(own *namespace.Namespace) { rq.Namespace = own }(rq.Namespace)
+	rq.Namespace = n
+	read()
+}
+
+// FindNamespace returns the namespace with a path that starts at the root namespace, or nil. "" and "root" name that.
+func (rq *Context) FindNamespace(path string) *namespace.Namespace {
+	if strings.Trim(path, "/") == string(namespace.Root) {
+		path = ""
+	}
+	return rq.State.Namespaces.Find(namespace.RootNamespace(), path)
+}
+
+// NamespaceOfToken returns the namespace of a token, or that of the request if the token is unknown.
+func (rq *Context) NamespaceOfToken(id token.ID) *namespace.Namespace {
+	var home namespace.ID
+	if b, _ := rq.Node.openBatch(id); b != nil {
+		home = namespace.Of(b.Path)
+	} else {
+		hash := rq.KeyResolver().TokenHash(id)
+		rq.Scope().View(func(v fsm.ScopeView) { home = v.NamespaceOfToken(fsm.Target{Token: hash}) })
+	}
+	return cmp.Or(rq.State.Namespaces.Get(home), rq.Namespace)
+}
 
 // RequireRoot refuses a feature outside of the root namespace.
 func (rq *Context) RequireRoot(feature string) error {

@@ -1,6 +1,8 @@
 package request
 
 import (
+	"cmp"
+
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -27,7 +29,7 @@ func (s Selection) parse(parse func(filter.Dialect, string) (*filter.Filter, err
 	// The current dialect comes first, because only it bounds the work of parsing.
 	f, err := parse(filter.Current, rq.Fields.Text("filter"))
 	if err == nil {
-		if err := s.checkOwners(f); err != nil {
+		if err := cmp.Or(s.CheckNamespaces(f), s.checkOwners(f)); err != nil {
 			return nil, err
 		}
 	}
@@ -43,6 +45,28 @@ func (s Selection) parse(parse func(filter.Dialect, string) (*filter.Filter, err
 		return nil, apierror.BadRequest("%v", err)
 	}
 	return f, nil
+}
+
+var namespaceFilterFeature = Feature{Name: "a condition on the namespace", Since: fsm.NamespaceVersion}
+
+// CheckNamespaces refuses a filter with the path of a namespace that the request does not reach. A misspelled one
+// would select nothing, and its negation everything.
+func (s Selection) CheckNamespaces(f *filter.Filter) error {
+	rq := s.rq
+	if f.SkipsNamespaces() && rq.Op == acl.Update && rq.InRoot() && rq.State.Namespaces.Len() > 0 {
+		rq.Warn(`names in a filter are those of the root namespace; for others, add a condition such as: and within == "red"`)
+	}
+	if !f.ReadsNamespace() {
+		return nil
+	}
+	for _, c := range f.Conditions() {
+		if path, ok := c.NamespacePath(); ok {
+			if n := rq.FindNamespace(path); n == nil || !rq.Namespace.Contains(n) {
+				return apierror.BadRequest("invalid filter: there is no namespace %.128q; its path starts at the root namespace", c.Value)
+			}
+		}
+	}
+	return namespaceFilterFeature.Check(rq.Node)
 }
 
 // Search returns a search of a frozen copy of the local replica, which delays no other request.

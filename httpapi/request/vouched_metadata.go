@@ -192,8 +192,24 @@ func (n *Node) VouchedOwner(rec *token.Record) (owner fsm.Owner) {
 	if rec.Login.Entity != "" {
 		n.root().View(func(v fsm.ScopeView) { owner = v.ProvenOwner(rec.Login) })
 	}
+	if home := rec.Namespace(); home != namespace.Root {
+		owner = ownerIn(home, owner)
+	}
 	if rec.Limits.Summary().RuleSets > 0 || len(rec.Constraints.Scope()) > 0 {
 		owner.Groups = nil
 	}
 	return owner
+}
+
+// ownerIn returns an owner with the names that it has in a namespace. The entity of another one has none there.
+func ownerIn(home namespace.ID, o fsm.Owner) fsm.Owner {
+	name, isOwn := home.Name(o.Name)
+	if !isOwn {
+		return fsm.Owner{ID: o.ID}
+	}
+	o.Name, o.Groups = name, slices.Clone(o.Groups)
+	for i, group := range o.Groups {
+		o.Groups[i] = namespace.NameOf(group)
+	}
+	return o
 }

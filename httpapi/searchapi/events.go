@@ -172,6 +172,9 @@ func parseEventQuery(rq *request.Context) (q *eventQuery, err error) {
 	if q.filter, err = filter.Parse(rq.Fields.Text("filter")); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
+	if err := rq.Selection().CheckNamespaces(q.filter); err != nil {
+		return nil, err
+	}
 	if q.filter.Uses(filter.Ancestor) || q.filter.Uses(filter.LastUsed) || q.filter.Uses(filter.Locked) {
 		return nil, apierror.BadRequest("filter: events do not record ancestor, last_used and locked; " +
 			"all other fields are allowed")
@@ -215,11 +218,11 @@ func (q *eventQuery) matches(m *event.Message) (matches bool) {
 	if parent != "" {
 		t.Ancestors = []token.Accessor{parent}
 	}
-	if !q.filter.ReadsOwners() {
+	if !q.filter.ReadsOwners() && !q.filter.ReadsNamespace() {
 		return q.filter.Match(&t, m.At)
 	}
 	q.scope.View(func(state fsm.ScopeView) {
-		t.Owners = state.Owners()
+		t.Owners, t.Namespaces = state.Owners(), state.Namespaces()
 		matches = q.filter.Match(&t, m.At)
 	})
 	return matches

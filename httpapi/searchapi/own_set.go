@@ -98,7 +98,7 @@ func (s *ownSet) matching(f *filter.Filter) (matches []*ownToken, err error) {
 		}
 		subject := filter.Token{
 			Record: &t.record, InheritedDeadline: t.End, LastUsed: t.LastUsed, TrackedSince: s.trackedSince,
-			Owners: owners, Calendar: s.rq.Calendar(),
+			Owners: owners, Calendar: s.rq.Calendar(), Namespaces: s.rq.State.Namespaces,
 			HasAncestor: func(a token.Accessor) bool { return t.isBelow(s.byAccessor[a]) },
 			Count:       func(field filter.Field) int64 { return countOf(s.rq, &t.record, field) },
 			InBudget:    func(id token.BudgetID) bool { return inBudget(s.rq, &t.record, id) },
@@ -150,7 +150,7 @@ func (s *ownSet) rows(tokens []*ownToken) []tokenrow.Row {
 		if t.End != t.record.Deadline {
 			listed.EarlierEnd = t.End
 		}
-		rows[i] = tokenrow.List(s.rq.Calendar(), []fsm.ListedToken{listed}, s.rq.State.Now)[0]
+		rows[i] = tokenrow.List(s.rq, []fsm.ListedToken{listed})[0]
 		rows[i].Budget, rows[i].Counts = wire.NewBudget(status.Budgets), countsOf(s.rq, &t.record)
 	}
 	return rows

@@ -52,6 +52,7 @@ func readForest(rq *request.Context) (*wire.Response, error) {
 			Accessor: rec.Accessor, Children: b.Children, CreationTime: rec.CreationTime, DisplayName: rec.DisplayName,
 			ExpireTime: rec.ExpireTime, FullName: rec.FullName,
 			Parent: accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
+			NamespacePath: rq.PathOf(b.Record.Namespace()),
 		}
 	}
 	data := map[string]any{"tokens": s.Tokens, "trees": s.Trees, "branches": branches}

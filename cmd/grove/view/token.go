@@ -21,6 +21,7 @@ type Token struct {
 	FullName    string `json:"full_name"`
 	KeyHint     string `json:"key_hint"`
 	Path        string
+	Namespace   string `json:"namespace_path"`
 	Policies    []string
 	Meta        map[string]any
 	ExpireTime  time.Time `json:"expire_time"`
@@ -55,7 +56,7 @@ func TokensWithCounts(tokens []Token, query string, now time.Time, width int) []
 		}
 		rows[i] = []string{
 			t.Accessor, t.DisplayName, relativeTime(t.ExpireTime, now, "never"), relativeTime(t.LastUsed, now, "n/a"),
-			cmp.Or(output.Pairs(t.Meta), "n/a"), strings.Join(t.Limits.PolicyLabels(t.Policies), ","), t.Path,
+			cmp.Or(output.Pairs(t.Meta), "n/a"), strings.Join(t.Limits.PolicyLabels(t.Policies), ","), t.Namespace + t.Path,
 		}
 	}
 	heads := []string{"Accessor", "Name", "Expires", "Last Used", "Metadata", "Policies", "Path"}

@@ -72,7 +72,7 @@ type EventDetail struct {
 	Serial   string `json:"serial_number,omitempty"`
 	IssuedAt string `json:"request_path,omitempty"` // of the request that stored the certificate
 
-	// Namespace is the path of the namespace that has changed.
+	// Namespace is the path of the namespace that has changed, or that has the other names.
 	Namespace   string       `json:"namespace_path,omitempty"`
 	NamespaceID namespace.ID `json:"namespace_id,omitempty"`
 

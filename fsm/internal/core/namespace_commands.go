@@ -13,8 +13,8 @@ import (
 // EventNamespaceChanged reports that a namespace was written, locked, unlocked or deleted.
 const EventNamespaceChanged EventType = "namespace.changed"
 
-// putNamespace stores a row, and adds its event.
-func (m *Machine) putNamespace(n namespace.Namespace, cause string) Result {
+// PutNamespace stores a row, and adds its event.
+func (m *Machine) PutNamespace(n namespace.Namespace, cause string) Result {
 	m.Namespaces.Table = m.Namespaces.Table.Put(n)
 	m.Meta.Events.Add(Event{
 		Type: EventNamespaceChanged, Cause: cause, Detail: &EventDetail{Namespace: n.Path, NamespaceID: n.ID},
@@ -58,15 +58,11 @@ func (c *CreateNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	case !c.ID.IsGenerated() || table.Used(c.ID) || c.Default.Name != policy.Default ||
 		c.TokenStore.Path != TokenMount || c.TokenStore.UUID == "" || c.TokenStore.Accessor == "":
 		return Refuse(Invalid, refusal.IncompleteNamespace)
-	case parent.Depth() >= namespace.MaxDepth || table.Len() >= namespace.MaxCount:
-		return Refuse(Invalid, refusal.TooManyNamespaces, namespace.MaxCount, namespace.MaxDepth)
 	case metadataSize(c.Metadata) > namespace.MaxMetadataBytes:
 		return Refuse(Invalid, refusal.NamespaceMetadataTooLarge, namespace.MaxMetadataBytes)
 	}
-	for path := range namespace.Entries(m.Mounts.Enabled, parent.ID) {
-		if strings.HasPrefix(path, c.Name+"/") {
-			return Refuse(Invalid, refusal.MountPathInUse, path)
-		}
+	if r := m.CheckNamespacePlace(parent, c.Name); r.Code != 0 {
+		return r
 	}
 	if r := m.Mounts.checkNewIDs(&c.TokenStore); r.Code != 0 {
 		return r
@@ -76,9 +72,22 @@ func (c *CreateNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	c.ID.Qualify(&p.Name, &store.Path)
 	PutCounted(&m.Rules.policies, p.Name, p, policy.Footprint)
 	PutCounted(&m.Mounts.Enabled, store.Path, store, mount.Footprint)
-	return m.putNamespace(namespace.Namespace{
+	return m.PutNamespace(namespace.Namespace{
 		ID: c.ID, Parent: parent.ID, Path: parent.Path + c.Name + "/", Metadata: c.Metadata,
 	}, CauseWritten)
+}
+
+// CheckNamespacePlace returns a refusal unless a namespace has room for a new child with that name.
+func (m *Machine) CheckNamespacePlace(parent *namespace.Namespace, name string) Result {
+	if parent.Depth() >= namespace.MaxDepth || m.Namespaces.Table.Len() >= namespace.MaxCount {
+		return Refuse(Invalid, refusal.TooManyNamespaces, namespace.MaxCount, namespace.MaxDepth)
+	}
+	for path := range namespace.Entries(m.Mounts.Enabled, parent.ID) {
+		if strings.HasPrefix(path, name+"/") {
+			return Refuse(Invalid, refusal.MountPathInUse, path)
+		}
+	}
+	return Result{}
 }
 
 func metadataSize(pairs map[string]string) (size int) {
@@ -123,7 +132,7 @@ func (c *DescribeNamespace) Apply(m *Machine, x *ApplyContext) Result {
 		return Refuse(Invalid, refusal.NamespaceMetadataTooLarge, namespace.MaxMetadataBytes)
 	}
 	n.Metadata = c.Metadata
-	return m.putNamespace(n, CauseWritten)
+	return m.PutNamespace(n, CauseWritten)
 }
 
 // LockNamespace refuses all requests to a namespace and below it, and all tokens of those namespaces.
@@ -151,7 +160,7 @@ func (c *LockNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	if n.Lock = c.Key; !n.HasLock() {
 		return Refuse(Invalid, refusal.IncompleteNamespace)
 	}
-	return m.putNamespace(n, "locked")
+	return m.PutNamespace(n, "locked")
 }
 
 // UnlockNamespace removes the lock of a namespace.
@@ -177,13 +186,15 @@ func (c *UnlockNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	switch locked := m.Namespaces.Table.LockOver(&n); {
 	case locked != nil && locked.ID != n.ID:
 		return Refuse(Invalid, refusal.NamespaceLocked, locked.Path)
+	case n.Returning:
+		return Refuse(Invalid, refusal.NamespaceReturning, n.Path)
 	case locked == nil:
 		return Refuse(Invalid, refusal.NamespaceNotLocked, n.Path)
 	case c.Key != namespace.KeyDigest{} && c.Key != n.Lock:
 		return Refuse(Invalid, refusal.WrongUnlockKey, n.Path)
 	}
 	n.Lock = namespace.KeyDigest{}
-	return m.putNamespace(n, "unlocked")
+	return m.PutNamespace(n, "unlocked")
 }
 
 // DeleteNamespace ends a namespace without children, and revokes its tokens, leases and tied certificates
@@ -209,7 +220,7 @@ func (c *DeleteNamespace) Apply(m *Machine, x *ApplyContext) Result {
 		return Refuse(Invalid, refusal.NamespaceHasChildren, n.Path)
 	}
 	n.Deleted, n.Metadata = true, nil
-	m.putNamespace(n, CauseDeleted)
+	m.PutNamespace(n, CauseDeleted)
 	return m.revokePrefix(n.ID.Prefix(), false)
 }
 

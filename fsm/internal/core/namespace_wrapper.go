@@ -83,9 +83,14 @@ func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	if locked := m.Namespaces.Table.LockOver(n); locked != nil && (locked != n || unlock == nil || unlock.ID != n.ID) {
 		return Result{Stale: true}
 	}
-	m.Namespaces.acting = c.ID
+	return m.ApplyIn(c.ID, c.command)
+}
+
+// ApplyIn applies a command whose names are keys, as that of a request to a namespace. "" is the root namespace.
+func (m *Machine) ApplyIn(id namespace.ID, c Command) Result {
+	m.Namespaces.acting = id
 	defer func() { m.Namespaces.acting = "" }()
-	return m.ApplyCommand(c.command)
+	return m.ApplyCommand(c)
 }
 
 // ReachOf returns the namespace that c is confined to, or namespace.All.

@@ -12,6 +12,7 @@ import (
 func (*Once) Qualify(namespace.ID) bool                 { return true }
 func (*ByBatch) Qualify(namespace.ID) bool              { return true }
 func (*UseToken) Qualify(namespace.ID) bool             { return true }
+func (*ChargeToken) Qualify(namespace.ID) bool          { return true }
 func (*SpendBudget) Qualify(namespace.ID) bool          { return true }
 func (*RenewToken) Qualify(namespace.ID) bool           { return true }
 func (*RevokeToken) Qualify(namespace.ID) bool          { return true }

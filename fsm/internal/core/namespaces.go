@@ -2,9 +2,11 @@ package core
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/revokedpath"
 )
 
 // NamespaceVersion is the cluster version from which there are namespaces.
@@ -88,6 +90,24 @@ func (m *Machine) clearRules(id namespace.ID) (done bool) {
 	return true
 }
 
+// RevokeBatchTokensOf ends the batch tokens that a namespace has issued so far. The entry of its deletion may be
+// gone when it returns.
+func (m *Machine) RevokeBatchTokensOf(id namespace.ID) {
+	prefix := strings.TrimSuffix(id.Prefix(), "/")
+	m.RevokedPaths.revoke(revokedpath.Entry{Prefix: prefix, Version: m.StateVersion(), At: m.Meta.At}, &m.Meta)
+}
+
+// KeysIn returns the keys of the policies and of the roles of a namespace.
+func (r *Rules) KeysIn(id namespace.ID) (policies, roles []string) {
+	for _, p := range namespace.Entries(r.policies, id) {
+		policies = append(policies, p.Name)
+	}
+	for _, ro := range namespace.Entries(r.roles, id) {
+		roles = append(roles, ro.Name)
+	}
+	return policies, roles
+}
+
 func (ns *Namespaces) Check(m *Machine) error {
 	if ns.Table.Len() > 0 && !m.Meta.Supports(NamespaceVersion) {
 		return fmt.Errorf("namespaces at cluster version %d", m.Meta.Version)
@@ -133,6 +153,9 @@ func (ns *Namespaces) RowTypes(*Restorer) []RowType {
 }
 
 type frozenNamespaces struct{ table namespace.Table }
+
+// Namespaces returns the tree of namespaces.
+func (f *Frozen) Namespaces() namespace.Table { return FrozenOf[frozenNamespaces](f).table }
 
 func (ns *Namespaces) Freeze(*Machine) FrozenArea { return frozenNamespaces{ns.Table} }
 func (f frozenNamespaces) Portable() FrozenArea   { return f }

@@ -2,11 +2,13 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -61,7 +63,7 @@ func (a *IdentityArea) fingerprint(conditions []*filter.Condition) string {
 	var b strings.Builder
 	for _, c := range conditions {
 		fmt.Fprintln(&b, a.Meta.Version)
-		if c.Field == filter.Group {
+		if c.Field == filter.Group || c.NamesLocalOwner() {
 			fmt.Fprintln(&b, a.rules.Epoch)
 		} else {
 			e, _ := a.Store.Find(c.Value)
@@ -74,11 +76,18 @@ func (a *IdentityArea) fingerprint(conditions []*filter.Condition) string {
 // UnknownOwners returns the conditions of f that name no stored entity or group.
 func (m *Machine) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
 	for _, c := range ownerConditions(f, nil) {
-		_, known := m.Identities().Find(c.Value)
-		if c.Field == filter.Group {
-			known = m.Identities().FindGroup(c.Value) != nil
+		exists := func(home namespace.ID) bool {
+			if c.Field == filter.Group {
+				return m.Identities().FindGroup(home.Key(c.Value)) != nil
+			}
+			_, found := m.Identities().Find(home.Key(c.Value))
+			return found
 		}
-		if !known && c.Value != "" {
+		homes := []namespace.ID{namespace.Root}
+		if c.NamesLocalOwner() {
+			homes = f.Namespaces(m.Namespaces.Table)
+		}
+		if c.Value != "" && !slices.ContainsFunc(homes, exists) {
 			unknown = append(unknown, c)
 		}
 	}
@@ -88,6 +97,9 @@ func (m *Machine) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) 
 // KnowsFields reports whether all servers know the fields of f. Those of an earlier release fail to
 // parse it, so Apply must refuse it in the same way.
 func (md *Metadata) KnowsFields(f *filter.Filter) bool {
+	if f.ReadsNamespace() {
+		return md.Supports(NamespaceVersion)
+	}
 	return md.Supports(CreatorVersion) || !f.Uses(filter.Issuer) && (md.Supports(IdentityVersion) || !f.ReadsOwners())
 }
 
@@ -123,7 +135,7 @@ type detachedToken struct {
 // Detach prepares a token that the forest lacks for filters.
 func (ts *Tokens) Detach(rec *token.Record, parent token.Accessor, now token.Instant) *detachedToken {
 	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now, Owners: ts.Identities.owners()}, now: now}
-	t.Calendar = ts.machine.Calendar()
+	t.Calendar, t.Namespaces = ts.machine.Calendar(), ts.machine.Namespaces.Table
 	if ref := ts.Forest.FindAccessor(parent); ref != 0 {
 		t.parent = new(ts.subject(ref, now))
 		t.Ancestors, t.HasAncestor = []token.Accessor{parent}, t.parent.HasAncestor

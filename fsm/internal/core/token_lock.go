@@ -238,6 +238,7 @@ func (ts *Tokens) Status(h token.Hash, now token.Instant) TokenStatus {
 func (ts *Tokens) subject(ref forest.Ref, now token.Instant) forest.Subject {
 	return ts.Forest.Token(ref).Subject(forest.Environment{
 		Now: now, Calendar: ts.machine.Calendar(), TrackedSince: ts.trackedSince, Owners: ts.Identities.owners(),
+		Namespaces: ts.machine.Namespaces.Table,
 	})
 }
 

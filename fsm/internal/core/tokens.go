@@ -57,7 +57,7 @@ func (ts *Tokens) Sweep(*Machine) { ts.Preselections.dropExpired(ts.Meta.At) }
 func (ts *Tokens) Environment(now token.Instant) forest.Environment {
 	return forest.Environment{
 		Now: now, Calendar: ts.machine.Calendar(), TrackedSince: ts.trackedSince, Locks: ts.FilterLocks.Selectors(now),
-		Owners: ts.Identities.owners(), LockedTrees: ts.HolderLocks.Tops(now),
+		Owners: ts.Identities.owners(), Namespaces: ts.machine.Namespaces.Table, LockedTrees: ts.HolderLocks.Tops(now),
 	}
 }
 

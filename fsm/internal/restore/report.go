@@ -98,10 +98,31 @@ func DescribeRestore(m *core.Machine, report *RestoreReport, present *core.Froze
 	describeTokens(&m.Tokens, report, present.Forest().LiveView(now), revived, now, limit)
 	c.CompareAreas()
 	m.CompareKeys(&c)
+	showReport(report, c.Changes, m.Namespaces.Table.WithFormer(present.Namespaces()).Show)
 	slices.SortFunc(c.Changes, func(a, b core.RestoreChange) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), cmp.Compare(a.Effect, b.Effect))
 	})
 	report.Effects.Changes = c.Changes
+}
+
+// showReport replaces the keys in a report and in its changes.
+func showReport(r *RestoreReport, changes []core.RestoreChange, show func(string) string) {
+	for _, list := range [][]RestoredToken{r.Effects.Returned, r.Effects.Extended} {
+		for i := range list {
+			list[i].Path = show(list[i].Path)
+		}
+	}
+	if r.Later != nil {
+		changes = slices.Concat(changes, r.Later.Rules)
+		for i := range r.Later.Listed {
+			r.Later.Listed[i].Target = show(r.Later.Listed[i].Target)
+		}
+	}
+	for _, c := range changes {
+		for i, name := range c.Names {
+			c.Names[i] = show(name)
+		}
+	}
 }
 
 // describeTokens counts and lists the tokens that differ from the present ones. A token that works

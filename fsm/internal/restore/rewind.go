@@ -157,6 +157,9 @@ func (rw *Rewind) observe(c core.Command) core.Result {
 	return r
 }
 
+// Reach returns the namespace that the step is confined to, or namespace.All.
+func (rw *Rewind) Reach() namespace.ID { return rw.reach }
+
 // IsMistake reports whether the step is a command of the request RewindConfig.Before.
 func (rw *Rewind) IsMistake() bool {
 	return rw.Step.Request != "" && rw.Step.Request == rw.Config.Before

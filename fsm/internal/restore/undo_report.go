@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Thing is an object that a request has ended, with the verdict of an undo.
@@ -18,6 +19,8 @@ type Thing struct {
 	// Steps are bounded commands without a caller. A returning thing without steps shares those of the
 	// last thing that has some.
 	Steps []core.Command
+	// Namespace is set if the steps are commands that change only the namespace of their request.
+	Namespace namespace.ID
 }
 
 // Absence tells why an undo does not bring a thing back. The texts are part of the API.
@@ -37,6 +40,9 @@ const (
 
 // ChildToken is the kind of the descendants of a token that was revoked alone.
 const ChildToken = "child_token"
+
+// NamespaceKind is the kind of a deleted namespace.
+const NamespaceKind = "namespace"
 
 // UndoReport lists all that a request has ended. The JSON names are part of the API.
 type UndoReport struct {

@@ -153,7 +153,19 @@ func (v Scope) Origin() string { return v.m.Origin() }
 func (v Scope) HasOrigin(origin string, at token.Instant) bool { return v.m.HasOrigin(origin, at) }
 
 // Owner returns the present owner of the tokens that store an entity ID.
-func (v Scope) Owner(entity string) core.Owner { return v.m.Owner(entity) }
+//
+// The root namespace sees the names of another one behind its path. Any other sees only the ID of a foreign entity.
+func (v Scope) Owner(entity string) core.Owner {
+	o, table := v.m.Owner(entity), v.m.Namespaces.Table
+	if home := namespace.Of(o.Name); !seesRoot(v.in) && !table.Reaches(v.in, home) {
+		return core.Owner{ID: o.ID}
+	}
+	o.Name = table.ShowIn(v.in, o.Name)
+	for i, name := range o.Groups {
+		o.Groups[i] = table.ShowIn(v.in, name)
+	}
+	return o
+}
 
 // Owners returns the evaluator of conditions on owners and groups.
 func (v Scope) Owners() filter.Owners { return v.m.Owners() }

@@ -39,9 +39,12 @@ func OfMethod(rq *request.Context, path string) token.Source {
 }
 
 // OfOwner returns the source for the entity with an ID, which may be deleted, and for those merged into it.
-func OfOwner(rq *request.Context, id string) token.Source {
+func OfOwner(rq *request.Context, id string) token.Source { return OfOwnerIn(rq.Scope(), id) }
+
+// OfOwnerIn is OfOwner for the entities of a scope.
+func OfOwnerIn(scope request.Scope, id string) token.Source {
 	s := token.Source{Owners: []string{id}}
-	rq.Scope().View(func(v fsm.ScopeView) {
+	scope.View(func(v fsm.ScopeView) {
 		if e, stored := v.Identities().OfToken(id); stored {
 			s.Owners = append([]string{e.ID.String()}, e.Merged.Strings()...)
 		}

@@ -95,7 +95,7 @@ func showDescendants(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	l.warn(rq, found)
-	return wire.System(l.describe(rq, found)), nil
+	return wire.System(rq.Shown(l.describe(rq, found))), nil
 }
 
 func newListing(rq *request.Context) (l *listing, err error) {

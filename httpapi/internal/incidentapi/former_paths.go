@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/descendants"
@@ -37,7 +38,7 @@ func formerPaths(rq *request.Context, s token.Source) ([]token.Move, error) {
 	var methods token.Source
 	rq.Cluster().View(func(v fsm.ClusterView) { parts = mountsReachedBy(v, s.Path) })
 	for uuid, p := range parts {
-		if strings.HasPrefix(p.mountPath, "auth/") && s.Path != "auth" {
+		if strings.HasPrefix(namespace.NameOf(p.mountPath), "auth/") && s.Path != "auth" {
 			methods.Logins = append(methods.Logins, token.LoginSet{Mount: uuid})
 		}
 	}

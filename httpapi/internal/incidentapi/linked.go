@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -47,7 +48,7 @@ func linkedLogins(n request.Cluster, s *token.Source) (owners token.Source, _ st
 
 // hasEntityAlias reports whether step i is a token that a role has given another owner than that of its maker.
 func hasEntityAlias(line token.Line, i int) bool {
-	return strings.HasPrefix(line[i].Path, "auth/token/create/") && (i == 0 || line[i-1].Owner != line[i].Owner)
+	return strings.HasPrefix(namespace.NameOf(line[i].Path), "auth/token/create/") && (i == 0 || line[i-1].Owner != line[i].Owner)
 }
 
 // followLinks starts from the accounts that an owner has or had. It returns their logins under every entity, and

@@ -8,10 +8,10 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/internal/descendants"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
-	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -19,11 +19,11 @@ import (
 // those are its logins from before a move. For a user, they also include the other names of the account.
 func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
 	mountPath, name, isUser := token.SplitUserPath(path)
-	if !isUser || rq.Scope().MountOf(path+"/").Path == path+"/" {
+	if !isUser || rq.Cluster().All().MountOf(path+"/").Path == path+"/" {
 		return methodsBelow(rq.Cluster(), path), nil
 	}
 	logins, err := tracedLogins(rq, path)
-	if mt := rq.Scope().MountOf(mountPath); mt.Path == mountPath {
+	if mt := rq.Cluster().All().MountOf(mountPath); mt.Path == mountPath {
 		alias := aliasOf(rq, &mt, name)
 		rq.Cluster().View(func(v fsm.ClusterView) {
 			e, stored := v.Identities().EntityByAlias(mt.Accessor, alias)
@@ -55,7 +55,7 @@ func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
 func aliasOf(rq *request.Context, mt *mount.Mount, name string) string {
 	var stored bool
 	rq.Cluster().View(func(v fsm.ClusterView) { _, stored = v.Identities().EntityByAlias(mt.Accessor, name) })
-	if stored {
+	if stored || !namespace.Root.Owns(mt.Path) { // a team's settings must not be used with the rights of this request
 		return name
 	}
 	alias, err := enginecall.AliasOf(rq, mt, name)
@@ -93,12 +93,12 @@ func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all
 		}
 	})
 	for _, path := range paths {
-		path, _ = mountview.PolicyPath(rq, path)
+		path = recordedPath(rq, rq.Show(path))
 		logins, err := loginsAt(rq, path)
 		if err != nil {
 			return nil, err
 		}
-		own := rq.Scope().MountOf(path).UUID
+		own := rq.Cluster().All().MountOf(path).UUID
 		all = append(all, slices.DeleteFunc(logins, func(l token.LoginSet) bool {
 			return slices.Contains(owners, l.Owner) || l.Mount != own && enabled[l.Mount] // a namesake at a moved method
 		})...)

@@ -99,10 +99,10 @@ func coversLogins(v fsm.ClusterView, s *token.Source, accessor, entity string) b
 func hasUnknownNames(rq *request.Context, in *fsm.Incident) (unknown bool, _ error) {
 	s := &in.Source
 	mountPath, _, isUser := token.SplitUserPath(s.Path)
-	if !isUser || !s.CoversUse || rq.Scope().MountOf(s.Path+"/").Path == s.Path+"/" {
+	if !isUser || !s.CoversUse || rq.Cluster().All().MountOf(s.Path+"/").Path == s.Path+"/" {
 		return false, nil
 	}
-	present, vacated := rq.Scope().MountOf(mountPath), len(historyOf(rq.Cluster()).Vacancies(mountPath)) > 0
+	present, vacated := rq.Cluster().All().MountOf(mountPath), len(historyOf(rq.Cluster()).Vacancies(mountPath)) > 0
 	if len(s.Logins) == 0 && (present.Type != "userpass" || vacated) {
 		return true, nil
 	} else if vacated {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
@@ -98,20 +99,36 @@ func (s *source) sameAs(other *source) bool {
 
 func ofMethod(rq *request.Context, path string) (source, error) {
 	s := descendants.OfMethod(rq, path)
-	if s.Mount == "" && s.Method != "auth/token" {
+	if key := rq.KeyOfPath(strings.Trim(path, "/")); !namespace.Root.Owns(key) && strings.HasPrefix(namespace.NameOf(key), "auth/") {
+		s = token.Source{Method: key}
+		if mt := rq.Cluster().All().MountOf(key + "/"); mt.Path == key+"/" && namespace.NameOf(key) != "auth/token" {
+			s.Mount = mt.UUID
+		}
+	}
+	if s.Mount == "" && namespace.NameOf(s.Method) != "auth/token" {
 		rq.Warn("no login method is enabled at %.128q: only logins that were made at this path match", s.Method+"/")
 	}
 	s.Moves = historyOf(rq.Cluster()).FormerPaths(s.Method) // an earlier method may have moved here before it was disabled
-	return source{s, s.Method + "/"}, refusePattern("method", path)
+	return source{s, rq.Show(s.Method + "/")}, refusePattern("method", path)
+}
+
+// recordedPath returns a path as origins record it. It may start with the path of a namespace.
+func recordedPath(rq *request.Context, path string) string {
+	path, _ = mountview.PolicyPath(rq, strings.Trim(path, "/"))
+	return rq.KeyOfPath(path)
 }
 
 func ofPath(rq *request.Context, path string) (source, error) {
-	path, _ = mountview.PolicyPath(rq, strings.Trim(path, "/")) // as origins record it
-	if path != "auth" && rq.Scope().MountOf(path+"/").Path == "" {
+	path = recordedPath(rq, path)
+	if home, name := namespace.Split(path + "/"); name == "" || name == "auth/" {
+		if rq.State.Namespaces.HasChildren(home) {
+			rq.Warn("this source does not include the logins in the namespaces below: give each an incident, or lock them")
+		}
+	} else if rq.Cluster().All().MountOf(path+"/").Path == "" {
 		rq.Warn("nothing is mounted at %.128q: only credentials that were issued there earlier match; "+
 			"most methods record the names of users and roles in lower case", path)
 	}
-	s, err := source{token.Source{Path: path}, path}, refusePattern("path", path)
+	s, err := source{token.Source{Path: path}, rq.Show(path)}, refusePattern("path", path)
 	if err == nil && rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 		if s.Logins, err = loginsAt(rq, path); err == nil {
 			addLineage(rq.Cluster(), &s.Source)
@@ -131,9 +148,9 @@ func refusePattern(name, path string) error {
 func ofOwner(rq *request.Context, name string) (source, error) {
 	var e identity.Entity
 	var found bool
-	rq.Cluster().View(func(v fsm.ClusterView) { e, found = request.FindEntity(v.Root(), name) })
+	rq.Cluster().View(func(v fsm.ClusterView) { e, found = findOwner(v, name) })
 	if found {
-		s := source{descendants.OfOwner(rq, e.ID.String()), e.Name}
+		s := source{descendants.OfOwnerIn(rq.Cluster().All(), e.ID.String()), rq.Show(e.Name)}
 		var err error
 		if rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 			s.Logins, err = formerLogins(rq, &e, s.Owners)
@@ -152,8 +169,27 @@ func ofOwner(rq *request.Context, name string) (source, error) {
 	return s, nil
 }
 
+// findOwner is request.FindEntity, and also finds an entity of a namespace by its ID or behind that path. The
+// root namespace comes first, so no team can capture one of its names.
+func findOwner(v fsm.ClusterView, text string) (identity.Entity, bool) {
+	if e, found := request.FindEntity(v.Root(), text); found {
+		return e, true
+	}
+	if n, name := v.Namespaces().Descend(namespace.RootNamespace(), text); n.ID != namespace.Root {
+		e, _ := request.FindEntity(v.In(n.ID), name)
+		text = e.ID.String()
+	}
+	return v.Identities().OfToken(text)
+}
+
 func ofAccessor(rq *request.Context, accessor string) (source, error) {
-	if rec, alive := rq.Tokens().Find(fsm.Target{Accessor: token.Accessor(accessor)}); alive {
+	var rec token.Record
+	var alive bool
+	rq.Cluster().View(func(v fsm.ClusterView) { rec, alive = v.LookupAccessor(token.Accessor(accessor), rq.State.Now) })
+	if !alive {
+		rec, alive = rq.Tokens().Find(fsm.Target{Accessor: token.Accessor(accessor)})
+	}
+	if alive {
 		return ofRecord(rq, &rec), nil
 	}
 	id, ok := parseStepID(accessor)
@@ -167,7 +203,10 @@ func ofAccessor(rq *request.Context, accessor string) (source, error) {
 }
 
 func ofToken(rq *request.Context, value string) (source, error) {
-	rec, alive, err := rq.Tokens().FindByID(token.ID(value))
+	var rec token.Record
+	var alive bool
+	var err error
+	rq.Inside(rq.NamespaceOfToken(token.ID(value)), func() { rec, alive, err = rq.Tokens().FindByID(token.ID(value)) })
 	if err != nil || !alive && rec.Type != token.Batch {
 		return source{}, cmp.Or(err, apierror.BadRequest("field token: no live token has this value; "+
 			"name one that has ended by its accessor, or by the last id of auth.origin in one of its audit records; %s",

@@ -12,7 +12,6 @@ import (
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/tokenrow"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -50,7 +49,7 @@ func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Respons
 			report.Leases, report.Certificates, report.LeasesUncounted = preview.Leases, preview.Certificates, false
 		}
 	}
-	return wire.System(reportData(rq, &report, r.Index, r.At, false)), nil
+	return wire.System(reportData(rq, &report, r.Index, false)), nil
 }
 
 // stateBefore returns the state just before a revocation. It must be current if apply will not count the leases.
@@ -69,7 +68,7 @@ func Replay(rq *request.Context, r *fsm.Result, err error) (*wire.Response, erro
 	if err != nil {
 		return nil, err
 	}
-	return wire.System(reportData(rq, &report, r.Index, r.At, false)), nil
+	return wire.System(reportData(rq, &report, r.Index, false)), nil
 }
 
 func decodeReport(rq *request.Context, r *fsm.Result, err error) (fsm.RevocationReport, error) {
@@ -105,7 +104,7 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 	if scope.Filter != nil || slices.ContainsFunc(scope.Prefixes, ofLogins) {
 		WarnOfUnadoptedTokens(rq)
 	}
-	data := reportData(rq, &report, s.Index(), rq.State.Now, true)
+	data := reportData(rq, &report, s.Index(), true)
 	tell(rq.Warn, survivorsOf(rq, scope).notice(rq, state))
 	WarnOfIdentityPolicies(rq, scope.Filter)
 	if scope.Detached != nil {
@@ -115,7 +114,7 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 		}
 		if detached.Tokens > 0 {
 			data["detached"] = detachedTokens{
-				detached.Tokens, tokenrow.List(rq.Calendar(), detached.Sample, rq.State.Now), scope.Detached.String(),
+				detached.Tokens, tokenrow.List(rq, detached.Sample), scope.Detached.String(),
 			}
 		}
 	}
@@ -131,7 +130,7 @@ func dryRunInNamespace(rq *request.Context, state fsm.FrozenScope, scope fsm.Sco
 	if !rq.Auth.Decision.Sudo {
 		report.Sample = nil
 	}
-	return wire.System(reportData(rq, &report, rq.State.Index, rq.State.Now, true)), nil
+	return wire.System(reportData(rq, &report, rq.State.Index, true)), nil
 }
 
 // WarnOfUnadoptedTokens tells a dry run what its revocation does to the tokens of an old server.
@@ -154,17 +153,15 @@ type detachedTokens struct {
 	Filter string         `json:"filter"`
 }
 
-func reportData(
-	rq *request.Context, r *fsm.RevocationReport, index uint64, now token.Instant, dryRun bool,
-) map[string]any {
+func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryRun bool) map[string]any {
 	var leases uint64
 	for _, n := range r.Leases {
 		leases += n
 	}
 	data := map[string]any{
-		"dry_run": dryRun, "index": index, "matched": r.Matched, "tokens": r.Tokens, "by_path": r.ByPath,
-		"by_policy": r.ByPolicy,
-		"leases":    leases, "leases_by_engine": r.Leases, "sample": tokenrow.List(rq.Calendar(), r.Sample, now),
+		"dry_run": dryRun, "index": index, "matched": r.Matched, "tokens": r.Tokens, "by_path": rq.Shown(r.ByPath),
+		"by_policy": rq.Shown(r.ByPolicy),
+		"leases":    leases, "leases_by_engine": rq.Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
 	}
 	if r.Certificates > 0 {
 		data["certificates"] = r.Certificates

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
@@ -30,7 +31,8 @@ type Row struct {
 }
 
 // List returns the rows of tokens.
-func List(calendar token.Calendar, tokens []fsm.ListedToken, now token.Instant) []Row {
+func List(rq *request.Context, tokens []fsm.ListedToken) []Row {
+	calendar, now := rq.Calendar(), rq.State.Now
 	rows := make([]Row, len(tokens))
 	for i, t := range tokens {
 		own := t.Record.Deadline
@@ -39,7 +41,7 @@ func List(calendar token.Calendar, tokens []fsm.ListedToken, now token.Instant) 
 		if rows[i].EndsWithAncestor = t.EarlierEnd != 0; t.EarlierEnd != 0 && own != 0 {
 			rows[i].OwnExpireTime = new(calendar.Time(own))
 		}
-		rows[i].Locks = t.Locks
+		rows[i].Locks, rows[i].NamespacePath = t.Locks, rq.PathOf(t.Record.Namespace())
 		rows[i].BudgetID = t.Record.Budget.String()
 		rows[i].Limits = wire.NewLimits(t.Record.Limits, false)
 		if t.LastUsed != 0 {

@@ -110,7 +110,7 @@ var exportColumns = []exportColumn{
 	{name: "owner", value: func(t token) string { return t.Owner }},
 	{name: "entity_id", value: func(t token) string { return t.EntityID }},
 	{name: "role", value: func(t token) string { return t.Role }},
-	{name: "path", value: func(t token) string { return t.Path }},
+	{name: "path", value: func(t token) string { return t.NamespacePath + t.Path }},
 	{name: "policies", value: func(t token) string { return strings.Join(t.Policies, ", ") }},
 	{name: "created", value: func(t token) string { return formatTime(new(t.Created())) }},
 	{name: "expires", value: func(t token) string { return formatTime(t.ExpireTime) }},

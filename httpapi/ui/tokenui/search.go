@@ -81,6 +81,9 @@ type row struct {
 
 // ShortPath omits the start that the paths of most tokens share.
 func (r row) ShortPath() string {
+	if r.NamespacePath != "" {
+		return r.NamespacePath + r.Path
+	}
 	if role, found := strings.CutPrefix(r.Path, "auth/token/create/"); found {
 		return "…/" + role
 	}

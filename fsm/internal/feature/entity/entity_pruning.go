@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -64,18 +65,21 @@ func (c *PruneEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 // entities that a lock names or a second factor protects, because their users would return with a
 // new ID that is free of both.
 func Prunable(m *core.Machine, ids []identity.ID, before token.Instant) []identity.ID {
-	locked := map[identity.ID]bool{}
+	locked, localNames := map[identity.ID]bool{}, []string(nil)
 	for _, l := range m.Tokens.FilterLocks {
 		for _, c := range l.Selector.Filter.Conditions() {
 			if c.Field == filter.Owner || c.Field == filter.Issuer || c.Field == filter.Entity {
 				e, _ := m.Identities().Find(c.Value)
-				locked[e.ID] = true
+				if locked[e.ID] = true; c.NamesLocalOwner() {
+					localNames = append(localNames, c.Value)
+				}
 			}
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(ids), func(id identity.ID) bool {
 		e, _ := m.Identities().Entity(id)
-		return !e.Idle(before) || locked[id] || loginmfa.Of(m).Protects(&e)
+		isNamed := func(name string) bool { return identity.SameName(name, namespace.NameOf(e.Name)) }
+		return !e.Idle(before) || locked[id] || slices.ContainsFunc(localNames, isNamed) || loginmfa.Of(m).Protects(&e)
 	})
 }
 

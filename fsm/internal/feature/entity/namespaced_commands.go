@@ -15,6 +15,7 @@ func (c *PutEntity) Qualify(id namespace.ID) bool      { return c.Change.Qualify
 func (c *PutGroup) Qualify(id namespace.ID) bool       { return c.Change.Qualify(id) }
 func (c *PutEntityAlias) Qualify(id namespace.ID) bool { return c.Change.Qualify(id) }
 func (c *PutGroupAlias) Qualify(id namespace.ID) bool  { return c.Change.Qualify(id) }
+func (c *ImportLogin) Qualify(id namespace.ID) bool    { return c.Claim.Qualify(id) }
 func (c *ClaimEntity) Qualify(id namespace.ID) bool    { return c.Claim.Qualify(id) }
 func (c *EntityRenewal) Qualify(id namespace.ID) bool  { return c.Transact.Qualify(id) }
 

@@ -56,7 +56,8 @@ func (rw *rewind) matchRevivedOwn(owned *forest.Ownership, s *OwnSelection) (ref
 		subject := filter.Token{
 			Record: new(ts.Forest.Record(ref)), InheritedDeadline: m.End, LastUsed: m.LastUsed,
 			TrackedSince: trackedSince, Owners: rw.History.Owners(), Calendar: rw.History.Calendar(),
-			Locked: f.Uses(filter.Locked) && len(ts.Status(m.Hash, now).Locks) > 0,
+			Namespaces: rw.Past.Namespaces.Table,
+			Locked:     f.Uses(filter.Locked) && len(ts.Status(m.Hash, now).Locks) > 0,
 			HasAncestor: func(a token.Accessor) bool {
 				if trees[a] == nil {
 					trees[a] = ts.Forest.NewOwnership(ts.Forest.FindAccessor(a), nil, math.MaxInt)

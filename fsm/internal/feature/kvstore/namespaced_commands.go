@@ -8,6 +8,7 @@ import (
 
 func (c *WriteSecret) Qualify(id namespace.ID) bool          { return id.Qualify(&c.Path.Mount) }
 func (c *ChangeSecretVersions) Qualify(id namespace.ID) bool { return id.Qualify(&c.Path.Mount) }
+func (c *ImportSecret) Qualify(id namespace.ID) bool         { return id.Qualify(&c.Path.Mount) }
 func (c *DeleteSecret) Qualify(id namespace.ID) bool         { return id.Qualify(&c.Path.Mount) }
 func (c *PutSecretMetadata) Qualify(id namespace.ID) bool    { return id.Qualify(&c.Path.Mount) }
 func (c *ConfigureSecrets) Qualify(id namespace.ID) bool     { return id.Qualify(&c.Path.Mount) }

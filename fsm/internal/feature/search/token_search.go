@@ -50,6 +50,7 @@ func New(f *core.Frozen, now token.Instant) *Search {
 		leases: core.FrozenOf[leases.FrozenLeases](f).Table, mounts: core.FrozenOf[core.FrozenMounts](f).Mounts,
 		Env: forest.Environment{
 			Now: now, Calendar: f.Calendar(), TrackedSince: tokens.TrackedSince, Locks: locks.Selectors(now),
+			Namespaces: f.Namespaces(),
 		},
 	}
 	s.version, s.certificates = f.Header().Version, core.FrozenOf[leases.FrozenCertificates](f).View
@@ -99,7 +100,7 @@ func (s *Search) describe(ref forest.Ref) core.ListedToken {
 	t := core.ListedToken{Record: s.View.Record(ref), Children: s.View.Children(ref), LastUsed: s.View.LastUsed(ref)}
 	detached := filter.Token{
 		Record: &t.Record, LastUsed: t.LastUsed, TrackedSince: s.Env.TrackedSince, Owners: s.Env.Owners,
-		Calendar: s.Env.Calendar,
+		Calendar: s.Env.Calendar, Namespaces: s.Env.Namespaces,
 	}
 	detached.InheritedDeadline, detached.TooDeep = s.View.End(ref), s.View.Depth(ref) > filter.DepthLimit
 	if detached.InheritedDeadline != t.Record.Deadline && !s.originalReport {
