@@ -62,6 +62,9 @@ func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
 		if err := check.ReadFields(); err != nil {
 			return nil, err
 		}
+		if err := checkNamedNamespace(p.rq, check.NamedNamespace()); err != nil {
+			return nil, err
+		}
 	}
 	if err := p.acquireSlot(p.router.limits.requestSlots); err != nil {
 		return nil, err

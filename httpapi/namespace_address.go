@@ -99,12 +99,20 @@ func checkReach(rq *request.Context, rt *request.Route) error {
 	switch {
 	case rt == nil || rt.Reach != request.RootOnly:
 		return nil
-	case rt.Enters(request.Check): // the router resolves nothing there, because gateways pass on foreign headers
-		if named, err := namespaceInHeader(rq.Input.HTTP.Header); named != "" || err != nil {
-			return apierror.BadRequest("%s is available only in the root namespace: send no %s", rt.Path, namespaceHeader)
-		}
+	case rt.Enters(request.Check): // see checkNamedNamespace
 	case !rq.InRoot():
 		return rq.RequireRoot("the path " + rq.Path[:min(len(rq.Path), 200)])
 	}
 	return nil
+}
+
+// checkNamedNamespace refuses the check of a service whose header names another namespace than its question. The
+// header does not decide there, because gateways pass on foreign headers.
+func checkNamedNamespace(rq *request.Context, inQuestion string) error {
+	named, err := namespaceInHeader(rq.Input.HTTP.Header)
+	if err == nil && named != "" && named != strings.Trim(inQuestion, "/") {
+		return apierror.BadRequest("a check names the namespace of its tokens in the field namespace: "+
+			"set that, or send no %s", namespaceHeader)
+	}
+	return err
 }

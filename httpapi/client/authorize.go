@@ -52,7 +52,7 @@ type question struct {
 }
 
 // encode returns the body with a new request ID.
-func (q question) encode(gateway, audience string) []byte {
+func (q question) encode(gateway, audience, namespace string) []byte {
 	b := make([]byte, 0, len(q.path)+len(gateway)+160)
 	b = appendJSONString(append(b, `{"path":`...), q.path)
 	b = appendJSONString(append(b, `,"capability":`...), q.capability)
@@ -62,6 +62,9 @@ func (q question) encode(gateway, audience string) []byte {
 	}
 	if audience != "" {
 		b = appendJSONString(append(b, `,"audience":`...), audience)
+	}
+	if namespace != "" {
+		b = appendJSONString(append(b, `,"namespace":`...), namespace)
 	}
 	if raw := q.from.rawCertificate(); raw != nil {
 		b = appendJSONString(append(b, `,"client_certificate":`...), base64.StdEncoding.EncodeToString(raw))
@@ -87,6 +90,8 @@ type Caller struct {
 	DisplayName string            `json:"display_name"`
 	Meta        map[string]string `json:"meta"`
 	EntityID    string            `json:"entity_id"`
+	// Namespace is the path of the token's namespace, such as "red/dev/", and "" for the root namespace.
+	Namespace string `json:"namespace_path,omitempty"`
 }
 
 // Allowed reports whether a token is valid and has a capability on a path, such as "read" on
@@ -126,9 +131,6 @@ func (c *Client) AllowedFor(ctx context.Context, from Peer, token, capability, p
 func (c *Client) check(
 	ctx context.Context, from Peer, token, capability, path, brief string,
 ) (_ *Caller, allowed bool, err error) {
-	if c.config.namespace() != "" {
-		return nil, false, errChecksNeedRoot
-	}
 	if token == "" || len(token) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
 		return nil, false, nil
 	}
@@ -140,7 +142,7 @@ func (c *Client) check(
 	cached := c.config.CacheSize > 0
 	if cached {
 		brief = "" // an entry needs the type and the limits of the token
-		// The audience is the same in all questions of a client.
+		// The audience and the namespace are the same in all questions of a client.
 		key = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %s %s", token, capability, path, from.Address,
 			from.rawCertificate()))
 		var found bool
@@ -164,7 +166,8 @@ func (c *Client) check(
 func (c *Client) authorize(ctx context.Context, token, brief string, q question) (d decision, err error) {
 	rs, err := c.call(ctx, request{
 		method: http.MethodPost, path: authorizePath, token: token, brief: brief,
-		body: q.encode(c.config.Gateway, c.config.Audience), repeatUntil: time.Now().Add(chargeWindow),
+		body:        q.encode(c.config.Gateway, c.config.Audience, c.config.namespace()),
+		repeatUntil: time.Now().Add(chargeWindow),
 	})
 	switch {
 	case statusOf(err) == http.StatusUnauthorized:

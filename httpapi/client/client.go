@@ -39,8 +39,6 @@ var ErrOutcomeUnknown = errors.New("whether the write was applied is unknown")
 var errNeedsGateway = errors.New(
 	"grove: a caller's certificate needs a Gateway whose trusted_addresses include this service")
 
-var errChecksNeedRoot = errors.New("grove: only the root namespace checks tokens: use a Client without Namespace for that")
-
 // Config configures a Client.
 type Config struct {
 	// Addresses are the URLs of nodes of one cluster, such as "https://grove-1:8200".
@@ -48,10 +46,10 @@ type Config struct {
 	// Token authorizes reads, writes and the event stream.
 	Token string
 	// Namespace is the path of the namespace of all reads and writes, such as "red/dev"; "" means the root
-	// namespace. Only the root namespace checks tokens, so Allowed and Require fail with any other.
+	// namespace. Allowed and Require accept only the tokens of exactly that namespace.
 	Namespace string
 	// CacheSize is the number of decisions that Allowed keeps; 0 turns the cache off. It needs
-	// a Token with read and sudo on sys/grove/events.
+	// a Token of the root namespace with read and sudo on sys/grove/events.
 	CacheSize int
 	// Gateway optionally names a gateway whose trusted_addresses include this service; see
 	// AllowedFrom.
@@ -93,8 +91,6 @@ func (c Config) Validate() error {
 		return errors.New("grove: CacheSize needs a Token that may read sys/grove/events")
 	case strings.ContainsFunc(c.namespace(), func(r rune) bool { return r <= ' ' || r > '~' }):
 		return fmt.Errorf("grove: Namespace %q: want a path such as red/dev", c.Namespace)
-	case c.namespace() != "" && (c.CacheSize > 0 || c.Gateway != "" || c.Audience != ""):
-		return errChecksNeedRoot
 	case c.CallerCertificate != nil && c.Gateway == "":
 		return errNeedsGateway
 	}
@@ -309,7 +305,8 @@ func (c *Client) send(ctx context.Context, node int, rq request) (*http.Response
 		return nil, &Error{http.StatusBadRequest, []string{err.Error()}}
 	}
 	r.Header = rq.header()
-	if path := c.config.namespace(); path != "" && rq.path != authorizePath { // readsAreFree asks the root namespace
+	// A check names its namespace in the body, and only the root namespace has events.
+	if path := c.config.namespace(); path != "" && rq.path != authorizePath && !strings.HasPrefix(rq.path, eventsPath) {
 		r.Header.Set("X-Vault-Namespace", path)
 	}
 	if rq.key != "" {

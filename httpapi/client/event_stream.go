@@ -20,6 +20,7 @@ const (
 	refusalPause = 5 * time.Second
 	maxEvent     = 4 << 20
 
+	eventsPath = "sys/grove/events"
 	// eventTypes can change a cached decision. A renewal can shorten a token's life.
 	eventTypes = "token.revoked,token.expired,token.renewed,token.locked,policy.changed"
 )
@@ -65,7 +66,10 @@ func (c *Client) readStream(ctx context.Context, node int) error {
 	watchdog := time.AfterFunc(streamTimeout, func() { cancel(errNoHeartbeat) })
 	defer watchdog.Stop()
 	opened := time.Now()
-	path := fmt.Sprintf("sys/grove/events?heartbeat=%s&types=%s", heartbeatInterval, eventTypes)
+	path := fmt.Sprintf("%s?heartbeat=%s&types=%s", eventsPath, heartbeatInterval, eventTypes)
+	if c.config.namespace() != "" {
+		path += ",namespace.changed" // such as a lock; servers without namespaces refuse the type
+	}
 	answer, err := c.send(ctx, node, request{
 		method: http.MethodGet, path: path, token: c.config.Token,
 	})

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"errors"
 	"net/http"
 	"testing"
 )
@@ -17,15 +16,5 @@ func TestNamespaceIsSentAsAHeader(t *testing.T) {
 		if _, err := c.Read(t.Context(), "kv/app"); err != nil || got != want {
 			t.Errorf("%q: got %q and %v, want %q", name, got, err, want)
 		}
-	}
-}
-
-func TestAClientOfANamespaceChecksNoTokens(t *testing.T) {
-	config := Config{Addresses: []string{"http://ok"}, Token: "t", Namespace: "red", Transport: transportFunc(respondByHost)}
-	if allowed, err := newClient(t, config).Allowed(t.Context(), "t", "read", "a"); allowed || !errors.Is(err, errChecksNeedRoot) {
-		t.Errorf("got %v and %v, want %v", allowed, err, errChecksNeedRoot)
-	}
-	if config.CacheSize = 1; !errors.Is(config.Validate(), errChecksNeedRoot) {
-		t.Errorf("got %v with a cache, want %v", config.Validate(), errChecksNeedRoot)
 	}
 }

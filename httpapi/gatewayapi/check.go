@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -50,6 +51,7 @@ type Check struct {
 	client      netip.Addr // as reported by the peer; zero if unknown
 	certificate reportedCertificate
 	audience    string // as named by a service
+	namespace   string // likewise
 	requestID   string
 	charge      bool
 	cost        uint64 // for a token with a budget
@@ -78,12 +80,15 @@ func (c *Check) Decide(rate request.RateCounter) error {
 	rq := c.rq
 	rq.Caller, rq.Auth.Decision.Allowed = token.Record{}, false
 	rq.Auth.Evaluations++
+	rq.Namespace = namespace.RootNamespace() // it has the gateways
 	rq.Scope().View(func(v fsm.ScopeView) {
 		rq.ReadClock(v)
 		rq.State.Epoch, rq.State.AuditTable, c.index = v.Epoch(), v.Audit(), v.Index()
 	})
 	err := c.applyGateway()
-	rq.Auth.ReportedClient = c.client
+	if rq.Auth.ReportedClient = c.client; err == nil {
+		err = c.enterNamespace()
+	}
 	switch {
 	case err != nil:
 		c.identifyRefusedCaller()
@@ -123,6 +128,8 @@ func (c *Check) refusalOf(err error) error {
 	case request.TokenGate, request.WrappingGate:
 		rq.Caller = token.Record{}
 		return errInvalidToken
+	case request.NamespaceGate:
+		return errLockedToken
 	case request.AddressGate:
 		return errWrongAddress
 	case request.BindingGate:

@@ -21,11 +21,13 @@ var Schema = &engine.Schema{
 				Help: "Where clients send their token: bearer, header:NAME, cookie:NAME or query:NAME."},
 			{Name: "response_headers", Kind: engine.Strings, Default: "display_name,accessor",
 				Help: "The properties that the proxy gets: display_name, accessor, policies, entity_id, owner, " +
-					"groups or meta.KEY."},
+					"groups, namespace or meta.KEY."},
 			{Name: "trusted_addresses", Kind: engine.Strings,
 				Help: "The networks from which the proxy connects. Without any, every address may ask."},
 			{Name: "audience", Kind: engine.Text,
 				Help: "The name of the application. A token that has an audience is refused unless it includes this name."},
+			{Name: namespaceField, Kind: engine.Text,
+				Help: "The path of the only namespace whose tokens pass. By default, that is the root namespace."},
 		}},
 		{Title: "Headers of the proxy", Advanced: true, Fields: []engine.Field{
 			{

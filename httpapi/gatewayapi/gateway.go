@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/policycheck"
@@ -49,7 +50,7 @@ const (
 var (
 	namePattern   = lazyregexp.New(`^[\w-]+$`)
 	sourcePattern = lazyregexp.New(`^(bearer|(header|cookie|query):[\w.-]+)$`)
-	fieldPattern  = lazyregexp.New(`^(display_name|accessor|policies|entity_id|owner|groups|meta\.[\w.-]+)$`)
+	fieldPattern  = lazyregexp.New(`^(display_name|accessor|policies|entity_id|owner|groups|namespace|meta\.[\w.-]+)$`)
 )
 
 // gateway is the configuration of a gateway. Its JSON form is stored: never rename a key. In the
@@ -75,6 +76,11 @@ type gateway struct {
 	// These keys are absent unless they are set: see request.ConstraintsFeature.
 	ClientCertificateHeader string `json:"client_certificate_header,omitempty"`
 	Audience                string `json:"audience,omitempty"`
+
+	// Namespace is the path of the only namespace whose tokens pass, and "" for the root namespace. Its ID keeps
+	// out a later namespace with that path.
+	Namespace   string       `json:"namespace,omitempty"`
+	NamespaceID namespace.ID `json:"namespace_id,omitempty"`
 
 	headers []responseHeader // of ResponseHeaders
 }
@@ -124,6 +130,9 @@ func decodeGateway(stored []byte) (*gateway, error) {
 	}
 	for _, field := range g.ResponseHeaders {
 		g.headers = append(g.headers, newResponseHeader(field))
+	}
+	if g.Namespace != "" && !slices.Contains(g.ResponseHeaders, namespaceField) {
+		g.headers = append(g.headers, newResponseHeader(namespaceField))
 	}
 	return g, nil
 }
@@ -179,7 +188,7 @@ func (g *gateway) validateLists() error {
 		switch {
 		case len(field) > maxText || !fieldPattern.MatchString(field):
 			return fmt.Errorf("response_headers %.64q: want display_name, accessor, policies, entity_id, owner, "+
-				"groups or meta.KEY", field)
+				"groups, namespace or meta.KEY", field)
 		case slices.Contains(names, name):
 			return fmt.Errorf("response_headers: two entries set the header %s", name)
 		}

@@ -25,7 +25,7 @@ const (
 var checkFields = engine.Fields{
 	"path": engine.Text, "capability": engine.Text, "charge": engine.Boolean, "cost": engine.Integer,
 	"request_id": engine.Text, "client_address": engine.Text, "gateway": engine.Text,
-	"client_certificate": engine.Text, "audience": engine.Text,
+	"client_certificate": engine.Text, "audience": engine.Text, namespaceField: engine.Text,
 }
 
 // question asks for one capability on one path, and holds the answer.
@@ -71,10 +71,11 @@ func (c *Check) ReadFields() error {
 		return err
 	}
 	c.charge, c.requestID, c.gatewayName = fields.Boolean("charge"), fields.Text("request_id"), fields.Text("gateway")
+	c.namespace = fields.Text(namespaceField)
 	switch {
 	case len(unknown) > 0:
 		return apierror.BadRequest("unknown field %.64q: want path and capability or questions, and charge, cost, "+
-			"request_id, client_address, client_certificate, audience, gateway", unknown[0])
+			"request_id, client_address, client_certificate, audience, gateway, namespace", unknown[0])
 	case rq.Op == acl.Update && rq.Input.HTTP.URL.RawQuery != "":
 		return apierror.BadRequest("a POST takes its fields in the body, not in the query")
 	case rq.Input.WrapTTL > 0:

@@ -38,6 +38,7 @@ type tokenData struct {
 	BoundCIDRs  []string          `json:"bound_cidrs"`
 	Budget      *wire.Budget      `json:"budget,omitempty"`
 	Limits      *wire.Limits      `json:"limits,omitempty"`
+	Namespace   string            `json:"namespace_path,omitempty"`
 	fsm.Owner
 	wire.Constraints
 }
@@ -54,6 +55,7 @@ type briefToken struct {
 	DisplayName string            `json:"display_name"`
 	Meta        map[string]string `json:"meta,omitempty"`
 	EntityID    string            `json:"entity_id,omitempty"`
+	Namespace   string            `json:"namespace_path,omitempty"`
 }
 
 // Response returns the result of a check that has not failed. A gateway receives no body: nginx
@@ -72,8 +74,8 @@ func (c *Check) Response() *wire.Response {
 		d.Results, d.Index, d.Token = c.questions, c.index, &tokenData{
 			Accessor: rec.Accessor, DisplayName: rec.DisplayName, Policies: wire.OrEmpty(rec.Policies), Meta: rec.Meta,
 			Type: rec.Type.String(), Limited: rec.UseLimited(), UsesLeft: rec.UsesLeft,
-			BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs),
-			Owner:      c.rq.Node.VouchedOwner(&rec), Limits: c.rq.Node.ShownLimits(&rec),
+			BoundCIDRs: wire.OrEmpty(rec.BoundCIDRs), Namespace: c.rq.Namespace.Path,
+			Owner: c.rq.Node.VouchedOwner(&rec), Limits: c.rq.Node.ShownLimits(&rec),
 			Budget: wire.NewBudget(c.rq.Auth.Status.Budgets), Constraints: wire.NewConstraints(rec.Constraints),
 		}
 		d.Token.ExpireTime = wire.TimeOrNull(c.rq.Calendar(), rec.Deadline)
@@ -85,7 +87,7 @@ func (c *Check) briefDecision(form request.Brief) *briefDecision {
 	d := &briefDecision{Allowed: c.rq.Auth.Decision.Allowed}
 	if form == request.BriefCaller {
 		rec := c.rq.Tokens().Vouched(&c.rq.Caller, c.rq.Input.Token)
-		d.Token = &briefToken{rec.Accessor, rec.DisplayName, rec.Meta, c.rq.Node.VouchedOwner(&rec).ID}
+		d.Token = &briefToken{rec.Accessor, rec.DisplayName, rec.Meta, c.rq.Node.VouchedOwner(&rec).ID, c.rq.Namespace.Path}
 	}
 	return d
 }
@@ -108,7 +110,7 @@ func (c *Check) SetHeaders(h http.Header, err error) {
 			owner = c.rq.Node.VouchedOwner(&rec)
 		}
 		for _, header := range headers {
-			h[header.name] = []string{header.value(&rec, &owner)}
+			h[header.name] = []string{header.value(&rec, &owner, c.rq.Namespace.Path)}
 		}
 		boundHeaders(h, headers)
 	case err != nil && apierror.From(err).Status == http.StatusUnauthorized:
@@ -134,8 +136,10 @@ func newResponseHeader(field string) responseHeader {
 	}
 }
 
-func (h responseHeader) value(rec *token.Record, owner *fsm.Owner) string {
+func (h responseHeader) value(rec *token.Record, owner *fsm.Owner, namespacePath string) string {
 	switch h.field {
+	case namespaceField:
+		return namespacePath
 	case "display_name":
 		return percentEncode(rec.DisplayName)
 	case "accessor":

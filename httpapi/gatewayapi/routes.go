@@ -33,6 +33,8 @@ type gatewayData struct {
 
 	ClientCertificateHeader string `json:"client_certificate_header"`
 	Audience                string `json:"audience"`
+
+	NamespaceID struct{} `json:"namespace_id,omitzero"` // hides the stored key, which no write takes
 }
 
 // Routes returns the routes that configure gateways.
@@ -61,6 +63,7 @@ func readGateway(rq *request.Context) (*wire.Response, error) {
 	}
 	data := &gatewayData{
 		g, g.AllowPreflight, g.AllowEncodedSlash, wire.OrEmpty(g.ExtraMethods), g.ClientCertificateHeader, g.Audience,
+		struct{}{},
 	}
 	return wire.System(data), nil
 }
@@ -89,6 +92,9 @@ func writeGateway(rq *request.Context) (*wire.Response, error) {
 	}
 	if g.ClientCertificateHeader+g.Audience != "" && request.ConstraintsFeature.Missing(rq.Node) {
 		return nil, request.ConstraintsFeature.Refusal()
+	}
+	if err := g.updateNamespace(rq); err != nil {
+		return nil, err
 	}
 	g.warnOfClientValues(rq)
 	value, err := json.Marshal(&g)

@@ -39,7 +39,7 @@ func actorName(rq *request.Context) string {
 	if rq.Input.EphemeralLogin {
 		return "client:" + rq.Caller.Meta["role_name"]
 	}
-	return subjectOf(rq, &rq.Caller)
+	return subjectOf(rq, &rq.Caller, subjectKind(rq))
 }
 
 // identifyActor verifies the client and actor_token, which are both optional. The last of them is the

@@ -1,6 +1,7 @@
 package oauthapi
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"net/netip"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -18,14 +20,14 @@ import (
 func (a *api) oauthRoutes() []request.Route {
 	fields := engine.Fields{"token": engine.Text, "token_type_hint": engine.Text}
 	introspection := request.Query(fields.With(bindingFields).With(engine.Fields{
-		"client_address": engine.Text, "scope": engine.Text, "audience": engine.Text,
+		"client_address": engine.Text, "scope": engine.Text, "audience": engine.Text, "namespace": engine.Text,
 	}), linearizable(a.introspect)).AlsoLocally()
 	return []request.Route{
 		{
 			Path: oauthPath + "introspect", Entrance: request.ByOAuthClient,
-			QueryFields: []string{"audience"},
+			QueryFields: []string{"audience", "namespace"},
 			SingleFields: singleFields("token", "token_type_hint", "scope", "audience", "client_address",
-				"client_certificate", "verifies_cnf"),
+				"client_certificate", "verifies_cnf", "namespace"),
 			Ops: request.Ops{acl.Update: introspection},
 		},
 		{
@@ -76,17 +78,15 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := inspectField(rq)
+	home, err := acceptedNamespace(rq)
 	if err != nil {
 		return nil, err
 	}
-	if t != nil && t.InDoubt {
-		return nil, request.ErrInDoubt
+	t, claims, err := server.inspect(rq, home, address)
+	if err != nil {
+		return nil, err
 	}
-	var claims map[string]any
-	if t != nil && server.isActive(rq, t, address) {
-		claims = describe(rq, new(rq.Tokens().VouchedWithPolicies(&t.Record, token.ID(rq.Fields.Text("token")))))
-	} else if looksLikeJWT(rq.Fields.Text("token")) {
+	if claims == nil && home.ID == namespace.Root && looksLikeJWT(rq.Fields.Text("token")) {
 		server.bearerID = bearerClient(rq)
 		if claims, err = a.verifyIdentityToken(rq, rq.Fields.Text("token"), server); err != nil && !apierror.IsRefusal(err) {
 			return nil, err
@@ -107,6 +107,39 @@ func (a *api) introspect(rq *request.Context) (*wire.Response, error) {
 	return &wire.Response{PlainBody: claims}, nil
 }
 
+// acceptedNamespace returns the only namespace whose tokens can be active. The query counts too, because many
+// gateways can configure only the URL.
+func acceptedNamespace(rq *request.Context) (*namespace.Namespace, error) {
+	path := rq.Fields.Text("namespace")
+	for _, inQuery := range valuesOf(rq.Input.HTTP.URL.Query(), "namespace") {
+		if path = cmp.Or(path, inQuery); path != inQuery {
+			return nil, apierror.BadRequest("the request names different namespaces: send one")
+		}
+	}
+	n := rq.FindNamespace(path)
+	if n == nil {
+		return nil, apierror.BadRequest("namespace %.128q: want the path of a namespace, such as red/dev", path)
+	}
+	return n, nil
+}
+
+// inspect looks up the field "token" among the tokens of a namespace. claims is nil unless the token is active.
+func (s *resourceServer) inspect(
+	rq *request.Context, home *namespace.Namespace, address string,
+) (t *request.InspectedToken, claims map[string]any, err error) {
+	subjects := subjectKind(rq)
+	rq.Inside(home, func() {
+		switch t, err = inspectField(rq); {
+		case err != nil || t == nil:
+		case t.InDoubt:
+			err = request.ErrInDoubt
+		case s.isActive(rq, t, address):
+			claims = describe(rq, new(rq.Tokens().VouchedWithPolicies(&t.Record, token.ID(rq.Fields.Text("token")))), subjects)
+		}
+	})
+	return t, claims, err
+}
+
 // isActive reports whether a live token is valid for a bearer at address, and records the use if
 // so. A token with bound CIDRs needs an address, because OAuth2 clients would not check them.
 func (s *resourceServer) isActive(rq *request.Context, t *request.InspectedToken, address string) bool {
@@ -116,10 +149,13 @@ func (s *resourceServer) isActive(rq *request.Context, t *request.InspectedToken
 }
 
 // describe returns the members of the introspection response for an active token.
-func describe(rq *request.Context, rec *token.Record) map[string]any {
+func describe(rq *request.Context, rec *token.Record, subjects string) map[string]any {
 	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rq.Time(rec.Created).Unix()}
 	setScope(claims, rec.Policies)
-	if subject := subjectOf(rq, rec); subject != "" {
+	if !rq.InRoot() {
+		claims["namespace_path"] = rq.Namespace.Path
+	}
+	if subject := subjectOf(rq, rec, subjects); subject != "" {
 		claims["sub"] = subject
 	}
 	if deadline := earliestDeadline(rq, rec); deadline != 0 {

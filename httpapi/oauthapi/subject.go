@@ -24,9 +24,9 @@ func subjectKind(rq *request.Context) string {
 	return loadTokenConfig(rq.Scope().Settings()).Subject
 }
 
-// subjectOf returns the "sub" of a token in an introspection, "" if it has none.
-func subjectOf(rq *request.Context, rec *token.Record) string {
-	if rec.Login.Entity != "" && subjectKind(rq) == entitySubject {
+// subjectOf returns the "sub" of a token in an introspection, "" if it has none. kind is a subjectKind.
+func subjectOf(rq *request.Context, rec *token.Record, kind string) string {
+	if rec.Login.Entity != "" && kind == entitySubject {
 		return rq.Node.EntityValues(rec).ID()
 	}
 	return string(rec.Accessor)

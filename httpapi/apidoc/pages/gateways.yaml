@@ -36,6 +36,8 @@ routes:
         `trusted_addresses`.
       audience: The name of the service; by default the `audience` of `gateway`. A token that has an
         audience is refused unless that includes the name.
+      namespace: The path of the only [namespace](../namespaces.md#gateways-and-introspection) whose tokens
+        are accepted; by default the root namespace. With `gateway`, it must be that of the gateway.
       gateway: The name of a gateway whose `trusted_addresses` include the service. The token then
         needs to allow only `client_address`.
     response: The status is 200 if the capability is granted. The headers `X-Grove-Accessor` and
@@ -106,6 +108,8 @@ routes:
       host_header: The header with its host. By default, the preset names it.
       uri_header: The header with its path and query. By default, the preset names it. Only
         `X-Original-URL` may contain an absolute URL.
+      namespace: The path of the only [namespace](../namespaces.md#gateways-and-introspection) whose tokens
+        pass; by default the root namespace. The gateway then also gets the header `X-Grove-Namespace`.
       allow_preflight: Admits the CORS preflight requests of browsers, which carry no token.
       allow_encoded_slash: Admits `%2F` in paths if the policies allow every reading of it.
       extra_methods: Further HTTP methods with the capability that each needs, such as

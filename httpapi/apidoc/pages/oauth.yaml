@@ -82,6 +82,8 @@ routes:
         `scope` in the query counts too.
       audience: The name of the service; by default its client ID. A token that has an audience is
         inactive unless that includes the name, and so is an identity token for another name. It may be in the query.
+      namespace: The path of the only [namespace](../namespaces.md#gateways-and-introspection) whose tokens
+        can be active; by default the root namespace. It may be in the query.
       client_address: The IP address of the token's bearer. A token that is bound to networks is
         inactive without it.
       client_id: (direct; type string) The role ID of the client, unless it uses Basic
