@@ -513,6 +513,8 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{recovery.KindStageContent, func(c *largeState) core.Command {
 		return &recovery.StageContent{Mount: "staged", Accessor: "staged", Digest: recovery.Digest{1}, Entries: c.LargestMountRecovery(320).Entries}
 	}},
+	{recovery.KindReturnNamespace, func(*largeState) core.Command { return fsmtest.ReturnedNamespace(fsmtest.NamespaceID(2)) }},
+	{recovery.KindOpenNamespace, func(*largeState) core.Command { return &recovery.OpenNamespace{ID: fsmtest.NamespaceID(2)} }},
 	{recovery.KindReturnGroups, func(*largeState) core.Command {
 		return &recovery.ReturnGroups{Mount: "staged", Stage: recovery.Digest{1}, First: true}
 	}},

@@ -13,12 +13,14 @@ import (
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/feature/undo"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest/toy"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/role"
@@ -93,6 +95,15 @@ func (s *contractTable) addNamespaces(t *testing.T) {
 }
 
 func (s *contractTable) addUndo(t *testing.T) {
+	const back namespace.ID = "00000000000000ff"
+	returned := &recovery.ReturnNamespace{
+		Namespace:  namespace.Namespace{ID: back, Parent: namespace.Root, Path: "back/"},
+		TokenStore: mount.Mount{Path: back.Key("auth/token/"), Type: "token", UUID: "back", Accessor: "back"},
+	}
+	ticks := []Command{&Tick{}, &Tick{}, &Tick{}} // they remove the deleted namespace
+	s.add(effectGivesAgain, "mounts", slices.Concat(
+		[]Command{returned, &DeleteNamespace{ID: back}}, ticks, []Command{returned})...)
+	s.changes("namespaces", returned, &recovery.OpenNamespace{ID: back})
 	basis := undo.Basis{Run: "run"}
 	basis.Seen.Index = 100 // after all commands
 	step, err := undo.NewUndoStep(basis, nil, &PutRole{Role: role.Role{Name: "r"}})

@@ -107,6 +107,13 @@ func (s *Store) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.R
 	return results, errs
 }
 
+// Entries returns the whole log. Its first entry has the index 1.
+func (s *Store) Entries() [][]byte {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	return slices.Clone(s.entries)
+}
+
 // FailNext makes the next proposal fail with err.
 func (s *Store) FailNext(err error) {
 	s.ProposeError = func() error {

@@ -23,12 +23,8 @@ type destruction struct {
 // destructionOf is the list of the destructive commands.
 func (rq *Context) destructionOf(c fsm.Command) destruction {
 	d := rq.endedBy(c)
-	switch {
-	case rq.InRoot() || d.subject == 0 || d.subject == fsm.EndsCaller || d.subject == fsm.EndsTokens:
-	case d.subject == fsm.EndsRuleVersion:
-		return destruction{}
-	default: // an undo brings back only the tokens of a namespace
-		d.subject, d.target = fsm.EndsOther, rq.Namespace.Path+d.target
+	if d.subject != 0 && !rq.InRoot() { // the team chooses the rest of the text
+		d.verb = "in " + rq.Namespace.Path + ": " + d.verb
 	}
 	return d
 }
@@ -36,7 +32,7 @@ func (rq *Context) destructionOf(c fsm.Command) destruction {
 func (rq *Context) endedBy(c fsm.Command) destruction {
 	switch c := c.(type) {
 	case *fsm.DeleteNamespace:
-		return destruction{fsm.EndsOther, "delete", rq.Path}
+		return destruction{fsm.EndsMount, "delete", rq.Path}
 	case *fsm.RevokeToken:
 		if c.Target.Token == rq.Caller.Hash && c.Target.Accessor == "" {
 			return destruction{fsm.EndsCaller, "revoke itself", ""}

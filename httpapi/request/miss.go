@@ -21,12 +21,19 @@ func (rq *Context) RecordMiss(refusal error) error {
 
 // CommitMiss logs a miss, which may be nil, if an undo could need it.
 func (rq *Context) CommitMiss(miss *fsm.RecordMiss) error {
-	if miss == nil || !rq.InRoot() || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() ||
+	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() ||
 		miss.Target == fsm.MissedIdentity && !rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
 		return nil
 	}
 	miss.Seen = rq.State.Version.Index
-	c, err := fsm.NewForRequest(rq.ID(), miss)
+	var confined fsm.Command = miss
+	if !rq.InRoot() {
+		var err error
+		if confined, err = rq.confine(miss); err != nil {
+			return nil // it names something that no namespace has
+		}
+	}
+	c, err := fsm.NewForRequest(rq.ID(), confined)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
@@ -18,6 +19,14 @@ func NewNamespace(n int) *core.CreateNamespace {
 	return &core.CreateNamespace{
 		ID: NamespaceID(n), Name: name, Default: policy.Policy{Name: policy.Default},
 		TokenStore: mount.Mount{Path: core.TokenMount, Type: "token", UUID: name, Accessor: name},
+	}
+}
+
+// ReturnedNamespace returns the step of an undo that brings back an empty namespace.
+func ReturnedNamespace(id namespace.ID) *recovery.ReturnNamespace {
+	return &recovery.ReturnNamespace{
+		Namespace:  namespace.Namespace{ID: id, Parent: namespace.Root, Path: "back/"},
+		TokenStore: mount.Mount{Path: id.Key(core.TokenMount), Type: "token", UUID: "back", Accessor: "back"},
 	}
 }
 

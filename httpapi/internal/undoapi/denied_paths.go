@@ -3,8 +3,10 @@ package undoapi
 import (
 	"fmt"
 	"net/http"
+	"path"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -14,18 +16,20 @@ import (
 // nothing to a path that its caller is denied.
 func permitter(rq *request.Context) func(kind, name, id string) error {
 	rules := rq.Scope().TokenACL(&rq.Caller, 0)
-	return func(kind, name, id string) error {
+	return func(kind, key, id string) error {
+		home, name := namespace.Split(key)
+		above := rq.PathOf(home)
 		refuse := func(path string) error {
 			return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: this undo writes to %.256q, which "+
 				"your token is denied: use a token without that restriction", path))
 		}
-		for _, path := range pathsOf(rq.Cluster(), kind, name, id) {
-			if rules.Forbids(acl.Request{Op: acl.Update, Path: path}) {
-				return refuse(path)
+		for _, path := range pathsOf(rq.Cluster().In(home), kind, name, id) {
+			if rules.Forbids(acl.Request{Op: acl.Update, Path: above + path}) {
+				return refuse(above + path)
 			}
 		}
-		if kind == "mount" && rules.MayDenyBelow(name) {
-			return refuse(name)
+		if (kind == "mount" || kind == "namespace") && rules.MayDenyBelow(above+name) {
+			return refuse(above + name)
 		}
 		return nil
 	}
@@ -41,13 +45,16 @@ var folders = map[string][]string{
 }
 
 // pathsOf returns the paths of the API that stand for a thing in the report of an undo.
-func pathsOf(n request.Cluster, kind, name, id string) (paths []string) {
+func pathsOf(n request.Scope, kind, name, id string) (paths []string) {
 	switch kind {
 	case "mount":
 		if rest, isMethod := strings.CutPrefix(name, "auth/"); isMethod {
 			return []string{name, "sys/auth/" + strings.TrimSuffix(rest, "/")}
 		}
 		return []string{name, "sys/mounts/" + strings.TrimSuffix(name, "/")}
+	case "namespace":
+		parent, own := path.Split(strings.TrimSuffix(name, "/"))
+		return []string{parent + "sys/namespaces/" + own}
 	case "entity", "group":
 		return []string{"identity/" + kind + "/name/" + name, "identity/" + kind + "/id/" + id}
 	case "secret_version":

@@ -18,20 +18,22 @@ import (
 
 // The kinds of the commands; see core.Kind.
 const (
-	KindRecoverPolicy core.Kind = 490
-	KindRecoverMount  core.Kind = 492
-	KindStageContent  core.Kind = 510
-	KindReturnGroups  core.Kind = 511
-	KindReturnMount   core.Kind = 512
-	KindReturnEntries core.Kind = 513
-	KindRecordMiss    core.Kind = 519
+	KindRecoverPolicy   core.Kind = 490
+	KindRecoverMount    core.Kind = 492
+	KindStageContent    core.Kind = 510
+	KindReturnGroups    core.Kind = 511
+	KindReturnMount     core.Kind = 512
+	KindReturnEntries   core.Kind = 513
+	KindRecordMiss      core.Kind = 519
+	KindReturnNamespace core.Kind = 663
+	KindOpenNamespace   core.Kind = 664
 )
 
 // Feature describes this package to the core.
 var Feature = core.Feature{
 	Commands: []core.Command{
 		new(RecoverPolicy), new(RecoverMount), new(StageContent), new(ReturnGroups), new(ReturnMount), new(ReturnEntries),
-		new(RecordMiss),
+		new(RecordMiss), new(ReturnNamespace), new(OpenNamespace),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Stages)} },
 	AddHooks: func(h *core.Hooks) {

@@ -3,7 +3,9 @@ package recovery
 import (
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // RecordMiss logs an authorized destructive request that was refused because its target is missing. It
@@ -36,8 +38,22 @@ func (*RecordMiss) Needs() core.Requirement              { return needsUndo }
 
 func (*RecordMiss) Apply(*core.Machine, *core.ApplyContext) core.Result { return core.Result{} }
 
+// Qualify leaves IDs and the names of aliases alone. Only the root namespace has API keys.
+func (c *RecordMiss) Qualify(id namespace.ID) bool {
+	switch first, _, _ := strings.Cut(c.Path, " "); c.Target {
+	case MissedKeys, MissedPreviousKey:
+		return id == namespace.Root
+	case MissedIdentity:
+		if _, isID := identity.ParseID(first); isID || c.Accessor != "" {
+			return true
+		}
+	}
+	return id.Qualify(&c.Path)
+}
+
 // missName is the same for a mount and for all paths in it, even while the mount is disabled.
 func missName(path string) string {
-	first, _, _ := strings.Cut(strings.TrimPrefix(path, "auth/"), "/")
-	return "miss " + first
+	home, name := namespace.Split(path)
+	first, _, _ := strings.Cut(strings.TrimPrefix(name, "auth/"), "/")
+	return "miss " + home.Key(first)
 }

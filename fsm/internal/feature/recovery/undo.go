@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/kv"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
@@ -28,6 +29,7 @@ type loss interface {
 type undoNotes struct {
 	restore.Part
 	losses []loss
+	reach  namespace.ID // of the request; see core.ReachOf
 
 	// These fields describe the current command. They are set before it is applied.
 	pending  loss
@@ -57,7 +59,9 @@ func afterCommand(p core.Past, c core.Command, r *core.Result) {
 	case r.Code != 0:
 	case u.pending != nil:
 		u.pending.settle(u)
-		u.losses = append(u.losses, u.pending)
+		u.losses, u.reach = append(u.losses, u.pending), u.Reach()
+	case u.Reach() != namespace.All && u.Reach() != u.reach:
+		// A team can name the IDs of another one, and must not keep its objects away by that.
 	default:
 		for _, l := range u.losses {
 			l.follow(u, c)
@@ -73,6 +77,8 @@ func (u *undoNotes) lossOf(c core.Command) loss {
 	switch c := c.(type) {
 	case *core.DisableMount:
 		return newMountLoss(u)
+	case *core.DeleteNamespace:
+		return newNamespaceLoss(u, c.ID)
 	case *kvstore.DeleteSecret:
 		return newSecretLoss(u, c.Path, 0)
 	case *kvstore.DeleteSecrets:
@@ -114,6 +120,11 @@ func PlanUndo(rw *restore.Rewind) (things []restore.Thing) {
 	for _, l := range u.losses {
 		things = append(things, l.plan(u)...)
 	}
+	for i, t := range things {
+		if u.reach != namespace.All && t.Away == "" && !u.History.Namespaces.Table.IsWhole(u.reach) {
+			things[i] = namespaceDeleted.on(t.Kind, t.Name)
+		}
+	}
 	return things
 }
 
@@ -128,13 +139,14 @@ type verdict struct {
 
 // The verdicts that several kinds of things share.
 var (
-	returns       verdict
-	alreadyBack   = verdict{away: restore.AlreadyBack}
-	expired       = verdict{restore.AwayExpired, "It has expired since."}
-	deletedAgain  = verdict{restore.AwayEnded, "A later request has deleted it too."}
-	nameTaken     = verdict{restore.AwayTaken, "Another one has its name by now."}
-	mountDisabled = verdict{restore.AwayEnded, "Its mount was disabled since. Undo that request first."}
-	notUndone     = verdict{restore.AwayUnknown,
+	returns          verdict
+	alreadyBack      = verdict{away: restore.AlreadyBack}
+	expired          = verdict{restore.AwayExpired, "It has expired since."}
+	deletedAgain     = verdict{restore.AwayEnded, "A later request has deleted it too."}
+	nameTaken        = verdict{restore.AwayTaken, "Another one has its name by now."}
+	mountDisabled    = verdict{restore.AwayEnded, "Its mount was disabled since. Undo that request first."}
+	namespaceDeleted = verdict{restore.AwayEnded, "Its namespace was deleted since. Undo that request first."}
+	notUndone        = verdict{restore.AwayUnknown,
 		"An undo does not take this kind of change back. Write it again, recover it, or restore the cluster."}
 )
 

@@ -249,12 +249,13 @@ func (e *lostEntity) dropSecret(method string) {
 // wasMissedBy reports whether a condition may select more tokens once the entity is back. Its own ID selects
 // the tokens that store it, even while the entity is deleted.
 func (e *lostEntity) wasMissedBy(s *identity.Store, c *filter.Condition) bool {
+	value := valueFor(c, e.Name)
 	if c.Field == filter.Group {
-		g := s.FindGroup(c.Value)
+		g := s.FindGroup(value)
 		return e.HasGroups() && (g == nil || s.InGroup(&e.Entity, g.ID))
 	}
 	id, isID := identity.ParseID(c.Value)
-	return identity.SameName(c.Value, e.Name) || isID && e.Merged != "" && (id == e.ID || e.Merged.Has(id))
+	return identity.SameName(value, e.Name) || isID && e.Merged != "" && (id == e.ID || e.Merged.Has(id))
 }
 
 func (l *entityLoss) plan(u *undoNotes) (things []restore.Thing) {

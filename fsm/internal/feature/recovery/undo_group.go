@@ -112,9 +112,9 @@ func (l *groupLoss) isNamedBy(c *RecordMiss) bool {
 
 // wasMissedBy reports whether a condition may select more tokens once the group is back.
 func (l *groupLoss) wasMissedBy(s *identity.Store, c *filter.Condition) bool {
-	g := &l.Group
-	return c.Field == filter.Group && (c.Value == "" || c.Value == g.ID.String() || identity.SameName(c.Value, g.Name) ||
-		slices.Contains(s.WithAncestors(g.Parents), s.FindGroup(c.Value)))
+	g, value := &l.Group, valueFor(c, l.Group.Name)
+	return c.Field == filter.Group && (value == "" || value == g.ID.String() || identity.SameName(value, g.Name) ||
+		slices.Contains(s.WithAncestors(g.Parents), s.FindGroup(value)))
 }
 
 func (l *groupLoss) plan(u *undoNotes) []restore.Thing {

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // anyIdentity stands for the commands that can keep any entity or group away, or a part of one.
@@ -46,6 +47,14 @@ func selectingConditions(u *undoNotes, c core.Command) []*filter.Condition {
 	return slices.DeleteFunc(slices.Clone(f.Conditions()), func(c *filter.Condition) bool {
 		return !c.ReadsOwners() || f.Negates(c)
 	})
+}
+
+// valueFor returns the key or the ID that a condition stands for beside the entity or group with a key.
+func valueFor(c *filter.Condition, key string) string {
+	if c.NamesLocalOwner() {
+		return namespace.Of(key).Key(c.Value)
+	}
+	return c.Value
 }
 
 // endsIdentity is the verdict on an entity or a group that the current command would have ended.

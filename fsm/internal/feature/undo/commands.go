@@ -3,6 +3,7 @@ package undo
 import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/journal"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 )
@@ -71,6 +72,8 @@ type UndoStep struct {
 	Names []string  `cbor:"2,keyasint,omitempty"`
 	Inner core.Kind `cbor:"3,keyasint"`
 	Body  []byte    `cbor:"4,keyasint"`
+	// Namespace, unless it is empty, is the one in which the command acts. Its names are keys in any case.
+	Namespace namespace.ID `cbor:"5,keyasint,omitempty"`
 
 	command core.Command // the decoded Inner and Body
 }
@@ -99,7 +102,7 @@ func (c *UndoStep) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 	if c.Basis.isOutdated(m) || watchOf(m).sawAfter(c.Basis.Seen.Index, c.Names...) {
 		return core.Result{Stale: true}
 	}
-	r := m.ApplyCommand(c.command)
+	r := m.ApplyIn(c.Namespace, c.command)
 	if r.Code == 0 && !r.Stale {
 		c.Basis.recordStep(m)
 	}

@@ -1,11 +1,14 @@
 package undo
 
 import (
+	"strings"
+
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
@@ -38,8 +41,14 @@ func (l *losses) addOutside(c core.Command) {
 		case e.Type == core.EventKeyRevoked:
 			add("previous_key", string(e.Token.Accessor()), "the overlap of a rotation stays ended")
 		case e.Type != core.EventTokenRevoked:
-		case e.Cause == core.CausePrefix && core.IsAtOrBelow(e.Detail.Prefix, "auth"):
+		case e.Cause == core.CausePrefix && issuesTokens(e.Detail.Prefix):
 			add("batch_tokens", e.Detail.Prefix, unstored)
 		}
 	}
+}
+
+// issuesTokens reports whether a prefix is a whole namespace, or lies at or below its path auth.
+func issuesTokens(prefix string) bool {
+	name := namespace.NameOf(prefix + "/")
+	return name == "" || strings.HasPrefix(name, "auth/")
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/customer"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -67,7 +68,14 @@ func (l *losses) planOwners() (things []restore.Thing) {
 		if c, ok := o.step.(*ReturnCustomer); ok && o.verdict.isOpen() && c.Conflicts(l.History) {
 			o.verdict = away(restore.AwayTaken, "a new customer has its name")
 		}
+		home := namespace.Of(o.name)
+		if o.verdict.isOpen() && !l.History.Namespaces.Table.IsWhole(home) {
+			o.verdict = verdicts[namespaceMissing]
+		}
 		t := o.verdict.about(o.kind, o.name)
+		if home != namespace.Root {
+			t.Namespace = home
+		}
 		t.Names, t.Steps = []string{o.watched}, []core.Command{o.step}
 		things = append(things, t)
 	}

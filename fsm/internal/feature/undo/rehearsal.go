@@ -30,9 +30,12 @@ func (r rehearsal) Propose(c core.Command) (core.Result, error) {
 	return results[0], nil
 }
 
-// Pause removes the dead tokens and finishes the revocations of leases, as the leader would.
+// Pause removes dead tokens and deleted namespaces, and finishes the revocations of leases, as the leader would.
 func (r rehearsal) Pause() error {
 	restore.RemoveDeadTokens(r.machine)
+	for r.machine.Namespaces.ReclaimPending() {
+		r.machine.Namespaces.Reclaim()
+	}
 	var due []leases.FinishRevocation
 	leases.Of(r.machine).Table.Due(r.machine.Now(r.now), func(l *lease.Lease) bool {
 		due = append(due, leases.FinishRevocation{ID: l.ID, Turn: l.Revocation.Turn})

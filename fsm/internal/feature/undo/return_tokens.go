@@ -21,14 +21,15 @@ const MaxStepTokens = 512
 type outcome byte
 
 const (
-	returned      outcome = 1
-	putOff        outcome = 2
-	parentMissing outcome = 3
-	idTaken       outcome = 4
-	mountMissing  outcome = 5
-	otherCustomer outcome = 6
-	notAdmitted   outcome = 7
-	sourceEnded   outcome = 8
+	returned         outcome = 1
+	putOff           outcome = 2
+	parentMissing    outcome = 3
+	idTaken          outcome = 4
+	mountMissing     outcome = 5
+	otherCustomer    outcome = 6
+	notAdmitted      outcome = 7
+	sourceEnded      outcome = 8
+	namespaceMissing outcome = 9
 )
 
 // CauseUndo is the cause in the events of an undo.

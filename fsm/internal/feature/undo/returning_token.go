@@ -74,6 +74,8 @@ func (t *ReturningToken) insert(m *core.Machine) outcome {
 		return parentMissing
 	case rec.Expired(m.Meta.At) || ts.Forest.FindAccessor(rec.Accessor) != 0:
 		return putOff
+	case !m.Namespaces.Table.IsWhole(rec.Namespace()):
+		return namespaceMissing
 	case rec.FromLogin() && !hasLoginMount(m, rec):
 		return mountMissing
 	case isEndedByIncident(m, rec):

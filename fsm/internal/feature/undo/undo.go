@@ -146,6 +146,12 @@ func (u *Undo) playRound() (open int, err error) {
 	if open, err = u.returnObjects(basis); err != nil || open > 0 { // tokens need their login method
 		return open + len(l.tokens), err
 	}
+	if slices.ContainsFunc(u.objects, func(t restore.Thing) bool { return t.Kind == restore.NamespaceKind && t.Away == "" }) {
+		// The history must have the namespace and the owners before it judges their tokens.
+		if err := cmp.Or(u.cluster.CatchUp(), u.rewind.Err()); err != nil {
+			return 0, err
+		}
+	}
 	if open, err = u.returnTokens(basis); err != nil || open > 0 {
 		return open, err
 	}
@@ -223,6 +229,7 @@ func (u *Undo) proposeSteps(basis Basis, t *restore.Thing) (r core.Result, _ err
 	for _, c := range t.Steps {
 		step, err := NewUndoStep(basis, t.Names, c)
 		if err == nil {
+			step.Namespace = t.Namespace
 			r, err = u.cluster.Propose(step)
 		}
 		if err != nil || r.Stale || r.Code != 0 {
@@ -240,11 +247,16 @@ func (u *Undo) report(ifOpen verdict) restore.UndoReport {
 		Request: u.ask.ID, DryRun: u.ask.DryRun, Time: l.History.Calendar().Time(at),
 		Returned: none, AlreadyBack: none, StaysAway: none, Outside: none,
 	}
+	paths := l.History.Namespaces.Table.WithFormer(l.Past.Namespaces.Table)
+	addShown := func(t restore.Thing) {
+		t.Name, t.Detail = paths.Show(t.Name), paths.Show(t.Detail)
+		r.Add(t)
+	}
 	add := func(t restore.Thing) {
 		if ifOpen != contended && (t.Away == restore.AlreadyBack || t.Away == restore.StillDetached) {
 			t = ifOpen.about(t.Kind, t.Name) // the log is broken, so the history is not the present
 		}
-		r.Add(t)
+		addShown(t)
 	}
 	for _, t := range u.objects {
 		if back := u.back[[2]string{t.Kind, t.Name}]; back && t.Away != "" {
@@ -263,7 +275,7 @@ func (u *Undo) report(ifOpen verdict) restore.UndoReport {
 	}
 	r.WouldHaveEnded = l.reportDescendants(add)
 	for _, t := range ordered.All(l.outside) {
-		r.Add(t)
+		addShown(t)
 	}
 	return r
 }

@@ -55,11 +55,12 @@ func (l *losses) endedChild(d *descendant, parentIsBack bool) verdict {
 
 // verdicts has those of the final outcomes.
 var verdicts = map[outcome]verdict{
-	returned:      cameBack,
-	idTaken:       away(restore.AwayTaken, "another token has its ID"),
-	sourceEnded:   away(restore.AwayEnded, "an incident has ended its origin"),
-	mountMissing:  away(restore.AwayEnded, "its login method is disabled or has another path"),
-	otherCustomer: away(restore.AwayRefused, "its customer was deleted, or its tree has joined a customer"),
+	returned:         cameBack,
+	idTaken:          away(restore.AwayTaken, "another token has its ID"),
+	sourceEnded:      away(restore.AwayEnded, "an incident has ended its origin"),
+	mountMissing:     away(restore.AwayEnded, "its login method is disabled or has another path"),
+	namespaceMissing: away(restore.AwayEnded, "its namespace is deleted"),
+	otherCustomer:    away(restore.AwayRefused, "its customer was deleted, or its tree has joined a customer"),
 	notAdmitted: away(restore.AwayRefused,
 		"a quota, a budget or an incident refuses it: repeat the undo when that has changed"),
 }

@@ -1,0 +1,174 @@
+package recovery
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
+	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/fsm/namespace"
+)
+
+// namespaceLoss is a deleted namespace. No request reaches its content meanwhile, so that returns as a whole.
+// Only the credentials that have expired, or that an incident has ended, stay away.
+type namespaceLoss struct {
+	first    ReturnNamespace
+	rules    []namedLoss
+	mounts   []*mountLoss
+	groups   []*identity.Group // parents first
+	entities []lostEntity
+
+	wasWhole bool // an undo has returned it, so this content is outdated
+	replaced bool // another namespace has had its path
+}
+
+func newNamespaceLoss(u *undoNotes, id namespace.ID) loss {
+	m := u.History
+	n := m.Namespaces.Table.Get(id)
+	if n == nil {
+		return nil
+	}
+	mfaRules := loginmfa.Of(m).Table
+	l := &namespaceLoss{first: ReturnNamespace{Namespace: *n, Methods: mfaRules.MethodsIn(id)}}
+	mfaRules.EnforcementsIn(id, func(name string, e mfa.Enforcement) bool {
+		e.Name = id.Key(name)
+		l.first.Enforcements = append(l.first.Enforcements, e)
+		return true
+	})
+	policyKeys, roleKeys := m.Rules.KeysIn(id)
+	l.addRules(m, policies, policyKeys)
+	l.addRules(m, tokenRoles, roleKeys)
+	for path, mt := range namespace.Entries(m.Mounts.Enabled, id) {
+		if path == core.TokenMount {
+			l.first.TokenStore = mt
+			continue
+		}
+		content := contentOf(m, mt)
+		content.GroupAliases = nil // they return with their groups
+		l.mounts = append(l.mounts, &mountLoss{content: content, layout: core.LayoutOf(m.Mounts.Layouts, &mt)})
+	}
+	l.addIdentities(m, id)
+	return l
+}
+
+func (l *namespaceLoss) addRules(m *core.Machine, kind *namedKind, keys []string) {
+	for _, key := range keys {
+		l.rules = append(l.rules, namedLoss{kind: kind, name: key, before: kind.creation(m, key)})
+	}
+}
+
+func (l *namespaceLoss) addIdentities(m *core.Machine, home namespace.ID) {
+	s, ancestors := m.Identities(), map[identity.ID]int{}
+	entities, groups := s.AllInNamespace(home)
+	for _, id := range groups {
+		l.groups, ancestors[id] = append(l.groups, s.Group(id)), len(s.WithAncestors([]identity.ID{id}))
+	}
+	slices.SortStableFunc(l.groups, func(a, b *identity.Group) int { return cmp.Compare(ancestors[a.ID], ancestors[b.ID]) })
+	for _, id := range entities {
+		e, _ := s.Entity(id)
+		l.entities = append(l.entities, lostEntity{Entity: e, secrets: loginmfa.Of(m).Table.SecretsOf(id.String())})
+	}
+}
+
+func (*namespaceLoss) settle(*undoNotes) {}
+
+func (l *namespaceLoss) follow(u *undoNotes, _ core.Command) {
+	n, table := &l.first.Namespace, u.History.Namespaces.Table
+	if other := table.Child(n.Parent, n.Name()); other != nil && other.ID != n.ID {
+		l.replaced = true
+	}
+	l.wasWhole = l.wasWhole || table.IsWhole(n.ID)
+}
+
+func (l *namespaceLoss) verdict(u *undoNotes) verdict {
+	n, table := &l.first.Namespace, u.History.Namespaces.Table
+	switch {
+	case table.IsWhole(n.ID):
+		return alreadyBack
+	case l.wasWhole:
+		return verdict{restore.AwayEnded, "It has returned, and was deleted again. Undo that request instead."}
+	case l.first.Namespace.Returning:
+		return verdict{restore.AwayEnded, "An undo had returned only a part of it. Undo its first deletion again."}
+	case table.Get(n.ID) != nil:
+		return returns
+	case !table.IsWhole(n.Parent):
+		return verdict{restore.AwayTaken, "Its parent was deleted since. Undo that request, and then this one again."}
+	case table.Child(n.Parent, n.Name()) != nil:
+		return verdict{restore.AwayTaken, "Another namespace has its path. Delete that one, and undo again."}
+	}
+	return returns
+}
+
+func (l *namespaceLoss) plan(u *undoNotes) []restore.Thing {
+	n, v := &l.first.Namespace, l.verdict(u)
+	things := []restore.Thing{v.on(restore.NamespaceKind, n.Path)}
+	if v != returns {
+		return things
+	}
+	// The content of a deleted namespace may still be stored, but will be gone before its first step applies.
+	p := namespaceReturn{u: u, continues: u.History.Namespaces.Table.Get(n.ID) != nil}
+	p.add(false, &l.first)
+	for _, rule := range l.rules {
+		if !hasExpired(u.History, rule.before) {
+			p.add(!rule.kind.exists(u.History, rule.name), rule.before)
+		}
+	}
+	for _, lost := range l.mounts {
+		things = append(things, p.addMount(lost)...)
+	}
+	for _, g := range l.groups {
+		p.add(u.History.Identities().Group(g.ID) == nil, &entity.ReturnGroup{Deleted: identity.DeletedGroup{Group: *g}})
+	}
+	p.addEntities(l.entities)
+	if l.replaced {
+		v := verdict{restore.Outside, "Another namespace has had this path. Repeat the edits that have restricted access there."}
+		things = append(things, v.on("replacement", n.Path))
+	}
+	return withSteps(things, nil, append(p.steps, &OpenNamespace{ID: n.ID})...)
+}
+
+// namespaceReturn collects the steps for the parts of a namespace that are not back yet.
+type namespaceReturn struct {
+	u         *undoNotes
+	continues bool // an earlier round or undo has brought back its row
+	steps     []core.Command
+}
+
+func (p *namespaceReturn) needs(isMissing bool) bool { return isMissing || !p.continues }
+
+func (p *namespaceReturn) add(isMissing bool, steps ...core.Command) {
+	if p.needs(isMissing) {
+		p.steps = append(p.steps, steps...)
+	}
+}
+
+// addMount returns the parts of the mount that stay away.
+func (p *namespaceReturn) addMount(l *mountLoss) []restore.Thing {
+	mt := mountReturn{mountLoss: l, u: p.u, MountContent: l.content}
+	mt.judgeData()
+	mt.listEndedCertificates()
+	if _, isBack := p.u.History.Mounts.Get(mt.Mount.Path); p.needs(!isBack) {
+		p.steps = append(p.steps, mt.steps(p.u.History, p.u.caller())...)
+	}
+	return mt.lost
+}
+
+func (p *namespaceReturn) addEntities(all []lostEntity) {
+	for chunk := range slices.Chunk(all, identity.MaxBatch) {
+		var parts batches[entity.ReturnEntities]
+		for _, e := range chunk {
+			if _, isBack := p.u.History.Identities().Entity(e.ID); p.needs(!isBack) {
+				row := e.Row()
+				step := parts.withRoom(RecoveredSize(len(row.Encoded), 1+len(e.secrets)))
+				step.Entities, step.Secrets = append(step.Entities, row), append(step.Secrets, e.secrets...)
+			}
+		}
+		for _, step := range parts.all {
+			p.steps = append(p.steps, step)
+		}
+	}
+}
