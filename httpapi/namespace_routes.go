@@ -62,6 +62,9 @@ var namespacedRoutes = map[request.Reach][]string{
 		"identity/mfa/method/totp/admin-unlock", "identity/mfa/method/totp/self-enroll", "identity/mfa/self",
 		"identity/mfa/login-enforcement/", "identity/mfa/login-enforcement/{name}", "sys/mfa/validate",
 
+		"sys/grove/migration/entity", "sys/grove/migration/entity-alias", "sys/grove/migration/group",
+		"sys/grove/migration/group-alias", "sys/grove/migration/login", "sys/grove/migration/secret",
+
 		"sys/tools/hash", "sys/tools/hash/{algorithm}", "sys/tools/random", "sys/tools/random/{source}",
 		"sys/tools/random/{source}/{bytes}",
 	},

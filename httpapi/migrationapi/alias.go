@@ -49,7 +49,7 @@ func importEntityAlias(rq *request.Context) (*wire.Response, error) {
 		a.name = strings.ToLower(a.name)
 	}
 	var taken bool
-	rq.Cluster().View(func(v fsm.ClusterView) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		_, taken = v.Identities().EntityByAlias(c.Mount, c.Name)
 		c.Derived = rq.Entities().UnusedDerivedID(v.Identities(), c.Mount, a.name)
 	})
@@ -81,7 +81,7 @@ func decodeAlias(rq *request.Context) (a importedAlias, err error) {
 	owner, validOwner := identity.ParseID(f.Text("canonical_id"))
 	replaces, validReplaced := identity.ParseID(f.Text("replaces"))
 	a = importedAlias{id: id, owner: owner, replaces: replaces, name: f.Text("name")}
-	rq.Cluster().View(func(v fsm.ClusterView) { a.mount, _ = v.MountTable().ByAccessor(f.Text("mount_accessor")) })
+	rq.Scope().View(func(v fsm.ScopeView) { a.mount, _ = v.MountTable().ByAccessor(f.Text("mount_accessor")) })
 	switch {
 	case !validID || !validOwner || id.IsZero() || owner.IsZero() || a.name == "":
 		return a, apierror.BadRequest("want a name, and an id and a canonical_id in the form of lower-case UUIDs")

@@ -72,7 +72,7 @@ func decodeImport(
 		return id, name, apierror.BadRequest("want a name, and an id in the form of a lower-case UUID")
 	}
 	var taken bool
-	rq.Cluster().View(func(v fsm.ClusterView) { taken = inUse(v.Identities(), id, name) })
+	rq.Scope().View(func(v fsm.ScopeView) { taken = inUse(v.Identities(), id, name) })
 	if taken {
 		return id, name, apierror.BadRequest("the name %.64q is in use, or the ID %s is or was in use", name, id)
 	}
@@ -88,7 +88,7 @@ func importLogin(rq *request.Context) (*wire.Response, error) {
 		Groups: f.Strings("groups"),
 	}
 	var exists bool
-	rq.Cluster().View(func(v fsm.ClusterView) {
+	rq.Scope().View(func(v fsm.ScopeView) {
 		if _, exists = v.Identities().EntityByAlias(c.Mount, c.Name); exists && c.Check() == nil {
 			e := v.Identities().Preview(&c, rq.State.Now).Entity
 			c.Entity, c.Policies = e.ID, v.Identities().Policies(&e)

@@ -7,9 +7,15 @@
 package migrationapi
 
 import (
+	"net/http"
+
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 var migrationFeature = request.Feature{Name: "a migration", Since: fsm.AdoptionVersion}
@@ -27,18 +33,10 @@ func (a *API) Routes() []request.Route {
 		{Path: basePath + "hold", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Delete: request.Write(nil, releaseHold).Needs(holdFeature),
 		}},
-		{Path: basePath + "entity", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.Write(entityFields, importEntity).Needs(migrationFeature),
-		}},
-		{Path: basePath + "group", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.Write(groupFields, importGroup).Needs(migrationFeature),
-		}},
-		{Path: basePath + "entity-alias", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.Write(entityAliasFields, importEntityAlias).Needs(migrationFeature),
-		}},
-		{Path: basePath + "group-alias", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.Write(groupAliasFields, importGroupAlias).Needs(migrationFeature),
-		}},
+		importRoute("entity", entityFields, importEntity),
+		importRoute("group", groupFields, importGroup),
+		importRoute("entity-alias", entityAliasFields, importEntityAlias),
+		importRoute("group-alias", groupAliasFields, importGroupAlias),
 		{Path: basePath + "inventory", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Read:   request.Read(readInventory),
 			acl.Update: request.Write(inventoryFields, updateInventory).Needs(inventoryFeature),
@@ -48,8 +46,20 @@ func (a *API) Routes() []request.Route {
 			Path: basePath + "dependents", Entrance: request.BySudo,
 			Ops: request.Ops{acl.Read: request.Read(a.listDependents)},
 		},
-		{Path: basePath + "login", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.Write(loginFields, importLogin).Needs(migrationFeature),
-		}},
+		importRoute("login", loginFields, importLogin),
 	}
+}
+
+// importRoute returns a route that writes identities with chosen IDs. Those are unique in the cluster, so only a token
+// of the root namespace may choose them, also in another namespace.
+func importRoute(name string, fields engine.Fields, write request.Handler) request.Route {
+	checked := func(rq *request.Context) (*wire.Response, error) {
+		if rq.Caller.Namespace() != namespace.Root {
+			return nil, apierror.New(http.StatusForbidden, "permission denied: a migration needs a token of the root namespace")
+		}
+		return write(rq)
+	}
+	return request.Route{Path: basePath + name, Entrance: request.BySudo, Scoped: true, Ops: request.Ops{
+		acl.Update: request.Write(fields, checked).Needs(migrationFeature),
+	}}
 }

@@ -32,7 +32,7 @@ func (f *oldServerFlags) register(c *cobra.Command) {
 	fl := c.Flags()
 	fl.StringVar(&f.address, "from", "", "URL of the old server")
 	fl.StringVar(&f.tokenFile, "from-token-file", "", "file with a token of the old server")
-	fl.StringVar(&f.namespace, "from-namespace", "", "namespace at the old server (default the root namespace)")
+	fl.StringVar(&f.namespace, "from-namespace", "", "namespace at the old server, with all below it (default the root namespace)")
 	fl.StringVar(&f.caCert, "from-ca-cert", "", "PEM file of the old server's CA")
 	fl.StringVar(&f.clientCert, "from-client-cert", "", "PEM file of a client certificate for the old server")
 	fl.StringVar(&f.clientKey, "from-client-key", "", "PEM file of that certificate's key")

@@ -13,7 +13,7 @@ import (
 
 // The inventory in Grove has the names of the objects that runs have found at the old server. It tells
 // an object that was deleted there from one that was made in Grove, and an object that was
-// deleted in Grove from a new one.
+// deleted in Grove from a new one. The root namespace has it, with the path of any other before its names.
 const (
 	inventoryPath  = importPath + "inventory"
 	inventoryBatch = 500 // names in one request
@@ -137,7 +137,7 @@ func (m *migration) restoreSources(names []string) error {
 			change[name] += uncopiedSuffix
 		}
 	}
-	return m.writeInventory(change)
+	return m.writeInventory(m.withNamespace(change))
 }
 
 func (m *migration) setSources(names []string, source string) error {
@@ -148,21 +148,40 @@ func (m *migration) setSources(names []string, source string) error {
 	if m.DryRun {
 		return nil
 	}
-	return m.writeInventory(change)
+	return m.writeInventory(m.withNamespace(change))
+}
+
+// namespacePath returns the path of Grove's namespace with a final slash, or "" for the root namespace.
+func (m *migration) namespacePath() string { return strings.TrimPrefix(m.New.Namespace()+"/", "/") }
+
+func (m *migration) withNamespace(change inventoryChange) inventoryChange {
+	paths := inventoryChange{}
+	for name, source := range change {
+		paths[m.namespacePath()+name] = source
+	}
+	return paths
 }
 
 func (m *migration) readInventory() error {
-	data, err := m.read(m.New, inventoryPath, nil)
+	data, err := m.read(m.cluster, inventoryPath, nil)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", inventoryPath, err)
 	}
+	namesFrom := func(source string) (names []string) {
+		for _, path := range data.object("sources").texts(source) {
+			if name, ok := strings.CutPrefix(path, m.namespacePath()); ok {
+				names = append(names, name)
+			}
+		}
+		return names
+	}
 	m.inventory, m.earlierTexts = map[string]bool{}, map[string]bool{}
-	for _, name := range data.object("sources").texts(m.source + textSuffix) {
+	for _, name := range namesFrom(m.source + textSuffix) {
 		m.earlierTexts[name] = true
 	}
-	m.uncertain = data.object("sources").texts(m.source + creatingSuffix)
+	m.uncertain = namesFrom(m.source + creatingSuffix)
 	for _, source := range []string{m.source, m.source + uncopiedSuffix, m.source + creatingSuffix} {
-		for _, name := range data.object("sources").texts(source) {
+		for _, name := range namesFrom(source) {
 			m.inventory[name] = source == m.source
 		}
 	}
@@ -214,7 +233,7 @@ func (m *migration) inUnlistedMount(name string) bool {
 // UpdateInventory stores the names of the report's objects in Grove. A real run does that at its end.
 // A caller does it for a plan that is accepted, because the run may be killed, or have nothing to copy.
 func UpdateInventory(ctx context.Context, c Config, r *Report) error {
-	return (&migration{Config: c, ctx: ctx}).writeInventory(r.inventory)
+	return (&migration{Config: c, ctx: ctx, cluster: inNamespace(c.New, "")}).writeInventory(r.inventory)
 }
 
 // writeInventory returns no *objectError, so that a failure ends the run.
@@ -224,7 +243,7 @@ func (m *migration) writeInventory(change inventoryChange) error {
 		for _, name := range names {
 			batch[name] = change[name]
 		}
-		if _, err := m.call(m.New, http.MethodPost, inventoryPath, nil, object{"names": batch}); err != nil {
+		if _, err := m.call(m.cluster, http.MethodPost, inventoryPath, nil, object{"names": batch}); err != nil {
 			return fmt.Errorf("writing %s: %v", inventoryPath, err)
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -61,6 +63,9 @@ type migration struct {
 	ctx   context.Context
 	abort context.CancelCauseFunc
 
+	cluster      *client.Client // Grove's root namespace
+	isChild      bool           // the run of its parent has compared the servers
+	children     []string       // the paths of the old server's child namespaces
 	stage        *client.Client // the server for rehearsals
 	oldIsGrove   bool
 	oldIsOpenBao bool
@@ -95,26 +100,38 @@ var phases = [][]func(*migration) error{
 		(*migration).checkServers, (*migration).readCatalog, (*migration).listPolicies, (*migration).copyLoginMethods,
 		(*migration).compareSeals, (*migration).copyPolicies, (*migration).copyTokenRoles,
 		(*migration).copyIdentities, (*migration).copyLoginEntries, (*migration).copyKV,
-		(*migration).copyPasswordPolicies, (*migration).listRemainder,
+		(*migration).copyPasswordPolicies, (*migration).copyNamespaces, (*migration).listRemainder,
 	},
 	{(*migration).copyQuotas},
 }
 
-// Run copies all objects. The refusal of one object is a failure in the report. A server that cannot
-// be reached, or a list that cannot be read, ends the run with an error.
+// Run copies all objects, also those of the namespaces below. The refusal of one object is a failure
+// in the report. A server that cannot be reached, or a list that cannot be read, ends the run with an error.
 func Run(ctx context.Context, c Config) (*Report, error) {
-	ctx, abort := context.WithCancelCause(ctx)
-	defer abort(nil)
 	c.Old.KeepConnections(workers)
 	c.New.KeepConnections(workers)
+	return run(ctx, c, false)
+}
+
+func run(ctx context.Context, c Config, isChild bool) (_ *Report, err error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
 	found := newFindings()
 	passes := []*migration{newPass(ctx, abort, c, found)}
 	if !passes[0].DryRun {
-		c.Verify = true
-		passes = append(passes, newPass(ctx, abort, c, found))
+		verification := c
+		verification.Verify = true
+		passes = append(passes, newPass(ctx, abort, verification, found))
 	}
-	for _, steps := range phases {
+	var children map[string]*Report
+	for i, steps := range phases {
+		if i == len(phases)-1 { // before the quotas
+			if children, err = passes[0].copyChildren(ctx, c); err != nil {
+				return nil, err
+			}
+		}
 		for _, m := range passes {
+			m.isChild = isChild
 			for _, step := range steps {
 				if err := step(m); err != nil || ctx.Err() != nil {
 					return nil, cmp.Or(context.Cause(ctx), err)
@@ -123,16 +140,19 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 		}
 	}
 	r := passes[0].report()
-	if r.DryRun {
-		return r, nil
+	if !r.DryRun {
+		err = UpdateInventory(ctx, c, r)
 	}
-	return r, UpdateInventory(ctx, c, r)
+	for _, path := range slices.Sorted(maps.Keys(children)) {
+		r.include(path, children[path])
+	}
+	return r, err
 }
 
 func newPass(ctx context.Context, abort context.CancelCauseFunc, c Config, found *findings) *migration {
 	c.DryRun = c.DryRun || c.Verify
 	m := &migration{
-		Config: c, findings: found, ctx: ctx, abort: abort,
+		Config: c, findings: found, ctx: ctx, abort: abort, cluster: inNamespace(c.New, ""),
 		accessors: map[string]string{}, counts: map[Kind]*Count{}, outdated: map[string][]string{},
 		standIns: map[string]standIn{}, made: map[string]bool{}, ownText: func() string { return "" },
 		plugins: map[string]pluginMount{},
@@ -145,15 +165,18 @@ func newPass(ctx context.Context, abort context.CancelCauseFunc, c Config, found
 
 // checkServers verifies that the target is a Grove that allows a migration, and not the old server.
 func (m *migration) checkServers() error {
+	if m.isChild {
+		return m.startRehearsals()
+	}
 	const needed = "the target must be Grove 0.6.0 or later on all servers, with a token that has sudo"
-	status, err := m.call(m.New, "GET", "sys/grove/migration/adoption", nil, nil)
+	status, err := m.call(m.cluster, "GET", "sys/grove/migration/adoption", nil, nil)
 	if err != nil {
 		return fmt.Errorf("%s: %w", needed, err)
 	}
 	if object(status.Data()).integer("cluster_version") < fsm.MigrationVersion {
 		return errors.New(needed)
 	}
-	target, err := m.call(m.New, "GET", "sys/seal-status", nil, nil)
+	target, err := m.call(m.cluster, "GET", "sys/seal-status", nil, nil)
 	if err != nil {
 		return err
 	}
@@ -171,9 +194,12 @@ func (m *migration) checkServers() error {
 func (m *migration) startRehearsals() error {
 	const path = "sys/mounts/cubbyhole/tune"
 	old, oldErr := m.readOptional(m.Old, path)
-	present, err := m.readOptional(m.New, path)
+	present, err := m.readOptional(m.cluster, path)
 	if err := cmp.Or(oldErr, err); err != nil {
 		return err
+	}
+	if m.isChild {
+		old = nil
 	}
 	for _, key := range old.pick("default_lease_ttl", "max_lease_ttl").differences(present) {
 		m.differ(ServerTTL, key,

@@ -10,7 +10,7 @@ func (m *migration) copyPasswordPolicies() error {
 		return err
 	}
 	present, err := m.list(m.New, passwordPolicyFolder)
-	if err != nil {
+	if err != nil && (m.inRoot() || !isRefusal(err)) {
 		return err
 	}
 	m.noteNames(paths, present)

@@ -20,7 +20,7 @@ type pluginMount struct {
 
 // readCatalog learns Grove's plugins. Earlier releases have none.
 func (m *migration) readCatalog() error {
-	data, err := m.readOptional(m.New, "sys/plugins/catalog")
+	data, err := m.readOptional(m.cluster, "sys/plugins/catalog")
 	m.catalog = data.objects("detailed")
 	return err
 }

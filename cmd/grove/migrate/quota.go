@@ -12,6 +12,8 @@ const (
 	quotaConfig      = "sys/quotas/config"
 )
 
+const namespaceQuotaText = "Grove has no quotas inside a namespace. Set its limits with grove namespace limits."
+
 // quotaFields define a quota of either type. Grove derives inheritable from the path.
 var quotaFields = []string{
 	"path", "role", "rate", "interval", "block_interval", "group_by", "secondary_rate", "meta_key",
@@ -28,6 +30,12 @@ func (m *migration) copyQuotas() error {
 		listed, err := m.listOptional(folder)
 		if err != nil {
 			return err
+		}
+		if !m.inRoot() {
+			for _, path := range listed {
+				m.differ(Restriction, path, namespaceQuotaText)
+			}
+			continue
 		}
 		present, err := m.list(m.New, folder)
 		if err != nil {
@@ -90,6 +98,9 @@ func (m *migration) copyQuota(path string, mounts []string) (outcome, error) {
 	}
 	m.checkFields(path, old, quotaFields, quotaDescription)
 	scope := old.text("path")
+	if first, _, _ := strings.Cut(scope, "/"); slices.Contains(m.children, namespaceFolder+first) {
+		return 0, &objectError{kind: Restriction, text: namespaceQuotaText}
+	}
 	if scope != "" && !slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(scope, mount) }) {
 		m.note(path, "Grove lacks the mount of this quota. If you enable that mount in Grove, run the command again.")
 		return unchanged, nil

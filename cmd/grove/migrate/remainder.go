@@ -10,7 +10,6 @@ import (
 var remainders = map[string]string{
 	"identity/oidc/role/": "Signing keys cannot be read. Create the keys and roles of identity tokens, " +
 		"and give the verifiers Grove's issuer.",
-	"sys/namespaces/":           "Grove has no namespaces. Only the root namespace is copied.",
 	"identity/mfa/method/totp/": "The secrets of MFA methods cannot be read. Create the methods again.",
 }
 
@@ -72,7 +71,7 @@ func (m *migration) listRemainder() error {
 			m.differ(folder.kind, path, folder.text)
 		}
 	}
-	if m.oldIsGrove {
+	if m.oldIsGrove && !m.isChild {
 		m.note("sys/grove/",
 			"Grove's own objects, such as locks, budgets, gateways and switches, are not copied. A snapshot has them.")
 	}

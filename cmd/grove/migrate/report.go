@@ -23,12 +23,13 @@ const (
 	Engines       Kind = "transit, PKI and SSH mounts"
 	PluginEngines Kind = "secrets plugins"
 	EngineEntries Kind = "their settings, roles and keys"
+	Namespaces    Kind = "namespaces"
 	Quotas        Kind = "quotas"
 )
 
 var kinds = []Kind{
 	LoginMethods, Policies, TokenRoles, LoginEntries, Entities, Groups, KVMounts, Secrets, Engines, PluginEngines,
-	EngineEntries, Quotas,
+	EngineEntries, Namespaces, Quotas,
 }
 
 // DifferenceKind is the name by which an operator accepts differences.
@@ -178,12 +179,14 @@ func (f *findings) hasFailed(name string) bool {
 func (m *migration) report() *Report {
 	own, change := m.compareInventory()
 	r := &Report{
-		DryRun: m.DryRun, Updates: sortedSet(m.updates), OnlyInGrove: own, inventory: change,
+		DryRun: m.DryRun, Updates: sortedSet(m.updates), OnlyInGrove: own, inventory: m.withNamespace(change),
 		Manual: m.manual.sorted(), Advice: m.advice.sorted(), Unchecked: m.unchecked.sorted(),
 		Failures: m.failures.sorted(),
 	}
 	for _, kind := range kinds {
-		r.Counts = append(r.Counts, *m.counts[kind])
+		if kind != Namespaces || len(m.children) > 0 {
+			r.Counts = append(r.Counts, *m.counts[kind])
+		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(m.differences)) {
 		for _, f := range m.differences[kind].sorted() {

@@ -13,11 +13,14 @@ const sealText = "The old server has a seal and Grove has none, so Grove's data 
 // compareSeals reports a target that protects its disk less than the old server. Vault and OpenBao
 // always have a seal.
 func (m *migration) compareSeals() error {
+	if m.isChild {
+		return nil
+	}
 	old, oldErr := true, error(nil)
 	if m.oldIsGrove {
 		old, oldErr = m.hasSeal(m.Old)
 	}
-	present, err := m.hasSeal(m.New)
+	present, err := m.hasSeal(m.cluster)
 	if err := cmp.Or(oldErr, err); err != nil {
 		return err
 	}
