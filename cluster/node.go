@@ -31,6 +31,8 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/cluster/usagecount"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/phase"
+	"github.com/tokengrove/grove/internal/slowlog"
 )
 
 // Node is one member of a cluster. Create it with Open.
@@ -44,6 +46,7 @@ type Node struct {
 	health   *health.Monitor
 	pauses   health.PauseDetector
 	memory   *memory.Account
+	slowLog  atomic.Pointer[slowlog.Log] // nil until the API shares it
 
 	// Raft and leadership.
 	raft        *localraft.Handle
@@ -241,8 +244,9 @@ func (n *Node) Barrier(ctx context.Context) error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()
 	}
-	requested := time.Now()
+	requested, wait := time.Now(), phase.Begin(ctx, phase.ReadIndex)
 	index, err := n.reads.Get(ctx)
+	wait.End()
 	if err == nil {
 		n.replica.NoteCommitted(index)
 		err = n.waitIndexUnless(ctx, index, n.checkReplication)
@@ -273,6 +277,7 @@ func (n *Node) waitIndexUnless(ctx context.Context, index uint64, hopeless func(
 	if n.replica.Applied() >= index {
 		return nil
 	}
+	defer phase.Begin(ctx, phase.CatchUp).End()
 	for start := time.Now(); ; {
 		step, cancel := context.WithTimeout(ctx, logCheckInterval)
 		err := n.replica.WaitForIndex(step, index)
@@ -296,6 +301,10 @@ func (n *Node) waitIndexUnless(ctx context.Context, index uint64, hopeless func(
 // WaitForChange returns when the local machine has applied an entry after index, or ctx ends. Unlike
 // WaitIndex, it does not wake an idle node.
 func (n *Node) WaitForChange(ctx context.Context, index uint64) {
+	if n.replica.Applied() > index {
+		return
+	}
+	defer phase.Begin(ctx, phase.CatchUp).End()
 	_ = n.replica.WaitForIndex(ctx, index+1) // the only error is that of ctx
 }
 

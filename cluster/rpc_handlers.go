@@ -40,6 +40,9 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallGatherUses: n.uses.ServeGather,
 		rpc.CallRateCounts: n.rates.serveCounts,
 
+		rpc.CallProposeTimed: n.raft.RequireMember(n.forwarder.ServeTimedBatch),
+		rpc.CallSlowRequests: n.serveSlowRequests,
+
 		rpc.CallPlugin:         n.servePluginCalls(&n.plugins.mounts),
 		rpc.CallDatabasePlugin: n.servePluginCalls(&n.plugins.databases),
 		rpc.CallCompareClocks:  n.clocks.ServeWake,

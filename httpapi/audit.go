@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Errors for a record that no audit device accepted, before and after the request's effect.
@@ -75,7 +76,8 @@ func (t *auditTrail) recordRequest(err error) error {
 		rq.Node.SyncAudit(rq.State.AuditTable)
 		r := t.newRecord(err)
 		r.Type = "request"
-		t.requestRecord, t.recordedEvaluation, t.pending = r, rq.Auth.Evaluations, rq.Node.Audit.Submit(r)
+		t.requestRecord, t.recordedEvaluation = r, rq.Auth.Evaluations
+		t.pending = rq.Node.Audit.SubmitFor(phase.Of(rq.Ctx), r)
 	}
 	if t.changesNothing && err == nil && !t.failed {
 		return nil
@@ -151,7 +153,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 		known := *in
 		known.PolicyResults, known.Origin, r.Auth = r.Auth.PolicyResults, t.mask.origin(rq.Origins().CallerInRealTime()), &known
 	}
-	response := rq.Node.Audit.Submit(r)
+	response := rq.Node.Audit.SubmitFor(phase.Of(rq.Ctx), r)
 	if e := t.awaitRequestRecord(err); e != nil {
 		return nil, e
 	}

@@ -40,11 +40,12 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		defer rq.Pacer().EndTurn()
 		defer rq.Responder().Release()
 		check := gatewayapi.NewCheck(rq, gateways)
-		p.audit.check, p.begin = check, begin
+		p.audit.check = check
+		p.startTiming(begin)
 		rs, err := p.serveCheck(check)
 		rs, err = p.confirmServing(p.awaitLocalWrite(rs, err))
 		check.SetHeaders(w.Header(), err)
-		timer.Observe(p.respond(w, rs, err), time.Since(begin))
+		p.deliverAndObserve(w, rs, err, timer)
 	}
 }
 

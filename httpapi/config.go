@@ -22,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/clusterapi"
 	"github.com/tokengrove/grove/httpapi/quotaapi"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // The dependencies of the API are declared by the packages that use them.
@@ -92,7 +93,8 @@ type Operations struct {
 	Ceremonies   Ceremonies // nil keeps each attempt at its node
 	// SealNode makes the node refuse further requests and wait for unseal keys. It does not block.
 	SealNode func()
-	Peers    Peers // nil makes the node count requests by itself
+	Peers    Peers        // nil makes the node count requests by itself
+	Tracer   phase.Tracer // nil turns tracing off
 }
 
 // Config configures New. Only Store and Cluster are required.
@@ -112,6 +114,8 @@ type Config struct {
 	// LocalAnswers says that a listener has request.Listener.StaleReads. A write is then answered only when
 	// the local replica has it. Without that wait, a client of such a listener could miss its own write.
 	LocalAnswers bool
+	// SlowRequest is the time from which a request is logged and listed as slow. Default: 250 ms.
+	SlowRequest time.Duration
 }
 
 // Engines lists the auth methods and secrets engines that can be mounted.
@@ -177,6 +181,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Rand == nil {
 		c.Rand = rand.Reader
+	}
+	if c.SlowRequest <= 0 {
+		c.SlowRequest = defaultSlowRequest
 	}
 	if err := c.validateTTLs(); err != nil {
 		return err

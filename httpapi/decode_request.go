@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,13 +19,14 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // initContext starts the context of a request. It ignores the cancellation of r, so that an admitted
 // request always finishes: net/http also cancels when the client half-closes the connection, and
 // after http_read_timeout, which a restore may outlast.
 func initContext(rq *request.Context, node *request.Node, w http.ResponseWriter, r *http.Request) {
-	rq.Ctx, rq.Node, rq.Path = context.WithoutCancel(r.Context()), node, strings.TrimPrefix(r.URL.Path, "/v1/")
+	rq.Ctx, rq.Node, rq.Path = phase.NewTimeline(r.Context()), node, strings.TrimPrefix(r.URL.Path, "/v1/")
 	rq.Namespace = addressedNamespace(r)
 	rq.Input = request.Input{HTTP: r, Writer: w, Namespace: rq.Namespace, Path: rq.Path, Token: tokenFromHeader(r)}
 	if part, ok := w.(request.Part); ok {
@@ -116,6 +116,7 @@ func (p *pipeline) readBody(rt *request.Route) (err error) {
 		single = rt.SingleFields
 	}
 	p.guardBody(rt)
+	defer phase.Begin(rq.Ctx, phase.Client).End()
 	// The body may take long, so a read barrier before its end does not count for the request.
 	defer func() { rq.State.BarrierPassed = false }()
 	w, r, maxBytes := rq.Input.Writer, rq.Input.HTTP, request.ListenerOf(rq.Ctx).BodyLimit()

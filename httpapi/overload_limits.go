@@ -116,8 +116,7 @@ func newLimits(l Limits) limits {
 // is the only thing that a request holds before. It does not cover reading the body or writing the
 // response, so a slow client occupies none.
 func (p *pipeline) acquireSlot(slots *limit.Concurrency) error {
-	r := p.rq.Input.HTTP
-	err := slots.Acquire(r.Context(), r.RemoteAddr)
+	err := slots.Acquire(p.rq.ClientCtx(), p.rq.Input.HTTP.RemoteAddr)
 	if err == nil {
 		p.slot = slots
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/sysapi"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // maxAttempts limits how often a request is evaluated while the state that it depends on changes.
@@ -30,6 +31,7 @@ type pipeline struct {
 	route  *request.Route // nil if the path is not in the route table; a mount may serve it
 	audit  auditTrail
 	begin  time.Time
+	span   phase.RequestSpan // nil unless the request is traced
 
 	slot         *limit.Concurrency // nil while the request holds none
 	listSlot     func()             // releases the slot for a large list; nil without one

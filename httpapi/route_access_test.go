@@ -373,6 +373,7 @@ var accesses = []access{
 	{"POST sys/grove/memory", `{"budget":"auto"}`, 403, 403, 403},
 	{"GET sys/grove/diagnose", ``, 403, 403, 403},
 	{"GET sys/grove/stats", ``, 403, 403, 403},
+	{"GET sys/grove/slow-requests", ``, 403, 403, 403},
 	{"GET sys/grove/check", ``, 403, 403, 403},
 	{"POST sys/grove/check", ``, 403, 403, 403},
 	{"POST sys/grove/token-preview", `{}`, 403, 403, 200},

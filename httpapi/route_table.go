@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/namespaceapi"
 	"github.com/tokengrove/grove/httpapi/internal/pluginapi"
 	"github.com/tokengrove/grove/httpapi/internal/recoveryapi"
+	"github.com/tokengrove/grove/httpapi/internal/slowapi"
 	"github.com/tokengrove/grove/httpapi/internal/switchapi"
 	"github.com/tokengrove/grove/httpapi/internal/undoapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
@@ -53,6 +54,7 @@ func routeTable(
 		tokenapi.DelegationRoutes(),
 		switchapi.Routes(switchTable()),
 		diagnoseapi.Routes(cluster.Cluster),
+		slowapi.Routes(cluster.Cluster),
 		kvapi.Routes(),
 		quotaapi.Routes(),
 		pluginapi.Routes(),

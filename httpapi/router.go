@@ -22,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/hostingapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/internal/slowapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
@@ -32,6 +33,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/usageapi"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // router is the http.Handler of the API. It finds the route of a request and starts its pipeline.
@@ -52,6 +54,7 @@ type router struct {
 	mounted       http.Handler // serves the paths of mounts
 	rates         *quotaapi.Limiter
 	clusterAPI    *clusterapi.API
+	tracer        phase.Tracer // nil while tracing is off
 	checks        http.Handler // sys/grove/authorize and the paths below it
 }
 
@@ -97,6 +100,7 @@ func New(cfg Config) (http.Handler, error) {
 		},
 	}
 	ro.local.offered = cfg.LocalAnswers
+	node.SlowRequests, ro.tracer = slowapi.NewLog(cfg.Cluster, cfg.SlowRequest), cfg.Tracer
 	ro.rates = quotaapi.NewLimiter(state, cfg.Peers)
 	ro.clusterAPI, ro.health = cluster, cfg.Health
 	node.RateLimits = ro.rates
@@ -108,6 +112,7 @@ func New(cfg Config) (http.Handler, error) {
 		diagnosis.Collect(state, cfg.Cluster, yield)
 		migration.CollectMetrics(yield)
 		ro.rates.CollectMetrics(yield)
+		slowapi.CollectMetrics(node.SlowRequests, yield)
 		collectGateMetrics(node, yield)
 		yield(metric.Metric{ID: metric.LocalAnswers, Value: float64(ro.local.count.Load())})
 		quotaapi.CollectLeaseCountMetrics(state, yield)
@@ -254,7 +259,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
 		p := ro.newPipeline(w, r, rt)
-		p.begin = begin
+		p.startTiming(begin)
 		rq := p.rq
 		if recycles {
 			defer p.recycle()
@@ -267,17 +272,11 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		}
 		rs, err := p.serve()
 		rs, err = p.confirmServing(p.awaitLocalWrite(rs, err))
-		status := p.deliver(w, rs, err)
-
 		timer := routeTimer
 		if rt == nil && rq.Mount != nil && rq.Mount.Engine != nil {
 			timer = rq.Mount.Engine.Timer
 		}
-		if rq.Outcome.Waited || rs != nil && rs.Stream != nil {
-			timer.ObserveWait(status, time.Since(begin))
-		} else {
-			timer.Observe(status, time.Since(begin))
-		}
+		p.deliverAndObserve(w, rs, err, timer)
 	})
 }
 

@@ -32,7 +32,7 @@ func (p *pipeline) serveSubrequest(rt *request.Route, in request.Input) (*wire.R
 	inner := p.router.newPipeline(in.Writer, in.HTTP, cmp.Or(rt, p.router.static["/v1/"+in.Path].route))
 	rq := inner.rq
 	inner.begin, rq.State.BarrierPassed = p.begin, outer.State.BarrierPassed
-	rq.Input, rq.Op, rq.Path = in, acl.Update, in.Path
+	rq.Ctx, rq.Input, rq.Op, rq.Path = outer.Ctx, in, acl.Update, in.Path
 	defer inner.releaseSlot()
 	defer rq.Pacer().EndTurn()
 	defer rq.Responder().Release()

@@ -70,7 +70,10 @@ func (l *lostAttempts) add(term uint64, err error) int {
 func (f *Forwarder) trySendBatch(
 	ctx context.Context, t leadership.Target, batch []*proposal, numbered fsm.SessionID,
 ) ([]*proposal, fsm.SessionID, error) {
-	toLeader := func(ctx context.Context, g fsm.Group) ([]fsm.Result, error) { return f.submitToLeader(ctx, t, g) }
+	toLeader := func(ctx context.Context, g fsm.Group) ([]fsm.Result, error) {
+		rs, _, err := f.submitToLeader(ctx, t, g, nil)
+		return rs, err
+	}
 	if err := f.session.open(ctx, f.cfg.Raft.ID(), toLeader); err != nil {
 		return batch, numbered, err
 	}
@@ -78,47 +81,47 @@ func (f *Forwarder) trySendBatch(
 	if len(batch) == 0 {
 		return nil, numbered, nil
 	}
-	rs, err := toLeader(ctx, g)
+	rs, times, err := f.submitToLeader(ctx, t, g, tracesOf(batch))
 	if err != nil {
 		f.session.endAttempt(batch, rpc.NotApplied(err))
 		return batch, g.Session, err
 	}
-	if again := f.deliverResults(batch, rs, g.Session); len(again) > 0 {
+	if again := f.deliverResults(batch, rs, times, g.Session); len(again) > 0 {
 		return again, fsm.SessionID{}, nil
 	}
 	return nil, g.Session, nil
 }
 
-// submitToLeader submits a group to the leader t and returns its results.
-func (f *Forwarder) submitToLeader(ctx context.Context, t leadership.Target, g fsm.Group) ([]fsm.Result, error) {
+// submitToLeader submits a group to the leader t and returns its results. traces are the traceparents of its
+// traced commands.
+func (f *Forwarder) submitToLeader(
+	ctx context.Context, t leadership.Target, g fsm.Group, traces []string,
+) ([]fsm.Result, commitTimes, error) {
 	if t.Local {
-		return f.cfg.Proposer.submit(ctx, g)
+		return f.commit(ctx, g, traces)
 	}
-	size := 8 + groupOverhead
-	for _, it := range g.Items {
-		size += len(it.Body) + itemOverhead
-	}
-	arg := binary.BigEndian.AppendUint64(make([]byte, 0, size), t.Term)
-	out, err := f.cfg.RPC.Call(ctx, t.Server, rpc.CallPropose, fsm.AppendGroup(arg, g))
+	out, times, err := f.callLeader(ctx, t, g, traces)
 	if err != nil {
-		return nil, err
+		return nil, times, err
 	}
 	rs, err := fsm.DecodeResults(out)
 	if err == nil && len(rs) != len(g.Items) {
 		err = fmt.Errorf("%d results for %d commands", len(rs), len(g.Items))
 	}
-	return rs, err
+	return rs, times, err
 }
 
 // deliverResults completes the proposals that have a result, and returns those to resend under a
 // new session.
-func (f *Forwarder) deliverResults(batch []*proposal, rs []fsm.Result, session fsm.SessionID) []*proposal {
+func (f *Forwarder) deliverResults(
+	batch []*proposal, rs []fsm.Result, times commitTimes, session fsm.SessionID,
+) []*proposal {
 	f.answered.Add(int64(len(batch)))
 	var again []*proposal
 	for i, p := range batch {
 		switch {
 		case rs[i].Code != fsm.NoSession:
-			f.session.finish(p, proposalResult{result: rs[i]})
+			f.session.finish(p, proposalResult{result: rs[i], queued: p.queued, times: times})
 		case f.session.clearNumber(p):
 			again = append(again, p)
 		default:
@@ -163,34 +166,41 @@ func (f *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
 	return keep
 }
 
-// ServeBatch is the leader's handler for submitToLeader. arg is term u64 | group. It refuses a
-// batch for another term. It also refuses a command that this build cannot decode, because in the
-// log that command would stop every replica.
+var errMalformedBatch = rpc.RefusedError("malformed batch")
+
+// ServeBatch is the leader's handler for rpc.CallPropose, which the followers of earlier releases send.
 func (f *Forwarder) ServeBatch(ctx context.Context, arg []byte) ([]byte, error) {
-	if len(arg) < 8 {
-		return nil, rpc.RefusedError("malformed batch")
-	}
-	g, rest, err := fsm.DecodeGroup(arg[8:])
-	if err != nil || len(rest) != 0 {
-		return nil, rpc.RefusedError("malformed batch")
-	}
-	for _, it := range g.Items {
-		if _, err := fsm.DecodeCommand(it.Kind, it.Body); err != nil {
-			return nil, rpc.RefusedError(fmt.Sprintf("the leader cannot decode the command: %v", err))
-		}
-	}
-	term, err := f.cfg.Leader.WaitUntilReady(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if want := binary.BigEndian.Uint64(arg); want != term {
-		return nil, rpc.ErrNotLeader
-	}
-	rs, err := f.cfg.Proposer.submit(ctx, g)
+	rs, _, err := f.commitBatch(ctx, arg, nil)
 	if err != nil {
 		return nil, err
 	}
 	return fsm.AppendResults(nil, rs)
+}
+
+// commitBatch commits the batch of a follower. arg is term u64 | group. It refuses a batch for another
+// term. It also refuses a command that this build cannot decode, because in the log that command would
+// stop every replica.
+func (f *Forwarder) commitBatch(ctx context.Context, arg []byte, traces []string) ([]fsm.Result, commitTimes, error) {
+	if len(arg) < 8 {
+		return nil, commitTimes{}, errMalformedBatch
+	}
+	g, rest, err := fsm.DecodeGroup(arg[8:])
+	if err != nil || len(rest) != 0 {
+		return nil, commitTimes{}, errMalformedBatch
+	}
+	for _, it := range g.Items {
+		if _, err := fsm.DecodeCommand(it.Kind, it.Body); err != nil {
+			return nil, commitTimes{}, rpc.RefusedError(fmt.Sprintf("the leader cannot decode the command: %v", err))
+		}
+	}
+	term, err := f.cfg.Leader.WaitUntilReady(ctx)
+	if err != nil {
+		return nil, commitTimes{}, err
+	}
+	if want := binary.BigEndian.Uint64(arg); want != term {
+		return nil, commitTimes{}, rpc.ErrNotLeader
+	}
+	return f.commit(ctx, g, traces)
 }
 
 // TickFromReserve commits an empty entry even on full disks. It makes one attempt. The reserves of the logs are
@@ -204,7 +214,7 @@ func (f *Forwarder) TickFromReserve(ctx context.Context) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	rs, err := f.submitToLeader(ctx, t, fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}})
+	rs, _, err := f.submitToLeader(ctx, t, fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}}, nil)
 	if err != nil {
 		return fsm.Result{}, err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 const (
@@ -45,6 +46,9 @@ type proposal struct {
 	item  fsm.Item
 	start time.Time
 	done  chan proposalResult
+	trace string // the traceparent of a traced request, or ""
+
+	queued time.Duration // until its batch was complete; only the sender of the batch uses it
 
 	// The rest is guarded by the session's mutex.
 	inflight     bool // sent to a leader and not answered yet
@@ -56,6 +60,8 @@ type proposal struct {
 type proposalResult struct {
 	result fsm.Result
 	err    error
+	queued time.Duration
+	times  commitTimes
 }
 
 // ForwarderConfig holds the dependencies of a Forwarder. All fields are required.
@@ -83,6 +89,8 @@ type Forwarder struct {
 	slots       *batchSlots
 	idleSenders chan []*proposal // hands a batch to an idle sendBatches goroutine
 	session     *session
+	timedCalls  timedCalls
+	tracer      atomic.Pointer[phase.Tracer] // nil while tracing is off
 }
 
 // NewForwarder returns a Forwarder with a new session. It sends nothing until Run is called.
@@ -100,13 +108,18 @@ func NewForwarder(cfg ForwarderConfig) (*Forwarder, error) {
 // Propose sends c and waits for its outcome.
 func (f *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	p, err := newProposal(c, time.Now())
-	if err == nil {
-		err = f.enqueue(p)
-	}
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	return f.waitForResult(ctx, p)
+	timeline := phase.Of(ctx)
+	wait := timeline.Begin(phase.Forward)
+	p.trace = wait.TraceParent()
+	a := proposalResult{err: f.enqueue(p)}
+	if a.err == nil {
+		a = f.waitForResult(ctx, p)
+	}
+	a.account(timeline, wait, p.start)
+	return a.result, a.err
 }
 
 // ProposeAll sends the commands and waits for the outcome of each. It encodes all of them before it
@@ -117,16 +130,23 @@ func (f *Forwarder) ProposeAll(ctx context.Context, commands []fsm.Command) ([]f
 	for i, c := range commands {
 		proposals[i], errs[i] = newProposal(c, start)
 	}
+	timeline := phase.Of(ctx)
+	wait := timeline.Begin(phase.Forward)
+	trace := wait.TraceParent() // one command stands for all
 	for i, p := range proposals {
 		if errs[i] == nil {
+			p.trace, trace = trace, ""
 			errs[i] = f.enqueue(p)
 		}
 	}
+	var last proposalResult
 	for i, p := range proposals {
 		if errs[i] == nil {
-			results[i], errs[i] = f.waitForResult(ctx, p)
+			last = f.waitForResult(ctx, p)
+			results[i], errs[i] = last.result, last.err
 		}
 	}
+	last.account(timeline, wait, start)
 	return results, errs
 }
 
@@ -144,10 +164,10 @@ func newProposal(c fsm.Command, start time.Time) (*proposal, error) {
 // waitForResult waits for the outcome of p. It checks the leader timeout itself, because p can be
 // stuck in the queue behind batches with later deadlines. Timeouts count from the start of p, so those
 // of ProposeAll do not add up.
-func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result, error) {
+func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) proposalResult {
 	select {
 	case a := <-p.done: // needs no timer
-		return a.result, a.err
+		return a
 	default:
 	}
 	t := time.NewTimer(f.cfg.Raft.Scale(leadership.WaitTimeout+leadership.DefaultProbeTimeout) - time.Since(p.start))
@@ -155,7 +175,7 @@ func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) (fsm.Result,
 	for {
 		select {
 		case a := <-p.done:
-			return a.result, a.err
+			return a
 		case <-ctx.Done():
 			return f.abandon(p, "not completed within the request's deadline")
 		case <-f.cfg.Tasks.Done():
@@ -193,16 +213,16 @@ func (f *Forwarder) enqueue(p *proposal) error {
 
 // abandon stops waiting for p. The error is Unavailable if no leader can have accepted p, and
 // OutcomeUnknown otherwise.
-func (f *Forwarder) abandon(p *proposal, why string) (fsm.Result, error) {
+func (f *Forwarder) abandon(p *proposal, why string) proposalResult {
 	if uncertain := f.session.abandon(p); uncertain {
 		select {
 		case a := <-p.done: // the result has just arrived
-			return a.result, a.err
+			return a
 		default:
 		}
-		return fsm.Result{}, outcomeUnknown(why)
+		return proposalResult{err: outcomeUnknown(why)}
 	}
-	return fsm.Result{}, fsm.Errorf(fsm.Unavailable, "%s", why)
+	return proposalResult{err: fsm.Errorf(fsm.Unavailable, "%s", why)}
 }
 
 func outcomeUnknown(why string) error {
@@ -236,6 +256,9 @@ func (f *Forwarder) Run() {
 func (f *Forwarder) sendBatches(batch []*proposal) {
 	for {
 		started := time.Now()
+		for _, p := range batch {
+			p.queued = started.Sub(p.start)
+		}
 		f.sendBatch(batch, fsm.SessionID{})
 		f.slots.release(started)
 		select {

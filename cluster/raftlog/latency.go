@@ -30,6 +30,9 @@ func (s *Store) Latency(now time.Time) Latency {
 	return l
 }
 
+// WriteTime returns for how long the log has been busy with writes since it was opened.
+func (s *Store) WriteTime(now time.Time) time.Duration { return s.writer.busy.total(now) }
+
 // WatchWrite runs a small write to another file on the same disk, and counts it in Latency.Pending. Raft
 // appends nothing while it stores a snapshot, so a slow disk would go unnoticed.
 func (s *Store) WatchWrite(write func() error) error {
@@ -73,7 +76,8 @@ func (a *appendTimes) latency(now time.Time) Latency {
 // stopwatch measures an operation in progress.
 type stopwatch struct {
 	mu    sync.Mutex
-	since time.Time // zero while it is stopped
+	since time.Time     // zero while it is stopped
+	past  time.Duration // of the finished operations
 }
 
 // start has no effect on a running stopwatch.
@@ -88,7 +92,20 @@ func (w *stopwatch) start() {
 func (w *stopwatch) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if !w.since.IsZero() {
+		w.past += time.Since(w.since)
+	}
 	w.since = time.Time{}
+}
+
+// total is elapsed together with the time of the finished operations.
+func (w *stopwatch) total(now time.Time) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.since.IsZero() {
+		return w.past
+	}
+	return w.past + now.Sub(w.since)
 }
 
 func (w *stopwatch) elapsed(now time.Time) time.Duration {

@@ -19,9 +19,11 @@ import (
 // Call calls a member. After an error the outcome is unknown, unless NotApplied reports true.
 func (c *Transport) Call(ctx context.Context, to raft.Server, kind byte, arg []byte) ([]byte, error) {
 	send := c.callOnStream
-	if len(arg) <= maxMuxPayload &&
-		(kind == CallPropose || kind == CallReadIndex || kind == CallTerm || kind == CallInfo) {
-		send = c.callOnMux
+	switch kind {
+	case CallProposeTimed, CallPropose, CallReadIndex, CallTerm, CallInfo:
+		if len(arg) <= maxMuxPayload {
+			send = c.callOnMux
+		}
 	}
 	r, err := send(ctx, to, kind, arg)
 	if err != nil {

@@ -58,6 +58,9 @@ const (
 	CallPlugin         byte = 71
 	CallDatabasePlugin byte = 72
 
+	CallProposeTimed byte = 80
+	CallSlowRequests byte = 81
+
 	CallRotateSealKey   byte = 40
 	CallStoreSealKey    byte = 41
 	CallFetchSealKey    byte = 42
@@ -115,6 +118,9 @@ type RefusedError string
 
 // Error implements error.
 func (r RefusedError) Error() string { return string(r) }
+
+// UnknownCall returns the refusal of a node whose release lacks a kind of call. Its text is part of the wire format.
+func UnknownCall(kind byte) RefusedError { return RefusedError(fmt.Sprintf("unknown call %d", kind)) }
 
 // NotSentError means that the call never left this node.
 type NotSentError struct{ Err error }

@@ -3,7 +3,6 @@ package rpc
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -114,7 +113,7 @@ func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream, releaseSl
 func (c *Transport) handleCall(ctx context.Context, kind byte, arg []byte) (status byte, out []byte) {
 	h := c.handlers.Calls[kind]
 	if h == nil {
-		return statusRefused, fmt.Appendf(nil, "unknown call %d", kind)
+		return statusRefused, []byte(UnknownCall(kind))
 	}
 	ctx, cancel := context.WithTimeout(ctx, TimeoutOf(kind))
 	defer cancel()

@@ -233,7 +233,7 @@ func (b *Broker) probe(d table.Device, request string, p *Permissions) (failed *
 	if err != nil {
 		return nil, err
 	}
-	test := b.submit(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, testRecord(request))
+	test := b.submit(&deviceSet{table: &table.Table{}, devices: []*device{probe}}, testRecord(request), nil)
 	if err := test.await(); err != nil {
 		var e *deviceError
 		errors.As(err, &e)

@@ -4,23 +4,31 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Pending is a record that the devices are writing. The zero value stands for none.
 type Pending struct {
-	broker *Broker
-	set    *deviceSet
-	record *Record
-	lines  []line // one for each device of set; nil once err is known
-	err    error
+	broker   *Broker
+	set      *deviceSet
+	record   *Record
+	lines    []line // one for each device of set; nil once err is known
+	err      error
+	timeline *phase.Timeline // of the request that waits; may be nil
 }
 
 // Submit queues r at all devices, behind the records that the caller has submitted before. r must not change until
 // Wait returns.
-func (b *Broker) Submit(r *Record) Pending { return b.submit(b.current.Load(), r) }
+func (b *Broker) Submit(r *Record) Pending { return b.SubmitFor(nil, r) }
 
-func (b *Broker) submit(s *deviceSet, r *Record) Pending {
-	p := Pending{broker: b, set: s, record: r}
+// SubmitFor is Submit for a request, whose timeline gets the waits for the devices.
+func (b *Broker) SubmitFor(timeline *phase.Timeline, r *Record) Pending {
+	return b.submit(b.current.Load(), r, timeline)
+}
+
+func (b *Broker) submit(s *deviceSet, r *Record, timeline *phase.Timeline) Pending {
+	p := Pending{broker: b, set: s, record: r, timeline: timeline}
 	if len(s.devices) == 0 {
 		if p.err = errors.Join(s.broken...); p.err == nil && b.HasDeclared() {
 			p.err = errDeclaredDisabled
@@ -53,7 +61,7 @@ func (b *Broker) submit(s *deviceSet, r *Record) Pending {
 func (p *Pending) Wait() error {
 	err := p.await()
 	for err != nil && errors.Is(err, errClosed) && p.broker.current.Load() != p.set {
-		*p = p.broker.Submit(p.record)
+		*p = p.broker.SubmitFor(p.timeline, p.record)
 		err = p.await()
 	}
 	*p = Pending{}
@@ -67,7 +75,9 @@ func (p *Pending) await() error {
 	}
 	var all error
 	for i, d := range p.set.devices {
-		if err := d.writer.await(lines[i], !lines[i].waitsForRoom); err != nil {
+		wait := p.timeline.Begin(phase.Audit).For(d.Path)
+		err := d.writer.await(lines[i], !lines[i].waitsForRoom)
+		if wait.End(); err != nil {
 			d.failures.Add(1)
 			all = errors.Join(all, &deviceError{d.Path, err})
 		} else {

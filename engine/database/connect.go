@@ -55,12 +55,12 @@ func (db *database) do(ctx context.Context, f func(Database) error) error {
 	if err != nil {
 		return err
 	}
-	return db.withPassword(password, "", f)
+	return db.withPassword(ctx, password, "", f)
 }
 
 // withPassword calls f with a pool that uses password. purpose selects a separate pool. All calls
 // to a stored connection go through this method.
-func (db *database) withPassword(password, purpose string, f func(Database) error) error {
+func (db *database) withPassword(ctx context.Context, password, purpose string, f func(Database) error) error {
 	c, err := db.connection(db.outside, db.plugin, password)
 	if err != nil {
 		return err
@@ -71,20 +71,20 @@ func (db *database) withPassword(password, purpose string, f func(Database) erro
 	if db.worker {
 		return use(db.key + purpose + "/worker")
 	}
-	return db.d.waitLimits.use(db.key, db.name, func() error { return use(db.key + purpose) })
+	return db.d.waitLimits.use(ctx, db.key, db.name, func() error { return use(db.key + purpose) })
 }
 
 // currentPassword returns the account's password. During an unfinished root rotation, it tries a
 // login to choose between the old and the new one. After a restore, it chooses among the candidates.
 func (db *database) currentPassword(ctx context.Context) (string, error) {
 	if len(db.Candidates) > 0 {
-		err := db.withinWaitLimit(func() error { return db.chooseCandidate(ctx, db.outside, db.plugin) })
+		err := db.withinWaitLimit(ctx, func() error { return db.chooseCandidate(ctx, db.outside, db.plugin) })
 		return db.Password, err
 	}
 	if db.Next == "" {
 		return db.Password, nil
 	}
-	err := db.withPassword(db.Next, "/next", func(x Database) error { return x.Ping(ctx) })
+	err := db.withPassword(ctx, db.Next, "/next", func(x Database) error { return x.Ping(ctx) })
 	switch {
 	case err == nil:
 		return db.Next, nil
@@ -104,13 +104,13 @@ func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	}
 	a := *db.account
 	a.Password = password
-	return password, db.withinWaitLimit(func() error { return a.verify(ctx, db.outside, db.plugin, true) })
+	return password, db.withinWaitLimit(ctx, func() error { return a.verify(ctx, db.outside, db.plugin, true) })
 }
 
 // withinWaitLimit runs a login that uses no pool.
-func (db *database) withinWaitLimit(login func() error) error {
+func (db *database) withinWaitLimit(ctx context.Context, login func() error) error {
 	if db.worker {
 		return login()
 	}
-	return db.d.waitLimits.use(db.key, db.name, login)
+	return db.d.waitLimits.use(ctx, db.key, db.name, login)
 }

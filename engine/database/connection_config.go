@@ -173,7 +173,7 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	}
 	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.
-	if err := d.waitLimits.use(rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
+	if err := d.waitLimits.use(ctx, rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
 		return nil, err
 	}
 	rs := &engine.Response{Warnings: warnings, UsedAllFields: c.External}

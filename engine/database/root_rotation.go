@@ -77,7 +77,7 @@ func (d *backend) applyRootPassword(name string) engine.Handler {
 		if db.Next == "" {
 			return nil, nil // already resolved concurrently
 		}
-		err = db.withPassword(db.Password, "", func(x Database) error {
+		err = db.withPassword(ctx, db.Password, "", func(x Database) error {
 			return x.SetPassword(ctx, db.Username, db.Next, db.config.Rotation)
 		})
 		if isInvalid(err) && CheckRotation(DecodeStatements(db.config.Rotation, nil)) != nil {

@@ -1,10 +1,12 @@
 package database
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // maxWaiting is the maximum number of concurrent requests to one database. It exceeds
@@ -22,11 +24,12 @@ type waitLimits struct {
 
 // use calls f unless key already has maxWaiting active calls. name is the connection's name for the
 // error message.
-func (l *waitLimits) use(key, name string, f func() error) error {
+func (l *waitLimits) use(ctx context.Context, key, name string, f func() error) error {
 	if err := l.acquire(key, name); err != nil {
 		return err
 	}
 	defer l.release(key)
+	defer phase.Begin(ctx, phase.Outside).End()
 	return f()
 }
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Cache timing.
@@ -106,6 +107,7 @@ func (f *cachedFetch[T]) refresh(ctx context.Context) (T, time.Time, error) {
 			return f.value, f.fetchedAt, err
 		}
 		f.mu.Unlock()
+		defer phase.Begin(ctx, phase.Outside).End()
 		var ctxErr error
 		select {
 		case <-running:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 const (
@@ -150,6 +151,7 @@ func (s *server) withSession(ctx context.Context, d *directory, servers int, f f
 			fmt.Sprintf("is slow, and %d logins are already waiting: try again later", maxConcurrent), true,
 		}
 	}
+	defer phase.Begin(ctx, phase.Outside).End()
 	end, _ := ctx.Deadline()
 	share := time.Until(end) / time.Duration(servers)
 	if d.Server.RequestTimeout > 0 {

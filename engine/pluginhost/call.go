@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Purpose tells what a Call asks of the owner.
@@ -84,6 +85,7 @@ const (
 // Call takes a call to the owner of its mount, and waits for one if there is none. The error is an
 // *engine.Unanswered if the plugin may have acted. Otherwise it has the code fsm.Unavailable.
 func (h *Host) Call(ctx context.Context, c *Call) (*Answer, error) {
+	defer phase.Begin(ctx, phase.Outside).End()
 	s := h.supervisorOf(c.Mount)
 	p, r := h.deliver(ctx, s, c)
 	if r.Failure == "" {

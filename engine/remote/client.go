@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/internal/pemfile"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Bounds holds the limits and the trust settings of an HTTP client.
@@ -79,6 +80,7 @@ type limitedTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	defer phase.Begin(r.Context(), phase.Outside).End()
 	rs, err := b.Transport.RoundTrip(r)
 	if err != nil {
 		return nil, err

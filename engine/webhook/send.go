@@ -17,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // maxClients limits the cache of HTTP clients, which is cleared when it is full.
@@ -74,6 +75,7 @@ func (h *backend) send(ctx context.Context, outside *remote.Outside, c *config, 
 	call.Header.Set("X-Grove-Id", m.id)
 	call.Header.Set("X-Grove-Timestamp", timestamp)
 	call.Header.Set("X-Grove-Signature", Sign(m.secret, timestamp, body))
+	defer phase.Begin(ctx, phase.Outside).End()
 	rs, err := h.client(clientKey{outside, c.CA, to.public}).Do(call)
 	if err != nil {
 		return withoutURL(err)

@@ -67,6 +67,7 @@ func recordProfile(rq *request.Context, start func() error, stop func()) error {
 		return errProfileRunning
 	}
 	defer stop()
+	rq.Outcome.Waited = true
 	select {
 	case <-time.After(d):
 	case <-rq.Input.HTTP.Context().Done():

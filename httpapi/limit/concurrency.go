@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Concurrency limits the number of requests in progress. Excess requests wait in one FIFO queue per
@@ -76,6 +77,7 @@ func (a *Concurrency) acquire(ctx context.Context, identify func() queueID) erro
 	if t == nil {
 		return ErrOverloaded
 	}
+	defer phase.Begin(ctx, phase.Queue).End()
 	timer := time.NewTimer(a.wait)
 	defer timer.Stop()
 	select {

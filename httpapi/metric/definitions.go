@@ -110,6 +110,8 @@ const (
 	LimitRefusals
 	AncestorsEnforced
 	SwitchEnforced
+	RequestPhase
+	SlowRequests
 	numberOfIDs
 )
 
@@ -143,6 +145,17 @@ const (
 )
 
 var definitions = [numberOfIDs]Definition{
+	RequestPhase: {
+		Name: "grove_http_request_phase_seconds", Type: Histogram, Labels: []string{"phase"},
+		Help: "How long requests spent in each phase, if that was a millisecond or more.",
+		Details: "The rate of the sum is the average number of requests in a [phase](../slow-requests.md#phases). " +
+			"Streams and requests that wait for a change do not count.",
+	},
+	SlowRequests: {
+		Name: "grove_slow_requests_total", Type: Counter, Labels: []string{"phase"},
+		Help:    "Requests that took 250 ms or more, by their longest phase.",
+		Details: "[`grove operator slow-requests`](../slow-requests.md) lists them.",
+	},
 	RequestDuration: {
 		Name: "grove_http_request_duration_seconds", Type: Histogram, Labels: []string{"route", "code"},
 		Help: "How long requests took, by route and status.",

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/tokengrove/grove/httpapi/history"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Metric is the value of a gauge or counter, which is read at each scrape.
@@ -34,6 +35,7 @@ type Registry struct {
 
 	prometheus *prometheus.Registry
 	requests   *prometheus.HistogramVec
+	phases     [phase.Count]prometheus.Observer
 }
 
 // New makes a Registry. Each scrape calls read, which yields the metrics of the node.
@@ -43,9 +45,31 @@ func New(read func(yield func(Metric))) *Registry {
 		Name: requests.Name, Help: requests.Help,
 		Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10},
 	}, requests.Labels)}
-	r.prometheus.MustRegister(r.requests, collector(read), collectors.NewGoCollector(),
+	r.prometheus.MustRegister(r.requests, r.newPhases(), collector(read), collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
+}
+
+// newPhases returns the histogram of the phases. Its series exist from the start, so the first slow request
+// already has a rate.
+func (r *Registry) newPhases() prometheus.Collector {
+	d := &definitions[RequestPhase]
+	all := prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: d.Name, Help: d.Help, Buckets: []float64{.0025, .01, .025, .1, .25, 1, 2.5, 10},
+	}, d.Labels)
+	for kind := range r.phases {
+		r.phases[kind] = all.WithLabelValues(phase.Kind(kind).String())
+	}
+	return all
+}
+
+// ObservePhases records the phases of an answered request. It omits the short ones, which most requests have.
+func (r *Registry) ObservePhases(spent [phase.Count]time.Duration) {
+	for kind, took := range spent {
+		if took >= phase.Resolution {
+			r.phases[kind].Observe(took.Seconds())
+		}
+	}
 }
 
 // NewWithoutRuntime makes a Registry with only the metrics that read yields, and no RouteTimer.

@@ -49,6 +49,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/idempotency"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Context is the state of one request. It is not safe for concurrent use.
@@ -188,7 +189,7 @@ type Outcome struct {
 	RateCounted     bool // a rate limit quota has admitted the request
 	Free            bool // the operation costs neither a use nor a unit of a budget
 	OverTokenBudget bool // a token budget has refused the request
-	// Waited is set if the client has asked the request to wait for a change.
+	// Waited is set if the client has asked the request to wait, such as for a change. Its time is no latency.
 	Waited bool
 	// AfterResponse, if set, runs once the response has left the process. delivered is false if an
 	// error was sent instead, or if the client was gone.
@@ -217,6 +218,14 @@ func (rq *Context) ID() string {
 	return o.requestID
 }
 
+// ClientCtx is Ctx for a wait that ends when the client leaves.
+func (rq *Context) ClientCtx() context.Context {
+	if timeline := phase.Of(rq.Ctx); timeline != nil {
+		return timeline.ClientContext()
+	}
+	return rq.Input.HTTP.Context()
+}
+
 // HasToken reports whether the request has a live token.
 func (rq *Context) HasToken() bool { return !rq.Caller.Hash.IsZero() }
 
@@ -242,7 +251,9 @@ func (rq *Context) ReadClock(v fsm.ScopeView) {
 func (rq *Context) Barrier() error {
 	rq.State.BarrierPassed, rq.State.Staleness, rq.State.Local = true, -1, false
 	if rq.Input.Part != nil {
-		if passed, err := rq.Input.Part.SharedBarrier(); passed {
+		wait := phase.Begin(rq.Ctx, phase.ReadIndex)
+		passed, err := rq.Input.Part.SharedBarrier()
+		if wait.End(); passed {
 			return apierror.AsUnavailable(err)
 		}
 	}

@@ -143,7 +143,7 @@ func (p Pacer) takeTurn(rests bool) error {
 		p.work = &costlyWork{share: p.Share(), endTurn: func() {}, deadline: time.Now().Add(maxPacedWork)}
 	}
 	w, r := p.work, p.rq.Input.HTTP
-	end, err := p.rq.Node.Engines.Scheduler.TakeTurn(r.Context(), r.RemoteAddr, w.share, rests)
+	end, err := p.rq.Node.Engines.Scheduler.TakeTurn(p.rq.ClientCtx(), r.RemoteAddr, w.share, rests)
 	if err == nil {
 		w.turnBegan, w.endTurn = time.Now(), end
 	}

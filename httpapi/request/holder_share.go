@@ -18,7 +18,7 @@ func (p Pacer) Share() limit.Share {
 
 // AcquireSlot waits for one of slots in the share of the caller, for as long as the client does.
 func (p Pacer) AcquireSlot(slots *limit.SharedSlots) (release func(), err error) {
-	return slots.Acquire(p.rq.Input.HTTP.Context(), p.rq.Input.HTTP.RemoteAddr, p.Share())
+	return slots.Acquire(p.rq.ClientCtx(), p.rq.Input.HTTP.RemoteAddr, p.Share())
 }
 
 // AwaitCPU waits until the node's scheduler admits a piece of the request's work, for as long as the client

@@ -46,7 +46,7 @@ func (l *largeCaller) view(rq *Context, lookUp func(fsm.ScopeView)) error {
 		return part.RefuseToWait()
 	}
 	r := rq.Input.HTTP
-	release, err := rq.Node.LargeLookups.Acquire(r.Context(), r.RemoteAddr, limit.Share{Tree: [16]byte(l.tree[:16])})
+	release, err := rq.Node.LargeLookups.Acquire(rq.ClientCtx(), r.RemoteAddr, limit.Share{Tree: [16]byte(l.tree[:16])})
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Paths of mounts that always exist.
@@ -52,6 +53,9 @@ type Mount struct {
 	PluginPaths *fsm.PluginPaths
 	LockedOut   bool // the engine was told that a user is locked out
 }
+
+// CallsMount names the mount whose outside system the request may wait for next.
+func (rq *Context) CallsMount(path string) { phase.Of(rq.Ctx).SetMount(rq.Namespace.Path + path) }
 
 // Engines holds the mountable engine types by name, and the resources that they share.
 type Engines struct {

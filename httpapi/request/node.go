@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
+	"github.com/tokengrove/grove/internal/slowlog"
 )
 
 // Keys encrypts data with the cluster's keyring. Errors that a client may see are *fsm.Error.
@@ -68,6 +69,7 @@ type Node struct {
 	LargeLookups       *limit.SharedSlots // see NewLargeLookups
 	LintRoutes         func() []acl.Route // the routes outside of mounts
 	KeyCounts          KeyCounts
+	SlowRequests       *slowlog.Log
 	// MaskTokens replaces the tokens in a text that is stored in clear.
 	MaskTokens func(rq *Context, text string) string
 	// CheckOwnJWT reports whether this cluster has signed the JWT of a login. It then also returns a refusal

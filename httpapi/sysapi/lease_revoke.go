@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // revokeLease revokes a secret's lease, or a token with its descendants. An unknown lease is not an
@@ -149,6 +150,8 @@ func awaitRevoked(rq *request.Context, name, prefix string) error {
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, syncRevokeTimeout)
 	defer cancel()
+	rq.CallsMount(rq.Scope().MountOf(prefix).Path)
+	defer phase.Begin(rq.Ctx, phase.Outside).End()
 	tick := time.NewTicker(syncRevokePollInterval)
 	defer tick.Stop()
 	for progress := (unrevoked{prefix: prefix}); ; {

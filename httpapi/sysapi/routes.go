@@ -36,7 +36,7 @@ func Routes(slots *limit.Concurrency, tokenRoles *engine.Schema) []request.Route
 // wait for a read barrier take a slot themselves.
 func withSlot(slots *limit.Concurrency, h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
-		if err := slots.Acquire(rq.Input.HTTP.Context(), rq.Input.HTTP.RemoteAddr); err != nil {
+		if err := slots.Acquire(rq.ClientCtx(), rq.Input.HTTP.RemoteAddr); err != nil {
 			return nil, err
 		}
 		defer slots.Release()

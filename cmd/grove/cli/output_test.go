@@ -87,10 +87,19 @@ ttl                 1h1m1s
 		"policy as JSON":          {args: "policy read p -format=json", body: `{"data":{"policy":"x"}}`, out: "{\n  \"policy\": \"x\"\n}\n"},
 		"capabilities":            {args: "token capabilities p", body: `{"data":{"capabilities":["update","read"]}}`, out: "read, update\n"},
 		"peers, maybe old":        {args: "operator raft list-peers", body: `{"data":{"config":{"servers":[]}},"warnings":["x"]}`, out: "Node    Address    State    Voter\n----    -------    -----    -----\n", errOut: "WARNING! The following warnings were returned from the server:\n\n  * x\n\n"},
-		"written":                 {args: "write a k=v", status: 204, out: "Success! Data written to: a\n"},
-		"deleted":                 {args: "delete a", status: 204, out: "Success! Data deleted (if it existed) at: a\n"},
-		"revoked":                 {args: "token revoke x", status: 204, out: "Success! Revoked token (if it existed)\n"},
-		"joined":                  {args: "operator raft join http://x", body: `{"joined":true}`, out: "Key       Value\n---       -----\nJoined    true\n"},
+		"slow requests": {args: "operator slow-requests", body: `{"data":{"total":2,"requests":[{"request_id":"r","time":"2026-01-02T03:04:05Z","node_id":"n1","method":"GET","route":"db/creds/{name}","status":200,"duration_ms":4812,` +
+			`"phases":[{"phase":"outside","duration_ms":4800,"subject":"db/"},{"phase":"commit","duration_ms":12}]}],"nodes":[{"node_id":"n1","disk_ms":1.25},{"node_id":"n2","disk_ms":2,"round_trip_ms":70},{"node_id":"n3","error":"no answer"}]}}`,
+			out: "Time                  Node  ID  Request              Status  Took    Phases\n" +
+				"2026-01-02T03:04:05Z  n1    r   GET db/creds/{name}  200     4.812s  outside 4.8s (db/), commit 12ms\n" +
+				"These are 1 of 2; -since, -until and -limit show others.\n\n" +
+				"The first request spent most time in outside 4.8s (db/): waiting for the database, directory or other system of a mount.\n\n" +
+				"Node  Disk Write  Round Trip\nn1    1.2ms       (this node)\nn2    2.0ms       70.0ms\nn3    unknown     unknown\n" +
+				"The requests of n3 are missing: no answer.\n"},
+		"no slow requests": {args: "operator slow-requests", body: `{"data":{"total":0,"threshold_ms":250}}`, out: "No request has taken 250ms or more in this time.\n"},
+		"written":          {args: "write a k=v", status: 204, out: "Success! Data written to: a\n"},
+		"deleted":          {args: "delete a", status: 204, out: "Success! Data deleted (if it existed) at: a\n"},
+		"revoked":          {args: "token revoke x", status: 204, out: "Success! Revoked token (if it existed)\n"},
+		"joined":           {args: "operator raft join http://x", body: `{"joined":true}`, out: "Key       Value\n---       -----\nJoined    true\n"},
 		"initialized": {args: "operator init", body: `{"keys":[],"keys_base64":[],"root_token":"hvs.r"}`, out: "Initial Root Token: hvs.r\n\n" +
 			"The cluster is initialized. Keep the root token in a safe place: it is shown only this once.\n"},
 		"initialized, field": {args: "operator init -field=root_token", body: `{"root_token":"hvs.r"}`, out: "hvs.r"},

@@ -226,6 +226,7 @@ func newOperatorGroup(env *process.Env) *cobra.Command {
 		newOperatorRotateSealKey(env),
 		newOperatorCheck(env),
 		newOperatorDiagnose(env),
+		newOperatorSlowRequests(env),
 		newOperatorMemory(env),
 		newOperatorSwitch(env),
 		newOperatorDelegation(env),

@@ -148,6 +148,22 @@ routes:
       history: (activity; optional) The activity that the parameter asks for.
       quorum: (quorum; optional) The members that do not answer, while this node has no leader.
 
+  - route: GET sys/grove/slow-requests
+    summary: Lists [slow requests](../slow-requests.md) of the last 24 hours, each with the phases in which
+      its time went.
+    parameters:
+      all_nodes: With `true`, the node asks all members, and waits up to five seconds for them. Otherwise it lists
+        only its own requests.
+      since: Omits requests that were answered before this time (RFC 3339) or age, such as `15m`.
+      until: Omits requests that were answered at or after this time or age.
+      order: (default latest) With `slowest`, the list starts with the slowest request.
+      limit: (default 100) The largest number of requests to list, at most 1000.
+    data:
+      requests: (list of slow_request) The requests.
+      total: (integer) The number of kept requests that match, before the limit.
+      threshold_ms: (integer) The milliseconds from which a request is slow.
+      nodes: (list of slow_request_node; optional) The members, with `all_nodes`.
+
   - route: GET sys/internal/counters/tokens
     summary: Counts the live service tokens.
     data:
@@ -182,6 +198,35 @@ objects:
       consequence: (string) The harm that it can do.
       advice: (string) The remedy.
       commands: (list of string) The commands of the remedy. Replace their words in capitals.
+
+  - name: slow_request
+    summary: A request that took long. It has no text that the client has chosen, except for a trace ID.
+    fields:
+      request_id: (string) The ID that its response and its audit records have.
+      time: (time) The time of its answer.
+      node_id: (string) The node that received it.
+      method: (string) Its HTTP method.
+      route: (string) Its path, with the names of variables in the place of their values.
+      namespace: (string; optional) The path of its namespace, unless that is the root namespace.
+      status: (integer) The status of its response.
+      duration_ms: (integer) The milliseconds that it took.
+      phases: (list of request_phase) Its phases of a millisecond or more, the longest first.
+      trace_id: (string; optional) The ID of its trace, if it was traced.
+
+  - name: request_phase
+    summary: The time that a request spent in one [phase](../slow-requests.md#phases).
+    fields:
+      phase: (string) The name of the phase.
+      duration_ms: (integer) The milliseconds in it.
+      subject: (string; optional) The mount, audit device or leader that the request waited for.
+
+  - name: slow_request_node
+    summary: The figures of a member that tell a slow disk from a slow link.
+    fields:
+      node_id: (string) The ID of the node.
+      disk_ms: (number) The milliseconds that a write to its log takes now.
+      round_trip_ms: (number) The milliseconds in which it answers the node that was asked, and 0 for that node.
+      error: (string; optional) The reason why its requests and figures are missing.
 
   - name: diagnosis_member
     summary: The place of a member in its cluster.

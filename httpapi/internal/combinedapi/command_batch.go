@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // maxGathering is how long commands wait for the other parts. A part may be waiting for a slow audit
@@ -46,6 +47,8 @@ func (b *commandBatch) propose(ctx context.Context, c fsm.Command) (fsm.Result, 
 	}
 	if i == 0 {
 		b.send(ctx, batches)
+	} else {
+		defer phase.Begin(ctx, phase.Commit).End() // only the sender learns how the time divides
 	}
 	b.answered.Wait()
 	if b.results == nil { // send has panicked

@@ -28,7 +28,7 @@ const Timeout = 20 * time.Second
 // was taken when the route was found.
 func Request(rq *request.Context) *engine.Request {
 	s := rq.Mount
-	if s.Request == nil {
+	if rq.CallsMount(s.Entry.Path); s.Request == nil {
 		mt, h := &s.Entry, callbacks{rq}
 		def, most := request.EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
 		s.Request = &engine.Request{

@@ -19,7 +19,8 @@ func AwaitPluginTurn(rq *request.Context, mt *mount.Mount, lane request.PluginLa
 	if e.PluginHost == nil {
 		return nil, engine.Unreachable("the mount %s is unavailable: this server hosts no plugins", mt.Path)
 	}
-	return e.PluginQueues.Await(r.Context(), mt.UUID, lane, r.RemoteAddr)
+	rq.CallsMount(mt.Path)
+	return e.PluginQueues.Await(rq.ClientCtx(), mt.UUID, lane, r.RemoteAddr)
 }
 
 // PluginError returns the error that Vault's clients expect for a refusal.

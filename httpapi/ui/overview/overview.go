@@ -62,6 +62,7 @@ type cluster struct {
 	Members part[struct{ Nodes []member }]
 	Health  part[health]
 	Recent  part[struct{ Events []recentEvent }]
+	Slow    slowRequests
 	Self    *wire.TokenData // nil unless Stats is denied
 }
 
@@ -71,6 +72,9 @@ func showCluster(c *page.Context) error {
 	}
 	d := &cluster{Node: c.Node, Period: findPeriod(c.Query("period"))}
 	d.Stats.read(c, page.Path("sys/grove/stats").Sudo(), url.Values{"history": {d.Period.Name}})
+	if d.Stats.Err == nil {
+		d.Slow = readSlowRequests(c, d.Period)
+	}
 	d.Members.read(c, page.Path("sys/ha-status"), nil)
 	d.Health.Err, d.Recent.Err = errNoQuorum, errNoQuorum
 	if c.Node.Standby() {

@@ -1,4 +1,5 @@
-// Shows the values of the step below the pointer in all charts. The server draws the charts.
+// Shows the values of the step below the pointer in all charts, and leads from a step of the latency to its
+// slow requests. The server draws the charts.
 
 // A narrow bar is hard to hit, so the pointer takes the highest one within this many steps.
 const REACH = 2;
@@ -20,8 +21,13 @@ function chosenStep() {
   return best;
 }
 
-function describe(chart, step) {
+// startOf returns the start of a step in milliseconds.
+function startOf(step) {
   const { start, step: seconds } = document.getElementById("charts").dataset;
+  return Number(start) + 1000 * seconds * step;
+}
+
+function describe(chart, step) {
   const layers = [...chart.querySelectorAll(".layer")];
   const parts = layers.map((layer) => {
     const value = valuesOf(layer)[step];
@@ -29,7 +35,7 @@ function describe(chart, step) {
     if (value === "") text = "–";
     return layers.length > 1 ? `${text} ${layer.dataset.label.split(" (")[0]}` : text;
   });
-  return `${clock.format(Number(start) + 1000 * seconds * step)}: ${parts.join(", ")}`;
+  return `${clock.format(startOf(step))}: ${parts.join(", ")}`;
 }
 
 function draw() {
@@ -48,6 +54,16 @@ function followPointer(event) {
   draw();
 }
 
+function showSlowRequests(event) {
+  if (!event.target.closest?.("[data-latency] svg")) return;
+  followPointer(event);
+  const to = new URL(location);
+  to.searchParams.set("at", startOf(chosenStep()) / 1000);
+  to.hash = "slow-requests";
+  location.assign(to);
+}
+
 document.addEventListener("live:updated", draw);
+document.addEventListener("click", showSlowRequests);
 document.addEventListener("pointermove", followPointer);
 document.addEventListener("pointerdown", followPointer);

@@ -1,0 +1,76 @@
+package phase
+
+import (
+	"context"
+	"time"
+)
+
+// origin lets a wait read only the monotonic clock, at half the cost of time.Now.
+var origin = time.Now()
+
+// Wait is a wait in progress. The zero value records nothing.
+type Wait struct {
+	timeline *Timeline
+	kind     Kind
+	subject  string
+	start    time.Duration // since origin
+	before   time.Duration // Timeline.total at the start
+	span     Span          // nil unless it is traced
+}
+
+// Begin starts a wait of the request that ctx belongs to.
+func Begin(ctx context.Context, kind Kind) Wait { return Of(ctx).Begin(kind) }
+
+// Begin starts a wait. t may be nil.
+func (t *Timeline) Begin(kind Kind) Wait {
+	if t == nil {
+		return Wait{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total}
+	if kind == Outside {
+		w.subject = t.mount
+	}
+	if t.span != nil {
+		w.span = t.startSpan(kind, time.Now())
+	}
+	return w
+}
+
+// For names the subject of the wait, such as an audit device or a node.
+func (w Wait) For(subject string) Wait {
+	w.subject = subject
+	return w
+}
+
+// Include counts a part of the wait for another phase. The node that has measured the part makes its span.
+func (w Wait) Include(kind Kind, subject string, took time.Duration) {
+	if t := w.timeline; t != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.add(kind, subject, took)
+	}
+}
+
+// TraceParent returns the W3C traceparent under which another node can add spans to the wait, or "".
+func (w Wait) TraceParent() string {
+	if w.span == nil {
+		return ""
+	}
+	return w.span.TraceParent()
+}
+
+// End ends the wait.
+func (w Wait) End() {
+	t := w.timeline
+	if t == nil {
+		return
+	}
+	if w.span != nil {
+		w.span.End(time.Now(), w.subject)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.add(w.kind, w.subject, time.Since(origin)-w.start-(t.total-w.before))
+}
