@@ -125,6 +125,10 @@ var libraries = map[string][]string{
 	"github.com/klauspost/compress": {"snapshot", "cmd/grove/auditlog"},
 	// Metrics and their text format.
 	"github.com/prometheus": {"httpapi/metric"},
+	// Spans, and their export in OTLP.
+	"go.opentelemetry.io": {"cmd/grove/internal/tracing"},
+	// The logger of that SDK.
+	"github.com/go-logr/logr": {"cmd/grove/internal/tracing"},
 	// The memory limit of a container or a systemd unit.
 	"github.com/KimMachineGun/automemlimit": {"cmd"},
 	// Sizes such as 2GiB and durations such as 3d, as Vault parses them.
@@ -161,8 +165,8 @@ var libraries = map[string][]string{
 	"github.com/coreos/go-oidc": {"engine/jwt"},
 	// Exchange of codes.
 	"golang.org/x/oauth2": {"engine/jwt"},
-	// How often keys are fetched.
-	"golang.org/x/time": {"cluster", "engine/jwt", "engine/plugin"},
+	// How often keys are fetched, and errors are logged.
+	"golang.org/x/time": {"cluster", "engine/jwt", "engine/plugin", "cmd/grove/internal/tracing"},
 	// Bounded caches.
 	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap", "engine/internal"},
 	// AES key wrap with padding, for the import of transit keys.

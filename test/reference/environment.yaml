@@ -162,6 +162,27 @@ sections:
       AWS_ENDPOINT_URL_S3: The same, with a higher precedence.
       AWS_CA_BUNDLE: The default of `-s3-ca-cert`.
 
+  - title: Tracing
+    intro: A server reads these variables at its start, for [tracing](../slow-requests.md#tracing). Each one that
+      starts with `OTEL_EXPORTER_OTLP_` also has a form with `TRACES_` after that prefix, which takes precedence.
+    foreign: true
+    entries:
+      OTEL_EXPORTER_OTLP_ENDPOINT: The URL of a collector, such as `http://127.0.0.1:4318`. Tracing is off without
+        an endpoint. With HTTP, Grove appends `/v1/traces`.
+      OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: The same as a complete URL.
+      OTEL_EXPORTER_OTLP_PROTOCOL: It is `http/protobuf`, which is the default, or `grpc`.
+      OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: The same for spans only.
+      OTEL_EXPORTER_OTLP_HEADERS: Headers for the collector, as `NAME=VALUE` with commas between them.
+      OTEL_EXPORTER_OTLP_CERTIFICATE: A PEM file with the authorities that the collector's certificate is verified
+        against.
+      OTEL_SDK_DISABLED: With `true`, tracing is off despite an endpoint.
+      OTEL_TRACES_EXPORTER: It is `otlp`, which is the default, or `none`, which turns tracing off.
+      OTEL_TRACES_SAMPLER: It is `always_on`, which is the default, `always_off` or `traceidratio`. The prefix
+        `parentbased_` is accepted and changes nothing, because no client decides whether it is traced.
+      OTEL_TRACES_SAMPLER_ARG: The share of the requests that `traceidratio` traces, such as `0.01`.
+      OTEL_SERVICE_NAME: The name of the service. The default is `grove`.
+      OTEL_RESOURCE_ATTRIBUTES: Further attributes of the node's spans, as `NAME=VALUE` with commas between them.
+
   - title: Variables of the Go runtime and libraries
     foreign: true
     entries:

@@ -118,7 +118,7 @@ func serveLocked(
 	nc.fitMemory(tuning.Memory())
 	nc.cluster.Now = clock(env, log)
 	nc.cluster.Advertise.Version = env.Version
-	nc.stdout = env.Stdout
+	nc.stdout, nc.getenv = env.Stdout, env.Getenv
 	nc.transferLeadership, nc.leave = true, c.LeaveOnTerminate
 	for _, w := range warnings {
 		log.Warn(w)

@@ -246,7 +246,7 @@ func (d *devCluster) nodeConfig(i int) (*nodeConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.stdout, n.permissions = d.env.Stdout, nil
+	n.stdout, n.getenv, n.permissions = d.env.Stdout, d.env.Getenv, nil
 	n.api.Genesis.RootTokenID, n.cluster.Advertise.Version = d.flags.devRoot, d.env.Version
 	if !d.flags.devNoKV {
 		n.api.Engines.SampleMount = devSecrets + "/"

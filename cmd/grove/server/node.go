@@ -16,6 +16,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cmd/grove/internal/tracing"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/event"
@@ -41,6 +42,7 @@ type instance struct {
 	pluginHost                *pluginhost.Host
 	declarations              *pluginDeclarations
 	events                    *event.Buffer
+	tracer                    *tracing.Tracer // nil while tracing is off
 	servers                   []*http.Server
 	tlsListeners              []*listenerTLS
 	addrs                     []string // bound API addresses
@@ -157,8 +159,10 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	if err := in.startPluginHost(&c.api); err != nil {
 		return nil, err
 	}
+	in.startTracing(c)
 	api, err := httpapi.New(c.api)
 	if err != nil {
+		in.tracer.Close()
 		in.pluginHost.Close()
 		return nil, err
 	}

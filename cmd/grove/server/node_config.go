@@ -26,7 +26,8 @@ type nodeConfig struct {
 	cluster   cluster.Config
 	api       httpapi.Config
 	listeners []listenerConfig
-	stdout    io.Writer // for audit devices; nil: discarded
+	stdout    io.Writer                // for audit devices; nil: discarded
+	getenv    func(name string) string // for tracing; nil: it is off
 	// permissions restrict audit devices that are enabled through the API; nil allows everything.
 	permissions         *audit.Permissions
 	initializer         *selfinit.Initializer // nil unless the node may have to create a cluster

@@ -111,6 +111,7 @@ func (in *instance) stop() error {
 	in.plugins.Close()
 	in.running.Wait()
 	in.auditBroker.Close()
+	in.tracer.Close()
 	return err
 }
 
