@@ -36,6 +36,7 @@ func TestGuides(t *testing.T) {
 		"docs/audit.md":             nil,
 		"docs/policy-usage.md":      nil,
 		"docs/monitoring.md":        nil,
+		"docs/slow-requests.md":     nil,
 		"docs/upgrading.md":         nil,
 		"docs/troubleshooting.md":   {"jq"},
 		"docs/ui.md":                nil,
