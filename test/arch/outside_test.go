@@ -40,6 +40,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	module + "/internal/detach":     oneOf(`.*`),
 	module + "/internal/lazyregexp": oneOf(`.*`),
 	module + "/internal/pemfile":    oneOf(`.*`),
+	module + "/internal/phase":      oneOf(`.*`),
 }
 
 var noName = oneOf(``)
