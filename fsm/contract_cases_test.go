@@ -102,7 +102,7 @@ func (s *contractTable) addUndo(t *testing.T) {
 	}
 	ticks := []Command{&Tick{}, &Tick{}, &Tick{}} // they remove the deleted namespace
 	s.add(effectGivesAgain, "mounts", slices.Concat(
-		[]Command{returned, &DeleteNamespace{ID: back}}, ticks, []Command{returned})...)
+		[]Command{returned, &DeleteNamespace{ID: back}}, ticks, []Command{returned})...).prepared = len(ticks)
 	s.changes("namespaces", returned, &recovery.OpenNamespace{ID: back})
 	basis := undo.Basis{Run: "run"}
 	basis.Seen.Index = 100 // after all commands
