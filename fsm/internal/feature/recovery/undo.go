@@ -121,8 +121,12 @@ func PlanUndo(rw *restore.Rewind) (things []restore.Thing) {
 		things = append(things, l.plan(u)...)
 	}
 	for i, t := range things {
-		if u.reach != namespace.All && t.Away == "" && !u.History.Namespaces.Table.IsWhole(u.reach) {
+		switch {
+		case u.reach == namespace.All || t.Away != "":
+		case !u.History.Namespaces.Table.IsWhole(u.reach):
 			things[i] = namespaceDeleted.on(t.Kind, t.Name)
+		case len(t.Steps) > 0: // the watch has the names of a namespace's commands as keys
+			things[i].Names = slices.Concat(t.Names, u.reach.Keys(t.Names), []string{NamespaceName(u.reach)})
 		}
 	}
 	return things

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // EndedNames returns the names of the objects that c ends, or would end if they existed. A step that was
@@ -58,6 +59,9 @@ func endedObjects(c core.Command) (names []string) {
 
 // anyLoginRule stands for the commands that can keep any login method away.
 const anyLoginRule = "login rule"
+
+// NamespaceName stands for the deletion of a namespace.
+func NamespaceName(id namespace.ID) string { return "namespace " + string(id) }
 
 func mountName(path string) string         { return "mount " + path }
 func groupAliasName(id identity.ID) string { return "group_alias " + id.String() }

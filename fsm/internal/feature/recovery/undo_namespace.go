@@ -128,7 +128,7 @@ func (l *namespaceLoss) plan(u *undoNotes) []restore.Thing {
 		v := verdict{restore.Outside, "Another namespace has had this path. Repeat the edits that have restricted access there."}
 		things = append(things, v.on("replacement", n.Path))
 	}
-	return withSteps(things, nil, append(p.steps, &OpenNamespace{ID: n.ID})...)
+	return withSteps(things, []string{NamespaceName(n.ID)}, append(p.steps, &OpenNamespace{ID: n.ID})...)
 }
 
 // namespaceReturn collects the steps for the parts of a namespace that are not back yet.

@@ -43,9 +43,9 @@ func watchCommand(m *core.Machine, c core.Command) {
 	if _, isStep := c.(*UndoStep); isStep || !w.isOpen() {
 		return
 	}
-	c = core.Innermost(c)
-	if names, known := endedNames(m, c); known {
-		w.addNames(m.Index(), append(names, recovery.EndedNames(m, c)...)...)
+	reach, c := core.ReachOf(c), core.Innermost(c)
+	if names, known := endedNames(m, c); known { // a team's writes put off only the objects of its own namespace
+		w.addNames(m.Index(), append(names, reach.Keys(recovery.EndedNames(m, c))...)...)
 	} else {
 		w.forget(m.Index())
 	}
@@ -79,6 +79,8 @@ func endedNames(m *core.Machine, c core.Command) (names []string, known bool) {
 		return nil, !c.End
 	case *incident.EndCredentials, *ReturnChildren:
 		names = []string{anyOrphaning}
+	case *core.DeleteNamespace: // see watchMatches for its tokens
+		names = []string{recovery.NamespaceName(c.ID)}
 	case *core.DisableMount:
 		names = []string{pathName(c.Path)}
 	case *core.AddCeilings, *core.PutDelegation, *core.PutSwitch:

@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/customer"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
+	"github.com/tokengrove/grove/fsm/internal/feature/recovery"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -74,9 +75,9 @@ func (l *losses) planOwners() (things []restore.Thing) {
 		}
 		t := o.verdict.about(o.kind, o.name)
 		if home != namespace.Root {
-			t.Namespace = home
+			t.Namespace, t.Names = home, []string{recovery.NamespaceName(home)}
 		}
-		t.Names, t.Steps = []string{o.watched}, []core.Command{o.step}
+		t.Names, t.Steps = append(t.Names, o.watched), []core.Command{o.step}
 		things = append(things, t)
 	}
 	return things
