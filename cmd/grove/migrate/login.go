@@ -103,7 +103,7 @@ func (m *migration) checkUntouched(path string, old, present object) {
 func (m *migration) copyLoginEntry(path, kind string) (outcome, error) {
 	switch kind {
 	case "userpass":
-		m.note(path, "The old server does not reveal passwords. A user who logs in during the adoption keeps the "+
+		m.noteAdopted(path, "The old server does not reveal passwords. A user who logs in during the adoption keeps the "+
 			"password; for others, set one at auth/MOUNT/users/NAME/password.")
 		if m.inventory[path] && !m.exists(path) {
 			m.note(path, "These users were deleted in Grove, so their old passwords stay revoked. Set new ones, "+
@@ -127,7 +127,7 @@ func (m *migration) copyLoginEntry(path, kind string) (outcome, error) {
 }
 
 func (m *migration) copyAppRole(path string) (outcome, error) {
-	m.note(path, "The old server does not reveal secret IDs. Those that log in during the adoption come along; "+
+	m.noteAdopted(path, "The old server does not reveal secret IDs. Those that log in during the adoption come along; "+
 		"issue new ones for the others. The role IDs stay.")
 	if m.inventory[path] && !m.exists(path) {
 		m.note(path, "These roles were deleted in Grove, so their earlier secret IDs stay revoked. Issue new ones.")

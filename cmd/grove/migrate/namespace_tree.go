@@ -29,6 +29,14 @@ func inNamespace(c *client.Client, path string) *client.Client {
 // inRoot reports whether the pass writes to Grove's root namespace.
 func (m *migration) inRoot() bool { return m.New.Namespace() == "" }
 
+// noteAdopted is note for credentials that only an adoption brings along.
+func (m *migration) noteAdopted(name, text string) {
+	if !m.inRoot() {
+		text = adoptionAdvice
+	}
+	m.note(name, text)
+}
+
 // copyNamespaces creates the children of the namespace, without their content.
 func (m *migration) copyNamespaces() error {
 	if !m.inRoot() {
