@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,9 +44,12 @@ func refused(holders map[string]tenant) string {
 	}), " ")
 }
 
+// machineFields matches the selector and the origins of an incident, which keep their keys.
+var machineFields = regexp.MustCompile(`"selector":\{.*?"covers_use"|"origin":\[\[.*?\]\]`)
+
 func wantNoKey(t *testing.T, rs *apitest.Response) {
 	t.Helper()
-	if strings.Contains(rs.Raw, "/NS") {
+	if strings.Contains(machineFields.ReplaceAllString(rs.Raw, ""), "/NS") {
 		t.Errorf("%s shows a key: %s", rs.What, rs.Raw)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog/internal/jsonwalk"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -25,6 +26,7 @@ type Record struct {
 	Repeated bool
 
 	Type, ID, Operation, Path, Mount, MountType []byte
+	Namespace                                   []byte // the path at which Path and Mount start
 	Accessor, DisplayName                       []byte // of the caller
 	// Policies, Limits and Origin are the JSON of those members of "auth".
 	Policies, Limits, Origin []byte
@@ -39,7 +41,7 @@ type Record struct {
 // ErrDamaged is the error of Decode. A scan counts it, and goes on.
 var ErrDamaged = errors.New("the record is damaged")
 
-// Decode decodes the text of a record. The result has a Request and an Auth.
+// Decode decodes the text of a record. The result has a Request with a Namespace, and an Auth.
 func Decode(text []byte) (*audit.Entry, error) {
 	e, err := decodeJSON[audit.Entry](text)
 	_, partial := errors.AsType[*json.UnmarshalTypeError](err) // a collector has changed a type: the rest is usable
@@ -48,6 +50,9 @@ func Decode(text []byte) (*audit.Entry, error) {
 	}
 	if e.Auth == nil {
 		e.Auth = audit.Anonymous()
+	}
+	if e.Request.Namespace == nil {
+		e.Request.Namespace = &audit.Namespace{ID: string(namespace.Root)}
 	}
 	return e, nil
 }
@@ -167,6 +172,14 @@ func (r *Record) locateRequest(c *jsonwalk.Cursor) {
 			r.Operation = c.Unquoted()
 		case "path":
 			r.Path = c.Unquoted()
+		case "namespace":
+			c.Object(func(name []byte) {
+				if string(name) == "path" {
+					r.Namespace = c.Unquoted()
+				} else {
+					c.Value()
+				}
+			})
 		case "mount_point":
 			r.Mount = c.Unquoted()
 		case "mount_type":

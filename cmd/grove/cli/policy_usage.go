@@ -66,6 +66,9 @@ func readDraftPolicy(name, file string) (*policy.Policy, error) {
 }
 
 func buildPolicyUsage(s *session, q policyusage.Query, names []string) (*policyUsageReport, error) {
+	if s.client.Namespace() != "" {
+		return nil, errors.New("the usage of a policy is available only in the root namespace")
+	}
 	r := &policyUsageReport{Policy: q.Name}
 	if found, err := s.readInto(policyPath+q.Name, new(struct{})); err != nil || !found && q.Name != policy.Root {
 		return nil, cmp.Or(err, error(process.Exit(2, fmt.Errorf("no policy named: %s", q.Name))))

@@ -95,7 +95,7 @@ func showDescendants(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	l.warn(rq, found)
-	return wire.System(rq.Shown(l.describe(rq, found))), nil
+	return wire.System(l.describe(rq, found)), nil
 }
 
 func newListing(rq *request.Context) (l *listing, err error) {
@@ -176,6 +176,8 @@ func describeCredentials(n request.Cluster, credentials []*fsm.Credential) []wir
 // namesOf describes the last step of a line.
 func namesOf(n request.Cluster, line token.Line, name, displayName string) wire.CredentialNames {
 	own, owner := line[len(line)-1], n.Owner(line.Owner())
+	// The origin and the selector keep their keys, because a report compares them with the audit records.
+	n.View(func(v fsm.ClusterView) { name, own.Path = v.Namespaces().Show(name), v.Namespaces().Show(own.Path) })
 	return wire.CredentialNames{
 		Kind: own.Kind, ID: own.ID, Name: name, DisplayName: fmt.Sprintf("%.*s", maxShownName, displayName), Path: own.Path,
 		Owner: cmp.Or(owner.Name, owner.ID), Created: timeOf(n.Calendar(), own.At), OwnerAlias: ownerAlias(n, owner.ID),

@@ -40,7 +40,7 @@ func listIncidents(rq *request.Context) (*wire.Response, error) {
 	for _, in := range incidentsOf(rq.Cluster()) {
 		list.Keys, list.KeyInfo[in.Name] = append(list.Keys, in.Name), describe(rq, in)
 	}
-	return wire.System(rq.Shown(list)), nil
+	return wire.System(list), nil
 }
 
 func readIncident(rq *request.Context) (*wire.Response, error) {
@@ -48,7 +48,7 @@ func readIncident(rq *request.Context) (*wire.Response, error) {
 	if !found {
 		return nil, errNotFound
 	}
-	return wire.System(rq.Shown(new(describe(rq, &in)))), nil
+	return wire.System(new(describe(rq, &in))), nil
 }
 
 // replay answers a repeated write with the present state, because an ending goes on after its command.
@@ -108,7 +108,7 @@ func describeEnding(rq *request.Context, _ *fsm.Result, err error) (*wire.Respon
 	if shown.StillWorking = &left.total; left.total > 0 {
 		rq.Warn("the ending is incomplete, because these still work: %s", strings.Join(left.texts, "; "))
 	}
-	return wire.System(rq.Shown(&shown)), nil
+	return wire.System(&shown), nil
 }
 
 // repeatsEnding is false for a closed incident, whose source may have issued further credentials.

@@ -10,15 +10,17 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // collector gathers the requests of the source in the first pass.
 type collector struct {
-	matcher *sourceMatcher
-	since   time.Time
-	report  Report
-	history *history
-	ways    waysBackIn
+	namespaces namespace.Table // only the paths, as the records tell them
+	matcher    *sourceMatcher
+	since      time.Time
+	report     Report
+	history    *history
+	ways       waysBackIn
 
 	accessors []string
 	leftOut   [beforeSince + 1]int // the requests of others, by their descent
@@ -93,6 +95,9 @@ func (c *collector) add(record []byte) error {
 	}
 	c.history.addOwn(x) // also a repeated one, which may have the hashes of another device
 	c.ways.add(x)
+	if id := namespace.ID(x.Namespace.ID); id.IsGenerated() && !c.namespaces.Used(id) {
+		c.namespaces = c.namespaces.Put(namespace.Namespace{ID: id, Path: x.Namespace.Path, Deleted: true})
+	}
 	if c.answered[x.ID] {
 		return nil
 	}
@@ -103,10 +108,10 @@ func (c *collector) add(record []byte) error {
 	if x.failed() {
 		c.report.Refused++
 	} else if key, operation := usedKey(x); key != "" {
-		c.addKeyUse(x, key, operation)
+		c.addKeyUse(x, x.Namespace.Path+key, operation)
 	} else if kind := changeKind(x); kind != "" {
 		c.report.Changes = append(c.report.Changes, Change{
-			Time: x.time, Kind: kind, Operation: x.Operation, Path: x.Path, Detail: changeDetail(x),
+			Time: x.time, Kind: kind, Operation: x.Operation, Path: x.Namespace.Path + x.Path, Detail: changeDetail(x),
 			Certain: x.succeeded(), Caller: x.entry.Auth.DisplayName, Address: x.RemoteAddress, RequestID: x.ID,
 		})
 	}
@@ -131,6 +136,9 @@ func (c *collector) finish() *Report {
 	}
 	r := &c.report
 	r.WaysIn = c.matcher.ways.sorted()
+	for i, w := range r.WaysIn {
+		r.WaysIn[i].Path, r.WaysIn[i].Remedy = c.namespaces.Show(w.Path), c.namespaces.Show(w.Remedy)
+	}
 	r.Keys, r.NoOrigin.Callers = slices.AppendSeq([]KeyUse{}, maps.Values(c.keys)), []Caller{}
 	slices.SortFunc(r.Keys, func(a, b KeyUse) int {
 		return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.Operation, b.Operation))

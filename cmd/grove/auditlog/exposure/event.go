@@ -60,6 +60,9 @@ func eventOf(x *exchange) *event {
 	if e.action == noAction {
 		return nil
 	}
+	if e.path = x.Namespace.Path + e.path; e.to != "" {
+		e.to = x.Namespace.Path + e.to
+	}
 	return e
 }
 

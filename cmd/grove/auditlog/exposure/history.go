@@ -33,7 +33,7 @@ func (h *history) addOwn(x *exchange) {
 	switch e := eventOf(x); {
 	case opensWrapping(x):
 		h.opened[cmp.Or(x.text("token"), x.ClientToken)] = &event{
-			action: readSecret, kind: WrappedResponse, path: x.Path, id: x.ID, time: x.time,
+			action: readSecret, kind: WrappedResponse, path: x.Namespace.Path + x.Path, id: x.ID, time: x.time,
 			bySource: true, certain: x.succeeded(),
 		}
 	case e != nil:
@@ -96,7 +96,7 @@ func (h *history) wantedRequests(n *names) func(operation, path []byte) bool {
 	}
 	return func(operation, path []byte) bool {
 		if string(operation) == "read" {
-			return n.kinds[string(path)] == DatabasePassword
+			return bytes.Contains(path, []byte("static-creds/")) && endings[string(path[bytes.LastIndexByte(path, '/')+1:])]
 		}
 		return endings[string(path[bytes.LastIndexByte(path, '/')+1:])] || mayChangeSecrets(path)
 	}
@@ -133,11 +133,12 @@ func mayConcern(r *auditlog.Record, n *names) bool {
 	reads := string(r.Operation) == "read" || string(r.Operation) == "list"
 	route := bytes.TrimPrefix(r.Path, r.Mount)
 	_, name, _ := bytes.Cut(route, []byte("/"))
+	concerns := func(path string) bool { return n.concerns(string(r.Namespace) + path) }
 	switch string(r.MountType) {
 	case "kv":
-		return !reads && (n.concerns(string(r.Path)) || n.concerns(string(r.Mount)+string(name)))
+		return !reads && (concerns(string(r.Path)) || concerns(string(r.Mount)+string(name)))
 	case "database":
-		return n.concerns(string(r.Mount) + "static-creds/" + string(name))
+		return concerns(string(r.Mount) + "static-creds/" + string(name))
 	case "transit":
 		return !reads && bytes.HasPrefix(route, []byte("keys/"))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -38,7 +39,7 @@ func mayBeLogin(_, path []byte) bool {
 
 // loginOf returns nil if the request has received no token, or one that descends from the source.
 func loginOf(x *exchange, source *token.Source) *login {
-	l := &login{exchange: x, path: x.Path}
+	l := &login{exchange: x, path: x.Namespace.Path + x.Path}
 	if x.response.Auth != nil {
 		l.issued = *x.response.Auth
 	}
@@ -52,7 +53,7 @@ func loginOf(x *exchange, source *token.Source) *login {
 	}
 	for _, line := range x.entry.Auth.Origin {
 		if n := len(line); n > 0 && line[n-1].Kind == token.LoginStep {
-			l.path, l.traced = line[n-1].Path, n > 1 && line[n-2].Kind != token.UnknownStep
+			l.path, l.traced = x.Namespace.Path+namespace.NameOf(line[n-1].Path), n > 1 && line[n-2].Kind != token.UnknownStep
 		}
 	}
 	return l

@@ -105,6 +105,14 @@ func TestReportHasExactlyTheSecretsThatAreStillKnown(t *testing.T) {
 			s.Delete(root, "kv/data/a")
 			s.Get(s.thief, "kv/data/a").Want(404)
 		}},
+		{"equal name in a namespace", "kv/a unchanged, red/kv/a changed", func(s *theft) {
+			s.Post(root, "sys/namespaces/red", nil).Want(200)
+			s.Post(root, "red/sys/mounts/kv", obj{"type": "kv-v2"})
+			s.Post(root, "red/kv/data/a", obj{"data": obj{"password": "r1"}}).Want(200)
+			s.steal("a")
+			s.Get(s.thief, "red/kv/data/a").Want(200)
+			s.Post(root, "red/kv/data/a", obj{"data": obj{"password": "r2"}}).Want(200)
+		}},
 		{"rotated", "kv/a changed", func(s *theft) { s.steal("a"); s.rotate("a") }},
 		{"rotated in version 1", "v1/a changed", func(s *theft) { s.Get(s.thief, "v1/a"); s.Post(root, "v1/a", obj{"error": "p2"}) }},
 		{"read again", "kv/a unchanged", func(s *theft) { s.steal("a"); s.rotate("a"); s.steal("a") }},

@@ -74,7 +74,7 @@ func wayOf(x *exchange) *WayBackIn {
 	for _, r := range wayRoutes {
 		if m := r.pattern.FindStringSubmatch(route); m != nil {
 			return &WayBackIn{
-				Kind: r.kind, Path: strings.TrimSuffix(x.Point+m[1], "/"), Since: x.time, Remedy: remedies[r.kind],
+				Kind: r.kind, Path: strings.TrimSuffix(x.Namespace.Path+x.Point+m[1], "/"), Since: x.time, Remedy: remedies[r.kind],
 				Clients: []*LoginClient{}, index: x.outcome.Index, mount: x.Point, name: m[2], jwts: map[string]bool{},
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
@@ -60,11 +61,12 @@ func (a *analysis) visit(r *auditlog.Record) error {
 		return err
 	}
 	lists := a.listsWithPolicy(e.Auth)
-	if len(lists) == 0 {
+	if len(lists) == 0 || !namespace.Root.Owns(e.Auth.Origin.Last().Path) { // a team's policy may have the same name
 		return nil
 	}
 	a.usage.Requests++
 	a.usage.Include(r.Time)
+	e.Request.Path = e.Request.Namespace.Path + e.Request.Path
 	allowed := e.Auth.PolicyResults != nil && e.Auth.PolicyResults.Allowed
 	for _, q := range questionsOf(e) {
 		a.addQuestion(&q, lists, allowed, r.Time)
