@@ -42,6 +42,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/quota"
@@ -153,6 +154,9 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{core.KindLockNamespace, func(*largeState) core.Command {
 		return &core.LockNamespace{ID: fsmtest.NamespaceID(1), Key: [32]byte{1}}
+	}},
+	{core.KindLimitNamespace, func(*largeState) core.Command {
+		return &core.LimitNamespace{ID: fsmtest.NamespaceID(1), Limits: namespace.Limits{Rate: 1}}
 	}},
 	{core.KindUnlockNamespace, func(*largeState) core.Command { return &core.UnlockNamespace{ID: fsmtest.NamespaceID(1)} }},
 	{core.KindDeleteNamespace, func(*largeState) core.Command { return &core.DeleteNamespace{ID: fsmtest.NamespaceID(1)} }},

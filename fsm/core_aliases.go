@@ -402,6 +402,7 @@ type (
 	CreateNamespace   = core.CreateNamespace
 	DescribeNamespace = core.DescribeNamespace
 	LockNamespace     = core.LockNamespace
+	LimitNamespace    = core.LimitNamespace
 	UnlockNamespace   = core.UnlockNamespace
 	DeleteNamespace   = core.DeleteNamespace
 )

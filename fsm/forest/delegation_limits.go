@@ -49,9 +49,7 @@ func (t Token) HasExactly(policies []string) bool {
 func (f *Forest) SetLimits(r Ref, limits token.PackedLimits) {
 	rec := f.Record(r)
 	rec.Limits = limits
-	former := f.nodes.get(r).properties
-	f.setProperties(r, &rec)
-	f.properties.release(former)
+	f.replaceProperties(r, &rec)
 }
 
 // ChildrenInOrder yields the live tokens that have a parent, with that parent, in the order of creation.

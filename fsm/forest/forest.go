@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -43,6 +44,7 @@ type Forest struct {
 
 	onBudget func(token.BudgetID, int) // may be nil
 	onActive func(Token, int)          // may be nil
+	ledger   *namespace.Ledger         // may be nil
 }
 
 // New returns a forest without tokens.
@@ -72,12 +74,13 @@ func (f *Forest) Insert(rec *token.Record, parent Ref) (Ref, error) {
 	r, n, d := f.nodes.add()
 	n.copyFrom(rec, d, f.nextSeq, Active)
 	f.setProperties(r, rec)
-	f.SetOrigin(r, rec.Login.Origin)
+	f.storeOrigin(r, rec.Login.Origin)
 	f.index.add(r)
 	f.paths.addToken(f.paths.acquire(rec.Path), r)
 	f.deadlines.set(r, rec.Deadline)
 	f.nextSeq++
 	f.countInBudget(r, 1)
+	f.countToken(f.ledger, r, 1)
 	if parent != 0 {
 		f.nodes.linkChild(parent, r)
 	}
@@ -117,12 +120,15 @@ func (f *Forest) setProperties(r Ref, rec *token.Record) {
 // replaceProperties is setProperties for a stored token.
 func (f *Forest) replaceProperties(r Ref, rec *token.Record) {
 	former := f.nodes.get(r).properties
+	f.countToken(f.ledger, r, -1)
 	f.setProperties(r, rec)
 	f.properties.release(former)
+	f.countToken(f.ledger, r, 1)
 }
 
 // remove deletes a token that has no children.
 func (f *Forest) remove(r Ref) {
+	f.countToken(f.ledger, r, -1)
 	n := f.nodes.mutable(r)
 	if f.onRemove != nil {
 		f.onRemove(f.nodes.detail(r).hash)
@@ -146,7 +152,7 @@ func (f *Forest) remove(r Ref) {
 	f.revoked.remove(r)
 	f.countInBudget(r, -1)
 	f.properties.release(n.properties)
-	f.SetOrigin(r, "")
+	f.storeOrigin(r, "")
 	setSparse(&f.lastUses, r, 0)
 	setSparse(&f.ttlOffsets, r, 0)
 	f.nodes.remove(r)

@@ -45,6 +45,13 @@ func (t *originTable) of(r Ref) token.Origin {
 
 // SetOrigin replaces the origin that a token stores.
 func (f *Forest) SetOrigin(r Ref, o token.Origin) {
+	f.countToken(f.ledger, r, -1)
+	f.storeOrigin(r, o)
+	f.countToken(f.ledger, r, 1)
+}
+
+// storeOrigin is SetOrigin for a token that is being added or removed.
+func (f *Forest) storeOrigin(r Ref, o token.Origin) {
 	t := &f.origins
 	former, next := sparseAt(t.ofToken.pages, r), uint32(0)
 	if o != "" {

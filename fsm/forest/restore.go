@@ -119,7 +119,7 @@ func (b *Builder) store(batch *Batch, row *batchRow) Ref {
 	r, n, d := f.nodes.add()
 	*n, *d = row.node, row.detail
 	n.properties = p.interned
-	f.SetOrigin(r, row.origin)
+	f.storeOrigin(r, row.origin)
 	setSparse(&f.ttlOffsets, r, row.ttlOffset)
 	setSparse(&f.lastUses, r, row.lastUsed)
 	return r

@@ -3,6 +3,7 @@ package idempotency
 import (
 	"time"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -40,6 +41,8 @@ type Record struct {
 	Result   []byte         `cbor:"7,keyasint"`           // encoded fsm.Result
 	// AfterDeath is set if the caller died through its own request.
 	AfterDeath *AfterDeath `cbor:"8,keyasint,omitempty"`
+	// Namespace is that of the caller, and "" for the root namespace.
+	Namespace namespace.ID `cbor:"9,keyasint,omitempty"`
 }
 
 // AfterDeath holds the conditions under which the records of a dead caller stay accessible.

@@ -16,6 +16,7 @@ package idempotency
 import (
 	"iter"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -35,13 +36,15 @@ type Table struct {
 	queue   queue
 	count   int
 	bytes   int
+	ledger  *namespace.Ledger // may be nil
 }
 
 // callerRecords indexes the records of one caller.
 type callerRecords struct {
 	places map[Key]uint64 // number in the queue
 	bytes  int
-	path   string // key in revocable, "" if the caller is not revocable
+	path   string       // key in revocable, "" if the caller is not revocable
+	home   namespace.ID // see Record.Namespace
 }
 
 // findCaller returns the records of a caller, nil if there are none or they are revoked.
@@ -113,7 +116,7 @@ func (t *Table) Add(r Record) {
 	s := t.findCaller(r.Caller)
 	if s == nil {
 		t.Drop(r.Caller) // revoked records may remain
-		s = &callerRecords{places: map[Key]uint64{}}
+		s = &callerRecords{places: map[Key]uint64{}, home: r.Namespace}
 		t.callers[r.Caller] = s
 		t.addSize(s, 0, callerOverhead)
 	} else if place, ok := s.places[r.Key]; ok {
@@ -144,7 +147,7 @@ func (t *Table) unindexRevocable(s *callerRecords) {
 
 func (t *Table) addSize(s *callerRecords, count, bytes int) {
 	t.count += count
-	t.bytes += bytes
+	t.addBytes(s, bytes)
 	s.bytes += bytes
 	if s.path != "" {
 		t.revocable = ordered.Put(t.revocable, s.path, s, s.bytes)
@@ -201,7 +204,7 @@ func (t *Table) Drop(caller token.Hash) {
 		return
 	}
 	if t.isRevoked(s) {
-		t.bytes += s.bytes // the revocation has subtracted them already
+		t.addBytes(s, s.bytes) // the revocation has subtracted them already
 		s.path = ""
 	}
 	t.unindexRevocable(s)
@@ -262,8 +265,7 @@ func (t *Table) DropDeadCallersBelow(path string) {
 		return
 	}
 	t.revocable = rest
-	t.bytes -= ordered.Weight(cut)
-	t.revoked = append(t.revoked, cut)
+	t.revoke(cut)
 }
 
 // removeRevoked deletes about limit revoked records.
@@ -359,7 +361,7 @@ func (t *Table) FindUsedUp(caller token.Hash, a token.Accessor) (UsedUpCaller, b
 // DropAllUsedUp revokes the records of all used-up callers, in O(1).
 func (t *Table) DropAllUsedUp() {
 	if ordered.Len(t.revocable) > 0 {
-		t.bytes -= ordered.Weight(t.revocable)
-		t.revoked, t.revocable = append(t.revoked, t.revocable), ordered.Tree[*callerRecords]{}
+		t.revoke(t.revocable)
+		t.revocable = ordered.Tree[*callerRecords]{}
 	}
 }

@@ -100,6 +100,7 @@ func (t *groupTable) put(g *Group) {
 	}
 	t.sorted = ordered.Put(t.sorted, g.ID.key(), g, g.footprint())
 	t.byNamespace.add(g.Name, g.ID)
+	t.byNamespace.charge(g.Name, g.footprint(), 1)
 	t.byID[g.ID], t.byKey[g.key()], t.byName[fold(g.Name)] = g, g, g
 	if a := g.Alias; a != nil {
 		t.byAliasID[a.ID], t.byAlias[mountedName{a.Mount, fold(a.Name)}] = g, g
@@ -118,6 +119,7 @@ func (t *groupTable) remove(g *Group, epoch uint64) {
 }
 
 func (t *groupTable) unindex(g *Group) {
+	t.byNamespace.charge(g.Name, g.footprint(), -1)
 	delete(t.byID, g.ID)
 	delete(t.byKey, g.key())
 	delete(t.byName, fold(g.Name))

@@ -65,7 +65,35 @@ func (s *Store) NameOf(id ID) (string, bool) {
 }
 
 // namespaceIndex lists the entities or the groups outside of the root namespace, by namespace and ID.
-type namespaceIndex struct{ ids ordered.Tree[ID] }
+type namespaceIndex struct {
+	ids    ordered.Tree[ID]
+	ledger *namespace.Ledger // may be nil
+}
+
+// indexedBytes is the estimated memory of an entry of a namespaceIndex.
+const indexedBytes = footprint.TreeEntry + 64
+
+// charge adds an entity or a group to the ledger if sign is 1, and subtracts it if sign is -1.
+func (x *namespaceIndex) charge(name string, bytes, sign int) {
+	x.ledger.AddMemory(name, sign*(bytes+indexedBytes))
+}
+
+// ReportTo makes the store add each later change of its entities and groups to l.
+func (s *Store) ReportTo(l *namespace.Ledger) {
+	s.byNamespace.ledger, s.groups.byNamespace.ledger = l, l
+}
+
+// CountInto adds all entities and groups to l.
+func (s *Store) CountInto(l *namespace.Ledger) {
+	for _, id := range ordered.All(s.byNamespace.ids) {
+		e, at := s.findID(id)
+		l.AddMemory(e.Name, entityFootprint(s.records.at(at), len(s.appendHashes(nil, &e)), &e)+indexedBytes)
+	}
+	for _, id := range ordered.All(s.groups.byNamespace.ids) {
+		g := s.groups.byID[id]
+		l.AddMemory(g.Name, g.footprint()+indexedBytes)
+	}
+}
 
 func (x *namespaceIndex) add(name string, id ID) {
 	if home := namespace.Of(name); home != namespace.Root {
@@ -79,7 +107,7 @@ func (x *namespaceIndex) remove(name string, id ID) {
 	}
 }
 
-func (x *namespaceIndex) footprint() int { return ordered.Len(x.ids) * (footprint.TreeEntry + 64) }
+func (x *namespaceIndex) footprint() int { return ordered.Len(x.ids) * indexedBytes }
 
 func (x *namespaceIndex) first(home namespace.ID, most int) (ids []ID) {
 	for _, id := range namespace.Entries(x.ids, home) {

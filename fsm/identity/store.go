@@ -140,7 +140,7 @@ func (s *Store) put(e *Entity) {
 		s.byNamespace.add(e.Name, e.ID)
 	} else {
 		before = s.appendHashes(before, &old)
-		s.entityBytes -= entityFootprint(s.records.at(at), len(before), &old)
+		s.countEntity(old.Name, entityFootprint(s.records.at(at), len(before), &old), -1)
 	}
 	if !slices.Equal(before, after) {
 		s.reindex(at, before, after)
@@ -148,18 +148,24 @@ func (s *Store) put(e *Entity) {
 	s.groups.moveMember(at, old.groups, e.groups)
 	s.scratch = e.encode(s.scratch[:0])
 	s.records.set(at, record{string(s.scratch), e.LastLogin})
-	s.entityBytes += entityFootprint(s.records.at(at), len(after), e)
+	s.countEntity(e.Name, entityFootprint(s.records.at(at), len(after), e), 1)
 }
 
 // remove takes a stored entity out of the table and the indexes.
 func (s *Store) remove(id ID) {
 	e, at := s.findID(id)
 	hashes := s.appendHashes(nil, &e)
-	s.entityBytes -= entityFootprint(s.records.at(at), len(hashes), &e)
+	s.countEntity(e.Name, entityFootprint(s.records.at(at), len(hashes), &e), -1)
 	s.reindex(at, hashes, nil)
 	s.groups.moveMember(at, e.groups, "")
 	s.records.release(at)
 	s.byNamespace.remove(e.Name, id)
+}
+
+// countEntity adds the bytes of an entity if sign is 1, and subtracts them if it is -1.
+func (s *Store) countEntity(name string, bytes, sign int) {
+	s.entityBytes += sign * bytes
+	s.byNamespace.charge(name, bytes, sign)
 }
 
 func (s *Store) reindex(at slot, before, after []uint64) {

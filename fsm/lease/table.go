@@ -188,7 +188,7 @@ func (t *Table) replace(old *Lease, l Lease) *Lease {
 	t.OnChange.notify(old, &l)
 	if old.owned() && l.owned() {
 		putEntry(&t.rows, l.ID, &l)
-		t.usage.bytes += l.bytes() - old.bytes()
+		t.usage.addBytes(old, l.bytes()-old.bytes())
 		if old.State == Intended && l.State != Intended {
 			t.usage.intents--
 		}

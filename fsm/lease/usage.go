@@ -4,6 +4,8 @@ import (
 	"maps"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
 )
 
 // usage counts the rows of a Table, for its bounds and for metrics.
@@ -13,6 +15,7 @@ type usage struct {
 	intents     int
 	bytes       int
 	revocations RevocationCounts
+	ledger      *namespace.Ledger // may be nil
 }
 
 // count adds a row to the counters if n is 1, and subtracts it if n is -1.
@@ -20,7 +23,7 @@ func (u *usage) count(l *Lease, n int) {
 	if u.byMount == nil {
 		u.byMount, u.byOwner = map[string]int{}, map[uint64]int{}
 	}
-	u.bytes += n * l.bytes()
+	u.addBytes(l, n*l.bytes())
 	u.revocations.count(l, n)
 	addCount(u.byMount, l.Mount, n)
 	if l.owned() {
@@ -29,6 +32,22 @@ func (u *usage) count(l *Lease, n int) {
 	if l.State == Intended {
 		u.intents += n
 	}
+}
+
+func (u *usage) addBytes(l *Lease, bytes int) {
+	u.bytes += bytes
+	u.ledger.AddMemory(l.ID, bytes)
+}
+
+// ReportTo makes the table add each later change of its rows to a ledger.
+func (t *Table) ReportTo(ledger *namespace.Ledger) { t.usage.ledger = ledger }
+
+// CountInto adds all rows to a ledger.
+func (t *Table) CountInto(ledger *namespace.Ledger) {
+	ordered.From(t.rows, namespace.Mark, func(id string, l *Lease) bool {
+		ledger.AddMemory(id, l.bytes())
+		return id < namespace.AfterMark
+	})
 }
 
 func addCount[K comparable](counts map[K]int, key K, n int) {

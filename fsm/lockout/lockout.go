@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -33,6 +34,8 @@ type Failures struct {
 	User  User          `cbor:"1,keyasint"`
 	Count uint32        `cbor:"2,keyasint"`
 	Last  token.Instant `cbor:"3,keyasint"`
+	// Team is that of the mount; see namespace.Table.TeamOf.
+	Team namespace.ID `cbor:"4,keyasint,omitempty"`
 }
 
 // Rule holds the lockout settings; see mount.Lockout.
@@ -46,9 +49,15 @@ type Table struct {
 	users map[User]*entry
 	// order holds the failures by the number of the last one. It is persistent, for Freeze.
 	order  ordered.Tree[Failures]
-	next   uint64        // number of the next failure
-	latest token.Instant // time of the last failure
-	// ranks groups the same entries by failure count, each list in the same order. The last rank
+	next   uint64                 // number of the next failure
+	latest token.Instant          // time of the last failure
+	teams  map[namespace.ID]*team // without empty ones
+}
+
+// team holds the entries of one team, or of the root namespace.
+type team struct {
+	users int
+	// ranks groups the entries by failure count, each list in the order of the failures. The last rank
 	// includes all higher counts.
 	ranks [8]list.List
 }
@@ -60,12 +69,23 @@ type entry struct {
 	key   string        // in Table.order
 }
 
-func (t *Table) rank(e *entry) *list.List {
-	return &t.ranks[min(int(e.Count), len(t.ranks))-1]
+func (tm *team) rank(e *entry) *list.List {
+	return &tm.ranks[min(int(e.Count), len(tm.ranks))-1]
 }
 
-// MakeRoom evicts one user if the table is full: the oldest of those with the fewest failures. A
-// flood of names that fail once therefore cannot unlock a locked-out user.
+// unlink removes an entry from everything but Table.order.
+func (t *Table) unlink(e *entry) {
+	tm := t.teams[e.Team]
+	tm.rank(e).Remove(e.place)
+	if tm.users--; tm.users == 0 {
+		delete(t.teams, e.Team)
+	}
+	delete(t.users, e.User)
+}
+
+// MakeRoom evicts one user if the table is full: the oldest of those with the fewest failures, in the
+// team with the most users. A flood of names that fail once therefore cannot unlock a locked-out user,
+// and no flood unlocks one of a team with fewer users.
 func (t *Table) MakeRoom() {
 	if len(t.users) >= MaxUsers {
 		t.evict()
@@ -94,8 +114,14 @@ func (t *Table) Trim(limit int) {
 func (u User) size() int { return len(u.Mount) + len(u.Alias) }
 
 func (t *Table) evict() {
-	for i := range t.ranks {
-		if first := t.ranks[i].Front(); first != nil {
+	largest, largestID := new(team), namespace.ID("")
+	for id, tm := range t.teams { // order: a maximum, with the ID for equal sizes
+		if tm.users > largest.users || tm.users == largest.users && id > largestID {
+			largest, largestID = tm, id
+		}
+	}
+	for i := range largest.ranks {
+		if first := largest.ranks[i].Front(); first != nil {
 			t.Clear(first.Value.(*entry).User)
 			return
 		}
@@ -103,7 +129,7 @@ func (t *Table) evict() {
 }
 
 // New returns an empty Table.
-func New() *Table { return &Table{users: map[User]*entry{}} }
+func New() *Table { return &Table{users: map[User]*entry{}, teams: map[namespace.ID]*team{}} }
 
 // Len returns how many users have failures.
 func (t *Table) Len() int { return len(t.users) }
@@ -128,8 +154,11 @@ func (t *Table) find(u User) (*Failures, bool) {
 
 // Fail counts a failed login and reports whether it did. Failures of a locked-out user do not
 // count: they reveal nothing to an attacker and must not extend the lockout.
-func (t *Table) Fail(u User, r Rule, at token.Instant) bool {
-	f := Failures{User: u, Count: 1, Last: at}
+func (t *Table) Fail(u User, r Rule, at token.Instant) bool { return t.FailIn("", u, r, at) }
+
+// FailIn is Fail for a mount of a team.
+func (t *Table) FailIn(team namespace.ID, u User, r Rule, at token.Instant) bool {
+	f := Failures{User: u, Count: 1, Last: at, Team: team}
 	switch old, ok := t.find(u); {
 	case !ok && len(t.users) >= MaxUsers:
 		for _, oldest := range ordered.All(t.order) {
@@ -150,7 +179,13 @@ func (t *Table) Fail(u User, r Rule, at token.Instant) bool {
 // push adds a user whose last failure is the latest of all.
 func (t *Table) push(f Failures) {
 	e := &entry{Failures: f, key: string(binary.BigEndian.AppendUint64(nil, t.next))}
-	e.place = t.rank(e).PushBack(e)
+	tm := t.teams[f.Team]
+	if tm == nil {
+		tm = new(team)
+		t.teams[f.Team] = tm
+	}
+	tm.users++
+	e.place = tm.rank(e).PushBack(e)
 	t.users[f.User], t.order = e, ordered.Put(t.order, e.key, f, f.User.size())
 	t.next, t.latest = t.next+1, f.Last
 }
@@ -165,9 +200,8 @@ func (t *Table) Has(u User) bool {
 func (t *Table) Clear(u User) bool {
 	e, ok := t.users[u]
 	if ok {
-		t.rank(e).Remove(e.place)
+		t.unlink(e)
 		t.order = ordered.Delete(t.order, e.key)
-		delete(t.users, u)
 	}
 	return ok
 }
@@ -178,9 +212,7 @@ func (t *Table) ClearMount(uuid string) {
 		if f.User.Mount != uuid {
 			return false
 		}
-		e := t.users[f.User]
-		t.rank(e).Remove(e.place)
-		delete(t.users, f.User)
+		t.unlink(t.users[f.User])
 		return true
 	})
 }

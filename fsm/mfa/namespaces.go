@@ -29,6 +29,17 @@ func (t Table) EnforcementsIn(in namespace.ID, yield func(string, Enforcement) b
 	})
 }
 
+// Trees returns the content as immutable maps whose weights are bytes.
+func (t Table) Trees() (ordered.Tree[Method], ordered.Tree[Enforcement], ordered.Tree[Secret]) {
+	return t.methods, t.enforcements, t.secrets
+}
+
+// TeamIsFull reports whether the namespaces of a team together have as many methods as the root namespace may have.
+func (t Table) TeamIsFull(namespaces namespace.Table, team namespace.ID) bool {
+	others := func(m Method) bool { return namespaces.TeamOf(m.Home()) != team }
+	return len(slices.DeleteFunc(t.Methods(), others)) >= MaxMethods
+}
+
 // methodsFull reports whether a namespace has reached a bound, and which.
 func (t Table) methodsFull(in namespace.ID) (most int, full bool) {
 	ofRoot := len(t.MethodsIn(namespace.Root))

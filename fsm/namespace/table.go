@@ -42,6 +42,11 @@ type Namespace struct {
 	// Returning marks a namespace whose content an undo is bringing back. It is locked meanwhile, so that no
 	// request finds a login without its MFA, or a group without its denies.
 	Returning bool `cbor:"20,keyasint,omitempty"`
+
+	Limits       Limits   `cbor:"7,keyasint,omitzero"` // as the parent has configured them; see OwnLimits
+	ReserveStart Reserves `cbor:"8,keyasint,omitzero"`
+	// LockDepth is the Depth of the namespace whose token has set the lock.
+	LockDepth uint8 `cbor:"9,keyasint,omitempty"`
 }
 
 // HasLock reports whether the namespace has a lock of its own.
@@ -84,6 +89,9 @@ func (t Table) Rows() []*Namespace { return ordered.Values(t.rows) }
 
 // Row returns the row with that ID, also that of a deleted namespace, or nil.
 func (t Table) Row(id ID) *Namespace { return ordered.At(t.rows, string(id)) }
+
+// ByID returns all rows as an immutable map.
+func (t Table) ByID() ordered.Tree[*Namespace] { return t.rows }
 
 // Used reports whether a row has that ID.
 func (t Table) Used(id ID) bool { return t.Row(id) != nil }
@@ -166,6 +174,17 @@ func (t Table) LockOver(n *Namespace) (locked *Namespace) {
 	return locked
 }
 
+// LockAgainst returns a locked namespace among n and its ancestors whose lock a token from the given depth cannot
+// take over, because a token from that depth or above has set it. The result is nil if there is none.
+func (t Table) LockAgainst(n *Namespace, depth uint8) (locked *Namespace) {
+	for ; n != nil && n.ID != Root; n = t.Get(n.Parent) {
+		if n.HasLock() && n.LockDepth <= depth {
+			locked = n
+		}
+	}
+	return locked
+}
+
 // NextDeleted returns the deleted namespace whose content is removed first, or nil.
 func (t Table) NextDeleted() (next *Namespace) {
 	ordered.From(t.deleted, "", func(_ string, n *Namespace) bool { next = n; return false })
@@ -173,7 +192,7 @@ func (t Table) NextDeleted() (next *Namespace) {
 }
 
 // rowBytes is the estimated memory of a row and its index entries, without their texts.
-const rowBytes = 128 + 2*footprint.TreeEntry
+const rowBytes = 192 + 2*footprint.TreeEntry
 
 // Put returns a Table with the row n.
 func (t Table) Put(n Namespace) Table {
@@ -204,6 +223,8 @@ func (t Table) Check() error {
 		switch {
 		case !n.ID.IsGenerated() || !ValidName(n.Name()) || n.Depth() > MaxDepth:
 			return fmt.Errorf("namespace %q has the ID %q", n.Path, n.ID)
+		case !n.Limits.Valid():
+			return fmt.Errorf("namespace %q has the limits %+v", n.Path, n.Limits)
 		case n.Deleted:
 		case parent == nil || n.Path != parent.Path+n.Name()+"/":
 			return fmt.Errorf("namespace %q is not below its parent %s", n.Path, n.Parent)

@@ -6,8 +6,20 @@ func Diff[V comparable](a, b Tree[V], yield func(key string, v V)) {
 	diff(a.root, b.root, func(n *node) { yield(n.key, n.value.(V)) })
 }
 
+// Changes turns a into b: it yields entries of a with the sign -1, and entries of b with the sign 1. It compares no
+// values, so it also yields both versions of the O(log n) entries that each write has copied.
+func Changes[V any](a, b Tree[V], yield func(key string, v V, weight, sign int)) {
+	walkApart(a.root, b.root, func(_, _ *node) bool { return true },
+		func(n *node, sign int) { yield(n.key, n.value.(V), n.weight, sign) })
+}
+
 // diff returns its number of steps.
 func diff(rootA, rootB *node, yield func(*node)) (steps int) {
+	return walkApart(rootA, rootB, func(x, y *node) bool { return x.value != y.value }, func(n *node, _ int) { yield(n) })
+}
+
+// walkApart asks differ about the nodes with equal keys that the trees do not share.
+func walkApart(rootA, rootB *node, differ func(x, y *node) bool, yield func(n *node, sign int)) (steps int) {
 	var a, b remainder
 	a.pushTree(rootA)
 	b.pushTree(rootB)
@@ -22,12 +34,12 @@ func diff(rootA, rootB *node, yield func(*node)) (steps int) {
 		case y.size > 0:
 			b.expand()
 		case y.node == nil || x.node != nil && x.node.key < y.node.key:
-			yield(a.pop())
+			yield(a.pop(), -1)
 		case x.node == nil || y.node.key < x.node.key:
-			yield(b.pop())
-		case x.node.value != y.node.value:
-			yield(a.pop())
-			yield(b.pop())
+			yield(b.pop(), 1)
+		case differ(x.node, y.node):
+			yield(a.pop(), -1)
+			yield(b.pop(), 1)
 		default:
 			a.pop()
 			b.pop()

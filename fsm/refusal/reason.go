@@ -531,4 +531,12 @@ const (
 	CreationBelowNeedsSudo    Reason = 2137
 	CreationBelowWithLimits   Reason = 2138
 	IdentityOfOtherNamespace  Reason = 2139
+
+	NamespaceMemoryFull     Reason = 2140
+	NamespaceMountsFull     Reason = 2141
+	NamespaceTokensFull     Reason = 2142
+	LimitsOfNoChild         Reason = 2143
+	InvalidNamespaceLimits  Reason = 2144
+	LockedFromAbove         Reason = 2145
+	TooManyMFAMethodsOfTeam Reason = 2146
 )

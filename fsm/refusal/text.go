@@ -520,6 +520,17 @@ var texts = map[Reason]string{
 		"where these would not hold",
 	IdentityOfOtherNamespace: "this namespace has no entity, group or alias with the ID %s",
 
+	NamespaceMemoryFull: "the namespace %q has reached its limit of %s of memory: delete data or revoke tokens, " +
+		"or ask the administrator of its parent for more",
+	NamespaceMountsFull: "the namespace %q has reached its limit of %d mounts, as which each namespace also counts: " +
+		"remove one, or ask the administrator of its parent for more",
+	NamespaceTokensFull: "the namespace %q has reached its limit of %d tokens: revoke some, " +
+		"or ask the administrator of its parent for more",
+	LimitsOfNoChild:         "only the parent of a namespace sets its limits",
+	InvalidNamespaceLimits:  "a limit is 0 for the default, or a number of at most 2^50; that of memory is at least 1 MiB",
+	LockedFromAbove:         "the lock of %q was set from a namespace above yours, so only its unlock_key opens it",
+	TooManyMFAMethodsOfTeam: "the namespace %q and all below it may have %d MFA methods together",
+
 	TooManyCertificateChanges: "one request may change %d certificates and issuers",
 	DuplicateSerial:           "the mount already has a certificate with the serial number %s",
 	TiedToBatchToken: "the certificates of this role end with their token, which must be stored: " +

@@ -173,10 +173,49 @@ func (t *Table) MergeLargestMount() {
 		return true
 	})
 	if counts[most] > 1 && most != "" {
-		number, newest := t.removeBelow(most)
-		newest.Prefix = most
-		t.set(number, newest)
+		t.merge(most)
 	}
+}
+
+// merge replaces the entries at and below a path with one.
+func (t *Table) merge(path string) {
+	number, newest := t.removeBelow(path)
+	newest.Prefix = path
+	t.set(number, newest)
+}
+
+// MakeRoom is MergeLargestMount for a cluster with namespaces. It first drops the entries of namespaces that
+// are gone, because their batch tokens are refused anyway. The namespaces of a team then count together, so a
+// team cannot escape the merge by spreading its revocations over children.
+func (t *Table) MakeRoom(namespaces namespace.Table) {
+	if ordered.Len(t.entries) < MaxEntries {
+		return
+	}
+	var mounts []string
+	counts, ofGroup := map[string]int{}, map[string]int{}
+	groupOf := func(mount string) string { return cmp.Or(string(namespaces.TeamOf(namespace.Of(mount+"/"))), mount) }
+	for prefix := range ordered.All(t.byPrefix) {
+		m := mountOf(prefix + "/")
+		if counts[m]++; counts[m] == 1 {
+			mounts = append(mounts, m)
+		}
+	}
+	for _, m := range mounts {
+		if id := namespace.Of(m + "/"); id != namespace.Root && !namespaces.Used(id) {
+			t.removeBelow(m)
+		}
+		ofGroup[groupOf(m)] += counts[m]
+	}
+	mounts = slices.DeleteFunc(mounts, func(m string) bool { return counts[m] < 2 })
+	if ordered.Len(t.entries) == MaxEntries && len(mounts) > 0 {
+		most := slices.MaxFunc(mounts, func(a, b string) int {
+			return cmp.Or(cmp.Compare(ofGroup[groupOf(a)], ofGroup[groupOf(b)]), cmp.Compare(counts[a], counts[b]))
+		})
+		if strings.HasPrefix(most, namespace.Mark) {
+			t.merge(most)
+		}
+	}
+	t.MergeLargestMount()
 }
 
 // mountOf returns the part of a path that names a mount. All paths of a namespace count as one mount, so

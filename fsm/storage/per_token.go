@@ -24,6 +24,9 @@ func (o PerToken) Bytes() int { return o.bytes }
 // Of returns the Store of one token.
 func (o PerToken) Of(owner token.Hash) Store { return ordered.At(o.stores, string(owner[:])) }
 
+// ByHash returns the Stores by the bytes of the hashes.
+func (o PerToken) ByHash() ordered.Tree[Store] { return o.stores }
+
 // With returns a copy in which owner has the Store s.
 func (o PerToken) With(owner token.Hash, s Store) PerToken {
 	old := o.Of(owner)

@@ -5,6 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/paged"
 	"github.com/tokengrove/grove/fsm/leasecount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -20,6 +21,7 @@ type Table struct {
 
 	shares  map[Requester]int64   // the footprints of the certificates
 	watcher leasecount.TieWatcher // may be nil
+	ledger  *namespace.Ledger     // may be nil
 }
 
 // Requester is the entity for which a certificate was stored, or else the token for which the
@@ -43,9 +45,21 @@ func (t *Table) addToShare(c *Record, bytes int) {
 	if t.shares == nil {
 		t.shares = map[Requester]int64{}
 	}
+	t.ledger.AddMemory(c.Path(), bytes)
 	r := c.requester()
 	if t.shares[r] += int64(bytes); t.shares[r] == 0 {
 		delete(t.shares, r)
+	}
+}
+
+// ReportTo makes the table add each later change to l. A certificate counts for the namespace of its request, also
+// when its mount is gone.
+func (t *Table) ReportTo(l *namespace.Ledger) { t.ledger = l }
+
+// CountInto adds all certificates to l.
+func (t *Table) CountInto(l *namespace.Ledger) {
+	for c := range t.byExpiryAfter("") {
+		l.AddMemory(c.Path(), c.footprint())
 	}
 }
 

@@ -69,6 +69,7 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 	for _, r := range m.Areas.reclaimers {
 		r.Reclaim()
 	}
+	m.Namespaces.accounting.settle()
 	return results, nil
 }
 
@@ -159,11 +160,18 @@ func (m *Machine) ApplyCommand(c Command) Result {
 // growth. The command that fills the budget may exceed it: a full budget thus refuses small and
 // large growth alike, and freeing one object makes room for another of its size.
 func (m *Machine) applyEffect(c Command, x *ApplyContext) Result {
-	if g, ok := c.(Grower); ok && m.Budget.Limit() > 0 {
+	g, grows := c.(Grower)
+	if grows && m.Budget.Limit() > 0 {
 		if used := m.MemoryUsed(); used < m.Budget.Limit() {
 			m.Budget.ReserveStart = 0
-		} else if !m.Budget.admit(g.Growth(m), used) {
+		} else if !m.Budget.admit(m.growthInCluster(g), used) {
 			return m.Budget.refuseGrowth(c.Kind() == KindOnce)
+		}
+	}
+	if grows && m.Namespaces.limited {
+		m.Namespaces.growing = g
+		if r, ok := m.Namespaces.admitMemory(g); !ok {
+			return r
 		}
 	}
 	if x.Budget != 0 && !x.paying {

@@ -19,7 +19,7 @@ func (m *Machine) coreAreas() []Area {
 }
 
 // Area is one kind of replicated state. It may also implement Scoped, Initializer, Linker, Sweeper,
-// Reclaimer, TokenDependent, Dated and Merger.
+// Reclaimer, TokenDependent, Dated, Merger and Accountable.
 type Area interface {
 	// Freeze returns an immutable copy. It runs on the machine's writer for every search, scrape
 	// and snapshot, so a table that can grow must be shared and not copied.
@@ -133,6 +133,7 @@ func (m *Machine) initAreas() {
 		}
 		t.memory = append(t.memory, a.Memory()...)
 	}
+	m.RecountUsage()
 }
 
 // RemoveToken drops the entries of all areas that belong to a token.

@@ -86,6 +86,7 @@ func (r *Rules) PoliciesChanged(names []string, epoch uint64) bool {
 // creationChanged reports whether the token store or the role, which may be "", has changed after epoch.
 func (r *Rules) creationChanged(in namespace.ID, role string, epoch uint64) bool {
 	return r.Changes.Since(MountKey(in.Key(TokenMount)), epoch) ||
+		in != namespace.Root && r.Changes.Since(MountKey(TokenMount), epoch) ||
 		role != "" && r.Changes.Since(RoleKey(in.Key(role)), epoch)
 }
 

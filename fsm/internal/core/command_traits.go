@@ -100,7 +100,7 @@ type policyGranter interface {
 // Grower is implemented by every command with which a client can enlarge the state without a small
 // fixed bound. A new feature joins the budget with this method and Area.Memory.
 type Grower interface {
-	// Growth classifies the command. It runs only while the budget is full.
+	// Growth classifies the command. It runs only while the budget or a namespace is full.
 	Growth(m *Machine) Growth
 }
 

@@ -47,7 +47,7 @@ func (m *Machine) RecordJoin(joining []token.Record) {
 		}
 	}
 	for _, prefix := range prefixes {
-		m.RevokedPaths.revoke(revokedpath.Entry{Prefix: prefix, Version: m.StateVersion(), At: m.Meta.At}, &m.Meta)
+		m.RevokedPaths.revoke(revokedpath.Entry{Prefix: prefix, Version: m.StateVersion(), At: m.Meta.At}, m)
 	}
 }
 
@@ -92,5 +92,5 @@ func (p *revokedPaths) OnlyJoins() (joins revokedPaths) {
 func (p *revokedPaths) keepJoins(mg *RestoreMerge) {
 	p.keep(slices.DeleteFunc(mg.Present.RevokedPaths.All(), func(e revokedpath.Entry) bool {
 		return !isJoin(e) || !mg.SnapshotVersion.Before(e.Version)
-	}), &mg.Restored.Meta)
+	}), mg.Restored)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/idempotency"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -136,6 +137,9 @@ func (c *Once) applyAndRemember(m *Machine, ref forest.Ref, rec *token.Record) R
 	kept := idempotency.Record{
 		Caller: rec.Hash, Accessor: rec.Accessor, Key: c.Key, Request: c.Request, At: m.Meta.At,
 		Memo: c.Memo, Result: encoded,
+	}
+	if home := rec.Namespace(); home != namespace.Root {
+		kept.Namespace = home
 	}
 	if !m.Tokens.Forest.Alive(ref, m.Meta.At) {
 		m.Dedup.Answers.Drop(rec.Hash)

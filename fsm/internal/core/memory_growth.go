@@ -36,11 +36,24 @@ func replacing(before, after int) Growth {
 	return OrdinaryGrowth
 }
 
-// GrowthOfHolder returns the reserve that the policies of a token give it for making room. The reserve is
-// for the root namespace alone, because any team could write such policies.
+// growthInCluster classifies a command for the budget of the cluster. The reserves above those of idempotency keys
+// are for the root namespace alone, because any team could write the policies that lead to them.
+func (m *Machine) growthInCluster(g Grower) Growth {
+	growth := g.Growth(m)
+	if growth <= RevocationGrowth || !m.Namespaces.limited {
+		return growth
+	}
+	if _, isKey := g.(*Once); isKey {
+		return RevocationGrowth
+	}
+	return OrdinaryGrowth
+}
+
+// GrowthOfHolder returns the reserve that the policies of a token in the namespace of the request give it for
+// making room.
 func (m *Machine) GrowthOfHolder(anyPolicy func(match func(name string) bool) bool) Growth {
-	if m.Namespaces.Acting() != namespace.Root {
-		return OrdinaryGrowth
+	if home := m.Namespaces.Acting(); home != namespace.Root {
+		anyPolicy = policyKeys(home, anyPolicy)
 	}
 	return m.Rules.GrowthOfHolder(anyPolicy)
 }

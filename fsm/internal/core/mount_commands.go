@@ -45,7 +45,7 @@ func (c *EnableMount) Check(m *Machine) Result {
 		return RefuseFor(Invalid, err)
 	}
 	// scope: the IDs are new, and must be unique in the cluster.
-	if r := m.Mounts.checkNewIDs(&c.Mount); r.Code != 0 {
+	if r := m.admitNewMount(&c.Mount); r.Code != 0 {
 		return r
 	}
 	if ordered.Len(m.Mounts.Enabled)+ordered.Len(m.Mounts.Disabled) >= MaxMounts+m.Namespaces.Table.Len() {
@@ -54,17 +54,17 @@ func (c *EnableMount) Check(m *Machine) Result {
 	return Result{}
 }
 
-// checkNewIDs returns a refusal if another mount has the UUID or the accessor of a new one.
-func (t *MountTable) checkNewIDs(added *mount.Mount) Result {
-	for _, mt := range ordered.All(t.Enabled) {
-		if mt.UUID == added.UUID || mt.Accessor == added.Accessor {
-			return Refuse(Invalid, refusal.DuplicateMountID)
-		}
-	}
-	if _, disabled := ordered.Get(t.Disabled, added.UUID); disabled {
+// admitNewMount returns a refusal if another mount has the UUID or the accessor of a new one, or if the namespace
+// of the request has no room for it.
+func (m *Machine) admitNewMount(added *mount.Mount) Result {
+	if _, disabled := ordered.Get(m.Mounts.Disabled, added.UUID); disabled {
 		return Refuse(Invalid, refusal.DuplicateDisabledMountID)
 	}
-	return Result{}
+	if m.Namespaces.accounting.hasIDOf(added) {
+		return Refuse(Invalid, refusal.DuplicateMountID)
+	}
+	r, _ := m.Namespaces.admitMount()
+	return r
 }
 
 // checkMountPath is mount.CheckPath, and also refuses a path that leads into a child namespace.

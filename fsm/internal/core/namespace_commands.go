@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -64,7 +65,7 @@ func (c *CreateNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	if r := m.CheckNamespacePlace(parent, c.Name); r.Code != 0 {
 		return r
 	}
-	if r := m.Mounts.checkNewIDs(&c.TokenStore); r.Code != 0 {
+	if r := m.admitNewMount(&c.TokenStore); r.Code != 0 {
 		return r
 	}
 	p, store := c.Default, c.TokenStore
@@ -82,10 +83,11 @@ func (m *Machine) CheckNamespacePlace(parent *namespace.Namespace, name string) 
 	if parent.Depth() >= namespace.MaxDepth || m.Namespaces.Table.Len() >= namespace.MaxCount {
 		return Refuse(Invalid, refusal.TooManyNamespaces, namespace.MaxCount, namespace.MaxDepth)
 	}
-	for path := range namespace.Entries(m.Mounts.Enabled, parent.ID) {
-		if strings.HasPrefix(path, name+"/") {
-			return Refuse(Invalid, refusal.MountPathInUse, path)
-		}
+	start := parent.ID.Key(name + "/")
+	if floor, _, next := ordered.Floor(m.Mounts.Enabled, start); floor == start {
+		return Refuse(Invalid, refusal.MountPathInUse, floor)
+	} else if strings.HasPrefix(next, start) {
+		return Refuse(Invalid, refusal.MountPathInUse, next)
 	}
 	return Result{}
 }
@@ -135,11 +137,13 @@ func (c *DescribeNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	return m.PutNamespace(n, CauseWritten)
 }
 
-// LockNamespace refuses all requests to a namespace and below it, and all tokens of those namespaces.
+// LockNamespace refuses all requests to a namespace and below it, and all tokens of those namespaces. It
+// replaces a lock that a token of a deeper namespace has set, whose key then opens nothing.
 type LockNamespace struct {
 	Caller Caller              `cbor:"1,keyasint"`
 	ID     namespace.ID        `cbor:"2,keyasint"`
 	Key    namespace.KeyDigest `cbor:"3,keyasint"`
+	Depth  uint8               `cbor:"4,keyasint,omitempty"` // of the caller's namespace
 }
 
 func (*LockNamespace) Kind() Kind                 { return KindLockNamespace }
@@ -154,10 +158,10 @@ func (c *LockNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	if !ok {
 		return r
 	}
-	if locked := m.Namespaces.Table.LockOver(&n); locked != nil {
+	if locked := m.Namespaces.Table.LockAgainst(&n, c.Depth); locked != nil {
 		return Refuse(Invalid, refusal.NamespaceLocked, locked.Path)
 	}
-	if n.Lock = c.Key; !n.HasLock() {
+	if n.Lock, n.LockDepth = c.Key, c.Depth; !n.HasLock() {
 		return Refuse(Invalid, refusal.IncompleteNamespace)
 	}
 	return m.PutNamespace(n, "locked")
@@ -169,6 +173,8 @@ type UnlockNamespace struct {
 	ID     namespace.ID `cbor:"2,keyasint"`
 	// Key is zero if the caller may unlock without the key.
 	Key namespace.KeyDigest `cbor:"3,keyasint,omitzero"`
+	// Depth is that of the caller's namespace. A lock from further up needs its key.
+	Depth uint8 `cbor:"4,keyasint,omitempty"`
 }
 
 func (*UnlockNamespace) Kind() Kind                 { return KindUnlockNamespace }
@@ -192,8 +198,10 @@ func (c *UnlockNamespace) Apply(m *Machine, x *ApplyContext) Result {
 		return Refuse(Invalid, refusal.NamespaceNotLocked, n.Path)
 	case c.Key != namespace.KeyDigest{} && c.Key != n.Lock:
 		return Refuse(Invalid, refusal.WrongUnlockKey, n.Path)
+	case c.Key == namespace.KeyDigest{} && c.Depth > n.LockDepth:
+		return Refuse(Invalid, refusal.LockedFromAbove, n.Path)
 	}
-	n.Lock = namespace.KeyDigest{}
+	n.Lock, n.LockDepth = namespace.KeyDigest{}, 0
 	return m.PutNamespace(n, "unlocked")
 }
 

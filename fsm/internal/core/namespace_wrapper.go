@@ -83,6 +83,9 @@ func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	if locked := m.Namespaces.Table.LockOver(n); locked != nil && (locked != n || unlock == nil || unlock.ID != n.ID) {
 		return Result{Stale: true}
 	}
+	m.Namespaces.accounting.settle()
+	m.Namespaces.limited = true
+	defer func() { m.Namespaces.limited, m.Namespaces.growing = false, nil }()
 	return m.ApplyIn(c.ID, c.command)
 }
 

@@ -1,9 +1,11 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/revokedpath"
@@ -16,9 +18,15 @@ const NamespaceVersion = 9
 // namespace.
 type Namespaces struct {
 	Table namespace.Table
+	heirs ordered.Tree[Heir] // by Heir.Of
 	// acting is the namespace of the InNamespace that is being applied, and "" outside of one.
-	acting  namespace.ID
-	machine *Machine
+	acting namespace.ID
+	// limited is true inside an InNamespace. The steps of an undo also act in a namespace, but regardless of its limits.
+	limited bool
+	// growing is the innermost command inside an InNamespace that is a Grower, or nil.
+	growing    Grower
+	accounting *Accounting
+	machine    *Machine
 }
 
 func (ns *Namespaces) Init(m *Machine) { ns.machine = m }
@@ -53,6 +61,7 @@ func (ns *Namespaces) ReclaimPending() bool { return ns.Table.NextDeleted() != n
 
 // Reclaim removes a part of the content of a deleted namespace, and finally its row.
 func (ns *Namespaces) Reclaim() {
+	ns.sweepHeirs()
 	n, m := ns.Table.NextDeleted(), ns.machine
 	if n == nil {
 		return
@@ -69,7 +78,7 @@ func (ns *Namespaces) Reclaim() {
 			return
 		}
 	}
-	ns.Table = ns.Table.Remove(n.ID)
+	ns.removeRow(n)
 }
 
 // clearRules removes at most ClearStep policies and roles of a namespace, and reports whether none is left.
@@ -94,7 +103,7 @@ func (m *Machine) clearRules(id namespace.ID) (done bool) {
 // gone when it returns.
 func (m *Machine) RevokeBatchTokensOf(id namespace.ID) {
 	prefix := strings.TrimSuffix(id.Prefix(), "/")
-	m.RevokedPaths.revoke(revokedpath.Entry{Prefix: prefix, Version: m.StateVersion(), At: m.Meta.At}, &m.Meta)
+	m.RevokedPaths.revoke(revokedpath.Entry{Prefix: prefix, Version: m.StateVersion(), At: m.Meta.At}, m)
 }
 
 // KeysIn returns the keys of the policies and of the roles of a namespace.
@@ -112,29 +121,33 @@ func (ns *Namespaces) Check(m *Machine) error {
 	if ns.Table.Len() > 0 && !m.Meta.Supports(NamespaceVersion) {
 		return fmt.Errorf("namespaces at cluster version %d", m.Meta.Version)
 	}
-	return ns.Table.Check()
+	return cmp.Or(ns.Table.Check(), ns.accounting.check())
 }
 
 func (ns *Namespaces) Memory() []MemoryCount {
-	return CountedAs("namespaces", func() int { return ns.Table.Footprint() })
+	return CountedAs("namespaces", func() int { return ns.Table.Footprint() + ordered.Len(ns.heirs)*2*footprint.TreeEntry })
 }
 
 func (*Namespaces) BelongsTo() Side { return Data }
 func (*Namespaces) Scoped()         {}
 
-// Merge gives each restored namespace its present lock, because a restore is often part of the same
-// incident as the lock.
+// Merge gives each restored namespace its present lock and limits, because a restore is often part of
+// the same incident as they are.
 func (ns *Namespaces) Merge(mg *RestoreMerge) {
 	for _, n := range ns.Table.Rows() {
 		present := mg.Present.Namespaces.Table.Get(n.ID)
-		if present == nil || present.Lock == n.Lock {
+		if present == nil {
 			continue
 		}
 		kept := *n
-		kept.Lock = present.Lock
+		kept.Lock, kept.LockDepth = present.Lock, present.LockDepth
+		kept.Limits, kept.ReserveStart = present.Limits, namespace.Reserves{}
 		ns.Table = ns.Table.Put(kept)
-		if kept.HasLock() {
+		if kept.HasLock() && kept.Lock != n.Lock {
 			mg.Kept.Add("namespace_lock", RestoreKeeps, n.Path)
+		}
+		if kept.Limits != n.Limits {
+			mg.Kept.Add("namespace_limits", RestoreKeeps, n.Path)
 		}
 	}
 }
@@ -149,17 +162,23 @@ func (ns *Namespaces) RowTypes(*Restorer) []RowType {
 		}
 		ns.Table = ns.Table.Put(n)
 		return nil
-	})}
+	}), NewRowType(RowHeir, "namespace_heirs", ns.restoreHeir)}
 }
 
-type frozenNamespaces struct{ table namespace.Table }
+type frozenNamespaces struct {
+	table namespace.Table
+	heirs ordered.Tree[Heir]
+}
 
 // Namespaces returns the tree of namespaces.
 func (f *Frozen) Namespaces() namespace.Table { return FrozenOf[frozenNamespaces](f).table }
 
-func (ns *Namespaces) Freeze(*Machine) FrozenArea { return frozenNamespaces{ns.Table} }
+func (ns *Namespaces) Freeze(*Machine) FrozenArea { return frozenNamespaces{ns.Table, ns.heirs} }
 func (f frozenNamespaces) Portable() FrozenArea   { return f }
-func (f frozenNamespaces) Rows() []RowSet         { return []RowSet{RowsOf(RowNamespace, f.rows(true))} }
+
+func (f frozenNamespaces) Rows() []RowSet {
+	return []RowSet{RowsOf(RowHeir, ordered.Values(f.heirs)), RowsOf(RowNamespace, f.rows(true))}
+}
 
 func (f frozenNamespaces) rows(withDeleted bool) (rows []namespace.Namespace) {
 	for _, n := range f.table.Rows() {

@@ -18,7 +18,7 @@ const ownerPrefix = ":owner/"
 func (m *Machine) RecordOffboarding(id identity.ID, e *identity.Entity) {
 	for _, name := range append(e.Merged.Strings(), id.String()) {
 		m.RevokedPaths.revoke(revokedpath.Entry{Prefix: ownerPrefix + name, Version: m.StateVersion(), At: m.Meta.At},
-			&m.Meta)
+			m)
 	}
 }
 
@@ -69,7 +69,7 @@ func (mg *RestoreMerge) KeepOffboardings(stamp identity.Stamp) {
 		}
 	}
 	if len(offboarded) > 0 {
-		m.RevokedPaths.keep(entries, &m.Meta)
+		m.RevokedPaths.keep(entries, m)
 		m.Tokens.revokeOwnedBy(offboarded)
 		m.Dedup.Answers.DropAllUsedUp() // their stored answers may contain secrets of these entities
 	}

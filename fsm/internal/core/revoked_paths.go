@@ -10,15 +10,15 @@ import (
 type revokedPaths struct{ revokedpath.Table }
 
 // revoke revokes the batch tokens that e covers.
-func (p *revokedPaths) revoke(e revokedpath.Entry, md *Metadata) {
-	if md.Supports(FairEvictionVersion) {
-		p.MergeLargestMount()
+func (p *revokedPaths) revoke(e revokedpath.Entry, m *Machine) {
+	if m.Meta.Supports(FairEvictionVersion) {
+		p.MakeRoom(m.Namespaces.Table)
 	}
 	p.Add(e)
 }
 
 // keep adds entries of another state with their own versions, which the next restore compares with its snapshot.
-func (p *revokedPaths) keep(entries []revokedpath.Entry, md *Metadata) {
+func (p *revokedPaths) keep(entries []revokedpath.Entry, m *Machine) {
 	if len(entries) == 0 {
 		return
 	}
@@ -26,7 +26,7 @@ func (p *revokedPaths) keep(entries []revokedpath.Entry, md *Metadata) {
 	slices.SortStableFunc(entries, func(a, b revokedpath.Entry) int { return a.Version.Compare(b.Version) })
 	p.ClearEntries()
 	for _, e := range entries {
-		p.revoke(e, md)
+		p.revoke(e, m)
 	}
 }
 

@@ -119,6 +119,7 @@ func (r *Restorer) Link() (*Machine, []func() error, error) {
 			}
 		}
 	}
+	r.Machine.RecountUsage()
 	checks := r.Machine.checksWith(r.Machine.Tokens.Forest.ContentChecks())
 	for i, check := range checks {
 		checks[i] = func() error {

@@ -292,6 +292,9 @@ func (m *Machine) InsertToken(rec *token.Record, parent, holder forest.Ref) (for
 			return 0, r
 		}
 	}
+	if r, ok := m.Namespaces.admitToken(); !ok {
+		return 0, r
+	}
 	m.Tokens.releaseDeadHash(rec.Hash, rec.Accessor)
 	if !m.Tokens.releaseKey(rec.Hash) {
 		return 0, Refuse(Invalid, refusal.DuplicateTokenID)

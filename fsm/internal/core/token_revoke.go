@@ -158,7 +158,7 @@ func (m *Machine) RevokeTokensBelow(path string) (count uint64) {
 	for _, hook := range m.Hooks.RevokingMatches {
 		hook(m, RecentRevocation{Prefix: path})
 	}
-	m.RevokedPaths.revoke(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.Meta.At}, &m.Meta)
+	m.RevokedPaths.revoke(revokedpath.Entry{Prefix: path, Version: m.StateVersion(), At: m.Meta.At}, m)
 	if m.Meta.Supports(boundedStepVersion) {
 		count = m.Tokens.Forest.RevokeBelowWithin(path, ReclaimStep)
 	} else {

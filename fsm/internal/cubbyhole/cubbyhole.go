@@ -70,7 +70,7 @@ func (t *Table) countWrapped(s storage.Store, sign int) {
 	if !ok {
 		return
 	}
-	if t.wrapped[creator] += sign * sizeOf(s); t.wrapped[creator] == 0 {
+	if t.wrapped[creator] += sign * SizeOf(s); t.wrapped[creator] == 0 {
 		delete(t.wrapped, creator)
 	}
 }
@@ -84,8 +84,8 @@ func creatorOf(s storage.Store) (token.Hash, bool) {
 	return token.Hash(e.Value), true
 }
 
-// sizeOf returns the approximate memory of one cubbyhole.
-func sizeOf(s storage.Store) int { return s.Bytes() + overhead*(s.Len()+1) }
+// SizeOf returns the approximate memory of one cubbyhole.
+func SizeOf(s storage.Store) int { return s.Bytes() + overhead*(s.Len()+1) }
 
 // share returns the most that one token may use if all tokens may use most: an eighth of the
 // remaining room, so that few tokens cannot exhaust it.
@@ -143,7 +143,7 @@ func (t *Table) Check(checkOwner func(token.Hash, storage.Store) error) error {
 	for h, s := range t.held.Walk {
 		entries, bytes = entries+s.Len(), bytes+s.Bytes()
 		if creator, ok := creatorOf(s); ok {
-			wrapped[creator] += sizeOf(s)
+			wrapped[creator] += SizeOf(s)
 		}
 		if err := checkOwner(h, s); err != nil {
 			return fmt.Errorf("cubbyhole of %s: %w", h, err)

@@ -39,6 +39,7 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 			merger.Merge(mg)
 		}
 	}
+	m.RecountUsage()
 	return RestoreReport{
 		Cluster: mg.Snapshot.Cluster.ClusterID, Index: mg.Snapshot.Index, At: mg.Snapshot.At,
 		StoreEpoch: m.Restores.Last.StoreEpoch, Effects: &RestoreEffects{Changes: mg.Kept},

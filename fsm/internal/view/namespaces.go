@@ -1,6 +1,8 @@
 package view
 
 import (
+	"time"
+
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -18,6 +20,21 @@ func (v Scope) Namespace() namespace.ID { return v.in }
 
 // Namespaces returns the tree of all namespaces.
 func (v Scope) Namespaces() namespace.Table { return v.m.Namespaces.Table }
+
+// LimitsOf returns the tightest limits of a namespace and its ancestors, and its usage with that of all below it.
+func (v Scope) LimitsOf(n *namespace.Namespace) (namespace.Limits, namespace.Usage) {
+	return v.m.Namespaces.Table.LimitsOver(n, v.m.Budget.Limit()), v.m.Namespaces.Usage(n.ID)
+}
+
+// InheritedMaxTTL returns the shortest maximum TTL that an ancestor of the scope has tuned on its token store, or 0.
+func (v Scope) InheritedMaxTTL() (most time.Duration) {
+	table := v.m.Namespaces.Table
+	for n := table.Get(v.in); n != nil && n.ID != namespace.Root; n = table.Get(n.Parent) {
+		store, _ := v.m.Mounts.Get(n.Parent.Key(core.TokenMount))
+		most = core.MinNonZero(most, store.MaxTTL)
+	}
+	return most
+}
 
 // HomeOf returns the scope in which a token has its policies, its role and its entity.
 func (v Scope) HomeOf(rec *token.Record) Scope { return Scope{v.m, rec.Namespace()} }

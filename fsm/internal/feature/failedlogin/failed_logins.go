@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/lockout"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -51,7 +52,7 @@ func (c *RecordLoginFailure) Apply(m *core.Machine, x *core.ApplyContext) core.R
 		Of(m).failures.MakeRoom()
 		Of(m).failures.Trim(m.Budget.EvictingLimit())
 	}
-	if on && !Of(m).failures.Fail(user, rule, x.At) {
+	if on && !Of(m).failures.FailIn(m.Namespaces.Table.TeamOf(namespace.Of(mt.Path)), user, rule, x.At) {
 		return core.Refuse(core.Forbidden, refusal.PermissionDenied)
 	}
 	return core.Result{}

@@ -57,6 +57,10 @@ func (s *Secrets) Memory() []core.MemoryCount {
 	return core.CountedAs("secrets", func() int { return ordered.Weight(s.tables) })
 }
 
+func (s *Secrets) Account(a *core.Accounting) {
+	core.FollowMounts(a, func() ordered.Tree[kv.Table] { return s.tables })
+}
+
 // Check verifies the tables, and that each belongs to a mount.
 func (s *Secrets) Check(m *core.Machine) error {
 	mounted := m.Mounts.UUIDs()

@@ -295,6 +295,8 @@ func (cs *Certificates) queuedLeases() (ids []string) {
 	return ids
 }
 
+func (cs *Certificates) Account(a *core.Accounting) { a.Hear(&cs.Table) }
+
 func (cs *Certificates) Memory() []core.MemoryCount {
 	return core.CountedAs("certificates", cs.Table.Footprint)
 }

@@ -278,6 +278,8 @@ func (ls *Leases) Memory() []core.MemoryCount {
 	return core.CountedAs("leases", ls.footprint)
 }
 
+func (ls *Leases) Account(a *core.Accounting) { a.Hear(&ls.Table) }
+
 // smallLeaseVersion is the cluster version from which a lease counts without largeIndexBytes, the
 // memory that its index entries need on nodes of earlier releases.
 const smallLeaseVersion, largeIndexBytes = 7, 1024

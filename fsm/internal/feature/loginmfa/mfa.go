@@ -139,6 +139,18 @@ func (t *MFA) Check(m *core.Machine) error { return t.Table.Check(m.HasEntity) }
 // completedRequestBytes is the estimated memory of an entry of MFA.completed.
 const completedRequestBytes = footprint.TreeEntry + 48
 
+// Account leaves out the completed logins, which end within minutes.
+func (t *MFA) Account(a *core.Accounting) {
+	core.FollowNames(a, func() ordered.Tree[mfa.Enforcement] { _, all, _ := t.Table.Trees(); return all })
+	core.Follow(a, func() ordered.Tree[mfa.Method] { all, _, _ := t.Table.Trees(); return all },
+		func(_ string, m mfa.Method, bytes int) (namespace.ID, int) { return m.Home(), bytes })
+	core.Follow(a, func() ordered.Tree[mfa.Secret] { _, _, all := t.Table.Trees(); return all },
+		func(_ string, s mfa.Secret, bytes int) (namespace.ID, int) {
+			m, _ := t.Table.Method(s.Method)
+			return m.Home(), bytes
+		})
+}
+
 func (t *MFA) Memory() []core.MemoryCount {
 	return core.CountedAs("mfa", func() int {
 		return t.Table.Footprint() + ordered.Len(t.completed)*completedRequestBytes

@@ -42,7 +42,11 @@ func (c *PutMFAMethod) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 	if r, ok := resolveOwn(m, x, []string{c.Method.ID}); !ok {
 		return r
 	}
-	return core.RefuseInvalid(ResolveTable(m, x).PutMethod(c.Method))
+	table, namespaces := ResolveTable(m, x), m.Namespaces.Table
+	if team := namespaces.TeamOf(m.Namespaces.Acting()); team != "" && c.Method.Version == 0 && table.TeamIsFull(namespaces, team) {
+		return core.Refuse(core.Invalid, refusal.TooManyMFAMethodsOfTeam, namespaces.Get(team).Path, mfa.MaxMethods)
+	}
+	return core.RefuseInvalid(table.PutMethod(c.Method))
 }
 
 func (c *PutMFAMethod) GoingBack(m *core.Machine) core.Outcome {

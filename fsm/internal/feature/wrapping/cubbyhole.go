@@ -8,6 +8,8 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/cubbyhole"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -166,6 +168,13 @@ func (h *CubbyholeStore) Check(*core.Machine) error {
 
 func (h *CubbyholeStore) Memory() []core.MemoryCount {
 	return core.CountedAs("cubbyholes", func() int { return footprint.Text(h.table.Size()) })
+}
+
+func (h *CubbyholeStore) Account(a *core.Accounting) {
+	table := func() ordered.Tree[storage.Store] { return h.table.Freeze().ByHash() }
+	core.Follow(a, table, func(hash string, s storage.Store, _ int) (namespace.ID, int) {
+		return a.HomeOfToken(token.Hash([]byte(hash))), cubbyhole.SizeOf(s)
+	})
 }
 
 func (*CubbyholeStore) BelongsTo() core.Side { return core.Data }
