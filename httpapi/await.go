@@ -32,9 +32,18 @@ func (p *pipeline) awaitListSlot() error {
 	if p.listSlot != nil || !p.route.Has(request.LargeList) {
 		return nil
 	}
-	return p.withoutSlot(errReadmit, func() (err error) {
-		p.listSlot, err = p.rq.Pacer().AcquireSlot(p.router.limits.listSlots)
-		return err
+	return p.withoutSlot(errReadmit, func() error {
+		endTurn, err := p.rq.Pacer().AwaitTeamTurn(p.rq.Input.HTTP.Context())
+		if err != nil {
+			return err
+		}
+		release, err := p.rq.Pacer().AcquireSlot(p.router.limits.listSlots)
+		if err != nil {
+			endTurn()
+			return err
+		}
+		p.listSlot = func() { release(); endTurn() }
+		return nil
 	})
 }
 

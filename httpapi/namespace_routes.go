@@ -29,6 +29,7 @@ var namespacedRoutes = map[request.Reach][]string{
 
 		"sys/namespaces{_:/?}", "sys/namespaces/{path:.+}", "sys/namespaces/api-lock/lock",
 		"sys/namespaces/api-lock/lock/{path:.+}", "sys/namespaces/api-lock/unlock/{path:.+}",
+		"sys/grove/namespace-limits{_:/?}", "sys/grove/namespace-limits/{path:.+}",
 
 		"sys/policies/acl{_:/?}", "sys/policies/acl/{name:.+}", "sys/policy{_:/?}", "sys/policy/{name:.+}",
 		"sys/capabilities", "sys/capabilities-self", "sys/capabilities-accessor", "sys/internal/ui/resultant-acl",

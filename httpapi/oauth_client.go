@@ -60,6 +60,7 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 	rq.Input.Path, rq.Input.Data = loginPath, data
 	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq, store: p.router.store}, begin: p.begin}
 	rs, err := inner.audit.recordResponse(inner.login())
+	*p.rq.Pacer().TeamPass() = *rq.Pacer().TeamPass()
 	if !rq.State.Local || rq.Outcome.Decided {
 		p.clientInput = nil // the login has had the current state, and may have spent a use of its secret ID
 	}

@@ -83,6 +83,7 @@ type limits struct {
 	quickLoginSlots *limit.Concurrency // logins that check a generated secret; slow ones must not block them
 	publicPathSlots *limit.Concurrency // paths of engines that need no token
 	scheduler       *limit.Scheduler   // CPU-intensive work of engines
+	teams           *limit.Teams
 	listSlots       *limit.SharedSlots // responses that grow with the number of tokens
 	dryRunSlots     *limit.SharedSlots
 	pageSlots       *limit.Concurrency // pages of the web interface with a valid token
@@ -101,6 +102,7 @@ func newLimits(l Limits) limits {
 		quickLoginSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		publicPathSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		scheduler:       limit.NewScheduler(runtime.GOMAXPROCS(0), l.Requests, enginecall.Timeout),
+		teams:           limit.NewTeams(runtime.GOMAXPROCS(0), enginecall.Timeout),
 		listSlots:       limit.NewSharedSlots(maxConcurrentLists, 2*maxConcurrentLists, l.Waiting, maxListWait),
 		dryRunSlots:     limit.NewSharedSlots(1, 2, maxWaitingDryRuns, maxListWait),
 		pageSlots:       limit.NewConcurrency(pages, l.Waiting, l.Wait),
@@ -123,7 +125,9 @@ func (p *pipeline) acquireSlot(slots *limit.Concurrency) error {
 	return err
 }
 
+// releaseSlot also ends the running of the request for its team, because all that follows has places of its own.
 func (p *pipeline) releaseSlot() {
+	p.rq.Pacer().TeamPass().Leave()
 	if p.slot != nil {
 		p.slot.Release()
 		p.slot = nil

@@ -9,6 +9,11 @@ import (
 // CountRate implements request.RateCounter.
 func (p *pipeline) CountRate(party request.Party, refused bool) (err error) {
 	rq := p.rq
+	if rq.State.Namespaces.Len() > 0 {
+		if err := p.countForTeam(party, refused); err != nil {
+			return err
+		}
+	}
 	if !quotaapi.HasRates(rq) || rq.Outcome.RateCounted || limit.IsUncounted(rq.Input.HTTP.Context()) {
 		return nil
 	}

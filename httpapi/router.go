@@ -22,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/hostingapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
+	"github.com/tokengrove/grove/httpapi/internal/namespaceapi"
 	"github.com/tokengrove/grove/httpapi/internal/slowapi"
 	"github.com/tokengrove/grove/httpapi/kvapi"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -83,6 +84,7 @@ func New(cfg Config) (http.Handler, error) {
 		maxStaleAge: cfg.Limits.StaleAge,
 	}
 	node.BodyMemory, node.LargeLookups = ro.limits.bodyMemory, request.NewLargeLookups()
+	node.Teams = ro.limits.teams
 	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,
@@ -118,6 +120,7 @@ func New(cfg Config) (http.Handler, error) {
 		quotaapi.CollectLeaseCountMetrics(state, yield)
 		usageapi.CollectMetrics(state, yield)
 		incidentapi.CollectMetrics(state, yield)
+		namespaceapi.CollectMetrics(state, yield)
 		hostingapi.CollectMetrics(state.Root(), cfg.Engines.Plugins.Status(), yield)
 		customerapi.CollectMetrics(state.Root(), yield)
 	})

@@ -164,6 +164,14 @@ func (b *BodyMemory) Count(r *http.Request) (release func()) {
 	return func() { b.release(body.client, body.bytesReserved) }
 }
 
+// BytesRead returns the size of a body so far, or 0 if it is tiny.
+func BytesRead(body io.Reader) int64 {
+	if m, ok := body.(*Body); ok {
+		return m.bytesRead
+	}
+	return 0
+}
+
 // ReadError returns the error with which a limit or Authorize rejected the body, or nil.
 func ReadError(body io.Reader) error {
 	if m, ok := body.(*Body); ok {

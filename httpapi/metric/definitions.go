@@ -56,6 +56,9 @@ const (
 	UsageLost
 	IncidentsOpen
 	IncidentsEnding
+	Namespaces
+	NamespacesNearLimit
+	NamespaceRefusals
 	PluginIntents
 	PluginProcesses
 	PluginStarts
@@ -363,6 +366,21 @@ var definitions = [numberOfIDs]Definition{
 		Name: "grove_incidents_ending", Type: Gauge,
 		Help:    "Ended incidents whose credentials are still being removed.",
 		Details: "If it stays above 0, leases and certificates are not yet revoked: see the log of the leader.",
+	},
+	Namespaces: {
+		Name: "grove_namespaces", Type: Gauge,
+		Help:    "Namespaces besides the root namespace.",
+		Details: "A cluster without any has none of the metrics of namespaces.",
+	},
+	NamespacesNearLimit: {
+		Name: "grove_namespaces_near_limit", Type: Gauge, Labels: []string{"limit"},
+		Help:    "Namespaces that use at least 80% of a limit.",
+		Details: "The limits are `memory`, `mounts` and `tokens`. `grove namespace limits` shows the usage.",
+	},
+	NamespaceRefusals: {
+		Name: "grove_namespace_refusals_total", Type: Counter, Labels: []string{"limit"},
+		Help:    "Requests that a limit of a namespace has refused.",
+		Details: "The [limits](../namespaces.md#limits) are `memory`, `mounts`, `tokens` and `rate`.",
 	},
 	MFASecrets: {
 		Name: "grove_mfa_secrets", Type: Gauge,

@@ -22,6 +22,9 @@ func (rq *Context) Pacer() Pacer { return Pacer{rq, &rq.Outcome.pacing} }
 type paceState struct {
 	steps int         // calls of Pace
 	work  *costlyWork // nil before the first turn
+
+	team         limit.Pass // see AdmitToTeam
+	overTeamRate bool
 }
 
 // Work of a size that the caller chooses runs in turns, which share half of the processors. So such

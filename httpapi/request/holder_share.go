@@ -9,10 +9,15 @@ import (
 
 // Share returns the holder for which the authorized request counts. It must not be called inside
 // a view.
+//
+// All tokens of a team have one owner and none has sudo, because a team makes its users and policies itself.
 func (p Pacer) Share() limit.Share {
 	rq := p.rq
 	s := rq.Node.RateLimits.ShareOf(rq)
 	s.Sudo = rq.Auth.Decision.Sudo
+	if team := rq.State.Namespaces.TeamOf(rq.Caller.Namespace()); team != "" {
+		s.Entity, s.Sudo = [16]byte([]byte(team)), false
+	}
 	return s
 }
 
@@ -32,10 +37,17 @@ func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(rq.Input.HTTP.Context(), cancel)()
-	if release, err = rq.Node.Engines.Scheduler.Acquire(ctx, job); err == nil {
-		rq.Outcome.UsedCPUSlot = true
+	endTurn, err := p.AwaitTeamTurn(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return release, err
+	endJob, err := rq.Node.Engines.Scheduler.Acquire(ctx, job)
+	if err != nil {
+		endTurn()
+		return nil, err
+	}
+	rq.Outcome.UsedCPUSlot = true
+	return func() { endJob(); endTurn() }, nil
 }
 
 // Each of these amounts costs about as much memory and time as a whole small request.

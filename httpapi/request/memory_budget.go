@@ -30,7 +30,8 @@ func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	r, err := rq.proposer().Propose(rq.Ctx, c)
-	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r)) {
+	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r) ||
+		rq.namespaceGainsRoom(&r)) {
 		r, err = rq.Node.store.Propose(rq.Ctx, c)
 	}
 	rq.noteOwnWrite(r.Index)

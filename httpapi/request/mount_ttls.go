@@ -11,11 +11,20 @@ import (
 
 // MountTTLs returns the effective default and maximum TTL of the mount at path.
 func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
-	rq.Scope().View(func(v fsm.ScopeView) {
-		mt, _ := v.MountTable().Get(path)
-		defaultTTL, maxTTL = EffectiveTTLs(&mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
-	})
-	return defaultTTL, maxTTL
+	var mt mount.Mount
+	rq.Scope().View(func(v fsm.ScopeView) { mt, _ = v.MountTable().Get(path) })
+	return rq.TTLsOf(&mt)
+}
+
+// TTLsOf returns the effective TTLs of a mount of the request's namespace. It must not be called inside a view.
+func (rq *Context) TTLsOf(mt *mount.Mount) (defaultTTL, maxTTL time.Duration) {
+	defaultTTL, maxTTL = EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+	if mt.Auth() && !rq.InRoot() {
+		var inherited time.Duration
+		rq.Scope().View(func(v fsm.ScopeView) { inherited = v.InheritedMaxTTL() })
+		maxTTL = MinNonZero(maxTTL, inherited)
+	}
+	return min(defaultTTL, maxTTL), maxTTL
 }
 
 // EffectiveTTLs returns the TTLs of a mount, using the system's values where it has none.

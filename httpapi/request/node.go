@@ -67,6 +67,7 @@ type Node struct {
 	CanonicalPaths     []CanonicalPath
 	BodyMemory         *limit.BodyMemory  // also holds large responses
 	LargeLookups       *limit.SharedSlots // see NewLargeLookups
+	Teams              *limit.Teams
 	LintRoutes         func() []acl.Route // the routes outside of mounts
 	KeyCounts          KeyCounts
 	SlowRequests       *slowlog.Log
@@ -94,6 +95,7 @@ type Node struct {
 	emergencyRoot  atomic.Pointer[token.Hash] // see NoteEmergencyRoot
 
 	tokenBudgetRefusals tokenBudgetRefusals
+	namespaceRefusals   namespaceRefusals
 }
 
 // LocalInstant returns the cluster time as this node knows it.

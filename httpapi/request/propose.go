@@ -102,7 +102,7 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 	case r.Stale:
 		return r, apierror.ErrStale
 	}
-	if err := rq.Meter().budgetError(&r); err != nil {
+	if err := cmp.Or(rq.Meter().budgetError(&r), rq.Node.namespaceLimitError(&r)); err != nil {
 		rq.Outcome.Decided = true
 		return r, err
 	}
@@ -145,7 +145,7 @@ func (rq *Context) ProposeFirstStep(c fsm.Command) (fsm.Result, error) {
 		return r, apierror.ErrStale
 	}
 	rq.offerUndo(c, ends, &r)
-	return r, cmp.Or(rq.Meter().budgetError(&r), r.Err())
+	return r, cmp.Or(rq.Meter().budgetError(&r), rq.Node.namespaceLimitError(&r), r.Err())
 }
 
 // proposeAsIs replicates c without attachments.

@@ -141,7 +141,7 @@ func (w Wrapper) attachTo(c fsm.Command) (fsm.Command, *wrappedResponse, error) 
 // full. A write that stores its wrapped response atomically can skip this call, because apply checks
 // before the effect.
 func (w Wrapper) CheckCapacity() error {
-	return cmp.Or(w.checkStorage(), w.rq.CheckLeaseQuotas())
+	return cmp.Or(w.checkStorage(), w.rq.CheckLeaseQuotas(), w.checkNamespaceRoom())
 }
 
 func (w Wrapper) checkStorage() error {
@@ -182,7 +182,7 @@ func (w Wrapper) WrapIfRequested(rs *wire.Response, err error) (*wire.Response, 
 	rq.Outcome.Free = false // a request without a command pays afterwards
 	r, err := rq.proposeAsIs(&p.command)
 	if err == nil {
-		err = r.Err()
+		err = cmp.Or(rq.Node.namespaceLimitError(&r), r.Err())
 	}
 	if r.Code != 0 && rq.Outcome.Decided && rq.EndsCredentials(rq.Auth.route) {
 		return withheldResponse(), nil // a quota has no room
@@ -208,7 +208,7 @@ func (w Wrapper) failure(err error) error {
 // refuses wrapping if storage is full, or together with an Idempotency-Key: a retry could not tell
 // whether the response was already wrapped.
 func (w Wrapper) CheckAfterEffect() error {
-	return cmp.Or(w.CheckAfterRevocation(), w.rq.CheckLeaseQuotas())
+	return cmp.Or(w.CheckAfterRevocation(), w.rq.CheckLeaseQuotas(), w.checkNamespaceRoom())
 }
 
 // CheckAfterRevocation is CheckAfterEffect without quotas, which never block a revocation.

@@ -59,7 +59,8 @@ func (c *mountClass) showTune(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("cannot fetch sysview for path %q", mountPath(rq, c))
 	}
 	// The default is shown without its cap, so that tuning one TTL does not appear to change the other.
-	defaultTTL, maxTTL := cmp.Or(mt.DefaultTTL, rq.Node.DefaultTTL), cmp.Or(mt.MaxTTL, rq.Node.MaxTTL)
+	defaultTTL := cmp.Or(mt.DefaultTTL, rq.Node.DefaultTTL)
+	_, maxTTL := rq.TTLsOf(&mt)
 	data := map[string]any{
 		"default_lease_ttl": wire.Seconds(defaultTTL), "max_lease_ttl": wire.Seconds(maxTTL),
 		"description":    mt.Description,

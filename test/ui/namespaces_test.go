@@ -40,6 +40,12 @@ func TestNamespacePages(t *testing.T) {
 	u.get("/ui/audit-devices").want(400, "only in the root namespace")
 	u.get("/ui/plugins").want(400, "This needs the root namespace")
 
+	id := namespaceIDField.FindStringSubmatch(u.get("/ui/namespaces/limits?name=dev").want(200, "100,000").Body)[1]
+	u.post("/ui/namespaces/limits?name=dev", url.Values{"id": {id}, "tokens": {"many"}}).want(400, "whole number")
+	u.post("/ui/namespaces/limits?name=dev", url.Values{"id": {id}, "memory_bytes": {"2MiB"}}).
+		want(200, "Saved the limits of red/dev/", "Limits and usage")
+	u.get("/ui/namespaces/limits?name=dev").want(200, "2 MiB")
+
 	u.confirmNamespace("lock", "dev", "stop working").want(200, "Unlock key")
 	u.switchTo("red/dev").want(423, "locked")
 	u.confirmNamespace("unlock", "dev", "Unlock key").want(200, "Unlocked")

@@ -1,5 +1,5 @@
 title: Namespaces
-summary: Create, lock and delete the namespaces below that of the request.
+summary: Create, limit, lock and delete the namespaces below that of the request.
 intro: |
   The [guide to namespaces](../namespaces.md) explains how a request names its namespace, and what works
   inside one.
@@ -12,6 +12,13 @@ objects:
       custom_metadata: (map of string) The texts that describe the namespace.
       locked: (boolean) Whether the namespace has a lock of its own.
       tainted: (boolean) It is always false, because a deletion takes effect at once.
+  - name: namespace_limits
+    summary: The [limits](../namespaces.md#limits) of a namespace, and its usage.
+    fields:
+      path: (string) The path from the root namespace, with a final slash.
+      limits: (map of integer) The tightest `memory_bytes`, `mounts`, `tokens` and `rate` of the namespace and its ancestors.
+      configured: (map of integer) The same four as its parent has set them. 0 stands for the default.
+      usage: (map of integer) The `memory_bytes`, `mounts` and `tokens` of the namespace and all below it.
 routes:
   - route: POST sys/namespaces/{path}
     summary: Creates a child namespace, or replaces its metadata.
@@ -49,9 +56,49 @@ routes:
       keys: (list of string) The names, each with a final slash.
       key_info: (map of namespace) The namespace for each key.
 
+  - route: POST sys/grove/namespace-limits/{path}
+    summary: Changes limits of a child namespace.
+    description: A limit that the request omits stays, and 0 restores the default. Nothing is deleted if the child is above a limit.
+    parameters:
+      path: (example red) The name of the child.
+      memory_bytes: The memory of all that it stores, in bytes or as a size such as `256MiB`. At least 1 MiB.
+      mounts: The number of mounts. The token store of each namespace counts as one.
+      tokens: The number of service tokens.
+      rate: The requests per second at each node.
+    errors:
+      404: The child does not exist.
+    example: {memory_bytes: 32MiB, tokens: 5000}
+
+  - route: GET sys/grove/namespace-limits/{path}
+    summary: Shows the limits and the usage of a child namespace.
+    parameters:
+      path: (example red) The name of the child.
+    data:
+      +: namespace_limits
+
+  - route: GET sys/grove/namespace-limits
+    summary: Shows the limits and the usage of the namespace of the request.
+    data:
+      +: namespace_limits
+    errors:
+      400: The request is for the root namespace.
+    headers: {X-Vault-Namespace: red}
+
+  - route: LIST sys/grove/namespace-limits
+    summary: Lists the child namespaces with their limits and their usage.
+    data:
+      keys: (list of string) The names, each with a final slash.
+      key_info: (map of namespace_limits) The limits for each key.
+
+  - route: DELETE sys/grove/namespace-limits/{path}
+    summary: Gives a child namespace the default limits again.
+    parameters:
+      path: (example red) The name of the child.
+
   - route: POST sys/namespaces/api-lock/lock/{path}
     summary: Locks a namespace below that of the request.
-    description: All requests to it and to the namespaces below it then get 423, and so do their tokens.
+    description: All requests to it and to the namespaces below it then get 423, and so do their tokens. The lock
+      replaces one that a token of a deeper namespace has set.
     parameters:
       path: (example red) The path of the namespace, from that of the request.
     data:

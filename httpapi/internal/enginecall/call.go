@@ -30,7 +30,7 @@ func Request(rq *request.Context) *engine.Request {
 	s := rq.Mount
 	if rq.CallsMount(s.Entry.Path); s.Request == nil {
 		mt, h := &s.Entry, callbacks{rq}
-		def, most := request.EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+		def, most := rq.TTLsOf(mt)
 		s.Request = &engine.Request{
 			Storage: engine.NewTx(s.Storage), Path: rq.Path[len(mt.Path):],
 			Mount: engine.Mount{

@@ -26,19 +26,24 @@ func findLockTarget(rq *request.Context) (namespace.ID, error) {
 	}
 }
 
+// callerDepth returns the depth of the caller's namespace, which ranks its locks.
+func callerDepth(rq *request.Context) uint8 {
+	return uint8(rq.State.Namespaces.Get(rq.Caller.Namespace()).Depth())
+}
+
 func lock(rq *request.Context, id namespace.ID) (*wire.Response, error) {
 	key, err := token.NewAccessor(rq.Node.Rand)
 	if err != nil {
 		return nil, err
 	}
-	return rq.CommitAndRespond(&fsm.LockNamespace{Caller: rq.CommandCaller(), ID: id, Key: sha256.Sum256([]byte(key))},
-		wire.System(map[string]any{"unlock_key": string(key)}))
+	c := &fsm.LockNamespace{Caller: rq.CommandCaller(), ID: id, Key: sha256.Sum256([]byte(key)), Depth: callerDepth(rq)}
+	return rq.CommitAndRespond(c, wire.System(map[string]any{"unlock_key": string(key)}))
 }
 
 // unlock accepts sudo in place of the key only from outside of the namespace, because a lock is often meant
 // to stop that namespace's own administrator.
 func unlock(rq *request.Context, id namespace.ID) (*wire.Response, error) {
-	c := &fsm.UnlockNamespace{Caller: rq.CommandCaller(), ID: id}
+	c := &fsm.UnlockNamespace{Caller: rq.CommandCaller(), ID: id, Depth: callerDepth(rq)}
 	if key := rq.Fields.Text("unlock_key"); key != "" {
 		c.Key = sha256.Sum256([]byte(key))
 	} else if !rq.Auth.Decision.Sudo || rq.Caller.Namespace() == id {

@@ -41,7 +41,9 @@ func describe(n *namespace.Namespace) map[string]any {
 	}
 }
 
-func list(rq *request.Context) (*wire.Response, error) {
+func list(rq *request.Context) (*wire.Response, error) { return listChildren(rq, describe) }
+
+func listChildren(rq *request.Context, describe func(*namespace.Namespace) map[string]any) (*wire.Response, error) {
 	var keys []string
 	info := map[string]any{}
 	rq.State.Namespaces.Children(rq.Namespace.ID, func(n *namespace.Namespace) bool {

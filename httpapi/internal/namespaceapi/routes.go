@@ -1,4 +1,4 @@
-// Package namespaceapi serves sys/namespaces: the children of the request's namespace, and their locks.
+// Package namespaceapi serves sys/namespaces: the children of the request's namespace, their locks and their limits.
 package namespaceapi
 
 import (
@@ -16,7 +16,7 @@ func Routes() []request.Route {
 	unlockOps := request.Ops{
 		acl.Update: write(engine.Fields{"unlock_key": engine.Text}, request.With(findLockTarget, unlock)),
 	}
-	return []request.Route{
+	return append(limitRoutes(), []request.Route{
 		{Path: "sys/namespaces/api-lock/lock", Ops: lockOps},
 		{Path: "sys/namespaces/api-lock/lock" + pathVar, Ops: lockOps},
 		{Path: "sys/namespaces/api-lock/unlock", Ops: unlockOps},
@@ -28,7 +28,7 @@ func Routes() []request.Route {
 			acl.Patch:  write(engine.Fields{"custom_metadata": engine.Object}, patch),
 			acl.Delete: write(nil, remove),
 		}},
-	}
+	}...)
 }
 
 func write(fields engine.Fields, h request.Handler) request.Operation {

@@ -1,4 +1,4 @@
-// Package namespaceui has the pages that list, create, lock and delete namespaces, and switch between them.
+// Package namespaceui has the pages that list, create, limit, lock and delete namespaces, and switch between them.
 //
 // Contract: the list also renders if the session's namespace is locked or gone, so that the user can leave it.
 // The key of a lock appears once, and never in an address.
@@ -35,6 +35,7 @@ func Family() page.Family {
 		Routes: []page.Route{
 			{Path: listURL, Get: func(c *page.Context) error { return showList(c, nil) }, Post: create},
 			{Path: listURL + "/switch", Post: switchNamespace},
+			{Path: listURL + "/limits", Get: page.With(findChild, showLimits), Post: page.With(findChild, setLimits)},
 			{Path: listURL + "/lock", Get: ask("lock", "Lock"), Post: page.With(findChild, lock)},
 			{Path: listURL + "/unlock", Get: ask("unlock", "Unlock"), Post: page.With(findChild, unlock)},
 			{Path: listURL + "/delete", Get: ask("delete", "Delete"), Post: page.With(findChild, remove)},
@@ -56,6 +57,7 @@ type list struct {
 	Ancestors []string // that the token reaches, outermost first
 	Children  []child
 	Count     int
+	Limits    []limitRow // of Here; nil if it has none, or the token may not read them
 	CanCreate bool
 	ListErr   error
 	Err       error // of a form
@@ -77,6 +79,9 @@ func showList(c *page.Context, refused error) error {
 	}
 	if l.ListErr = err; err != nil && !page.IsRefusal(err) {
 		return err
+	}
+	if l.Here != "" && c.Can(page.Need(limitsPath, "read")) {
+		l.Limits, _ = readLimits(c, "") // the list must render without them
 	}
 	slices.Sort(answer.Keys)
 	for _, key := range answer.Keys[:min(len(answer.Keys), maxRows)] {
