@@ -13,6 +13,10 @@ var uncountedAreas = map[string]string{
 	"*core.revokedPaths":    "a revocation is never refused, and a full table merges the entries of the largest team",
 	"*failedlogin.Lockouts": "strangers cause failed logins, and a full table evicts those of the largest team",
 	"*core.receiptTable":    "receipts last for seconds, so the rate bounds them",
+	"*core.LockTable":       "only the root namespace has locks by filter",
+	"*core.rotationArea":    "only the root namespace has API keys",
+	"*apikey.importedKeys":  "only the root namespace has API keys",
+	"*core.settingTable":    "only the root namespace has settings",
 	"*core.TokenBudgets":    "a token with a budget counts for more",
 	"*tokenusage.Usage":     "a token with a usage history counts for more",
 }
