@@ -33,7 +33,7 @@ func (p *pipeline) awaitListSlot() error {
 		return nil
 	}
 	return p.withoutSlot(errReadmit, func() error {
-		endTurn, err := p.rq.Pacer().AwaitTeamTurn(p.rq.Input.HTTP.Context())
+		endTurn, err := p.rq.Pacer().AwaitTeamTurn(p.rq.ClientCtx())
 		if err != nil {
 			return err
 		}

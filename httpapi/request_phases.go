@@ -29,7 +29,7 @@ func (p *pipeline) startTiming(begin time.Time) {
 // requests and its span.
 func (p *pipeline) deliverAndObserve(w http.ResponseWriter, rs *wire.Response, err error, timer *metric.RouteTimer) {
 	ro, ready := p.router, time.Since(p.begin)
-	status := p.deliver(w, rs, err)
+	status := p.deliverToTeam(w, rs, err)
 	took := time.Since(p.begin)
 	open := p.rq.Outcome.Waited || rs != nil && rs.Stream != nil
 	if open {
