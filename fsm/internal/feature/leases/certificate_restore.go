@@ -6,6 +6,8 @@ import (
 
 	"github.com/tokengrove/grove/fsm/internal/certificate"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -16,11 +18,15 @@ import (
 const EndedIssuerPrefix = storage.KeptPrefix + "ended-issuer/"
 
 // removeMount keeps what a restore of the mount must not undo. s is its storage.
-func (cs *Certificates) removeMount(uuid string, s storage.Store) {
-	cs.Table.RemoveMount(uuid)
+func (cs *Certificates) removeMount(mt *mount.Mount, s storage.Store) {
+	cs.Table.RemoveMount(mt.UUID)
+	owner := namespace.Of(mt.Path)
+	if owner == namespace.Root {
+		owner = ""
+	}
 	var ended []certificate.EndedIssuer
 	s.Walk(EndedIssuerPrefix, func(key string, e storage.Entry) bool {
-		ended = append(ended, certificate.EndedIssuer{Mount: uuid, Key: key, Value: e.Value})
+		ended = append(ended, certificate.EndedIssuer{Mount: mt.UUID, Key: key, Value: e.Value, Namespace: owner})
 		return len(ended) < certificate.MaxEndedIssuers
 	})
 	if len(ended) > 0 && cs.meta.Supports(CertificateVersion) {

@@ -168,7 +168,7 @@ func leaveMount(m *core.Machine, mt mount.Mount, to string) {
 	if ls.revokeBelow(strings.TrimSuffix(mt.Path, "/"), false); to != "" {
 		return
 	}
-	ls.certificates.removeMount(mt.UUID, m.Mounts.Storage(mt.UUID))
+	ls.certificates.removeMount(&mt, m.Mounts.Storage(mt.UUID))
 	if ls.Table.OfMount(mt.UUID) > 0 {
 		core.PutCounted(&m.Mounts.Disabled, mt.UUID, mt, mount.Footprint)
 	}
