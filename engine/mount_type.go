@@ -14,8 +14,8 @@ type MountType struct {
 	Reference string
 	// Certificates reports that the type stores certificates, of whose expiry a notice can warn.
 	Certificates bool
-	// InNamespaces lets other namespaces than the root namespace mount the type. Their Request.Outside grants
-	// nothing, and no mount of the type may affect one of another namespace.
+	// InNamespaces lets other namespaces than the root namespace mount the type. Their Request.Outside has
+	// only a guarded network, and no mount of the type may affect one of another namespace.
 	InNamespaces bool
 	// Layout declares the storage. Without one, every deletion holds after a restore to a moment.
 	Layout *storage.Layout

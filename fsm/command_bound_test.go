@@ -152,6 +152,9 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{core.KindInNamespace, func(c *largeState) core.Command {
 		return c.InNamespace(fsmtest.NamespaceID(1), &core.PutRole{Role: role.Role{Name: "r"}})
 	}},
+	{core.KindAllowNamespace, func(*largeState) core.Command {
+		return &core.AllowNamespace{ID: fsmtest.NamespaceID(1), Allowance: namespace.Allowance{Plugins: []string{"auth/a"}}}
+	}},
 	{core.KindLockNamespace, func(*largeState) core.Command {
 		return &core.LockNamespace{ID: fsmtest.NamespaceID(1), Key: [32]byte{1}}
 	}},

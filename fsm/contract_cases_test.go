@@ -90,6 +90,7 @@ func (s *contractTable) addNamespaces(t *testing.T) {
 	s.eachChanges("namespaces", create, &DescribeNamespace{ID: id, Metadata: map[string]string{"a": "b"}})
 	s.takes("namespaces", create, lock)
 	s.changes("namespaces", create, &LimitNamespace{ID: id, Limits: namespace.Limits{Rate: 1}})
+	s.changes("namespaces", create, &AllowNamespace{ID: id, Allowance: namespace.Allowance{Addresses: []string{"::1"}}})
 	s.changes("namespaces", create, lock, &UnlockNamespace{ID: id})
 	s.takes("mounts", create, &DeleteNamespace{ID: id}) // its row stays for some entries
 	s.grants("roles", create, inside(&PutRole{Role: role.Role{Name: "r"}}), inside(&DeleteRole{Name: "r"}))

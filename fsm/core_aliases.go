@@ -405,6 +405,7 @@ type (
 	LimitNamespace    = core.LimitNamespace
 	UnlockNamespace   = core.UnlockNamespace
 	DeleteNamespace   = core.DeleteNamespace
+	AllowNamespace    = core.AllowNamespace
 )
 
 // The constants of namespaces.

@@ -193,18 +193,10 @@ func TestNamespaceRefusesWhatNeedsTheRootNamespace(t *testing.T) {
 	team.post("auth/token/create", obj{"policies": []string{"root"}}).Refused(400, refusal)
 	team.post("auth/token/create", obj{"id": "chosen"}).Refused(400, refusal)
 	team.post("auth/token/roles/keys", obj{"key_prefix": "shop", "orphan": true}).Refused(400, refusal)
-	team.post("sys/mounts/db", obj{"type": "database"}).Refused(400, refusal)
-	team.post("sys/auth/k8s", obj{"type": "kubernetes"}).Refused(400, refusal)
 	team.post("sys/mounts/sys/tune", obj{"audit_non_hmac_request_keys": "token"}).Refused(400, refusal)
 	team.call("DELETE", "sys/policies/acl/default", nil).Want(400)
 	team.call("DELETE", "sys/auth/token", nil).Want(400)
 	team.post("sys/policies/acl/root", obj{"policy": everything}).Want(400)
-
-	team.set("sys/auth/jwt", obj{"type": "jwt"})
-	rs := team.post("auth/jwt/config", obj{"oidc_discovery_url": "http://127.0.0.1:9699"})
-	if !strings.Contains(rs.Raw+fmt.Sprint(rs.Header), "may not use the network") {
-		t.Errorf("got %d %s, want a refusal of the connection", rs.Status, rs.Raw)
-	}
 }
 
 func TestLockStopsTokensAtEveryAddress(t *testing.T) {

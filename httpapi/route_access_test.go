@@ -44,6 +44,10 @@ var accesses = []access{
 	{"POST sys/namespaces/api-lock/lock/team", ``, 403, 403, 400},
 	{"POST sys/namespaces/api-lock/unlock", ``, 403, 403, 400},
 	{"POST sys/namespaces/api-lock/unlock/team", ``, 403, 403, 400},
+	{"LIST sys/grove/namespace-allowances", ``, 403, 403, 403},
+	{"GET sys/grove/namespace-allowances/team", ``, 403, 403, 403},
+	{"POST sys/grove/namespace-allowances/team", ``, 403, 403, 403},
+	{"DELETE sys/grove/namespace-allowances/team", ``, 403, 403, 403},
 	// Migration.
 	{"GET sys/grove/migration/adoption", ``, 403, 403, 403},
 	{"POST sys/grove/migration/adoption", ``, 403, 403, 403},

@@ -69,6 +69,7 @@ func routeTable(
 		recoveryapi.Routes(),
 		request.Scoped(usageapi.Routes()),
 		request.Scoped(namespaceapi.Routes()),
+		request.Scoped(namespaceapi.AllowanceRoutes()),
 		request.Scoped(mounts.LoginStepRoutes()), // before the patterns of mfaapi
 		request.Scoped(mfaapi.Routes()),
 	)

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"runtime/debug"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
@@ -126,7 +128,7 @@ func New(cfg Config) (http.Handler, error) {
 	})
 	node.Engines = mounts.Compile(cfg.Engines.Methods, cfg.Engines.Secrets, cfg.Version, cluster.Metrics)
 	node.Engines.Sealer, node.Engines.Scheduler = cfg.Engines.Sealer, ro.limits.scheduler
-	node.Engines.Outside, node.Engines.Plugins = cfg.Engines.Outside, cfg.Engines.Plugins
+	node.Engines.Outside, node.Engines.Plugins = cmp.Or(cfg.Engines.Outside, remote.Node()), cfg.Engines.Plugins
 	node.Engines.Layouts = cfg.shareLayouts()
 	mounts.SetLockouts(&node.Engines, cfg.Engines.Lockouts)
 

@@ -140,10 +140,11 @@ func (m method) queryResponders(
 		return fmt.Errorf("creating an OCSP request: %w", err)
 	}
 	const name = "the OCSP responder"
-	if err := m.responders.Acquire(name); err != nil {
+	slots := m.slotsOf(rq.Outside)
+	if err := slots.Acquire(name); err != nil {
 		return err
 	}
-	defer m.responders.Release()
+	defer slots.Release()
 	if q.client, err = rq.Outside.NewClient(s.Signers,
 		remote.Bounds{Timeout: m.timeout, MaxBody: maxOCSPResponse, AlsoSystem: true}); err != nil {
 		return fmt.Errorf("creating the OCSP client: %w", err)
@@ -164,6 +165,15 @@ func (m method) queryResponders(
 		}
 		return engine.Unreachable("%s %s", name, err)
 	}
+}
+
+// slotsOf returns the limit of the queries that are made through outside.
+func (m method) slotsOf(outside *remote.Outside) remote.Semaphore {
+	slots := remote.NewSemaphore()
+	if earlier, ok, _ := m.responders.PeekOrAdd(outside, slots); ok {
+		return earlier
+	}
+	return slots
 }
 
 // ocspQuery is a status request for one certificate. It may be sent to several responders.

@@ -14,7 +14,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/engine/plugin"
-	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/test/plugintest"
@@ -206,9 +205,9 @@ func TestExternalFailures(t *testing.T) {
 	m.Fails(fsm.Invalid, "The user was dropped", err)
 	m.wantUsers()
 
-	m.Outside = &remote.Outside{Ambient: true}
-	m.Refused(fsm.Invalid, "may not run plugin", engine.Read, "creds/app", nil)
-	m.Outside, m.Plugins = nil, catalog.Table{}
+	m.Plugins = m.Plugins.Only([]string{"secret/test", "database/other"})
+	m.Refused(fsm.Unavailable, "is allowed in this namespace", engine.Read, "creds/app", nil)
+	m.Plugins = catalog.Table{}
 	m.Refused(fsm.Unavailable, "is not in the catalog", engine.Read, "creds/app", nil)
 	m.Is(m.Must(engine.Read, "config/main", nil), "plugin_name", "test")
 }

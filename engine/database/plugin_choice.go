@@ -65,10 +65,6 @@ func (d *backend) pluginOf(rq *engine.Request, name string, c *config) (Plugin, 
 		}
 		return nil, engine.Invalid("this server has no plugin %q, which connection %q uses", c.Plugin, name)
 	}
-	if !rq.Outside.AllowsPlugins() {
-		return nil, engine.Invalid("this mount may not run plugin %q, which has all rights of the node: "+
-			"use one of %s", c.Plugin, strings.Join(d.pluginNames(), ", "))
-	}
 	table := catalogOf(rq)
 	registration, err := table.Resolve(catalog.Ref{Type: catalog.Database, Name: c.Plugin, Version: c.PluginVersion})
 	if err != nil {

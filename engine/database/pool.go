@@ -79,7 +79,11 @@ func (ps *pools) acquire(
 	for k, other := range ps.open { // order: pools are independent
 		if other.users == 0 && now.Sub(other.lastUsed) > poolIdleTimeout {
 			delete(ps.open, k)
-			toClose = other.evict(toClose)
+			if other.outside == c.Outside {
+				toClose = other.evict(toClose)
+			} else {
+				go closeAll(other.evict(nil)) // a request must not wait for the server of another namespace
+			}
 		}
 	}
 	return p, toClose, nil

@@ -79,6 +79,9 @@ func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Res
 			return nil, err
 		}
 	}
+	if err := c.confine(rq); err != nil {
+		return nil, err
+	}
 	rs, err := checkCA(rq, c)
 	if err != nil {
 		return nil, err
@@ -89,6 +92,20 @@ func (m *method) writeConfig(_ context.Context, rq *engine.Request) (*engine.Res
 			"that name an annotation grant nothing"}
 	}
 	return rs, rq.Storage.Save(configKey, c)
+}
+
+// confine makes disable_local_ca_jwt the default of a mount without the node's files, and refuses a configuration
+// that asks for them.
+func (c *config) confine(rq *engine.Request) error {
+	switch {
+	case rq.Outside.AllowsFiles():
+	case !rq.Has("disable_local_ca_jwt"):
+		c.DisableLocal = true
+	case !c.DisableLocal && (c.CA == "" || len(c.Reviewer) == 0):
+		return engine.Invalid("a namespace may not use the service account of the node's pod: " +
+			"set disable_local_ca_jwt=true, or both kubernetes_ca_cert and token_reviewer_jwt")
+	}
+	return nil
 }
 
 // checkCA warns of a CA that does not parse. Set-up scripts write a placeholder before the cluster

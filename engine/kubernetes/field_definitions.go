@@ -11,7 +11,7 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*method) MountType() engine.MountType {
-	return engine.MountType{Name: "kubernetes", Reference: reference, Layout: layout}
+	return engine.MountType{Name: "kubernetes", Reference: reference, Layout: layout, InNamespaces: true}
 }
 
 // Description implements engine.Described.

@@ -206,25 +206,26 @@ func (w *Worker) request(s Store, mt *mount.Mount) (*engine.Request, uint64) {
 		store, epoch, now = m.MountTable().Storage(mt.UUID), m.Epoch(), m.Now(now)
 		restored.At, restored.Foreign = m.Restored()
 	})
+	in, path := namespace.Split(mt.Path)
 	return &engine.Request{
 		Op: engine.Write, Storage: engine.NewTx(store), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{}, Sealer: w.cfg.Sealer,
-		Rand: w.cfg.Rand, Outside: w.cfg.Outside.For(namespace.Of(mt.Path)), Plugins: engine.CatalogOf(s),
+		Rand: w.cfg.Rand, Outside: engine.OutsideOf(s, in, w.cfg.Outside), Plugins: engine.CatalogOf(s, in),
 		Mount: engine.Mount{
-			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
+			Path: path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL,
 			MaxTTL: mt.MaxTTL, Restored: restored,
 		},
 		Client: engine.Client{
 			WaitForCPU: w.waitForCPU, Schedule: w.cfg.Schedule, Header: func(string) string { return "" },
 		},
 		Locked:          func(string) bool { return false },
-		PasswordPolicy:  func(name string) (*password.Policy, error) { return passwordPolicies(s).Load(name) },
+		PasswordPolicy:  func(name string) (*password.Policy, error) { return passwordPolicies(s, in).Load(name) },
 		HasLeasesBefore: func(before token.Instant) bool { return hasLeasesBefore(s, mt.UUID, before) },
 	}, epoch
 }
 
-func passwordPolicies(s Store) (ps password.Policies) {
-	s.View(func(m *fsm.Machine) { ps = password.Stored(m.Root()) })
+func passwordPolicies(s Store, in namespace.ID) (ps password.Policies) {
+	s.View(func(m *fsm.Machine) { ps = password.Stored(m.View().In(in)) })
 	return ps
 }
 

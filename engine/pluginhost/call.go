@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
@@ -34,7 +35,7 @@ type Call struct {
 	// Sudo reports that the caller has that capability. The owner compares it, and Request.Unauthenticated, with the
 	// special paths of the running process, which may be newer than those that have admitted the request.
 	Sudo bool
-	// Intent is the ID of the call's fsm.BeginPluginCall, or "". Host.Call always ends that intent or marks it as lost.
+	// Intent is the key of the call's fsm.BeginPluginCall, or "". Host.Call always ends that intent or marks it as lost.
 	Intent string
 	// Index is that of the log entry after which the owner may serve the call.
 	Index uint64
@@ -94,7 +95,8 @@ func (h *Host) Call(ctx context.Context, c *Call) (*Answer, error) {
 	outcome, err := fsm.CallAnswered, p.unavailable("%s", r.Failure)
 	if r.Dispatched && c.Purpose == Handle {
 		outcome = fsm.CallLost
-		err = &engine.Unanswered{Text: fmt.Sprintf("the mount %s has not answered: %s", p.mount.Path, r.Failure)}
+		err = &engine.Unanswered{Text: fmt.Sprintf("the mount %s has not answered: %s",
+			namespace.NameOf(p.mount.Path), r.Failure)}
 	}
 	if c.Intent != "" {
 		h.EndIntent(ctx, c.Mount, c.Intent, outcome)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 const (
@@ -48,7 +49,7 @@ func newInstance(s *supervisor, p *placement, binary plugin.Binary, epoch uint64
 	in.storage.ctx = in.ctx
 	in.backend = s.host.cfg.Runner.Backend(plugin.BackendConfig{
 		Binary: binary, Kind: plugin.Kind(p.registration.Type), Mount: p.mount.Path, UUID: s.uuid,
-		Options: p.mount.Tuning.Options, Storage: in.storage, System: system{s},
+		Options: p.mount.Tuning.Options, Storage: in.storage, System: system{s, namespace.Of(p.mount.Path)},
 	})
 	return in
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // leaseData is what a plugin gets back when it renews or revokes a lease. It is stored encrypted.
@@ -54,7 +55,7 @@ func (in *instance) draftLease(id string, p *placement, rs *plugin.Response) (*f
 	if s := rs.Secret; s.MaxTTL > 0 {
 		maxTTL = min(maxTTL, s.MaxTTL)
 	}
-	l := &Lease{ID: id, Asked: cmp.Or(max(0, rs.Secret.TTL), defaultTTL), Renewable: rs.Secret.Renewable}
+	l := &Lease{ID: namespace.NameOf(id), Asked: cmp.Or(max(0, rs.Secret.TTL), defaultTTL), Renewable: rs.Secret.Renewable}
 	l.TTL = min(l.Asked, maxTTL)
 	data := leaseData{Internal: rs.Secret.Internal, Data: rs.Data}
 	if len(data.Internal)+len(data.Data) > engine.MaxInternal/2 {

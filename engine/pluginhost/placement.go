@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // placement is what the local replica says about a mount: which process it needs, and where.
@@ -30,13 +31,14 @@ func readPlacement(c Cluster, uuid, path string) (p placement) {
 	var table catalog.Table
 	c.View(func(m *fsm.Machine) {
 		v := m.View()
-		p.owner, p.index, table = v.PluginOwner(uuid), v.Index(), v.Plugins()
+		p.owner, p.index = v.PluginOwner(uuid), v.Index()
 		p.primary = v.Maintenance().Archive().Role == fsm.RolePrimary
 		if p.mount, _ = v.MountTable().Get(path); p.mount.UUID != uuid {
 			if p.mount, p.disabled = v.MountTable().DisabledByUUID(uuid); !p.disabled {
 				p.mount = v.MountTable().MountByUUID(uuid)
 			}
 		}
+		table = v.In(namespace.Of(p.mount.Path)).Plugins()
 	})
 	if ref, ok := catalog.OfMount(&p.mount); ok {
 		p.registration, p.unresolved = table.Resolve(ref)
@@ -74,5 +76,5 @@ func (h *Host) usableBinary(p *placement) (plugin.Binary, error) {
 
 // unavailable returns the 503 for a call that has not reached the plugin.
 func (p *placement) unavailable(format string, args ...any) error {
-	return engine.Unreachable("the mount %s is unavailable: %s", p.mount.Path, fmt.Sprintf(format, args...))
+	return engine.Unreachable("the mount %s is unavailable: %s", namespace.NameOf(p.mount.Path), fmt.Sprintf(format, args...))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Serve answers the message that another member has passed to Cluster.CallPluginHost.
@@ -75,7 +76,7 @@ func admits(paths plugin.SpecialPaths, c *Call) bool {
 }
 
 func withMount(rq plugin.Request, mt *mount.Mount) *plugin.Request {
-	rq.MountPoint, rq.MountType, rq.MountAccessor = mt.Path, mt.ShownType(), mt.Accessor
+	rq.MountPoint, rq.MountType, rq.MountAccessor = namespace.NameOf(mt.Path), mt.ShownType(), mt.Accessor
 	return &rq
 }
 

@@ -11,14 +11,18 @@ import (
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // system implements plugin.System from the local replica, which has at least the state that has admitted the
 // running requests.
-type system struct{ of *supervisor }
+type system struct {
+	of *supervisor
+	in namespace.ID // of the mount, whose plugin sees no other
+}
 
 func (s system) view(f func(v fsm.ScopeView)) {
-	s.of.host.cfg.Cluster.View(func(m *fsm.Machine) { f(m.View().Root()) })
+	s.of.host.cfg.Cluster.View(func(m *fsm.Machine) { f(m.View().In(s.in)) })
 }
 
 func (s system) LeaseTTLs() (defaultTTL, maxTTL time.Duration) {

@@ -14,13 +14,14 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 )
 
 // Use is a mount or a database connection with an external plugin.
 type Use struct {
 	Plugin     catalog.Ref // with the pinned version, if there is one
-	Mount      string      // the path
+	Mount      string      // the path, from the root namespace
 	Connection string      // "" for the mount of a login or secrets plugin
 	Leases     int         // of the whole mount, including those that await their revocation
 	Removed    bool        // the mount or connection is gone, and needs the plugin only to revoke leases
@@ -38,7 +39,7 @@ func (u Use) Path() string {
 type Uses []Use
 
 // Read returns the catalog and all its uses, which may name registrations that it lacks.
-func Read(view func(func(fsm.ScopeView))) (t catalog.Table, uses Uses) {
+func Read(view func(func(fsm.ClusterView))) (t catalog.Table, uses Uses) {
 	type candidate struct {
 		mount.Mount
 		store    storage.Store
@@ -46,8 +47,9 @@ func Read(view func(func(fsm.ScopeView))) (t catalog.Table, uses Uses) {
 		disabled bool
 	}
 	var mounts []candidate
-	view(func(v fsm.ScopeView) {
-		t = v.Plugins()
+	var namespaces namespace.Table
+	view(func(v fsm.ClusterView) {
+		t, namespaces = v.Plugins(), v.Namespaces()
 		enabled := v.MountTable().All()
 		for i, mt := range append(enabled, v.MountTable().Disabled()...) {
 			if mt.Type == mount.PluginType || mt.Type == "database" {
@@ -58,7 +60,10 @@ func Read(view func(func(fsm.ScopeView))) (t catalog.Table, uses Uses) {
 	for _, mt := range mounts {
 		add := func(r catalog.Ref, connection string, retired bool) {
 			r.Version = cmp.Or(t.Pinned(r.Type, r.Name), r.Version)
-			u := Use{Plugin: r, Mount: mt.Path, Connection: connection, Leases: mt.leases, Removed: mt.disabled || retired}
+			u := Use{
+				Plugin: r, Mount: namespaces.Show(mt.Path), Connection: connection, Leases: mt.leases,
+				Removed: mt.disabled || retired,
+			}
 			if !u.Removed || u.Leases > 0 {
 				uses = append(uses, u)
 			}

@@ -70,7 +70,7 @@ func TestPostgreSQLUsesTheSuppliedResolver(t *testing.T) {
 	network.WantDialed(t, address)
 }
 
-func TestPostgreSQLNeedsAmbientRights(t *testing.T) {
+func TestPostgreSQLNeedsAmbientRightsForFiles(t *testing.T) {
 	w := enginetest.New(t, LeaseEngines()["database"])
 	// The error about the missing file shows whether the driver has looked for it.
 	config := databaseConfigs(enginetest.ClosedPort(t))["postgresql"]
@@ -78,5 +78,5 @@ func TestPostgreSQLNeedsAmbientRights(t *testing.T) {
 	w.Refused(fsm.Invalid, "unable to read CA file", engine.Write, "config/db", config)
 	w.Outside = remote.Node()
 	w.Outside.Ambient = false
-	w.Refused(fsm.Invalid, "this mount cannot use PostgreSQL", engine.Write, "config/db", config)
+	w.Refused(fsm.Invalid, "sslrootcert would use a file", engine.Write, "config/db", config)
 }

@@ -10,6 +10,12 @@
 // Two users of the network belong to the cluster and to no mount, and always have the node's rights:
 // audit devices, and the client of a migration's old server.
 //
+// # Namespaces
+//
+// Outside.For derives the Outside of a namespace, which has no files and no environment. Its guard resolves each
+// name, and refuses the addresses of guardedRanges and of the cluster's nodes unless the root namespace has allowed
+// them. Every connection starts there, also that of a redirect or of a driver's second host.
+//
 // # Calls of a Server
 //
 // A call ends within ten seconds or when its context ends, and the size of its response is limited.

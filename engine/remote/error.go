@@ -17,6 +17,9 @@ func unreachable(format string, args ...any) error {
 	return fsm.Errorf(fsm.Unavailable, format, args...)
 }
 
+// TooLong returns the error for an answer that exceeds a number of bytes.
+func TooLong(limit int64) error { return &http.MaxBytesError{Limit: limit} }
+
 // Reason describes a failed request with a phrase that follows the server's name. Unlike the text
 // of most errors, the phrase contains no addresses or host names.
 func Reason(err error) string {
@@ -26,8 +29,11 @@ func Reason(err error) string {
 		trust   *tls.CertificateVerificationError
 		record  tls.RecordHeaderError
 		long    *http.MaxBytesError
+		guarded *GuardError
 	)
 	switch {
+	case errors.As(err, &guarded):
+		return "has " + guarded.Kind + ", " + guardRemedy
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return "did not answer in time"
 	case errors.Is(err, errRedirect):

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
+	"sync"
 	"syscall"
 	"time"
-
-	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Outside supplies all that an engine may reach beyond its storage: the network, and the files and the
@@ -26,13 +26,14 @@ type Outside struct {
 	LookupHostFunc func(ctx context.Context, host string) ([]string, error)
 	// ReadFileFunc reads a file of the node. Without it, no file exists.
 	ReadFileFunc func(name string) ([]byte, error)
+	// InterfacesFunc returns the addresses of the node's interfaces, which a namespace may not call.
+	InterfacesFunc func() ([]netip.Addr, error)
 	// Ambient lets libraries configure themselves from the node's environment and files. net/http then
-	// uses the proxy variables, and DialFunc sees only the address of the proxy. The driver of
-	// PostgreSQL cannot work without this right.
+	// uses the proxy variables, and DialFunc sees only the address of the proxy.
 	Ambient bool
-	// Plugins lets the mount run the plugins of the catalog. They are programs with all rights of the node, which
-	// none of the other fields restricts.
-	Plugins bool
+
+	confinements confinements
+	memberHosts  sync.Map // a resolvedHost for each host of a member
 }
 
 // Node returns a new Outside with all rights of the node. A supplier may narrow it before its first use.
@@ -41,20 +42,9 @@ func Node() *Outside {
 		DialFunc: func(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
 			return d.DialContext(ctx, network, address)
 		},
-		LookupHostFunc: net.DefaultResolver.LookupHost, ReadFileFunc: os.ReadFile, Ambient: true, Plugins: true,
+		LookupHostFunc: net.DefaultResolver.LookupHost, ReadFileFunc: os.ReadFile, InterfacesFunc: interfaceAddresses,
+		Ambient: true,
 	}
-}
-
-// nothing grants no right.
-var nothing = new(Outside)
-
-// For returns what the engines of a namespace may reach. Only the root namespace has the rights of o: the
-// administrator of another one is not trusted with the node's network, files and environment.
-func (o *Outside) For(id namespace.ID) *Outside {
-	if id == namespace.Root {
-		return o
-	}
-	return nothing
 }
 
 func (o *Outside) orNode() *Outside {
@@ -103,8 +93,5 @@ func (o *Outside) ReadFile(name string) ([]byte, error) {
 // AllowsAmbient reports whether a library may read the node's environment and files by itself.
 func (o *Outside) AllowsAmbient() bool { return o.orNode().Ambient }
 
-// AllowsPlugins reports whether the mount may run external plugins. That needs every other right too.
-func (o *Outside) AllowsPlugins() bool {
-	o = o.orNode()
-	return o.Plugins && o.Ambient && o.DialFunc != nil && o.ReadFileFunc != nil
-}
+// AllowsFiles reports whether ReadFile can find a file.
+func (o *Outside) AllowsFiles() bool { return o.orNode().ReadFileFunc != nil }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// maxServers is the capacity of a Pool. A mount typically uses one or two servers.
-const maxServers = 32
+// maxServers is the capacity of a Pool, which serves all namespaces. A mount typically uses one or two servers.
+const maxServers = 256
 
 // Pool caches a client and its connections for each recently used server. It is safe for concurrent
 // use.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -30,6 +31,7 @@ func newDispatcher(w *Worker, s Store) *dispatcher {
 			concurrency: w.cfg.Concurrency, serviceOf: w.serviceOf,
 			limitOf: func(r *fsm.LeaseRevocation) int { return w.limitOf(s, r) },
 			waiting: map[string]*entry{}, targets: map[targetName]*target{}, inFlight: map[string]bool{},
+			teams: map[namespace.ID]*team{},
 		},
 	}
 }
@@ -64,7 +66,9 @@ func (d *dispatcher) run(ctx context.Context, changed <-chan struct{}) {
 func (d *dispatcher) startDue(ctx context.Context, recorded []*attempt) <-chan time.Time {
 	var queue fsm.FrozenRevocationQueue
 	clock, now := d.worker.cfg.Now(), token.InstantOf(d.worker.cfg.Now())
-	d.store.View(func(m *fsm.Machine) { queue, now = m.Leases().FreezeQueue(), m.Now(now) })
+	d.store.View(func(m *fsm.Machine) {
+		queue, now, d.schedule.namespaces = m.Leases().FreezeQueue(), m.Now(now), m.View().Namespaces()
+	})
 	d.schedule.follow(queue)
 	for _, a := range recorded {
 		d.schedule.release(a)

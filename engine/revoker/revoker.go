@@ -212,7 +212,7 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 	defer cancel()
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the engine of %s panicked: %v", r.Mount.Path, p)
+			err = fmt.Errorf("the engine of %s panicked: %v", namespace.NameOf(r.Mount.Path), p)
 		}
 	}()
 	e := w.cfg.Engines[r.Mount.Type]
@@ -257,12 +257,14 @@ func (w *Worker) request(s Store, r *fsm.LeaseRevocation) (rq *engine.Request, s
 			step = &fsm.Transact{Caller: fsm.Caller{Epoch: m.Epoch()}, Mount: current.Path, UUID: mt.UUID}
 		}
 	})
+	in := namespace.Of(r.ID)
 	return &engine.Request{
-		Op: engine.Delete, Storage: engine.NewTx(store), Path: r.Path(), Now: now, Calendar: engine.CalendarOf(s),
+		Op: engine.Delete, Storage: engine.NewTx(store), Path: namespace.NameOf(r.Path()), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{},
-		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: w.cfg.Outside.For(namespace.Of(r.ID)), Plugins: engine.CatalogOf(s),
+		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: engine.OutsideOf(s, in, w.cfg.Outside), Plugins: engine.CatalogOf(s, in),
 		Mount: engine.Mount{
-			Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor, DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,
+			Path: namespace.NameOf(mt.Path), UUID: mt.UUID, Accessor: mt.Accessor,
+			DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,
 		},
 		Client: engine.Client{Header: func(string) string { return "" }}, Locked: func(string) bool { return false },
 	}, step

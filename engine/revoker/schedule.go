@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -33,6 +34,9 @@ type schedule struct {
 	targets  map[targetName]*target
 	ready    []*target       // take turns to start an attempt
 	inFlight map[string]bool // by lease ID, until the result is recorded
+
+	namespaces namespace.Table
+	teams      map[namespace.ID]*team
 }
 
 // entry is a revocation that waits for its attempt.
@@ -49,6 +53,7 @@ type targetName struct{ mount, service string }
 // target is the queue of one service. It exists while it has due revocations or calls.
 type target struct {
 	name      targetName
+	team      *team                // nil in the root namespace
 	due       ordered.Tree[*entry] // by entry.place
 	calls     int                  // in progress
 	limit     int                  // of calls
@@ -102,7 +107,7 @@ func (s *schedule) sortDue(now token.Instant) (more bool) {
 		r := s.revocation(e)
 		name := targetName{r.Lease.Mount, s.serviceOf(&r)}
 		if s.targets[name] == nil {
-			s.targets[name] = &target{name: name, limit: 1}
+			s.targets[name] = &target{name: name, team: s.joinTeam(e.id), limit: 1}
 		}
 		e.target, s.unsorted = s.targets[name], ordered.Delete(s.unsorted, e.place)
 		e.target.due = ordered.Put(e.target.due, e.place, e, 0)
@@ -131,6 +136,7 @@ func (s *schedule) review(t *target) {
 		t.isReady, s.ready = true, append(s.ready, t)
 	case waiting == 0 && t.calls == 0:
 		delete(s.targets, t.name)
+		s.leaveTeam(t)
 	}
 }
 
@@ -141,7 +147,11 @@ func (s *schedule) next(now time.Time) *attempt {
 		t.isReady, s.ready = false, s.ready[1:]
 		e := firstEntry(t.due)
 		if e == nil {
+			s.passTurn(t.team)
 			s.review(t)
+			continue
+		}
+		if s.holdBack(t) {
 			continue
 		}
 		if t.calls > 0 && len(s.inFlight) >= s.concurrency {
@@ -157,6 +167,7 @@ func (s *schedule) next(now time.Time) *attempt {
 		delete(s.waiting, e.id)
 		t.due, s.inFlight[e.id] = ordered.Delete(t.due, e.place), true
 		t.calls++
+		t.team.countCalls(1)
 		s.review(t)
 		return a
 	}
@@ -166,6 +177,8 @@ func (s *schedule) next(now time.Time) *attempt {
 // endCall lets the target take its next call while the result of a is replicated.
 func (s *schedule) endCall(a *attempt) {
 	a.target.calls--
+	a.target.team.countCalls(-1)
+	s.passTurn(a.target.team)
 	s.review(a.target)
 }
 

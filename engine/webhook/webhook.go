@@ -45,7 +45,7 @@ var reference string
 
 // MountType implements engine.Typed.
 func (*backend) MountType() engine.MountType {
-	return engine.MountType{Name: "webhook", Reference: reference, Layout: layout}
+	return engine.MountType{Name: "webhook", Reference: reference, Layout: layout, InNamespaces: true}
 }
 
 // Description implements engine.Described.

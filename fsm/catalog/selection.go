@@ -20,6 +20,9 @@ func (t Table) Select(typ Type, name, version string, builtin bool) (p Plugin, e
 	if builtin && IsBuiltinVersion(version) {
 		return Plugin{}, false, nil
 	}
+	if !builtin && t.hides(typ, name) {
+		return Plugin{}, false, notAllowedError(typ, name)
+	}
 	if version, err = ParseVersion(version); err != nil {
 		return Plugin{}, false, err
 	}
@@ -49,6 +52,9 @@ func (t Table) Select(typ Type, name, version string, builtin bool) (p Plugin, e
 
 // Resolve returns the registration that runs for a stored Ref: the pinned version, or else the stored one.
 func (t Table) Resolve(r Ref) (Plugin, error) {
+	if t.hides(r.Type, r.Name) {
+		return Plugin{}, notAllowedError(r.Type, r.Name)
+	}
 	r.Version = cmp.Or(t.Pinned(r.Type, r.Name), r.Version)
 	if p, exists := t.Get(r); exists {
 		return p, nil

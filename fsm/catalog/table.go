@@ -18,6 +18,7 @@ type Table struct {
 	plugins ordered.Tree[Plugin]      // by Ref.key
 	pins    ordered.Tree[Ref]         // by the key of the unversioned Ref
 	reloads ordered.Tree[MountReload] // by the UUID of the mount
+	only    *[]string                 // see Only; nil in the catalog of the cluster
 }
 
 // MountReload counts the reloads that have named a mount.
@@ -27,10 +28,17 @@ type MountReload struct {
 }
 
 // Get returns exactly that registration.
-func (t Table) Get(r Ref) (Plugin, bool) { return ordered.Get(t.plugins, r.key()) }
+func (t Table) Get(r Ref) (Plugin, bool) {
+	if t.hides(r.Type, r.Name) {
+		return Plugin{}, false
+	}
+	return ordered.Get(t.plugins, r.key())
+}
 
 // All returns the registrations, sorted by type, name and the text of the version.
-func (t Table) All() []Plugin { return ordered.Values(t.plugins) }
+func (t Table) All() []Plugin {
+	return slices.DeleteFunc(ordered.Values(t.plugins), func(p Plugin) bool { return t.hides(p.Type, p.Name) })
+}
 
 // Versions returns the registrations of a name: the unversioned one first, and the latest one last.
 func (t Table) Versions(typ Type, name string) []Plugin {
@@ -40,6 +48,9 @@ func (t Table) Versions(typ Type, name string) []Plugin {
 }
 
 func (t Table) named(typ Type, name string) (all []Plugin) {
+	if t.hides(typ, name) {
+		return nil
+	}
 	prefix := Ref{Type: typ, Name: name}.key()
 	ordered.From(t.plugins, prefix, func(key string, p Plugin) bool {
 		if !strings.HasPrefix(key, prefix) {
@@ -53,6 +64,9 @@ func (t Table) named(typ Type, name string) (all []Plugin) {
 
 // Pinned returns the version that all users of a plugin run, or "" if each runs its own.
 func (t Table) Pinned(typ Type, name string) string {
+	if t.hides(typ, name) {
+		return ""
+	}
 	return ordered.At(t.pins, Ref{Type: typ, Name: name}.key()).Version
 }
 

@@ -47,6 +47,10 @@ type Namespace struct {
 	ReserveStart Reserves `cbor:"8,keyasint,omitzero"`
 	// LockDepth is the Depth of the namespace whose token has set the lock.
 	LockDepth uint8 `cbor:"9,keyasint,omitempty"`
+
+	Allowance Allowance `cbor:"12,keyasint,omitzero"`
+	// OnlyAllowance marks an element of Table.KeptAllowances, which is no namespace.
+	OnlyAllowance bool `cbor:"13,keyasint,omitempty"`
 }
 
 // HasLock reports whether the namespace has a lock of its own.
@@ -74,6 +78,7 @@ type Table struct {
 	rows     ordered.Tree[*Namespace] // by ID, with the deleted ones
 	children ordered.Tree[*Namespace] // by childKey
 	deleted  ordered.Tree[*Namespace] // by ID
+	kept     ordered.Tree[Allowance]  // by ID; see KeepAllowance
 }
 
 func childKey(parent ID, name string) string { return string(parent) + "/" + name }
@@ -82,7 +87,7 @@ func childKey(parent ID, name string) string { return string(parent) + "/" + nam
 func (t Table) Len() int { return ordered.Len(t.rows) }
 
 // Footprint returns the estimated memory of the rows.
-func (t Table) Footprint() int { return ordered.Weight(t.rows) }
+func (t Table) Footprint() int { return ordered.Weight(t.rows) + ordered.Weight(t.kept) }
 
 // Rows returns all rows in the order of their IDs, with those of deleted namespaces.
 func (t Table) Rows() []*Namespace { return ordered.Values(t.rows) }
@@ -198,7 +203,7 @@ const rowBytes = 192 + 2*footprint.TreeEntry
 func (t Table) Put(n Namespace) Table {
 	id, child := string(n.ID), childKey(n.Parent, n.Name())
 	size := rowBytes + footprint.Texts(id, string(n.Parent), n.Path, child) + footprint.Map(n.Metadata, footprint.Texts)
-	t.rows = ordered.Put(t.rows, id, &n, size)
+	t.rows = ordered.Put(t.rows, id, &n, size+n.Allowance.Footprint())
 	if !n.Deleted {
 		t.children = ordered.Put(t.children, child, &n, 0)
 		return t

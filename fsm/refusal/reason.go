@@ -539,4 +539,6 @@ const (
 	InvalidNamespaceLimits  Reason = 2144
 	LockedFromAbove         Reason = 2145
 	TooManyMFAMethodsOfTeam Reason = 2146
+
+	AllowanceTooLarge Reason = 2150
 )

@@ -506,6 +506,7 @@ var texts = map[Reason]string{
 	IncompleteNamespace:       "the namespace lacks a new ID, its default policy, its token store or the key of its lock",
 	TooManyNamespaces:         "a cluster has at most %d namespaces, which nest at most %d deep",
 	NamespaceMetadataTooLarge: "the custom_metadata of a namespace may have at most %d bytes",
+	AllowanceTooLarge:         "each list of a namespace's allowance has at most %d entries of 1 to %d bytes",
 	NamespaceNotFound:         "namespace not found",
 	NamespaceLocked:           "the namespace %q is already locked",
 	NamespaceNotLocked:        "the namespace %q is not locked",

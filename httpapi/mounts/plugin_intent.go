@@ -97,11 +97,11 @@ func beginPluginCall(rq *request.Context, c *pluginhost.Call) (noLease, err erro
 	}
 	r, err := rq.Propose(begin)
 	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.OutcomeUnknown {
-		rq.Node.Engines.PluginHost.EndIntent(rq.Ctx, c.Mount, begin.Call.ID, fsm.CallAnswered)
+		rq.Node.Engines.PluginHost.EndIntent(rq.Ctx, c.Mount, rq.Key(begin.Call.ID), fsm.CallAnswered)
 	} else if r.Code == fsm.Invalid {
 		_, err = storeResponse(rq, nil, err) // the key has pendingMemo for this refusal, too
 	}
-	if c.Intent, c.Index = begin.Call.ID, r.Index; begin.MayLend && r.Count == 0 && err == nil {
+	if c.Intent, c.Index = rq.Key(begin.Call.ID), r.Index; begin.MayLend && r.Count == 0 && err == nil {
 		noLease = explainMissingPlace(rq, &r)
 	}
 	return noLease, err

@@ -40,6 +40,19 @@ func (s Scope) Mounts() (all []mount.Mount) {
 	return all
 }
 
+// Outside returns what the engines of the request's namespace may reach. It takes no lock.
+func (rq *Context) Outside() *remote.Outside {
+	if rq.InRoot() {
+		return rq.Node.Engines.Outside
+	}
+	return rq.Node.Engines.Outside.For(rq.Namespace.ID, rq.State.Namespaces, rq.Node.memberAddresses)
+}
+
+func (n *Node) memberAddresses() (addresses []string) {
+	n.root().View(func(v fsm.ScopeView) { addresses = v.MemberAddresses() })
+	return addresses
+}
+
 // Mount is a request's snapshot of the mount that serves it. Package mounts fills it in.
 type Mount struct {
 	Entry   mount.Mount
@@ -164,7 +177,8 @@ func fillLockout(l, from mount.Lockout) mount.Lockout {
 }
 
 // WorksInNamespaces reports whether the type of a mount may be enabled outside of the root namespace.
+// The catalog of a namespace has only the plugins that it may run.
 func (e *Engines) WorksInNamespaces(mt *mount.Mount) bool {
 	t := e.Of(mt)
-	return t != nil && (t.MountType.InNamespaces || mt.Type == KVType && t.Match != nil)
+	return t != nil && (t.MountType.InNamespaces || mt.Type == mount.PluginType || mt.Type == KVType && t.Match != nil)
 }

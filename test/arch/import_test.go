@@ -168,7 +168,7 @@ var libraries = map[string][]string{
 	// How often keys are fetched, and errors are logged.
 	"golang.org/x/time": {"cluster", "engine/jwt", "engine/plugin", "cmd/grove/internal/tracing"},
 	// Bounded caches.
-	"github.com/hashicorp/golang-lru": {"engine/jwt", "engine/ldap", "engine/internal"},
+	"github.com/hashicorp/golang-lru": {"engine/cert", "engine/jwt", "engine/ldap", "engine/internal"},
 	// AES key wrap with padding, for the import of transit keys.
 	"github.com/tink-crypto/tink-go/v2/kwp": {"cmd", "engine/internal/transit"},
 	// Filters, DNs, BER.

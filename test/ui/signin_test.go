@@ -212,6 +212,31 @@ func TestSignInWithOIDC(t *testing.T) {
 	b.waitFor(`document.getElementById("username")`)
 }
 
+func TestSignInWithOIDCOfANamespace(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "sys/namespaces/red", obj{})
+	s.api("POST", "red/sys/auth/sso", obj{"type": "oidc", "config": obj{"listing_visibility": "unauth"}})
+	const own, vault = "/ui/sign-in/callback/sso?namespace=red", "/ui/vault/auth/sso/oidc/callback"
+	b := s.browse("")
+	for _, c := range [][2]string{{own, "query"}, {own, "form_post"}, {vault, "query"}} {
+		provider := oidctest.New(t, "grove", "secret", s.URL+c[0])
+		s.api("POST", "sys/grove/namespace-allowances/red", obj{"addresses": strings.TrimPrefix(provider.URL, "https://")})
+		s.api("POST", "red/auth/sso/role/web", obj{"user_claim": "email", "oidc_scopes": "email", "allowed_redirect_uris": s.URL + c[0]})
+		s.api("POST", "red/auth/sso/config", obj{
+			"oidc_discovery_url": provider.URL, "oidc_discovery_ca_pem": provider.CA, "oidc_client_id": "grove",
+			"oidc_client_secret": "secret", "default_role": "web", "oidc_response_mode": c[1],
+		})
+		b.open("/ui/sign-in?namespace=red&with=sso")
+		b.click("main button")
+		b.fill("#username", oidctest.Username)
+		b.fill("#password", oidctest.Password)
+		b.click("button[type=submit]")
+		b.waitText("sso-" + oidctest.Username)
+		b.follow("#sign-out")
+	}
+}
+
 func TestSignInWithTheRedirectURIOfVault(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

@@ -18,7 +18,7 @@ const namespacesPath = "sys/namespaces"
 func newNamespace(env *process.Env) *cobra.Command {
 	return group("namespace", "Create, list, limit, lock and delete namespaces",
 		newNamespaceCreate(env), newNamespaceList(env), newNamespacePatch(env), newNamespaceDelete(env),
-		newNamespaceLock(env), newNamespaceUnlock(env), newNamespaceLimits(env),
+		newNamespaceLock(env), newNamespaceUnlock(env), newNamespaceLimits(env), newNamespaceAllow(env),
 		clientCommand(env, "lookup NAME", "Show a child namespace", cobra.ExactArgs(1), withChild(lookUpNamespace)))
 }
 

@@ -122,7 +122,7 @@ func (d *pluginDeclarations) changes(
 // withdrawal returns the command for a registration whose block is gone. Unless that is certainly meant and
 // harmless, the registration stays as one that the API can change.
 func withdrawal(n *cluster.Node, o *pluginOptions, p catalog.Plugin) fsm.Command {
-	table, uses := pluginuse.Read(request.NewCluster(n, nil).Root().View)
+	table, uses := pluginuse.Read(request.NewCluster(n, nil).View)
 	if _, err := table.Delete(p.Ref); err == nil && len(uses.Of(p.Ref)) == 0 && o.AutoRegister && len(o.blockErrors()) == 0 {
 		return &fsm.DeregisterPlugin{Plugin: p.Ref}
 	}

@@ -108,6 +108,10 @@ func configure(c *database.Connection) (*driver.Config, error) {
 		return nil, engine.Invalid("connection_url has a password in it: " +
 			"replace it with {{password}} and set the password field")
 	}
+	if !c.Outside.AllowsFiles() && (conf.AllowAllFiles || !strings.HasPrefix(conf.Net, "tcp")) {
+		return nil, engine.Invalid("connection_url needs tcp(host:port), and cannot have allowAllFiles: " +
+			"a namespace may not use the Unix sockets or the files of the node")
+	}
 	conf.User, conf.Passwd = strings.ReplaceAll(conf.User, "{{username}}", c.Username), strings.ReplaceAll(conf.Passwd,
 		"{{password}}", c.Password)
 	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{})

@@ -26,16 +26,16 @@ func configure(c *database.Connection) (*pgxpool.Config, error) {
 		return nil, engine.Invalid(
 			"connection_url is missing, such as postgresql://{{username}}:{{password}}@localhost:5432/postgres")
 	}
-	// ParseConfig reads the variables PG*, files below the home folder, and the files that the URL names.
-	// It has no option that prevents all of that.
-	if !c.Outside.AllowsAmbient() {
-		return nil, engine.Invalid(
-			"this mount cannot use PostgreSQL, whose driver reads the node's files and environment")
+	url = strings.NewReplacer("{{username}}", usernameMarker, "{{password}}", passwordMarker).Replace(url)
+	var conf *pgxpool.Config
+	var err error
+	if c.Outside.AllowsAmbient() {
+		conf, err = parseConfig(url)
+	} else {
+		conf, err = parseConfined(url)
 	}
-	conf, err := pgxpool.ParseConfig(
-		strings.NewReplacer("{{username}}", usernameMarker, "{{password}}", passwordMarker).Replace(url))
 	if err != nil {
-		return nil, engine.Invalid("connection_url: %v", err) // pgx redacts the password
+		return nil, err
 	}
 	conn := conf.ConnConfig
 	conn.DialFunc = c.Outside.Dialer(remote.DialOptions{Timeout: conn.ConnectTimeout})
@@ -54,6 +54,15 @@ func configure(c *database.Connection) (*pgxpool.Config, error) {
 	}
 	configureLimits(conf, c)
 	return conf, configureTLS(conf, c)
+}
+
+// parseConfig also reads the variables PG*, files below the home folder, and the files that the URL names.
+func parseConfig(url string) (*pgxpool.Config, error) {
+	conf, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, engine.Invalid("connection_url: %v", err) // pgx redacts the password
+	}
+	return conf, nil
 }
 
 // configureLimits sets the size of the pool and the lifetime of its connections.

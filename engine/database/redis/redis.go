@@ -87,10 +87,20 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 		},
 	}
 	s.recent = &client.Pool{DialContext: s.dial, MaxIdle: maxConnections, IdleTimeout: maxIdleTime}
+	dial, err := dialerOf(c, host)
+	if err != nil {
+		return nil, err
+	}
+	if !c.Outside.AllowsAmbient() {
+		dial = withBoundedReplies(dial)
+	}
+	s.options = append(s.options, client.DialContextFunc(dial))
+	return s, nil
+}
+
+func dialerOf(c *database.Connection, host string) (dialFunc, error) {
 	if !c.Boolean("tls") {
-		dial := c.Outside.Dialer(remote.DialOptions{KeepAlive: plainKeepAlive})
-		s.options = append(s.options, client.DialContextFunc(dial))
-		return s, nil
+		return c.Outside.Dialer(remote.DialOptions{KeepAlive: plainKeepAlive}), nil
 	}
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, InsecureSkipVerify: c.Boolean("insecure_tls")}
 	if ca := c.Text("ca_cert"); ca != "" {
@@ -99,8 +109,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 			return nil, engine.Invalid("ca_cert has no certificate: want PEM format")
 		}
 	}
-	s.options = append(s.options, client.DialContextFunc(withTLS(c.Outside.Dialer(remote.DialOptions{}), conf)))
-	return s, nil
+	return withTLS(c.Outside.Dialer(remote.DialOptions{}), conf), nil
 }
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)

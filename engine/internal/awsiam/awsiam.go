@@ -40,7 +40,7 @@ type method struct {
 // New returns the AWS login method.
 func New() engine.Method {
 	return &method{
-		endpoints: cache.NewLRU[endpointKey, *endpoint](64),
+		endpoints: cache.NewLRU[endpointKey, *endpoint](256),
 		sessions:  cache.NewLRU[accessKey, aws.Credentials](1024),
 		paths:     cache.NewLRU[pathKey, cachedPath](8192),
 	}

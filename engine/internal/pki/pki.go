@@ -44,7 +44,9 @@ func New() *Engine {
 
 // MountType implements engine.Typed.
 func (*Engine) MountType() engine.MountType {
-	return engine.MountType{Name: "pki", ClusterVersion: 7, Reference: reference, Certificates: true, Layout: layout}
+	return engine.MountType{
+		Name: "pki", ClusterVersion: 7, Reference: reference, Certificates: true, Layout: layout, InNamespaces: true,
+	}
 }
 
 // Description implements engine.Described.

@@ -64,6 +64,7 @@ const (
 	KindUnlockNamespace      Kind = 649
 	KindDeleteNamespace      Kind = 650
 	KindLimitNamespace       Kind = 651
+	KindAllowNamespace       Kind = 655
 )
 
 // coreFeature describes the core to a Registry.
@@ -80,7 +81,7 @@ var coreFeature = Feature{
 		new(PutDelegation), new(AddCeilings), new(PutSwitch), new(SpendBudget), new(ResizeBudget),
 		new(RevokeKey), new(RecordSelfRevocation), new(BeginEra),
 		new(InNamespace), new(CreateNamespace), new(DescribeNamespace), new(LockNamespace), new(UnlockNamespace),
-		new(DeleteNamespace), new(LimitNamespace),
+		new(DeleteNamespace), new(LimitNamespace), new(AllowNamespace),
 	},
 	// Even a policy that only grants can restrict, because its rule for a longer path replaces a wider one.
 	RestrictingEdits:     []string{"policy", "token_role", "setting", "mount", ChangeOfEntity, changeOfGroup},

@@ -227,6 +227,7 @@ func (c *DeleteNamespace) Apply(m *Machine, x *ApplyContext) Result {
 	case m.Namespaces.Table.HasChildren(n.ID):
 		return Refuse(Invalid, refusal.NamespaceHasChildren, n.Path)
 	}
+	m.Namespaces.Table = m.Namespaces.Table.KeepAllowance(n.ID, m.Namespaces.Table.AllowanceOf(n.ID))
 	n.Deleted, n.Metadata = true, nil
 	m.PutNamespace(n, CauseDeleted)
 	return m.revokePrefix(n.ID.Prefix(), false)

@@ -3,7 +3,6 @@ package core
 import (
 	"strings"
 
-	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
@@ -23,20 +22,14 @@ func (*RecordSelfRevocation) Qualify(namespace.ID) bool { return true }
 func (c *PutPolicy) Qualify(id namespace.ID) bool    { return id.Qualify(&c.Policy.Name) }
 func (c *DeletePolicy) Qualify(id namespace.ID) bool { return id.Qualify(&c.Name) }
 func (c *DeleteRole) Qualify(id namespace.ID) bool   { return id.Qualify(&c.Name) }
-func (c *EnableMount) Qualify(id namespace.ID) bool  { return qualifyMount(id, &c.Mount) }
-func (c *TuneMount) Qualify(id namespace.ID) bool    { return qualifyMount(id, &c.Mount) }
+func (c *EnableMount) Qualify(id namespace.ID) bool  { return id.Qualify(&c.Mount.Path) }
+func (c *TuneMount) Qualify(id namespace.ID) bool    { return id.Qualify(&c.Mount.Path) }
 func (c *DisableMount) Qualify(id namespace.ID) bool { return id.Qualify(&c.Path) }
 func (c *MoveMount) Qualify(id namespace.ID) bool    { return id.Qualify(&c.From, &c.To) }
 func (c *BatchLogin) Qualify(id namespace.ID) bool   { return c.Transact.Qualify(id) }
 func (c *Prepare) Qualify(id namespace.ID) bool      { return c.Step.Qualify(id) }
 func (c *RevokePrefix) Qualify(id namespace.ID) bool { return qualifyPrefix(id, &c.Prefix) }
 func (c *RevokeForce) Qualify(id namespace.ID) bool  { return qualifyPrefix(id, &c.Prefix) }
-
-// qualifyMount refuses a plugin, whose process has the rights of the node.
-func qualifyMount(id namespace.ID, mt *mount.Mount) bool {
-	isPlugin := mt.Type == mount.PluginType || mt.Tuning.Plugin.Name != ""
-	return (id == namespace.Root || !isPlugin) && id.Qualify(&mt.Path)
-}
 
 // qualifyPrefix leaves an empty prefix alone, so that Apply refuses it.
 func qualifyPrefix(id namespace.ID, prefix *string) bool {

@@ -79,6 +79,7 @@ func (ns *Namespaces) Reclaim() {
 		}
 	}
 	ns.removeRow(n)
+	ns.dropKeptAllowances()
 }
 
 // clearRules removes at most ClearStep policies and roles of a namespace, and reports whether none is left.
@@ -131,7 +132,7 @@ func (ns *Namespaces) Memory() []MemoryCount {
 func (*Namespaces) BelongsTo() Side { return Data }
 func (*Namespaces) Scoped()         {}
 
-// Merge gives each restored namespace its present lock and limits, because a restore is often part of
+// Merge gives each restored namespace its present lock, limits and allowance, because a restore is often part of
 // the same incident as they are.
 func (ns *Namespaces) Merge(mg *RestoreMerge) {
 	for _, n := range ns.Table.Rows() {
@@ -142,7 +143,11 @@ func (ns *Namespaces) Merge(mg *RestoreMerge) {
 		kept := *n
 		kept.Lock, kept.LockDepth = present.Lock, present.LockDepth
 		kept.Limits, kept.ReserveStart = present.Limits, namespace.Reserves{}
+		kept.Allowance = present.Allowance
 		ns.Table = ns.Table.Put(kept)
+		if !kept.Allowance.Equal(n.Allowance) {
+			mg.Kept.Add("namespace_allowance", RestoreKeeps, n.Path)
+		}
 		if kept.HasLock() && kept.Lock != n.Lock {
 			mg.Kept.Add("namespace_lock", RestoreKeeps, n.Path)
 		}
@@ -157,6 +162,10 @@ const RowNamespace RowKind = 249
 
 func (ns *Namespaces) RowTypes(*Restorer) []RowType {
 	return []RowType{NewRowType(RowNamespace, "namespaces", func(n namespace.Namespace) error {
+		if n.OnlyAllowance {
+			ns.Table = ns.Table.KeepAllowance(n.ID, n.Allowance)
+			return nil
+		}
 		if ns.Table.Used(n.ID) {
 			return fmt.Errorf("duplicate namespace %s", n.ID)
 		}
@@ -177,7 +186,8 @@ func (ns *Namespaces) Freeze(*Machine) FrozenArea { return frozenNamespaces{ns.T
 func (f frozenNamespaces) Portable() FrozenArea   { return f }
 
 func (f frozenNamespaces) Rows() []RowSet {
-	return []RowSet{RowsOf(RowHeir, ordered.Values(f.heirs)), RowsOf(RowNamespace, f.rows(true))}
+	rows := append(f.rows(true), f.table.KeptAllowances()...)
+	return []RowSet{RowsOf(RowHeir, ordered.Values(f.heirs)), RowsOf(RowNamespace, rows)}
 }
 
 func (f frozenNamespaces) rows(withDeleted bool) (rows []namespace.Namespace) {

@@ -86,7 +86,7 @@ func (v Leases) Len() int {
 }
 
 // Lends reports whether a plugin is known to issue leases at a path.
-func (v Leases) Lends(path string) bool { return v.of.Lends(path) }
+func (v Leases) Lends(path string) bool { return v.of.Lends(v.in.Key(path)) }
 
 // OfMount counts the leases of the mount with that UUID, including those that wait for their revocation.
 func (v Leases) OfMount(uuid string) int { return v.of.Table.OfMount(uuid) }

@@ -19,6 +19,14 @@ objects:
       limits: (map of integer) The tightest `memory_bytes`, `mounts`, `tokens` and `rate` of the namespace and its ancestors.
       configured: (map of integer) The same four as its parent has set them. 0 stands for the default.
       usage: (map of integer) The `memory_bytes`, `mounts` and `tokens` of the namespace and all below it.
+  - name: allowance
+    summary: What the root namespace permits to the engines of a namespace, and of all below it.
+    fields:
+      path: (string) The path of the namespace, with a final slash.
+      addresses: (list of string) The guarded addresses that they may call.
+      plugins: (list of string) The plugins that they may run.
+      inherited_addresses: (list of string) The addresses that its ancestors may call, which it may call too.
+      inherited_plugins: (list of string) The plugins that its ancestors may run, which it may run too.
 routes:
   - route: POST sys/namespaces/{path}
     summary: Creates a child namespace, or replaces its metadata.
@@ -132,6 +140,39 @@ routes:
       400: The key is wrong, or the namespace is not locked.
     headers: {X-Vault-Namespace: red}
     example: {unlock_key: <unlock_key>}
+
+  - route: POST sys/grove/namespace-allowances/{path}
+    summary: Lets a namespace call guarded addresses, or run plugins.
+    description: >-
+      Only the root namespace has this route. A field that is sent replaces its list, which has at most 64 entries.
+      The [guide](../namespaces.md#what-engines-may-reach) says what an entry trusts the namespace with.
+    parameters:
+      path: (example red) The path of the namespace, from the root namespace.
+      addresses: IP addresses or CIDR blocks, each with an optional port, such as `127.0.0.1:5432` or `[::1]:389`.
+      plugins: Plugins of the catalog as `auth/NAME`, `database/NAME` or `secret/NAME`.
+    data:
+      +: allowance
+    errors:
+      400: An entry is malformed, or neither field was sent.
+    example: {addresses: ["127.0.0.1:5432"]}
+
+  - route: GET sys/grove/namespace-allowances/{path}
+    summary: Shows the guarded addresses and the plugins that a namespace may use.
+    parameters:
+      path: (example red) The path of the namespace, from the root namespace.
+    data:
+      +: allowance
+
+  - route: LIST sys/grove/namespace-allowances
+    summary: Lists the namespaces that have an allowance of their own.
+    data:
+      keys: (list of string) Their paths.
+      key_info: (map of allowance) The allowance for each key.
+
+  - route: DELETE sys/grove/namespace-allowances/{path}
+    summary: Withdraws the addresses and the plugins of a namespace. Those of its ancestors stay.
+    parameters:
+      path: (example red) The path of the namespace, from the root namespace.
 
   - route: DELETE sys/namespaces/{path}
     summary: Deletes a child namespace with all its content.

@@ -80,7 +80,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster) *facts {
 	f.stale = f.removed || f.duplicate || st.StateAge > maxStateAge || st.LacksLeader(time.Now())
 	n.View(f.readSettings)
 	f.policies = n.Policies()
-	f.plugins, f.pluginUses = pluginuse.Read(n.Root().View)
+	f.plugins, f.pluginUses = pluginuse.Read(n.View)
 	f.intents = slices.Collect(n.Root().UnansweredIntents())
 	state, err := n.Freeze()
 	if err != nil {

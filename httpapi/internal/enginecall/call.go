@@ -43,7 +43,7 @@ func Request(rq *request.Context) *engine.Request {
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
 			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers, Deadlines: rq,
-			Outside: rq.Node.Engines.Outside.For(rq.Namespace.ID),
+			Outside: rq.Outside(),
 			Plugins: h.plugins,
 		}
 		s.Request.Client.TLS, s.Request.Client.Forwarded = request.ClientTLS(rq.Input.HTTP)

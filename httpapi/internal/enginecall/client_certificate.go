@@ -3,12 +3,12 @@ package enginecall
 import (
 	"crypto/sha256"
 	"crypto/x509"
+	"iter"
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/mount"
-	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -66,17 +66,15 @@ func ChainRevoked(rq *request.Context, chain []engine.CertificateRef) bool {
 // moves its marks to the certificate table, so that table is read last.
 func hasRevocationMark(rq *request.Context, chain []engine.CertificateRef) bool {
 	var keys []string
-	for _, t := range rq.Node.Engines.Secrets { // order: fills a set
-		if e, ok := t.Engine.(certificateAuthority); ok {
-			for _, ref := range chain {
-				keys = append(keys, e.RevocationKeys(ref)...)
-			}
+	for name, t := range rq.Node.Engines.Secrets { // order: any mark decides
+		e, ok := t.Engine.(certificateAuthority)
+		if !ok {
+			continue
 		}
-	}
-	var mounts ordered.Tree[mount.Mount]
-	rq.Scope().View(func(v fsm.ScopeView) { mounts = ordered.Tree[mount.Mount](v.MountTable().ByPath()) })
-	for _, mt := range ordered.All(mounts) {
-		if mountHasMark(rq, &mt, keys) {
+		for _, ref := range chain {
+			keys = append(keys, e.RevocationKeys(ref)...)
+		}
+		if mountHasMark(rq, name, keys) {
 			return true
 		}
 	}
@@ -88,19 +86,18 @@ func hasRevocationMark(rq *request.Context, chain []engine.CertificateRef) bool 
 	return false
 }
 
-func mountHasMark(rq *request.Context, mt *mount.Mount, keys []string) bool {
-	t := rq.Node.Engines.Of(mt)
-	if t == nil {
-		return false
+// mountHasMark reports whether a mount of a type in any namespace has one of the keys. Only a holder of the
+// authority's key can write them, so no namespace can revoke the authority of another.
+func mountHasMark(rq *request.Context, mountType string, keys []string) bool {
+	var stores iter.Seq[storage.Store]
+	rq.Scope().View(func(v fsm.ScopeView) { stores = v.AuthorityStores(mountType) })
+	for store := range stores {
+		tx := engine.NewTx(store)
+		if slices.ContainsFunc(keys, func(key string) bool { _, marked := tx.Peek(key); return marked }) {
+			return true
+		}
 	}
-	if _, ok := t.Engine.(certificateAuthority); !ok {
-		return false
-	}
-	storage := ReadMount(rq, mt).Storage
-	return slices.ContainsFunc(keys, func(key string) bool {
-		_, marked := storage.Peek(key)
-		return marked
-	})
+	return false
 }
 
 func (c callbacks) chainRevoked(chain []engine.CertificateRef) bool { return ChainRevoked(c.rq, chain) }

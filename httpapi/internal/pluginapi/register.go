@@ -28,7 +28,7 @@ func register(rq *request.Context, r catalog.Ref) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	table, uses := pluginuse.Read(rq.Scope().View)
+	table, uses := pluginuse.Read(rq.Cluster().View)
 	old, _ := table.Get(r)
 	switch uses = uses.Of(r); {
 	case old.Declared:
@@ -121,7 +121,7 @@ func inspect(rq *request.Context, r catalog.Ref, b plugin.Binary) (_ catalog.Ref
 
 // deregister removes a registration, unless leases need it for their revocation.
 func deregister(rq *request.Context, r catalog.Ref) (*wire.Response, error) {
-	table, uses := pluginuse.Read(rq.Scope().View)
+	table, uses := pluginuse.Read(rq.Cluster().View)
 	p, registered := table.Get(r)
 	switch uses = uses.Of(r); {
 	case catalog.IsBuiltinVersion(r.Version):

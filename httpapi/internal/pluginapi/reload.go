@@ -70,7 +70,7 @@ func reload(rq *request.Context, c *fsm.ReloadPlugins) (*wire.Response, error) {
 	if scope := rq.Fields.Text("scope"); cmp.Or(scope, "global") != "global" {
 		return nil, apierror.BadRequest("scope must be omitted or global: a reload always reaches all nodes")
 	}
-	table, uses := pluginuse.Read(rq.Scope().View)
+	table, uses := pluginuse.Read(rq.Cluster().View)
 	checked := map[catalog.Ref]bool{}
 	for _, u := range uses {
 		named := slices.Contains(c.Mounts, u.Mount) ||

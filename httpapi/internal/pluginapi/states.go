@@ -12,7 +12,7 @@ import (
 
 // listStates lists the registrations with their uses, and then the plugins that are in use without one.
 func listStates(rq *request.Context) (*wire.Response, error) {
-	table, uses := pluginuse.Read(rq.Scope().View)
+	table, uses := pluginuse.Read(rq.Cluster().View)
 	runner := rq.Node.Engines.Plugins
 	list := wire.PluginList{Directory: runner.Directory(), Plugins: []wire.PluginState{}}
 	all := table.All()

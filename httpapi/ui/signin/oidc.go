@@ -25,8 +25,8 @@ const vaultCallbackPrefix, vaultCallbackSuffix = "/ui/vault/auth/", "/oidc/callb
 // attempt binds a login at a provider to the browser that began it. The state keeps a link from
 // signing the user in as someone else. The nonce makes a leaked callback address useless.
 type attempt struct {
-	Mount, Nonce, Next string
-	StateHash          [sha256.Size]byte
+	Namespace, Mount, Nonce, Next string
+	StateHash                     [sha256.Size]byte
 }
 
 func (m method) callbackPath() string {
@@ -35,8 +35,11 @@ func (m method) callbackPath() string {
 
 // beginOIDC sends the browser to the provider.
 func beginOIDC(c *page.Context, f *form) error {
-	a := attempt{Mount: f.Method.Mount, Nonce: rand.Text(), Next: f.Next}
+	a := attempt{Namespace: c.Namespace, Mount: f.Method.Mount, Nonce: rand.Text(), Next: f.Next}
 	callback := c.Origin() + f.Method.callbackPath()
+	if c.Namespace != "" { // a provider that posts its answer sends no cookie
+		callback += "?namespace=" + strings.TrimSuffix(c.Namespace, "/")
+	}
 	var begun struct {
 		URL string `json:"auth_url"`
 	}
@@ -65,7 +68,7 @@ func beginOIDC(c *page.Context, f *form) error {
 // finishOIDC handles the browser's return from the provider.
 func finishOIDC(c *page.Context, f *form) error {
 	var a attempt
-	if !c.Cookies.Get(attemptCookie, &a) || a.Mount != f.Method.Mount ||
+	if !c.Cookies.Get(attemptCookie, &a) || a.Namespace != c.Namespace || a.Mount != f.Method.Mount ||
 		a.StateHash != sha256.Sum256([]byte(c.Query("state"))) {
 		return page.Errorf(http.StatusBadRequest,
 			"This sign-in has expired or was begun in another browser. Try again.")
@@ -83,6 +86,11 @@ func finishAtVaultCallback(c *page.Context) error {
 		return c.Redirect(page.SignIn)
 	}
 	c.Request.SetPathValue("mount", mount)
+	if a := new(attempt); c.Cookies.Get(attemptCookie, a) && a.Namespace != "" { // this URI names none
+		query := c.Request.URL.Query()
+		query.Set("namespace", a.Namespace)
+		c.Request.URL.RawQuery = query.Encode()
+	}
 	return withForm(finishOIDC)(c)
 }
 
@@ -96,7 +104,11 @@ func receiveOIDCForm(c *page.Context, f *form) error {
 			return page.Errorf(page.Status(err), "The provider's ID token was not accepted: %v", err)
 		}
 	}
-	return c.Redirect(f.Method.callbackPath() + "?" + providerAnswer(c.Form).Encode())
+	answer := providerAnswer(c.Form)
+	if c.Namespace != "" {
+		answer.Set("namespace", c.Namespace)
+	}
+	return c.Redirect(f.Method.callbackPath() + "?" + answer.Encode())
 }
 
 func providerAnswer(parameter func(name string) string) url.Values {

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -29,6 +30,8 @@ func (*BeginPluginCall) Scoped()                              {}
 func (c *BeginPluginCall) Sender() core.Caller                { return c.Caller }
 func (*BeginPluginCall) Needs() core.Requirement              { return requirement() }
 func (*BeginPluginCall) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+
+func (c *BeginPluginCall) Qualify(id namespace.ID) bool { return id.Qualify(&c.Mount, &c.Call.ID) }
 
 func (c *BeginPluginCall) Conflicts(m *core.Machine) bool {
 	return !m.Mounts.Unchanged(c.Mount, c.UUID, c.Caller.Epoch)
@@ -146,6 +149,7 @@ type AmendAnswer struct {
 }
 
 func (*AmendAnswer) Kind() core.Kind                      { return KindAmendAnswer }
+func (*AmendAnswer) Qualify(namespace.ID) bool            { return true }
 func (*AmendAnswer) Scoped()                              {}
 func (*AmendAnswer) Needs() core.Requirement              { return requirement() }
 func (*AmendAnswer) GoingBack(*core.Machine) core.Outcome { return core.Undone }

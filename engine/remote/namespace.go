@@ -1,0 +1,60 @@
+package remote
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+)
+
+// confinements holds the Outside of each namespace that has used an engine.
+type confinements struct {
+	mu   sync.Mutex
+	byID map[namespace.ID]confinement
+}
+
+type confinement struct {
+	outside *Outside
+	allowed []string // the addresses with which it was made
+}
+
+// For returns what the engines of a namespace may reach. Only the root namespace has the rights of o. Any other
+// has no files and no environment, and its connections pass the guard. members returns the addresses of the nodes.
+//
+// The result is the same until the namespace's allowed addresses change, and no other namespace gets it. So
+// caches share nothing between namespaces, and serve no connection whose allowance was withdrawn.
+func (o *Outside) For(id namespace.ID, table namespace.Table, members func() []string) *Outside {
+	if id == namespace.Root {
+		return o
+	}
+	o = o.orNode()
+	allowed, cs := table.AllowanceOf(id).Addresses, &o.confinements
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c, known := cs.byID[id]
+	if known && slices.Equal(c.allowed, allowed) {
+		return c.outside
+	}
+	if cs.byID == nil {
+		cs.byID = map[namespace.ID]confinement{}
+	} else if len(cs.byID) > 2*table.Len()+maxServers {
+		maps.DeleteFunc(cs.byID, func(id namespace.ID, _ confinement) bool { return !table.Used(id) })
+	}
+	c = confinement{o.confined(allowed, members), allowed}
+	cs.byID[id] = c
+	return c.outside
+}
+
+func (o *Outside) confined(allowed []string, members func() []string) *Outside {
+	if o.DialFunc == nil {
+		return new(Outside)
+	}
+	g := &guard{node: o, members: members}
+	for _, text := range allowed {
+		if d, err := ParseDestination(text); err == nil { // the API stores no other text
+			g.allowed = append(g.allowed, d)
+		}
+	}
+	return &Outside{DialFunc: g.dial, LookupHostFunc: o.LookupHostFunc}
+}
