@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
@@ -33,8 +34,9 @@ func byLease(id string) selector {
 // byLeasePrefix matches whole segments. The lease of a token begins with the path of its request.
 func byLeasePrefix(prefix string) selector {
 	return func(e *credential.Entry) bool {
+		_, route := credential.SplitRoute(e.Path)
 		return e.Secret.LeaseID != "" && strings.HasPrefix(e.Secret.LeaseID+"/", prefix+"/") ||
-			e.Secret.Auth != nil && strings.HasPrefix(e.Path+"/", prefix+"/")
+			e.Secret.Auth != nil && strings.HasPrefix(route+"/", prefix+"/")
 	}
 }
 
@@ -55,7 +57,7 @@ func (p *Proxy) observe(r *http.Request, body []byte, response *http.Response) {
 
 // revokedBy selects the entries that a successful request has revoked, or returns nil.
 func (p *Proxy) revokedBy(r *http.Request, body []byte) selector {
-	route := strings.Replace(routeOf(r), "sys/leases/", "sys/", 1)
+	below, route := credential.SplitRoute(strings.Replace(routeOf(r), "sys/leases/", "sys/", 1))
 	if !strings.Contains(route, "/revoke") {
 		return nil
 	}
@@ -78,9 +80,9 @@ func (p *Proxy) revokedBy(r *http.Request, body []byte) selector {
 	rest, isSystem := strings.CutPrefix(route, "sys/")
 	switch verb, argument, _ := strings.Cut(rest, "/"); {
 	case isSystem && verb == "revoke":
-		return within(namespaceOf(r), byLease(cmp.Or(fields.LeaseID, argument)))
+		return within(path.Join(namespaceOf(r), below), byLease(cmp.Or(fields.LeaseID, argument)))
 	case isSystem && (verb == "revoke-prefix" || verb == "revoke-force"):
-		return within(namespaceOf(r), byLeasePrefix(argument))
+		return within(path.Join(namespaceOf(r), below), byLeasePrefix(argument))
 	}
 	return nil
 }

@@ -62,11 +62,17 @@ func routeOf(r *http.Request) string {
 	return route
 }
 
+// isLogin also holds for the path of an engine that looks like a login in a namespace. Only the response tells
+// them apart.
 func isLogin(route string) bool {
+	_, route = credential.SplitRoute(route)
 	return strings.HasPrefix(route, "auth/") && !strings.HasPrefix(route, "auth/token/") && strings.Contains(route+"/", "/login/")
 }
 
-func createsToken(route string) bool { return strings.HasPrefix(route, "auth/token/create") }
+func createsToken(route string) bool {
+	_, route = credential.SplitRoute(route)
+	return strings.HasPrefix(route, "auth/token/create")
+}
 
 // accepts reports whether the response to a request may be held.
 func (c *leaseCache) accepts(r *http.Request, body []byte) bool {
@@ -155,12 +161,16 @@ func (c *leaseCache) add(r *http.Request, key credential.Key, response *http.Res
 	if !terms.Renewable || secret.Auth != nil && (!isLogin(route) && !createsToken(route) || credential.IsMetered(body)) {
 		return
 	}
+	loggedIn := secret.Auth != nil && isLogin(route)
+	if !loggedIn && isLogin(route) && !c.store.Holds(tokenOf(r)) {
+		return
+	}
 	if len(c.store.Select(isCached)) >= maxCacheEntries {
 		c.log.Warn("the cache is full, so the agent does not renew this lease", "path", r.URL.Path)
 		return
 	}
 	answer := credential.Answer{Key: key, Namespace: namespaceOf(r), Path: route, Body: body}
-	if !isLogin(route) {
+	if !loggedIn {
 		answer.Token, answer.Tied = tokenOf(r), terms.Tied
 	}
 	_, _ = c.store.Add(answer, keepalive.NewLifetime(terms.TTL, true), false) // the body was parsed above
