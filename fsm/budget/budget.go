@@ -110,6 +110,8 @@ type Budget struct {
 	RefillAt token.Date `cbor:"5,keyasint,omitempty"`
 	// Plan is set in the budget of a customer, and then determines Limits.
 	Plan PlanID `cbor:"6,keyasint,omitempty"`
+	// Home is the namespace.ID.Number of the token for which the budget was opened.
+	Home uint64 `cbor:"7,keyasint,omitempty"`
 	// Tokens counts the stored tokens, including those of enclosed budgets and dead ones that are
 	// not reclaimed yet. It is derived from the tokens of a snapshot.
 	Tokens uint64 `cbor:"-"`

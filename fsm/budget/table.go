@@ -107,6 +107,9 @@ func (t *Table) Open(first token.Accessor, parent token.BudgetID, l Limits, now 
 	}
 }
 
+// SetHome sets Budget.Home of a budget that exists.
+func (t *Table) SetHome(id token.BudgetID, home uint64) { t.edit(t.slots[id]).Home = home }
+
 func (t *Table) add(b Budget) {
 	slot := t.Len()
 	if slot == 0 {

@@ -17,6 +17,7 @@ type LiveView struct {
 	alive    resultCache
 	children counters             // live children of each token; nil before the first scan
 	lineages []*[pageSize]lineage // see lineageBelow
+	confined refSet               // nil unless Confine was called
 }
 
 // LiveView returns a view of the tokens that are alive at now.

@@ -82,11 +82,14 @@ func (c *LiveView) scan(order scanOrder, visit func(b block, alive uint64)) {
 				continue
 			}
 			for r := Ref(p * pageSize); r < Ref(p+1)*pageSize; r += 64 {
-				b := c.blockOf(r)
+				b, scanned := c.blockOf(r), c.scannedIn(r)
+				if scanned == 0 {
+					continue
+				}
 				if first {
 					c.findLiving(b)
 				}
-				visit(b, c.alive.holds[r/64])
+				visit(b, c.alive.holds[r/64]&scanned)
 			}
 		}
 	}

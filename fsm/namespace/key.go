@@ -16,6 +16,7 @@ import (
 	"encoding/hex"
 	"io"
 	"iter"
+	"strconv"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -56,6 +57,12 @@ func NewID(random io.Reader) (ID, error) {
 // IsGenerated reports whether NewID can return id.
 func (id ID) IsGenerated() bool {
 	return len(id) == idLength && strings.Trim(string(id), "0123456789abcdef") == ""
+}
+
+// Number returns a generated ID in 8 bytes, for tables without pointers. It is 0 for Root.
+func (id ID) Number() uint64 {
+	n, _ := strconv.ParseUint(string(id), 16, 64)
+	return n
 }
 
 // Prefix returns the start of all keys of the namespace.

@@ -13,6 +13,7 @@ func (*ByBatch) Qualify(namespace.ID) bool              { return true }
 func (*UseToken) Qualify(namespace.ID) bool             { return true }
 func (*ChargeToken) Qualify(namespace.ID) bool          { return true }
 func (*SpendBudget) Qualify(namespace.ID) bool          { return true }
+func (*ResizeBudget) Qualify(namespace.ID) bool         { return true }
 func (*RenewToken) Qualify(namespace.ID) bool           { return true }
 func (*RevokeToken) Qualify(namespace.ID) bool          { return true }
 func (*RevokeOrphan) Qualify(namespace.ID) bool         { return true }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/forest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -51,6 +52,12 @@ func (m *Machine) TokenBudgets() *TokenBudgets { return &m.Tokens.Budgets }
 // budget.
 func (b *TokenBudgets) Chain(id token.BudgetID, now token.Instant) budget.Chain {
 	return b.Table.AppendChain(nil, id, b.date(now))
+}
+
+// OwnsBudget reports whether a namespace may read and resize the first budget of a chain, which may be empty.
+// The root namespace may do that with every budget.
+func OwnsBudget(in namespace.ID, chain budget.Chain) bool {
+	return len(chain) > 0 && (in.Prefix() == "" || chain[0].Home == in.Number())
 }
 
 // History returns the history of a budget as it is at now, and false if it has none.
@@ -115,6 +122,7 @@ func (b *TokenBudgets) Create(
 	}
 	for _, l := range limits {
 		rec.Budget = b.Table.Open(rec.Accessor, rec.Budget, l, b.date(0))
+		b.Table.SetHome(rec.Budget, rec.Namespace().Number())
 	}
 	r := insert()
 	if r.Code != 0 {
@@ -181,7 +189,7 @@ func (c *ResizeBudget) Apply(m *Machine, x *ApplyContext) Result {
 	b := &m.Tokens.Budgets
 	chain := x.ResolveBudget(m, c.ID)
 	switch {
-	case len(chain) == 0:
+	case !OwnsBudget(m.Namespaces.Reach(), chain):
 		return Refuse(NotFound, refusal.BudgetNotFound, c.ID)
 	case slices.ContainsFunc(b.Chain(x.Budget, 0), func(own budget.Budget) bool { return own.ID == c.ID }):
 		return Refuse(Invalid, refusal.OwnBudget, c.ID)

@@ -38,6 +38,18 @@ func (ts *Tokens) checkNamespace(c *CreateToken, caller forest.Ref) (r Result, o
 	return r, true
 }
 
+// HolderIsWithin reports whether the holder of a lock belongs to a namespace or to one below it. The lock of a
+// holder that has ended belongs to the root namespace.
+func (m *Machine) HolderIsWithin(l *HolderLock, outer namespace.ID) bool {
+	var key string
+	if ref := m.Tokens.Forest.FindAccessor(l.Holder); ref != 0 {
+		key = m.Tokens.Forest.Token(ref).Path()
+	} else if e, stored := m.Identities().OfToken(l.Entity); stored {
+		key = e.Name
+	}
+	return outer.Prefix() == "" || m.Namespaces.Table.Reaches(outer, namespace.Of(key))
+}
+
 // policyKeys turns a search among the names of a token's policies into one among their keys.
 func policyKeys(home namespace.ID, anyName func(match func(string) bool) bool) func(match func(string) bool) bool {
 	return func(match func(string) bool) bool {

@@ -3,7 +3,6 @@ package view
 import (
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
@@ -73,26 +72,8 @@ func (v FrozenScope) CeilingTokens(
 	v.whole().CeilingTokens(now, elevated, visit)
 }
 
-// Search returns a search of the tokens that are alive at now.
-func (v FrozenScope) Search(now token.Instant) *search.Search { return search.New(v.whole(), now) }
-
-// PreviewRevocation is Search.Preview for the token, the prefixes or the lease that a request names. The report
-// has the paths of the scope as names, and those of the namespaces below it as keys.
-func (v FrozenScope) PreviewRevocation(
-	of search.Scope, caller token.Hash, now token.Instant,
-) (core.RevocationReport, error) {
-	of.Filter, of.Prefixes = nil, v.in.Keys(of.Prefixes)
-	v.in.Qualify(&of.Lease)
-	report, err := search.New(v.f, now).Preview(of, caller)
-	for _, counts := range []*map[string]uint64{&report.ByPath, &report.Leases} {
-		named := map[string]uint64{}
-		for key, n := range *counts { // order: fills a map
-			named[strings.TrimPrefix(key, v.in.Prefix())] = n
-		}
-		*counts = named
-	}
-	return report, err
-}
+// Search returns a search of the tokens in and below the namespace that are alive at now.
+func (v FrozenScope) Search(now token.Instant) *search.Search { return search.NewIn(v.f, v.in, now) }
 
 // CountMatches returns the number of live service tokens that match a filter.
 func (v FrozenScope) CountMatches(by *filter.Filter, now token.Instant) (int, error) {
@@ -152,10 +133,10 @@ func (v FrozenScope) Identities() *identity.Frozen { return v.f.Identities().In(
 // UnusedEntities returns the candidates for Prunable that own no live service token, in the order of their
 // last logins.
 func (v FrozenScope) UnusedEntities(before, now token.Instant, mount string) []identity.ID {
-	return entity.UnusedEntities(v.whole(), before, now, mount)
+	return entity.UnusedEntities(v.f, v.in, before, now, mount)
 }
 
 // OwnersOfUser returns the sorted entity IDs of the live logins of a user at the mount with that UUID.
 func (v FrozenScope) OwnersOfUser(mount, user string, now token.Instant) (ids []string) {
-	return entity.OwnersOfUser(v.whole(), mount, user, now)
+	return entity.OwnersOfUser(v.f, mount, user, now)
 }

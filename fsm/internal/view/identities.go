@@ -1,6 +1,7 @@
 package view
 
 import (
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
@@ -34,6 +35,16 @@ func (v Identities) groups(stored []*identity.Group) (own []*identity.Group) {
 		}
 	}
 	return own
+}
+
+// names reports whether the scope has the entity or the group of a condition.
+func (v Identities) names(c *filter.Condition) bool {
+	if c.Field != filter.Group {
+		_, found := v.Find(c.Value)
+		return found
+	}
+	id, _ := identity.ParseID(c.Value) // no group has the zero ID
+	return v.Group(id) != nil || v.GroupByName(c.Value) != nil
 }
 
 // AddPinned makes e a member of the groups of a pinned login that later logins have taken from it.

@@ -55,6 +55,24 @@ func (v Scope) NamespaceOfToken(t core.Target) namespace.ID {
 	return ""
 }
 
+// LookupBelow returns a live token of the scope or of a namespace below it. A search shows both kinds.
+func (v Scope) LookupBelow(t core.Target, now token.Instant) (token.Record, bool) {
+	if !seesRoot(v.in) && !v.Namespaces().Reaches(v.in, v.NamespaceOfToken(t)) {
+		return token.Record{}, false
+	}
+	return v.m.Tokens.LiveRecord(v.m.Tokens.FindStored(t), now)
+}
+
+// MountKeyOf returns the key of the mount of a lease that Leases.OwnedBy has returned, and whose ID is a key.
+func (v Scope) MountKeyOf(leaseID string) string {
+	home, name := namespace.Split(leaseID)
+	mt, _ := Scope{v.m, home}.MountTable().Containing(name)
+	return home.Key(mt.Path)
+}
+
+// HasHolderOf reports whether the holder of a lock belongs to the scope or to a namespace below it.
+func (v Scope) HasHolderOf(l *core.HolderLock) bool { return v.m.HolderIsWithin(l, v.in) }
+
 // own passes on the result of a lookup if the token belongs to the scope.
 func (v Scope) own(rec token.Record, ok bool) (token.Record, bool) {
 	if !ok || !v.in.Owns(rec.Path) {

@@ -172,7 +172,12 @@ func (v Scope) Owners() filter.Owners { return v.m.Owners() }
 
 // UnknownOwners returns the conditions of f that name no stored entity or group.
 func (v Scope) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
-	return v.m.UnknownOwners(f)
+	if seesRoot(v.in) {
+		return v.m.UnknownOwners(f)
+	}
+	return slices.DeleteFunc(slices.Clone(f.Conditions()), func(c *filter.Condition) bool {
+		return !c.ReadsOwners() || c.Value == "" || v.Identities().names(c)
+	})
 }
 
 // ProvenOwner is Owner with only the groups that grant to a token.

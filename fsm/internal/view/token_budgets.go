@@ -3,15 +3,19 @@ package view
 import (
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // TokenBudgets reads the budgets of tokens, and the plans of customers.
-type TokenBudgets struct{ of *core.TokenBudgets }
+type TokenBudgets struct {
+	of *core.TokenBudgets
+	in namespace.ID
+}
 
 // TokenBudgets returns the budgets of tokens.
-func (v Scope) TokenBudgets() TokenBudgets { return TokenBudgets{v.m.TokenBudgets()} }
+func (v Scope) TokenBudgets() TokenBudgets { return TokenBudgets{v.m.TokenBudgets(), v.in} }
 
 // Account returns the customer whose budget has that ID, as it is at now.
 func (v TokenBudgets) Account(id token.BudgetID, now token.Instant) (budget.Account, bool) {
@@ -21,6 +25,14 @@ func (v TokenBudgets) Account(id token.BudgetID, now token.Instant) (budget.Acco
 // Chain returns the budget id and the enclosing ones as they are at now, nil if there is no such budget.
 func (v TokenBudgets) Chain(id token.BudgetID, now token.Instant) budget.Chain {
 	return v.of.Chain(id, now)
+}
+
+// OwnChain is Chain for an ID that a request names. It is nil for the budget of another namespace.
+func (v TokenBudgets) OwnChain(id token.BudgetID, now token.Instant) budget.Chain {
+	if chain := v.Chain(id, now); core.OwnsBudget(v.in, chain) {
+		return chain
+	}
+	return nil
 }
 
 // CheckCustomerKey returns a refusal and false if a caller with the budget creator, which may be 0,

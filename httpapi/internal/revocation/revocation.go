@@ -85,9 +85,6 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !rq.InRoot() {
-		return dryRunInNamespace(rq, state, scope)
-	}
 	s := state.Search(rq.State.Now)
 	report, err := s.Preview(scope, rq.Caller.Hash)
 	if err != nil {
@@ -121,18 +118,6 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 	return wire.System(data), nil
 }
 
-// dryRunInNamespace is DryRun without the parts that need a filter, an incident or a migration.
-func dryRunInNamespace(rq *request.Context, state fsm.FrozenScope, scope fsm.Scope) (*wire.Response, error) {
-	report, err := state.PreviewRevocation(scope, rq.Caller.Hash, rq.State.Now)
-	if err != nil {
-		return nil, err
-	}
-	if !rq.Auth.Decision.Sudo {
-		report.Sample = nil
-	}
-	return wire.System(reportData(rq, &report, rq.State.Index, true)), nil
-}
-
 // WarnOfUnadoptedTokens tells a dry run what its revocation does to the tokens of an old server.
 func WarnOfUnadoptedTokens(rq *request.Context) {
 	const uncounted = "tokens of the old server that are not adopted yet are not counted: " +
@@ -159,9 +144,9 @@ func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryR
 		leases += n
 	}
 	data := map[string]any{
-		"dry_run": dryRun, "index": index, "matched": r.Matched, "tokens": r.Tokens, "by_path": rq.Shown(r.ByPath),
-		"by_policy": rq.Shown(r.ByPolicy),
-		"leases":    leases, "leases_by_engine": rq.Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
+		"dry_run": dryRun, "index": rq.ShownIndex(index), "matched": r.Matched, "tokens": r.Tokens,
+		"by_path": rq.Shown(r.ByPath), "by_policy": rq.Shown(r.ByPolicy), "leases": leases,
+		"leases_by_engine": rq.Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
 	}
 	if r.Certificates > 0 {
 		data["certificates"] = r.Certificates

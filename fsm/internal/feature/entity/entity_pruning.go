@@ -46,7 +46,7 @@ func (c *PruneEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 		}
 		var stored []identity.ID
 		for _, id := range c.IDs {
-			if e, ok := x.Identities(m).Entity(id); ok {
+			if e, ok := x.Identities(m).Entity(id); ok && m.Namespaces.Reach().Owns(e.Name) {
 				stored = append(stored, e.ID)
 			}
 		}
@@ -85,8 +85,8 @@ func Prunable(m *core.Machine, ids []identity.ID, before token.Instant) []identi
 
 // UnusedEntities returns the candidates for Prunable that own no live service token, in the order
 // of their last logins. If mount is set, they have an alias at the mount with that accessor.
-func UnusedEntities(f *core.Frozen, before, now token.Instant, mount string) []identity.ID {
-	return f.Identities().IdleEntities(before, mount, func(yield func(token.Login) bool) {
+func UnusedEntities(f *core.Frozen, in namespace.ID, before, now token.Instant, mount string) []identity.ID {
+	return f.Identities().In(in).IdleEntities(before, mount, func(yield func(token.Login) bool) {
 		f.Forest().LiveView(max(f.Header().At, now)).Logins(yield)
 	})
 }

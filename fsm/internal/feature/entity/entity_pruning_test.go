@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/mfa"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 func TestPruningSparesEntitiesThatMatter(t *testing.T) {
@@ -36,10 +37,10 @@ func TestPruningSparesEntitiesThatMatter(t *testing.T) {
 	b.At = b.At.Add(3 * time.Hour)
 	before := b.At.Add(-entity.MinUnusedTime)
 
-	if got := entity.UnusedEntities(b.M.Freeze(), before, b.At, "auth_other"); len(got) > 0 {
+	if got := entity.UnusedEntities(b.M.Freeze(), namespace.Root, before, b.At, "auth_other"); len(got) > 0 {
 		t.Errorf("got %d entities at another mount, want none", len(got))
 	}
-	candidates := entity.UnusedEntities(b.M.Freeze(), before, b.At, ci.Accessor)
+	candidates := entity.UnusedEntities(b.M.Freeze(), namespace.Root, before, b.At, ci.Accessor)
 	if !slices.Contains(candidates, ids["returns"]) {
 		t.Fatal("the user who logs in after the scan is no candidate")
 	}

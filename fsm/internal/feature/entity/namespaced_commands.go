@@ -6,6 +6,8 @@ import (
 
 // These commands are core.Namespaced.
 
+func (*Offboard) Qualify(namespace.ID) bool            { return true }
+func (*PruneEntities) Qualify(namespace.ID) bool       { return true }
 func (*MergeEntities) Qualify(namespace.ID) bool       { return true }
 func (*DeleteEntityAlias) Qualify(namespace.ID) bool   { return true }
 func (*DeleteGroupAlias) Qualify(namespace.ID) bool    { return true }

@@ -152,7 +152,7 @@ func liftHolderLocks(ts *core.Tokens, locks []*core.HolderLock, cause string, if
 }
 
 // DeleteHolderLocks lifts the locks that any holder has attached to a token. It is a command of
-// administrators.
+// administrators, who cannot lift a lock from a namespace above theirs.
 type DeleteHolderLocks struct {
 	Caller core.Caller    `cbor:"1,keyasint"`
 	Target token.Accessor `cbor:"2,keyasint"`
@@ -168,7 +168,9 @@ func (c *DeleteHolderLocks) Apply(m *core.Machine, x *core.ApplyContext) core.Re
 	ts := &m.Tokens
 	var locks []*core.HolderLock
 	if r := x.ResolveToken(m, core.Target{Accessor: c.Target}); r != 0 {
-		locks = ts.HolderLocks.On(ts.Forest.Token(r).Hash())
+		locks = slices.DeleteFunc(ts.HolderLocks.On(ts.Forest.Token(r).Hash()), func(l *core.HolderLock) bool {
+			return !m.HolderIsWithin(l, m.Namespaces.Acting())
+		})
 	}
 	return liftHolderLocks(ts, locks, core.CauseRequest, core.Refuse(core.NotFound, refusal.NoHolderLock))
 }

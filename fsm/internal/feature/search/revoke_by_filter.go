@@ -5,6 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
@@ -26,6 +27,9 @@ func (*RevokeByFilter) Needs() core.Requirement {
 	return core.Since(core.FilterVersion, refusal.FilterUnsupported)
 }
 
+// Qualify leaves the filter alone. Apply requires it to name the namespace.
+func (*RevokeByFilter) Qualify(namespace.ID) bool { return true }
+
 func (c *RevokeByFilter) Preselection() core.PreselectionRequest {
 	if c.Dialect == filter.Original {
 		return core.PreselectionRequest(c.Filter)
@@ -39,7 +43,7 @@ func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	}
 	prepared := m.Tokens.Preselections.Take(c.Preselection())
 	f, err := prepared.Parse(c.Filter, c.Dialect)
-	if err != nil || f.Empty() || !m.Meta.KnowsFields(f) {
+	if err != nil || f.Empty() || !m.Meta.KnowsFields(f) || !staysInNamespace(m, f) {
 		// The proposer reports the details, whose wording must stay out of the state hash.
 		return core.Refuse(core.Invalid, refusal.EmptyOrInvalidFilter)
 	}

@@ -39,6 +39,7 @@ type Search struct {
 	version uint32
 	// originalReport omits the fields that a replicated report lacks before DialectVersion.
 	originalReport bool
+	within         *confinement
 }
 
 // New returns a search of the tokens that are alive at now.
@@ -68,6 +69,7 @@ func searchInPlace(m *core.Machine) *Search {
 		holderLocks: m.Tokens.HolderLocks, certificates: leases.CertificatesOf(m).Table.View,
 		Env: m.Tokens.Environment(m.Meta.At), find: m.Tokens.Forest.Find,
 		originalReport: !m.Meta.Supports(core.DialectVersion),
+		within:         newConfinement(m.Namespaces.Acting(), m.Namespaces.Table),
 	}
 }
 
@@ -107,8 +109,10 @@ func (s *Search) describe(ref forest.Ref) core.ListedToken {
 		t.EarlierEnd = detached.InheritedDeadline
 	}
 	if parent := s.View.Parent(ref); parent != 0 {
-		t.Parent = s.View.Accessor(parent)
-		detached.Ancestors = []token.Accessor{t.Parent}
+		detached.Ancestors = []token.Accessor{s.View.Accessor(parent)}
+	}
+	if s.visibleParent(ref) != 0 {
+		t.Parent = detached.Ancestors[0]
 	}
 	t.Locks = core.LockNames(s.locks.Matching(s.Env.Now, func(l *core.CompiledLock) bool {
 		f := l.Selector.Filter
@@ -164,7 +168,7 @@ func (s *Search) List(q forest.Query) (TokenPage, error) {
 func (s *Search) Lineage(a token.Accessor, limit int) (tokens []core.ListedToken) {
 	size := 0
 	for ref := s.View.FindAccessor(a); ref != 0 && len(tokens) <= limit &&
-		size <= maxPageBytes; ref = s.View.Parent(ref) {
+		size <= maxPageBytes; ref = s.visibleParent(ref) {
 		t := s.describe(ref)
 		if tokens = append(tokens, t); len(tokens) > 1 {
 			size += t.Record.Size()
@@ -190,7 +194,9 @@ func (sc *Scope) coversPath(path string) bool {
 	return slices.ContainsFunc(sc.Prefixes, func(prefix string) bool { return core.IsAtOrBelow(path, prefix) })
 }
 
+// addScope also turns the paths of the scope into keys.
 func (s *Search) addScope(targets *forest.Selection, scope *Scope) error {
+	s.within.qualify(scope)
 	if scope.Filter != nil {
 		if err := s.addMatches(targets, scope.Filter); err != nil {
 			return err

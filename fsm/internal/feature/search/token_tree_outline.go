@@ -45,7 +45,7 @@ func (s *Search) Outline(q forest.OutlineQuery, groupBy filter.Field) (Outline, 
 // countByOwner counts the tokens of merged entities for the entity that has absorbed them.
 func (s *Search) countByOwner(tokens []forest.Ref) map[string]uint64 {
 	counts := s.View.CountByEntity(tokens)
-	for e := range s.identities.Entities {
+	for e := range s.owners().Entities {
 		for merged := range e.Merged.All {
 			if n := counts[merged.String()]; n > 0 {
 				counts[e.ID.String()] += n
@@ -62,7 +62,7 @@ func (s *Search) TextSearch(text *filter.Text) *forest.TextSearch {
 		return nil
 	}
 	inName := map[identity.ID]filter.WordSet{}
-	for e := range s.identities.Entities {
+	for e := range s.owners().Entities {
 		if words := text.In(e.Name); words != 0 {
 			inName[e.ID] = words
 			for merged := range e.Merged.All {
