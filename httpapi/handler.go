@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // Handler serves the API. Its further methods let the web interface, which
@@ -44,17 +46,23 @@ func (h Handler) PageSlots(signedIn bool) *limit.Concurrency {
 }
 
 // AcquirePageShare waits until the holder of the token id may take one of PageSlots. It keeps a quarter
-// of them for callers who may search all tokens. Unless it fails, the caller must call release.
+// of them for callers who may search the tokens of the whole cluster. Unless it fails, the caller must call release.
 func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), err error) {
 	rq := h.router.newPipeline(nil, r, nil).rq
 	rq.Input.Token = token.ID(id)
 	if err := rq.Gatekeeper().AdmitPage(); err != nil {
 		return nil, err
 	}
-	rq.Auth.Decision.Sudo = rq.Scope().TokenACL(&rq.Caller, 0).Allowed(acl.Request{
+	rq.Auth.Decision.Sudo = rq.InRoot() && rq.Scope().TokenACL(&rq.Caller, 0).Allowed(acl.Request{
 		Op: acl.Read, Path: "sys/grove/tokens",
 	}).Sudo
 	return rq.Pacer().AcquireSlot(h.router.limits.pageShares)
+}
+
+// NeedsRoot reports whether only the root namespace serves a path of the API.
+func (h Handler) NeedsRoot(path string) bool {
+	rt := cmp.Or(h.router.routeOf(path), h.router.routeOf(path+"/"))
+	return rt != nil && rt.Reach == request.RootOnly
 }
 
 // OffersUndo reports whether a destructive request could be undone afterwards.

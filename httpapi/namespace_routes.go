@@ -13,6 +13,10 @@ import (
 var namespacedRoutes = map[request.Reach][]string{
 	request.OfCaller: {
 		"auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self", "sys/grove/budgets/self",
+
+		"sys/grove/usage", "sys/grove/own/tokens", "sys/grove/own/forest", "sys/grove/own/tokens/revoke",
+		"sys/grove/own/tokens/{accessor:[^/]+}", "sys/grove/own/tokens/{accessor:[^/]+}/locks",
+		"sys/grove/own/tokens/{accessor}/usage", "sys/grove/own/locks{_:/?}", "sys/grove/own/locks/{name:[^/]+}",
 	},
 	request.OfNamedToken: {
 		"auth/token/lookup", "auth/token/renew", "auth/token/revoke", "auth/token/revoke-orphan",
@@ -21,6 +25,12 @@ var namespacedRoutes = map[request.Reach][]string{
 	request.OfNamedAccessor: {
 		"auth/token/lookup-accessor", "auth/token/renew-accessor", "auth/token/revoke-accessor",
 	},
+	request.OfNamedLease: {
+		"sys/leases/lookup", "sys/leases/renew", "sys/leases/renew/{url_lease_id:.+}", "sys/leases/revoke",
+		"sys/leases/revoke/{url_lease_id:.+}", "sys/renew", "sys/renew/{url_lease_id:.+}", "sys/revoke",
+		"sys/revoke/{url_lease_id:.+}",
+	},
+	request.OfNamedMount:         {"sys/internal/ui/mounts/{path:.+}"},
 	request.AddressedDespiteLock: {"sys/namespaces/api-lock/unlock"},
 	request.Addressed: {
 		"auth/token/create", "auth/token/create-orphan", `auth/token/create/{role_name:\w(?:[\w.-]*\w)?}`,
@@ -33,20 +43,32 @@ var namespacedRoutes = map[request.Reach][]string{
 
 		"sys/policies/acl{_:/?}", "sys/policies/acl/{name:.+}", "sys/policy{_:/?}", "sys/policy/{name:.+}",
 		"sys/capabilities", "sys/capabilities-self", "sys/capabilities-accessor", "sys/internal/ui/resultant-acl",
-		"sys/grove/policy-check",
+		"sys/grove/policy-check", "sys/grove/policy-holders/{name:.+}", "sys/grove/explain", "sys/grove/why",
+		"sys/policies/password{_:/?}", "sys/policies/password/{name:.+}", "sys/policies/password/{name:.+}/generate",
+
+		"sys/grove/tokens", "sys/grove/tokens/", "sys/grove/tokens/revoke", "sys/grove/forest",
+		"sys/grove/tokens/{accessor:[^/]+}", "sys/grove/tokens/{accessor:[^/]+}/tree",
+		"sys/grove/tokens/{accessor:[^/]+}/ancestors", "sys/grove/tokens/{accessor:[^/]+}/lineage",
+		"sys/grove/tokens/{accessor:[^/]+}/leases", "sys/grove/tokens/{accessor:[^/]+}/locks",
+		"sys/grove/tokens/{accessor}/usage", "sys/grove/token-preview", "sys/grove/budgets/{id}",
+
+		"identity/search/entity", "identity/search/group", "sys/grove/entities/prune",
+		"sys/grove/entities/{id:[^/]+}", "sys/grove/entities/{id:[^/]+}/offboard",
+
+		"sys/grove/help", "sys/grove/help/{path:.*}", "sys/internal/specs/openapi",
 
 		"sys/auth", "sys/auth/{path:.+}", "sys/auth/{path:.+}/tune", "sys/mounts", "sys/mounts/{path:.+}",
 		"sys/mounts/{path:.+}/tune", "sys/mounts/auth/{path:.+}/tune", "sys/remount",
-		"sys/remount/status/{migration_id:.+}", "sys/internal/ui/mounts", "sys/internal/ui/mounts/{path:.+}",
+		"sys/remount/status/{migration_id:.+}", "sys/internal/ui/mounts",
 		"sys/locked-users", "sys/locked-users/{mount_accessor}/unlock/{alias_identifier:.+}",
 		"sys/grove/kv/copy", "sys/grove/kv/move", "sys/grove/kv/delete",
 		"sys/grove/schema/{table}", "sys/grove/schema/{table}/{type}",
 
-		"sys/leases", "sys/leases/count", "sys/leases/tidy", "sys/leases/lookup", "sys/leases/lookup/",
-		"sys/leases/lookup/{prefix:.+}", "sys/leases/renew", "sys/leases/renew/{url_lease_id:.+}",
-		"sys/leases/revoke", "sys/leases/revoke/{url_lease_id:.+}", "sys/leases/revoke-prefix/{prefix:.+}",
-		"sys/leases/revoke-force/{prefix:.+}", "sys/renew", "sys/renew/{url_lease_id:.+}", "sys/revoke",
-		"sys/revoke/{url_lease_id:.+}", "sys/revoke-prefix/{prefix:.+}", "sys/revoke-force/{prefix:.+}",
+		"sys/leases", "sys/leases/count", "sys/leases/tidy", "sys/leases/lookup/", "sys/leases/lookup/{prefix:.+}",
+		"sys/leases/revoke-prefix/{prefix:.+}", "sys/leases/revoke-force/{prefix:.+}",
+		"sys/revoke-prefix/{prefix:.+}", "sys/revoke-force/{prefix:.+}",
+		"sys/grove/revocations", "sys/grove/revocations/{revocation:.+}", "sys/grove/revocations/{revocation:.+}/retry",
+		"sys/grove/revocations/{revocation:.+}/force",
 
 		"identity/entity", "identity/entity/id/", "identity/entity/id/{id}", "identity/entity/name/",
 		"identity/entity/name/{name:.+}", "identity/entity/batch-delete", "identity/entity/merge",

@@ -301,7 +301,6 @@ func TestLeaseEndsWithItsTokenInAnyNamespace(t *testing.T) {
 	dev, admin := team.child("dev"), team.admin()
 	lease := admin.at(dev).withLeases().set("ssh/creds/r", obj{"ip": "127.0.0.1"}).Text("lease_id")
 	dev.post("sys/leases/lookup", obj{"lease_id": lease}).Want(200)
-	team.post("sys/leases/lookup", obj{"lease_id": lease}).Want(400)
 	admin.set("auth/token/revoke-self", nil)
 	dev.post("sys/leases/lookup", obj{"lease_id": lease}).Want(400)
 }

@@ -73,9 +73,9 @@ func routeTable(
 		request.Scoped(mounts.LoginStepRoutes()), // before the patterns of mfaapi
 		request.Scoped(mfaapi.Routes()),
 	)
-	declareReaches(routes)
 	describe := func(engines *request.Engines) (*apidoc.Catalog, error) { return describeRoutes(routes, engines) }
 	routes = append(routes, request.Scoped(helpapi.Routes(describe, cluster.Version))...)
-	routes = append(routes, explainapi.Routes(routes)...)
+	routes = append(routes, explainapi.Routes(func() []request.Route { return routes })...)
+	declareReaches(routes)
 	return routes
 }

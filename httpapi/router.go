@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"net/url"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -50,8 +51,9 @@ type router struct {
 	maxStaleAge time.Duration // of the state that serves a stale read
 	local       localAnswers
 	// static holds the paths without variables, which avoids the linear search of patterns.
-	static   map[string]staticRoute
-	patterns *mux.Router
+	static        map[string]staticRoute
+	patterns      *mux.Router
+	patternRoutes []patternRoute // in the order of patterns
 	// patternStarts holds the first segments of the patterns. Other paths go to mounted directly.
 	patternStarts []string
 	mounted       http.Handler // serves the paths of mounts
@@ -59,6 +61,11 @@ type router struct {
 	clusterAPI    *clusterapi.API
 	tracer        phase.Tracer // nil while tracing is off
 	checks        http.Handler // sys/grove/authorize and the paths below it
+}
+
+type patternRoute struct {
+	matches mux.MatcherFunc
+	route   *request.Route
 }
 
 type staticRoute struct {
@@ -170,7 +177,9 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 			h = ro.withPublicMetrics(h, *rt, metrics)
 		}
 		if strings.Contains(path, "{") {
-			ro.patterns.MatcherFunc(patternMatcher(path)).Handler(h)
+			matches := patternMatcher(path)
+			ro.patterns.MatcherFunc(matches).Handler(h)
+			ro.patternRoutes = append(ro.patternRoutes, patternRoute{matches, rt})
 			if start := "/v1/" + rt.Path[:strings.IndexAny(rt.Path, "/{")]; !slices.Contains(ro.patternStarts, start) {
 				ro.patternStarts = append(ro.patternStarts, start)
 			}
@@ -186,6 +195,20 @@ func (ro *router) register(routes []request.Route, metrics *metric.Registry) {
 	ro.patterns.PathPrefix("/v1/").Handler(ro.mounted)
 	ro.checks = ro.checkHandler(metrics)
 	ro.patterns.NotFoundHandler = http.NotFoundHandler()
+}
+
+// routeOf returns the route of the table that serves a path below /v1/, or nil.
+func (ro *router) routeOf(path string) *request.Route {
+	if rt := ro.static["/v1/"+path].route; rt != nil {
+		return rt
+	}
+	r := &http.Request{URL: &url.URL{Path: "/v1/" + path}}
+	for _, p := range ro.patternRoutes {
+		if p.matches(r, new(mux.RouteMatch)) {
+			return p.route
+		}
+	}
+	return nil
 }
 
 // patternMatcher matches a path with variables. It first compares the text before the first variable,

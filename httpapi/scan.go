@@ -24,7 +24,7 @@ func scanQuery(query url.Values) url.Values {
 }
 
 var errNoScan = apierror.New(http.StatusMethodNotAllowed,
-	apierror.Multi("unsupported operation: only the folders of KV mounts can be scanned; list this path instead"))
+	apierror.Multi("unsupported operation: only the folders of KV mounts and sys/namespaces can be scanned; list this path instead"))
 
 // checkScan refuses the scan of a list that has no depths to offer. Its top level would pass for the
 // whole content.

@@ -114,6 +114,10 @@ path "auth/token/renew-self" { capabilities = ["update"] }
 path "auth/token/revoke-self" { capabilities = ["update"] }
 path "sys/capabilities-self" { capabilities = ["update"] }
 path "sys/internal/ui/resultant-acl" { capabilities = ["read"] }
+path "sys/grove/why" { capabilities = ["update"] }
+
+# It may list, lock and revoke the tokens that it has created.
+path "sys/grove/own/*" { capabilities = ["read", "update", "delete", "list"] }
 
 # It may read its own entity.
 path "identity/entity/id/{{identity.entity.id}}" { capabilities = ["read"] }

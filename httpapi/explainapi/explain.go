@@ -62,12 +62,13 @@ var operations = map[string]acl.Operation{
 
 // explainer knows the routes of the API.
 type explainer struct {
-	routes   []request.Route
+	routes   []request.Route     // set by patterns
 	patterns func() []*mux.Route // of routes; compiled on first use
 }
 
-// Routes returns the routes of this package. others are the remaining routes, in matching order.
-func Routes(others []request.Route) []request.Route {
+// Routes returns the routes of this package. table returns all routes in matching order, and is not called
+// before the first request.
+func Routes(table func() []request.Route) []request.Route {
 	e := new(explainer)
 	own := request.Scoped([]request.Route{
 		{Path: Path, Ops: request.Ops{acl.Update: request.Query(fields, e.explain)}},
@@ -77,8 +78,8 @@ func Routes(others []request.Route) []request.Route {
 			Ops: request.Ops{acl.Update: {Fields: whyFields, Run: e.why, Free: true}},
 		},
 	})
-	e.routes = slices.Concat(others, own)
 	e.patterns = sync.OnceValue(func() (all []*mux.Route) {
+		e.routes = table()
 		router := mux.NewRouter()
 		for i := range e.routes {
 			all = append(all, router.Path("/"+e.routes[i].Path))
@@ -180,6 +181,7 @@ func (e *explainer) route(rq *request.Context, s *subject, capability string) (*
 			path = strings.TrimSuffix(path, "/")
 		}
 	}
+	warnOfNamespaceBelow(rq, s, path)
 	hidden := s.hidesMount(rq, path)
 	if !hidden {
 		path = secretPath(rq, op, path)

@@ -38,9 +38,9 @@ func (q *question) madeByRequest() []leasecount.Subject {
 		return q.madeByTokenStore()
 	case asked.Op == acl.Update && q.route.Enters(request.Login):
 		role, _ := asked.Input.Data["role"].(string)
-		return []leasecount.Subject{{Path: asked.Path, Role: role}}
+		return []leasecount.Subject{{Path: q.rq.Key(asked.Path), Role: role}}
 	case asked.Op == acl.Read && asked.Mount != nil && asked.Mount.Engine.Secrets != nil && q.route.Ops[acl.Read].Write:
-		return q.madeByCaller(leasecount.OfLease(asked.Path, caller.Login), false)
+		return q.madeByCaller(leasecount.OfLease(q.rq.Key(asked.Path), caller.Login), false)
 	}
 	return nil
 }
@@ -59,6 +59,6 @@ func (q *question) madeByTokenStore() []leasecount.Subject {
 	if caller.HasPolicy(policy.Root) && caller.Limits == "" && !withRole && q.asked.Input.Data["policies"] == nil {
 		return nil // a root token
 	}
-	return q.madeByCaller(leasecount.OfToken(path, "", caller.Login.ForChild("")),
+	return q.madeByCaller(leasecount.OfToken(q.rq.Key(path), "", caller.Login.ForChild("")),
 		!withRole && q.rq.Scope().HasSudo(caller, path))
 }

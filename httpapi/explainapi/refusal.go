@@ -55,6 +55,9 @@ const (
 // Apply. It returns nil if the request would succeed, or if the subject's own policies refuse it. It
 // neither charges nor counts anything.
 func (q *question) firstRefusal() *Refusal {
+	if r := rootOnlyObstacle(q); r != nil {
+		return r
+	}
 	a, status := q.admission(), &q.subject.Status
 	switch gate, err := a.Pass(); gate {
 	case request.NoGate:

@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -30,6 +31,9 @@ type subject struct {
 func findSubject(rq *request.Context) (*subject, error) {
 	t, err := findToken(rq)
 	if err != nil {
+		return nil, err
+	}
+	if err := requireOwnNamespace(rq, t); err != nil {
 		return nil, err
 	}
 	s := &subject{InspectedToken: t, policies: rq.Node.TokenPolicies(&t.Record)}
@@ -90,6 +94,11 @@ func findToken(rq *request.Context) (*request.InspectedToken, error) {
 		return lookUpToken(rq, "auth/token/lookup", "token")
 	}
 	t := &request.InspectedToken{Record: token.Record{Policies: engine.ParsePolicies(rq.Fields.Strings("policies"))}}
+	if t.Record.Path = rq.Key(""); t.Record.HasPolicy(policy.Root) {
+		if err := rq.RequireRoot("the policy root"); err != nil {
+			return nil, err
+		}
+	}
 	if rq.Fields.Has("entity_id") {
 		return t, addEntity(rq, t, rq.Fields.Text("entity_id"))
 	}
@@ -110,7 +119,9 @@ func addEntity(rq *request.Context, t *request.InspectedToken, id string) error 
 		_, stored = v.Identities().OfToken(id)
 		t.Record.Login.Entity, t.Status.Entity = id, v.Identities().Standing(id)
 	})
-	if !stored {
+	if !stored && !rq.InRoot() { // the ID may be that of another namespace
+		return apierror.BadRequest("entity_id: no entity has the ID %s", id)
+	} else if !stored {
 		rq.Warn("no entity has the ID %s", id)
 	}
 	return nil

@@ -100,6 +100,9 @@ func findHeld(rq *request.Context) (*subject, error) {
 			return nil, err
 		}
 	}
+	if err := requireOwnNamespace(rq, t); err != nil {
+		return nil, err
+	}
 	return &subject{InspectedToken: t, policies: rq.Node.TokenPolicies(&t.Record), forHolder: true}, nil
 }
 
@@ -151,7 +154,7 @@ func (q *question) disclosure() disclosure {
 // shows reports whether the holder may learn a reason. A new reason stays hidden until it is listed.
 func (d disclosure) shows(reason acl.Reason) bool {
 	switch reason {
-	case acl.RootPolicy, acl.Granted, Public, Locked, Budget, RateLimit, LeaseQuota, MaxDepth:
+	case acl.RootPolicy, acl.Granted, Public, Locked, Budget, RateLimit, LeaseQuota, MaxDepth, RootOnly:
 		return true // the response to the request itself tells the same
 	case InlineRule, Ancestor:
 		return d.limits

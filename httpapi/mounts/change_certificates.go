@@ -69,7 +69,7 @@ func certificateLease(rq *request.Context) (wire.Lease, error) {
 	for _, c := range rq.Mount.Request.Certificates.Changes.Added {
 		if c.Leased {
 			random := tokencrypto.Random{Source: rq.Node.Rand}
-			id := rq.Path + "/" + string(random.Accessor())
+			id := rq.NewLeaseID(string(random.Accessor()))
 			return wire.Lease{ID: id, TTL: min(c.NotAfter.Sub(rq.NowDate()), fsm.MaxLife).Round(time.Second)}, random.Err
 		}
 	}

@@ -75,7 +75,7 @@ func newLeaseDraft(rq *request.Context, s *engine.Secret) (d fsm.LeaseDraft, err
 	if m.Err != nil {
 		return d, m.Err
 	}
-	d.ID = rq.Path + "/" + cmp.Or(s.Name, string(name))
+	d.ID = rq.NewLeaseID(cmp.Or(s.Name, string(name)))
 	if s.Internal == nil {
 		return d, nil
 	}

@@ -79,7 +79,7 @@ func beginPluginCall(rq *request.Context, c *pluginhost.Call) (noLease, err erro
 		Caller: fsm.Caller{Token: rq.CommandCaller().Token, Epoch: min(s.Epoch, rq.State.Epoch)},
 		Mount:  s.Entry.Path, UUID: s.Entry.UUID,
 		Call: fsm.PluginCall{
-			ID: rq.Path + "/" + string(random.Accessor()), Operation: string(c.Request.Operation), Request: rq.ID(),
+			ID: rq.NewLeaseID(string(random.Accessor())), Operation: string(c.Request.Operation), Request: rq.ID(),
 			Accessor: rq.Caller.Accessor, DisplayName: c.Request.DisplayName, Origin: rq.Origins().Caller().Pack(),
 		},
 	}

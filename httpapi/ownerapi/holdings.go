@@ -75,10 +75,10 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 		}
 		d.Entity, d.Groups = readMountPaths(v).entityRow(v, &e), wire.OrEmpty(v.Owner(id.String()).Groups)
 	})
-	if !stored && d.Tokens == 0 {
+	if !stored && (d.Tokens == 0 || !rq.InRoot()) {
 		return nil, errNoEntity
 	}
-	return wire.System(d), nil
+	return wire.System(rq.Shown(d)), nil
 }
 
 func newHoldingsData(calendar token.Calendar, h *fsm.Holdings) *holdingsData {

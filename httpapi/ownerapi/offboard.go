@@ -32,6 +32,8 @@ func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err 
 	switch {
 	case stored && e.ID != c.Entity:
 		err = apierror.BadRequest("the entity was merged into %s: offboard that one", e.ID)
+	case !stored && !rq.InRoot():
+		err = errNoEntity
 	case !stored && c.Disable:
 		err = apierror.BadRequest("no entity has this ID, so none can be disabled: if its user has not logged in " +
 			"since the upgrade, create the alias first with `grove identity alias create`")

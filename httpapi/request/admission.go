@@ -189,8 +189,11 @@ func (g Gatekeeper) AdmitLargeBody(rt *Route, rate RateCounter, isRepeat func() 
 // AdmitPage passes the gates for a page of the web interface. Its calls of the API are authorized,
 // counted and charged.
 func (g Gatekeeper) AdmitPage() error {
-	return g.admitEarly(nil, nil, func(a *Admission) { a.Waived |= SetOf(PolicyGate, RateGate, BudgetGate) })
+	return g.admitEarly(&pageRoute, nil, func(a *Admission) { a.Waived |= SetOf(PolicyGate, RateGate, BudgetGate) })
 }
+
+// pageRoute makes the gates judge a token in its own namespace.
+var pageRoute = Route{Reach: OfCaller}
 
 // admitEarly admits the caller outside of the pipeline's attempts, and so confirms a refusal itself.
 func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admission)) error {

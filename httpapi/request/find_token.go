@@ -31,6 +31,15 @@ func (ts Tokens) Find(t fsm.Target) (rec token.Record, ok bool) {
 	return rec, ok
 }
 
+// FindListed looks up the token named by the field "accessor" among those that a search shows: the tokens in and
+// below the namespace of the request.
+func (ts Tokens) FindListed() (rec token.Record, ok bool) {
+	rq := ts.rq
+	target := fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
+	rq.Scope().View(func(v fsm.ScopeView) { rec, ok = v.LookupBelow(target, rq.State.Now) })
+	return rec, ok
+}
+
 // MinKeyLength is the length of the shortest imported key.
 const MinKeyLength = 12
 

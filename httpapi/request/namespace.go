@@ -31,7 +31,38 @@ const (
 	OfNamedAccessor
 	// AddressedDespiteLock is Addressed, and passes the namespace's own lock.
 	AddressedDespiteLock
+	// OfNamedLease serves the namespace that the ID of the lease names, if the caller reaches that; see LeaseSuffix.
+	OfNamedLease
+	// OfNamedMount serves the namespace with which the path after MountLookupPath starts, if the caller reaches that.
+	OfNamedMount
 )
+
+// MountLookupPath starts the route at which clients ask for the mount of a path.
+const MountLookupPath = "sys/internal/ui/mounts/"
+
+// NewLeaseID returns the ID of a lease of this request.
+func (rq *Context) NewLeaseID(name string) string { return rq.Path + "/" + name + rq.LeaseSuffix() }
+
+// LeaseSuffix ends the IDs of the leases in the namespace of the request. As in Vault, it names that namespace, so
+// a client can renew and revoke a lease without doing so. Engines do not know it.
+func (rq *Context) LeaseSuffix() string {
+	if rq.InRoot() {
+		return ""
+	}
+	return "." + string(rq.Namespace.ID)
+}
+
+// namespaceOfLease returns the text after the last dot of the lease ID in the body, or else of the path.
+func (in *Input) namespaceOfLease() namespace.ID {
+	id, _ := in.Data["lease_id"].(string)
+	if id == "" {
+		id = in.Path
+	}
+	if home := namespace.ID(id[strings.LastIndexByte(id, '.')+1:]); home.IsGenerated() {
+		return home
+	}
+	return ""
+}
 
 // reach returns Addressed for the paths of mounts, whose type decides whether a namespace can have one.
 func (rt *Route) reach() Reach {
@@ -47,8 +78,8 @@ func (rq *Context) InRoot() bool { return rq.Namespace.ID == namespace.Root }
 // Key returns the text under which the namespace of the request stores a name or a path.
 func (rq *Context) Key(name string) string { return rq.Namespace.ID.Key(name) }
 
-// Inside runs read with a request of the root namespace in another one. It serves the routes by which the root
-// namespace examines a token there.
+// Inside runs read with the request in another namespace. It serves the routes that examine a token there, and
+// which have checked that the caller reaches it.
 func (rq *Context) Inside(n *namespace.Namespace, read func()) {
 	defer func(own *namespace.Namespace) { rq.Namespace = own }(rq.Namespace)
 	rq.Namespace = n
@@ -73,6 +104,15 @@ func (rq *Context) NamespaceOfToken(id token.ID) *namespace.Namespace {
 		rq.Scope().View(func(v fsm.ScopeView) { home = v.NamespaceOfToken(fsm.Target{Token: hash}) })
 	}
 	return cmp.Or(rq.State.Namespaces.Get(home), rq.Namespace)
+}
+
+// ShownIndex returns a log index for a response. It is 0 outside of the root namespace, because the index counts
+// the writes of all namespaces.
+func (rq *Context) ShownIndex(index uint64) uint64 {
+	if !rq.InRoot() {
+		return 0
+	}
+	return index
 }
 
 // RequireRoot refuses a feature outside of the root namespace.
@@ -109,6 +149,11 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 			key, _ := v.TokenOfRevokedKey(rq.KeyResolver().TokenHash(token.ID(id)), rq.State.Now)
 			home = v.NamespaceOfToken(fsm.Target{Token: key})
 		}
+	case OfNamedLease:
+		home = rq.Input.namespaceOfLease()
+	case OfNamedMount:
+		n, _ := table.Descend(rq.Input.Namespace, strings.TrimPrefix(rq.Input.Path, MountLookupPath)+"/")
+		home = n.ID
 	case OfNamedAccessor:
 		accessor, _ := rq.Input.Data["accessor"].(string)
 		home = v.NamespaceOfToken(fsm.Target{Accessor: token.Accessor(accessor)})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
@@ -36,9 +37,10 @@ var MethodsOfPeople = []string{"userpass", "ldap", "github"}
 // isSignIn reports whether the token of a login belongs to a person, as far as its method tells.
 func (n *Node) isSignIn(rec *token.Record) bool {
 	var mt mount.Mount
-	n.root().View(func(v fsm.ScopeView) { mt, _ = v.MountTable().Containing(rec.Path) })
+	path := namespace.NameOf(rec.Path)
+	n.homeOf(rec).View(func(v fsm.ScopeView) { mt, _ = v.MountTable().Containing(path) })
 	if mt.Type == "jwt" || mt.Type == "oidc" {
-		return strings.HasPrefix(rec.Path, mt.Path+"oidc/") // the flow in a browser
+		return strings.HasPrefix(path, mt.Path+"oidc/") // the flow in a browser
 	}
 	return slices.Contains(MethodsOfPeople, mt.Type)
 }
@@ -50,7 +52,7 @@ func (ts Tokens) FindOwn(a token.Accessor) (rec token.Record, ok bool) {
 	h := rq.Holder()
 	rq.Scope().View(func(v fsm.ScopeView) {
 		if v.Tokens().Holds(h, a, rq.State.Now) {
-			rec, ok = v.LookupAccessor(a, rq.State.Now)
+			rec, ok = v.LookupBelow(fsm.Target{Accessor: a}, rq.State.Now)
 		}
 	})
 	return rec, ok

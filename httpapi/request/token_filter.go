@@ -17,10 +17,38 @@ func (rq *Context) Selection() Selection { return Selection{rq} }
 
 // Filter parses the field "filter" in the dialect that all servers know, so a list shows the tokens
 // that a lock or revocation would select.
-func (s Selection) Filter() (*filter.Filter, error) { return s.parse(filter.Dialect.Parse) }
+func (s Selection) Filter() (*filter.Filter, error) {
+	f, err := s.parse(filter.Dialect.Parse)
+	if err != nil || f.Empty() {
+		return f, err
+	}
+	return s.Confine(f, filter.Parse)
+}
 
 // ListFilter is Filter for a request that only shows tokens. It also accepts their counts.
-func (s Selection) ListFilter() (*filter.Filter, error) { return s.parse(filter.Dialect.ParseForList) }
+func (s Selection) ListFilter() (*filter.Filter, error) {
+	f, err := s.parse(filter.Dialect.ParseForList)
+	if err != nil {
+		return nil, err
+	}
+	return s.Confine(f, filter.Current.ParseForList)
+}
+
+// Confine returns a filter that selects the matches of f among the tokens of the request's namespace, and reads
+// their names there. parse has parsed f. In the root namespace, it returns f.
+func (s Selection) Confine(f *filter.Filter, parse func(string) (*filter.Filter, error)) (*filter.Filter, error) {
+	if s.rq.InRoot() {
+		return f, nil
+	}
+	if f.ReadsNamespace() {
+		return nil, s.rq.RequireRoot("a filter on namespace, within or namespace_id")
+	}
+	f, err := parse(filter.Confine(s.rq.Namespace.ID, f.String()))
+	if err != nil {
+		return nil, apierror.BadRequest("%v, including the condition that selects the namespace", err)
+	}
+	return f, nil
+}
 
 func (s Selection) parse(parse func(filter.Dialect, string) (*filter.Filter, error)) (*filter.Filter, error) {
 	rq := s.rq

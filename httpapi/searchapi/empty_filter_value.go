@@ -38,7 +38,8 @@ func checkEmptyMetadata(f *filter.Filter) error {
 	return nil
 }
 
-// checkRootIsMeant refuses a revocation that has an empty value and would end a root token.
+// checkRootIsMeant refuses a revocation that has an empty value and would end a root token. A namespace has
+// none, so the caller's token stands in there.
 func checkRootIsMeant(rq *request.Context, scope fsm.Scope) error {
 	c := findEmptyValue(scope.Filter)
 	switch {
@@ -52,10 +53,14 @@ func checkRootIsMeant(rq *request.Context, scope fsm.Scope) error {
 		return err
 	}
 	report, err := s.Preview(scope, rq.Caller.Hash)
-	if err == nil && report.RootTokens > 0 {
+	if err == nil && (report.RootTokens > 0 || !rq.InRoot() && report.IncludesCaller) {
+		victim := "a root token"
+		if report.RootTokens == 0 {
+			victim = "your own token"
+		}
 		return apierror.BadRequest(`the filter tests %s with an empty value or a pattern that matches "", and `+
-			`selects a root token, so nothing was revoked: is a variable unset? If not, `+
-			`write "is empty" or "is not empty"`, c.Name)
+			`selects %s, so nothing was revoked: is a variable unset? If not, `+
+			`write "is empty" or "is not empty"`, c.Name, victim)
 	}
 	return err
 }

@@ -46,11 +46,12 @@ func listOwnTokens(rq *request.Context) (*wire.Response, error) {
 	if matches, err = withText(rq, matches); err != nil {
 		return nil, err
 	}
-	page, next := ownPage(rq, matches, q)
+	page, last := ownPage(rq, matches, q)
+	next, err := encodeCursor(rq, order, last)
 	return wire.System(map[string]any{
 		"tokens": s.rows(page), "keys": accessorsOf(page), "count": len(matches),
-		"complete": s.complete, "next": encodeCursor(order, next),
-	}), nil
+		"complete": s.complete, "next": next,
+	}), err
 }
 
 func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err error) {
@@ -60,7 +61,7 @@ func decodeOwnQuery(rq *request.Context, order string) (q forest.Query, err erro
 	if q.Limit, err = paging.Standard.Read(rq.Fields); err != nil {
 		return q, err
 	}
-	q.After, err = decodeCursor(order, rq.Fields.Text("after"))
+	q.After, err = decodeCursor(rq, order, rq.Fields.Text("after"))
 	return q, err
 }
 

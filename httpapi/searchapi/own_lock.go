@@ -98,12 +98,16 @@ func unlockOwnToken(rq *request.Context) (*wire.Response, error) {
 
 // readHolderLocks shows an administrator the locks of holders that cover a token.
 func readHolderLocks(rq *request.Context) (*wire.Response, error) {
-	rec, err := rq.Tokens().FindAccessor()
-	if err != nil {
+	rec, found := rq.Tokens().FindListed()
+	if !found {
 		return nil, errUnknownAccessor
 	}
 	var locks []fsm.AttachedLock
-	rq.Scope().View(func(v fsm.ScopeView) { locks = v.Tokens().HolderLocksOf(rec.Accessor, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) {
+		locks = slices.DeleteFunc(v.Tokens().HolderLocksOf(rec.Accessor, rq.State.Now), func(l fsm.AttachedLock) bool {
+			return !v.HasHolderOf(&l.HolderLock)
+		})
+	})
 	rows := make([]*ownLockData, len(locks))
 	for i, l := range locks {
 		rows[i] = newOwnLockData(rq.Calendar(), &l.HolderLock, []token.Accessor{l.Accessor})

@@ -68,7 +68,7 @@ func selectionForArchive(rq *request.Context) *fsm.OwnSelection {
 
 // filterForUnadopted returns the value of fsm.RevokeOwn.Unadopted, and warns a dry run of its effect.
 func filterForUnadopted(rq *request.Context, holder fsm.OwnScope) string {
-	if !rq.Fields.Has("filter") || rq.Fields.Has("below") || !rq.Tokens().InMigration() {
+	if !rq.Fields.Has("filter") || rq.Fields.Has("below") || !rq.InRoot() || !rq.Tokens().InMigration() {
 		return ""
 	}
 	var holdsEntity, adopted bool
@@ -127,7 +127,7 @@ func selectOwnUsedUp(rq *request.Context, holder fsm.OwnScope) (selected []token
 func showOwnRevocation(rq *request.Context, sel *ownSelection) *wire.Response {
 	byPath, byPolicy := map[string]uint64{}, map[string]uint64{}
 	for _, t := range sel.all {
-		byPath[t.record.Path]++
+		byPath[rq.Show(t.record.Path)]++
 		for _, name := range t.record.Policies {
 			byPolicy[name]++
 		}
@@ -164,8 +164,7 @@ func countOwnLeases(rq *request.Context, tokens []*ownToken) (byEngine map[strin
 		}
 		rq.Scope().View(func(v fsm.ScopeView) {
 			for _, l := range v.Leases().OwnedBy(t.Hash, 0, maxOwnReportLeases-total, rq.State.Now) {
-				mt, _ := v.MountTable().Containing(l.ID)
-				byEngine[mt.Path]++
+				byEngine[rq.Show(v.MountKeyOf(l.ID))]++
 				total++
 			}
 		})

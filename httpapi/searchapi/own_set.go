@@ -85,8 +85,10 @@ func parseOwnFilter(rq *request.Context, parse func(string) (*filter.Filter, err
 	f, err := parse(rq.Fields.Text("filter"))
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
+	} else if f.Empty() {
+		return f, nil
 	}
-	return f, nil
+	return rq.Selection().Confine(f, parse)
 }
 
 // matching returns the tokens that match a filter, oldest first.

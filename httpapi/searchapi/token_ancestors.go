@@ -38,14 +38,14 @@ func readLineage(rq *request.Context) (*wire.Response, error) {
 }
 
 func lookupLineage(v fsm.ScopeView, a token.Accessor, now token.Instant) (tokens []fsm.ListedToken) {
-	rec, alive := v.LookupAccessor(a, now)
+	rec, alive := v.LookupBelow(fsm.Target{Accessor: a}, now)
 	for alive && len(tokens) < maxLineage {
 		status := v.Tokens().Status(rec.Hash, now)
 		t := fsm.ListedToken{Record: rec, LastUsed: status.LastUsed, Locks: fsm.LockNames(status.Locks)}
 		if end := v.Tokens().EarliestDeadline(rec.Hash); end != rec.Deadline {
 			t.EarlierEnd = end
 		}
-		if rec, alive = v.Lookup(rec.Parent, now); alive {
+		if rec, alive = v.LookupBelow(fsm.Target{Token: rec.Parent}, now); alive {
 			t.Parent = rec.Accessor
 		}
 		tokens = append(tokens, t)

@@ -2,10 +2,7 @@ package searchapi
 
 import (
 	"cmp"
-	"encoding/base64"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -61,7 +58,7 @@ func tokenRoutes() []request.Route {
 		{Path: one + "/lineage", Entrance: request.BySudo, Ops: read(nil, readLineage)},
 		{
 			Path: one + "/leases", Entrance: request.BySudo,
-			Ops: read(engine.Fields{"limit": engine.Integer, "after": engine.Integer}, readTokenLeases),
+			Ops: read(engine.Fields{"limit": engine.Integer, "after": engine.Text}, readTokenLeases),
 		},
 	}
 }
@@ -89,11 +86,13 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 	for i := range keys {
 		keys[i] = page.Tokens[i].Record.Accessor
 	}
-	return wire.System(map[string]any{
-		"tokens": listRows(rq, page.Tokens), "keys": keys, "count": page.Count,
-		"index":    s.Index(),
-		"previous": encodeCursor(order, previous), "next": encodeCursor(order, next),
-	}), nil
+	data := map[string]any{
+		"tokens": listRows(rq, page.Tokens), "keys": keys, "count": page.Count, "index": rq.ShownIndex(s.Index()),
+	}
+	if data["previous"], err = encodeCursor(rq, order, previous); err == nil {
+		data["next"], err = encodeCursor(rq, order, next)
+	}
+	return wire.System(data), err
 }
 
 // oppositeCursor returns the cursor for paging in the opposite direction. That page must include
@@ -146,41 +145,15 @@ func decodeTokenQuery(rq *request.Context, order string) (q forest.Query, err er
 	}
 	after, before := rq.Fields.Text("after"), rq.Fields.Text("before")
 	if before == "" {
-		q.After, err = decodeCursor(order, after)
+		q.After, err = decodeCursor(rq, order, after)
 		return q, err
 	}
 	q.Descending = !q.Descending
-	if q.After, err = decodeCursor(order, before); err != nil || after != "" {
+	if q.After, err = decodeCursor(rq, order, before); err != nil || after != "" {
 		return q, apierror.BadRequest("before: want the value of previous from a page with sort=%s, and no after",
 			order)
 	}
 	return q, nil
-}
-
-// cursorFormat holds the sort order and a forest.Position.
-const cursorFormat = "%s %d %q %d"
-
-func encodeCursor(order string, at *forest.Position) string {
-	if at == nil {
-		return ""
-	}
-	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, cursorFormat, order, at.Number, at.Text, at.Seq))
-}
-
-func decodeCursor(order, cursor string) (*forest.Position, error) {
-	if cursor == "" {
-		return nil, nil
-	}
-	var at forest.Position
-	var sorted string
-	text, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err == nil {
-		_, err = fmt.Sscanf(string(text), cursorFormat, &sorted, &at.Number, &at.Text, &at.Seq)
-	}
-	if err != nil || sorted != order {
-		return nil, apierror.BadRequest("after: want the value of next from a page with sort=%s", order)
-	}
-	return &at, nil
 }
 
 func readTree(rq *request.Context) (*wire.Response, error) {
@@ -208,20 +181,27 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	owner, err := rq.Tokens().FindAccessor()
+	after, err := decodeLeaseCursor(rq, rq.Fields.Text("after"))
 	if err != nil {
+		return nil, err
+	}
+	owner, found := rq.Tokens().FindListed()
+	if !found {
 		return nil, errUnknownAccessor
 	}
-	after, now, next := uint64(max(0, rq.Fields.Integer("after"))), rq.State.Now, ""
+	now, next := rq.State.Now, ""
 	var leases []lease.Lease
 	rq.Scope().View(func(v fsm.ScopeView) { leases = v.Leases().OwnedBy(owner.Hash, after, limit+1, now) })
 	if len(leases) > limit {
-		leases, next = leases[:limit], strconv.FormatUint(leases[limit-1].Seq, 10)
+		leases = leases[:limit]
+		if next, err = encodeLeaseCursor(rq, leases[limit-1].Seq); err != nil {
+			return nil, err
+		}
 	}
 	rows := make([]leaseRow, len(leases))
 	for i, l := range leases {
 		rows[i] = leaseRow{
-			ID: l.ID, IssueTime: rq.Time(l.Issued), ExpireTime: rq.Time(l.Expires), Renewable: l.Renewable,
+			ID: rq.Show(l.ID), IssueTime: rq.Time(l.Issued), ExpireTime: rq.Time(l.Expires), Renewable: l.Renewable,
 			TTL: wire.RemainingSeconds(l.Expires, now),
 		}
 		rows[i].LastRenewal = wire.TimeOrNull(rq.Calendar(), l.Renewed)

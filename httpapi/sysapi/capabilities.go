@@ -21,7 +21,14 @@ var (
 // capabilities responds with 400 to a missing token, where Vault responds with 500.
 func capabilities(rq *request.Context) (*wire.Response, error) {
 	id := token.ID(rq.Fields.Text("token"))
-	rec, ok, err := rq.Tokens().FindByID(id)
+	var rec token.Record
+	var ok bool
+	var err error
+	home := rq.NamespaceOfToken(id)
+	if !rq.State.Namespaces.Reaches(rq.Caller.Namespace(), home.ID) {
+		home = rq.Namespace // in which the token is unknown
+	}
+	rq.Inside(home, func() { rec, ok, err = rq.Tokens().FindByID(id) })
 	switch {
 	case err != nil:
 		return nil, err
@@ -41,6 +48,9 @@ func capabilitiesSelf(rq *request.Context) (*wire.Response, error) {
 
 func capabilitiesAccessor(rq *request.Context) (*wire.Response, error) {
 	rec, err := rq.Tokens().FindAccessor()
+	if below, found := rq.Tokens().FindListed(); err != nil && found {
+		rec, err = below, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -70,9 +80,16 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 		if err := rq.Pacer().Pace(); err != nil {
 			return nil, err
 		}
-		path, anyCase := mountview.PolicyPath(rq, p)
-		cs := rq.Scope().TokenACL(rec, anyCase).Capabilities(path)
-		warnOfLimits(rq, rec, path, anyCase, cs)
+		var cs []string
+		n, rest := rq.State.Namespaces.Descend(rq.Namespace, p)
+		if rest == "" { // the path of a namespace itself is no path inside it
+			n, rest = rq.Namespace, p
+		}
+		rq.Inside(n, func() {
+			path, anyCase := mountview.PolicyPath(rq, rest)
+			cs = rq.Scope().TokenACL(rec, anyCase).Capabilities(path)
+			warnOfLimits(rq, rec, path, anyCase, cs)
+		})
 		data[p] = cs
 		if len(paths) == 1 {
 			data["capabilities"] = cs

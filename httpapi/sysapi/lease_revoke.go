@@ -126,7 +126,7 @@ func forceScope(rq *request.Context) (fsm.Scope, error) {
 // root token. In Vault that token has no lease and survives; here it would be revoked.
 func revocationPrefix(rq *request.Context) (string, error) {
 	prefix := strings.TrimRight(rq.Fields.Text("prefix"), "/")
-	if strings.HasPrefix(wire.RootTokenPath+"/", prefix+"/") {
+	if rq.InRoot() && strings.HasPrefix(wire.RootTokenPath+"/", prefix+"/") {
 		return "", apierror.BadRequest("prefix %q names the first root token, too: use a narrower prefix, "+
 			"such as auth/token/create", prefix)
 	}

@@ -48,7 +48,7 @@ func countRevocations(rq *request.Context) map[string]int {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		t, incomplete = v.Leases().RevocationCounts(), v.Leases().MayHaveUnqueued(rq.State.Now)
 	})
-	if !incomplete {
+	if !incomplete && rq.State.Namespaces.Len() == 0 { // t counts those of all namespaces
 		return map[string]int{"pending": t.Pending, "retrying": t.Retrying, "parked": t.Parked}
 	}
 	counts := map[string]int{}

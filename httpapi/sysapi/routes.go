@@ -234,7 +234,7 @@ func visibleMountRoutes() []request.Route {
 			Path: "sys/internal/ui/mounts", Entrance: request.ByOptionalToken,
 			Ops: request.Ops{acl.Read: request.Read(listVisibleMounts)},
 		},
-		{Path: "sys/internal/ui/mounts/" + mountPathVar, Entrance: request.ByOptionalToken, Ops: request.Ops{
+		{Path: request.MountLookupPath + mountPathVar, Entrance: request.ByOptionalToken, Ops: request.Ops{
 			acl.Read: request.Query(engine.Fields{"path": engine.Text}, findVisibleMount).AlsoLocally(),
 		}},
 	}

@@ -38,7 +38,8 @@ func findVisibleMount(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.ErrMissingToken
 	}
 	path := strings.Trim(rq.Fields.Text("path"), "/")
-	mt := rq.Scope().MountOf(path + "/")
+	below := strings.TrimPrefix(rq.Namespace.Path, rq.Input.Namespace.Path) // see request.OfNamedMount
+	mt := rq.Scope().MountOf(strings.TrimPrefix(path+"/", below))
 	// Both cases get the same error, so that it does not reveal which mounts exist.
 	if mt.Path == "" || !mountview.MayUse(rq, &mt) {
 		return nil, apierror.New(http.StatusForbidden, apierror.Multi("permission denied",
@@ -46,6 +47,6 @@ func findVisibleMount(rq *request.Context) (*wire.Response, error) {
 				"please ensure client's policies grant access to path %q", path+"/")))
 	}
 	data := showMount(rq.Scope(), mt)
-	data["path"] = strings.TrimPrefix(mt.Path, authMounts.prefix)
+	data["path"] = below + strings.TrimPrefix(mt.Path, authMounts.prefix)
 	return wire.System(data), nil
 }

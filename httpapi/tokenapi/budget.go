@@ -95,7 +95,7 @@ func readBudget(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	var chain budget.Chain
-	rq.Scope().View(func(v fsm.ScopeView) { chain = v.TokenBudgets().Chain(id, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { chain = v.TokenBudgets().OwnChain(id, rq.State.Now) })
 	if len(chain) == 0 {
 		return nil, apierror.ErrNotFound
 	}
@@ -142,7 +142,11 @@ func refuseErasingPeriods(rq *request.Context, c *fsm.ResizeBudget) error {
 		return err
 	}
 	var history budget.History
-	rq.Scope().View(func(v fsm.ScopeView) { history, _ = v.TokenBudgets().History(c.ID, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if v.TokenBudgets().OwnChain(c.ID, rq.State.Now) != nil {
+			history, _ = v.TokenBudgets().History(c.ID, rq.State.Now)
+		}
+	})
 	if lost := len(history.Closed) - int(*c.KeptPeriods); lost > 0 {
 		return apierror.BadRequest("field kept_periods: this would erase %d of the closed periods: read them first, and "+
 			"then send erase_periods=true, or add -erase-periods to `grove token budget`", lost)

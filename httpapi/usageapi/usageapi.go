@@ -43,7 +43,7 @@ func showHeld(rq *request.Context) (*wire.Response, error) {
 }
 
 func showByAccessor(rq *request.Context) (*wire.Response, error) {
-	rec, found := rq.Tokens().Find(fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))})
+	rec, found := rq.Tokens().FindListed()
 	if !found {
 		return nil, errUnknownAccessor
 	}

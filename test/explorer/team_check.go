@@ -113,9 +113,11 @@ func excerpt(body, other []byte) []byte {
 	return bytes.TrimSpace(body[max(0, i-margin):min(len(body), i+margin)])
 }
 
-// findsItsNamespace matches the operations that work in the namespace of a token, whatever their address is.
+// findsItsNamespace matches the operations that work in the namespace of a token or a lease, whatever their
+// address is.
 var findsItsNamespace = regexp.MustCompile(
-	` (auth/token/(lookup|renew|revoke)(-self|-accessor|-orphan)?|sys/wrapping/(unwrap|rewrap|lookup)|sys/grove/budgets/self)$`)
+	` (auth/token/(lookup|renew|revoke)(-self|-accessor|-orphan)?|sys/wrapping/(unwrap|rewrap|lookup)|sys/grove/budgets/self)$` +
+		`| sys/grove/(usage$|own/)|^POST sys/(leases/)?(lookup|renew|revoke)($|/)`)
 
 const (
 	rightsPath = "sys/internal/ui/resultant-acl"

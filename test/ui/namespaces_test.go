@@ -3,6 +3,7 @@ package ui
 import (
 	"html"
 	"net/url"
+	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -57,9 +58,8 @@ func TestNamespacePages(t *testing.T) {
 	u.switchTo("root").want(200, "no namespace below")
 }
 
-func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
-	t.Parallel()
-	s := startServer(t)
+// createTeam creates the namespace red with some content, and with its administrator amy.
+func (s *server) createTeam() {
 	s.api("POST", "sys/namespaces/red", obj{})
 	s.api("PUT", "red/sys/policies/acl/admin",
 		obj{"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }`})
@@ -68,6 +68,12 @@ func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
 	s.api("POST", "red/sys/mounts/kv", obj{"type": "kv-v2"})
 	s.api("POST", "red/kv/data/shop", obj{"data": obj{"key": "value"}})
 	s.api("POST", "red/auth/token/roles/ci", obj{})
+}
+
+func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.createTeam()
 
 	u := s.visit()
 	u.get("/ui/sign-in?namespace=blue").want(404, "namespace not found")
@@ -78,17 +84,18 @@ func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
 	links := regexp.MustCompile(`<a [^>]*href="(/ui/[^"#]*)"`)
 	seen := map[string]bool{"/ui/home": true}
 	for queue := []string{"/ui/home"}; len(queue) > 0 && len(seen) < 400; queue = queue[1:] {
-		r := u.get(queue[0])
-		if !strings.HasPrefix(queue[0], "/ui/leases/revoke") { // the API refuses the prefix auth/ everywhere
-			r.want(200)
-		}
+		r := u.get(queue[0]).want(200).wantNo("only in the root namespace")
 		for _, link := range links.FindAllStringSubmatch(r.Body, -1) {
 			if address := html.UnescapeString(link[1]); !seen[address] {
 				seen[address], queue = true, append(queue, address)
 			}
 		}
 	}
-	u.get("/ui/new-token").want(200, "A preview needs the root namespace")
+	for _, address := range []string{"/ui/tokens", "/ui/trees", "/ui/entities", "/ui/groups"} {
+		if !seen[address] {
+			t.Errorf("got no link to %s", address)
+		}
+	}
 	u.post("/ui/new-token", url.Values{"create": {"true"}, "policy": {"admin"}}).want(200, "Copy the secret now")
 	u.switchTo("root").want(403, "works only in the namespace red/")
 
@@ -101,4 +108,32 @@ func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
 	u.post("/ui/sign-in?with=userpass&namespace=red", url.Values{"username": {"amy"}, "password": {"a long password"}})
 	s.api("POST", "red/sys/leases/revoke-prefix/auth/userpass", obj{})
 	u.get("/ui/policies").want(200, "Your token was revoked", "with=userpass")
+}
+
+func TestLayoutOfANamespace(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.createTeam()
+	long := strings.Repeat("W", 64)
+	s.api("POST", "red/sys/namespaces/dev", obj{"custom_metadata": obj{"owner": hostileText}})
+	s.api("POST", "red/sys/namespaces/"+long, obj{})
+	s.api("POST", "red/sys/namespaces/api-lock/lock/dev", obj{})
+
+	u := s.visit()
+	u.get("/ui/sign-in?with=userpass&namespace=red")
+	u.post("/ui/sign-in?with=userpass&namespace=red", url.Values{"username": {"amy"}, "password": {"a long password"}})
+	b := u.browse()
+	for _, page := range []string{"home", "tokens", "namespaces", "namespaces/delete?name=" + long} {
+		b.open("/ui/" + page)
+		b.audit("team-" + path.Base(strings.TrimSuffix(page, "?name="+long)))
+	}
+	u.get("/ui/namespaces")
+	u.switchTo("red/" + long).want(200)
+	b = u.browse()
+	b.open("/ui/namespaces")
+	b.audit("team-long-name")
+
+	b = s.browse("")
+	b.open("/ui/sign-in?with=userpass&namespace=red")
+	b.audit("team-sign-in")
 }

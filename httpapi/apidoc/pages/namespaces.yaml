@@ -60,6 +60,8 @@ routes:
 
   - route: LIST sys/namespaces
     summary: Lists the child namespaces.
+    parameters:
+      scan: Also lists those further below, wherever the caller may list them. OpenBao's method `SCAN` sets it.
     data:
       keys: (list of string) The names, each with a final slash.
       key_info: (map of namespace) The namespace for each key.

@@ -357,7 +357,7 @@ objects:
     summary: What refuses a request that the policies of its token may allow.
     fields:
       kind: (string) For example `inline_rule`, `ancestor`, `max_depth`, `rate_limit`, `budget`,
-        `lock`, `entity` or `withheld_group`.
+        `lock`, `entity`, `withheld_group` or `root_only`.
       message: (string) The cause in one sentence.
       name: (string; optional) The lock, the quota, or the pattern of an inline deny.
       accessor: (string; optional) The token that has passed the limit down, if it is still an

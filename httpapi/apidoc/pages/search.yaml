@@ -270,7 +270,7 @@ objects:
       count: (integer) The number of matching tokens on all pages.
       next: (string) The value of `after` for the next page, or an empty text on the last one.
       previous: (string) The value of `before` for the previous page, or an empty text.
-      index: (integer) The log index of the state that was searched.
+      index: (integer) The log index of the state that was searched, and 0 inside a namespace.
       trees: (tree_summary; optional) With `trees`, the totals of all pages.
   - name: tree_summary
     summary: The trees of the matching tokens.
@@ -321,7 +321,7 @@ objects:
         revoked, unless there is none.
       leases_by_engine: (map of integer or null) The numbers of leases by lease engine.
       sample: (list of listed_token) Some of the tokens. It is empty for a caller without `sudo`.
-      index: (integer) The log index of the revocation, or of the state that was searched.
+      index: (integer) The log index of the revocation, or of the state that was searched. It is 0 inside a namespace.
   - name: lock
     summary: A lock.
     fields:

@@ -21,7 +21,7 @@ func Routes() []request.Route {
 		{Path: "sys/namespaces/api-lock/lock" + pathVar, Ops: lockOps},
 		{Path: "sys/namespaces/api-lock/unlock", Ops: unlockOps},
 		{Path: "sys/namespaces/api-lock/unlock" + pathVar, Ops: unlockOps},
-		{Path: "sys/namespaces" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Read(list)}},
+		{Path: "sys/namespaces" + request.OptionalSlash, Ops: request.Ops{acl.List: request.Query(scanFields, listOrScan)}},
 		{Path: "sys/namespaces" + pathVar, Canonicalize: withoutSlashes, Ops: request.Ops{
 			acl.Read:   request.Read(read),
 			acl.Update: write(engine.Fields{"custom_metadata": engine.Object, "seal": engine.Text}, put),

@@ -69,7 +69,7 @@ func (s survivors) command() string { return "`grove incident show" + s.flag + "
 
 // notice counts the survivors in a state. It is "" if there are none.
 func (s survivors) notice(rq *request.Context, state fsm.FrozenScope) string {
-	if state.ClusterVersion() < fsm.OriginVersion || s.isEmpty() {
+	if state.ClusterVersion() < fsm.OriginVersion || s.isEmpty() || !rq.InRoot() {
 		return ""
 	}
 	search := state.Search(rq.State.Now)

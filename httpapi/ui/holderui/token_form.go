@@ -27,10 +27,9 @@ type tokenForm struct {
 	Roles              []string
 	Role               string // the chosen one; "" for a child
 
-	Policies     []string // that the picker offers
-	Preview      *preview // nil if the API refuses the values
-	LacksPreview bool     // only the root namespace has one
-	Err          error
+	Policies []string // that the picker offers
+	Preview  *preview // nil if the API refuses the values
+	Err      error
 }
 
 // Picked reports whether the user has chosen a policy.
@@ -129,7 +128,7 @@ func (f *tokenForm) body() (map[string]any, error) {
 
 func (f *tokenForm) render(c *page.Context) error {
 	body, err := f.body()
-	if f.LacksPreview = c.Namespace != ""; err == nil && !f.LacksPreview {
+	if err == nil {
 		f.Preview, err = readPreview(c, f.Role, body)
 	}
 	if f.Err = cmp.Or(f.Err, err); page.Status(f.Err) >= http.StatusInternalServerError && c.Form("create") == "" {

@@ -27,15 +27,16 @@ type API interface {
 	Limiter
 	// OffersUndo reports whether a destructive request could be undone afterwards.
 	OffersUndo() bool
+	// NeedsRoot reports whether only the root namespace serves a path. A policy of another one may still match
+	// the path, and pages must not offer it there.
+	NeedsRoot(path string) bool
 }
 
 // requireLiveToken ends a session whose token is dead or locked, before the page reads or evaluates anything
 // that the client has sent.
 func (c *Context) requireLiveToken() error {
 	err := c.site.api.CheckToken(c.Request, c.Session.Token)
-	if apierror.IsRefusal(err) && c.Session.Home != "" {
-		return c.requireTokenOfNamespace()
-	} else if apierror.IsRefusal(err) {
+	if apierror.IsRefusal(err) && apierror.From(err).Status != http.StatusLocked { // a session outlasts a namespace's lock
 		// The API audits this refusal, and its answer tells the reason.
 		return cmp.Or[error](c.checkSession(), &sessionEnded{})
 	}

@@ -29,8 +29,6 @@ type Context struct {
 	typed     url.Values // nil unless the request is a query form
 	warnings  []string   // of the page's changes, for RedirectWithFlash
 	undo      undoOffer  // of its last destructive request, likewise
-	// lacksShare is set for a token of a namespace. Its pages wait for the slots of the public ones.
-	lacksShare bool
 }
 
 // serve runs the checks of a route and then its handler.
@@ -62,7 +60,7 @@ func (c *Context) serve(route Route, handle Handler) error {
 			return err
 		}
 	}
-	if err := c.acquireSlot(route.needsLiveToken() && !c.lacksShare); err != nil {
+	if err := c.acquireSlot(route.needsLiveToken()); err != nil {
 		return err
 	}
 	return handle(c)

@@ -1,7 +1,6 @@
 package page
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -41,35 +40,8 @@ func (c *Context) SwitchNamespace(path string) error {
 	return c.Cookies.Set(sessionCookie, c.Session, 0)
 }
 
-// requireTokenOfNamespace is requireLiveToken for the tokens that the Limiter refuses because they do not reach
-// the root namespace. A lookup passes the same gates. The user can change Session.Home, so the answer decides.
-func (c *Context) requireTokenOfNamespace() error {
-	var self Session
-	err := c.Read(Path(lookupSelf), nil, &self)
-	if Status(err) == http.StatusForbidden || err == nil && self.Home == "" {
-		return cmp.Or[error](c.Session.endedBy(err), &sessionEnded{})
-	} else if Status(err) == http.StatusNotFound {
-		return &sessionEnded{"The namespace of your token was deleted."}
-	}
-	c.lacksShare = true
-	return err
-}
-
 // ignoresNamespace reports whether a call concerns the node or the session. Such a call must still work after
 // the session's namespace was locked or deleted.
 func (call Call) ignoresNamespace() bool {
 	return call.uncounted || slices.Contains([]string{lookupSelf, "auth/token/revoke-self", eventsPath}, call.Path.text)
-}
-
-// namespacedPrefixes begin the paths below sys/ that pages use, and that every namespace serves.
-var namespacedPrefixes = []string{
-	"sys/auth", "sys/capabilities", "sys/grove/kv/", "sys/grove/policy-check", "sys/grove/schema/", "sys/internal/ui/",
-	"sys/leases", "sys/locked-users", "sys/mounts", "sys/namespaces", "sys/policies/acl", "sys/remount", "sys/wrapping/",
-}
-
-// needsRoot reports whether only the root namespace serves a path. A policy of another one may still match the
-// path, and pages must not offer it there.
-func needsRoot(path string) bool {
-	return strings.HasPrefix(path, "identity/search/") || strings.HasPrefix(path, "sys/") &&
-		!slices.ContainsFunc(namespacedPrefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }

@@ -65,7 +65,7 @@ func (c *Context) readGrants(needs []Permission) (granted grants, err error) {
 		err = c.Write(Path("sys/capabilities-self"), map[string]any{"paths": paths}, &granted)
 	}
 	for _, path := range paths {
-		if c.Namespace != "" && needsRoot(path) {
+		if c.Namespace != "" && c.site.api.NeedsRoot(path) {
 			granted[path] = nil
 		}
 	}
