@@ -22,8 +22,8 @@ func (n tenant) issue(body obj) (tenant, string) {
 	return n.as(rs.Text("auth.client_token")), rs.Text("auth.accessor")
 }
 
-// logIn creates the user amy with the entity amy in the group ops, and logs her in.
-func (n tenant) logIn() (amy tenant, entity string) {
+// withAmy creates the user amy with the entity amy in the group ops, and logs her in.
+func (n tenant) withAmy() (amy tenant, entity string) {
 	n.s.Helper()
 	n.set("sys/auth/userpass", obj{"type": "userpass"})
 	n.set("auth/userpass/users/amy", obj{"password": "secret", "token_policies": "app"})
@@ -43,10 +43,10 @@ func TestSearchInANamespaceReadsPlainNames(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)
 	red, blue := root.child("red"), root.child("blue")
-	_, foreign := blue.logIn()
-	root.logIn()
-	red.child("dev").logIn()
-	red.logIn()
+	_, foreign := blue.withAmy()
+	root.withAmy()
+	red.child("dev").withAmy()
+	red.withAmy()
 	admin := red.admin()
 	for filter, want := range map[string]int{
 		``: 2, `"app" in policies`: 1, `"app" not in policies`: 1, `path == "auth/userpass/login/amy"`: 1,
@@ -144,10 +144,10 @@ func TestRevocationsStayInTheirNamespace(t *testing.T) {
 			t.Parallel()
 			root := newRootTenant(t)
 			red := root.child("red")
-			inRoot, _ := root.logIn()
-			inBlue, _ := root.child("blue").logIn()
-			inDev, _ := red.child("dev").logIn()
-			amy, entity := red.logIn()
+			inRoot, _ := root.withAmy()
+			inBlue, _ := root.child("blue").withAmy()
+			inDev, _ := red.child("dev").withAmy()
+			amy, entity := red.withAmy()
 			revoke(red.admin(), entity)
 			amy.get("auth/token/lookup-self").Want(403)
 			for _, other := range []tenant{inRoot, inBlue, inDev} {
@@ -163,7 +163,7 @@ func TestApplyConfinesSelections(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)
 	root.child("red")
-	amy, entity := root.child("blue").logIn()
+	amy, entity := root.child("blue").withAmy()
 	table := root.s.Store.Leader.Namespaces()
 	red, blue := table.Child("root", "red").ID, table.Child("root", "blue").ID
 	for _, text := range []string{
