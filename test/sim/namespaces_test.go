@@ -26,6 +26,7 @@ type modelNamespace struct {
 	path     string
 	lock     byte // the first byte of its key, 0 without a lock
 	deleted  bool
+	limits   namespace.Limits
 	policies map[string]string // their texts
 	hook     string            // the UUID of the mount hookMount, "" without one
 }
@@ -97,7 +98,8 @@ func TestNamespacesAgreeWithAModel(t *testing.T) {
 	for _, want := range []string{
 		"CreateNamespace 0", "LockNamespace 0", "UnlockNamespace 0", "DeleteNamespace 0", "CreateToken 0", "IssueLease 0",
 		"CreateToken stale", fmt.Sprint("CreateToken ", fsm.Forbidden), fmt.Sprint("DeleteNamespace ", fsm.Invalid),
-		fmt.Sprint("LockNamespace ", fsm.NotFound), "removed",
+		fmt.Sprint("LockNamespace ", fsm.NotFound), "removed", fmt.Sprint("CreateToken ", fsm.TooMany),
+		fmt.Sprint("CreateNamespace ", fsm.TooMany),
 	} {
 		if results[want] == 0 && last-first >= 7 {
 			t.Errorf("no command had the result %q", want)
@@ -118,6 +120,9 @@ func (n *namespaceRun) simulate(steps int) error {
 	for i := range steps {
 		if n.r.IntN(10) == 0 {
 			n.model.at = n.model.at.Add(time.Duration(n.r.IntN(120)) * time.Second)
+			if err := n.applyAndCompare(&fsm.ExpireTokens{Limit: 1000}, accepted); err != nil {
+				return err
+			}
 		}
 		if err := n.step(); err != nil {
 			return err
@@ -139,9 +144,14 @@ func pickWhere[T any](r *rand.Rand, values []T, fits func(T) bool) T {
 	return pickOf(r, values)
 }
 
+// revocationQueue returns the first lease that awaits its revocation, if there is one.
+func (n *namespaceRun) revocationQueue() []fsm.LeaseRevocation {
+	return n.machine.Leases().Revocations("", 1, n.model.at, func(*lease.Lease) bool { return true })
+}
+
 // step sends one command of a random token to a random namespace.
 func (n *namespaceRun) step() error {
-	if queue := n.machine.Leases().Revocations("", 1, n.model.at, func(*lease.Lease) bool { return true }); len(queue) > 0 && n.r.IntN(4) == 0 {
+	if queue := n.revocationQueue(); len(queue) > 0 && n.r.IntN(4) == 0 {
 		return n.applyAndCompare(&fsm.FinishRevocation{ID: queue[0].ID, Turn: queue[0].Revocation.Turn}, accepted)
 	}
 	at := pickWhere(n.r, n.all, func(at *modelNamespace) bool { return !at.deleted && at.lock == 0 && !at.lockedAbove() })
@@ -177,7 +187,7 @@ func (n *namespaceRun) draw(at *modelNamespace, by *homedToken) attempt {
 	n.serial++
 	caller := fsm.Caller{Token: by.rec.Hash, Epoch: n.machine.Epoch()}
 	target := pickWhere(n.r, n.all, func(t *modelNamespace) bool { return t.parent != nil && at.contains(t) })
-	switch kind := n.r.IntN(40); {
+	switch kind := n.r.IntN(43); {
 	case kind < 6 && strings.Count(at.path, "/") < 3:
 		return n.createNamespace(at, caller)
 	case kind < 8:
@@ -190,7 +200,9 @@ func (n *namespaceRun) draw(at *modelNamespace, by *homedToken) attempt {
 		return n.createToken(at, by, caller)
 	case kind < 28:
 		return n.revoke(at, caller)
-	case kind < 32:
+	case kind < 31:
+		return n.limit(at, pickWhere(n.r, n.all, func(t *modelNamespace) bool { return t.parent == at && !t.deleted }), caller)
+	case kind < 35:
 		return n.changePolicy(at, caller)
 	}
 	return n.useHook(at, by, caller)
@@ -205,11 +217,13 @@ func (n *namespaceRun) createNamespace(at *modelNamespace, caller fsm.Caller) at
 	}
 	return attempt{command: c, effect: func() outcome {
 		child := &modelNamespace{id: c.ID, parent: at, path: at.path + name + "/", policies: map[string]string{policy.Default: "default"}}
-		switch {
+		switch _, full := n.lacksRoom(at); {
 		case slices.ContainsFunc(n.all, func(o *modelNamespace) bool { return !o.deleted && o.path == child.path }):
 			return outcome{stale: true}
 		case name == "root":
 			return invalid
+		case full:
+			return overLimit
 		}
 		n.all = append(n.all, child)
 		return accepted
@@ -285,6 +299,9 @@ func (n *namespaceRun) createToken(at *modelNamespace, by *homedToken, caller fs
 		if by.home != at && !c.Elevated {
 			return invalid
 		}
+		if full, _ := n.lacksRoom(at); full {
+			return overLimit
+		}
 		t.rec = c.Token
 		t.rec.Deadline = n.model.at.Add(c.Token.TTL)
 		n.tokens = append(n.tokens, t)
@@ -337,6 +354,9 @@ func (n *namespaceRun) useHook(at *modelNamespace, by *homedToken, caller fsm.Ca
 	case at.hook == "":
 		mt := newMount(hookMount, fmt.Sprint("u", n.serial))
 		return attempt{command: &fsm.EnableMount{Caller: caller, Mount: mt}, effect: func() outcome {
+			if _, full := n.lacksRoom(at); full {
+				return overLimit
+			}
 			at.hook = mt.UUID
 			return accepted
 		}}
@@ -372,7 +392,7 @@ func (n *namespaceRun) applyAndCompare(c fsm.Command, want outcome) error {
 	}
 	want.uses = -1
 	return cmp.Or(compare(want, results[0]), compare(want, results[1]), n.compareNamespaces(), n.compareCredentials(),
-		n.machine.Check(), n.compareReplica())
+		n.compareUsage(), n.machine.Check(), n.compareReplica())
 }
 
 func (n *namespaceRun) compareNamespaces() error {
@@ -392,7 +412,8 @@ func (n *namespaceRun) compareNamespaces() error {
 			return fmt.Errorf("the deleted namespace %q has left the policies %v and the mount %+v", want.path, texts, hook)
 		case want.deleted:
 			n.results["removed"]++
-		case got.Path != want.path || got.Lock[0] != want.lock || hook.UUID != want.hook || !maps.Equal(texts, want.policies):
+		case got.Path != want.path || got.Limits != want.limits ||
+			got.Lock[0] != want.lock || hook.UUID != want.hook || !maps.Equal(texts, want.policies):
 			return fmt.Errorf("got %+v with the mount %q and the policies %v, want %+v", got, hook.UUID, texts, want)
 		}
 	}
