@@ -86,7 +86,7 @@ func (w *teams) reappoint(t *team) {
 }
 
 // showsDescendants matches the operations that the manual lets see or count the namespaces below their own.
-var showsDescendants = regexp.MustCompile(`NOTHING`)
+var showsDescendants = regexp.MustCompile(`^(GET|LIST) sys/grove/namespace-limits$`)
 
 // hides reports whether the quiet team must leave out an operation, because it rightly shows the busy team.
 func (h *neighborhood) hides(op *operation) bool {
@@ -223,6 +223,7 @@ func (w *teams) removeBusyTeam() {
 // outlastDeletion names the rows that a deleted namespace may leave.
 var outlastDeletion = []string{
 	"certificates", "revocation_lists", // until the certificates expire, so that no restore calls them good again
+	"namespace_heirs",    // they make the parent pay for the other rows of this list
 	"revoked_paths",      // they refuse its batch tokens
 	"name_changes",       // they explain the origins of tokens, and their table is bounded
 	"idempotent_answers", // those of a token that has revoked itself stay for their usual time

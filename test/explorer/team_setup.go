@@ -126,7 +126,10 @@ func (f *teamFixture) createNamespace(at string) namespace.ID {
 		return namespace.Root
 	}
 	parent, name := path.Split(at)
-	return namespace.ID(f.must(post("sys/namespaces/"+name, nil).as(root).in(parent)).envelope().Data.ID)
+	id := f.must(post("sys/namespaces/"+name, nil).as(root).in(parent)).envelope().Data.ID
+	// All scripts start at the same time, so the default rate would count their requests together.
+	f.must(post("sys/grove/namespace-limits/"+name, object{"rate": namespace.MaxLimit}).as(root).in(parent))
+	return namespace.ID(id)
 }
 
 func enabling(page *apidoc.Page) call {
