@@ -91,7 +91,7 @@ compat_image() {
 	install "$1" "$bin/grove"
 	ln "$bin/grove" "$bin/vault" # with a symbolic link, pgrep would not know the server by this name
 	ln "$bin/grove" "$bin/bao"
-	install scripts/compat/{sh,wget,su-exec,dumb-init} "$bin"
+	install scripts/compat/{apk,sh,wget,su-exec,dumb-init} "$bin"
 	install -D scripts/compat/docker-entrypoint.sh "$root/usr/local/bin/docker-entrypoint.sh"
 	install -D -m 0644 LICENSE "$root/usr/share/doc/grove/copyright"
 	install -D -m 0644 "$(authorities)" "$root/etc/ssl/certs/ca-certificates.crt"

@@ -55,6 +55,8 @@ func TestUsualToolsOfSetUpScriptsWork(t *testing.T) {
 	const url = " https://localhost:8200/v1/sys/health"
 	c.await("curl -fsk" + url)
 	c.want("curl -fsk"+url+` | jq '.version | test("grove")'`, "true")
+	c.want("apk add --no-cache --virtual .tools curl jq && echo included", "included")
+	c.want("{ apk add curl python3 2>&1 && echo installed; } | grep -oE 'install: .*|^installed'", "install: python3")
 	c.want("curl -s"+url+" || echo $?", "60") // not trusted
 	c.sh(`cd /tmp; su-exec vault ssh-keygen -q -t ed25519 -N '' -f id; ssh-keygen -l -f id.pub
 		openssl req -x509 -newkey ed25519 -nodes -keyout ca.key -subj /CN=CA -out ca.pem
