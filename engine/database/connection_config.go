@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -167,9 +169,9 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	}
 	verify := func() error {
 		if len(a.Candidates) > 0 && !c.Unverified {
-			return a.chooseCandidate(ctx, rq.Outside, p)
+			return blameConnection(a.chooseCandidate(ctx, rq.Outside, p))
 		}
-		return a.verify(ctx, rq.Outside, p, !c.Unverified)
+		return blameConnection(a.verify(ctx, rq.Outside, p, !c.Unverified))
 	}
 	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.
@@ -191,6 +193,15 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 		}
 	}
 	return rs, c.save(rq, name, a)
+}
+
+// blameConnection turns the 503 of a failed verification into a 400, as in Vault. The address in the request is
+// the likely cause, and clients take a 503 for a sealed server.
+func blameConnection(err error) error {
+	if refusal, ok := errors.AsType[*fsm.Error](err); ok && refusal.Code == fsm.Unavailable {
+		return engine.Invalid("error verifying connection: %v", err)
+	}
+	return err
 }
 
 // updateConfig applies the fields of the request to c and a, and returns warnings.

@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -78,8 +79,12 @@ func (w *testMount) saturate(m *hangingServer, h engine.Handler, path string, v 
 	}
 	w.Cleanup(func() {
 		cancel()
+		want := fsm.Unavailable
+		if strings.HasPrefix(path, "config/") {
+			want = fsm.Invalid // the connection has failed its verification
+		}
 		for range maxWaiting {
-			w.Fails(fsm.Unavailable, "did not answer in time", <-got)
+			w.Fails(want, "did not answer in time", <-got)
 		}
 	})
 	late := time.After(time.Minute)

@@ -147,7 +147,7 @@ func TestDatabaseDown(t *testing.T) {
 	a := w.do(rootID, "GET", "db/creds/reader", nil)
 	p.Stop()
 	w.wantError(503, "the database ", rootID, "GET", "db/creds/reader", nil)
-	w.wantError(503, "the database refuses connections", rootID, "POST", "db/config/main", map[string]any{"max_open_connections": 2})
+	w.wantError(400, "the database refuses connections", rootID, "POST", "db/config/main", map[string]any{"max_open_connections": 2})
 	w.do(rootID, "PUT", "sys/leases/revoke", map[string]any{"lease_id": a.LeaseID})
 	harness.Await(t, "the queue shows the failure", func() bool {
 		q := w.do(rootID, "GET", "sys/grove/revocations", nil)
