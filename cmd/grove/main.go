@@ -79,4 +79,5 @@ func prepareServer() {
 	if os.Getenv("GOGC") == "" {
 		tuning.AdaptGC()
 	}
+	tuning.SampleContention()
 }
