@@ -93,6 +93,13 @@ func (t *template) readsGroups() bool {
 	})
 }
 
+// NeedsGroup reports whether p has no fixed path, and takes one from a group. The policy of
+// `grove identity add-team` is such a policy.
+func NeedsGroup(p *policy.Policy) bool {
+	return !slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return !r.IsTemplate() }) &&
+		slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return strings.Contains(r.Path, "identity.groups.") })
+}
+
 // Activate makes the templates of p take effect, if it has any. With allowSlashes, a value may span
 // several segments.
 func Activate(p *policy.Policy, allowSlashes bool) {

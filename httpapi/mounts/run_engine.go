@@ -73,6 +73,7 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	}
 	if written {
 		rq.AdviseOfMissingPolicies(assignedPolicies(rq))
+		rq.AdviseOfGroupPolicies(assignedPolicies(rq))
 	}
 	return out, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/httpapi/acl"
 )
 
 // maxListedNames keeps a header within the buffers of proxies.
@@ -59,6 +60,23 @@ func (rq *Context) AdviseOfMissingPolicies(names []string) {
 		rq.Advise("Policy %s does not exist, so it grants and denies nothing until it is written", QuoteNames(missing))
 	case len(missing) > 1:
 		rq.Advise("Policies %s do not exist, so they grant and deny nothing until they are written", QuoteNames(missing))
+	}
+}
+
+// AdviseOfGroupPolicies warns of the policies that serve only the members of a group, after a write that assigns
+// them to something else, such as the role of a login method.
+func (rq *Context) AdviseOfGroupPolicies(names []string) {
+	var found []string
+	rq.Scope().View(func(v fsm.ScopeView) {
+		for _, name := range names[:min(len(names), MaxPolicyNames)] {
+			if p, ok := v.Rules().LivePolicy(name, rq.State.Now); ok && acl.NeedsGroup(&p) {
+				found = append(found, name)
+			}
+		}
+	})
+	for _, name := range found {
+		rq.Advise("Policy %s takes its paths from a group, and grants them only to the members of that group. "+
+			"Add the entity to the group, or give a machine a policy with fixed paths", QuoteName(name))
 	}
 }
 

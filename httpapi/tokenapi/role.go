@@ -160,6 +160,7 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	if err == nil {
 		// A misspelled name among the disallowed policies leaves the intended one allowed.
 		rq.AdviseOfMissingPolicies(engine.ParsePolicies(slices.Concat(ro.AllowedPolicies, ro.DisallowedPolicies)))
+		rq.AdviseOfGroupPolicies(engine.ParsePolicies(ro.AllowedPolicies))
 	}
 	return nil, err
 }
