@@ -39,6 +39,21 @@ func (e *Engine) ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Cert
 	return nil
 }
 
+// IssuersWithoutCRL visits the active issuers that have no key usages, and may not sign CRLs. Releases before 0.7.0
+// have stored imported ones that way.
+func (e *Engine) IssuersWithoutCRL(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error {
+	a, err := loadAuthority(tx)
+	if err != nil {
+		return err
+	}
+	for _, i := range a.Issuers {
+		if i.RevokedAt == 0 && i.can(usageIssuing) && i.cert.KeyUsage == 0 && !i.can(usageCRL) {
+			visit(string(i.ID), i.cert)
+		}
+	}
+	return nil
+}
+
 func (a *authority) workingIssuers() (working certlife.Issuers) {
 	for _, i := range a.Issuers {
 		if i.RevokedAt != 0 {

@@ -25,10 +25,19 @@ type memberAsker interface {
 	MemberFacts(ctx context.Context) []diagnosis.Node
 }
 
+type replicaComparer interface {
+	LastCheck(ctx context.Context) (fsm.CheckReport, error)
+}
+
+// For returns a function that diagnoses the cluster of a node.
+func For(n request.Cluster, c Cluster) func(context.Context) *diagnosis.Report {
+	return func(ctx context.Context) *diagnosis.Report { return judge(gather(ctx, n, c, new(originCount))) }
+}
+
 // Routes returns the route of the diagnosis.
 func Routes(c Cluster) []request.Route {
 	read := func(rq *request.Context) (*wire.Response, error) {
-		return wire.System(judge(gather(rq.Ctx, rq.Cluster(), c))), nil
+		return wire.System(For(rq.Cluster(), c)(rq.Ctx)), nil
 	}
 	return []request.Route{{
 		Path: "sys/grove/diagnose", Entrance: request.BySudo, Workload: request.WithoutQuorum, InAnyRole: true,
@@ -41,9 +50,10 @@ const metricLifetime = time.Minute
 
 // Metrics caches a diagnosis for the scrapes. The zero value is ready to use.
 type Metrics struct {
-	mu     sync.Mutex // held during a diagnosis
-	made   time.Time
-	checks []diagnosis.Check
+	mu      sync.Mutex // held during a diagnosis
+	made    time.Time
+	checks  []diagnosis.Check
+	origins originCount
 }
 
 // Collect yields the severity of each check.
@@ -51,7 +61,7 @@ func (m *Metrics) Collect(n request.Cluster, c Cluster, yield func(metric.Metric
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n.Now().Sub(m.made).Abs() >= metricLifetime {
-		m.checks, m.made = judge(gather(context.Background(), n, c)).Checks, n.Now()
+		m.checks, m.made = judge(gather(context.Background(), n, c, &m.origins)).Checks, n.Now()
 	}
 	for _, check := range m.checks {
 		yield(metric.Metric{ID: metric.DiagnoseSeverity, LabelValue: check.Name, Value: float64(check.Severity.Rank())})

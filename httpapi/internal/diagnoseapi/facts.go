@@ -1,10 +1,13 @@
 package diagnoseapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -15,6 +18,8 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/internal/descendants"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
@@ -23,7 +28,9 @@ const (
 	memberTimeout = 3 * time.Second
 	// maxStateAge is the age beyond which the local replica proves nothing about the cluster.
 	maxStateAge = 10 * time.Second
-	rootFilter  = `"root" in policies`
+	// originLifetime is the time for which scrapes share a count of the credentials without an origin.
+	originLifetime = time.Hour
+	rootFilter     = `"root" in policies`
 )
 
 // facts is the input of all checks.
@@ -47,10 +54,20 @@ type facts struct {
 	metrics      fsm.Metrics
 	plugins      catalog.Table
 	pluginUses   pluginuse.Uses
+	incidents    fsm.Incidents
+
+	comparison    fsm.CheckReport // the leader's last one
+	comparisonErr error
+
+	unchargedGateways, earlierFilters []string
+	missingSecrets                    []string // the policies with a deny that misses a KV mount
+	withoutOrigin                     fsm.CredentialCounts
+	originErr                         error
 
 	intents            []fsm.PluginIntent
 	rootTokens         int
 	issuers            []issuer
+	issuersWithoutCRL  []issuer
 	rootErr, issuerErr error
 }
 
@@ -63,15 +80,12 @@ type issuer struct {
 // issuingEngine is a secrets engine whose authorities expire.
 type issuingEngine interface {
 	ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error
+	IssuersWithoutCRL(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error
 }
 
-func gather(ctx context.Context, n request.Cluster, c Cluster) *facts {
+func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCount) *facts {
 	f := &facts{now: n.LocalInstant(), calendar: n.Calendar()}
-	if members, ok := c.(memberAsker); ok {
-		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-		defer cancel()
-		f.nodes = members.MemberFacts(ctx)
-	}
+	f.askMembers(ctx, c)
 	st := c.Status()
 	f.removed = st.IsRemoved() || slices.ContainsFunc(f.nodes, func(n diagnosis.Node) bool {
 		return n.ID == st.NodeID && n.Cause == string(fsm.CauseRemoved)
@@ -80,6 +94,8 @@ func gather(ctx context.Context, n request.Cluster, c Cluster) *facts {
 	f.stale = f.removed || f.duplicate || st.StateAge > maxStateAge || st.LacksLeader(time.Now())
 	n.View(f.readSettings)
 	f.policies = n.Policies()
+	f.missingSecrets = acl.PoliciesMissingSecrets(n.Root().LintAPI(), f.policies, "")
+	f.withoutOrigin, f.originErr = origins.get(n)
 	f.plugins, f.pluginUses = pluginuse.Read(n.View)
 	f.intents = slices.Collect(n.Root().UnansweredIntents())
 	state, err := n.Freeze()
@@ -92,7 +108,42 @@ func gather(ctx context.Context, n request.Cluster, c Cluster) *facts {
 	return f
 }
 
+func (f *facts) askMembers(ctx context.Context, c Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	var calls sync.WaitGroup
+	if members, ok := c.(memberAsker); ok {
+		calls.Go(func() { f.nodes = members.MemberFacts(ctx) })
+	}
+	f.comparisonErr = errors.New("no leader has told the result of its last comparison")
+	if leader, ok := c.(replicaComparer); ok && c.Status().Leader.ID != "" {
+		if report, err := leader.LastCheck(ctx); err == nil {
+			f.comparison, f.comparisonErr = report, nil
+		}
+	}
+	calls.Wait()
+}
+
+// originCount keeps the number of credentials without an origin, because counting them reads every credential.
+// The zero value has no count yet.
+type originCount struct {
+	made   time.Time
+	counts fsm.CredentialCounts
+}
+
+func (o *originCount) get(n request.Cluster) (fsm.CredentialCounts, error) {
+	if n.Now().Sub(o.made).Abs() >= originLifetime {
+		found, err := descendants.FindAt(n.Root(), fsm.DescendantQuery{Now: n.LocalInstant()})
+		if err != nil {
+			return o.counts, err
+		}
+		o.made, o.counts = n.Now(), found.WithoutOrigin
+	}
+	return o.counts, nil
+}
+
 func (f *facts) readSettings(v fsm.ClusterView) {
+	f.incidents, f.unchargedGateways, f.earlierFilters = v.Incidents(), unchargedGateways(v.Root()), earlierFilters(v, f)
 	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = v.Audit().Devices, v.SnapshotKeys(), v.Memory(), v.Metrics()
 	f.lastBackup, f.schedules = v.Maintenance().LastBackup(), v.Maintenance().Schedules()
 	f.archive, f.cleanedUp = v.Maintenance().Archive(), v.Membership().CleanedUp()
@@ -103,7 +154,6 @@ func (f *facts) readSettings(v fsm.ClusterView) {
 	}
 }
 
-// countRootTokens is the only work that grows with the number of tokens.
 func countRootTokens(state fsm.FrozenCluster, now token.Instant) (int, error) {
 	roots, err := filter.Parse(rootFilter)
 	if err != nil {
@@ -123,6 +173,9 @@ func (f *facts) readIssuers(n request.Cluster, state fsm.FrozenCluster) {
 			err := e.ActiveIssuers(engine.NewTx(store), func(id string, c *x509.Certificate) {
 				f.issuers = append(f.issuers, issuer{mt.Path, id, c})
 			})
+			err = cmp.Or(err, e.IssuersWithoutCRL(engine.NewTx(store), func(id string, c *x509.Certificate) {
+				f.issuersWithoutCRL = append(f.issuersWithoutCRL, issuer{mt.Path, id, c})
+			}))
 			if err != nil {
 				n.Log.Warn("cannot read the issuers of a mount", "mount", mt.Path, "error", err)
 				f.issuerErr = fmt.Errorf("the issuers of %s cannot be read: see the node's log", mt.Path)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
@@ -74,6 +75,24 @@ func checkQuorum(nodes []diagnosis.Node) []diagnosis.Finding {
 		f.Advice = "Start further nodes with retry_join and an empty data directory."
 	}
 	return []diagnosis.Finding{f}
+}
+
+// checkReplicas reports the failures of the leader's last comparison. The check of the nodes has the silent ones.
+func checkReplicas(f *facts) (found []diagnosis.Finding) {
+	for _, n := range f.comparison.Nodes {
+		if n.State == fsm.CheckOK || n.State == fsm.CheckUnreachable {
+			continue
+		}
+		found = append(found, diagnosis.Finding{
+			Severity: diagnosis.Critical, Nodes: []string{n.ID},
+			Problem:     fmt.Sprintf("The last comparison of the replicas has failed: %s.", n.Error),
+			Consequence: "The nodes do not all hold the same data. A node that differs from the majority stops.",
+			Advice: "Keep a copy of the node's data directory, and start the node anew " +
+				"(docs/cluster.md, \"Checking that the nodes agree\"). Then compare again.",
+			Commands: []string{"grove operator check"},
+		})
+	}
+	return found
 }
 
 func checkReleases(nodes []diagnosis.Node) []diagnosis.Finding {

@@ -9,7 +9,7 @@ import (
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
-// checkPolicies finds the restrictions without effect that earlier releases have stored.
+// checkPolicies finds the rules without effect that earlier releases have stored.
 func checkPolicies(f *facts) (found []diagnosis.Finding) {
 	for i := range f.policies {
 		p := &f.policies[i]
@@ -25,10 +25,19 @@ func checkPolicies(f *facts) (found []diagnosis.Finding) {
 				"Its holders need neither the approval nor the second factor.",
 				"Remove the rule, or the key if its holders may do without. Then write the policy again.")
 		}
+		if slices.Contains(f.missingSecrets, p.Name) {
+			add(fmt.Sprintf("The policy %q has a deny that misses the secrets of a KV mount.", p.Name),
+				"The mount's version of KV has other paths, so the deny does not protect them.",
+				"Write the policy again, and correct the rule that the warning names.")
+		}
 		if p.HasInactiveTemplates() && slices.ContainsFunc(p.Rules, deniesByTemplate) {
 			add(fmt.Sprintf("The policy %q has a deny with an inactive template.", p.Name),
 				"The deny matches nothing.",
 				"Review the policy and write it again, which activates all of its templates.")
+		} else if p.HasInactiveTemplates() {
+			add(fmt.Sprintf("The policy %q has grants with inactive templates.", p.Name),
+				"They grant nothing, until any write of the policy activates them, also one by Terraform.",
+				"Review the policy, and write it again.")
 		}
 	}
 	return found

@@ -102,5 +102,5 @@ func checkIssuers(f *facts) (found []diagnosis.Finding) {
 		}
 		found = append(found, e)
 	}
-	return found
+	return append(found, checkIssuerUsages(f)...)
 }

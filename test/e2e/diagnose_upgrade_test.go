@@ -1,0 +1,44 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
+)
+
+// TestDiagnoseAdviceFinishesAnUpgrade writes objects as earlier releases have left them.
+func TestDiagnoseAdviceFinishesAnUpgrade(t *testing.T) {
+	t.Parallel()
+	e2etest.NeedPrograms(t, "openssl")
+	o := newOperator(start(t, 1))
+	o.run(`grove customer setup shop -plan=free=100; grove write sys/grove/gateways/shop charge=false`)
+	o.mend("The customer gateway shop ignores use limits", "")
+
+	o.run(`echo 'path "auth/token/lookup-self" { capabilities = ["read"] }' | grove policy write default -`)
+	o.mend("The policy default has no rule for sys/grove/own/*", "")
+	o.mend("The policy default has no rule for sys/grove/why", "")
+	o.WantOutput(o.Nodes[0], 0, "lookup-self", "policy", "read", "default")
+
+	o.run(`echo 'path "*" { capabilities = ["read", "update", "sudo"] }' | grove policy write admin -`)
+	o.mend("No policy grants the right to undo", "", "POLICY", "admin")
+	o.mend("No policy grants the right to contain", "", "POLICY", "admin")
+
+	o.run(`grove secrets enable -path=kv kv-v2; echo 'path "kv/payroll" { capabilities = ["deny"] }' | grove policy write old -`)
+	o.mend("has a deny that misses the secrets", `echo 'path "kv/+/payroll" { capabilities = ["deny"] }' >old.hcl`, "FILE", "old.hcl")
+
+	o.run(`printf '[req]\ndistinguished_name=name\n[name]\n' >ca.cnf
+openssl req -config ca.cnf -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=Old -days 900 \
+  -addext basicConstraints=critical,CA:TRUE -keyout ca.key -out ca.crt
+grove secrets enable pki; cat ca.key ca.crt | grove write pki/config/ca pem_bundle=-
+grove patch pki/issuer/default usage=issuing-certificates,ocsp-signing`)
+	o.mend("signs no revocation list", "")
+
+	o.run(`grove auth enable userpass; grove write auth/userpass/users/bob password=a-long-password
+grove login -no-store -method=userpass username=bob password=a-long-password
+grove incident contain theft -owner=userpass:bob`)
+	o.mend("The incident theft is contained, but not ended", "grove incident end theft -yes")
+	if passed := strings.Join(new(o.diagnose()).Passed(), " "); !strings.Contains(passed, "filters origins") {
+		t.Errorf("got the passed checks %s, want no finding for credentials of this release", passed)
+	}
+}
