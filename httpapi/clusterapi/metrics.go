@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -27,7 +28,10 @@ func (a *API) readMetrics(rq *request.Context) (*wire.Response, error) {
 func (a *API) CollectMetrics(n request.Cluster, yield func(metric.Metric)) {
 	gauge := func(id metric.ID, v float64) { yield(metric.Metric{ID: id, Value: v}) }
 	var f fsm.Metrics
-	n.View(func(view fsm.ClusterView) { f = view.Metrics() })
+	var name string
+	n.View(func(view fsm.ClusterView) { f, name = view.Metrics(), view.ClusterIdentity().ClusterName })
+	yield(metric.Metric{ID: metric.ClusterInfo, LabelValue: strings.ToValidUTF8(name, "?"), Value: 1})
+	gauge(metric.TokensCreated, float64(f.Created))
 	// Counting fails only while the node shuts down.
 	if count, err := CountLiveTokens(n.Root(), n.LocalInstant(), maxDeadToScan); err == nil {
 		gauge(metric.Tokens, float64(count))
@@ -71,6 +75,10 @@ func (a *API) CollectMetrics(n request.Cluster, yield func(metric.Metric)) {
 	collectAdmission(a.admissionStatus(), yield)
 	a.collectCertificates(yield)
 	gauge(metric.RaftLeader, oneIf(st.IsLeader))
+	gauge(metric.RaftPeers, float64(len(st.Servers)))
+	if st.IsLeader {
+		a.collectAutopilot(yield)
+	}
 	gauge(metric.RaftTerm, float64(st.Term))
 	gauge(metric.RaftCommitIndex, float64(st.Committed))
 	gauge(metric.RaftAppliedIndex, float64(st.Applied))

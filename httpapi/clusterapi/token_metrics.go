@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -53,7 +56,13 @@ func (c *tokenMetrics) get(n request.Cluster, tokens uint64) []metric.Metric {
 		},
 		largestSeries(metric.TokensByPolicy, counts.ByPolicy), largestSeries(metric.TokensByPath, counts.ByPath),
 		largestSeries(metric.TokensByRole, counts.ByRole),
+		largestSeries(metric.TokensByMethod, countByMethod(state, counts.ByPath)),
 	)
+	if endless, err := countWithoutExpiry(state, n.LocalInstant()); err != nil {
+		n.Log.Warn("failed to count the tokens without an expiry", "error", err)
+	} else {
+		c.metrics = append(c.metrics, metric.Metric{ID: metric.TokensWithoutExpiry, Value: float64(endless)})
+	}
 	if locked, err := state.CountLocked(n.LocalInstant()); err != nil {
 		n.Log.Warn("failed to count the locked tokens", "error", err)
 	} else {
@@ -63,6 +72,34 @@ func (c *tokenMetrics) get(n request.Cluster, tokens uint64) []metric.Metric {
 		c.scanned = n.Now()
 	}
 	return c.metrics
+}
+
+// countByMethod adds up the numbers of tokens at the paths of each type of login method.
+func countByMethod(state fsm.FrozenCluster, byPath map[string]int) map[string]int {
+	types, counts := map[string]string{}, map[string]int{}
+	for mt := range state.Mounts {
+		if strings.Contains(mt.Path, "auth/") {
+			types[mt.Path] = mt.Type
+		}
+	}
+	for path, n := range byPath {
+		method := "token"
+		for i := range len(path) {
+			if path[i] == '/' {
+				method = cmp.Or(types[path[:i+1]], method)
+			}
+		}
+		counts[method] += n
+	}
+	return counts
+}
+
+func countWithoutExpiry(state fsm.FrozenCluster, now token.Instant) (int, error) {
+	endless, err := filter.Parse("expires is empty")
+	if err != nil {
+		return 0, err
+	}
+	return state.CountMatches(endless, now)
 }
 
 // largestSeries turns the numbers of tokens by label value into a bounded number of series.

@@ -104,6 +104,16 @@ const (
 	DrillRestore
 	DrillFailures
 	CertificateExpiry
+	ClusterInfo
+	RunningRequests
+	UnauditedRequests
+	RaftPeers
+	AutopilotHealthy
+	AutopilotNodeHealthy
+	FailureTolerance
+	TokensByMethod
+	TokensWithoutExpiry
+	TokensCreated
 	MemoryBudget
 	MemoryUsed
 	MemoryByArea
@@ -484,8 +494,9 @@ var definitions = [numberOfIDs]Definition{
 	},
 	Sealed: {
 		Name: "grove_sealed", Type: Gauge,
-		Help:    "1 while the starting node waits for its key service or for unseal keys, else 0.",
-		Details: "A sealed node reports only this metric and the wrong unseal keys, and needs no token for that.",
+		Help: "1 while the starting node waits for its key service or for unseal keys, else 0.",
+		Details: "A sealed node reports only this metric, `vault_core_unsealed` and the wrong unseal keys, " +
+			"and needs no token for that.",
 	},
 	SealProtected: {
 		Name: "grove_seal_protected", Type: Gauge,
@@ -623,6 +634,49 @@ var definitions = [numberOfIDs]Definition{
 		Details: "The label is the file of a listener's certificate, " +
 			"or `node` or `authority` for the links between nodes. " +
 			"Alert when the value less `time()` is under a week.",
+	},
+	ClusterInfo: {
+		Name: "grove_cluster_info", Type: Gauge, Labels: []string{"name"},
+		Help: "1, with the name of the cluster.",
+	},
+	RunningRequests: {
+		Name: "grove_running_requests", Type: Gauge,
+		Help:    "Requests that this node has not answered yet, including streams.",
+		Details: "`sys/in-flight-req` lists them.",
+	},
+	UnauditedRequests: {
+		Name: "grove_unaudited_requests_total", Type: Counter, Labels: []string{"record"},
+		Help: "Requests to this node whose record no audit device has accepted. The record is request or response.",
+	},
+	RaftPeers: {
+		Name: "grove_raft_peers", Type: Gauge,
+		Help: "Members of the cluster, with or without a vote.",
+	},
+	AutopilotHealthy: {
+		Name: "grove_autopilot_healthy", Type: Gauge,
+		Help: "1 if all members are healthy, else 0. Only the leader reports it.",
+	},
+	AutopilotNodeHealthy: {
+		Name: "grove_autopilot_node_healthy", Type: Gauge, Labels: []string{"node"},
+		Help: "1 if a member is healthy, else 0. Only the leader reports it.",
+	},
+	FailureTolerance: {
+		Name: "grove_autopilot_failure_tolerance", Type: Gauge,
+		Help: "Healthy voters that may fail without ending the quorum. Only the leader reports it.",
+	},
+	TokensByMethod: {
+		Name: "grove_tokens_by_method", Type: Gauge, Labels: []string{"type"},
+		Help:    "Live tokens by the type of the login method that has issued them, or token.",
+		Details: scanDetails,
+	},
+	TokensWithoutExpiry: {
+		Name: "grove_tokens_without_expiry", Type: Gauge,
+		Help:    "Live tokens that never expire.",
+		Details: scanDetails,
+	},
+	TokensCreated: {
+		Name: "grove_tokens_created_total", Type: Counter,
+		Help: "Tokens that the cluster has ever created, excluding batch tokens.",
 	},
 	MemoryBudget: {
 		Name: "grove_memory_budget_bytes", Type: Gauge,

@@ -32,6 +32,8 @@ type Metric struct {
 type Registry struct {
 	// Requests counts the requests of all RouteTimers for the charts.
 	Requests history.Meter
+	// LoginLatency has the logins, and RequestLatency all other requests that do not wait for their client.
+	LoginLatency, RequestLatency Latency
 
 	prometheus *prometheus.Registry
 	requests   *prometheus.HistogramVec
@@ -172,11 +174,17 @@ func (r *Registry) RequestCounts() (all, refused, failed uint64) {
 // TextType is the content type of Text.
 var TextType = string(expfmt.NewFormat(expfmt.TypeTextPlain))
 
-// Text returns all metrics in the text format of Prometheus.
+// Text returns all metrics in the text format of Prometheus, and repeats some under the names of Vault.
 func (r *Registry) Text() ([]byte, error) {
 	all, err := r.prometheus.Gather()
 	if err != nil {
 		return nil, err
+	}
+	all = append(all, underVaultNames(all)...)
+	if now := time.Now(); r.requests != nil {
+		all = append(all,
+			r.RequestLatency.family("vault_core_handle_request", "Milliseconds that requests took, without logins.", now),
+			r.LoginLatency.family("vault_core_handle_login_request", "Milliseconds that logins took.", now))
 	}
 	var b bytes.Buffer
 	for _, f := range all {
