@@ -24,7 +24,8 @@ const freeSpaceTimeout = time.Second
 
 // detailSource gathers the details of this node for a diagnosis.
 type detailSource struct {
-	server    atomic.Pointer[func() diagnosis.Details] // nil while the server starts
+	server    atomic.Pointer[func() diagnosis.Details]                      // nil while the server starts
+	capture   atomic.Pointer[func(context.Context, []byte) ([]byte, error)] // likewise; see HandleCaptures
 	calls     detach.Detacher
 	freeSpace func(dir string) (int64, error)
 }

@@ -23,6 +23,7 @@ func (n *Node) handlers() rpc.Handlers {
 		rpc.CallStepDown:   n.raft.RequireMember(n.transfer.serveStepDown),
 		rpc.CallInfo:       n.reporter.serveInfo,
 		rpc.CallDetails:    n.serveDetails,
+		rpc.CallCapture:    n.serveCapture,
 		rpc.CallRotate:     n.raft.RequireMember(n.ca.serveRotate),
 		rpc.CallTrust:      n.raft.RequireMember(n.ca.serveTrust),
 		rpc.CallAuthority:  n.ca.serveAuthority,

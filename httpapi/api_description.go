@@ -23,7 +23,7 @@ func Describe(e Engines) (*apidoc.Catalog, error) {
 	engines := mounts.Compile(e.Methods, e.Secrets, "", metrics)
 	mounts.AddLeaseless(&engines, e.Leaseless, metrics)
 	kvapi.New(context.Background()).Register(&engines, metrics)
-	return describeRoutes(routeTable(&clusterapi.API{}, &searchapi.API{}, nil, nil), &engines)
+	return describeRoutes(routeTable(&clusterapi.API{}, &searchapi.API{}, nil, nil, nil), &engines)
 }
 
 func describeRoutes(routes []request.Route, engines *request.Engines) (*apidoc.Catalog, error) {

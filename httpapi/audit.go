@@ -36,6 +36,7 @@ var (
 type auditTrail struct {
 	rq                 *request.Context
 	store              Store
+	unaudited          *unauditedRequests
 	requestRecord      *audit.Record // nil until it is submitted
 	recordedEvaluation int           // rq.Auth.Evaluations at the time of requestRecord
 	usesLeft           uint32        // of the caller, before this request was charged
@@ -90,6 +91,7 @@ func (t *auditTrail) awaitRequestRecord(err error) error {
 	if e := t.pending.Wait(); e != nil {
 		t.rq.Node.Log.Error("failed to audit request", "path", recordedPath(t.rq), "error", e)
 		t.failed = true
+		t.unaudited.requests.Add(1)
 	}
 	if t.failed {
 		return t.refuseUnrecorded(err)
@@ -159,6 +161,7 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	}
 	if e := response.Wait(); e != nil {
 		rq.Node.Log.Error("failed to audit response", "path", recordedPath(rq), "error", e)
+		t.unaudited.responses.Add(1)
 		return nil, errResponseNotAudited
 	}
 	return rs, err

@@ -22,7 +22,7 @@ import (
 func TestUploadsAreNotCounted(t *testing.T) {
 	t.Parallel()
 	a := &router{node: &request.Node{Log: hclog.NewNullLogger()}, limits: newLimits(Limits{BodyBytes: 1})}
-	a.register(routeTable(&clusterapi.API{}, &searchapi.API{}, nil, nil), metric.New(func(func(metric.Metric)) {}))
+	a.register(routeTable(&clusterapi.API{}, &searchapi.API{}, nil, nil, nil), metric.New(func(func(metric.Metric)) {}))
 	h := a.limitBodyMemory(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, _, err := field.ReadBody(w, r, field.MaxBody); err != nil {
 			a.writeError(w, apierror.From(err))

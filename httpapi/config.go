@@ -20,6 +20,7 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/clusterapi"
+	"github.com/tokengrove/grove/httpapi/internal/debugapi"
 	"github.com/tokengrove/grove/httpapi/quotaapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/internal/phase"
@@ -57,6 +58,8 @@ type (
 	History = request.History
 	// Peers exchanges the counts of rate limits with the other nodes.
 	Peers = quotaapi.Peers
+	// Log is the log of the node, which clients can follow and adjust.
+	Log = debugapi.Log
 	// Genesis holds the initial values for a cluster that is initialized through this node.
 	Genesis = clusterapi.Genesis
 )
@@ -95,6 +98,11 @@ type Operations struct {
 	SealNode func()
 	Peers    Peers        // nil makes the node count requests by itself
 	Tracer   phase.Tracer // nil turns tracing off
+	// SealAPI, if set, takes the place of SealNode at a node that has no seal, and closes only its API.
+	SealAPI func()
+	Log     Log // must receive the lines of Config.Logger
+	// Configuration is the answer of sys/config/state/sanitized. It must hold no secret.
+	Configuration map[string]any
 }
 
 // Config configures New. Only Store and Cluster are required.

@@ -27,6 +27,7 @@
 //	switchapi     the table of switches; it lies below internal
 //	diagnoseapi   the checks of `grove operator diagnose`; it lies below internal
 //	slowapi       the list of slow requests; it lies below internal
+//	debugapi      the log, running requests, the configuration and debug bundles; it lies below internal
 //	pluginapi     the catalog of external plugins; it lies below internal
 //	hostingapi    the owners of the mounts of plugins, and their unanswered requests; it lies below internal
 //	undoapi       the undo of one request; it lies below internal

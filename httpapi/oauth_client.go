@@ -58,7 +58,8 @@ func (p *pipeline) repeatClientLogin() error {
 func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wire.Auth, error) {
 	rq := *p.rq
 	rq.Input.Path, rq.Input.Data = loginPath, data
-	inner := pipeline{router: p.router, rq: &rq, audit: auditTrail{rq: &rq, store: p.router.store}, begin: p.begin}
+	inner := pipeline{router: p.router, rq: &rq, begin: p.begin}
+	inner.audit = auditTrail{rq: &rq, store: p.router.store, unaudited: &p.router.unaudited}
 	rs, err := inner.audit.recordResponse(inner.login())
 	*p.rq.Pacer().TeamPass() = *rq.Pacer().TeamPass()
 	if !rq.State.Local || rq.Outcome.Decided {

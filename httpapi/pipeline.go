@@ -46,6 +46,7 @@ type pipeline struct {
 	clientInput *request.Input
 	// proposedBefore is router.proposedIndex at the start of the request.
 	proposedBefore uint64
+	running        runningRequest // its entry in router.running
 }
 
 // recycledPipelines holds zeroed pipelines. A pipeline is the largest allocation of a request, and new memory
@@ -57,7 +58,7 @@ func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *reques
 	p := recycledPipelines.Get().(*pipeline)
 	initContext(p.rq, ro.node, w, r)
 	p.router, p.route, p.audit.rq, p.audit.route = ro, rt, p.rq, rt
-	p.audit.store = ro.store
+	p.audit.store, p.audit.unaudited = ro.store, &ro.unaudited
 	p.proposedBefore = ro.proposedIndex()
 	return p
 }

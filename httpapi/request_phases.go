@@ -36,6 +36,7 @@ func (p *pipeline) deliverAndObserve(w http.ResponseWriter, rs *wire.Response, e
 		timer.ObserveWait(status, took)
 	} else {
 		timer.Observe(status, took)
+		p.observeLatency(took)
 	}
 	if took < min(phase.Resolution, ro.node.SlowRequests.Threshold) && p.span == nil {
 		return

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/identityapi"
 	"github.com/tokengrove/grove/httpapi/internal/certificateapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/debugapi"
 	"github.com/tokengrove/grove/httpapi/internal/diagnoseapi"
 	"github.com/tokengrove/grove/httpapi/internal/hostingapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
@@ -39,7 +40,8 @@ import (
 // routeTable returns all routes except those of mounted engines, in matching order. A family that has routes of
 // both kinds marks its scoped ones itself.
 func routeTable(
-	cluster *clusterapi.API, search *searchapi.API, migration *migrationapi.API, slots *limit.Concurrency,
+	cluster *clusterapi.API, search *searchapi.API, migration *migrationapi.API, debugging *debugapi.API,
+	slots *limit.Concurrency,
 ) []request.Route {
 	routes := slices.Concat(
 		request.Scoped(tokenapi.Routes()),
@@ -55,6 +57,7 @@ func routeTable(
 		switchapi.Routes(switchTable()),
 		diagnoseapi.Routes(cluster.Cluster),
 		slowapi.Routes(cluster.Cluster),
+		debugging.Routes(),
 		kvapi.Routes(),
 		quotaapi.Routes(),
 		pluginapi.Routes(),

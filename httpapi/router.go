@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/helpapi"
 	"github.com/tokengrove/grove/httpapi/internal/combinedapi"
 	"github.com/tokengrove/grove/httpapi/internal/customerapi"
+	"github.com/tokengrove/grove/httpapi/internal/debugapi"
 	"github.com/tokengrove/grove/httpapi/internal/diagnoseapi"
 	"github.com/tokengrove/grove/httpapi/internal/hostingapi"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
@@ -60,6 +61,8 @@ type router struct {
 	rates         *quotaapi.Limiter
 	clusterAPI    *clusterapi.API
 	tracer        phase.Tracer // nil while tracing is off
+	running       runningRequests
+	unaudited     unauditedRequests
 	checks        http.Handler // sys/grove/authorize and the paths below it
 }
 
@@ -104,6 +107,7 @@ func New(cfg Config) (http.Handler, error) {
 		Prober:          cfg.Prober,
 		Archive:         cfg.Archive,
 		UnsealKeys:      cfg.UnsealKeys, SealNode: cfg.SealNode, Ceremonies: cfg.Ceremonies,
+		SealAPI:          cfg.SealAPI,
 		CanAnswerLocally: ro.canAnswerLocally,
 		Admission:        cfg.Admission, WrongKeys: limit.NewRate(clusterapi.WrongKeyRate),
 		RootGeneration: clusterapi.RootGeneration{
@@ -125,6 +129,7 @@ func New(cfg Config) (http.Handler, error) {
 		ro.rates.CollectMetrics(yield)
 		slowapi.CollectMetrics(node.SlowRequests, yield)
 		collectGateMetrics(node, yield)
+		ro.collectRequestMetrics(yield)
 		yield(metric.Metric{ID: metric.LocalAnswers, Value: float64(ro.local.count.Load())})
 		quotaapi.CollectLeaseCountMetrics(state, yield)
 		usageapi.CollectMetrics(state, yield)
@@ -156,7 +161,12 @@ func New(cfg Config) (http.Handler, error) {
 		Events:      cfg.Events,
 		HolderSlots: limit.NewSharedSlots(maxConcurrentLists, maxConcurrentLists, maxWaitingDryRuns, maxListWait),
 	}
-	routes := routeTable(cluster, search, migration, ro.limits.requestSlots)
+	debugging := &debugapi.API{
+		Log: cfg.Log, Configuration: cfg.Configuration, Cluster: cfg.Cluster, Metrics: cluster.Metrics,
+		Running: ro.describeRunning, Diagnose: diagnoseapi.For(state, cfg.Cluster), Closing: closing,
+		SlowRequests: node.SlowRequests,
+	}
+	routes := routeTable(cluster, search, migration, debugging, ro.limits.requestSlots)
 	node.CanonicalPaths = request.CompileCanonicalPaths(routes)
 	node.MaskTokens = maskTokens
 	node.CheckOwnJWT = oauthapi.LoginCheck()
@@ -165,6 +175,7 @@ func New(cfg Config) (http.Handler, error) {
 	if cfg.Audit != nil {
 		cfg.Audit.MaskStoredTokens(ro.maskStoredToken)
 	}
+	debugging.AnswerMembers()
 	return Handler{ro.limitBodyMemory(ro), ro}, nil
 }
 
@@ -292,6 +303,8 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		if recycles {
 			defer p.recycle()
 		}
+		ro.running.enter(&p.running, rq, begin)
+		defer ro.running.leave(&p.running)
 		defer p.releaseListSlot()
 		defer rq.Pacer().EndTurn()
 		defer rq.Responder().Release()

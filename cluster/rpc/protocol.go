@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
 // The kinds of calls and the statuses of responses. The numbers are part of the wire format and
@@ -38,6 +39,7 @@ const (
 	CallGatherUses byte = 26
 	CallRateCounts byte = 27
 	CallDetails    byte = 28
+	CallCapture    byte = 29
 
 	CallCompareClocks byte = 35
 
@@ -101,6 +103,8 @@ func TimeoutOf(kind byte) time.Duration {
 		return fsm.VerifyTimeout
 	case CallPlugin, CallDatabasePlugin:
 		return pluginTimeout
+	case CallCapture:
+		return diagnosis.MaxCapture + RequestTimeout
 	case CallPromoteStandby:
 		return promotionTimeout
 	}

@@ -99,7 +99,7 @@ var postedReadPaths = []string{"identity/lookup/", "identity/oidc/introspect"}
 var nodePaths = []string{
 	"sys/init", "sys/seal", "sys/unseal", "sys/generate-root", "sys/rekey", "sys/rotate/", "sys/storage/raft/",
 	"sys/leader", "sys/metrics", "sys/pprof/", "sys/grove/cluster", "sys/grove/memory", "sys/grove/seal",
-	"sys/grove/stats",
+	"sys/grove/stats", "sys/monitor", "sys/loggers", "sys/in-flight-req", "sys/config/state/", "sys/grove/debug",
 }
 
 func hasAnyPrefix(path string, prefixes []string) bool {

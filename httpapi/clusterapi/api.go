@@ -22,6 +22,7 @@ type API struct {
 	UnsealKeys      UnsealKeys // nil for a node without unseal keys
 	Ceremonies      Ceremonies // nil keeps each attempt at its node
 	SealNode        func()     // nil for a node that cannot wait for unseal keys
+	SealAPI         func()     // closes the API of a node without a seal; nil outside of development
 	Autopilot       Autopilot
 	Voters          Voters
 	Snapshots       Snapshots

@@ -32,6 +32,10 @@ type sealRewrapper interface {
 
 // seal makes this node close its state and wait for the unseal keys.
 func (a *API) seal(rq *request.Context) (*wire.Response, error) {
+	if a.SealAPI != nil {
+		a.SealAPI()
+		return nil, nil
+	}
 	if a.SealNode == nil || a.Cluster.Status().Seal.Stored != fsm.ShamirSeal {
 		return nil, apierror.BadRequest(`this node cannot be sealed, because it starts without unseal keys: ` +
 			`stop its process, or give it the block seal "shamir" {}`)

@@ -164,6 +164,8 @@ var destructivePlaces = []struct{ function, calls, reason string }{
 		"it deletes unfinished files with the schedule's tag"},
 	{"cluster/backup.closeAndRemove", "os.Remove",
 		"it deletes its own temporary file"},
+	{"cmd/grove/cli.debugFlags.run", "outfile.Create",
+		"the user names the file or the name has the time, and only a complete bundle replaces it"},
 	{"cmd/grove/cli.session.saveSnapshot", "outfile.Create",
 		"the user names the file, and only a complete snapshot replaces it"},
 	{"cluster/s3.Bucket.verifyUpload", "Delete",

@@ -38,6 +38,7 @@ func TestGuides(t *testing.T) {
 		"docs/monitoring.md":        nil,
 		"docs/slow-requests.md":     nil,
 		"docs/upgrading.md":         nil,
+		"docs/debugging.md":         {"curl"},
 		"docs/troubleshooting.md":   {"jq"},
 		"docs/ui.md":                nil,
 		"docs/usage.md":             nil,

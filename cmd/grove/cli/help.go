@@ -290,6 +290,8 @@ var examples = map[string]string{
 	"delete":  "grove delete auth/ci/role/deploy",
 	"events":  "grove events -types=token.revoked,token.expired",
 	"list":    "grove list auth/ci/role",
+	"debug":   "grove debug -duration=1m -output=bundle.tar.gz",
+	"monitor": "grove monitor -log-level=debug",
 	"man":     "grove man dist/man",
 	"login":   "grove login -method=userpass username=amy",
 	"patch":   "grove patch secret/metadata/shop/database max_versions=20",

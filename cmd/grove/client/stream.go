@@ -24,6 +24,19 @@ func (c *Client) Stream(
 	return c.streamURL(ctx, method, target, body, size)
 }
 
+// Download is Stream for a GET request with parameters. The caller closes the result.
+func (c *Client) Download(ctx context.Context, path string, query url.Values) (io.ReadCloser, error) {
+	target, err := c.url(path, query)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.streamURL(ctx, http.MethodGet, target, nil, 0)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}
+
 func (c *Client) streamURL(
 	ctx context.Context, method, target string, body func() (io.ReadCloser, error), size int64,
 ) (*http.Response, error) {

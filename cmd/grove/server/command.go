@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
 	"github.com/tokengrove/grove/cluster"
+	"github.com/tokengrove/grove/cmd/grove/livelog"
 	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/tuning"
@@ -97,16 +97,16 @@ func serveLocked(
 ) error {
 	logFile := logfile.New(f.overrideLogFile(c.LogFile), env.Stderr)
 	defer logFile.Close()
-	log, err := newLogger(translatingWriter{logFile, lock}, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
+	live, err := livelog.New(translatingWriter{logFile, lock}, cmp.Or(f.logLevel, c.LogLevel), cmp.Or(f.logFormat, c.LogFormat))
 	if err != nil {
 		return err
 	}
-	options := c.startOptions()
+	log, options := live.Logger(), c.startOptions()
 	nc, err := c.nodeConfig(log)
 	if err != nil {
 		return err
 	}
-	nc.cluster.DataDir, nc.cluster.Lock = lock.Path(), lock
+	nc.cluster.DataDir, nc.cluster.Lock, nc.api.Log = lock.Path(), lock, live
 	if err := c.checkProtections(); err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func serveLocked(
 	var started atomic.Pointer[cluster.Node]
 	defer c.registerService(ctx, env, log, &started)()
 	if c.Seal.usesUnsealKeys(nc.cluster.DataDir) {
-		reload := func(in *instance) { logFile.Reopen(); f.reload(env, in, nc, options, log) }
+		reload := func(in *instance) { logFile.Reopen(); f.reload(env, in, nc, options, live) }
 		return (&shamirRunner{env: env, config: c, node: nc, hangup: hangup, reload: reload, started: &started}).run(
 			ctx)
 	}
@@ -147,7 +147,7 @@ func serveLocked(
 		log.Warn(c.describeDisk())
 	}
 	announceReady(env, in, c.Storage)
-	return waitAndStop(ctx, env, hangup, func() { logFile.Reopen(); f.reload(env, in, nc, options, log) }, in)
+	return waitAndStop(ctx, env, hangup, func() { logFile.Reopen(); f.reload(env, in, nc, options, live) }, in)
 }
 
 // announceReady tells the log, tests and systemd that the node serves.
@@ -193,7 +193,8 @@ func startNodeInterruptibly(ctx context.Context, c nodeConfig) (*instance, error
 
 // reload handles SIGHUP: it reloads certificates, the authorities of retry_join, the plugin blocks and the log
 // level, and reopens audit devices. After an error the previous setting stays in effect.
-func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, started startOptions, log hclog.Logger) {
+func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, started startOptions, live *livelog.Log) {
+	log := live.Logger()
 	in.reload()
 	c, _, err := loadConfig(f.config, env)
 	if err != nil {
@@ -210,11 +211,11 @@ func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, sta
 	if err := nc.reloadJoin(c); err != nil {
 		log.Error("cannot reload the TLS settings of retry_join, keeping the current ones", "error", err)
 	}
-	level, err := logLevel(cmp.Or(f.logLevel, c.LogLevel))
+	level, err := livelog.ParseLevel(cmp.Or(f.logLevel, c.LogLevel))
 	if err != nil {
 		log.Error("cannot reload the log level, keeping the current one", "error", err)
 		return
 	}
-	log.SetLevel(level)
+	live.Configure(level)
 	log.Info("reloaded log level", "level", level)
 }

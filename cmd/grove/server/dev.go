@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
+	"github.com/tokengrove/grove/cmd/grove/livelog"
 	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/tuning"
@@ -43,7 +44,7 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	defer logFile.Close()
 	level := cmp.Or(f.logLevel, d.config.LogLevel)
 	// By default only errors are logged, which keeps the banner visible.
-	if d.log, err = newLogger(logFile, cmp.Or(level, "error"), cmp.Or(f.logFormat, d.config.LogFormat)); err != nil {
+	if d.log, err = livelog.New(logFile, cmp.Or(level, "error"), cmp.Or(f.logFormat, d.config.LogFormat)); err != nil {
 		return err
 	}
 	dir, cleanup, err := devDataDir(f.devData, devLayout{Nodes: f.devNodes, Listen: f.devListen}, env)
@@ -52,7 +53,7 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	}
 	defer cleanup()
 	d.dir = dir
-	limitMemory(d.log)
+	limitMemory(d.log.Logger())
 	if err := d.createLatch(); err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	defer cancel()
 	end := func() {
 		if level == "" { // hide the expected connection errors during shutdown
-			d.log.SetLevel(hclog.Off)
+			d.log.Configure(hclog.Off)
 		}
 		cancel()
 	}
@@ -99,7 +100,7 @@ type devCluster struct {
 	dir        string
 	host       string
 	port       int // first API port; 0: any free ports
-	log        hclog.Logger
+	log        *livelog.Log
 	env        *process.Env
 	apis       []string // API URLs
 	key        string   // cluster key; can change at each start, as all nodes are local
@@ -242,11 +243,12 @@ func (d *devCluster) nodeConfig(i int) (*nodeConfig, error) {
 	if err := c.checkProtections(); err != nil {
 		return nil, err
 	}
-	n, err := c.nodeConfig(d.log.Named(name))
+	n, err := c.nodeConfig(d.log.Logger().Named(name))
 	if err != nil {
 		return nil, err
 	}
 	n.stdout, n.getenv, n.permissions = d.env.Stdout, d.env.Getenv, nil
+	n.api.Log, n.devSeal = d.log, new(devSeal)
 	n.api.Genesis.RootTokenID, n.cluster.Advertise.Version = d.flags.devRoot, d.env.Version
 	if !d.flags.devNoKV {
 		n.api.Engines.SampleMount = devSecrets + "/"
@@ -255,6 +257,7 @@ func (d *devCluster) nodeConfig(i int) (*nodeConfig, error) {
 		n.listeners[j].latch = d.latch
 	}
 	n.cluster.Tune.ProbeTimeout = devProbeTimeout
+	n.cluster.Tune.NoGossip = d.flags.devNodes == 1        // test suites use its port for other servers
 	n.fitMemory(tuning.Memory() / int64(d.flags.devNodes)) // the nodes share this process
 	if i > 0 {
 		n.cluster.Join.Addresses, n.cluster.Join.HTTP.Transport = []string{d.apis[0]}, d.latch

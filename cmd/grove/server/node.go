@@ -105,6 +105,9 @@ func startNode(c nodeConfig) (*instance, error) {
 		return nil, errors.Join(err, in.node.Close())
 	}
 	handler = in.startInitializer(c.initializer, handler)
+	if c.devSeal != nil {
+		handler = c.devSeal.wrap(&c, in.node, handler)
+	}
 	for i, l := range ls {
 		if servedEarly(i) {
 			c.loading.api.Store(&handler)
@@ -151,6 +154,9 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	c.api.Prober, c.api.UnsealKeys, c.api.Archive, c.api.Ceremonies = in.node, in.node, in.node, in.node
 	if in.gate != nil {
 		c.api.SealNode = in.gate.seal
+	}
+	if c.devSeal != nil {
+		c.api.SealAPI = c.devSeal.seal
 	}
 	if keeper := c.cluster.Seal; keeper != nil {
 		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }

@@ -33,6 +33,7 @@ type nodeConfig struct {
 	initializer         *selfinit.Initializer // nil unless the node may have to create a cluster
 	loading             *loadingHandler       // nil unless the node has waited for its key service
 	gate                *gate                 // nil unless unseal keys are or become the seal
+	devSeal             *devSeal              // nil unless the node belongs to a development cluster
 	auditDevices        []table.Device        // declared in the configuration
 	ignoredRestrictions []string              // for a diagnosis
 	plugins             plugin.Config
@@ -83,7 +84,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		},
 	}
 	n.cluster.Seal = c.Seal.keeper()
-	n.disableUI = !c.UI
+	n.disableUI, n.api.Configuration = !c.UI, c.sanitized()
 	n.plugins, n.pluginOptions = c.runnerConfig(), new(atomic.Pointer[pluginOptions])
 	n.pluginOptions.Store(&c.Plugins)
 	n.cluster.PluginDirectory = n.plugins.Directory

@@ -10,14 +10,21 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
+	"github.com/tokengrove/grove/cmd/grove/livelog"
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
 // NewValidateCommand returns the command `grove validate`.
 func NewValidateCommand(env *process.Env) *cobra.Command {
-	return &cobra.Command{
+	var configs []string
+	command := &cobra.Command{
 		Use: "validate PATH...", Short: "Check the configuration of a server without starting it",
-		Args: cobra.MinimumNArgs(1),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(configs)+len(args) == 0 {
+				return errors.New("name a configuration file or folder, such as /etc/grove")
+			}
+			return nil
+		},
 		Long: "Read configuration files or folders as the server does, " +
 			"with the certificates and keys that they name. Nothing is started, written or sent. " +
 			"Options without an effect, and likely mistakes such as an expired certificate, are warnings; " +
@@ -26,7 +33,7 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			"For storage in Consul, a database or a bucket, it prints the configuration that replaces the file.",
 		Example: "  grove validate /etc/grove",
 		RunE: func(_ *cobra.Command, args []string) error {
-			c, _, warnings, err := validateConfig(args, env)
+			c, _, warnings, err := validateConfig(slices.Concat(configs, args), env)
 			if unsupported, ok := errors.AsType[*unsupportedStorageError](err); ok {
 				return printReplacement(env, unsupported)
 			}
@@ -45,6 +52,8 @@ func NewValidateCommand(env *process.Env) *cobra.Command {
 			return err
 		},
 	}
+	command.Flags().StringArrayVar(&configs, "config", nil, "the same as PATH, as the server takes it; repeatable")
+	return command
 }
 
 // validateConfig reads a configuration as a starting server does, and returns it with its warnings.
@@ -69,7 +78,7 @@ func validateConfig(paths []string, env *process.Env) (*config, *nodeConfig, []s
 	if err := nc.cluster.Validate(); err != nil {
 		return nil, nil, nil, fmt.Errorf("configuration: %w", err)
 	}
-	if _, err := newLogger(env.Stderr, c.LogLevel, c.LogFormat); err != nil {
+	if _, err := livelog.New(env.Stderr, c.LogLevel, c.LogFormat); err != nil {
 		return nil, nil, nil, err
 	}
 	return c, nc, slices.Concat(warnings, plan.IgnoredRestrictions(), c.review(time.Now())), nil

@@ -25,6 +25,7 @@ pages:
   - combined
   - oauth
   - status
+  - debug
   - cluster
   - unseal
   - backup

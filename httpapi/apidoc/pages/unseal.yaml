@@ -11,7 +11,7 @@ routes:
   - route: POST sys/seal
     summary: Seals this node, until it gets the unseal keys again.
     description: The node hands over its leadership, closes its state and drops its keys. The other
-      nodes keep serving if they have a majority.
+      nodes keep serving if they have a majority. A development server closes only its API.
     errors:
       400: The unseal keys are not the seal of this node.
 

@@ -25,14 +25,13 @@ var unserved = []unservedPaths{
 	{nil, []string{"sys/plugins/reload/backend/status"}, "a reload reaches all nodes, and sys/grove/diagnose reports failures"},
 	{nil, []string{"sys/plugins/catalog"}, "a plugin has the type auth, database or secret, and a name without slashes"},
 	{nil, []string{"sys/raw"}, "a snapshot has the stored data"},
-	{nil, []string{"sys/monitor", "sys/loggers"}, "each node writes its log as its configuration says"},
 	{nil, []string{"sys/policies/detailed"}, "list sys/policies/acl, and read each policy"},
 	{nil, []string{"sys/rotate/keyring/config"}, "use sys/rotate/config"},
 	{nil, []string{"sys/generate-root"}, "use sys/generate-root/attempt"},
 	{nil, []string{"sys/wrapping/pubkey"}, "there are no JWT wrapping tokens"},
 	{nil, []string{"identity/persona"}, "use identity/entity-alias"},
 	{nil, []string{
-		"sys/host-info", "sys/in-flight-req", "sys/internal/inspect", "sys/internal/counters/activity",
+		"sys/host-info", "sys/internal/inspect", "sys/internal/counters/activity",
 		"sys/internal/counters/config", "sys/internal/counters/entities", "sys/internal/counters/requests",
 	}, "sys/metrics has the figures of a node"},
 	{nil, []string{

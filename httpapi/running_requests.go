@@ -1,0 +1,94 @@
+package httpapi
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/httpapi/internal/debugapi"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+const (
+	runningShards = 16
+	// The list has the maxListedRequests oldest requests, with paths of at most maxListedPath bytes.
+	maxListedRequests = 1000
+	maxListedPath     = 512
+)
+
+// runningRequests holds the requests that the node has not answered yet. Every request enters it, so it is
+// sharded, and allocates nothing. The zero value is empty.
+type runningRequests [runningShards]runningShard
+
+type runningShard struct {
+	mu       sync.Mutex
+	requests []*runningRequest
+	entered  uint64
+	_        [24]byte // fills a cache line
+}
+
+// runningRequest copies the facts that the list shows, because the request goes on changing its context.
+type runningRequest struct {
+	begin                time.Time
+	method, path, client string
+	namespace            *namespace.Namespace
+	id                   uint64 // its remainder names the shard
+	position             int    // in the shard
+}
+
+// enter adds a request that has just begun. The caller must call leave.
+func (all *runningRequests) enter(r *runningRequest, rq *request.Context, begin time.Time) {
+	*r = runningRequest{
+		begin: begin, method: rq.Input.HTTP.Method, path: rq.Path, client: rq.Input.HTTP.RemoteAddr, namespace: rq.Namespace,
+	}
+	i := rand.Uint64N(runningShards)
+	s := &all[i]
+	s.mu.Lock()
+	s.entered++
+	r.id, r.position, s.requests = s.entered*runningShards+i, len(s.requests), append(s.requests, r)
+	s.mu.Unlock()
+}
+
+func (all *runningRequests) leave(r *runningRequest) {
+	s := &all[r.id%runningShards]
+	s.mu.Lock()
+	last := len(s.requests) - 1
+	s.requests[r.position] = s.requests[last]
+	s.requests[r.position].position = r.position
+	s.requests = slices.Delete(s.requests, last, last+1)
+	s.mu.Unlock()
+}
+
+func (all *runningRequests) copies() (found []runningRequest) {
+	for i := range all {
+		s := &all[i]
+		s.mu.Lock()
+		for _, r := range s.requests {
+			found = append(found, *r)
+		}
+		s.mu.Unlock()
+	}
+	return found
+}
+
+// describeRunning returns the running requests with the paths that their audit records have.
+func (ro *router) describeRunning() map[string]debugapi.RunningRequest {
+	running := ro.running.copies()
+	slices.SortFunc(running, func(a, b runningRequest) int { return a.begin.Compare(b.begin) })
+	described := map[string]debugapi.RunningRequest{}
+	for _, r := range running[:min(len(running), maxListedRequests)] {
+		path := "(too long to show)" // a part of it could be most of a token
+		if len(r.path) <= maxListedPath {
+			rq := &request.Context{Node: ro.node, Namespace: r.namespace, Path: r.path, Input: request.Input{Path: r.path}}
+			path = maskTokens(rq, recordedPath(rq))
+		}
+		described[strconv.FormatUint(r.id, 10)] = debugapi.RunningRequest{
+			Start: r.begin.UTC().Format(time.RFC3339Nano), Client: r.client, Method: r.method[:min(len(r.method), 16)],
+			Path: "/v1/" + r.namespace.Path + path,
+		}
+	}
+	return described
+}
