@@ -17,6 +17,7 @@ import (
 type Config struct {
 	Addresses []string    // server URLs, assigned to clients round-robin
 	Token     string      // must be allowed to create and revoke tokens
+	Namespace string      // path of the namespace of all requests; "": the root namespace
 	TLS       *tls.Config // for https:// addresses; nil: the system's roots
 	Workloads []string    // names; see Workloads
 
@@ -106,6 +107,9 @@ func (c *Config) Validate() error {
 	}
 	if !needsNoEscaping([]byte(c.Token)) {
 		return errors.New("the token has characters that are not allowed in an HTTP header")
+	}
+	if c.Namespace != "" && !needsNoEscaping([]byte(c.Namespace)) {
+		return fmt.Errorf("-namespace=%q has characters that are not allowed in an HTTP header", c.Namespace)
 	}
 	if len(c.Workloads) == 0 {
 		return fmt.Errorf("name at least one workload: %s", strings.Join(Workloads(), ", "))

@@ -25,6 +25,7 @@ func TestValidate(t *testing.T) {
 		`address "http://a?b"`:                              func(c *Config) { c.Addresses[1] = "http://a?b" },
 		"no token: set VAULT_TOKEN":                         func(c *Config) { c.Token = "" },
 		"characters that are not allowed in an HTTP header": func(c *Config) { c.Token = "a\r\nb" },
+		`-namespace="a\nb" has characters`:                  func(c *Config) { c.Namespace = "a\nb" },
 		"name at least one workload: create, look":          func(c *Config) { c.Workloads = nil },
 		`workload "make": create, lookup, narrowed, narrowed-deep, use, budget, renew, revoke, mixed, login, tree, search, fill, failover, authorize, gateway, kv-read, kv-write, kv-fill, encrypt, issue are allowed`: func(c *Config) { c.Workloads = []string{"use", "make"} },
 		"-clients=-1: 1 to 10000":        func(c *Config) { c.Load.Clients = -1 },

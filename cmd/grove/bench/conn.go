@@ -155,6 +155,10 @@ func (q *request) appendTo(b []byte, n *node) []byte {
 	b = append(b, n.host...)
 	b = append(b, "\r\nUser-Agent: grove-bench\r\nX-Vault-Request: true\r\nX-Vault-Token: "...)
 	b = append(b, q.token...)
+	if n.namespace != "" {
+		b = append(b, "\r\nX-Vault-Namespace: "...)
+		b = append(b, n.namespace...)
+	}
 	b = append(b, q.headers...)
 	if len(q.body) > 0 {
 		b = append(b, "\r\nContent-Type: application/json"...)
@@ -174,6 +178,8 @@ type node struct {
 	host string      // value of the Host header
 	base string      // path before /v1/
 	tls  *tls.Config // nil: plain HTTP
+
+	namespace string // "": the root namespace
 }
 
 func newNode(address string, t *tls.Config) (*node, error) {

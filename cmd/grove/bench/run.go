@@ -34,6 +34,7 @@ func newRun(cfg Config, addresses []string) (*run, error) {
 		if err != nil {
 			return nil, err
 		}
+		n.namespace = cfg.Namespace
 		r.nodes = append(r.nodes, n)
 	}
 	return r, nil

@@ -57,6 +57,22 @@ func TestSteadyWorkloads(t *testing.T) {
 	}
 }
 
+func TestEveryRequestNamesTheNamespace(t *testing.T) {
+	t.Parallel()
+	f := newFake(t, 2)
+	f.fault = func(_ http.ResponseWriter, r *http.Request) bool {
+		if got := r.Header.Get("X-Vault-Namespace"); got != "red/dev" {
+			t.Errorf("%s went to the namespace %q, want red/dev", r.URL.Path, got)
+		}
+		return false
+	}
+	cfg := f.config("create")
+	cfg.Namespace, cfg.Load.Count = "red/dev", 10
+	if _, err := runAll(t, cfg); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestMixed(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, 1)

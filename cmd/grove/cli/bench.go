@@ -59,9 +59,6 @@ func newBench(env *process.Env) *cobra.Command {
 		Use: "bench WORKLOAD...", Short: "Benchmark servers that implement the token API", Long: benchHelp(),
 		ValidArgs: bench.Workloads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if name := process.NamespacePath(env.Setting("", "NAMESPACE")); name != "" {
-				fmt.Fprintf(env.Stderr, "The workloads run in the root namespace, and not in %q.\n", name)
-			}
 			return f.run(cmd.Context(), env, args)
 		},
 	}
@@ -77,6 +74,7 @@ func (f *benchFlags) register(c *cobra.Command) {
 	fl.StringVar(&f.format, "format", "", "table or json; also GROVE_FORMAT or VAULT_FORMAT")
 	fl.StringVar(&f.cfg.Token, "token", "",
 		"token that may create tokens; visible in the process list, so prefer GROVE_TOKEN or VAULT_TOKEN")
+	fl.StringVar(&f.cfg.Namespace, "namespace", "", "namespace of the requests; also GROVE_NAMESPACE or VAULT_NAMESPACE")
 	fl.IntVar(&f.cfg.Load.Clients, "clients", 32, "number of concurrent clients")
 	fl.DurationVar(&f.cfg.Load.Duration, "duration", 0,
 		"length of the measured phase (default 10s, unless -count is given)")
@@ -158,6 +156,7 @@ func (f *benchFlags) configure(env *process.Env, args []string) error {
 	if len(f.cfg.Addresses) == 0 {
 		f.cfg.Addresses = []string{client.DefaultAddress}
 	}
+	f.cfg.Namespace = process.NamespacePath(env.Setting(f.cfg.Namespace, "NAMESPACE"))
 	var err error
 	if f.cfg.TLS, err = f.connection.TLSConfig(env); err != nil {
 		return err
