@@ -42,7 +42,7 @@ func (l *lab) distantLoads() (loads []distantLoad) {
 	}
 	return slices.DeleteFunc(loads, func(ld distantLoad) bool {
 		name := fmt.Sprintf("%v/%s/%d", ld.roundTrip, ld.kind, ld.rate)
-		return len(l.only) > 0 && !slices.ContainsFunc(l.only, func(part string) bool { return strings.Contains(name, part) })
+		return l.skips(name)
 	})
 }
 

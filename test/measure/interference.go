@@ -43,7 +43,7 @@ func measureInterference(ctx context.Context, l *lab) (*table, error) {
 			if err := l.probe(ctx, c, writer, &alone); err != nil {
 				return nil, err
 			}
-			err := ld.during(ctx, c, &counts, func() error { return l.probe(ctx, c, writer, &beside) })
+			err := ld.during(ctx, c, refusalPause, &counts, func() error { return l.probe(ctx, c, writer, &beside) })
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", ld.name, err)
 			}
@@ -114,8 +114,11 @@ type holderLoad struct {
 
 type holderCounts struct{ served, refused atomic.Int64 }
 
-// during runs f beside the load. The server may refuse the load for its size, but for no other reason.
-func (ld holderLoad) during(ctx context.Context, c *grovetest.Cluster, counts *holderCounts, f func() error) error {
+// during runs f beside the load. The server may refuse the load for its size, but for no other reason. A
+// refused client tries again after pause.
+func (ld holderLoad) during(
+	ctx context.Context, c *grovetest.Cluster, pause time.Duration, counts *holderCounts, f func() error,
+) error {
 	running, stop := context.WithCancelCause(ctx)
 	var clients sync.WaitGroup
 	for i := range ld.clients * len(c.Nodes) {
@@ -130,7 +133,7 @@ func (ld holderLoad) during(ctx context.Context, c *grovetest.Cluster, counts *h
 					served++
 				case r.Status == http.StatusTooManyRequests || r.Status == http.StatusServiceUnavailable:
 					counts.refused.Add(1)
-					_ = sleep(running, refusalPause)
+					_ = sleep(running, pause)
 				case r.Status != 0:
 					stop(err)
 				}

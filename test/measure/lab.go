@@ -59,6 +59,19 @@ func targetOf(c *grovetest.Cluster) target {
 	return t
 }
 
+// nodes returns the servers of t, for single requests.
+func (t target) nodes() (nodes []*grovetest.Node) {
+	for _, address := range t.addresses {
+		nodes = append(nodes, &grovetest.Node{URL: address})
+	}
+	return nodes
+}
+
+// skips reports whether -only excludes the trial with that name.
+func (l *lab) skips(name string) bool {
+	return len(l.only) > 0 && !slices.ContainsFunc(l.only, func(part string) bool { return strings.Contains(name, part) })
+}
+
 // stopServers ends all servers and deletes their files.
 func (l *lab) stopServers() {
 	for _, stop := range l.stops {

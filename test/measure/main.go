@@ -32,6 +32,7 @@ type experiment struct {
 var longExperiments = []string{
 	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
 	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory", "distance", "local-listener",
+	"namespaces", "namespace-interference",
 }
 
 const (
@@ -56,6 +57,8 @@ var experiments = []experiment{
 	{"transit", performancePage, measureTransit},
 	{"certificates", performancePage, measureCertificates},
 	{"interference", performancePage, measureInterference},
+	{"namespaces", performancePage, measureNamespaces},
+	{"namespace-interference", performancePage, measureNamespaceInterference},
 	{"quotas", performancePage, measureQuotas},
 	{"locks", performancePage, measureLocks},
 	{"incident", performancePage, measureIncident},

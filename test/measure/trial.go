@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -63,7 +62,7 @@ const trialCommand = "run-trial"
 // selectTrials applies the flag -only.
 func (l *lab) selectTrials(trials []trial) []trial {
 	return slices.DeleteFunc(trials, func(t trial) bool {
-		return len(l.only) > 0 && !slices.ContainsFunc(l.only, func(s string) bool { return strings.Contains(t.name(), s) })
+		return l.skips(t.name())
 	})
 }
 
