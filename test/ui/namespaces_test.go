@@ -33,6 +33,14 @@ func TestNamespacePages(t *testing.T) {
 	u.post("/ui/namespaces", url.Values{"name": {"api-lock/lock/red"}}).want(400, "slash")
 	u.switchTo("blue").want(404, "does not exist")
 
+	const allowance = "/ui/namespaces/allowance?name=red"
+	red := namespaceIDField.FindStringSubmatch(u.get(allowance).want(200, "Save allowance").Body)[1]
+	u.post(allowance, url.Values{"id": {red}, "addresses": {"db.test"}}).want(400, "not an IP address")
+	u.post(allowance, url.Values{"id": {red}, "addresses": {"127.0.0.9:1\r\n::1"}}).want(200, "Saved the allowance")
+	u.get(allowance).want(200, "127.0.0.9:1")
+	u.post(allowance, url.Values{"id": {red}}).want(200, "Saved the allowance")
+	u.get(allowance).want(200, "></textarea>\n      <p id=\"addresses-hint\"")
+
 	ofRoot := u.formToken
 	u.switchTo("red").want(200, "namespace-picker", "Up to")
 	u.formToken = ofRoot

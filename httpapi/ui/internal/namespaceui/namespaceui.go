@@ -36,6 +36,7 @@ func Family() page.Family {
 			{Path: listURL, Get: func(c *page.Context) error { return showList(c, nil) }, Post: create},
 			{Path: listURL + "/switch", Post: switchNamespace},
 			{Path: listURL + "/limits", Get: page.With(findChild, showLimits), Post: page.With(findChild, setLimits)},
+			{Path: listURL + "/allowance", Get: page.With(findChild, showAllowance), Post: page.With(findChild, setAllowance)},
 			{Path: listURL + "/lock", Get: ask("lock", "Lock"), Post: page.With(findChild, lock)},
 			{Path: listURL + "/unlock", Get: ask("unlock", "Unlock"), Post: page.With(findChild, unlock)},
 			{Path: listURL + "/delete", Get: ask("delete", "Delete"), Post: page.With(findChild, remove)},
