@@ -17,8 +17,9 @@ const poolIdleTimeout = 10 * time.Minute
 type pools struct {
 	now func() time.Time
 
-	mu   sync.Mutex
-	open map[string]*pool // by mount, connection name and purpose
+	mu    sync.Mutex
+	open  map[string]*pool // by mount, connection name and purpose
+	swept time.Time        // so that the pools of one namespace do not slow down each request of the others
 }
 
 // pool is a reference-counted Database. After it is evicted, its last user closes it.
@@ -76,6 +77,10 @@ func (ps *pools) acquire(
 	}
 	p.users++
 	p.lastUsed = now
+	if now.Sub(ps.swept).Abs() < time.Second {
+		return p, toClose, nil
+	}
+	ps.swept = now
 	for k, other := range ps.open { // order: pools are independent
 		if other.users == 0 && now.Sub(other.lastUsed) > poolIdleTimeout {
 			delete(ps.open, k)

@@ -34,6 +34,8 @@ func Reason(err error) string {
 	switch {
 	case errors.As(err, &guarded):
 		return "has " + guarded.Kind + ", " + guardRemedy
+	case errors.Is(err, errTeamConnections):
+		return "was not called, because " + errTeamConnections.Error()
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return "did not answer in time"
 	case errors.Is(err, errRedirect):

@@ -29,14 +29,33 @@ type guard struct {
 	node    *Outside
 	allowed []Destination
 	members func() []string
+	open    Semaphore // counts the connections of its team
 }
+
+// maxTeamConnections keeps the pools of one team from using up the file descriptors of a node.
+const maxTeamConnections = 1024
+
+var errTeamConnections = fmt.Errorf("the team has %d open connections at this node, which is its limit", maxTeamConnections)
 
 // fallbackDelay is how long one address of a name may take to connect, if the name has another one.
 const fallbackDelay = 2 * time.Second
 
-// dial resolves the host once, and passes only judged IP addresses on. So a name cannot change its address
-// between the verdict and the connection.
+// dial opens a connection that counts for the team until it is closed.
 func (g *guard) dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
+	if g.open.Acquire("") != nil {
+		return nil, errTeamConnections
+	}
+	conn, err := g.connect(ctx, d, network, address)
+	if err != nil {
+		g.open.Release()
+		return nil, err
+	}
+	return metered(conn, g.open.Release), nil
+}
+
+// connect resolves the host once, and passes only judged IP addresses on. So a name cannot change its address
+// between the verdict and the connection.
+func (g *guard) connect(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
 	if network != "tcp" && network != "tcp4" && network != "tcp6" {
 		return nil, fmt.Errorf("a namespace can connect only over TCP, not over %.20q", network)
 	}
@@ -53,7 +72,7 @@ func (g *guard) dial(ctx context.Context, d *net.Dialer, network, address string
 		}
 		conn, failure := g.node.DialFunc(ctx, &attempt, network, to.String())
 		if failure == nil {
-			return metered(conn), nil
+			return conn, nil
 		}
 		err = cmp.Or(err, failure)
 	}

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"net"
+	"sync"
 	"sync/atomic"
 	"syscall"
 )
@@ -10,21 +11,28 @@ import (
 // drivers of databases keep an answer of any size in memory, and a team chooses its servers.
 const MaxAnswer = 8 << 20
 
-// metered enforces MaxAnswer on a connection. The result keeps the socket, by which the driver of MySQL notices
-// that the server has closed an idle connection.
-func metered(conn net.Conn) net.Conn {
+// metered enforces MaxAnswer on a connection, and calls closed at its end. The result keeps the socket, by which
+// the driver of MySQL notices that the server has closed an idle connection.
+func metered(conn net.Conn, closed func()) net.Conn {
+	m := &meteredConn{Conn: conn, closed: sync.OnceFunc(closed)}
 	if socket, ok := conn.(syscall.Conn); ok {
 		return struct {
 			*meteredConn
 			syscall.Conn
-		}{&meteredConn{Conn: conn}, socket}
+		}{m, socket}
 	}
-	return &meteredConn{Conn: conn}
+	return m
 }
 
 type meteredConn struct {
 	net.Conn
 	received atomic.Int64
+	closed   func()
+}
+
+func (c *meteredConn) Close() error {
+	defer c.closed()
+	return c.Conn.Close()
 }
 
 func (c *meteredConn) Read(p []byte) (int, error) {

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -12,6 +13,7 @@ import (
 type confinements struct {
 	mu   sync.Mutex
 	byID map[namespace.ID]confinement
+	open map[namespace.ID]Semaphore // the connections of each team
 }
 
 type confinement struct {
@@ -37,20 +39,24 @@ func (o *Outside) For(id namespace.ID, table namespace.Table, members func() []s
 		return c.outside
 	}
 	if cs.byID == nil {
-		cs.byID = map[namespace.ID]confinement{}
+		cs.byID, cs.open = map[namespace.ID]confinement{}, map[namespace.ID]Semaphore{}
 	} else if len(cs.byID) > 2*table.Len()+maxServers {
 		maps.DeleteFunc(cs.byID, func(id namespace.ID, _ confinement) bool { return !table.Used(id) })
+		maps.DeleteFunc(cs.open, func(id namespace.ID, _ Semaphore) bool { return !table.Used(id) })
 	}
-	c = confinement{o.confined(allowed, members), allowed}
+	team := cmp.Or(table.TeamOf(id), id)
+	if cs.open[team] == nil {
+		cs.open[team] = make(Semaphore, maxTeamConnections)
+	}
+	c = confinement{o.confined(allowed, &guard{node: o, members: members, open: cs.open[team]}), allowed}
 	cs.byID[id] = c
 	return c.outside
 }
 
-func (o *Outside) confined(allowed []string, members func() []string) *Outside {
+func (o *Outside) confined(allowed []string, g *guard) *Outside {
 	if o.DialFunc == nil {
 		return new(Outside)
 	}
-	g := &guard{node: o, members: members}
 	for _, text := range allowed {
 		if d, err := ParseDestination(text); err == nil { // the API stores no other text
 			g.allowed = append(g.allowed, d)
