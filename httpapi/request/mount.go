@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
@@ -62,6 +63,8 @@ type Mount struct {
 	Engine  *EngineType       // nil if this build does not know the mount's type
 	Vars    map[string]string // path variables
 	Request *engine.Request   // created on first use
+	// InheritedMaxTTL is that of the mount's scope, which bounds the tokens of a login method.
+	InheritedMaxTTL time.Duration
 	// PluginPaths is nil unless an external plugin serves the mount, and has described itself.
 	PluginPaths *fsm.PluginPaths
 	LockedOut   bool // the engine was told that a user is locked out

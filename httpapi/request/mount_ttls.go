@@ -18,10 +18,21 @@ func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
 
 // TTLsOf returns the effective TTLs of a mount of the request's namespace. It must not be called inside a view.
 func (rq *Context) TTLsOf(mt *mount.Mount) (defaultTTL, maxTTL time.Duration) {
-	defaultTTL, maxTTL = EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+	var inherited time.Duration
 	if mt.Auth() && !rq.InRoot() {
-		var inherited time.Duration
 		rq.Scope().View(func(v fsm.ScopeView) { inherited = v.InheritedMaxTTL() })
+	}
+	return rq.boundedTTLs(mt, inherited)
+}
+
+// ServingTTLs is TTLsOf for Context.Mount. It takes no lock, because the admission calls engines inside a view.
+func (rq *Context) ServingTTLs() (defaultTTL, maxTTL time.Duration) {
+	return rq.boundedTTLs(&rq.Mount.Entry, rq.Mount.InheritedMaxTTL)
+}
+
+func (rq *Context) boundedTTLs(mt *mount.Mount, inherited time.Duration) (defaultTTL, maxTTL time.Duration) {
+	defaultTTL, maxTTL = EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+	if mt.Auth() {
 		maxTTL = MinNonZero(maxTTL, inherited)
 	}
 	return min(defaultTTL, maxTTL), maxTTL

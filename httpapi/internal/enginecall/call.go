@@ -30,7 +30,7 @@ func Request(rq *request.Context) *engine.Request {
 	s := rq.Mount
 	if rq.CallsMount(s.Entry.Path); s.Request == nil {
 		mt, h := &s.Entry, callbacks{rq}
-		def, most := rq.TTLsOf(mt)
+		def, most := rq.ServingTTLs()
 		s.Request = &engine.Request{
 			Storage: engine.NewTx(s.Storage), Path: rq.Path[len(mt.Path):],
 			Mount: engine.Mount{

@@ -23,6 +23,7 @@ func issuingMount(rq *request.Context, path, uuid string) *request.Mount {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		s.Entry, found = v.MountTable().Containing(path)
 		s.Storage, s.Epoch = v.MountTable().Storage(s.Entry.UUID), min(rq.State.Epoch, v.Epoch())
+		s.InheritedMaxTTL = v.InheritedMaxTTL()
 	})
 	s.Engine = rq.Node.Engines.Of(&s.Entry)
 	if !found || s.Entry.UUID != uuid || s.Engine == nil {
