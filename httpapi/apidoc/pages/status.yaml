@@ -157,12 +157,13 @@ routes:
       since: Omits requests that were answered before this time (RFC 3339) or age, such as `15m`.
       until: Omits requests that were answered at or after this time or age.
       order: (default latest) With `slowest`, the list starts with the slowest request.
-      limit: (default 100) The largest number of requests to list, at most 1000.
+      limit: (default 100) The largest number of requests to list, at most 1000. With 0, they are only counted.
     data:
       requests: (list of slow_request) The requests.
       total: (integer) The number of kept requests that match, before the limit.
       threshold_ms: (integer) The milliseconds from which a request is slow.
       nodes: (list of slow_request_node; optional) The members, with `all_nodes`.
+    example: {since: 15m, limit: 0}
 
   - route: GET sys/internal/counters/tokens
     summary: Counts the live service tokens.
