@@ -31,10 +31,11 @@ func TestSpikeLeadsToItsSlowRequests(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	b := s.browse(s.Root)
+	const cause = "receiving the body from its client"
 	const spike = `document.querySelector("#chart-latency .layer").dataset.values.split(",").findLastIndex((v) => v >= 500000)`
 	s.sendSlowly(1500 * time.Millisecond)
 	b.open("/ui/")
-	b.waitText("receiving the body from its client")
+	b.waitText(cause)
 	b.waitFor(spike + ` >= 0`)
 	b.audit("slow-requests")
 	b.withElement("#chart-latency svg", `const box = e.getBoundingClientRect();
@@ -43,9 +44,9 @@ func TestSpikeLeadsToItsSlowRequests(t *testing.T) {
 	b.waitText("Requests that took 250ms or more in the second from")
 
 	u := s.signIn(s.Root)
-	u.get("/ui/").want(200, "POST auth/token/create", "its requests")
-	u.get("/ui/?period=1h&at=1000").want(200, "No request took", "Show the latest").wantNo("POST auth/token/create")
-	u.get("/ui/?at=never").want(200, "POST auth/token/create")
+	u.get("/ui/").want(200, cause, "its requests")
+	u.get("/ui/?period=1h&at=1000").want(200, "No request took", "Show the latest").wantNo(cause)
+	u.get("/ui/?at=never").want(200, cause)
 	s.signIn(s.tokenWithPolicy(`path "sys/grove/stats" { capabilities = ["read", "sudo"] }`)).get("/ui/").
-		want(200, "read and sudo on sys/grove/slow-requests").wantNo("POST auth/token/create")
+		want(200, "read and sudo on sys/grove/slow-requests").wantNo(cause)
 }
