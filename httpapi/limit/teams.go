@@ -26,8 +26,12 @@ const (
 	minRunning      = 64
 	// costlyFraction is the inverse of the time for which a slot of a team's costly work may be busy.
 	costlyFraction = 3
-	// costlyBurst is how far a slot may be ahead of that share.
-	costlyBurst = BurstSeconds * time.Second
+	// burstSeconds is how far a namespace may be ahead of its rate, and a slot ahead of its share. All other
+	// teams feel a burst, so it is short.
+	burstSeconds = 2
+	costlyBurst  = burstSeconds * time.Second
+	// maxCountedJob bounds the rest after one job, because a list may have waited for a slow client.
+	maxCountedJob = 5 * time.Second
 	// minSweep is the number of buckets below which none is dropped.
 	minSweep = 1024
 )
@@ -98,7 +102,7 @@ func (t *Teams) Admit(rates []NamespaceRate, traffic Traffic, now time.Time) (Pa
 	buckets := buffer[:0]
 	for _, r := range rates {
 		b := t.bucket(r, traffic, now)
-		if excess := b.used + 1 - BurstSeconds*b.rate; excess > 0 {
+		if excess := b.used + 1 - burstSeconds*b.rate; excess > 0 {
 			return Pass{}, &TeamRefusal{NamespaceRate: r, RetryAfter: time.Duration(excess / b.rate * float64(time.Second))}
 		}
 		buckets = append(buckets, b)
@@ -183,7 +187,7 @@ func (p *Pass) AwaitCostly(ctx context.Context, remote string) (release func(), 
 	p.working = true
 	return func() {
 		p.working = false
-		lane.rest(min(time.Since(began), costlyBurst)) // a list may have waited for a slow client
+		lane.rest(min(time.Since(began), maxCountedJob))
 	}, nil
 }
 

@@ -8,7 +8,7 @@ import (
 
 func TestTeamRates(t *testing.T) {
 	teams, now := NewTeams(2, time.Minute), time.Unix(1, 0)
-	team := NamespaceRate{"team", 2}
+	team := NamespaceRate{"team", 10}
 	admitted := func(traffic Traffic, rates ...NamespaceRate) (n int) {
 		for {
 			pass, refused := teams.Admit(rates, traffic, now)
@@ -25,11 +25,11 @@ func TestTeamRates(t *testing.T) {
 			t.Errorf("%s: got %d requests, want %d", what, got, want)
 		}
 	}
-	check("a child with a lower rate", admitted(TokenTraffic, NamespaceRate{"child", 1}, team), 10)
+	check("a child with a lower rate", admitted(TokenTraffic, NamespaceRate{"child", 5}, team), 10)
 	check("its team", admitted(TokenTraffic, team), 10)
 	check("strangers", admitted(StrangerTraffic, team), 20)
-	check("another team", admitted(TokenTraffic, NamespaceRate{"other", 2}), 20)
-	now = now.Add(5 * time.Second)
+	check("another team", admitted(TokenTraffic, NamespaceRate{"other", 10}), 20)
+	now = now.Add(time.Second)
 	pass, _ := teams.Admit([]NamespaceRate{team}, TokenTraffic, now)
 	pass.Charge(6, now)
 	check("after a pause and a large request", admitted(TokenTraffic, team), 3)

@@ -133,7 +133,7 @@ func (p Pacer) IsOverTeamRate() bool { return p.overTeamRate }
 func (p Pacer) AwaitTeamTurn(ctx context.Context) (release func(), err error) {
 	if release, err = p.team.AwaitCostly(ctx, p.rq.Input.HTTP.RemoteAddr); err != nil {
 		return nil, p.rq.Node.overLimit(RateLimit, 0, "the namespace has reached its limit of costly requests at this "+
-			"node, such as logins with passwords, new keys and long lists, and nothing was done: send fewer at once")
+			"node, such as logins with passwords, new keys, policies and long lists, and nothing was done: send fewer at once")
 	}
 	return release, nil
 }

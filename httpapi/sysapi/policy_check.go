@@ -25,18 +25,31 @@ func policyCheckRoute() request.Route {
 					"field policy: at most %d bytes are allowed without a right on policies", maxCheckedText)
 			}
 		}
-		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
-		default:
-			return nil, apierror.New(http.StatusTooManyRequests, "this node is busy with another check: try again")
+		endTurn, err := takeCheckTurn(rq, turn)
+		if err != nil {
+			return nil, err
 		}
+		defer endTurn()
 		problems := append([]acl.Diagnostic{}, acl.Diagnose(api, text)...)
 		return wire.System(map[string]any{"problems": problems}), nil
 	}
 	return request.Route{Path: "sys/grove/policy-check", Entrance: request.ByToken, Ops: request.Ops{
 		acl.Update: request.Query(engine.Fields{"policy": engine.Text}, check),
 	}}
+}
+
+// takeCheckTurn takes the node's one turn for a check. A team has turns of its own instead, so that it
+// keeps nobody else from checking.
+func takeCheckTurn(rq *request.Context, turn chan struct{}) (end func(), err error) {
+	if rq.Pacer().TeamPass().Admitted() {
+		return rq.Pacer().AwaitTeamTurn(rq.ClientCtx())
+	}
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	default:
+		return nil, apierror.New(http.StatusTooManyRequests, "this node is busy with another check: try again")
+	}
 }
 
 // adviseOfMissedSecrets warns of the policies whose denies miss the secrets of the KV mounts below a

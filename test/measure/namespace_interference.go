@@ -46,7 +46,9 @@ func measureNamespaceInterference(ctx context.Context, l *lab) (*table, error) {
 			if err := l.probeTeam(ctx, c, probes, alone); err != nil {
 				return nil, err
 			}
-			err := ld.during(ctx, c, 0, &counts, func() error { return l.probeTeam(ctx, c, probes, beside) })
+			err := ld.during(ctx, c, 0, &counts, func() error {
+				return l.profiled(ctx, targetOf(c), "beside", func() error { return l.probeTeam(ctx, c, probes, beside) })
+			})
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", ld.name, err)
 			}
