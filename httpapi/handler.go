@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
@@ -59,9 +60,10 @@ func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), e
 	return rq.Pacer().AcquireSlot(h.router.limits.pageShares)
 }
 
-// NeedsRoot reports whether only the root namespace serves a path of the API.
+// NeedsRoot reports whether only the root namespace serves a path of the API, or the objects in that folder.
 func (h Handler) NeedsRoot(path string) bool {
-	rt := cmp.Or(h.router.routeOf(path), h.router.routeOf(path+"/"))
+	folder := strings.TrimSuffix(path, "/") + "/"
+	rt := cmp.Or(h.router.routeOf(path), h.router.routeOf(folder), h.router.routeOf(folder+"name"))
 	return rt != nil && rt.Reach == request.RootOnly
 }
 

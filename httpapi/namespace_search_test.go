@@ -270,7 +270,7 @@ func TestPagesJudgeATokenInItsNamespace(t *testing.T) {
 	}
 	for path, want := range map[string]bool{
 		"sys/audit": true, "sys/grove/locks/a": true, "sys/grove/notices": true, "sys/grove/tokens": false,
-		"sys/policies/acl/": false, "kv/s": false,
+		"sys/policies/acl/": false, "kv/s": false, "sys/grove/key-import/": true,
 	} {
 		if got := handler.NeedsRoot(path); got != want {
 			t.Errorf("%s needs the root namespace: got %v, want %v", path, got, want)

@@ -88,7 +88,7 @@ func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
 	u.post("/ui/sign-in/namespace", url.Values{"namespace": {"blue"}}).want(404, "namespace not found")
 	u.post("/ui/sign-in/namespace", url.Values{"namespace": {" red/ "}}).want(200, "with=userpass", "namespace=red")
 	u.post("/ui/sign-in?with=userpass&namespace=red", url.Values{"username": {"amy"}, "password": {"a long password"}}).
-		want(200, "namespace-picker", "/ui/policies").wantNo("/ui/audit-devices")
+		want(200, "namespace-picker", "/ui/policies").wantNo("/ui/audit-devices", "Import keys")
 	links := regexp.MustCompile(`<a [^>]*href="(/ui/[^"#]*)"`)
 	seen := map[string]bool{"/ui/home": true}
 	for queue := []string{"/ui/home"}; len(queue) > 0 && len(seen) < 400; queue = queue[1:] {

@@ -39,9 +39,9 @@ func (c *Context) withUndoNote(html []byte) []byte {
 		return html
 	}
 	note := "<strong>This cannot be undone.</strong> Without an archive, there is no undo."
-	if c.Namespace != "" {
-		note = "<strong>This cannot be undone</strong> inside a namespace, unless it only revokes tokens."
-	} else if c.site.api.OffersUndo() {
+	if offered := c.site.api.OffersUndo(); offered && c.Namespace != "" {
+		note = "An administrator of the root namespace can undo this, except for its effects outside of Grove."
+	} else if offered {
 		note = "An administrator can undo this, except for its effects outside of Grove."
 	}
 	return bytes.ReplaceAll(html, []byte(undoNoteMark), []byte(note))

@@ -25,12 +25,13 @@ var searchAssets = []string{"tokens.css", "table.css", "filter.css", "filter.js"
 
 // search is the content of the pages that show the matches of a filter or a text.
 type search struct {
-	Criteria criteria
-	Filter   filterBox // shows the filter, or else the text
-	Sort     string
-	List     tokenList
-	Offers   offers
-	URL      string // of the page, without parameters
+	Criteria  criteria
+	Filter    filterBox // shows the filter, or else the text
+	Sort      string
+	List      tokenList
+	Offers    offers
+	URL       string // of the page, without parameters
+	Namespace string // of the session
 }
 
 // newSearch lists the tokens that the address selects. A refused filter is part of the result.
@@ -38,7 +39,7 @@ func newSearch(c *page.Context, q listQuery) (s *search, err error) {
 	q.criteria = readCriteria(c)
 	s = &search{
 		Criteria: q.criteria, Filter: filterBox{Text: cmp.Or(q.Filter, q.Text), TakesText: true},
-		Sort: q.sort, URL: c.Request.URL.Path,
+		Sort: q.sort, URL: c.Request.URL.Path, Namespace: c.Namespace,
 	}
 	s.List, err = listTokens(c, q)
 	if page.Status(err) == http.StatusBadRequest {
@@ -81,8 +82,8 @@ type row struct {
 
 // ShortPath omits the start that the paths of most tokens share.
 func (r row) ShortPath() string {
-	if r.NamespacePath != "" {
-		return r.NamespacePath + r.Path
+	if below := strings.TrimPrefix(r.NamespacePath, r.Search.Namespace); below != "" {
+		return below + r.Path
 	}
 	if role, found := strings.CutPrefix(r.Path, "auth/token/create/"); found {
 		return "…/" + role
