@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -123,7 +124,10 @@ func TestNoRouteReachesAnotherNamespace(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			victim, home := places(newRootTenant(t))
+			root := newRootTenant(t)
+			victim, home := places(root)
+			team, _, _ := strings.Cut(home.path, "/")
+			root.set("sys/grove/namespace-limits/"+team, obj{"rate": namespace.MaxLimit}) // the clock stands still
 			ids, own, attacker := populate(victim, secretMark), populate(home, "own"), home.admin()
 			before := content(victim, ids)
 			values := append(slices.Sorted(maps.Values(ids)), "app", "kv", "userpass", "ssh", "auth/userpass")
@@ -176,6 +180,9 @@ func attackRoute(attacker, victim tenant, rt *request.Route, method string, valu
 	for _, value := range values {
 		for _, body := range bodies {
 			rs := attacker.call(method, fillPattern(rt, value), apitest.Merged(body, obj{"sync": false}))
+			if rs.Status == 429 {
+				t.Fatalf("%s: got %s, so the request has tested nothing", rs.What, rs.Raw)
+			}
 			if rs.Status >= 500 || rs.Status < 300 && strings.Contains(rs.Raw, secretMark) {
 				t.Errorf("%s with %v: got %d %s", rs.What, body, rs.Status, rs.Raw)
 			}
