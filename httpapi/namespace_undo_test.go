@@ -106,6 +106,10 @@ func furnish(n tenant) (read func() []string) {
 	n.withSecret().set("auth/token/roles/app", obj{"allowed_policies": "app"})
 	n.set("sys/mounts/kv2", obj{"type": "kv-v2"})
 	n.set("kv2/data/s", obj{"data": obj{"a": "b"}})
+	n.set("sys/policies/password/p", obj{"policy": `length = 20
+		rule "charset" { charset = "abcdefgh" }`})
+	n.set("sys/mounts/pki", obj{"type": "pki"})
+	n.set("pki/root/generate/internal", obj{"common_name": "ca", "key_type": "ec"})
 	n.set("sys/mounts/transit", obj{"type": "transit"})
 	n.set("transit/keys/k", nil)
 	secret := n.set("transit/encrypt/k", obj{"plaintext": "aGk="}).Text("data.ciphertext")
@@ -125,6 +129,7 @@ func furnish(n tenant) (read func() []string) {
 			"auth/token/roles/app", "auth/userpass/users/bob", "identity/entity/name/bob", "identity/group/name/ops",
 			"identity/group/name/all", "identity/group/name/external", "identity/mfa/login-enforcement/app",
 			"identity/mfa/method/totp/" + method + "/entities?list=true", "auth/token/accessors?list=true",
+			"sys/policies/password/p", "pki/cert/ca", "pki/certs?list=true",
 		} {
 			shown = append(shown, fmt.Sprint(route, n.get(route).Want(200).At("data")))
 		}
@@ -178,6 +183,8 @@ func TestUndoOfNestedAndLockedNamespaces(t *testing.T) {
 	dev := red.child("dev").withSecret()
 	admin := dev.admin()
 	policy := dev.remove("sys/policies/acl/admin")
+	red.set("sys/grove/namespace-limits/dev", obj{"mounts": 7})
+	root.set("sys/grove/namespace-allowances/red/dev", obj{"addresses": []string{"127.0.0.1:9400"}})
 	key := red.set("sys/namespaces/api-lock/lock/dev", nil).Text("data.unlock_key")
 	inner, outer := red.remove("sys/namespaces/dev"), root.remove("sys/namespaces/red")
 
@@ -189,6 +196,8 @@ func TestUndoOfNestedAndLockedNamespaces(t *testing.T) {
 	admin.get("kv/s").Want(423)
 	red.set("sys/namespaces/api-lock/unlock/dev", obj{"unlock_key": key})
 	admin.get("kv/s").Want(200)
+	red.get("sys/grove/namespace-limits/dev").Is("data.limits.mounts", 7).Is("data.usage.mounts", 2).Is("data.usage.tokens", 1)
+	root.get("sys/grove/namespace-allowances/red/dev").Is("data.addresses", []string{"127.0.0.1:9400"})
 }
 
 func TestUndoReturnsTheObjectsOfANamespace(t *testing.T) {
@@ -201,7 +210,7 @@ func TestUndoReturnsTheObjectsOfANamespace(t *testing.T) {
 	bob := "identity/entity/id/" + red.get("identity/entity/name/bob").Text("data.id")
 	for _, route := range []string{
 		"sys/policies/acl/app", "auth/token/roles/app", "kv/s", "kv2/metadata/s", "auth/userpass/users/bob",
-		"identity/group/name/ops", bob, "sys/mounts/transit", "sys/auth/userpass",
+		"sys/policies/password/p", "identity/group/name/ops", bob, "sys/mounts/transit", "sys/auth/userpass",
 	} {
 		id := red.remove(route)
 		root.wantListed(id, "in red/: ")
@@ -214,4 +223,15 @@ func TestUndoReturnsTheObjectsOfANamespace(t *testing.T) {
 	red.call("DELETE", "kv/s", nil).Want(404)
 	root.wantUndo(id, "kind:mount names:[red/kv/]", "would have ended it too")
 	red.get("kv/s").Want(404)
+}
+
+func TestUndoOfAnOffboardingInANamespace(t *testing.T) {
+	t.Parallel()
+	root, _ := newUndoingTenant(t)
+	red := root.child("red")
+	bob := namesakeIn(red)
+	rs := red.set("sys/grove/entities/"+red.get("identity/entity/name/bob").Text("data.id")+"/offboard", nil)
+	bob.get("auth/token/lookup-self").Want(403)
+	root.wantUndo(rs.Header.Get("X-Grove-Request-Id"), "kind:entity names:[red/bob]", "kind:token", "away[]")
+	bob.get("auth/token/lookup-self").Want(200)
 }

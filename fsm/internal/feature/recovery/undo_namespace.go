@@ -11,12 +11,14 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mfa"
 	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/storage"
 )
 
 // namespaceLoss is a deleted namespace. No request reaches its content meanwhile, so that returns as a whole.
 // Only the credentials that have expired, or that an incident has ended, stay away.
 type namespaceLoss struct {
 	first    ReturnNamespace
+	stored   storage.Store // of the token store, such as the password policies
 	rules    []namedLoss
 	mounts   []*mountLoss
 	groups   []*identity.Group // parents first
@@ -44,7 +46,7 @@ func newNamespaceLoss(u *undoNotes, id namespace.ID) loss {
 	l.addRules(m, tokenRoles, roleKeys)
 	for path, mt := range namespace.Entries(m.Mounts.Enabled, id) {
 		if path == core.TokenMount {
-			l.first.TokenStore = mt
+			l.first.TokenStore, l.stored = mt, m.Mounts.Storage(mt.UUID)
 			continue
 		}
 		content := contentOf(m, mt)
@@ -112,6 +114,11 @@ func (l *namespaceLoss) plan(u *undoNotes) []restore.Thing {
 	// The content of a deleted namespace may still be stored, but will be gone before its first step applies.
 	p := namespaceReturn{u: u, continues: u.History.Namespaces.Table.Get(n.ID) != nil}
 	p.add(false, &l.first)
+	for key, e := range l.stored.All {
+		store, put := &l.first.TokenStore, core.Write{Kind: core.WritePut, Key: key, Value: e.Value}
+		p.add(u.History.Mounts.Storage(store.UUID).Find(key).Version == 0,
+			&core.Transact{Mount: store.Path, UUID: store.UUID, Writes: []core.Write{put}})
+	}
 	for _, rule := range l.rules {
 		if !hasExpired(u.History, rule.before) {
 			p.add(!rule.kind.exists(u.History, rule.name), rule.before)
