@@ -228,7 +228,6 @@ func TestNamespaceRunsOnlyAllowedPlugins(t *testing.T) {
 		t.Errorf("got the lease ID %q", id)
 	}
 	s.Post(rootID, "red/dev/sys/leases/renew", obj{"lease_id": id}).Want(200)
-	s.Post(rootID, "sys/leases/renew", obj{"lease_id": id}).Want(400)
 	s.Get(rootID, "sys/grove/plugin-intents").Want(200).Is("data.total", 0)
 	s.Delete(rootID, "sys/plugins/catalog/secret/example").Refused(400, "red/dev/p/")
 

@@ -217,7 +217,7 @@ func TestSignInWithOIDCOfANamespace(t *testing.T) {
 	s := startServer(t)
 	s.api("POST", "sys/namespaces/red", obj{})
 	s.api("POST", "red/sys/auth/sso", obj{"type": "oidc", "config": obj{"listing_visibility": "unauth"}})
-	const own, vault = "/ui/sign-in/callback/sso?namespace=red", "/ui/vault/auth/sso/oidc/callback"
+	const own, vault = "/ui/sign-in/callback/sso", "/ui/vault/auth/sso/oidc/callback"
 	b := s.browse("")
 	for _, c := range [][2]string{{own, "query"}, {own, "form_post"}, {vault, "query"}} {
 		provider := oidctest.New(t, "grove", "secret", s.URL+c[0])

@@ -1,6 +1,7 @@
 package signin
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"net/http"
@@ -37,15 +38,16 @@ func (m method) callbackPath() string {
 func beginOIDC(c *page.Context, f *form) error {
 	a := attempt{Namespace: c.Namespace, Mount: f.Method.Mount, Nonce: rand.Text(), Next: f.Next}
 	callback := c.Origin() + f.Method.callbackPath()
-	if c.Namespace != "" { // a provider that posts its answer sends no cookie
-		callback += "?namespace=" + strings.TrimSuffix(c.Namespace, "/")
+	query := ""
+	if c.Namespace != "" { // the login method moves it into the state, unless namespace_in_state is false
+		query = "?namespace=" + strings.TrimSuffix(c.Namespace, "/")
 	}
 	var begun struct {
 		URL string `json:"auth_url"`
 	}
 	vaultCallback := url.URL{Path: vaultCallbackPrefix + f.Method.Mount + vaultCallbackSuffix}
 	for _, uri := range []string{callback, c.Origin() + vaultCallback.EscapedPath()} {
-		body := map[string]string{"role": c.Form("role"), "redirect_uri": uri, "client_nonce": a.Nonce}
+		body := map[string]string{"role": c.Form("role"), "redirect_uri": uri + query, "client_nonce": a.Nonce}
 		if err := c.Write(f.Method.path("oidc", "auth_url"), body, &begun); err != nil {
 			return err
 		}
@@ -86,12 +88,19 @@ func finishAtVaultCallback(c *page.Context) error {
 		return c.Redirect(page.SignIn)
 	}
 	c.Request.SetPathValue("mount", mount)
-	if a := new(attempt); c.Cookies.Get(attemptCookie, a) && a.Namespace != "" { // this URI names none
-		query := c.Request.URL.Query()
-		query.Set("namespace", a.Namespace)
-		c.Request.URL.RawQuery = query.Encode()
+	return withCallbackForm(finishOIDC)(c)
+}
+
+// withCallbackForm is withForm for the return from a provider, whose state may name the namespace.
+func withCallbackForm(step func(*page.Context, *form) error) func(*page.Context) error {
+	return func(c *page.Context) error {
+		if _, namespace, ok := strings.Cut(cmp.Or(c.Form("state"), c.Query("state")), ",ns="); ok {
+			query := c.Request.URL.Query()
+			query.Set("namespace", namespace)
+			c.Request.URL.RawQuery = query.Encode()
+		}
+		return withForm(step)(c)
 	}
-	return withForm(finishOIDC)(c)
 }
 
 // receiveOIDCForm handles response_mode=form_post. A form from another site arrives without

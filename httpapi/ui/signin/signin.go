@@ -25,9 +25,9 @@ func Family() page.Family {
 		{Path: page.SignIn, Get: withForm(showForm), Post: withForm(signIn), Public: true, OnStandby: true},
 		{Path: page.SignIn + "/namespace", Post: withForm(chooseNamespace), Public: true},
 		{Path: passcodePath, Post: withForm(checkPasscodes), Public: true},
-		{Path: callbackPrefix + "{mount...}", Get: withForm(finishOIDC), Public: true},
+		{Path: callbackPrefix + "{mount...}", Get: withCallbackForm(finishOIDC), Public: true},
 		{Path: vaultCallbackPrefix + "{mount...}", Get: finishAtVaultCallback, Public: true},
-		{Path: callbackPrefix + "{mount...}", Post: withForm(receiveOIDCForm), Public: true, CrossSite: true},
+		{Path: callbackPrefix + "{mount...}", Post: withCallbackForm(receiveOIDCForm), Public: true, CrossSite: true},
 		{Path: "/ui/sign-out", Post: signOut, WithoutQuorum: true, EndsSession: true},
 	}}
 }
