@@ -19,7 +19,9 @@ func (t Table) hides(typ Type, name string) bool {
 	return t.only != nil && !slices.Contains(*t.only, AllowedName(typ, name))
 }
 
+// notAllowedError starts with the text that Vault has for an unknown type of mount.
 func notAllowedError(typ Type, name string) error {
-	return fmt.Errorf("no %s plugin %.130q is allowed in this namespace: use a built-in type, or ask an "+
-		"administrator of the root namespace for `grove namespace allow -plugin`", typ, name)
+	return fmt.Errorf("plugin not found in the catalog: %.130s: no %s plugin of that name is allowed in this "+
+		"namespace: use a built-in type, or ask an administrator of the root namespace for "+
+		"`grove namespace allow -plugin`", name, typ)
 }
