@@ -84,6 +84,17 @@ func TestUsageCoversWhatATeamStores(t *testing.T) {
 		}
 		team.settle()
 	}
+	live := root.s.Store.Leader
+	restored, err := live.Freeze().Thaw()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range live.Namespaces().Rows() {
+		_, want := live.View().In(n.ID).LimitsOf(n)
+		if _, got := restored.View().In(n.ID).LimitsOf(n); got != want {
+			t.Errorf("%s uses %+v after a snapshot, want %+v", n.Path, got, want)
+		}
+	}
 	root.at(dev.child("all")).call("DELETE", "sys/namespaces/app", nil).Want(200)
 	dev.call("DELETE", "sys/namespaces/all", nil).Want(200)
 	team.call("DELETE", "sys/namespaces/dev", nil).Want(200)

@@ -52,26 +52,26 @@ func TestRunningRequestsOfATeam(t *testing.T) {
 
 func TestCostlyWorkOfATeamGetsItsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		teams, start := NewTeams(2, time.Minute), time.Now()
-		work := func(rate NamespaceRate) {
-			pass, _ := teams.Admit([]NamespaceRate{rate}, TokenTraffic, time.Now())
-			defer pass.Leave()
-			release, err := pass.AwaitCostly(t.Context(), "")
-			if err != nil {
-				t.Fatal(err)
+		teams := NewTeams(2, time.Minute)
+		work := func(rate NamespaceRate, seconds int) time.Duration {
+			start := time.Now()
+			for range seconds {
+				pass, _ := teams.Admit([]NamespaceRate{rate}, TokenTraffic, time.Now())
+				release, err := pass.AwaitCostly(t.Context(), "")
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second) // of the bubble's clock
+				release()
+				pass.Leave()
 			}
-			time.Sleep(time.Second)
-			release()
+			return time.Since(start)
 		}
-		for range 100 {
-			work(NamespaceRate{"team", 100})
-		}
-		if got, least := time.Since(start), 99*costlyFraction*time.Second-costlyBurst; got < least {
+		if got, least := work(NamespaceRate{"team", 100}, 100), 99*costlyFraction*time.Second-costlyBurst; got < least {
 			t.Errorf("100 s of work took %v, want at least %v", got, least)
 		}
-		start = time.Now()
-		if work(NamespaceRate{"other", 100}); time.Since(start) != time.Second {
-			t.Errorf("a second of another team's work took %v", time.Since(start))
+		if got := work(NamespaceRate{"other", 100}, 1); got != time.Second {
+			t.Errorf("a second of another team's work took %v", got)
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// NamespaceLimit names one of the limits of namespaces. Its text is its label in the metrics.
+// NamespaceLimit names one of the limits of namespaces.
 type NamespaceLimit uint8
 
 // The limits. RateLimit also stands for the running requests and the costly work of a team.
@@ -25,6 +25,7 @@ const (
 	RateLimit
 )
 
+// String returns the label of the limit in the metrics.
 func (l NamespaceLimit) String() string { return [...]string{"memory", "mounts", "tokens", "rate"}[l] }
 
 type namespaceRefusals [RateLimit + 1]atomic.Uint64

@@ -132,7 +132,7 @@ var libraries = map[string][]string{
 	// The memory limit of a container or a systemd unit.
 	"github.com/KimMachineGun/automemlimit": {"cmd"},
 	// Sizes such as 2GiB and durations such as 3d, as Vault parses them.
-	"github.com/hashicorp/go-secure-stdlib/parseutil": {"httpapi/clusterapi", "engine/internal/pki"},
+	"github.com/hashicorp/go-secure-stdlib/parseutil": {"httpapi/clusterapi", "httpapi/internal/namespaceapi", "engine/internal/pki"},
 	// Commands, completion, manual pages.
 	"github.com/spf13/cobra": {"cmd"},
 	// Flags of cobra.

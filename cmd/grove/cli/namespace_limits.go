@@ -53,12 +53,12 @@ func limitChild(s *session, name string, changes map[string]any) error {
 	path := namespaceLimitsPath + "/" + name
 	if len(changes) > 0 {
 		if _, err := s.put("setting limits", path, changes); err != nil {
-			return replaceNotFound(err, "namespace not found: %s", s.namespaceBelow(name))
+			return err
 		}
 	}
 	a, err := s.do(request{action: "reading limits", method: http.MethodGet, path: path})
 	if err != nil || !s.print.IsTable() || s.print.Field != "" {
-		return s.printResponse(a, replaceNotFound(err, "namespace not found: %s", s.namespaceBelow(name)))
+		return s.printResponse(a, err)
 	}
 	return writeLimits(s, []any{a.Data()})
 }

@@ -35,7 +35,7 @@ func TestNamespaceCommands(t *testing.T) {
 		{"limits -format=json", 0, `"tokens": 50`},
 		{"limits -ns=red -tokens=99", 1, "only its parent"},
 		{"limits -tokens= red", 2, "whole number"},
-		{"limits dev", 2, "Namespace not found: dev"},
+		{"limits dev", 2, "namespace not found"},
 		{"allow -address=0::1 -address=127.0.0.1:80 -field=addresses red", 0, "[127.0.0.1:80 ::1]"},
 		{"allow -remove -address=::1/128 -field=addresses red", 0, "[127.0.0.1:80]"},
 		{"allow -remove -address=127.0.0.1 red", 1, "not among the namespace's own addresses"},

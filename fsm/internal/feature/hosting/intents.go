@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -135,6 +136,14 @@ func (is *Intents) Check(m *core.Machine) error {
 		}
 	}
 	return core.CheckCounted("tables of intents", is.byMount, ordered.Weight)
+}
+
+func (is *Intents) Account(a *core.Accounting) {
+	core.Follow(a, func() ordered.Tree[ordered.Tree[*PluginIntent]] { return is.byMount },
+		func(_ string, table ordered.Tree[*PluginIntent], bytes int) (namespace.ID, int) {
+			_, _, first := ordered.Floor(table, "") // an ID starts with the path of its mount
+			return namespace.Of(first), bytes
+		})
 }
 
 func (is *Intents) Memory() []core.MemoryCount {
