@@ -17,7 +17,7 @@ type GuardError struct {
 	Address, Kind string
 }
 
-const guardRemedy = "which a namespace may call only after `grove namespace allow -address` in the root namespace"
+const guardRemedy = "which a namespace may call only after `grove namespace allow -destination` in the root namespace"
 
 // Error implements error.
 func (e *GuardError) Error() string {

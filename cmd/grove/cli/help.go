@@ -102,6 +102,8 @@ var examples = map[string]string{
 	"namespace create": "grove namespace create -custom-metadata=owner=amy red",
 	"namespace delete": "grove namespace delete red",
 	"namespace list":   "grove namespace list -detailed",
+	"namespace allow":  "grove namespace allow -destination=127.0.0.1:5432 red",
+	"namespace limits": "grove namespace limits -memory=32MiB -tokens=5000 red",
 	"namespace lock":   "grove namespace lock red",
 	"namespace lookup": "grove namespace lookup -namespace=red dev",
 	"namespace patch":  "grove namespace patch -custom-metadata=owner=bob -remove-custom-metadata=cost red",
@@ -186,6 +188,7 @@ var examples = map[string]string{
 	"lease renew":  "grove lease renew database/creds/app/NQsGPYMXUxOH4h1yE8Tqn2TZ",
 	"lease revoke": "grove lease revoke -prefix database/creds/app",
 
+	"operator slow-requests":             "grove operator slow-requests",
 	"operator diagnose":                  "grove operator diagnose -skip=archive,drill",
 	"operator check":                     "grove operator check",
 	"operator generate-root":             "grove operator generate-root -data-dir=/var/lib/grove",

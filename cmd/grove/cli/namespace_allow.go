@@ -24,7 +24,7 @@ func newNamespaceAllow(env *process.Env) *cobra.Command {
 	var e allowanceEdit
 	c := clientCommand(env, "allow PATH", "Show or change the guarded addresses and the plugins that a namespace may use",
 		cobra.ExactArgs(1), e.run)
-	c.Flags().StringArrayVar(&e.addresses, "address", nil,
+	c.Flags().StringArrayVar(&e.addresses, "destination", nil,
 		"IP address or CIDR block, with an optional port, that its engines may call; may be repeated")
 	c.Flags().StringArrayVar(&e.plugins, "plugin", nil,
 		"plugin that it may run with the rights of the nodes, as TYPE/NAME; may be repeated")
@@ -39,12 +39,12 @@ func (e *allowanceEdit) run(s *session, args []string) error {
 	}
 	changes := len(e.addresses)+len(e.plugins) > 0
 	if e.remove && !changes {
-		return errors.New("nothing to remove: pass -address or -plugin")
+		return errors.New("nothing to remove: pass -destination or -plugin")
 	}
 	for i, text := range e.addresses {
 		d, err := remote.ParseDestination(text)
 		if err != nil {
-			return fmt.Errorf("-address: %w", err)
+			return fmt.Errorf("-destination: %w", err)
 		}
 		e.addresses[i] = d.String() // as the server lists it
 	}
