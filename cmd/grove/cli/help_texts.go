@@ -33,10 +33,14 @@ var descriptions = map[string]string{
 	"auth tune": "Change the settings of a login method. Omitted settings are unchanged. " +
 		"The path token stands for the tokens that `grove token create` issues.",
 
+	"namespace allow": "Show what the engines of a namespace and of all below it may use beyond the defaults, or add " +
+		"and withdraw entries. Only the root namespace may do this. An allowed plugin runs with the rights of the nodes.",
 	"namespace create": "Create a namespace below the one that -namespace names, or below the root namespace. " +
 		"If it exists, its metadata is replaced. A warning names each policy of an ancestor that grants access in it.",
 	"namespace delete": "Delete a namespace that has no children. Its tokens and leases are revoked at once, and its " +
 		"secrets, policies and identities are removed. At a terminal, the command asks first.",
+	"namespace limits": "Without NAME, show the limits and the usage of the namespace that -namespace names, and of " +
+		"its children. With NAME, show or set those of a direct child. The value 0 restores a default.",
 	"namespace list": "List the direct children of the namespace that -namespace names, or of the root namespace. " +
 		"The exit code is 2 if there are none.",
 	"namespace lock": "Lock a descendant or, without PATH, the namespace that -namespace names. All requests and " +

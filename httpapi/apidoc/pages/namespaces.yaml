@@ -77,7 +77,7 @@ routes:
       rate: The requests per second at each node.
     errors:
       404: The child does not exist.
-    example: {memory_bytes: 32MiB, tokens: 5000}
+    example: {memory_bytes: 32MiB}
 
   - route: GET sys/grove/namespace-limits/{path}
     summary: Shows the limits and the usage of a child namespace.
