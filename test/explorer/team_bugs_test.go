@@ -38,9 +38,9 @@ var teamBugs = []plantedBug{
 		{"httpapi/internal/namespaceapi/namespace.go", "\treturn name, rq.State.Namespaces.Child(",
 			"\tif PLANTED && name == \"root\" {\n\t\treturn name, rq.Namespace, nil\n\t}\n\treturn name, rq.State.Namespaces.Child("},
 	}},
-	{"policy-name-is-key", "a crafted name selects the policy of another namespace (BIT-openbao-2026-115365)", "sees the other", []edit{
-		{"fsm/internal/view/rules.go", "\tp, ok := v.of.LivePolicy(v.in.Key(name), now)\n",
-			"\tif PLANTED && namespace.Of(name) != namespace.Root {\n\t\treturn v.of.LivePolicy(name, now)\n\t}\n\tp, ok := v.of.LivePolicy(v.in.Key(name), now)\n"},
+	{"policy-name-is-path", "a name with ../ selects a policy of the root namespace (BIT-openbao-2026-115365)", "sees the other", []edit{
+		{"httpapi/request/acl_cache.go", "\t\t\tif one, ok := v.Rules().LivePolicy(n, now); ok {\n",
+			"\t\t\tv := v\n\t\t\tif PLANTED && len(n) > 3 && n[:3] == \"../\" {\n\t\t\t\tv, n = v.HomeOf(&token.Record{}), n[3:]\n\t\t\t}\n\t\t\tif one, ok := v.Rules().LivePolicy(n, now); ok {\n"},
 	}},
 	{"acl-cache-without-namespace", "equal names of policies share one cached ACL", "resultant-acl", []edit{
 		{"httpapi/request/acl_cache.go", "\tb = append(append(append(b, aclKey), r.home...), 0)\n",

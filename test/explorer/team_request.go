@@ -231,6 +231,7 @@ func (m *requestMaker) fields(op *operation) object {
 func (m *requestMaker) optional(op *operation, p apidoc.Parameter) any {
 	switch f := m.known.of(p.Name); {
 	case p.Name == "wait" || p.Name == "follow" || p.Name == "index": // they keep a request open
+	case p.Name == "scan" && m.craftedNames == 0: // a parent would rightly see the namespaces below the busy team
 	case f.kind != "" && p.Type == apidoc.StringParameter:
 		return m.id(op, f)
 	case f.kind != "" && p.Type == apidoc.ListParameter:

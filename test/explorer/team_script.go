@@ -116,6 +116,10 @@ func (g *teamGenerator) next() teamStep {
 	switch {
 	case g.percent(2):
 		return teamStep{wait: pick(g.generator, 11*time.Minute, 61*time.Minute, 25*time.Hour)}
+	case !s.quiet && g.percent(4): // a policy's name takes effect only in a token
+		body := object{"policies": []string{maker.craft("web"), maker.craft("web"), maker.craft("web")}}
+		create := w.named["POST auth/token/create"]
+		return teamStep{op: create, call: post(create.Path, body), address: w.busy.path}
 	case s.quiet:
 		maker.by, maker.other, s.address = w.quiet, w.busy, w.quiet.path
 		if !w.place.nested() && (op.reads() || strings.Contains(op.name, "lookup") || strings.Contains(op.name, "renew")) {
