@@ -44,6 +44,7 @@ var fixtures = map[string]func(*lab){
 // furtherRules holds the further permissions that the reference states in words, by route.
 var furtherRules = map[string]string{
 	"POST sys/grove/key-import/{role_name}": `path "auth/token/create/keys" { capabilities = ["update"] }`,
+	"GET sys/grove/namespace-limits":        `path "red/sys/grove/namespace-limits" { capabilities = ["read"] }`,
 	"POST sys/namespaces/api-lock/lock":     `path "red/sys/namespaces/api-lock/lock" { capabilities = ["update"] }`,
 	"POST sys/namespaces/api-lock/unlock":   `path "red/sys/namespaces/api-lock/unlock" { capabilities = ["update"] }`,
 	"POST sys/grove/token-preview":          `path "auth/token/create" { capabilities = ["update"] }`,

@@ -119,6 +119,8 @@ routes:
   - route: GET sys/grove/gateways/{name}
     summary: Reads a gateway, with the names of the headers that its preset supplies.
     echo: true
+    data:
+      namespace: (string; optional) The path of the namespace whose tokens pass. It is absent for the root namespace.
 
   - route: LIST sys/grove/gateways
     summary: Lists the gateways.

@@ -66,6 +66,16 @@ routes:
       keys: (list of string) The names, each with a final slash.
       key_info: (map of namespace) The namespace for each key.
 
+  - route: DELETE sys/namespaces/{path}
+    summary: Deletes a child namespace with all its content.
+    description: Its tokens and leases end at once, and its name is free again. A missing namespace is no error.
+    parameters:
+      path: (example red) The name of the child.
+    data:
+      status: (string) It is always `deleted`.
+    errors:
+      400: The namespace has children.
+
   - route: POST sys/grove/namespace-limits/{path}
     summary: Changes limits of a child namespace.
     description: A limit that the request omits stays, and 0 restores the default. Nothing is deleted if the child is above a limit.
@@ -175,13 +185,3 @@ routes:
     summary: Withdraws the addresses and the plugins of a namespace. Those of its ancestors stay.
     parameters:
       path: (example red) The path of the namespace, from the root namespace.
-
-  - route: DELETE sys/namespaces/{path}
-    summary: Deletes a child namespace with all its content.
-    description: Its tokens and leases end at once, and its name is free again. A missing namespace is no error.
-    parameters:
-      path: (example red) The name of the child.
-    data:
-      status: (string) It is always `deleted`.
-    errors:
-      400: The namespace has children.
