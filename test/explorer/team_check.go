@@ -2,6 +2,8 @@ package explorer
 
 import (
 	"bytes"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"maps"
 	"net/http"
@@ -96,7 +98,7 @@ func (h *neighborhood) hides(op *operation) bool {
 // playQuiet requires that a request of the quiet team gets the same answer from both nodes.
 func (w *teams) playQuiet(s teamStep) *reply {
 	want, got := w.send(w.quiet, s.request(w.quiet))
-	if want.status != got.status || !equalButForCursors(want.body, got.body) {
+	if want.status != got.status || !bytes.Equal(want.body, got.body) && !bytes.Equal(essence(want.body), essence(got.body)) {
 		w.fail("the quiet team gets another answer to "+s.op.name, "%s\n alone:  %d %s\n beside: %d %s",
 			s, want.status, excerpt(want.body, got.body), got.status, excerpt(got.body, want.body))
 	}
@@ -106,8 +108,19 @@ func (w *teams) playQuiet(s teamStep) *reply {
 // cursor matches the cursor of a page. It is encrypted, because it has a position among the tokens of all teams.
 var cursor = regexp.MustCompile(`"next":"[\w-]+"`)
 
-func equalButForCursors(a, b []byte) bool {
-	return bytes.Equal(a, b) || bytes.Equal(cursor.ReplaceAll(a, []byte("cursor")), cursor.ReplaceAll(b, []byte("cursor")))
+// essence returns a body without its cursor. Of a CRL it returns the signed part, because a node caches the
+// signature, also from an earlier script.
+func essence(body []byte) []byte {
+	der := body
+	if i := bytes.Index(body, []byte("-----BEGIN X509 CRL")); i >= 0 {
+		if block, _ := pem.Decode([]byte(strings.NewReplacer(`\n`, "\n", `"`, "\n").Replace(string(body[i:])))); block != nil {
+			der = block.Bytes
+		}
+	}
+	if list, err := x509.ParseRevocationList(der); err == nil {
+		return list.RawTBSRevocationList
+	}
+	return cursor.ReplaceAll(body, []byte("cursor"))
 }
 
 // excerpt returns the part of a body around its first difference from another one.
