@@ -139,8 +139,8 @@ var randomSuffix = regexp.MustCompile(`[_-][a-f]{8}\b`)
 // varying are the fields whose presence or words depend on timing.
 var varying = []string{"last_used", "hostname", "status", "node_status", "state", "voters", "non_voters", "waiting_for", "last_error", "next_attempt"}
 
-// randomID matches the IDs that are the keys of key_info in lists.
-var randomID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+// randomID matches the IDs that are the keys of key_info in lists, and the numbers of running requests.
+var randomID = regexp.MustCompile(`^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9]{3,})$`)
 
 // shapeOf describes a JSON value by its fields, its fixed words, and the first element of a list.
 func shapeOf(value any) string {
