@@ -42,7 +42,7 @@ func (s *Store) PutGroup(c *GroupChange, stamp Stamp) error {
 		return err
 	}
 	if err := cmp.Or(s.setGroupFields(g, c, stamp), s.checkMembers(g, c.Members),
-		s.checkSubgroups(g, c.Subgroups)); err != nil {
+		s.checkSubgroups(g, c.Subgroups), s.checkLinks(g, c.Subgroups)); err != nil {
 		return err
 	}
 	s.groups.put(g)
@@ -64,7 +64,7 @@ func (s *Store) groupForWrite(id ID, create bool, home homePrefix, stamp Stamp) 
 		return old.next(stamp), nil
 	case id.IsZero() || old != nil || s.groups.byKey[id] != nil:
 		return nil, refusal.New(refusal.IdentityIDInUse, id)
-	case s.GroupCount() >= maxGroups:
+	case home == "" && s.rootGroupCount() >= maxGroups:
 		return nil, refusal.New(refusal.TooManyGroups, maxGroups)
 	}
 	name := s.NewGroupNameAt(string(home), id)

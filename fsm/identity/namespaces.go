@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
 )
 
 // The name of an entity or a group is a key, and tells its namespace. An alias belongs to the namespace of its
@@ -117,6 +118,35 @@ func (x *namespaceIndex) first(home namespace.ID, most int) (ids []ID) {
 		ids = append(ids, id)
 	}
 	return ids
+}
+
+func (s *Store) rootGroupCount() int { return s.GroupCount() - ordered.Len(s.groups.byNamespace.ids) }
+
+// checkLinks refuses a write of g that takes its namespace beyond maxGroupLinks, or further beyond.
+func (s *Store) checkLinks(g *Group, subgroups *[]ID) error {
+	home := namespace.Of(g.Name)
+	if home == namespace.Root {
+		return nil
+	}
+	added := 1 + len(g.Policies)
+	if old := s.Group(g.ID); old != nil {
+		added -= 1 + len(old.Policies)
+	}
+	if subgroups != nil {
+		added += len(*subgroups) - len(s.groups.subgroups[g.ID])
+	}
+	if added <= 0 {
+		return nil
+	}
+	links := added
+	for _, id := range namespace.Entries(s.groups.byNamespace.ids, home) {
+		other := s.groups.byID[id]
+		links += 1 + len(other.Policies) + len(other.Parents)
+	}
+	if links > maxGroupLinks {
+		return refusal.New(refusal.TooManyGroupLinks, maxGroupLinks)
+	}
+	return nil
 }
 
 // InNamespace returns the next identities to delete with a namespace: some entities, or else one group.

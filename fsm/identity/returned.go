@@ -133,7 +133,7 @@ func (s *Store) checkReturn(d *DeletedGroup) error {
 	switch {
 	case g.ID.IsZero() || s.GroupOccupant(g) != nil:
 		return refusal.New(refusal.IdentityIDInUse, g.ID)
-	case s.GroupCount() >= maxGroups:
+	case s.rootGroupCount() >= maxGroups:
 		return refusal.New(refusal.TooManyGroups, maxGroups)
 	case len(d.Members) > MaxMembers || len(d.Subgroups) > MaxSubgroups:
 		return refusal.New(refusal.TooManyGroupMembers, MaxMembers, MaxSubgroups)

@@ -12,7 +12,11 @@ const (
 
 // Bounds of groups.
 const (
+	// maxGroups is that of the root namespace. The limit of memory bounds those of a team.
 	maxGroups = 1 << 17
+	// maxGroupLinks is the sum of the groups, their policy names and their parents in any other namespace. Each
+	// request of a member may visit them all while it holds the state's lock.
+	maxGroupLinks = 4096
 	// MaxMembers is the number of entities in an internal group. External groups have no bound.
 	MaxMembers = 16384
 	// MaxSubgroups is the number of groups that are direct members of one group.

@@ -539,6 +539,7 @@ const (
 	InvalidNamespaceLimits  Reason = 2144
 	LockedFromAbove         Reason = 2145
 	TooManyMFAMethodsOfTeam Reason = 2146
+	TooManyGroupLinks       Reason = 2147
 
 	AllowanceTooLarge Reason = 2150
 )

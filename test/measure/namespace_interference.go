@@ -111,6 +111,7 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 	s.post(red, "red/kv-v2/data/large", large)
 
 	s.post(root, "sys/grove/namespace-limits/red", fields{"rate": 10_000_000}) // shortens the preparation
+	member := s.addBusiestMember(red)
 	s.fill("mounts", func(i int) call {
 		return call{"POST", fmt.Sprintf("red/sys/mounts/m%d", i), red, fields{"type": "kv"}}
 	})
@@ -133,6 +134,7 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 		call    call
 	}{
 		{"lookups", 32, call{"GET", "red/auth/token/lookup-self", red, nil}},
+		{"lookups by a member of the most groups", 32, call{"GET", "red/auth/token/lookup-self", member, nil}},
 		{"creates beyond the limit", 32, call{"POST", "red/auth/token/create", red, fields{}}},
 		{"reads of 60 kB", 32, call{"GET", "red/kv-v2/data/large", red, nil}},
 		{"writes of 60 kB beyond the limit", 32, call{"POST", "red/kv-v2/data/more", red, large}},
@@ -151,6 +153,19 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 		})
 	}
 	return loads
+}
+
+// addBusiestMember returns a token of red whose entity has nearly as many groups and policies as are allowed.
+func (s *setup) addBusiestMember(red string) string {
+	s.post(red, "red/auth/userpass/users/bob", fields{"password": "right"})
+	login := s.post("", "red/auth/userpass/login/bob", fields{"password": "right"})
+	for i := range 1000 {
+		s.post(red, "red/identity/group", fields{
+			"member_entity_ids": []string{login.Text("auth", "entity_id")},
+			"policies":          fmt.Sprintf("a%d,b%[1]d,c%[1]d", i),
+		})
+	}
+	return login.Text("auth", "client_token")
 }
 
 // fill sends requests from many clients until the namespace has reached the named limit.

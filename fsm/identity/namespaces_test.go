@@ -1,0 +1,45 @@
+package identity
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+)
+
+func TestLinksOfANamespacesGroupsAreBounded(t *testing.T) {
+	const red, blue namespace.ID = "00000000000000a1", "00000000000000b2"
+	f := newFixture(t)
+	put := func(home namespace.ID, c GroupChange, policies int) error {
+		names := make([]string, policies)
+		for i := range names {
+			names[i] = strconv.Itoa(i)
+		}
+		c.Policies = &names
+		c.Qualify(home)
+		return f.PutGroup(&c, f.stamp())
+	}
+	var ids []ID
+	for range maxGroupLinks / MaxPolicies {
+		ids = append(ids, f.id())
+		f.must(put(red, GroupChange{ID: ids[len(ids)-1], Create: true}, MaxPolicies-1))
+	}
+	for name, err := range map[string]error{
+		"a group":    put(red, GroupChange{ID: f.id(), Create: true}, 0),
+		"a policy":   put(red, GroupChange{ID: ids[0]}, MaxPolicies),
+		"a subgroup": put(red, GroupChange{ID: ids[0], Subgroups: &[]ID{ids[1]}}, MaxPolicies-1),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "4096 together") {
+			t.Errorf("%s beyond the bound: got %v, want a refusal", name, err)
+		}
+	}
+	f.must(put(red, GroupChange{ID: ids[0], Subgroups: &[]ID{ids[1]}}, MaxPolicies-2))
+	f.must(put(blue, GroupChange{ID: f.id(), Create: true}, MaxPolicies))
+	for range 1 + maxGroupLinks/MaxPolicies {
+		f.must(put(namespace.Root, GroupChange{ID: f.id(), Create: true}, MaxPolicies))
+	}
+	if got, want := f.rootGroupCount(), 1+maxGroupLinks/MaxPolicies; got != want {
+		t.Errorf("got %d groups that count against the root namespace's bound, want %d", got, want)
+	}
+}
