@@ -43,6 +43,11 @@ type Condition struct {
 	namespacePath string
 	isName        bool // the result of comparesName
 	ownNames      bool // "and" joins it to a condition on the namespace
+
+	// See assignHomes.
+	homes      []*expression
+	testsOwner bool // the condition is part of the homes of a required name, and does not test the token
+	neutral    bool // its result for every token in that case
 }
 
 // ReadsRealEnd reports whether the condition compares the earliest deadline of a token and its

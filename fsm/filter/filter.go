@@ -31,6 +31,7 @@ type expression struct {
 	condition   *Condition
 	left, right *expression
 	negated     bool
+	isOr        bool
 }
 
 func not(e *expression) *expression {

@@ -46,11 +46,11 @@ func (f *Filter) SkipsNamespaces() bool {
 	return !f.ReadsNamespace() && slices.ContainsFunc(f.Conditions(), (*Condition).DependsOnNamespace)
 }
 
-// Namespaces returns the namespaces that the Required conditions of the filter leave.
-func (f *Filter) Namespaces(table namespace.Table) (ids []namespace.ID) {
+// HomesOf returns the namespaces in which the filter looks for the name of a condition that NamesLocalOwner.
+func (f *Filter) HomesOf(owner *Condition, table namespace.Table) (ids []namespace.ID) {
 	required := f.Required()
 	for _, n := range append(table.Rows(), namespace.RootNamespace()) {
-		if !slices.ContainsFunc(required, func(c *Condition) bool {
+		if owner.isHome(n.Path) && !slices.ContainsFunc(required, func(c *Condition) bool {
 			holds, _ := c.ByNamespace(table, n.ID.Prefix())
 			return c.ReadsNamespace() && !holds
 		}) {
@@ -108,7 +108,7 @@ func (c *Condition) comparesName() bool {
 	return false
 }
 
-// NamesLocalOwner reports whether the condition names an entity or a group of each token's own namespace.
+// NamesLocalOwner reports whether the condition names an entity or a group by a name that is not only root's.
 func (c *Condition) NamesLocalOwner() bool { return c.ownNames && c.isName && c.ReadsOwners() }
 
 // DependsOnNamespace reports whether ByNamespace decides for some tokens.
@@ -122,13 +122,20 @@ func (c *Condition) ByNamespace(namespaces namespace.Table, sourcePath string) (
 	if !c.DependsOnNamespace() {
 		return false, false
 	}
+	if c.testsOwner {
+		return c.neutral, true
+	}
 	home := namespace.Of(sourcePath)
 	switch c.Field {
 	case NamespaceID:
 		return string(home) == c.Value, true
 	case Namespace, Within:
 		path, known := namespaces.PathOf(home)
-		return known && (path == c.namespacePath || c.Field == Within && strings.HasPrefix(path, c.namespacePath)), true
+		return known && c.matchNamespacePath(path), true
 	}
 	return c.excludes, home != namespace.Root
+}
+
+func (c *Condition) matchNamespacePath(path string) bool {
+	return path == c.namespacePath || c.Field == Within && strings.HasPrefix(path, c.namespacePath)
 }

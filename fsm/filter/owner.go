@@ -34,7 +34,7 @@ func (c *Condition) ReadsOwners() bool {
 // creators choose.
 func (f *Filter) IsHereditary() bool {
 	return !f.Empty() && !slices.ContainsFunc(f.conditions, func(c *Condition) bool {
-		return !c.ReadsOwners() || c.Value == "" || f.Negates(c)
+		return !c.testsOwner && (!c.ReadsOwners() || c.Value == "" || f.Negates(c))
 	})
 }
 
@@ -57,22 +57,19 @@ func (c *Condition) compileOwner() (negated bool, err error) {
 //
 // Only the groups that grant to a pinned login exempt it from a filter, and not those of other logins.
 func (c *Condition) MatchLogin(owners Owners, login token.Login) bool {
-	return c.MatchLoginAt(owners, login, "")
+	return c.MatchLoginAt(owners, login, namespace.Table{}, "")
 }
 
 // MatchLoginAt is MatchLogin for the token with a source path; see NamesLocalOwner.
-func (c *Condition) MatchLoginAt(owners Owners, login token.Login, sourcePath string) bool {
-	value := c.Value
-	if c.NamesLocalOwner() {
-		value = namespace.Of(sourcePath).Key(value)
-	}
+func (c *Condition) MatchLoginAt(owners Owners, login token.Login, namespaces namespace.Table, sourcePath string) bool {
 	if c.Field == Issuer {
 		login = token.Login{Creators: login.Issuers}
 	}
 	_, lenient := owners.(LenientOwners)
 	needsAll := c.excludes && c.Value != "" && login.Creators != "" && !lenient
 	for entity := range login.Entities {
-		if c.matchEntity(owners, entity, value, login.Proof) != needsAll {
+		matches := func(value string) bool { return c.matchEntity(owners, entity, value, login.Proof) }
+		if c.anyOwnerKey(namespaces, sourcePath, matches) != needsAll {
 			return !needsAll
 		}
 	}

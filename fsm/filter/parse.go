@@ -72,6 +72,7 @@ func (d Dialect) parse(text string, forList bool) (*Filter, error) {
 	for _, c := range p.filter.conditions {
 		c.excludes = p.filter.Negates(c)
 	}
+	p.filter.root.assignHomes()
 	return p.filter, nil
 }
 
@@ -202,7 +203,7 @@ func (p *parser) compile(tree any) (*expression, error) {
 			return nil, err
 		}
 		if tree.Operator == grammar.BinaryOpOr {
-			return not(&expression{left: not(left), right: not(right)}), nil
+			return not(&expression{left: not(left), right: not(right), isOr: true}), nil
 		}
 		left.joinNamespace(right)
 		right.joinNamespace(left)

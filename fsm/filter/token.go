@@ -69,7 +69,7 @@ func (t *Token) satisfies(c *Condition, now token.Instant) bool {
 	case Entity:
 		return c.MatchText(rec.Login.Entity)
 	case Owner, Group, Issuer:
-		return c.MatchLoginAt(t.Owners, rec.Login, rec.Path)
+		return c.MatchLoginAt(t.Owners, rec.Login, t.Namespaces, rec.Path)
 	case Renewable:
 		return rec.Renewable
 	case Orphan:

@@ -135,7 +135,7 @@ func (s *Subject) satisfies(c *filter.Condition) bool {
 	case filter.Locked:
 		return slices.ContainsFunc(env.Locks, s.LockedBy)
 	case filter.Owner, filter.Group, filter.Issuer:
-		return c.MatchLoginAt(env.Owners, f.properties.at(n.properties).decodeLogin(), source)
+		return c.MatchLoginAt(env.Owners, f.properties.at(n.properties).decodeLogin(), env.Namespaces, source)
 	default:
 		return f.properties.at(n.properties).satisfies(c, c.MatchText)
 	}

@@ -302,7 +302,8 @@ func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 		if c.NamesLocalOwner() { // tokens of two namespaces can share their properties
 			return func(b block, open uint64) uint64 {
 				return b.where(open, func(_ Ref, n *node) bool {
-					return c.MatchLoginAt(env.Owners, v.properties.at(n.properties).decodeLogin(), v.paths.at(n.path).name)
+					login := v.properties.at(n.properties).decodeLogin()
+					return c.MatchLoginAt(env.Owners, login, env.Namespaces, v.paths.at(n.path).name)
 				})
 			}
 		}

@@ -85,7 +85,7 @@ func (m *Machine) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) 
 		}
 		homes := []namespace.ID{namespace.Root}
 		if c.NamesLocalOwner() {
-			homes = f.Namespaces(m.Namespaces.Table)
+			homes = f.HomesOf(c, m.Namespaces.Table)
 		}
 		if c.Value != "" && !slices.ContainsFunc(homes, exists) {
 			unknown = append(unknown, c)
