@@ -98,6 +98,42 @@ func TestFiltersTellEqualNamesApart(t *testing.T) {
 	}
 }
 
+func TestNamedOwnerCannotEscapeIntoAChildNamespace(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	holders := namesakes(root)
+	red, dev := root.at(holders["red"]), root.at(holders["red/dev"])
+	red.set("sys/policies/acl/app", obj{"policy": everything})
+	for _, kind := range []string{"service", "batch"} {
+		made := holders["red"].at(dev).set("auth/token/create", obj{"type": kind, "policies": "app"})
+		holders[kind] = dev.as(made.Text("auth.client_token"))
+	}
+	holders["stranger"] = dev.admin()
+	for filter, want := range map[string]string{
+		`namespace == "red" and owner == "bob"`:                               "batch red service",
+		`group == "ops" and namespace == "red"`:                               "batch red service",
+		`within == "red" and (owner == "bob" or group == "ops")`:              "batch red red/dev service",
+		`namespace == "red/dev" and owner == "bob"`:                           "red/dev",
+		`(namespace == "red" or namespace == "blue") and owner == "bob"`:      "batch blue red service",
+		`namespace != "red" and owner == "bob"`:                               "blue red/dev root",
+		`type == "batch" and namespace == "red" and owner == "bob"`:           "batch",
+		`within == "red" and owner != "bob"`:                                  "stranger",
+		`owner != "bob" and namespace == "red" and group == "ops"`:            "",
+		`namespace == "red" and (owner == "bob" or "admin" in policies)`:      "red",
+		`(namespace == "blue" and owner == "bob") or owner == "bob"`:          "blue root",
+		`within == "red" and not (namespace == "red/dev" and owner == "bob")`: "batch red service stranger",
+	} {
+		root.set("sys/grove/locks/l", obj{"filter": filter})
+		if got := refused(holders); got != want {
+			t.Errorf("a lock of %s stops %q, want %q", filter, got, want)
+		}
+		root.call("DELETE", "sys/grove/locks/l", nil).Want(204)
+		stored := len(strings.Fields(strings.TrimPrefix(want, "batch")))
+		root.get("sys/grove/tokens?filter="+url.QueryEscape(filter)).Is("data.count", stored)
+	}
+	root.set("sys/grove/locks/l", obj{"filter": `within == "red" and owner == "bob"`, "descendants": true})
+}
+
 func TestIncidentsTellEqualNamesApart(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)
@@ -107,6 +143,7 @@ func TestIncidentsTellEqualNamesApart(t *testing.T) {
 		{"owner", "bob", "root"}, {"owner", "red/bob", "red"}, {"owner", own.Text("data.entity_id"), "red"},
 		{"owner", "userpass:bob", "root"}, {"owner", "red/dev/userpass:bob", "red/dev"},
 		{"method", "userpass", "root"}, {"method", "red/auth/userpass", "red"},
+		{"method", "red/userpass", "red"}, {"method", "red/dev/userpass/", "red/dev"},
 		{"path", "auth/userpass/login/bob", "root"}, {"path", "blue/auth/userpass/login/Bob", "blue"}, {"path", "blue", "blue"},
 		{"accessor", own.Text("data.accessor"), "red"}, {"token", bobs["red"].token, "red"},
 	} {

@@ -99,7 +99,10 @@ func (s *source) sameAs(other *source) bool {
 
 func ofMethod(rq *request.Context, path string) (source, error) {
 	s := descendants.OfMethod(rq, path)
-	if key := rq.KeyOfPath(strings.Trim(path, "/")); !namespace.Root.Owns(key) && strings.HasPrefix(namespace.NameOf(key), "auth/") {
+	home, name := namespace.Split(rq.KeyOfPath(strings.Trim(path, "/")))
+	// "red/userpass" is also the short form of root's "auth/red/userpass", which comes first.
+	if home != namespace.Root && name != "" && (s.Mount == "" || strings.HasPrefix(name, "auth/")) {
+		key := home.Key("auth/" + strings.TrimPrefix(name, "auth/"))
 		s = token.Source{Method: key}
 		if mt := rq.Cluster().All().MountOf(key + "/"); mt.Path == key+"/" && namespace.NameOf(key) != "auth/token" {
 			s.Mount = mt.UUID
