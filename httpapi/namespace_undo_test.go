@@ -176,6 +176,19 @@ func TestUndoReturnsANamespace(t *testing.T) {
 	wantSame(t, read(), before)
 }
 
+func TestUndoReturnsThePasswordPolicyOfANamespace(t *testing.T) {
+	t.Parallel()
+	root, _ := newUndoingTenant(t)
+	red := root.child("red")
+	dev := red.child("dev")
+	dev.set("sys/policies/password/p", obj{"policy": `length = 8
+		rule "charset" { charset = "ab" }`})
+	id := red.remove("sys/namespaces/dev")
+	root.settle()
+	root.wantUndo(id, "kind:namespace names:[red/dev/]", "away[]")
+	dev.get("sys/policies/password/p/generate").Want(200)
+}
+
 func TestUndoOfNestedAndLockedNamespaces(t *testing.T) {
 	t.Parallel()
 	root, _ := newUndoingTenant(t)
@@ -230,7 +243,7 @@ func TestUndoOfAnOffboardingInANamespace(t *testing.T) {
 	root, _ := newUndoingTenant(t)
 	red := root.child("red")
 	bob := namesakeIn(red)
-	rs := red.set("sys/grove/entities/"+red.get("identity/entity/name/bob").Text("data.id")+"/offboard", nil)
+	rs := red.set("sys/grove/entities/"+red.get("identity/entity/name/bob").Text("data.id")+"/offboard", obj{"disable": true})
 	bob.get("auth/token/lookup-self").Want(403)
 	root.wantUndo(rs.Header.Get("X-Grove-Request-Id"), "kind:entity names:[red/bob]", "kind:token", "away[]")
 	bob.get("auth/token/lookup-self").Want(200)

@@ -114,10 +114,11 @@ func (l *namespaceLoss) plan(u *undoNotes) []restore.Thing {
 	// The content of a deleted namespace may still be stored, but will be gone before its first step applies.
 	p := namespaceReturn{u: u, continues: u.History.Namespaces.Table.Get(n.ID) != nil}
 	p.add(false, &l.first)
+	// The first step enables the token store, so these writes are stale until the next round has planned them.
 	for key, e := range l.stored.All {
 		store, put := &l.first.TokenStore, core.Write{Kind: core.WritePut, Key: key, Value: e.Value}
 		p.add(u.History.Mounts.Storage(store.UUID).Find(key).Version == 0,
-			&core.Transact{Mount: store.Path, UUID: store.UUID, Writes: []core.Write{put}})
+			&core.Transact{Caller: u.caller(), Mount: store.Path, UUID: store.UUID, Writes: []core.Write{put}})
 	}
 	for _, rule := range l.rules {
 		if !hasExpired(u.History, rule.before) {
