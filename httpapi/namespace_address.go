@@ -33,7 +33,8 @@ func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 	switch {
 	case err == nil && named == "" && (!isAPI || strings.HasPrefix(path, "auth/") || strings.HasPrefix(path, "sys/")):
 		return r, nil
-	case path == combinedapi.Path, path == "sys/health", path == "sys/seal-status", path == "sys/leader":
+	case path == combinedapi.Path, path == "sys/health", path == "sys/seal-status", path == "sys/leader",
+		path == "sys/grove/cluster":
 		return r, nil // each part resolves the header itself, and a sealed node must tell its status
 	case err != nil:
 		return nil, err

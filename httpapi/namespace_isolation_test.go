@@ -153,7 +153,7 @@ func TestNoRouteReachesAnotherNamespace(t *testing.T) {
 // attackRoute sends one operation to the namespace of the victim, and to that of the attacker.
 func attackRoute(attacker, victim tenant, rt *request.Route, method string, values []string, bodies []obj) {
 	t, route := attacker.s.T, fillPattern(rt, "app")
-	if slices.Contains([]string{"sys/health", "sys/seal-status", "sys/leader"}, route) {
+	if slices.Contains([]string{"sys/health", "sys/seal-status", "sys/leader", "sys/grove/cluster"}, route) {
 		return // they tell the status of the node to anyone
 	}
 	if rt.Reach == request.RootOnly {

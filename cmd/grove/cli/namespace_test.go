@@ -59,6 +59,26 @@ func TestNamespaceCommands(t *testing.T) {
 	}
 }
 
+func TestCommandsOfATeamNeedNoRouteOfTheRootNamespace(t *testing.T) {
+	t.Parallel()
+	s := startDevServer(t)
+	vars := map[string]string{"VAULT_ADDR": s.addrs[0], "VAULT_TOKEN": s.root, "VAULT_NAMESPACE": "red"}
+	for _, step := range [][2]string{
+		{"namespace create -ns=root red", ""},
+		{"write identity/entity name=amy", ""},
+		{"identity offboard -disable -dry-run amy", ""},
+		{"token revoke -dry-run -filter=renewable==true", ""},
+		{"lease revoke -dry-run -prefix auth/token", ""},
+		{"policy list -inactive-templates", ""},
+		{"status", "Cluster Version"},
+	} {
+		r := runCLI(t.Context(), vars, "", strings.Fields(step[0])...)
+		if r.code != 0 || !strings.Contains(r.out, step[1]) {
+			t.Errorf("%s: got %d %q %q, want 0 and %q", step[0], r.code, r.out, r.errOut, step[1])
+		}
+	}
+}
+
 func TestAgentInNamespaces(t *testing.T) {
 	t.Parallel()
 	admin := &agentCase{T: t, server: startDevServer(t), dir: t.TempDir()}
