@@ -24,7 +24,8 @@ func (m *migration) findIDSuffix() error {
 		if parts := suffixedID.FindStringSubmatch(strings.TrimPrefix(paths[0], folder)); parts != nil {
 			m.idSuffix = parts[2]
 			m.differ(ChangedField, "identity/", "The IDs of entities, groups and aliases lose the suffix "+m.idSuffix+
-				" of their namespace. Import them into Terraform again, and move the secrets whose paths contain them.")
+				" of their namespace. Import them into Terraform again, move the secrets whose paths contain them, "+
+				"and remove the suffix from the policies that name them.")
 		}
 		return nil
 	}
