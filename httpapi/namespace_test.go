@@ -223,6 +223,49 @@ func TestLockStopsTokensAtEveryAddress(t *testing.T) {
 	root.as(wrapped).post("sys/wrapping/unwrap", nil).Want(200).Is("data.home", "team/dev")
 }
 
+func TestAncestorRemovesAccessThroughALock(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	team := root.child("team")
+	dev := team.child("dev").withLeases()
+	admin, byValue, byAccessor := team.admin(), dev.admin(), dev.admin()
+	accessor := byAccessor.get("auth/token/lookup-self").Text("data.accessor")
+	lease := dev.set("ssh/creds/r", obj{"ip": "127.0.0.1"}).Text("lease_id")
+	admin.post("sys/namespaces/api-lock/lock", obj{"path": "dev"}).Refused(400, "not in the body")
+	key := admin.set("sys/namespaces/api-lock/lock", nil).Text("data.unlock_key")
+
+	admin.post("auth/token/revoke", obj{"token": byValue.token}).Want(423)
+	admin.post("sys/namespaces/api-lock/lock", nil).Want(423)
+	dev.post("auth/token/create", nil).Want(423)
+	root.set("auth/token/revoke", obj{"token": byValue.token})
+	root.set("auth/token/revoke-accessor", obj{"accessor": accessor})
+	root.set("sys/leases/revoke", obj{"lease_id": lease, "sync": false})
+	dev.set("sys/leases/revoke-force/ssh", nil)
+
+	ownKey := team.set("sys/namespaces/api-lock/lock", nil).Text("data.unlock_key")
+	admin.post("sys/namespaces/api-lock/unlock", obj{"unlock_key": key}).Refused(400, "incorrect unlock key")
+	team.set("sys/namespaces/api-lock/unlock", obj{"unlock_key": ownKey})
+	byValue.get("auth/token/lookup-self").Want(403)
+	byAccessor.get("auth/token/lookup-self").Want(403)
+	dev.post("sys/leases/lookup", obj{"lease_id": lease}).Want(400)
+}
+
+func TestLockFromAboveFreezesAChild(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	team := root.child("team")
+	dev, admin := team.child("dev").withSecret(), team.admin()
+	team.set("sys/namespaces/api-lock/lock/dev", nil)
+	admin.call("DELETE", "sys/namespaces/dev", nil).Refused(400, "from a namespace above yours")
+	admin.at(dev).call("DELETE", "sys/mounts/kv", nil).Want(423)
+	team.call("DELETE", "sys/namespaces/dev", nil).Want(200)
+
+	dev = team.child("dev").withSecret()
+	admin.set("sys/namespaces/api-lock/lock/dev", nil)
+	admin.at(dev).call("DELETE", "sys/mounts/kv", nil).Want(204)
+	admin.call("DELETE", "sys/namespaces/dev", nil).Want(200)
+}
+
 func TestIdempotencyKeyTellsNamespacesApart(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)

@@ -179,6 +179,17 @@ func (t Table) LockOver(n *Namespace) (locked *Namespace) {
 	return locked
 }
 
+// IsAboveLocks reports whether a token of outer could open all locks on n and its ancestors without their keys: outer
+// lies above each of them, and none was set from further up.
+func (t Table) IsAboveLocks(outer ID, n *Namespace) bool {
+	for ; n != nil && n.ID != Root; n = t.Get(n.Parent) {
+		if n.HasLock() && (n.Returning || !t.Reaches(outer, n.Parent) || t.Get(outer).Depth() > int(n.LockDepth)) {
+			return false
+		}
+	}
+	return true
+}
+
 // LockAgainst returns a locked namespace among n and its ancestors whose lock a token from the given depth cannot
 // take over, because a token from that depth or above has set it. The result is nil if there is none.
 func (t Table) LockAgainst(n *Namespace, depth uint8) (locked *Namespace) {

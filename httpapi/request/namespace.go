@@ -195,10 +195,18 @@ func (rq *Context) namespaceRefusal(rt *Route, caller *token.Record) error {
 	if caller != nil && !table.Reaches(caller.Namespace(), n.ID) {
 		return apierror.ErrPermissionDenied
 	}
-	if locked := table.LockOver(n); locked != nil && (locked != n || rt.reach() != AddressedDespiteLock) {
-		return lockedError(locked)
+	locked := table.LockOver(n)
+	if locked == nil || locked == n && rt.reach() == AddressedDespiteLock ||
+		caller != nil && rq.removesAccess(rt) && table.IsAboveLocks(caller.Namespace(), n) {
+		return nil
 	}
-	return nil
+	return lockedError(locked)
+}
+
+// removesAccess reports whether the request ends credentials or locks a namespace. A caller from above a lock may
+// send it, because unlocking first would let a thief back in. rt may be nil.
+func (rq *Context) removesAccess(rt *Route) bool {
+	return rq.EndsCredentials(rt) || rt != nil && strings.HasPrefix(rt.Path, "sys/namespaces/api-lock/lock")
 }
 
 // homeRefusal returns the verdict of NamespaceGate on a token that a request names.
@@ -242,6 +250,9 @@ func (rq *Context) confine(c fsm.Command) (fsm.Command, error) {
 	if err != nil {
 		rq.Node.Log.Debug("refused a command outside of the root namespace", "error", err)
 		return nil, rq.RequireRoot("this change")
+	}
+	if rt := rq.Auth.route; rq.removesAccess(rt) && rt.Entrance.HasCaller() {
+		confined.Guardian = rq.Caller.Namespace()
 	}
 	return confined, nil
 }

@@ -210,6 +210,8 @@ func (c *UnlockNamespace) Apply(m *Machine, x *ApplyContext) Result {
 type DeleteNamespace struct {
 	Caller Caller       `cbor:"1,keyasint"`
 	ID     namespace.ID `cbor:"2,keyasint"`
+	// Depth is that of the caller's namespace. A lock from further up prevents the deletion.
+	Depth uint8 `cbor:"3,keyasint,omitempty"`
 }
 
 func (*DeleteNamespace) Kind() Kind                { return KindDeleteNamespace }
@@ -226,6 +228,8 @@ func (c *DeleteNamespace) Apply(m *Machine, x *ApplyContext) Result {
 		return Result{}
 	case m.Namespaces.Table.HasChildren(n.ID):
 		return Refuse(Invalid, refusal.NamespaceHasChildren, n.Path)
+	case n.Lock != namespace.KeyDigest{} && c.Depth > n.LockDepth:
+		return Refuse(Invalid, refusal.LockedFromAbove, n.Path)
 	}
 	m.Namespaces.Table = m.Namespaces.Table.KeepAllowance(n.ID, m.Namespaces.Table.AllowanceOf(n.ID))
 	n.Deleted, n.Metadata = true, nil
@@ -238,5 +242,6 @@ func (c *DeleteNamespace) GoingBack(m *Machine) Outcome {
 	if n := m.Namespaces.Table.Get(c.ID); n != nil {
 		target = "namespace " + n.Path
 	}
-	return DeletionHolds(c, target, func(m *Machine) bool { return m.Namespaces.Table.Get(c.ID) != nil })
+	again := &DeleteNamespace{Caller: c.Caller, ID: c.ID} // a lock of the past does not stop it
+	return DeletionHolds(again, target, func(m *Machine) bool { return m.Namespaces.Table.Get(c.ID) != nil })
 }

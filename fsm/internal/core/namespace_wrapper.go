@@ -37,6 +37,9 @@ type InNamespace struct {
 	ID    namespace.ID `cbor:"1,keyasint"`
 	Inner Kind         `cbor:"2,keyasint"`
 	Body  []byte       `cbor:"3,keyasint"`
+	// Guardian is the namespace of the caller, if the request only takes access away. Such a request passes
+	// the locks below that namespace.
+	Guardian namespace.ID `cbor:"4,keyasint,omitempty"`
 
 	command Command // the decoded Inner and Body
 }
@@ -71,7 +74,7 @@ func (c *InNamespace) AfterDecode(decode InnerDecoder) (err error) {
 }
 
 // Apply is stale if the namespace is locked or deleted, so the proposer refuses the request as it does
-// any later one. Only the command that opens a namespace's own lock passes that.
+// any later one. Only a Guardian and the command that opens a namespace's own lock pass that.
 //
 // scope: the ID is that of the scope itself.
 func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
@@ -80,7 +83,8 @@ func (c *InNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 		return Result{Stale: true}
 	}
 	unlock, _ := Innermost(c).(*UnlockNamespace)
-	if locked := m.Namespaces.Table.LockOver(n); locked != nil && (locked != n || unlock == nil || unlock.ID != n.ID) {
+	opensOwnLock := unlock != nil && unlock.ID == n.ID && m.Namespaces.Table.LockOver(n) == n
+	if !opensOwnLock && !m.Namespaces.Table.IsAboveLocks(c.Guardian, n) {
 		return Result{Stale: true}
 	}
 	m.Namespaces.accounting.settle()

@@ -13,6 +13,9 @@ import (
 
 // findLockTarget returns the descendant that the path names, or else the namespace of the request.
 func findLockTarget(rq *request.Context) (namespace.ID, error) {
+	if path, sent := rq.Input.Data["path"]; sent && path != rq.Fields.Text("path") { // policies judge only the URL
+		return "", apierror.BadRequest("field path: name the namespace at the end of the URL, and not in the body")
+	}
 	if err := rq.RequireBarrier(); err != nil { // the path may name a newer namespace by now
 		return "", err
 	}
