@@ -24,7 +24,7 @@ type follower struct {
 // Follow returns the lines of that level or above from now on, until stop is called.
 func (l *Log) Follow(level, format string) (lines <-chan []byte, stop func(), err error) {
 	f := &follower{lines: make(chan []byte, maxWaitingLines)}
-	if f.level, err = ParseLevel(level); err != nil {
+	if f.level, err = parseRequestedLevel(level); err != nil {
 		return nil, nil, err
 	}
 	asJSON, err := isJSON(format)

@@ -30,7 +30,7 @@ func (l *Log) Levels() map[string]string {
 
 // SetLevel changes the level of a part, or of all parts if part is "". The level "" is that of the configuration.
 func (l *Log) SetLevel(part, level string) error {
-	parsed, err := ParseLevel(level)
+	parsed, err := parseRequestedLevel(level)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -76,9 +77,22 @@ func ParseLevel(text string) (hclog.Level, error) {
 	name := strings.ToLower(strings.TrimSpace(text))
 	level := hclog.LevelFromString(cmp.Or(levelAliases[name], name))
 	if level == hclog.NoLevel {
-		return level, fmt.Errorf("log level %.64q: trace, debug, info, warn and error are allowed", text)
+		return level, levelError(text)
 	}
 	return level, nil
+}
+
+// parseRequestedLevel parses the level in a request. Only the configuration may turn the log off.
+func parseRequestedLevel(text string) (hclog.Level, error) {
+	level, err := ParseLevel(text)
+	if level == hclog.Off {
+		return level, levelError(text)
+	}
+	return level, err
+}
+
+func levelError(text string) error {
+	return fmt.Errorf("log level %.64q: trace, debug, info, warn and error are allowed", text)
 }
 
 func isJSON(format string) (bool, error) {
@@ -94,11 +108,15 @@ func newFormatter(out io.Writer, asJSON bool) hclog.SinkAdapter {
 	return hclog.NewSinkAdapter(&hclog.LoggerOptions{Level: hclog.Trace, Output: tokenlessWriter{out}, JSONFormat: asJSON})
 }
 
-// tokenlessWriter keeps the tokens that clients have put into paths and names out of the log.
+// tokenlessWriter keeps the tokens that clients have put into paths and names out of the log, and also the
+// passwords in URLs.
 type tokenlessWriter struct{ out io.Writer }
 
+var urlPassword = regexp.MustCompile(`(://[^\s/:"]*):[^\s/"]*@`)
+
 func (w tokenlessWriter) Write(line []byte) (int, error) {
-	_, err := w.out.Write(token.ReplaceIDs(line, func(token.ID) string { return "(token)" }))
+	masked := urlPassword.ReplaceAll(line, []byte("$1:(password)@"))
+	_, err := w.out.Write(token.ReplaceIDs(masked, func(token.ID) string { return "(token)" }))
 	return len(line), err
 }
 

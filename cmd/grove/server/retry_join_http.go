@@ -59,12 +59,18 @@ func (t *joinTransport) reload(blocks []joinBlock) (err error) {
 
 // blockTransport has the current TLS settings of one retry_join block.
 type blockTransport struct {
-	address, autoJoin string // identify the block
+	address, autoJoin string        // identify the block
+	user              *url.Userinfo // of the address, or nil
 	current           atomic.Pointer[http.Transport]
 }
 
 // RoundTrip implements http.RoundTripper.
 func (b *blockTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if b.user != nil {
+		password, _ := b.user.Password()
+		r = r.Clone(r.Context())
+		r.SetBasicAuth(b.user.Username(), password)
+	}
 	return b.current.Load().RoundTrip(r)
 }
 
@@ -72,7 +78,7 @@ func (b *blockTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (b *blockTransport) load(j *joinBlock) error {
 	c, err := j.tls()
 	if err != nil {
-		return fmt.Errorf("retry_join %s: %w", cmp.Or(j.APIAddr, "with auto_join"), err)
+		return fmt.Errorf("retry_join %s: %w", cmp.Or(originOf(j.APIAddr), "with auto_join"), err)
 	}
 	// A load balancer chooses a node for each connection, so a kept one could lead to an empty node for ever.
 	b.current.Store(&http.Transport{
@@ -90,7 +96,7 @@ func (s *storageBlock) join(d *discovery) (cluster.Join, error) {
 		if err != nil {
 			return join, fmt.Errorf("leader_api_addr: %w", err)
 		}
-		transport := &blockTransport{address: j.APIAddr, autoJoin: j.AutoJoin.Text}
+		transport := &blockTransport{address: j.APIAddr, autoJoin: j.AutoJoin.Text, user: u.User}
 		if err := transport.load(&j); err != nil {
 			return join, err
 		}
@@ -100,7 +106,8 @@ func (s *storageBlock) join(d *discovery) (cluster.Join, error) {
 				d.addresses
 			continue
 		}
-		t.named[u.Host], join.Addresses = transport, append(join.Addresses, strings.TrimRight(j.APIAddr, "/"))
+		u.User = nil // errors and findings repeat the address, so only the transport knows a password
+		t.named[u.Host], join.Addresses = transport, append(join.Addresses, strings.TrimRight(u.String(), "/"))
 	}
 	return join, nil
 }
