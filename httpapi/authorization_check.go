@@ -37,7 +37,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		p := ro.newPipeline(w, r, nil)
 		rq := p.rq
 		defer p.recycle()
-		ro.running.enter(&p.running, rq, begin)
+		ro.running.enter(&p.running, rq, &checkRoute, begin)
 		defer ro.running.leave(&p.running)
 		defer rq.Pacer().EndTurn()
 		defer rq.Responder().Release()

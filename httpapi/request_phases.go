@@ -67,11 +67,8 @@ func (p *pipeline) deliverAndObserve(w http.ResponseWriter, rs *wire.Response, e
 func (p *pipeline) report(status int, took time.Duration) *phase.Report {
 	rq := p.rq
 	r := &phase.Report{
-		ID: rq.ID(), Time: rq.Node.RealNow().UTC(), Method: "OTHER", Route: p.routePattern(),
+		ID: rq.ID(), Time: rq.Node.RealNow().UTC(), Method: knownMethod(rq.Input.HTTP.Method), Route: p.routePattern(),
 		Namespace: rq.Namespace.Path, Status: status, Millis: took.Milliseconds(),
-	}
-	if i := slices.Index(knownMethods, rq.Input.HTTP.Method); i >= 0 {
-		r.Method = knownMethods[i]
 	}
 	if p.span != nil {
 		r.TraceID = p.span.TraceID()
@@ -80,6 +77,13 @@ func (p *pipeline) report(status int, took time.Duration) *phase.Report {
 }
 
 var knownMethods = []string{"GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "LIST", "SCAN"}
+
+func knownMethod(method string) string {
+	if i := slices.Index(knownMethods, method); i >= 0 {
+		return knownMethods[i]
+	}
+	return "OTHER"
+}
 
 // routePattern returns the path of a request with the names of its variables in the place of their values, such
 // as "database/creds/{name}".

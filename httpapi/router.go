@@ -115,7 +115,7 @@ func New(cfg Config) (http.Handler, error) {
 		},
 	}
 	ro.local.offered = cfg.LocalAnswers
-	node.SlowRequests, ro.tracer = slowapi.NewLog(cfg.Cluster, cfg.SlowRequest), cfg.Tracer
+	node.SlowRequests, ro.tracer = slowapi.NewLog(cfg.Cluster, cfg.SlowRequest, ro.reportWaiting), cfg.Tracer
 	ro.rates = quotaapi.NewLimiter(state, cfg.Peers)
 	ro.clusterAPI, ro.health = cluster, cfg.Health
 	node.RateLimits = ro.rates
@@ -303,7 +303,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		if recycles {
 			defer p.recycle()
 		}
-		ro.running.enter(&p.running, rq, begin)
+		ro.running.enter(&p.running, rq, rt, begin)
 		defer ro.running.leave(&p.running)
 		defer p.releaseListSlot()
 		defer rq.Pacer().EndTurn()

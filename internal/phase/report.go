@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Report describes an answered request. Its JSON is part of the API, and of the calls between nodes.
+// Report describes a request. Its JSON is part of the API, and of the calls between nodes.
 type Report struct {
 	ID     string    `json:"request_id"`
 	Time   time.Time `json:"time"` // of the answer
@@ -17,7 +17,7 @@ type Report struct {
 	// Route is the pattern of the path, because a path may contain a token, an accessor or a lease ID.
 	Route     string  `json:"route"`
 	Namespace string  `json:"namespace,omitempty"`
-	Status    int     `json:"status"`
+	Status    int     `json:"status"` // 0 while the request runs
 	Millis    int64   `json:"duration_ms"`
 	Phases    []Share `json:"phases"`
 	TraceID   string  `json:"trace_id,omitempty"`

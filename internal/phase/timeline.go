@@ -22,7 +22,8 @@ type Timeline struct {
 
 	mu       sync.Mutex
 	spent    [Count]time.Duration
-	total    time.Duration // the sum of spent
+	total    time.Duration        // the sum of spent
+	open     [Count]time.Duration // the start of each wait in progress, since origin; 0 without one
 	subjects *[Count]subject
 	mount    string
 	spans    int

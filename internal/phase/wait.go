@@ -2,6 +2,7 @@ package phase
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -29,6 +30,7 @@ func (t *Timeline) Begin(kind Kind) Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total}
+	t.open[kind] = w.start
 	if kind == Outside {
 		w.subject = t.mount
 	}
@@ -72,5 +74,22 @@ func (w Wait) End() {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.open[w.kind] = 0
 	t.add(w.kind, w.subject, time.Since(origin)-w.start-(t.total-w.before))
+}
+
+// Waiting returns the innermost wait in progress, if it has lasted at least that long.
+func (t *Timeline) Waiting(atLeast time.Duration) (share Share, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	start := slices.Max(t.open[:])
+	kind, took := Kind(slices.Index(t.open[:], start)), time.Since(origin)-start
+	if start == 0 || took < atLeast {
+		return Share{}, false
+	}
+	share = Share{Phase: kind.String(), Millis: took.Milliseconds()}
+	if kind == Outside {
+		share.Subject = t.mount
+	}
+	return share, true
 }

@@ -28,6 +28,8 @@ const (
 type Log struct {
 	// Threshold is the time from which the owner of the Log adds a request.
 	Threshold time.Duration
+	// Running returns the slow requests that have no answer yet. It may be nil.
+	Running func() []phase.Report
 
 	mu     sync.Mutex
 	causes map[string]*cause
@@ -95,11 +97,14 @@ func (l *Log) Count(kind phase.Kind) uint64 {
 	return 0
 }
 
-// Select returns the kept requests that q asks for.
+// Select returns the kept and the running requests that q asks for.
 func (l *Log) Select(q Query) Selection {
+	var s Selection
+	if l.Running != nil {
+		s.Requests = slices.DeleteFunc(l.Running(), func(r phase.Report) bool { return !q.matches(&r) })
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var s Selection
 	for _, c := range l.causes { // order: the result is sorted
 		add := func(r *phase.Report) {
 			if r != nil && q.matches(r) {

@@ -36,6 +36,9 @@ func TestFloodIsBoundedAndHidesNoOtherCause(t *testing.T) {
 	if want := latestKept + 3; all.Total != want || all.Requests[want-1].ID != "lock" && all.Requests[want-2].ID != "lock" {
 		t.Errorf("got %d requests, want %d with the lock among the oldest", all.Total, want)
 	}
+	if few := l.Select(Query{Limit: 3}).Requests; len(few) != 3 || few[1].ID != "disk" || few[2].ID != "lock" {
+		t.Errorf("got %+v, want the latest request of each cause", few)
+	}
 	if got := l.Count(phase.Client); got != 10_001 {
 		t.Errorf("got the count %d, want 10001", got)
 	}

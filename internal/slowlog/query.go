@@ -58,6 +58,28 @@ func (q Query) Merge(parts ...Selection) Selection {
 		}
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.ID, b.ID))
 	})
-	all.Requests = all.Requests[:min(len(all.Requests), max(0, q.Limit))]
+	all.Requests = takeInTurns(all.Requests, q.Limit)
 	return all
+}
+
+// takeInTurns shortens a list to the limit, and keeps its order. The causes take turns at the places, so that a
+// flood of one cause hides no other.
+func takeInTurns(requests []phase.Report, limit int) []phase.Report {
+	turns, positions, seen := make([]int, len(requests)), make([]int, len(requests)), map[string]int{}
+	for i, r := range requests {
+		cause := ""
+		if len(r.Phases) > 0 {
+			cause = r.Phases[0].Phase
+		}
+		turns[i], positions[i] = seen[cause], i
+		seen[cause]++
+	}
+	slices.SortStableFunc(positions, func(a, b int) int { return cmp.Compare(turns[a], turns[b]) })
+	positions = positions[:min(len(positions), max(0, limit))]
+	slices.Sort(positions)
+	taken := make([]phase.Report, len(positions))
+	for i, position := range positions {
+		taken[i] = requests[position]
+	}
+	return taken
 }

@@ -61,8 +61,12 @@ func slowRequestLines(list slowlog.List) []output.Line {
 	}
 	var rows [][]string
 	for _, r := range list.Requests {
+		status := strconv.Itoa(r.Status)
+		if r.Status == 0 {
+			status = "running"
+		}
 		rows = append(rows, []string{
-			r.Time.UTC().Format(time.RFC3339), r.Node, r.ID, r.Method + " " + r.Namespace + r.Route, strconv.Itoa(r.Status),
+			r.Time.UTC().Format(time.RFC3339), r.Node, r.ID, r.Method + " " + r.Namespace + r.Route, status,
 			r.Duration().String(), r.Breakdown(),
 		})
 	}

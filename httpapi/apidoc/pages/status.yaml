@@ -158,6 +158,7 @@ routes:
       until: Omits requests that were answered at or after this time or age.
       order: (default latest) With `slowest`, the list starts with the slowest request.
       limit: (default 100) The largest number of requests to list, at most 1000. With 0, they are only counted.
+        The longest phases take turns at these places.
     data:
       requests: (list of slow_request) The requests.
       total: (integer) The number of kept requests that match, before the limit.
@@ -203,15 +204,17 @@ objects:
   - name: slow_request
     summary: A request that took long. It has no text that the client has chosen, except for a trace ID.
     fields:
-      request_id: (string) The ID that its response and its audit records have.
-      time: (time) The time of its answer.
+      request_id: (string) The ID that its response and its audit records have. For a running request, it is
+        the key in `sys/in-flight-req`.
+      time: (time) The time of its answer, or the present while it runs.
       node_id: (string) The node that received it.
       method: (string) Its HTTP method.
       route: (string) Its path, with the names of variables in the place of their values.
       namespace: (string; optional) The path of its namespace, unless that is the root namespace.
-      status: (integer) The status of its response.
+      status: (integer) The status of its response, or 0 while it runs.
       duration_ms: (integer) The milliseconds that it took.
-      phases: (list of request_phase) Its phases of a millisecond or more, the longest first.
+      phases: (list of request_phase) Its phases of a millisecond or more, the longest first. A running request has
+        only its current wait.
       trace_id: (string; optional) The ID of its trace, if it was traced.
 
   - name: request_phase

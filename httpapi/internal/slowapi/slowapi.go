@@ -30,8 +30,8 @@ type members interface {
 }
 
 // NewLog returns the empty log of a node, and shares it with the other members of its cluster.
-func NewLog(cluster any, threshold time.Duration) *slowlog.Log {
-	l := &slowlog.Log{Threshold: threshold}
+func NewLog(cluster any, threshold time.Duration, running func() []phase.Report) *slowlog.Log {
+	l := &slowlog.Log{Threshold: threshold, Running: running}
 	if m, ok := cluster.(members); ok {
 		m.ShareSlowRequests(l)
 	}
