@@ -389,6 +389,8 @@ var accesses = []access{
 	{"GET sys/loggers/raft", ``, 403, 403, 403},
 	{"POST sys/loggers/raft", `{"level": "info"}`, 403, 403, 403},
 	{"DELETE sys/loggers/raft", ``, 403, 403, 403},
+	{"GET sys/host-info", ``, 403, 403, 403},
+	{"GET sys/replication/status", ``, 403, 403, 403},
 	{"GET sys/in-flight-req", ``, 403, 403, 403},
 	{"GET sys/config/state/sanitized", ``, 403, 403, 403},
 	{"GET sys/grove/stats", ``, 403, 403, 403},

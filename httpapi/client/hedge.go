@@ -100,6 +100,7 @@ var nodePaths = []string{
 	"sys/init", "sys/seal", "sys/unseal", "sys/generate-root", "sys/rekey", "sys/rotate/", "sys/storage/raft/",
 	"sys/leader", "sys/metrics", "sys/pprof/", "sys/grove/cluster", "sys/grove/memory", "sys/grove/seal",
 	"sys/grove/stats", "sys/monitor", "sys/loggers", "sys/in-flight-req", "sys/config/state/", "sys/grove/debug",
+	"sys/host-info",
 }
 
 func hasAnyPrefix(path string, prefixes []string) bool {

@@ -137,7 +137,10 @@ var fixedWords = regexp.MustCompile(`^[a-z_/ .-]+$`)
 var randomSuffix = regexp.MustCompile(`[_-][a-f]{8}\b`)
 
 // varying are the fields whose presence or words depend on timing.
-var varying = []string{"last_used", "hostname", "status", "node_status", "state", "voters", "non_voters", "waiting_for", "last_error", "next_attempt"}
+var varying = []string{
+	"last_used", "hostname", "status", "node_status", "state", "voters", "non_voters", "waiting_for", "last_error", "next_attempt",
+	"os", "architecture", "go_version",
+}
 
 // randomID matches the IDs that are the keys of key_info in lists, and the numbers of running requests.
 var randomID = regexp.MustCompile(`^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9]{3,})$`)

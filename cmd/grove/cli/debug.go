@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -24,35 +25,62 @@ const debugPath = "sys/grove/debug"
 
 // debugFlags are the flags of `grove debug`.
 type debugFlags struct {
-	duration, interval          time.Duration
-	targets                     []string
-	output, logLevel, logFormat string
+	duration, interval, metricsInterval time.Duration
+	compress                            bool
+	targets                             []string
+	output, logLevel, logFormat         string
 }
 
 func newDebug(env *process.Env) *cobra.Command {
-	f := new(debugFlags)
+	f := &debugFlags{duration: 30 * time.Second, interval: 10 * time.Second}
 	c := clientCommand(env, "debug", "Save the logs, metrics and profiles of all nodes in one file", cobra.NoArgs, f.run)
 	c.Long = "Let all nodes observe themselves for a while, and save their logs, metrics, profiles, running requests and " +
 		"sanitized configurations in one archive. The node at -address gathers them, also without a quorum. A warning " +
 		"names each part that is missing. The token needs read and sudo on " + debugPath + "."
 	fl := c.Flags()
-	fl.DurationVar(&f.duration, "duration", 30*time.Second, "time for which the nodes observe themselves, at most 5m")
-	fl.DurationVar(&f.interval, "interval", 10*time.Second, "time between two samples of the metrics, status and requests")
+	fl.Var((*secondsFlag)(&f.duration), "duration", "time for which the nodes observe themselves, at most 5m")
+	fl.Var((*secondsFlag)(&f.interval), "interval", "time between two samples of the metrics, status and requests")
+	fl.Var((*secondsFlag)(&f.metricsInterval), "metrics-interval", "as in Vault; replaces -interval if it is shorter")
+	fl.BoolVar(&f.compress, "compress", true, "as in Vault; a bundle is always compressed")
 	fl.StringSliceVar(&f.targets, "target", nil,
 		"config, host, log, metrics, pprof, requests or server-status; repeatable (default all)")
-	fl.StringVar(&f.output, "output", "", "file for the archive (default grove-debug-TIME.tar.gz)")
+	fl.StringVar(&f.output, "output", "", "new file for the archive (default grove-debug-TIME.tar.gz)")
 	fl.StringVar(&f.logLevel, "log-level", "debug", "level of the log during the capture: trace, debug, info, warn or error")
 	fl.StringVar(&f.logFormat, "log-format", "standard", "format of that log: standard or json")
 	return c
 }
 
+// secondsFlag is a duration in which a bare number counts seconds, as in Vault's flags.
+type secondsFlag time.Duration
+
+func (f *secondsFlag) String() string { return time.Duration(*f).String() }
+func (*secondsFlag) Type() string     { return "duration" }
+
+func (f *secondsFlag) Set(text string) error {
+	if strings.Trim(text, "0123456789") == "" {
+		text += "s"
+	}
+	d, err := time.ParseDuration(text)
+	*f = secondsFlag(d)
+	return err
+}
+
 func (f *debugFlags) run(s *session, _ []string) error {
+	if !f.compress {
+		return errors.New("a bundle is always compressed: omit -compress=false, and unpack the file with tar -xzf")
+	}
+	if f.metricsInterval != 0 {
+		f.interval = min(f.interval, f.metricsInterval)
+	}
 	file := cmp.Or(f.output, diagnosis.BundleName(time.Now())+".tar.gz")
 	out, err := outfile.Create(s.ctx, file, s.env.Stdout)
 	if err != nil {
 		return fmt.Errorf("saving the bundle: %w", err)
 	}
 	defer out.Close()
+	if _, err := os.Stat(file); err == nil && !out.IsStream() {
+		return fmt.Errorf("%s exists already: remove it, or choose another -output", file)
+	}
 	index, err := f.download(s, out)
 	if err := cmp.Or(out.Err(), err); err != nil {
 		return fmt.Errorf("error gathering the bundle: %w", err)

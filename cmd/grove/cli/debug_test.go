@@ -63,6 +63,8 @@ func TestDebuggingRefusesMistakes(t *testing.T) {
 		"at least 1s":                        {"debug", output, "-interval=0s"},
 		"the targets are config,":            {"debug", output, "-target=log", "-target=logs"},
 		"root namespace":                     {"debug", output, "-namespace=red"},
+		`log level "off"`:                    {"write", "sys/loggers", "level=off"},
+		`log level "OFF"`:                    {"monitor", "-log-level=OFF"},
 		"level is required":                  {"write", "-f", "sys/loggers"},
 		"the loggers are autopilot,":         {"write", "sys/loggers/expiration", "level=info"},
 	} {
@@ -76,6 +78,27 @@ func TestDebuggingRefusesMistakes(t *testing.T) {
 	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("got the files %v, want none after a failure", left)
+	}
+}
+
+func TestDebugTakesTheFlagsOfVaultAndKeepsAnEarlierBundle(t *testing.T) {
+	t.Parallel()
+	s, file := startDevServer(t), filepath.Join(t.TempDir(), "bundle.tar.gz")
+	vars := map[string]string{"VAULT_ADDR": s.addrs[0], "VAULT_TOKEN": s.root}
+	mustRunWith(t, vars, "debug", "-output="+file, "-duration=1", "-compress", "-metrics-interval=5s", "-target=replication-status")
+	first := cmdtest.ReadFile(t, file)
+	for flag, want := range map[string]string{"-duration=1": "exists already", "-compress=false": "always compressed"} {
+		if r := runCLI(t.Context(), vars, "", "debug", "-output="+file, flag); r.code == 0 || !strings.Contains(r.errOut, want) {
+			t.Errorf("%s: got %+v, want a failure with %q", flag, r, want)
+		}
+	}
+	if cmdtest.ReadFile(t, file) != first {
+		t.Error("got another content, want the first bundle")
+	}
+	for path, want := range map[string]string{"sys/host-info": "processors", "sys/replication/status": "disabled"} {
+		if got := mustRun(t, s.addrs[0], s.root, "read", path); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %q", path, got, want)
+		}
 	}
 }
 

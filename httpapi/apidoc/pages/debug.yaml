@@ -61,6 +61,22 @@ routes:
       audit: (list of object) The declared audit devices, each with its `type` and `path`.
       "*": (any) An option of the top level.
 
+  - route: GET sys/host-info
+    summary: Describes the host of this node. The fields differ from Vault's.
+    data:
+      hostname: (string) The name of the host.
+      os: (string) Its operating system.
+      architecture: (string) The architecture of its processors.
+      go_version: (string) The release of Go that has built the program.
+      processors: (integer) The number of processors.
+      usable_processors: (integer) The number of processors that the node uses at once.
+      memory_limit_bytes: (integer) The memory limit of the Go runtime.
+
+  - route: GET sys/replication/status
+    summary: Tells Vault's tools that the replication of Vault Enterprise is not in use.
+    data:
+      mode: (string) Always `disabled`.
+
   - route: GET sys/grove/debug
     summary: Lets all nodes observe themselves for a while, and returns their files in one archive.
     description: The status is 200 even if nodes are missing. The first file, `index.json`, lists the
@@ -81,4 +97,5 @@ objects:
       start_time: (time) When it has arrived.
       client_remote_address: (string) The address of its client.
       request_method: (string) Its HTTP method.
-      request_path: (string) Its path, with the namespace and without the query. Tokens are masked.
+      request_path: (string) Its path, with the namespace and without the query. Tokens, accessors
+        and lease IDs are masked.

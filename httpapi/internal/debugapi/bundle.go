@@ -93,6 +93,11 @@ func orderOf(rq *request.Context) (order, error) {
 	engine.Set(rq.Fields, "interval", &o.Interval)
 	if rq.Fields.Has("targets") {
 		o.Targets = strings.Split(strings.Join(rq.Fields.Strings("targets"), ","), ",")
+		for i, target := range o.Targets {
+			if target == "replication-status" { // Vault's target; the status has the progress of Raft
+				o.Targets[i] = targetStatus
+			}
+		}
 	}
 	if err := o.validate(); err != nil {
 		return o, apierror.BadRequest("%v", err)

@@ -92,11 +92,13 @@ func (c *capture) merge(part capture) {
 // capture observes this node for the duration of the order.
 func (a *API) capture(ctx context.Context, o order) capture {
 	all := capture{Files: map[string][]byte{}}
-	if !a.capturing.CompareAndSwap(false, true) {
-		all.failf("it is busy with another bundle")
-		return all
+	for end := time.Now().Add(o.Duration); !a.busyUntil.CompareAndSwap(nil, &end); {
+		if other := a.busyUntil.Load(); other != nil {
+			all.failf("it is busy with another bundle: try again in %s", max(0, time.Until(*other)).Truncate(time.Second)+time.Second)
+			return all
+		}
 	}
-	defer a.capturing.Store(false)
+	defer a.busyUntil.Store(nil)
 	ctx, release := a.untilClosing(ctx)
 	defer release()
 	observed, cancel := context.WithTimeout(ctx, o.Duration)

@@ -9,6 +9,7 @@ import (
 	"context"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -51,7 +52,7 @@ type API struct {
 	Closing context.Context
 
 	monitors  atomic.Int32
-	capturing atomic.Bool
+	busyUntil atomic.Pointer[time.Time] // the end of the running capture, or nil
 }
 
 // RunningRequest describes a request with the fields that Vault has.
@@ -85,6 +86,8 @@ func (a *API) Routes() []request.Route {
 		{Path: loggersPath + "/{name:[^/]+}", Ops: loggers, PlainFields: []string{"level"}},
 		{Path: "sys/in-flight-req", Ops: request.Ops{acl.Read: request.Read(a.listRunning)}},
 		{Path: "sys/config/state/sanitized", Ops: request.Ops{acl.Read: request.Read(a.readConfiguration)}},
+		{Path: "sys/host-info", Ops: request.Ops{acl.Read: request.Read(readHost)}},
+		{Path: "sys/replication/status", Ops: request.Ops{acl.Read: request.Read(readReplication)}},
 		{Path: "sys/grove/debug", Ops: request.Ops{acl.Read: withLog(request.Query(bundleFields, a.bundle))}},
 	}
 	for i := range routes {
@@ -103,6 +106,15 @@ func (a *API) readConfiguration(*request.Context) (*wire.Response, error) {
 		return nil, apierror.New(http.StatusNotFound, "the program that embeds this node does not share its configuration")
 	}
 	return wire.System(a.Configuration), nil
+}
+
+func readHost(*request.Context) (*wire.Response, error) {
+	return &wire.Response{Data: describeHost()}, nil
+}
+
+// readReplication answers as Vault's free edition does. An error here ends the whole capture of `vault debug`.
+func readReplication(*request.Context) (*wire.Response, error) {
+	return &wire.Response{Data: map[string]any{"mode": "disabled"}}, nil
 }
 
 // readmit checks that the caller of a long request would still be admitted.

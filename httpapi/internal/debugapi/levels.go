@@ -50,6 +50,6 @@ func (a *API) changeLevel(rq *request.Context, level string) error {
 		return apierror.BadRequest("%v", err)
 	}
 	rq.Node.Log.Info("changed the log level", "logger", cmp.Or(loggerName(rq), "all"),
-		"level", cmp.Or(level, "as configured"), "accessor", rq.Caller.Accessor)
+		"level", cmp.Or(level, "as configured"))
 	return nil
 }

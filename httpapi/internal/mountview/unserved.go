@@ -31,7 +31,7 @@ var unserved = []unservedPaths{
 	{nil, []string{"sys/wrapping/pubkey"}, "there are no JWT wrapping tokens"},
 	{nil, []string{"identity/persona"}, "use identity/entity-alias"},
 	{nil, []string{
-		"sys/host-info", "sys/internal/inspect", "sys/internal/counters/activity",
+		"sys/internal/inspect", "sys/internal/counters/activity",
 		"sys/internal/counters/config", "sys/internal/counters/entities", "sys/internal/counters/requests",
 	}, "sys/metrics has the figures of a node"},
 	{nil, []string{
