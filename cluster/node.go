@@ -246,6 +246,9 @@ func (n *Node) Barrier(ctx context.Context) error {
 	}
 	requested, wait := time.Now(), phase.Begin(ctx, phase.ReadIndex)
 	index, err := n.reads.Get(ctx)
+	if time.Since(requested) >= phase.SubjectTime { // the status is too costly for every read
+		wait = wait.For(n.Status().Leader.ID)
+	}
 	wait.End()
 	if err == nil {
 		n.replica.NoteCommitted(index)

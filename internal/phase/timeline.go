@@ -106,7 +106,7 @@ func (t *Timeline) add(kind Kind, name string, took time.Duration) {
 	}
 	t.spent[kind] += took
 	t.total += took
-	if name == "" || took < subjectTime {
+	if name == "" || took < SubjectTime {
 		return
 	}
 	if t.subjects == nil {
@@ -117,8 +117,8 @@ func (t *Timeline) add(kind Kind, name string, took time.Duration) {
 	}
 }
 
-// subjectTime is the shortest wait whose subject is kept. It spares ordinary writes an allocation.
-const subjectTime = 20 * time.Millisecond
+// SubjectTime is the shortest wait whose subject is kept. It spares ordinary writes an allocation.
+const SubjectTime = 20 * time.Millisecond
 
 // startSpan returns nil unless the wait is traced. t.mu is held.
 func (t *Timeline) startSpan(kind Kind, start time.Time) Span {

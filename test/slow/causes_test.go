@@ -139,7 +139,7 @@ func TestListNamesEachCause(t *testing.T) {
 		defer c.roundTrip.Store(0)
 		c.wantCause(t, "auth/token/lookup-self", func() (grovetest.Response, string) {
 			r, _ := call(c.Followers()[0], "GET", "auth/token/lookup-self", nil)
-			return r, "read_index "
+			return r, "read_index " + c.Leader().Name
 		})
 		list := c.wantCause(t, "auth/token/create", func() (grovetest.Response, string) {
 			leader := c.Leader()
