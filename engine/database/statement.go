@@ -110,6 +110,24 @@ func Fill(statements []string, values map[string]string) []string {
 	return filled
 }
 
+// maxFilled limits the bytes that Fill inserts. A long name in many placeholders would multiply.
+const maxFilled = 1 << 20
+
+// CheckFill refuses statements that would grow too much in Fill.
+func CheckFill(statements []string, values map[string]string) error {
+	inserted := 0
+	for name, v := range values { // order: a sum
+		for _, s := range statements {
+			inserted += strings.Count(s, "{{"+name+"}}") * len(v)
+		}
+	}
+	if inserted > maxFilled {
+		return engine.Invalid("the placeholders of the statements stand for %d bytes, at most %d are allowed",
+			inserted, maxFilled)
+	}
+	return nil
+}
+
 // CheckRotation refuses decoded rotation statements that cannot set the new password. Grove would
 // otherwise store a password that the database has never seen.
 func CheckRotation(statements []string) error {

@@ -50,3 +50,12 @@ func FuzzDecodeStatements(f *testing.F) {
 		}
 	})
 }
+
+func TestFillIsBounded(t *testing.T) {
+	statements := []string{strings.Repeat("{{name}}", 1024)}
+	for length, refused := range map[int]bool{1024: false, 1025: true} {
+		if err := CheckFill(statements, map[string]string{"name": strings.Repeat("x", length)}); (err != nil) != refused {
+			t.Errorf("a name of %d bytes: got %v, want a refusal: %v", length, err, refused)
+		}
+	}
+}

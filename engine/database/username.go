@@ -20,8 +20,9 @@ const (
 	minRandom   = 8
 	maxRandom   = 100
 	maxTemplate = 1024
-	// maxText limits the result of a function. Nested calls could otherwise grow exponentially.
-	maxText   = 64 << 10
+	// maxText limits the input and the result of every function that can lengthen a text, including
+	// those that text/template brings. Nested calls could otherwise grow exponentially.
+	maxText   = 2 << 10
 	hexDigits = "0123456789abcdef"
 )
 
@@ -75,7 +76,10 @@ func templateFuncs(rq *engine.Request, generate generator) template.FuncMap {
 		},
 		"unix_time":        func() string { return fmt.Sprint(now.Unix()) },
 		"unix_time_millis": func() string { return fmt.Sprint(now.UnixMilli()) },
-		"timestamp":        now.Format,
+		"timestamp":        func(layout string) (string, error) { return bounded(now.Format(layout)) },
+		"print":            boundedFunc(fmt.Sprint), "println": boundedFunc(fmt.Sprintln),
+		"html": boundedFunc(template.HTMLEscaper), "js": boundedFunc(template.JSEscaper),
+		"urlquery": boundedFunc(template.URLQueryEscaper),
 		"truncate_sha256": func(n int, s string) (string, error) {
 			if n <= 8 || len(s) <= n {
 				return truncate(n, s)
@@ -89,6 +93,10 @@ func templateFuncs(rq *engine.Request, generate generator) template.FuncMap {
 			return bounded(fmt.Sprintf(format, args...))
 		},
 	}
+}
+
+func boundedFunc(f func(...any) string) func(...any) (string, error) {
+	return func(args ...any) (string, error) { return bounded(f(args...)) }
 }
 
 func bounded(s string) (string, error) {
@@ -132,6 +140,9 @@ func renderUsername(text string, data templateData, functions template.FuncMap) 
 	}
 	if err := checkNodes(t.Root); err != nil {
 		return "", err
+	}
+	for _, name := range []*string{&data.DisplayName, &data.RoleName} {
+		*name = (*name)[:min(len(*name), maxText/4)] // leaves room to join and encode them
 	}
 	var b strings.Builder
 	if err := t.Execute(&b, data); err != nil {

@@ -55,6 +55,19 @@ func TestUsernameTemplate(t *testing.T) {
 	w.Must(engine.Read, "creds/r", nil)
 }
 
+func TestNoFunctionGrowsWithoutBound(t *testing.T) {
+	rq := &engine.Request{Rand: rand.Reader}
+	for _, step := range []string{
+		"print $a $a", "println $a $a", "html $a $a", "js $a $a", "urlquery $a $a", `printf "%[1]s%[1]s" $a`,
+		`replace "" $a $a`, "hex $a", "base64 $a", `timestamp (replace "1" "2006" $a)`,
+	} {
+		text := `{{$a := printf "%99d" 1 | replace " " "1"}}` + strings.Repeat("{{$a = "+step+"}}", 14) + "{{random 20}}"
+		if err := checkTemplate(rq, text); err == nil || !strings.Contains(err.Error(), "the result has") {
+			t.Errorf("%s: got %v, want a refusal of the result's size", step, err)
+		}
+	}
+}
+
 // Two leases with one name would drop each other's user.
 func TestLongDisplayNameCannotRemoveTheRandomPart(t *testing.T) {
 	const text = `{{ printf "%s-%s" .DisplayName (random 20) | truncate 100 }}`

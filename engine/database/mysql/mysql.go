@@ -89,7 +89,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	db.SetMaxIdleConns(idle)
 	db.SetConnMaxLifetime(c.Seconds("max_connection_lifetime"))
 	db.SetConnMaxIdleTime(maxIdleTime)
-	return &server{db: db, account: conf.User}, nil
+	return &server{db: db, account: conf.User, confined: !c.Outside.AllowsAmbient()}, nil
 }
 
 // errURL replaces the driver's error, which may contain a password.
@@ -112,8 +112,12 @@ func configure(c *database.Connection) (*driver.Config, error) {
 		return nil, engine.Invalid("connection_url needs tcp(host:port), and cannot have allowAllFiles: " +
 			"a namespace may not use the Unix sockets or the files of the node")
 	}
-	conf.User, conf.Passwd = strings.ReplaceAll(conf.User, "{{username}}", c.Username), strings.ReplaceAll(conf.Passwd,
-		"{{password}}", c.Password)
+	// Compression would evade remote.MaxAnswer. Without a packet size the driver sends a query; see signaledColumn.
+	if !c.Outside.AllowsAmbient() && (conf.MaxAllowedPacket <= 0 || strings.Contains(conf.FormatDSN(), "compress=true")) {
+		return nil, engine.Invalid("connection_url cannot have compress or maxAllowedPacket=0 in a namespace")
+	}
+	conf.User = strings.Replace(conf.User, "{{username}}", c.Username, 1)
+	conf.Passwd = strings.Replace(conf.Passwd, "{{password}}", c.Password, 1)
 	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{})
 	conf.AllowAllFiles, conf.MultiStatements = false, false
 	conf.Logger = &driver.NopLogger{} // the returned errors have the same information

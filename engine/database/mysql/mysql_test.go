@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/databasetest"
 	"github.com/tokengrove/grove/test/testservices"
@@ -83,10 +85,74 @@ func TestMariaDB(t *testing.T) {
 	db := k.Open(t, at.Host, at.Port, at.Password)
 	t.Run("statements", func(t *testing.T) { testStatements(t, at, db) })
 	t.Run("hosts", func(t *testing.T) { testHosts(t, at, db, root) })
+	t.Run("hosts in a namespace", func(t *testing.T) {
+		confined := k.Open(t, at.Host, at.Port, at.Password)
+		confined.(*server).confined = true
+		testColumn(t, confined.(*server), root)
+		must(t, root.do("DROP USER app"))
+		testHosts(t, at, confined, root)
+	})
 	t.Run("few rights", func(t *testing.T) { testMinimalPrivileges(t, k, root) })
 	t.Run("TLS", func(t *testing.T) { testTLS(t, at) })
 	t.Run("locked", func(t *testing.T) { testLocked(t, at, k.Open(t, at.Host, at.Port, at.Password), root) })
 	k.Test(t)
+}
+
+// testColumn checks that a namespace reads the same values as the root namespace, without a result set.
+func testColumn(t *testing.T, confined *server, root session) {
+	for _, q := range [][3]string{
+		{"Host", "mysql.user", confined.account}, {"Host", "mysql.user", "nobody"}, {"CURRENT_USER()"}, {"''"},
+		{"IF(ID = CONNECTION_ID(), ID, 0)", "information_schema.PROCESSLIST", confined.account},
+	} {
+		want, err := new(server).column(t.Context(), root.Conn, q[0], q[1], q[2])
+		must(t, err)
+		got, err := confined.column(t.Context(), root.Conn, q[0], q[1], q[2])
+		must(t, err)
+		if slices.Sort(want); q[1] != "information_schema.PROCESSLIST" && !slices.Equal(got, slices.Compact(want)) ||
+			len(want) > 0 && !slices.Contains(got, want[len(want)-1]) {
+			t.Errorf("%q: got %q, want %q", q, got, want)
+		}
+	}
+}
+
+// A server that announces 2^40 columns must not make the driver allocate them.
+func TestAnnouncedColumnsAreNotAllocated(t *testing.T) {
+	const ok = "\x00\x00\x00\x02\x00\x00\x00"
+	serve := func(conn net.Conn) {
+		defer conn.Close()
+		send := func(sequence byte, body string) { conn.Write(append([]byte{byte(len(body)), 0, 0, sequence}, body...)) }
+		send(0, "\x0a8.0\x00\x01\x00\x00\x0012345678\x00\x01\x82\x21\x02\x00\x08\x00\x15"+
+			strings.Repeat("\x00", 10)+"123456789012\x00mysql_native_password\x00")
+		for request := make([]byte, 4096); ; {
+			n, err := conn.Read(request)
+			if err != nil {
+				return
+			}
+			if strings.Contains(string(request[:n]), "CURRENT_USER") {
+				send(request[3]+1, "\xfe\x00\x00\x00\x00\x00\x01\x00\x00")
+				return
+			}
+			send(request[3]+1, ok)
+		}
+	}
+	outside := &remote.Outside{DialFunc: func(context.Context, *net.Dialer, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go serve(far)
+		return near, nil
+	}}
+	db, err := New().Open(&database.Connection{Username: "u", Password: "p", Values: values("h", 1), Outside: outside})
+	must(t, err)
+	defer db.Close()
+	must(t, db.Ping(t.Context()))
+	if err := db.SetPassword(t.Context(), "u", "new", nil); err == nil {
+		t.Error("got no error from a server that closes the connection")
+	}
+	for _, parameter := range []string{"compress=1", "maxAllowedPacket=0"} {
+		_, err := New().Open(&database.Connection{
+			Values: engine.Values{"connection_url": "u@tcp(h)/?" + parameter}, Outside: outside,
+		})
+		databasetest.Refused(t, err, fsm.Invalid, "in a namespace")
+	}
 }
 
 // testStatements checks that the error for an invalid statement has its number but no password.

@@ -3,8 +3,8 @@ package mysql
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,8 +17,9 @@ const callTimeout = 10 * time.Second
 
 // server implements database.Database.
 type server struct {
-	db      *sql.DB
-	account string // the engine's username
+	db       *sql.DB
+	account  string // the engine's username
+	confined bool   // the server belongs to a namespace
 }
 
 // Close implements database.Database.
@@ -60,11 +61,10 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 	}
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		if len(statements) == 0 {
-			at := hostsOrWildcard(hosts(ctx, c, name))
+			at := hostsOrWildcard(s.hosts(ctx, c, name))
 			if name == s.account { // leave accounts with the same name at other hosts unchanged
-				at = make([]string, 1)
-				if err := c.QueryRowContext(ctx, "SELECT SUBSTRING_INDEX(CURRENT_USER(), '@', -1)").
-					Scan(&at[0]); err != nil {
+				var err error
+				if at, err = s.column(ctx, c, "SUBSTRING_INDEX(CURRENT_USER(), '@', -1)", "", ""); err != nil {
 					return connectionError(ctx, err)
 				}
 			}
@@ -85,21 +85,21 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 func (s *server) Drop(ctx context.Context, name string, statements []string) error {
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		if statements = decode(statements); len(statements) == 0 {
-			for _, h := range hostsOrWildcard(hosts(ctx, c, name)) {
+			for _, h := range hostsOrWildcard(s.hosts(ctx, c, name)) {
 				at := "'{{name}}'@'" + h + "'"
 				statements = append(statements, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM "+at,
 					"DROP USER IF EXISTS "+at)
 			}
 		}
 		gone := func(err error) bool {
-			at, known := hosts(ctx, c, name)
+			at, known := s.hosts(ctx, c, name)
 			return isMissing(err) && (!known || len(at) == 0)
 		}
 		if err := execStatements(ctx, c, statements, map[string]string{"name": name, "username": name},
 			gone); err != nil {
 			return err
 		}
-		return endSessions(ctx, c, name)
+		return s.endSessions(ctx, c, name)
 	})
 }
 
@@ -131,6 +131,9 @@ func execStatements(
 				"and cannot be put into a statement")
 		}
 	}
+	if err := database.CheckFill(statements, values); err != nil {
+		return err
+	}
 	tx, err := c.BeginTx(ctx, nil)
 	if err != nil {
 		return connectionError(ctx, err)
@@ -149,20 +152,12 @@ func execStatements(
 
 // hosts returns the host parts of all accounts with the given username. known is false if the
 // engine's account cannot read mysql.user.
-func hosts(ctx context.Context, c *sql.Conn, name string) (all []string, known bool) {
-	rows, err := c.QueryContext(ctx, "SELECT Host FROM mysql.user WHERE User = ?", name)
-	if err != nil {
+func (s *server) hosts(ctx context.Context, c *sql.Conn, name string) (all []string, known bool) {
+	all, err := s.column(ctx, c, "Host", "mysql.user", name)
+	if err != nil || strings.ContainsAny(strings.Join(all, ""), "'\\;{") {
 		return nil, false
 	}
-	defer rows.Close()
-	for rows.Next() {
-		var h string
-		if rows.Scan(&h) != nil || strings.ContainsAny(h, "'\\;{") {
-			return nil, false
-		}
-		all = append(all, h)
-	}
-	return all, rows.Err() == nil
+	return all, true
 }
 
 // hostsOrWildcard returns the hosts if they are known, and otherwise MySQL's default host "%".
@@ -174,26 +169,19 @@ func hostsOrWildcard(all []string, known bool) []string {
 }
 
 // endSessions kills the user's sessions, as far as the engine's account is allowed to.
-func endSessions(ctx context.Context, c *sql.Conn, name string) error {
-	rows, err := c.QueryContext(ctx, "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = ?", name)
+func (s *server) endSessions(ctx context.Context, c *sql.Conn, name string) error {
+	ids, err := s.column(ctx, c, "ID", "information_schema.PROCESSLIST", name)
 	if isRefusal(err) {
 		return nil // no permission to list sessions; the user is already dropped
 	}
 	if err != nil {
 		return connectionError(ctx, err)
 	}
-	var ids []int64
-	for rows.Next() {
-		var id int64
-		if err := rows.Scan(&id); err != nil {
-			return errors.Join(fmt.Errorf("reading the sessions of a user: %w", err), rows.Close())
+	for _, text := range ids {
+		id, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return fmt.Errorf("reading the sessions of a user: %w", err)
 		}
-		ids = append(ids, id)
-	}
-	if err := errors.Join(rows.Err(), rows.Close()); err != nil {
-		return connectionError(ctx, err)
-	}
-	for _, id := range ids {
 		if _, err := c.ExecContext(ctx, fmt.Sprintf("KILL %d", id)); err != nil && !isRefusal(err) {
 			return connectionError(ctx, err)
 		}

@@ -25,7 +25,7 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 	if err != nil {
 		return err
 	}
-	return s.exec(ctx, u.Password, fill(statements, u.Name, encoded, u.Expires))
+	return s.execFilled(ctx, u.Password, statements, placeholders(u.Name, encoded, u.Expires))
 }
 
 // Renew implements database.Users.
@@ -33,7 +33,7 @@ func (s *server) Renew(ctx context.Context, name string, until time.Time, statem
 	if statements = database.DecodeStatements(statements, nil); len(statements) == 0 {
 		statements = []string{`ALTER ROLE "{{name}}" VALID UNTIL '{{expiration}}'`}
 	}
-	return s.exec(ctx, "", fill(statements, name, "", until))
+	return s.execFilled(ctx, "", statements, placeholders(name, "", until))
 }
 
 // SetPassword implements database.Users.
@@ -47,7 +47,7 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 		return err
 	}
 	if len(statements) > 0 {
-		return s.exec(ctx, password, fill(statements, name, encoded, time.Time{}))
+		return s.execFilled(ctx, password, statements, placeholders(name, encoded, time.Time{}))
 	}
 	return s.transact(ctx, password, func(run runner) error {
 		n, err := run("SELECT FROM pg_roles WHERE rolname = " + literal(name))
@@ -55,8 +55,8 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 			err = engine.Invalid("the database has no user %q", name)
 		}
 		if err == nil {
-			_, err = run(fill([]string{`ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'`}, name, encoded,
-				time.Time{}))
+			_, err = run(fill([]string{`ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'`},
+				placeholders(name, encoded, time.Time{})))
 		}
 		return err
 	})
@@ -77,7 +77,7 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 		return s.transact(ctx, "", func(run runner) error {
 			n, err := run("SELECT FROM pg_roles WHERE rolname = " + literal(name))
 			if err == nil && n > 0 {
-				_, err = run(fill(statements, name, "", time.Time{}))
+				_, err = run(fill(statements, placeholders(name, "", time.Time{})))
 			}
 			return err
 		})
@@ -120,13 +120,25 @@ func literal(s string) string {
 	return ` E'` + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(s) + `'`
 }
 
+// execFilled runs statements in which a role may repeat a long name or password.
+func (s *server) execFilled(ctx context.Context, secret string, statements []string, values map[string]string) error {
+	if err := database.CheckFill(statements, values); err != nil {
+		return err
+	}
+	return s.exec(ctx, secret, fill(statements, values))
+}
+
+// placeholders returns the values for fill.
+func placeholders(name, password string, until time.Time) map[string]string {
+	return map[string]string{
+		"name": name, "username": name, "password": password, "expiration": until.Format(expirationLayout),
+	}
+}
+
 // fill replaces the placeholders and joins the statements. The server splits them: splitting at
 // semicolons here would break PL/pgSQL blocks. Each separator has a line of its own, so that a
 // comment at the end of a statement cannot swallow it.
-func fill(statements []string, name, password string, until time.Time) string {
-	values := map[string]string{
-		"name": name, "username": name, "password": password, "expiration": until.Format(expirationLayout),
-	}
+func fill(statements []string, values map[string]string) string {
 	return strings.Join(database.Fill(statements, values), "\n;\n")
 }
 

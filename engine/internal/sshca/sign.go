@@ -145,7 +145,8 @@ func (r *role) keyID(rq *engine.Request, key ssh.PublicKey) string {
 		format = "vault-{{public_key_hash}}"
 	}
 	hash := sha256.Sum256(key.Marshal())
-	id := strings.NewReplacer("{{token_display_name}}", rq.Client.DisplayName, "{{role_name}}", rq.Text("role"),
+	displayName := rq.Client.DisplayName[:min(len(rq.Client.DisplayName), maxKeyID)] // the format may repeat it
+	id := strings.NewReplacer("{{token_display_name}}", displayName, "{{role_name}}", rq.Text("role"),
 		"{{public_key_hash}}", hex.EncodeToString(hash[:])).Replace(cmp.Or(r.KeyIDFormat, format))
 	return strings.ToValidUTF8(id[:min(len(id), maxKeyID)], "")
 }
