@@ -20,7 +20,16 @@ const maxResponseSize = 4 << 20
 // endless response.
 type limitedConn struct {
 	net.Conn
-	left atomic.Int64
+	left      atomic.Int64
+	confined  bool        // the connection belongs to a namespace
+	misshapen atomic.Bool // a boundedConn has refused a message
+}
+
+func (b *limitedConn) limit() int64 {
+	if b.confined {
+		return maxTeamResponseSize
+	}
+	return maxResponseSize
 }
 
 var errResponseTooLarge = errors.New("response size limit exceeded")
@@ -47,8 +56,8 @@ func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
 	if err != nil {
 		return nil, &serverError{remote.Reason(err), true}
 	}
-	b := &limitedConn{Conn: plain}
-	b.left.Store(maxResponseSize)
+	b := &limitedConn{Conn: plain, confined: !d.outside.AllowsAmbient()}
+	b.left.Store(b.limit())
 	conn, err := s.upgradeTLS(connecting, b, d)
 	if err == nil {
 		end, _ := ctx.Deadline()
@@ -62,13 +71,13 @@ func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
 		}
 		return nil, serverErr
 	}
-	l := ldap.NewConn(conn, conn != net.Conn(b))
+	l := ldap.NewConn(b.checked(conn), conn != net.Conn(b))
 	l.Start()
 	return &session{directory: d, server: s, ctx: ctx, conn: l, raw: b}, nil
 }
 
 // upgradeTLS wraps the connection in TLS if the URL is ldaps:// or starttls is set.
-func (s *server) upgradeTLS(ctx context.Context, c net.Conn, d *directory) (net.Conn, error) {
+func (s *server) upgradeTLS(ctx context.Context, c *limitedConn, d *directory) (net.Conn, error) {
 	if !s.secure && !d.Server.StartTLS {
 		return c, nil
 	}
@@ -78,7 +87,7 @@ func (s *server) upgradeTLS(ctx context.Context, c net.Conn, d *directory) (net.
 		}
 	}
 	if !s.secure {
-		if err := startTLS(c); err != nil {
+		if err := startTLS(c.checked(c)); err != nil {
 			return nil, err
 		}
 	}

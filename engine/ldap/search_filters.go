@@ -56,22 +56,46 @@ func prepareName(name string) string {
 	return strings.Join(strings.Fields(name), " ")
 }
 
+// The limits of a filter with its values. go-ldap recurses at each operator, and copies all that is below it.
+const (
+	maxFilter    = 32 << 10 // bytes
+	maxOperators = 512
+)
+
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)
 
 // renderFilter replaces the {{.Name}} placeholders of a template and checks the resulting filter.
 // No other template syntax is supported. The caller must escape the values.
 func renderFilter(template string, values map[string]string) (string, error) {
+	tooLong := fmt.Errorf("the filter has more than %d bytes with its values", maxFilter)
+	if len(template) > maxFilter {
+		return "", tooLong
+	}
 	var unknown error
+	inserted := 0
 	text := placeholder.ReplaceAllStringFunc(template, func(p string) string {
 		name := strings.TrimSpace(strings.Trim(p, "{}"))
 		v, ok := values[name]
 		if !ok && unknown == nil {
 			unknown = fmt.Errorf("%s is unknown: use %s", p, placeholderNames(values))
 		}
+		if inserted += len(v); inserted > maxFilter {
+			return ""
+		}
 		return v
 	})
 	if unknown != nil {
 		return "", unknown
+	}
+	if max(inserted, len(text)) > maxFilter {
+		return "", tooLong
+	}
+	operators := 0
+	for _, operator := range []string{"(", "!", "&", "|"} {
+		operators += strings.Count(text, operator)
+	}
+	if operators > maxOperators {
+		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, maxOperators)
 	}
 	_, err := ldap.CompileFilter(text)
 	return text, err

@@ -43,7 +43,9 @@ func (s *session) classifyError(err error) *serverError {
 	var ldapErr *ldap.Error
 	switch {
 	case s.raw.left.Load() <= 0:
-		return &serverError{fmt.Sprintf("answers with more than %d bytes", maxResponseSize), false}
+		return &serverError{fmt.Sprintf("answers with more than %d bytes", s.raw.limit()), false}
+	case s.raw.misshapen.Load():
+		return &serverError{fmt.Sprintf("sends a message that is not LDAP or has more than %d elements", maxElements), false}
 	case errors.As(err, &ldapErr) && ldapErr.ResultCode < ldap.ErrorNetwork:
 		return &serverError{
 			fmt.Sprintf("refuses: %s", ldap.LDAPResultCodeMap[ldapErr.ResultCode]),

@@ -1,0 +1,94 @@
+package ldap
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+)
+
+// The limits of a server that a team runs. asn1-ber allocates several hundred bytes for each element, and copies
+// the content once for each level above it.
+const (
+	maxTeamResponseSize = 512 << 10 // bytes of one login
+	maxElements         = 4096      // of one message
+	maxDepth            = 8
+	maxControlsSize     = 4 << 10 // bytes; go-ldap decodes the strings in a control as BER again
+)
+
+// Parts of the encoding (X.690, RFC 4511).
+const (
+	constructedBit = 0x20
+	longTag        = 0x1f
+	longLengthBit  = 0x80
+	controlsTag    = 0xa0
+)
+
+var errMessageShape = errors.New("an LDAP message is malformed, or has too many elements")
+
+// boundedConn passes a message on only after it has checked its shape. It does not read past the message.
+type boundedConn struct {
+	net.Conn
+	message bytes.Buffer
+	raw     *limitedConn
+}
+
+// checked returns c, which is b or a TLS connection on it, with the check of messages if b belongs to a namespace.
+func (b *limitedConn) checked(c net.Conn) net.Conn {
+	if !b.confined {
+		return c
+	}
+	return &boundedConn{Conn: c, raw: b}
+}
+
+// Read implements io.Reader.
+func (c *boundedConn) Read(p []byte) (int, error) {
+	if c.message.Len() == 0 {
+		left := maxElements
+		if err := readElement(io.TeeReader(c.Conn, &c.message), 0, &left); err != nil {
+			c.message.Reset()
+			c.raw.misshapen.Store(errors.Is(err, errMessageShape))
+			return 0, err
+		}
+	}
+	return c.message.Read(p)
+}
+
+// readElement consumes one element, and subtracts it and its descendants from left.
+func readElement(r io.Reader, depth int, left *int) error {
+	tag, length, err := readHeader(r)
+	if err != nil {
+		return err
+	}
+	if *left--; *left < 0 || depth > maxDepth || depth == 1 && tag == controlsTag && length > maxControlsSize {
+		return errMessageShape
+	}
+	if tag&constructedBit == 0 {
+		_, err = io.CopyN(io.Discard, r, length)
+		return err
+	}
+	for content := (&io.LimitedReader{R: r, N: length}); content.N > 0 && err == nil; {
+		err = readElement(content, depth+1, left)
+	}
+	return err
+}
+
+// readHeader refuses long tags and indefinite lengths, which LDAP does not use.
+func readHeader(r io.Reader) (tag byte, length int64, err error) {
+	var b [4]byte
+	if _, err := io.ReadFull(r, b[:2]); err != nil {
+		return 0, 0, err
+	}
+	tag, digits := b[0], int(b[1]&^longLengthBit)
+	switch {
+	case tag&longTag == longTag, b[1]&longLengthBit != 0 && (digits == 0 || digits > len(b)):
+		return 0, 0, errMessageShape
+	case b[1]&longLengthBit == 0:
+		return tag, int64(b[1]), nil
+	}
+	_, err = io.ReadFull(r, b[:digits])
+	for _, digit := range b[:digits] {
+		length = length<<8 | int64(digit)
+	}
+	return tag, length, err
+}
