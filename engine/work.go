@@ -32,6 +32,15 @@ func (rq *Request) AwaitCPU(ctx context.Context, work Work) (leave func(), err e
 	return func() {}, nil
 }
 
+// AwaitTeamCPU is AwaitCPU for the signatures of a login, whose cost depends on the keys of the mount. It waits only
+// in a namespace, because the keys of the root namespace are trusted.
+func (rq *Request) AwaitTeamCPU(ctx context.Context) (leave func(), err error) {
+	if rq.Outside.AllowsAmbient() {
+		return func() {}, nil
+	}
+	return rq.AwaitCPU(ctx, ShortWork)
+}
+
 // KeyWork returns the kind of work that generates an RSA key of the given size.
 func KeyWork(bits int) Work {
 	if bits > 2048 {

@@ -67,7 +67,14 @@ type authResult struct {
 // authenticate verifies the client's certificate and its revocation status, and finds the entry that
 // matches it. If name is not empty, only that entry can match.
 func (m method) authenticate(ctx context.Context, rq *engine.Request, name string) (*authResult, error) {
-	a, chains, err := matchEntry(rq, name)
+	leave, err := rq.AwaitTeamCPU(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a, chains, err := func() (*authResult, [][]*x509.Certificate, error) {
+		defer leave()
+		return matchEntry(rq, name)
+	}()
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,8 @@ const (
 	retryDelay      = 100 * time.Millisecond
 	ocspTimeout     = 10 * time.Second
 	maxOCSPResponse = 64 << 10 // bytes
+	// maxTeamOCSPResponse bounds the key of an embedded certificate, with which the parser verifies at once.
+	maxTeamOCSPResponse = 8 << 10
 	// ocspClockSkew is the tolerated error of a responder's clock.
 	ocspClockSkew = 5 * time.Minute
 )
@@ -145,8 +147,12 @@ func (m method) queryResponders(
 		return err
 	}
 	defer slots.Release()
+	maxBody := int64(maxOCSPResponse)
+	if !rq.Outside.AllowsAmbient() {
+		maxBody = maxTeamOCSPResponse
+	}
 	if q.client, err = rq.Outside.NewClient(s.Signers,
-		remote.Bounds{Timeout: m.timeout, MaxBody: maxOCSPResponse, AlsoSystem: true}); err != nil {
+		remote.Bounds{Timeout: m.timeout, MaxBody: maxBody, AlsoSystem: true}); err != nil {
 		return fmt.Errorf("creating the OCSP client: %w", err)
 	}
 	defer q.client.CloseIdleConnections()

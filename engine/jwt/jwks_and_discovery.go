@@ -14,6 +14,7 @@ import (
 	jose "github.com/go-jose/go-jose/v4"
 
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Refresh intervals of keys and discovery documents. A withdrawn key works until the next refresh.
@@ -89,10 +90,29 @@ func (m *method) keySource(outside *remote.Outside, c *config) (*keySource, erro
 			return s.fetchKeys(ctx, p.keysURL)
 		})
 	}
+	m.makeRoom(outside.Team())
 	if other, ok, _ := m.sources.PeekOrAdd(key, s); ok {
 		return other, nil
 	}
 	return s, nil
+}
+
+// makeRoom evicts the oldest source of a team that has used up its share, or else of the team with the most
+// sources if the cache is full. So a team cannot evict the keys with which others outlast an outage.
+func (m *method) makeRoom(team namespace.ID) {
+	keys, counts, largest := m.sources.Keys(), map[namespace.ID]int{}, team
+	for _, k := range keys {
+		owner := k.outside.Team()
+		if counts[owner]++; counts[owner] > counts[largest] {
+			largest = owner
+		}
+	}
+	if team != namespace.Root && counts[team] >= maxTeamSources {
+		largest = team
+	} else if len(keys) < maxSources {
+		return
+	}
+	m.sources.Remove(keys[slices.IndexFunc(keys, func(k sourceKey) bool { return k.outside.Team() == largest })])
 }
 
 func (s *keySource) fetchKeys(ctx context.Context, from string) ([]jose.JSONWebKey, error) {
@@ -156,15 +176,15 @@ func (s *keySource) verify(ctx context.Context, jws *jose.JSONWebSignature) ([]b
 	if err != nil {
 		return nil, unreachable("the token signing keys cannot be fetched", err)
 	}
-	if payload, ok := verifyWithKeys(keys, jws); ok {
-		return payload, nil
+	if payload, err := verifyWithKeys(ctx, keys, jws); !errors.Is(err, errSignature) {
+		return payload, err
 	}
 	keys, ok, err := s.keys.getNewer(ctx, fetchedAt)
 	if err != nil {
 		return nil, unreachable("the token is signed with an unknown key, and new keys cannot be fetched", err)
 	}
-	if payload, verified := verifyWithKeys(keys, jws); ok && verified {
-		return payload, nil
+	if !ok {
+		return nil, errSignature
 	}
-	return nil, errSignature
+	return verifyWithKeys(ctx, keys, jws)
 }

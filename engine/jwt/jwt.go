@@ -46,8 +46,9 @@ import (
 
 // Cache sizes per node.
 const (
-	maxSources   = 256 // providers and JWKS URLs, across all mounts
-	maxExchanges = 128 // recent code exchanges
+	maxSources     = 256 // providers and JWKS URLs, across all mounts
+	maxTeamSources = 32  // those of one team
+	maxExchanges   = 128 // recent code exchanges
 )
 
 // method implements engine.Method.

@@ -32,7 +32,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if err != nil {
 		return nil, engine.Invalid("error configuring token validator: %v", err)
 	}
-	t, err := verify(ctx, keys, text, c.algorithms(allAlgorithms))
+	t, err := verify(withTurns(ctx, rq), keys, text, c.algorithms(allAlgorithms))
 	if err != nil {
 		return nil, badRequest("error validating token: ", err)
 	}

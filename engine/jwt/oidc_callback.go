@@ -14,6 +14,7 @@ const noCode = "no_code"
 
 // callback completes a browser login with an authorization code or a previously posted ID token.
 func (m *method) callback(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	ctx = withTurns(ctx, rq)
 	f, err := m.resumeFlow(ctx, rq)
 	if err != nil {
 		return nil, err
@@ -70,6 +71,7 @@ func (f *flow) reject(err error) (*engine.Response, error) {
 // with a page that continues to callback. A code is embedded in that page. An ID token is verified
 // and stored until the callback.
 func (m *method) callbackPost(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	ctx = withTurns(ctx, rq)
 	c, err := loadConfig(rq)
 	switch {
 	case c == nil:

@@ -20,6 +20,9 @@ import (
 // maxToken is the maximum length of a token in bytes.
 const maxToken = 64 << 10
 
+// maxTeamKeys limits jwt_validation_pubkeys in a namespace, because each login parses them all.
+const maxTeamKeys = 32
+
 // errSignature is the error for both an unknown key and a wrong signature.
 var errSignature = errors.New("error verifying token signature: failed to verify id token signature")
 
@@ -59,9 +62,14 @@ func verify(ctx context.Context, keys keySet, text string, allowed []jose.Signat
 // staticKeys is the keySet for jwt_validation_pubkeys.
 type staticKeys []crypto.PublicKey
 
-func (s staticKeys) verify(_ context.Context, jws *jose.JSONWebSignature) ([]byte, error) {
+func (s staticKeys) verify(ctx context.Context, jws *jose.JSONWebSignature) ([]byte, error) {
 	for _, k := range s {
-		if payload, err := jws.Verify(k); err == nil {
+		var payload []byte
+		var mismatch error
+		if err := inTurn(ctx, func() { payload, mismatch = jws.Verify(k) }); err != nil {
+			return nil, err
+		}
+		if mismatch == nil {
 			return payload, nil
 		}
 	}
@@ -132,16 +140,14 @@ func parseKeySet(body []byte) ([]jose.JSONWebKey, error) {
 }
 
 // verifyWithKeys tries each key that matches the key ID and algorithm in the token's header.
-func verifyWithKeys(keys []jose.JSONWebKey, jws *jose.JSONWebSignature) ([]byte, bool) {
+func verifyWithKeys(ctx context.Context, keys []jose.JSONWebKey, jws *jose.JSONWebSignature) ([]byte, error) {
 	h := &jws.Signatures[0].Header
+	var matching staticKeys
 	for i := range keys {
 		k := &keys[i]
-		if h.KeyID != "" && k.KeyID != h.KeyID || k.Algorithm != "" && k.Algorithm != h.Algorithm {
-			continue
-		}
-		if payload, err := jws.Verify(k.Key); err == nil {
-			return payload, true
+		if (h.KeyID == "" || k.KeyID == h.KeyID) && (k.Algorithm == "" || k.Algorithm == h.Algorithm) {
+			matching = append(matching, k.Key)
 		}
 	}
-	return nil, false
+	return matching.verify(ctx, jws)
 }

@@ -94,12 +94,12 @@ func TestKeySet(t *testing.T) {
 		sign(jose.EdDSA, edKey(), "", claims{"a": 4}): true, sign(jose.EdDSA, edKey(), "ec", claims{"a": 5}): false, sign(jose.EdDSA, edKey(), "x", claims{"a": 6}): false,
 	} {
 		jws := must(jose.ParseSignedCompact(token, allAlgorithms))
-		if _, ok := verifyWithKeys(keys, jws); ok != want {
-			t.Errorf("%s of key %q: verified %v, want %v", jws.UnsafePayloadWithoutVerification(), jws.Signatures[0].Header.KeyID, ok, want)
+		if _, err := verifyWithKeys(t.Context(), keys, jws); (err == nil) != want {
+			t.Errorf("%s of key %q: got %v, want success: %v", jws.UnsafePayloadWithoutVerification(), jws.Signatures[0].Header.KeyID, err, want)
 		}
 	}
 	keys[0].Algorithm = "ES384" // restrict the key to another algorithm
-	if _, ok := verifyWithKeys(keys, must(jose.ParseSignedCompact(sign(jose.ES256, ecKey(), "ec", claims{}), allAlgorithms))); ok {
+	if _, err := verifyWithKeys(t.Context(), keys, must(jose.ParseSignedCompact(sign(jose.ES256, ecKey(), "ec", claims{}), allAlgorithms))); err == nil {
 		t.Error("a key is used with another algorithm than its own")
 	}
 }

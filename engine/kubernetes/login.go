@@ -30,7 +30,14 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if err != nil {
 		return nil, err
 	}
-	tokenClaims, err := c.parseToken(text, keys, rq.RealNow())
+	leave, err := rq.AwaitTeamCPU(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tokenClaims, err := func() (*claims, error) {
+		defer leave()
+		return c.parseToken(text, keys, rq.RealNow())
+	}()
 	if err != nil {
 		return nil, engine.ErrForbidden
 	}

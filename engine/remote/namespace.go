@@ -49,8 +49,16 @@ func (o *Outside) For(id namespace.ID, table namespace.Table, members func() []s
 		cs.open[team] = make(Semaphore, maxTeamConnections)
 	}
 	c = confinement{o.confined(allowed, &guard{node: o, members: members, open: cs.open[team]}), allowed}
-	cs.byID[id] = c
+	c.outside.team, cs.byID[id] = team, c
 	return c.outside
+}
+
+// Team returns the team for which For has made o, and otherwise the root namespace.
+func (o *Outside) Team() namespace.ID {
+	if o == nil {
+		return namespace.Root
+	}
+	return cmp.Or(o.team, namespace.Root)
 }
 
 func (o *Outside) confined(allowed []string, g *guard) *Outside {

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // Outside supplies all that an engine may reach beyond its storage: the network, and the files and the
@@ -32,6 +34,7 @@ type Outside struct {
 	// uses the proxy variables, and DialFunc sees only the address of the proxy.
 	Ambient bool
 
+	team         namespace.ID // set by For
 	confinements confinements
 	memberHosts  sync.Map // a resolvedHost for each host of a member
 }

@@ -22,6 +22,11 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	if rq.Fields.Text("plugin_version") != "" && !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale // a replica that lacks the registration would ignore the version
 	}
+	if !rq.InRoot() && p != nil {
+		if err := checkKeySizes(p.Schema, rq.Fields); err != nil {
+			return nil, enginecall.Error(err)
+		}
+	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
 	defer cancel()
 	call := enginecall.Request(rq)

@@ -1,0 +1,55 @@
+package jwt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	jose "github.com/go-jose/go-jose/v4"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm/namespace"
+)
+
+func TestEachKeyOfATeamNeedsATurn(t *testing.T) {
+	t.Parallel()
+	errBusy := errors.New("busy")
+	for outside, want := range map[*remote.Outside]error{nil: errSignature, new(remote.Outside): errBusy} {
+		turns := 0
+		rq := &engine.Request{Outside: outside}
+		rq.Client.WaitForCPU = func(context.Context) (func(), error) {
+			if turns++; turns > 1 {
+				return nil, errBusy
+			}
+			return func() {}, nil
+		}
+		keys, text := staticKeys{edKey().Public(), edKey().Public()}, sign(jose.ES256, ecKey(), "", claims{})
+		if _, err := verify(withTurns(t.Context(), rq), keys, text, allAlgorithms); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+func TestTeamsCannotEvictTheSourceOfAnother(t *testing.T) {
+	t.Parallel()
+	m, node := newMethod(time.Now), remote.Node()
+	source := func(o *remote.Outside, n int) *keySource {
+		return must(m.keySource(o, &config{Keys: keyConfig{JWKSURL: fmt.Sprint("http://keys.test/", n)}}))
+	}
+	first := source(node, 0)
+	for team := range 10 {
+		o := node.For(namespace.ID(fmt.Sprintf("%016x", 100+team)), namespace.Table{}, nil)
+		for n := range 2 * maxTeamSources {
+			source(o, n)
+		}
+		if got, want := m.sources.Len(), min(maxSources, 1+(team+1)*maxTeamSources); got != want {
+			t.Errorf("got %d sources with %d teams, want %d", got, team+1, want)
+		}
+	}
+	if source(node, 0) != first {
+		t.Error("the source of the root namespace was evicted")
+	}
+}
