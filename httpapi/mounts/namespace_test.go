@@ -159,7 +159,10 @@ func TestLeasesOfADeletedNamespaceAreRevokedWithItsAllowance(t *testing.T) {
 			Engines: registry.LeaseEngines(), Sealer: s.Keys, Now: s.Store.Now, Rand: rand.Reader, Outside: s.node,
 		}).Run(ctx, s.Store)
 	})
-	poll.Until(t, "the revocation", func() bool { return calls.Load() > 0 })
+	poll.Until(t, "the revocation", func() bool {
+		queued := s.Get(rootID, "sys/grove/revocations").Want(200).At("data.revocations").(arr)
+		return calls.Load() > 0 && len(queued) == 0
+	})
 	cancel()
 	running.Wait()
 

@@ -25,7 +25,10 @@ var lastUse = token.Record{NumUses: 1}
 func newCostlyRequest(turns *limit.SharedSlots, caller token.Record, data map[string]any) *Context {
 	node := &Node{RateLimits: oneShare{}}
 	node.Engines.Scheduler = &limit.Scheduler{Turns: turns}
-	return &Context{Node: node, Namespace: namespace.RootNamespace(), Caller: caller, Input: Input{HTTP: httptest.NewRequest("POST", "/", nil), Data: data}}
+	r := httptest.NewRequest("POST", "/", nil)
+	return &Context{
+		Ctx: r.Context(), Node: node, Namespace: namespace.RootNamespace(), Caller: caller, Input: Input{HTTP: r, Data: data},
+	}
 }
 
 func TestCostlyRequestsTakeTurns(t *testing.T) {

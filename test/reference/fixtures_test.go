@@ -38,6 +38,7 @@ var fixtures = map[string]func(*lab){
 	"budgets":        prepareBudgets,
 	"engine-ssh":     prepareSSH,
 	"certificates":   prepareCertificates,
+	"debug":          func(l *lab) { l.standIns["/var/log/grove"] = filepath.Join(l.dir, "log") },
 	"engine-webhook": func(l *lab) { l.standIns["https://ci.example.com"] = l.receiver(http.StatusOK) },
 }
 

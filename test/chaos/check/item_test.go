@@ -1,6 +1,7 @@
 package check
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
@@ -189,6 +190,9 @@ func TestEveryItemCaseIsCounted(t *testing.T) {
 			for _, s.request.Source = range []history.Source{history.OCSP, history.RevocationList} {
 				s.op(use, no, 50, 55)
 			}
+			if c.topic == history.LockedTeam {
+				s.answering(history.Answer{Status: http.StatusLocked})
+			}
 		case itemUsedUp:
 			s.request.Uses = 1
 			s.op(use, yes, 0, 5).op(use, no, 50, 55)
@@ -199,7 +203,7 @@ func TestEveryItemCaseIsCounted(t *testing.T) {
 			s.op(issue, yes, 0, 5).answering(history.Answer{Created: true})
 			s.op(issue, yes, 50, 55).op(use, yes, 50, 55).op(misuse, no, 50, 55)
 		}
-		if c.topic == history.Ciphertext || c.topic == history.Certificate ||
+		if c.topic == history.Ciphertext || c.topic == history.Certificate || c.topic == history.LockedTeam ||
 			c.topic == history.TiedCertificate && c.state == itemEnded ||
 			c.topic == history.PluginSecret && c.state == itemUsedUp {
 			s.restored(-10, 7)
