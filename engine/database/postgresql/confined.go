@@ -1,10 +1,12 @@
 package postgresql
 
 import (
+	"io"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/tokengrove/grove/engine"
@@ -45,6 +47,9 @@ func parseConfined(text string) (*pgxpool.Config, error) {
 	conn := conf.ConnConfig
 	conn.Password, conn.KerberosSpn, conn.KerberosSrvName = own["password"], "", ""
 	conn.MaxProtocolMessageBodyLen = remote.MaxAnswer
+	conn.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
+		return pgproto3.NewFrontend(&boundedLogin{server: r}, w)
+	}
 	maps.DeleteFunc(conn.RuntimeParams, func(name, _ string) bool { _, sent := own[name]; return !sent })
 	return conf, nil
 }

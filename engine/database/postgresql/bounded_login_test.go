@@ -1,0 +1,51 @@
+package postgresql
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+func encoded(messages ...pgproto3.BackendMessage) (stream []byte) {
+	for _, m := range messages {
+		stream, _ = m.Encode(stream)
+	}
+	return stream
+}
+
+func challenge(iterations string) pgproto3.BackendMessage {
+	return &pgproto3.AuthenticationSASLContinue{Data: []byte("r=a,s=YQ==,i=" + iterations)}
+}
+
+func TestLoginAtATeamsServerIsBounded(t *testing.T) {
+	conf, err := parseConfined("postgresql://u@db.test/d")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for refusal, stream := range map[string][]byte{
+		"at most 16384":    encoded(&pgproto3.NoticeResponse{}, challenge("10000000")),
+		"second SCRAM":     encoded(challenge("4096"), &pgproto3.AuthenticationOk{}, challenge("4096")),
+		"during the login": []byte("R\x7f\x00\x00\x00"),
+		io.EOF.Error():     encoded(challenge("4096"), &pgproto3.ReadyForQuery{TxStatus: 'I'}, &pgproto3.DataRow{Values: [][]byte{make([]byte, 2*maxLoginMessage)}}),
+	} {
+		frontend := conf.ConnConfig.BuildFrontend(bytes.NewReader(stream), io.Discard)
+		for err = nil; err == nil; {
+			_, err = frontend.Receive()
+		}
+		if !strings.Contains(err.Error(), refusal) {
+			t.Errorf("got %v, want %q", err, refusal)
+		}
+	}
+}
+
+func FuzzBoundedLogin(f *testing.F) {
+	f.Add(encoded(challenge("4096"), &pgproto3.ReadyForQuery{TxStatus: 'I'}, &pgproto3.NoData{}))
+	f.Fuzz(func(t *testing.T, stream []byte) {
+		if got, _ := io.ReadAll(&boundedLogin{server: bytes.NewReader(stream)}); !bytes.HasPrefix(stream, got) {
+			t.Errorf("got %q, want a start of %q", got, stream)
+		}
+	})
+}
