@@ -186,6 +186,16 @@ func TestRateOfANamespace(t *testing.T) {
 	dev.get("auth/token/lookup-self").Want(200)
 }
 
+func TestWriteCountsThreeTimesAgainstTheRate(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	team := root.child("team").admin()
+	root.set(limitsOf+"team", obj{"rate": 3})
+	team.set("cubbyhole/a", obj{"a": "b"})
+	team.set("cubbyhole/a", obj{"a": "c"})
+	wantFull(t, team.get("cubbyhole/a"), "team/", "3 requests per second")
+}
+
 func TestLockOfAnAncestorTakesOver(t *testing.T) {
 	t.Parallel()
 	const lock, unlock = "sys/namespaces/api-lock/lock", "sys/namespaces/api-lock/unlock"

@@ -124,6 +124,15 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 		"at this node: send fewer, or ask the administrator of its parent for a higher rate", rq.PathOf(refused.ID), reached))
 }
 
+// writeWeight is what a log entry adds to the count of its request, because every node stores and applies it.
+const writeWeight = 2
+
+func (p Pacer) chargeWrite() {
+	if p.team.Admitted() {
+		p.team.Charge(writeWeight, p.rq.Node.Now())
+	}
+}
+
 // TeamPass returns the result of AdmitToTeam, which is zero for a request that counts for no team.
 func (p Pacer) TeamPass() *limit.Pass { return &p.team }
 

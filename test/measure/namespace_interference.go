@@ -135,6 +135,7 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 	}{
 		{"lookups", 32, call{"GET", "red/auth/token/lookup-self", red, nil}},
 		{"lookups by a member of the most groups", 32, call{"GET", "red/auth/token/lookup-self", member, nil}},
+		{"renewals", 32, call{"POST", "red/auth/token/renew-self", red, fields{}}},
 		{"creates beyond the limit", 32, call{"POST", "red/auth/token/create", red, fields{}}},
 		{"reads of 60 kB", 32, call{"GET", "red/kv-v2/data/large", red, nil}},
 		{"writes of 60 kB beyond the limit", 32, call{"POST", "red/kv-v2/data/more", red, large}},
