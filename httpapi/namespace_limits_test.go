@@ -196,6 +196,19 @@ func TestWriteCountsThreeTimesAgainstTheRate(t *testing.T) {
 	wantFull(t, team.get("cubbyhole/a"), "team/", "3 requests per second")
 }
 
+func TestTemplatesOfANamespaceAreBounded(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	team := root.child("team").admin()
+	rule := `path "` + strings.Repeat("{{identity.entity.id}}", 30) + `" { capabilities = ["read"] }` + "\n"
+	rules := obj{"policy": strings.Repeat(rule, 40)}
+	root.set("sys/policies/acl/a", rules)
+	root.set("sys/policies/acl/b", rules)
+	team.set("sys/policies/acl/a", rules)
+	team.set("sys/policies/acl/a", rules)
+	team.post("sys/policies/acl/b", rules).Refused(400, "may take 8")
+}
+
 func TestLockOfAnAncestorTakesOver(t *testing.T) {
 	t.Parallel()
 	const lock, unlock = "sys/namespaces/api-lock/lock", "sys/namespaces/api-lock/unlock"

@@ -301,6 +301,9 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if err := p.countLogin(); err != nil {
 		return nil, err
 	}
+	if _, err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
+		return nil, err
+	}
 	p.audit.route = rt
 	op, err := p.resolve(rt)
 	if err := cmp.Or(p.admitLogin(err == nil), err); err != nil {

@@ -135,6 +135,9 @@ func (p *pipeline) handlePublicPath() (*wire.Response, error) {
 	if !rt.Enters(request.Public) {
 		return nil, apierror.ErrMissingToken // the mount is gone
 	}
+	if _, err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
+		return nil, err
+	}
 	p.audit.route, rq.Auth.Decision.Allowed = rt, true
 	op, err := p.resolve(rt)
 	if err := cmp.Or(p.admitStranger(), err); err != nil {

@@ -26,7 +26,9 @@ const (
 	defaultBudgetShare = 8 // as a divisor
 	defaultMounts      = 1024
 	defaultTokens      = 100_000
-	defaultRate        = 1000
+
+	// DefaultRate is a team's number of requests per second at each node.
+	DefaultRate = 1000
 )
 
 // Valid reports whether each value is 0, which means that it is not configured, or within its bounds.
@@ -47,7 +49,7 @@ func (n *Namespace) OwnLimits(budget int64) Limits {
 	}
 	return Limits{
 		Memory: cmp.Or(n.Limits.Memory, memory), Mounts: cmp.Or(n.Limits.Mounts, defaultMounts),
-		Tokens: cmp.Or(n.Limits.Tokens, defaultTokens), Rate: cmp.Or(n.Limits.Rate, defaultRate),
+		Tokens: cmp.Or(n.Limits.Tokens, defaultTokens), Rate: cmp.Or(n.Limits.Rate, DefaultRate),
 	}
 }
 

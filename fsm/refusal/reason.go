@@ -540,6 +540,7 @@ const (
 	LockedFromAbove         Reason = 2145
 	TooManyMFAMethodsOfTeam Reason = 2146
 	TooManyGroupLinks       Reason = 2147
+	PoliciesTooLarge        Reason = 2148
 
 	AllowanceTooLarge Reason = 2150
 )

@@ -51,6 +51,9 @@ type Teams struct {
 	mu      sync.Mutex
 	buckets map[bucketKey]*teamBucket
 	sweepAt int // the number of buckets at which the idle ones are dropped
+
+	work        map[workKey]*costlyLane // see TakeTurn
+	sweepWorkAt int
 }
 
 type bucketKey struct {
@@ -72,7 +75,10 @@ func (b *teamBucket) drain(now time.Time) {
 
 // NewTeams returns the limiter of a node. wait is the longest time for which costly work waits.
 func NewTeams(processors int, wait time.Duration) *Teams {
-	return &Teams{costlySlots: max(1, processors/2), wait: wait, buckets: map[bucketKey]*teamBucket{}, sweepAt: minSweep}
+	return &Teams{
+		costlySlots: max(1, processors/2), wait: wait, buckets: map[bucketKey]*teamBucket{}, sweepAt: minSweep,
+		work: map[workKey]*costlyLane{},
+	}
 }
 
 // TeamRefusal describes the limit that has refused a request.
@@ -204,17 +210,22 @@ type costlyLane struct {
 
 // rest frees a slot after a job of the given length, at once or later.
 func (l *costlyLane) rest(job time.Duration) {
+	if pause := l.pay(job); pause > 0 {
+		time.AfterFunc(pause, l.slots.Release)
+	} else {
+		l.slots.Release()
+	}
+}
+
+// pay counts a job that has just ended, and returns how far the team is beyond its share.
+func (l *costlyLane) pay(job time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if began := time.Now().Add(-job); l.paid.Before(began) {
 		l.paid = began
 	}
 	l.paid = l.paid.Add(costlyFraction * job / time.Duration(l.slots.slots))
-	if pause := time.Until(l.paid) - costlyBurst; pause > 0 {
-		time.AfterFunc(pause, l.slots.Release)
-	} else {
-		l.slots.Release()
-	}
+	return time.Until(l.paid) - costlyBurst
 }
 
 func (l *costlyLane) isRested() bool {

@@ -113,7 +113,7 @@ func (g Gatekeeper) RefuseWithoutToken(rate RateCounter, reason error) error {
 // AdmitCaller looks up the caller on the local replica and passes all gates. It leaves rq.Caller
 // zero if the token is unknown.
 func (g Gatekeeper) AdmitCaller(rt *Route, rate RateCounter) error {
-	a, err := g.identifyCaller(rt)
+	a, err := g.identifyInTurn(rt)
 	if err != nil {
 		return err
 	}
@@ -202,8 +202,9 @@ func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admissi
 		rq.Scope().View(rq.ReadClock)
 		return g.RefuseWithoutToken(rate, apierror.ErrMissingToken)
 	}
+	defer rq.Pacer().EndTeamWork()
 	for {
-		a, err := g.identifyCaller(rt)
+		a, err := g.identifyInTurn(rt)
 		if err != nil {
 			return err
 		}

@@ -25,6 +25,7 @@ type paceState struct {
 
 	team         limit.Pass // see AdmitToTeam
 	overTeamRate bool
+	endTeamWork  func() // see BeginTeamWork
 }
 
 // Work of a size that the caller chooses runs in turns, which share half of the processors. So such
@@ -142,6 +143,7 @@ func (p Pacer) takeTurn(rests bool) error {
 	if part := p.rq.Input.Part; part != nil {
 		return part.RefuseToWait()
 	}
+	p.EndTeamWork()
 	if p.work == nil {
 		p.work = &costlyWork{share: p.Share(), endTurn: func() {}, deadline: time.Now().Add(maxPacedWork)}
 	}

@@ -119,15 +119,21 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 	if refused.Running > 0 {
 		reached = fmt.Sprintf("%d requests at once", refused.Running)
 	}
+	return p.refuseForTeam(refused.RetryAfter, refused.ID, reached)
+}
+
+func (p Pacer) refuseForTeam(retryAfter time.Duration, id namespace.ID, reached string) error {
+	rq := p.rq
 	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed, p.overTeamRate = true, false, true
-	return rq.Node.overLimit(RateLimit, refused.RetryAfter, fmt.Sprintf("the namespace %q has reached its limit of %s "+
-		"at this node: send fewer, or ask the administrator of its parent for a higher rate", rq.PathOf(refused.ID), reached))
+	return rq.Node.overLimit(RateLimit, retryAfter, fmt.Sprintf("the namespace %q has reached its limit of %s "+
+		"at this node: send fewer, or ask the administrator of its parent for a higher rate", rq.PathOf(id), reached))
 }
 
 // writeWeight is what a log entry adds to the count of its request, because every node stores and applies it.
 const writeWeight = 2
 
 func (p Pacer) chargeWrite() {
+	p.EndTeamWork()
 	if p.team.Admitted() {
 		p.team.Charge(writeWeight, p.rq.Node.Now())
 	}
@@ -141,6 +147,7 @@ func (p Pacer) IsOverTeamRate() bool { return p.overTeamRate }
 
 // AwaitTeamTurn waits until the team of the request may do a piece of costly work.
 func (p Pacer) AwaitTeamTurn(ctx context.Context) (release func(), err error) {
+	p.EndTeamWork() // the costly work counts instead
 	if release, err = p.team.AwaitCostly(ctx, p.rq.Input.HTTP.RemoteAddr); err != nil {
 		return nil, p.rq.Node.overLimit(RateLimit, 0, "the namespace has reached its limit of costly requests at this "+
 			"node, such as logins with passwords, new keys, policies and long lists, and nothing was done: send fewer at once")

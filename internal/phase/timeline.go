@@ -27,6 +27,7 @@ type Timeline struct {
 	subjects *[Count]subject
 	mount    string
 	spans    int
+	onWait   func() // see BeforeNextWait
 }
 
 // subject is the party of the longest wait in a phase.

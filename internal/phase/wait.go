@@ -22,6 +22,15 @@ type Wait struct {
 // Begin starts a wait of the request that ctx belongs to.
 func Begin(ctx context.Context, kind Kind) Wait { return Of(ctx).Begin(kind) }
 
+// BeforeNextWait makes the next Begin call f, which must not use t. t may be nil.
+func (t *Timeline) BeforeNextWait(f func()) {
+	if t != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.onWait = f
+	}
+}
+
 // Begin starts a wait. t may be nil.
 func (t *Timeline) Begin(kind Kind) Wait {
 	if t == nil {
@@ -29,6 +38,10 @@ func (t *Timeline) Begin(kind Kind) Wait {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.onWait != nil {
+		t.onWait()
+		t.onWait = nil
+	}
 	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total}
 	t.open[kind] = w.start
 	if kind == Outside {

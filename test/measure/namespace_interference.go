@@ -135,6 +135,7 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 	}{
 		{"lookups", 32, call{"GET", "red/auth/token/lookup-self", red, nil}},
 		{"lookups by a member of the most groups", 32, call{"GET", "red/auth/token/lookup-self", member, nil}},
+		{"reads by that member, with 1,500 templates", 32, call{"GET", "red/cubbyhole/a", member, nil}},
 		{"renewals", 32, call{"POST", "red/auth/token/renew-self", red, fields{}}},
 		{"creates beyond the limit", 32, call{"POST", "red/auth/token/create", red, fields{}}},
 		{"reads of 60 kB", 32, call{"GET", "red/kv-v2/data/large", red, nil}},
@@ -156,10 +157,16 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 	return loads
 }
 
-// addBusiestMember returns a token of red whose entity has nearly as many groups and policies as are allowed.
+// addBusiestMember returns a token of red whose entity has nearly as many groups, policies and templates as are allowed.
 func (s *setup) addBusiestMember(red string) string {
-	s.post(red, "red/auth/userpass/users/bob", fields{"password": "right"})
+	var templates strings.Builder
+	for i := range 1500 {
+		fmt.Fprintf(&templates, "path \"{{identity.entity.id}}/%d\" { capabilities = [\"read\"] }\n", i)
+	}
+	s.post(red, "red/sys/policies/acl/templates", fields{"policy": templates.String()})
+	s.post(red, "red/auth/userpass/users/bob", fields{"password": "right", "token_policies": "templates"})
 	login := s.post("", "red/auth/userpass/login/bob", fields{"password": "right"})
+	s.post(login.Text("auth", "client_token"), "red/cubbyhole/a", fields{"a": "b"})
 	for i := range 1000 {
 		s.post(red, "red/identity/group", fields{
 			"member_entity_ids": []string{login.Text("auth", "entity_id")},

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+
+	"github.com/tokengrove/grove/engine"
 )
 
 const (
@@ -64,7 +66,7 @@ func (l *boundedLogin) nextMessage() ([]byte, error) {
 	l.challenged = true
 	iterations, err := strconv.Atoi(string(body[bytes.LastIndexByte(body, '=')+1:]))
 	if err != nil || iterations > maxTeamIterations {
-		return nil, fmt.Errorf("the server's scram_iterations may be at most %d in a namespace", maxTeamIterations)
+		return nil, engine.Invalid("the database's scram_iterations may be at most %d in a namespace", maxTeamIterations)
 	}
 	return message, nil
 }

@@ -76,6 +76,9 @@ func (c *PutPolicy) Apply(m *Machine, _ *ApplyContext) Result {
 	if r := c.Check(m, m.Meta.At); r.Code != 0 {
 		return r
 	}
+	if r := m.Rules.checkPolicyRoom(&c.Policy); r.Code != 0 {
+		return r
+	}
 	return m.StorePolicy(c.PolicyAt(m.Meta.At))
 }
 

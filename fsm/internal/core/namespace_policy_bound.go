@@ -1,0 +1,46 @@
+package core
+
+import (
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/refusal"
+)
+
+const (
+	// maxPolicyBytes bounds the policies of a namespace other than the root namespace. A token may have them all,
+	// and one request may expand and list them.
+	maxPolicyBytes = 8 << 20
+	// selectorBytes is the longest value that takes the place of a selector.
+	selectorBytes = 4 << 10
+)
+
+// checkPolicyRoom refuses a policy that takes its namespace beyond maxPolicyBytes, or further beyond.
+func (r *Rules) checkPolicyRoom(p *policy.Policy) Result {
+	home := namespace.Of(p.Name)
+	if home == namespace.Root {
+		return Result{}
+	}
+	sum := expandedBytes(p)
+	if old, ok := r.Policy(p.Name); ok && sum <= expandedBytes(&old) {
+		return Result{}
+	}
+	for _, other := range namespace.Entries(r.policies, home) {
+		if other.Name != p.Name {
+			sum += expandedBytes(&other)
+		}
+	}
+	if sum > maxPolicyBytes {
+		return Refuse(Invalid, refusal.PoliciesTooLarge, FormatBytes(maxPolicyBytes), FormatBytes(selectorBytes))
+	}
+	return Result{}
+}
+
+func expandedBytes(p *policy.Policy) int {
+	n := policy.Footprint(*p)
+	for i := range p.Rules {
+		n += selectorBytes * strings.Count(p.Rules[i].Path, "{{")
+	}
+	return n
+}
