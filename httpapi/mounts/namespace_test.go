@@ -23,6 +23,7 @@ import (
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/engine/revoker"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/test/plugintest"
@@ -159,9 +160,9 @@ func TestLeasesOfADeletedNamespaceAreRevokedWithItsAllowance(t *testing.T) {
 			Engines: registry.LeaseEngines(), Sealer: s.Keys, Now: s.Store.Now, Rand: rand.Reader, Outside: s.node,
 		}).Run(ctx, s.Store)
 	})
-	poll.Until(t, "the revocation", func() bool {
-		queued := s.Get(rootID, "sys/grove/revocations").Want(200).At("data.revocations").(arr)
-		return calls.Load() > 0 && len(queued) == 0
+	poll.Until(t, "the revocation", func() (done bool) {
+		s.Store.View(func(m *fsm.Machine) { done = ordered.Len(m.Mounts.Disabled) == 0 })
+		return done && calls.Load() > 0
 	})
 	cancel()
 	running.Wait()

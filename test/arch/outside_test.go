@@ -34,7 +34,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"os": noName, "io/ioutil": noName, "log/syslog": noName, "plugin": noName, "golang.org/x/sys": noName,
 
 	"github.com/hashicorp/go-secure-stdlib/parseutil": oneOf(`ParseDurationSecond`),
-	"github.com/jackc/pgx":                            oneOf(`Identifier|PgError|\*Pool|\*Config|NewWithConfig`),
+	"github.com/jackc/pgx":                            oneOf(`Identifier|PgError|\*Pool|\*Config|NewWithConfig|(New)?Frontend`),
 
 	module + "/internal":            noName,
 	module + "/internal/detach":     oneOf(`.*`),
