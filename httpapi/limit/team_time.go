@@ -17,7 +17,9 @@ const (
 	maxWaitingWork = namespace.DefaultRate / runningFraction
 	maxWorkWait    = 5 * time.Second
 	// maxWorkTurn ends the turn of a request that blocks without marking a phase, and is the most that one counts.
-	maxWorkTurn = 500 * time.Millisecond
+	maxWorkTurn = 250 * time.Millisecond
+	// workWeight stands for the rest of a request: finding its token before the turn, and writing its response.
+	workWeight = 2
 )
 
 type workKey struct {
@@ -56,7 +58,7 @@ func (t *Teams) TakeTurn(
 		return nil, true, err
 	}
 	began := time.Now()
-	rest := sync.OnceFunc(func() { lane.rest(min(time.Since(began), maxWorkTurn)) })
+	rest := sync.OnceFunc(func() { lane.rest(workWeight * min(time.Since(began), maxWorkTurn)) })
 	timer := time.AfterFunc(maxWorkTurn, rest)
 	return func() {
 		timer.Stop()
@@ -70,5 +72,5 @@ func (t *Teams) BeginUnqueued(team NamespaceRate, traffic Traffic) (end func(), 
 	if lane.pay(0) > 0 {
 		return nil, false
 	}
-	return sync.OnceFunc(func() { lane.pay(min(time.Since(began), maxWorkTurn)) }), true
+	return sync.OnceFunc(func() { lane.pay(workWeight * min(time.Since(began), maxWorkTurn)) }), true
 }

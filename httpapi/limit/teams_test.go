@@ -57,8 +57,8 @@ func TestMeasuredTimeOfATeamGetsItsShare(t *testing.T) {
 		job         time.Duration
 		least, most time.Duration
 	}{
-		"slow requests are spaced":         {1000, 100, 100 * time.Millisecond, 27 * time.Second, 30 * time.Second},
-		"a higher rate has a larger share": {3000, 100, 100 * time.Millisecond, 10 * time.Second, 10 * time.Second},
+		"slow requests are spaced":         {1000, 100, 100 * time.Millisecond, 57 * time.Second, 60 * time.Second},
+		"a higher rate has a larger share": {6000, 100, 100 * time.Millisecond, 10 * time.Second, 10 * time.Second},
 		"a stall delays nothing":           {1000, 2, time.Minute, 2 * time.Minute, 2 * time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -161,7 +161,7 @@ func TestLeasesOfADeletedNamespaceAreRevokedWithItsAllowance(t *testing.T) {
 		}).Run(ctx, s.Store)
 	})
 	poll.Until(t, "the revocation", func() (done bool) {
-		s.Store.View(func(m *fsm.Machine) { done = ordered.Len(m.Mounts.Disabled) == 0 })
+		s.Store.View(func(m *fsm.Machine) { done = ordered.Len(m.MountTable().Disabled) == 0 })
 		return done && calls.Load() > 0
 	})
 	cancel()
