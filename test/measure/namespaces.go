@@ -94,8 +94,15 @@ func (p namespaceProduct) measure(ctx context.Context, l *lab) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
+	targets := []target{without, with, inside}
+	for i, t := range targets[:2] { // the policy root would spare them checks that a team has to pass
+		s := &setup{ctx: ctx, cluster: &grovetest.Cluster{Nodes: t.nodes()}}
+		if targets[i].token = s.addAdministrator(t.token, ""); s.err != nil {
+			return nil, s.err
+		}
+	}
 	for _, workload := range []string{"lookup", "create"} {
-		r, err := l.alternate(ctx, load{workload, 32}, []target{without, with, inside})
+		r, err := l.alternate(ctx, load{workload, 32}, targets)
 		if err != nil {
 			return nil, err
 		}
@@ -155,10 +162,15 @@ func (p namespaceProduct) addTeam(ctx context.Context, t target, name string) (t
 // addNamespace creates a child of the root namespace, and returns the token of its administrator.
 func (s *setup) addNamespace(root, name string) string {
 	s.post(root, "sys/namespaces/"+name, fields{})
-	s.post(root, name+"/sys/policies/acl/admin", fields{
+	return s.addAdministrator(root, name+"/")
+}
+
+// addAdministrator returns a token with all rights in the namespace whose paths have that prefix.
+func (s *setup) addAdministrator(root, prefix string) string {
+	s.post(root, prefix+"sys/policies/acl/admin", fields{
 		"policy": `path "*" { capabilities = ["create", "read", "update", "patch", "delete", "list", "sudo"] }`,
 	})
-	return s.post(root, name+"/auth/token/create", fields{"policies": []string{"admin"}}).Text("auth", "client_token")
+	return s.post(root, prefix+"auth/token/create", fields{"policies": []string{"admin"}}).Text("auth", "client_token")
 }
 
 // stopLarge fills a namespace with tokens, and returns their number and the times of a lock and a deletion.
