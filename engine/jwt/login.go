@@ -51,7 +51,7 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	if aud, _ := t.audience(); len(r.Bounds.Audiences) == 0 && len(aud) > 0 {
 		return nil, engine.Invalid("audience claim found in JWT but no audiences bound to the role")
 	}
-	rs, err := r.loginResponse(name, t.claims)
+	rs, err := r.loginResponse(ctx, rq, name, t.claims)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,12 @@ func truncate(s string) string {
 }
 
 // loginResponse checks verified claims against the role and builds the login.
-func (r *role) loginResponse(name string, c claims) (*engine.Response, error) {
+func (r *role) loginResponse(ctx context.Context, rq *engine.Request, name string, c claims) (*engine.Response, error) {
+	leave, err := rq.AwaitTeamCPU(ctx) // a team chooses the number of patterns and of claims
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
 	user, err := r.Identity.user(c)
 	if err != nil {
 		return nil, engine.Invalid("%v", err)

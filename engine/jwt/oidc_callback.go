@@ -32,7 +32,7 @@ func (m *method) callback(ctx context.Context, rq *engine.Request) (*engine.Resp
 	if bound := f.role.Bounds.Subject; bound != "" && bound != c.text("sub") {
 		return f.reject(engine.Invalid("sub claim does not match bound subject"))
 	}
-	rs, err := f.role.loginResponse(f.attempt.Role, c)
+	rs, err := f.role.loginResponse(ctx, rq, f.attempt.Role, c)
 	if err != nil {
 		return f.reject(err)
 	}

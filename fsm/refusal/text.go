@@ -58,7 +58,7 @@ var texts = map[Reason]string{
 	TooManyGroups:        "there are %d groups: delete one first",
 	TooManyGroupMembers: "a group has at most %d member entities and %d member groups: nest groups, " +
 		"or use an external one",
-	PoliciesTooLarge: "the policies of a namespace may take %s together, and each selector of a template counts as %s: " +
+	PoliciesTooLarge: "the policies of a namespace may take %s together, and each selector of a template counts as %d KiB: " +
 		"delete some, or move a part into a child namespace",
 	TooManyGroupLinks: "the groups of a namespace, their policies and their member groups may number %d together: " +
 		"delete some, or move a part into a child namespace",

@@ -99,7 +99,7 @@ func (c *Check) Decide(rate request.RateCounter) error {
 	case rq.Input.Token == "":
 		return rq.Gatekeeper().RefuseWithoutToken(rate, errMissingToken)
 	}
-	a, err := c.admission()
+	a, err := rq.Gatekeeper().InTeamTurn(nil, c.admission)
 	if err != nil {
 		return err
 	}

@@ -6,11 +6,12 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// identifyInTurn is identifyCaller, after which a team's request has a turn; see limit.Teams.TakeTurn. The turn
-// precedes the gates, because the policies may be what is costly.
-func (g Gatekeeper) identifyInTurn(rt *Route) (Admission, error) {
+// InTeamTurn returns the result of identify, after which the request of a team's token has a turn; see
+// limit.Teams.TakeTurn. The turn precedes the gates, because the policies may be what is costly.
+// Revocations have turns of their own. rt may be nil.
+func (g Gatekeeper) InTeamTurn(rt *Route, identify func() (Admission, error)) (Admission, error) {
 	rq := g.rq
-	a, err := g.identifyCaller(rt)
+	a, err := identify()
 	if err != nil || a.Token == nil || rq.State.Namespaces.Len() == 0 {
 		return a, err
 	}
@@ -18,12 +19,17 @@ func (g Gatekeeper) identifyInTurn(rt *Route) (Admission, error) {
 	if rq.EndsCredentials(rt) {
 		traffic = limit.RevocationTraffic
 	}
-	if waited, err := rq.Pacer().BeginTeamWork(rq.Caller.Namespace(), traffic); err != nil {
+	if waited, err := rq.Pacer().BeginTeamWork(a.Token.Namespace(), traffic); err != nil {
 		return Admission{}, err
 	} else if waited {
-		return g.identifyCaller(rt) // the caller may have lost its rights meanwhile
+		return identify() // the token may have lost its rights meanwhile
 	}
 	return a, nil
+}
+
+// identifyInTurn is identifyCaller in a turn of the caller's team.
+func (g Gatekeeper) identifyInTurn(rt *Route) (Admission, error) {
+	return g.InTeamTurn(rt, func() (Admission, error) { return g.identifyCaller(rt) })
 }
 
 // BeginTeamWork waits for a turn of the team that has the namespace. The turn ends with the next wait of the

@@ -32,7 +32,7 @@ func (r *Rules) checkPolicyRoom(p *policy.Policy) Result {
 		}
 	}
 	if sum > maxPolicyBytes {
-		return Refuse(Invalid, refusal.PoliciesTooLarge, FormatBytes(maxPolicyBytes), FormatBytes(selectorBytes))
+		return Refuse(Invalid, refusal.PoliciesTooLarge, FormatBytes(maxPolicyBytes), selectorBytes>>10)
 	}
 	return Result{}
 }

@@ -30,7 +30,8 @@ var errResponsesTooLarge = apierror.New(http.StatusServiceUnavailable,
 	"the large responses of this combined request exceed 8 MiB; nothing was done; send this request alone")
 
 var errCostlyPart = apierror.New(http.StatusServiceUnavailable,
-	"this request involves a large token, and would delay the other parts; nothing was done; send it alone")
+	"this request involves a large token or a busy namespace, and would delay the other parts; nothing was done; "+
+		"send it alone")
 
 // droppedResponse stands for a large response that has no memory, if its request has had an effect.
 const droppedResponse = `{"errors":["the request has had its effect, but its response does not fit into this ` +
