@@ -45,9 +45,9 @@ type Condition struct {
 	ownNames      bool // "and" joins it to a condition on the namespace
 
 	// See assignHomes.
-	homes      []*expression
-	testsOwner bool // the condition is part of the homes of a required name, and does not test the token
-	neutral    bool // its result for every token in that case
+	homes      *[]*expression // nil without any; a slice would keep programs from comparing conditions
+	testsOwner bool           // the condition is part of the homes of a required name, and does not test the token
+	neutral    bool           // its result for every token in that case
 }
 
 // ReadsRealEnd reports whether the condition compares the earliest deadline of a token and its

@@ -21,7 +21,7 @@ func (e *expression) assignHomes() {
 		homes := slices.DeleteFunc(slices.Clone(terms), func(term *expression) bool { return !term.readsOnlyPaths() })
 		e.visit(func(c *Condition) {
 			if c.NamesLocalOwner() {
-				c.homes = append(c.homes, homes...)
+				c.homes = new(append(c.homeTerms(), homes...))
 			}
 		})
 		if slices.ContainsFunc(terms, (*expression).requiresNamedOwner) {
@@ -60,7 +60,7 @@ func (e *expression) all(test func(*Condition) bool) bool {
 
 // isHome reports whether a namespace with that path may hold the entity or group that the condition names.
 func (c *Condition) isHome(path string) bool {
-	return !slices.ContainsFunc(c.homes, func(home *expression) bool {
+	return !slices.ContainsFunc(c.homeTerms(), func(home *expression) bool {
 		return home.evaluate(1, func(c *Condition, _ uint64) uint64 {
 			if c.matchNamespacePath(path) {
 				return 1
@@ -76,7 +76,7 @@ func (c *Condition) anyOwnerKey(namespaces namespace.Table, sourcePath string, t
 	switch {
 	case !c.NamesLocalOwner():
 		return test(c.Value)
-	case len(c.homes) == 0:
+	case len(c.homeTerms()) == 0:
 		return test(namespace.Of(sourcePath).Key(c.Value))
 	}
 	for n := namespaces.Row(namespace.Of(sourcePath)); n != nil; n = namespaces.Row(n.Parent) {
@@ -85,4 +85,11 @@ func (c *Condition) anyOwnerKey(namespaces namespace.Table, sourcePath string, t
 		}
 	}
 	return c.isHome("") && test(c.Value)
+}
+
+func (c *Condition) homeTerms() []*expression {
+	if c.homes == nil {
+		return nil
+	}
+	return *c.homes
 }

@@ -75,6 +75,7 @@ func createNamespace(addr, rootToken, name string) (string, error) {
 		data map[string]any
 	}{
 		{"sys/namespaces/" + name, nil},
+		{"sys/grove/namespace-limits/" + name, map[string]any{"rate": 100_000}}, // the cases run at full speed
 		{name + "/sys/policies/acl/admin", map[string]any{"policy": everything}},
 		{name + "/auth/token/create-orphan", map[string]any{"policies": []string{"admin"}}},
 	} {
