@@ -34,7 +34,9 @@ func TestQueriesUseExistingMetrics(t *testing.T) {
 	reference := readFile(t, "../../docs/reference/metrics.md")
 	for _, file := range []string{"alerts.yaml", "dashboard.json"} {
 		for _, name := range regexp.MustCompile(`grove_\w+`).FindAllString(readFile(t, chartDir+"/files/"+file), -1) {
-			name = strings.TrimSuffix(strings.TrimSuffix(name, "_count"), "_bucket")
+			for _, series := range []string{"_count", "_sum", "_bucket"} { // of a histogram
+				name = strings.TrimSuffix(name, series)
+			}
 			if !strings.Contains(reference, "| `"+name+"` |") {
 				t.Errorf("%s uses the metric %s, which the reference does not list", file, name)
 			}
