@@ -38,7 +38,7 @@ type Log struct {
 // cause holds the requests that have the same longest phase.
 type cause struct {
 	count   uint64
-	latest  [latestKept]*phase.Report       // a ring, by count
+	latest  []*phase.Report                 // the oldest is first
 	slowest [Retention / step]*phase.Report // a ring, by time
 
 	minute   time.Time // in which lines were counted
@@ -65,13 +65,26 @@ func (l *Log) Add(r *phase.Report) (logged bool, skipped int) {
 }
 
 func (c *cause) keep(r *phase.Report) {
-	c.latest[c.count%latestKept] = r
+	if c.latest = append(c.latest, r); len(c.latest) > latestKept {
+		c.dropOne()
+	}
 	c.count++
 	start := r.Time.Truncate(step)
 	place := &c.slowest[uint64(start.Unix())/uint64(step/time.Second)%uint64(len(c.slowest))]
 	if old := *place; old == nil || !old.Time.Truncate(step).Equal(start) || old.Millis < r.Millis {
 		*place = r
 	}
+}
+
+// dropOne drops the oldest request of the subject that has the most, so that a slow directory hides no slow database.
+func (c *cause) dropOne() {
+	counts, most := map[string]int{}, 0
+	for _, r := range c.latest {
+		counts[r.Phases[0].Subject]++
+		most = max(most, counts[r.Phases[0].Subject])
+	}
+	i := slices.IndexFunc(c.latest, func(r *phase.Report) bool { return counts[r.Phases[0].Subject] == most })
+	c.latest = slices.Delete(c.latest, i, i+1)
 }
 
 func (c *cause) takeLine(now time.Time) (ok bool, skipped int) {
@@ -115,7 +128,7 @@ func (l *Log) Select(q Query) Selection {
 			add(r)
 		}
 		for _, r := range c.slowest {
-			if r != nil && !slices.Contains(c.latest[:], r) {
+			if r != nil && !slices.Contains(c.latest, r) {
 				add(r)
 			}
 		}

@@ -61,3 +61,20 @@ func TestSlowestRequestOfAnOldSpikeIsKept(t *testing.T) {
 		t.Errorf("a day later: got %+v, want only the peak", got)
 	}
 }
+
+func TestSlowMountHidesNoOtherMount(t *testing.T) {
+	t.Parallel()
+	var l Log
+	add := func(mount string, after time.Duration, millis int64) {
+		r := request(mount, phase.Outside, after, millis)
+		r.Phases[0].Subject = mount
+		l.Add(r)
+	}
+	add("database/", 0, 4800)
+	for range 10 * latestKept {
+		add("auth/ldap/", time.Second, 9000)
+	}
+	if got := l.Select(Query{Limit: 2}).Requests; got[0].ID != "auth/ldap/" || got[1].ID != "database/" {
+		t.Errorf("got %+v, want one request of each mount", got)
+	}
+}
