@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"io"
 	"net/http"
 	"time"
 
@@ -89,8 +90,20 @@ func (b limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		rs.Body.Close()
 		return nil, err
 	}
-	rs.Body = http.MaxBytesReader(nil, rs.Body, b.maxBody)
+	rs.Body = http.MaxBytesReader(nil, timedBody{rs.Body, phase.Of(r.Context())}, b.maxBody)
 	return rs, nil
+}
+
+// timedBody marks the waits for the body of a response.
+type timedBody struct {
+	io.ReadCloser
+	timeline *phase.Timeline // may be nil
+}
+
+// Read implements io.Reader.
+func (b timedBody) Read(p []byte) (int, error) {
+	defer b.timeline.Begin(phase.Outside).End()
+	return b.ReadCloser.Read(p)
 }
 
 // MaxConcurrent is the maximum number of requests in flight to one server.

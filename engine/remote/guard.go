@@ -29,28 +29,23 @@ type guard struct {
 	node    *Outside
 	allowed []Destination
 	members func() []string
-	open    Semaphore // counts the connections of its team
+	team    *teamTraffic
 }
-
-// maxTeamConnections keeps the pools of one team from using up the file descriptors of a node.
-const maxTeamConnections = 1024
-
-var errTeamConnections = fmt.Errorf("the team has %d open connections at this node, which is its limit", maxTeamConnections)
 
 // fallbackDelay is how long one address of a name may take to connect, if the name has another one.
 const fallbackDelay = 2 * time.Second
 
 // dial opens a connection that counts for the team until it is closed.
 func (g *guard) dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
-	if g.open.Acquire("") != nil {
-		return nil, errTeamConnections
+	if err := g.team.admitConnection(ctx); err != nil {
+		return nil, err
 	}
 	conn, err := g.connect(ctx, d, network, address)
 	if err != nil {
-		g.open.Release()
+		g.team.open.Release()
 		return nil, err
 	}
-	return metered(conn, g.open.Release), nil
+	return metered(conn, g.team), nil
 }
 
 // connect resolves the host once, and passes only judged IP addresses on. So a name cannot change its address

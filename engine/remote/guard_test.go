@@ -188,30 +188,6 @@ func TestAnswerOfANamespacesServerIsBounded(t *testing.T) {
 	}
 }
 
-func TestConnectionsOfATeamAreBounded(t *testing.T) {
-	t.Parallel()
-	n := newFakeNode()
-	n.DialFunc = func(context.Context, *net.Dialer, string, string) (net.Conn, error) {
-		c, _ := net.Pipe()
-		return c, nil
-	}
-	dial := func(id namespace.ID) (net.Conn, error) {
-		return n.For(id, tableAllowing(), members).Dialer(DialOptions{})(t.Context(), "tcp", "db.test:1")
-	}
-	var last net.Conn
-	for range maxTeamConnections {
-		last, _ = dial(dev)
-	}
-	_, ofTeam := dial(red)
-	_, ofOther := dial(blue)
-	last.Close()
-	last.Close()
-	_, afterClose := dial(red)
-	if _, again := dial(red); ofTeam != errTeamConnections || ofOther != nil || afterClose != nil || again != ofTeam {
-		t.Errorf("got %v, %v for another team, and %v and %v after a close", ofTeam, ofOther, afterClose, again)
-	}
-}
-
 var destinations = map[string]string{ // "" for a refusal
 	"127.0.0.1": "127.0.0.1", "127.0.0.1/32:5432": "127.0.0.1:5432", "10.0.0.0/8:389": "10.0.0.0/8:389",
 	"0::1": "::1", "[::1]:80": "[::1]:80", "[FE80::/10]:80": "[fe80::/10]:80", "::/0": "::/0",

@@ -11,9 +11,9 @@ import (
 
 // confinements holds the Outside of each namespace that has used an engine.
 type confinements struct {
-	mu   sync.Mutex
-	byID map[namespace.ID]confinement
-	open map[namespace.ID]Semaphore // the connections of each team
+	mu    sync.Mutex
+	byID  map[namespace.ID]confinement
+	teams map[namespace.ID]*teamTraffic
 }
 
 type confinement struct {
@@ -39,16 +39,16 @@ func (o *Outside) For(id namespace.ID, table namespace.Table, members func() []s
 		return c.outside
 	}
 	if cs.byID == nil {
-		cs.byID, cs.open = map[namespace.ID]confinement{}, map[namespace.ID]Semaphore{}
+		cs.byID, cs.teams = map[namespace.ID]confinement{}, map[namespace.ID]*teamTraffic{}
 	} else if len(cs.byID) > 2*table.Len()+maxServers {
 		maps.DeleteFunc(cs.byID, func(id namespace.ID, _ confinement) bool { return !table.Used(id) })
-		maps.DeleteFunc(cs.open, func(id namespace.ID, _ Semaphore) bool { return !table.Used(id) })
+		maps.DeleteFunc(cs.teams, func(id namespace.ID, _ *teamTraffic) bool { return !table.Used(id) })
 	}
 	team := cmp.Or(table.TeamOf(id), id)
-	if cs.open[team] == nil {
-		cs.open[team] = make(Semaphore, maxTeamConnections)
+	if cs.teams[team] == nil {
+		cs.teams[team] = newTeamTraffic()
 	}
-	c = confinement{o.confined(allowed, &guard{node: o, members: members, open: cs.open[team]}), allowed}
+	c = confinement{o.confined(allowed, &guard{node: o, members: members, team: cs.teams[team]}), allowed}
 	c.outside.team, cs.byID[id] = team, c
 	return c.outside
 }

@@ -1,0 +1,56 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"golang.org/x/time/rate"
+)
+
+const (
+	// maxTeamConnections keeps the pools of one team from using up the file descriptors of a node.
+	maxTeamConnections = 1024
+	// A driver logs in and parses answers while its request counts as waiting, so the team's share of the
+	// processors misses that work. These rates bound it instead.
+	teamDialsPerSecond = 100
+	teamBytesPerSecond = 2 << 20
+	// One read counts for at least minRead bytes, because of its system call, and returns at most maxRead.
+	minRead = 128
+	maxRead = 32 << 10
+)
+
+var (
+	errTeamConnections = fmt.Errorf("the team has %d open connections at this node, which is its limit",
+		maxTeamConnections)
+	errTeamDials = fmt.Errorf("the team opens %d connections a second at this node, which is its limit",
+		teamDialsPerSecond)
+)
+
+// teamTraffic limits all connections of one team.
+type teamTraffic struct {
+	open         Semaphore
+	dials, bytes *rate.Limiter
+	handshakes   handshakeLane
+}
+
+func newTeamTraffic() *teamTraffic {
+	return &teamTraffic{
+		open:       make(Semaphore, maxTeamConnections),
+		dials:      rate.NewLimiter(teamDialsPerSecond, 2*teamDialsPerSecond),
+		bytes:      rate.NewLimiter(teamBytesPerSecond, MaxAnswer),
+		handshakes: newHandshakeLane(),
+	}
+}
+
+// admitConnection waits until the team may connect. Unless it fails, the caller must release t.open.
+func (t *teamTraffic) admitConnection(ctx context.Context) error {
+	if t.open.Acquire("") != nil {
+		return errTeamConnections
+	}
+	if t.dials.Wait(ctx) != nil {
+		t.open.Release()
+		return cmp.Or(ctx.Err(), errTeamDials)
+	}
+	return nil
+}
