@@ -204,7 +204,9 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 		return fsm.Result{}, err
 	}
 	if request := fsm.PreselectionOf(c); request != "" {
-		if err := n.preselect.Run(ctx, request); err != nil {
+		wait := phase.Begin(ctx, phase.Commit)
+		err := n.preselect.Run(ctx, request)
+		if wait.End(); err != nil {
 			return fsm.Result{}, err
 		}
 	}

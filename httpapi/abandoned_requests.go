@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // A client that gets no answer in time repeats its request at another node, and pays there. The first
@@ -57,10 +58,7 @@ func (p *pipeline) isAbandoned() bool {
 	case paused >= longPause:
 		return true
 	}
-	select {
-	case <-client.Done():
-	case <-time.After(max(time.Until(woke.Add(hangUpDelay)), minHangUpDelay)):
-	}
+	phase.Sleep(p.rq.ClientCtx(), phase.Client, max(time.Until(woke.Add(hangUpDelay)), minHangUpDelay))
 	return client.Err() != nil
 }
 

@@ -39,7 +39,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		defer p.recycle()
 		ro.running.enter(&p.running, rq, &checkRoute, begin)
 		defer ro.running.leave(&p.running)
-		defer rq.Pacer().EndTurn()
+		defer rq.Pacer().Finish()
 		defer rq.Responder().Release()
 		check := gatewayapi.NewCheck(rq, gateways)
 		p.audit.check = check

@@ -60,6 +60,9 @@ func (p *pipeline) awaitOperation(op *request.Operation) error {
 	}
 	rq.Outcome.Waited = true
 	rq.Pacer().EndTurn()
+	meter := rq.Pacer().TeamMeter()
+	meter.Pause()
+	defer meter.Resume()
 	return p.withoutSlot(apierror.ErrStale, wait)
 }
 

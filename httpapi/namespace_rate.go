@@ -2,13 +2,13 @@ package httpapi
 
 import (
 	"net/http"
-	"time"
 
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/quotaapi"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 const (
@@ -16,9 +16,6 @@ const (
 	bytesPerRequest = 4 << 10
 	// maxCountedBytes lets a team go on after one very large request.
 	maxCountedBytes = 8 << 20
-	// refusalPause delays a refusal by the rate of a namespace. Clients that retry at once would otherwise keep
-	// the processors busy with refusals.
-	refusalPause = 250 * time.Millisecond
 )
 
 // countForTeam counts a request once: for the namespace of its token, or else for the one that it logs in to or
@@ -40,36 +37,53 @@ func (p *pipeline) countForTeam(party request.Party, refused bool) error {
 	return rq.Pacer().AdmitToTeam(home, traffic)
 }
 
+// delayTeamRefusal slows down a client whose team has had its share.
+func (p *pipeline) delayTeamRefusal() {
+	rq := p.rq
+	if !rq.Pacer().IsOverTeamRate() {
+		return
+	}
+	if part := rq.Input.Part; part != nil {
+		part.NoteTeamRefusal()
+	} else {
+		phase.Sleep(rq.ClientCtx(), phase.Queue, limit.RefusalPause)
+	}
+}
+
 // deliverToTeam is deliver, and counts the size of a team's request and response against its rates.
 func (p *pipeline) deliverToTeam(w http.ResponseWriter, rs *wire.Response, err error) int {
 	rq := p.rq
-	if rq.Pacer().IsOverTeamRate() && rq.Input.Part == nil {
-		select {
-		case <-time.After(refusalPause):
-		case <-rq.Input.HTTP.Context().Done():
-		}
-	}
-	pass := rq.Pacer().TeamPass()
-	if !pass.Admitted() {
+	pass, meter := rq.Pacer().TeamPass(), rq.Pacer().TeamMeter()
+	if !pass.Admitted() && meter == nil {
 		return p.deliver(w, rs, err)
 	}
 	pass.Charge(min(limit.BytesRead(rq.Input.HTTP.Body), maxCountedBytes)/bytesPerRequest, rq.Node.Now())
-	counted := &countingWriter{ResponseWriter: w}
+	counted := &countingWriter{ResponseWriter: w, meter: meter}
 	status := p.deliver(counted, rs, err)
 	pass.Charge(min(counted.bytes, maxCountedBytes)/bytesPerRequest, rq.Node.Now())
 	return status
 }
 
-// countingWriter counts the bytes of a response.
+// countingWriter counts the bytes of a response, and keeps a slow client from costing its team time.
 type countingWriter struct {
 	http.ResponseWriter
 	bytes int64
+	meter *limit.Meter // may be nil
 }
 
 // Write implements http.ResponseWriter.
 func (w *countingWriter) Write(b []byte) (int, error) {
+	w.meter.Pause()
+	defer w.meter.Resume()
 	w.bytes += int64(len(b))
 	return w.ResponseWriter.Write(b)
+}
+
+// FlushError serves http.ResponseController.
+func (w *countingWriter) FlushError() error {
+	w.meter.Pause()
+	defer w.meter.Resume()
+	return http.NewResponseController(w.ResponseWriter).Flush()
 }
 
 // Unwrap serves http.ResponseController.

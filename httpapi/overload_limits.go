@@ -127,7 +127,6 @@ func (p *pipeline) acquireSlot(slots *limit.Concurrency) error {
 
 // releaseSlot also ends the running of the request for its team, because all that follows has places of its own.
 func (p *pipeline) releaseSlot() {
-	p.rq.Pacer().EndTeamWork()
 	p.rq.Pacer().TeamPass().Leave()
 	if p.slot != nil {
 		p.slot.Release()

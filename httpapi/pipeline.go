@@ -301,7 +301,7 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if err := p.countLogin(); err != nil {
 		return nil, err
 	}
-	if _, err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
+	if err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
 		return nil, err
 	}
 	p.audit.route = rt

@@ -306,7 +306,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		ro.running.enter(&p.running, rq, rt, begin)
 		defer ro.running.leave(&p.running)
 		defer p.releaseListSlot()
-		defer rq.Pacer().EndTurn()
+		defer rq.Pacer().Finish()
 		defer rq.Responder().Release()
 		if mountview.HasDotDot(rq.Path) {
 			p.route = nil

@@ -34,7 +34,7 @@ func (p *pipeline) serveSubrequest(rt *request.Route, in request.Input) (*wire.R
 	inner.begin, rq.State.BarrierPassed = p.begin, outer.State.BarrierPassed
 	rq.Ctx, rq.Input, rq.Op, rq.Path = outer.Ctx, in, acl.Update, in.Path
 	defer inner.releaseSlot()
-	defer rq.Pacer().EndTurn()
+	defer rq.Pacer().Finish()
 	defer rq.Responder().Release()
 	rs, err := inner.enter()
 	if rq.Caller.TrackUsage {

@@ -112,6 +112,11 @@ func (p *pipeline) admitStranger() error {
 		rq.ReadClock(v)
 		rq.State.AuditTable = v.Audit()
 	})
+	if !p.route.Enters(request.Status) { // it reads nothing of a team
+		if err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
+			return err
+		}
+	}
 	return rq.Gatekeeper().AdmitRequest(rq.Gatekeeper().StrangerAdmission(p))
 }
 
@@ -134,9 +139,6 @@ func (p *pipeline) handlePublicPath() (*wire.Response, error) {
 	rt := mountview.FindRoute(rq)
 	if !rt.Enters(request.Public) {
 		return nil, apierror.ErrMissingToken // the mount is gone
-	}
-	if _, err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
-		return nil, err
 	}
 	p.audit.route, rq.Auth.Decision.Allowed = rt, true
 	op, err := p.resolve(rt)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // A use of an adopted secret ID counts in Grove only after Grove has spent it at the old server, so no
@@ -79,7 +80,7 @@ func (r *role) finishMove(
 		} else if err := tx.Save(r.secretKey(sum), s); err != nil {
 			return err
 		}
-		if err = rq.OldServer.Commit(ctx, tx); err == nil || !pause(ctx) {
+		if err = rq.OldServer.Commit(ctx, tx); err == nil || !phase.Sleep(ctx, phase.Outside, movePoll) {
 			return err
 		}
 	}
@@ -90,7 +91,7 @@ func (r *role) finishMove(
 func (r *role) waitForMove(ctx context.Context, rq *engine.Request, sum string, moving *secretEntry) error {
 	waiting, cancel := context.WithTimeout(ctx, min(moving.MoveEnds.Sub(rq.Now), moveTime))
 	defer cancel()
-	for pause(waiting) {
+	for phase.Sleep(waiting, phase.Outside, movePoll) {
 		if s, err := r.loadMoving(rq.OldServer.Begin(), sum, moving.MoveEnds); s == nil {
 			return cmp.Or(err, engine.ErrStartOver)
 		}
@@ -101,14 +102,4 @@ func (r *role) waitForMove(ctx context.Context, rq *engine.Request, sum string, 
 	ctx, cancel = context.WithTimeout(ctx, moveTime)
 	defer cancel()
 	return cmp.Or(r.finishMove(ctx, rq, sum, moving.MoveEnds, engine.SpentUses{Left: moving.Unmoved}), engine.ErrStartOver)
-}
-
-// pause returns false if ctx has ended.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(movePoll):
-		return true
-	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/pemfile"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 const (
@@ -162,14 +163,9 @@ func (m method) queryResponders(
 		if pending, err = q.tryServers(ctx, pending); err == nil || errors.Is(err, errRevoked) {
 			return err
 		}
-		if try < s.Retries {
-			select {
-			case <-time.After(retryDelay << try):
-				continue
-			case <-ctx.Done():
-			}
+		if try >= s.Retries || !phase.Sleep(ctx, phase.Outside, retryDelay<<try) {
+			return engine.Unreachable("%s %s", name, err)
 		}
-		return engine.Unreachable("%s %s", name, err)
 	}
 }
 

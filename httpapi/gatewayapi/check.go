@@ -99,7 +99,10 @@ func (c *Check) Decide(rate request.RateCounter) error {
 	case rq.Input.Token == "":
 		return rq.Gatekeeper().RefuseWithoutToken(rate, errMissingToken)
 	}
-	a, err := rq.Gatekeeper().InTeamTurn(nil, c.admission)
+	if err := rq.Pacer().BeginCheckWork(); err != nil {
+		return err
+	}
+	a, err := c.admission()
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // patchTimeout limits the time for which a patch waits for its turn and repeats.
@@ -96,6 +97,7 @@ func (p *patchTurns) awaitTurn(ctx context.Context, rq *request.Context, turn ch
 		return limit.ErrOverloaded
 	}
 	defer p.waiting.Leave(share, 1)
+	defer phase.Begin(ctx, phase.Queue).End()
 	select {
 	case turn <- struct{}{}:
 		return nil

@@ -108,12 +108,19 @@ func (a *Concurrency) finishWait(ctx context.Context, admitted bool) error {
 	return ErrOverloaded
 }
 
+// overbook takes a slot at once, even beyond the limit. The caller must call Release.
+func (a *Concurrency) overbook() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.running++
+}
+
 // Release passes the slot to the next waiting request, or frees it.
 func (a *Concurrency) Release() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	first := a.rotation.Front()
-	if first == nil {
+	if first == nil || a.running > a.slots {
 		a.running--
 		return
 	}

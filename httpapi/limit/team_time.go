@@ -4,22 +4,25 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
-// A team writes its own policies, groups and roles, so no route can tell what a request will cost. Its requests
-// therefore run in turns, whose time is measured. A team that has had its share waits, and is not refused. So a
-// stall of the node, which lengthens only the turns under way, costs it nothing.
+// A team writes its own policies, groups and roles, so no route can tell what a request will cost. One rule
+// therefore bounds them all: the time in which a request does not wait counts for its team, and the next request
+// starts only while the team is within its share and has a free slot. A request that has started is never held up,
+// because it may hold a slot that other teams need, or be halfway through a change in another system.
 const (
 	// maxWaitingWork bounds the request slots that a team holds while it waits, for each lane's worth of its rate.
 	maxWaitingWork = namespace.DefaultRate / runningFraction
 	maxWorkWait    = 5 * time.Second
-	// maxWorkTurn ends the turn of a request that blocks without marking a phase, and is the most that one counts.
-	maxWorkTurn = 250 * time.Millisecond
-	// workWeight stands for the rest of a request: finding its token before the turn, and writing its response.
+	// workWeight stands for the work outside of the handler: the connection, the audit writer and the garbage.
 	workWeight = 2
+	// suspectedStall is the length from which an interval counts for at most the processor time of the whole
+	// process. A team would otherwise pay for the time in which its node was frozen.
+	suspectedStall = 100 * time.Millisecond
 )
 
 type workKey struct {
@@ -27,7 +30,21 @@ type workKey struct {
 	lanes int // the rate in multiples of the default
 }
 
-func (t *Teams) workLane(team NamespaceRate, traffic Traffic) *costlyLane {
+// workLane measures the time of one class of a team's requests.
+type workLane struct {
+	costlyLane
+	teams  *Teams
+	meters atomic.Int64 // that have not stopped
+
+	metering  sync.Mutex    // guards the following fields, and those of the meters
+	computing int           // the meters that are not paused
+	counted   time.Time     // the end of the last interval
+	cpu       time.Duration // the processor time of the process at cpuRead
+	cpuRead   time.Time
+}
+
+// newMeter returns a paused meter.
+func (t *Teams) newMeter(team NamespaceRate, traffic Traffic) *Meter {
 	lanes := int(min((team.Rate+namespace.DefaultRate-1)/namespace.DefaultRate, 1<<16))
 	key := workKey{bucketKey{team.ID, traffic}, lanes}
 	t.mu.Lock()
@@ -35,42 +52,113 @@ func (t *Teams) workLane(team NamespaceRate, traffic Traffic) *costlyLane {
 	lane := t.work[key]
 	if lane == nil {
 		if len(t.work) >= t.sweepWorkAt {
-			maps.DeleteFunc(t.work, func(_ workKey, l *costlyLane) bool { return l.isRested() })
+			maps.DeleteFunc(t.work, func(_ workKey, l *workLane) bool { return l.meters.Load() == 0 && l.isRested() })
 			t.sweepWorkAt = max(minSweep, 2*len(t.work))
 		}
-		lane = &costlyLane{slots: NewConcurrency(lanes*t.costlySlots, lanes*maxWaitingWork, maxWorkWait)}
+		lane = &workLane{teams: t}
+		lane.slots = NewConcurrency(lanes*t.costlySlots, lanes*maxWaitingWork, maxWorkWait)
 		t.work[key] = lane
 	}
-	return lane
+	lane.meters.Add(1)
+	return &Meter{lane: lane, pauses: 1}
 }
 
-// TakeTurn waits until a request of the team may run, and fails with ErrOverloaded. The turn lasts until the
-// first call of end, which the request must make before it waits for anything.
-func (t *Teams) TakeTurn(
-	ctx context.Context, team NamespaceRate, traffic Traffic, remote string,
-) (end func(), waited bool, err error) {
-	lane := t.workLane(team, traffic)
-	identify := func() queueID {
-		waited = true
-		return parseClientNetwork(remote).As16()
+// endInterval pays for the work since its last call, and changes the number of computing requests. Those beyond the
+// number of processors only wait for one, and do not count. It returns the result of pay. l.metering is held.
+func (l *workLane) endInterval(change int) time.Duration {
+	now := time.Now()
+	interval := now.Sub(l.counted)
+	work := interval * time.Duration(min(l.computing, l.teams.processors))
+	if now.Sub(l.cpuRead) >= suspectedStall {
+		cpu := l.teams.processTime()
+		if interval >= suspectedStall {
+			work = min(work, cpu-l.cpu)
+		}
+		l.cpu, l.cpuRead = cpu, now
 	}
-	if err := lane.slots.acquire(ctx, identify); err != nil {
-		return nil, true, err
-	}
-	began := time.Now()
-	rest := sync.OnceFunc(func() { lane.rest(workWeight * min(time.Since(began), maxWorkTurn)) })
-	timer := time.AfterFunc(maxWorkTurn, rest)
-	return func() {
-		timer.Stop()
-		rest()
-	}, waited, nil
+	l.counted, l.computing = now, l.computing+change
+	return l.pay(now.Add(-min(interval, work)), workWeight*work)
 }
 
-// BeginUnqueued is TakeTurn for a request that must not wait. ok is false if the team has had its share.
-func (t *Teams) BeginUnqueued(team NamespaceRate, traffic Traffic) (end func(), ok bool) {
-	lane, began := t.workLane(team, traffic), time.Now()
-	if lane.pay(0) > 0 {
-		return nil, false
+// Meter counts the time of one request for its team, and holds one of the team's slots unless it is paused. It is
+// safe for concurrent use. The methods of a nil Meter do nothing.
+type Meter struct {
+	lane    *workLane
+	pauses  int
+	stopped bool
+}
+
+// TakeTurn waits until a request of the team may start, and fails with ErrOverloaded. Otherwise the caller must stop
+// the meter.
+func (t *Teams) TakeTurn(ctx context.Context, team NamespaceRate, traffic Traffic, remote string) (*Meter, error) {
+	m := t.newMeter(team, traffic)
+	if err := m.lane.slots.Acquire(ctx, remote); err != nil {
+		m.Stop()
+		return nil, err
 	}
-	return sync.OnceFunc(func() { lane.pay(workWeight * min(time.Since(began), maxWorkTurn)) }), true
+	m.lane.metering.Lock()
+	defer m.lane.metering.Unlock()
+	m.pauses = 0
+	m.lane.endInterval(1)
+	return m, nil
+}
+
+// BeginUnqueued is TakeTurn for a request that must not wait. It returns nil if the team has had its share.
+func (t *Teams) BeginUnqueued(team NamespaceRate, traffic Traffic) *Meter {
+	m := t.newMeter(team, traffic)
+	if m.IsOverShare() {
+		m.Stop()
+		return nil
+	}
+	m.Resume()
+	return m
+}
+
+// IsOverShare reports whether the team has had its share.
+func (m *Meter) IsOverShare() bool { return m != nil && m.lane.pay(time.Time{}, 0) > 0 }
+
+// Pause precedes a wait. Pauses nest.
+func (m *Meter) Pause() {
+	if m == nil {
+		return
+	}
+	m.lane.metering.Lock()
+	defer m.lane.metering.Unlock()
+	m.pause()
+}
+
+func (m *Meter) pause() {
+	if m.pauses++; m.pauses == 1 {
+		m.lane.rest(m.lane.endInterval(-1))
+	}
+}
+
+// Resume ends one pause. It does not wait.
+func (m *Meter) Resume() {
+	if m == nil {
+		return
+	}
+	m.lane.metering.Lock()
+	defer m.lane.metering.Unlock()
+	if m.stopped {
+		return
+	}
+	if m.pauses--; m.pauses == 0 {
+		m.lane.slots.overbook()
+		m.lane.endInterval(1)
+	}
+}
+
+// Stop pauses the meter for ever. Further calls do nothing.
+func (m *Meter) Stop() {
+	if m == nil {
+		return
+	}
+	m.lane.metering.Lock()
+	defer m.lane.metering.Unlock()
+	if !m.stopped {
+		m.stopped = true
+		m.pause()
+		m.lane.meters.Add(-1)
+	}
 }

@@ -36,6 +36,10 @@ const (
 	minSweep = 1024
 )
 
+// RefusalPause delays a refusal by the limits of a team. Clients that retry at once would otherwise keep the
+// processors busy with refusals.
+const RefusalPause = 250 * time.Millisecond
+
 // NamespaceRate is the rate of one namespace, in requests per second.
 type NamespaceRate struct {
 	ID   namespace.ID
@@ -45,6 +49,8 @@ type NamespaceRate struct {
 // Teams bounds what the namespaces take of one node: their rates, and for each team the running requests and the
 // processors. It is safe for concurrent use.
 type Teams struct {
+	processors  int
+	processTime func() time.Duration
 	costlySlots int
 	wait        time.Duration
 
@@ -52,7 +58,7 @@ type Teams struct {
 	buckets map[bucketKey]*teamBucket
 	sweepAt int // the number of buckets at which the idle ones are dropped
 
-	work        map[workKey]*costlyLane // see TakeTurn
+	work        map[workKey]*workLane // see TakeTurn
 	sweepWorkAt int
 }
 
@@ -77,7 +83,7 @@ func (b *teamBucket) drain(now time.Time) {
 func NewTeams(processors int, wait time.Duration) *Teams {
 	return &Teams{
 		costlySlots: max(1, processors/2), wait: wait, buckets: map[bucketKey]*teamBucket{}, sweepAt: minSweep,
-		work: map[workKey]*costlyLane{},
+		work: map[workKey]*workLane{}, processors: processors, processTime: processTime,
 	}
 }
 
@@ -151,6 +157,9 @@ func (t *Teams) sweep(now time.Time) {
 // Admitted reports whether p is a result of Admit.
 func (p *Pass) Admitted() bool { return p.teams != nil }
 
+// IsWorking reports whether the request has a slot of AwaitCostly.
+func (p *Pass) IsWorking() bool { return p.working }
+
 // Leave ends the running of the request. Further calls do nothing.
 func (p *Pass) Leave() {
 	if p.running {
@@ -193,7 +202,8 @@ func (p *Pass) AwaitCostly(ctx context.Context, remote string) (release func(), 
 	p.working = true
 	return func() {
 		p.working = false
-		lane.rest(min(time.Since(began), maxCountedJob))
+		job := min(time.Since(began), maxCountedJob)
+		lane.rest(lane.pay(time.Now().Add(-job), job))
 	}, nil
 }
 
@@ -208,9 +218,9 @@ type costlyLane struct {
 	paid time.Time // when the past work is within the share
 }
 
-// rest frees a slot after a job of the given length, at once or later.
-func (l *costlyLane) rest(job time.Duration) {
-	if pause := l.pay(job); pause > 0 {
+// rest frees a slot after the pause that pay has returned.
+func (l *costlyLane) rest(pause time.Duration) {
+	if pause > 0 {
 		time.AfterFunc(pause, l.slots.Release)
 	} else {
 		l.slots.Release()
@@ -218,10 +228,10 @@ func (l *costlyLane) rest(job time.Duration) {
 }
 
 // pay counts a job that has just ended, and returns how far the team is beyond its share.
-func (l *costlyLane) pay(job time.Duration) time.Duration {
+func (l *costlyLane) pay(began time.Time, job time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if began := time.Now().Add(-job); l.paid.Before(began) {
+	if l.paid.Before(began) {
 		l.paid = began
 	}
 	l.paid = l.paid.Add(costlyFraction * job / time.Duration(l.slots.slots))

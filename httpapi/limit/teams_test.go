@@ -50,37 +50,6 @@ func TestRunningRequestsOfATeam(t *testing.T) {
 	}
 }
 
-func TestMeasuredTimeOfATeamGetsItsShare(t *testing.T) {
-	for name, c := range map[string]struct {
-		rate        int64
-		jobs        int
-		job         time.Duration
-		least, most time.Duration
-	}{
-		"slow requests are spaced":         {1000, 100, 100 * time.Millisecond, 57 * time.Second, 60 * time.Second},
-		"a higher rate has a larger share": {6000, 100, 100 * time.Millisecond, 10 * time.Second, 10 * time.Second},
-		"a stall delays nothing":           {1000, 2, time.Minute, 2 * time.Minute, 2 * time.Minute},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			teams, start := NewTeams(2, time.Minute), time.Now()
-			for range c.jobs {
-				end, _, err := teams.TakeTurn(t.Context(), NamespaceRate{"team", c.rate}, TokenTraffic, "")
-				if err != nil {
-					t.Fatal(err)
-				}
-				time.Sleep(c.job)
-				end()
-			}
-			if got := time.Since(start); got < c.least || got > c.most {
-				t.Errorf("%s: got %v, want %v to %v", name, got, c.least, c.most)
-			}
-			if _, waited, _ := teams.TakeTurn(t.Context(), NamespaceRate{"other", 1000}, TokenTraffic, ""); waited {
-				t.Errorf("%s: another team has waited", name)
-			}
-		})
-	}
-}
-
 func TestCostlyWorkOfATeamGetsItsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		teams := NewTeams(2, time.Minute)

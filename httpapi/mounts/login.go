@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // maxLoginAttempts allows about ten seconds of retries with backoff. Logins need more attempts than
@@ -55,12 +56,7 @@ func Login(rq *request.Context, attempt func() (*wire.Response, error)) (*wire.R
 
 // waitBackoff waits with exponential backoff and jitter, which spreads out conflicting logins.
 func waitBackoff(ctx context.Context, attempts int) {
-	t := time.NewTimer(rand.N(time.Millisecond << min(attempts, 8)))
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
+	phase.Sleep(ctx, phase.Queue, rand.N(time.Millisecond<<min(attempts, 8)))
 }
 
 // countFailure records a failed login before the client learns of it, so that every guess is

@@ -113,7 +113,7 @@ func (g Gatekeeper) RefuseWithoutToken(rate RateCounter, reason error) error {
 // AdmitCaller looks up the caller on the local replica and passes all gates. It leaves rq.Caller
 // zero if the token is unknown.
 func (g Gatekeeper) AdmitCaller(rt *Route, rate RateCounter) error {
-	a, err := g.identifyInTurn(rt)
+	a, err := g.identifyCaller(rt)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admissi
 	}
 	defer rq.Pacer().EndTeamWork()
 	for {
-		a, err := g.identifyInTurn(rt)
+		a, err := g.identifyCaller(rt)
 		if err != nil {
 			return err
 		}

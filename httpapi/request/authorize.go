@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
 // identifyCaller looks up the caller on the local replica, and returns its admission. It leaves
-// rq.Caller zero if the token is unknown.
+// rq.Caller zero if the token is unknown. The token of a team first waits for its turn.
 func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	rq := g.rq
 	rq.Auth.RefusedBy, rq.Auth.route, rq.Auth.DecidedBy = NoGate, rt, nil
@@ -20,12 +21,15 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	}
 	g.openNamed(rt)
 	var caller struct { // one allocation
-		known bool
-		large largeCaller
+		known     bool
+		unmetered namespace.ID
+		large     largeCaller
 	}
 	lookUp := func(v fsm.ScopeView) {
 		rq.ReadClock(v)
-		if caller.large.postpones(rq, v, rq.CallerHash()) {
+		hash := rq.CallerHash()
+		caller.unmetered = rq.Pacer().unmeteredHome(v, hash, rq.Auth.batch)
+		if caller.unmetered != "" || caller.large.postpones(rq, v, hash) {
 			return
 		}
 		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = v.Index(), v.Epoch(),
@@ -43,6 +47,12 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	}
 	if err := caller.large.view(rq, lookUp); err != nil {
 		return Admission{}, err
+	}
+	if caller.unmetered != "" {
+		if err := rq.Pacer().beginCallerWork(caller.unmetered, rt); err != nil {
+			return Admission{}, err
+		}
+		return g.identifyCaller(rt)
 	}
 	if caller.known {
 		a := g.CallerAdmission(rt)

@@ -25,7 +25,7 @@ type paceState struct {
 
 	team         limit.Pass // see AdmitToTeam
 	overTeamRate bool
-	endTeamWork  func() // see BeginTeamWork
+	meter        *limit.Meter // see BeginTeamWork
 }
 
 // Work of a size that the caller chooses runs in turns, which share half of the processors. So such
@@ -104,6 +104,9 @@ func (p Pacer) Pace() error {
 	if p.rq.Input.HTTP.Context().Err() != nil {
 		return errClientGone
 	}
+	if err := p.yieldToTeam(); err != nil {
+		return err
+	}
 	if err := p.takeTurn(true); err != nil {
 		return err
 	}
@@ -143,7 +146,6 @@ func (p Pacer) takeTurn(rests bool) error {
 	if part := p.rq.Input.Part; part != nil {
 		return part.RefuseToWait()
 	}
-	p.EndTeamWork()
 	if p.work == nil {
 		p.work = &costlyWork{share: p.Share(), endTurn: func() {}, deadline: time.Now().Add(maxPacedWork)}
 	}
@@ -155,9 +157,15 @@ func (p Pacer) takeTurn(rests bool) error {
 	return err
 }
 
-// EndTurn ends the turn of the request, if it has one. The pipeline calls it after the response.
+// EndTurn ends the turn of the request, if it has one.
 func (p Pacer) EndTurn() {
 	if w := p.work; w != nil {
 		w.endTurn()
 	}
+}
+
+// Finish ends the turn and the meter of the request. Each pipeline defers it.
+func (p Pacer) Finish() {
+	p.EndTurn()
+	p.EndTeamWork()
 }

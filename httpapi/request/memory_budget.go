@@ -29,6 +29,16 @@ func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
+	if rq.Pacer().TeamPass().Admitted() && fsm.PreselectionOf(c) != "" { // every node scans the tokens
+		endTurn, err := rq.Pacer().AwaitTeamTurn(rq.ClientCtx())
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		defer endTurn()
+	}
+	meter := rq.Pacer().TeamMeter()
+	meter.Pause() // a Store need not mark its waits
+	defer meter.Resume()
 	r, err := rq.proposer().Propose(rq.Ctx, c)
 	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r) ||
 		rq.namespaceGainsRoom(&r)) {

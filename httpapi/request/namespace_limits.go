@@ -133,7 +133,6 @@ func (p Pacer) refuseForTeam(retryAfter time.Duration, id namespace.ID, reached 
 const writeWeight = 2
 
 func (p Pacer) chargeWrite() {
-	p.EndTeamWork()
 	if p.team.Admitted() {
 		p.team.Charge(writeWeight, p.rq.Node.Now())
 	}
@@ -142,15 +141,20 @@ func (p Pacer) chargeWrite() {
 // TeamPass returns the result of AdmitToTeam, which is zero for a request that counts for no team.
 func (p Pacer) TeamPass() *limit.Pass { return &p.team }
 
-// IsOverTeamRate reports whether AdmitToTeam has refused the request.
+// IsOverTeamRate reports whether AdmitToTeam or BeginTeamWork has refused the request.
 func (p Pacer) IsOverTeamRate() bool { return p.overTeamRate }
 
 // AwaitTeamTurn waits until the team of the request may do a piece of costly work.
 func (p Pacer) AwaitTeamTurn(ctx context.Context) (release func(), err error) {
-	p.EndTeamWork() // the costly work counts instead
-	if release, err = p.team.AwaitCostly(ctx, p.rq.Input.HTTP.RemoteAddr); err != nil {
+	if !p.team.Admitted() {
+		return func() {}, nil
+	}
+	end, err := p.team.AwaitCostly(ctx, p.rq.Input.HTTP.RemoteAddr)
+	if err != nil {
 		return nil, p.rq.Node.overLimit(RateLimit, 0, "the namespace has reached its limit of costly requests at this "+
 			"node, such as logins with passwords, new keys, policies and long lists, and nothing was done: send fewer at once")
 	}
-	return release, nil
+	meter := p.meter
+	meter.Pause() // the costly work counts instead
+	return func() { end(); meter.Resume() }, nil
 }

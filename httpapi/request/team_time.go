@@ -1,64 +1,93 @@
 package request
 
 import (
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// InTeamTurn returns the result of identify, after which the request of a team's token has a turn; see
-// limit.Teams.TakeTurn. The turn precedes the gates, because the policies may be what is costly.
-// Revocations have turns of their own. rt may be nil.
-func (g Gatekeeper) InTeamTurn(rt *Route, identify func() (Admission, error)) (Admission, error) {
-	rq := g.rq
-	a, err := identify()
-	if err != nil || a.Token == nil || rq.State.Namespaces.Len() == 0 {
-		return a, err
+// unmeteredHome returns the namespace of a team's live token if the request has no meter yet, and otherwise "". The
+// token is batch, or else the service token h. It is not decoded, because all that a team can make costly must follow
+// the turn.
+func (p Pacer) unmeteredHome(v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken) namespace.ID {
+	rq, table := p.rq, p.rq.State.Namespaces
+	switch {
+	case p.meter != nil || table.Len() == 0:
+	case batch != nil:
+		if home := v.HomeOfBatch(batch); table.TeamOf(home.Namespace()) != "" && rq.batchAlive(home, batch) {
+			return home.Namespace()
+		}
+	default:
+		if home := v.NamespaceOfToken(fsm.Target{Token: h}); table.TeamOf(home) != "" && v.Tokens().IsAlive(h, rq.State.Now) {
+			return home
+		}
 	}
-	traffic := limit.TokenTraffic
-	if rq.EndsCredentials(rt) {
-		traffic = limit.RevocationTraffic
-	}
-	if waited, err := rq.Pacer().BeginTeamWork(a.Token.Namespace(), traffic); err != nil {
-		return Admission{}, err
-	} else if waited {
-		return identify() // the token may have lost its rights meanwhile
-	}
-	return a, nil
+	return ""
 }
 
-// identifyInTurn is identifyCaller in a turn of the caller's team.
-func (g Gatekeeper) identifyInTurn(rt *Route) (Admission, error) {
-	return g.InTeamTurn(rt, func() (Admission, error) { return g.identifyCaller(rt) })
+// beginCallerWork is BeginTeamWork for a token of home. Revocations have a share of their own. rt may be nil.
+func (p Pacer) beginCallerWork(home namespace.ID, rt *Route) error {
+	if p.rq.EndsCredentials(rt) {
+		return p.BeginTeamWork(home, limit.RevocationTraffic)
+	}
+	return p.BeginTeamWork(home, limit.TokenTraffic)
 }
 
-// BeginTeamWork waits for a turn of the team that has the namespace. The turn ends with the next wait of the
-// request, or with EndTeamWork. It must not be called inside a view.
-func (p Pacer) BeginTeamWork(id namespace.ID, traffic limit.Traffic) (waited bool, err error) {
+// BeginCheckWork is BeginTeamWork for an authorization check, if its token belongs to the namespace of the request.
+func (p Pacer) BeginCheckWork() error {
+	rq := p.rq
+	if rq.InRoot() {
+		return nil
+	}
+	batch, err := rq.Node.openBatch(rq.Input.Token)
+	if err != nil {
+		return err
+	}
+	h, home := rq.KeyResolver().TokenHash(rq.Input.Token), namespace.ID("")
+	if rq.Scope().View(func(v fsm.ScopeView) { home = p.unmeteredHome(v, h, batch) }); home != rq.Namespace.ID {
+		return nil
+	}
+	defer rq.Scope().View(rq.ReadClock) // the token may expire during the wait
+	return p.BeginTeamWork(home, limit.TokenTraffic)
+}
+
+// BeginTeamWork waits for a turn of the team that has the namespace, unless the request has had one. From then until
+// EndTeamWork, all time outside of the request's waits counts for the team. It must not be called inside a view.
+func (p Pacer) BeginTeamWork(id namespace.ID, traffic limit.Traffic) (err error) {
 	rq, table := p.rq, p.rq.State.Namespaces
 	teamID := table.TeamOf(id)
-	if teamID == "" {
-		return false, nil
+	if teamID == "" || p.meter != nil {
+		return nil
 	}
-	p.EndTeamWork() // of an earlier attempt
 	team := limit.NamespaceRate{ID: teamID, Rate: table.Get(teamID).OwnLimits(0).Rate}
 	if part := rq.Input.Part; part != nil {
-		var ok bool
-		if p.endTeamWork, ok = rq.Node.Teams.BeginUnqueued(team, traffic); !ok {
-			return false, part.RefuseToWait()
+		if p.meter = rq.Node.Teams.BeginUnqueued(team, traffic); p.meter == nil {
+			p.overTeamRate = true
+			return part.RefuseToWait()
 		}
-	} else if p.endTeamWork, waited, err = rq.Node.Teams.TakeTurn(
-		rq.ClientCtx(), team, traffic, rq.Input.HTTP.RemoteAddr); err != nil {
-		return true, p.refuseForTeam(0, teamID, "processor time")
+	} else if p.meter, err = rq.Node.Teams.TakeTurn(rq.ClientCtx(), team, traffic, rq.Input.HTTP.RemoteAddr); err != nil {
+		return p.refuseForTeam(0, teamID, "processor time")
 	}
-	phase.Of(rq.Ctx).BeforeNextWait(p.endTeamWork)
-	return waited, nil
+	phase.Of(rq.Ctx).SetMeter(p.meter)
+	return nil
 }
 
-// EndTeamWork ends the turn of BeginTeamWork, if the request has one.
-func (p Pacer) EndTeamWork() {
-	if p.endTeamWork != nil {
-		p.endTeamWork()
-		p.endTeamWork = nil
+// yieldToTeam lets a long loop queue behind the other requests of its team, so that it runs up no debt.
+func (p Pacer) yieldToTeam() error {
+	if p.meter == nil || p.team.IsWorking() {
+		return nil
 	}
+	p.EndTeamWork()
+	return p.beginCallerWork(p.rq.Caller.Namespace(), p.rq.Auth.route)
+}
+
+// TeamMeter returns the meter of BeginTeamWork, or nil. A wait that is no phase must pause it.
+func (p Pacer) TeamMeter() *limit.Meter { return p.meter }
+
+// EndTeamWork stops the meter of BeginTeamWork, if the request has one.
+func (p Pacer) EndTeamWork() {
+	p.meter.Stop()
+	p.meter = nil
 }

@@ -27,7 +27,7 @@ type Timeline struct {
 	subjects *[Count]subject
 	mount    string
 	spans    int
-	onWait   func() // see BeforeNextWait
+	meter    Meter // may be nil
 }
 
 // subject is the party of the longest wait in a phase.

@@ -17,17 +17,35 @@ type Wait struct {
 	start    time.Duration // since origin
 	before   time.Duration // Timeline.total at the start
 	span     Span          // nil unless it is traced
+	paused   Meter         // may be nil
 }
 
 // Begin starts a wait of the request that ctx belongs to.
 func Begin(ctx context.Context, kind Kind) Wait { return Of(ctx).Begin(kind) }
 
-// BeforeNextWait makes the next Begin call f, which must not use t. t may be nil.
-func (t *Timeline) BeforeNextWait(f func()) {
+// Meter measures the time of a request outside of its waits. Its methods neither wait nor use the Timeline.
+type Meter interface {
+	Pause()
+	Resume()
+}
+
+// SetMeter makes each later wait pause m. t may be nil.
+func (t *Timeline) SetMeter(m Meter) {
 	if t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.onWait = f
+		t.meter = m
+	}
+}
+
+// Sleep waits for d, and returns false if ctx has ended first.
+func Sleep(ctx context.Context, kind Kind, d time.Duration) bool {
+	defer Begin(ctx, kind).End()
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -38,11 +56,10 @@ func (t *Timeline) Begin(kind Kind) Wait {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.onWait != nil {
-		t.onWait()
-		t.onWait = nil
+	if t.meter != nil {
+		t.meter.Pause()
 	}
-	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total}
+	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total, paused: t.meter}
 	t.open[kind] = w.start
 	if kind == Outside {
 		w.subject = t.mount
@@ -76,11 +93,14 @@ func (w Wait) TraceParent() string {
 	return w.span.TraceParent()
 }
 
-// End ends the wait.
+// End ends the wait. It must be called exactly once.
 func (w Wait) End() {
 	t := w.timeline
 	if t == nil {
 		return
+	}
+	if w.paused != nil {
+		w.paused.Resume()
 	}
 	if w.span != nil {
 		w.span.End(time.Now(), w.subject)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 const (
@@ -92,10 +93,8 @@ func (e *endpoint) postWithRetries(ctx context.Context, r *signedRequest, retrie
 		if !transient || retries == 0 {
 			return body, err
 		}
-		select {
-		case <-ctx.Done():
+		if !phase.Sleep(ctx, phase.Outside, backoff+rand.N(backoff)) {
 			return nil, err
-		case <-time.After(backoff + rand.N(backoff)):
 		}
 	}
 }

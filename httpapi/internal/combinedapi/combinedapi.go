@@ -19,6 +19,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Path is the path of the route.
@@ -52,6 +53,9 @@ func Serve(cluster request.Cluster, router http.Handler, pool *WorkerPool, w htt
 	}
 	ex.runParts()
 	ex.workers.Wait()
+	if 2*int(ex.teamRefusals.Load()) > len(specs) { // a few refusals must not delay the parts of other teams
+		phase.Sleep(r.Context(), phase.Queue, limit.RefusalPause)
+	}
 	body := joinResponses(ex.responses)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	if _, err := w.Write(body); err != nil {
@@ -74,6 +78,8 @@ type exchange struct {
 	started   atomic.Int64 // counts the specs that workers have taken
 	workers   sync.WaitGroup
 	commands  *commandBatch
+	// teamRefusals counts the parts whose team has had its share.
+	teamRefusals atomic.Int64
 
 	barrierMu   sync.Mutex // held during the barrier
 	barrierDone bool

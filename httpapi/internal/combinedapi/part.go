@@ -109,6 +109,8 @@ func (p *part) RefuseToWait() error {
 	return errCostlyPart
 }
 
+func (p *part) NoteTeamRefusal() { p.exchange.teamRefusals.Add(1) }
+
 func (p *part) Reserve(n int64) error {
 	ex := p.exchange
 	ex.mu.Lock()

@@ -1,0 +1,99 @@
+package limit
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// In these tests, time.Sleep advances the clock of the bubble, and stands for computing.
+
+// newBusyTeams returns the limiter of a node whose two processors never rest.
+func newBusyTeams() *Teams {
+	teams, start := NewTeams(2, time.Minute), time.Now()
+	teams.processTime = func() time.Duration { return 2 * time.Since(start) }
+	return teams
+}
+
+// takeTurn retries like a client, and returns the time until the team has got a turn.
+func takeTurn(t *testing.T, teams *Teams, team NamespaceRate) (*Meter, time.Duration) {
+	for start := time.Now(); ; {
+		if m, err := teams.TakeTurn(t.Context(), team, TokenTraffic, ""); err == nil {
+			return m, time.Since(start)
+		}
+	}
+}
+
+func TestNextRequestOfATeamWaitsForItsShare(t *testing.T) {
+	compute := func(*Meter) { time.Sleep(time.Second) }
+	for name, c := range map[string]struct {
+		rate    int64
+		frozen  bool
+		request func(*Meter)
+		want    time.Duration // a second of work takes six, of which one has passed and two are the burst
+	}{
+		"work counts":                      {rate: 1000, request: compute, want: 3 * time.Second},
+		"long work counts in full":         {rate: 1000, request: func(*Meter) { time.Sleep(time.Minute) }, want: 298 * time.Second},
+		"a higher rate has a larger share": {rate: 6000, request: compute},
+		"a frozen node costs nothing":      {rate: 1000, frozen: true, request: compute},
+		"work after a wait counts": {rate: 1000, want: 3 * time.Second, request: func(m *Meter) {
+			m.Pause()
+			m.Resume()
+			time.Sleep(time.Second)
+		}},
+		"nested waits cost nothing": {rate: 1000, request: func(m *Meter) {
+			m.Pause()
+			m.Pause()
+			m.Resume()
+			time.Sleep(time.Minute)
+			m.Resume()
+		}},
+		"a wait may outlast its request": {rate: 1000, request: func(m *Meter) {
+			m.Pause()
+			m.Stop()
+			m.Resume()
+			time.Sleep(time.Minute)
+		}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			teams, team := newBusyTeams(), NamespaceRate{"team", c.rate}
+			if c.frozen {
+				teams.processTime = func() time.Duration { return 0 }
+			}
+			m, _ := takeTurn(t, teams, team)
+			c.request(m)
+			m.Stop()
+			if _, got := takeTurn(t, teams, NamespaceRate{"other", 1000}); got != 0 {
+				t.Errorf("%s: another team has waited for %v", name, got)
+			}
+			part := teams.BeginUnqueued(team, TokenTraffic)
+			if part.Stop(); (part == nil) != (c.want > 0) {
+				t.Errorf("%s: got the meter %v for a request that must not wait", name, part)
+			}
+			if _, got := takeTurn(t, teams, team); got != c.want {
+				t.Errorf("%s: the next request has waited for %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestRequestsThatResumeTogetherCountForTheProcessors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		teams, team := newBusyTeams(), NamespaceRate{"team", 1000}
+		meters := make([]*Meter, 100)
+		for i := range meters {
+			meters[i], _ = takeTurn(t, teams, team)
+			meters[i].Pause()
+		}
+		for _, m := range meters {
+			m.Resume()
+		}
+		time.Sleep(time.Second)
+		for _, m := range meters {
+			m.Stop()
+		}
+		if _, got := takeTurn(t, teams, team); got != 9*time.Second {
+			t.Errorf("the next request has waited for %v, want 9s after a second on two processors", got)
+		}
+	})
+}
