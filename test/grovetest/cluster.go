@@ -44,6 +44,8 @@ type Options struct {
 	Listener string // lines of the listener without TLS
 	// CertificateFile and KeyFile add a listener with TLS; see Node.TLSURL.
 	CertificateFile, KeyFile string
+	// Env is the first Node.Env of each node.
+	Env []string
 	// Hosts places the first nodes. All others run on loopback.
 	Hosts Hosts
 	// Link, if set, carries all traffic between the nodes, which must run on loopback.
@@ -89,7 +91,7 @@ func New(bin, dir string, size int, o Options) (*Cluster, error) {
 
 func (c *Cluster) newNode() (*Node, error) {
 	c.made++
-	n := &Node{Name: fmt.Sprintf("n%d", c.made), Binary: c.bin, host: c.options.Hosts.At(c.made - 1)}
+	n := &Node{Name: fmt.Sprintf("n%d", c.made), Binary: c.bin, Env: c.options.Env, host: c.options.Hosts.At(c.made - 1)}
 	n.dir = filepath.Join(c.dir, n.Name)
 	return n, errors.Join(n.takePorts(), os.MkdirAll(n.Data(), 0o700))
 }

@@ -72,7 +72,8 @@ func comparisonTable(page string) (*table, error) {
 	t := &table{
 		header: []string{"", "Grove", "OpenBao", "etcd", "Redis, pipelined"},
 		caption: "Redis evaluates no policy, audits nothing and waits for no replica. " +
-			"OpenBao's standbys read their own copy, without a round trip.",
+			"OpenBao's standbys read their own copy, without a round trip. " +
+			`"Never" means not within the minute of the fault.`,
 	}
 	for _, f := range comparedFigures {
 		row := make([]string, len(t.header))

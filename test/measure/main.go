@@ -59,6 +59,7 @@ var experiments = []experiment{
 	{"interference", performancePage, measureInterference},
 	{"namespaces", performancePage, measureNamespaces},
 	{"namespace-interference", performancePage, measureNamespaceInterference},
+	{"tracing", performancePage, measureTracing},
 	{"quotas", performancePage, measureQuotas},
 	{"locks", performancePage, measureLocks},
 	{"incident", performancePage, measureIncident},

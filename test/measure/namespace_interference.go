@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -127,6 +128,7 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 	for i := range 1000 {
 		fmt.Fprintf(&policy, "path \"+/a%d/+/*\" { capabilities = [\"read\"] }\n", i)
 	}
+	combined := fields{"requests": slices.Repeat([]fields{{"path": "auth/token/lookup-self", "token": member}}, 200)}
 	var loads []holderLoad
 	for _, ld := range []struct {
 		name    string
@@ -136,6 +138,7 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 		{"lookups", 32, call{"GET", "red/auth/token/lookup-self", red, nil}},
 		{"lookups by a member of the most groups", 32, call{"GET", "red/auth/token/lookup-self", member, nil}},
 		{"reads by that member, with 1,500 templates", 32, call{"GET", "red/cubbyhole/a", member, nil}},
+		{"combined requests of 200 lookups by that member", 8, call{"POST", "sys/grove/requests", "", combined}},
 		{"renewals", 32, call{"POST", "red/auth/token/renew-self", red, fields{}}},
 		{"creates beyond the limit", 32, call{"POST", "red/auth/token/create", red, fields{}}},
 		{"reads of 60 kB", 32, call{"GET", "red/kv-v2/data/large", red, nil}},

@@ -103,9 +103,12 @@ func measurePrevious(ctx context.Context, l *lab) (*table, error) {
 		}
 		targets = append(targets, targetOf(c))
 	}
-	t := &table{
-		header: []string{"3 nodes, 32 clients", "previous build", "this build", "ratio"}, caption: l.roundsCaption(),
-	}
+	return l.compareRates(ctx, targets, "previous build", "this build")
+}
+
+// compareRates returns the rates of two named targets, and their ratio.
+func (l *lab) compareRates(ctx context.Context, targets []target, first, second string) (*table, error) {
+	t := &table{header: []string{"3 nodes, 32 clients", first, second, "ratio"}, caption: l.roundsCaption()}
 	for _, workload := range []string{"lookup", "create", "use"} {
 		r, err := l.alternate(ctx, load{workload, 32}, targets)
 		if err != nil {
