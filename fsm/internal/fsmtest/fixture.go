@@ -192,7 +192,7 @@ func LargeTest(t *testing.T) {
 }
 
 // Bounds of the work of one command, for any size of the state. Allocations and the number of
-// revoked tokens measure the work without a clock. Most allocations come from the leaseStep leases
+// revoked tokens measure the work without a clock. Most allocations come from the LeaseStep leases
 // that become revocations in the same entry.
 const (
 	MaxWorkAllocations = 200_000

@@ -84,7 +84,7 @@ const (
 
 // Bounds of LaterChanges, which has to fit into one message between nodes.
 const (
-	maxLaterChanges = 1000 // of each laterList
+	MaxLaterChanges = 1000 // of each laterList
 	maxLaterTarget  = 256
 )
 
@@ -181,12 +181,12 @@ func (rw *Rewind) finishStep() {
 	if !s.Undone && s.Kind != LaterRevocation {
 		rw.held = append(rw.held, heldChange{name.String(), s.Request, s.Caller, s.At})
 	}
-	if s.Tokens > 1 && rw.listed[list] == maxLaterChanges {
+	if s.Tokens > 1 && rw.listed[list] == MaxLaterChanges {
 		list.further = true
 	}
 	switch {
 	case slices.Compare(name[:], rw.Config.ListFrom[:]) < 0:
-	case rw.listed[list] < maxLaterChanges:
+	case rw.listed[list] < MaxLaterChanges:
 		s.Name = name.String()
 		rw.listed[list]++
 		l.Listed = append(l.Listed, s.LaterChange)

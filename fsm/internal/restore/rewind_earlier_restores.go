@@ -47,7 +47,7 @@ func (rw *Rewind) noteEarlierRestore(r core.LastRestore) {
 		if c.at < r.Snapshot || !named[c.name] && !named[c.request] && !named[string(c.caller)] {
 			return false
 		}
-		if l.HeldAgainCount++; len(l.HeldAgain) < maxLaterChanges {
+		if l.HeldAgainCount++; len(l.HeldAgain) < MaxLaterChanges {
 			l.HeldAgain = append(l.HeldAgain, c.name)
 		}
 		return true

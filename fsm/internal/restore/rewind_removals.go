@@ -57,7 +57,7 @@ func (rw *Rewind) TakeElement(
 		return
 	}
 	holds := rw.TakeAway(kind, target, exists, remove)
-	if holds && (!s.Repeats || s.isLogin || rw.listed[laterList{kind: s.Kind}] == maxLaterChanges) {
+	if holds && (!s.Repeats || s.isLogin || rw.listed[laterList{kind: s.Kind}] == MaxLaterChanges) {
 		rw.taken[e] = true
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // Bounds of the tree that one JoinCustomer moves.
 const (
-	maxJoiningTokens = 256
+	MaxJoiningTokens = 256
 	maxJoiningBytes  = 1 << 20
 )
 
@@ -95,13 +95,13 @@ func (c *JoinCustomer) GoingBack(*core.Machine) core.Outcome {
 func (c *JoinCustomer) collect(
 	ts *core.Tokens, id token.BudgetID, key, caller forest.Ref,
 ) (tree joiningTree, r core.Result) {
-	refs, ok := ts.Forest.SubtreesWithin([]forest.Ref{key}, maxJoiningTokens)
+	refs, ok := ts.Forest.SubtreesWithin([]forest.Ref{key}, MaxJoiningTokens)
 	size, members := 0, map[token.BudgetID]uint64{}
 	for _, ref := range refs {
 		size += new(ts.Forest.Token(ref).Copy()).Size()
 	}
 	if !ok || size > maxJoiningBytes {
-		return tree, core.Refuse(core.Invalid, refusal.JoiningTreeTooLarge, maxJoiningTokens, maxJoiningBytes)
+		return tree, core.Refuse(core.Invalid, refusal.JoiningTreeTooLarge, MaxJoiningTokens, maxJoiningBytes)
 	}
 	for _, ref := range refs {
 		rec := ts.Forest.Record(ref)

@@ -141,23 +141,23 @@ func (s *Secrets) Link(*core.Restorer) error {
 	return nil
 }
 
-// frozenSecrets is an immutable copy of Secrets.
-type frozenSecrets struct{ tables ordered.Tree[kv.Table] }
+// FrozenSecrets is an immutable copy of Secrets.
+type FrozenSecrets struct{ tables ordered.Tree[kv.Table] }
 
-func (s *Secrets) Freeze(*core.Machine) core.FrozenArea { return frozenSecrets{s.tables} }
-func (f frozenSecrets) Portable() core.FrozenArea       { return f }
+func (s *Secrets) Freeze(*core.Machine) core.FrozenArea { return FrozenSecrets{s.tables} }
+func (f FrozenSecrets) Portable() core.FrozenArea       { return f }
 
-func (f frozenSecrets) Rows() []core.RowSet {
+func (f FrozenSecrets) Rows() []core.RowSet {
 	return []core.RowSet{core.RowsFrom(RowSecretsConfig, f.configs), core.RowsFrom(RowSecret, f.secretRows)}
 }
 
-func (f frozenSecrets) configs(yield func(SecretsConfigRow) bool) {
+func (f FrozenSecrets) configs(yield func(SecretsConfigRow) bool) {
 	ordered.From(f.tables, "", func(uuid string, t kv.Table) bool {
 		return t.Config == kv.Settings{} || yield(SecretsConfigRow{uuid, t.Config})
 	})
 }
 
-func (f frozenSecrets) secretRows(yield func(SecretRow) bool) {
+func (f FrozenSecrets) secretRows(yield func(SecretRow) bool) {
 	for uuid, t := range ordered.All(f.tables) {
 		for r := range t.Rows {
 			if !yield(NewSecretRow(uuid, r)) {
@@ -168,7 +168,7 @@ func (f frozenSecrets) secretRows(yield func(SecretRow) bool) {
 }
 
 // Compare compares the secrets of the mounts that both states have.
-func (f frozenSecrets) Compare(c *core.RestoreComparison) {
+func (f FrozenSecrets) Compare(c *core.RestoreComparison) {
 	presentPaths := map[string]string{}
 	for mt := range c.Present.Mounts {
 		presentPaths[mt.UUID] = mt.Path
@@ -177,7 +177,7 @@ func (f frozenSecrets) Compare(c *core.RestoreComparison) {
 		if presentPaths[mt.UUID] == "" {
 			continue
 		}
-		restored, present := ordered.At(f.tables, mt.UUID), ordered.At(core.FrozenOf[frozenSecrets](c.Present).tables, mt.UUID)
+		restored, present := ordered.At(f.tables, mt.UUID), ordered.At(core.FrozenOf[FrozenSecrets](c.Present).tables, mt.UUID)
 		if restored.Config != present.Config {
 			c.Changes.Add("kv/config", core.RestoreReverts, mt.Path+"config")
 		}

@@ -143,8 +143,8 @@ func (cs *Certificates) keepRevoked(c *certificate.Record, at token.Instant) {
 
 // The kinds of certificates in the report of a restore.
 const (
-	changeOfRevocation = "certificate_revocation"
-	changeOfAuthority  = "certificate_authority"
+	ChangeOfRevocation = "certificate_revocation"
+	ChangeOfAuthority  = "certificate_authority"
 )
 
 // Compare names the revocations since the snapshot, and the mounts whose issuers are those of the
@@ -157,12 +157,12 @@ func (f FrozenCertificates) Compare(c *core.RestoreComparison) {
 	}
 	for mt := range c.Restored.Mounts {
 		if !enabled[mt.UUID] && f.View.HasMount(mt.UUID) {
-			c.Changes.Add(changeOfAuthority, core.RestoreReverts, mt.Path)
+			c.Changes.Add(ChangeOfAuthority, core.RestoreReverts, mt.Path)
 		}
 		for l := range present.Lists(mt.UUID) {
 			for serial, e := range l.All {
 				if e.RevokedAt > c.SnapshotAt {
-					c.Changes.Add(changeOfRevocation, core.RestoreKeeps, mt.Path+SerialText(serial))
+					c.Changes.Add(ChangeOfRevocation, core.RestoreKeeps, mt.Path+SerialText(serial))
 				}
 			}
 		}

@@ -15,9 +15,9 @@ import (
 // engines, and notices may announce their expiry.
 const CertificateVersion = 7
 
-// certificateStep is the number of certificates that one log entry revokes or removes for ended
+// CertificateStep is the number of certificates that one log entry revokes or removes for ended
 // tokens, deadlines and removed mounts.
-const certificateStep = 512
+const CertificateStep = 512
 
 // CertificateDescription is what an engine tells about a certificate.
 type CertificateDescription = certificate.Description
@@ -125,8 +125,8 @@ func (cs *Certificates) Reclaim() {
 	}
 	cs.previous = certificate.Moment{}
 	cs.finishLeases()
-	cs.Table.CheckHolders(cs.meta.At, certificateStep, cs.hasDeletedEntity)
-	cs.Table.Reclaim(cs.meta.At, certificateStep)
+	cs.Table.CheckHolders(cs.meta.At, CertificateStep, cs.hasDeletedEntity)
+	cs.Table.Reclaim(cs.meta.At, CertificateStep)
 }
 
 // finishLeases revokes the certificates of endedLeases, and deletes these leases. No engine is needed

@@ -56,8 +56,8 @@ func CountUnrevocableLeases(snapshot, now *core.Machine) (n int) {
 	return n
 }
 
-// changeOfLease is the kind of the leases in the report of a restore.
-const changeOfLease = "lease"
+// ChangeOfLease is the kind of the leases in the report of a restore.
+const ChangeOfLease = "lease"
 
 // keepLeaseEnds ends the leases that are dead in the history, and lists those whose tokens live. No
 // name undoes that, because their resources are removed, or may be at any time.
@@ -74,7 +74,7 @@ func keepLeaseEnds(rw *restore.Part) {
 			continue
 		}
 		if past.alive(l, now) {
-			rw.Changes.Add(changeOfLease, core.RestoreOmits, l.ID)
+			rw.Changes.Add(ChangeOfLease, core.RestoreOmits, l.ID)
 		}
 		if l.State == lease.Intended && stored {
 			continue // an engine may still be creating its resource

@@ -15,9 +15,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// leaseStep is the number of leases that one log entry moves to the revocation queue, because of
+// LeaseStep is the number of leases that one log entry moves to the revocation queue, because of
 // dead tokens, revoked prefixes and deadlines. Each takes about ten microseconds.
-const leaseStep = 512
+const LeaseStep = 512
 
 // Leases holds the leases of secrets engines and their pending revocations. A lease is alive only
 // while its token is, and keeps the storage of its mount until it is revoked.
@@ -45,7 +45,7 @@ func (ls *Leases) Init(m *core.Machine) {
 }
 
 func (ls *Leases) RemoveToken(h token.Hash) { ls.Table.OwnerRemoved(h) }
-func (ls *Leases) Reclaim()                 { ls.Table.Reclaim(ls.meta.At, leaseStep) }
+func (ls *Leases) Reclaim()                 { ls.Table.Reclaim(ls.meta.At, LeaseStep) }
 func (ls *Leases) ReclaimPending() bool     { return ls.Table.Pending() || ls.quotas.Recounting() }
 
 // addEvent adds the event for a change of a lease; see lease.Table.OnChange.
@@ -331,7 +331,7 @@ func (f FrozenLeases) Compare(c *core.RestoreComparison) {
 	f.Table.Leases(func(l *lease.Lease) error { stays[l.ID] = isLive(l); return nil })
 	core.FrozenOf[FrozenLeases](c.Present).Table.Leases(func(l *lease.Lease) error {
 		if isLive(l) && !stays[l.ID] && l.Certificate == nil {
-			c.Changes.Add(changeOfLease, core.RestoreRemoves, l.ID)
+			c.Changes.Add(ChangeOfLease, core.RestoreRemoves, l.ID)
 		}
 		return nil
 	})

@@ -33,7 +33,7 @@ var Feature = core.Feature{
 		h.RemovalsApplied.Add(restore.With((*rewind).endMethods))
 		h.RemovalsApplied.Add(restore.With((*rewind).keepEnforcedIdentities))
 	},
-	RestrictingEdits: []string{"mfa_method", changeOfEnforcement},
+	RestrictingEdits: []string{"mfa_method", ChangeOfEnforcement},
 }
 
 var needsMFA = core.Since(MFAVersion, refusal.MFAUnsupported)

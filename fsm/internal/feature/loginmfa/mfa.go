@@ -159,8 +159,8 @@ func (t *MFA) Memory() []core.MemoryCount {
 
 // The kinds of secrets and enforcements in the report of a restore.
 const (
-	changeOfMFASecret   = "mfa_secret"
-	changeOfEnforcement = "mfa_enforcement"
+	ChangeOfMFASecret   = "mfa_secret"
+	ChangeOfEnforcement = "mfa_enforcement"
 )
 
 func (*MFA) BelongsTo() core.Side { return core.Data }
@@ -187,7 +187,7 @@ func (t *MFA) Merge(mg *core.RestoreMerge) {
 		_, exists := present.Secret(s.Method, s.Entity)
 		if !exists && hasMFAMethodAndEntity(mg.Present, &s) {
 			t.Table.DeleteSecret(s.Method, s.Entity)
-			mg.Kept.Add(changeOfMFASecret, core.RestoreOmits, key)
+			mg.Kept.Add(ChangeOfMFASecret, core.RestoreOmits, key)
 		}
 	}
 	for key, s := range present.Table.Secrets {
@@ -196,7 +196,7 @@ func (t *MFA) Merge(mg *core.RestoreMerge) {
 		}
 		t.Table.PutSecret(s)
 		if old, _ := saved.Secret(s.Method, s.Entity); old.ID != s.ID {
-			mg.Kept.Add(changeOfMFASecret, core.RestoreKeeps, key)
+			mg.Kept.Add(ChangeOfMFASecret, core.RestoreKeeps, key)
 		}
 	}
 }
@@ -246,12 +246,12 @@ func (t MFA) Compare(c *core.RestoreComparison) {
 		func(m mfa.Method) (string, mfa.Method) { m.Version = 0; return m.ID, m })
 	unlisted := func(t MFA) []mfa.Enforcement { // a Rewind has listed those that it has only extended
 		return slices.DeleteFunc(slices.Collect(core.Values(t.Enforcements)), func(e mfa.Enforcement) bool {
-			return c.Changes.Has(changeOfEnforcement, e.Name)
+			return c.Changes.Has(ChangeOfEnforcement, e.Name)
 		})
 	}
-	core.CompareByName(&c.Changes, changeOfEnforcement, unlisted(t), unlisted(present),
+	core.CompareByName(&c.Changes, ChangeOfEnforcement, unlisted(t), unlisted(present),
 		func(e mfa.Enforcement) (string, string) { return e.Name, demandOf(e) })
-	core.CompareByName(&c.Changes, changeOfMFASecret,
+	core.CompareByName(&c.Changes, ChangeOfMFASecret,
 		slices.Collect(core.Values(t.Table.Secrets)), slices.Collect(core.Values(present.Table.Secrets)),
 		func(s mfa.Secret) (string, string) { return s.Key(), s.ID })
 }

@@ -213,7 +213,7 @@ func (rw *rewind) keepEnforcedIdentities() {
 	for name, e := range Of(rw.Past).Enforcements {
 		there, _ := Of(rw.History).Enforcement(name)
 		if rw.keepEnforcedAccounts(e, hasMount) && demandOf(e) == demandOf(there) {
-			rw.Changes.Add(changeOfEnforcement, core.RestoreKeeps, name)
+			rw.Changes.Add(ChangeOfEnforcement, core.RestoreKeeps, name)
 		}
 	}
 }
@@ -232,7 +232,7 @@ func (rw *rewind) keepEnforcedAccounts(e mfa.Enforcement, hasMount func(accessor
 					continue
 				}
 				switch holder := s.KeepAccount(entity, a, stamp); {
-				case e.Selects(loginOf(s, &holder, a.Mount)):
+				case e.Selects(LoginOf(s, &holder, a.Mount)):
 				case len(e.Entities) < mfa.MaxTargets:
 					e.Entities, extended = mfa.SortedSet(append(slices.Clone(e.Entities), holder.ID.String())), true
 				default:
@@ -275,8 +275,8 @@ func selectedEntities(s *identity.Store, e *mfa.Enforcement) (selected []identit
 	return selected
 }
 
-// loginOf describes a login of the entity, without the type of its mount.
-func loginOf(s *identity.Store, e *identity.Entity, mountAccessor string) *mfa.Login {
+// LoginOf describes a login of the entity, without the type of its mount.
+func LoginOf(s *identity.Store, e *identity.Entity, mountAccessor string) *mfa.Login {
 	l := &mfa.Login{MountAccessor: mountAccessor, Entities: append(e.Merged.Strings(), e.ID.String())}
 	for _, g := range s.Groups(e) {
 		l.Groups = append(l.Groups, g.ID.String())

@@ -34,7 +34,7 @@ func (s *Search) Holdings(f *filter.Filter, limit int) (Holdings, error) {
 	}
 	h := Holdings{Trees: s.View.TreeStatsToDepth(slices.Collect(held.All), limit, 0)}
 	held.AddDescendants()
-	h.ByPath = boundedCounts(held.Summarize(maxReportNames).Paths)
+	h.ByPath = boundedCounts(held.Summarize(MaxReportNames).Paths)
 	byOwner := map[token.Hash][]*lease.Lease{}
 	s.leases.Walk("", "", func(l *lease.Lease) bool {
 		if s.leases.Holds(l, s.Env.Now) {

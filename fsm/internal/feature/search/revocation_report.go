@@ -13,8 +13,8 @@ import (
 // The bounds of a RevocationReport. Reports are replicated results, so a change needs a new
 // ClusterVersion.
 const (
-	maxReportNames = 100      // paths, and policies
-	maxReportText  = 16 << 10 // bytes of all paths, of all policies, and of the sample
+	MaxReportNames = 100      // paths, and policies
+	MaxReportText  = 16 << 10 // bytes of all paths, of all policies, and of the sample
 )
 
 // Preview returns the effect that revoking the scope would have. caller is the requesting token.
@@ -64,7 +64,7 @@ func (s *Search) PreviewLock(
 }
 
 func (s *Search) reportTokens(revoked *forest.Revocation) core.RevocationReport {
-	summary := revoked.Summarize(maxReportNames + 1)
+	summary := revoked.Summarize(MaxReportNames + 1)
 	r := core.RevocationReport{
 		Matched: summary.Targets, Tokens: uint64(revoked.Len()),
 		ByPath: boundedCounts(summary.Paths), ByPolicy: boundedCounts(summary.Policies),
@@ -77,7 +77,7 @@ func (s *Search) reportTokens(revoked *forest.Revocation) core.RevocationReport 
 	for _, ref := range summary.Oldest {
 		t := s.describe(ref)
 		t.Record.Login.Data = "" // private to the login method
-		if size+t.Record.Size() <= maxReportText {
+		if size+t.Record.Size() <= MaxReportText {
 			r.Sample, size = append(r.Sample, t), size+t.Record.Size()
 		}
 	}
@@ -87,7 +87,7 @@ func (s *Search) reportTokens(revoked *forest.Revocation) core.RevocationReport 
 func boundedCounts(names []forest.NameCount) map[string]uint64 {
 	counts, size := map[string]uint64{}, 0
 	for _, c := range names {
-		if len(counts) < maxReportNames && size+len(c.Name) <= maxReportText {
+		if len(counts) < MaxReportNames && size+len(c.Name) <= MaxReportText {
 			counts[c.Name], size = c.Tokens, size+len(c.Name)
 		}
 	}

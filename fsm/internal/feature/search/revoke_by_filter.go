@@ -47,7 +47,7 @@ func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 		// The proposer reports the details, whose wording must stay out of the state hash.
 		return core.Refuse(core.Invalid, refusal.EmptyOrInvalidFilter)
 	}
-	s := searchInPlace(m)
+	s := SearchInPlace(m)
 	revoked, err := m.Tokens.SelectTrees(s.View, f, prepared.CurrentSelection(&m.Tokens))
 	if err != nil {
 		return core.RefuseFor(core.Invalid, err)

@@ -61,8 +61,8 @@ func New(f *core.Frozen, now token.Instant) *Search {
 	return s
 }
 
-// searchInPlace returns a search that is valid until m changes.
-func searchInPlace(m *core.Machine) *Search {
+// SearchInPlace returns a search that is valid until m changes.
+func SearchInPlace(m *core.Machine) *Search {
 	return &Search{
 		View: m.Tokens.Forest.LiveView(m.Meta.At), index: m.Meta.Index,
 		leases: leases.Of(m).Table.Freeze(), mounts: m.Mounts.Enabled, locks: m.Tokens.FilterLocks,

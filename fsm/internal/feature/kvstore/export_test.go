@@ -1,3 +1,0 @@
-package kvstore
-
-type FrozenSecrets = frozenSecrets

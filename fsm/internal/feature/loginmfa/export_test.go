@@ -1,8 +1,0 @@
-package loginmfa
-
-const (
-	ChangeOfEnforcement = changeOfEnforcement
-	ChangeOfMFASecret   = changeOfMFASecret
-)
-
-var LoginOf = loginOf

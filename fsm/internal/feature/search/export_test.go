@@ -1,8 +1,0 @@
-package search
-
-const (
-	MaxReportNames = maxReportNames
-	MaxReportText  = maxReportText
-)
-
-var SearchInPlace = searchInPlace

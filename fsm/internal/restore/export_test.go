@@ -1,3 +1,0 @@
-package restore
-
-const MaxLaterChanges = maxLaterChanges
