@@ -54,5 +54,5 @@ func Meaning(name string) string {
 			return d.meaning
 		}
 	}
-	return "a phase of a later release"
+	return "in a phase of a later release"
 }

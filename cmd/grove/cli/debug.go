@@ -85,9 +85,6 @@ func (f *debugFlags) run(s *session, _ []string) error {
 	if err := cmp.Or(out.Err(), err); err != nil {
 		return fmt.Errorf("error gathering the bundle: %w", err)
 	}
-	if err := out.Commit(); err != nil {
-		return fmt.Errorf("saving the bundle: %w", err)
-	}
 	covered := 0
 	for _, node := range index.Nodes {
 		if len(node.Files) > 0 {
@@ -96,6 +93,12 @@ func (f *debugFlags) run(s *session, _ []string) error {
 		for _, text := range node.Errors {
 			s.warn("Warning: node %s: %s", node.ID, text)
 		}
+	}
+	if covered == 0 {
+		return process.Exit(2, errors.New("no node has sent its part of the bundle: see the warnings, and try again"))
+	}
+	if err := out.Commit(); err != nil {
+		return fmt.Errorf("saving the bundle: %w", err)
 	}
 	if outfile.Is(file, s.env.Stdout) {
 		return nil

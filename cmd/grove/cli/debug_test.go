@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"archive/tar"
 	"bufio"
+	"compress/gzip"
 	"io"
 	"net/http"
 	"os"
@@ -48,6 +50,22 @@ func TestMonitorPrintsLinesAsText(t *testing.T) {
 	r := runAt(t, f.URL, "monitor")
 	if r.code != 2 || !strings.HasPrefix(r.out, "one\ntwo ") || strings.Contains(r.out, "\x1b") || !strings.Contains(r.errOut, "ended the stream") {
 		t.Errorf("got %+v, want both lines without the escape, and the end as an error", r)
+	}
+}
+
+func TestBundleWithoutAnyNodeFails(t *testing.T) {
+	t.Parallel()
+	var bundle strings.Builder
+	compressed := gzip.NewWriter(&bundle)
+	archive, index := tar.NewWriter(compressed), `{"nodes":[{"errors":["busy"]}]}`
+	archive.WriteHeader(&tar.Header{Name: "bundle/index.json", Size: int64(len(index))})
+	io.WriteString(archive, index)
+	archive.Close()
+	compressed.Close()
+	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
+	r := runAt(t, newFakeServer(t, respondWith(200, bundle.String())).URL, "debug", "-output="+file)
+	if _, err := os.Stat(file); err == nil || r.code != 2 || !strings.Contains(r.errOut, "busy") {
+		t.Errorf("got %+v and the file error %v, want the warning, the code 2 and no file", r, err)
 	}
 }
 

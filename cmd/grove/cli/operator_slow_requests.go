@@ -78,7 +78,7 @@ func slowRequestLines(list slowlog.List) []output.Line {
 	if len(list.Requests) > 0 && len(list.Requests[0].Phases) > 0 {
 		cause := list.Requests[0].Phases[0]
 		lines = append(lines, output.Line{}, output.Line{
-			Text: fmt.Sprintf("The first request spent most time in %s: %s.", cause, phase.Meaning(cause.Phase)),
+			Text: fmt.Sprintf("The first request spent most of its time %s.", phase.Meaning(cause.Phase)),
 		})
 	}
 	return lines

@@ -92,7 +92,7 @@ ttl                 1h1m1s
 			out: "Time                  Node  ID  Request              Status  Took    Phases\n" +
 				"2026-01-02T03:04:05Z  n1    r   GET db/creds/{name}  200     4.812s  outside 4.8s (db/), commit 12ms\n" +
 				"These are 1 of 2; -since, -until and -limit show others.\n\n" +
-				"The first request spent most time in outside 4.8s (db/): waiting for the database, directory or other system of a mount.\n\n" +
+				"The first request spent most of its time waiting for the database, directory or other system of a mount.\n\n" +
 				"Node  Disk Write  Round Trip\nn1    1.2ms       (this node)\nn2    2.0ms       70.0ms\nn3    unknown     unknown\n" +
 				"The requests of n3 are missing: no answer.\n"},
 		"no slow requests": {args: "operator slow-requests", body: `{"data":{"total":0,"threshold_ms":250}}`, out: "No request has taken 250ms or more in this time.\n"},
