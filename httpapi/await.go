@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"errors"
+	"sync"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -42,7 +43,8 @@ func (p *pipeline) awaitListSlot() error {
 			endTurn()
 			return err
 		}
-		p.listSlot = func() { release(); endTurn() }
+		p.endListTurn = sync.OnceFunc(endTurn)
+		p.listSlot = func() { release(); p.endListTurn() }
 		return nil
 	})
 }

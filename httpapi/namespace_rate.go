@@ -58,7 +58,7 @@ func (p *pipeline) deliverToTeam(w http.ResponseWriter, rs *wire.Response, err e
 		return p.deliver(w, rs, err)
 	}
 	pass.Charge(min(limit.BytesRead(rq.Input.HTTP.Body), maxCountedBytes)/bytesPerRequest, rq.Node.Now())
-	counted := &countingWriter{ResponseWriter: w, meter: meter}
+	counted := &countingWriter{ResponseWriter: w, meter: meter, endListTurn: p.endListTurn}
 	status := p.deliver(counted, rs, err)
 	pass.Charge(min(counted.bytes, maxCountedBytes)/bytesPerRequest, rq.Node.Now())
 	return status
@@ -67,14 +67,18 @@ func (p *pipeline) deliverToTeam(w http.ResponseWriter, rs *wire.Response, err e
 // countingWriter counts the bytes of a response, and keeps a slow client from costing its team time.
 type countingWriter struct {
 	http.ResponseWriter
-	bytes int64
-	meter *limit.Meter // may be nil
+	bytes       int64
+	meter       *limit.Meter // may be nil
+	endListTurn func()       // may be nil
 }
 
 // Write implements http.ResponseWriter.
 func (w *countingWriter) Write(b []byte) (int, error) {
 	w.meter.Pause()
 	defer w.meter.Resume()
+	if w.endListTurn != nil {
+		w.endListTurn()
+	}
 	w.bytes += int64(len(b))
 	return w.ResponseWriter.Write(b)
 }

@@ -43,6 +43,8 @@ func TestTeamBeyondItsShareWaitsAtEveryEntrance(t *testing.T) {
 		team, other := root.child("team").admin(), root.child("other").admin()
 		batch, spare := team.holder("admin", everything, obj{"type": "batch"}), team.admin()
 		orphaned := spare.holder("admin", everything, obj{"type": "batch"})
+		locked := team.child("dev").admin()
+		team.set("sys/namespaces/api-lock/lock/dev", nil)
 		check := obj{"namespace": "team", "path": "app/a", "capability": "read"}
 		for _, c := range []struct {
 			name   string
@@ -56,6 +58,7 @@ func TestTeamBeyondItsShareWaitsAtEveryEntrance(t *testing.T) {
 			{"a check", func() *apitest.Response { return team.at(root).post("sys/grove/authorize", check) }, 200, true},
 			{"a revocation", func() *apitest.Response { return spare.post("auth/token/revoke-self", nil) }, 204, false},
 			{"a dead batch token", func() *apitest.Response { return orphaned.get("auth/token/lookup-self") }, 403, false},
+			{"a locked child", func() *apitest.Response { return locked.get("sys/mounts") }, 423, false},
 			{"another team", func() *apitest.Response { return other.get("auth/token/lookup-self") }, 200, false},
 			{"root in the team", func() *apitest.Response { return root.at(team).get("sys/mounts") }, 200, false},
 		} {

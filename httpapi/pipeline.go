@@ -35,6 +35,7 @@ type pipeline struct {
 
 	slot         *limit.Concurrency // nil while the request holds none
 	listSlot     func()             // releases the slot for a large list; nil without one
+	endListTurn  func()             // ends the costly work of a team's list; nil without one
 	minIndex     uint64             // that the client has asked for; 0 once the replica has applied it
 	admitted     bool               // the last attempt has passed all gates
 	dryRunInBody bool               // the text of the body asks for one, whatever Input.Data holds

@@ -64,16 +64,20 @@ func (ps *pools) acquire(
 	defer ps.mu.Unlock()
 	now := ps.now()
 	p = ps.open[key]
-	if p == nil || p.configHash != configHash || p.outside != c.Outside {
-		db, err := plugin.Open(c)
+	if !p.serves(configHash, c.Outside) {
+		db, err := ps.openUnlocked(plugin, c)
 		if err != nil {
 			return nil, nil, err
 		}
-		if p != nil {
-			toClose = p.evict(toClose)
+		opened := &pool{Database: db, configHash: configHash, outside: c.Outside}
+		if p = ps.open[key]; p.serves(configHash, c.Outside) { // another request was faster
+			toClose = opened.evict(toClose)
+		} else {
+			if p != nil {
+				toClose = p.evict(toClose)
+			}
+			p, ps.open[key] = opened, opened
 		}
-		p = &pool{Database: db, configHash: configHash, outside: c.Outside}
-		ps.open[key] = p
 	}
 	p.users++
 	p.lastUsed = now
@@ -92,6 +96,19 @@ func (ps *pools) acquire(
 		}
 	}
 	return p, toClose, nil
+}
+
+// openUnlocked gives up the lock during Open, which parses keys and certificates. The requests of all other
+// connections would otherwise wait for that.
+func (ps *pools) openUnlocked(plugin Plugin, c *Connection) (Database, error) {
+	ps.mu.Unlock()
+	defer ps.mu.Lock()
+	return plugin.Open(c)
+}
+
+// serves reports whether p, which may be nil, was opened with these settings.
+func (p *pool) serves(configHash [sha256.Size]byte, outside *remote.Outside) bool {
+	return p != nil && p.configHash == configHash && p.outside == outside
 }
 
 func (ps *pools) release(p *pool) (toClose []*pool) {

@@ -11,9 +11,9 @@ import (
 const (
 	// maxTeamConnections keeps the pools of one team from using up the file descriptors of a node.
 	maxTeamConnections = 1024
-	// A driver logs in and parses answers while its request counts as waiting, so the team's share of the
+	// A driver logs in and parses answers in goroutines of its own, so the team's share of the
 	// processors misses that work. These rates bound it instead.
-	teamDialsPerSecond = 100
+	teamDialsPerSecond = 50
 	teamBytesPerSecond = 2 << 20
 	// One read counts for at least minRead bytes, because of its system call, and returns at most maxRead.
 	minRead = 128
@@ -37,7 +37,7 @@ type teamTraffic struct {
 func newTeamTraffic() *teamTraffic {
 	return &teamTraffic{
 		open:       make(Semaphore, maxTeamConnections),
-		dials:      rate.NewLimiter(teamDialsPerSecond, 2*teamDialsPerSecond),
+		dials:      rate.NewLimiter(teamDialsPerSecond, 4*teamDialsPerSecond),
 		bytes:      rate.NewLimiter(teamBytesPerSecond, MaxAnswer),
 		handshakes: newHandshakeLane(),
 	}

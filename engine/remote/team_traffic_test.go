@@ -37,8 +37,8 @@ func TestConnectionsOfATeamAreBounded(t *testing.T) {
 		for range maxTeamConnections {
 			last, _ = dial(dev)
 		}
-		if got := time.Since(start).Truncate(time.Second); got != 8*time.Second {
-			t.Errorf("%d connections took %v, want 8s", maxTeamConnections, got)
+		if got := time.Since(start).Truncate(time.Second); got != 16*time.Second {
+			t.Errorf("%d connections took %v, want 16s", maxTeamConnections, got)
 		}
 		_, ofTeam := dial(red)
 		_, ofOther := dial(blue)

@@ -1,15 +1,19 @@
-//go:build unix
+//go:build linux || darwin
 
 package limit
 
 import (
-	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// processTime returns the processor time that the process has used.
-func processTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+// processTime and threadTime return the processor time that the process and the calling thread have used.
+func processTime() time.Duration { return readClock(unix.CLOCK_PROCESS_CPUTIME_ID) }
+func threadTime() time.Duration  { return readClock(unix.CLOCK_THREAD_CPUTIME_ID) }
+
+func readClock(id int32) time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(id, &t) // fails only for invalid arguments
+	return time.Duration(t.Nano())
 }

@@ -3,6 +3,7 @@ package limit
 import (
 	"context"
 	"maps"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +12,7 @@ import (
 )
 
 // A team writes its own policies, groups and roles, so no route can tell what a request will cost. One rule
-// therefore bounds them all: the time in which a request does not wait counts for its team, and the next request
+// therefore bounds them all: the time in which a request computes counts for its team, and the next request
 // starts only while the team is within its share and has a free slot. A request that has started is never held up,
 // because it may hold a slot that other teams need, or be halfway through a change in another system.
 const (
@@ -23,6 +24,8 @@ const (
 	// suspectedStall is the length from which an interval counts for at most the processor time of the whole
 	// process. A team would otherwise pay for the time in which its node was frozen.
 	suspectedStall = 100 * time.Millisecond
+	// maxLockedThreads exceeds the running requests of a team, and stays below the usual limits of containers.
+	maxLockedThreads = 512
 )
 
 type workKey struct {
@@ -81,7 +84,7 @@ func (l *workLane) endInterval(change int) time.Duration {
 }
 
 // Meter counts the time of one request for its team, and holds one of the team's slots unless it is paused. It is
-// safe for concurrent use. The methods of a nil Meter do nothing.
+// safe for concurrent use. A nil Meter may be paused, resumed and stopped.
 type Meter struct {
 	lane    *workLane
 	pauses  int
@@ -146,6 +149,27 @@ func (m *Meter) Resume() {
 	if m.pauses--; m.pauses == 0 {
 		m.lane.slots.overbook()
 		m.lane.endInterval(1)
+	}
+}
+
+// CountThread counts the processor time of the calling goroutine, until that goroutine calls end. It precedes the
+// pause for a driver, whose parsing and hashing no mark can tell from its waits. A goroutine has a clock only while it
+// keeps its thread, which would be too slow for the short waits of every request.
+func (m *Meter) CountThread() (end func()) {
+	teams := m.lane.teams
+	m.lane.metering.Lock()
+	defer m.lane.metering.Unlock()
+	if m.pauses > 0 || teams.lockedThreads.Load() >= maxLockedThreads {
+		return func() {}
+	}
+	teams.lockedThreads.Add(1)
+	runtime.LockOSThread()
+	before := teams.threadTime()
+	return func() {
+		work := teams.threadTime() - before
+		runtime.UnlockOSThread()
+		teams.lockedThreads.Add(-1)
+		m.lane.pay(time.Now().Add(-work), workWeight*work)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // In these tests, time.Sleep advances the clock of the bubble, and stands for computing.
@@ -40,6 +42,16 @@ func TestNextRequestOfATeamWaitsForItsShare(t *testing.T) {
 			m.Pause()
 			m.Resume()
 			time.Sleep(time.Second)
+		}},
+		"of a driver's minute, only its second of processor time counts": {rate: 1000, want: 3 * time.Second, request: func(m *Meter) {
+			var cpu time.Duration
+			m.lane.teams.threadTime = func() time.Duration { return cpu }
+			timeline := phase.NewTimeline(t.Context())
+			timeline.SetMeter(m)
+			defer timeline.Begin(phase.Outside).End()
+			defer timeline.Begin(phase.Outside).End()
+			time.Sleep(time.Minute)
+			cpu = time.Second
 		}},
 		"nested waits cost nothing": {rate: 1000, request: func(m *Meter) {
 			m.Pause()

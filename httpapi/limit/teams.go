@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -51,8 +52,11 @@ type NamespaceRate struct {
 type Teams struct {
 	processors  int
 	processTime func() time.Duration
+	threadTime  func() time.Duration
 	costlySlots int
 	wait        time.Duration
+
+	lockedThreads atomic.Int64 // see Meter.CountThread
 
 	mu      sync.Mutex
 	buckets map[bucketKey]*teamBucket
@@ -83,7 +87,7 @@ func (b *teamBucket) drain(now time.Time) {
 func NewTeams(processors int, wait time.Duration) *Teams {
 	return &Teams{
 		costlySlots: max(1, processors/2), wait: wait, buckets: map[bucketKey]*teamBucket{}, sweepAt: minSweep,
-		work: map[workKey]*workLane{}, processors: processors, processTime: processTime,
+		work: map[workKey]*workLane{}, processors: processors, processTime: processTime, threadTime: threadTime,
 	}
 }
 

@@ -29,6 +29,9 @@ func (p Pacer) unmeteredHome(v fsm.ScopeView, h token.Hash, batch *fsm.BatchToke
 
 // beginCallerWork is BeginTeamWork for a token of home. Revocations have a share of their own. rt may be nil.
 func (p Pacer) beginCallerWork(home namespace.ID, rt *Route) error {
+	if table := p.rq.State.Namespaces; table.LockOver(table.Get(home)) != nil { // its clients go on retrying
+		return p.BeginTeamWork(home, limit.StrangerTraffic)
+	}
 	if p.rq.EndsCredentials(rt) {
 		return p.BeginTeamWork(home, limit.RevocationTraffic)
 	}
@@ -50,7 +53,7 @@ func (p Pacer) BeginCheckWork() error {
 		return nil
 	}
 	defer rq.Scope().View(rq.ReadClock) // the token may expire during the wait
-	return p.BeginTeamWork(home, limit.TokenTraffic)
+	return p.beginCallerWork(home, nil)
 }
 
 // BeginTeamWork waits for a turn of the team that has the namespace, unless the request has had one. From then until

@@ -18,6 +18,7 @@ type Wait struct {
 	before   time.Duration // Timeline.total at the start
 	span     Span          // nil unless it is traced
 	paused   Meter         // may be nil
+	endCount func()        // of Meter.CountThread; may be nil
 }
 
 // Begin starts a wait of the request that ctx belongs to.
@@ -27,6 +28,8 @@ func Begin(ctx context.Context, kind Kind) Wait { return Of(ctx).Begin(kind) }
 type Meter interface {
 	Pause()
 	Resume()
+	// CountThread measures the processor time of the calling goroutine, until that goroutine calls end.
+	CountThread() (end func())
 }
 
 // SetMeter makes each later wait pause m. t may be nil.
@@ -56,10 +59,13 @@ func (t *Timeline) Begin(kind Kind) Wait {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total, paused: t.meter}
 	if t.meter != nil {
+		if kind == Outside {
+			w.endCount = t.meter.CountThread()
+		}
 		t.meter.Pause()
 	}
-	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total, paused: t.meter}
 	t.open[kind] = w.start
 	if kind == Outside {
 		w.subject = t.mount
@@ -93,11 +99,14 @@ func (w Wait) TraceParent() string {
 	return w.span.TraceParent()
 }
 
-// End ends the wait. It must be called exactly once.
+// End ends the wait. The goroutine that has begun it must call End exactly once.
 func (w Wait) End() {
 	t := w.timeline
 	if t == nil {
 		return
+	}
+	if w.endCount != nil {
+		w.endCount()
 	}
 	if w.paused != nil {
 		w.paused.Resume()
