@@ -46,6 +46,7 @@ func TestNamespacePages(t *testing.T) {
 	u.formToken = ofRoot
 	u.post("/ui/namespaces", url.Values{"name": {"dev"}}).want(403, "another session or namespace")
 	u.post("/ui/namespaces", url.Values{"name": {"dev"}}).want(200, "Created the namespace red/dev/")
+	u.get("/ui/home").want(200, "where you signed in").wantNo("My tokens")
 	u.get("/ui/audit-devices").want(400, "only in the root namespace")
 	u.get("/ui/plugins").want(400, "This needs the root namespace")
 

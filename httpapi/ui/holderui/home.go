@@ -22,7 +22,7 @@ const tokensPerPage = "25"
 type home struct {
 	Self          wire.TokenData
 	EndsAtSignOut bool
-	InRoot        bool // only the root namespace has the page of a token
+	AtHome        bool // the user works in the namespace of their token; no other has the pages of their tokens
 	Search, Below string
 	Tokens        *tokenTable // nil if the user may not list tokens
 	Secrets       []readableSecret
@@ -45,12 +45,12 @@ func showHome(c *page.Context) (err error) {
 		return err
 	}
 	h.Self.ID = "" // must never reach a page
-	h.InRoot = c.Namespace == ""
+	h.AtHome = c.Namespace == c.Session.Home
 	can := c.CanEach(page.Need(ownTokensPath, "read"), needCreate, needDiagnosis)
 	if can[2] && h.Search == "" && h.Below == "" && c.Query("after") == "" {
 		h.Diagnosis = readDiagnosis(c)
 	}
-	if can[0] && h.Self.Accessor != "" {
+	if can[0] && h.AtHome && h.Self.Accessor != "" {
 		if h.Tokens, err = readTokenTable(c, h.Search, h.Below); err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func searchQuery(text string, pairs ...string) url.Values {
 // findOwnTokens implements page.Finder for users who may not search all tokens.
 func findOwnTokens(c *page.Context, text string) (matches []page.Match, err error) {
 	can := c.CanEach(page.Need(ownTokensPath, "read"), page.Need("sys/grove/tokens", "read", "sudo"))
-	if !can[0] || can[1] || filter.LooksSecret(text) {
+	if !can[0] || can[1] || c.Namespace != c.Session.Home || filter.LooksSecret(text) {
 		return nil, nil
 	}
 	var list struct{ Tokens []*tokenRow }

@@ -126,6 +126,7 @@ type recentEvent struct {
 	Token     *event.Token
 	Count     uint64
 	Lease     string `json:"lease_id"`
+	Namespace string `json:"namespace_path"`
 
 	Lock, Filter, Prefix, Policy, Leader string
 	Quota                                string
