@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/tokengrove/grove/fsm/namespace"
@@ -37,10 +38,10 @@ func (p *pipeline) countForTeam(party request.Party, refused bool) error {
 	return rq.Pacer().AdmitToTeam(home, traffic)
 }
 
-// delayTeamRefusal slows down a client whose team has had its share.
-func (p *pipeline) delayTeamRefusal() {
+// delayTeamRefusal slows down a client whose team has had its share, or that logs in to a team too often.
+func (p *pipeline) delayTeamRefusal(err error) {
 	rq := p.rq
-	if !rq.Pacer().IsOverTeamRate() {
+	if !rq.Pacer().IsOverTeamRate() && (rq.InRoot() || !errors.Is(err, errTooManyLogins)) {
 		return
 	}
 	if part := rq.Input.Part; part != nil {

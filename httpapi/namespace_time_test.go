@@ -21,7 +21,7 @@ type costlyRandom struct{}
 
 func (costlyRandom) Read(b []byte) (int, error) {
 	if len(b) == 1000 {
-		time.Sleep(90 * time.Millisecond)
+		<-time.After(90 * time.Millisecond)
 	}
 	return rand.Read(b)
 }
@@ -80,6 +80,22 @@ func TestTeamBeyondItsShareWaitsAtEveryEntrance(t *testing.T) {
 				t.Errorf("got %d refused parts after %v, want %d after %v", got, time.Since(start), refused, want)
 			}
 		}
-		time.Sleep(time.Minute) // ends the idle workers of the combined requests
+		<-time.After(time.Minute) // ends the idle workers of the combined requests
+	})
+}
+
+func TestRefusedLoginAtATeamIsDelayed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		root.s.Configure(func(c *httpapi.Config) { c.Limits.LoginRate = 1 })
+		team, start := root.child("team").withLogins(), time.Now()
+		rs := team.logIn("app")
+		for i := 0; rs.Status == 200 && i < 100; i++ {
+			rs = team.logIn("app")
+		}
+		if rs.Refused(429, "too many logins"); time.Since(start) != limit.RefusalPause {
+			t.Errorf("the refusal has taken %v, want %v", time.Since(start), limit.RefusalPause)
+		}
 	})
 }

@@ -28,7 +28,7 @@ func (p *pipeline) startTiming(begin time.Time) {
 // deliverAndObserve sends the result of a request, and passes its times to the metrics, the list of slow
 // requests and its span.
 func (p *pipeline) deliverAndObserve(w http.ResponseWriter, rs *wire.Response, err error, timer *metric.RouteTimer) {
-	p.delayTeamRefusal()
+	p.delayTeamRefusal(err)
 	ro, ready := p.router, time.Since(p.begin)
 	status := p.deliverToTeam(w, rs, err)
 	took := time.Since(p.begin)

@@ -11,6 +11,7 @@ import (
 // the content once for each level above it.
 const (
 	maxTeamResponseSize = 512 << 10 // bytes of one login
+	maxTeamPages        = 8         // of one search
 	maxElements         = 4096      // of one message
 	maxDepth            = 8
 	maxControlsSize     = 4 << 10 // bytes; go-ldap decodes the strings in a control as BER again

@@ -81,6 +81,14 @@ func TestAnswersToANamespaceAreBounded(t *testing.T) {
 	}
 }
 
+func TestPagesOfANamespaceAreBounded(t *testing.T) {
+	w := newTestMount(t, values{"max_page_size": int64(1)})
+	w.Outside = &remote.Outside{DialFunc: remote.Node().DialFunc}
+	w.mustLogin("amy", "amys")
+	w.dir.EndlessPages.Store(true)
+	w.Refused(fsm.Unavailable, "more than 8 pages", engine.Write, "login/amy", values{"password": "amys"})
+}
+
 func TestFiltersAreBounded(t *testing.T) {
 	for want, template := range map[string]string{
 		"operators": "(" + strings.Repeat("!", maxOperators) + "(a=b))",

@@ -121,11 +121,10 @@ func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, e
 		BaseDN: base, Scope: ldap.ScopeWholeSubtree, DerefAliases: derefModes[s.Server.Aliases], SizeLimit: limit,
 		Filter: filter, Attributes: []string{attr},
 	}
-	find := func() (*ldap.SearchResult, error) { return s.conn.Search(rq) }
 	if page := s.Groups.PageSize; page > 0 && limit == 0 {
-		find = func() (*ldap.SearchResult, error) { return s.conn.SearchWithPaging(rq, uint32(page)) }
+		return s.searchPages(rq, uint32(page))
 	}
-	found, err := find()
+	found, err := s.conn.Search(rq)
 	switch { // referrals are not followed
 	case err == nil:
 		return found.Entries, nil
@@ -133,6 +132,25 @@ func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, e
 		return nil, nil // a truncated result could look unique
 	}
 	return nil, s.classifyError(err)
+}
+
+// searchPages replaces SearchWithPaging, which follows a server without end, and compiles the filter for each page.
+func (s *session) searchPages(rq *ldap.SearchRequest, size uint32) (entries []*ldap.Entry, err error) {
+	paging := ldap.NewControlPaging(size)
+	rq.Controls = []ldap.Control{paging}
+	for pages := 0; pages < maxTeamPages || !s.raw.confined; pages++ {
+		found, err := s.conn.Search(rq)
+		if err != nil {
+			return nil, s.classifyError(err)
+		}
+		entries = append(entries, found.Entries...)
+		next, _ := ldap.FindControl(found.Controls, ldap.ControlTypePaging).(*ldap.ControlPaging)
+		if next == nil || len(next.Cookie) == 0 {
+			return entries, nil
+		}
+		paging.SetCookie(next.Cookie)
+	}
+	return nil, &serverError{fmt.Sprintf("answers with more than %d pages: raise max_page_size", maxTeamPages), false}
 }
 
 // searchUnique returns the user entry that matches filter, or nil unless exactly one matches.

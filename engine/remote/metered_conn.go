@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -58,8 +59,8 @@ func (c *meteredConn) Read(p []byte) (int, error) {
 	if c.received.Load() > MaxAnswer {
 		return 0, TooLong(MaxAnswer)
 	}
-	n, err := c.Conn.Read(p[:min(len(p), maxRead)])
-	if c.received.Add(int64(n)); n > 0 && c.team.bytes.WaitN(c.open, max(n, minRead)) != nil {
+	n, err := c.Conn.Read(p[:min(len(p), maxTransfer)])
+	if c.received.Add(int64(n)); n > 0 && !c.awaitRate(n) {
 		return 0, net.ErrClosed
 	}
 	if n > 0 && c.inHandshake.Load() {
@@ -72,9 +73,23 @@ func (c *meteredConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *meteredConn) Write(p []byte) (int, error) {
+func (c *meteredConn) Write(p []byte) (sent int, err error) {
 	c.endStep()
 	c.inHandshake.Store(isClientHello(p))
 	c.received.Store(0)
-	return c.Conn.Write(p)
+	for part := range slices.Chunk(p, maxTransfer) {
+		if !c.awaitRate(len(part)) {
+			return sent, net.ErrClosed
+		}
+		n, err := c.Conn.Write(part)
+		if sent += n; err != nil {
+			return sent, err
+		}
+	}
+	return sent, nil
+}
+
+// awaitRate counts n bytes for the team. It returns false if the connection is closed meanwhile.
+func (c *meteredConn) awaitRate(n int) bool {
+	return c.team.bytes.WaitN(c.open, max(n, minTransfer)) == nil
 }

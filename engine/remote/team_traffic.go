@@ -12,12 +12,13 @@ const (
 	// maxTeamConnections keeps the pools of one team from using up the file descriptors of a node.
 	maxTeamConnections = 1024
 	// A driver logs in and parses answers in goroutines of its own, so the team's share of the
-	// processors misses that work. These rates bound it instead.
+	// processors misses that work. These rates bound it instead. Bytes count in both directions, which also slows
+	// down every loop of a driver.
 	teamDialsPerSecond = 50
 	teamBytesPerSecond = 2 << 20
-	// One read counts for at least minRead bytes, because of its system call, and returns at most maxRead.
-	minRead = 128
-	maxRead = 32 << 10
+	// A read or write counts for at least minTransfer bytes, because of its system call, and moves at most maxTransfer.
+	minTransfer = 256
+	maxTransfer = 32 << 10
 )
 
 var (

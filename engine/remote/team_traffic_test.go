@@ -68,6 +68,11 @@ func TestServersOfATeamShareOneRate(t *testing.T) {
 				t.Errorf("%s: the largest answer took %v, want %v; error: %v", c.id, time.Since(start), c.want, err)
 			}
 		}
+		conn, _ := dial(blue)
+		start := time.Now()
+		if n, _ := conn.Write(make([]byte, MaxAnswer)); n != MaxAnswer || time.Since(start).Round(time.Second) != 4*time.Second {
+			t.Errorf("sent %d bytes in %v, want %d in 4s", n, time.Since(start), MaxAnswer)
+		}
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// In these tests, time.Sleep advances the clock of the bubble, and stands for computing.
+// In these tests, a timer advances the clock of the bubble, and stands for computing.
 
 // newBusyTeams returns the limiter of a node whose two processors never rest.
 func newBusyTeams() *Teams {
@@ -27,7 +27,7 @@ func takeTurn(t *testing.T, teams *Teams, team NamespaceRate) (*Meter, time.Dura
 }
 
 func TestNextRequestOfATeamWaitsForItsShare(t *testing.T) {
-	compute := func(*Meter) { time.Sleep(time.Second) }
+	compute := func(*Meter) { <-time.After(time.Second) }
 	for name, c := range map[string]struct {
 		rate    int64
 		frozen  bool
@@ -35,13 +35,13 @@ func TestNextRequestOfATeamWaitsForItsShare(t *testing.T) {
 		want    time.Duration // a second of work takes six, of which one has passed and two are the burst
 	}{
 		"work counts":                      {rate: 1000, request: compute, want: 3 * time.Second},
-		"long work counts in full":         {rate: 1000, request: func(*Meter) { time.Sleep(time.Minute) }, want: 298 * time.Second},
+		"long work counts in full":         {rate: 1000, request: func(*Meter) { <-time.After(time.Minute) }, want: 298 * time.Second},
 		"a higher rate has a larger share": {rate: 6000, request: compute},
 		"a frozen node costs nothing":      {rate: 1000, frozen: true, request: compute},
 		"work after a wait counts": {rate: 1000, want: 3 * time.Second, request: func(m *Meter) {
 			m.Pause()
 			m.Resume()
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 		}},
 		"of a driver's minute, only its second of processor time counts": {rate: 1000, want: 3 * time.Second, request: func(m *Meter) {
 			var cpu time.Duration
@@ -50,21 +50,21 @@ func TestNextRequestOfATeamWaitsForItsShare(t *testing.T) {
 			timeline.SetMeter(m)
 			defer timeline.Begin(phase.Outside).End()
 			defer timeline.Begin(phase.Outside).End()
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 			cpu = time.Second
 		}},
 		"nested waits cost nothing": {rate: 1000, request: func(m *Meter) {
 			m.Pause()
 			m.Pause()
 			m.Resume()
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 			m.Resume()
 		}},
 		"a wait may outlast its request": {rate: 1000, request: func(m *Meter) {
 			m.Pause()
 			m.Stop()
 			m.Resume()
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 		}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestRequestsThatResumeTogetherCountForTheProcessors(t *testing.T) {
 		for _, m := range meters {
 			m.Resume()
 		}
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		for _, m := range meters {
 			m.Stop()
 		}

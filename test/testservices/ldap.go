@@ -4,6 +4,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 // entries that were registered for exactly its filter.
 type LDAP struct {
 	URL string
+	// EndlessPages makes every search offer a further page.
+	EndlessPages atomic.Bool
 
 	t         testing.TB
 	mu        sync.Mutex
@@ -137,6 +140,11 @@ func (d *LDAP) serve(c net.Conn) {
 			m := ber.NewSequence("")
 			m.AppendChild(ber.NewInteger(ber.ClassUniversal, ber.TypePrimitive, ber.TagInteger, id, ""))
 			m.AppendChild(body)
+			if body.Tag == ldap.ApplicationSearchResultDone && d.EndlessPages.Load() {
+				controls := ber.Encode(ber.ClassContext, ber.TypeConstructed, 0, nil, "")
+				controls.AppendChild((&ldap.ControlPaging{Cookie: []byte("more")}).Encode())
+				m.AppendChild(controls)
+			}
 			if _, err := c.Write(m.Bytes()); err != nil {
 				return
 			}
