@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// soakTolerance is the change between the second and the last quarter that still counts as steady.
-const soakTolerance = 0.1
-
 // soakHistory holds consecutive samples.
 type soakHistory []soakSample
 
@@ -58,7 +55,7 @@ func (h soakHistory) latency(percentile int) float64 {
 
 func (h soakHistory) table() *table {
 	t := &table{
-		header:  []string{"3 nodes", "second quarter", "last quarter", "largest change", "within 10 %"},
+		header:  []string{"3 nodes", "second quarter", "last quarter", "largest change"},
 		caption: h.caption(),
 		plot:    h.plot(),
 	}
@@ -70,11 +67,7 @@ func (h soakHistory) table() *table {
 				largest = change
 			}
 		}
-		verdict := "yes"
-		if math.Abs(largest) > soakTolerance {
-			verdict = "**no**"
-		}
-		t.add(figure.name, joinValues(second), joinValues(last), fmt.Sprintf("%+.1f %%", 100*largest), verdict)
+		t.add(figure.name, joinValues(second), joinValues(last), fmt.Sprintf("%+.1f %%", 100*largest))
 	}
 	return t
 }

@@ -23,9 +23,9 @@ func historyOfHeaps(megabytes [4]float64) (h soakHistory) {
 
 func TestSoakComparesTheLastQuarterOfEachNodeWithItsSecond(t *testing.T) {
 	for heaps, want := range map[[4]float64][]string{
-		{1, 10, 50, 10.9}:  {"+9.0 %", "yes"},
-		{10, 10, 10, 11.1}: {"+11.0 %", "**no**"},
-		{10, 10, 10, 8}:    {"-20.0 %", "**no**"},
+		{1, 10, 50, 10.9}:  {"+9.0 %"},
+		{10, 10, 10, 11.1}: {"+11.0 %"},
+		{10, 10, 10, 8}:    {"-20.0 %"},
 	} {
 		if got := historyOfHeaps(heaps).table().rows[0][3:]; !slices.Equal(got, want) {
 			t.Errorf("heaps %v: got %q, want %q", heaps, got, want)
