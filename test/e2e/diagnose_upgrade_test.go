@@ -24,6 +24,10 @@ func TestDiagnoseAdviceFinishesAnUpgrade(t *testing.T) {
 	o.mend("No policy grants the right to undo", "", "POLICY", "admin")
 	o.mend("No policy grants the right to contain", "", "POLICY", "admin")
 
+	o.run(`grove write auth/token/roles/ci allowed_policies=default; grove token create -role=ci
+grove write auth/token/roles/ci token_bind_certificate=true`)
+	o.mend("The role ci binds its tokens, but has unbound ones", "grove token revoke -mode=path auth/token/create/ci")
+
 	o.run(`grove secrets enable -path=kv kv-v2; echo 'path "kv/payroll" { capabilities = ["deny"] }' | grove policy write old -`)
 	o.mend("has a deny that misses the secrets", `echo 'path "kv/+/payroll" { capabilities = ["deny"] }' >old.hcl`, "FILE", "old.hcl")
 

@@ -46,6 +46,7 @@ var checks = []check{
 	{name: "default-policy", state: checkDefaultPolicy, primaryOnly: true},
 	{name: "emergency-rights", state: checkEmergencyRights, primaryOnly: true},
 	{name: "gateways", state: checkGateways, primaryOnly: true},
+	{name: "unbound-tokens", state: checkUnboundTokens, obstacle: func(f *facts) error { return f.unboundErr }, primaryOnly: true},
 	{name: "filters", state: checkFilters, primaryOnly: true},
 	{name: "origins", state: checkOrigins, obstacle: func(f *facts) error { return f.originErr }, primaryOnly: true},
 	{name: "incidents", state: checkIncidents, primaryOnly: true},

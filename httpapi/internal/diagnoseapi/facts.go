@@ -62,7 +62,8 @@ type facts struct {
 	unchargedGateways, earlierFilters []string
 	missingSecrets                    []string // the policies with a deny that misses a KV mount
 	withoutOrigin                     fsm.CredentialCounts
-	originErr                         error
+	unbound                           []string // token roles
+	originErr, unboundErr             error
 
 	intents            []fsm.PluginIntent
 	rootTokens         int
@@ -100,10 +101,11 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	f.intents = slices.Collect(n.Root().UnansweredIntents())
 	state, err := n.Freeze()
 	if err != nil {
-		f.rootErr, f.issuerErr = err, err
+		f.rootErr, f.issuerErr, f.unboundErr = err, err, err
 		return f
 	}
 	f.rootTokens, f.rootErr = countRootTokens(state, f.now)
+	f.unbound, f.unboundErr = rolesWithUnboundTokens(state.Root(), f.now)
 	f.readIssuers(n, state)
 	return f
 }

@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/wire"
 	"github.com/tokengrove/grove/internal/diagnosis"
@@ -43,6 +45,46 @@ func checkGateways(f *facts) (found []diagnosis.Finding) {
 			Consequence: "A key with a number of uses passes it without end.",
 			Advice:      "Let the gateway count uses.",
 			Commands:    []string{"grove write " + diagnosis.ShellWord("sys/grove/gateways/"+name) + " charge=true"},
+		})
+	}
+	return found
+}
+
+// rolesWithUnboundTokens returns the roles with live tokens from before their token_bind_certificate.
+func rolesWithUnboundTokens(state fsm.FrozenScope, now token.Instant) (found []string, err error) {
+	search := sync.OnceValue(func() *fsm.Search { return state.Search(now) })
+	for name, ro := range state.Roles {
+		if !ro.TokenBindCertificate {
+			continue
+		}
+		ofRole, err := filter.Parse(roleFilter(name))
+		if err != nil {
+			return nil, err
+		}
+		tokens, err := search().Select(ofRole)
+		if err != nil {
+			return nil, err
+		}
+		for ref := range tokens.All {
+			if search().View.Record(ref).Constraints.Binding().IsZero() {
+				found = append(found, name)
+				break
+			}
+		}
+	}
+	return found, nil
+}
+
+func roleFilter(name string) string { return fmt.Sprintf("role == %q", name) }
+
+func checkUnboundTokens(f *facts) (found []diagnosis.Finding) {
+	for _, name := range f.unbound {
+		found = append(found, diagnosis.Finding{
+			Severity:    diagnosis.Warning,
+			Problem:     fmt.Sprintf("The role %s binds its tokens, but has unbound ones.", name),
+			Consequence: "They work without a certificate, and their keys cannot be rotated.",
+			Advice:      "Give their holders new tokens, and revoke those that are older than the setting.",
+			Commands:    []string{"grove token list -sort=created -filter=" + diagnosis.ShellWord(roleFilter(name))},
 		})
 	}
 	return found
