@@ -45,6 +45,7 @@ type lab struct {
 type target struct {
 	addresses  []string
 	token      string
+	root       string // takes the profiles; "": token does
 	baseline   bool
 	flags      []string // of grove bench, for this target only
 	unprofiled bool
@@ -52,7 +53,7 @@ type target struct {
 }
 
 func targetOf(c *grovetest.Cluster) target {
-	t := target{token: c.Root}
+	t := target{token: c.Root, root: c.Root}
 	for _, n := range c.Nodes {
 		t.addresses = append(t.addresses, n.URL)
 	}

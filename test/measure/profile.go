@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ func (l *lab) profiled(ctx context.Context, t target, name string, round func() 
 	errs := make([]error, len(t.addresses))
 	var saving sync.WaitGroup
 	for i, address := range t.addresses {
-		saving.Go(func() { errs[i] = l.saveProfile(ctx, &grovetest.Node{URL: address}, t.token, name) })
+		saving.Go(func() { errs[i] = l.saveProfile(ctx, &grovetest.Node{URL: address}, cmp.Or(t.root, t.token), name) })
 	}
 	err := round()
 	saving.Wait()
@@ -31,7 +32,7 @@ func (l *lab) saveProfile(ctx context.Context, n *grovetest.Node, token, name st
 	r, err := n.Call(ctx, http.MethodGet, fmt.Sprintf("sys/pprof/profile?seconds=%.0f", max(1, l.duration.Seconds())),
 		token, nil)
 	if r.Status != http.StatusOK {
-		return fmt.Errorf("profiling %s: status %d: %w", n.URL, r.Status, err)
+		return fmt.Errorf("profiling %s: status %d: %v", n.URL, r.Status, err)
 	}
 	f, err := os.CreateTemp(l.profiles, name+".*.pprof")
 	if err != nil {
