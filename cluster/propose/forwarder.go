@@ -12,6 +12,7 @@ import (
 	"context"
 	"io"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -90,6 +91,7 @@ type Forwarder struct {
 	idleSenders chan []*proposal // hands a batch to an idle sendBatches goroutine
 	session     *session
 	timedCalls  timedCalls
+	timers      sync.Pool                    // stopped timers, because nearly every write needs one
 	tracer      atomic.Pointer[phase.Tracer] // nil while tracing is off
 }
 
@@ -170,7 +172,14 @@ func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) proposalResu
 		return a
 	default:
 	}
-	t := time.NewTimer(f.cfg.Raft.Scale(leadership.WaitTimeout+leadership.DefaultProbeTimeout) - time.Since(p.start))
+	patience := f.cfg.Raft.Scale(leadership.WaitTimeout+leadership.DefaultProbeTimeout) - time.Since(p.start)
+	t, reused := f.timers.Get().(*time.Timer)
+	if reused {
+		t.Reset(patience)
+	} else {
+		t = time.NewTimer(patience)
+	}
+	defer f.timers.Put(t)
 	defer t.Stop()
 	for {
 		select {

@@ -11,9 +11,11 @@ import (
 
 // MountTTLs returns the effective default and maximum TTL of the mount at path.
 func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
-	var mt mount.Mount
-	rq.Scope().View(func(v fsm.ScopeView) { mt, _ = v.MountTable().Get(path) })
-	return rq.TTLsOf(&mt)
+	rq.Scope().View(func(v fsm.ScopeView) {
+		mt, _ := v.MountTable().Get(path)
+		defaultTTL, maxTTL = rq.boundedTTLs(&mt, v.InheritedMaxTTL())
+	})
+	return defaultTTL, maxTTL
 }
 
 // TTLsOf returns the effective TTLs of a mount of the request's namespace. It must not be called inside a view.

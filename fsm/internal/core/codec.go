@@ -80,14 +80,14 @@ func (r *Registry) decodeInside(layer uint8, k Kind, body []byte) (Command, erro
 	if err := checkLayer(layer, c); err != nil {
 		return nil, err
 	}
-	if f, ok := c.(FastCommand); ok {
-		if readFast(f, string(body)) {
-			return c, nil
-		}
-		c = r.NewCommand(k)
+	f, isFast := c.(fieldReader)
+	if isFast && !readFast(f, string(body)) {
+		c, isFast = r.NewCommand(k), false
 	}
-	if err := DecMode.Unmarshal(body, c); err != nil {
-		return nil, fmt.Errorf("decoding command kind %d: %w", k, err)
+	if !isFast {
+		if err := DecMode.Unmarshal(body, c); err != nil {
+			return nil, fmt.Errorf("decoding command kind %d: %w", k, err)
+		}
 	}
 	if d, ok := c.(AfterDecoder); ok {
 		return c, d.AfterDecode(r.decodeInside)

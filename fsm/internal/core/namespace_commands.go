@@ -71,6 +71,7 @@ func (c *CreateNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	p, store := c.Default, c.TokenStore
 	p.Expiration = 0
 	c.ID.Qualify(&p.Name, &store.Path)
+	m.Rules.shareContent(&p)
 	PutCounted(&m.Rules.policies, p.Name, p, policy.Footprint)
 	PutCounted(&m.Mounts.Enabled, store.Path, store, mount.Footprint)
 	return m.PutNamespace(namespace.Namespace{

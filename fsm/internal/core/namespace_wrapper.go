@@ -2,7 +2,9 @@ package core
 
 import (
 	"fmt"
+	"math"
 
+	"github.com/tokengrove/grove/fsm/cbor"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/refusal"
 )
@@ -61,6 +63,22 @@ func (*InNamespace) Needs() Requirement         { return needsNamespaces }
 func (c *InNamespace) Wrapped() Command         { return c.command }
 
 var needsNamespaces = Since(NamespaceVersion, refusal.NamespacesUnsupported)
+
+// ReadFields spares every replica the reflection for each write of a team.
+func (c *InNamespace) ReadFields(r *cbor.Reader) {
+	for f := r.Fields(); r.Next(&f); {
+		switch f.Key {
+		case 1:
+			c.ID = namespace.ID(r.Text())
+		case 2:
+			c.Inner = Kind(r.Uint(math.MaxUint8))
+		case 3:
+			c.Body = r.Bytes()
+		default:
+			r.Fail() // the library decodes the rare Guardian
+		}
+	}
+}
 
 // AfterDecode decodes the wrapped command, and qualifies its names.
 func (c *InNamespace) AfterDecode(decode InnerDecoder) (err error) {

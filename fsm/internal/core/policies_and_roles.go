@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/internal/change"
@@ -89,6 +90,7 @@ func (r *Rules) RowTypes(*Restorer) []RowType {
 	return []RowType{
 		NewRowType(RowPolicy, "policies", func(p policy.Policy) error {
 			r.indexExpiry(&p)
+			r.shareContent(&p)
 			return PutUnique(&r.policies, p.Name, p, policy.Footprint)
 		}),
 		NewRowType(RowRole, "roles",
@@ -156,4 +158,20 @@ func (r *Rules) Policies() []policy.Policy { return ordered.Values(r.policies) }
 // PolicyTable returns an immutable copy of the stored policies.
 func (r *Rules) PolicyTable() ordered.Map[policy.Policy] {
 	return ordered.Map[policy.Policy](r.policies)
+}
+
+// shareContent lets a policy default use the memory of an equal one in a neighboring namespace. It is most of an
+// empty namespace, and the garbage collector would scan each copy.
+func (r *Rules) shareContent(p *policy.Policy) {
+	if namespace.NameOf(p.Name) != policy.Default {
+		return
+	}
+	floor, _, next := ordered.Floor(r.policies, p.Name)
+	for _, key := range [...]string{floor, next} {
+		other := ordered.At(r.policies, namespace.Of(key).Key(policy.Default))
+		if other.Name = p.Name; reflect.DeepEqual(&other, p) { // compiled policies are cached by the address of their rules
+			p.Text, p.Rules = other.Text, other.Rules
+			return
+		}
+	}
 }
