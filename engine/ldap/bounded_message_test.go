@@ -92,6 +92,7 @@ func TestPagesOfANamespaceAreBounded(t *testing.T) {
 func TestFiltersAreBounded(t *testing.T) {
 	for want, template := range map[string]string{
 		"operators": "(" + strings.Repeat("!", maxOperators) + "(a=b))",
+		"nests":     strings.Repeat("(&", maxNesting+1) + "(a=b)" + strings.Repeat(")", maxNesting+1),
 		"bytes":     "(a=" + strings.Repeat("{{.UserDN}}", 40) + ")",
 	} {
 		_, err := renderFilter(template, map[string]string{".UserDN": strings.Repeat("x", 1000)})

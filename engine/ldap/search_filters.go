@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode"
 
+	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
@@ -60,6 +61,7 @@ func prepareName(name string) string {
 const (
 	maxFilter    = 32 << 10 // bytes
 	maxOperators = 512
+	maxNesting   = 16
 )
 
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)
@@ -97,8 +99,22 @@ func renderFilter(template string, values map[string]string) (string, error) {
 	if operators > maxOperators {
 		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, maxOperators)
 	}
-	_, err := ldap.CompileFilter(text)
+	compiled, err := ldap.CompileFilter(text)
+	if err == nil && nesting(compiled) > maxNesting {
+		return "", fmt.Errorf("the filter nests more than %d operators", maxNesting)
+	}
 	return text, err
+}
+
+// nesting returns the largest number of operators around a term.
+func nesting(filter *ber.Packet) (depth int) {
+	if filter.Tag > ldap.FilterNot {
+		return 0
+	}
+	for _, child := range filter.Children {
+		depth = max(depth, nesting(child))
+	}
+	return depth + 1
 }
 
 // userFilter returns the search filter for a login name.
