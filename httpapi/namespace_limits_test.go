@@ -209,6 +209,27 @@ func TestTemplatesOfANamespaceAreBounded(t *testing.T) {
 	team.post("sys/policies/acl/b", rules).Refused(400, "may take 8")
 }
 
+func TestListsInTheRolesOfANamespaceAreBounded(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	team, many := root.child("team"), strings.Repeat("a,", 256)+"a"
+	for _, in := range []tenant{root, team} {
+		in.set("sys/auth/jwt", obj{"type": "jwt"})
+	}
+	for route, body := range map[string]obj{
+		"auth/token/roles/globs":  {"allowed_policies_glob": many},
+		"auth/jwt/role/audiences": {"bound_audiences": many},
+		"auth/jwt/role/numbers":   {"bound_claims": obj{"a": make([]int, 200), "b": make([]int, 200)}},
+		"auth/jwt/role/text":      {"bound_claims": obj{"a": strings.Repeat("a", 65<<10)}},
+	} {
+		if strings.HasPrefix(route, "auth/jwt/") {
+			body["role_type"], body["user_claim"] = "jwt", "sub"
+		}
+		root.set(route, body)
+		team.post(route, body).Refused(400, "in a namespace, at most 256")
+	}
+}
+
 func TestLockOfAnAncestorTakesOver(t *testing.T) {
 	t.Parallel()
 	const lock, unlock = "sys/namespaces/api-lock/lock", "sys/namespaces/api-lock/unlock"

@@ -110,42 +110,76 @@ func (c claims) checkBound(bound claims, globs bool) error {
 	return nil
 }
 
+// anyEqual reports whether two values have the same type and match. If globs is set, only strings can match.
 func anyEqual(want, got []any, globs bool) bool {
+	presented := indexValues(got)
 	return slices.ContainsFunc(want, func(w any) bool {
-		return slices.ContainsFunc(got, func(g any) bool { return sameValue(w, g, globs) })
+		switch w := w.(type) {
+		case string:
+			return presented.texts[w] || globs && presented.matches(w)
+		case bool:
+			return !globs && presented.booleans[w]
+		case json.Number:
+			return !globs && presented.hasNumber(w)
+		}
+		return false
 	})
 }
 
-// sameValue reports whether two values have the same type and match. If globs is set, only strings
-// can match.
-func sameValue(want, got any, globs bool) bool {
-	switch w := want.(type) {
-	case string:
-		g, ok := got.(string)
-		return ok && (w == g || globs && engine.Glob(w, g))
-	case bool:
-		g, ok := got.(bool)
-		return ok && w == g && !globs
-	case json.Number:
-		g, ok := got.(json.Number)
-		return ok && sameNumber(w, g) && !globs
+// valueIndex holds the values of a claim, so that long lists are not compared pair by pair.
+type valueIndex struct {
+	texts    map[string]bool
+	booleans map[bool]bool
+	numbers  map[json.Number]bool
+	integers map[int64]bool
+	floats   map[float64]bool // has all numbers, and is true for those that are no int64
+}
+
+func indexValues(values []any) valueIndex {
+	x := valueIndex{map[string]bool{}, map[bool]bool{}, map[json.Number]bool{}, map[int64]bool{}, map[float64]bool{}}
+	for _, v := range values {
+		switch v := v.(type) {
+		case string:
+			x.texts[v] = true
+		case bool:
+			x.booleans[v] = true
+		case json.Number:
+			x.numbers[v] = true
+			i, notInteger := v.Int64()
+			if notInteger == nil {
+				x.integers[i] = true
+			}
+			if f, err := v.Float64(); err == nil {
+				x.floats[f] = x.floats[f] || notInteger != nil
+			}
+		}
+	}
+	return x
+}
+
+func (x valueIndex) matches(glob string) bool {
+	for strings.Contains(glob, "**") { // each star would cost a step for each text
+		glob = strings.ReplaceAll(glob, "**", "*")
+	}
+	for text := range x.texts {
+		if engine.Glob(glob, text) {
+			return true
+		}
 	}
 	return false
 }
 
-// sameNumber compares integers exactly, and other numbers as floats.
-func sameNumber(a, b json.Number) bool {
-	if a == b {
-		return true
+// hasNumber compares integers exactly, and other numbers as floats.
+func (x valueIndex) hasNumber(n json.Number) bool {
+	f, err := n.Float64()
+	if err != nil {
+		return x.numbers[n]
 	}
-	i, errA := a.Int64()
-	j, errB := b.Int64()
-	if errA == nil && errB == nil {
-		return i == j
+	asFloat, present := x.floats[f]
+	if i, err := n.Int64(); err == nil {
+		return x.integers[i] || asFloat
 	}
-	x, errA := a.Float64()
-	y, errB := b.Float64()
-	return errA == nil && errB == nil && x == y
+	return present
 }
 
 // toMetadata returns the token metadata that claim_mappings selects.

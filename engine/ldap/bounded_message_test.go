@@ -89,13 +89,19 @@ func TestPagesOfANamespaceAreBounded(t *testing.T) {
 	w.Refused(fsm.Unavailable, "more than 8 pages", engine.Write, "login/amy", values{"password": "amys"})
 }
 
+func TestFiltersOfANamespaceAreShorter(t *testing.T) {
+	w, long := newTestMount(t, nil), values{"groupfilter": "(a=" + strings.Repeat("b", maxTeamFilter) + ")"}
+	w.Write("config", long)
+	w.Outside = &remote.Outside{DialFunc: remote.Node().DialFunc}
+	w.Refused(fsm.Invalid, "at most 2048 bytes", engine.Write, "config", long)
+}
+
 func TestFiltersAreBounded(t *testing.T) {
 	for want, template := range map[string]string{
 		"operators": "(" + strings.Repeat("!", maxOperators) + "(a=b))",
-		"nests":     strings.Repeat("(&", maxNesting+1) + "(a=b)" + strings.Repeat(")", maxNesting+1),
 		"bytes":     "(a=" + strings.Repeat("{{.UserDN}}", 40) + ")",
 	} {
-		_, err := renderFilter(template, map[string]string{".UserDN": strings.Repeat("x", 1000)})
+		_, err := renderFilter(template, maxFilter, map[string]string{".UserDN": strings.Repeat("x", 1000)})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error about %s", err, want)
 		}

@@ -146,7 +146,7 @@ func (s *session) findUser(name string) (*member, error) {
 	if err := s.bindAccount(); err != nil {
 		return nil, err
 	}
-	filter, err := s.userFilter(name)
+	filter, err := s.userFilter(name, s.filterLimit())
 	if err != nil {
 		return nil, fmt.Errorf("parsing the stored userfilter: %w", err)
 	}
@@ -186,7 +186,7 @@ func (s *session) loadGroups(user *member, name string) error {
 			return s.classifyError(err)
 		}
 	}
-	filter, err := s.groupFilter(user.dn, name)
+	filter, err := s.groupFilter(user.dn, name, s.filterLimit())
 	if err != nil {
 		return fmt.Errorf("parsing the stored groupfilter: %w", err)
 	}

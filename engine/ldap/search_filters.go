@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode"
 
-	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
@@ -61,16 +60,25 @@ func prepareName(name string) string {
 const (
 	maxFilter    = 32 << 10 // bytes
 	maxOperators = 512
-	maxNesting   = 16
+	// maxTeamFilter is lower, because all logins of a team that have started compile their filters at once.
+	maxTeamFilter = 2 << 10
 )
+
+// filterLimit returns the most bytes of a filter with its values.
+func (d *directory) filterLimit() int {
+	if d.outside.AllowsAmbient() {
+		return maxFilter
+	}
+	return maxTeamFilter
+}
 
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)
 
 // renderFilter replaces the {{.Name}} placeholders of a template and checks the resulting filter.
 // No other template syntax is supported. The caller must escape the values.
-func renderFilter(template string, values map[string]string) (string, error) {
-	tooLong := fmt.Errorf("the filter has more than %d bytes with its values", maxFilter)
-	if len(template) > maxFilter {
+func renderFilter(template string, maxBytes int, values map[string]string) (string, error) {
+	tooLong := fmt.Errorf("the filter has more than %d bytes with its values", maxBytes)
+	if len(template) > maxBytes {
 		return "", tooLong
 	}
 	var unknown error
@@ -81,7 +89,7 @@ func renderFilter(template string, values map[string]string) (string, error) {
 		if !ok && unknown == nil {
 			unknown = fmt.Errorf("%s is unknown: use %s", p, placeholderNames(values))
 		}
-		if inserted += len(v); inserted > maxFilter {
+		if inserted += len(v); inserted > maxBytes {
 			return ""
 		}
 		return v
@@ -89,7 +97,7 @@ func renderFilter(template string, values map[string]string) (string, error) {
 	if unknown != nil {
 		return "", unknown
 	}
-	if max(inserted, len(text)) > maxFilter {
+	if max(inserted, len(text)) > maxBytes {
 		return "", tooLong
 	}
 	operators := 0
@@ -99,40 +107,26 @@ func renderFilter(template string, values map[string]string) (string, error) {
 	if operators > maxOperators {
 		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, maxOperators)
 	}
-	compiled, err := ldap.CompileFilter(text)
-	if err == nil && nesting(compiled) > maxNesting {
-		return "", fmt.Errorf("the filter nests more than %d operators", maxNesting)
-	}
+	_, err := ldap.CompileFilter(text)
 	return text, err
 }
 
-// nesting returns the largest number of operators around a term.
-func nesting(filter *ber.Packet) (depth int) {
-	if filter.Tag > ldap.FilterNot {
-		return 0
-	}
-	for _, child := range filter.Children {
-		depth = max(depth, nesting(child))
-	}
-	return depth + 1
-}
-
 // userFilter returns the search filter for a login name.
-func (c *config) userFilter(name string) (string, error) {
+func (c *config) userFilter(name string, maxBytes int) (string, error) {
 	template := cmp.Or(c.Users.Filter, defaultUserFilter)
 	values := map[string]string{".UserAttr": c.Users.Attr, ".Username": ldap.EscapeFilter(name)}
 	if c.Users.UPNDomain != "" {
 		values[".UserAttr"], values[".Username"] = upnAttr, ldap.EscapeFilter(name+"@"+c.Users.UPNDomain)
 	}
-	return renderFilter(template, values)
+	return renderFilter(template, maxBytes, values)
 }
 
 // upnAttr is the Active Directory attribute that holds user@domain.
 const upnAttr = "userPrincipalName"
 
 // groupFilter returns the search filter for the groups of a user.
-func (c *config) groupFilter(dn, name string) (string, error) {
-	return renderFilter(c.Groups.Filter, map[string]string{
+func (c *config) groupFilter(dn, name string, maxBytes int) (string, error) {
+	return renderFilter(c.Groups.Filter, maxBytes, map[string]string{
 		".UserDN": ldap.EscapeFilter(dn), ".Username": ldap.EscapeFilter(name),
 	})
 }

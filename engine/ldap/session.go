@@ -134,7 +134,7 @@ func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, e
 	return nil, s.classifyError(err)
 }
 
-// searchPages replaces SearchWithPaging, which follows a server without end, and compiles the filter for each page.
+// searchPages replaces SearchWithPaging, which follows a server without end. Each page compiles the filter again.
 func (s *session) searchPages(rq *ldap.SearchRequest, size uint32) (entries []*ldap.Entry, err error) {
 	paging := ldap.NewControlPaging(size)
 	rq.Controls = []ldap.Control{paging}

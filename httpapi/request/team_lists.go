@@ -1,0 +1,61 @@
+package request
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/httpapi/apierror"
+)
+
+// Logins and token roles compare each value that a role allows with each one that a client presents. A team chooses
+// both sides, and nothing interrupts a request that has started. So its lists are short.
+const (
+	maxTeamListValues = 256
+	maxTeamListBytes  = 64 << 10
+)
+
+// checkTeamLists refuses a long list among the decoded fields for a login method or a token role of a namespace.
+func (rq *Context) checkTeamLists() error {
+	if rq.InRoot() || (rq.Mount == nil || !rq.Mount.Entry.Auth()) && !strings.HasPrefix(rq.Path, TokenMount+"roles/") {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(rq.Fields)) {
+		var size listSize
+		if _, isText := rq.Fields[name].(string); !isText {
+			size.add(rq.Fields[name])
+		}
+		if size.values > maxTeamListValues || size.bytes > maxTeamListBytes {
+			return apierror.BadRequest("field %q has %d values with %d bytes: in a namespace, at most %d with %d are allowed",
+				name, size.values, size.bytes, maxTeamListValues, maxTeamListBytes)
+		}
+	}
+	return nil
+}
+
+// listSize counts the values of a field at any depth.
+type listSize struct{ values, bytes int }
+
+func (s *listSize) add(v any) {
+	switch v := v.(type) {
+	case []string:
+		for _, element := range v {
+			s.add(element)
+		}
+	case []any:
+		for _, element := range v {
+			s.add(element)
+		}
+	case map[string]string:
+		s.add(slices.Collect(maps.Values(v)))
+	case map[string]any:
+		s.add(slices.Collect(maps.Values(v)))
+	case json.Number:
+		s.add(string(v))
+	case string:
+		s.values, s.bytes = s.values+1, s.bytes+len(v)
+	default:
+		s.values++
+	}
+}
