@@ -217,6 +217,7 @@ func TestListsInTheRolesOfANamespaceAreBounded(t *testing.T) {
 		in.set("sys/auth/jwt", obj{"type": "jwt"})
 	}
 	for route, body := range map[string]obj{
+		"auth/token/create":       {"policies": strings.Split(many, ",")},
 		"auth/token/roles/globs":  {"allowed_policies_glob": many},
 		"auth/jwt/role/audiences": {"bound_audiences": many},
 		"auth/jwt/role/numbers":   {"bound_claims": obj{"a": make([]int, 200), "b": make([]int, 200)}},

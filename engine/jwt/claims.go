@@ -90,6 +90,7 @@ func asStrings(v any) (texts []string, ok bool) {
 
 // checkBound verifies that each claim named in bound has one of the values listed there.
 func (c claims) checkBound(bound claims, globs bool) error {
+	indexes := map[*any]valueIndex{} // by the first element, because many pointers can name one list
 	for _, name := range sortedNames(bound) {
 		value := c.lookup(name)
 		if value == nil {
@@ -103,7 +104,10 @@ func (c claims) checkBound(bound claims, globs bool) error {
 		if !ok {
 			return fmt.Errorf("bound claim is not a string, bool, int or list: %v", bound[name])
 		}
-		if !anyEqual(want, got, globs) {
+		if len(got) > 0 && indexes[&got[0]].texts == nil {
+			indexes[&got[0]] = indexValues(got)
+		}
+		if len(got) == 0 || !anyEqual(want, indexes[&got[0]], globs) {
 			return fmt.Errorf("claim %q does not match any associated bound claim values", name)
 		}
 	}
@@ -111,8 +115,7 @@ func (c claims) checkBound(bound claims, globs bool) error {
 }
 
 // anyEqual reports whether two values have the same type and match. If globs is set, only strings can match.
-func anyEqual(want, got []any, globs bool) bool {
-	presented := indexValues(got)
+func anyEqual(want []any, presented valueIndex, globs bool) bool {
 	return slices.ContainsFunc(want, func(w any) bool {
 		switch w := w.(type) {
 		case string:

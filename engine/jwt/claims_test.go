@@ -133,3 +133,14 @@ func FuzzClaims(f *testing.F) {
 		_ = leeways{}.validate(c, testNow)
 	})
 }
+
+func TestListThatManyPointersNameIsIndexedOnce(t *testing.T) {
+	token, bound := mustParseClaims(t, `{"g":[[`+strings.Repeat("0.5,", 1000)+`1]]}`), claims{}
+	for zeros := range 100 {
+		bound["/g/0"+strings.Repeat("0", zeros)] = json.Number("1")
+	}
+	var err error
+	if got := testing.AllocsPerRun(1, func() { err = token.checkBound(bound, false) }); err != nil || got > 10_000 {
+		t.Errorf("got %v after %v allocations, want a match after a few for each number", err, got)
+	}
+}

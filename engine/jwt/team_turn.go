@@ -2,6 +2,7 @@ package jwt
 
 import (
 	"context"
+	"errors"
 
 	"github.com/tokengrove/grove/engine"
 )
@@ -23,7 +24,8 @@ func inTurn(ctx context.Context, check func()) error {
 	if rq, ok := ctx.Value(requestKey{}).(*engine.Request); ok {
 		leave, err := rq.AwaitTeamCPU(ctx)
 		if err != nil {
-			return err
+			// Callers take an error without a code for an invalid token.
+			return errors.Join(err, engine.Unreachable("the signature was not checked"))
 		}
 		defer leave()
 	}

@@ -29,6 +29,8 @@ func TestEachKeyOfATeamNeedsATurn(t *testing.T) {
 		keys, text := staticKeys{edKey().Public(), edKey().Public()}, sign(jose.ES256, ecKey(), "", claims{})
 		if _, err := verify(withTurns(t.Context(), rq), keys, text, allAlgorithms); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
+		} else if got := badRequest("", err); want == errBusy && !errors.Is(got, want) {
+			t.Errorf("the client gets the invalid token %v, want the error of the queue", got)
 		}
 	}
 }

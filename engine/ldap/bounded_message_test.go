@@ -93,7 +93,8 @@ func TestFiltersOfANamespaceAreShorter(t *testing.T) {
 	w, long := newTestMount(t, nil), values{"groupfilter": "(a=" + strings.Repeat("b", maxTeamFilter) + ")"}
 	w.Write("config", long)
 	w.Outside = &remote.Outside{DialFunc: remote.Node().DialFunc}
-	w.Refused(fsm.Invalid, "at most 2048 bytes", engine.Write, "config", long)
+	w.Refused(fsm.Invalid, "more than 2048 bytes", engine.Write, "config", long)
+	w.Refused(fsm.Invalid, "at most 64", engine.Write, "config", values{"groupfilter": "(" + strings.Repeat("!", 64) + "(a=b))"})
 }
 
 func TestFiltersAreBounded(t *testing.T) {

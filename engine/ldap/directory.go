@@ -24,9 +24,6 @@ var tlsVersions = map[string]uint16{
 // open unseals the secrets and builds the TLS configuration.
 func (c *config) open(rq *engine.Request) (*directory, error) {
 	d := &directory{config: c, outside: rq.Outside, tls: &tls.Config{InsecureSkipVerify: c.Server.Insecure}}
-	if max(len(c.Users.Filter), len(c.Groups.Filter)) > d.filterLimit() {
-		return nil, engine.Invalid("userfilter and groupfilter may have at most %d bytes each", d.filterLimit())
-	}
 	if len(c.Users.BindPass) > 0 {
 		bindPass, err := rq.Open(bindPassLabel, c.Users.BindPass)
 		if err != nil {

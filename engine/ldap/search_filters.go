@@ -61,7 +61,8 @@ const (
 	maxFilter    = 32 << 10 // bytes
 	maxOperators = 512
 	// maxTeamFilter is lower, because all logins of a team that have started compile their filters at once.
-	maxTeamFilter = 2 << 10
+	maxTeamFilter    = 2 << 10
+	bytesPerOperator = 32 // gives a team 64
 )
 
 // filterLimit returns the most bytes of a filter with its values.
@@ -104,8 +105,8 @@ func renderFilter(template string, maxBytes int, values map[string]string) (stri
 	for _, operator := range []string{"(", "!", "&", "|"} {
 		operators += strings.Count(text, operator)
 	}
-	if operators > maxOperators {
-		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, maxOperators)
+	if most := min(maxOperators, maxBytes/bytesPerOperator); operators > most {
+		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, most)
 	}
 	_, err := ldap.CompileFilter(text)
 	return text, err

@@ -16,12 +16,17 @@ const (
 	maxTeamListBytes  = 64 << 10
 )
 
-// checkTeamLists refuses a long list among the decoded fields for a login method or a token role of a namespace.
+// checkTeamLists refuses a long list among the decoded fields for a login method or a token role of a namespace, and
+// among the policies of its new tokens.
 func (rq *Context) checkTeamLists() error {
-	if rq.InRoot() || (rq.Mount == nil || !rq.Mount.Entry.Auth()) && !strings.HasPrefix(rq.Path, TokenMount+"roles/") {
+	if rq.InRoot() || strings.HasPrefix(rq.Path, "identity/") { // groups have a bound of their own
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(rq.Fields)) {
+	names := []string{"policies"}
+	if rq.Mount != nil && rq.Mount.Entry.Auth() || strings.HasPrefix(rq.Path, TokenMount+"roles/") {
+		names = slices.Sorted(maps.Keys(rq.Fields))
+	}
+	for _, name := range names {
 		var size listSize
 		if _, isText := rq.Fields[name].(string); !isText {
 			size.add(rq.Fields[name])
