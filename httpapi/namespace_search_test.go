@@ -62,7 +62,9 @@ func TestSearchInANamespaceReadsPlainNames(t *testing.T) {
 	admin.get("sys/grove/tokens?trees=true").Want(200).Is("data.trees.tokens", 2)
 	admin.get("sys/grove/forest?path=auth/userpass").Want(200).Is("data.tokens", 1)
 	admin.search(`orphan == true) or (orphan == true`).Refused(400, "unmatched parenthesis")
-	admin.search(`namespace == "red/dev"`).Refused(400, "only in the root namespace")
+	for _, path := range []string{"red/dev", "dev", "root", "blue", "unknown"} {
+		admin.search(`namespace == "`+path+`"`).Refused(400, "send the request to a child")
+	}
 }
 
 func TestSearchInANamespaceHidesTheAncestorsAboveIt(t *testing.T) {

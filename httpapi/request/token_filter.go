@@ -40,8 +40,8 @@ func (s Selection) Confine(f *filter.Filter, parse func(string) (*filter.Filter,
 	if s.rq.InRoot() {
 		return f, nil
 	}
-	if f.ReadsNamespace() {
-		return nil, s.rq.RequireRoot("a filter on namespace, within or namespace_id")
+	if err := s.CheckNamespaces(f); err != nil {
+		return nil, err
 	}
 	f, err := parse(filter.Confine(s.rq.Namespace.ID, f.String()))
 	if err != nil {
@@ -77,8 +77,8 @@ func (s Selection) parse(parse func(filter.Dialect, string) (*filter.Filter, err
 
 var namespaceFilterFeature = Feature{Name: "a condition on the namespace", Since: fsm.NamespaceVersion}
 
-// CheckNamespaces refuses a filter with the path of a namespace that the request does not reach. A misspelled one
-// would select nothing, and its negation everything.
+// CheckNamespaces refuses a condition on the namespace outside of the root namespace, and one with an unknown path.
+// A misspelled path would select nothing, and its negation everything.
 func (s Selection) CheckNamespaces(f *filter.Filter) error {
 	rq := s.rq
 	if f.SkipsNamespaces() && rq.Op == acl.Update && rq.InRoot() && rq.State.Namespaces.Len() > 0 {
@@ -87,11 +87,14 @@ func (s Selection) CheckNamespaces(f *filter.Filter) error {
 	if !f.ReadsNamespace() {
 		return nil
 	}
+	if !rq.InRoot() {
+		return apierror.BadRequest("invalid filter: namespace, within and namespace_id are available only in the root "+
+			"namespace; here a filter selects the tokens of %q, so omit the condition, and send the request to a child "+
+			"to select its tokens", rq.Namespace.Path)
+	}
 	for _, c := range f.Conditions() {
-		if path, ok := c.NamespacePath(); ok {
-			if n := rq.FindNamespace(path); n == nil || !rq.Namespace.Contains(n) {
-				return apierror.BadRequest("invalid filter: there is no namespace %.128q; its path starts at the root namespace", c.Value)
-			}
+		if path, ok := c.NamespacePath(); ok && rq.FindNamespace(path) == nil {
+			return apierror.BadRequest("invalid filter: there is no namespace %.128q; its path starts at the root namespace", c.Value)
 		}
 	}
 	return namespaceFilterFeature.Check(rq.Node)
