@@ -79,6 +79,16 @@ func TestOnlyRootWritesAllowances(t *testing.T) {
 	s.Get(rootID, redAllowance).Want(200).Is("data.plugins", arr{})
 }
 
+func TestStaleEditCannotBringBackAnAllowance(t *testing.T) {
+	s := newGuardedServer(t, "")
+	read := s.Post(rootID, redAllowance, obj{"addresses": "::1"}).Want(200).Text("data.digest")
+	withdrawn := s.Post(rootID, redAllowance, obj{"addresses": arr{}, "cas": read}).Want(200).Text("data.digest")
+	for _, cas := range []string{read, ""} {
+		s.Post(rootID, redAllowance, obj{"addresses": "::1,127.0.0.1", "cas": cas}).Refused(400, "has changed since it was read")
+	}
+	s.Get(rootID, redAllowance).Want(200).Is("data.addresses", arr{}).Is("data.digest", withdrawn)
+}
+
 func TestEveryEngineOfANamespacePassesTheGuard(t *testing.T) {
 	s, at := newGuardedServer(t, ""), enginetest.ClosedPort(t)
 	host, port, _ := net.SplitHostPort(at)

@@ -35,10 +35,15 @@ func TestNamespacePages(t *testing.T) {
 
 	const allowance = "/ui/namespaces/allowance?name=red"
 	red := namespaceIDField.FindStringSubmatch(u.get(allowance).want(200, "Save allowance").Body)[1]
-	u.post(allowance, url.Values{"id": {red}, "addresses": {"db.test"}}).want(400, "not an IP address")
-	u.post(allowance, url.Values{"id": {red}, "addresses": {"127.0.0.9:1\r\n::1"}}).want(200, "Saved the allowance")
+	digest := func() []string {
+		return regexp.MustCompile(`name="cas" value="(\w+)"`).FindStringSubmatch(u.get(allowance).Body)[1:]
+	}
+	empty := digest()
+	u.post(allowance, url.Values{"id": {red}, "cas": empty, "addresses": {"db.test"}}).want(400, "not an IP address")
+	u.post(allowance, url.Values{"id": {red}, "cas": empty, "addresses": {"127.0.0.9:1\r\n::1"}}).want(200, "Saved the allowance")
 	u.get(allowance).want(200, "127.0.0.9:1")
-	u.post(allowance, url.Values{"id": {red}}).want(200, "Saved the allowance")
+	u.post(allowance, url.Values{"id": {red}, "cas": empty}).want(400, "has changed since it was read")
+	u.post(allowance, url.Values{"id": {red}, "cas": digest()}).want(200, "Saved the allowance")
 	u.get(allowance).want(200, "></textarea>\n      <p id=\"addresses-hint\"")
 
 	ofRoot := u.formToken

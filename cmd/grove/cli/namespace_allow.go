@@ -53,7 +53,7 @@ func (e *allowanceEdit) run(s *session, args []string) error {
 	if err != nil || !changes {
 		return s.printResponse(a, replaceNotFound(err, "namespace not found: %s", target))
 	}
-	body := map[string]any{}
+	body := map[string]any{"cas": a.Data()["digest"]} // the old lists must not undo a concurrent edit
 	if err := errors.Join(e.apply(body, a.Data(), "addresses", e.addresses),
 		e.apply(body, a.Data(), "plugins", e.plugins)); err != nil {
 		return err

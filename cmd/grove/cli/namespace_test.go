@@ -2,6 +2,9 @@ package cli
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -56,6 +59,35 @@ func TestNamespaceCommands(t *testing.T) {
 		if r.code != step.code || !strings.Contains(r.out+r.errOut, step.want) {
 			t.Errorf("%s: got %d %q %q, want %d and %q", step.args, r.code, r.out, r.errOut, step.code, step.want)
 		}
+	}
+}
+
+func TestNamespaceAllowKeepsAConcurrentWithdrawal(t *testing.T) {
+	t.Parallel()
+	s := startDevServer(t)
+	grove := func(addr, args string) (int, string) {
+		r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": addr, "VAULT_TOKEN": s.root}, "", strings.Fields(args)...)
+		return r.code, r.out + r.errOut
+	}
+	direct := s.addrs[0]
+	grove(direct, "namespace create red")
+	grove(direct, "namespace allow -destination=::1 red")
+	target, err := url.Parse(direct)
+	if err != nil {
+		t.Fatal(err)
+	}
+	overtaken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			grove(direct, "namespace allow -remove -destination=::1 red")
+		}
+		httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+	}))
+	defer overtaken.Close()
+	if code, out := grove(overtaken.URL, "namespace allow -destination=127.0.0.1 red"); code != 2 || !strings.Contains(out, "has changed") {
+		t.Errorf("got %d %q, want a refusal of the stale edit", code, out)
+	}
+	if _, out := grove(direct, "namespace allow -field=addresses red"); strings.TrimSpace(out) != "[]" {
+		t.Errorf("got the addresses %q, want none", out)
 	}
 }
 

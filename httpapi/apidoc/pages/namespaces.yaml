@@ -27,6 +27,7 @@ objects:
       plugins: (list of string) The plugins that they may run.
       inherited_addresses: (list of string) The addresses that its ancestors may call, which it may call too.
       inherited_plugins: (list of string) The plugins that its ancestors may run, which it may run too.
+      digest: (string) Changes with the own lists. Send it as `cas` with an edit of them.
 routes:
   - route: POST sys/namespaces/{path}
     summary: Creates a child namespace, or replaces its metadata.
@@ -162,10 +163,11 @@ routes:
       path: (example red) The path of the namespace, from the root namespace.
       addresses: IP addresses or CIDR blocks, each with an optional port, such as `127.0.0.1:5432` or `[::1]:389`.
       plugins: Plugins of the catalog as `auth/NAME`, `database/NAME` or `secret/NAME`.
+      cas: The `digest` of an earlier read. The write is refused if the allowance has changed since.
     data:
       +: allowance
     errors:
-      400: An entry is malformed, or neither field was sent.
+      400: An entry is malformed, neither list was sent, or `cas` does not match.
     example: {addresses: ["127.0.0.1:5432"]}
 
   - route: GET sys/grove/namespace-allowances/{path}

@@ -2,6 +2,9 @@ package namespaceapi
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -21,7 +24,7 @@ const allowancesPath = "sys/grove/namespace-allowances"
 // AllowanceRoutes returns the routes with which the root namespace lets another one call guarded addresses and run
 // plugins.
 func AllowanceRoutes() []request.Route {
-	fields := engine.Fields{"addresses": engine.Strings, "plugins": engine.Strings}
+	fields := engine.Fields{"addresses": engine.Strings, "plugins": engine.Strings, "cas": engine.Text}
 	return []request.Route{
 		{Path: allowancesPath + request.OptionalSlash, Entrance: request.BySudo, Ops: request.Ops{
 			acl.List: request.Read(listAllowances),
@@ -56,7 +59,14 @@ func describeAllowance(rq *request.Context, n *namespace.Namespace, own namespac
 	return map[string]any{
 		"path": n.Path, "addresses": sortedSet(own.Addresses), "plugins": sortedSet(own.Plugins),
 		"inherited_addresses": sortedSet(inherited.Addresses), "inherited_plugins": sortedSet(inherited.Plugins),
+		"digest": digestOf(n.ID, own),
 	}
+}
+
+// digestOf returns the value for the check-and-set of an allowance.
+func digestOf(id namespace.ID, a namespace.Allowance) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %q", id, a.Addresses, a.Plugins))
+	return hex.EncodeToString(sum[:16])
 }
 
 func sortedSet(texts []string) []string {
@@ -81,12 +91,16 @@ func readAllowance(rq *request.Context, n *namespace.Namespace) (*wire.Response,
 	return wire.System(describeAllowance(rq, n, n.Allowance)), nil
 }
 
-// writeAllowance replaces the lists that were sent.
+// writeAllowance replaces the lists that were sent. The command conflicts with any change since the check of cas.
 func writeAllowance(rq *request.Context, n *namespace.Namespace) (*wire.Response, error) {
 	if !rq.Fields.Has("addresses") && !rq.Fields.Has("plugins") {
 		return nil, apierror.BadRequest("nothing to change: send addresses or plugins")
 	}
 	a := n.Allowance
+	if rq.Fields.Has("cas") && rq.Fields.Text("cas") != digestOf(n.ID, a) {
+		return nil, apierror.BadRequest("the allowance of %s has changed since it was read, and nothing was done: "+
+			"read it again, and repeat the edit", n.Path)
+	}
 	if err := cmp.Or(setList(rq, "addresses", &a.Addresses, canonicalAddress),
 		setList(rq, "plugins", &a.Plugins, canonicalPlugin)); err != nil {
 		return nil, err

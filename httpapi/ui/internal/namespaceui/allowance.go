@@ -11,17 +11,21 @@ const allowancesPath = "sys/grove/namespace-allowances"
 // allowanceForm is the dot of allowance.html. Each list has one entry a line.
 type allowanceForm struct {
 	ID, Addresses, Plugins string
+	Digest                 string // of the lists that the form was opened with
 	CanSet                 bool
 	Err                    error
 }
 
 func showAllowance(c *page.Context, n *child) error {
-	var a struct{ Addresses, Plugins []string }
+	var a struct {
+		Addresses, Plugins []string
+		Digest             string
+	}
 	if err := c.Read(page.Path(allowancesPath, n.Name), nil, &a); err != nil {
 		return err
 	}
 	return renderAllowance(c, n, allowanceForm{
-		Addresses: strings.Join(a.Addresses, "\n"), Plugins: strings.Join(a.Plugins, "\n"),
+		Addresses: strings.Join(a.Addresses, "\n"), Plugins: strings.Join(a.Plugins, "\n"), Digest: a.Digest,
 	})
 }
 
@@ -34,8 +38,8 @@ func renderAllowance(c *page.Context, n *child, f allowanceForm) error {
 }
 
 func setAllowance(c *page.Context, n *child) error {
-	f := allowanceForm{Addresses: c.Form("addresses"), Plugins: c.Form("plugins")}
-	body := map[string][]string{"addresses": strings.Fields(f.Addresses), "plugins": strings.Fields(f.Plugins)}
+	f := allowanceForm{Addresses: c.Form("addresses"), Plugins: c.Form("plugins"), Digest: c.Form("cas")}
+	body := map[string]any{"addresses": strings.Fields(f.Addresses), "plugins": strings.Fields(f.Plugins), "cas": f.Digest}
 	switch f.Err = c.Write(page.Path(allowancesPath, n.Name), body, nil); {
 	case page.IsRefusal(f.Err):
 		return renderAllowance(c, n, f)
