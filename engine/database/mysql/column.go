@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"database/sql"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,6 +14,8 @@ import (
 const (
 	// signaled is the number of the error that SIGNAL raises.
 	signaled = 1644
+	// pieceDigits is the even number of digits that fit into MySQL's 128 characters of an error, after a prefix.
+	pieceDigits = 126
 	// maxColumnBytes limits the values that a team's server may return for one query.
 	maxColumnBytes = 256 << 10
 )
@@ -49,22 +52,41 @@ func (s *server) column(ctx context.Context, c *sql.Conn, expression, table, use
 // process. Grove cannot check that number, because the driver also does the TLS.
 func signaledColumn(ctx context.Context, c *sql.Conn, expression, from string) (all []string, err error) {
 	// Each value has the prefix "=", so that an empty one differs from the end.
-	const next = "SET @grove = (SELECT CONVERT(COALESCE(MIN(v), 'end') USING utf8mb4) FROM " +
+	const next = "SET @grove = (SELECT COALESCE(HEX(MIN(v)), '') FROM " +
 		"(SELECT CAST(CONCAT('=', %s) AS BINARY) AS v%s) AS t WHERE v > X'%x')"
-	for last, size := "", 0; size <= maxColumnBytes; size += len(last) {
+	for last, size := []byte(nil), 0; size <= maxColumnBytes; size += len(last) {
 		if _, err := c.ExecContext(ctx, fmt.Sprintf(next, expression, from, last)); err != nil {
 			return nil, err
 		}
-		_, err := c.ExecContext(ctx, "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = @grove")
+		if last, err = signaledVariable(ctx, c); err != nil {
+			return nil, err
+		} else if len(last) == 0 {
+			return all, nil
+		}
+		all = append(all, string(last[1:]))
+	}
+	return nil, errColumn
+}
+
+// signaledVariable decodes the hexadecimal digits in @grove. It reads them in pieces, because the server cuts or
+// refuses a long text of an error.
+func signaledVariable(ctx context.Context, c *sql.Conn) (value []byte, err error) {
+	const cut = "SET @grove_piece = CONVERT(CONCAT('=', SUBSTRING(@grove, %d, %d)) USING utf8mb4)" // never empty
+	for len(value) <= maxColumnBytes {
+		if _, err := c.ExecContext(ctx, fmt.Sprintf(cut, 2*len(value)+1, pieceDigits)); err != nil {
+			return nil, err
+		}
+		_, err := c.ExecContext(ctx, "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = @grove_piece")
 		signal, ok := errors.AsType[*driver.MySQLError](err)
 		if !ok || signal.Number != signaled {
 			return nil, errors.Join(errColumn, err)
 		}
-		value, more := strings.CutPrefix(signal.Message, "=")
-		if !more {
-			return all, nil
+		digits := strings.TrimPrefix(signal.Message, "=")
+		if value, err = hex.AppendDecode(value, []byte(digits)); err != nil {
+			return nil, errColumn
+		} else if len(digits) < pieceDigits {
+			return value, nil
 		}
-		all, last = append(all, value), signal.Message
 	}
 	return nil, errColumn
 }

@@ -102,6 +102,7 @@ func TestMariaDB(t *testing.T) {
 func testColumn(t *testing.T, confined *server, root session) {
 	for _, q := range [][3]string{
 		{"Host", "mysql.user", confined.account}, {"Host", "mysql.user", "nobody"}, {"CURRENT_USER()"}, {"''"},
+		{"REPEAT('a', 62)"}, {"REPEAT('ä ', 400)"}, // exactly one piece, and more than the text of an error holds
 		{"IF(ID = CONNECTION_ID(), ID, 0)", "information_schema.PROCESSLIST", confined.account},
 	} {
 		want, err := new(server).column(t.Context(), root.Conn, q[0], q[1], q[2])
@@ -199,6 +200,12 @@ func testHosts(t *testing.T, at *testservices.Database, db database.Database, ro
 	must(t, db.Drop(ctx, u.Name, nil))
 	if _, err := login(t, at, u.Name, "new-pw"); err == nil {
 		t.Error("a user of localhost still exists after Drop")
+	}
+	far := "'" + strings.Repeat("h.", 127) + "h'" // the longest host name
+	must(t, db.Create(ctx, u, []string{strings.ReplaceAll(create, "'%'", far)}))
+	must(t, db.Drop(ctx, u.Name, nil))
+	if left, err := new(server).column(ctx, root.Conn, "Host", "mysql.user", u.Name); err != nil || len(left) > 0 {
+		t.Errorf("got the hosts %q and %v after Drop, want none", left, err)
 	}
 	must(t, root.do("CREATE USER 'app'@'%' IDENTIFIED BY 'a'"))
 	must(t, db.SetPassword(ctx, "app", "b", []string{"SET PASSWORD FOR '{{username}}'@'%' = PASSWORD('{{password}}')"}))
