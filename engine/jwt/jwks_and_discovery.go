@@ -42,6 +42,8 @@ type sourceKey struct {
 	settings digest
 }
 
+func (k sourceKey) team() namespace.ID { return k.outside.Team() }
+
 // keySource fetches and caches the keys of a JWKS URL or an OpenID provider.
 type keySource struct {
 	client   *http.Client
@@ -66,7 +68,7 @@ func (m *method) keySource(outside *remote.Outside, c *config) (*keySource, erro
 		endpoint, ca = c.Keys.DiscoveryURL, c.Keys.DiscoveryCA
 	}
 	key := sourceKey{outside, digestOf(endpoint, ca, c.Keys.DiscoveryURL)}
-	if s, ok := m.sources.Get(key); ok {
+	if s, ok := m.sources.get(key); ok {
 		return s, nil
 	}
 	client, err := newClient(outside, ca, m.timeout)
@@ -90,29 +92,7 @@ func (m *method) keySource(outside *remote.Outside, c *config) (*keySource, erro
 			return s.fetchKeys(ctx, p.keysURL)
 		})
 	}
-	m.makeRoom(outside.Team())
-	if other, ok, _ := m.sources.PeekOrAdd(key, s); ok {
-		return other, nil
-	}
-	return s, nil
-}
-
-// makeRoom evicts the oldest source of a team that has used up its share, or else of the team with the most
-// sources if the cache is full. So a team cannot evict the keys with which others outlast an outage.
-func (m *method) makeRoom(team namespace.ID) {
-	keys, counts, largest := m.sources.Keys(), map[namespace.ID]int{}, team
-	for _, k := range keys {
-		owner := k.outside.Team()
-		if counts[owner]++; counts[owner] > counts[largest] {
-			largest = owner
-		}
-	}
-	if team != namespace.Root && counts[team] >= maxTeamSources {
-		largest = team
-	} else if len(keys) < maxSources {
-		return
-	}
-	m.sources.Remove(keys[slices.IndexFunc(keys, func(k sourceKey) bool { return k.outside.Team() == largest })])
+	return m.sources.add(key, s), nil
 }
 
 func (s *keySource) fetchKeys(ctx context.Context, from string) ([]jose.JSONWebKey, error) {

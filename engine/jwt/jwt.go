@@ -37,10 +37,7 @@ package jwt
 import (
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/engine/internal/cache"
 	"github.com/tokengrove/grove/engine/internal/folder"
 )
 
@@ -53,8 +50,8 @@ const (
 
 // method implements engine.Method.
 type method struct {
-	sources   *lru.Cache[sourceKey, *keySource]
-	exchanges *lru.Cache[digest, *exchange]
+	sources   *teamCache[sourceKey, *keySource]
+	exchanges *teamCache[exchangeKey, *exchange]
 	clock     func() time.Time // for cache expiry
 	timeout   time.Duration    // per request, including redirects
 }
@@ -63,13 +60,12 @@ type method struct {
 func New() engine.Method { return newMethod(time.Now) }
 
 func newMethod(clock func() time.Time) *method {
-	m := &method{clock: clock, timeout: requestTimeout, exchanges: cache.NewLRU[digest, *exchange](maxExchanges)}
-	var err error
-	if m.sources, err = lru.NewWithEvict(maxSources,
-		func(_ sourceKey, s *keySource) { s.client.CloseIdleConnections() }); err != nil {
-		panic(err) // the size is positive
+	return &method{
+		sources: newTeamCache(maxSources, maxTeamSources,
+			func(_ sourceKey, s *keySource) { s.client.CloseIdleConnections() }),
+		exchanges: newTeamCache[exchangeKey, *exchange](maxExchanges, maxExchanges, nil),
+		clock:     clock, timeout: requestTimeout,
 	}
-	return m
 }
 
 type ops = map[engine.Operation]engine.Handler

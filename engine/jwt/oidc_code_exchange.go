@@ -16,6 +16,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // exchange is the cached result of a code exchange. A provider accepts a code only once, but a
@@ -26,6 +27,14 @@ type exchange struct {
 	err    error // a permanent rejection
 	until  time.Time
 }
+
+// exchangeKey identifies the exchange of one attempt.
+type exchangeKey struct {
+	owner   namespace.ID
+	attempt digest
+}
+
+func (k exchangeKey) team() namespace.ID { return k.owner }
 
 // exchangeTTL is how long an exchange is cached. It exceeds the duration of any request.
 const exchangeTTL = time.Minute
@@ -38,8 +47,8 @@ func (m *method) exchange(ctx context.Context, f *flow, code string) (claims, er
 	if f.config.implicitFlow() {
 		return nil, engine.Invalid(loginFailed + " A code was received, but oidc_response_types is id_token.")
 	}
-	key, sum := digestOf(f.rq.Mount.UUID, f.attempt.derive("key")), digestOf(code)
-	if x, ok := m.exchanges.Get(key); ok && x.until.After(m.clock()) {
+	key, sum := exchangeKey{f.rq.Outside.Team(), digestOf(f.rq.Mount.UUID, f.attempt.derive("key"))}, digestOf(code)
+	if x, ok := m.exchanges.get(key); ok && x.until.After(m.clock()) {
 		if x.code != sum {
 			return nil, errState
 		}
@@ -48,7 +57,7 @@ func (m *method) exchange(ctx context.Context, f *flow, code string) (claims, er
 	c, err := f.redeemCode(ctx, code)
 	var refused *fsm.Error
 	if err == nil || errors.As(err, &refused) && refused.Code == fsm.Invalid {
-		m.exchanges.PeekOrAdd(key, &exchange{sum, c, err, m.clock().Add(exchangeTTL)})
+		m.exchanges.add(key, &exchange{sum, c, err, m.clock().Add(exchangeTTL)})
 	}
 	return maps.Clone(c), err
 }

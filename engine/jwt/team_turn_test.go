@@ -47,11 +47,38 @@ func TestTeamsCannotEvictTheSourceOfAnother(t *testing.T) {
 		for n := range 2 * maxTeamSources {
 			source(o, n)
 		}
-		if got, want := m.sources.Len(), min(maxSources, 1+(team+1)*maxTeamSources); got != want {
+		if got, want := m.sources.entries.Len(), min(maxSources, 1+(team+1)*maxTeamSources); got != want {
 			t.Errorf("got %d sources with %d teams, want %d", got, team+1, want)
 		}
 	}
 	if source(node, 0) != first {
 		t.Error("the source of the root namespace was evicted")
+	}
+}
+
+func TestATeamCannotEvictTheExchangeOfAnother(t *testing.T) {
+	w := newTestMount(t).withOIDC(nil, nil)
+	team := remote.Node().For("0000000000000064", namespace.Table{}, nil)
+	exchange := func(o *remote.Outside, code, state string) error {
+		rq := w.Request(engine.Read, "oidc/callback", values{"state": state})
+		f := must(w.method.resumeFlow(t.Context(), rq))
+		if o != nil {
+			rq.Outside = o // after the lookup of the provider, which the guard would refuse
+		}
+		_, err := w.method.exchange(t.Context(), f, code)
+		return err
+	}
+	code, state := w.issuer.login(w.authURL(nil))
+	if err := exchange(nil, code, state); err != nil {
+		t.Fatal(err)
+	}
+	for range maxExchanges {
+		_, other := w.issuer.login(w.authURL(nil))
+		if exchange(team, "wrong", other) == nil {
+			t.Fatal("the provider accepts a wrong code")
+		}
+	}
+	if err := exchange(nil, code, state); err != nil {
+		t.Errorf("the second run of the handler got %v, want the result of the first", err)
 	}
 }

@@ -30,6 +30,9 @@ const (
 	MaxBytes   = 1 << 30  // all rows, including the overhead
 )
 
+// MaxTeamIntents is the part of MaxIntents that one team gets; see Table.CheckTeamIntents.
+const MaxTeamIntents = MaxIntents / 4
+
 // overhead is the approximate memory of a row and its index entries, without its texts.
 const overhead = 1024
 

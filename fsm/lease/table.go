@@ -12,6 +12,7 @@ import (
 var (
 	ErrTaken    = refusal.New(refusal.DuplicateLeaseID)
 	ErrFull     = refusal.New(refusal.LeasesFull)
+	ErrTeamFull = refusal.New(refusal.TooManyIntentsOfTeam, MaxTeamIntents)
 	ErrTooMany  = refusal.New(refusal.TooManyLeasesOfToken)
 	ErrNoIntent = refusal.New(refusal.IntentNotFound)
 	ErrBadRow   = refusal.New(refusal.InvalidLease)
@@ -190,7 +191,7 @@ func (t *Table) replace(old *Lease, l Lease) *Lease {
 		putEntry(&t.rows, l.ID, &l)
 		t.usage.addBytes(old, l.bytes()-old.bytes())
 		if old.State == Intended && l.State != Intended {
-			t.usage.intents--
+			t.usage.countIntent(old, -1)
 		}
 		removeEntry(&t.due, old.dueKey())
 		putEntry(&t.due, l.dueKey(), l.ID)

@@ -13,6 +13,7 @@ type usage struct {
 	byMount     map[string]int // by UUID
 	byOwner     map[uint64]int // by owner number
 	intents     int
+	intentsIn   map[namespace.ID]int
 	bytes       int
 	revocations RevocationCounts
 	ledger      *namespace.Ledger // may be nil
@@ -21,7 +22,7 @@ type usage struct {
 // count adds a row to the counters if n is 1, and subtracts it if n is -1.
 func (u *usage) count(l *Lease, n int) {
 	if u.byMount == nil {
-		u.byMount, u.byOwner = map[string]int{}, map[uint64]int{}
+		u.byMount, u.byOwner, u.intentsIn = map[string]int{}, map[uint64]int{}, map[namespace.ID]int{}
 	}
 	u.addBytes(l, n*l.bytes())
 	u.revocations.count(l, n)
@@ -30,8 +31,31 @@ func (u *usage) count(l *Lease, n int) {
 		addCount(u.byOwner, l.Number, n)
 	}
 	if l.State == Intended {
-		u.intents += n
+		u.countIntent(l, n)
 	}
+}
+
+func (u *usage) countIntent(l *Lease, n int) {
+	u.intents += n
+	addCount(u.intentsIn, namespace.Of(l.ID), n)
+}
+
+// CheckTeamIntents returns ErrTeamFull if the team of the row with the ID may not begin another intent. An intent
+// lasts as long as the team's server takes, so the team could otherwise occupy all MaxIntents.
+func (t *Table) CheckTeamIntents(namespaces namespace.Table, id string) error {
+	if t.usage.intents < MaxTeamIntents {
+		return nil
+	}
+	team, count := namespaces.TeamOf(namespace.Of(id)), 0
+	for home, n := range t.usage.intentsIn { // order: a sum
+		if namespaces.TeamOf(home) == team {
+			count += n
+		}
+	}
+	if team != "" && count >= MaxTeamIntents {
+		return ErrTeamFull
+	}
+	return nil
 }
 
 func (u *usage) addBytes(l *Lease, bytes int) {
@@ -58,7 +82,8 @@ func addCount[K comparable](counts map[K]int, key K, n int) {
 
 func (u *usage) equal(other *usage) bool {
 	return u.revocations == other.revocations && u.bytes == other.bytes && u.intents == other.intents &&
-		maps.Equal(u.byMount, other.byMount) && maps.Equal(u.byOwner, other.byOwner)
+		maps.Equal(u.byMount, other.byMount) && maps.Equal(u.byOwner, other.byOwner) &&
+		maps.Equal(u.intentsIn, other.intentsIn)
 }
 
 // RevocationCounts counts revocations.

@@ -541,6 +541,7 @@ const (
 	TooManyMFAMethodsOfTeam Reason = 2146
 	TooManyGroupLinks       Reason = 2147
 	PoliciesTooLarge        Reason = 2148
+	TooManyIntentsOfTeam    Reason = 2149
 
 	AllowanceTooLarge Reason = 2150
 )

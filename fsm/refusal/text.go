@@ -535,6 +535,7 @@ var texts = map[Reason]string{
 	InvalidNamespaceLimits:  "a limit is 0 for the default, or a number of at most 2^50; that of memory is at least 1 MiB",
 	LockedFromAbove:         "the lock of %q was set from a namespace above yours, so only its unlock_key opens it",
 	TooManyMFAMethodsOfTeam: "the namespace %q and all below it may have %d MFA methods together",
+	TooManyIntentsOfTeam:    "the team has reached its limit of %d leases in creation: try again later",
 
 	TooManyCertificateChanges: "one request may change %d certificates and issuers",
 	DuplicateSerial:           "the mount already has a certificate with the serial number %s",

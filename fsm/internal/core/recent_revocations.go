@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -20,6 +21,8 @@ const (
 	maxRecentConditions  = 1024
 	maxRecentSearches    = 64
 	maxRecentBytes       = 1 << 20
+
+	recentTeamShare = 8 // the part of each bound that one team gets, as a divisor
 )
 
 // RecentRevocation is a revocation by filter or path that may concern used-up tokens. Holders
@@ -38,6 +41,9 @@ type RecentRevocation struct {
 	Entity   string `cbor:"6,keyasint,omitempty"`
 	Number   uint64 `cbor:"7,keyasint,omitempty"`
 
+	// Team is set if a team has sent the revocation. One without a prefix or a filter selects all of its tokens.
+	Team namespace.ID `cbor:"8,keyasint,omitempty"`
+
 	Bounded *filter.Filter `cbor:"-" json:"-"` // nil for a prefix
 }
 
@@ -45,20 +51,42 @@ type RecentRevocation struct {
 type RecentRevocations []RecentRevocation
 
 // RevokeUsedUp ends the free repeats of the used-up tokens that r selects. After too many
-// revocations, it ends those of all tokens.
+// revocations of one team, it ends those of that team's tokens, and after too many in all, those of all tokens.
 func (ts *Tokens) RevokeUsedUp(r RecentRevocation) {
 	if !ts.Receipts.HasUsedUp() {
 		return
 	}
-	r.At = ts.Meta.At
-	if ts.Recent = append(ts.Recent, r); !ts.Meta.Supports(recentRevocationVersion) || ts.Recent.TooMany() {
+	namespaces := &ts.machine.Namespaces
+	r.At, r.Team = ts.Meta.At, namespaces.Table.TeamOf(namespaces.Acting())
+	if ts.Recent = ts.Recent.with(r); !ts.Meta.Supports(recentRevocationVersion) || ts.Recent.TooMany() {
 		ts.Receipts.RevokeAll()
 		ts.Recent = nil
 	}
 }
 
+// with appends r. If its team exceeds its share with that, one revocation replaces all of the team's.
+func (rs RecentRevocations) with(r RecentRevocation) RecentRevocations {
+	if r.Team == "" {
+		return append(rs, r)
+	}
+	own, others := RecentRevocations{r}, RecentRevocations(nil)
+	for _, earlier := range rs {
+		if earlier.Team == r.Team {
+			own = append(own, earlier)
+		} else {
+			others = append(others, earlier)
+		}
+	}
+	if own.exceed(recentTeamShare) {
+		return append(others, RecentRevocation{At: r.At, Team: r.Team})
+	}
+	return append(rs, r)
+}
+
 // TooMany reports whether the revocations exceed one of their bounds.
-func (rs RecentRevocations) TooMany() bool {
+func (rs RecentRevocations) TooMany() bool { return rs.exceed(1) }
+
+func (rs RecentRevocations) exceed(divisor int) bool {
 	var conditions, searches, bytes int
 	for _, r := range rs {
 		bytes += len(r.Prefix) + len(r.Filter)
@@ -68,8 +96,8 @@ func (rs RecentRevocations) TooMany() bool {
 			}
 		}
 	}
-	return len(rs) > maxRecentRevocations || conditions > maxRecentConditions || searches > maxRecentSearches ||
-		bytes > maxRecentBytes
+	return len(rs) > maxRecentRevocations/divisor || conditions > maxRecentConditions/divisor ||
+		searches > maxRecentSearches/divisor || bytes > maxRecentBytes/divisor
 }
 
 // Revokes reports whether a revocation since the last use of t has selected it.
@@ -77,6 +105,11 @@ func (rs RecentRevocations) Revokes(t *detachedToken, usedUp token.Instant) bool
 	return slices.ContainsFunc(rs, func(r RecentRevocation) bool {
 		if r.At < usedUp {
 			return false
+		}
+		if r.Team != "" && r.Prefix == "" && r.Bounded == nil {
+			home := namespace.Of(t.Record.Path)
+			team := t.Namespaces.TeamOf(home)
+			return team == r.Team || team == "" && home != namespace.Root // a deleted namespace has no team
 		}
 		if r.Bounded == nil {
 			return IsAtOrBelow(t.Record.Path, r.Prefix)

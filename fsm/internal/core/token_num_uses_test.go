@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -85,6 +86,37 @@ func TestRevocationEndsOnlyTheRepeatsThatItSelects(t *testing.T) {
 			if b.At++; b.M.Tokens.UsedUp(useUp(2), b.At) == nil {
 				t.Errorf("%s: the revocation has ended the repeat of a later token", tc.name)
 			}
+		}
+	}
+}
+
+func TestManyRevocationsOfATeamEndOnlyItsOwnRepeats(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	b.MustApply(fsmtest.NewNamespace(1))
+	b.MustApply(fsmtest.NewNamespace(2))
+	useUp := func(id namespace.ID) token.Hash {
+		c := b.CreateCommand(b.Root, func(r *token.Record) { r.NumUses, r.Path = 1, id.Key(r.Path) })
+		c.Elevated = true
+		h := c.Token.Hash
+		for _, command := range []core.Command{c, &core.ChargeToken{Caller: b.As(h), Key: receipt.Key(h)}} {
+			if id != namespace.Root {
+				command = b.InNamespace(id, command)
+			}
+			b.MustApply(command)
+		}
+		return h
+	}
+	busy, other := fsmtest.NamespaceID(1), fsmtest.NamespaceID(2)
+	tokens := map[namespace.ID]token.Hash{namespace.Root: useUp(namespace.Root), busy: useUp(busy), other: useUp(other)}
+	b.MustApply(b.InNamespace(other, &core.RevokePrefix{Prefix: "auth/unused"}))
+	b.MustApply(b.InNamespace(busy, &core.RevokePrefix{Prefix: "auth/token"}))
+	for range 1100 {
+		b.MustApply(b.InNamespace(busy, &core.RevokePrefix{Prefix: "auth/unused"}))
+	}
+	b.SnapshotAndRestore()
+	for id, h := range tokens {
+		if got, want := b.M.Tokens.UsedUp(h, b.At) != nil, id != busy; got != want {
+			t.Errorf("the token of %s may repeat its last use: got %t, want %t", id, got, want)
 		}
 	}
 }

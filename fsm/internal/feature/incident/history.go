@@ -15,7 +15,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxHistoryBytes bounds each of the four lists of a History. A full list forgets its oldest change.
+// maxHistoryBytes bounds the moves and the departures of the root namespace, and those of all teams together. Beyond
+// it, the root namespace forgets its oldest change, or else the team that has the most does.
 const maxHistoryBytes = 4 << 20
 
 // History links the paths and entities in origins to the present ones. It is a value, so a Frozen can share it.
@@ -25,11 +26,63 @@ type History struct {
 	last              uint64 // the Number of the newest change
 }
 
-// changeLists keeps the changes of the root namespace apart, so that no other namespace can displace them.
-type changeLists struct{ ofRoot, ofOthers ordered.Map[*Change] }
+// changeLists keeps the changes of the root namespace and of each team apart, so that one cannot displace another's.
+type changeLists struct {
+	ofRoot  changeList
+	ofTeams ordered.Tree[changeList] // by Change.Team, with the weight of each list
+}
+
+// changeList is in the order of Change.Number, and weighs the changes by their memory.
+type changeList = ordered.Map[*Change]
 
 // Values returns all changes. Those of one namespace are in their order.
-func (l changeLists) Values() []*Change { return slices.Concat(l.ofRoot.Values(), l.ofOthers.Values()) }
+func (l changeLists) Values() []*Change {
+	all := l.ofRoot.Values()
+	for _, list := range ordered.All(l.ofTeams) {
+		all = append(all, list.Values()...)
+	}
+	return all
+}
+
+func (l *changeLists) add(c *Change) {
+	key := string(binary.BigEndian.AppendUint64(nil, c.Number))
+	if !c.Namespaced {
+		l.ofRoot = l.ofRoot.Put(key, c, c.footprint())
+		for l.ofRoot.Weight() > maxHistoryBytes {
+			l.ofRoot = withoutOldest(l.ofRoot)
+		}
+		return
+	}
+	l.setTeam(string(c.Team), ordered.At(l.ofTeams, string(c.Team)).Put(key, c, c.footprint()))
+	for ordered.Weight(l.ofTeams) > maxHistoryBytes {
+		team, list := l.largestTeam()
+		l.setTeam(team, withoutOldest(list))
+	}
+}
+
+func (l *changeLists) setTeam(team string, list changeList) {
+	if list.Len() == 0 {
+		l.ofTeams = ordered.Delete(l.ofTeams, team)
+	} else {
+		l.ofTeams = ordered.Put(l.ofTeams, team, list, list.Weight())
+	}
+}
+
+func (l changeLists) largestTeam() (team string, largest changeList) {
+	for id, list := range ordered.All(l.ofTeams) {
+		if list.Weight() > largest.Weight() {
+			team, largest = id, list
+		}
+	}
+	return team, largest
+}
+
+func withoutOldest(list changeList) changeList {
+	for oldest := range list.All {
+		return list.Delete(oldest)
+	}
+	return list
+}
 
 // Change is the move of a mount, the disabling of a login method, or the departure of accounts from an entity. The
 // CBOR keys are on disk: never reuse one.
@@ -47,8 +100,9 @@ type Change struct {
 	Accounts []FormerAccount `cbor:"6,keyasint,omitempty"`
 	Deleted  bool            `cbor:"7,keyasint,omitempty"` // the entity has ended with this change
 
-	// Namespaced is set for a change outside of the root namespace.
-	Namespaced bool `cbor:"9,keyasint,omitempty"`
+	// Namespaced is set for a change outside of the root namespace. Team is empty if that namespace was deleted.
+	Namespaced bool         `cbor:"9,keyasint,omitempty"`
+	Team       namespace.ID `cbor:"10,keyasint,omitempty"`
 }
 
 // FormerAccount is an alias that has left its entity. The CBOR keys are on disk: never reuse one.
@@ -89,6 +143,7 @@ func recordDepartures(m *core.Machine, before *identity.Entity) {
 func (h *History) record(m *core.Machine, key string, c Change) {
 	if m.Meta.Supports(core.WholeIncidentVersion) {
 		c.Number, c.At, c.Namespaced = h.last+1, m.Meta.At, !namespace.Root.Owns(key)
+		c.Team = m.Namespaces.Table.TeamOf(namespace.Of(key))
 		h.add(&c)
 	}
 }
@@ -98,24 +153,15 @@ func (h *History) add(c *Change) {
 	if c.From != "" {
 		lists = &h.moves
 	}
-	list := &lists.ofRoot
-	if c.Namespaced {
-		list = &lists.ofOthers
-	}
-	*list, h.last = list.Put(string(binary.BigEndian.AppendUint64(nil, c.Number)), c, c.footprint()), max(h.last, c.Number)
-	for oldest := range list.All {
-		if list.Weight() <= maxHistoryBytes || list.Len() == 1 {
-			break
-		}
-		*list = list.Delete(oldest)
-	}
+	lists.add(c)
+	h.last = max(h.last, c.Number)
 }
 
 // The estimated memory of a change and of one of its accounts, without their texts.
 const changeBytes, accountBytes = 224, 32
 
 func (c *Change) footprint() int {
-	n := changeBytes + footprint.Texts(c.From, c.To, c.Accessor) + footprint.Lists(c.Entities)
+	n := changeBytes + footprint.Texts(c.From, c.To, c.Accessor, string(c.Team)) + footprint.Lists(c.Entities)
 	for _, a := range c.Accounts {
 		n += accountBytes + footprint.Texts(a.Accessor, a.Name)
 	}

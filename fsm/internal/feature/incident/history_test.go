@@ -10,9 +10,15 @@ import (
 	"github.com/tokengrove/grove/fsm/mount"
 )
 
-func TestNoNamespaceDisplacesTheHistoryOfRoot(t *testing.T) {
+func TestNoTeamDisplacesTheHistoryOfRootOrOfAnother(t *testing.T) {
 	b := fsmtest.NewCurrentFixture(t)
 	b.MustApply(&core.MoveMount{From: b.EnableAuthMount("old").Path, To: "auth/new/"})
+
+	other := fsmtest.NamespaceID(2)
+	b.MustApply(fsmtest.NewNamespace(2))
+	b.MustApply(b.InNamespace(other, &core.EnableMount{Mount: mount.Mount{Path: "old/", Type: "kv", UUID: "o", Accessor: "o"}}))
+	b.MustApply(b.InNamespace(other, &core.MoveMount{From: "old/", To: "new/"}))
+	b.SnapshotAndRestore()
 
 	team := fsmtest.NamespaceID(1)
 	from, to := strings.Repeat("a", 400)+"/", strings.Repeat("b", 400)+"/"
@@ -31,5 +37,8 @@ func TestNoNamespaceDisplacesTheHistoryOfRoot(t *testing.T) {
 	}
 	if got := h.FormerPaths("auth/new"); len(got) != 1 || got[0].Path != "auth/old" {
 		t.Errorf("got the former paths %v, want auth/old", got)
+	}
+	if got := h.FormerPaths(other.Key("new")); len(got) != 1 {
+		t.Errorf("got the former paths %v in the other team, want one", got)
 	}
 }

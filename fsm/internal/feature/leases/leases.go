@@ -124,15 +124,26 @@ func addLease(
 		leasecount.OfLease(l.Path(), ls.tokens.Forest.Token(x.Caller).Login())); !ok {
 		return r
 	}
-	switch err := ls.Table.Add(l); err {
+	switch err := addRow(m, l); err {
 	case nil:
-	case lease.ErrFull, lease.ErrTooMany:
+	case lease.ErrFull, lease.ErrTeamFull, lease.ErrTooMany:
 		return core.RefuseFor(core.Unavailable, err)
 	default:
 		return core.RefuseFor(core.Invalid, err)
 	}
 	ls.mounts.SetStorage(mt.UUID, after)
 	return core.Result{Granted: d.TTL}
+}
+
+// addRow stores a new lease or intent.
+func addRow(m *core.Machine, l lease.Lease) error {
+	table := &Of(m).Table
+	if l.State == lease.Intended {
+		if err := table.CheckTeamIntents(m.Namespaces.Table, l.ID); err != nil {
+			return err
+		}
+	}
+	return table.Add(l)
 }
 
 // resolveLease returns the lease that a command names, in any state; see core.ApplyContext.ResolveToken.

@@ -1,6 +1,7 @@
 package leases_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -334,4 +336,30 @@ func wantNoCubbyhole(b *fsmtest.Fixture, h token.Hash) {
 	if held, alive := wrapping.Of(b.M).Get(h, b.At); alive || held.Len() > 0 {
 		b.Errorf("the cubbyhole is alive: %v, with %d entries, want it dead and empty", alive, held.Len())
 	}
+}
+
+func TestATeamCannotOccupyAllIntents(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	begin := func(team, n int) core.Command {
+		step, d := b.Draft(mount.Mount{Path: "db/", UUID: fmt.Sprint("db", team)}, b.Root, fmt.Sprint("creds/", n), "")
+		return b.InNamespace(fsmtest.NamespaceID(team), &leases.BeginLease{Step: step, Draft: d})
+	}
+	for _, team := range []int{1, 2} {
+		name := fmt.Sprint("db", team)
+		b.MustApply(fsmtest.NewNamespace(team))
+		b.MustApply(b.InNamespace(fsmtest.NamespaceID(team),
+			&core.EnableMount{Mount: mount.Mount{Path: "db/", Type: "webhook", UUID: name, Accessor: name}}))
+	}
+	var all []core.Command
+	for n := range lease.MaxTeamIntents {
+		all = append(all, begin(1, n))
+	}
+	b.ApplyEntry(all...)
+	b.SnapshotAndRestore()
+	b.WantRefused(core.Unavailable, "leases in creation", begin(1, -1))
+	b.MustApply(begin(2, 0))
+	b.BeginLease(b.EnableLeaseMount("db/"), b.Root, "creds/0")
+
+	b.MustApply(&leases.AbandonLease{ID: fsmtest.NamespaceID(1).Key("db/creds/0")})
+	b.MustApply(begin(1, -1))
 }

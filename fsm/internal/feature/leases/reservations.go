@@ -44,7 +44,7 @@ func Reserve(m *core.Machine, x *core.ApplyContext, owner token.Hash, uuid, id s
 			refused, _ = ls.quotas.admitFor(x.Caller, subject) // it also counts the violation
 		}
 		return refused
-	} else if err := ls.Table.Add(l); err != nil {
+	} else if err := addRow(m, l); err != nil {
 		refused = core.RefuseFor(core.Unavailable, err)
 	} else {
 		return core.Result{Count: 1}
