@@ -135,3 +135,11 @@ func TestManualListsAllChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestEachSwitchSaysWhatIsAtRiskAndWhatToDo(t *testing.T) {
+	for _, s := range fsm.Switches() {
+		if got := switchTexts[s]; got.risk == "" || got.preparation == "" {
+			t.Errorf("got %+v for the switch %s, want both texts", got, s)
+		}
+	}
+}

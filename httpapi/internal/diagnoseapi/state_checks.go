@@ -52,20 +52,6 @@ func checkRootTokens(f *facts) []diagnosis.Finding {
 	}}
 }
 
-func checkSwitches(f *facts) (found []diagnosis.Finding) {
-	for _, s := range f.switchesOff {
-		name := string(s)
-		found = append(found, diagnosis.Finding{
-			Severity:    diagnosis.Warning,
-			Problem:     "The switch " + name + " is off.",
-			Consequence: "The cluster keeps a looser rule of an earlier release.",
-			Advice:      "When all nodes are upgraded, review what the stricter rule affects, and turn it on.",
-			Commands:    []string{"grove operator switch affected " + name, "grove operator switch enable " + name},
-		})
-	}
-	return found
-}
-
 func checkRevocations(f *facts) (found []diagnosis.Finding) {
 	add := func(severity diagnosis.Severity, state string, count int) {
 		if count > 0 {
