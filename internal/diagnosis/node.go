@@ -53,6 +53,10 @@ type Details struct {
 	IgnoredRestrictions []string `json:"ignored_restrictions"`
 	// ProxyLoginListeners has the addresses of the listeners at which a proxy's own certificate logs in.
 	ProxyLoginListeners []string `json:"proxy_login_listeners"`
+	// TracingError says why tracing is off although the environment names a collector.
+	TracingError string `json:"tracing_error"`
+	// LacksSampler is set if the node traces every request because its environment names no sampler.
+	LacksSampler bool `json:"lacks_sampler"`
 
 	Plugins Plugins `json:"plugins"`
 

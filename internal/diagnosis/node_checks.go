@@ -102,8 +102,8 @@ func CheckClock(n Node) []Finding {
 	}}
 }
 
-// CheckConfiguration finds the restrictions that a node ignores, and listeners whose clients may log in as
-// their proxy. It needs n.Details.
+// CheckConfiguration finds the restrictions that a node ignores, listeners whose clients may log in as
+// their proxy, and mistakes in the variables for tracing. It needs n.Details.
 func CheckConfiguration(n Node) (found []Finding) {
 	for _, warning := range n.Details.IgnoredRestrictions {
 		found = append(found, Finding{
@@ -125,7 +125,30 @@ func CheckConfiguration(n Node) (found []Finding) {
 			Commands: []string{restartCommand},
 		})
 	}
-	return found
+	return append(found, checkTracing(n.Details)...)
+}
+
+func checkTracing(d *Details) []Finding {
+	switch {
+	case d.TracingError != "":
+		return []Finding{{
+			Severity:    Warning,
+			Problem:     "Tracing is off because of an invalid variable: " + d.TracingError,
+			Consequence: "The collector receives no spans from this node.",
+			Advice:      "Correct the variable in the node's environment, or set OTEL_SDK_DISABLED=true. Then restart the node.",
+			Commands:    []string{restartCommand},
+		}}
+	case d.LacksSampler:
+		return []Finding{{
+			Severity:    Warning,
+			Problem:     "The node traces every request, because its environment names a collector but no sampler.",
+			Consequence: "That slows a busy node down.",
+			Advice: "Set OTEL_TRACES_SAMPLER=traceidratio and OTEL_TRACES_SAMPLER_ARG=0.01, or OTEL_TRACES_SAMPLER=always_on " +
+				"to keep all traces, or OTEL_SDK_DISABLED=true for none. Then restart the node.",
+			Commands: []string{restartCommand},
+		}}
+	}
+	return nil
 }
 
 // CheckSeal finds keys in clear, and a seal that would not open them. Like the checks below, it needs n.Details.

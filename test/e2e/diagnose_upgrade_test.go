@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
@@ -44,5 +47,28 @@ grove incident contain theft -owner=userpass:bob`)
 	o.mend("The incident theft is contained, but not ended", "grove incident end theft -yes")
 	if passed := strings.Join(new(o.diagnose()).Passed(), " "); !strings.Contains(passed, "filters origins") {
 		t.Errorf("got the passed checks %s, want no finding for credentials of this release", passed)
+	}
+}
+
+func TestDiagnoseNamesMistakesInTheVariablesForTracing(t *testing.T) {
+	t.Parallel()
+	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(collector.Close)
+	o := newOperator(newCluster(t, 1))
+	node := o.Nodes[0]
+	node.Env = append(node.Env, "OTEL_EXPORTER_OTLP_ENDPOINT="+collector.URL, "OTEL_EXPORTER_OTLP_HEADERS=Authorization: MARKED")
+	o.Restart(node)
+	o.Initialize()
+	o.shell = o.NewPage() // with the root token
+	corrections := []string{"OTEL_EXPORTER_OTLP_HEADERS=Authorization=MARKED", "OTEL_TRACES_SAMPLER=always_on"}
+	o.systemctl["restart"] = func() {
+		node.Kill()
+		node.Env, corrections = append(node.Env, corrections[0]), corrections[1:]
+		o.Restart(node)
+	}
+	o.mend("Tracing is off because of an invalid variable: OTEL_EXPORTER_OTLP_HEADERS: entry 1", "")
+	o.mend("The node traces every request", "")
+	if log := cmdtest.ReadFile(t, node.Log()); strings.Contains(log, "MARKED") {
+		t.Errorf("got the value of a header in the log: %s", log)
 	}
 }

@@ -168,13 +168,19 @@ sections:
     foreign: true
     entries:
       OTEL_EXPORTER_OTLP_ENDPOINT: The URL of a collector, such as `http://127.0.0.1:4318`. Tracing is off without
-        an endpoint. With HTTP, Grove appends `/v1/traces`.
+        an endpoint. With HTTP, Grove appends `/v1/traces`. With gRPC, it may also be `HOST:PORT`, which uses TLS.
+      OTEL_EXPORTER_OTLP_INSECURE: With `true`, an endpoint of the form `HOST:PORT` uses no TLS.
       OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: The same as a complete URL.
       OTEL_EXPORTER_OTLP_PROTOCOL: It is `http/protobuf`, which is the default, or `grpc`.
       OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: The same for spans only.
-      OTEL_EXPORTER_OTLP_HEADERS: Headers for the collector, as `NAME=VALUE` with commas between them.
+      OTEL_EXPORTER_OTLP_HEADERS: Headers for the collector, as `NAME=VALUE` with commas between them. In a value,
+        write `%2C` for a comma and `%25` for a percent sign.
+      OTEL_EXPORTER_OTLP_COMPRESSION: It is `none`, which is the default, or `gzip`.
+      OTEL_EXPORTER_OTLP_TIMEOUT: The milliseconds that the collector may take for a batch of spans. The default is 10000.
       OTEL_EXPORTER_OTLP_CERTIFICATE: A PEM file with the authorities that the collector's certificate is verified
         against.
+      OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: A PEM file with the certificate that the node shows to the collector.
+      OTEL_EXPORTER_OTLP_CLIENT_KEY: A PEM file with the key of that certificate.
       OTEL_SDK_DISABLED: With `true`, tracing is off despite an endpoint.
       OTEL_TRACES_EXPORTER: It is `otlp`, which is the default, or `none`, which turns tracing off.
       OTEL_TRACES_SAMPLER: It is `always_on`, which is the default, `always_off` or `traceidratio`. The prefix
@@ -182,6 +188,14 @@ sections:
       OTEL_TRACES_SAMPLER_ARG: The share of the requests that `traceidratio` traces, such as `0.01`.
       OTEL_SERVICE_NAME: The name of the service. The default is `grove`.
       OTEL_RESOURCE_ATTRIBUTES: Further attributes of the node's spans, as `NAME=VALUE` with commas between them.
+      OTEL_BSP_SCHEDULE_DELAY: The most milliseconds between two batches of spans. The default is 5000.
+      OTEL_BSP_EXPORT_TIMEOUT: The milliseconds after which a batch is dropped, with all its retries. The default is 30000.
+      OTEL_BSP_MAX_QUEUE_SIZE: The number of spans that may wait for the collector. The default is 2048.
+      OTEL_BSP_MAX_EXPORT_BATCH_SIZE: The most spans in a batch. The default is 512.
+      OTEL_ATTRIBUTE_COUNT_LIMIT: The most attributes of a span, or -1 for no limit. The default is 128.
+      OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT: The same, with a higher precedence.
+      OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT: The most characters of an attribute. The default is -1, which sets no limit.
+      OTEL_SPAN_ATTRIBUTE_VALUE_LENGTH_LIMIT: The same, with a higher precedence.
 
   - title: Variables of the Go runtime and libraries
     foreign: true

@@ -42,6 +42,7 @@ func (c *nodeConfig) dataPath() string {
 func (in *instance) reportDetails(c *nodeConfig) {
 	fixed := diagnosis.Details{PlainListeners: c.plainListeners(), IgnoredRestrictions: c.ignoredRestrictions}
 	fixed.ProxyLoginListeners = c.proxyLoginListeners()
+	fixed.TracingError, fixed.LacksSampler = in.tracingError, in.tracer != nil && in.tracer.LacksSampler()
 	// Abs fails only without a working directory. The folders then stay unknown.
 	fixed.DataDirectory, _ = filepath.Abs(c.dataPath())
 	if c.permissions != nil && c.permissions.Directory != "" {

@@ -43,6 +43,7 @@ type instance struct {
 	declarations              *pluginDeclarations
 	events                    *event.Buffer
 	tracer                    *tracing.Tracer // nil while tracing is off
+	tracingError              string          // why it is off despite an endpoint
 	servers                   []*http.Server
 	tlsListeners              []*listenerTLS
 	addrs                     []string // bound API addresses
@@ -143,7 +144,6 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 	in.node.SetEventSink(in.events)
 	in.auditBroker.SetNode(in.node.ID())
 	in.node.SetAuditProbe(in.auditBroker)
-	in.reportDetails(c)
 	c.api.Audit, c.api.Events = in.auditBroker, in.events
 	c.api.Voters, c.api.History, c.api.Health = in.node, in.node, in.node
 	c.api.Store, c.api.Cluster, c.api.Trust, c.api.Autopilot, c.api.Snapshots, c.api.Version = in.node, in.node,
@@ -166,6 +166,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 		return nil, err
 	}
 	in.startTracing(c)
+	in.reportDetails(c)
 	api, err := httpapi.New(c.api)
 	if err != nil {
 		in.tracer.Close()

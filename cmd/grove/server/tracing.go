@@ -13,6 +13,7 @@ func (in *instance) startTracing(c *nodeConfig) {
 	})
 	if err != nil {
 		in.log.Error("tracing is off", "error", err)
+		in.tracingError = err.Error()
 	} else if tracer != nil {
 		in.tracer, c.api.Tracer = tracer, tracer
 		in.node.SetTracer(tracer)

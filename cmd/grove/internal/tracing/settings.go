@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"strconv"
 	"strings"
 )
 
-// settings are the variables that Grove reads itself. The SDK reads the others.
+// settings are the variables that Grove reads itself. The SDK reads those of sdkVariables.
 type settings struct {
 	endpoint string // a complete URL
 	grpc     bool
@@ -21,35 +22,61 @@ type settings struct {
 func readSettings(getenv func(string) string) (*settings, error) {
 	value := func(name string) string { return strings.TrimSpace(getenv(name)) }
 	word := func(name string) string { return strings.ToLower(value(name)) }
-	general, own := value("OTEL_EXPORTER_OTLP_ENDPOINT"), value("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
-	switch exporter := word("OTEL_TRACES_EXPORTER"); {
-	case general == "" && own == "", word("OTEL_SDK_DISABLED") == "true", exporter == "none":
+	nameOf := func(option string) string { // the variable that counts for an option of the exporter
+		if names := exporterNames(option); value(names[0]) != "" {
+			return names[0]
+		}
+		return exporterNames(option)[1]
+	}
+	endpoint, protocol, insecure := nameOf("ENDPOINT"), nameOf("PROTOCOL"), nameOf("INSECURE")
+	if value(endpoint) == "" || word("OTEL_SDK_DISABLED") == "true" || word("OTEL_TRACES_EXPORTER") == "none" {
 		return nil, nil
-	case exporter != "" && exporter != "otlp":
-		return nil, fmt.Errorf("the exporter %q in OTEL_TRACES_EXPORTER is unknown: otlp and none are allowed", exporter)
 	}
-	s := &settings{}
-	switch protocol := cmp.Or(word("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), word("OTEL_EXPORTER_OTLP_PROTOCOL")); protocol {
-	case "", "http/protobuf", "grpc":
-		s.grpc = protocol == "grpc"
-	default:
-		return nil, fmt.Errorf("the OTLP protocol %q is unknown: http/protobuf and grpc are allowed", protocol)
+	oneOf := func(name, a, b string) error {
+		if w := word(name); w != "" && w != a && w != b {
+			return fmt.Errorf("the value %.64q in %s is unknown: %s and %s are allowed", w, name, a, b)
+		}
+		return nil
 	}
-	u, err := url.Parse(cmp.Or(own, general))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
-		return nil, errEndpoint // without the value, which may contain a password
+	err := cmp.Or(oneOf("OTEL_SDK_DISABLED", "true", "false"), oneOf("OTEL_TRACES_EXPORTER", "otlp", "none"),
+		oneOf(protocol, "http/protobuf", "grpc"), oneOf(insecure, "true", "false"), checkSDKVariables(getenv))
+	if err != nil {
+		return nil, err
 	}
-	if own == "" && !s.grpc {
+	s := &settings{grpc: word(protocol) == "grpc"}
+	u, err := parseEndpoint(value(endpoint), s.grpc, word(insecure) == "true")
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", endpoint, err)
+	}
+	if endpoint == "OTEL_EXPORTER_OTLP_ENDPOINT" && !s.grpc {
 		u = u.JoinPath("v1/traces")
 	}
 	u.Path = cmp.Or(u.Path, "/") // the SDK would append its default
 	s.endpoint = u.String()
-	s.ratio, err = readRatio(word("OTEL_TRACES_SAMPLER"), value("OTEL_TRACES_SAMPLER_ARG"))
+	s.ratio, err = readRatio(word(samplerVariable), value("OTEL_TRACES_SAMPLER_ARG"))
 	return s, err
 }
 
-var errEndpoint = errors.New("the OTLP endpoint must be http://HOST[:PORT][/PATH] or https://HOST[:PORT][/PATH]; " +
-	"credentials belong in OTEL_EXPORTER_OTLP_HEADERS")
+const samplerVariable = "OTEL_TRACES_SAMPLER"
+
+var errEndpoint = errors.New("must be http://HOST[:PORT][/PATH] or https://HOST[:PORT][/PATH], or HOST:PORT with " +
+	"OTEL_EXPORTER_OTLP_PROTOCOL=grpc; credentials belong in OTEL_EXPORTER_OTLP_HEADERS")
+
+// parseEndpoint follows the specification of OTLP: for gRPC, HOST:PORT means TLS unless insecure is set.
+func parseEndpoint(text string, grpc, insecure bool) (*url.URL, error) {
+	if _, port, err := net.SplitHostPort(text); grpc && err == nil && port != "" && !strings.Contains(text, "/") {
+		if insecure {
+			text = "http://" + text
+		} else {
+			text = "https://" + text
+		}
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
+		return nil, errEndpoint // without the value, which may contain a password
+	}
+	return u, nil
+}
 
 // readRatio ignores that a sampler is based on the parent, because the parent is the client.
 func readRatio(sampler, argument string) (float64, error) {

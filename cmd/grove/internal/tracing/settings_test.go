@@ -21,6 +21,7 @@ func environment(variables string) func(string) string {
 func TestSettings(t *testing.T) {
 	t.Parallel()
 	const on = "EXPORTER_OTLP_ENDPOINT=http://c:4318 "
+	const grpc, headers = "EXPORTER_OTLP_PROTOCOL=grpc ", on + "EXPORTER_OTLP_HEADERS="
 	for variables, want := range map[string]string{
 		"":                          "off",
 		"TRACES_SAMPLER=always_on":  "off",
@@ -41,6 +42,29 @@ func TestSettings(t *testing.T) {
 		on + "TRACES_SAMPLER=xray":                                "traceidratio are allowed",
 		on + "TRACES_SAMPLER=traceidratio TRACES_SAMPLER_ARG=1%":  "from 0 to 1",
 		on + "TRACES_SAMPLER=traceidratio TRACES_SAMPLER_ARG=NaN": "from 0 to 1",
+
+		grpc + "EXPORTER_OTLP_ENDPOINT=c:4317":                                     "{https://c:4317/ true 1}",
+		grpc + "EXPORTER_OTLP_ENDPOINT=[::1]:4317 EXPORTER_OTLP_INSECURE=true":     "{http://[::1]:4317/ true 1}",
+		grpc + "EXPORTER_OTLP_ENDPOINT=https://c:4317 EXPORTER_OTLP_INSECURE=true": "{https://c:4317/ true 1}",
+		grpc + "EXPORTER_OTLP_TRACES_ENDPOINT=u:MARKED@c":                          "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT must be",
+		grpc + "EXPORTER_OTLP_ENDPOINT=c":                                          "OTEL_EXPORTER_OTLP_ENDPOINT must be",
+
+		headers + "a=Bearer%20x==,b=":      "false 1}",
+		headers + "a=b,MARKED":             "OTEL_EXPORTER_OTLP_HEADERS: entry 2 is malformed",
+		headers + "Authorization:MARKED==": "entry 1 is malformed",
+		headers + "a=MARKED%zz":            "entry 1 is malformed",
+		headers + "a=MARKED%0Ab":           "entry 1 is malformed",
+
+		on + "EXPORTER_OTLP_TRACES_HEADERS=MARKED":   "OTEL_EXPORTER_OTLP_TRACES_HEADERS: entry 1",
+		on + "RESOURCE_ATTRIBUTES=MARKED":            "OTEL_RESOURCE_ATTRIBUTES: entry 1",
+		on + "SDK_DISABLED=1":                        "OTEL_SDK_DISABLED is unknown: true and false",
+		on + "EXPORTER_OTLP_INSECURE=yes":            "OTEL_EXPORTER_OTLP_INSECURE is unknown",
+		on + "EXPORTER_OTLP_COMPRESSION=zstd":        "COMPRESSION: want gzip or none",
+		on + "EXPORTER_OTLP_TIMEOUT=10s":             "TIMEOUT: want a number of milliseconds",
+		on + "BSP_MAX_QUEUE_SIZE=-1":                 "SIZE: want a number of spans",
+		on + "EXPORTER_OTLP_CERTIFICATE=MARKED":      "CERTIFICATE: want the name of a readable PEM file",
+		on + "EXPORTER_OTLP_CERTIFICATE=settings.go": "has no certificate",
+		on + "EXPORTER_OTLP_CLIENT_KEY=MARKED":       "OTEL_EXPORTER_OTLP_CLIENT_KEY: set both",
 	} {
 		got := "off"
 		if s, err := readSettings(environment(variables)); err != nil {

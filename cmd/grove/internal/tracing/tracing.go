@@ -10,9 +10,10 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
-	"github.com/go-logr/logr/funcr"
+	"github.com/go-logr/logr"
 	"github.com/hashicorp/go-hclog"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
@@ -36,9 +37,10 @@ type Config struct {
 
 // Tracer implements phase.Tracer.
 type Tracer struct {
-	provider *sdk.TracerProvider
-	spans    trace.Tracer
-	ratio    float64
+	provider     *sdk.TracerProvider
+	spans        trace.Tracer
+	ratio        float64
+	lacksSampler bool
 }
 
 // Start returns nil if tracing is off. It does not wait for the collector.
@@ -67,23 +69,29 @@ func Start(cfg Config) (*Tracer, error) {
 	}
 	// Samples has decided before a span is started.
 	provider := sdk.NewTracerProvider(sdk.WithBatcher(exporter), sdk.WithResource(node), sdk.WithSampler(sdk.AlwaysSample()))
-	cfg.Logger.Info("tracing requests", "endpoint", s.endpoint, "ratio", s.ratio)
-	return &Tracer{provider, provider.Tracer("github.com/tokengrove/grove"), s.ratio}, nil
+	cfg.Logger.Info("tracing requests", "endpoint", s.endpoint, "grpc", s.grpc, "ratio", s.ratio)
+	lacksSampler := strings.TrimSpace(cfg.Getenv(samplerVariable)) == ""
+	return &Tracer{provider, provider.Tracer("github.com/tokengrove/grove"), s.ratio, lacksSampler}, nil
 }
 
 // redirectErrors replaces the two global handlers with which the SDK would write to standard error.
 func redirectErrors(log hclog.Logger) {
 	once := &rate.Sometimes{Interval: time.Minute}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		once.Do(func() { log.Warn("spans are lost: check the OpenTelemetry collector", "error", err) })
+		once.Do(func() {
+			log.Warn("spans are lost: check the OpenTelemetry collector, and that OTEL_EXPORTER_OTLP_PROTOCOL "+
+				"fits its port, usually grpc for 4317 and http/protobuf for 4318", "error", err)
+		})
 	}))
-	// The arguments of a message quote the variable, and a header may be a secret.
-	otel.SetLogger(funcr.New(func(_, message string) { log.Warn("an OTEL_ variable is ignored", "reason", message) },
-		funcr.Options{RenderArgsHook: func([]any) []any { return nil }}))
+	// Its own messages quote the variables, which may be secrets. readSettings has checked them.
+	otel.SetLogger(logr.Discard())
 }
 
 // Samples implements phase.Tracer.
 func (t *Tracer) Samples() bool { return rand.Float64() < t.ratio }
+
+// LacksSampler reports whether every request is traced because no sampler is set.
+func (t *Tracer) LacksSampler() bool { return t.lacksSampler }
 
 // Close sends the remaining spans. t may be nil.
 func (t *Tracer) Close() {
