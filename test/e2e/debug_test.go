@@ -88,3 +88,43 @@ mkdir all; tar -xzf all.tar.gz -C all --strip-components=1
 		t.Errorf("got %d for an unknown token without a quorum, want a refusal", got.Status)
 	}
 }
+
+// A restarted node has only its snapshot, which may hold a token that its log revokes.
+func TestNodesThatRestartWithoutAQuorumGiveOnlyTheirPublicStatus(t *testing.T) {
+	t.Parallel()
+	c := start(t, 4)
+	first, second, shell := c.Nodes[0], c.Nodes[1], c.NewPage()
+	first.Kill()
+	if err := c.Configure(first, "snapshot_threshold = 1", `snapshot_interval = "200ms"`); err != nil {
+		t.Fatal(err)
+	}
+	c.Restart(first)
+	c.Await("a snapshot", func() bool {
+		found, _ := filepath.Glob(filepath.Join(first.Data(), "snapshots", "*[0-9]", "state.bin"))
+		return len(found) > 0
+	})
+	c.Kill()
+	c.Restart(first, second)
+	c.AwaitStatus(200, first, "GET", "sys/storage/raft/configuration", c.Root, nil) // the snapshot has the token
+
+	out := c.WantOutput(first, 0, "only the public status", "debug", "-duration=1s", "-output="+shell.Dir+"/b.tar.gz", second.URL)
+	for _, want := range []string{
+		"node " + first.Name + ": metrics, logs, profiles, requests and the configuration are missing, because the node answers 503",
+		"node " + c.Nodes[2].Name + ": no address has answered", "journalctl",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("got %s, want %q", out, want)
+		}
+	}
+	t.Log(out)
+	shell.RunScript("tar -xzf b.tar.gz --strip-components=1; grep -q public_only index.json\n")
+	for _, name := range []string{first.Name, second.Name} {
+		for file, want := range map[string]string{
+			"health.json": "unhealthy_cause", "cluster.json": "voters", "leader.json": "raft_applied_index", "seal-status.json": "sealed",
+		} {
+			if got := cmdtest.ReadFile(t, filepath.Join(shell.Dir, "nodes", name, file)); !strings.Contains(got, want) {
+				t.Errorf("got %s in %s of %s, want %q", got, file, name, want)
+			}
+		}
+	}
+}

@@ -9,7 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,10 +36,13 @@ type debugFlags struct {
 
 func newDebug(env *process.Env) *cobra.Command {
 	f := &debugFlags{duration: 30 * time.Second, interval: 10 * time.Second}
-	c := clientCommand(env, "debug", "Save the logs, metrics and profiles of all nodes in one file", cobra.NoArgs, f.run)
+	c := clientCommand(env, "debug [ADDRESS...]", "Save the logs, metrics and profiles of all nodes in one file",
+		cobra.ArbitraryArgs, f.run)
 	c.Long = "Let all nodes observe themselves for a while, and save their logs, metrics, profiles, running requests and " +
 		"sanitized configurations in one archive. The node at -address gathers them, also without a quorum. A warning " +
-		"names each part that is missing. The token needs read and sudo on " + debugPath + "."
+		"names each part that is missing. The token needs read and sudo on " + debugPath + ". A node that is sealed, or has " +
+		"restarted without a quorum, cannot check the token. The command then asks the nodes at the further addresses. " +
+		"If none can gather a bundle, it saves what they all tell without a token."
 	fl := c.Flags()
 	fl.Var((*secondsFlag)(&f.duration), "duration", "time for which the nodes observe themselves, at most 5m")
 	fl.Var((*secondsFlag)(&f.interval), "interval", "time between two samples of the metrics, status and requests")
@@ -65,7 +71,12 @@ func (f *secondsFlag) Set(text string) error {
 	return err
 }
 
-func (f *debugFlags) run(s *session, _ []string) error {
+func (f *debugFlags) run(s *session, addresses []string) error {
+	for i, address := range addresses {
+		if u, err := url.Parse(address); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+			return fmt.Errorf("argument %d is no address of a node: want http://host:port or https://host:port", i+1)
+		}
+	}
 	if !f.compress {
 		return errors.New("a bundle is always compressed: omit -compress=false, and unpack the file with tar -xzf")
 	}
@@ -81,7 +92,7 @@ func (f *debugFlags) run(s *session, _ []string) error {
 	if _, err := os.Stat(file); err == nil && !out.IsStream() {
 		return fmt.Errorf("%s exists already: remove it, or choose another -output", file)
 	}
-	index, err := f.download(s, out)
+	index, err := f.gather(s, addresses, out)
 	if err := cmp.Or(out.Err(), err); err != nil {
 		return fmt.Errorf("error gathering the bundle: %w", err)
 	}
@@ -100,20 +111,48 @@ func (f *debugFlags) run(s *session, _ []string) error {
 	if err := out.Commit(); err != nil {
 		return fmt.Errorf("saving the bundle: %w", err)
 	}
+	if index.PublicOnly {
+		s.warn("Warning: no node could gather a full bundle. Add the address of a node that has neither restarted nor been " +
+			"sealed, if there is one. Otherwise, also save the output of `journalctl -u grove` on each node.")
+	}
 	if outfile.Is(file, s.env.Stdout) {
 		return nil
+	} else if index.PublicOnly {
+		return s.printLine("The bundle has only the public status, and is saved as %s", file)
 	}
 	return s.printLine("Success! The bundle covers %d of %d nodes, and is saved as %s", covered, len(index.Nodes), file)
 }
 
-// download copies the bundle to out, and returns its index.
-func (f *debugFlags) download(s *session, out io.Writer) (*diagnosis.BundleIndex, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, f.duration+2*client.DefaultTimeout)
-	defer cancel()
-	if !s.client.PrintsOnly() {
-		s.warn("Observing all nodes for %s.", f.duration)
+// gather writes the bundle of the first node that can make one, or else one of the public status of all nodes.
+func (f *debugFlags) gather(s *session, addresses []string, out io.Writer) (*diagnosis.BundleIndex, error) {
+	if s.client.PrintsOnly() {
+		return f.download(s.ctx, s.client, out)
 	}
-	bundle, err := s.client.Download(ctx, debugPath, queryOf(map[string]string{
+	s.warn("Observing all nodes for %s.", f.duration)
+	var failed []failedNode
+	for _, address := range append([]string{s.client.Addr}, addresses...) {
+		node := *s.client
+		if node.Addr = address; slices.ContainsFunc(failed, func(n failedNode) bool { return n.client.Addr == address }) {
+			continue
+		}
+		index, err := f.download(s.ctx, &node, out)
+		refusal, answered := errors.AsType[*client.APIError](err)
+		if err == nil || errors.Is(err, errIncompleteBundle) || s.ctx.Err() != nil ||
+			answered && refusal.Status < http.StatusInternalServerError {
+			return index, err
+		}
+		failed = append(failed, failedNode{node, err})
+	}
+	return writePublicBundle(s.ctx, out, failed)
+}
+
+var errIncompleteBundle = errors.New("the download is incomplete, or no bundle")
+
+// download copies the bundle to out, and returns its index.
+func (f *debugFlags) download(ctx context.Context, c *client.Client, out io.Writer) (*diagnosis.BundleIndex, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.duration+2*client.DefaultTimeout)
+	defer cancel()
+	bundle, err := c.Download(ctx, debugPath, queryOf(map[string]string{
 		"seconds": f.duration.String(), "interval": f.interval.String(), "targets": strings.Join(f.targets, ","),
 		"log_level": f.logLevel, "log_format": f.logFormat,
 	}))
@@ -123,7 +162,7 @@ func (f *debugFlags) download(s *session, out io.Writer) (*diagnosis.BundleIndex
 	defer bundle.Close()
 	index, err := readBundle(io.TeeReader(bundle, out))
 	if err != nil {
-		return nil, process.Exit(2, fmt.Errorf("the download is incomplete, or no bundle: %w", err))
+		return nil, process.Exit(2, fmt.Errorf("%w: %w", errIncompleteBundle, err))
 	}
 	return index, nil
 }

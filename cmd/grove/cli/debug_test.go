@@ -163,3 +163,23 @@ func TestARoleWithThePolicyOfATeamGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestDebugAsksFurtherNodesOnlyIfOneCannotCheckTheToken(t *testing.T) {
+	t.Parallel()
+	s, output := startDevServer(t), "-output="+filepath.Join(t.TempDir(), "bundle.tar.gz")
+	sealed := newFakeServer(t, respondWith(503, `{"errors":["Vault is sealed"]}`)).URL
+	denying := newFakeServer(t, respondWith(403, `{"errors":["permission denied"]}`)).URL
+	for _, c := range []struct {
+		first, second, want string
+		code                int
+	}{
+		{denying, s.addrs[0], "permission denied", 2},
+		{sealed, "node2:8200", "want http://host:port", 1},
+		{sealed, s.addrs[0], "Success! The bundle covers", 0},
+	} {
+		r := runCLI(t.Context(), map[string]string{"VAULT_ADDR": c.first, "VAULT_TOKEN": s.root}, "", "debug", output, "-duration=1", c.second)
+		if r.code != c.code || !strings.Contains(r.out+r.errOut, c.want) {
+			t.Errorf("got %+v, want the code %d and %q", r, c.code, c.want)
+		}
+	}
+}

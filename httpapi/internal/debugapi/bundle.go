@@ -1,17 +1,11 @@
 package debugapi
 
 import (
-	"archive/tar"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"net/url"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -79,7 +73,7 @@ func (a *API) bundle(rq *request.Context) (*wire.Response, error) {
 	}
 	return &wire.Response{Stream: &wire.Stream{
 		Headers: map[string]string{"Content-Type": "application/gzip"},
-		Write:   func(w io.Writer) error { return writeArchive(w, index, files) },
+		Write:   func(w io.Writer) error { return diagnosis.WriteBundle(w, &index, files) },
 	}}, nil
 }
 
@@ -127,22 +121,9 @@ func (a *API) gather(ctx context.Context, o order, index *diagnosis.BundleIndex)
 	}
 	calls.Wait()
 	for i, c := range captures {
-		node := diagnosis.BundleNode{ID: servers[i].ID, Errors: c.Errors}
-		for _, name := range slices.Sorted(maps.Keys(c.Files)) {
-			path := "nodes/" + pathSegment(node.ID) + "/" + pathSegment(name)
-			files[path], node.Files = c.Files[name], append(node.Files, path)
-		}
-		index.Nodes = append(index.Nodes, node)
+		index.AddNode(files, servers[i].ID, c.Files, c.Errors)
 	}
 	return files
-}
-
-// pathSegment keeps a name that another node has chosen from leading out of its folder.
-func pathSegment(name string) string {
-	if strings.Trim(name, ".") == "" {
-		return "_" + name
-	}
-	return url.PathEscape(name)
 }
 
 func (a *API) captureAt(ctx context.Context, member fsm.Server, o order) (c capture) {
@@ -160,27 +141,6 @@ func (a *API) captureAt(ctx context.Context, member fsm.Server, o order) (c capt
 		}}
 	}
 	return c
-}
-
-// writeArchive writes the index first, and puts all files into one folder that is named after the start.
-func writeArchive(w io.Writer, index diagnosis.BundleIndex, files map[string][]byte) error {
-	compressed := gzip.NewWriter(w)
-	archive := tar.NewWriter(compressed)
-	paths := append([]string{diagnosis.BundleIndexFile}, slices.Sorted(maps.Keys(files))...)
-	files[diagnosis.BundleIndexFile] = indented(index)
-	for _, path := range paths {
-		err := archive.WriteHeader(&tar.Header{
-			Name: diagnosis.BundleName(index.Start) + "/" + path, Mode: 0o600, Size: int64(len(files[path])),
-			ModTime: index.Start,
-		})
-		if err == nil {
-			_, err = archive.Write(files[path])
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return errors.Join(archive.Close(), compressed.Close())
 }
 
 // indented encodes a value that holds only texts, finite numbers and times of the present.

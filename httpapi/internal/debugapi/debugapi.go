@@ -2,7 +2,8 @@
 // gathers these from all members into one bundle.
 //
 // Contract: all routes need the sudo capability, and work without a quorum, as sys/grove/diagnose does. The local
-// replica then judges the caller. No route changes the replicated state or shows a stored secret.
+// replica then judges the caller, but only if it has caught up since the node's start. No route changes the
+// replicated state or shows a stored secret.
 package debugapi
 
 import (
@@ -92,8 +93,22 @@ func (a *API) Routes() []request.Route {
 	}
 	for i := range routes {
 		routes[i].Entrance, routes[i].Workload = request.BySudo, request.WithoutQuorum
+		guarded := request.Ops{}
+		for kind, op := range routes[i].Ops {
+			guarded[kind] = op.Guarded(a.checkCaughtUp)
+		}
+		routes[i].Ops = guarded
 	}
 	return request.InAnyRole(routes)
+}
+
+// checkCaughtUp refuses at a node that has not replayed its log. Its replica is that of the last snapshot, and still
+// has the tokens that were revoked since. A second cluster has a current replica, although it reports no age.
+func (a *API) checkCaughtUp(rq *request.Context) error {
+	if st := a.Cluster.Status(); st.StateAge != fsm.UnknownAge || st.Fault.Cause == fsm.CauseSecondCluster {
+		return nil
+	}
+	return rq.RequireBarrier()
 }
 
 // listRunning answers without an envelope, as Vault does.
