@@ -164,6 +164,21 @@ func TestARoleWithThePolicyOfATeamGetsAWarning(t *testing.T) {
 	}
 }
 
+func TestSanitizedConfigurationHasTheEffectiveValues(t *testing.T) {
+	t.Parallel()
+	s := startDevServer(t)
+	got := strings.Join(strings.Fields(mustRun(t, s.addrs[0], s.root, "read", "-format=json", "sys/config/state/sanitized")), "")
+	for _, want := range []string{
+		`"max_lease_ttl":2764800`, `"default_lease_ttl":2764800`, `"max_requests":1024`, `"log_level":"error"`,
+		`"log_format":"standard"`, `"http_read_timeout":60`, `"tls_min_version":"tls12"`, `"max_request_size":33554432`,
+		`"snapshot_threshold":65536`, `"api_addr":"` + s.addrs[0], `"cluster_addr":"https://127.0.0.1:`,
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s in it", got, want)
+		}
+	}
+}
+
 func TestDebugAsksFurtherNodesOnlyIfOneCannotCheckTheToken(t *testing.T) {
 	t.Parallel()
 	s, output := startDevServer(t), "-output="+filepath.Join(t.TempDir(), "bundle.tar.gz")

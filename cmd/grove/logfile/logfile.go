@@ -31,8 +31,9 @@ type Config struct {
 }
 
 const (
-	defaultName   = "grove.log"
-	defaultMaxAge = 24 * time.Hour
+	defaultName = "grove.log"
+	// DefaultMaxAge is the default of Config.MaxAge.
+	DefaultMaxAge = 24 * time.Hour
 )
 
 // Writer writes lines to the console and to the file. It is safe for concurrent use.
@@ -52,7 +53,7 @@ type Writer struct {
 
 // New returns a Writer. The first write opens the file.
 func New(c Config, console io.Writer) *Writer {
-	c.MaxAge = cmp.Or(max(c.MaxAge, 0), defaultMaxAge)
+	c.MaxAge = cmp.Or(max(c.MaxAge, 0), DefaultMaxAge)
 	w := &Writer{cfg: c, console: console, now: time.Now}
 	w.fileQueue.run(0, func(int) {
 		if st, err := os.Stat(c.Path); strings.HasSuffix(c.Path, "/") || err == nil && st.IsDir() {

@@ -17,6 +17,11 @@ import (
 )
 
 const (
+	defaultAutoJoinScheme = "https"
+	defaultAutoJoinPort   = 8200
+)
+
+const (
 	// discoveryInterval is the shortest time between two questions to a provider.
 	discoveryInterval = 3 * time.Second
 	// maxDiscovered bounds the hosts of one block, in case its selector is too wide.
@@ -48,7 +53,7 @@ func (o *autoJoinOptions) hostPort(host string) string {
 	if _, _, err := net.SplitHostPort(host); err == nil {
 		return host
 	}
-	return net.JoinHostPort(host, strconv.Itoa(cmp.Or(o.Port, 8200)))
+	return net.JoinHostPort(host, strconv.Itoa(cmp.Or(o.Port, defaultAutoJoinPort)))
 }
 
 // autoJoin holds the last result of a block's provider.
@@ -81,7 +86,7 @@ func (d *discovery) addresses(ctx context.Context) (urls []string) {
 	}
 	for _, b := range d.blocks {
 		for _, host := range b.hosts {
-			urls = append(urls, cmp.Or(b.options.Scheme, "https")+"://"+host)
+			urls = append(urls, cmp.Or(b.options.Scheme, defaultAutoJoinScheme)+"://"+host)
 		}
 	}
 	return urls

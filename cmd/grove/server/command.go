@@ -107,6 +107,7 @@ func serveLocked(
 		return err
 	}
 	nc.cluster.DataDir, nc.cluster.Lock, nc.api.Log = lock.Path(), lock, live
+	nc.showLogFlags(f, "info")
 	if err := c.checkProtections(); err != nil {
 		return err
 	}

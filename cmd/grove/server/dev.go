@@ -29,6 +29,9 @@ const devPortStep = 10
 // devStartTimeout limits the startup of a development cluster. It is scaled by the multiplier.
 const devStartTimeout = 30 * time.Second
 
+// devLogLevel is the default level, which keeps the banner visible.
+const devLogLevel = "error"
+
 // serveDev runs a development cluster: real nodes with real Raft, in one process on loopback.
 func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-chan os.Signal) error {
 	f.devRoot = env.Setting(f.devRoot, "DEV_ROOT_TOKEN_ID")
@@ -42,9 +45,8 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 	}
 	logFile := logfile.New(f.overrideLogFile(d.config.LogFile), env.Stderr)
 	defer logFile.Close()
-	level := cmp.Or(f.logLevel, d.config.LogLevel)
-	// By default only errors are logged, which keeps the banner visible.
-	if d.log, err = livelog.New(logFile, cmp.Or(level, "error"), cmp.Or(f.logFormat, d.config.LogFormat)); err != nil {
+	level := cmp.Or(f.logLevel, d.config.LogLevel, devLogLevel)
+	if d.log, err = livelog.New(logFile, level, cmp.Or(f.logFormat, d.config.LogFormat)); err != nil {
 		return err
 	}
 	dir, cleanup, err := devDataDir(f.devData, devLayout{Nodes: f.devNodes, Listen: f.devListen}, env)
@@ -248,6 +250,7 @@ func (d *devCluster) nodeConfig(i int) (*nodeConfig, error) {
 		return nil, err
 	}
 	n.stdout, n.getenv, n.permissions = d.env.Stdout, d.env.Getenv, nil
+	n.showLogFlags(d.flags, devLogLevel)
 	n.api.Log, n.devSeal = d.log, new(devSeal)
 	n.api.Genesis.RootTokenID, n.cluster.Advertise.Version = d.flags.devRoot, d.env.Version
 	if !d.flags.devNoKV {

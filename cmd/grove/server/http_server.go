@@ -73,10 +73,9 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 		api = c.latch.wrap(api)
 	}
 	h, t := c.proxies.Handler(c.metricsOnly.wrap(api)), c.timeouts
+	t = t.withDefaults()
 	s := &http.Server{
-		Handler: h, ReadHeaderTimeout: cmp.Or(t.ReadHeader, readHeaderTimeout),
-		ReadTimeout:  cmp.Or(t.Read, readTimeout),
-		WriteTimeout: cmp.Or(t.Write, writeTimeout), IdleTimeout: cmp.Or(t.Idle, idleTimeout),
+		Handler: h, ReadHeaderTimeout: t.ReadHeader, ReadTimeout: t.Read, WriteTimeout: t.Write, IdleTimeout: t.Idle,
 		BaseContext:    func(net.Listener) context.Context { return c.requests.Context() },
 		ConnContext:    connectionContext,
 		ConnState:      trackIdleness,
@@ -105,4 +104,11 @@ func (in *instance) stopServers(ctx context.Context) (err error) {
 		}
 	}
 	return err
+}
+
+func (t timeouts) withDefaults() timeouts {
+	return timeouts{
+		ReadHeader: cmp.Or(t.ReadHeader, readHeaderTimeout), Read: cmp.Or(t.Read, readTimeout),
+		Write: cmp.Or(t.Write, writeTimeout), Idle: cmp.Or(t.Idle, idleTimeout),
+	}
 }

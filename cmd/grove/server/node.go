@@ -162,6 +162,13 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 		c.api.SealRootKey = func(key []byte) ([]byte, error) { return keeper.SealFile(RootKeyPurpose, key) }
 	}
 	c.api.Keys, c.api.Engines.Sealer = in.node.Keys(), in.node.Keys()
+	if c.source != nil {
+		effective, err := c.effective(in.node.ID(), in.node.Status().ClusterAddr)
+		if err != nil {
+			return nil, err
+		}
+		c.api.Configuration = effective.sanitized()
+	}
 	if err := in.startPluginHost(&c.api); err != nil {
 		return nil, err
 	}

@@ -23,6 +23,7 @@ import (
 
 // nodeConfig describes a node and its listeners. It comes from configuration files or from -dev.
 type nodeConfig struct {
+	source    *config // a copy, for sys/config/state/sanitized; nil: the route answers 404
 	cluster   cluster.Config
 	api       httpapi.Config
 	listeners []listenerConfig
@@ -84,7 +85,8 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		},
 	}
 	n.cluster.Seal = c.Seal.keeper()
-	n.disableUI, n.api.Configuration = !c.UI, c.sanitized()
+	source := *c
+	n.disableUI, n.source = !c.UI, &source
 	n.plugins, n.pluginOptions = c.runnerConfig(), new(atomic.Pointer[pluginOptions])
 	n.pluginOptions.Store(&c.Plugins)
 	n.cluster.PluginDirectory = n.plugins.Directory

@@ -53,7 +53,7 @@ routes:
   - route: GET sys/config/state/sanitized
     summary: Returns the configuration with which this node has started, without its secrets.
     description: Only [listed options](../debugging.md#what-a-bundle-reveals) appear. Durations are
-      seconds, and 0 or an empty text stands for the default.
+      seconds. An omitted option has the default that the node uses, or 0, `null` or an empty text if it has none.
     data:
       listeners: (list of object) The listeners, each with its `type` and `config`.
       storage: (object) The `type` of the storage, and its options.
