@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,6 +31,26 @@ func (b *browser) audit(name string) {
 		if dir := os.Getenv("GROVE_SCREENSHOTS"); dir != "" && width != 2560 {
 			b.saveThemes(filepath.Join(dir, name), width)
 		}
+	}
+}
+
+// wantUnbroken checks that the elements of a selector exist, and keep their text on one line at a width.
+func (b *browser) wantUnbroken(width int64, selector string) {
+	b.t.Helper()
+	b.do(chromedp.EmulateViewport(width, 800))
+	lines := evaluate[[]int](b, `[...document.querySelectorAll(`+jsLiteral(selector)+`)].map((e) => e.getClientRects().length)`)
+	if len(lines) == 0 || slices.Max(lines) != 1 {
+		b.t.Errorf("%s at %d px: got %v lines, want one each", selector, width, lines)
+	}
+}
+
+// wantNoScrolling checks that an element shows all its content at a width.
+func (b *browser) wantNoScrolling(width int64, selector string) {
+	b.t.Helper()
+	b.do(chromedp.EmulateViewport(width, 800))
+	if evaluate[bool](b, `{ const e = document.querySelector(`+jsLiteral(selector)+`);
+		e.scrollWidth > e.clientWidth || e.scrollHeight > e.clientHeight }`) {
+		b.t.Errorf("%s at %d px hides a part of its content", selector, width)
 	}
 }
 

@@ -133,6 +133,18 @@ func TestClusterPageShowsOnlyWhatTheTokenMayRead(t *testing.T) {
 	u.get("/ui/live").want(403)
 }
 
+func TestZoneLeavesRoomForTheAddress(t *testing.T) {
+	t.Parallel()
+	s := startInZone(t, "grove-frankfurt-1", "eu-central-1a", "")
+	s.Root = s.api("PUT", "sys/init", obj{}).Text("root_token")
+	b := s.browse(s.Root)
+	b.open("/ui/")
+	b.waitText("eu-central-1a")
+	for _, width := range []int64{390, 1280} {
+		b.wantNoScrolling(width, "#nodes .table-wrap")
+	}
+}
+
 func TestPagesWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	leader, follower := startInZone(t, "grove1", "east", ""), startUninitialized(t, "grove2", "")

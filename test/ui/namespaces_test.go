@@ -90,8 +90,10 @@ func TestAdministratorOfANamespaceIsOfferedOnlyWhatWorks(t *testing.T) {
 	s.createTeam()
 
 	u := s.visit()
-	u.get("/ui/sign-in?namespace=blue").want(404, "namespace not found")
-	u.post("/ui/sign-in/namespace", url.Values{"namespace": {"blue"}}).want(404, "namespace not found")
+	const unfolded = `<details class="hint" open>`
+	u.get("/ui/sign-in").wantNo(unfolded)
+	u.get("/ui/sign-in?namespace=blue").want(404, "namespace not found", unfolded)
+	u.post("/ui/sign-in/namespace", url.Values{"namespace": {"blue"}}).want(404, "namespace not found", unfolded)
 	u.post("/ui/sign-in/namespace", url.Values{"namespace": {" red/ "}}).want(200, "with=userpass", "namespace=red")
 	u.post("/ui/sign-in?with=userpass&namespace=red", url.Values{"username": {"amy"}, "password": {"a long password"}}).
 		want(200, "namespace-picker", "/ui/policies").wantNo("/ui/audit-devices", "Import keys")
@@ -150,4 +152,22 @@ func TestLayoutOfANamespace(t *testing.T) {
 	b = s.browse("")
 	b.open("/ui/sign-in?with=userpass&namespace=red")
 	b.audit("team-sign-in")
+}
+
+func TestLayoutOfTheOperatorsNamespacePages(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.api("POST", "sys/namespaces/recommendations", obj{"custom_metadata": obj{"owner": "search@example.com"}})
+	s.api("POST", "sys/grove/namespace-allowances/recommendations",
+		obj{"addresses": []string{"127.0.0.9:1", "127.0.0.9:2", "127.0.0.9:3", "127.0.0.9:4", "127.0.0.9:5"}})
+	b := s.browse(s.Root)
+	b.open("/ui/namespaces")
+	b.audit("namespaces")
+	b.wantUnbroken(390, "tbody code bdi")
+	b.open("/ui/namespaces/allowance?name=recommendations")
+	b.audit("namespace-allowance")
+	b.wantNoScrolling(390, "#addresses")
+	b.open("/ui/namespaces/limits?name=recommendations")
+	b.audit("namespace-limits")
+	b.waitText("under 0.1 MiB")
 }

@@ -23,3 +23,19 @@ func TestPluginsPageListsTheirMounts(t *testing.T) {
 	u.get("/ui/plugins").want(200, "No plugin is registered")
 	s.signIn(s.tokenWithPolicy(`path "a" { capabilities = ["read"] }`)).get("/ui/plugins").want(403, "sudo")
 }
+
+func TestProblemOfAPluginLeavesRoomForItsNames(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	plugintest.Install(t, dir)
+	s := runServer(t, 1, "--dev", "--dev-listen-address=127.0.0.1:0", "--dev-plugin-dir="+dir)
+	s.api("POST", "sys/mounts/recommendations", obj{"type": plugintest.Command})
+	s.api("DELETE", "sys/plugins/catalog/secret/"+plugintest.Command, nil)
+	b := s.browse(s.Root)
+	b.open("/ui/plugins")
+	b.waitText("is not in the catalog")
+	b.audit("plugins")
+	for _, width := range []int64{390, 1280} {
+		b.wantUnbroken(width, "tbody bdi")
+	}
+}

@@ -16,7 +16,7 @@ func TestUndoInTheBrowser(t *testing.T) {
 	good, leaked := s.issueToken(shop), s.issueToken(shop)
 	revocation := withFilter("/ui/tokens/revoke", `meta.team == "<a>"`)
 	u.get("/ui/undo").want(200, "There is no undo")
-	u.get(revocation).want(200, "there is no undo")
+	u.get(revocation).want(200, "An undo needs an archive")
 	s.api("POST", "sys/storage/raft/archive/config", obj{"storage_type": "local", "path_prefix": filepath.Join(t.TempDir(), "archive")})
 
 	b := u.browse()

@@ -34,7 +34,7 @@ func Family() page.Family {
 	return page.Family{
 		Name: "backups", Files: files,
 		Links: []page.Link{{
-			Group: page.OperationsGroup, Label: "Backups", URL: listURL, Icon: "refresh",
+			Group: page.OperationsGroup, Label: "Backups", URL: listURL, Icon: "download",
 			Needs: page.Need(configPath+"/", "list", "sudo"), Tab: "Snapshots",
 		}},
 		Routes: []page.Route{

@@ -23,7 +23,7 @@ func Family() page.Family {
 	return page.Family{
 		Name: "migration", Files: files,
 		Links: []page.Link{{
-			Group: page.OperationsGroup, Label: "Migration", URL: statusURL, Icon: "refresh",
+			Group: page.OperationsGroup, Label: "Migration", URL: statusURL, Icon: "login",
 			Needs: page.Need(statusPath, "read", "sudo"),
 		}},
 		Routes: []page.Route{{Path: statusURL, Get: showStatus}},

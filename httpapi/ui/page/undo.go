@@ -38,7 +38,7 @@ func (c *Context) withUndoNote(html []byte) []byte {
 	if !bytes.Contains(html, []byte(undoNoteMark)) {
 		return html
 	}
-	note := "<strong>This cannot be undone.</strong> Without an archive, there is no undo."
+	note := "<strong>This cannot be undone.</strong> An undo needs an archive."
 	if offered := c.site.api.OffersUndo(); offered && c.Namespace != "" {
 		note = "An administrator of the root namespace can undo this, except for its effects outside of Grove."
 	} else if offered {

@@ -41,6 +41,8 @@ type form struct {
 	Standby   bool              // as in page.Node
 	Namespace string            // as in page.Context
 	Err       error
+	// AskNamespace unfolds the field of the namespace, because the chosen one was refused.
+	AskNamespace bool
 }
 
 // withForm runs a step of a sign-in. If the step is refused, the form shows the reason.
@@ -55,7 +57,7 @@ func withForm(step func(*page.Context, *form) error) func(*page.Context) error {
 			f.Methods, err = publicMethods(c)
 		}
 		if page.IsRefusal(err) && c.Query("namespace") != "" { // the form lets the user correct it
-			f.Methods, f.Method, f.Err = []method{tokenMethod}, tokenMethod, err
+			f.Methods, f.Method, f.Err, f.AskNamespace = []method{tokenMethod}, tokenMethod, err, true
 			return showForm(c, f)
 		} else if err != nil {
 			return err
@@ -80,6 +82,7 @@ func showForm(c *page.Context, f *form) error {
 
 // chooseNamespace leads to the form of a namespace. The typed text reaches the address only if it names one.
 func chooseNamespace(c *page.Context, f *form) (err error) {
+	f.AskNamespace = true // only a refusal shows the form
 	if c.Namespace, err = page.ParseNamespace(c.Form("namespace")); err != nil {
 		return err
 	}

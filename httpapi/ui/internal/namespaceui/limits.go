@@ -51,6 +51,9 @@ func readLimits(c *page.Context, name string) ([]limitRow, error) {
 }
 
 func mebibytes(n int64) string {
+	if n > 0 && n < 1<<20/10 {
+		return "under 0.1 MiB"
+	}
 	return strings.TrimSuffix(strconv.FormatFloat(float64(n)/(1<<20), 'f', 1, 64), ".0") + " MiB"
 }
 
