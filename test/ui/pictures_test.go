@@ -43,7 +43,7 @@ func TestPicturesOfTheManual(t *testing.T) {
 	b.savePicture("ui-api-keys.png")
 	b.open("/ui/")
 	b.setTheme("dark")
-	b.do(chromedp.EmulateViewport(1280, 990))
+	b.do(chromedp.EmulateViewport(1280, 940))
 	s.sendSampleTraffic(*trafficLength)
 	b.savePicture("ui-cluster.png")
 }
