@@ -3,8 +3,6 @@ package cluster
 import (
 	"context"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 )
@@ -14,16 +12,20 @@ func (n *Node) HandleCaptures(capture func(ctx context.Context, order []byte) ([
 	n.details.capture.Store(&capture)
 }
 
-// CaptureAt passes an order to the function of another member, and returns its answer. It needs no quorum.
-func (n *Node) CaptureAt(ctx context.Context, member fsm.Server, order []byte) ([]byte, error) {
-	server := raft.Server{ID: raft.ServerID(member.ID), Address: raft.ServerAddress(member.Address)}
-	return n.callMember(ctx, server, rpc.CallCapture, order)
+// CaptureAt passes an order to the function of another member, and returns its answer. It needs no quorum. confirmed
+// tells whether the client's token was checked after a Barrier.
+func (n *Node) CaptureAt(ctx context.Context, member fsm.Server, confirmed bool, order []byte) ([]byte, error) {
+	return n.observeMember(ctx, member, rpc.CallCapture, confirmed, order)
 }
 
-func (n *Node) serveCapture(ctx context.Context, order []byte) ([]byte, error) {
+func (n *Node) serveCapture(ctx context.Context, arg []byte) ([]byte, error) {
 	capture := n.details.capture.Load()
-	if from := rpc.CallerOf(ctx); capture == nil || from != "" && !n.raft.HasServer(from) {
-		return nil, rpc.RefusedError("this node is starting, or the caller is not a member of the cluster")
+	if capture == nil {
+		return nil, errStarting
+	}
+	order, err := n.admitObserver(ctx, arg)
+	if err != nil {
+		return nil, err
 	}
 	return (*capture)(ctx, order)
 }

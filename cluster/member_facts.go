@@ -77,7 +77,7 @@ func (n *Node) fetchFacts(ctx context.Context, s fsm.Server) (diagnosis.Node, no
 		Cause: string(in.Problem.Cause), Reason: in.Problem.Reason, DiskFull: in.DiskFull,
 		Zone: in.Member.Zone,
 	}
-	member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)}
+	member := raftServerOf(s)
 	var details diagnosis.Details
 	if out, err := n.callMember(ctx, member, rpc.CallDetails, nil); err == nil && json.Unmarshal(out, &details) == nil {
 		facts.Details = &details

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/internal/phase"
@@ -27,8 +25,9 @@ type slowRequestsAnswer struct {
 	Disk time.Duration `json:"disk"`
 }
 
-// SlowRequests asks this node and all members at once, until ctx ends. It needs no quorum.
-func (n *Node) SlowRequests(ctx context.Context, q slowlog.Query) (slowlog.Selection, []slowlog.Node) {
+// SlowRequests asks this node and all members at once, until ctx ends. It needs no quorum. confirmed tells
+// whether the client's token was checked after a Barrier.
+func (n *Node) SlowRequests(ctx context.Context, confirmed bool, q slowlog.Query) (slowlog.Selection, []slowlog.Node) {
 	st := n.Status()
 	servers := st.Servers
 	if st.IsRemoved() {
@@ -37,18 +36,19 @@ func (n *Node) SlowRequests(ctx context.Context, q slowlog.Query) (slowlog.Selec
 	parts, nodes := make([]slowlog.Selection, len(servers)), make([]slowlog.Node, len(servers))
 	var calls sync.WaitGroup
 	for i, s := range servers {
-		calls.Go(func() { parts[i], nodes[i] = n.fetchSlowRequests(ctx, s, q) })
+		calls.Go(func() { parts[i], nodes[i] = n.fetchSlowRequests(ctx, s, confirmed, q) })
 	}
 	calls.Wait()
 	return q.Merge(parts...), nodes
 }
 
-func (n *Node) fetchSlowRequests(ctx context.Context, s fsm.Server, q slowlog.Query) (slowlog.Selection, slowlog.Node) {
-	member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)}
+func (n *Node) fetchSlowRequests(
+	ctx context.Context, s fsm.Server, confirmed bool, q slowlog.Query,
+) (slowlog.Selection, slowlog.Node) {
 	node, answer := slowlog.Node{ID: s.ID}, slowRequestsAnswer{}
 	message, err := json.Marshal(q)
 	if err == nil {
-		message, err = n.callMember(ctx, member, rpc.CallSlowRequests, message)
+		message, err = n.observeMember(ctx, s, rpc.CallSlowRequests, confirmed, message)
 	}
 	if err == nil {
 		err = json.Unmarshal(message, &answer)
@@ -61,7 +61,7 @@ func (n *Node) fetchSlowRequests(ctx context.Context, s fsm.Server, q slowlog.Qu
 	case s.ID != n.raft.ID():
 		// This call is small, and finds the connection open. A failure shows how long it has waited.
 		asked := time.Now()
-		_, _ = n.peers.rpc.Call(ctx, member, rpc.CallTerm, nil)
+		_, _ = n.peers.rpc.Call(ctx, raftServerOf(s), rpc.CallTerm, nil)
 		node.RoundTripMillis = millis(time.Since(asked))
 	}
 	node.DiskMillis = millis(answer.Disk)
@@ -72,8 +72,12 @@ func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 func (n *Node) serveSlowRequests(ctx context.Context, arg []byte) ([]byte, error) {
 	kept := n.slowLog.Load()
-	if from := rpc.CallerOf(ctx); kept == nil || from != "" && !n.raft.HasServer(from) {
-		return nil, rpc.RefusedError("this node is starting, or the caller is not a member of the cluster")
+	if kept == nil {
+		return nil, errStarting
+	}
+	arg, err := n.admitObserver(ctx, arg)
+	if err != nil {
+		return nil, err
 	}
 	var q slowlog.Query
 	if err := json.Unmarshal(arg, &q); err != nil {

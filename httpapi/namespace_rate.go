@@ -44,6 +44,7 @@ func (p *pipeline) delayTeamRefusal(err error) {
 	if !rq.Pacer().IsOverTeamRate() && (rq.InRoot() || !errors.Is(err, errTooManyLogins)) {
 		return
 	}
+	rq.Outcome.Waited = true // the answer names the limit, and the pause makes no slow request
 	if part := rq.Input.Part; part != nil {
 		part.NoteTeamRefusal()
 	} else {

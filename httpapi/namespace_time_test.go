@@ -97,5 +97,8 @@ func TestRefusedLoginAtATeamIsDelayed(t *testing.T) {
 		if rs.Refused(429, "too many logins"); time.Since(start) != limit.RefusalPause {
 			t.Errorf("the refusal has taken %v, want %v", time.Since(start), limit.RefusalPause)
 		}
+		if slow := root.get("sys/grove/slow-requests").Want(200).Raw; !strings.Contains(slow, `"total":0`) {
+			t.Errorf("got %s, want no slow request for that pause", slow)
+		}
 	})
 }

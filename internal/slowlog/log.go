@@ -6,6 +6,7 @@ package slowlog
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -76,14 +77,25 @@ func (c *cause) keep(r *phase.Report) {
 	}
 }
 
-// dropOne drops the oldest request of the subject that has the most, so that a slow directory hides no slow database.
+// partyOf returns the name under which a request competes for places: its team, which can have any number of mounts, or
+// else the subject of its cause.
+func partyOf(r *phase.Report) string {
+	if team, _, inNamespace := strings.Cut(r.Namespace, "/"); inNamespace {
+		return team + "/"
+	} else if len(r.Phases) > 0 {
+		return r.Phases[0].Subject
+	}
+	return ""
+}
+
+// dropOne drops the oldest request of the party that has the most, so that a slow directory hides no slow database.
 func (c *cause) dropOne() {
 	counts, most := map[string]int{}, 0
 	for _, r := range c.latest {
-		counts[r.Phases[0].Subject]++
-		most = max(most, counts[r.Phases[0].Subject])
+		counts[partyOf(r)]++
+		most = max(most, counts[partyOf(r)])
 	}
-	i := slices.IndexFunc(c.latest, func(r *phase.Report) bool { return counts[r.Phases[0].Subject] == most })
+	i := slices.IndexFunc(c.latest, func(r *phase.Report) bool { return counts[partyOf(r)] == most })
 	c.latest = slices.Delete(c.latest, i, i+1)
 }
 

@@ -1,6 +1,7 @@
 package slowlog
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -59,6 +60,23 @@ func TestSlowestRequestOfAnOldSpikeIsKept(t *testing.T) {
 	}
 	if got := l.Select(spike); got.Total != 1 || got.Requests[0].ID != "peak" {
 		t.Errorf("a day later: got %+v, want only the peak", got)
+	}
+}
+
+func TestManyMountsOfATeamHideNoOtherMount(t *testing.T) {
+	t.Parallel()
+	var l Log
+	add := func(namespace, mount string, after time.Duration, millis int64) {
+		r := request(namespace+mount, phase.Outside, after, millis)
+		r.Namespace, r.Phases[0].Subject = namespace, namespace+mount
+		l.Add(r)
+	}
+	add("", "database/", 0, 800)
+	for i := range 2 * latestKept {
+		add(fmt.Sprintf("red/%d/", i), "auth/ldap/", time.Second, 900)
+	}
+	if got := l.Select(Query{Limit: 2}).Requests; got[1].ID != "database/" {
+		t.Errorf("got %+v, want one request of the team and that of the database", got)
 	}
 }
 

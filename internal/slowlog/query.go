@@ -62,14 +62,14 @@ func (q Query) Merge(parts ...Selection) Selection {
 	return all
 }
 
-// takeInTurns shortens a list to the limit, and keeps its order. The causes and their subjects take turns at the
+// takeInTurns shortens a list to the limit, and keeps its order. The causes and their parties take turns at the
 // places, so that a flood of one hides no other.
 func takeInTurns(requests []phase.Report, limit int) []phase.Report {
 	turns, positions, seen := make([]int, len(requests)), make([]int, len(requests)), map[string]int{}
 	for i, r := range requests {
 		cause := ""
 		if len(r.Phases) > 0 {
-			cause = r.Phases[0].Phase + " " + r.Phases[0].Subject
+			cause = r.Phases[0].Phase + " " + partyOf(&r)
 		}
 		turns[i], positions[i] = seen[cause], i
 		seen[cause]++

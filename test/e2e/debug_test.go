@@ -106,6 +106,7 @@ func TestNodesThatRestartWithoutAQuorumGiveOnlyTheirPublicStatus(t *testing.T) {
 	c.Kill()
 	c.Restart(first, second)
 	c.AwaitStatus(200, first, "GET", "sys/storage/raft/configuration", c.Root, nil) // the snapshot has the token
+	c.Expect(503, first, "GET", "sys/grove/slow-requests", c.Root, nil)
 
 	out := c.WantOutput(first, 0, "only the public status", "debug", "-duration=1s", "-output="+shell.Dir+"/b.tar.gz", second.URL)
 	for _, want := range []string{
@@ -116,7 +117,6 @@ func TestNodesThatRestartWithoutAQuorumGiveOnlyTheirPublicStatus(t *testing.T) {
 			t.Errorf("got %s, want %q", out, want)
 		}
 	}
-	t.Log(out)
 	shell.RunScript("tar -xzf b.tar.gz --strip-components=1; grep -q public_only index.json\n")
 	for _, name := range []string{first.Name, second.Name} {
 		for file, want := range map[string]string{

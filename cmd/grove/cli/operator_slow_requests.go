@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -75,13 +76,30 @@ func slowRequestLines(list slowlog.List) []output.Line {
 		lines = append(lines, output.Line{Text: fmt.Sprintf("These are %d of %d; -since, -until and -limit show others.",
 			len(list.Requests), list.Total)})
 	}
-	if len(list.Requests) > 0 && len(list.Requests[0].Phases) > 0 {
-		cause := list.Requests[0].Phases[0]
-		lines = append(lines, output.Line{}, output.Line{
-			Text: fmt.Sprintf("The first request spent most of its time %s.", phase.Meaning(cause.Phase)),
-		})
+	if cause, n := commonestCause(list.Requests); n > 0 {
+		subject := fmt.Sprintf("%d of these requests spent most of their", n)
+		if n == 1 {
+			subject = "The first request spent most of its"
+		}
+		lines = append(lines, output.Line{}, output.Line{Text: subject + " time " + phase.Meaning(cause) + "."})
 	}
 	return lines
+}
+
+// commonestCause returns the phase that is the longest one of the most requests, and their number. Among equals, it is
+// the first.
+func commonestCause(requests []phase.Report) (cause string, most int) {
+	counts := map[string]int{}
+	for _, r := range slices.Backward(requests) {
+		if len(r.Phases) == 0 {
+			continue
+		}
+		name := r.Phases[0].Phase
+		if counts[name]++; counts[name] >= most {
+			cause, most = name, counts[name]
+		}
+	}
+	return cause, most
 }
 
 func nodeSpeedTable(nodes []slowlog.Node) []output.Line {

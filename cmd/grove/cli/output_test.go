@@ -95,6 +95,12 @@ ttl                 1h1m1s
 				"The first request spent most of its time waiting for the database, directory or other system of a mount.\n\n" +
 				"Node  Disk Write  Round Trip\nn1    1.2ms       (this node)\nn2    2.0ms       70.0ms\nn3    unknown     unknown\n" +
 				"The requests of n3 are missing: no answer.\n"},
+		"slow requests of two causes": {args: "operator slow-requests", body: `{"data":{"total":3,"requests":[` +
+			`{"phases":[{"phase":"forward"}]},{"phases":[{"phase":"disk"}]},{"phases":[{"phase":"disk"}]}]}}`,
+			out: "Time                  Node  ID  Request  Status   Took  Phases\n" +
+				"0001-01-01T00:00:00Z                     running  0s    forward 0s\n" +
+				strings.Repeat("0001-01-01T00:00:00Z                     running  0s    disk 0s\n", 2) +
+				"\n2 of these requests spent most of their time waiting for the leader's disk.\n"},
 		"no slow requests": {args: "operator slow-requests", body: `{"data":{"total":0,"threshold_ms":250}}`, out: "No request has taken 250ms or more in this time.\n"},
 		"written":          {args: "write a k=v", status: 204, out: "Success! Data written to: a\n"},
 		"deleted":          {args: "delete a", status: 204, out: "Success! Data deleted (if it existed) at: a\n"},

@@ -31,8 +31,9 @@ var bundleFields = monitorFields.With(engine.Fields{"interval": engine.Seconds, 
 type Members interface {
 	// HandleCaptures sets the function that answers the calls of CaptureAt at this node.
 	HandleCaptures(capture func(ctx context.Context, order []byte) ([]byte, error))
-	// CaptureAt passes an order to another member, and returns its answer.
-	CaptureAt(ctx context.Context, member fsm.Server, order []byte) ([]byte, error)
+	// CaptureAt passes an order to another member, and returns its answer. Unless a read barrier has confirmed the
+	// caller's token, a member that has a quorum refuses.
+	CaptureAt(ctx context.Context, member fsm.Server, confirmed bool, order []byte) ([]byte, error)
 }
 
 // AnswerMembers lets the other members include this node in their bundles.
@@ -67,7 +68,7 @@ func (a *API) bundle(rq *request.Context) (*wire.Response, error) {
 	ctx, release := a.untilClosing(rq.Input.HTTP.Context())
 	defer release()
 	index := diagnosis.BundleIndex{Start: time.Now().UTC(), Duration: o.Duration.String(), Targets: o.Targets}
-	files := a.gather(ctx, o, &index)
+	files := a.gather(ctx, o, rq.State.BarrierPassed, &index)
 	if err := readmit(rq); err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func orderOf(rq *request.Context) (order, error) {
 }
 
 // gather returns the files of the bundle by path, and adds the nodes to the index.
-func (a *API) gather(ctx context.Context, o order, index *diagnosis.BundleIndex) map[string][]byte {
+func (a *API) gather(ctx context.Context, o order, confirmed bool, index *diagnosis.BundleIndex) map[string][]byte {
 	ctx, cancel := context.WithTimeout(ctx, o.Duration+memberGrace)
 	defer cancel()
 	st := a.Cluster.Status()
@@ -114,7 +115,7 @@ func (a *API) gather(ctx context.Context, o order, index *diagnosis.BundleIndex)
 	var calls sync.WaitGroup
 	calls.Go(func() { captures[0] = a.capture(ctx, o) })
 	for i := 1; i < len(servers); i++ {
-		calls.Go(func() { captures[i] = a.captureAt(ctx, servers[i], o) })
+		calls.Go(func() { captures[i] = a.captureAt(ctx, servers[i], confirmed, o) })
 	}
 	if o.wants(targetStatus) {
 		files["diagnosis.json"] = indented(a.Diagnose(ctx))
@@ -126,18 +127,18 @@ func (a *API) gather(ctx context.Context, o order, index *diagnosis.BundleIndex)
 	return files
 }
 
-func (a *API) captureAt(ctx context.Context, member fsm.Server, o order) (c capture) {
+func (a *API) captureAt(ctx context.Context, member fsm.Server, confirmed bool, o order) (c capture) {
 	members, ok := a.Cluster.(Members)
 	if !ok {
 		return capture{Errors: []string{"the node that was asked cannot call its members"}}
 	}
-	answer, err := members.CaptureAt(ctx, member, indented(o))
+	answer, err := members.CaptureAt(ctx, member, confirmed, indented(o))
 	if err == nil {
 		err = json.Unmarshal(answer, &c)
 	}
 	if err != nil {
 		return capture{Errors: []string{
-			fmt.Sprintf("it has sent nothing, and may be down, sealed, cut off or of an earlier release: %v", err),
+			fmt.Sprintf("it has sent nothing, and may be down, sealed, cut off or of an earlier release. The call ended with: %v", err),
 		}}
 	}
 	return c

@@ -95,20 +95,11 @@ func (a *API) Routes() []request.Route {
 		routes[i].Entrance, routes[i].Workload = request.BySudo, request.WithoutQuorum
 		guarded := request.Ops{}
 		for kind, op := range routes[i].Ops {
-			guarded[kind] = op.Guarded(a.checkCaughtUp)
+			guarded[kind] = op.Guarded(func(rq *request.Context) error { return rq.RequireReplayedLog(a.Cluster.Status()) })
 		}
 		routes[i].Ops = guarded
 	}
 	return request.InAnyRole(routes)
-}
-
-// checkCaughtUp refuses at a node that has not replayed its log. Its replica is that of the last snapshot, and still
-// has the tokens that were revoked since. A second cluster has a current replica, although it reports no age.
-func (a *API) checkCaughtUp(rq *request.Context) error {
-	if st := a.Cluster.Status(); st.StateAge != fsm.UnknownAge || st.Fault.Cause == fsm.CauseSecondCluster {
-		return nil
-	}
-	return rq.RequireBarrier()
 }
 
 // listRunning answers without an envelope, as Vault does.

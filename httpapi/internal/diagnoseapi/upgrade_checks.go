@@ -193,7 +193,7 @@ func checkOrigins(f *facts) []diagnosis.Finding {
 		Problem:     fmt.Sprintf("Some credentials have no origin: %s.", wire.CountsText(f.withoutOrigin)),
 		Consequence: "They were adopted, or made before release 0.7.0. An incident may not find that they descend from its source.",
 		Advice: "Replace them, or let them expire. Until then, follow an incident for a login method with one for " +
-			"each affected -owner.",
+			"each affected -owner. The command lists only tokens; auth/MOUNT/role/ROLE/secret-id lists secret IDs.",
 		Commands: []string{"grove token list -filter='orphan == true'"},
 	}}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
@@ -23,14 +24,17 @@ import (
 // memberTimeout is long enough for two round trips on a link that makes requests slow.
 const memberTimeout = 5 * time.Second
 
+// Cluster is the node's view of its cluster. Unless it is also a members, a list covers only this node.
+type Cluster interface{ Status() fsm.ClusterStatus }
+
 // members is implemented by a cluster whose nodes ask each other.
 type members interface {
 	ShareSlowRequests(l *slowlog.Log)
-	SlowRequests(ctx context.Context, q slowlog.Query) (slowlog.Selection, []slowlog.Node)
+	SlowRequests(ctx context.Context, confirmed bool, q slowlog.Query) (slowlog.Selection, []slowlog.Node)
 }
 
 // NewLog returns the empty log of a node, and shares it with the other members of its cluster.
-func NewLog(cluster any, threshold time.Duration, running func() []phase.Report) *slowlog.Log {
+func NewLog(cluster Cluster, threshold time.Duration, running func() []phase.Report) *slowlog.Log {
 	l := &slowlog.Log{Threshold: threshold, Running: running}
 	if m, ok := cluster.(members); ok {
 		m.ShareSlowRequests(l)
@@ -39,9 +43,14 @@ func NewLog(cluster any, threshold time.Duration, running func() []phase.Report)
 }
 
 // Routes returns the routes of this package.
-func Routes(cluster any) []request.Route {
+func Routes(cluster Cluster) []request.Route {
 	m, _ := cluster.(members)
-	read := func(rq *request.Context) (*wire.Response, error) { return list(rq, m) }
+	read := func(rq *request.Context) (*wire.Response, error) {
+		if err := rq.RequireReplayedLog(cluster.Status()); err != nil {
+			return nil, err
+		}
+		return list(rq, m)
+	}
 	fields := engine.Fields{
 		"since": engine.Text, "until": engine.Text, "order": engine.Text, "limit": engine.Integer,
 		"all_nodes": engine.Boolean,
@@ -63,7 +72,7 @@ func list(rq *request.Context, m members) (*wire.Response, error) {
 		rq.Outcome.Waited = true // a slow link must not fill the list with the requests for it
 		ctx, cancel := context.WithTimeout(rq.Ctx, memberTimeout)
 		defer cancel()
-		data.Selection, data.Nodes = m.SlowRequests(ctx, q)
+		data.Selection, data.Nodes = m.SlowRequests(ctx, rq.State.BarrierPassed, q)
 	} else {
 		data.Selection = rq.Node.SlowRequests.Select(q)
 	}
