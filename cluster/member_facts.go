@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/tokengrove/grove/cluster/nodeinfo"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"

@@ -10,7 +10,8 @@ import (
 )
 
 // The waits of this file begin only when a request is admitted, and hold no request slot. The caller
-// may lose its rights meanwhile, so each ends the attempt.
+// may lose its rights meanwhile, so each ends the attempt. One write can end many waits for an index or a
+// version, so a team's next attempt needs a new turn.
 
 // errReadmit starts the next attempt without a read barrier.
 var errReadmit = errors.New("the request has waited, and must be admitted again")
@@ -22,6 +23,7 @@ func (p *pipeline) awaitIndex() error {
 	if p.minIndex = 0; index <= rq.State.Index {
 		return nil
 	}
+	rq.Pacer().EndTeamWork()
 	return p.withoutSlot(errReadmit, func() error {
 		return apierror.AsUnavailable(rq.Node.WaitIndex(rq.Ctx, index))
 	})
@@ -61,10 +63,7 @@ func (p *pipeline) awaitOperation(op *request.Operation) error {
 		return err
 	}
 	rq.Outcome.Waited = true
-	rq.Pacer().EndTurn()
-	meter := rq.Pacer().TeamMeter()
-	meter.Pause()
-	defer meter.Resume()
+	rq.Pacer().Finish()
 	return p.withoutSlot(apierror.ErrStale, wait)
 }
 

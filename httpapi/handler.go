@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/incidentapi"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Handler serves the API. Its further methods let the web interface, which
@@ -74,6 +76,22 @@ func (h Handler) OffersUndo() bool { return h.router.node.OffersUndo() }
 // fails, the caller must call release.
 func (h Handler) ScheduleBackground(ctx context.Context, work engine.Work) (release func(), err error) {
 	return h.router.limits.scheduler.AcquireBackground(ctx, work)
+}
+
+// BeginBackgroundWork waits for a turn of the team that has a namespace, for work that belongs to no request. All time
+// outside of the waits of the returned context counts for that team, until end is called. It fails only if ctx ends.
+func (h Handler) BeginBackgroundWork(ctx context.Context, in namespace.ID) (_ context.Context, end func(), err error) {
+	team, ok := limit.RateOfTeam(h.router.namespaces(), in)
+	if !ok {
+		return ctx, func() {}, nil
+	}
+	meter, err := h.router.limits.teams.TakeBackgroundTurn(ctx, team)
+	if err != nil {
+		return nil, nil, err
+	}
+	timeline := phase.NewTimeline(ctx)
+	timeline.SetMeter(meter)
+	return timeline.ClientContext(), meter.Stop, nil
 }
 
 // SampleActivity adds a sample to the history that sys/grove/stats returns. The owner of the handler

@@ -3,17 +3,21 @@ package httpapi_test
 import (
 	"crypto/rand"
 	"io"
+	"net/http/httptest"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // costlyRandom takes 90 ms of a bubble's clock for 1,000 bytes, which stands for any costly handler.
@@ -82,6 +86,117 @@ func TestTeamBeyondItsShareWaitsAtEveryEntrance(t *testing.T) {
 		}
 		<-time.After(time.Minute) // ends the idle workers of the combined requests
 	})
+}
+
+func TestReadThatHasWaitedNeedsANewTurn(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		root.s.Configure(func(c *httpapi.Config) { c.Rand = costlyRandom{} })
+		team := root.child("team").admin()
+		team.set("sys/mounts/kv", obj{"type": "kv-v2"})
+		write := func() { root.at(team).set("kv/data/app", obj{"data": obj{"a": "b"}}) }
+		write()
+		answered := make(chan time.Time)
+		go func() {
+			defer func() { answered <- time.Now() }()
+			team.get("kv/data/app?after_version=1&wait=1m").Want(200)
+		}()
+		synctest.Wait()
+		useUpShare(team)
+		written := time.Now()
+		if write(); !(<-answered).After(written) {
+			t.Error("the read has gone on at once, although its team has had its share")
+		}
+		<-time.After(time.Minute) // ends the rests
+	})
+}
+
+func TestBackgroundWorkOfATeamHasAShareOfItsOwn(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		team := root.child("team").admin()
+		id := namespace.ID(root.get("sys/namespaces/team").Want(200).Text("data.id"))
+		for in, want := range map[namespace.ID]bool{namespace.Root: false, id: true} {
+			start := time.Now()
+			for range 20 {
+				ctx, end, err := root.s.Handler.(httpapi.Handler).BeginBackgroundWork(t.Context(), in)
+				if err != nil {
+					t.Fatal(err)
+				}
+				<-time.After(90 * time.Millisecond)
+				phase.Sleep(ctx, phase.Commit, 10*time.Millisecond)
+				end()
+			}
+			if got := time.Since(start); (got > 2*time.Second) != want {
+				t.Errorf("2s of work in %s have taken %v, want a wait: %v", in, got, want)
+			}
+			start = time.Now()
+			if team.get("auth/token/lookup-self").Want(200); time.Since(start) > 0 {
+				t.Errorf("a request has waited for %v", time.Since(start))
+			}
+		}
+		<-time.After(time.Minute)
+	})
+}
+
+func TestComparisonsOfParametersAreBoundedInANamespace(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	rules := `path "sys/tools/hash" {
+  capabilities = ["update"]
+  denied_parameters = { "x" = [` + strings.Repeat(`"v",`, 1000) + `] }
+}`
+	hash := func(n tenant, elements int) *apitest.Response {
+		return n.post("sys/tools/hash", obj{"input": "YQ==", "x": strings.Repeat("a,", elements)})
+	}
+	hash(root.holder("p", rules), 3000).Want(200)
+	member := root.child("team").holder("p", rules)
+	hash(member, 2000).Want(200)
+	hash(member, 3000).Refused(403, "list or send fewer")
+}
+
+func TestSlowReadersOfATeamLeaveMemoryToAnotherAtTheirAddress(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	root.s.Configure(func(c *httpapi.Config) { c.Limits.BodyBytes = 32 << 20 })
+	red, blue := root.child("red").admin(), root.child("blue").admin()
+	for _, team := range []tenant{red, blue} {
+		team.set("cubbyhole/a", obj{"a": strings.Repeat("a", 300_000)})
+	}
+	// Each read starts the next one while its own response is being written.
+	var read func(team tenant)
+	read = func(team tenant) {
+		r := httptest.NewRequest("GET", "/v1/cubbyhole/a", nil)
+		r.Header.Set("X-Vault-Token", team.token)
+		r.Header.Set("X-Vault-Namespace", team.path)
+		w := &busyWriter{ResponseRecorder: httptest.NewRecorder()}
+		w.meanwhile = sync.OnceFunc(func() {
+			if team == red && w.Code == 200 {
+				read(red)
+			} else if team == red {
+				w.refused = true
+				read(blue)
+			}
+		})
+		if root.s.Handler.ServeHTTP(w, r); team == blue && w.Code != 200 || w.refused && w.Code != 503 {
+			t.Errorf("%s got %d: %.200s", team.path, w.Code, w.Body)
+		}
+	}
+	read(red)
+}
+
+// busyWriter calls meanwhile before it takes a body.
+type busyWriter struct {
+	*httptest.ResponseRecorder
+	meanwhile func()
+	refused   bool
+}
+
+func (w *busyWriter) Write(b []byte) (int, error) {
+	w.meanwhile()
+	return w.ResponseRecorder.Write(b)
 }
 
 func TestRefusedLoginAtATeamIsDelayed(t *testing.T) {

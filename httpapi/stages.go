@@ -2,7 +2,11 @@ package httpapi
 
 import (
 	"cmp"
+	"fmt"
+	"net/http"
 
+	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/sysapi"
@@ -44,6 +48,10 @@ func (p *pipeline) readmitAtNode() error {
 	return p.checkServing(asksForStaleRead(p.rq) || p.rq.State.Local)
 }
 
+var errTooManyComparisons = apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: the values that the "+
+	"policies list for this path, times the values of the request, exceed the limit of %d in a namespace; each %d bytes "+
+	"count as a value: list or send fewer", acl.MaxComparisons, acl.BytesPerValue))
+
 // admitCaller is the stage of the gates. If done is true, err is the answer, and nil is a success.
 func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {
 	rq := p.rq
@@ -56,6 +64,8 @@ func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {
 			return true, err
 		}
 		return true, rq.Node.Adopter.BarCaller(rq, err)
+	case rq.Auth.RefusedBy == request.PolicyGate && rq.Auth.Decision.TooManyComparisons:
+		err = errTooManyComparisons
 	}
 	return true, cmp.Or(p.checkAbandoned(rt), sysapi.WrappingTokenError(rq, rt, err)) // a denial costs, too
 }

@@ -44,6 +44,9 @@ type Config struct {
 	Outside   *remote.Outside // for engines; nil: the node's own
 	// Schedule admits the costly work of engines. If it is nil, there is no limit.
 	Schedule func(context.Context, engine.Work) (leave func(), err error)
+	// BeginWork waits for a turn of the team that has a namespace, and returns the context for one step.
+	// It fails only if ctx ends. If it is nil, there is no limit.
+	BeginWork func(ctx context.Context, in namespace.ID) (_ context.Context, end func(), err error)
 	// Log reports engine failures to operators.
 	Log   func(text string, args ...any) // nil: no logging
 	Now   func() time.Time               // nil: time.Now
@@ -77,6 +80,9 @@ func New(c Config) *Worker {
 	}
 	if c.Schedule == nil {
 		c.Schedule = func(context.Context, engine.Work) (func(), error) { return func() {}, nil }
+	}
+	if c.BeginWork == nil {
+		c.BeginWork = func(ctx context.Context, _ namespace.ID) (context.Context, func(), error) { return ctx, func() {}, nil }
 	}
 	c.Pause = cmp.Or(c.Pause, time.Second)
 	return &Worker{cfg: c, busy: map[string]bool{}, next: map[string]time.Time{}}
@@ -165,6 +171,11 @@ const maxAttempts = 16
 
 // runStep runs h and replicates its writes. It retries if the reads have become stale.
 func (w *Worker) runStep(ctx context.Context, s Store, h engine.Handler, mt *mount.Mount) (*engine.Response, error) {
+	ctx, end, err := w.cfg.BeginWork(ctx, namespace.Of(mt.Path))
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	var memo engine.Memo
 	for range maxAttempts {
 		rs, stale, err := w.tryStep(ctx, s, h, mt, &memo)

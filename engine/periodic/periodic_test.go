@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -172,5 +173,28 @@ func TestCostlyWorkAsksTheScheduler(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got the jobs %v, want %v", got, want)
+	}
+}
+
+func TestEachStepTakesATurn(t *testing.T) {
+	t.Parallel()
+	type turnKey struct{}
+	var begun, ended int
+	var seen []any
+	last := func(ctx context.Context, _ *engine.Request) (*engine.Response, error) {
+		seen = append(seen, ctx.Value(turnKey{}))
+		return nil, nil
+	}
+	first := func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		_, err := last(ctx, rq)
+		return &engine.Response{Then: last}, err
+	}
+	w := New(Config{BeginWork: func(ctx context.Context, _ namespace.ID) (context.Context, func(), error) {
+		begun++
+		return context.WithValue(ctx, turnKey{}, begun), func() { ended++ }, nil
+	}})
+	err := w.runMount(t.Context(), newState(t), fake{due: first}, &mount.Mount{Path: "a/", UUID: "u"})
+	if want := []any{1, 2}; err != nil || !slices.Equal(seen, want) || ended != 2 {
+		t.Errorf("got the turns %v, of which %d have ended, and %v; want %v", seen, ended, err, want)
 	}
 }

@@ -63,6 +63,10 @@ type Request struct {
 	Named string
 	// Opaque stands for a request with any parameters. Every constraint on them refuses it.
 	Opaque bool
+	// Bounded refuses a request that needs more than MaxComparisons. It is set outside of the root namespace.
+	Bounded bool
+
+	comparisons int64 // so far, if Bounded is set
 }
 
 // leavesOpen reports whether Data lacks a parameter because its value is unknown.
@@ -78,6 +82,8 @@ type Decision struct {
 	Sudo    bool // the path has the sudo capability, or Root is set, or the operation is Help
 	// RefusedByLimits reports that the token's own policies allow the request, and a limit does not.
 	RefusedByLimits bool
+	// TooManyComparisons reports a refusal because of Request.Bounded.
+	TooManyComparisons bool
 }
 
 // Allowed authorizes r. It does not allocate unless the rule has parameter constraints or merges
@@ -85,10 +91,11 @@ type Decision struct {
 func (a *ACL) Allowed(r Request) Decision {
 	r.Path = a.ruled(r.Path)
 	d := a.ownDecision(&r)
-	if a.limits == nil || r.Op == Help {
-		return d
+	if a.limits != nil && r.Op != Help {
+		d = a.limitDecision(d, &r)
 	}
-	return a.limitDecision(d, &r)
+	d.TooManyComparisons = r.comparisons > MaxComparisons
+	return d
 }
 
 // ownDecision is Allowed without the limits.
@@ -103,7 +110,7 @@ func (a *ACL) ownDecision(r *Request) Decision {
 	if p == nil || p.bits&policy.Deny != 0 {
 		return Decision{}
 	}
-	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(r) && p.allowsData(r) && p.allowsIndirect(r)
+	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(r) && r.affords(p) && p.allowsData(r) && p.allowsIndirect(r)
 	return Decision{Allowed: allowed, Sudo: p.bits&policy.Sudo != 0 || r.Op == Read && p.bits&policy.SudoRead != 0}
 }
 

@@ -142,7 +142,7 @@ func lookUpToken(rq *request.Context, path, field string) (*request.InspectedTok
 func requireCapability(rq *request.Context, capability, path string, data map[string]any) error {
 	path, anyCase := mountview.PolicyPath(rq, path)
 	if rq.Scope().TokenACL(&rq.Caller, anyCase).
-		Allowed(acl.Request{Op: operations[capability], Path: path, Data: data}).Allowed {
+		Allowed(acl.Request{Op: operations[capability], Path: path, Data: data, Bounded: !rq.InRoot()}).Allowed {
 		return nil
 	}
 	return apierror.New(http.StatusForbidden,

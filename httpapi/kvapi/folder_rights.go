@@ -58,7 +58,8 @@ func (r *singleRequests) fail(err error) {
 }
 
 func (r *singleRequests) allows(op acl.Operation, path string, data map[string]any) bool {
-	return r.proceed() && r.acl.Allowed(acl.Request{Op: op, Path: path, Data: data, Decoder: r.decoder}).Allowed
+	asked := acl.Request{Op: op, Path: path, Data: data, Decoder: r.decoder, Bounded: !r.rq.InRoot()}
+	return r.proceed() && r.acl.Allowed(asked).Allowed
 }
 
 func (r *singleRequests) require(op acl.Operation, path string, data map[string]any) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 const (
@@ -38,17 +39,46 @@ var errBodyMemory = fsm.Errorf(fsm.Unavailable,
 var ErrUnauthenticatedBody = fmt.Errorf("http: request body too large: "+
 	"the limit is %d bytes for a request that needs no token", MaxUnauthenticatedBody)
 
-// BodyMemory is the memory budget for large request bodies and responses. A client may reserve at
-// most half of the memory that other clients leave free, so there is always room for another.
+// BodyMemory is the memory budget for large request bodies and responses. A Holder may reserve at
+// most half of the memory that the others leave free, so there is always room for another.
 type BodyMemory struct {
 	total     int64
 	mu        sync.Mutex
 	available int64
-	clients   map[netip.Addr]int64 // reserved bytes by client; no zero values
+	clients   map[Holder]int64 // reserved bytes; no zero values
+}
+
+// Holder is the party for which memory counts: one class of a team's requests, or else the network of a client. Teams
+// behind one proxy thus have a share each.
+type Holder struct {
+	network netip.Addr
+	team    bucketKey
+}
+
+// TeamHolder returns the Holder for the requests of a team.
+func TeamHolder(team namespace.ID, traffic Traffic) Holder {
+	return Holder{team: bucketKey{team, traffic}}
+}
+
+// ChargeTo makes the body of a request and its future response count for h. It fails if that share is exhausted.
+func (b *BodyMemory) ChargeTo(h Holder, body io.Reader, r *Response) error {
+	if r.reserved == 0 {
+		r.holder = h
+	}
+	m, ok := body.(*Body)
+	if !ok || m.client == h {
+		return nil
+	}
+	held := m.bytesReserved
+	b.release(m.client, held)
+	if m.client, m.bytesReserved = h, 0; held == 0 {
+		return nil
+	}
+	return m.reserve(held)
 }
 
 // reserve reserves n more bytes for a client. It returns false if they exceed the client's share.
-func (b *BodyMemory) reserve(client netip.Addr, n int64) bool {
+func (b *BodyMemory) reserve(client Holder, n int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if held := b.clients[client]; held+n > b.available-n {
@@ -60,7 +90,7 @@ func (b *BodyMemory) reserve(client netip.Addr, n int64) bool {
 }
 
 // release returns n reserved bytes to the budget.
-func (b *BodyMemory) release(client netip.Addr, n int64) {
+func (b *BodyMemory) release(client Holder, n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.available += n
@@ -74,7 +104,7 @@ func (b *BodyMemory) release(client netip.Addr, n int64) {
 type Body struct {
 	io.ReadCloser
 	budget *BodyMemory
-	client netip.Addr
+	client Holder
 	// Authorize, if not nil, is called once when the body exceeds SmallBody. An error rejects the
 	// body.
 	Authorize     func() error
@@ -150,7 +180,7 @@ func countValues(b []byte) int {
 
 // NewBodyMemory returns a budget of n bytes.
 func NewBodyMemory(n int64) *BodyMemory {
-	return &BodyMemory{total: n, available: n, clients: map[netip.Addr]int64{}}
+	return &BodyMemory{total: n, available: n, clients: map[Holder]int64{}}
 }
 
 // Count charges the body of r to the budget while it is read. The caller calls release when it no
@@ -159,7 +189,7 @@ func (b *BodyMemory) Count(r *http.Request) (release func()) {
 	if r.Body == nil || 0 <= r.ContentLength && r.ContentLength <= tinyBody {
 		return func() {}
 	}
-	body := &Body{ReadCloser: r.Body, budget: b, client: parseClientNetwork(r.RemoteAddr)}
+	body := &Body{ReadCloser: r.Body, budget: b, client: Holder{network: parseClientNetwork(r.RemoteAddr)}}
 	r.Body = body
 	return func() { b.release(body.client, body.bytesReserved) }
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // readAll returns a handler that reads JSON bodies within a budget.
@@ -34,7 +35,7 @@ func readAll(b *BodyMemory) http.Handler {
 // TestBodyBudget checks that only large bodies are charged to the budget.
 func TestBodyBudget(t *testing.T) {
 	t.Parallel()
-	b := &BodyMemory{clients: map[netip.Addr]int64{}}
+	b := &BodyMemory{clients: map[Holder]int64{}}
 	h := readAll(b)
 	post := func(size int, chunked bool) int {
 		r := httptest.NewRequest("POST", "/v1/x", strings.NewReader(`{"x":"`+strings.Repeat("x", size)+`"}`))
@@ -70,7 +71,7 @@ func TestBodyBudget(t *testing.T) {
 // TestDecodedSizeIsReserved checks that a short body with many values is charged its decoded size.
 func TestDecodedSizeIsReserved(t *testing.T) {
 	t.Parallel()
-	b := &BodyMemory{clients: map[netip.Addr]int64{}}
+	b := &BodyMemory{clients: map[Holder]int64{}}
 	h := readAll(b)
 	objects := func(n int) string { return `{"a":[` + strings.Repeat(`{"":0},`, n) + `0]}` }
 	for _, c := range []struct {
@@ -96,10 +97,10 @@ func TestDecodedSizeIsReserved(t *testing.T) {
 // releasing restores the budget.
 func TestBodyShares(t *testing.T) {
 	t.Parallel()
-	b := &BodyMemory{available: 64, clients: map[netip.Addr]int64{}}
-	held := map[netip.Addr]int64{}
+	b := &BodyMemory{available: 64, clients: map[Holder]int64{}}
+	held := map[Holder]int64{}
 	for i, want := range []int64{32, 16, 8, 4} {
-		client := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
+		client := Holder{network: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})}
 		for b.reserve(client, 1) {
 			held[client]++
 		}
@@ -145,4 +146,34 @@ func valuesIn(v any) int {
 		}
 	}
 	return n
+}
+
+func TestTeamsBehindOneAddressHaveAShareEach(t *testing.T) {
+	t.Parallel()
+	const total, size, proxy = 64 << 20, 1 << 20, "192.0.2.1:1"
+	b := NewBodyMemory(total)
+	upload := func(team namespace.ID) (release func(), err error) {
+		r := httptest.NewRequest("POST", "/v1/x", strings.NewReader(strings.Repeat("x", 2*SmallBody)))
+		r.RemoteAddr = proxy
+		releaseBody, response := b.Count(r), new(Response)
+		_, err = io.ReadAll(r.Body)
+		err = errors.Join(err, b.ChargeTo(TeamHolder(team, TokenTraffic), r.Body, response), b.ReserveResponse(response, proxy, size))
+		return func() { releaseBody(); b.ReleaseResponse(response) }, err
+	}
+	var releases []func()
+	for err := error(nil); err == nil; {
+		var release func()
+		release, err = upload("red")
+		releases = append(releases, release)
+	}
+	release, err := upload("blue")
+	if err != nil {
+		t.Errorf("got %v beside a team that has its share, want room", err)
+	}
+	for _, release := range append(releases, release) {
+		release()
+	}
+	if b.available != total || len(b.clients) != 0 {
+		t.Errorf("got %d free bytes and the holders %v, want all %d and none", b.available, b.clients, total)
+	}
 }

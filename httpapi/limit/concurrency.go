@@ -36,6 +36,9 @@ type Concurrency struct {
 // queueID identifies a client: by its network, or in a Scheduler also by its owner.
 type queueID [16]byte
 
+// openQueue takes any number of waiters, which neither count nor are evicted. No client has this multicast address.
+var openQueue = queueID{0: 0xff, 15: 0xff}
+
 // clientQueue holds the waiting requests of one client.
 type clientQueue struct {
 	client  queueID
@@ -66,6 +69,15 @@ func (a *Concurrency) Acquire(ctx context.Context, remote string) error {
 }
 
 func (a *Concurrency) acquire(ctx context.Context, identify func() queueID) error {
+	return a.acquireWithin(ctx, identify, a.wait)
+}
+
+// acquireInOpenQueue is Acquire for waiters whose number has another bound. They take turns like one client.
+func (a *Concurrency) acquireInOpenQueue(ctx context.Context, wait time.Duration) error {
+	return a.acquireWithin(ctx, func() queueID { return openQueue }, wait)
+}
+
+func (a *Concurrency) acquireWithin(ctx context.Context, identify func() queueID, wait time.Duration) error {
 	a.mu.Lock()
 	if a.running < a.slots {
 		a.running++ // the queues are empty, because Release passes slots directly to waiters
@@ -78,7 +90,7 @@ func (a *Concurrency) acquire(ctx context.Context, identify func() queueID) erro
 		return ErrOverloaded
 	}
 	defer phase.Begin(ctx, phase.Queue).End()
-	timer := time.NewTimer(a.wait)
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case admitted := <-t.admitted:
@@ -138,15 +150,17 @@ func (a *Concurrency) enqueue(client queueID) *waiter {
 	if l == nil {
 		l = &clientQueue{client: client}
 	}
-	if a.waiting >= a.maxWaiting && !a.evictWaiter(l) {
-		return nil
+	if client != openQueue {
+		if a.waiting >= a.maxWaiting && !a.evictWaiter(l) {
+			return nil
+		}
+		a.waiting++
 	}
 	if l.elem == nil {
 		a.queues[client], l.elem = l, a.rotation.PushBack(l)
 	}
 	t := &waiter{queue: l, admitted: make(chan bool, 1)}
 	t.elem = l.waiters.PushBack(t)
-	a.waiting++
 	return t
 }
 
@@ -162,7 +176,7 @@ func (a *Concurrency) evictWaiter(l *clientQueue) bool {
 		return false
 	}
 	for e := a.rotation.Back(); e != nil; e = e.Prev() {
-		if other := e.Value.(*clientQueue); other.waiters.Len() > share {
+		if other := e.Value.(*clientQueue); other.client != openQueue && other.waiters.Len() > share {
 			t := other.waiters.Back().Value.(*waiter)
 			a.remove(t)
 			t.admitted <- false
@@ -177,7 +191,9 @@ func (a *Concurrency) remove(t *waiter) {
 	l := t.queue
 	l.waiters.Remove(t.elem)
 	t.elem = nil
-	a.waiting--
+	if l.client != openQueue {
+		a.waiting--
+	}
 	if l.waiters.Len() == 0 {
 		a.rotation.Remove(l.elem)
 		l.elem = nil

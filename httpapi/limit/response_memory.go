@@ -11,14 +11,20 @@ var errResponseMemory = fsm.Errorf(fsm.Unavailable,
 
 // Response is the memory that one large response holds until the client has received it. The zero
 // value holds none.
-type Response struct{ reserved int64 }
+type Response struct {
+	reserved int64
+	holder   Holder // zero before ChargeTo or the first reservation
+}
 
 // ReserveResponse raises the memory of r to n bytes. A small response needs no reservation.
 func (b *BodyMemory) ReserveResponse(r *Response, remote string, n int64) error {
 	if n = min(n, b.total/responseShare); n <= max(SmallBody, r.reserved) {
 		return nil
 	}
-	if !b.reserve(parseClientNetwork(remote), n-r.reserved) {
+	if r.holder == (Holder{}) {
+		r.holder.network = parseClientNetwork(remote)
+	}
+	if !b.reserve(r.holder, n-r.reserved) {
 		return errResponseMemory
 	}
 	r.reserved = n
@@ -26,9 +32,9 @@ func (b *BodyMemory) ReserveResponse(r *Response, remote string, n int64) error 
 }
 
 // ReleaseResponse returns the memory of r to the budget.
-func (b *BodyMemory) ReleaseResponse(r *Response, remote string) {
+func (b *BodyMemory) ReleaseResponse(r *Response) {
 	if r.reserved > 0 {
-		b.release(parseClientNetwork(remote), r.reserved)
+		b.release(r.holder, r.reserved)
 		r.reserved = 0
 	}
 }

@@ -3,6 +3,7 @@ package limit
 import (
 	"context"
 	"maps"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -14,7 +15,8 @@ import (
 // A team writes its own policies, groups and roles, so no route can tell what a request will cost. One rule
 // therefore bounds them all: the time in which a request computes counts for its team, and the next request
 // starts only while the team is within its share and has a free slot. A request that has started is never held up,
-// because it may hold a slot that other teams need, or be halfway through a change in another system.
+// because it may hold a slot that other teams need, or be halfway through a change in another system. A wait for a
+// version or an index precedes all of that, so it ends the turn. The leader's periodic work takes turns as well.
 const (
 	// maxWaitingWork bounds the request slots that a team holds while it waits, for each lane's worth of its rate.
 	maxWaitingWork = namespace.DefaultRate / runningFraction
@@ -95,9 +97,28 @@ type Meter struct {
 // the meter.
 func (t *Teams) TakeTurn(ctx context.Context, team NamespaceRate, traffic Traffic, remote string) (*Meter, error) {
 	m := t.newMeter(team, traffic)
-	if err := m.lane.slots.Acquire(ctx, remote); err != nil {
+	return m.start(m.lane.slots.Acquire(ctx, remote))
+}
+
+// TakeNextTurn is TakeTurn for a read that has waited for a change. It always gets a place in the queue, because one
+// write wakes all such reads, and their number has a bound of its own.
+func (t *Teams) TakeNextTurn(ctx context.Context, team NamespaceRate, traffic Traffic) (*Meter, error) {
+	m := t.newMeter(team, traffic)
+	return m.start(m.lane.slots.acquireInOpenQueue(ctx, maxWorkWait))
+}
+
+// TakeBackgroundTurn is TakeTurn for one step of the periodic work of a mount. It waits until ctx ends, so that the mounts of a
+// team take turns in order.
+func (t *Teams) TakeBackgroundTurn(ctx context.Context, team NamespaceRate) (*Meter, error) {
+	m := t.newMeter(team, BackgroundTraffic)
+	return m.start(m.lane.slots.acquireInOpenQueue(ctx, math.MaxInt64))
+}
+
+// start runs a new meter, unless the wait for its slot has failed.
+func (m *Meter) start(waitErr error) (*Meter, error) {
+	if waitErr != nil {
 		m.Stop()
-		return nil, err
+		return nil, waitErr
 	}
 	m.lane.metering.Lock()
 	defer m.lane.metering.Unlock()
@@ -109,16 +130,13 @@ func (t *Teams) TakeTurn(ctx context.Context, team NamespaceRate, traffic Traffi
 // BeginUnqueued is TakeTurn for a request that must not wait. It returns nil if the team has had its share.
 func (t *Teams) BeginUnqueued(team NamespaceRate, traffic Traffic) *Meter {
 	m := t.newMeter(team, traffic)
-	if m.IsOverShare() {
+	if m.lane.pay(time.Time{}, 0) > 0 {
 		m.Stop()
 		return nil
 	}
 	m.Resume()
 	return m
 }
-
-// IsOverShare reports whether the team has had its share.
-func (m *Meter) IsOverShare() bool { return m != nil && m.lane.pay(time.Time{}, 0) > 0 }
 
 // Pause precedes a wait. Pauses nest.
 func (m *Meter) Pause() {

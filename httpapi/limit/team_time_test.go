@@ -1,6 +1,8 @@
 package limit
 
 import (
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -107,5 +109,27 @@ func TestRequestsThatResumeTogetherCountForTheProcessors(t *testing.T) {
 		if _, got := takeTurn(t, teams, team); got != 9*time.Second {
 			t.Errorf("the next request has waited for %v, want 9s after a second on two processors", got)
 		}
+	})
+}
+
+func TestReadsThatWakeTogetherTakeTurnsAndRefuseNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		teams, team := newBusyTeams(), NamespaceRate{"team", 1000}
+		var computing atomic.Int32
+		var all sync.WaitGroup
+		compute := func(m *Meter, err error) {
+			defer m.Stop()
+			defer computing.Add(-1)
+			if n := computing.Add(1); n != 1 || err != nil {
+				t.Errorf("got %d requests at once and %v, want 1", n, err)
+			}
+			<-time.After(time.Microsecond)
+		}
+		for range 2 * maxWaitingWork {
+			all.Go(func() { compute(teams.TakeNextTurn(t.Context(), team, TokenTraffic)) })
+		}
+		synctest.Wait()
+		compute(teams.TakeTurn(t.Context(), team, TokenTraffic, ""))
+		all.Wait()
 	})
 }

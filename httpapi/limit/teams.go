@@ -19,6 +19,8 @@ const (
 	TokenTraffic Traffic = iota
 	StrangerTraffic
 	RevocationTraffic
+	// BackgroundTraffic is the leader's work for a team's mounts, such as rotations.
+	BackgroundTraffic
 )
 
 const (
@@ -45,6 +47,15 @@ const RefusalPause = 250 * time.Millisecond
 type NamespaceRate struct {
 	ID   namespace.ID
 	Rate int64
+}
+
+// RateOfTeam returns the team that has a namespace, with its rate. It returns false for the root namespace.
+func RateOfTeam(table namespace.Table, id namespace.ID) (NamespaceRate, bool) {
+	team := table.TeamOf(id)
+	if team == "" {
+		return NamespaceRate{}, false
+	}
+	return NamespaceRate{ID: team, Rate: table.Get(team).OwnLimits(0).Rate}, true
 }
 
 // Teams bounds what the namespaces take of one node: their rates, and for each team the running requests and the

@@ -116,7 +116,7 @@ func (p *pathPermission) Permitted() bool {
 func (rq *Context) ACLRequest(rt *Route) acl.Request {
 	return acl.Request{
 		Op: rq.Op, Path: rq.Path, Data: rq.Input.Data, Decoder: rq.decoderFor(rt),
-		Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL,
+		Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL, Bounded: !rq.InRoot(),
 	}
 }
 

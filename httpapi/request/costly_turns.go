@@ -164,7 +164,7 @@ func (p Pacer) EndTurn() {
 	}
 }
 
-// Finish ends the turn and the meter of the request. Each pipeline defers it.
+// Finish ends the turn and the meter of the request. Each pipeline defers it, and a long wait follows it.
 func (p Pacer) Finish() {
 	p.EndTurn()
 	p.EndTeamWork()

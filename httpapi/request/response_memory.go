@@ -22,8 +22,7 @@ func (r Responder) Reserve(n int64) error {
 
 // Release frees the memory that the response has reserved.
 func (r Responder) Release() {
-	rq := r.rq
-	rq.Node.BodyMemory.ReleaseResponse(&rq.Outcome.response.memory, rq.Input.HTTP.RemoteAddr)
+	r.rq.Node.BodyMemory.ReleaseResponse(&r.rq.Outcome.response.memory)
 }
 
 // Send is Write within the memory for large responses. It returns false if it has

@@ -58,23 +58,48 @@ func (p Pacer) BeginCheckWork() error {
 
 // BeginTeamWork waits for a turn of the team that has the namespace, unless the request has had one. From then until
 // EndTeamWork, all time outside of the request's waits counts for the team. It must not be called inside a view.
-func (p Pacer) BeginTeamWork(id namespace.ID, traffic limit.Traffic) (err error) {
-	rq, table := p.rq, p.rq.State.Namespaces
-	teamID := table.TeamOf(id)
-	if teamID == "" || p.meter != nil {
+func (p Pacer) BeginTeamWork(id namespace.ID, traffic limit.Traffic) error {
+	rq := p.rq
+	team, ok := limit.RateOfTeam(rq.State.Namespaces, id)
+	if !ok || p.meter != nil {
 		return nil
 	}
-	team := limit.NamespaceRate{ID: teamID, Rate: table.Get(teamID).OwnLimits(0).Rate}
-	if part := rq.Input.Part; part != nil {
-		if p.meter = rq.Node.Teams.BeginUnqueued(team, traffic); p.meter == nil {
-			p.overTeamRate = true
-			return part.RefuseToWait()
-		}
-	} else if p.meter, err = rq.Node.Teams.TakeTurn(rq.ClientCtx(), team, traffic, rq.Input.HTTP.RemoteAddr); err != nil {
-		return p.refuseForTeam(0, teamID, "processor time")
+	holder := limit.TeamHolder(team.ID, traffic)
+	if err := rq.Node.BodyMemory.ChargeTo(holder, rq.Input.HTTP.Body, &rq.Outcome.response.memory); err != nil {
+		return err
 	}
-	phase.Of(rq.Ctx).SetMeter(p.meter)
-	return nil
+	switch part := rq.Input.Part; {
+	case p.takeTeamTurn(team, traffic):
+		return nil
+	case part != nil:
+		p.overTeamRate = true
+		return part.RefuseToWait()
+	}
+	return p.refuseForTeam(0, team.ID, "processor time")
+}
+
+// TryTeamWork is BeginTeamWork for a check of the caller during a wait. It returns false if the team has had its
+// share, and leaves the request as it is.
+func (p Pacer) TryTeamWork() bool {
+	team, ok := limit.RateOfTeam(p.rq.State.Namespaces, p.rq.Caller.Namespace())
+	return !ok || p.takeTeamTurn(team, limit.TokenTraffic)
+}
+
+// takeTeamTurn starts the meter of the request, and reports whether it has got one.
+func (p Pacer) takeTeamTurn(team limit.NamespaceRate, traffic limit.Traffic) bool {
+	switch rq, teams := p.rq, p.rq.Node.Teams; {
+	case rq.Input.Part != nil:
+		p.meter = teams.BeginUnqueued(team, traffic)
+	case rq.Outcome.Waited:
+		p.meter, _ = teams.TakeNextTurn(rq.ClientCtx(), team, traffic)
+	default:
+		p.meter, _ = teams.TakeTurn(rq.ClientCtx(), team, traffic, rq.Input.HTTP.RemoteAddr)
+	}
+	if p.meter == nil {
+		return false
+	}
+	phase.Of(p.rq.Ctx).SetMeter(p.meter)
+	return true
 }
 
 // yieldToTeam lets a long loop queue behind the other requests of its team, so that it runs up no debt.

@@ -44,7 +44,7 @@ func (in *instance) leaderTasks(api *httpapi.Config) func(context.Context, *clus
 			})
 			periodicTasks = periodic.New(periodic.Config{
 				Engines: secrets, Leaseless: leaseless, Sealer: sealer, Log: log, Now: n.Now, Rand: rand.Reader,
-				Schedule: schedule, Outside: outside,
+				Schedule: schedule, BeginWork: in.api.BeginBackgroundWork, Outside: outside,
 			})
 		})
 		state := request.NewCluster(n, nil)

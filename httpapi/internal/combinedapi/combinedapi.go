@@ -47,7 +47,7 @@ func Serve(cluster request.Cluster, router http.Handler, pool *WorkerPool, w htt
 		specs: specs, responses: make([][]byte, len(specs)),
 		commands: newCommandBatch(cluster, len(specs)),
 	}
-	defer cluster.BodyMemory.ReleaseResponse(&ex.memory, r.RemoteAddr)
+	defer cluster.BodyMemory.ReleaseResponse(&ex.memory)
 	for range len(specs) / partsPerStarter {
 		pool.start(&ex.workers, ex.runParts)
 	}

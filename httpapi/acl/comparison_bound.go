@@ -1,0 +1,59 @@
+package acl
+
+import (
+	"encoding/json"
+	"strings"
+)
+
+// A rule compares each value that it lists with each value of a request. A team chooses both sides, and nothing
+// interrupts the comparisons, so their number is estimated before they start.
+const (
+	// MaxComparisons bounds the product of the two sides for a Request with Bounded, in all rules that judge it.
+	MaxComparisons = 1 << 21
+	// BytesPerValue is the length of a text that counts as one more value.
+	BytesPerValue = 64
+)
+
+// affords counts the comparisons of p for r, and reports whether r is still within MaxComparisons.
+func (r *Request) affords(p *permission) bool {
+	if !r.Bounded || len(p.required)+len(p.allowed)+len(p.denied) == 0 {
+		return true
+	}
+	listed, sent := len(p.required)+p.allowed.countValues()+p.denied.countValues(), countValues(r.Data)
+	if r.Decoder != nil {
+		sent += countValues(r.Decoder.Decoding().Defaults)
+	}
+	r.comparisons += int64(listed) * int64(sent)
+	return r.comparisons <= MaxComparisons
+}
+
+func (c constraints) countValues() (n int) {
+	for _, list := range c { // order: the result is a sum
+		n += countValues(list)
+	}
+	return n
+}
+
+// countValues counts the values in v at any depth. A text with commas is a list.
+func countValues(v any) int {
+	n := 1
+	switch v := v.(type) {
+	case string:
+		n += strings.Count(v, ",") + len(v)/BytesPerValue
+	case json.Number:
+		n += len(v) / BytesPerValue
+	case []string:
+		for _, element := range v {
+			n += countValues(element)
+		}
+	case []any:
+		for _, element := range v {
+			n += countValues(element)
+		}
+	case map[string]any:
+		for name, element := range v { // order: the result is a sum
+			n += len(name)/BytesPerValue + countValues(element)
+		}
+	}
+	return n
+}
