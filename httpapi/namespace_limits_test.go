@@ -215,8 +215,10 @@ func TestListsInTheRolesOfANamespaceAreBounded(t *testing.T) {
 	team, many := root.child("team"), strings.Repeat("a,", 256)+"a"
 	for _, in := range []tenant{root, team} {
 		in.set("sys/auth/jwt", obj{"type": "jwt"})
+		in.set("sys/mounts/pki", obj{"type": "pki"})
 	}
 	for route, body := range map[string]obj{
+		"pki/roles/globs":         {"allowed_user_ids": many},
 		"auth/token/create":       {"policies": strings.Split(many, ",")},
 		"auth/token/roles/globs":  {"allowed_policies_glob": many},
 		"auth/jwt/role/audiences": {"bound_audiences": many},
