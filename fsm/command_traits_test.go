@@ -1,14 +1,17 @@
 package fsm_test
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/search"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // The traits decide results, so a change needs a new cluster version.
@@ -35,11 +38,27 @@ func TestTraitsOfReleasedCommands(t *testing.T) {
 }
 
 // EncodeCommand does not decode a FastCommand again, so it would miss a bad body inside of one.
-func TestNoWrapperIsAFastCommand(t *testing.T) {
+func TestBodyOfAWrapperIsDecodedBeforeItIsProposed(t *testing.T) {
 	for _, k := range fsmtest.Kinds() {
 		c := fsmtest.Registry.NewCommand(k)
-		if _, isFast := c.(core.FastCommand); isFast && core.TraitsOf(c).Layer > 0 {
+		if _, isFast := c.(core.FastCommand); isFast && core.TraitsOf(c).Layer > 0 && k != core.KindInNamespace {
 			t.Errorf("%T wraps another command, and is a FastCommand", c)
+		}
+	}
+	const id = "0123456789abcdef"
+	if _, _, err := fsm.EncodeCommand(&core.InNamespace{ID: id, Inner: core.KindUseToken, Body: []byte{0xff}}); err == nil {
+		t.Error("a bad body was encoded")
+	}
+	for _, guardian := range []namespace.ID{"", namespace.Root} {
+		decoded, err := fsm.NewInNamespace(id, &fsm.UseToken{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		decoded.Guardian = guardian
+		_, got, _ := fsm.EncodeCommand(decoded)
+		_, want, err := fsm.EncodeCommand(&core.InNamespace{ID: id, Inner: decoded.Inner, Body: decoded.Body, Guardian: guardian})
+		if err != nil || !bytes.Equal(got, want) {
+			t.Errorf("got %x, want the library's %x, %v", got, want, err)
 		}
 	}
 }

@@ -59,10 +59,15 @@ func (p *pipeline) deliverToTeam(w http.ResponseWriter, rs *wire.Response, err e
 	if !pass.Admitted() && meter == nil {
 		return p.deliver(w, rs, err)
 	}
-	pass.Charge(min(limit.BytesRead(rq.Input.HTTP.Body), maxCountedBytes)/bytesPerRequest, rq.Node.Now())
+	charge := func(bytes int64) {
+		if bytes >= bytesPerRequest { // the cluster's clock is too costly for every request
+			pass.Charge(min(bytes, maxCountedBytes)/bytesPerRequest, rq.Node.Now())
+		}
+	}
+	charge(limit.BytesRead(rq.Input.HTTP.Body))
 	counted := &countingWriter{ResponseWriter: w, meter: meter, endListTurn: p.endListTurn}
 	status := p.deliver(counted, rs, err)
-	pass.Charge(min(counted.bytes, maxCountedBytes)/bytesPerRequest, rq.Node.Now())
+	charge(counted.bytes)
 	return status
 }
 

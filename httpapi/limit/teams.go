@@ -187,7 +187,7 @@ func (p *Pass) Leave() {
 
 // Charge counts n further requests, also beyond the rates. Later requests then wait for that debt.
 func (p *Pass) Charge(n int64, now time.Time) {
-	if !p.Admitted() || n == 0 {
+	if !p.Admitted() {
 		return
 	}
 	p.teams.mu.Lock()

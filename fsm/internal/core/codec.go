@@ -80,7 +80,7 @@ func (r *Registry) decodeInside(layer uint8, k Kind, body []byte) (Command, erro
 	if err := checkLayer(layer, c); err != nil {
 		return nil, err
 	}
-	f, isFast := c.(fieldReader)
+	f, isFast := c.(FastCommand)
 	if isFast && !readFast(f, string(body)) {
 		c, isFast = r.NewCommand(k), false
 	}

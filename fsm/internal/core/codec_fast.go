@@ -18,12 +18,9 @@ type FastCommand interface {
 	ReadFields(r *cbor.Reader)
 }
 
-// fieldReader is the half of FastCommand that a wrapper may implement too.
-type fieldReader interface{ ReadFields(r *cbor.Reader) }
-
 // readFast decodes body into c, which must be zero, and reports whether it succeeded. After a
 // failure c must not be used. c shares the memory of body.
-func readFast(c fieldReader, body string) bool {
+func readFast(c FastCommand, body string) bool {
 	r := cbor.NewReader(body)
 	c.ReadFields(&r)
 	return r.Done()

@@ -64,7 +64,18 @@ func (c *InNamespace) Wrapped() Command         { return c.command }
 
 var needsNamespaces = Since(NamespaceVersion, refusal.NamespacesUnsupported)
 
-// ReadFields spares every replica the reflection for each write of a team.
+// AppendFields leaves a wrapper to the library unless its body has been decoded, which proves that it is valid.
+func (c *InNamespace) AppendFields(b []byte) ([]byte, bool) {
+	if c.command == nil || c.Guardian != "" {
+		return nil, false
+	}
+	w := cbor.NewWriter(b)
+	w.Text(1, string(c.ID))
+	w.Uint(2, uint64(c.Inner))
+	w.Bytes(3, c.Body)
+	return w.Finish()
+}
+
 func (c *InNamespace) ReadFields(r *cbor.Reader) {
 	for f := r.Fields(); r.Next(&f); {
 		switch f.Key {
