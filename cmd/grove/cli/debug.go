@@ -112,8 +112,9 @@ func (f *debugFlags) run(s *session, addresses []string) error {
 		return fmt.Errorf("saving the bundle: %w", err)
 	}
 	if index.PublicOnly {
-		s.warn("Warning: no node could gather a full bundle. Add the address of a node that has neither restarted nor been " +
-			"sealed, if there is one. Otherwise, also save the output of `journalctl -u grove` on each node.")
+		s.warn("Warning: no node could gather a full bundle. Without a quorum, that is also the answer to a wrong token. " +
+			"Add the address of a node that has neither restarted nor been sealed, if there is one. Otherwise, also save the " +
+			"output of `journalctl -u grove` on each node.")
 	}
 	if outfile.Is(file, s.env.Stdout) {
 		return nil
@@ -137,8 +138,9 @@ func (f *debugFlags) gather(s *session, addresses []string, out io.Writer) (*dia
 		}
 		index, err := f.download(s.ctx, &node, out)
 		refusal, answered := errors.AsType[*client.APIError](err)
+		lacksRoute := answered && refusal.Status == http.StatusNotFound && len(addresses) > 0 // an earlier release
 		if err == nil || errors.Is(err, errIncompleteBundle) || s.ctx.Err() != nil ||
-			answered && refusal.Status < http.StatusInternalServerError {
+			answered && refusal.Status < http.StatusInternalServerError && !lacksRoute {
 			return index, err
 		}
 		failed = append(failed, failedNode{node, err})

@@ -62,7 +62,9 @@ func writePublicBundle(ctx context.Context, out io.Writer, nodes []failedNode) (
 	for _, st := range statuses {
 		for _, id := range st.members {
 			if !isListed(id) {
-				index.AddNode(files, id, nil, []string{"no address has answered as this member: if it runs, add its API address to the command"})
+				index.AddNode(files, id, nil, []string{
+					"no address has answered as this member: unless it is down or sealed, add its API address to the command",
+				})
 			}
 		}
 	}

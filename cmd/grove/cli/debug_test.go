@@ -183,12 +183,14 @@ func TestDebugAsksFurtherNodesOnlyIfOneCannotCheckTheToken(t *testing.T) {
 	t.Parallel()
 	s, output := startDevServer(t), "-output="+filepath.Join(t.TempDir(), "bundle.tar.gz")
 	sealed := newFakeServer(t, respondWith(503, `{"errors":["Vault is sealed"]}`)).URL
+	earlier := newFakeServer(t, respondWith(404, `{"errors":["unsupported path"]}`)).URL
 	denying := newFakeServer(t, respondWith(403, `{"errors":["permission denied"]}`)).URL
 	for _, c := range []struct {
 		first, second, want string
 		code                int
 	}{
 		{denying, s.addrs[0], "permission denied", 2},
+		{earlier, denying, "permission denied", 2},
 		{sealed, "node2:8200", "want http://host:port", 1},
 		{sealed, s.addrs[0], "Success! The bundle covers", 0},
 	} {

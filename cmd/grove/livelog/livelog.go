@@ -109,13 +109,17 @@ func newFormatter(out io.Writer, asJSON bool) hclog.SinkAdapter {
 }
 
 // tokenlessWriter keeps the tokens that clients have put into paths and names out of the log, and also the
-// passwords in URLs.
+// passwords and queries in URLs.
 type tokenlessWriter struct{ out io.Writer }
 
-var urlPassword = regexp.MustCompile(`(://[^\s/:"]*):[^\s/"]*@`)
+var (
+	urlPassword = regexp.MustCompile(`(://[^\s/:"]*):[^\s/"]*@`)
+	urlQuery    = regexp.MustCompile(`(://[^\s"?]*)\?[^\s"\\]+`)
+)
 
 func (w tokenlessWriter) Write(line []byte) (int, error) {
 	masked := urlPassword.ReplaceAll(line, []byte("$1:(password)@"))
+	masked = urlQuery.ReplaceAll(masked, []byte("$1?(query)"))
 	_, err := w.out.Write(token.ReplaceIDs(masked, func(token.ID) string { return "(token)" }))
 	return len(line), err
 }

@@ -137,9 +137,7 @@ func (a *API) captureAt(ctx context.Context, member fsm.Server, confirmed bool, 
 		err = json.Unmarshal(answer, &c)
 	}
 	if err != nil {
-		return capture{Errors: []string{
-			fmt.Sprintf("it has sent nothing, and may be down, sealed, cut off or of an earlier release. The call ended with: %v", err),
-		}}
+		return capture{Errors: []string{fmt.Sprintf("it has sent nothing: %v", err)}}
 	}
 	return c
 }
