@@ -112,6 +112,26 @@ func TestReadThatHasWaitedNeedsANewTurn(t *testing.T) {
 	})
 }
 
+func TestOutdatedWriteNeedsANewTurn(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		root.s.Configure(func(c *httpapi.Config) { c.Rand = costlyRandom{} })
+		team := root.child("team").withSecret().admin()
+		var costly sync.WaitGroup
+		defer costly.Wait()
+		root.s.Store.BeforePropose = func() {
+			root.at(team).set("sys/policies/acl/admin", obj{"policy": everything + "\n# changed"})
+			costly.Go(func() { team.set("sys/tools/random/1000", nil) })
+			synctest.Wait()
+		}
+		start := time.Now()
+		if team.set("kv/s", obj{"a": "b"}); time.Since(start) == 0 {
+			t.Error("the second attempt has run beside a request that has the only slot")
+		}
+	})
+}
+
 func TestBackgroundWorkOfATeamHasAShareOfItsOwn(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	synctest.Test(t, func(t *testing.T) {
@@ -155,6 +175,7 @@ func TestComparisonsOfParametersAreBoundedInANamespace(t *testing.T) {
 	member := root.child("team").holder("p", rules)
 	hash(member, 2000).Want(200)
 	hash(member, 3000).Refused(403, "list or send fewer")
+	member.post("sys/tools/hash", obj{"input": "YQ==", "x": make([]int, 200)}).Refused(403, "list or send fewer")
 }
 
 func TestSlowReadersOfATeamLeaveMemoryToAnotherAtTheirAddress(t *testing.T) {

@@ -153,6 +153,7 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 				return p.audit.recordResponse(rs, err)
 			}
 		}
+		rq.Pacer().EndTeamWork() // one write can outdate all running requests of a team
 		if err := p.barrier(); err != nil {
 			rq.Auth.RefusedBy = request.NoGate
 			return p.audit.recordResponse(nil, err)

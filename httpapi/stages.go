@@ -50,7 +50,7 @@ func (p *pipeline) readmitAtNode() error {
 
 var errTooManyComparisons = apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: the values that the "+
 	"policies list for this path, times the values of the request, exceed the limit of %d in a namespace; each %d bytes "+
-	"count as a value: list or send fewer", acl.MaxComparisons, acl.BytesPerValue))
+	"count as a value, and a number as %d: list or send fewer", acl.MaxComparisons, acl.BytesPerValue, acl.ValuesPerNumber))
 
 // admitCaller is the stage of the gates. If done is true, err is the answer, and nil is a success.
 func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {

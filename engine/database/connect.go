@@ -5,6 +5,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // database is a decrypted connection, loaded for one request.
@@ -65,20 +66,19 @@ func (db *database) withPassword(ctx context.Context, password, purpose string, 
 	if err != nil {
 		return err
 	}
-	use := func(key string) error {
-		return db.d.pools.use(key, db.plugin, []any{db.config.Plugin, db.config.Resets, generationOf(db.plugin)}, c, f)
-	}
 	if db.worker {
-		return use(db.key + purpose + "/worker")
+		purpose += "/worker"
 	}
-	return db.d.waitLimits.use(ctx, db.key, db.name, func() error { return use(db.key + purpose) })
+	return db.await(ctx, func() error {
+		return db.d.pools.use(db.key+purpose, db.plugin, []any{db.config.Plugin, db.config.Resets, generationOf(db.plugin)}, c, f)
+	})
 }
 
 // currentPassword returns the account's password. During an unfinished root rotation, it tries a
 // login to choose between the old and the new one. After a restore, it chooses among the candidates.
 func (db *database) currentPassword(ctx context.Context) (string, error) {
 	if len(db.Candidates) > 0 {
-		err := db.withinWaitLimit(ctx, func() error { return db.chooseCandidate(ctx, db.outside, db.plugin) })
+		err := db.await(ctx, func() error { return db.chooseCandidate(ctx, db.outside, db.plugin) })
 		return db.Password, err
 	}
 	if db.Next == "" {
@@ -104,13 +104,14 @@ func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	}
 	a := *db.account
 	a.Password = password
-	return password, db.withinWaitLimit(ctx, func() error { return a.verify(ctx, db.outside, db.plugin, true) })
+	return password, db.await(ctx, func() error { return a.verify(ctx, db.outside, db.plugin, true) })
 }
 
-// withinWaitLimit runs a login that uses no pool.
-func (db *database) withinWaitLimit(ctx context.Context, login func() error) error {
+// await runs a call that waits for the database.
+func (db *database) await(ctx context.Context, call func() error) error {
 	if db.worker {
-		return login()
+		defer phase.Begin(ctx, phase.Outside).End()
+		return call()
 	}
-	return db.d.waitLimits.use(ctx, db.key, db.name, login)
+	return db.d.waitLimits.use(ctx, db.key, db.name, call)
 }

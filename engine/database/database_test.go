@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // server is a fake Plugin and database with the account "root".
@@ -273,6 +275,28 @@ func TestRootRotation(t *testing.T) {
 	w.Write("rotate-root/main", nil)
 	if w.passwords["root"] == third {
 		t.Error("not changed again")
+	}
+}
+
+// pauseCounter is a phase.Meter that counts the waits.
+type pauseCounter struct{ pauses int }
+
+func (m *pauseCounter) Pause()            { m.pauses++ }
+func (*pauseCounter) Resume()             {}
+func (*pauseCounter) CountThread() func() { return func() {} }
+
+// A step that waits for a silent database would otherwise keep the slot of its team.
+func TestBackgroundWorkMarksItsWaits(t *testing.T) {
+	w := newTestMount(t)
+	db, err := w.d.loadForWorker(w.Request(engine.Write, "", engine.Values{}), "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	timeline, meter := phase.NewTimeline(t.Context()), new(pauseCounter)
+	timeline.SetMeter(meter)
+	_, err = db.verifiedPassword(timeline)
+	if err := errors.Join(err, db.do(timeline, func(Database) error { return nil })); err != nil || meter.pauses != 2 {
+		t.Errorf("got %d waits and %v, want one for the login and one for the call", meter.pauses, err)
 	}
 }
 

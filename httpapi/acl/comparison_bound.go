@@ -12,6 +12,8 @@ const (
 	MaxComparisons = 1 << 21
 	// BytesPerValue is the length of a text that counts as one more value.
 	BytesPerValue = 64
+	// ValuesPerNumber is the weight of a number, because each comparison parses both sides.
+	ValuesPerNumber = 16
 )
 
 // affords counts the comparisons of p for r, and reports whether r is still within MaxComparisons.
@@ -41,7 +43,7 @@ func countValues(v any) int {
 	case string:
 		n += strings.Count(v, ",") + len(v)/BytesPerValue
 	case json.Number:
-		n += len(v) / BytesPerValue
+		n = ValuesPerNumber * (1 + len(v)/BytesPerValue)
 	case []string:
 		for _, element := range v {
 			n += countValues(element)

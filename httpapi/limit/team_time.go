@@ -15,12 +15,13 @@ import (
 // A team writes its own policies, groups and roles, so no route can tell what a request will cost. One rule
 // therefore bounds them all: the time in which a request computes counts for its team, and the next request
 // starts only while the team is within its share and has a free slot. A request that has started is never held up,
-// because it may hold a slot that other teams need, or be halfway through a change in another system. A wait for a
-// version or an index precedes all of that, so it ends the turn. The leader's periodic work takes turns as well.
+// because it may hold a slot that other teams need, or be halfway through a change in another system. Each further
+// attempt needs a new turn, though. The leader's periodic work takes turns as well.
 const (
 	// maxWaitingWork bounds the request slots that a team holds while it waits, for each lane's worth of its rate.
 	maxWaitingWork = namespace.DefaultRate / runningFraction
 	maxWorkWait    = 5 * time.Second
+	maxPartWait    = 100 * time.Millisecond
 	// workWeight stands for the work outside of the handler: the connection, the audit writer and the garbage.
 	workWeight = 2
 	// suspectedStall is the length from which an interval counts for at most the processor time of the whole
@@ -100,8 +101,21 @@ func (t *Teams) TakeTurn(ctx context.Context, team NamespaceRate, traffic Traffi
 	return m.start(m.lane.slots.Acquire(ctx, remote))
 }
 
-// TakeNextTurn is TakeTurn for a read that has waited for a change. It always gets a place in the queue, because one
-// write wakes all such reads, and their number has a bound of its own.
+// TakePromptTurn is TakeTurn for a part of a combined request, with which the other parts wait. It fails at once if the
+// team has had its share, and otherwise after maxPartWait.
+func (t *Teams) TakePromptTurn(ctx context.Context, team NamespaceRate, traffic Traffic, remote string) (*Meter, error) {
+	m := t.newMeter(team, traffic)
+	m.lane.metering.Lock()
+	debt := m.lane.endInterval(0)
+	m.lane.metering.Unlock()
+	if debt > 0 {
+		return m.start(ErrOverloaded)
+	}
+	return m.start(m.lane.slots.acquireWithin(ctx, func() queueID { return parseClientNetwork(remote).As16() }, maxPartWait))
+}
+
+// TakeNextTurn is TakeTurn for a request that has had one. It always gets a place in the queue, because one write can
+// wake or outdate all running requests, and their number has a bound of its own.
 func (t *Teams) TakeNextTurn(ctx context.Context, team NamespaceRate, traffic Traffic) (*Meter, error) {
 	m := t.newMeter(team, traffic)
 	return m.start(m.lane.slots.acquireInOpenQueue(ctx, maxWorkWait))
@@ -125,17 +139,6 @@ func (m *Meter) start(waitErr error) (*Meter, error) {
 	m.pauses = 0
 	m.lane.endInterval(1)
 	return m, nil
-}
-
-// BeginUnqueued is TakeTurn for a request that must not wait. It returns nil if the team has had its share.
-func (t *Teams) BeginUnqueued(team NamespaceRate, traffic Traffic) *Meter {
-	m := t.newMeter(team, traffic)
-	if m.lane.pay(time.Time{}, 0) > 0 {
-		m.Stop()
-		return nil
-	}
-	m.Resume()
-	return m
 }
 
 // Pause precedes a wait. Pauses nest.

@@ -80,7 +80,7 @@ func TestNextRequestOfATeamWaitsForItsShare(t *testing.T) {
 			if _, got := takeTurn(t, teams, NamespaceRate{"other", 1000}); got != 0 {
 				t.Errorf("%s: another team has waited for %v", name, got)
 			}
-			part := teams.BeginUnqueued(team, TokenTraffic)
+			part, _ := teams.TakePromptTurn(t.Context(), team, TokenTraffic, "")
 			if part.Stop(); (part == nil) != (c.want > 0) {
 				t.Errorf("%s: got the meter %v for a request that must not wait", name, part)
 			}
@@ -131,5 +131,20 @@ func TestReadsThatWakeTogetherTakeTurnsAndRefuseNobody(t *testing.T) {
 		synctest.Wait()
 		compute(teams.TakeTurn(t.Context(), team, TokenTraffic, ""))
 		all.Wait()
+	})
+}
+
+func TestPartNeedsAFreeSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		teams, team := newBusyTeams(), NamespaceRate{"team", 1000}
+		costly, _ := takeTurn(t, teams, team)
+		defer costly.Stop()
+		// Half a second uses up the burst, although the costly request has not ended.
+		for i, want := range []time.Duration{maxPartWait, maxPartWait, maxPartWait, maxPartWait, maxPartWait, 0} {
+			start := time.Now()
+			if _, err := teams.TakePromptTurn(t.Context(), team, TokenTraffic, ""); err == nil || time.Since(start) != want {
+				t.Errorf("part %d: got %v after %v, want a refusal after %v", i, err, time.Since(start), want)
+			}
+		}
 	})
 }

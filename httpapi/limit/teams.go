@@ -172,6 +172,9 @@ func (t *Teams) sweep(now time.Time) {
 // Admitted reports whether p is a result of Admit.
 func (p *Pass) Admitted() bool { return p.teams != nil }
 
+// IsRunning reports whether the request counts among the running ones of its team.
+func (p *Pass) IsRunning() bool { return p.running }
+
 // IsWorking reports whether the request has a slot of AwaitCostly.
 func (p *Pass) IsWorking() bool { return p.working }
 

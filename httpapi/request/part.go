@@ -16,6 +16,9 @@ type Part interface {
 	// RefuseToWait returns the error of a part that would have to take a turn, and has had no effect. Its
 	// client sends it alone instead, because the other parts would wait with it.
 	RefuseToWait() error
+	// HoldBackOthers runs a short wait, during which no further part starts. Each would only join the wait, and
+	// take a request slot.
+	HoldBackOthers(wait func())
 	// NoteTeamRefusal records that the team of the part has had its share.
 	NoteTeamRefusal()
 	// Reserve raises the memory of the part's response to n bytes, until all parts are sent.

@@ -89,8 +89,10 @@ func (p Pacer) TryTeamWork() bool {
 func (p Pacer) takeTeamTurn(team limit.NamespaceRate, traffic limit.Traffic) bool {
 	switch rq, teams := p.rq, p.rq.Node.Teams; {
 	case rq.Input.Part != nil:
-		p.meter = teams.BeginUnqueued(team, traffic)
-	case rq.Outcome.Waited:
+		rq.Input.Part.HoldBackOthers(func() {
+			p.meter, _ = teams.TakePromptTurn(rq.ClientCtx(), team, traffic, rq.Input.HTTP.RemoteAddr)
+		})
+	case rq.Outcome.Waited || p.team.IsRunning():
 		p.meter, _ = teams.TakeNextTurn(rq.ClientCtx(), team, traffic)
 	default:
 		p.meter, _ = teams.TakeTurn(rq.ClientCtx(), team, traffic, rq.Input.HTTP.RemoteAddr)

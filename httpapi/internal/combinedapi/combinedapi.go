@@ -81,7 +81,7 @@ type exchange struct {
 	// teamRefusals counts the parts whose team has had its share.
 	teamRefusals atomic.Int64
 
-	barrierMu   sync.Mutex // held during the barrier
+	waitMu      sync.Mutex // held during the barrier, and while a part waits for the turn of its team
 	barrierDone bool
 	barrierErr  error
 
@@ -97,7 +97,7 @@ type exchange struct {
 func (ex *exchange) runParts() {
 	var p *part
 	for {
-		ex.awaitBarrier()
+		ex.awaitOthers()
 		i := int(ex.started.Add(1)) - 1
 		if i >= len(ex.specs) {
 			break
@@ -117,8 +117,8 @@ func (ex *exchange) runParts() {
 
 // barrier passes the shared read barrier, or returns its earlier result.
 func (ex *exchange) barrier() error {
-	ex.barrierMu.Lock()
-	defer ex.barrierMu.Unlock()
+	ex.waitMu.Lock()
+	defer ex.waitMu.Unlock()
 	if !ex.barrierDone {
 		ex.barrierErr = ex.cluster.Barrier(context.WithoutCancel(ex.r.Context()))
 		ex.barrierDone = true
@@ -126,8 +126,8 @@ func (ex *exchange) barrier() error {
 	return ex.barrierErr
 }
 
-// awaitBarrier waits while the barrier is under way. Otherwise each read would start a worker, only to wait.
-func (ex *exchange) awaitBarrier() {
-	ex.barrierMu.Lock()
-	defer ex.barrierMu.Unlock()
+// awaitOthers waits while another part holds waitMu. Otherwise each part would start a worker, only to wait.
+func (ex *exchange) awaitOthers() {
+	ex.waitMu.Lock()
+	defer ex.waitMu.Unlock()
 }

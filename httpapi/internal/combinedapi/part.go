@@ -109,6 +109,12 @@ func (p *part) RefuseToWait() error {
 	return errCostlyPart
 }
 
+func (p *part) HoldBackOthers(wait func()) {
+	p.exchange.waitMu.Lock()
+	defer p.exchange.waitMu.Unlock()
+	wait()
+}
+
 func (p *part) NoteTeamRefusal() { p.exchange.teamRefusals.Add(1) }
 
 func (p *part) Reserve(n int64) error {
