@@ -132,6 +132,18 @@ func TestOutdatedWriteNeedsANewTurn(t *testing.T) {
 	})
 }
 
+func TestPartsOfATeamAreNotBoundedAsRunningRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		team := root.child("team").admin()
+		creates := slices.Repeat([]obj{{"path": "auth/token/create", "token": team.token}}, 200)
+		if got := strings.Count(team.post("sys/grove/requests", obj{"requests": creates}).Raw, `"status":200`); got != 200 {
+			t.Errorf("got %d tokens, want 200", got)
+		}
+		<-time.After(time.Minute) // ends the idle workers of the combined requests
+	})
+}
+
 func TestBackgroundWorkOfATeamHasAShareOfItsOwn(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	synctest.Test(t, func(t *testing.T) {

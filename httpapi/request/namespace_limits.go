@@ -113,6 +113,9 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 	}
 	pass, refused := rq.Node.Teams.Admit(rates, traffic, rq.Node.Now())
 	if p.team = pass; refused == nil {
+		if rq.Input.Part != nil {
+			p.team.Leave() // all parts wait for one log entry, and none for another system
+		}
 		return nil
 	}
 	reached := fmt.Sprintf("%d requests per second", refused.Rate)

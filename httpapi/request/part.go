@@ -1,6 +1,9 @@
 package request
 
-import "github.com/tokengrove/grove/fsm/token"
+import (
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/limit"
+)
 
 // Part is the http.ResponseWriter of a request that has arrived within a combined request.
 type Part interface {
@@ -16,9 +19,9 @@ type Part interface {
 	// RefuseToWait returns the error of a part that would have to take a turn, and has had no effect. Its
 	// client sends it alone instead, because the other parts would wait with it.
 	RefuseToWait() error
-	// HoldBackOthers runs a short wait, during which no further part starts. Each would only join the wait, and
-	// take a request slot.
-	HoldBackOthers(wait func())
+	// AwaitTeam runs a short wait for a turn of a team, unless one has failed for another part. No further part starts
+	// meanwhile, because each would only join the wait, and take a request slot.
+	AwaitTeam(team limit.Holder, wait func() (ok bool))
 	// NoteTeamRefusal records that the team of the part has had its share.
 	NoteTeamRefusal()
 	// Reserve raises the memory of the part's response to n bytes, until all parts are sent.

@@ -89,8 +89,9 @@ func (p Pacer) TryTeamWork() bool {
 func (p Pacer) takeTeamTurn(team limit.NamespaceRate, traffic limit.Traffic) bool {
 	switch rq, teams := p.rq, p.rq.Node.Teams; {
 	case rq.Input.Part != nil:
-		rq.Input.Part.HoldBackOthers(func() {
+		rq.Input.Part.AwaitTeam(limit.TeamHolder(team.ID, traffic), func() bool {
 			p.meter, _ = teams.TakePromptTurn(rq.ClientCtx(), team, traffic, rq.Input.HTTP.RemoteAddr)
+			return p.meter != nil
 		})
 	case rq.Outcome.Waited || p.team.IsRunning():
 		p.meter, _ = teams.TakeNextTurn(rq.ClientCtx(), team, traffic)

@@ -84,6 +84,7 @@ type exchange struct {
 	waitMu      sync.Mutex // held during the barrier, and while a part waits for the turn of its team
 	barrierDone bool
 	barrierErr  error
+	busyTeams   []limit.Holder // for which a wait has failed
 
 	mu       sync.Mutex
 	reserved int64

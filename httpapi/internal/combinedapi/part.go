@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
+	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -109,10 +111,13 @@ func (p *part) RefuseToWait() error {
 	return errCostlyPart
 }
 
-func (p *part) HoldBackOthers(wait func()) {
-	p.exchange.waitMu.Lock()
-	defer p.exchange.waitMu.Unlock()
-	wait()
+func (p *part) AwaitTeam(team limit.Holder, wait func() bool) {
+	ex := p.exchange
+	ex.waitMu.Lock()
+	defer ex.waitMu.Unlock()
+	if !slices.Contains(ex.busyTeams, team) && !wait() {
+		ex.busyTeams = append(ex.busyTeams, team)
+	}
 }
 
 func (p *part) NoteTeamRefusal() { p.exchange.teamRefusals.Add(1) }
