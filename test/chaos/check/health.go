@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/test/chaos/fault"
@@ -55,18 +56,37 @@ func (c *probeChecker) checkTolerance(p history.Probe) {
 		return
 	}
 	voters, serving := c.voters(p), 0
+	var silent []int
 	for _, n := range voters {
-		if !c.cannotServe(c.nodes[n], p.Invoke-autopilotTime, p.Return) {
+		if c.cannotServe(c.nodes[n], p.Invoke-autopilotTime, p.Return) {
+			silent = append(silent, n)
+		} else {
 			serving++
 		}
 	}
 	if c.count(caseTolerance); serving < len(voters) {
 		c.count(caseLessTolerance)
 	}
-	if quorum := len(voters)/2 + 1; p.Tolerance > max(0, serving-quorum) {
+	isTooHigh := func() bool { return p.Tolerance > max(0, serving-(len(voters)/2+1)) }
+	for _, n := range silent {
+		if isTooHigh() && c.servedClients(n, p.Invoke-autopilotTime, p.Return) {
+			serving++
+		}
+	}
+	if isTooHigh() {
 		c.violate(caseTolerance, p, "reported a failure tolerance of %d, and only %d of %d voters had served within %s",
 			p.Tolerance, serving, len(voters), autopilotTime)
 	}
+}
+
+// servedClients reports whether a consistent read of a client has begun and succeeded at a node within the interval. Under
+// load, that needs a node that stores the log. A node that serves for a second between two faults may complete no probe.
+func (c *probeChecker) servedClients(node int, from, to time.Duration) bool {
+	return slices.ContainsFunc(c.h.Operations, func(o history.Operation) bool {
+		isRead := o.Kind == history.Lookup || o.Kind == history.ReadSecret || o.Kind == history.ListSecrets
+		return isRead && !o.Request.Local && int(o.Node) == node && o.Outcome == history.Applied &&
+			from <= o.Invoke && o.Return <= to
+	})
 }
 
 // cannotServe reports whether a node served nothing in the interval, nor in the time that a request at its end

@@ -69,6 +69,17 @@ func allAnswerIn(latency, from, to time.Duration) historyEdit {
 	return editProbes(from, to, func(p *history.Probe) { p.Return = p.Invoke + latency })
 }
 
+// serves adds successful operations of clients at node 0.
+func serves(at time.Duration, kinds ...history.Kind) historyEdit {
+	return func(h *history.History) {
+		for _, kind := range kinds {
+			h.Operations = append(h.Operations, history.Operation{
+				Kind: kind, Outcome: history.Applied, Invoke: at * time.Second, Return: at * time.Second,
+			})
+		}
+	}
+}
+
 func noTolerance(from, to time.Duration) historyEdit {
 	return editProbes(from, to, func(p *history.Probe) { p.Tolerance = 0 })
 }
@@ -165,6 +176,9 @@ func TestLivenessAndHealth(t *testing.T) {
 		{"a new fault follows a recovery", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 40), cutOff(0, 40, 60), saysUnhealthy(0, 45, 90), noTolerance(24, 90)}, ""},
 		{"the new fault is reported late", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 40), cutOff(0, 40, 60), saysUnhealthy(0, 51, 90), noTolerance(24, 90)}, lies},
 		{"a new fault excuses no silence", []historyEdit{refuses(0, 10, 90), cutOff(0, 15, 60), saysUnhealthy(0, 23, 90), noTolerance(24, 90)}, lies},
+		{"clients were served meanwhile", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, ""},
+		{"they were served too long ago", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), saysUnhealthy(0, 19, 90), noTolerance(36, 90)}, "tolerance of 1"},
+		{"only writes and stale reads were served", []historyEdit{refuses(0, 10, 90), serves(20, history.Create, history.StaleUse), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, "tolerance of 1"},
 		{"the tolerance falls late", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 90), noTolerance(26, 90)}, "tolerance of 1"},
 		{"a false alarm", []historyEdit{saysUnhealthy(1, 40, 41)}, "did not call itself healthy"},
 
