@@ -34,18 +34,23 @@ var (
 	shellExample = regexp.MustCompile(`(?:#.*\n)*(?:[^#\n].*\n|\n)+`)
 )
 
+// newPage returns a page without examples, whose scripts find the binary in their path.
+func newPage(t *testing.T) *Page {
+	t.Helper()
+	bin, err := Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &Page{T: t, Dir: t.TempDir(), used: map[string]bool{}}
+	p.Env = []string{"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "HOME=" + p.Dir, "TZ=UTC"}
+	return p
+}
+
 // NewPage returns a page without examples, whose scripts reach the first node with the root token.
 func (c *Driver) NewPage() *Page {
 	c.T.Helper()
-	bin, err := Build()
-	if err != nil {
-		c.T.Fatal(err)
-	}
-	p := &Page{T: c.T, Dir: c.T.TempDir(), used: map[string]bool{}}
-	p.Env = []string{
-		"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "HOME=" + p.Dir, "TZ=UTC",
-		"VAULT_ADDR=" + c.Nodes[0].URL, "VAULT_TOKEN=" + c.Root,
-	}
+	p := newPage(c.T)
+	p.Env = append(p.Env, "VAULT_ADDR="+c.Nodes[0].URL, "VAULT_TOKEN="+c.Root)
 	return p
 }
 
@@ -54,17 +59,30 @@ func (c *Driver) NewPage() *Page {
 func (c *Driver) OpenPage(name string, replacements ...string) *Page {
 	c.T.Helper()
 	p := c.NewPage()
-	text := strings.NewReplacer(replacements...).Replace(cmdtest.ReadFile(c.T, filepath.Join(repositoryRoot(), name)))
+	p.readExamples(name, replacements)
+	return p
+}
+
+// OpenPage is Driver.OpenPage for a page whose examples start their own server.
+func OpenPage(t *testing.T, name string, replacements ...string) *Page {
+	t.Helper()
+	p := newPage(t)
+	p.readExamples(name, replacements)
+	return p
+}
+
+func (p *Page) readExamples(name string, replacements []string) {
+	p.T.Helper()
+	text := strings.NewReplacer(replacements...).Replace(cmdtest.ReadFile(p.T, filepath.Join(repositoryRoot(), name)))
 	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 		p.Examples = append(p.Examples, shellExample.FindAllString(block[1], -1)...)
 	}
-	c.T.Cleanup(func() {
+	p.T.Cleanup(func() {
 		unused := slices.DeleteFunc(p.Examples, func(e string) bool { return p.used[e] })
-		if len(unused) > 0 && !c.T.Failed() && !c.T.Skipped() {
-			c.T.Errorf("%s has examples that the test did not run:\n%s", name, strings.Join(unused, ""))
+		if len(unused) > 0 && !p.T.Failed() && !p.T.Skipped() {
+			p.T.Errorf("%s has examples that the test did not run:\n%s", name, strings.Join(unused, ""))
 		}
 	})
-	return p
 }
 
 // Example returns the only example that contains words, and marks it as used. Calling it directly

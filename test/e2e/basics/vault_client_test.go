@@ -1,4 +1,4 @@
-package failure
+package basics
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ func refused(err error) bool {
 // on the others at the next request.
 func TestLifeOfATree(t *testing.T) {
 	t.Parallel()
-	cl := start(t, 3)
+	cl := e2etest.Start(t, 3)
 	a, b, c := cl.Nodes[0].URL, cl.Nodes[1].URL, cl.Nodes[2].URL
 
 	parent, err := e2etest.VaultClient(t, a, cl.Root).Auth().Token().Create(&api.TokenCreateRequest{Policies: []string{"root"}, TTL: "1h"})
@@ -56,20 +56,4 @@ func TestLifeOfATree(t *testing.T) {
 	if _, err := e2etest.VaultClient(t, b, parent.Auth.ClientToken).Auth().Token().LookupSelf(); !refused(err) {
 		t.Errorf("parent on B: %v, want 403", err)
 	}
-}
-
-// TestNoQuorum kills two of three nodes. Writes get a 503, and the status routes still answer.
-func TestNoQuorum(t *testing.T) {
-	t.Parallel()
-	cl := start(t, 3)
-	survivor := cl.Nodes[0]
-	cl.Nodes[1].Kill()
-	cl.Nodes[2].Kill()
-	cl.AwaitStatus(503, survivor, "POST", "auth/token/create", cl.Root, map[string]any{"ttl": "1h"})
-	for _, path := range []string{"sys/leader", "sys/seal-status"} {
-		cl.Expect(200, survivor, "GET", path, "", nil)
-	}
-	cl.AwaitStatus(474, survivor, "GET", "sys/health", "", nil)
-	cl.Restart(cl.Nodes[1])
-	cl.AwaitStatus(200, survivor, "POST", "auth/token/create", cl.Root, map[string]any{"ttl": "1h"})
 }
