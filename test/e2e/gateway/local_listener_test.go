@@ -49,8 +49,10 @@ func TestLocalListenersWithoutAQuorum(t *testing.T) {
 
 	other.Kill()
 	c.AwaitStatus(474, ordinary, "GET", "sys/health", "", nil)
+	c.Expect(503, ordinary, "GET", "auth/token/lookup-self", live, nil)
 	c.AwaitStatus(200, local, "GET", "sys/health", "", nil)
 	c.Expect(200, local, "GET", "auth/token/lookup-self", live, nil)
+	c.Expect(503, local, "GET", "auth/token/lookup-self", revoked, nil)
 	c.Await("the gRPC health check succeeds", func() bool {
 		health, _ := healthv1.NewHealthClient(conn).Check(t.Context(), new(healthv1.HealthCheckRequest))
 		return health.GetStatus() == healthv1.HealthCheckResponse_SERVING
