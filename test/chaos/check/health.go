@@ -40,14 +40,25 @@ func (c *probeChecker) checkHealth(node int) {
 		}
 		// A restore stops the writes of healthy nodes, and a cut of the region can follow without a gap.
 		inRestore := c.h.Header.Layout.IsDistant(node) && !c.noRestore.Available(0, from, p.Invoke)
-		// A node that has reported one outage gets the time to notice the next.
-		isNewOutage := healthy > 0 && lastReport > from && !c.isUndisturbed(from, p.Return+recoveryTime)
+		// A node that has reported one outage gets the time to notice the next, if that begins before the node
+		// has had to serve again. Its last report may be a little newer than its recovery.
+		hasRecovered := healthy > 0 && lastReport > from
+		isNewOutage := hasRecovered && c.isInterrupted(node, max(from, lastReport-maxProbeGap), p.Return+recoveryTime)
 		if c.cannotServe(n, from, p.Return) && !inRestore && !isNewOutage {
 			if c.count(caseSaysUnhealthy); healthy >= steadyProbes {
 				c.violate(caseSaysUnhealthy, p, "called itself healthy, and had served nothing for %s", noticeTime)
 			}
 		}
 	}
+}
+
+// isInterrupted reports whether something begins in the interval that may hold up the probes of a node: a restore,
+// a change of the leader, or a fault that cuts the node off.
+func (c *probeChecker) isInterrupted(node int, from, to time.Duration) bool {
+	return !c.noRestore.Available(0, from, to) || c.faultDuring(from, to, func(e *history.Event) bool {
+		movesLeader := e.Leader || e.Kind == fault.Transfer
+		return max(e.From, e.Injected) > from && (movesLeader || slices.Contains(e.Cut, node))
+	})
 }
 
 // checkTolerance checks that the failure tolerance counts no node that cannot serve, and no spare.
@@ -69,7 +80,7 @@ func (c *probeChecker) checkTolerance(p history.Probe) {
 	}
 	isTooHigh := func() bool { return p.Tolerance > max(0, serving-(len(voters)/2+1)) }
 	for _, n := range silent {
-		if isTooHigh() && c.servedClients(n, p.Invoke-autopilotTime, p.Return) {
+		if isTooHigh() && c.servedBriefly(n, p.Invoke-autopilotTime, p.Return) {
 			serving++
 		}
 	}
@@ -79,14 +90,19 @@ func (c *probeChecker) checkTolerance(p history.Probe) {
 	}
 }
 
-// servedClients reports whether a consistent read of a client has begun and succeeded at a node within the interval. Under
-// load, that needs a node that stores the log. A node that serves for a second between two faults may complete no probe.
-func (c *probeChecker) servedClients(node int, from, to time.Duration) bool {
+// servedBriefly reports whether a node served a client within the interval, and was interrupted before a probe had
+// to succeed. Only a consistent read counts: under load, it needs a node that stores the log.
+func (c *probeChecker) servedBriefly(node int, from, to time.Duration) bool {
 	return slices.ContainsFunc(c.h.Operations, func(o history.Operation) bool {
-		isRead := o.Kind == history.Lookup || o.Kind == history.ReadSecret || o.Kind == history.ListSecrets
-		return isRead && !o.Request.Local && int(o.Node) == node && o.Outcome == history.Applied &&
-			from <= o.Invoke && o.Return <= to
+		served := isConsistentRead(&o) && int(o.Node) == node && o.Outcome == history.Applied
+		return served && from <= o.Invoke && o.Return <= to && c.isInterrupted(node, o.Invoke, o.Return+recoveryTime)
 	})
+}
+
+// isConsistentRead reports whether an operation needs a read index, and never an entry in the log.
+func isConsistentRead(o *history.Operation) bool {
+	isRead := o.Kind == history.Lookup || o.Kind == history.ReadSecret || o.Kind == history.ListSecrets
+	return isRead && !o.Request.Local
 }
 
 // cannotServe reports whether a node served nothing in the interval, nor in the time that a request at its end

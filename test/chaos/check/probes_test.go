@@ -112,6 +112,24 @@ func cutOff(node int, from, to time.Duration) historyEdit {
 	}
 }
 
+// killLeader kills node 1 as the leader. Unlike in killNode1, no other node may fail requests.
+func killLeader(from, to time.Duration) historyEdit {
+	return func(h *history.History) {
+		cutOff(1, from, to)(h)
+		e := &h.Events[len(h.Events)-1]
+		e.Kind, e.Leader = fault.Kill, true
+	}
+}
+
+// takesReportBack lets node 0 serve nothing in its spell, and call itself healthy from second 40 to 45.
+func takesReportBack(h *history.History) {
+	for _, edit := range []historyEdit{
+		refuses(0, 10, 90), saysUnhealthy(0, 19, 40), saysUnhealthy(0, 45, 90), noTolerance(24, 90),
+	} {
+		edit(h)
+	}
+}
+
 func syncsOf2s(h *history.History) { h.Events[0].Kind = fault.Sync2s }
 
 func cutLink(h *history.History) {
@@ -176,9 +194,18 @@ func TestLivenessAndHealth(t *testing.T) {
 		{"a new fault follows a recovery", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 40), cutOff(0, 40, 60), saysUnhealthy(0, 45, 90), noTolerance(24, 90)}, ""},
 		{"the new fault is reported late", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 40), cutOff(0, 40, 60), saysUnhealthy(0, 51, 90), noTolerance(24, 90)}, lies},
 		{"a new fault excuses no silence", []historyEdit{refuses(0, 10, 90), cutOff(0, 15, 60), saysUnhealthy(0, 23, 90), noTolerance(24, 90)}, lies},
-		{"clients were served meanwhile", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, ""},
-		{"they were served too long ago", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), saysUnhealthy(0, 19, 90), noTolerance(36, 90)}, "tolerance of 1"},
-		{"only writes and stale reads were served", []historyEdit{refuses(0, 10, 90), serves(20, history.Create, history.StaleUse), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, "tolerance of 1"},
+		{"a new fault follows a recovery by 2 s", []historyEdit{takesReportBack, cutOff(0, 42, 60)}, ""},
+		{"the leader dies after a recovery", []historyEdit{takesReportBack, killLeader(41, 60)}, ""},
+		{"a restore follows a recovery", []historyEdit{takesReportBack, restoreAttempt(41, 43)}, ""},
+		{"the new fault hits another node", []historyEdit{takesReportBack, cutOff(1, 41, 60)}, lies},
+		{"the new fault precedes the recovery", []historyEdit{takesReportBack, cutOff(0, 36, 60)}, lies},
+		{"the new fault comes too late", []historyEdit{takesReportBack, cutOff(0, 47, 60)}, lies},
+		{"a restore precedes the recovery", []historyEdit{takesReportBack, restoreAttempt(35, 37)}, lies},
+		{"clients were served just before a fault", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), cutOff(0, 21, 60), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, ""},
+		{"clients were served just before a restore", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), restoreAttempt(21, 22), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, ""},
+		{"reads were served, and nothing held up the probes", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, "tolerance of 1"},
+		{"they were served too long ago", []historyEdit{refuses(0, 10, 90), serves(20, history.Lookup), cutOff(0, 21, 60), saysUnhealthy(0, 19, 90), noTolerance(36, 90)}, "tolerance of 1"},
+		{"only writes and stale reads were served", []historyEdit{refuses(0, 10, 90), serves(20, history.Create, history.StaleUse), cutOff(0, 21, 60), saysUnhealthy(0, 19, 90), noTolerance(34, 90)}, "tolerance of 1"},
 		{"the tolerance falls late", []historyEdit{refuses(0, 10, 90), saysUnhealthy(0, 19, 90), noTolerance(26, 90)}, "tolerance of 1"},
 		{"a false alarm", []historyEdit{saysUnhealthy(1, 40, 41)}, "did not call itself healthy"},
 
