@@ -38,18 +38,26 @@ func (c *probeChecker) checkHealth(node int) {
 				c.violate(caseSaysHealthy, p, "of a healthy majority did not call itself healthy (%s)", outcomeOf(p))
 			}
 		}
-		// A restore stops the writes of healthy nodes, and a cut of the region can follow without a gap.
-		inRestore := c.h.Header.Layout.IsDistant(node) && !c.noRestore.Available(0, from, p.Invoke)
 		// A node that has reported one outage gets the time to notice the next, if that begins before the node
 		// has had to serve again. Its last report may be a little newer than its recovery.
 		hasRecovered := healthy > 0 && lastReport > from
 		isNewOutage := hasRecovered && c.isInterrupted(node, max(from, lastReport-maxProbeGap), p.Return+recoveryTime)
-		if c.cannotServe(n, from, p.Return) && !inRestore && !isNewOutage {
+		if c.cannotServe(n, from, p.Return) && !isNewOutage && !c.isCutAfterRestore(node, from, p.Invoke) {
 			if c.count(caseSaysUnhealthy); healthy >= steadyProbes {
 				c.violate(caseSaysUnhealthy, p, "called itself healthy, and had served nothing for %s", noticeTime)
 			}
 		}
 	}
+}
+
+// isCutAfterRestore reports whether the distant node is cut off in the interval, during a restore or while it may
+// still install the restored state. The node was healthy until the cut, although it has served nothing.
+func (c *probeChecker) isCutAfterRestore(node int, from, to time.Duration) bool {
+	return c.h.Header.Layout.IsDistant(node) && c.faultDuring(from, to, func(e *history.Event) bool {
+		cutAt := max(e.From, e.Injected)
+		return cutAt > from && slices.Contains(e.Cut, node) &&
+			!c.noRestore.Available(0, max(from, e.From-restoreStall), min(cutAt, to))
+	})
 }
 
 // isInterrupted reports whether something begins in the interval that may hold up the probes of a node: a restore,

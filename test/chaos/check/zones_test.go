@@ -21,7 +21,7 @@ func TestVotersInZones(t *testing.T) {
 		want      string // in a violation; "" for none
 	}{
 		{"the spare has taken over", []int{0}, 40, []int{1, 2, 3}, 1, ""},
-		{"the spare has time", []int{0}, 29, []int{0, 1, 2}, 0, ""},
+		{"the spare has time", []int{0}, 16, []int{0, 1, 2}, 0, ""},
 		{"the spare is late", []int{0}, 31, []int{0, 1, 2}, 0, "had been dead"},
 		{"the vote has left the zone", []int{0}, 40, []int{1, 2, 4}, 1, "had been dead"},
 		{"the spare is cut off", []int{0, 3}, 40, []int{0, 1, 2}, 0, ""},
@@ -69,17 +69,29 @@ func TestDistantNodeHasItsOwnSpeed(t *testing.T) {
 
 func TestDistantNodeIsHealthyInARestore(t *testing.T) {
 	t.Parallel()
-	for restoreEnd, want := range map[time.Duration]int{25: 0, 15: 1} {
+	cut := func(from time.Duration) historyEdit { return cutOff(distant, from, 50) }
+	for _, c := range []struct {
+		name     string
+		edits    []historyEdit // the node serves nothing from second 20 to 50
+		reportAt time.Duration
+		lies     bool
+	}{
+		{"a cut follows a restore", []historyEdit{restoreAttempt(20, 23), cut(23)}, 32, false},
+		{"that cut is reported late", []historyEdit{restoreAttempt(20, 24), cut(23)}, 34, true},
+		{"the cut precedes the restore", []historyEdit{cut(20), restoreAttempt(22, 25)}, 32, true},
+		{"the restore has ended long before the cut", []historyEdit{restoreAttempt(20, 23), cut(28)}, 32, true},
+		{"no cut follows the restore", []historyEdit{restoreAttempt(20, 23)}, 32, true},
+		{"no restore precedes the cut", []historyEdit{cut(23)}, 32, true},
+	} {
 		h := sickHistory()
 		h.Header.Layout = history.Layout{Zones: [][]int{{0}, {1}}, Distant: distant}
-		h.Events = append(h.Events, history.Event{Kind: fault.CutRegion, Cut: []int{distant}, From: 20 * time.Second, To: 50 * time.Second})
-		for _, edit := range []historyEdit{
-			noTolerance(0, 100), restoreAttempt(restoreEnd-5, restoreEnd), refuses(distant, 20, 50), saysUnhealthy(distant, 32, 50),
-		} {
+		for _, edit := range append(c.edits, noTolerance(0, 100), refuses(distant, 20, 50), saysUnhealthy(distant, c.reportAt, 50)) {
 			edit(h)
 		}
-		if got := (&index{h: h, judged: tally{}}).probeViolations(FromEvents(h.Events, 3)); len(got) != want {
-			t.Errorf("with a restore until second %d: got %v, want %d violations", restoreEnd, got, want)
+		got := (&index{h: h, judged: tally{}}).probeViolations(FromEvents(h.Events, 3))
+		lies := slices.ContainsFunc(got, func(v Violation) bool { return strings.Contains(v.Text, "called itself healthy") })
+		if lies != c.lies || (!c.lies && len(got) > 0) {
+			t.Errorf("%s: got %v, want a false claim of health: %v", c.name, got, c.lies)
 		}
 	}
 }
