@@ -53,6 +53,53 @@ func TestVotersInZones(t *testing.T) {
 	}
 }
 
+func TestTimeForATakeover(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name      string
+		elections []time.Duration // the seconds from which a new leader reports; node 0 dies in second 10
+		takeover  time.Duration
+		edits     []historyEdit
+		late      bool
+	}{
+		{"3 s after the threshold", nil, 16, nil, false},
+		{"5 s after the threshold", nil, 18, nil, true},
+		{"a new leader counts from its election", []time.Duration{12}, 18, nil, false},
+		{"the new leader is late", []time.Duration{12}, 20, nil, true},
+		{"a second election", []time.Duration{12, 17}, 24, nil, false},
+		{"elections without end", []time.Duration{12, 17, 22}, 26, nil, true},
+		{"a further fault", nil, 24, []historyEdit{cutOff(4, 10, 40)}, false},
+		{"late despite a further fault", nil, 26, []historyEdit{cutOff(4, 10, 40)}, true},
+		{"a long restore holds the configuration", nil, 23, []historyEdit{restoreAttempt(12, 22)}, false},
+	} {
+		h := &history.History{
+			Header: history.Header{Nodes: make([]string, 7), Layout: fault.Regions()},
+			Events: []history.Event{{
+				Kind: fault.LoseVoters, Nodes: []int{0}, Cut: []int{0},
+				From: 9 * time.Second, Injected: 10 * time.Second, Healed: 50 * time.Second, To: 50 * time.Second,
+			}},
+		}
+		term, voters := uint64(1), []int{0, 1, 2}
+		for second := range time.Duration(40) {
+			if slices.Contains(c.elections, second) {
+				term++
+			}
+			if second == c.takeover {
+				voters = []int{1, 2, 3}
+			}
+			at := second * time.Second
+			h.Probes = append(h.Probes,
+				history.Probe{Kind: history.ToleranceProbe, Node: 1, Invoke: at, Return: at, Voters: voters, Term: term})
+		}
+		for _, edit := range c.edits {
+			edit(h)
+		}
+		if got := (&index{h: h, judged: tally{}}).probeViolations(FromEvents(h.Events, 7)); (len(got) > 0) != c.late {
+			t.Errorf("%s: got %v, want a late takeover: %v", c.name, got, c.late)
+		}
+	}
+}
+
 func TestDistantNodeHasItsOwnSpeed(t *testing.T) {
 	t.Parallel()
 	for latency, want := range map[time.Duration]int{240 * time.Millisecond: 0, 720 * time.Millisecond: 1} {

@@ -32,9 +32,16 @@ const (
 	StabilizationTime    = 2 * second
 )
 
-// TakeoverTime is the time in which a spare gets the vote of a dead voter. It allows for an election, both rules of
-// autopilot, and the questions to the dead voter that precede each change.
-const TakeoverTime = 20 * second
+// The times in which a spare gets the vote of a dead voter.
+const (
+	// TakeoverTime applies under one leader and without further faults. The threshold is followed by up to a second
+	// each for the next round of autopilot, the questions to the dead voter, the two changes of the
+	// configuration, and the update of the state that autopilot reports.
+	TakeoverTime = LastContactThreshold + 4*second
+	// SlowTakeoverTime also allows for elections, after each of which the threshold counts anew, and for further
+	// faults, which delay the leader's polls.
+	SlowTakeoverTime = 15 * second
+)
 
 // zoneCatalogue lists the kinds that need zones. Its order affects the schedule of a seed.
 var zoneCatalogue = []kind{
@@ -43,7 +50,7 @@ var zoneCatalogue = []kind{
 	{CutZoneLink, 5, twoZones, true, disconnected, [2]time.Duration{3 * second, 8 * second}},
 	{CutRegion, 14, region, false, disconnected, [2]time.Duration{second / 2, 6 * second}},
 	{LoseRegion, 3, region, false, disconnected, [2]time.Duration{15 * second, 25 * second}},
-	{LoseVoters, 3, one, true, down, [2]time.Duration{TakeoverTime + 6*second, TakeoverTime + 8*second}},
+	{LoseVoters, 3, one, true, down, [2]time.Duration{SlowTakeoverTime + 6*second, SlowTakeoverTime + 8*second}},
 }
 
 // ZoneKinds returns the names of the kinds that need zones. Kinds omits them.
@@ -88,7 +95,7 @@ func (s *Schedule) withNextLeaderKilled(first Step) Slot {
 	first.Leader = true
 	next := s.step(kindOf(Kill), 1, first.Nodes)
 	next.Leader = true
-	return Slot{Steps: []Step{first, next}, Lag: TakeoverTime + 3*second, Rest: second}
+	return Slot{Steps: []Step{first, next}, Lag: SlowTakeoverTime + 3*second, Rest: second}
 }
 
 // resolveZone moves a step that hits one zone to the leader's, if it asks for that, and away from faulty nodes.

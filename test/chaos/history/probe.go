@@ -30,4 +30,5 @@ type Probe struct {
 	Failure   string        `json:"failure,omitempty"` // "" after a success
 	Tolerance int           `json:"tolerance,omitempty"`
 	Voters    []int         `json:"voters,omitempty"` // in the answer with the tolerance
+	Term      uint64        `json:"term,omitempty"`   // of the leader in that answer; 0 if it names none
 }

@@ -144,6 +144,10 @@ type body struct {
 		// Fields of the autopilot's state.
 		FailureTolerance int `json:"failure_tolerance"`
 		Voters           []string
+		Leader           string
+		Servers          map[string]struct {
+			LastTerm uint64 `json:"last_term"`
+		}
 
 		// Fields of an incident, and of its secret IDs.
 		State    string

@@ -48,6 +48,7 @@ func (l *Load) probe(kind history.ProbeKind, node int, requests []request) {
 			break
 		}
 		p.Tolerance = r.body.Data.FailureTolerance
+		p.Term = r.body.Data.Servers[r.body.Data.Leader].LastTerm
 		for i, n := range l.cfg.Nodes {
 			if slices.Contains(r.body.Data.Voters, n.Name) {
 				p.Voters = append(p.Voters, i)
