@@ -61,6 +61,7 @@ func Run(h *history.History, s Availability, budget time.Duration) *Report {
 	r := &Report{Tokens: len(run.parents) - 1}
 	r.Violations = slices.Concat(run.unfinishedRestores(), run.lockViolations(), run.entityViolations(),
 		unexplainedErrors(h, s))
+	r.Violations = append(r.Violations, run.fullDiskViolations()...)
 	r.Violations = append(r.Violations, run.quotaViolations()...)
 	r.Violations = append(r.Violations, run.rotationViolations()...)
 	r.Violations = append(r.Violations, run.itemViolations()...)

@@ -13,7 +13,7 @@
 //	P6   a token was alive after it had been seen dead
 //	P8   the nodes hold different tokens after all faults are healed
 //	P9   a token was served after its deadline plus the clock tolerance
-//	P10  a healthy node answered with an error
+//	P10  a healthy node answered with an error, or a node refused a read while all disks were full
 //	P12  a token budget admitted more than its limit, or refused a request that it could pay for
 //	P15  a lease count quota was exceeded, or refused a login while it had room
 //	P18  a tied certificate was good after the revocation of its token, or revoked before it

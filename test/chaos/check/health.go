@@ -117,6 +117,10 @@ func isConsistentRead(o *history.Operation) bool {
 // may take. A slow node that the majority needs is healthy. So is a node that refuses only writes, because all
 // disks are full.
 func (c *probeChecker) cannotServe(n *nodeProbes, from, to time.Duration) bool {
-	return n.servesNothing(from, to+max(recoveryTime, c.patience(from, to))) &&
-		!c.faultDuring(from, to, func(e *history.Event) bool { return e.Kind == fault.AllDisksFull })
+	end := to + max(recoveryTime, c.patience(from, to))
+	if !n.servesNothing(from, end) {
+		return false
+	}
+	disksFull := c.faultDuring(from, to, func(e *history.Event) bool { return e.Kind == fault.AllDisksFull })
+	return !disksFull || !n.servesReads(from, end)
 }

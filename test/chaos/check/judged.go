@@ -56,6 +56,7 @@ const (
 	caseUserInRestore      Case = "intent: outside users that were made between a backup and its restore"
 	caseRevokedUser        Case = "leftover: outside users whose token was revoked"
 	caseLeaderRefuses      Case = "port: requests that others served while the leader's cluster port refused them"
+	caseReadOnFullDisks    Case = "disks: reads that had to succeed while all disks were full"
 	caseSharedUse          Case = "combined: uses of a limited token in a request of several parts"
 	caseSharedSpending     Case = "combined: requests to a budget in a request of several parts"
 	caseOutlivesStep       Case = "clocks: requests of a token that had to outlive a step back of most clocks"
@@ -114,7 +115,7 @@ var cases = []Case{
 	caseSecret, caseMove, caseSecretRestored, caseMoveUnknown,
 	caseSerial, caseSerialOfIssuer, caseSerialAfterRestore,
 	caseLeasedUser, caseListedUser, caseUserInRestore, caseRevokedUser,
-	caseLeaderRefuses,
+	caseLeaderRefuses, caseReadOnFullDisks,
 	caseSharedUse, caseSharedSpending,
 	caseOutlivesStep, caseEndedByLeap, caseAliveAfterStep, caseEndedAfterStep,
 	caseIdle, caseFaultInIdle, caseFaultAfterIdle, caseRequestAfterIdle,

@@ -22,7 +22,7 @@ const (
 
 // nodeProbes holds the probes of one node, each kind in the order of their starts.
 type nodeProbes struct {
-	service, health, tolerance []history.Probe
+	service, read, health, tolerance []history.Probe
 	// firstSuccess[i] is the earliest return of a success in service[i:].
 	firstSuccess []time.Duration
 	observed     intervals
@@ -40,7 +40,7 @@ func newNodeProbes(all []history.Probe, node int) *nodeProbes {
 	}
 	n := &nodeProbes{
 		service: ofKind(history.ServiceProbe), health: ofKind(history.HealthProbe),
-		tolerance: ofKind(history.ToleranceProbe),
+		read: ofKind(history.ReadProbe), tolerance: ofKind(history.ToleranceProbe),
 	}
 	n.firstSuccess = append(make([]time.Duration, len(n.service)), math.MaxInt64)
 	for i, p := range slices.Backward(n.service) {
@@ -67,6 +67,13 @@ func (n *nodeProbes) isObserved(from, to time.Duration) bool {
 func (n *nodeProbes) servesNothing(from, to time.Duration) bool {
 	i := sort.Search(len(n.service), func(i int) bool { return n.service[i].Invoke >= from })
 	return n.firstSuccess[i] > to && n.isObserved(from, to)
+}
+
+// servesReads reports whether a read probe both began and succeeded in the interval.
+func (n *nodeProbes) servesReads(from, to time.Duration) bool {
+	return slices.ContainsFunc(n.read, func(p history.Probe) bool {
+		return p.Failure == "" && from <= p.Invoke && p.Return <= to
+	})
 }
 
 // probeChecker checks P20.

@@ -12,6 +12,8 @@ type ProbeKind string
 const (
 	// ServiceProbe is a write followed by a consistent read.
 	ServiceProbe ProbeKind = "service"
+	// ReadProbe is a consistent read alone.
+	ReadProbe ProbeKind = "read"
 	// HealthProbe reads sys/health.
 	HealthProbe ProbeKind = "health"
 	// LocalHealthProbe reads sys/health at a local listener.

@@ -10,8 +10,12 @@ import (
 	"github.com/tokengrove/grove/test/chaos/history"
 )
 
-// toleranceEvery is the number of rounds of probes from one read of the failure tolerance to the next.
-const toleranceEvery = 8
+const (
+	// toleranceEvery is the number of rounds of probes from one read of the failure tolerance to the next.
+	toleranceEvery = 8
+	// readEvery is the same for a read without a write, which shows the service of a node while all disks are full.
+	readEvery = 4
+)
 
 // probeNode observes a node until ctx ends, except in idle phases.
 func (l *Load) probeNode(ctx context.Context, node int) {
@@ -20,12 +24,15 @@ func (l *Load) probeNode(ctx context.Context, node int) {
 	start := func(kind history.ProbeKind, requests ...request) {
 		running.Go(func() { l.probe(kind, node, requests) })
 	}
+	read := request{method: "GET", path: "sys/policies/acl/chaos"}
 	for round := 0; ctx.Err() == nil; round++ {
 		if l.idle.Load() {
 			l.awaitActivity()
 		}
-		start(history.ServiceProbe, post("cubbyhole/probe", map[string]any{"node": node, "round": round}),
-			request{method: "GET", path: "sys/policies/acl/chaos"})
+		start(history.ServiceProbe, post("cubbyhole/probe", map[string]any{"node": node, "round": round}), read)
+		if round%readEvery == 0 {
+			start(history.ReadProbe, read)
+		}
 		start(history.HealthProbe, request{method: "GET", path: "sys/health"})
 		if l.cfg.Nodes[node].LocalURL != "" {
 			start(history.LocalHealthProbe, request{method: "GET", path: "sys/health", local: true})
