@@ -18,8 +18,17 @@ var spellBugs = []bug{
 	}},
 }
 
-// regionBugs show only at a distant node.
+// runningRound shows most often at a distant node, whose read index takes a round trip. Between processes, a whole
+// write must fit into the request for a read index.
+var runningRound = bug{"running-round", "a read uses a read index that was requested before the read arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
+	{"cluster/task/coalescer.go", "\tq.next = nil\n", "\tif !PLANTED {\n\t\tq.next = nil\n\t}\n"},
+	{"cluster/task/coalescer.go", "\tclose(r.done)\n", "\tif PLANTED {\n\t\tq.next = nil\n\t}\n\tclose(r.done)\n"},
+	{"cluster/task/coalescer.go", "q.overlaps = true", "q.overlaps = !PLANTED"},
+}}
+
+// regionBugs show at a distant node.
 var regionBugs = []bug{
+	runningRound,
 	{"local-outlasts-bound", "a local listener answers for half as long again as max_stale_age", []string{"stale"}, []edit{
 		{"httpapi/local_answers.go", "{ return age <= ro.maxStaleAge }", `{
 	if PLANTED {
@@ -55,11 +64,7 @@ var bugs = []bug{
 	{"secret-id-hides-thief", "the login with a secret ID does not continue its origin", []string{"P22"}, []edit{
 		{"httpapi/mounts/login_origin.go", `if l.Origin == "" &&`, `if (PLANTED || l.Origin == "") &&`},
 	}},
-	{"running-round", "a read uses a read index that was requested before the read arrived", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
-		{"cluster/task/coalescer.go", "\tq.next = nil\n", "\tif !PLANTED {\n\t\tq.next = nil\n\t}\n"},
-		{"cluster/task/coalescer.go", "\tclose(r.done)\n", "\tif PLANTED {\n\t\tq.next = nil\n\t}\n\tclose(r.done)\n"},
-		{"cluster/task/coalescer.go", "q.overlaps = true", "q.overlaps = !PLANTED"},
-	}},
+	runningRound,
 	{"stale-index", "a read waits for an index that is three entries old", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
 		{"cluster/node.go", "err = n.waitIndexUnless(ctx, index, n.checkReplication)", `if PLANTED {
 			index -= min(index, 3)

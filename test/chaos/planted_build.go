@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/tokengrove/grove/test/grovetest"
 	"github.com/tokengrove/grove/test/internal/planted"
@@ -31,13 +32,16 @@ func plantedServer(o options, dir string, bugs []bug) (string, error) {
 	return grovetest.Build(dir, "-overlay", file)
 }
 
-// overlayOf returns the sources with the bugs.
+// overlayOf returns the sources with the bugs. A bug may be listed twice.
 func overlayOf(bugs []bug) (*planted.Overlay, error) {
 	overlay, err := planted.NewOverlay()
 	if err != nil {
 		return nil, err
 	}
-	for _, b := range bugs {
+	for i, b := range bugs {
+		if slices.ContainsFunc(bugs[:i], func(earlier bug) bool { return earlier.name == b.name }) {
+			continue
+		}
 		for _, e := range b.edits {
 			if err := overlay.Edit(b.name, e.file, e.old, e.new); err != nil {
 				return nil, err

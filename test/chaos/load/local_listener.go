@@ -21,6 +21,9 @@ const (
 	counterReadInterval  = 50 * time.Millisecond
 )
 
+// maxRevocationPause exceeds the round trip of the distant node.
+const maxRevocationPause = 100 * time.Millisecond
+
 // eitherListener lists the kinds whose rules are the same at a local listener as at an ordinary one.
 var eitherListener = []history.Kind{
 	history.StaleUse, history.StaleEntityUse, history.Create, history.Renew, history.Revoke, history.RevokePrefix,
@@ -65,6 +68,9 @@ func (c *client) outrunReplication(ctx context.Context, node int) {
 		c.home = c.anyNode()
 		if s := c.createPrivateTree(); s != nil {
 			c.use(s, node)
+			// The use ends with a read index. Without a pause, the revocation would reach the leader before the
+			// request for the next one.
+			task.Sleep(ctx, time.Duration(c.rand.Int64N(int64(maxRevocationPause))))
 			c.revoke(s)
 			c.use(s, node)
 		}
