@@ -22,10 +22,25 @@ import (
 // roundsPerStage is the number of rounds of the load between two changes of the cluster.
 const roundsPerStage = 6
 
-// TestRollingUpgrade upgrades two of three nodes, rolls them back, and then upgrades all three.
+// TestRollingUpgrade starts at the previous release, which may have the cluster version of this one.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	c := startRelease(t, previousRelease)
+	startRelease(t, previousRelease).upgradeWithRollback()
+}
+
+// TestRollingUpgradeRaisesTheClusterVersion starts at a lower cluster version. The version, and the
+// rules that depend on it, must wait for the last node.
+func TestRollingUpgradeRaisesTheClusterVersion(t *testing.T) {
+	t.Parallel()
+	c := startRelease(t, release070)
+	if c.previousVersion >= fsm.ClusterVersion {
+		t.Fatalf("got cluster version %d at the start, want less than %d", c.previousVersion, fsm.ClusterVersion)
+	}
+	c.upgradeWithRollback()
+}
+
+// upgradeWithRollback upgrades two of three nodes under load, rolls them back, and then upgrades all three.
+func (c *cluster) upgradeWithRollback() {
 	c.load.prepare()
 	stopLoad := c.load.start()
 	defer stopLoad()
@@ -50,12 +65,18 @@ func TestRollingUpgrade(t *testing.T) {
 	c.restart(1, c.current)
 	c.verify("two nodes upgraded again", c.previousVersion)
 	c.restart(0, c.current)
-	c.await("the cluster version rises", func() bool { return c.clusterVersion(c.saveBackup(c.Nodes[0])) == fsm.ClusterVersion })
+	c.await("the cluster has the version of this release", func() bool {
+		return c.clusterVersion(c.saveBackup(c.Nodes[0])) == fsm.ClusterVersion
+	})
 	c.verify("all nodes upgraded", fsm.ClusterVersion)
+	if c.previousVersion == fsm.ClusterVersion {
+		c.restart(1, c.previous)
+		c.verify("one node rolled back after the whole upgrade", fsm.ClusterVersion)
+	}
 	c.restart(1, c.current)
-	c.verifyAll("restarted at the new cluster version", fsm.ClusterVersion)
+	c.verifyAll("restarted after the upgrade", fsm.ClusterVersion)
 	stopLoad()
-	t.Logf("%d requests of the load and %d reads of the checks, none failed", c.load.requests.Load(), c.reads)
+	c.t.Logf("%d requests of the load and %d reads of the checks, none failed", c.load.requests.Load(), c.reads)
 
 	c.run(c.current, c.Nodes[0], "operator", "raft", "snapshot", "restore", backup)
 	c.verifyReplicas()
@@ -76,6 +97,7 @@ type cluster struct {
 // The variables that name the binaries of earlier releases.
 const (
 	previousRelease = "GROVE_PREVIOUS_RELEASE"
+	release070      = "GROVE_RELEASE_070" // the last one with cluster version 8
 	release050      = "GROVE_RELEASE_050" // the last one whose JWTs name no cluster
 	release020      = "GROVE_RELEASE_020" // the last one without entities, templates and seals
 )
