@@ -17,16 +17,16 @@ type smallest[T any] struct {
 	cutoff  *T // only smaller items can be in the result; nil until enough are known
 }
 
-func (s *smallest[T]) add(item T) {
+func keepIfSmall[T any](s *smallest[T], item T) {
 	if s.cutoff != nil && s.compare(item, *s.cutoff) >= 0 {
 		return
 	}
 	if s.items = append(s.items, item); len(s.items) == 2*s.limit {
-		s.cutoff = &s.sorted()[s.limit-1]
+		s.cutoff = &sortSmallest(s)[s.limit-1]
 	}
 }
 
-func (s *smallest[T]) sorted() []T {
+func sortSmallest[T any](s *smallest[T]) []T {
 	slices.SortFunc(s.items, s.compare)
 	s.items = s.items[:min(len(s.items), s.limit)]
 	return s.items
@@ -93,7 +93,7 @@ func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, 
 			add(b.first+Ref(i), &b.nodes[i])
 		}
 	})
-	return p.best.sorted(), count, err
+	return sortSmallest(&p.best), count, err
 }
 
 // compileQuery returns the test for all conditions of a query.
@@ -137,7 +137,7 @@ const (
 
 func (p *pageBuilder) add(r Ref, at Position) {
 	if q := p.query; q.After == nil || q.Compare(*q.After, at) < 0 {
-		p.best.add(ListEntry{r, at})
+		keepIfSmall(&p.best, ListEntry{r, at})
 	}
 }
 

@@ -64,10 +64,10 @@ func (c *LiveView) Outline(q OutlineQuery, env Environment) (o Outline, err erro
 		if o.Trees > uint64(q.Limit) && c.isSingle(r) {
 			o.Singles = append(o.Singles, r)
 		} else {
-			tops.add(r)
+			keepIfSmall(&tops, r)
 		}
 	}
-	page := tops.sorted()
+	page := sortSmallest(&tops)
 	o.Branches = counter.outline(page[min(len(page), q.Offset):min(len(page), q.Offset+q.Limit)], q.Depth)
 	return o, nil
 }
@@ -96,9 +96,9 @@ func (m *treeCounter) outline(level []Ref, depth int) (branches []SizedRef) {
 		for _, r := range level {
 			children := m.largest(outlineWidths[i])
 			for child := m.next(m.links(r).child); child != 0; child = m.next(m.links(child).older) {
-				children.add(child)
+				keepIfSmall(&children, child)
 			}
-			if next = append(next, children.sorted()...); len(branches)+len(next) > maxOutline {
+			if next = append(next, sortSmallest(&children)...); len(branches)+len(next) > maxOutline {
 				return branches
 			}
 		}
@@ -136,7 +136,7 @@ func LargestCounts(counts map[string]uint64, limit int) []NameCount {
 		return cmp.Or(cmp.Compare(b.Tokens, a.Tokens), cmp.Compare(a.Name, b.Name))
 	}}
 	for name, n := range counts { // order: sorted below
-		largest.add(NameCount{name, n})
+		keepIfSmall(&largest, NameCount{name, n})
 	}
-	return largest.sorted()
+	return sortSmallest(&largest)
 }

@@ -270,15 +270,15 @@ func (u *update) withoutChanged() *Revocation {
 // keepOldest restores the sample of the oldest tokens. If one of them has changed, any member can
 // take its place.
 func (u *update) keepOldest(after *Revocation) {
-	oldest := u.before.oldest.sorted()
+	oldest := sortSmallest(&u.before.oldest)
 	if !slices.ContainsFunc(oldest, func(t numbered) bool { return u.changed.has(Ref(t.ref)) }) {
 		for _, t := range oldest {
-			after.oldest.add(t)
+			keepIfSmall(&after.oldest, t)
 		}
 		return
 	}
 	for r := range after.members.all {
-		after.oldest.add(numbered{u.view.nodes.at(uint32(r)).seq, uint32(r)})
+		keepIfSmall(&after.oldest, numbered{u.view.nodes.at(uint32(r)).seq, uint32(r)})
 	}
 }
 

@@ -95,7 +95,7 @@ func (s *Revocation) count(b block, added uint64) {
 		}
 		s.last = t
 		if s.oldest.cutoff == nil || t.seq < s.oldest.cutoff.seq {
-			s.oldest.add(t)
+			keepIfSmall(&s.oldest, t)
 		}
 	}
 }
@@ -145,13 +145,17 @@ func (s *Revocation) Summarize(names int) Summary {
 	}}
 	policies := paths
 	for i, n := range s.byPath.all {
-		paths.add(NameCount{s.view.paths.at(i).name, n})
+		keepIfSmall(&paths, NameCount{s.view.paths.at(i).name, n})
 	}
 	for name, n := range s.byPolicy.totals() { // order: sorted below
-		policies.add(NameCount{name, n})
+		keepIfSmall(&policies, NameCount{name, n})
 	}
-	summary := Summary{Targets: uint64(s.targets.count()), Paths: paths.sorted(), Policies: policies.sorted()}
-	for _, t := range s.oldest.sorted() {
+	summary := Summary{
+		Targets:  uint64(s.targets.count()),
+		Paths:    sortSmallest(&paths),
+		Policies: sortSmallest(&policies),
+	}
+	for _, t := range sortSmallest(&s.oldest) {
 		summary.Oldest = append(summary.Oldest, Ref(t.ref))
 	}
 	return summary

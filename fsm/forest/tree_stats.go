@@ -132,9 +132,9 @@ func (m *treeCounter) branch(r Ref, limit int) Branch {
 		return cmp.Or(cmp.Compare(m.tokens[children[j]], m.tokens[children[i]]), j-i)
 	}}
 	for i := range slices.Backward(children) {
-		largest.add(i)
+		keepIfSmall(&largest, i)
 	}
-	for _, i := range largest.sorted() {
+	for _, i := range sortSmallest(&largest) {
 		heap.Push(m, children[i])
 	}
 	return b

@@ -17,10 +17,11 @@ import (
 // AddPlugins adds the two types that serve the mounts of external plugins. Without a host, those answer 503.
 func AddPlugins(e *request.Engines, host *pluginhost.Host, r *metric.Registry) {
 	timer := r.RouteTimer(mount.PluginType)
-	e.PluginHost, e.PluginQueues = host, new(request.PluginQueues)
+	e.PluginQueues = new(request.PluginQueues)
 	e.PluginMethod = &request.EngineType{Timer: timer, Route: newPluginRoutes(true).find}
 	e.PluginSecrets = &request.EngineType{Timer: timer, Route: newPluginRoutes(false).find}
 	if host != nil {
+		e.PluginHost = host
 		e.PluginMethod.Method = queuedMethod{host.Method(), e.PluginQueues}
 		e.PluginSecrets.Secrets = queuedLeases{host.LeaseEngine(), e.PluginQueues}
 	}

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/engine/plugin"
-	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -79,7 +77,7 @@ type Engines struct {
 	Layouts          storage.Layouts
 	Sealer           engine.Sealer
 	Outside          *remote.Outside
-	Plugins          *plugin.Runner   // may be nil
+	Plugins          PluginRunner
 	Scheduler        *limit.Scheduler // for expensive work such as password hashing
 	Version          string           // reported as the running plugin version
 	SampleMount      string           // see Engines.SampleMount in package httpapi
@@ -90,7 +88,7 @@ type Engines struct {
 
 	// PluginMethod and PluginSecrets serve all mounts of external plugins, through PluginHost. That may be nil.
 	PluginMethod, PluginSecrets *EngineType
-	PluginHost                  *pluginhost.Host
+	PluginHost                  PluginHost
 	PluginQueues                *PluginQueues
 }
 

@@ -8,54 +8,48 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Hook lists the functions that features have added, in the order of the features. That order can
-// reach the state and the events.
-type Hook[F any] []F
-
-// Add appends a function.
-func (h *Hook[F]) Add(f F) { *h = append(*h, f) }
-
 // Hooks are the places at which the core calls features, besides the methods of their commands and
-// areas. A hook that admits something returns a refusal and false, or else true.
+// areas. Each list is in the order of the features, and that order can reach the state and the events.
+// A hook that admits something returns a refusal and false, or else true.
 type Hooks struct {
-	AdmitProposal Hook[func(*Machine, Command) (Result, bool)] // before its caller is checked
+	AdmitProposal []func(*Machine, Command) (Result, bool) // before its caller is checked
 	// BeforeCommand gets each new command with its wrappers, also one that will be refused.
-	BeforeCommand Hook[func(*Machine, Command)]
+	BeforeCommand []func(*Machine, Command)
 	// AdmitToken gets a new token, and the token that makes it without sudo, or 0.
-	AdmitToken Hook[func(m *Machine, rec *token.Record, holder forest.Ref) (Result, bool)]
-	AdmitMount Hook[func(*Machine, mount.Mount) (Result, bool)]
+	AdmitToken []func(m *Machine, rec *token.Record, holder forest.Ref) (Result, bool)
+	AdmitMount []func(*Machine, mount.Mount) (Result, bool)
 	// AdmitLogin and LoggedIn get the transaction of a login, and its Login.Alias.
-	AdmitLogin Hook[func(m *Machine, t *Transact, alias string) (Result, bool)]
-	LoggedIn   Hook[func(m *Machine, t *Transact, alias string)]
+	AdmitLogin []func(m *Machine, t *Transact, alias string) (Result, bool)
+	LoggedIn   []func(m *Machine, t *Transact, alias string)
 
 	// HoldToken returns the reason why a token, which may be 0, is refused for now, or "".
-	HoldToken Hook[func(m *Machine, ref forest.Ref, now token.Instant) string]
+	HoldToken []func(m *Machine, ref forest.Ref, now token.Instant) string
 	// LimitRenewal returns the rules for the renewal of a token, which it may narrow.
-	LimitRenewal Hook[func(*Machine, token.Record, TTLRules) TTLRules]
-	KeyReplaced  Hook[func(*Machine, token.Hash)]
+	LimitRenewal []func(*Machine, token.Record, TTLRules) TTLRules
+	KeyReplaced  []func(*Machine, token.Hash)
 	// CountCostlyTokens returns the number of tokens whose removal takes long; see costlyStep.
-	CountCostlyTokens Hook[func(*Machine) int]
+	CountCostlyTokens []func(*Machine) int
 
-	RevokingToken   Hook[func(*Machine, forest.Ref)] // a live one that a request names
-	RevokingUnknown Hook[func(*Machine, Target)]
-	RevokingMatches Hook[func(*Machine, RecentRevocation)]           // the tokens of a path or a filter
-	RevokingPrefix  Hook[func(m *Machine, path string, forced bool)] // all that was issued there
+	RevokingToken   []func(*Machine, forest.Ref) // a live one that a request names
+	RevokingUnknown []func(*Machine, Target)
+	RevokingMatches []func(*Machine, RecentRevocation)           // the tokens of a path or a filter
+	RevokingPrefix  []func(m *Machine, path string, forced bool) // all that was issued there
 	// NotedRequest precedes a request with a note. Its result is called if the request succeeds.
-	NotedRequest Hook[func(*Machine, *ForRequest) (applied func())]
+	NotedRequest []func(*Machine, *ForRequest) (applied func())
 	// MountLeft gets a mount with its former path. to is "" if it is disabled; its storage still exists.
-	MountLeft Hook[func(m *Machine, mt mount.Mount, to string)]
+	MountLeft []func(m *Machine, mt mount.Mount, to string)
 	// EntityChanged follows a change in which an entity may have lost aliases, or was deleted.
-	EntityChanged Hook[func(m *Machine, before *identity.Entity)]
+	EntityChanged []func(m *Machine, before *identity.Entity)
 
 	// ClearNamespace removes a bounded part of a deleted namespace, and reports whether nothing is left.
-	ClearNamespace Hook[func(*Machine, namespace.ID) (done bool)]
+	ClearNamespace []func(*Machine, namespace.ID) (done bool)
 
-	Revived Hook[func(*Machine)] // see Machine.Revived
+	Revived []func(*Machine) // see Machine.Revived
 
 	// Restoring gets a state before it is merged with the present one.
-	Restoring Hook[func(*Machine)]
+	Restoring []func(*Machine)
 	// A restore to a moment calls these hooks in this order. The last one follows the merge.
-	BeforeLaterCommand                           Hook[func(Past, Command)]
-	AfterLaterCommand                            Hook[func(Past, Command, *Result)] // unless it is stale
-	RemovalsApplied, DeathsApplied, MomentMerged Hook[func(Past)]
+	BeforeLaterCommand                           []func(Past, Command)
+	AfterLaterCommand                            []func(Past, Command, *Result) // unless it is stale
+	RemovalsApplied, DeathsApplied, MomentMerged []func(Past)
 }

@@ -302,7 +302,7 @@ func (rw *Rewind) Merge() (m *core.Machine, report RestoreReport, present *core.
 	return m, report, present, rw.err
 }
 
-func (rw *Rewind) call(h core.Hook[func(core.Past)]) {
+func (rw *Rewind) call(h []func(core.Past)) {
 	for _, hook := range h {
 		hook(rw)
 	}

@@ -20,14 +20,14 @@ var Feature = core.Feature{
 	Commands: []core.Command{new(ConfigureAdoption), new(AdoptToken), new(UpdateAdopted)},
 	Areas:    func() []core.Area { return []core.Area{new(Adoptions)} },
 	AddHooks: func(h *core.Hooks) {
-		h.HoldToken.Add(holdSuspect)
-		h.LimitRenewal.Add(limitRenewal)
-		h.RevokingToken.Add(oweIfAdopted)
-		h.RevokingUnknown.Add(inRootNamespace(barTarget))
-		h.RevokingUnknown.Add(inRootNamespace(oweUnknown))
-		h.RevokingMatches.Add(inRootNamespace(barMatching))
-		h.MountLeft.Add(cutOff)
-		h.MomentMerged.Add(restore.With(cutOffRemovedMounts))
+		h.HoldToken = append(h.HoldToken, holdSuspect)
+		h.LimitRenewal = append(h.LimitRenewal, limitRenewal)
+		h.RevokingToken = append(h.RevokingToken, oweIfAdopted)
+		h.RevokingUnknown = append(h.RevokingUnknown, inRootNamespace(barTarget))
+		h.RevokingUnknown = append(h.RevokingUnknown, inRootNamespace(oweUnknown))
+		h.RevokingMatches = append(h.RevokingMatches, inRootNamespace(barMatching))
+		h.MountLeft = append(h.MountLeft, cutOff)
+		h.MomentMerged = append(h.MomentMerged, restore.With(cutOffRemovedMounts))
 	},
 }
 

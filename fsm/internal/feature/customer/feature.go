@@ -22,7 +22,7 @@ var Feature = core.Feature{
 		new(PutPlan), new(DeletePlan), new(PutCustomer), new(DeleteCustomer), new(JoinCustomer),
 	},
 	AddHooks: func(h *core.Hooks) {
-		h.RemovalsApplied.Add(restore.With((*rewind).endCustomers))
-		h.MomentMerged.Add(restore.With((*rewind).keepJoins))
+		h.RemovalsApplied = append(h.RemovalsApplied, restore.With((*rewind).endCustomers))
+		h.MomentMerged = append(h.MomentMerged, restore.With((*rewind).keepJoins))
 	},
 }

@@ -38,8 +38,8 @@ var Feature = core.Feature{
 		new(ImportLogin), new(ReturnEntities), new(ReturnGroup),
 	},
 	AddHooks: func(h *core.Hooks) {
-		h.DeathsApplied.Add(restore.With((*rewind).keepDisabled))
-		h.ClearNamespace.Add(clearNamespace)
+		h.DeathsApplied = append(h.DeathsApplied, restore.With((*rewind).keepDisabled))
+		h.ClearNamespace = append(h.ClearNamespace, clearNamespace)
 	},
 }
 

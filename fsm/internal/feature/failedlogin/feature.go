@@ -20,11 +20,11 @@ var Feature = core.Feature{
 	Commands: []core.Command{new(RecordLoginFailure), new(UnlockUser)},
 	Areas:    func() []core.Area { return []core.Area{new(Lockouts)} },
 	AddHooks: func(h *core.Hooks) {
-		h.AdmitLogin.Add(admitLogin)
-		h.LoggedIn.Add(func(m *core.Machine, t *core.Transact, alias string) {
+		h.AdmitLogin = append(h.AdmitLogin, admitLogin)
+		h.LoggedIn = append(h.LoggedIn, func(m *core.Machine, t *core.Transact, alias string) {
 			Of(m).failures.Clear(lockout.User{Mount: t.UUID, Alias: alias})
 		})
-		h.MountLeft.Add(func(m *core.Machine, mt mount.Mount, to string) {
+		h.MountLeft = append(h.MountLeft, func(m *core.Machine, mt mount.Mount, to string) {
 			if to == "" {
 				Of(m).failures.ClearMount(mt.UUID)
 			}

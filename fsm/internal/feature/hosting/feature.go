@@ -39,7 +39,7 @@ var Feature = core.Feature{
 		new(BeginPluginCall), new(EndPluginCall), new(DismissIntents), new(AmendAnswer),
 	},
 	Areas:    func() []core.Area { return []core.Area{new(Owners), new(Intents)} },
-	AddHooks: func(h *core.Hooks) { h.MountLeft.Add(leaveMount) },
+	AddHooks: func(h *core.Hooks) { h.MountLeft = append(h.MountLeft, leaveMount) },
 }
 
 func requirement() core.Requirement { return core.Since(version, refusal.PluginsUnsupported) }

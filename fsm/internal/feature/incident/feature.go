@@ -34,11 +34,11 @@ var Feature = core.Feature{
 	Commands: []core.Command{new(PutIncident), new(ReleaseIncident), new(EndCredentials)},
 	Areas:    func() []core.Area { return []core.Area{new(Incidents), new(History)} },
 	AddHooks: func(h *core.Hooks) {
-		h.AdmitToken.Add(admitToken)
-		h.BeforeCommand.Add(keepAccounts)
-		h.MountLeft.Add(followMove)
-		h.MountLeft.Add(recordMove)
-		h.EntityChanged.Add(recordDepartures)
-		h.Revived.Add(func(m *core.Machine) { Of(m).repeatEndings(m) })
+		h.AdmitToken = append(h.AdmitToken, admitToken)
+		h.BeforeCommand = append(h.BeforeCommand, keepAccounts)
+		h.MountLeft = append(h.MountLeft, followMove)
+		h.MountLeft = append(h.MountLeft, recordMove)
+		h.EntityChanged = append(h.EntityChanged, recordDepartures)
+		h.Revived = append(h.Revived, func(m *core.Machine) { Of(m).repeatEndings(m) })
 	},
 }

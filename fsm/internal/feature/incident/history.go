@@ -33,13 +33,13 @@ type changeLists struct {
 }
 
 // changeList is in the order of Change.Number, and weighs the changes by their memory.
-type changeList = ordered.Map[*Change]
+type changeList = ordered.Tree[*Change]
 
 // Values returns all changes. Those of one namespace are in their order.
 func (l changeLists) Values() []*Change {
-	all := l.ofRoot.Values()
+	all := ordered.Values(l.ofRoot)
 	for _, list := range ordered.All(l.ofTeams) {
-		all = append(all, list.Values()...)
+		all = append(all, ordered.Values(list)...)
 	}
 	return all
 }
@@ -47,13 +47,14 @@ func (l changeLists) Values() []*Change {
 func (l *changeLists) add(c *Change) {
 	key := string(binary.BigEndian.AppendUint64(nil, c.Number))
 	if !c.Namespaced {
-		l.ofRoot = l.ofRoot.Put(key, c, c.footprint())
-		for l.ofRoot.Weight() > maxHistoryBytes {
+		l.ofRoot = ordered.Put(l.ofRoot, key, c, c.footprint())
+		for ordered.Weight(l.ofRoot) > maxHistoryBytes {
 			l.ofRoot = withoutOldest(l.ofRoot)
 		}
 		return
 	}
-	l.setTeam(string(c.Team), ordered.At(l.ofTeams, string(c.Team)).Put(key, c, c.footprint()))
+	ofTeam := ordered.At(l.ofTeams, string(c.Team))
+	l.setTeam(string(c.Team), ordered.Put(ofTeam, key, c, c.footprint()))
 	for ordered.Weight(l.ofTeams) > maxHistoryBytes {
 		team, list := l.largestTeam()
 		l.setTeam(team, withoutOldest(list))
@@ -61,16 +62,16 @@ func (l *changeLists) add(c *Change) {
 }
 
 func (l *changeLists) setTeam(team string, list changeList) {
-	if list.Len() == 0 {
+	if ordered.Len(list) == 0 {
 		l.ofTeams = ordered.Delete(l.ofTeams, team)
 	} else {
-		l.ofTeams = ordered.Put(l.ofTeams, team, list, list.Weight())
+		l.ofTeams = ordered.Put(l.ofTeams, team, list, ordered.Weight(list))
 	}
 }
 
 func (l changeLists) largestTeam() (team string, largest changeList) {
 	for id, list := range ordered.All(l.ofTeams) {
-		if list.Weight() > largest.Weight() {
+		if ordered.Weight(list) > ordered.Weight(largest) {
 			team, largest = id, list
 		}
 	}
@@ -78,8 +79,8 @@ func (l changeLists) largestTeam() (team string, largest changeList) {
 }
 
 func withoutOldest(list changeList) changeList {
-	for oldest := range list.All {
-		return list.Delete(oldest)
+	for oldest := range ordered.All(list) {
+		return ordered.Delete(list, oldest)
 	}
 	return list
 }

@@ -10,5 +10,5 @@ import "github.com/tokengrove/grove/fsm/internal/core"
 // Feature describes this package to the core.
 var Feature = core.Feature{
 	Areas:    func() []core.Area { return []core.Area{new(Journal)} },
-	AddHooks: func(h *core.Hooks) { h.NotedRequest.Add(beginEntry) },
+	AddHooks: func(h *core.Hooks) { h.NotedRequest = append(h.NotedRequest, beginEntry) },
 }

@@ -33,7 +33,7 @@ var Feature = core.Feature{
 	},
 	Areas: func() []core.Area { return []core.Area{new(Secrets)} },
 	AddHooks: func(h *core.Hooks) {
-		h.MountLeft.Add(func(m *core.Machine, mt mount.Mount, to string) {
+		h.MountLeft = append(h.MountLeft, func(m *core.Machine, mt mount.Mount, to string) {
 			if to == "" {
 				Of(m).SetTable(mt.UUID, kv.Table{})
 			}

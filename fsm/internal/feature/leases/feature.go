@@ -35,18 +35,20 @@ var Feature = core.Feature{
 	},
 	Areas: func() []core.Area { return []core.Area{new(Leases), new(Certificates), new(LeaseQuotas)} },
 	AddHooks: func(h *core.Hooks) {
-		h.AdmitToken.Add(admitToken)
-		h.AdmitMount.Add(func(m *core.Machine, mt mount.Mount) (core.Result, bool) {
+		h.AdmitToken = append(h.AdmitToken, admitToken)
+		h.AdmitMount = append(h.AdmitMount, func(m *core.Machine, mt mount.Mount) (core.Result, bool) {
 			return core.Refuse(core.Invalid, refusal.DuplicateDisabledMountID), !CertificatesOf(m).Table.IsRemoved(mt.UUID)
 		})
-		h.CountCostlyTokens.Add(func(m *core.Machine) int { return CertificatesOf(m).Table.TokenCount() })
-		h.RevokingPrefix.Add(func(m *core.Machine, path string, forced bool) {
+		h.CountCostlyTokens = append(h.CountCostlyTokens, func(m *core.Machine) int {
+			return CertificatesOf(m).Table.TokenCount()
+		})
+		h.RevokingPrefix = append(h.RevokingPrefix, func(m *core.Machine, path string, forced bool) {
 			Of(m).revokeBelow(path, forced)
 			CertificatesOf(m).revokeBelow(path)
 		})
-		h.MountLeft.Add(leaveMount)
-		h.MountLeft.Add(core.MovingQuotas(moveQuotas))
-		h.DeathsApplied.Add(restore.With(keepLeaseEnds))
+		h.MountLeft = append(h.MountLeft, leaveMount)
+		h.MountLeft = append(h.MountLeft, core.MovingQuotas(moveQuotas))
+		h.DeathsApplied = append(h.DeathsApplied, restore.With(keepLeaseEnds))
 	},
 	RestrictingEdits: []string{"lease_count_quota"}, RestrictingCreations: []string{"lease_count_quota"},
 }

@@ -28,10 +28,10 @@ var Feature = core.Feature{
 	},
 	Areas: func() []core.Area { return []core.Area{new(MFA)} },
 	AddHooks: func(h *core.Hooks) {
-		h.ClearNamespace.Add(clearNamespace)
-		h.RemovalsApplied.Add(restore.With((*rewind).keepLastSecrets))
-		h.RemovalsApplied.Add(restore.With((*rewind).endMethods))
-		h.RemovalsApplied.Add(restore.With((*rewind).keepEnforcedIdentities))
+		h.ClearNamespace = append(h.ClearNamespace, clearNamespace)
+		h.RemovalsApplied = append(h.RemovalsApplied, restore.With((*rewind).keepLastSecrets))
+		h.RemovalsApplied = append(h.RemovalsApplied, restore.With((*rewind).endMethods))
+		h.RemovalsApplied = append(h.RemovalsApplied, restore.With((*rewind).keepEnforcedIdentities))
 	},
 	RestrictingEdits: []string{"mfa_method", ChangeOfEnforcement},
 }

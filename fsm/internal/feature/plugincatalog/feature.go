@@ -22,7 +22,7 @@ const (
 var Feature = core.Feature{
 	Commands: []core.Command{new(RegisterPlugin), new(DeregisterPlugin), new(PinPlugin), new(ReloadPlugins)},
 	Areas:    func() []core.Area { return []core.Area{new(Registrations)} },
-	AddHooks: func(h *core.Hooks) { h.MountLeft.Add(forgetMount) },
+	AddHooks: func(h *core.Hooks) { h.MountLeft = append(h.MountLeft, forgetMount) },
 }
 
 func requirement() core.Requirement { return core.Since(CatalogVersion, refusal.PluginsUnsupported) }

@@ -13,8 +13,10 @@ const (
 
 // Feature describes this package to the core.
 var Feature = core.Feature{
-	Commands:         []core.Command{new(PutRateQuota), new(DeleteRateQuota), new(ConfigureQuotas)},
-	Areas:            func() []core.Area { return []core.Area{new(RateQuotas)} },
-	AddHooks:         func(h *core.Hooks) { h.MountLeft.Add(core.MovingQuotas(moveQuotas)) },
+	Commands: []core.Command{new(PutRateQuota), new(DeleteRateQuota), new(ConfigureQuotas)},
+	Areas:    func() []core.Area { return []core.Area{new(RateQuotas)} },
+	AddHooks: func(h *core.Hooks) {
+		h.MountLeft = append(h.MountLeft, core.MovingQuotas(moveQuotas))
+	},
 	RestrictingEdits: []string{"rate_quota"}, RestrictingCreations: []string{"rate_quota"},
 }

@@ -37,10 +37,10 @@ var Feature = core.Feature{
 	},
 	Areas: func() []core.Area { return []core.Area{new(Stages)} },
 	AddHooks: func(h *core.Hooks) {
-		h.MountLeft.Add(func(m *core.Machine, mt mount.Mount, _ string) { stagesOf(m).remove(mt.UUID) })
-		h.BeforeLaterCommand.Add(noteDisabling)
-		h.BeforeLaterCommand.Add(beforeCommand)
-		h.AfterLaterCommand.Add(afterCommand)
+		h.MountLeft = append(h.MountLeft, func(m *core.Machine, mt mount.Mount, _ string) { stagesOf(m).remove(mt.UUID) })
+		h.BeforeLaterCommand = append(h.BeforeLaterCommand, noteDisabling)
+		h.BeforeLaterCommand = append(h.BeforeLaterCommand, beforeCommand)
+		h.AfterLaterCommand = append(h.AfterLaterCommand, afterCommand)
 	},
 }
 

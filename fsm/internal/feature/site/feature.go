@@ -30,7 +30,7 @@ var Feature = core.Feature{
 	},
 	Areas: func() []core.Area { return []core.Area{new(Maintenance), new(unsealArea)} },
 	AddHooks: func(h *core.Hooks) {
-		h.AdmitProposal.Add(admitInRole)
-		h.Restoring.Add(endSiteRoots)
+		h.AdmitProposal = append(h.AdmitProposal, admitInRole)
+		h.Restoring = append(h.Restoring, endSiteRoots)
 	},
 }

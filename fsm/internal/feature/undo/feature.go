@@ -40,11 +40,13 @@ var Feature = core.Feature{
 	},
 	Areas: func() []core.Area { return []core.Area{new(Watch), new(UndoneRequests)} },
 	AddHooks: func(h *core.Hooks) {
-		h.AdmitProposal.Add(repeatOvertaken)
-		h.BeforeCommand.Add(watchCommand)
-		h.RevokingMatches.Add(watchMatches)
-		h.BeforeLaterCommand.Add(func(p core.Past, c core.Command) { restore.PartOf[losses](p).beforeCommand(c) })
-		h.AfterLaterCommand.Add(func(p core.Past, c core.Command, r *core.Result) {
+		h.AdmitProposal = append(h.AdmitProposal, repeatOvertaken)
+		h.BeforeCommand = append(h.BeforeCommand, watchCommand)
+		h.RevokingMatches = append(h.RevokingMatches, watchMatches)
+		h.BeforeLaterCommand = append(h.BeforeLaterCommand, func(p core.Past, c core.Command) {
+			restore.PartOf[losses](p).beforeCommand(c)
+		})
+		h.AfterLaterCommand = append(h.AfterLaterCommand, func(p core.Past, c core.Command, r *core.Result) {
 			restore.PartOf[losses](p).afterCommand(c, r)
 		})
 	},

@@ -20,6 +20,6 @@ var Feature = core.Feature{
 	Commands: []core.Command{new(WriteCubbyhole), new(DeleteCubbyhole), new(Wrap), new(Unwrap)},
 	Areas:    func() []core.Area { return []core.Area{new(CubbyholeStore)} },
 	AddHooks: func(h *core.Hooks) {
-		h.KeyReplaced.Add(func(m *core.Machine, t token.Hash) { Of(m).RemoveToken(t) })
+		h.KeyReplaced = append(h.KeyReplaced, func(m *core.Machine, t token.Hash) { Of(m).RemoveToken(t) })
 	},
 }

@@ -14,7 +14,7 @@ var Feature = core.Feature{
 	Commands: []core.Command{new(PutPass), new(DeletePass)},
 	Areas:    func() []core.Area { return []core.Area{new(passes)} },
 	AddHooks: func(h *core.Hooks) {
-		h.MountLeft.Add(func(m *core.Machine, mt mount.Mount, _ string) { of(m).remove(mt.Path) })
+		h.MountLeft = append(h.MountLeft, func(m *core.Machine, mt mount.Mount, _ string) { of(m).remove(mt.Path) })
 	},
 }
 

@@ -1,0 +1,27 @@
+package request
+
+import (
+	"context"
+
+	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/engine/pluginhost"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/catalog"
+)
+
+// PluginRunner is the part of a *plugin.Runner that handlers use. A node without plugins has a nil
+// *plugin.Runner here, whose methods work.
+//
+// The concrete types of both interfaces in this file lead to all of gRPC, which the compiler would
+// load again for each family of routes.
+type PluginRunner interface {
+	Directory() string
+	CheckRegistrations(ctx context.Context, plugins []catalog.Plugin) []error
+	Probe(ctx context.Context, b plugin.Binary) (plugin.Info, error)
+}
+
+// PluginHost is the part of a *pluginhost.Host that handlers use.
+type PluginHost interface {
+	Call(ctx context.Context, c *pluginhost.Call) (*pluginhost.Answer, error)
+	EndIntent(ctx context.Context, uuid, id string, outcome fsm.CallOutcome)
+}
