@@ -54,6 +54,11 @@ cluster_answers() {
 	[ "$voters" = "${#cluster_addrs[@]}" ]
 }
 
+# nodes_to_test [all] prints the address of the last node, which starts as a follower if there are several, or all.
+nodes_to_test() {
+	if [ "$*" = all ]; then echo "${cluster_addrs[@]}"; else echo "${cluster_addrs[-1]}"; fi
+}
+
 # stop_cluster ends what start_cluster started, by its pid: asks first, kills after 10 s.
 stop_cluster() {
 	local i
