@@ -100,6 +100,9 @@ type Lease struct {
 	Attempt int
 	// Internal is Secret.Internal as JSON; see Load.
 	Internal []byte
+	// Notices are added by a Revoke that has ended all access, but leaves something to an operator.
+	// The leader logs them, so they must not contain secrets.
+	Notices []string
 }
 
 // Load decodes Secret.Internal into v.

@@ -39,6 +39,8 @@ type config struct {
 	// External is true if Plugin and PluginVersion name a registration in the catalog, and not a built-in plugin.
 	External      bool   `json:"external,omitempty"`
 	PluginVersion string `json:"plugin_version,omitempty"`
+	// MissingRights is the result of RightsChecker at the last write, for the diagnosis.
+	MissingRights []string `json:"missing_rights,omitempty"`
 }
 
 func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }
@@ -167,18 +169,23 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	if err != nil {
 		return nil, err
 	}
-	verify := func() error {
+	verify := func() (err error) {
 		if len(a.Candidates) > 0 && !c.Unverified {
-			return blameConnection(a.chooseCandidate(ctx, rq.Outside, p))
+			err = a.chooseCandidate(ctx, rq.Outside, p)
+		} else {
+			err = a.verify(ctx, rq.Outside, p, !c.Unverified)
 		}
-		return blameConnection(a.verify(ctx, rq.Outside, p, !c.Unverified))
+		if c.MissingRights = nil; err == nil && !c.Unverified && !c.External {
+			c.MissingRights = a.missingRights(ctx, rq.Outside, p)
+		}
+		return blameConnection(err)
 	}
 	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.
 	if err := d.waitLimits.use(ctx, rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
 		return nil, err
 	}
-	rs := &engine.Response{Warnings: warnings, UsedAllFields: c.External}
+	rs := &engine.Response{Warnings: append(warnings, c.MissingRights...), UsedAllFields: c.External}
 	moved := exists && before != a.databaseID(c)
 	if moved {
 		rs.Warnings = append(rs.Warnings,

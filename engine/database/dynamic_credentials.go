@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,6 +21,20 @@ type dynamicUser struct {
 	Username   string   `json:"username"`
 	Revocation []string `json:"revocation,omitempty"` // used if the role is deleted
 	Generation int      `json:"place,omitempty"`      // config.Generation at creation
+	Hosts      []string `json:"hosts,omitempty"`      // see HostUsers
+}
+
+// drop removes the user. creation has the present statements of its role, if any.
+func (u *dynamicUser) drop(ctx context.Context, x Database, creation []string) error {
+	accounts, ok := x.(HostUsers)
+	if !ok {
+		return x.Drop(ctx, u.Username, u.Revocation)
+	}
+	hosts := Hosts{Names: u.Hosts, Certain: len(u.Hosts) > 0}
+	if !hosts.Certain {
+		hosts.Names = accounts.Hosts(creation)
+	}
+	return accounts.DropAt(ctx, u.Username, hosts, u.Revocation)
 }
 
 // Target implements engine.Targeted. It returns the name and generation of the connection.
@@ -31,9 +46,9 @@ func (d *backend) Target(l *engine.Lease) string {
 	return fmt.Sprintf("%s %d", user.DB, user.Generation)
 }
 
-// maxDrops limits the connections of a mass revocation. Servers drop one user at a time, so further connections
+// MaxDrops limits the connections of a mass revocation. Servers drop one user at a time, so further connections
 // would only wait, and take those that the applications need.
-const maxDrops = 8
+const MaxDrops = 8
 
 // Connections implements engine.Pooled. It returns how many connections of the leader's pool drop users.
 func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
@@ -50,7 +65,7 @@ func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
 		return 0
 	}
-	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), maxDrops)))
+	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), MaxDrops)))
 }
 
 // issue creates a dynamic user with a lease.
@@ -79,7 +94,13 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 		return nil, err
 	}
 	// Detect an unavailable database before writing an intent, which would have to be revoked.
-	if err := db.do(ctx, func(x Database) error { return x.Ping(ctx) }); err != nil {
+	err = db.do(ctx, func(x Database) error {
+		if accounts, ok := x.(HostUsers); ok {
+			user.Hosts = accounts.Hosts(r.Creation)
+		}
+		return x.Ping(ctx)
+	})
+	if err != nil {
 		return nil, err
 	}
 	return &engine.Response{
@@ -143,7 +164,14 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 	if err != nil {
 		return err
 	}
-	drop := func(x Database) error { return x.Drop(ctx, user.Username, user.Revocation) }
+	drop := func(x Database) error {
+		err := user.drop(ctx, x, r.Creation)
+		if notice, ok := errors.AsType[Notice](err); ok {
+			l.Notices = append(l.Notices, string(notice))
+			return nil
+		}
+		return err
+	}
 	versions := append([]*database{original}, d.replacedConnections(rq, user, l.Issued)...)
 	if err = dropInEach(ctx, versions, drop); err != nil && current != nil {
 		// The server may have moved with its users, so also drop the user at the new address. Only

@@ -59,11 +59,39 @@ type Users interface {
 	Create(ctx context.Context, u User, statements []string) error
 	// Renew changes the expiry time of a user.
 	Renew(ctx context.Context, name string, until time.Time, statements []string) error
-	// Drop removes a user and its privileges. It succeeds if the user does not exist.
+	// Drop locks a user out, ends its sessions, and then removes it and its privileges. It succeeds if
+	// the database shows that the user does not exist. It returns a Notice if the user stays locked out.
 	Drop(ctx context.Context, name string, statements []string) error
 	// SetPassword changes the password of an existing user.
 	SetPassword(ctx context.Context, name, password string, statements []string) error
 }
+
+// HostUsers is implemented by a Database in which a user has one account for each client host.
+type HostUsers interface {
+	// Hosts returns the hosts for which statements create a user, or nil if their text does not tell.
+	Hosts(creation []string) []string
+	// DropAt is like Drop. It falls back on hosts if it may not list the accounts.
+	DropAt(ctx context.Context, name string, hosts Hosts, statements []string) error
+}
+
+// Hosts says where to look for the accounts of a user.
+type Hosts struct {
+	Names   []string
+	Certain bool // they are those of the creation, and no guess
+}
+
+// RightsChecker is implemented by a Database that can check the rights of its account.
+type RightsChecker interface {
+	// MissingRights has one sentence for each right that revocations need and the account lacks. It leaves
+	// out what it cannot find out.
+	MissingRights(ctx context.Context) []string
+}
+
+// Notice is the result of a Drop that ends the lease, but leaves something to an operator. It names the user.
+type Notice string
+
+// Error implements error.
+func (n Notice) Error() string { return string(n) }
 
 // User describes a user to create.
 type User struct {

@@ -45,7 +45,7 @@ func (ps *pools) use(key string, plugin Plugin, config any, c *Connection, f fun
 		return err
 	}
 	defer func() { closeAll(ps.release(p)) }()
-	return f(p)
+	return f(p.Database)
 }
 
 // closeAll closes evicted pools. Call it without the lock: closing can take seconds if the database

@@ -228,6 +228,9 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 		rq.Storage.Into(step)
 		err = commit(ctx, s, step)
 	}
+	for _, notice := range l.Notices {
+		w.cfg.Log("a revocation has left something behind", "lease", r.ID, "notice", notice)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer within %s: %w", w.cfg.Deadline, err)
 	}

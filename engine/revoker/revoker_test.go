@@ -373,3 +373,21 @@ func TestUnrecordedResultRepeatsNoCall(t *testing.T) {
 		}
 	})
 }
+
+func TestNoticeIsLogged(t *testing.T) {
+	p, f := newTestReplica(t), &fake{}
+	f.do = func(_ context.Context, l *engine.Lease) error {
+		l.Notices = append(l.Notices, "the user stays")
+		return nil
+	}
+	var logged []any
+	log := func(_ string, args ...any) { logged = args }
+	w := New(Config{Engines: map[string]engine.LeaseEngine{"fake": f}, Now: p.now, Log: log})
+	p.enqueue("a/", "x", "")
+	var r fsm.LeaseRevocation
+	p.View(func(m *fsm.Machine) { r, _ = m.Leases().Revocation("a/x") })
+	want := []any{"lease", "a/x", "notice", "the user stays"}
+	if err := w.revoke(t.Context(), p, &r); err != nil || !slices.Equal(logged, want) {
+		t.Errorf("got %v and the log fields %q, want success and %q", err, logged, want)
+	}
+}

@@ -31,6 +31,8 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"path/filepath": oneOf(`Join`),
 	"syscall":       oneOf(`RawConn`),
 
+	"database/sql/driver": oneOf(`ErrBadConn`),
+
 	"os": noName, "io/ioutil": noName, "log/syslog": noName, "plugin": noName, "golang.org/x/sys": noName,
 
 	"github.com/hashicorp/go-secure-stdlib/parseutil": oneOf(`ParseDurationSecond`),

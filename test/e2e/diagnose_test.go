@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/internal/diagnosis"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
+	"github.com/tokengrove/grove/test/testservices"
 	"github.com/tokengrove/grove/test/transittest"
 )
 
@@ -155,6 +156,20 @@ func TestDiagnoseNamesAnIgnoredRestriction(t *testing.T) {
 	if f := o.awaitFinding("ignores a restriction"); !strings.Contains(f.Problem, "require_request_header") {
 		t.Errorf("got %q, want the name of the option", f.Problem)
 	}
+}
+
+func TestDiagnoseRepeatsAMissingRight(t *testing.T) {
+	t.Parallel()
+	db := testservices.NewPostgreSQL(t)
+	db.Exec("CREATE ROLE weak LOGIN PASSWORD 'pw'")
+	o := newOperator(start(t, 1))
+	o.Write("sys/mounts/db", map[string]any{"type": "database"})
+	r := o.Write("db/config/main", map[string]any{"plugin_name": "postgresql-database-plugin", "connection_url": db.URL("weak", "pw")})
+	if !strings.Contains(r.Raw, "it needs CREATEROLE") {
+		t.Errorf("got %s, want a warning that names CREATEROLE", r.Raw)
+	}
+	db.Exec("ALTER ROLE weak CREATEROLE")
+	o.mend("lacks a right", "")
 }
 
 func TestDiagnoseAdviceMendsARevocation(t *testing.T) {

@@ -2,6 +2,8 @@ package lease
 
 import (
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,8 +19,8 @@ func otherDatabaseURL(p *testservices.PostgreSQL, username, password string) str
 	return strings.Replace(p.URL(username, password), "/postgres?", "/reports?", 1)
 }
 
-// A role that owns a table in another database cannot be dropped. It loses its login, the parked
-// revocation names the database, and a retry succeeds once the table has another owner.
+// A role with a privilege in another database cannot be dropped. It loses its login, the parked
+// revocation names the database, and a retry succeeds once the privilege is gone.
 func TestParkedLeaseNamesOtherDatabase(t *testing.T) {
 	t.Parallel()
 	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin", func(l *revoker.Limits) { l.Attempts = 2 })
@@ -36,7 +38,7 @@ func TestParkedLeaseNamesOtherDatabase(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	exec(`CREATE TABLE sales (n int); ALTER TABLE sales OWNER TO "` + name + `"`)
+	exec(`CREATE TABLE sales (n int); GRANT SELECT ON sales TO "` + name + `"`)
 
 	w.do(rootID, "PUT", "sys/leases/revoke", map[string]any{"lease_id": creds.LeaseID})
 	path := "sys/grove/revocations/" + creds.LeaseID
@@ -52,11 +54,37 @@ func TestParkedLeaseNamesOtherDatabase(t *testing.T) {
 		t.Error("the user of the parked lease can still log in")
 	}
 
-	exec(`REASSIGN OWNED BY "` + name + `" TO manager`)
+	exec(`DROP OWNED BY "` + name + `"`)
 	w.do(rootID, "POST", path+"/retry", nil)
 	w.awaitEmptyQueue()
 	if n := p.Roles("v-"); n != 0 {
 		t.Errorf("%d roles after the retry, want 0", n)
+	}
+}
+
+// The statements of the guide hand a user's objects to an ordinary role. Without them, the user stays.
+func TestLeaseOfAnOwnerEnds(t *testing.T) {
+	t.Parallel()
+	w, p := withPostgreSQL(t, 1, "postgresql-database-plugin")
+	p.Exec("CREATE ROLE keeper LOGIN CREATEROLE PASSWORD 'pw'")
+	w.do(rootID, "POST", "db/config/main", map[string]any{"username": "keeper", "password": "pw"})
+	guide, err := os.ReadFile("../../docs/leases.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks := regexp.MustCompile("(?ms)^```sql\n(.*?)^```").FindAllStringSubmatch(string(guide), -1)
+	p.Exec(strings.ReplaceAll(blocks[1][1], "grove", "keeper"))
+	for i, statements := range []string{"", blocks[2][1]} {
+		w.do(rootID, "POST", "db/roles/reader", map[string]any{"revocation_statements": []string{statements}})
+		creds := w.do(rootID, "GET", "db/creds/reader", nil)
+		name, password := credentials(creds)
+		p.Exec(fmt.Sprintf(`CREATE TABLE t%d (n int); ALTER TABLE t%[1]d OWNER TO "%s"`, i, name))
+		w.do(rootID, "PUT", "sys/leases/revoke", map[string]any{"lease_id": creds.LeaseID})
+		w.awaitEmptyQueue()
+		owner := []string{name, "shop_owner"}[i]
+		if p.Count("SELECT count(*) FROM pg_tables WHERE tableowner = $1", owner) != 1 || canLogIn(t, p, name, password) {
+			t.Errorf("after the statements %q: want a table of %s, and no login", statements, owner)
+		}
 	}
 }
 
@@ -75,8 +103,12 @@ func TestHangingDatabaseDoesNotDelayOthers(t *testing.T) {
 	name, _ := credentials(healthy)
 
 	gate := p.Gate()
+	// With one connection, no revocation fails early for the slow one before it. A clean-up waits only a second
+	// for a lock, so this one polls the gate.
+	const pass = "DO 'BEGIN WHILE NOT pg_try_advisory_xact_lock(1) LOOP PERFORM pg_sleep(0.1); END LOOP; END'"
+	w.do(rootID, "POST", "db/config/main", map[string]any{"max_open_connections": 1})
 	w.do(rootID, "POST", "db/roles/reader", map[string]any{
-		"revocation_statements": []string{gate.Pass, `DROP ROLE "{{name}}"`},
+		"revocation_statements": []string{pass, `DROP ROLE "{{name}}"`},
 	})
 	const hanging = 12 // more than the connections of a database
 	id := w.createToken(rootID)
@@ -84,7 +116,9 @@ func TestHangingDatabaseDoesNotDelayOthers(t *testing.T) {
 		w.do(id, "GET", "db/creds/reader", nil)
 	}
 	w.do(rootID, "POST", "auth/token/revoke", map[string]any{"token": id})
-	harness.Await(t, "the revocations hang", func() bool { return gate.Waiting() > 0 })
+	harness.Await(t, "the revocations hang", func() bool {
+		return p.Count("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") > 0
+	})
 
 	w.do(rootID, "PUT", "sys/leases/revoke", map[string]any{"lease_id": healthy.LeaseID})
 	harness.Await(t, "the healthy database's user is dropped", func() bool { return p.Roles(name) == 0 })

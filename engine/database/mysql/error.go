@@ -21,10 +21,15 @@ var missingUserCodes = []uint16{1396, 1269, 1141, 1470}
 // that is stopping or offline, and lock conflicts.
 var transientCodes = []uint16{1040, 1203, 1226, 1129, 1053, 3032, 1205, 1213}
 
+// unknownSession is the error of KILL for a session that has ended.
+const unknownSession = 1094
+
 // isMissing reports whether a statement failed because its user does not exist.
-func isMissing(err error) bool {
+func isMissing(err error) bool { return hasCode(err, missingUserCodes...) }
+
+func hasCode(err error, codes ...uint16) bool {
 	var e *driver.MySQLError
-	return errors.As(err, &e) && slices.Contains(missingUserCodes, e.Number)
+	return errors.As(err, &e) && slices.Contains(codes, e.Number)
 }
 
 // isRefusal reports whether err is an error response from the server.

@@ -1,9 +1,8 @@
 // Package mysql is the database.Plugin for MySQL and MariaDB.
 //
-// Drop also kills the user's sessions, as far as the engine's account may see and kill them. The
-// server would otherwise keep them open with all privileges granted on *.*. By default, a user is
-// dropped for all of its hosts, because DROP USER IF EXISTS with the wrong host succeeds and leaves
-// the user in place.
+// Drop locks the user's accounts, kills its sessions, and then drops the accounts. The server would
+// keep the sessions open with all privileges granted on *.*. A user has one account for each host,
+// and the server answers "no such user" for a wrong host; see DropAt for what counts as success.
 //
 // The server cannot request local files. Each call ends within ten seconds, and its statements do
 // not wait much longer for locks. Errors never contain passwords. Values with quotes or backslashes
@@ -28,7 +27,10 @@ import (
 
 const (
 	defaultMaxOpen = database.DefaultConnections
-	maxIdleTime    = 5 * time.Minute
+	// idleWait is the time in seconds after which the server ends a silent session, and so frees the
+	// locks of a node that is lost. The pool closes its connections earlier.
+	idleWait    = "30"
+	maxIdleTime = 20 * time.Second
 	// lockWait limits a statement's wait for locks, in seconds. The server continues a statement
 	// after its client disconnects, so a delayed CREATE USER could otherwise run after DROP USER.
 	lockWait = "5"
@@ -121,7 +123,7 @@ func configure(c *database.Connection) (*driver.Config, error) {
 	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{})
 	conf.AllowAllFiles, conf.MultiStatements = false, false
 	conf.Logger = &driver.NopLogger{} // the returned errors have the same information
-	if err := conf.Apply(driver.AddParam("lock_wait_timeout", lockWait)); err != nil {
+	if err := conf.Apply(driver.AddParam("lock_wait_timeout", lockWait), driver.AddParam("wait_timeout", idleWait)); err != nil {
 		return nil, errURL
 	}
 	if c.Text("tls_ca") != "" || c.Text("tls_certificate_key") != "" || c.Text("tls_server_name") != "" ||

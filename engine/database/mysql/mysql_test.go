@@ -93,6 +93,10 @@ func TestMariaDB(t *testing.T) {
 		testHosts(t, at, confined, root)
 	})
 	t.Run("few rights", func(t *testing.T) { testMinimalPrivileges(t, k, root) })
+	t.Run("access ends first", func(t *testing.T) { testAccessEndsFirst(t, k, db) })
+	t.Run("evidence", func(t *testing.T) { testEvidence(t, k, root) })
+	t.Run("order", func(t *testing.T) { testDropWaitsForCreation(t, db, root) })
+	t.Run("connections", func(t *testing.T) { testConnections(t, k, root) })
 	t.Run("TLS", func(t *testing.T) { testTLS(t, at) })
 	t.Run("locked", func(t *testing.T) { testLocked(t, at, k.Open(t, at.Host, at.Port, at.Password), root) })
 	k.Test(t)
@@ -196,7 +200,9 @@ func testHosts(t *testing.T, at *testservices.Database, db database.Database, ro
 	s, err := login(t, at, u.Name, "new-pw")
 	must(t, err)
 	databasetest.Refused(t, db.Drop(ctx, u.Name, []string{"DROP USER '{{name}}'@'%'"}), fsm.Invalid, "error 1396")
-	must(t, s.Read())
+	if s.Read() == nil {
+		t.Error("the session survived statements that fail")
+	}
 	must(t, db.Drop(ctx, u.Name, nil))
 	if _, err := login(t, at, u.Name, "new-pw"); err == nil {
 		t.Error("a user of localhost still exists after Drop")
@@ -229,8 +235,9 @@ func testMinimalPrivileges(t *testing.T, k *databasetest.Kind, root session) {
 	must(t, err)
 	must(t, s.Read())
 	must(t, db.Drop(ctx, u.Name, nil))
-	must(t, db.Drop(ctx, u.Name, nil))
-	must(t, db.Drop(ctx, u.Name, []string{"DROP USER '{{name}}'@'%'"}))
+	created := database.Hosts{Names: []string{"%"}, Certain: true}
+	must(t, db.(*server).DropAt(ctx, u.Name, created, nil))
+	must(t, db.(*server).DropAt(ctx, u.Name, created, []string{"DROP USER '{{name}}'@'%'"}))
 	if _, err := login(t, k.At, u.Name, "new-pw"); err == nil {
 		t.Error("the user still exists after Drop")
 	}

@@ -3,8 +3,6 @@ package mysql
 import (
 	"context"
 	"database/sql"
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -42,7 +40,7 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 		return engine.Invalid("creation_statements are missing: use, for example, " +
 			"CREATE USER '{{name}}'@'%%' IDENTIFIED BY '{{password}}'")
 	}
-	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
+	return s.withUserLock(ctx, u.Name, func(ctx context.Context, c *sql.Conn) error {
 		return execStatements(ctx, c, statements, map[string]string{
 			"name": u.Name, "username": u.Name, "password": u.Password,
 			"expiration": u.Expires.UTC().Format("2006-01-02 15:04:05-0700"),
@@ -81,43 +79,9 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 	})
 }
 
-// Drop implements database.Database.
-func (s *server) Drop(ctx context.Context, name string, statements []string) error {
-	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
-		if statements = decode(statements); len(statements) == 0 {
-			for _, h := range hostsOrWildcard(s.hosts(ctx, c, name)) {
-				at := "'{{name}}'@'" + h + "'"
-				statements = append(statements, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM "+at,
-					"DROP USER IF EXISTS "+at)
-			}
-		}
-		gone := func(err error) bool {
-			at, known := s.hosts(ctx, c, name)
-			return isMissing(err) && (!known || len(at) == 0)
-		}
-		if err := execStatements(ctx, c, statements, map[string]string{"name": name, "username": name},
-			gone); err != nil {
-			return err
-		}
-		return s.endSessions(ctx, c, name)
-	})
-}
-
 // decode returns single statements, because the connection accepts only one at a time.
 func decode(statements []string) []string {
 	return database.DecodeStatements(statements, func(sql string) []string { return strings.Split(sql, ";") })
-}
-
-// withConn calls work with a connection and a context limited to callTimeout.
-func (s *server) withConn(ctx context.Context, work func(context.Context, *sql.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	c, err := s.db.Conn(ctx)
-	if err != nil {
-		return connectionError(ctx, err)
-	}
-	defer c.Close()
-	return work(ctx, c)
 }
 
 // execStatements runs statements in one transaction, though some commit implicitly. It skips errors
@@ -166,25 +130,4 @@ func hostsOrWildcard(all []string, known bool) []string {
 		return []string{"%"}
 	}
 	return all
-}
-
-// endSessions kills the user's sessions, as far as the engine's account is allowed to.
-func (s *server) endSessions(ctx context.Context, c *sql.Conn, name string) error {
-	ids, err := s.column(ctx, c, "ID", "information_schema.PROCESSLIST", name)
-	if isRefusal(err) {
-		return nil // no permission to list sessions; the user is already dropped
-	}
-	if err != nil {
-		return connectionError(ctx, err)
-	}
-	for _, text := range ids {
-		id, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return fmt.Errorf("reading the sessions of a user: %w", err)
-		}
-		if _, err := c.ExecContext(ctx, fmt.Sprintf("KILL %d", id)); err != nil && !isRefusal(err) {
-			return connectionError(ctx, err)
-		}
-	}
-	return nil
 }

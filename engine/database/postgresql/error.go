@@ -18,6 +18,24 @@ var quoted = regexp.MustCompile(`"[^"]*"`)
 // noTLS identifies an error for which the driver exports no value or type.
 const noTLS = "server refused TLS connection"
 
+// lockTimeout is the SQLSTATE of a statement that has waited too long for a lock.
+const lockTimeout = "55P03"
+
+// sqlState returns the code of a server's error, or "" for any other error.
+func sqlState(err error) string {
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return refusal.Code
+	}
+	return ""
+}
+
+// isConflict reports whether a transaction has lost against another one that changes the same privileges.
+func isConflict(err error) bool {
+	const deadlock, internal = "40P01", "XX000"
+	code := sqlState(err)
+	return code == deadlock || (code == internal && strings.Contains(err.Error(), "tuple concurrently"))
+}
+
 // engineError converts a driver error to engine.Invalid or engine.Unreachable. secret is the
 // password in the statement, if any.
 func engineError(err error, secret string) error {
@@ -67,5 +85,5 @@ func isTransient(code string) bool {
 	case "08", "53", "57", "58", "40":
 		return true
 	}
-	return code == "55P03" || code == "XX000"
+	return code == lockTimeout || code == "25P03" || code == "XX000"
 }

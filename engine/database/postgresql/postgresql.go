@@ -2,13 +2,13 @@
 // until their leases end.
 //
 // A role's statements run in one transaction, with the placeholders {{name}}, {{username}},
-// {{password}} and {{expiration}}. An advisory lock serializes all changes to roles; see transact.
-// Every statement and every wait for a lock has a timeout.
+// {{password}} and {{expiration}}. An advisory lock orders the changes to one user; see transact.
+// The server ends every statement, wait for a lock and idle transaction after a timeout.
 //
-// Dropping a role reassigns its objects to the engine's account, whereas Vault's default statements
-// fail for a role that owns objects. REASSIGN OWNED covers only the connection's database. A role
-// with objects in another database loses its login and sessions but cannot be dropped, and the
-// error names that database.
+// Drop commits the lock-out, ends the sessions, and only then cleans up. A user that owns objects
+// stays without a login: its views and functions would run with the rights of any new owner. DROP
+// OWNED covers only the connection's database, so privileges in another one fail the clean-up, and
+// the error names that database.
 package postgresql
 
 import (
@@ -88,13 +88,15 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	if err != nil {
 		return nil, engine.Invalid("connection_url: %v", err)
 	}
-	return &server{pool: pool, scram: scram}, nil
+	allButOne := min(int(conf.MaxConns), database.MaxDrops) - 1
+	return &server{pool: pool, scram: scram, cleanups: cleanups{slots: make(chan struct{}, max(1, allButOne))}}, nil
 }
 
 // server implements database.Database.
 type server struct {
-	pool  *pgxpool.Pool
-	scram bool // send only password hashes to the server
+	pool     *pgxpool.Pool
+	scram    bool // send only password hashes to the server
+	cleanups cleanups
 }
 
 // Ping implements database.Database.

@@ -70,6 +70,8 @@ func TestUser(t *testing.T) {
 			if _, err := p.Login(ctx, "v-a.b_C", "Secret-1"); err == nil {
 				t.Error("the old password still works")
 			}
+			wantNotice(t, db.Drop(ctx, "v-a.b_C", nil), "v-a.b_C")
+			p.Exec("ALTER TABLE kept_" + account[0] + " OWNER TO " + p.Username)
 			must(t, db.Drop(ctx, "v-a.b_C", nil))
 			must(t, db.Drop(ctx, "v-a.b_C", nil)) // idempotent
 			if p.Roles("v-") != 0 {

@@ -65,6 +65,7 @@ func TestChecks(t *testing.T) {
 		"old drill":       {"drill", warning, func(f *facts) { f.now = f.now.Add(31 * day) }},
 		"missed drills":   {"drill", warning, func(f *facts) { f.now, f.archive.Drills.Interval = f.now.Add(3*day), day }},
 		"parked lease":    {"revocations", critical, func(f *facts) { f.metrics.Revocations.Parked = 1 }},
+		"missing right":   {"revocations", warning, func(f *facts) { f.missingRights = []missingRight{{"db/config/a", "b"}} }},
 		"expired issuer":  {"issuers", critical, func(f *facts) { f.issuers = []issuer{{certificate: new(x509.Certificate)}} }},
 		"failed scan":     {"root-tokens", unknown, func(f *facts) { f.rootErr = errors.New("closed") }},
 		"old state":       {"root-tokens", unknown, func(f *facts) { f.stale = true }},

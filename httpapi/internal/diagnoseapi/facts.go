@@ -17,6 +17,7 @@ import (
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/internal/descendants"
@@ -65,6 +66,7 @@ type facts struct {
 	unbound                           []string // token roles
 	originErr, unboundErr             error
 
+	missingRights      []missingRight
 	intents            []fsm.PluginIntent
 	rootTokens         int
 	issuers            []issuer
@@ -82,6 +84,14 @@ type issuer struct {
 type issuingEngine interface {
 	ActiveIssuers(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error
 	IssuersWithoutCRL(tx *engine.Tx, visit func(id string, c *x509.Certificate)) error
+}
+
+// missingRight is a right that the account of a connection needs for revocations.
+type missingRight struct{ path, text string }
+
+// revokingEngine is a secrets engine that checks the rights of its accounts when they are written.
+type revokingEngine interface {
+	MissingRights(s storage.Store, visit func(path, text string))
 }
 
 func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCount) *facts {
@@ -107,6 +117,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	f.rootTokens, f.rootErr = countRootTokens(state, f.now)
 	f.unbound, f.unboundErr = rolesWithUnboundTokens(state.Root(), f.now)
 	f.readIssuers(n, state)
+	f.readMissingRights(n, state)
 	return f
 }
 
@@ -182,6 +193,21 @@ func (f *facts) readIssuers(n request.Cluster, state fsm.FrozenCluster) {
 				n.Log.Warn("cannot read the issuers of a mount", "mount", mt.Path, "error", err)
 				f.issuerErr = fmt.Errorf("the issuers of %s cannot be read: see the node's log", mt.Path)
 			}
+		}
+	}
+}
+
+// readMissingRights leaves out the namespaces, whose databases an operator cannot change.
+func (f *facts) readMissingRights(n request.Cluster, state fsm.FrozenCluster) {
+	for mt, store := range state.Root().Mounts {
+		t := n.Engines.Secrets[mt.Type]
+		if t == nil {
+			continue
+		}
+		if e, ok := t.Engine.(revokingEngine); ok {
+			e.MissingRights(store, func(path, text string) {
+				f.missingRights = append(f.missingRights, missingRight{mt.Path + path, text})
+			})
 		}
 	}
 }

@@ -69,6 +69,15 @@ func checkRevocations(f *facts) (found []diagnosis.Finding) {
 	}
 	add(diagnosis.Critical, "parked", f.metrics.Revocations.Parked)
 	add(diagnosis.Warning, "retrying", f.metrics.Revocations.Retrying)
+	for _, right := range f.missingRights {
+		found = append(found, diagnosis.Finding{
+			Severity:    diagnosis.Warning,
+			Problem:     fmt.Sprintf("The connection %s lacks a right. %s.", right.path, right.text),
+			Consequence: "Revocations may fail, or leave sessions open.",
+			Advice:      "Grant the right in the database. Then write the connection, which checks its rights again.",
+			Commands:    []string{"grove write " + right.path + " verify_connection=true"},
+		})
+	}
 	return found
 }
 

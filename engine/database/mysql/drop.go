@@ -1,0 +1,157 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/internal/lazyregexp"
+)
+
+var (
+	// accountPattern matches the user's name and what follows: a host, or the start of anything else.
+	accountPattern = lazyregexp.New(`\{\{(?:user)?name\}\}['"\x60]?\s*` +
+		`(?:@\s*(?:['"\x60]([\w.%:/-]+)['"\x60]|([\w.]+))|(@|/\*|--|#))?`)
+	creatingPattern = lazyregexp.New(`(?i)\b(CREATE\s+(OR\s+REPLACE\s+)?USER|GRANT)\b`)
+	// indirectPattern matches statements that may make an account which they do not spell out.
+	indirectPattern = lazyregexp.New(`(?i)(^|\s)(CALL|EXECUTE|RENAME)\s`)
+)
+
+// Hosts implements database.HostUsers.
+func (*server) Hosts(creation []string) []string {
+	statements := decode(creation)
+	if slices.ContainsFunc(statements, indirectPattern.MatchString) {
+		return nil
+	}
+	return namedHosts(slices.DeleteFunc(statements, func(s string) bool { return !creatingPattern.MatchString(s) }))
+}
+
+// namedHosts returns the hosts that follow the user's name in statements, or nil if one is unreadable.
+func namedHosts(statements []string) (hosts []string) {
+	text := strings.Join(statements, ";")
+	for _, at := range accountPattern.FindAllStringSubmatchIndex(text, -1) {
+		match := accountPattern.FindStringSubmatch(text[at[0]:at[1]])
+		quoted, bare, unreadable := match[1], match[2], match[3]
+		if unreadable != "" {
+			return nil
+		}
+		hosts = append(hosts, cmp.Or(quoted, bare, "%"))
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
+// Drop implements database.Database.
+func (s *server) Drop(ctx context.Context, name string, statements []string) error {
+	return s.DropAt(ctx, name, database.Hosts{}, statements)
+}
+
+// DropAt implements database.HostUsers. Success needs a list of the accounts, the hosts of the creation, or a
+// statement that has found the user: "no such user" proves nothing for a guessed host.
+func (s *server) DropAt(ctx context.Context, name string, hosts database.Hosts, statements []string) error {
+	statements = decode(statements)
+	if !hosts.Certain {
+		hosts.Names = slices.Concat(hosts.Names, namedHosts(statements), []string{"%"})
+	}
+	return s.withUserLock(ctx, name, func(ctx context.Context, c *sql.Conn) error {
+		r := &revocation{server: s, conn: c, name: name, fallback: hosts.Names, proven: hosts.Certain}
+		return r.run(ctx, statements)
+	})
+}
+
+// revocation is one attempt to drop a user.
+type revocation struct {
+	server   *server
+	conn     *sql.Conn
+	name     string
+	fallback []string // the hosts to try without a list of the accounts
+	proven   bool     // the hosts that were tried are those of the user
+}
+
+func (r *revocation) run(ctx context.Context, statements []string) error {
+	// The clean-up runs even if these fail, and both are repeated after it.
+	const lockOut = "ALTER USER %s ACCOUNT LOCK"
+	_, _ = r.forEachAccount(ctx, lockOut)
+	_ = r.endSessions(ctx)
+	cleanupErr := r.cleanUp(ctx, statements)
+	stays, lockErr := r.forEachAccount(ctx, lockOut)
+	switch err := cmp.Or(cleanupErr, lockErr, r.endSessions(ctx)); {
+	case err != nil:
+		return err
+	case !r.proven:
+		return engine.Invalid("user %q was not found at a guessed host, and may exist at another one: "+
+			"grant SELECT ON mysql.user to Grove's account", r.name)
+	case stays:
+		return database.Notice(fmt.Sprintf("user %q stays locked, because the role's revocation_statements do not drop it", r.name))
+	}
+	return nil
+}
+
+func (r *revocation) cleanUp(ctx context.Context, statements []string) error {
+	if len(statements) == 0 {
+		// Sessions that Grove may not end lose their privileges on tables at once. DROP USER decides the result.
+		_, _ = r.forEachAccount(ctx, "REVOKE ALL PRIVILEGES, GRANT OPTION FROM %s")
+		_, err := r.forEachAccount(ctx, "DROP USER %s")
+		return err
+	}
+	// All readers of a table queue behind a statement that waits for it.
+	if _, err := r.conn.ExecContext(ctx, "SET lock_wait_timeout = 1"); err != nil {
+		return connectionError(ctx, err)
+	}
+	defer r.conn.ExecContext(ctx, "SET lock_wait_timeout = "+lockWait) // a failure leaves the shorter wait
+	return r.exec(ctx, statements, func(err error) bool {
+		left, _ := r.server.hosts(ctx, r.conn, r.name)
+		return isMissing(err) && len(left) == 0
+	})
+}
+
+// forEachAccount runs a statement for each account of the user, and reports whether one exists.
+func (r *revocation) forEachAccount(ctx context.Context, format string) (found bool, err error) {
+	hosts, listed := r.server.hosts(ctx, r.conn, r.name)
+	if !listed {
+		hosts = r.fallback
+	}
+	for _, host := range hosts {
+		missing := false
+		failure := r.exec(ctx, []string{fmt.Sprintf(format, "'{{name}}'@'"+host+"'")}, func(err error) bool {
+			missing = !listed && isMissing(err)
+			return missing
+		})
+		found = found || (failure == nil && !missing)
+		err = cmp.Or(err, failure)
+	}
+	r.proven = r.proven || listed || found
+	return found, err
+}
+
+func (r *revocation) exec(ctx context.Context, statements []string, ignore func(error) bool) error {
+	return execStatements(ctx, r.conn, statements, map[string]string{"name": r.name, "username": r.name}, ignore)
+}
+
+// endSessions kills the sessions of the user. Without the privilege PROCESS, the server lists none.
+func (r *revocation) endSessions(ctx context.Context) (failure error) {
+	ids, err := r.server.column(ctx, r.conn, "ID", "information_schema.PROCESSLIST", r.name)
+	if err != nil && !isRefusal(err) {
+		return connectionError(ctx, err)
+	}
+	for _, text := range ids {
+		id, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return fmt.Errorf("reading the sessions of a user: %w", err)
+		}
+		switch _, err := r.conn.ExecContext(ctx, fmt.Sprintf("KILL %d", id)); {
+		case err == nil || hasCode(err, unknownSession):
+		case isRefusal(err):
+			failure = engine.Invalid("user %q keeps session %d: end it, or grant CONNECTION ADMIN to Grove's account", r.name, id)
+		default:
+			return connectionError(ctx, err)
+		}
+	}
+	return failure
+}

@@ -1,0 +1,137 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/test/databasetest"
+	"github.com/tokengrove/grove/test/poll"
+)
+
+// openAs creates an account with global privileges, and connects with it.
+func openAs(t *testing.T, k *databasetest.Kind, root session, account, privileges string) *server {
+	t.Helper()
+	must(t, root.do("CREATE USER "+account+" IDENTIFIED BY 'pw'"))
+	must(t, root.do("GRANT "+privileges+" ON *.* TO "+account))
+	db, err := New().Open(&database.Connection{Username: account, Password: "pw", Values: values(k.At.Host, k.At.Port)})
+	must(t, err)
+	t.Cleanup(func() { db.Close() })
+	return db.(*server)
+}
+
+const createLocal = "CREATE USER '{{name}}'@'127.%' IDENTIFIED BY '{{password}}'"
+
+func testAccessEndsFirst(t *testing.T, k *databasetest.Kind, db database.Database) {
+	for name, statement := range map[string]string{"failing": "DROP USR x", "idle": "DROP USER IF EXISTS '{{name}}'@'%'"} {
+		u := databasetest.User(name)
+		must(t, db.Create(t.Context(), u, []string{createLocal}))
+		open, err := login(t, k.At, u.Name, u.Password)
+		must(t, err)
+		err = db.Drop(t.Context(), u.Name, []string{statement})
+		if _, isNotice := errors.AsType[database.Notice](err); err == nil || isNotice != (name == "idle") {
+			t.Errorf("%s statements: got %v, want an error if they fail, and else a notice", name, err)
+		}
+		if _, err := login(t, k.At, u.Name, u.Password); err == nil || open.do("DO 1") == nil {
+			t.Errorf("%s statements leave a login or a session", name)
+		}
+	}
+	showWait := []string{"SET @wait = CONCAT('waits ', @@lock_wait_timeout, ' s')", "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = @wait"}
+	databasetest.Refused(t, db.Drop(t.Context(), "failing", showWait), fsm.Invalid, "waits 1 s")
+}
+
+func testEvidence(t *testing.T, k *databasetest.Kind, root session) {
+	ctx, u := t.Context(), databasetest.User("pat")
+	db := openAs(t, k, root, "blind", "CREATE USER")
+	must(t, db.Create(ctx, u, []string{createLocal}))
+	for _, statements := range [][]string{nil, {"DROP USER '{{name}}'@'%'"}, {"DROP USER IF EXISTS '{{name}}'"}} {
+		databasetest.Refused(t, db.Drop(ctx, u.Name, statements), fsm.Invalid, "SELECT ON mysql.user")
+	}
+
+	for _, hosts := range []database.Hosts{{Names: []string{"127.%"}}, {Names: []string{"127.%"}, Certain: true}} {
+		must(t, db.DropAt(ctx, u.Name, hosts, nil))
+		must(t, db.Create(ctx, u, []string{createLocal})) // fails if the user exists
+	}
+
+	open, err := login(t, k.At, u.Name, u.Password)
+	must(t, err)
+	watcher := openAs(t, k, root, "watcher", "CREATE USER, SELECT, PROCESS")
+	databasetest.Refused(t, watcher.Drop(ctx, u.Name, nil), fsm.Invalid, "CONNECTION ADMIN")
+	if _, err := login(t, k.At, u.Name, u.Password); err == nil {
+		t.Error("a session that cannot be ended keeps the login of its user")
+	}
+	must(t, open.do("DO 1"))
+
+	complete := openAs(t, k, root, "complete", "CREATE USER, SELECT, PROCESS, CONNECTION ADMIN")
+	for account, want := range map[*server]int{db: 3, watcher: 1, complete: 0} {
+		for _, account.confined = range []bool{false, true} {
+			if got := account.MissingRights(ctx); len(got) != want {
+				t.Errorf("%s: got the missing rights %q, want %d", account.account, got, want)
+			}
+		}
+	}
+}
+
+// The server goes on with a creation whose client has given up.
+func testDropWaitsForCreation(t *testing.T, db database.Database, root session) {
+	u := databasetest.User("tardy")
+	count := func(query string) (n int) {
+		must(t, root.QueryRowContext(t.Context(), query).Scan(&n))
+		return n
+	}
+	must(t, root.do("DO GET_LOCK('gate', 0)"))
+	created := make(chan error)
+	go func() { created <- db.Create(t.Context(), u, []string{"DO GET_LOCK('gate', 60)", createLocal}) }()
+	const waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User lock'"
+	poll.Until(t, "the creation waits", func() bool { return count(waiting) == 1 })
+	dropped := make(chan error, 1)
+	go func() { dropped <- db.Drop(t.Context(), u.Name, nil) }()
+	poll.Until(t, "the drop waits or ends", func() bool { return len(dropped) == 1 || count(waiting) == 2 })
+	must(t, root.do("DO RELEASE_LOCK('gate')"))
+	must(t, errors.Join(<-created, <-dropped))
+	if count("SELECT COUNT(*) FROM mysql.user WHERE User = 'tardy'") != 0 {
+		t.Error("the user was made after it was dropped")
+	}
+}
+
+// testConnections checks that the server ends idle connections, and that none stays at a read-only server.
+func testConnections(t *testing.T, k *databasetest.Kind, root session) {
+	db := openAs(t, k, root, "mover", "CREATE USER")
+	number := func(expression string) (n int) {
+		must(t, db.withConn(t.Context(), func(ctx context.Context, c *sql.Conn) error {
+			return c.QueryRowContext(ctx, "SELECT "+expression).Scan(&n)
+		}))
+		return n
+	}
+	if got := number("@@wait_timeout"); got > 30 {
+		t.Errorf("the server keeps the locks of a lost node for %d s, want at most 30", got)
+	}
+	before := number("CONNECTION_ID()")
+	must(t, root.do("SET GLOBAL read_only = 1"))
+	defer func() { must(t, root.do("SET GLOBAL read_only = 0")) }()
+	if number("CONNECTION_ID()") == before {
+		t.Error("a pooled connection is used at a server that has turned read-only")
+	}
+}
+
+func TestHostsOfCreation(t *testing.T) {
+	for statements, want := range map[string][]string{
+		create:      {"%"},
+		createLocal: {"127.%"},
+		"create user {{username}}; grant usage on *.* to `{{name}}` @ localhost": {"%", "localhost"},
+		`CREATE USER "{{name}}"@"a", '{{name}}'@'10.0.0.0/255.0.0.0'`:            {"10.0.0.0/255.0.0.0", "a"},
+		"CALL make('{{name}}', '{{password}}')":                                  nil,
+		createLocal + "; RENAME USER '{{name}}'@'127.%' TO '{{name}}'@'b'":       nil,
+		strings.Replace(createLocal, "127.%", "{{name}}.example", 1):             nil,
+		"CREATE USER '{{name}}' /* office */ @'10.%'":                            nil,
+	} {
+		if got := new(server).Hosts([]string{statements}); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", statements, got, want)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package postgresql
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/database"
+)
+
+// The steps of a revocation are PL/pgSQL; see forRole. Calls and comparisons have the exact types of
+// the catalog, so that no function of a user in the search path is a better match.
+const (
+	lockOutSQL = `ALTER ROLE {{role}} NOLOGIN;`
+
+	sessionsSQL = `FROM pg_stat_activity WHERE usesysid = target AND pid <> pg_backend_pid()`
+
+	// joinSQL gives the account the rights of the user, which it needs to end sessions and for DROP OWNED.
+	// Memberships cannot form a circle, so the user first leaves the roles that lead to the account.
+	joinSQL = `IF NOT pg_catalog.pg_has_role(target, 'USAGE') THEN
+			FOR parent IN SELECT roleid FROM pg_auth_members
+				WHERE member = target AND pg_catalog.pg_has_role(roleid, current_user, 'MEMBER')
+			LOOP
+				EXECUTE pg_catalog.format('REVOKE %s FROM %s', parent::regrole, target::regrole);
+			END LOOP;
+			GRANT {{role}} TO CURRENT_USER;
+		END IF;`
+
+	terminateSQL = `IF EXISTS (SELECT ` + sessionsSQL + `) THEN
+			IF NOT pg_catalog.pg_has_role('pg_signal_backend', 'USAGE') THEN ` + joinSQL + ` END IF;
+			PERFORM pg_terminate_backend(pid) ` + sessionsSQL + `;
+		END IF;`
+
+	// ownedSQL covers all databases. Default privileges and user mappings have an owner, but hold no data.
+	ownedSQL = `FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass::oid AND refobjid = target AND deptype = 'o'
+		AND classid NOT IN ('pg_default_acl'::regclass::oid, 'pg_user_mapping'::regclass::oid)`
+
+	cleanupSQL = `IF NOT EXISTS (SELECT ` + sessionsSQL + `) AND NOT EXISTS (SELECT ` + ownedSQL + `) THEN
+			` + joinSQL + `
+			DROP OWNED BY {{role}};
+			DROP ROLE {{role}};
+		END IF;`
+
+	// stateSQL reads a roleState. The name follows.
+	stateSQL = `SELECT rolcanlogin, EXISTS (SELECT ` + sessionsSQL + `)
+		FROM (SELECT oid AS target, rolname, rolcanlogin FROM pg_roles) AS r WHERE rolname = `
+)
+
+const (
+	// sessionWait limits the wait for sessions that were told to end, and leaves time for the clean-up.
+	sessionWait = 10 * time.Second
+	pollPause   = 20 * time.Millisecond
+)
+
+// roleState is what the server says about a user.
+type roleState struct{ exists, canLogIn, hasSessions bool }
+
+// Drop implements database.Users. The role's own statements replace only the clean-up.
+func (s *server) Drop(ctx context.Context, name string, statements []string) error {
+	role, accessErr := s.endAccess(ctx, name)
+	if accessErr == nil && !role.exists {
+		return nil
+	}
+	cleanup := fill(database.DecodeStatements(statements, nil), placeholders(name, "", time.Time{}))
+	// The role's statements may have rights that the account lacks, through a function.
+	triesAnyway := cleanup != "" && sqlState(accessErr) != ""
+	if accessErr != nil && !triesAnyway {
+		return engineError(accessErr, "")
+	}
+	reason := "the role's revocation_statements do not drop it"
+	if cleanup == "" {
+		cleanup, reason = forRole(name, cleanupSQL), "it owns objects: hand them to another role, and drop the user"
+	}
+	after, err := s.cleanUp(ctx, name, cleanup)
+	switch {
+	case err != nil:
+		return engineError(err, "")
+	case after.canLogIn || after.hasSessions:
+		return engine.Invalid("user %q can still log in or has a session: %v", name,
+			cmp.Or(engineError(accessErr, ""), engine.Invalid("it has regained access during the revocation")))
+	case after.exists:
+		return database.Notice(fmt.Sprintf("user %q stays without login and sessions, because %s", name, reason))
+	case role.hasSessions:
+		return database.Notice(fmt.Sprintf("user %q is dropped, but its sessions may go on: "+
+			"grant pg_signal_backend to Grove's account", name))
+	}
+	return nil
+}
+
+// endAccess locks a user out and ends its sessions. The lock-out is committed first: otherwise a
+// session that starts while the others are being ended would survive.
+func (s *server) endAccess(ctx context.Context, name string) (roleState, error) {
+	lockOut := shortWaitSQL + ";" + forRole(name, lockOutSQL)
+	role, err := s.change(ctx, name, lockOut)
+	if sqlState(err) == lockTimeout { // an open transaction of the user may have changed its role
+		_, _ = s.endSessions(ctx, name) // a failure recurs below
+		role, err = s.change(ctx, name, lockOut)
+	}
+	if refused := sqlState(err) != ""; !refused && !role.hasSessions {
+		return role, err
+	}
+	role, sessionErr := s.endSessions(ctx, name)
+	return role, cmp.Or(err, sessionErr)
+}
+
+// endSessions returns when the server lists no session of a user. The rollback takes back the changes of
+// joinSQL, but no signal.
+func (s *server) endSessions(ctx context.Context, name string) (roleState, error) {
+	terminate := shortWaitSQL + "; SAVEPOINT rights;" + forRole(name, terminateSQL) + "; ROLLBACK TO rights"
+	for end := time.Now().Add(sessionWait); ; time.Sleep(pollPause) {
+		role, err := s.change(ctx, name, terminate)
+		if err == nil && !role.hasSessions {
+			return role, nil
+		}
+		if err != nil || time.Now().After(end) {
+			return roleState{exists: true, hasSessions: true},
+				cmp.Or(err, engine.Unreachable("a session of user %q does not end", name))
+		}
+	}
+}
+
+func (s *server) cleanUp(ctx context.Context, name, sql string) (roleState, error) {
+	end, err := s.cleanups.begin(ctx)
+	if err != nil {
+		return roleState{}, err
+	}
+	defer end()
+	return s.change(ctx, name, takeTurnSQL+";"+sql)
+}
+
+// change commits sql, and then looks at the user. It sends one message, because each round trip under
+// the lock of takeTurnSQL would delay a mass revocation.
+func (s *server) change(ctx context.Context, name, sql string) (role roleState, err error) {
+	err = s.transact(ctx, name, func(run runner) error {
+		row, err := run(sql + "\n; COMMIT;" + stateSQL + literal(name))
+		if len(row) == 2 {
+			role = roleState{exists: true, canLogIn: string(row[0]) == "t", hasSessions: string(row[1]) == "t"}
+		}
+		return err
+	})
+	return role, err
+}
+
+// forRole wraps PL/pgSQL statements so that they run only if the role exists. They have its quoted name
+// in {{role}}, and its OID in the variable target.
+func forRole(name, statements string) string {
+	statements = strings.ReplaceAll(statements, "{{role}}", pgx.Identifier{name}.Sanitize())
+	return "DO " + literal("DECLARE parent oid; target oid := (SELECT oid FROM pg_roles WHERE rolname = "+literal(name)+
+		"); BEGIN IF target IS NOT NULL THEN "+statements+" END IF; END")
+}

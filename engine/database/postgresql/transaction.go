@@ -1,0 +1,78 @@
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+)
+
+const (
+	// userLocks is the first key of the advisory lock of each user ("grov" in ASCII).
+	userLocks = 0x67726f76
+	// beginSQL starts a transaction, takes a user's lock, and tells whether the session is read-only. The
+	// server enforces the timeouts, so they also free the locks of a node that is lost. A stricter
+	// isolation would hide the work of the lock's previous holder.
+	beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = '15s';
+		SET LOCAL lock_timeout = '10s'; SET LOCAL idle_in_transaction_session_timeout = '5s';
+		SELECT current_setting('transaction_read_only'), pg_advisory_xact_lock(%d, %d)`
+	// shortWaitSQL limits each wait for a lock. All readers of a table queue behind such a wait.
+	shortWaitSQL = `SET LOCAL lock_timeout = '1s'`
+	// advisoryLock is the key of the lock that gives turns to changes of privileges ("grove" in ASCII).
+	advisoryLock = 0x67726f7665
+	// maxTries limits the repetitions of a transaction after conflicts.
+	maxTries = 10
+)
+
+// takeTurnSQL avoids conflicts: concurrent grants on one table fail with "tuple concurrently updated".
+// It goes on without the lock after a second, so that a slow holder stops no other user.
+var takeTurnSQL = fmt.Sprintf(`%s; DO 'BEGIN PERFORM pg_advisory_xact_lock(%d);
+	EXCEPTION WHEN lock_not_available THEN END'`, shortWaitSQL, int64(advisoryLock))
+
+var errReadOnly = errors.New("the session is read-only")
+
+// runner runs statements, and returns the first row of the last one, or nil.
+type runner func(sql string) (row [][]byte, err error)
+
+// transact runs f in a transaction that holds the lock of the named user, and commits unless f has.
+// Without the lock, a drop could find no role while the server is still creating it for a client that
+// has given up. transact returns the errors of the driver.
+func (s *server) transact(ctx context.Context, name string, f func(run runner) error) error {
+	for try := 1; ; try++ {
+		err := s.transactOnce(ctx, name, try == 1, f)
+		if errors.Is(err, errReadOnly) {
+			s.pool.Reset() // after a switchover, only new connections reach the new primary
+		} else if !isConflict(err) || try == maxTries {
+			return err
+		}
+	}
+}
+
+func (s *server) transactOnce(ctx context.Context, name string, wantWritable bool, f func(run runner) error) error {
+	c, err := s.pool.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Release() // closes the connection if a transaction is open
+	conn := c.Conn().PgConn()
+	run := func(sql string) ([][]byte, error) {
+		// The simple query protocol accepts several statements at once.
+		results, err := conn.Exec(ctx, sql).ReadAll()
+		if err != nil || len(results) == 0 || len(results[len(results)-1].Rows) == 0 {
+			return nil, err
+		}
+		return results[len(results)-1].Rows[0], nil
+	}
+	row, err := run(fmt.Sprintf(beginSQL, userLocks, crc32.ChecksumIEEE([]byte(name))>>1))
+	if err != nil {
+		return err
+	}
+	if wantWritable && len(row) > 0 && string(row[0]) == "on" {
+		return errReadOnly
+	}
+	const outsideTransaction = 'I'
+	if err = f(run); err == nil && conn.TxStatus() != outsideTransaction {
+		_, err = run("COMMIT")
+	}
+	return err
+}
