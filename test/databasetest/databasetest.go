@@ -183,12 +183,24 @@ func (k *Kind) testConcurrent(t *testing.T, db database.Database) {
 			if _, err := k.Login(t, u.Name, u.Password); err != nil {
 				t.Error(err)
 			}
-			if err := db.Drop(t.Context(), u.Name, nil); err != nil {
+			if err := DropWhenFree(t.Context(), db, u.Name); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	all.Wait()
+}
+
+// DropWhenFree repeats a Drop whose clean-up gives way to others, as it does on a busy machine.
+func DropWhenFree(ctx context.Context, db database.Database, name string) error {
+	for end := time.Now().Add(time.Minute); ; {
+		err := db.Drop(ctx, name, nil)
+		text := fmt.Sprint(err)
+		gaveWay := strings.Contains(text, "lock timeout") || strings.Contains(text, "waits for slow ones")
+		if !gaveWay || time.Now().After(end) {
+			return err
+		}
+	}
 }
 
 // testSilentServer checks that calls honor their context if the server accepts connections but

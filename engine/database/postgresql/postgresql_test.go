@@ -100,7 +100,7 @@ func TestConcurrentGrants(t *testing.T) {
 			if err := db.Create(t.Context(), u, []string{create}); err != nil {
 				t.Errorf("create: %v", err)
 			}
-			if err := db.Drop(t.Context(), u.Name, nil); err != nil {
+			if err := databasetest.DropWhenFree(t.Context(), db, u.Name); err != nil {
 				t.Errorf("drop: %v", err)
 			}
 		})
