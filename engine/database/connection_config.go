@@ -189,7 +189,7 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 	moved := exists && before != a.databaseID(c)
 	if moved {
 		rs.Warnings = append(rs.Warnings,
-			"users of existing leases will be dropped at the old address, and also at the new one if that fails")
+			"users of existing leases will be dropped at the old address and at the new one")
 		if err := stored.retire(rq, name); err != nil {
 			return nil, err
 		}

@@ -54,5 +54,6 @@
 //
 // A deleted or changed connection is kept until the last lease made with it has ended. Refusing the
 // deletion would break tools that delete roles and connections first. Storing the connection in
-// each lease would not follow changes of the account's password.
+// each lease would not follow changes of the account's password. A revocation drops the user at
+// every address that the connection has had since the creation, until an operator forgets one.
 package database

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -57,10 +58,11 @@ func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	if l.Load(user) != nil {
 		return 0
 	}
-	db, _, err := d.connectionOf(rq, user)
-	if err != nil {
+	all, _ := d.addressesOf(rq, user, l.Issued)
+	if len(all) == 0 || all[0].db == nil {
 		return 0 // Revoke reports the error
 	}
+	db := all[0].db
 	c, err := db.connection(db.outside, db.plugin, "")
 	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
 		return 0
@@ -132,17 +134,13 @@ func (d *backend) Renew(_ context.Context, rq *engine.Request, l *engine.Lease) 
 	if err != nil {
 		return nil, err
 	}
-	original, current, err := d.connectionOf(rq, user)
+	all, err := d.addressesOf(rq, user, l.Issued)
 	if err != nil {
 		return nil, err
 	}
 	return &engine.Renewal{TTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Make: func(ctx context.Context, until time.Time) error {
 		renew := func(x Database) error { return x.Renew(ctx, user.Username, until.Add(expiryGrace), r.Renewal) }
-		err := original.do(ctx, renew)
-		if err != nil && current != nil && current.do(ctx, renew) == nil {
-			return nil // the server has moved to the new address with its users
-		}
-		return err
+		return renewInEach(ctx, all, renew)
 	}}, nil
 }
 
@@ -160,27 +158,20 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 	case ok && r.DB == user.DB:
 		user.Revocation = r.Revocation
 	}
-	original, current, err := d.connectionOf(rq, user)
+	all, err := d.addressesOf(rq, user, l.Issued)
 	if err != nil {
 		return err
 	}
+	var mu sync.Mutex
 	drop := func(x Database) error {
 		err := user.drop(ctx, x, r.Creation)
 		if notice, ok := errors.AsType[Notice](err); ok {
+			mu.Lock()
+			defer mu.Unlock()
 			l.Notices = append(l.Notices, string(notice))
 			return nil
 		}
 		return err
 	}
-	versions := append([]*database{original}, d.replacedConnections(rq, user, l.Issued)...)
-	if err = dropInEach(ctx, versions, drop); err != nil && current != nil {
-		// The server may have moved with its users, so also drop the user at the new address. Only
-		// success at the old address completes the revocation: an unrelated server reports success
-		// because the user never existed there.
-		current.worker = true
-		if currentErr := current.do(ctx, drop); currentErr != nil {
-			return fmt.Errorf("%w; at the current address of connection %q: %w", err, user.DB, currentErr)
-		}
-	}
-	return err
+	return dropInEach(ctx, all, fmt.Sprintf("grove write %sforget-address/%s number=", rq.Mount.Path, user.DB), drop)
 }

@@ -52,6 +52,17 @@ routes:
     parameters:
       name: (example main) The name of the connection.
 
+  - route: POST forget-address/{name}
+    summary: Tells Grove that an earlier address of a connection is gone for good.
+    description: Revocations and renewals of all leases then leave that address out. Users that
+      still exist there keep their access.
+    parameters:
+      name: (example main) The name of the connection.
+      number: The number of the address, which the error of a waiting revocation names.
+    errors:
+      400: The connection has no earlier address with that number.
+    example: {number: "1"}
+
   - route: POST rotate-root/{name}
     summary: Changes the password of the connection's account to one that only Grove knows.
     description: No request reveals the new password, so give Grove an account of its own. Take a

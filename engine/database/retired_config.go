@@ -12,12 +12,13 @@ import (
 )
 
 // retiredConfig is the previous version of a connection that was deleted or pointed to another
-// database. It is kept while its leases may exist, because users must be dropped in the database in
-// which they were created. A restore writes this form too; see retireReplaced.
+// database. It is kept while its leases may exist, because users must be dropped in every database
+// that may have them. A restore writes this form too; see retireReplaced.
 type retiredConfig struct {
 	config
 	RetiredAt token.Instant `json:"until"`
-	NextCheck token.Instant `json:"look"` // when pruneRetired next checks for leases
+	NextCheck token.Instant `json:"look"`                // when pruneRetired next checks for leases
+	Forgotten bool          `json:"forgotten,omitempty"` // see forgetAddress
 }
 
 const (
@@ -82,85 +83,29 @@ func (a *account) assignGeneration(rq *engine.Request, name string, c *config) e
 	return nil
 }
 
-// connectionOf returns the connection that created a user. If that one is retired, it also returns
-// the current connection of the same name, if there is one.
-func (d *backend) connectionOf(rq *engine.Request, user *dynamicUser) (original, current *database, err error) {
-	c, retired := &config{}, &retiredConfig{}
-	exists, err := rq.Storage.Load(configPrefix+user.DB, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	if !exists || c.Generation != user.Generation {
-		if ok, err := rq.Storage.Load(retiredKey(user.DB, user.Generation), retired); err != nil {
-			return nil, nil, err
-		} else if ok {
-			return d.loadRetired(rq, user.DB, retired, exists)
-		}
-	}
-	original, err = d.load(rq, user.DB)
-	return original, nil, err
-}
-
-// replacedConnections returns the versions of a user's connection that restores have replaced since its creation.
-func (d *backend) replacedConnections(rq *engine.Request, user *dynamicUser, created token.Instant) (found []*database) {
-	folder := retiredPrefix + user.DB + "/"
-	for _, name := range rq.Storage.List(folder) {
-		retired, _ := engine.LoadOrNil(rq.Storage, folder+name, &retiredConfig{}) // nil after an error
-		if retired == nil || retired.RetiredAt < created || !strings.HasPrefix(name, strconv.Itoa(user.Generation)+"-") {
-			continue
-		}
-		if db, _, err := d.loadRetired(rq, user.DB, retired, false); err == nil {
-			db.key += "/" + name
-			found = append(found, db)
-		}
-	}
-	return found
-}
-
-// dropInEach succeeds if drop does in each database, with any version of its connection. Only one version may have
-// the valid password, and a database that never had the user reports success too.
-func dropInEach(ctx context.Context, versions []*database, drop func(Database) error) error {
-	failures := map[string]error{}
-	for _, db := range versions {
-		id := db.databaseID(db.config)
-		if err, tried := failures[id]; !tried || err != nil {
-			db.worker = true
-			failures[id] = db.do(ctx, drop)
-		}
-	}
-	for _, db := range versions {
-		if err := failures[db.databaseID(db.config)]; err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (d *backend) loadRetired(
-	rq *engine.Request, name string, retired *retiredConfig, exists bool,
-) (original, current *database, err error) {
+// loadRetired opens the retired connection that is stored under number.
+func (d *backend) loadRetired(rq *engine.Request, name, number string, retired *retiredConfig) (*database, error) {
 	a, err := retired.account(rq, name)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if c, _ := engine.LoadOrNil(rq.Storage, configPrefix+name, &config{}); c != nil && c.External && retired.External &&
 		c.Plugin == retired.Plugin {
 		retired.PluginVersion = c.PluginVersion // the earlier version may no longer be registered
 	}
-	if original, err = d.open(rq, name, &retired.config, a); err != nil {
-		return nil, nil, err
+	db, err := d.open(rq, name, &retired.config, a)
+	if err != nil {
+		return nil, err
 	}
-	original.key += "/former/" + strconv.Itoa(retired.Generation)
-	if !exists {
-		return original, nil, nil
+	db.key += "/former/" + number
+	if replacedByRestore := strings.Contains(number, "-"); replacedByRestore {
+		return db, nil // its password may be the later one
 	}
-	if current, err = d.load(rq, name); err != nil {
-		return original, nil, nil // the current connection is only a fallback
-	}
-	if a.Username == current.Username && a.serverID(&retired.config) == current.serverID(current.config) {
+	c, current, err := loadConfig(rq, name)
+	if err == nil && a.Username == current.Username && a.serverID(&retired.config) == current.serverID(c) {
 		a.Password, a.Next, a.Candidates = current.Password, current.Next, current.Candidates // may have been rotated since
 	}
-	return original, current, nil
+	return db, nil
 }
 
 // pruneRetired checks at most one retired connection and deletes it if no lease needs it.

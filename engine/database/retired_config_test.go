@@ -95,7 +95,9 @@ func TestMovedConnection(t *testing.T) {
 func TestOtherDatabaseOfServer(t *testing.T) {
 	w := newTestMount(t)
 	w.Write("config/main", engine.Values{"connection_url": "db://{{username}}:{{password}}@host/one"})
+	w.Now = w.Now.Add(time.Second)
 	name, l := w.issue()
+	l.Issued = w.Now // after the first address, whose password is out of date below
 	w.Write("config/main", engine.Values{"connection_url": "db://{{username}}:{{password}}@host/two"})
 	w.Write("rotate-root/main", nil)
 	w.wantDropped(w.server, name, l)

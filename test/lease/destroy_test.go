@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/test/harness"
@@ -53,4 +54,36 @@ func TestWebhookWithoutConfiguration(t *testing.T) {
 	if len(w.receiver.got) != 1 {
 		t.Errorf("%d calls, want one", len(w.receiver.got))
 	}
+}
+
+// A database moves twice with its users. The first server is gone, and the others still run.
+func TestUserEndsAtEveryAddress(t *testing.T) {
+	t.Parallel()
+	w, first := withPostgreSQL(t, 1, "postgresql-database-plugin")
+	creds := w.do(rootID, "GET", "db/creds/reader", nil)
+	name, _ := credentials(creds)
+	later := []*testservices.PostgreSQL{testservices.NewPostgreSQL(t), testservices.NewPostgreSQL(t)}
+	for _, p := range later {
+		p.Exec(`CREATE ROLE "` + name + `" LOGIN`)
+		w.do(rootID, "POST", "db/config/main", map[string]any{
+			"connection_url": p.URL("{{username}}", "{{password}}"), "username": p.Username, "password": p.Password,
+		})
+	}
+	w.do(rootID, "POST", "sys/leases/renew", map[string]any{"lease_id": creds.LeaseID})
+	for i, p := range later {
+		if p.Count("SELECT count(rolvaliduntil) FROM pg_roles WHERE rolname = $1", name) != 1 {
+			t.Fatalf("the renewal has missed later server %d", i)
+		}
+	}
+
+	first.Stop()
+	w.do(rootID, "PUT", "sys/leases/revoke", map[string]any{"lease_id": creds.LeaseID})
+	harness.Await(t, "the user is gone at the later servers, and the error names the step", func() bool {
+		failure, _ := w.do(rootID, "GET", "sys/grove/revocations/"+creds.LeaseID, nil).Data["last_error"].(string)
+		return later[0].Roles(name)+later[1].Roles(name) == 0 &&
+			strings.Contains(failure, "grove write db/forget-address/main number=0")
+	})
+	w.wantError(400, "no earlier address", rootID, "POST", "db/forget-address/main", map[string]any{"number": 2})
+	w.do(rootID, "POST", "db/forget-address/main", map[string]any{"number": 0})
+	w.awaitEmptyQueue()
 }

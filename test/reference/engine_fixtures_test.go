@@ -90,6 +90,12 @@ func prepareDatabase(l *lab) {
 	l.standIns["db.example.com:5432/postgres?sslmode=verify-full"] = server.Addr() + "/postgres?sslmode=disable"
 	l.values["<password of the account>"] = l.values["<password>"]
 	l.constant("<name of the account>", "grove_admin")
+	l.before["POST database/forget-address/{name}"] = func() {
+		server.Exec("CREATE DATABASE moved")
+		url := strings.Replace(server.URL("{{username}}", "{{password}}"), "/postgres?", "/moved?", 1)
+		l.asRoot("POST database/config/main", object{"connection_url": url})
+		l.asRoot("POST database/config/main", object{"connection_url": server.URL("{{username}}", "{{password}}")})
+	}
 	l.undo("POST sys/leases/revoke-force/database", nil)
 }
 

@@ -106,8 +106,9 @@ func (r *revocation) cleanUp(ctx context.Context, statements []string) error {
 	}
 	defer r.conn.ExecContext(ctx, "SET lock_wait_timeout = "+lockWait) // a failure leaves the shorter wait
 	return r.exec(ctx, statements, func(err error) bool {
-		left, _ := r.server.hosts(ctx, r.conn, r.name)
-		return isMissing(err) && len(left) == 0
+		left, listed := r.server.hosts(ctx, r.conn, r.name)
+		isReplica := listed && hasCode(err, readOnly) // such as the old server after a move
+		return len(left) == 0 && (isMissing(err) || isReplica)
 	})
 }
 

@@ -117,6 +117,8 @@ func testConnections(t *testing.T, k *databasetest.Kind, root session) {
 	if number("CONNECTION_ID()") == before {
 		t.Error("a pooled connection is used at a server that has turned read-only")
 	}
+	must(t, root.do("GRANT SELECT ON mysql.user TO mover"))
+	must(t, db.Drop(t.Context(), "nobody", []string{"DROP USER '{{name}}'"}))
 }
 
 func TestHostsOfCreation(t *testing.T) {

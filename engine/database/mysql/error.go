@@ -21,8 +21,10 @@ var missingUserCodes = []uint16{1396, 1269, 1141, 1470}
 // that is stopping or offline, and lock conflicts.
 var transientCodes = []uint16{1040, 1203, 1226, 1129, 1053, 3032, 1205, 1213}
 
-// unknownSession is the error of KILL for a session that has ended.
-const unknownSession = 1094
+const (
+	unknownSession = 1094 // KILL names a session that has ended
+	readOnly       = 1290
+)
 
 // isMissing reports whether a statement failed because its user does not exist.
 func isMissing(err error) bool { return hasCode(err, missingUserCodes...) }
