@@ -50,7 +50,7 @@ func startCluster() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	bin, err := grovetest.Build(dir, "-ldflags=-s -w") // links faster without debug information
+	bin, err := grovetest.Build(dir)
 	if err != nil {
 		return nil, err
 	}

@@ -15,16 +15,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/test/freeport"
 )
 
-// Build compiles the server into dir and returns its path. args are passed to go build.
+// Build compiles the server into dir and returns its path. args are flags of go build.
 func Build(dir string, args ...string) (string, error) {
 	bin := filepath.Join(dir, "grove")
-	args = append(append([]string{"build", "-o", bin}, args...), "github.com/tokengrove/grove/cmd/grove")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	// Unlike go build, go run keeps the binary in the build cache, so the test binaries of a run share one link step.
+	args = slices.Concat([]string{"run", "-exec", "cp -f"}, args, []string{"github.com/tokengrove/grove/cmd/grove", bin})
 	cmd := exec.Command("go", args...)
 	// The server shares the compiled packages of the tests, so it inherits their settings. The scripts
 	// turn cgo on only for the race detector, and compile everything else without it.
