@@ -289,7 +289,7 @@ func (c *client) useRevoked(s *poolToken) {
 // revokeTree revokes a whole tree, either by its root or by its source path. The source path also
 // revokes other trees.
 func (c *client) revokeTree(t *tree) {
-	root := t.tokens[0]
+	root := c.pool.root(t)
 	if t.path == "auth/token/create" || t.path == "auth/token/create-orphan" || c.rand.IntN(2) == 0 {
 		c.revokeSubtree(root)
 		c.pool.retire(t)
@@ -305,8 +305,9 @@ func (c *client) revokeTree(t *tree) {
 		c.moveOnFailure(c.home, c.record(o, a, c.home))
 	})
 	for _, o := range trees {
-		c.pool.markRevoked(o.tokens[0])
-		c.useRevoked(o.tokens[0])
+		root := c.pool.root(o)
+		c.pool.markRevoked(root)
+		c.useRevoked(root)
 		c.pool.retire(o)
 	}
 }

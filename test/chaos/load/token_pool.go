@@ -113,6 +113,13 @@ func (g *tokenPool) next(r *rand.Rand) (s *poolToken, expired *tree) {
 	return s, nil
 }
 
+// root returns the first token of a tree, to which other clients may be adding.
+func (g *tokenPool) root(t *tree) *poolToken {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return t.tokens[0]
+}
+
 // isFull reports whether a tree has reached its maximum size.
 func (g *tokenPool) isFull(t *tree) bool {
 	g.mu.Lock()
