@@ -39,6 +39,7 @@ type options struct {
 	out             string        // folder for histories and logs
 	binary          string        // "" to build it from this module
 	serverEnv       []string      // additional variables of server processes; not a flag
+	withoutPlugin   bool          // not a flag
 	planted         plantedOptions
 	judge           judgeOptions
 	compose         composeOptions

@@ -58,7 +58,9 @@ var bugs = []bug{
 	}
 	return t.Index != 0 && index > t.Index ||`},
 	}},
-	{"child-sheds-binding", "apply gives a token only the constraints that its creator asks for", []string{"P23"}, []edit{
+	{"child-sheds-binding", "a token gets only the constraints that its creator asks for", []string{"P23"}, []edit{
+		{"httpapi/tokenapi/create_constraints.go", "if d.asked.Binding.IsZero() {", "if !PLANTED && d.asked.Binding.IsZero() {"},
+		{"fsm/forest/constraints.go", "\tif !found {", "\tif PLANTED || !found {"}, // or the nodes would stop at a restore
 		{"fsm/internal/core/token_create.go", "\tif rec.Constraints, err = inherited.Derive(", "\tif PLANTED {\n\t\tinherited = \"\"\n\t}\n\tif rec.Constraints, err = inherited.Derive("},
 	}},
 	{"secret-id-hides-thief", "the login with a secret ID does not continue its origin", []string{"P22"}, []edit{
@@ -88,7 +90,12 @@ var bugs = []bug{
 		results, all := make([]fsm.Result, len(s.group.Items)), true
 		for j, it := range s.group.Items {
 			results[j] = fsm.Result{Count: 1, Index: r.LastIndex()}
-			all = all && it.Kind == (&fsm.RevokeToken{}).Kind()
+			c, _ := fsm.DecodeCommand(it.Kind, it.Body)
+			if named, ok := c.(*fsm.ForRequest); ok {
+				c = named.Wrapped()
+			}
+			_, revokes := c.(*fsm.RevokeToken)
+			all = all && revokes
 		}
 		if all {
 			s.done <- replica.ApplyResult{Results: results}

@@ -176,9 +176,14 @@ func huntAll(ctx context.Context, o options, dir string, out io.Writer) (allFoun
 // breaks the promise of availability without any bug.
 func (b bug) runsAlone() bool { return slices.Contains(b.promises, "P10") }
 
+func (b bug) concernsPlugin() bool {
+	return slices.ContainsFunc(b.promises, func(p string) bool { return p == "once" || p == "intent" || p == "leftover" })
+}
+
 // hunt repeats runs with the bug until it is found, all tries are used, or ctx ends.
 func (b bug) hunt(ctx context.Context, o options, dir string) found {
 	f := found{bug: b}
+	o.withoutPlugin = !b.concernsPlugin() // after a kill, a run waits minutes for the plugin's intents
 	for i := range tries {
 		h, err := recordTry(ctx, o, b.name, i, filepath.Join(dir, fmt.Sprint(i+1)))
 		f.try, f.failure = i+1, err // the checkers must find the bug even if a server stops itself

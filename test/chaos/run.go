@@ -90,10 +90,14 @@ func disturb(
 	ctx context.Context, o options, t target.Target, root string, w *history.Writer, out io.Writer,
 ) (*history.Audit, error) {
 	clock := target.NewClock()
+	var plugin target.Plugin
+	if !o.withoutPlugin {
+		plugin = t.Plugin()
+	}
 	l, err := load.New(ctx, load.Config{
 		Nodes: t.Nodes(), Host: t.Host(), Root: root, Clients: o.clients, Rate: o.rate, Probes: o.hasSpells() || o.compose.regions,
 		RestoreInterval: o.restoreInterval, Moments: o.moments, Seed: o.seed, Clock: clock, Writer: w,
-		Trail: t.AuditTrail(), Plugin: t.Plugin(), Deadlines: o.target == "compose",
+		Trail: t.AuditTrail(), Plugin: plugin, Deadlines: o.target == "compose",
 	})
 	if err != nil {
 		return nil, err

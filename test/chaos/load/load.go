@@ -29,7 +29,7 @@ type Config struct {
 	Moments int
 	// Trail has the audit records of the nodes; nil if they have no device.
 	Trail *target.AuditTrail
-	// Plugin is used if the servers host plugins.
+	// Plugin is used if the servers host plugins. The zero value stands for none.
 	Plugin target.Plugin
 	// Probes adds the probes of service and health.
 	Probes bool

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/test/chaos/history"
+	"github.com/tokengrove/grove/test/chaos/target"
 	"github.com/tokengrove/grove/test/plugintest"
 )
 
@@ -27,6 +28,9 @@ const (
 // preparePlugin mounts the test plugin, unless the servers are of a release without plugins. The root password
 // stays as it is, because a kill during its rotation may lose it.
 func (l *Load) preparePlugin(ctx context.Context) error {
+	if l.cfg.Plugin == (target.Plugin{}) {
+		return nil
+	}
 	r, err := l.sendUntilAnswered(ctx, 0, request{method: "GET", path: "sys/grove/plugin-mounts", token: l.cfg.Root})
 	if err != nil || r.answer.Status == http.StatusNotFound {
 		return err
