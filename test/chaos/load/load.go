@@ -73,6 +73,7 @@ type Load struct {
 	sealedReads    []func()
 	decryptions    []func()        // the same for each ciphertext
 	singleUseReads []func()        // and for each single-use secret of the plugin
+	restoredReads  []func()        // the same for those that were used between a backup and its restore
 	thefts         []stolenSecrets // one client of Run appends to it
 	pki, ssh       certificateRounds
 	moments        []moment // Run sets it

@@ -52,17 +52,28 @@ func (l *Load) preparePlugin(ctx context.Context) error {
 	return err
 }
 
-// readOnce stores a single-use secret, and reads it a moment later, so that a backup or a fault may come between. Half
-// of the rounds begin with one read, which must succeed. All nodes then race for it.
-func (c *client) readOnce(ctx context.Context) func() {
-	it := c.newItem(history.PluginSecret)
+// storeSingleUse stores a single-use secret, and returns the request that reads it. The item is nil after a failure.
+func (c *client) storeSingleUse() (it *item, read request) {
+	if !c.hasPlugin {
+		return nil, read
+	}
+	it = c.newItem(history.PluginSecret)
 	it.Uses = 1
 	path := fmt.Sprintf("%s/once/%d", pluginMount, it.ID)
 	if it.administer(history.IssueItem, "POST", path, map[string]any{"value": path}).outcome != history.Applied {
+		return nil, read
+	}
+	return it, request{method: "GET", path: path, token: c.cfg.Root}
+}
+
+// readOnce stores a single-use secret, and reads it a moment later, so that a fault may come between. Half
+// of the rounds begin with one read, which must succeed. All nodes then race for it.
+func (c *client) readOnce(ctx context.Context) func() {
+	it, read := c.storeSingleUse()
+	if it == nil {
 		return nil
 	}
 	task.Sleep(ctx, 3*itemPause)
-	read := request{method: "GET", path: path, token: c.cfg.Root}
 	if it.rand.IntN(2) == 0 {
 		it.send(history.UseItem, read)
 	}
@@ -101,7 +112,7 @@ func (l *Load) auditPlugin(ctx context.Context) ([]history.OutsideUser, error) {
 	if !l.hasPlugin {
 		return nil, nil
 	}
-	for _, read := range l.singleUseReads {
+	for _, read := range slices.Concat(l.singleUseReads, l.restoredReads) {
 		read()
 	}
 	isPending := func(u history.OutsideUser) bool { return !u.Listed && !u.Leased }

@@ -45,6 +45,7 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 		return false
 	}
 	team := c.newTeam(history.LockedTeam, history.IssueItem)
+	secret, readSecret := c.storeSingleUse()
 	unlockEarlier := c.lock(lockedBefore)
 	old, savedGroup := c.pool.currentTokens(), c.groups.current()
 	c.backupEpoch.Add(1)
@@ -58,6 +59,11 @@ func (c *client) saveAndRestore(ctx context.Context) bool {
 	if team != nil {
 		team.lockForEver()
 		defer team.tryAll()
+	}
+	if secret != nil { // the backup has it unused
+		race := func() { secret.try(history.UseItem, readSecret) }
+		race()
+		c.restoredReads = append(c.restoredReads, race)
 	}
 	task.Sleep(ctx, time.Duration(500+c.rand.IntN(3500))*time.Millisecond)
 	recent := c.pool.currentTokens()
