@@ -9,16 +9,16 @@
 
 goal_seconds=1800  # a longer run says so, but a slow machine fails nothing
 limit_seconds=5100 # for the whole run
-stage_seconds=3600 # for one stage, so that the others still run if it hangs
+stage_seconds=2400 # for a stage in the foreground, so that the others still run if it hangs
 tmp=$(mktemp -d)
 trap 'trap "" INT TERM HUP; stop_stages; stop_docker; rm -rf "$tmp"' EXIT
 trap 'exit 130' INT TERM HUP
 
-# run_stage NAME runs a stage until its first failing command, and records its time and its result. The output
+# run_stage NAME SECONDS runs a stage until its first failing command, and records its time and its result. The output
 # goes through a file, because a process that outlives the stage would keep a pipe open.
 run_stage() {
 	local name=$1 start=$SECONDS left=$((limit_seconds - SECONDS)) result=ok pid files
-	left=$((left < 1 ? 1 : left > stage_seconds ? stage_seconds : left))
+	left=$((left < 1 ? 1 : left > $2 ? $2 : left))
 	trap '' INT # after Ctrl-C, stop_stages ends the stage
 	files=$(fingerprint "$name") || true
 	forget_pass "$name"
@@ -35,10 +35,12 @@ run_stage() {
 }
 
 declare -A running=()
+
+# start_stage NAME SECONDS
 start_stage() {
 	case $1 in e2e | long | install | containers | compose | chaos) start_docker ;; esac
 	: >"$tmp/$1.log"
-	run_stage "$1" &
+	run_stage "$@" &
 	running[$1]=$!
 }
 
@@ -53,8 +55,12 @@ await_stage() {
 # run_row NAME... starts the stages that are not running yet, and waits for all but those whose name ends with "&".
 run_row() {
 	local name
-	for name in "${@%&}"; do
-		[ -n "${running[$name]:-}" ] || start_stage "$name"
+	for name; do
+		if [[ $name == *\& ]]; then
+			start_stage "${name%&}" "$limit_seconds"
+		elif [ -z "${running[$name]:-}" ]; then
+			start_stage "$name" "$stage_seconds"
+		fi
 	done
 	for name; do
 		[[ $name == *\& ]] || await_stage "$name"
