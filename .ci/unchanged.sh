@@ -26,7 +26,7 @@ forget_pass() { rm -f "$passed_stages/$1"; }
 # remember_pass NAME FINGERPRINT LOG notes a pass, unless the stage has said loudly that it left something out.
 remember_pass() {
 	[ -n "$2" ] || return 0
-	if grep -q '^!!! ' "$3"; then return 0; fi
+	if grep -q '!!! ' "$3"; then return 0; fi
 	mkdir -p "$passed_stages"
 	echo "$2" >"$passed_stages/$1"
 }
