@@ -64,7 +64,12 @@ func (q *Query) Compare(a, b Position) int {
 }
 
 // precedes reports whether a comes strictly before b in the query's sort direction.
-func (q *Query) precedes(a, b int64) bool { return a != b && a < b != q.Descending }
+func (q *Query) precedes(a, b int64) bool {
+	if q.Descending {
+		return a > b
+	}
+	return a < b
+}
 
 // ListEntry is a token in a sorted list.
 type ListEntry struct {
