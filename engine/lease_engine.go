@@ -35,7 +35,8 @@ type LeaseEngine interface {
 	Renew(ctx context.Context, rq *Request, l *Lease) (*Renewal, error)
 }
 
-// RetryLater is returned by Revoke when the external service asks for a delay before a retry.
+// RetryLater is returned by Revoke when the external service is unavailable, or asks for a delay before a retry.
+// As after Unreachable, Grove never gives up such a revocation.
 type RetryLater struct {
 	Err  error
 	Wait time.Duration // minimum delay, capped by the maximum backoff

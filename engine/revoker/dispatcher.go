@@ -71,7 +71,7 @@ func (d *dispatcher) startDue(ctx context.Context, recorded []*attempt) <-chan t
 	})
 	d.schedule.follow(queue)
 	for _, a := range recorded {
-		d.schedule.release(a)
+		d.schedule.release(a, now)
 	}
 	moreDue := d.schedule.sortDue(now)
 	allowed := d.rate.refill(clock)
@@ -99,7 +99,11 @@ func (d *dispatcher) attempt(ctx context.Context, a *attempt) {
 		pause(ctx, failurePause)
 	}
 	d.called <- a
-	d.worker.record(ctx, d.store, &a.LeaseRevocation, err)
+	if a.Revocation.Parked && isUnreachable(err) {
+		a.probeAfter = d.worker.retryDelay(err, a.Revocation.Attempts)
+	} else {
+		d.worker.record(ctx, d.store, &a.LeaseRevocation, err)
+	}
 	d.recorded <- a
 }
 

@@ -9,6 +9,9 @@
 // order. Each target gets as many concurrent calls as it has connections, and the next call does not
 // wait for the replication of a result. Attempts have a deadline. A failure never extends a lease or a
 // token; the revocation just stays in the queue.
+//
+// A revocation that fails too often is parked, so that alerts fire. If its target is only unreachable, the Worker
+// goes on probing it. A failed probe is not replicated, so a long outage causes no writes.
 package revoker
 
 import (
@@ -53,8 +56,8 @@ type Config struct {
 
 // Limits controls the concurrency and the retries of a Worker.
 type Limits struct {
-	// Attempts is the number of failures after which a revocation is parked, that is, no longer
-	// retried. The default is 24, about two and a half hours.
+	// Attempts is the number of failures after which a revocation is parked. The default is 24: about two and a
+	// half hours of refusals, or ten minutes of an unreachable target.
 	Attempts uint32
 	// Concurrency is the number of attempts in flight from which each target gets only one call at a time.
 	// No attempt starts beyond twice that number. The default is 512.
@@ -176,8 +179,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// failureCommand returns the command that records a failed attempt. It logs the failure if no
-// retry will follow.
+// failureCommand returns the command that records a failed attempt. It logs a failure that drops or parks the
+// revocation.
 func (w *Worker) failureCommand(r *fsm.LeaseRevocation, err error) fsm.Command {
 	v := &r.Revocation
 	failures := v.Attempts + 1

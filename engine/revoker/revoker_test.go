@@ -51,7 +51,7 @@ func TestFailuresAreRetriedAndParked(t *testing.T) {
 	}
 	p.enqueue("a/", "x", "")
 	p.start(f, Limits{Attempts: 3, Longest: time.Hour})
-	for n, wait := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second} {
+	for n, wait := range []time.Duration{time.Second, 2 * time.Second, untilRetried} {
 		p.waitUntil("tried", func() bool { return len(f.called()) == n+1 })
 		var r fsm.LeaseRevocation
 		p.waitUntil("noted", func() bool {
@@ -59,10 +59,10 @@ func TestFailuresAreRetriedAndParked(t *testing.T) {
 			return int(r.Revocation.Attempts) == n+1
 		})
 		text := map[int]string{0: "failure 1", 1: "panicked: odd", 2: "failure 3"}[n]
-		if got := r.Revocation.Next.Sub(p.at); got > wait || got < wait*8/10 || !strings.Contains(r.Revocation.Error, text) {
+		if got := r.Revocation.Next.Sub(p.at); got > wait || got < wait/10*8 || !strings.Contains(r.Revocation.Error, text) {
 			t.Errorf("after failure %d: again in %s because of %q, want some %s and %q", n+1, got, r.Revocation.Error, wait, text)
 		}
-		p.advance(wait)
+		p.advance(min(wait, time.Hour))
 	}
 	if got := p.counts(); got != (lease.RevocationCounts{Parked: 1}) {
 		t.Errorf("%+v, want one that is parked", got)
@@ -71,6 +71,47 @@ func TestFailuresAreRetriedAndParked(t *testing.T) {
 	f.do = nil
 	f.mu.Unlock()
 	p.must(&fsm.RetryRevocation{Caller: p.caller(), ID: "a/x"})
+	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
+}
+
+// A target that is only unreachable is asked every 30 seconds, also by the next leader and after its revocation is
+// parked. The probes of a parked revocation write nothing.
+func TestUnreachableTargetIsProbed(t *testing.T) {
+	p, f := newTestReplica(t), &fake{}
+	f.do = func(context.Context, *engine.Lease) error {
+		return errors.Join(engine.Invalid("one address refuses"), engine.Unreachable("another is down"))
+	}
+	const attempts = 7 // the usual backoff reaches a minute
+	p.enqueue("a/", "x", "")
+	stop := p.start(f, Limits{Attempts: attempts})
+	for n := range uint32(attempts) {
+		var r fsm.LeaseRevocation
+		p.waitUntil("noted", func() bool {
+			p.View(func(m *fsm.Machine) { r, _ = m.Leases().Revocation("a/x") })
+			return r.Revocation.Attempts == n+1
+		})
+		wait := r.Revocation.Next.Sub(p.at)
+		if wait > 30*time.Second {
+			t.Fatalf("after failure %d: again in %s, want at most 30s", n+1, wait)
+		}
+		if n+1 == attempts {
+			stop()
+		}
+		p.advance(wait)
+	}
+
+	parkedAt := p.m.Index()
+	stop = p.start(f, Limits{Attempts: attempts})
+	p.waitUntil("probed twice", func() bool {
+		p.advance(time.Second)
+		return len(f.called()) >= attempts+2
+	})
+	stop()
+	if got := p.counts(); got.Parked != 1 || p.m.Index() != parkedAt {
+		t.Errorf("%+v after %d writes, want one parked revocation and no write", got, p.m.Index()-parkedAt)
+	}
+	p.advance(30 * time.Second)
+	p.start(&fake{}, Limits{Attempts: attempts})
 	p.waitUntil("empty", func() bool { return p.counts() == lease.RevocationCounts{} })
 }
 

@@ -65,17 +65,19 @@ type target struct {
 type attempt struct {
 	fsm.LeaseRevocation
 	target *target
+	// probeAfter is the delay of the next attempt if this one was a failed probe, which is not replicated.
+	probeAfter time.Duration
 }
 
 // follow takes over a newer version of the replicated queue.
 func (s *schedule) follow(queue fsm.FrozenRevocationQueue) {
 	earlier := s.queue
 	s.queue = queue
-	s.queue.ChangedSince(&earlier, s.refresh)
+	s.queue.ChangedSince(&earlier, func(id string) { s.refresh(id, 0) })
 }
 
-// refresh makes the entry of a lease agree with the replicated queue.
-func (s *schedule) refresh(id string) {
+// refresh makes the entry of a lease agree with the replicated queue. A parked revocation is not due before probeAt.
+func (s *schedule) refresh(id string, probeAt token.Instant) {
 	if e := s.waiting[id]; e != nil {
 		delete(s.waiting, id)
 		if e.target == nil {
@@ -85,15 +87,22 @@ func (s *schedule) refresh(id string) {
 			s.review(e.target)
 		}
 	}
-	if l, queued := s.queue.Get(id); queued && !s.inFlight[id] {
-		e := &entry{id: id, due: l.Revocation.Next, place: placeOf(l)}
-		s.waiting[id], s.unsorted = e, ordered.Put(s.unsorted, e.place, e, 0)
+	l, ok := s.queue.GetOrParked(id)
+	if !ok || s.inFlight[id] {
+		return
 	}
+	due := l.Revocation.Next
+	if l.Revocation.Parked {
+		due = max(due, probeAt)
+	}
+	e := &entry{id: id, due: due, place: placeOf(l, due)}
+	s.waiting[id] = e
+	s.unsorted = ordered.Put(s.unsorted, e.place, e, 0)
 }
 
 // placeOf includes the ID, because after a restore another lease may have the same time and turn.
-func placeOf(l *lease.Lease) string {
-	b := binary.BigEndian.AppendUint64(nil, uint64(l.Revocation.Next))
+func placeOf(l *lease.Lease, due token.Instant) string {
+	b := binary.BigEndian.AppendUint64(nil, uint64(due))
 	return string(binary.BigEndian.AppendUint64(b, l.Revocation.Turn)) + l.ID
 }
 
@@ -124,7 +133,7 @@ func firstEntry(entries ordered.Tree[*entry]) *entry {
 }
 
 func (s *schedule) revocation(e *entry) fsm.LeaseRevocation {
-	l, _ := s.queue.Get(e.id)
+	l, _ := s.queue.GetOrParked(e.id)
 	return s.queue.Revocation(l)
 }
 
@@ -157,7 +166,7 @@ func (s *schedule) next(now time.Time) *attempt {
 		if t.calls > 0 && len(s.inFlight) >= s.concurrency {
 			continue // the end of one of its calls gives it the next turn
 		}
-		a := &attempt{s.revocation(e), t}
+		a := &attempt{LeaseRevocation: s.revocation(e), target: t}
 		if now.Sub(t.limitRead).Abs() >= limitLife {
 			t.limit, t.limitRead = cmp.Or(s.limitOf(&a.LeaseRevocation), defaultCalls), now
 		}
@@ -184,7 +193,7 @@ func (s *schedule) endCall(a *attempt) {
 
 // release ends an attempt. The schedule must have followed the queue since the result was recorded, or the
 // revocation would start again.
-func (s *schedule) release(a *attempt) {
+func (s *schedule) release(a *attempt, now token.Instant) {
 	delete(s.inFlight, a.ID)
-	s.refresh(a.ID)
+	s.refresh(a.ID, now.Add(a.probeAfter))
 }

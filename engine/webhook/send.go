@@ -12,6 +12,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -78,7 +79,7 @@ func (h *backend) send(ctx context.Context, outside *remote.Outside, c *config, 
 	defer phase.Begin(ctx, phase.Outside).End()
 	rs, err := h.client(clientKey{outside, c.CA, to.public}).Do(call)
 	if err != nil {
-		return withoutURL(err)
+		return outage{withoutURL(err)}
 	}
 	defer rs.Body.Close()
 	// Drain the body so that the connection can be reused.
@@ -93,9 +94,22 @@ func (h *backend) statusError(rs *http.Response) error {
 		if wait := retryAfter(rs.Header, h.now()); wait > 0 {
 			return &engine.RetryLater{Err: err, Wait: wait}
 		}
+		if slices.Contains(outageStatuses, rs.StatusCode) {
+			return outage{err}
+		}
 		return err
 	}
 	return nil
+}
+
+// outage is the failure of a receiver that is unreachable, as opposed to one that refuses a call.
+type outage struct{ error }
+
+func (o outage) Unwrap() error { return o.error }
+
+// outageStatuses are the answers of a receiver under load, and of a proxy whose receiver is down.
+var outageStatuses = []int{
+	http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 }
 
 // retryAfter returns the delay from a Retry-After header, or 0 if there is no valid one.

@@ -19,6 +19,7 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -132,6 +133,9 @@ func (h *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 	}
 	if err != nil && slices.ContainsFunc(replacedConfigs(rq, l), func(c *config) bool { return h.call(ctx, rq, c, l) == nil }) {
 		return nil
+	}
+	if errors.As(err, new(outage)) {
+		return &engine.RetryLater{Err: err}
 	}
 	return err
 }

@@ -32,6 +32,7 @@
 // Each mount has its own queue, so that an unreachable database does not delay other mounts.
 // Revocations are ordered by their next attempt, then by their turn. Revocations of the same
 // resource run one at a time, in the order of their turns. A parked revocation blocks no others.
+// It keeps the time of its next attempt, at which the leader probes a target that was unreachable.
 //
 // # Invariants
 //

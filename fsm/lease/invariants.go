@@ -72,6 +72,7 @@ func (z *indexes) keys() []string {
 	list("owned", &z.owned)
 	list("due", &z.due)
 	list("queue", &z.queue)
+	list("parked", &z.parked)
 	list("resources", &z.resourceQueues)
 	walkPrefix(z.owners, "", "", func(h string, n uint64) bool {
 		all = append(all, "owner"+h+uintKey(n))

@@ -76,7 +76,7 @@ type Revocation struct {
 	Next     token.Instant `cbor:"3,keyasint"` // when the next attempt is due
 	Attempts uint32        `cbor:"4,keyasint,omitempty"`
 	Error    string        `cbor:"5,keyasint,omitempty"` // of the last attempt
-	Parked   bool          `cbor:"6,keyasint,omitempty"` // no automatic retries
+	Parked   bool          `cbor:"6,keyasint,omitempty"` // has left the queue of its mount
 	Forced   bool          `cbor:"7,keyasint,omitempty"` // the next failure deletes the row
 }
 

@@ -136,9 +136,10 @@ func (z *Frozen) Queued(id string) (*Lease, bool) {
 	return l, ok && l.State == Revoking && ordered.At(z.queue, l.queueKey()) == id
 }
 
-// QueueChanges yields the ID of each queue entry that only one of two copies has.
+// QueueChanges yields the ID of each queue entry and each parked revocation that only one of two copies has.
 func (z *Frozen) QueueChanges(earlier *Frozen, yield func(id string)) {
 	ordered.Diff(earlier.queue, z.queue, func(_, id string) { yield(id) })
+	ordered.Diff(earlier.parked, z.parked, func(_, id string) { yield(id) })
 }
 
 // Backoff returns the delay after a number of failures: one second, doubled for each failure, up to

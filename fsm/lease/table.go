@@ -46,6 +46,7 @@ type indexes struct {
 	owned             ordered.Tree[string] // number, sequence → ID
 	due               ordered.Tree[string] // deadline, sequence → ID
 	queue             ordered.Tree[string] // mount, next attempt, turn → ID
+	parked            ordered.Tree[string] // mount, next attempt, turn → ID
 	resourceQueues    ordered.Tree[string] // mount, resource, turn → ID
 	prefixRevocations []PrefixRevocation   // oldest first; never changed in place
 	next              Header
@@ -157,9 +158,12 @@ func (t *Table) insertRow(l *Lease) {
 	if l.owned() {
 		putEntry(&t.owned, l.ownedKey(), l.ID)
 	}
-	if l.State != Revoking {
+	switch {
+	case l.State != Revoking:
 		putEntry(&t.due, l.dueKey(), l.ID)
-	} else if !l.Revocation.Parked && l.Resource != "" {
+	case l.Revocation.Parked:
+		putEntry(&t.parked, l.queueKey(), l.ID)
+	case l.Resource != "":
 		putEntry(&t.resourceQueues, l.resourceQueueKey(), l.ID)
 	}
 }
@@ -177,9 +181,12 @@ func (t *Table) removeRow(l *Lease) {
 			removeEntry(&t.owners, string(l.Owner[:]))
 		}
 	}
-	if l.State != Revoking {
+	switch {
+	case l.State != Revoking:
 		removeEntry(&t.due, l.dueKey())
-	} else if l.Resource != "" {
+	case l.Revocation.Parked:
+		removeEntry(&t.parked, l.queueKey())
+	case l.Resource != "":
 		removeEntry(&t.resourceQueues, l.resourceQueueKey())
 	}
 }

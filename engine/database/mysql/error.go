@@ -18,8 +18,8 @@ import (
 var missingUserCodes = []uint16{1396, 1269, 1141, 1470}
 
 // transientCodes are the errors that a retry may resolve: too many connections or errors, a server
-// that is stopping or offline, and lock conflicts.
-var transientCodes = []uint16{1040, 1203, 1226, 1129, 1053, 3032, 1205, 1213}
+// that is stopping, offline or read-only, and lock conflicts.
+var transientCodes = []uint16{1040, 1203, 1226, 1129, 1053, 3032, readOnly, 1205, 1213}
 
 const (
 	unknownSession = 1094 // KILL names a session that has ended

@@ -79,11 +79,11 @@ func serverMessage(refusal *pgconn.PgError, secret string) string {
 }
 
 // isTransient reports whether a retry may resolve a SQLSTATE: connection failures, lack of
-// resources, shutdown or startup, timeouts, and conflicts with other transactions.
+// resources, shutdown or startup, a read-only server, timeouts, and conflicts with other transactions.
 func isTransient(code string) bool {
 	switch code[:min(2, len(code))] {
 	case "08", "53", "57", "58", "40":
 		return true
 	}
-	return code == lockTimeout || code == "25P03" || code == "XX000"
+	return code == lockTimeout || code == "25P03" || code == "25006" || code == "XX000"
 }

@@ -223,7 +223,7 @@ type FailRevocation struct {
 	Attempts uint32        `cbor:"3,keyasint,omitempty"`
 	Error    string        `cbor:"4,keyasint"`
 	Wait     time.Duration `cbor:"5,keyasint"`
-	// no further attempts until RetryRevocation
+	// leaves the queue until RetryRevocation
 	Park bool `cbor:"6,keyasint,omitempty"`
 }
 
