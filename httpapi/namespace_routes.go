@@ -30,6 +30,10 @@ var namespacedRoutes = map[request.Reach][]string{
 		"sys/leases/revoke/{url_lease_id:.+}", "sys/renew", "sys/renew/{url_lease_id:.+}", "sys/revoke",
 		"sys/revoke/{url_lease_id:.+}",
 	},
+	request.AllFromRoot: {
+		"sys/grove/revocations", "sys/grove/revocations/{revocation:.+}", "sys/grove/revocations/{revocation:.+}/retry",
+		"sys/grove/revocations/{revocation:.+}/force", "sys/leases", "sys/leases/count",
+	},
 	request.OfNamedMount:         {"sys/internal/ui/mounts/{path:.+}"},
 	request.AddressedDespiteLock: {"sys/namespaces/api-lock/unlock"},
 	request.Addressed: {
@@ -65,11 +69,9 @@ var namespacedRoutes = map[request.Reach][]string{
 		"sys/grove/kv/copy", "sys/grove/kv/move", "sys/grove/kv/delete",
 		"sys/grove/schema/{table}", "sys/grove/schema/{table}/{type}",
 
-		"sys/leases", "sys/leases/count", "sys/leases/tidy", "sys/leases/lookup/", "sys/leases/lookup/{prefix:.+}",
+		"sys/leases/tidy", "sys/leases/lookup/", "sys/leases/lookup/{prefix:.+}",
 		"sys/leases/revoke-prefix/{prefix:.+}", "sys/leases/revoke-force/{prefix:.+}",
 		"sys/revoke-prefix/{prefix:.+}", "sys/revoke-force/{prefix:.+}",
-		"sys/grove/revocations", "sys/grove/revocations/{revocation:.+}", "sys/grove/revocations/{revocation:.+}/retry",
-		"sys/grove/revocations/{revocation:.+}/force",
 
 		"identity/entity", "identity/entity/id/", "identity/entity/id/{id}", "identity/entity/name/",
 		"identity/entity/name/{name:.+}", "identity/entity/batch-delete", "identity/entity/merge",

@@ -35,6 +35,9 @@ const (
 	OfNamedLease
 	// OfNamedMount serves the namespace with which the path after MountLookupPath starts, if the caller reaches that.
 	OfNamedMount
+	// AllFromRoot is Addressed, but in the root namespace the route belongs to the cluster. It serves work that
+	// outlasts a namespace, and which only the root namespace can finish.
+	AllFromRoot
 )
 
 // MountLookupPath starts the route at which clients ask for the mount of a path.
@@ -52,12 +55,14 @@ func (rq *Context) LeaseSuffix() string {
 	return "." + string(rq.Namespace.ID)
 }
 
-// namespaceOfLease returns the text after the last dot of the lease ID in the body, or else of the path.
+// namespaceOfLease returns the namespace of the lease ID in the body, or else of the one that ends the path.
 func (in *Input) namespaceOfLease() namespace.ID {
 	id, _ := in.Data["lease_id"].(string)
-	if id == "" {
-		id = in.Path
-	}
+	return NamespaceOfLease(cmp.Or(id, in.Path))
+}
+
+// NamespaceOfLease returns the namespace in the LeaseSuffix of a lease ID, or "" if it has none.
+func NamespaceOfLease(id string) namespace.ID {
 	if home := namespace.ID(id[strings.LastIndexByte(id, '.')+1:]); home.IsGenerated() {
 		return home
 	}

@@ -124,7 +124,7 @@ func (rt *Route) ChargesFirst(op acl.Operation) bool {
 
 // Resolve finds the operation for rq, decodes rq.Fields, and gives rq the scope that the route declares.
 func (rt *Route) Resolve(rq *Context) (Operation, error) {
-	rq.ofCluster = !rt.Scoped
+	rq.ofCluster = !rt.Scoped || (rt.Reach == AllFromRoot && rq.InRoot())
 	op, ok := rt.Ops[rq.Op]
 	switch {
 	case ok:
@@ -150,6 +150,9 @@ func (rt *Route) Resolve(rq *Context) (Operation, error) {
 	}
 	return op, err
 }
+
+// PathVariable returns a variable of the path, or "". Unlike Fields, it never has a value of the body.
+func (rq *Context) PathVariable(name string) string { return rq.pathVariables()[name] }
 
 func (rq *Context) pathVariables() map[string]string {
 	if rq.Mount != nil {

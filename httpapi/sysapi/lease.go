@@ -9,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
@@ -23,11 +24,16 @@ var (
 	syncField         = engine.Fields{"sync": engine.Boolean}
 )
 
-// leaseID takes the lease from the body or from the path.
+// leaseID takes the lease from the body or from the path. Policies judge the path, so the body cannot replace it.
 func leaseID(rq *request.Context) (string, error) {
+	inPath := rq.PathVariable("url_lease_id")
 	id := cmp.Or(rq.Fields.Text("lease_id"), rq.Fields.Text("url_lease_id"))
-	if id == "" {
+	switch {
+	case id == "":
 		return "", apierror.BadRequest("lease_id must be specified")
+	case inPath != "" && id != inPath:
+		return "", apierror.BadRequest("lease_id names another lease than the path, and nothing was done: " +
+			"name the lease in only one of them")
 	}
 	return id, nil
 }
@@ -148,7 +154,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 		counts = countLiveLeases(rq)
 	case "irrevocable":
 		for _, r := range parkedRevocations(rq, fsm.MaxRevocations) {
-			counts[r.Mount.Path]++
+			counts[rq.Show(r.Mount.Path)]++
 		}
 	default:
 		return nil, apierror.BadRequest("type %q is unknown: irrevocable is allowed, or none for all live leases", kind)
@@ -163,7 +169,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 // countLiveLeases counts by the path of the mount.
 func countLiveLeases(rq *request.Context) map[string]int {
 	byUUID, byPath := map[string]int{}, map[string]int{}
-	scanLeases(rq, "", "", func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
+	scanLeases(rq, rq.Scope(), "", "", func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if l.State == lease.Active && !ended {
 			byUUID[l.Mount]++
 		}
@@ -180,7 +186,7 @@ func countLiveLeases(rq *request.Context) map[string]int {
 // maxIrrevocable is Vault's limit for the list of irrevocable leases.
 const maxIrrevocable = 10_000
 
-// listIrrevocable lists the leases whose revocation is no longer retried.
+// listIrrevocable lists the leases whose revocation is parked.
 func listIrrevocable(rq *request.Context) (*wire.Response, error) {
 	limit := maxIrrevocable
 	if s := strings.ToLower(rq.Fields.Text("limit")); s != "" && s != "none" {
@@ -193,7 +199,7 @@ func listIrrevocable(rq *request.Context) (*wire.Response, error) {
 	leases := []any{}
 	for _, r := range parkedRevocations(rq, limit) {
 		leases = append(leases, map[string]any{
-			"lease_id": r.ID, "mount_id": r.Mount.Accessor, "error": r.Revocation.Error,
+			"lease_id": namespace.NameOf(r.ID), "mount_id": r.Mount.Accessor, "error": r.Revocation.Error,
 		})
 	}
 	return wire.LegacySystem(map[string]any{"lease_count": len(leases), "leases": leases}), nil

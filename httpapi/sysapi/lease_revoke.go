@@ -1,21 +1,14 @@
 package sysapi
 
 import (
-	"context"
-	"fmt"
-	"math"
-	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/revocation"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
-	"github.com/tokengrove/grove/internal/phase"
 )
 
 // revokeLease revokes a secret's lease, or a token with its descendants. An unknown lease is not an
@@ -25,14 +18,15 @@ func revokeLease(rq *request.Context, id string) (*wire.Response, error) {
 		return nil, rq.Commit(&fsm.RevokeToken{Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}})
 	}
 	_, alive := findLease(rq, id)
-	_, queued := findRevocation(rq, id)
+	_, queued := findRevocation(rq.Scope(), id)
 	_, _, ofToken := fsm.ParseLeaseID(id)
 	switch {
 	case alive || queued:
-		if _, err := rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id}); err != nil {
+		r, err := rq.Propose(&fsm.RevokeLease{Caller: rq.CommandCaller(), ID: id})
+		if err != nil {
 			return nil, err
 		}
-		return nil, awaitRevoked(rq, id, id)
+		return nil, awaitRevoked(rq, id, &r)
 	case !rq.State.BarrierPassed:
 		return nil, apierror.ErrStale
 	case rq.Caller.UseLimited(), ofToken && rq.Node.Archives():
@@ -63,7 +57,8 @@ func revokePrefix(rq *request.Context, prefix string) (*wire.Response, error) {
 	}
 	rq.Outcome.RevokedTokens = r.Count
 	revocation.AdviseOfPrefixSurvivors(rq, prefix)
-	return nil, awaitRevoked(rq, prefix, prefix+"/")
+	retryFailedBelow(rq, prefix, &r)
+	return nil, awaitRevoked(rq, prefix, &r)
 }
 
 // showRevokedPrefix renders the result of a revocation by prefix.
@@ -93,6 +88,10 @@ func revokeForce(rq *request.Context, prefix string) (*wire.Response, error) {
 	r, err := rq.Propose(&fsm.RevokeForce{Caller: rq.CommandCaller(), Prefix: prefix})
 	if err == nil {
 		revocation.AdviseOfPrefixSurvivors(rq, prefix)
+		// The command forces only the waiting revocations below the prefix, which may be the ID of a lease itself.
+		if _, waits := findRevocation(rq.Scope(), prefix); waits {
+			retryAside(rq, []string{prefix}, true, &r)
+		}
 	}
 	return showRevokedPrefix(rq, &r, err)
 }
@@ -131,70 +130,4 @@ func revocationPrefix(rq *request.Context) (string, error) {
 			"such as auth/token/create", prefix)
 	}
 	return prefix, nil
-}
-
-// Timing of a revocation with sync=true.
-const (
-	syncRevokeTimeout      = 20 * time.Second
-	syncRevokePollInterval = 20 * time.Millisecond
-)
-
-// awaitRevoked waits until the external resources are revoked, if the request has sync=true. The
-// leases are already revoked; an error only means that resources remain.
-func awaitRevoked(rq *request.Context, name, prefix string) error {
-	if !rq.Fields.Boolean("sync") || rq.Idempotency != nil {
-		return nil
-	}
-	if err := rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index); err != nil {
-		return apierror.AsUnavailable(err)
-	}
-	ctx, cancel := context.WithTimeout(rq.Ctx, syncRevokeTimeout)
-	defer cancel()
-	rq.CallsMount(rq.Scope().MountOf(prefix).Path)
-	defer phase.Begin(rq.Ctx, phase.Outside).End()
-	tick := time.NewTicker(syncRevokePollInterval)
-	defer tick.Stop()
-	for progress := (unrevoked{prefix: prefix}); ; {
-		limit := leaseScanBatch
-		if ctx.Err() != nil {
-			limit = math.MaxInt
-		}
-		switch left, failed := progress.count(rq, limit); {
-		case left == 0:
-			return nil
-		case failed != "":
-			return apierror.New(http.StatusInternalServerError,
-				fmt.Sprintf("%s is revoked, but revoking its external resource failed and will be retried: %s",
-					name, failed))
-		case limit == math.MaxInt:
-			return apierror.New(http.StatusInternalServerError,
-				fmt.Sprintf("%s is revoked, but %d external resources still await revocation: "+
-					"see sys/grove/revocations", name, left))
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// unrevoked follows the revocations below a prefix. The leases up to the ID after need none, so repeated
-// counts skip them.
-type unrevoked struct{ prefix, after string }
-
-// count inspects up to limit leases from the first one that awaits its revocation. It stops at a failed one,
-// and returns its error.
-func (u *unrevoked) count(rq *request.Context, limit int) (left int, failed string) {
-	scanLeases(rq, u.prefix, u.after, func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
-		if ended {
-			left, failed = left+1, l.Revocation.Error
-		}
-		if left == 0 {
-			u.after = l.ID
-		} else {
-			limit--
-		}
-		return failed == "" && limit > 0
-	})
-	return left, failed
 }

@@ -12,11 +12,12 @@ const leaseScanBatch = 1024
 // scanLeases visits the leases whose IDs start with prefix and are greater than after, until visit returns
 // false. ended tells whether a lease awaits its revocation. The state may change between batches.
 func scanLeases(
-	rq *request.Context, prefix, after string, visit func(v fsm.ScopeView, l *lease.Lease, ended bool) bool,
+	rq *request.Context, scope request.Scope, prefix, after string,
+	visit func(v fsm.ScopeView, l *lease.Lease, ended bool) bool,
 ) {
 	for more := true; more; {
 		more = false
-		rq.Scope().View(func(v fsm.ScopeView) {
+		scope.View(func(v fsm.ScopeView) {
 			seen := 0
 			v.Leases().Scan(prefix, after, rq.State.Now, func(l *lease.Lease, ended bool) bool {
 				if more = seen == leaseScanBatch; more {

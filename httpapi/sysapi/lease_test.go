@@ -379,3 +379,16 @@ func TestSlowRenewalReportsTheWholeIncrement(t *testing.T) {
 	s.Put(rootID, "sys/leases/renew", body).Want(200).Is("lease_duration", 3600).Warns()
 	s.CallTwice("PUT", rootID, "sys/leases/renew", body, "key").Want(200).Is("lease_duration", 3600)
 }
+
+// Policies judge the path, so a lease in the body must not take its place.
+func TestBodyDoesNotReplaceTheLeaseInThePath(t *testing.T) {
+	s, _ := apitest.NewLeaseServer(t)
+	own := s.Get(rootID, "bank/creds/red").Want(200).At("lease_id").(string)
+	other := s.Get(rootID, "bank/creds/blue").Want(200).At("lease_id").(string)
+	for _, route := range []string{"sys/leases/renew/", "sys/renew/", "sys/leases/revoke/", "sys/revoke/"} {
+		s.Put(rootID, route+own, obj{"lease_id": other}).Want(400)
+	}
+	s.Put(rootID, "sys/leases/revoke/"+own, obj{"lease_id": other, "dry_run": true}).Want(400)
+	s.Put(rootID, "sys/leases/revoke/"+own, obj{"lease_id": own}).Want(204)
+	s.Put(rootID, "sys/leases/lookup", obj{"lease_id": other}).Want(200)
+}

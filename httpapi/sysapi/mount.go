@@ -295,7 +295,11 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	authority.AdviseOfDisabling(rq, path)
-	return nil, rq.Commit(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
+	r, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
+	if err == nil {
+		retryFailedBelow(rq, strings.TrimSuffix(path, "/"), &r)
+	}
+	return nil, err
 }
 
 func adviseOfUnknownKeys(rq *request.Context, object string, keys []string) {

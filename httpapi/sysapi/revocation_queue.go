@@ -4,7 +4,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/lease"
-	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/paging"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -18,15 +18,34 @@ var (
 	}
 )
 
+// queueScope returns the scope of the routes of the queue. That of the root namespace is the whole cluster, because
+// nobody else can finish the revocations of a deleted namespace.
+func queueScope(rq *request.Context) request.Scope {
+	if rq.InRoot() {
+		return rq.Cluster().All()
+	}
+	return rq.Scope()
+}
+
+// queueName returns the name that a lease has in queueScope.
+func queueName(rq *request.Context, id string) string {
+	if home := request.NamespaceOfLease(id); home != "" && rq.InRoot() {
+		return home.Key(id)
+	}
+	return id
+}
+
 // findRevocation looks up a queued revocation on the local replica.
-func findRevocation(rq *request.Context, id string) (r fsm.LeaseRevocation, ok bool) {
-	rq.Scope().View(func(v fsm.ScopeView) { r, ok = v.Leases().Revocation(id) })
+func findRevocation(scope request.Scope, id string) (r fsm.LeaseRevocation, ok bool) {
+	scope.View(func(v fsm.ScopeView) { r, ok = v.Leases().Revocation(id) })
 	return r, ok
 }
 
-// findRevocations returns up to limit revocations in a state, or in any if state is "", sorted by ID.
-func findRevocations(rq *request.Context, state, after string, limit int) (rows []fsm.LeaseRevocation) {
-	scanLeases(rq, "", after, func(v fsm.ScopeView, l *lease.Lease, ended bool) bool {
+// findRevocations returns up to limit revocations in a state, or in any if state is "", sorted by namespace and ID.
+func findRevocations(
+	rq *request.Context, scope request.Scope, state, after string, limit int,
+) (rows []fsm.LeaseRevocation) {
+	scanLeases(rq, scope, "", after, func(v fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if ended && (state == "" || revocationState(l) == state) {
 			rows = append(rows, v.Leases().WithMount(l))
 		}
@@ -35,9 +54,13 @@ func findRevocations(rq *request.Context, state, after string, limit int) (rows 
 	return rows
 }
 
-// parkedRevocations returns revocations that are no longer retried.
+// parkedRevocations returns the revocations that Vault calls irrevocable.
 func parkedRevocations(rq *request.Context, limit int) []fsm.LeaseRevocation {
-	return findRevocations(rq, "parked", "", limit)
+	scope := rq.Scope()
+	if rq.Fields.Boolean("include_child_namespaces") {
+		scope = queueScope(rq)
+	}
+	return findRevocations(rq, scope, "parked", "", limit)
 }
 
 // countRevocations counts the ended leases by revocationState. A scan counts all states, because a lease may
@@ -45,14 +68,14 @@ func parkedRevocations(rq *request.Context, limit int) []fsm.LeaseRevocation {
 func countRevocations(rq *request.Context) map[string]int {
 	var t lease.RevocationCounts
 	var incomplete bool
-	rq.Scope().View(func(v fsm.ScopeView) {
+	queueScope(rq).View(func(v fsm.ScopeView) {
 		t, incomplete = v.Leases().RevocationCounts(), v.Leases().MayHaveUnqueued(rq.State.Now)
 	})
-	if !incomplete && rq.State.Namespaces.Len() == 0 { // t counts those of all namespaces
+	if !incomplete && rq.InRoot() { // t counts those of all namespaces
 		return map[string]int{"pending": t.Pending, "retrying": t.Retrying, "parked": t.Parked}
 	}
 	counts := map[string]int{}
-	scanLeases(rq, "", "", func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
+	scanLeases(rq, queueScope(rq), "", "", func(_ fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if ended {
 			counts[revocationState(l)]++
 		}
@@ -68,26 +91,27 @@ func listRevocations(rq *request.Context) (*wire.Response, error) {
 	if state != "" && state != "pending" && state != "retrying" && state != "parked" {
 		return nil, apierror.BadRequest("state %q is unknown: pending, retrying and parked are allowed", state)
 	}
-	counts, rows := countRevocations(rq), findRevocations(rq, state, rq.Fields.Text("after"), limit)
+	counts := countRevocations(rq)
+	rows := findRevocations(rq, queueScope(rq), state, queueName(rq, rq.Fields.Text("after")), limit)
 	shown := []any{}
 	for i := range rows {
-		shown = append(shown, showRevocation(rq.Calendar(), &rows[i]))
+		shown = append(shown, showRevocation(rq, &rows[i]))
 	}
 	data := map[string]any{
 		"pending": counts["pending"], "retrying": counts["retrying"], "parked": counts["parked"], "revocations": shown,
 	}
 	if len(rows) == limit {
-		data["next_after"] = rows[limit-1].ID
+		data["next_after"] = namespace.NameOf(rows[limit-1].ID)
 	}
 	return wire.System(data), nil
 }
 
 func readRevocation(rq *request.Context) (*wire.Response, error) {
-	r, ok := findRevocation(rq, rq.Fields.Text("revocation"))
+	r, ok := findRevocation(queueScope(rq), queueName(rq, rq.Fields.Text("revocation")))
 	if !ok {
 		return nil, apierror.ErrNotFound
 	}
-	return wire.System(showRevocation(rq.Calendar(), &r)), nil
+	return wire.System(showRevocation(rq, &r)), nil
 }
 
 func revocationState(l *lease.Lease) string {
@@ -100,13 +124,17 @@ func revocationState(l *lease.Lease) string {
 	return "pending"
 }
 
-func showRevocation(calendar token.Calendar, r *fsm.LeaseRevocation) map[string]any {
-	v := &r.Revocation
+func showRevocation(rq *request.Context, r *fsm.LeaseRevocation) map[string]any {
+	v, calendar := &r.Revocation, rq.Calendar()
+	home, id := namespace.Split(r.ID)
 	data := map[string]any{
-		"lease_id": r.ID, "state": revocationState(&r.Lease), "mount": r.Mount.Path,
+		"lease_id": id, "state": revocationState(&r.Lease), "mount": namespace.NameOf(r.Mount.Path),
 		"mount_accessor": r.Mount.Accessor, "type": r.Mount.ShownType(), "resource": r.Resource,
 		"attempts": v.Attempts, "last_error": v.Error, "forced": v.Forced, "since": wire.TimeOrNull(calendar, v.Since),
 		"next_attempt": nil,
+	}
+	if home != namespace.Root {
+		data["namespace"] = rq.Show(home.Prefix())
 	}
 	if !v.Parked {
 		data["next_attempt"] = wire.TimeOrNull(calendar, v.Next)
@@ -122,6 +150,6 @@ func forceRevocation(rq *request.Context) (*wire.Response, error) { return propo
 
 func proposeRetry(rq *request.Context, forced bool) (*wire.Response, error) {
 	return nil, rq.Commit(&fsm.RetryRevocation{
-		Caller: rq.CommandCaller(), ID: rq.Fields.Text("revocation"), Forced: forced,
+		Caller: rq.CommandCaller(), ID: queueName(rq, rq.Fields.Text("revocation")), Forced: forced,
 	})
 }

@@ -5,7 +5,8 @@ intro: |
   A *lease* ties something outside Grove, such as a database user, to a token. It ends when its
   lifetime is over, when it is revoked, or with its token. The lease is then dead on every node at
   once, and Grove removes the resource in the background. A failed removal is repeated at growing
-  intervals. After 24 attempts it is *parked* until an operator retries it.
+  intervals. After 24 attempts it is *parked*. Grove then goes on only if the target is unreachable,
+  and otherwise waits until an operator retries or revokes it again.
 
   A lease ID starts with the path that issued it, such as `database/creds/reader/`. Tokens that
   expire have lease IDs too, below their source paths. They can be looked up and revoked here, but
@@ -15,12 +16,12 @@ parameters:
   url_lease_id: (example <lease ID>) The ID of the lease.
   increment: The new lifetime, counted from now. By default, it is the lifetime that the role or the
     mount sets.
-  sync: Waits up to 20 seconds until the resources are removed. It has no effect with an
-    `Idempotency-Key`.
+  sync: Waits up to 20 seconds until the resources are removed, and reports a failure of this
+    attempt. It has no effect with an `Idempotency-Key`.
   prefix: (example hooks/leases) The path below which everything is revoked. It matches whole
     segments.
   revocation: (example <ID of a revoked lease>) The ID of the lease.
-  include_child_namespaces: (compat) It has no effect.
+  include_child_namespaces: In the root namespace, includes the parked revocations of all namespaces.
 routes:
   - route: POST sys/leases/lookup
     summary: Describes a lease.
@@ -64,7 +65,7 @@ routes:
     like: POST sys/leases/renew
     summary: Extends the lease that the path names.
     parameters:
-      lease_id: (compat) If it is sent, it replaces the ID in the path.
+      lease_id: (compat) If it is sent, it must equal the ID in the path.
     example: {increment: 30m}
 
   - route: POST sys/leases/revoke
@@ -82,14 +83,14 @@ routes:
     like: POST sys/leases/revoke
     summary: Revokes the lease that the path names.
     parameters:
-      lease_id: (compat) If it is sent, it replaces the ID in the path.
+      lease_id: (compat) If it is sent, it must equal the ID in the path.
     example: {}
 
   - route: POST sys/leases/revoke-prefix/{prefix}
     summary: Revokes all tokens and leases that were issued at or below a path.
     description: For example, `auth/ci` revokes every token of the login method at that path, with
       all descendants and their leases. This takes one step, regardless of their number, and
-      includes batch tokens.
+      includes batch tokens. Removals that have failed before are tried again at once.
     errors:
       400: The prefix covers `auth/token/root`, the source path of the first root token. Use a
         narrower one, such as `auth/token/create`.
@@ -105,6 +106,8 @@ routes:
 
   - route: GET sys/grove/revocations
     summary: Lists the dead leases whose resources still exist.
+    description: In the root namespace, this route and those below it cover all namespaces, also
+      deleted ones.
     parameters:
       state: Lists only the revocations that are `pending`, `retrying` or `parked`.
       limit: (default 1000) The largest number of revocations in the response.
@@ -112,7 +115,7 @@ routes:
     data:
       pending: (integer) The number of revocations that were not tried yet.
       retrying: (integer) The number of those that have failed and will be tried again.
-      parked: (integer) The number of those that are no longer tried.
+      parked: (integer) The number of those that have failed 24 times.
       revocations: (list of revocation) One page of revocations.
       next_after: (string; optional) The value of `after` for the next page, if this one is full.
 
@@ -184,6 +187,8 @@ objects:
     summary: A dead lease whose resource still exists.
     fields:
       lease_id: (string) The ID of the lease.
+      namespace: (string; optional) The path of the namespace, if that is not the one of the request. A
+        deleted namespace has its ID in brackets instead.
       state: (string) One of `pending`, `retrying` and `parked`.
       mount: (string) The path of the lease engine.
       mount_accessor: (string) The accessor of that mount.

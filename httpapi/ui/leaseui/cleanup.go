@@ -10,6 +10,7 @@ import (
 // cleanup is the removal of the external resource of an ended lease.
 type cleanup struct {
 	ID              string `json:"lease_id"`
+	Namespace       string
 	State, Resource string
 	Attempts        int
 	Error           string     `json:"last_error"`
