@@ -36,6 +36,7 @@ func maskPasswords(text string) string {
 
 var (
 	otherPassword = lazyregexp.New(`(?i)\wpassword\s*=`) // such as sslpassword
+	tlsKeyword    = lazyregexp.New(`(?:^|\s+)ssl\w+\s*=\s*(?:'(?:[^'\\]|\\.)*'|\S+)`)
 	escapedByte   = lazyregexp.New(`\\(.)`)
 )
 

@@ -124,3 +124,11 @@ func TestRetiredConnectionsArePruned(t *testing.T) {
 		}
 	}
 }
+
+// Revocations would otherwise wait for an earlier address that has the outdated certificates.
+func TestTLSKeywordsAreNoPartOfTheAddress(t *testing.T) {
+	w := newTestMount(t)
+	w.Write("config/main", engine.Values{"connection_url": "sslmode=require host=db sslrootcert=/old.crt dbname=a"})
+	w.Warns("config/main", engine.Values{"connection_url": "host=db sslrootcert='/the new.crt' dbname=a sslmode=verify-ca"})
+	w.Warns("config/main", engine.Values{"connection_url": "host=db sslrootcert=/new.crt dbname=b"}, "old address")
+}

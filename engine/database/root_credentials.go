@@ -136,7 +136,7 @@ func (a *account) address() string {
 	_ = json.Unmarshal(a.Values["connection_url"], &url) // not every plugin has one
 	_, rest, isURL := strings.Cut(url, "://")
 	if !isURL {
-		rest = url
+		rest = strings.TrimSpace(tlsKeyword.ReplaceAllString(url, ""))
 	}
 	rest = rest[strings.LastIndex(rest, "@")+1:] // without the user and the password
 	if id, _, _ := strings.Cut(rest, "?"); strings.Trim(id, "/") != "" {

@@ -1,12 +1,14 @@
 package postgresql
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/tokengrove/grove/engine"
@@ -19,8 +21,24 @@ import (
 // no URL escaping.
 const usernameMarker, passwordMarker = "grove-username", "grove-password"
 
-// configure builds the pool configuration.
+// configure builds the pool configuration. Each new connection reads the files of the URL again, because
+// certificates are renewed while the pool is open.
 func configure(c *database.Connection) (*pgxpool.Config, error) {
+	conf, err := readSettings(c)
+	if err != nil || !c.Outside.AllowsAmbient() {
+		return conf, err
+	}
+	conf.BeforeConnect = func(_ context.Context, conn *pgx.ConnConfig) error {
+		if present, err := readSettings(c); err == nil { // a file may be in the middle of its replacement
+			*conn = *present.ConnConfig
+		}
+		return nil
+	}
+	return conf, nil
+}
+
+// readSettings builds a pool configuration with the present content of the files that the URL names.
+func readSettings(c *database.Connection) (*pgxpool.Config, error) {
 	url := c.Text("connection_url")
 	if url == "" {
 		return nil, engine.Invalid(
@@ -101,9 +119,14 @@ func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
 		clientCerts = []tls.Certificate{pair}
 	}
 	configs := tlsConfigs(conf)
+	requiresTLS := len(configs) == 1+len(conf.ConnConfig.Fallbacks)
 	for _, t := range configs {
 		if ca != "" {
 			t.RootCAs = pool
+		}
+		// As in libpq, sslmode=require with a CA means verify-ca. With prefer, a refusal would lead to plain text.
+		if ca != "" && requiresTLS && t.InsecureSkipVerify {
+			t.VerifyPeerCertificate, t.VerifyConnection = nil, verifyAuthority(pool)
 		}
 		if clientCerts != nil {
 			t.Certificates = clientCerts
@@ -114,6 +137,21 @@ func configureTLS(conf *pgxpool.Config, c *database.Connection) error {
 			"sslmode=verify-full in connection_url, for example")
 	}
 	return nil
+}
+
+// verifyAuthority returns a check that one of roots has certified the server, under any name.
+func verifyAuthority(roots *x509.CertPool) func(tls.ConnectionState) error {
+	return func(state tls.ConnectionState) error {
+		chain := state.PeerCertificates // never empty for a client
+		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+		for _, cert := range chain[1:] {
+			options.Intermediates.AddCert(cert)
+		}
+		if _, err := chain[0].Verify(options); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+		}
+		return nil
+	}
 }
 
 // tlsConfigs returns the TLS settings of the primary host and of each fallback that uses TLS.

@@ -1,0 +1,79 @@
+package postgresql
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/test/testservices"
+)
+
+// handshake connects to a server that has a certificate of ca.
+func handshake(t *testing.T, conf *tls.Config, ca *testservices.Authority) error {
+	t.Helper()
+	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{*ca.Issue("db", forServers)}})
+	must(t, err)
+	defer l.Close()
+	go func() {
+		if c, err := l.Accept(); err == nil {
+			defer c.Close()
+			_ = c.(*tls.Conn).Handshake() // the client reports the result
+		}
+	}()
+	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
+	must(t, err)
+	defer c.Close()
+	return tls.Client(c, conf).HandshakeContext(t.Context())
+}
+
+func forServers(c *x509.Certificate) {
+	c.DNSNames, c.ExtKeyUsage = []string{"db.example"}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+}
+
+func TestCAIsVerifiedWhereTLSIsRequired(t *testing.T) {
+	own, foreign := testservices.NewAuthority(t, "own", time.Now()), testservices.NewAuthority(t, "foreign", time.Now())
+	for url, wantRefusal := range map[string]bool{
+		"other.example/?sslmode=require": true, "a.example,b.example/?sslmode=require": true,
+		"other.example/?sslmode=verify-ca": true, "db.example/?sslmode=verify-full": true,
+		"db.example/?sslmode=prefer": false, // a refusal would lead to plain text
+	} {
+		conf, err := configure(&database.Connection{
+			Values: engine.Values{"connection_url": "postgresql://u@" + url, "tls_ca": own.PEM()},
+		})
+		must(t, err)
+		for _, settings := range tlsConfigs(conf) {
+			if err := handshake(t, settings, own); err != nil {
+				t.Errorf("%s with the right CA: %v", url, err)
+			}
+			if err := handshake(t, settings, foreign); (err != nil) != wantRefusal {
+				t.Errorf("%s with a foreign CA: got %v, want a refusal: %v", url, err, wantRefusal)
+			}
+		}
+	}
+}
+
+func TestNewConnectionsReadReplacedFiles(t *testing.T) {
+	old, next := testservices.NewAuthority(t, "old", time.Now()), testservices.NewAuthority(t, "next", time.Now())
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	must(t, os.WriteFile(file, []byte(old.PEM()), 0o600))
+	conf, err := configure(&database.Connection{
+		Values: engine.Values{"connection_url": "postgresql://u@db.example/?sslmode=verify-full&sslrootcert=" + file},
+	})
+	must(t, err)
+	for content, trusted := range map[string]*testservices.Authority{next.PEM(): next, "half a file": old} {
+		must(t, os.WriteFile(file, []byte(content), 0o600))
+		conn := conf.ConnConfig.Copy()
+		if conf.BeforeConnect != nil {
+			must(t, conf.BeforeConnect(t.Context(), conn))
+		}
+		if err := handshake(t, conn.TLSConfig, trusted); err != nil {
+			t.Errorf("the CA %s is not trusted: %v", trusted.Cert.Subject, err)
+		}
+	}
+}
