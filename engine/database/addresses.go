@@ -68,6 +68,12 @@ func (a address) ids() (server, database string) {
 	return a.db.serverID(a.db.config), a.db.databaseID(a.db.config)
 }
 
+// leadsToHome reports whether a user was created through this address, at a server that is not forgotten.
+func (a address) leadsToHome(user *dynamicUser) bool {
+	c := a.db.config
+	return c.Generation == user.Generation && !slices.Contains(c.ForgottenHomes, user.Home.Instance)
+}
+
 func (a address) do(ctx context.Context, f func(Database) error) error {
 	if a.db == nil {
 		return a.err
@@ -75,9 +81,12 @@ func (a address) do(ctx context.Context, f func(Database) error) error {
 	return a.db.do(ctx, f)
 }
 
+// dropFunc drops a user in x, the opened database of an address.
+type dropFunc func(at address, x Database) error
+
 // dropInEach succeeds if drop does in each database. The servers are called at once, so that one that does not
 // answer takes no time from the others. forget is the command of forgetAddress, without the number.
-func dropInEach(ctx context.Context, all []address, forget string, drop func(Database) error) error {
+func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc) error {
 	var servers [][]address
 	for _, a := range all {
 		server, _ := a.ids()
@@ -104,7 +113,7 @@ func dropInEach(ctx context.Context, all []address, forget string, drop func(Dat
 }
 
 // dropInServer tries the versions of each database until one succeeds: only one may have the valid password.
-func dropInServer(ctx context.Context, versions []address, forget string, drop func(Database) error) (first error) {
+func dropInServer(ctx context.Context, versions []address, forget string, drop dropFunc) (first error) {
 	failures := map[string]error{}
 	for _, a := range versions {
 		_, id := a.ids()
@@ -115,7 +124,7 @@ func dropInServer(ctx context.Context, versions []address, forget string, drop f
 		if a.db != nil {
 			a.db.worker = true
 		}
-		err := a.do(ctx, drop)
+		err := a.do(ctx, func(x Database) error { return drop(a, x) })
 		if err != nil && a.number != "" {
 			err = fmt.Errorf("at the address that the connection had until %s: %w; if that server is gone for good, run %s%s",
 				a.until.UTC().Format(time.RFC3339), err, forget, a.number)
@@ -153,6 +162,9 @@ func renewInEach(ctx context.Context, all []address, renew func(Database) error)
 // forgetAddress records that an earlier address of a connection is gone for good, in all of its versions.
 func forgetAddress(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	name := nameOf(rq)
+	if len(rq.Text("number")) == HomeIDLength {
+		return nil, forgetHome(rq, name, rq.Text("number"))
+	}
 	folder := retiredPrefix + name + "/"
 	versions, databases := map[string]*retiredConfig{}, map[string]string{}
 	numbers := rq.Storage.List(folder)
@@ -181,4 +193,14 @@ func forgetAddress(_ context.Context, rq *engine.Request) (*engine.Response, err
 		}
 	}
 	return nil, nil
+}
+
+// forgetHome records that a server behind the present address of a connection is gone for good.
+func forgetHome(rq *engine.Request, name, instance string) error {
+	c, _, err := loadConfig(rq, name)
+	if err != nil || slices.Contains(c.ForgottenHomes, instance) {
+		return err
+	}
+	c.ForgottenHomes = append(c.ForgottenHomes, instance)
+	return rq.Storage.Save(configPrefix+name, c)
 }

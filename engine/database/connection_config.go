@@ -41,6 +41,8 @@ type config struct {
 	PluginVersion string `json:"plugin_version,omitempty"`
 	// MissingRights is the result of RightsChecker at the last write, for the diagnosis.
 	MissingRights []string `json:"missing_rights,omitempty"`
+	// ForgottenHomes has the Home.Instance of each server that revocations no longer wait for.
+	ForgottenHomes []string `json:"forgotten_homes,omitempty"`
 }
 
 func (d *backend) pluginNames() []string { return slices.Sorted(maps.Keys(d.plugins)) }
@@ -126,7 +128,7 @@ func (d *backend) details(c *config, a *account) (map[string]any, error) {
 			d := json.NewDecoder(bytes.NewReader(text))
 			d.UseNumber()
 			if err := d.Decode(&x); err != nil {
-				return nil, fmt.Errorf("decoding the original value of field %s: %w", name, err)
+				return nil, fmt.Errorf("decoding the homeal value of field %s: %w", name, err)
 			}
 		}
 		if x, ok := redact(x); ok {

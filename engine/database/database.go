@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // backend implements engine.LeaseEngine and engine.Periodic for all database mounts.
@@ -15,6 +16,7 @@ type backend struct {
 	runner     *plugin.Runner    // for those of the catalog
 	pools      pools
 	waitLimits waitLimits
+	checks     instanceChecks
 }
 
 // New returns the engine. The keys of plugins are the values of plugin_name that need no registration.
@@ -22,6 +24,7 @@ func New(plugins map[string]Plugin) engine.LeaseEngine {
 	return &backend{
 		plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now},
 		waitLimits: waitLimits{active: map[string]remote.Semaphore{}},
+		checks:     instanceChecks{last: map[string]token.Instant{}},
 	}
 }
 

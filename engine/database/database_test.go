@@ -29,8 +29,11 @@ type server struct {
 	refuseLogins bool
 	// ignorePasswords makes SetPassword succeed without effect.
 	ignorePasswords bool
-	opened, open    int
-	dropped         []string // statements
+	// instance is the result of Identified, and minLength the server's rule for passwords.
+	instance     string
+	minLength    int
+	opened, open int
+	dropped      []string // statements
 }
 
 func (s *server) Fields() engine.Group {
@@ -90,6 +93,8 @@ func (c *session) Ping(context.Context) error {
 	return c.authenticated(func() error { return nil })
 }
 
+func (c *session) Instance(context.Context) string { return c.instance }
+
 func (c *session) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,6 +131,9 @@ func (c *session) SetPassword(_ context.Context, name, password string, statemen
 	return c.authenticated(func() error {
 		if c.passwords[name] == "" {
 			return engine.Invalid("no user %q", name)
+		}
+		if len(password) < c.minLength {
+			return engine.Invalid("the password is too short")
 		}
 		if !c.ignorePasswords {
 			c.passwords[name] = password

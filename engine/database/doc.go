@@ -34,7 +34,8 @@
 //
 // The leader rotates static passwords when they are due, at most sixteen at once, the longest
 // overdue first. A failed one waits for a minute, so a database that is down does not delay others.
-// Reading a static password never waits for a rotation.
+// Reading a static password never waits for a rotation. After a failover or a restart of the database,
+// the leader sets the present password again, because the server may not have received it.
 //
 // Names and passwords contain nothing that needs quoting, and statements of operators are filled in
 // as text.

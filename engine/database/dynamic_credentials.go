@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +24,7 @@ type dynamicUser struct {
 	Revocation []string `json:"revocation,omitempty"` // used if the role is deleted
 	Generation int      `json:"place,omitempty"`      // config.Generation at creation
 	Hosts      []string `json:"hosts,omitempty"`      // see HostUsers
+	Home       Home     `json:"home,omitzero"`        // see LocalUsers
 }
 
 // drop removes the user. creation has the present statements of its role, if any.
@@ -38,13 +40,35 @@ func (u *dynamicUser) drop(ctx context.Context, x Database, creation []string) e
 	return accounts.DropAt(ctx, u.Username, hosts, u.Revocation)
 }
 
-// Target implements engine.Targeted. It returns the name and generation of the connection.
+// dropFromHome removes the user at the address that has created it. forget is as in dropInEach.
+func (u *dynamicUser) dropFromHome(ctx context.Context, at address, x LocalUsers, forget string) error {
+	err := x.DropFrom(ctx, u.Username, u.Home)
+	if errors.Is(err, ErrHomeMissing) && at.number == "" { // an earlier address has a number of its own
+		return fmt.Errorf("%w; if that server is gone for good, run %s%s", err, forget, u.Home.Instance)
+	}
+	return err
+}
+
+// locate checks that the database answers, and records where a revocation will find the user.
+func (u *dynamicUser) locate(ctx context.Context, x Database, creation []string) (err error) {
+	switch x := x.(type) {
+	case HostUsers:
+		u.Hosts = x.Hosts(creation)
+	case LocalUsers:
+		u.Home, err = x.Home(ctx)
+		return err
+	}
+	return x.Ping(ctx)
+}
+
+// Target implements engine.Targeted. It returns the name and generation of the connection, and any Home of the
+// user: a former primary that is down must not delay the users of its successor.
 func (d *backend) Target(l *engine.Lease) string {
 	user := &dynamicUser{}
 	if l.Load(user) != nil {
 		return ""
 	}
-	return fmt.Sprintf("%s %d", user.DB, user.Generation)
+	return strings.TrimSpace(fmt.Sprintf("%s %d %s", user.DB, user.Generation, user.Home.Instance))
 }
 
 // MaxDrops limits the connections of a mass revocation. Servers drop one user at a time, so further connections
@@ -96,13 +120,7 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 		return nil, err
 	}
 	// Detect an unavailable database before writing an intent, which would have to be revoked.
-	err = db.do(ctx, func(x Database) error {
-		if accounts, ok := x.(HostUsers); ok {
-			user.Hosts = accounts.Hosts(r.Creation)
-		}
-		return x.Ping(ctx)
-	})
-	if err != nil {
+	if err := db.do(ctx, func(x Database) error { return user.locate(ctx, x, r.Creation) }); err != nil {
 		return nil, err
 	}
 	return &engine.Response{
@@ -163,8 +181,13 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 		return err
 	}
 	var mu sync.Mutex
-	drop := func(x Database) error {
-		err := user.drop(ctx, x, r.Creation)
+	forget := fmt.Sprintf("grove write %sforget-address/%s number=", rq.Mount.Path, user.DB)
+	drop := func(at address, x Database) (err error) {
+		if local, ok := x.(LocalUsers); ok && at.leadsToHome(user) {
+			err = user.dropFromHome(ctx, at, local, forget)
+		} else {
+			err = user.drop(ctx, x, r.Creation)
+		}
 		if notice, ok := errors.AsType[Notice](err); ok {
 			mu.Lock()
 			defer mu.Unlock()
@@ -173,5 +196,5 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 		}
 		return err
 	}
-	return dropInEach(ctx, all, fmt.Sprintf("grove write %sforget-address/%s number=", rq.Mount.Path, user.DB), drop)
+	return dropInEach(ctx, all, forget, drop)
 }

@@ -80,6 +80,36 @@ type Hosts struct {
 	Certain bool // they are those of the creation, and no guess
 }
 
+// Identified is implemented by a Database that notices when another server answers at its address.
+type Identified interface {
+	// Instance identifies the server that takes changes now. The result is another one after a failover,
+	// and after a restart that can lose passwords. It is empty if the server does not tell.
+	Instance(ctx context.Context) string
+}
+
+// LocalUsers is implemented by a Database whose servers do not replicate users. After a failover, the server
+// at the address lacks a user that still logs in at its home.
+type LocalUsers interface {
+	// Home is like Ping, and describes the server that would create a user now.
+	Home(ctx context.Context) (Home, error)
+	// DropFrom is like Drop. It fails with ErrHomeMissing unless it has reached the home, or has evidence
+	// that the home has restarted.
+	DropFrom(ctx context.Context, name string, home Home) error
+}
+
+// Home is the server that has created a user. It is zero if that is unknown.
+type Home struct {
+	Instance string `json:"instance"`
+	Servers  int    `json:"servers,omitempty"` // counts the home, its primary and its replicas
+}
+
+// HomeIDLength is the length of a Home.Instance, which tells it from the number of an earlier address.
+const HomeIDLength = 40
+
+// ErrHomeMissing reports that a user may still exist at a server that DropFrom has not reached.
+var ErrHomeMissing = engine.Unreachable("the server that has created the user is no longer at the connection's " +
+	"address, and Grove has not reached it among the replicas")
+
 // RightsChecker is implemented by a Database that can check the rights of its account.
 type RightsChecker interface {
 	// MissingRights has one sentence for each right that revocations need and the account lacks. It leaves

@@ -19,7 +19,7 @@ import (
 const rotationBatch = 16
 
 // Due implements engine.Periodic. It rotates a batch of static passwords that are due. If there are
-// none, it recovers interrupted root rotations and prunes retired connections.
+// none, it recovers interrupted root rotations, prunes retired connections, and looks for lost passwords.
 func (d *backend) Due(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	due, err := dueRoles(rq)
 	if err != nil {
@@ -47,7 +47,7 @@ func (d *backend) Due(ctx context.Context, rq *engine.Request) (*engine.Response
 		if err := d.recoverRootRotation(ctx, rq); err != nil || rq.Storage.Written() {
 			return nil, err
 		}
-		return nil, pruneRetired(rq)
+		return &engine.Response{Then: d.findLostPasswords}, pruneRetired(rq)
 	}
 	return &engine.Response{Then: func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 		return &engine.Response{Then: saveEach(d.applyPasswords(ctx, rq, names, d.loadForWorker), nil)}, nil
@@ -107,6 +107,7 @@ type rotation struct {
 	role     *staticRole // as loaded before the attempt
 	name     string
 	password string
+	instance string // the server before the attempt, so that a failover during it is noticed
 	db       *database
 	err      error
 }
@@ -127,6 +128,7 @@ func (d *backend) applyPasswords(ctx context.Context, rq *engine.Request, names 
 		if c.err == nil && c.role.Next != nil {
 			running.Go(func() {
 				c.err = c.db.do(ctx, func(x Database) error {
+					c.instance = instanceOf(ctx, x)
 					return x.SetPassword(ctx, c.role.Username, c.password, c.role.Rotation)
 				})
 			})
@@ -157,10 +159,17 @@ func (c *rotation) save(rq *engine.Request) error {
 	}
 	if c.err != nil {
 		stored.Error = c.err.Error()
-	} else {
-		stored.Password, stored.Next, stored.Pending, stored.Rotated, stored.Error = stored.Next, nil, 0, rq.Now, ""
-		stored.Outdated = false
+		if isInvalid(c.err) && !stored.isRepeating() {
+			stored.Next = nil // the database's rules for passwords would refuse the same one for ever
+		}
+		return rq.Storage.Save(staticPrefix+c.name, stored)
 	}
+	if !stored.isRepeating() {
+		stored.Password, stored.Rotated = stored.Next, rq.Now
+		stored.Outdated, stored.Instances = false, nil
+	}
+	stored.Next, stored.Pending, stored.Error = nil, 0, ""
+	stored.addInstance(c.instance)
 	return rq.Storage.Save(staticPrefix+c.name, stored)
 }
 

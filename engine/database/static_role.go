@@ -1,6 +1,7 @@
 package database
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"time"
@@ -18,12 +19,14 @@ type staticRole struct {
 	Password []byte        `json:"password,omitempty"` // the last confirmed password, encrypted
 	Rotated  token.Instant `json:"rotated,omitempty"`  // when Password was set
 	// Next is the new password of an unfinished rotation, last attempted at Pending. The database
-	// may already have it. It is set again until an attempt is confirmed.
+	// may already have it. It is set again until the database confirms or refuses it.
 	Next    []byte        `json:"next,omitempty"` // encrypted
 	Pending token.Instant `json:"pending,omitempty"`
 	Error   string        `json:"error,omitempty"` // why the last attempt failed
 	// Outdated reports that a restore has brought Password back, and could not tell whether it is current.
 	Outdated bool `json:"outdated,omitempty"`
+	// Instances are the last servers at which Password was set; see Identified and findLostPasswords.
+	Instances []string `json:"instances,omitempty"`
 }
 
 // minPeriod is the minimum rotation_period.
@@ -41,6 +44,9 @@ func (s *staticRole) nextRotation(r engine.Restore) token.Instant {
 	}
 	return s.Rotated.Add(s.Period)
 }
+
+// isRepeating reports whether the unfinished rotation only sets the present password again.
+func (s *staticRole) isRepeating() bool { return s.Next != nil && bytes.Equal(s.Next, s.Password) }
 
 // fromSnapshot reports whether the password was restored, and may not be the current one.
 func (s *staticRole) fromSnapshot(r engine.Restore) bool {
@@ -124,7 +130,8 @@ func (s *staticRole) check(rq *engine.Request) error {
 
 // beginRotation stores the next password, or keeps the one of an unfinished rotation.
 func (s *staticRole) beginRotation(rq *engine.Request, name string) error {
-	if s.Next == nil {
+	needsNew := s.Outdated || s.Rotated.Add(s.Period) <= rq.Now
+	if s.Next == nil || (s.isRepeating() && needsNew) {
 		c := &config{}
 		if _, err := rq.Storage.Load(configPrefix+s.DB, c); err != nil {
 			return err
@@ -152,6 +159,9 @@ func (d *backend) rotateRole(_ context.Context, rq *engine.Request) (*engine.Res
 	if s.Next != nil && s.Error == "" && rq.Now < s.Pending.Add(rotationTimeout) {
 		return nil, engine.Unreachable("the password of role %q is already being changed: try again in a minute", name)
 	}
+	if s.isRepeating() {
+		s.Next = nil
+	}
 	return &engine.Response{Then: d.applyStaticPassword(name)}, s.beginRotation(rq, name)
 }
 
@@ -166,6 +176,10 @@ func (d *backend) applyStaticPassword(name string) engine.Handler {
 			}}, nil
 		case c.role.Password == nil && isInvalid(c.err):
 			return &engine.Response{Then: c.discardRole}, nil
+		case isInvalid(c.err):
+			return &engine.Response{Then: func(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+				return &engine.Response{Refusal: c.err}, c.save(rq)
+			}}, nil
 		}
 		return nil, c.err
 	}

@@ -4,6 +4,9 @@
 // Dropping a user closes its connections. The server keeps users in memory, so a restart loses
 // those created since its ACLs were last saved.
 //
+// Redis does not replicate users. After a failover, a revocation therefore looks for the user at the
+// other servers that INFO names; see DropFrom. SetPassword changes the replicas too.
+//
 // Each call opens its own connection, which avoids stale ones after a server restart or a password
 // change. Only Drop reuses a recent connection, because a mass revocation would run out of local ports.
 package redis
@@ -18,8 +21,10 @@ import (
 	"errors"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	client "github.com/gomodule/redigo/redis"
@@ -32,6 +37,8 @@ import (
 
 const (
 	callTimeout    = 10 * time.Second
+	peerTimeout    = 2 * time.Second // so that a replica that hangs leaves time for the others
+	peersTimeout   = 5 * time.Second // for all replicas after a rotation or a verification
 	maxConnections = 8
 	maxIdleTime    = time.Second
 	plainKeepAlive = 5 * time.Minute // the default of redigo
@@ -81,7 +88,8 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 		return nil, engine.Invalid("username and password are required, for a user that may run ACL commands")
 	}
 	s := &server{
-		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), slots: make(chan struct{}, maxConnections),
+		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), account: c.Username,
+		slots: make(chan struct{}, maxConnections),
 		options: []client.DialOption{
 			client.DialUsername(c.Username), client.DialPassword(c.Password), client.DialWriteTimeout(callTimeout),
 		},
@@ -133,9 +141,12 @@ func withTLS(dial dialFunc, conf *tls.Config) dialFunc {
 // server implements database.Database.
 type server struct {
 	addr    string
+	account string // the engine's username
 	options []client.DialOption
 	slots   chan struct{}
 	recent  *client.Pool // for Drop
+
+	lastLook atomic.Pointer[look]
 }
 
 // Close implements database.Database.
@@ -143,7 +154,7 @@ func (s *server) Close() error { return s.recent.Close() }
 
 // Ping implements database.Database.
 func (s *server) Ping(ctx context.Context) error {
-	return s.withConn(ctx, func(acl) error { return nil })
+	return s.withConn(ctx, func(conn) error { return nil })
 }
 
 // Create implements database.Database. Redis users do not expire: they can log in until their lease
@@ -153,8 +164,8 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 	if err != nil {
 		return err
 	}
-	return s.withConn(ctx, func(acl acl) error {
-		_, err := acl(append([]any{"SETUSER", u.Name, "on", ">" + u.Password}, rules...)...)
+	return s.withConn(ctx, func(c conn) error {
+		_, err := c.acl(append([]any{"SETUSER", u.Name, "on", ">" + u.Password}, rules...)...)
 		return err
 	})
 }
@@ -190,51 +201,97 @@ func parseRules(statements []string) (rules []any, err error) {
 // Renew implements database.Database. It does nothing, because users do not expire.
 func (s *server) Renew(context.Context, string, time.Time, []string) error { return nil }
 
-// Drop implements database.Database.
-func (s *server) Drop(ctx context.Context, name string, _ []string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	drop := func(acl acl) error {
-		_, err := acl("DELUSER", name)
+// SetPassword implements database.Database. It also changes the user at the replicas, or a failover would
+// bring the old password back. A replica that fails is left out: the primary already has the new password.
+func (s *server) SetPassword(ctx context.Context, name, password string, _ []string) error {
+	var earlier, replicas []string
+	err := s.withConn(ctx, func(c conn) (err error) {
+		if earlier, err = c.passwordHashes(name); err != nil { // SETUSER would create a missing user
+			return err
+		}
+		state, _ := c.info("replication") // MissingRights reports a refusal
+		replicas = state.replicas()
+		_, err = c.acl("SETUSER", name, "resetpass", ">"+password)
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	reuses := s.recent.IdleCount() > 0
-	err := s.withConnFrom(ctx, s.recent.GetContext, drop)
-	if err != nil && reuses { // the server may have closed the connection
-		return s.withConn(ctx, drop)
+	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
+	defer cancel()
+	for _, addr := range replicas {
+		_ = s.withPeer(ctx, addr, func(c conn) error { return s.replacePassword(c, name, earlier, password) })
 	}
+	return nil
+}
+
+// replacePassword changes a user at a replica, if it has one of the earlier password hashes of the primary.
+// Otherwise the replica's user is managed separately.
+func (s *server) replacePassword(c conn, name string, earlier []string, password string) error {
+	hashes, err := c.passwordHashes(name)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(hashes, func(hash string) bool { return slices.Contains(earlier, hash) }) {
+		return nil
+	}
+	rules := []any{"SETUSER", name, "resetpass"}
+	if name == s.account {
+		rules = append(rules, "#"+hashes[0]) // another connection may use the replica's oldest password
+	}
+	_, err = c.acl(append(rules, ">"+password)...)
 	return err
 }
 
-// SetPassword implements database.Database.
-func (s *server) SetPassword(ctx context.Context, name, password string, _ []string) error {
-	return s.withConn(ctx, func(acl acl) error {
-		found, err := acl("GETUSER", name) // SETUSER would create a missing user
-		if err == nil && found == nil {
-			err = engine.Invalid("the database has no user %q", name)
-		}
-		if err == nil {
-			_, err = acl("SETUSER", name, "resetpass", ">"+password)
-		}
-		return err
-	})
+// conn is a connection with the context of one call.
+type conn struct {
+	client.Conn
+	ctx context.Context
+}
+
+// do sends a command.
+func (c conn) do(command string, args ...any) (any, error) {
+	answer, err := client.DoContext(c.Conn, c.ctx, command, args...)
+	if err != nil {
+		return nil, engineError(c.ctx, err)
+	}
+	return answer, nil
 }
 
 // acl sends an ACL subcommand.
-type acl func(args ...any) (any, error)
+func (c conn) acl(args ...any) (any, error) { return c.do("ACL", args...) }
+
+// passwordHashes returns those of an existing user, the oldest first.
+func (c conn) passwordHashes(name string) ([]string, error) {
+	found, err := c.acl("GETUSER", name)
+	if err != nil {
+		return nil, err
+	}
+	if found == nil {
+		return nil, engine.Invalid("the database has no user %q", name)
+	}
+	pairs, _ := found.([]any)
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if key, _ := client.String(pairs[i], nil); key == "passwords" {
+			hashes, _ := client.Strings(pairs[i+1], nil) // another form only leaves the replicas out
+			return hashes, nil
+		}
+	}
+	return nil, nil
+}
 
 func (s *server) dial(ctx context.Context) (client.Conn, error) {
 	return client.DialContext(ctx, "tcp", s.addr, s.options...)
 }
 
 // withConn calls work with a new connection.
-func (s *server) withConn(ctx context.Context, work func(acl) error) error {
+func (s *server) withConn(ctx context.Context, work func(conn) error) error {
 	return s.withConnFrom(ctx, s.dial, work)
 }
 
 // withConnFrom calls work with a connection from connect. The whole call is limited to callTimeout.
 func (s *server) withConnFrom(
-	ctx context.Context, connect func(context.Context) (client.Conn, error), work func(acl) error,
+	ctx context.Context, connect func(context.Context) (client.Conn, error), work func(conn) error,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -249,13 +306,20 @@ func (s *server) withConnFrom(
 		return engineError(ctx, err)
 	}
 	defer c.Close()
-	return work(func(args ...any) (any, error) {
-		answer, err := client.DoContext(c, ctx, "ACL", args...)
-		if err != nil {
-			return nil, engineError(ctx, err)
-		}
-		return answer, nil
-	})
+	return work(conn{c, ctx})
+}
+
+// withPeer calls work with a new connection to a replica or the primary of the server. With TLS, the peer needs a
+// certificate for the connection's host, as it does after a failover.
+func (s *server) withPeer(ctx context.Context, addr string, work func(conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	c, err := client.DialContext(ctx, "tcp", addr, s.options...)
+	if err != nil {
+		return engineError(ctx, err)
+	}
+	defer c.Close()
+	return work(conn{c, ctx})
 }
 
 // engineError converts a driver error to engine.Invalid or engine.Unreachable.
