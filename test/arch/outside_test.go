@@ -26,7 +26,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"net/netip":     oneOf(`.*`),
 	"net/textproto": oneOf(`CanonicalMIMEHeaderKey`),
 	"net/url":       oneOf(`.*`),
-	"crypto/tls":    oneOf(`Client|Config|Certificate|ConnectionState|X509KeyPair|VersionTLS\d+`),
+	"crypto/tls":    oneOf(`Client|Config|Certificate(VerificationError)?|ConnectionState|X509KeyPair|VersionTLS\d+`),
 	"database/sql":  oneOf(`\*DB|\*Conn|OpenDB`),
 	"path/filepath": oneOf(`Join`),
 	"syscall":       oneOf(`RawConn`),
@@ -36,7 +36,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"os": noName, "io/ioutil": noName, "log/syslog": noName, "plugin": noName, "golang.org/x/sys": noName,
 
 	"github.com/hashicorp/go-secure-stdlib/parseutil": oneOf(`ParseDurationSecond`),
-	"github.com/jackc/pgx":                            oneOf(`Identifier|PgError|\*Pool|\*Config|NewWithConfig|(New)?Frontend`),
+	"github.com/jackc/pgx":                            oneOf(`Identifier|PgError|\*Pool|\*(Conn)?Config|NewWithConfig|(New)?Frontend`),
 
 	module + "/internal":            noName,
 	module + "/internal/detach":     oneOf(`.*`),
