@@ -8,7 +8,6 @@ import (
 
 	client "github.com/gomodule/redigo/redis"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
 )
 
@@ -67,8 +66,9 @@ func (s *server) DropFrom(ctx context.Context, name string, home database.Home) 
 	case result.found:
 		return result.notice
 	case result.denied:
-		return engine.Invalid("user %q was not found, but a former primary may have it: "+
-			"grant +info to Grove's account", name)
+		// Earlier releases did not ask for +info. Their accounts must still end the leases that a restart has lost.
+		return database.Notice(fmt.Sprintf("user %q was not found, but a former primary may have it: "+
+			"grant +info to Grove's account", name))
 	case len(result.instances) >= servers:
 		return nil
 	case result.peerErr != nil:

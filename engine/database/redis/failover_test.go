@@ -171,16 +171,19 @@ func TestOneStepForgetsAFormerPrimary(t *testing.T) {
 	p.wantRevocation(two, "")
 }
 
-func TestRestartEndsALeaseIfTheAccountMayAsk(t *testing.T) {
+func TestRestartEndsALeaseWithANoticeUnlessTheAccountMayAsk(t *testing.T) {
 	p := newPair(t)
 	u := p.issue()
 	p.failover() // without replication, the second server is like the first one after a restart
 	p.run(p.second, "ACL", "SETUSER", p.second.Username, "-info")
 	p.Warns("config/c", nil, "+info")
-	p.wantRevocation(u, "grant +info")
+	p.wantRevocation(u, "")
 	p.wantRevocation(p.issue(), "")
 	p.run(p.second, "ACL", "SETUSER", p.second.Username, "+info")
 	p.wantRevocation(u, "")
+	if got := u.lease.Notices; len(got) != 1 || !strings.Contains(got[0], "grant +info") {
+		t.Errorf("got the notices %q, want one that asks for +info", got)
+	}
 }
 
 func TestRevokedUserLeavesTheFileThatASentinelHasWritten(t *testing.T) {
