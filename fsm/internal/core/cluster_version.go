@@ -57,7 +57,9 @@ import (
 // Version 8 is that of release 0.7.0. It adds the undo of single requests, and the origins of credentials.
 //
 // Version 9 is that of release 0.8.0. The constants of its changes stand beside their code.
-const ClusterVersion = 9
+//
+// Version 10 is that of release 0.9.0.
+const ClusterVersion = 10
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
 // option skip_test; the proposer checks both.
