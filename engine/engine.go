@@ -194,6 +194,8 @@ type Restore struct {
 	// Foreign is true if the snapshot came from another cluster, which may still use the same
 	// external resources.
 	Foreign bool
+	// Rehearsal is true if the engine must change no password in another system; see ErrRehearsal.
+	Rehearsal bool
 }
 
 // Client describes the sender of a request.

@@ -38,6 +38,10 @@ var ErrForbidden error = fsm.Errorf(fsm.Forbidden, "permission denied")
 // ErrNotFound is the 404 error, without a message, for a read of a missing entry.
 var ErrNotFound error = fsm.Errorf(fsm.NotFound, "")
 
+// ErrRehearsal is the 400 error for a change in another system that could hurt the cluster of a restored state.
+var ErrRehearsal error = fsm.Errorf(fsm.Invalid, "this cluster is a rehearsal, so it leaves the leases, passwords and "+
+	"old server of its snapshot alone: to take them over, restore without -rehearsal")
+
 // Missing returns a 404 error with a message.
 func Missing(format string, args ...any) error { return fsm.Errorf(fsm.NotFound, format, args...) }
 

@@ -35,7 +35,16 @@ type RestoreOptions struct {
 	Force bool `json:"force"` // allows the snapshot of another cluster
 	// RevertPlugins is the argument of Machine.RevertPlugins.
 	RevertPlugins []string `json:"revert_plugins,omitempty"`
+	// Rehearsal asks for Machine.BeginRehearsal. It needs RehearsalVersion.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 }
+
+// RehearsalVersion is the cluster version from which a restore may begin a rehearsal.
+const RehearsalVersion = core.RehearsalVersion
+
+// BeginRehearsal marks m, the result of a merge, as a rehearsal until the next restore. A rehearsal serves clients,
+// but ends and rotates nothing that the restored state names in other systems.
+func (m *Machine) BeginRehearsal() { m.core.Restores.Last.Rehearsal = true }
 
 // RevertPlugins names the mounts of plugins in m, a restored snapshot, that get the storage of the snapshot. All others
 // keep their present storage, which may have the only copy of a password. It must precede the merge.

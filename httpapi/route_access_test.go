@@ -337,6 +337,7 @@ var accesses = []access{
 	{"GET sys/storage/raft/snapshot", ``, 403, 403, 403},
 	{"POST sys/storage/raft/snapshot", ``, 403, 403, 403},
 	{"POST sys/storage/raft/snapshot-force", ``, 403, 403, 403},
+	{"POST sys/storage/raft/snapshot-rehearsal", ``, 403, 403, 403},
 	{"LIST sys/storage/raft/snapshot-auto/config", ``, 403, 403, 403},
 	{"GET sys/storage/raft/snapshot-auto/config/x", ``, 403, 403, 403},
 	{"POST sys/storage/raft/snapshot-auto/config/x", `{}`, 403, 403, 403},

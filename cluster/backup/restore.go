@@ -48,6 +48,8 @@ type Installation struct {
 	Merge func(m, present *fsm.Machine) fsm.RestoreReport
 	// Promotion discards the leases of the present state, which are those of a former primary, and adds a data key.
 	Promotion bool
+	// Rehearsal keeps the cluster away from what the state names in other systems; see fsm.Machine.BeginRehearsal.
+	Rehearsal bool
 }
 
 // Install makes m the state of the cluster, and takes it over. This node must be the leader. If
@@ -80,7 +82,7 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, o fsm.Rest
 			return nil, rpc.RefusedError(err.Error())
 		}
 		return m, refusal(svc.reserveInstallation(mem, m))
-	}, Installation{Force: o.Force})
+	}, Installation{Force: o.Force, Rehearsal: o.Rehearsal})
 }
 
 func (svc *Service) install(
@@ -211,7 +213,7 @@ func (svc *Service) replaceState(
 	svc.cfg.Logger.Warn("restoring a snapshot: it replaces the state of the whole cluster", "of_cluster", c.Cluster,
 		"snapshot_time", m.Calendar().Time(c.At),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,
-		"store_epoch", c.StoreEpoch)
+		"store_epoch", c.StoreEpoch, "rehearsal", how.Rehearsal)
 	svc.cfg.NoteRestore(image, r.LastIndex()+2) // the snapshot itself takes an index
 	begin, expected := time.Now(), minRestoreTime+time.Duration(file.Size()/minRestoreRate)*time.Second
 	defer time.AfterFunc(svc.cfg.Raft.Scale(expected), allowTransfers).Stop()
@@ -305,6 +307,9 @@ func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.Resto
 			return
 		}
 		c = how.Merge(m, now)
+		if how.Rehearsal {
+			m.BeginRehearsal()
+		}
 		if err = svc.cfg.CompleteKeys(m, now, how.Promotion); err != nil {
 			err = rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: %v", err))
 			return

@@ -107,7 +107,8 @@ func (svc *Service) installOwn(ctx context.Context, r *replay, ask fsm.ArchiveRe
 			_, lacking := checkRisks(r, &report, ask, false)
 			return refusal(cmp.Or(lacking, err))
 		},
-		Merge: func(_, _ *fsm.Machine) fsm.RestoreReport { return report },
+		Merge:     func(_, _ *fsm.Machine) fsm.RestoreReport { return report },
+		Rehearsal: ask.Rehearsal,
 	})
 }
 
@@ -150,7 +151,7 @@ func (svc *Service) installForeign(ctx context.Context, r *replay, ask fsm.Archi
 	if err != nil {
 		return fsm.RestoreReport{}, refusal(err)
 	}
-	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys()})
+	report, err := svc.Install(ctx, m, Installation{Force: true, SealKeys: r.archive.SealKeys(), Rehearsal: ask.Rehearsal})
 	if err == nil {
 		rewound.complete(&report)
 	}

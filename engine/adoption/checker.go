@@ -172,6 +172,11 @@ func (c *Checker) checkChildren(ctx context.Context, a fsm.Adoptions) error {
 
 // connect verifies Grove's token, without which the old server would seem to have lost all others.
 func (c *Checker) connect(ctx context.Context, config fsm.AdoptionConfig) (*OldServer, error) {
+	var rehearsal bool
+	c.Store.View(func(v fsm.ClusterView) { rehearsal = v.InRehearsal() })
+	if rehearsal {
+		return nil, fmt.Errorf("%w: %w", errNotChecked, engine.ErrRehearsal)
+	}
 	old, err := Open(config, c.Keys, Clock{c.Now, c.Store})
 	if err == nil {
 		if _, err = old.LookupSelf(ctx); err == nil {

@@ -29,6 +29,9 @@ func reset(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 // rotateRoot gives the connection's account a password that only Grove knows. Both the old and the
 // new password are stored until the change is confirmed.
 func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	if rq.Mount.Restored.Rehearsal {
+		return nil, engine.ErrRehearsal
+	}
 	name := rq.Text("name")
 	db, err := d.load(rq, name)
 	if err != nil {

@@ -21,6 +21,9 @@ const rotationBatch = 16
 // Due implements engine.Periodic. It rotates a batch of static passwords that are due. If there are
 // none, it recovers interrupted root rotations and prunes retired connections.
 func (d *backend) Due(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+	if rq.Mount.Restored.Rehearsal {
+		return nil, pruneRetired(rq)
+	}
 	due, err := dueRoles(rq)
 	if err != nil {
 		return nil, err

@@ -124,6 +124,9 @@ func (s *staticRole) check(rq *engine.Request) error {
 
 // beginRotation stores the next password, or keeps the one of an unfinished rotation.
 func (s *staticRole) beginRotation(rq *engine.Request, name string) error {
+	if rq.Mount.Restored.Rehearsal { // even a new role may name a user of the other cluster
+		return engine.ErrRehearsal
+	}
 	if s.Next == nil {
 		c := &config{}
 		if _, err := rq.Storage.Load(configPrefix+s.DB, c); err != nil {

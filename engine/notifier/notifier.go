@@ -91,7 +91,12 @@ func (c *Config) waitForTick(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
+// notices returns none in a rehearsal, whose receivers would act on the deadlines of an old state.
 func (c *Config) notices() (ns fsm.Notices) {
-	c.Store.View(func(m *fsm.Machine) { ns = m.Notices() })
+	c.Store.View(func(m *fsm.Machine) {
+		if !m.InRehearsal() {
+			ns = m.Notices()
+		}
+	})
 	return ns
 }

@@ -120,6 +120,8 @@ func (h *Host) deliver(ctx context.Context, s *supervisor, c *Call) (p placement
 		switch c.Index = max(c.Index, p.index); {
 		case !p.exists():
 			return p, reply{Failure: "it was disabled"}
+		case p.rehearsal:
+			return p, reply{Failure: "this cluster is a rehearsal, which runs no plugin"}
 		case p.unresolved != nil:
 			return p, reply{Failure: p.unresolved.Error()}
 		case p.owner.Node == "":

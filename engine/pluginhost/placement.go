@@ -20,6 +20,8 @@ type placement struct {
 	owner    fsm.PluginOwner
 	primary  bool // the cluster serves clients
 	index    uint64
+	// rehearsal runs no process, like a standby. A plugin may rotate passwords as soon as it starts.
+	rehearsal bool
 
 	registration catalog.Plugin
 	generation   uint64
@@ -33,6 +35,7 @@ func readPlacement(c Cluster, uuid, path string) (p placement) {
 		v := m.View()
 		p.owner, p.index = v.PluginOwner(uuid), v.Index()
 		p.primary = v.Maintenance().Archive().Role == fsm.RolePrimary
+		p.rehearsal = v.InRehearsal()
 		if p.mount, _ = v.MountTable().Get(path); p.mount.UUID != uuid {
 			if p.mount, p.disabled = v.MountTable().DisabledByUUID(uuid); !p.disabled {
 				p.mount = v.MountTable().MountByUUID(uuid)
@@ -51,9 +54,12 @@ func readPlacement(c Cluster, uuid, path string) (p placement) {
 
 func (p *placement) exists() bool { return p.mount.UUID != "" }
 
+// mayRun reports whether the cluster runs the processes of plugins.
+func (p *placement) mayRun() bool { return p.primary && !p.rehearsal }
+
 // needsSameProcess reports whether a process that was started for earlier suits p.
 func (p *placement) needsSameProcess(earlier *placement) bool {
-	return p.primary && p.unresolved == nil && p.disabled == earlier.disabled && p.generation == earlier.generation &&
+	return p.mayRun() && p.unresolved == nil && p.disabled == earlier.disabled && p.generation == earlier.generation &&
 		p.registration.Ref == earlier.registration.Ref && maps.Equal(p.mount.Tuning.Options, earlier.mount.Tuning.Options)
 }
 

@@ -89,7 +89,7 @@ func (s *supervisor) sleep() {
 // claim takes a mount that is free, or that an earlier process of this node has had. It returns nil if it cannot.
 func (s *supervisor) claim(p *placement) *instance {
 	h, self := s.host, s.host.cfg.Cluster.ID()
-	if !p.primary || p.owner.Node != "" && p.owner.Node != self {
+	if !p.mayRun() || (p.owner.Node != "" && p.owner.Node != self) {
 		return nil
 	}
 	binary, err := h.usableBinary(p)

@@ -189,6 +189,8 @@ func (w *Worker) failureCommand(r *fsm.LeaseRevocation, err error) fsm.Command {
 	case v.Forced:
 		w.cfg.Log("forced revocation failed: dropping the lease, its resource may still exist", "lease", r.ID,
 			"error", err)
+	case errors.Is(err, engine.ErrRehearsal): // no retry can succeed
+		c.Park = true
 	case failures >= w.cfg.Attempts:
 		w.cfg.Log("revocation failed too often and is parked: see sys/grove/revocations", "lease", r.ID, "attempts",
 			failures, "error", err)
@@ -215,6 +217,11 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 			err = fmt.Errorf("the engine of %s panicked: %v", namespace.NameOf(r.Mount.Path), p)
 		}
 	}()
+	var inherited bool
+	s.View(func(m *fsm.Machine) { inherited = m.PrecedesRehearsal(r.Issued) })
+	if inherited {
+		return engine.ErrRehearsal
+	}
 	e := w.cfg.Engines[r.Mount.Type]
 	if e == nil {
 		return fmt.Errorf("this server has no engine of type %q", r.Mount.Type)

@@ -42,8 +42,10 @@ var rootGrants = []rootGrant{
 	},
 	{patterns: []string{"sys/auth/+"}, reason: "its holder can enable a login method that it controls", sudo: true},
 	{
-		patterns: []string{"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force"},
-		reason:   "its holder can replace the whole state", sudo: true,
+		patterns: []string{
+			"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force", "sys/storage/raft/snapshot-rehearsal",
+		},
+		reason: "its holder can replace the whole state", sudo: true,
 	},
 	{
 		patterns: []string{"sys/grove/undo/+"}, start: "sys/grove/undo/",

@@ -11,6 +11,7 @@ import (
 // secondStateRoutes are the routes of BuildsSecondState, with all paths below them.
 var secondStateRoutes = []string{
 	"/sys/grove/undo", "/sys/grove/check", "/sys/storage/raft/snapshot", "/sys/storage/raft/snapshot-force",
+	"/sys/storage/raft/snapshot-rehearsal",
 	"/sys/storage/raft/archive/restore", "/sys/storage/raft/archive/recover", "/sys/storage/raft/archive/drill",
 }
 

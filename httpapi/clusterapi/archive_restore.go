@@ -24,7 +24,7 @@ var (
 	rewindFields = moment.Fields.With(engine.Fields{
 		"end": engine.Boolean, "undo": engine.Strings, "allow_gaps": engine.Boolean, "force": engine.Boolean,
 		"revert_rules": engine.Boolean, "keep_unlisted": engine.Boolean, "list_from": engine.Text,
-		"hold_again": engine.Boolean, revertPlugins: engine.Strings,
+		"hold_again": engine.Boolean, revertPlugins: engine.Strings, "rehearsal": engine.Boolean,
 		"dry_run": engine.Boolean, ignoreArchive: engine.Boolean,
 	})
 	momentRestoreFields = rewindFields.With(accessFields)
@@ -57,7 +57,7 @@ func restoreMoment(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := show(rq, &c, "moment")
+	data := show(rq, &c, "moment", ask.Rehearsal)
 	if !ask.Access.Location.IsZero() && ask.Point == (fsm.RestorePoint{}) {
 		rq.Warn("the last write in the archive is %v old. If its cluster has served since, those writes are lost, "+
 			"revocations too", max(0, rq.State.Now.Sub(c.At)).Round(time.Second))
@@ -104,6 +104,10 @@ func readMomentRestore(rq *request.Context) (ask fsm.ArchiveRestore, err error) 
 	ask.HoldAgain, ask.RevertPlugins = f.Boolean("hold_again"), f.Strings(revertPlugins)
 	if !ask.DryRun && !rq.CallerIsRoot() {
 		return ask, moment.ErrNeedsRoot
+	}
+	ask.Rehearsal = f.Boolean("rehearsal")
+	if ask.Rehearsal && rehearsalFeature.Missing(rq.Node) {
+		return ask, rehearsalFeature.Refusal()
 	}
 	if f.Has("list_from") {
 		var ok bool

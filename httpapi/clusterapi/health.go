@@ -179,6 +179,9 @@ func (a *API) readClusterInfo(rq *request.Context) (*wire.Response, error) {
 	if st.CommonOutage {
 		body["common_outage"] = true
 	}
+	if rq.Node.InRehearsal() {
+		body["rehearsal"] = true
+	}
 	if st.InitClaim != "" {
 		body["init_claim"] = st.InitClaim
 	}

@@ -183,6 +183,10 @@ func (a *API) raftRoutes() []request.Route {
 			Ops: request.Ops{
 				acl.Update: request.Query(restoreFields, needs(a.Snapshots, a.forceSnapshot)),
 			}},
+		{Path: "sys/storage/raft/snapshot-rehearsal", Entrance: request.BySudo, Workload: request.Streamed,
+			Ops: request.Ops{
+				acl.Update: request.Query(rehearsalFields, needs(a.Snapshots, a.rehearseSnapshot)),
+			}},
 		{Path: "sys/storage/raft/snapshot-auto/config" + request.OptionalSlash, Entrance: request.BySudo,
 			Ops: request.Ops{
 				acl.List: request.Read(listSchedules),

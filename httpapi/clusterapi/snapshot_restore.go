@@ -23,29 +23,43 @@ var restoreFields = engine.Fields{"dry_run": engine.Boolean, ignoreArchive: engi
 // revertPlugins names the mounts of plugins whose storage goes back in a restore.
 const revertPlugins = "revert_plugins"
 
+var (
+	rehearsalFields  = restoreFields.With(engine.Fields{"force": engine.Boolean})
+	rehearsalFeature = request.Feature{Name: "a rehearsal", Since: fsm.RehearsalVersion}
+)
+
 // restoreSnapshot restores a snapshot that was taken from this cluster.
 func (a *API) restoreSnapshot(rq *request.Context) (*wire.Response, error) {
-	return a.restoreFrom(rq, false)
+	return a.restoreFrom(rq, fsm.RestoreOptions{})
 }
 
 // forceSnapshot restores a snapshot from any cluster.
 func (a *API) forceSnapshot(rq *request.Context) (*wire.Response, error) {
-	return a.restoreFrom(rq, true)
+	return a.restoreFrom(rq, fsm.RestoreOptions{Force: true})
 }
 
-func (a *API) restoreFrom(rq *request.Context, force bool) (*wire.Response, error) {
+// rehearseSnapshot has a route of its own, because an earlier release would ignore a parameter, and restore.
+func (a *API) rehearseSnapshot(rq *request.Context) (*wire.Response, error) {
+	return a.restoreFrom(rq, fsm.RestoreOptions{Force: rq.Fields.Boolean("force"), Rehearsal: true})
+}
+
+func (a *API) restoreFrom(rq *request.Context, o fsm.RestoreOptions) (*wire.Response, error) {
+	if !o.Rehearsal && rq.Input.HTTP.URL.Query().Has("rehearsal") {
+		return nil, apierror.BadRequest("rehearsal is no parameter: send the snapshot to sys/storage/raft/snapshot-rehearsal")
+	}
+	o.RevertPlugins = rq.Fields.Strings(revertPlugins)
 	if rq.Fields.Boolean("dry_run") {
-		return a.previewRestore(rq, force)
+		return a.previewRestore(rq, o)
 	}
 	if err := requireArchive(rq, riskOfRestore); err != nil {
-		_, other := a.restoreUpload(rq, force, true)
+		_, other := a.restoreUpload(rq, o, true)
 		return nil, withRefusal(err, other)
 	}
-	c, err := a.restoreUpload(rq, force, false)
+	c, err := a.restoreUpload(rq, o, false)
 	if err != nil {
 		return nil, err
 	}
-	return wire.System(showRestore(rq, &c, "snapshot")), nil
+	return wire.System(showRestore(rq, &c, "snapshot", o.Rehearsal)), nil
 }
 
 // restorer is implemented by Snapshots that take all options of a restore.
@@ -55,14 +69,16 @@ type restorer interface {
 }
 
 // restoreUpload restores the snapshot in the body of the request, or previews that.
-func (a *API) restoreUpload(rq *request.Context, force, preview bool) (fsm.RestoreReport, error) {
-	body, o := wire.Upload(rq.Input.Writer, rq.Input.HTTP), fsm.RestoreOptions{Force: force}
-	o.RevertPlugins = rq.Fields.Strings(revertPlugins)
+func (a *API) restoreUpload(rq *request.Context, o fsm.RestoreOptions, preview bool) (fsm.RestoreReport, error) {
+	body := wire.Upload(rq.Input.Writer, rq.Input.HTTP)
+	plain := len(o.RevertPlugins) == 0 && !o.Rehearsal
 	switch r, ok := a.Snapshots.(restorer); {
-	case len(o.RevertPlugins) == 0 && preview:
-		return a.Snapshots.PreviewRestore(rq.Ctx, body, force)
-	case len(o.RevertPlugins) == 0:
-		return a.Snapshots.RestoreSnapshot(rq.Ctx, body, force)
+	case plain && preview:
+		return a.Snapshots.PreviewRestore(rq.Ctx, body, o.Force)
+	case plain:
+		return a.Snapshots.RestoreSnapshot(rq.Ctx, body, o.Force)
+	case o.Rehearsal && (!ok || rehearsalFeature.Missing(rq.Node)):
+		return fsm.RestoreReport{}, rehearsalFeature.Refusal()
 	case !ok || !rq.Node.SupportsVersion(fsm.CatalogVersion):
 		return fsm.RestoreReport{}, apierror.BadRequest("%s: this cluster has no plugins", revertPlugins)
 	case preview:
@@ -74,7 +90,7 @@ func (a *API) restoreUpload(rq *request.Context, force, preview bool) (fsm.Resto
 
 // showRestore returns the data of a finished restore, and adds its warnings. They call the
 // restored state source: "snapshot" or "moment".
-func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[string]any {
+func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehearsal bool) map[string]any {
 	// Mark the request as charged: the caller's token may not exist in the restored state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, c.Applied
 	rq.Warn("the state of the whole cluster is now that of %s: %d tokens live, of which %d had been revoked, "+
@@ -82,6 +98,8 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 		"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+
 		"Check the clock of every node: tokens that have expired since stay invalid.",
 		rq.Time(c.At).Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
+	warnOfAging(rq, c, source)
+	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
 	if keys := rq.Node.Keys; keys != nil && c.Keys.SealKey.IsZero() {
 		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
@@ -101,19 +119,21 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string) map[s
 	return data
 }
 
-func (a *API) previewRestore(rq *request.Context, force bool) (*wire.Response, error) {
-	c, err := a.restoreUpload(rq, force, true)
+func (a *API) previewRestore(rq *request.Context, o fsm.RestoreOptions) (*wire.Response, error) {
+	c, err := a.restoreUpload(rq, o, true)
 	if err != nil {
 		return nil, err
 	}
-	return wire.System(showPreview(rq, &c, "snapshot")), nil
+	return wire.System(showPreview(rq, &c, "snapshot", o.Rehearsal)), nil
 }
 
 // showPreview is showRestore for a dry run.
-func showPreview(rq *request.Context, c *fsm.RestoreReport, source string) map[string]any {
+func showPreview(rq *request.Context, c *fsm.RestoreReport, source string, rehearsal bool) map[string]any {
 	rq.Warn("this was a dry run, and nothing was changed. After a restore to the state of %s, "+
 		"%d revoked or used-up tokens would work again, and %d tokens would be gone.",
 		rq.Time(c.At).Format(time.RFC3339), c.Returned, c.Lost)
+	warnOfAging(rq, c, source)
+	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
 	data := restoreData(rq.Calendar(), c)
@@ -163,13 +183,23 @@ func warnOfAging(rq *request.Context, c *fsm.RestoreReport, source string) {
 	}
 }
 
-// warnOfEffects summarizes the effects for clients that show only warnings.
-func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
-	warnOfAging(rq, c, source)
-	if c.Cluster != "" && c.Cluster != rq.State.Cluster.ClusterID {
+// warnOfOtherSystems says whether the restored cluster acts on the databases and webhooks of the restored state.
+func warnOfOtherSystems(rq *request.Context, c *fsm.RestoreReport, rehearsal bool) {
+	switch {
+	case rehearsal:
+		rq.Warn("REHEARSAL: until the next restore, this cluster ends no restored lease in another system, rotates no " +
+			"database password, sends no notice, runs no plugin and asks no old server.")
+	case c.Cluster != "" && c.Cluster != rq.State.Cluster.ClusterID:
 		rq.Warn("LEASES END HERE TOO: after the restore, this cluster ends the leases of the cluster %s and rotates its "+
 			"static roles. If that cluster still runs, this one must not reach its databases and webhooks.", c.Cluster)
+	case rq.Node.InRehearsal(): // only in a dry run
+		rq.Warn("LEASES END HERE TOO: the restore ends the rehearsal. This cluster then ends the leases that it has " +
+			"taken from another one, and rotates its static roles.")
 	}
+}
+
+// warnOfEffects summarizes the effects for clients that show only warnings.
+func warnOfEffects(rq *request.Context, c *fsm.RestoreReport, source string) {
 	if c.Effects == nil {
 		rq.Warn("the leader runs an earlier release, so locks, signing keys, " +
 			"policies and the data of login methods are those of the snapshot: " +

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/adoption"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm"
@@ -335,6 +336,9 @@ func (a *API) revoke(rq *request.Context, t fsm.Target) error {
 func (a *API) oldServer() (*adoption.OldServer, error) {
 	n := a.cluster
 	state, _ := readState(n.Root())
+	if n.InRehearsal() {
+		return nil, engine.ErrRehearsal
+	}
 	config := state.Config
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -62,6 +62,20 @@ func TestCheckSendsPostponedRevocationsOnce(t *testing.T) {
 	p.old.Get(children[0], lookupSelf).Want(403)
 }
 
+func TestRehearsalLeavesTheOldServerAlone(t *testing.T) {
+	p := newFullPair(t)
+	adopted := p.oldToken()
+	p.Get(adopted, lookupSelf).Want(200)
+	p.Store.Leader.BeginRehearsal()
+	p.Store.Replica.BeginRehearsal()
+	before := p.requests.Load()
+	p.Post(adopted, "auth/token/renew-self", nil).Want(200)
+	p.Post(root, "auth/token/revoke", obj{"token": adopted}).Advises("is sent again")
+	if err := p.check(); err == nil || p.requests.Load() != before {
+		t.Errorf("got %d requests and the error %v, want none and a refusal", p.requests.Load()-before, err)
+	}
+}
+
 func TestRevocationThatIsNotPassedOn(t *testing.T) {
 	p := newFullPair(t)
 	parent, _, children := p.oldFamily()

@@ -107,6 +107,12 @@ func (n *Node) SupportsVersion(version uint32) (ok bool) {
 	return ok
 }
 
+// InRehearsal reports whether the last restore of the local replica has begun a rehearsal.
+func (n *Node) InRehearsal() (ok bool) {
+	n.root().View(func(v fsm.ScopeView) { ok = v.InRehearsal() })
+	return ok
+}
+
 // ClusterIdentity returns the identity that the local replica has now.
 func (n *Node) ClusterIdentity() (id fsm.ClusterIdentity) {
 	n.root().View(func(v fsm.ScopeView) { id = v.ClusterIdentity() })

@@ -99,6 +99,20 @@ func TestNoticeIsSentOncePerDeadline(t *testing.T) {
 	}
 }
 
+func TestRehearsalSendsNoNotice(t *testing.T) {
+	s, _ := newNoticeServer(t)
+	prodToken(s.Server, "soon", "30m")
+	s.Store.Leader.BeginRehearsal()
+	s.Store.Replica.BeginRehearsal()
+	end := time.Now().Add(200 * time.Millisecond) // the notifier looks each millisecond
+	s.RunNotifierUntil(func(n *fsm.NoticeState) bool {
+		if n.Sent > 0 {
+			t.Fatalf("got %d notices, want none", n.Sent)
+		}
+		return time.Now().After(end)
+	})
+}
+
 func TestNoticeNamesAChildLikeItsCreator(t *testing.T) {
 	s, rc := newNoticeServer(t)
 	s.Put(rootID, "sys/policies/acl/prod", obj{"policy": `path "auth/token/create" { capabilities = ["update"] }`}).Want(204)

@@ -32,6 +32,9 @@ const (
 	secret = "a secret of the receiver and the mount"
 )
 
+// sealer is that of all clusters, so that each can read the snapshots of the others.
+var sealer = enginetest.NewSealer()
+
 // testCluster is a cluster whose mount hook/ calls one receiver.
 type testCluster struct {
 	*testing.T
@@ -46,7 +49,7 @@ func newTestCluster(t *testing.T, nodes int, tune ...func(*revoker.Limits)) *tes
 		f(&limits)
 	}
 	w := &testCluster{T: t, receiver: newReceiver(t)}
-	secrets, sealer := map[string]engine.LeaseEngine{"webhook": webhook.New(), "database": database.New(plugins())}, enginetest.NewSealer()
+	secrets := map[string]engine.LeaseEngine{"webhook": webhook.New(), "database": database.New(plugins())}
 	worker := revoker.New(revoker.Config{Engines: secrets, Sealer: sealer, Limits: limits})
 	due := periodic.New(periodic.Config{Engines: secrets, Sealer: sealer, Rand: rand.Reader, Pause: 100 * time.Millisecond})
 	w.Cluster = harness.Start(t, harness.Options{

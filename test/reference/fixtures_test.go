@@ -212,7 +212,9 @@ func prepareBackup(l *lab) {
 	l.values["<file>"] = func() string { return string(l.last["GET sys/storage/raft/snapshot"].body) }
 	l.standIns["/var/backups/grove"] = filepath.Join(l.dir, "backups")
 	// A restore repeats the ending of an earlier page's incident, and the next one reports it until that is done.
-	for _, route := range []string{"GET sys/storage/raft/snapshot", "POST sys/storage/raft/snapshot-force"} {
+	for _, route := range []string{
+		"GET sys/storage/raft/snapshot", "POST sys/storage/raft/snapshot-rehearsal", "POST sys/storage/raft/snapshot-force",
+	} {
 		l.before[route] = func() {
 			l.await("the end of the incident", func() bool {
 				return !strings.Contains(string(l.asRoot("GET sys/grove/incidents", nil).body), `"state":"ending"`)

@@ -123,6 +123,9 @@ func (f *archiveRestore) run(s *session, args []string) error {
 	if len(f.revertPlugins) > 0 {
 		body["revert_plugins"] = f.revertPlugins
 	}
+	if f.rehearsal { // an earlier release refuses the field
+		body["rehearsal"] = true
+	}
 	if len(f.undo) > 0 {
 		body["undo"] = f.undo
 	}
@@ -134,6 +137,7 @@ func (f *archiveRestore) run(s *session, args []string) error {
 			return err
 		}
 	}
+	f.warnUnasked(s)
 	a, err := s.replay("restoring from the archive", "restore", f.ignoreArchive.addTo(body))
 	if err != nil {
 		return err

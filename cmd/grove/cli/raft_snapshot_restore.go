@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -59,6 +60,7 @@ func (f *restoreFlags) run(s *session, args []string) error {
 	if err := f.confirm(s, file, size); err != nil {
 		return err
 	}
+	f.warnUnasked(s)
 	a, err := f.upload(s, file, size)
 	if err != nil {
 		return fmt.Errorf("error restoring the snapshot: %w", err)
@@ -110,7 +112,12 @@ func (f *restoreFlags) confirm(s *session, file io.ReaderAt, size int64) error {
 
 func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client.Response, error) {
 	path, activity := snapshotPath, "restoring"
-	if f.force {
+	query := url.Values{}
+	switch {
+	case f.rehearsal:
+		path += "-rehearsal"
+		query.Set("force", strconv.FormatBool(f.force))
+	case f.force:
 		path += "-force"
 	}
 	bar := io.Discard
@@ -120,7 +127,6 @@ func (f *restoreFlags) upload(s *session, file io.ReaderAt, size int64) (*client
 		bar = s.newProgressBar(size, activity)
 		return io.NopCloser(io.TeeReader(io.NewSectionReader(file, 0, size), bar)), nil
 	}
-	query := url.Values{}
 	if len(f.revertPlugins) > 0 {
 		query.Set("revert_plugins", strings.Join(f.revertPlugins, ","))
 	}

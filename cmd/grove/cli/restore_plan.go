@@ -28,13 +28,24 @@ const (
 // planFlags are the flags that both kinds of restores have for their plan.
 type planFlags struct {
 	dryRun, details bool
+	rehearsal       bool
 	yes             yesFlag
 }
 
 func (f *planFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the plan of the restore, and change nothing")
 	c.Flags().BoolVar(&f.details, "details", false, "with -dry-run: show all lists instead of one screen")
+	c.Flags().BoolVar(&f.rehearsal, "rehearsal", false,
+		"serve, but end no restored lease and rotate no password in other systems, until the next restore")
 	f.yes.register(c)
+}
+
+// warnUnasked precedes a restore that nobody has confirmed. The warnings of the server come only after it.
+func (f *planFlags) warnUnasked(s *session) {
+	if !f.dryRun && !f.rehearsal && !f.asks(s) && !s.client.PrintsOnly() {
+		s.warn("WARNING: after this restore, the cluster ends the restored leases and rotates the static roles in " +
+			"their databases and webhooks. To try a backup of a cluster that still runs, use -rehearsal.")
+	}
 }
 
 // showsPlan reports whether the output is a plan, and not the whole report.
@@ -70,7 +81,8 @@ type restorePlan struct {
 }
 
 // alarm matches the warnings that a plan repeats in full. It has rows of its own for the others.
-var alarm = lazyregexp.New(`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|LEASES END|THE END OF|the last write|the leader runs)`)
+var alarm = lazyregexp.New(
+	`^(SEALED DATA|CIPHERTEXTS|ROOT PASSWORDS|TOKENS END|LEASES END|REHEARSAL|THE END OF|the last write|the leader runs)`)
 
 // gapWarning matches the warnings of a dry run that has passed a gap.
 var gapWarning = lazyregexp.New(`^(THE END OF THE ARCHIVE|THE ARCHIVE LACKS WRITES)`)

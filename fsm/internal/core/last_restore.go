@@ -6,6 +6,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
+// RehearsalVersion is the cluster version from which a restore may begin a rehearsal.
+const RehearsalVersion = 10
+
 // LastRestore describes the last restore of a snapshot.
 type LastRestore struct {
 	// StoreEpoch counts the restores; 0 means none.
@@ -18,6 +21,9 @@ type LastRestore struct {
 	// Undo is empty after the restore of a snapshot. For a moment, it has the word "undo" and the names of
 	// RewindConfig, with spaces between them. Since RecoveryVersion.
 	Undo string `cbor:"5,keyasint,omitempty"`
+	// Rehearsal reports that another cluster may still use what the restored state names in other systems.
+	// This cluster therefore ends and rotates none of that. Since RehearsalVersion.
+	Rehearsal bool `cbor:"6,keyasint,omitempty"`
 }
 
 // Restored returns the time of the last restore, 0 if there was none, and whether the snapshot came
@@ -42,6 +48,7 @@ func (r *restoreRecord) Merge(mg *RestoreMerge) {
 	r.Last = LastRestore{
 		StoreEpoch: max(r.Last.StoreEpoch, mg.Present.Restores.Last.StoreEpoch) + 1,
 		Restored:   mg.Restored.Meta.At, Snapshot: mg.Snapshot.At, Cluster: mg.Snapshot.Cluster.ClusterID,
+		Rehearsal: mg.Promotion && r.Last.Rehearsal, // the standby of a rehearsal continues it
 	}
 }
 

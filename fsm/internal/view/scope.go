@@ -55,6 +55,14 @@ func (v Scope) StateVersion() revokedpath.Version { return v.m.StateVersion() }
 // another cluster.
 func (v Scope) Restored() (at token.Instant, foreign bool) { return v.m.Restored() }
 
+// InRehearsal reports whether the last restore has begun a rehearsal.
+func (v Scope) InRehearsal() bool { return v.m.Restores.Last.Rehearsal }
+
+// PrecedesRehearsal reports whether the cluster is in a rehearsal that may have begun after at.
+func (v Scope) PrecedesRehearsal(at token.Instant) bool {
+	return v.InRehearsal() && at <= v.m.Restores.Last.Restored
+}
+
 // Enforces reports whether a switch is on.
 func (v Scope) Enforces(s core.Switch) bool { return v.m.Enforces(s) }
 

@@ -32,6 +32,16 @@ routes:
     errors:
       400: The file is damaged or comes from another cluster. Nothing was changed.
 
+  - route: POST sys/storage/raft/snapshot-rehearsal
+    like: POST sys/storage/raft/snapshot
+    summary: Restores a snapshot as a [rehearsal](../backups.md#rehearsing-a-restore).
+    description: Until the next restore, the cluster serves, but ends and rotates nothing that the snapshot
+      names in other systems. It needs cluster version 10.
+    parameters:
+      force: Allows the snapshot of another cluster, as `snapshot-force` does.
+    errors:
+      400: The file is damaged, or it comes from another cluster and `force` is missing. Nothing was changed.
+
   - route: POST sys/storage/raft/snapshot-force
     like: POST sys/storage/raft/snapshot
     summary: Restores a snapshot, even if another cluster saved it.

@@ -149,6 +149,7 @@ routes:
       seal_pending: (string) Why that is not the configured seal. It is empty otherwise.
       seal_failure: (string) Why the last check of the key service has failed. It is empty otherwise.
       role: (string) It is `primary` unless the cluster is a [standby](../standby.md).
+      rehearsal: (boolean; optional) It is true if the cluster is a [rehearsal](../backups.md#rehearsing-a-restore).
       memory_level: (string) The `level` of the [memory budget](#memory).
       cluster_address: (string) The address at which other nodes reach this one.
       leader_id: (string) The ID of the leader, or an empty text if there is none.

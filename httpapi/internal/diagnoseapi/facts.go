@@ -56,6 +56,7 @@ type facts struct {
 	plugins      catalog.Table
 	pluginUses   pluginuse.Uses
 	incidents    fsm.Incidents
+	rehearsal    bool
 
 	comparison    fsm.CheckReport // the leader's last one
 	comparisonErr error
@@ -160,6 +161,7 @@ func (f *facts) readSettings(v fsm.ClusterView) {
 	f.auditDevices, f.snapshotKeys, f.memory, f.metrics = v.Audit().Devices, v.SnapshotKeys(), v.Memory(), v.Metrics()
 	f.lastBackup, f.schedules = v.Maintenance().LastBackup(), v.Maintenance().Schedules()
 	f.archive, f.cleanedUp = v.Maintenance().Archive(), v.Membership().CleanedUp()
+	f.rehearsal = v.InRehearsal()
 	for _, s := range fsm.Switches() {
 		if !v.Enforces(s) {
 			f.switchesOff = append(f.switchesOff, s)

@@ -67,7 +67,17 @@ func checkRevocations(f *facts) (found []diagnosis.Finding) {
 			})
 		}
 	}
-	add(diagnosis.Critical, "parked", f.metrics.Revocations.Parked)
+	if f.rehearsal { // it parks the revocations of all restored leases
+		found = append(found, diagnosis.Finding{
+			Severity:    diagnosis.Warning,
+			Problem:     fmt.Sprintf("This cluster is a rehearsal (%d revocations are parked).", f.metrics.Revocations.Parked),
+			Consequence: "It ends no restored lease, rotates no database password, sends no notice and runs no plugin.",
+			Advice:      "If this cluster must replace the original, stop that, and restore again without -rehearsal.",
+			Commands:    []string{"grove operator raft snapshot restore -force FILE"},
+		})
+	} else {
+		add(diagnosis.Critical, "parked", f.metrics.Revocations.Parked)
+	}
 	add(diagnosis.Warning, "retrying", f.metrics.Revocations.Retrying)
 	for _, right := range f.missingRights {
 		found = append(found, diagnosis.Finding{

@@ -19,6 +19,7 @@ func ReadMount(rq *request.Context, mt *mount.Mount) *engine.Request {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		call.Storage = engine.NewTx(v.MountTable().Storage(mt.UUID))
 		call.Mount.Restored.At, call.Mount.Restored.Foreign = v.Restored()
+		call.Mount.Restored.Rehearsal = v.InRehearsal()
 	})
 	return call
 }

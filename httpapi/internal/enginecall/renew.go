@@ -68,6 +68,11 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) 
 	if err := rq.CheckDeadline(max(l.Issued, l.Renewed), l.Expires); err != nil {
 		return nil, err
 	}
+	var inherited bool
+	rq.Scope().View(func(v fsm.ScopeView) { inherited = v.PrecedesRehearsal(l.Issued) })
+	if inherited { // the new deadline could be earlier than the one that the other cluster has set
+		return nil, engine.ErrRehearsal
+	}
 	s := issuingMount(rq, l.ID, l.Mount)
 	if s == nil || s.Engine.Secrets == nil {
 		return nil, apierror.BadRequest("lease not found")

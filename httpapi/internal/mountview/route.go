@@ -31,6 +31,7 @@ func FindRoute(rq *request.Context) *request.Route {
 		if s.Entry, found = v.MountTable().Containing(rq.Path); found {
 			s.Storage, s.Epoch = v.MountTable().Storage(s.Entry.UUID), v.Epoch()
 			s.Restore.At, s.Restore.Foreign = v.Restored()
+			s.Restore.Rehearsal = v.InRehearsal()
 			s.InheritedMaxTTL = v.InheritedMaxTTL()
 			if s.Entry.Type == mount.PluginType {
 				s.PluginPaths = v.PluginOwner(s.Entry.UUID).Paths

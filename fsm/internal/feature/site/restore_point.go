@@ -48,4 +48,6 @@ type ArchiveRestore struct {
 	KeepUnlisted bool `json:"keep_unlisted,omitempty"`
 	// HoldAgain accepts LaterChanges.HeldAgain and MayReturn.
 	HoldAgain bool `json:"hold_again,omitempty"`
+	// Rehearsal sets core.LastRestore.Rehearsal. It needs core.RehearsalVersion.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 }
