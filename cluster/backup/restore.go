@@ -336,6 +336,8 @@ func (svc *Service) checkRestorable(m, now *fsm.Machine, how Installation) error
 		return rpc.RefusedError("the snapshot is not restored: " + why)
 	case now.Maintenance().Archive().Role != fsm.RolePrimary && !how.Promotion:
 		return rpc.RefusedError("the snapshot is not restored: this cluster is a standby, so restore it on the primary")
+	case why != "" && !how.Force && how.Rehearsal: // the advice below would drop the rehearsal
+		return rpc.RefusedError("the snapshot is not restored: " + why + "; to rehearse it anyway, add -force (force=true)")
 	case why != "" && !how.Force:
 		return rpc.RefusedError("the snapshot is not restored: " + why +
 			"; to restore it anyway, use snapshot-force (`grove operator raft snapshot restore -force`)")

@@ -33,7 +33,7 @@ func (svc *Service) Preview(
 	if err := m.RevertPlugins(o.RevertPlugins); err != nil {
 		return report, err
 	}
-	return svc.preview(ctx, m, Installation{Force: o.Force})
+	return svc.preview(ctx, m, Installation{Force: o.Force, Rehearsal: o.Rehearsal})
 }
 
 // preview reports what Install would do.

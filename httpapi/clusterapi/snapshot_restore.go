@@ -109,7 +109,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 		rq.Warn("the archive of this cluster still opens with the unseal keys that it had before the restore: " +
 			"keep them until `grove operator rekey` has replaced them")
 	}
-	data := restoreData(rq.Calendar(), c)
+	data := restoreData(rq.Calendar(), c, rehearsal)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
 	// An error would withhold the report, which names the tokens that work again.
 	if err := awaitArchive(rq, riskOfRestore); err != nil {
@@ -136,7 +136,7 @@ func showPreview(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
-	data := restoreData(rq.Calendar(), c)
+	data := restoreData(rq.Calendar(), c, rehearsal)
 	data["dry_run"] = true
 	return data
 }
@@ -268,12 +268,15 @@ func warnOfTransitKeys(rq *request.Context, changes []fsm.RestoreChange) {
 }
 
 // restoreData returns the fields that a restore and its preview share.
-func restoreData(calendar token.Calendar, c *fsm.RestoreReport) map[string]any {
+func restoreData(calendar token.Calendar, c *fsm.RestoreReport, rehearsal bool) map[string]any {
 	data := map[string]any{
 		"snapshot_cluster_id": c.Cluster, "snapshot_index": c.Index,
 		"snapshot_time": calendar.Time(c.At).Format(time.RFC3339Nano),
 		"tokens":        c.Tokens, "tokens_returned": c.Returned, "tokens_lost": c.Lost,
 		"secrets_readable": !c.Unreadable,
+	}
+	if rehearsal {
+		data["rehearsal"] = true
 	}
 	if !c.Keys.SealKey.IsZero() {
 		data["seal_key_id"] = fmt.Sprintf("%x", c.Keys.SealKey)

@@ -17,10 +17,10 @@ func TestDiagnoseFindsARehearsal(t *testing.T) {
 	o.run(fmt.Sprintf("grove plugin register -sha256=%s secret %s; grove secrets enable -path=p %[2]s", b.SHA256, b.Command))
 	o.run("grove operator rekey -key-shares=1; grove operator archive enable " + t.TempDir())
 	o.run("grove operator raft snapshot save backup.snap")
-	o.shell.RunChecked("grove operator archive restore -end -rehearsal # prints: REHEARSAL\n")
+	o.shell.RunChecked("grove operator archive restore -end -rehearsal # prints: rehearsal\n")
 	o.awaitFinding("is a rehearsal")
 	o.shell.RunChecked("grove operator raft snapshot restore -dry-run backup.snap # prints: ends the rehearsal\n")
-	o.shell.RunChecked("grove operator raft snapshot restore -rehearsal backup.snap # prints: REHEARSAL\n")
+	o.shell.RunChecked("grove operator raft snapshot restore -rehearsal backup.snap # prints: rehearsal\n")
 
 	o.Restart(o.Nodes[0])
 	f := o.awaitFinding("is a rehearsal")

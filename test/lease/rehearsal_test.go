@@ -63,18 +63,21 @@ func TestRehearsal(t *testing.T) {
 	})
 	own := w.do(rootID, "GET", "db/creds/short", nil)
 	harness.Await(t, "the rehearsal drops its own user", func() bool { return !logsIn(own) })
-	harness.Await(t, "three parked revocations", func() (parked bool) {
-		w.Leader().View(func(m *fsm.Machine) { parked = m.Leases().CountRevocations(m.Now(0)).Parked == 3 })
-		return parked
-	})
-	w.do(rootID, "POST", "sys/leases/revoke-force/db/creds/reader", nil)
 	for _, user := range users {
 		if !logsIn(user) {
 			t.Errorf("the rehearsal has locked out %s", user.Data["username"])
 		}
 	}
 	if got := production.delivered(); len(got) > 0 {
-		t.Errorf("the rehearsal has called the webhooks %q, want none", got)
+		t.Fatalf("the rehearsal has called the webhooks %q, want none", got)
+	}
+	harness.Await(t, "three parked revocations", func() (parked bool) {
+		w.Leader().View(func(m *fsm.Machine) { parked = m.Leases().CountRevocations(m.Now(0)).Parked == 3 })
+		return parked
+	})
+	w.do(rootID, "POST", "sys/leases/revoke-force/db/creds/reader", nil)
+	if !logsIn(long) {
+		t.Error("a forced revocation has dropped the user of a restored lease")
 	}
 
 	restore(false)

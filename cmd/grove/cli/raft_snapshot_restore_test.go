@@ -52,7 +52,10 @@ func TestRestoreAfterAnIncident(t *testing.T) {
 	}
 	wantReport(run("operator raft snapshot restore -dry-run", file))
 	content := cmdtest.ReadFile(t, file)
-	for query, want := range map[string]int{"?dry_run": http.StatusOK, "-force?dry-run=1": http.StatusOK, "?dry_run=maybe": http.StatusBadRequest} {
+	for query, want := range map[string]int{
+		"?dry_run": http.StatusOK, "-force?dry-run=1": http.StatusOK, "?dry_run=maybe": http.StatusBadRequest,
+		"-rehearsal?dry_run": http.StatusOK, "-force?rehearsal=true": http.StatusBadRequest,
+	} {
 		if status := callStatus(t, addr, s.root, "POST", snapshotPath+query, content); status != want {
 			t.Errorf("%s: status %d, want %d", query, status, want)
 		}

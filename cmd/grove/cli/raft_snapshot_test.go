@@ -48,6 +48,10 @@ func TestSnapshotCommands(t *testing.T) {
 	if r.code != 2 || !strings.Contains(r.errOut, "-force") {
 		t.Errorf("a snapshot of another cluster without force: %+v", r)
 	}
+	r = runWithRetry(t, map[string]string{"VAULT_ADDR": to.addrs[0], "VAULT_TOKEN": to.root}, snap("restore", "-rehearsal", file)...)
+	if r.code != 2 || !strings.Contains(r.errOut, "to rehearse it anyway, add -force") {
+		t.Errorf("a rehearsal of another cluster without force: %+v", r)
+	}
 	out := mustRestore(t, to.addrs[1], to.root, from.root, "-force", "-format=json", file).out
 	if !strings.Contains(out, before["state_hash"].(string)) || !strings.Contains(out, "WORK AGAIN") {
 		t.Errorf("restore: %s", out)
