@@ -32,6 +32,16 @@ routes:
     errors:
       400: The file is damaged or comes from another cluster. Nothing was changed.
 
+  - route: POST sys/storage/raft/snapshot-rehearsal
+    like: POST sys/storage/raft/snapshot
+    summary: Restores a snapshot as a [rehearsal](../backups.md#rehearsing-a-restore).
+    description: Until the next restore, the cluster serves, but ends and rotates nothing that the snapshot
+      names in other systems. It needs cluster version 10.
+    parameters:
+      force: Allows the snapshot of another cluster, as `snapshot-force` does.
+    errors:
+      400: The file is damaged, or it comes from another cluster and `force` is missing. Nothing was changed.
+
   - route: POST sys/storage/raft/snapshot-force
     like: POST sys/storage/raft/snapshot
     summary: Restores a snapshot, even if another cluster saved it.
@@ -199,6 +209,7 @@ objects:
         or `omitted` for those that do not come back. The kind `batch_tokens_of_path` names revoked
         paths, and offboarded entities as `:owner/ID`, whose earlier batch tokens work again. The kind
         `token_key` names the accessors of tokens whose replaced keys work again.
+      rehearsal: (boolean; optional) It is true if the restore begins a [rehearsal](../backups.md#rehearsing-a-restore).
       dry_run: (boolean; optional) It is true for a dry run, which has none of the following fields.
       index: (integer; optional) The log index of the restore.
       state_hash: (string; optional) The hash of the restored state.
