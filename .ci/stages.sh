@@ -8,8 +8,10 @@
 . .ci/unchanged.sh
 
 goal_seconds=1800  # a longer run says so, but a slow machine fails nothing
-limit_seconds=5100 # for the whole run
+limit_seconds=5100 # for the whole run, so that it reports before the CI service ends it
 stage_seconds=2400 # for a stage in the foreground, so that the others still run if it hangs
+# A release runs "all" by hand. With empty caches, that alone may take longer than the limit.
+[ "$*" != all ] || limit_seconds=$((2 * limit_seconds))
 tmp=$(mktemp -d)
 trap 'trap "" INT TERM HUP; stop_stages; stop_docker; rm -rf "$tmp"' EXIT
 trap 'exit 130' INT TERM HUP

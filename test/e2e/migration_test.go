@@ -21,6 +21,7 @@ import (
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/grovetest"
+	"github.com/tokengrove/grove/test/sample"
 )
 
 type fields = map[string]any
@@ -34,7 +35,8 @@ func TestMigrationAtFullSize(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves 10,000 secrets and tokens")
 	}
-	testMigration(t, migrationSize{100, 1000, 10_000, 10_000})
+	n := sample.Size(10_000, 10)
+	testMigration(t, migrationSize{policies: n / 100, entities: n / 10, secrets: n, tokens: n})
 }
 
 // testMigration moves a server into a cluster while clients use their tokens at both. The old server

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/tokengrove/grove/test/sample"
 )
 
 var (
@@ -21,7 +23,7 @@ var (
 // TestSim needs 100,000 commands or more: 100 seeds of 500 entries of 1 to 4 commands.
 func TestSim(t *testing.T) {
 	if *runs == 0 {
-		*runs = 100
+		*runs = sample.Size(100, 3)
 		if testing.Short() {
 			*runs = 1
 		}

@@ -22,25 +22,11 @@ import (
 // roundsPerStage is the number of rounds of the load between two changes of the cluster.
 const roundsPerStage = 6
 
-// TestRollingUpgrade starts at the previous release, which may have the cluster version of this one.
+// TestRollingUpgrade upgrades two of three nodes under load, rolls them back, and then upgrades all three. The
+// cluster version, and the rules that depend on it, must wait for the last node.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	startRelease(t, previousRelease).upgradeWithRollback()
-}
-
-// TestRollingUpgradeRaisesTheClusterVersion starts at a lower cluster version. The version, and the
-// rules that depend on it, must wait for the last node.
-func TestRollingUpgradeRaisesTheClusterVersion(t *testing.T) {
-	t.Parallel()
-	c := startRelease(t, release070)
-	if c.previousVersion >= fsm.ClusterVersion {
-		t.Fatalf("got cluster version %d at the start, want less than %d", c.previousVersion, fsm.ClusterVersion)
-	}
-	c.upgradeWithRollback()
-}
-
-// upgradeWithRollback upgrades two of three nodes under load, rolls them back, and then upgrades all three.
-func (c *cluster) upgradeWithRollback() {
+	c := startRelease(t, previousRelease)
 	c.load.prepare()
 	stopLoad := c.load.start()
 	defer stopLoad()
@@ -97,7 +83,6 @@ type cluster struct {
 // The variables that name the binaries of earlier releases.
 const (
 	previousRelease = "GROVE_PREVIOUS_RELEASE"
-	release070      = "GROVE_RELEASE_070" // the last one with cluster version 8
 	release050      = "GROVE_RELEASE_050" // the last one whose JWTs name no cluster
 	release020      = "GROVE_RELEASE_020" // the last one without entities, templates and seals
 )

@@ -9,10 +9,11 @@ import (
 
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
+	"github.com/tokengrove/grove/test/sample"
 )
 
 var (
-	raceTokens = flag.Int("race.tokens", 1000, "tokens of five uses")
+	raceTokens = flag.Int("race.tokens", sample.Size(1000, 5), "tokens of five uses")
 	raceKills  = flag.Int("race.kills", 10, "how often the leader is killed")
 )
 

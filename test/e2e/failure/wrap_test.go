@@ -14,10 +14,11 @@ import (
 
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
+	"github.com/tokengrove/grove/test/sample"
 )
 
 var (
-	wrapTokens = flag.Int("wrap.tokens", 1000, "wrapped answers that 32 clients want at once")
+	wrapTokens = flag.Int("wrap.tokens", sample.Size(1000, 5), "wrapped answers that 32 clients want at once")
 	wrapKept   = flag.Int("wrap.kept", 60, "wrapped answers of each pair of clients that go through killed leaders")
 	wrapKills  = flag.Int("wrap.kills", 3, "how often the leader is killed")
 )
