@@ -75,6 +75,7 @@ func TestRehearsal(t *testing.T) {
 		w.Leader().View(func(m *fsm.Machine) { parked = m.Leases().CountRevocations(m.Now(0)).Parked == 3 })
 		return parked
 	})
+	w.wantError(500, "rehearsal", rootID, "POST", "sys/leases/revoke", map[string]any{"lease_id": long.LeaseID, "sync": true})
 	w.do(rootID, "POST", "sys/leases/revoke-force/db/creds/reader", nil)
 	if !logsIn(long) {
 		t.Error("a forced revocation has dropped the user of a restored lease")
