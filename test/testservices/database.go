@@ -30,6 +30,10 @@ type Database struct {
 
 	cert, key string // file paths
 	process   serverProcess
+
+	dataDir string
+	// startCopy starts the server of a copy, whose dataDir has the files of the original.
+	startCopy func(t testing.TB, c *Database)
 }
 
 // serverProcess is the process of a database server.
@@ -37,6 +41,8 @@ type serverProcess struct {
 	quit  os.Signal // stops the server immediately; nil means os.Kill
 	cmd   *exec.Cmd
 	ended chan struct{}
+	// paused holds the processes that Pause has stopped.
+	paused []int
 }
 
 // Addr returns the address as host:port.
@@ -48,6 +54,7 @@ func (d *Database) Stop() {
 	if how == nil {
 		how = os.Kill
 	}
+	d.Resume()
 	d.process.cmd.Process.Signal(how) // fails if the server has already exited
 	<-d.process.ended
 }

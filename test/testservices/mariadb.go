@@ -19,18 +19,31 @@ func NewMariaDB(t testing.TB) *Database {
 	writeFile(t, users,
 		fmt.Sprintf("CREATE USER '%s'@'%%' IDENTIFIED BY '%s';\nGRANT ALL PRIVILEGES ON *.* TO '%[1]s'@'%%' "+
 			"WITH GRANT OPTION;\n", d.Username, d.Password))
+	d.dataDir = data
+	runToEnd(t, exec.Command(install,
+		append(d.mariaDBFlags(t), "--skip-test-db", "--auth-root-authentication-method=normal")...))
+	d.startCopy = func(t testing.TB, c *Database) { c.startMariaDB(t, daemon) }
+	d.startMariaDB(t, daemon, "--init-file="+users)
+	return d
+}
+
+// mariaDBFlags returns the flags that the server and its installer share.
+func (d *Database) mariaDBFlags(t testing.TB) []string {
 	// A starting server deletes the temporary tables in its tmpdir, even those of another server.
-	args := []string{
-		"--no-defaults", "--datadir=" + data, "--tmpdir=" + dir, "--innodb-buffer-pool-size=8M",
-		"--innodb-log-file-size=4M",
+	flags := []string{
+		"--no-defaults", "--datadir=" + d.dataDir, "--tmpdir=" + t.TempDir(), "--innodb-buffer-pool-size=8M",
+		"--innodb-log-file-size=4M", "--aria-pagecache-buffer-size=4M", "--key-buffer-size=1M",
 	}
 	if os.Geteuid() == 0 {
-		args = append(args, "--user=root") // MariaDB refuses to run as root without this flag
+		flags = append(flags, "--user=root") // MariaDB refuses to run as root without this flag
 	}
-	runToEnd(t, exec.Command(install, append(args, "--skip-test-db", "--auth-root-authentication-method=normal")...))
-	d.start(t, "", exec.Command(daemon,
-		append(args, "--bind-address="+d.Host, fmt.Sprintf("--port=%d", d.Port), "--init-file="+users,
-			"--socket=s", // relative to the data directory: socket paths are limited to about 100 bytes
-			"--ssl-cert="+d.cert, "--ssl-key="+d.key, "--skip-log-bin")...))
-	return d
+	return flags
+}
+
+func (d *Database) startMariaDB(t testing.TB, daemon string, more ...string) {
+	t.Helper()
+	flags := append(d.mariaDBFlags(t), "--bind-address="+d.Host, fmt.Sprintf("--port=%d", d.Port),
+		"--socket=s", // relative to the data directory: socket paths are limited to about 100 bytes
+		"--ssl-cert="+d.cert, "--ssl-key="+d.key, "--skip-log-bin")
+	d.start(t, "", exec.Command(daemon, append(flags, more...)...))
 }

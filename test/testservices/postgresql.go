@@ -47,18 +47,26 @@ func NewPostgreSQL(t testing.TB) *PostgreSQL {
 	}
 	t.Cleanup(func() { os.RemoveAll(p.dir) })
 	p.dropRoot()
+	p.dataDir, p.startCopy = filepath.Join(p.dir, "data"), p.startCopied
 	pw := filepath.Join(p.dir, "password")
 	if err := os.WriteFile(pw, []byte(p.Password+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	init := p.command("initdb", "--pgdata="+p.data(), "--username="+p.Username, "--pwfile="+pw, "--auth=scram-sha-256",
+	init := p.command("initdb", "--pgdata="+p.dataDir, "--username="+p.Username, "--pwfile="+pw, "--auth=scram-sha-256",
 		"--encoding=UTF8", "--no-locale", "--no-sync")
 	runToEnd(t, init)
 	p.Start()
 	return p
 }
 
-func (p *PostgreSQL) data() string { return filepath.Join(p.dir, "data") }
+func (p *PostgreSQL) startCopied(t testing.TB, c *Database) {
+	t.Helper()
+	if err := os.RemoveAll(filepath.Join(c.dataDir, "postmaster.pid")); err != nil {
+		t.Fatal(err)
+	}
+	copied := &PostgreSQL{Database: c, t: t, bin: p.bin, dir: c.dataDir, runAs: p.runAs}
+	copied.Start()
+}
 
 // dropRoot selects an unprivileged user if needed, because PostgreSQL refuses to run as root.
 func (p *PostgreSQL) dropRoot() {
@@ -100,7 +108,7 @@ const sslRequest = "\x00\x00\x00\x08\x04\xd2\x16\x2f"
 func (p *PostgreSQL) Start() {
 	p.t.Helper()
 	// The data need not survive a power failure, and fsync would slow the tests down.
-	p.start(p.t, sslRequest, p.command("postgres", "-D", p.data(), "-p", strconv.Itoa(p.Port), "-c",
+	p.start(p.t, sslRequest, p.command("postgres", "-D", p.dataDir, "-p", strconv.Itoa(p.Port), "-c",
 		"listen_addresses="+p.Host, "-c", "unix_socket_directories=",
 		"-c", "fsync=off", "-c", "shared_buffers=16MB"))
 	// The server accepts connections before it has finished crash recovery.

@@ -23,5 +23,14 @@ func NewRedis(t testing.TB, secure bool) *Database {
 	cmd := exec.Command(daemon, "conf")
 	cmd.Dir = dir
 	d.start(t, "PING\r\n", cmd)
+	d.dataDir = dir
+	d.startCopy = func(t testing.TB, c *Database) {
+		port := "--port"
+		if secure {
+			port = "--tls-port"
+		}
+		c.start(t, "PING\r\n",
+			exec.Command(daemon, filepath.Join(c.dataDir, "conf"), port, fmt.Sprint(c.Port), "--dir", c.dataDir))
+	}
 	return d
 }
