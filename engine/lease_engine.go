@@ -62,6 +62,14 @@ type Pooled interface {
 	Connections(rq *Request, l *Lease) int
 }
 
+// Movable is implemented by lease engines whose resources can move to another address. If that happens during a
+// call of Revoke, the call has missed the new address, so its success does not count and Revoke is called again.
+type Movable interface {
+	// Addresses returns a text that changes when Revoke must call other addresses for a lease. rq is as for
+	// Revoke. Addresses must not call the service.
+	Addresses(rq *Request, l *Lease) string
+}
+
 // Secret describes a lease to issue and its external resource.
 type Secret struct {
 	// TTL and MaxTTL are the requested TTLs. The mount's TTLs supply the defaults and the limit.

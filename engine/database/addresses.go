@@ -60,6 +60,18 @@ func (d *backend) addressesOf(rq *engine.Request, user *dynamicUser, issued toke
 	return all, nil
 }
 
+// Addresses implements engine.Movable. It returns the numbers of the connection's present and earlier versions.
+func (d *backend) Addresses(rq *engine.Request, l *engine.Lease) string {
+	user, present := &dynamicUser{}, &config{}
+	if l.Load(user) != nil {
+		return ""
+	}
+	if _, err := rq.Storage.Load(configPrefix+user.DB, present); err != nil {
+		return "" // Revoke reports the error
+	}
+	return fmt.Sprint(present.Generation, rq.Storage.List(retiredPrefix+user.DB+"/"))
+}
+
 // ids returns the server and the database of an address. One that cannot be opened stands alone.
 func (a address) ids() (server, database string) {
 	if a.db == nil {

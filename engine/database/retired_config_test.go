@@ -91,6 +91,21 @@ func TestMovedConnection(t *testing.T) {
 	w.wantDropped(w.server, second, two)
 }
 
+func TestOnlyAMoveChangesTheAddressesOfALease(t *testing.T) {
+	w := newTestMount(t)
+	_, l := w.issue()
+	addresses := func() string { return w.d.Addresses(w.Request(engine.Write, "", engine.Values{}), l) }
+	before := addresses()
+	w.Write("rotate-root/main", nil)
+	if got := addresses(); got != before {
+		t.Errorf("after a new password: got %q, want %q", got, before)
+	}
+	w.moveTo("db://successor/x")
+	if got := addresses(); got == before {
+		t.Errorf("after a move: got %q, want other addresses", got)
+	}
+}
+
 // A retired connection to the same server logs in with the account's current password.
 func TestOtherDatabaseOfServer(t *testing.T) {
 	w := newTestMount(t)

@@ -235,7 +235,12 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 		return err
 	}
 	rq, step := w.request(s, r)
-	if err = e.Revoke(ctx, rq, l); err == nil && step != nil && rq.Storage.Written() {
+	err = e.Revoke(ctx, rq, l)
+	for err == nil && w.hasMoved(s, r, rq, l) {
+		rq, step = w.request(s, r)
+		err = e.Revoke(ctx, rq, l)
+	}
+	if err == nil && step != nil && rq.Storage.Written() {
 		rq.Storage.Into(step)
 		err = commit(ctx, s, step)
 	}
@@ -246,6 +251,21 @@ func (w *Worker) revoke(ctx context.Context, s Store, r *fsm.LeaseRevocation) (e
 		return fmt.Errorf("no answer within %s: %w", w.cfg.Deadline, err)
 	}
 	return err
+}
+
+// hasMoved reports whether the resource of a lease has got another address since the request was made.
+func (w *Worker) hasMoved(s Store, r *fsm.LeaseRevocation, rq *engine.Request, l *engine.Lease) bool {
+	e, ok := w.cfg.Engines[r.Mount.Type].(engine.Movable)
+	if !ok {
+		return false
+	}
+	var store storage.Store
+	s.View(func(m *fsm.Machine) { store = m.MountTable().Storage(r.Lease.Mount) })
+	if rq.Storage.StillValid(store) {
+		return false
+	}
+	present, _ := w.request(s, r)
+	return e.Addresses(present, l) != e.Addresses(rq, l)
 }
 
 // commit replicates the writes of a Revoke whose resource is an entry of the mount's storage.
