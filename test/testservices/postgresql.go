@@ -111,8 +111,9 @@ func (p *PostgreSQL) Start() {
 	p.start(p.t, sslRequest, p.command("postgres", "-D", p.dataDir, "-p", strconv.Itoa(p.Port), "-c",
 		"listen_addresses="+p.Host, "-c", "unix_socket_directories=",
 		"-c", "fsync=off", "-c", "shared_buffers=16MB"))
-	// The server accepts connections before it has finished crash recovery.
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	// The server accepts connections before it has finished crash recovery. Each one costs it a process.
+	end := time.Now().Add(time.Minute)
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := p.withConn(func(context.Context, *pgx.Conn) error { return nil })
 		if err == nil {
 			return
@@ -120,6 +121,7 @@ func (p *PostgreSQL) Start() {
 		if time.Now().After(end) {
 			p.t.Fatalf("PostgreSQL does not accept logins: %v", err)
 		}
+		time.Sleep(pause)
 	}
 }
 
