@@ -68,7 +68,7 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 	}
 	cleanup := fill(database.DecodeStatements(statements, nil), placeholders(name, "", time.Time{}))
 	// The role's statements may have rights that the account lacks, through a function.
-	triesAnyway := cleanup != "" && sqlState(accessErr) != ""
+	triesAnyway := cleanup != "" && lacksMeans(accessErr)
 	if accessErr != nil && !triesAnyway {
 		return engineError(accessErr, "")
 	}
@@ -90,6 +90,13 @@ func (s *server) Drop(ctx context.Context, name string, statements []string) err
 			"grant pg_signal_backend to Grove's account", name))
 	}
 	return nil
+}
+
+// lacksMeans reports whether the account cannot end a user's access: it lacks a right, or cannot remove the holder
+// of a lock. After a passing failure, a clean-up could drop the user, whose sessions no later attempt would find.
+func lacksMeans(accessErr error) bool {
+	code := sqlState(accessErr)
+	return code == lockTimeout || (code != "" && !isTransient(code))
 }
 
 // endAccess locks a user out and ends its sessions. The lock-out is committed first: otherwise a

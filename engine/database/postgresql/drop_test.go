@@ -120,6 +120,15 @@ func TestDropEndsAccess(t *testing.T) {
 		wantNoAccess(t, p, "called", open)
 	})
 
+	t.Run("server that turns writable during the revocation", func(t *testing.T) {
+		open := createWithSession(t, p, db, "late", createPlain, "SELECT 1")
+		p.Exec(`CREATE ROLE frozen LOGIN CREATEROLE PASSWORD 'pw'; ALTER ROLE frozen SET default_transaction_read_only = on`)
+		drop := []string{`COMMIT; BEGIN READ WRITE; DROP ROLE "{{name}}"`}
+		databasetest.Refused(t, openAs(t, p, "frozen").Drop(t.Context(), "late", drop), fsm.Unavailable, "read-only")
+		must(t, db.Drop(t.Context(), "late", drop))
+		wantNoAccess(t, p, "late", open)
+	})
+
 	t.Run("table in use", func(t *testing.T) {
 		open := createWithSession(t, p, db, "owner", createPlain+" IN ROLE shop", "CREATE TABLE busy (n int)")
 		report, err := p.Login(t.Context(), p.Username, p.Password)
