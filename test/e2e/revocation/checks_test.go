@@ -124,8 +124,14 @@ func (r *run) checkGoneUser(l *lease, s *server) {
 
 // checkRights uses the views and functions of a user as a visitor. They read a table that only Grove's account may read.
 func (r *run) checkRights(l *lease, s *server) {
+	if len(l.objects) == 0 {
+		return
+	}
+	session, err := r.dialect.logIn(s.Addr(), visitor)
+	r.must(err)
+	defer session.close()
 	for _, query := range l.objects {
-		_, err := r.dialect.runAs(s.Database, visitor, query)
+		_, err := session.run(query)
 		if err == nil {
 			r.failf("an object of the user of %s has the rights of Grove's account at %s: %s", l.name, s.name, query)
 		}
@@ -167,7 +173,6 @@ func (r *run) settle() {
 	})
 	r.logf("all ended leases are gone, %.1f s after the last repair", time.Since(repaired).Seconds())
 	for _, l := range r.leases {
-		clear(l.refusedBy) // a late statement may have brought a user back
 		if !l.gone {
 			r.checkLogsIn(l)
 		}
@@ -181,8 +186,8 @@ func (l *lease) awaitsExpiry() bool {
 	return !l.gone && (l.isBrief() || (remaining <= briefTTL && remaining > -expiryGrace))
 }
 
-// checkNoAccountIsLeft covers the users whose creation got no answer. The test lacks their passwords, so it asks the
-// servers for the accounts that may log in.
+// checkNoAccountIsLeft asks the servers for the accounts that may log in. That covers a user that a late statement has
+// brought back, and one whose creation got no answer, so that the test lacks its password.
 func (r *run) checkNoAccountIsLeft() {
 	r.await("no user is left after all tokens have ended", func() error {
 		for _, s := range r.judgedServers() {
