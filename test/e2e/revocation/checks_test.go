@@ -9,8 +9,12 @@ import (
 	"time"
 )
 
-// expiryGrace is the time for which a user stays valid after its lease, with a second for rounding.
-const expiryGrace = 6 * time.Second
+const (
+	// expiryGrace is the time for which a user stays valid after its lease, with a second for rounding.
+	expiryGrace = 6 * time.Second
+	// intentLife is the time after which Grove gives up a creation that has not reported its result.
+	intentLife = 2 * time.Minute
+)
 
 // admits reports whether a user logs in. Only a refusal of the credentials counts as no.
 func (r *run) admits(s *server, user login) (bool, error) {
@@ -187,9 +191,10 @@ func (l *lease) awaitsExpiry() bool {
 }
 
 // checkNoAccountIsLeft asks the servers for the accounts that may log in. That covers a user that a late statement has
-// brought back, and one whose creation got no answer, so that the test lacks its password.
+// brought back, and one whose creation got no answer. Nobody has the password of the latter. If its node was lost,
+// Grove begins its revocation only after intentLife, even if the token has ended.
 func (r *run) checkNoAccountIsLeft() {
-	r.await("no user is left after all tokens have ended", func() error {
+	check := func() error {
 		for _, s := range r.judgedServers() {
 			left := filter(r.administer(s, r.dialect.listLogins), func(name string) bool {
 				return strings.HasPrefix(name, userPrefix)
@@ -199,5 +204,12 @@ func (r *run) checkNoAccountIsLeft() {
 			}
 		}
 		return nil
-	})
+	}
+	for time.Since(r.lastUnanswered) < intentLife {
+		if check() == nil {
+			return
+		}
+		time.Sleep(10 * pollPause)
+	}
+	r.await("no user is left after all tokens have ended", check)
 }

@@ -218,6 +218,7 @@ func (r *run) loseNodeInTransaction() {
 	case <-time.After(promisedTime):
 		r.failf("%s has sent no statement with %s", n.Name, t.pattern)
 	}
+	r.lastUnanswered = time.Now()
 	switch r.rng.IntN(3) {
 	case 0:
 		r.freeze(n, t.release)

@@ -47,6 +47,7 @@ func (r *run) issueOf(role role, ttl time.Duration) *lease {
 		response = r.insist(http.MethodGet, path, l.token.value, nil)
 	} else if response = r.call(impatience, http.MethodGet, path, l.token.value, nil); !succeeded(response) {
 		r.logf("%s reads %s: %s", l.token.name, path, describe(response))
+		r.lastUnanswered = time.Now()
 		return nil
 	}
 	l.id = response.Text("lease_id")

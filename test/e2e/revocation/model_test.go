@@ -22,6 +22,8 @@ type model struct {
 	servers []*server       // in the order of their start
 	lost    *grovetest.Node // nil while all nodes run
 	repairs []func()        // one for each present fault
+
+	lastUnanswered time.Time // of the last creation whose result is unknown
 }
 
 type token struct {

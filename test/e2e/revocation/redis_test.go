@@ -26,7 +26,7 @@ func redis() *dialect {
 		},
 		accounts: []account{
 			{name: "a superuser", create: `ACL SETUSER keeper on >tulip ~* &* +@all`},
-			{name: "that of a hosted database", create: `ACL SETUSER keeper on >tulip +acl +ping`},
+			{name: "that of a hosted database", create: `ACL SETUSER keeper on >tulip +acl +ping +info`},
 		},
 		roles: []role{
 			{name: "reader", creation: []string{`["~app:*", "+@read", "+ping"]`}},
