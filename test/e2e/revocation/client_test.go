@@ -61,9 +61,12 @@ func (r *run) write(path string, body object) grovetest.Response {
 	return r.insist(http.MethodPost, path, r.cluster.Root, body)
 }
 
-// await polls until check returns nil. It is a fault if no check that begins within promisedTime does.
-func (r *run) await(what string, check func() error) {
-	deadline := time.Now().Add(promisedTime)
+// await is awaitWithin for promisedTime.
+func (r *run) await(what string, check func() error) { r.awaitWithin(promisedTime, what, check) }
+
+// awaitWithin polls until check returns nil. It is a fault if no check that begins in time does.
+func (r *run) awaitWithin(limit time.Duration, what string, check func() error) {
+	deadline := time.Now().Add(limit)
 	for pause := pollPause / 16; ; pause = min(2*pause, pollPause) {
 		err := check()
 		if err == nil {
@@ -71,7 +74,7 @@ func (r *run) await(what string, check func() error) {
 		}
 		time.Sleep(pause)
 		if time.Now().After(deadline) {
-			r.failf("not within %s: %s: %v", promisedTime, what, err)
+			r.failf("not within %s: %s: %v", limit, what, err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/test/grovetest"
+	"github.com/tokengrove/grove/test/poll"
 	"github.com/tokengrove/grove/test/testservices"
 )
 
@@ -179,7 +180,7 @@ func (r *run) addLoss(n *grovetest.Node, how string, revive func()) {
 	r.logf("%s is %s", n.Name, how)
 	r.repairs = append(r.repairs, func() {
 		revive()
-		r.await(n.Name+" serves again", func() error {
+		r.awaitWithin(poll.Patience, n.Name+" serves again", func() error {
 			if !r.cluster.Serves(r.t.Context(), n) {
 				return errors.New("it does not")
 			}

@@ -18,7 +18,8 @@ import (
 var (
 	firstSeed = flag.Uint64("revocation.seed", 1, "the first seed")
 	seeds     = flag.Uint64("revocation.seeds", 3, "the number of seeds; consecutive ones take turns among the databases")
-	parallel  = flag.Int("revocation.parallel", 16, "the number of seeds that run at once; they mostly wait")
+	parallel  = flag.Int("revocation.parallel", 16, "the number of seeds that run at once; together, 16 need most of a core")
+	duration  = flag.Duration("revocation.duration", 0, "the time after which no further seed begins; 0: no limit")
 )
 
 const (
@@ -49,6 +50,7 @@ func TestSeeds(t *testing.T) {
 
 // playSeeds initializes a database once, and gives each seed a copy. A running seed holds a slot.
 func playSeeds(t *testing.T, d *dialect, seeds []uint64, slots chan struct{}) {
+	began := time.Now()
 	template := d.install(t)
 	if _, err := d.administer(template, d.schema, d.flush); err != nil {
 		t.Fatal(err)
@@ -61,12 +63,18 @@ func playSeeds(t *testing.T, d *dialect, seeds []uint64, slots chan struct{}) {
 	)
 	for _, seed := range seeds {
 		slots <- struct{}{}
+		if *duration > 0 && time.Since(began) > *duration {
+			<-slots
+			t.Logf("TIME IS OVER: seed %d and the later ones of this database are not played", seed)
+			break
+		}
 		running.Go(func() {
 			defer func() { <-slots }()
 			t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 				r := newRun(t, d, seed)
 				r.setUp(template)
 				r.play()
+				t.Logf("seed %d has passed", seed)
 				mu.Lock()
 				defer mu.Unlock()
 				for name, n := range r.tally {
