@@ -41,28 +41,28 @@ func (s *server) isWritable(ctx context.Context, c *sql.Conn) bool {
 // discard closes a connection instead of returning it to the pool.
 func discard(c *sql.Conn) { _ = c.Raw(func(any) error { return driver.ErrBadConn }) }
 
-// withUserLock is withConn under a named lock of the server. Without it, a drop could find no user while
-// the server is still creating it for a client that has given up. Galera may refuse such locks.
-func (s *server) withUserLock(ctx context.Context, name string, work func(context.Context, *sql.Conn) error) error {
+var errUserLocked = engine.Unreachable("the database is still changing the user, or a session holds Grove's lock of it")
+
+// withUserLock calls work under a named lock of the server, for which it waits some seconds. Without the lock, a drop
+// could find no user while the server is still creating it for a client that has given up. Galera may refuse such locks.
+func (s *server) withUserLock(ctx context.Context, c *sql.Conn, name, seconds string, work func() error) error {
 	lock := fmt.Sprintf("'grove-%x'", crc32.ChecksumIEEE([]byte(name)))
-	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
-		_, err := c.ExecContext(ctx, "SET @grove_lock = GET_LOCK("+lock+", "+lockWait+")")
-		if isRefusal(err) {
-			return work(ctx, c)
-		} else if err != nil {
-			return connectionError(ctx, err)
+	_, err := c.ExecContext(ctx, "SET @grove_lock = GET_LOCK("+lock+", "+seconds+")")
+	if isRefusal(err) {
+		return work()
+	} else if err != nil {
+		return connectionError(ctx, err)
+	}
+	defer func() {
+		if _, err := c.ExecContext(ctx, "DO RELEASE_LOCK("+lock+")"); err != nil {
+			discard(c)
 		}
-		defer func() {
-			if _, err := c.ExecContext(ctx, "DO RELEASE_LOCK("+lock+")"); err != nil {
-				discard(c)
-			}
-		}()
-		switch locked, err := s.column(ctx, c, "COALESCE(@grove_lock, 0)", "", ""); {
-		case err != nil:
-			return connectionError(ctx, err)
-		case !slices.Contains(locked, "1"):
-			return engine.Unreachable("the database is still changing user %q", name)
-		}
-		return work(ctx, c)
-	})
+	}()
+	switch locked, err := s.column(ctx, c, "COALESCE(@grove_lock, 0)", "", ""); {
+	case err != nil:
+		return connectionError(ctx, err)
+	case !slices.Contains(locked, "1"):
+		return errUserLocked
+	}
+	return work()
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -59,9 +60,15 @@ func (s *server) DropAt(ctx context.Context, name string, hosts database.Hosts, 
 	if !hosts.Certain {
 		hosts.Names = slices.Concat(hosts.Names, namedHosts(statements), []string{"%"})
 	}
-	return s.withUserLock(ctx, name, func(ctx context.Context, c *sql.Conn) error {
+	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
 		r := &revocation{server: s, conn: c, name: name, fallback: hosts.Names, proven: hosts.Certain}
-		return r.run(ctx, statements)
+		run := func() error { return r.run(ctx, statements) }
+		if err := s.withUserLock(ctx, c, name, "0", run); !errors.Is(err, errUserLocked) {
+			return err
+		}
+		// Every user may take the lock, so only the result waits for it. The second run repeats any failure.
+		_ = run()
+		return s.withUserLock(ctx, c, name, lockWait, run)
 	})
 }
 
@@ -100,6 +107,11 @@ func (r *revocation) cleanUp(ctx context.Context, statements []string) error {
 		_, err := r.forEachAccount(ctx, "DROP USER %s")
 		return err
 	}
+	end, err := r.server.cleanups.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
 	// All readers of a table queue behind a statement that waits for it.
 	if _, err := r.conn.ExecContext(ctx, "SET lock_wait_timeout = 1"); err != nil {
 		return connectionError(ctx, err)

@@ -45,6 +45,18 @@ func testAccessEndsFirst(t *testing.T, k *databasetest.Kind, db database.Databas
 	databasetest.Refused(t, db.Drop(t.Context(), "failing", showWait), fsm.Invalid, "waits 1 s")
 }
 
+func testHolderOfTheLockIsDropped(t *testing.T, k *databasetest.Kind, db database.Database) {
+	u := databasetest.User("holder")
+	must(t, db.Create(t.Context(), u, []string{createLocal}))
+	open, err := login(t, k.At, u.Name, u.Password)
+	must(t, err)
+	must(t, open.do("DO GET_LOCK(CONCAT('grove-', LOWER(HEX(CRC32('holder')))), 0)"))
+	must(t, db.Drop(t.Context(), u.Name, nil))
+	if _, err := login(t, k.At, u.Name, u.Password); err == nil || open.do("DO 1") == nil {
+		t.Error("the holder of the lock keeps a login or a session")
+	}
+}
+
 func testEvidence(t *testing.T, k *databasetest.Kind, root session) {
 	ctx, u := t.Context(), databasetest.User("pat")
 	db := openAs(t, k, root, "blind", "CREATE USER")

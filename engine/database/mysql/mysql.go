@@ -21,6 +21,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/database/internal/cleanup"
 	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
@@ -91,7 +92,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	db.SetMaxIdleConns(idle)
 	db.SetConnMaxLifetime(c.Seconds("max_connection_lifetime"))
 	db.SetConnMaxIdleTime(maxIdleTime)
-	return &server{db: db, account: conf.User, confined: !c.Outside.AllowsAmbient()}, nil
+	return &server{db: db, account: conf.User, confined: !c.Outside.AllowsAmbient(), cleanups: cleanup.NewSlots(open)}, nil
 }
 
 // errURL replaces the driver's error, which may contain a password.

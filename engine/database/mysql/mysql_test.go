@@ -94,6 +94,7 @@ func TestMariaDB(t *testing.T) {
 	})
 	t.Run("few rights", func(t *testing.T) { testMinimalPrivileges(t, k, root) })
 	t.Run("access ends first", func(t *testing.T) { testAccessEndsFirst(t, k, db) })
+	t.Run("holder of the lock", func(t *testing.T) { testHolderOfTheLockIsDropped(t, k, db) })
 	t.Run("evidence", func(t *testing.T) { testEvidence(t, k, root) })
 	t.Run("order", func(t *testing.T) { testDropWaitsForCreation(t, db, root) })
 	t.Run("connections", func(t *testing.T) { testConnections(t, k, root) })

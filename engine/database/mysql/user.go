@@ -8,6 +8,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/database/internal/cleanup"
 )
 
 // callTimeout limits each call to the database.
@@ -18,6 +19,7 @@ type server struct {
 	db       *sql.DB
 	account  string // the engine's username
 	confined bool   // the server belongs to a namespace
+	cleanups *cleanup.Slots
 }
 
 // Close implements database.Database.
@@ -40,11 +42,12 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 		return engine.Invalid("creation_statements are missing: use, for example, " +
 			"CREATE USER '{{name}}'@'%%' IDENTIFIED BY '{{password}}'")
 	}
-	return s.withUserLock(ctx, u.Name, func(ctx context.Context, c *sql.Conn) error {
-		return execStatements(ctx, c, statements, map[string]string{
-			"name": u.Name, "username": u.Name, "password": u.Password,
-			"expiration": u.Expires.UTC().Format("2006-01-02 15:04:05-0700"),
-		}, nil)
+	values := map[string]string{
+		"name": u.Name, "username": u.Name, "password": u.Password,
+		"expiration": u.Expires.UTC().Format("2006-01-02 15:04:05-0700"),
+	}
+	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
+		return s.withUserLock(ctx, c, u.Name, lockWait, func() error { return execStatements(ctx, c, statements, values, nil) })
 	})
 }
 

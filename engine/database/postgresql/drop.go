@@ -64,7 +64,10 @@ type roleState struct{ exists, canLogIn, hasSessions bool }
 func (s *server) Drop(ctx context.Context, name string, statements []string) error {
 	role, accessErr := s.endAccess(ctx, name)
 	if accessErr == nil && !role.exists {
-		return nil
+		if created, err := s.change(ctx, name, lockCreationSQL(name)); !created.exists {
+			return engineError(err, "")
+		}
+		role, accessErr = s.endAccess(ctx, name)
 	}
 	cleanup := fill(database.DecodeStatements(statements, nil), placeholders(name, "", time.Time{}))
 	// The role's statements may have rights that the account lacks, through a function.
@@ -132,7 +135,7 @@ func (s *server) endSessions(ctx context.Context, name string) (roleState, error
 }
 
 func (s *server) cleanUp(ctx context.Context, name, sql string) (roleState, error) {
-	end, err := s.cleanups.begin(ctx)
+	end, err := s.cleanups.Begin(ctx)
 	if err != nil {
 		return roleState{}, err
 	}
@@ -143,7 +146,7 @@ func (s *server) cleanUp(ctx context.Context, name, sql string) (roleState, erro
 // change commits sql, and then looks at the user. It sends one message, because each round trip under
 // the lock of takeTurnSQL would delay a mass revocation.
 func (s *server) change(ctx context.Context, name, sql string) (role roleState, err error) {
-	err = s.transact(ctx, name, func(run runner) error {
+	err = s.transact(ctx, func(run runner) error {
 		row, err := run(sql + "\n; COMMIT;" + stateSQL + literal(name))
 		if len(row) == 2 {
 			role = roleState{exists: true, canLogIn: string(row[0]) == "t", hasSessions: string(row[1]) == "t"}

@@ -83,6 +83,7 @@ func TestDropEndsAccess(t *testing.T) {
 		{name: "temporary table", group: "shop", session: "CREATE TEMP TABLE scratch (n int)"},
 		{name: "default privileges", group: "shop", session: "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO shop"},
 		{name: "open change of its password", group: "shop", session: "BEGIN; ALTER ROLE CURRENT_USER PASSWORD 'x'"},
+		{name: "holder", group: "shop", session: "BEGIN;" + lockCreationSQL("holder")},
 		{name: "owner of a function", group: "shop", session: function, stays: true},
 		{name: "owner of a large object", group: "shop", session: "SELECT lo_create(0)", stays: true},
 		{name: "objects handed over", group: "shop", session: "CREATE TABLE orders (n int)", revocation: handOver},
@@ -187,6 +188,7 @@ func openThrough(t *testing.T, p *testservices.PostgreSQL, dial func() (net.Conn
 	t.Helper()
 	db := open(t, p, engine.Values{}).(*server)
 	conf := db.pool.Config()
+	conf.BeforeConnect = nil // it would replace the following
 	conf.ConnConfig.DialFunc = func(context.Context, string, string) (net.Conn, error) { return dial() }
 	db.pool.Close()
 	var err error

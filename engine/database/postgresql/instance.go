@@ -6,7 +6,7 @@ import "context"
 func (s *server) Instance(ctx context.Context) (instance string) {
 	const query = `SELECT extract(epoch FROM pg_catalog.pg_postmaster_start_time())
 		WHERE NOT pg_catalog.pg_is_in_recovery()`
-	_ = s.transact(ctx, "", func(run runner) error { // an error leaves the instance unknown
+	_ = s.transact(ctx, func(run runner) error { // an error leaves the instance unknown
 		row, err := run(query)
 		if len(row) == 1 {
 			instance = string(row[0])

@@ -19,6 +19,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/database/internal/cleanup"
 )
 
 // New returns the plugin.
@@ -88,15 +89,14 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	if err != nil {
 		return nil, engine.Invalid("connection_url: %v", err)
 	}
-	allButOne := min(int(conf.MaxConns), database.MaxDrops) - 1
-	return &server{pool: pool, scram: scram, cleanups: cleanups{slots: make(chan struct{}, max(1, allButOne))}}, nil
+	return &server{pool: pool, scram: scram, cleanups: cleanup.NewSlots(int(conf.MaxConns))}, nil
 }
 
 // server implements database.Database.
 type server struct {
 	pool     *pgxpool.Pool
 	scram    bool // send only password hashes to the server
-	cleanups cleanups
+	cleanups *cleanup.Slots
 }
 
 // Ping implements database.Database.

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// userLocks is the first key of the advisory lock of each user ("grov" in ASCII).
+	// userLocks is the first key of the advisory lock of each user's creation ("grov" in ASCII).
 	userLocks = 0x67726f76
-	// beginSQL starts a transaction, takes a user's lock, and tells whether the session is read-only. The
-	// server enforces the timeouts, so they also free the locks of a node that is lost. A stricter
-	// isolation would hide the work of the lock's previous holder.
+	// beginSQL starts a transaction, and tells whether the session is read-only. The server enforces
+	// the timeouts, so they also free the locks of a node that is lost. A stricter isolation would hide
+	// the work of a lock's previous holder.
 	beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = '15s';
 		SET LOCAL lock_timeout = '10s'; SET LOCAL idle_in_transaction_session_timeout = '5s';
-		SELECT current_setting('transaction_read_only'), pg_advisory_xact_lock(%d, %d)`
+		SELECT current_setting('transaction_read_only')`
 	// shortWaitSQL limits each wait for a lock. All readers of a table queue behind such a wait.
 	shortWaitSQL = `SET LOCAL lock_timeout = '1s'`
 	// advisoryLock is the key of the lock that gives turns to changes of privileges ("grove" in ASCII).
@@ -34,12 +34,17 @@ var errReadOnly = errors.New("the session is read-only")
 // runner runs statements, and returns the first row of the last one, or nil.
 type runner func(sql string) (row [][]byte, err error)
 
-// transact runs f in a transaction that holds the lock of the named user, and commits unless f has.
-// Without the lock, a drop could find no role while the server is still creating it for a client that
-// has given up. transact returns the errors of the driver.
-func (s *server) transact(ctx context.Context, name string, f func(run runner) error) error {
+// lockCreationSQL takes the lock that the creation of a user holds. Without it, a drop could find no role while
+// the server is still creating it for a client that has given up. Every user may take that lock too, so nothing that
+// ends access must wait for it.
+func lockCreationSQL(name string) string {
+	return fmt.Sprintf("SELECT pg_advisory_xact_lock(%d, %d)", userLocks, crc32.ChecksumIEEE([]byte(name))>>1)
+}
+
+// transact runs f in a transaction, and commits unless f has. It returns the errors of the driver.
+func (s *server) transact(ctx context.Context, f func(run runner) error) error {
 	for try := 1; ; try++ {
-		err := s.transactOnce(ctx, name, try == 1, f)
+		err := s.transactOnce(ctx, try == 1, f)
 		if errors.Is(err, errReadOnly) {
 			s.pool.Reset() // after a switchover, only new connections reach the new primary
 		} else if !isConflict(err) || try == maxTries {
@@ -48,7 +53,7 @@ func (s *server) transact(ctx context.Context, name string, f func(run runner) e
 	}
 }
 
-func (s *server) transactOnce(ctx context.Context, name string, wantWritable bool, f func(run runner) error) error {
+func (s *server) transactOnce(ctx context.Context, wantWritable bool, f func(run runner) error) error {
 	c, err := s.pool.Acquire(ctx)
 	if err != nil {
 		return err
@@ -63,7 +68,7 @@ func (s *server) transactOnce(ctx context.Context, name string, wantWritable boo
 		}
 		return results[len(results)-1].Rows[0], nil
 	}
-	row, err := run(fmt.Sprintf(beginSQL, userLocks, crc32.ChecksumIEEE([]byte(name))>>1))
+	row, err := run(beginSQL)
 	if err != nil {
 		return err
 	}

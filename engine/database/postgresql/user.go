@@ -22,7 +22,7 @@ func (s *server) Create(ctx context.Context, u database.User, statements []strin
 	if err != nil {
 		return err
 	}
-	return s.execFilled(ctx, u.Password, statements, placeholders(u.Name, encoded, u.Expires))
+	return s.execFilled(ctx, lockCreationSQL(u.Name), u.Password, statements, placeholders(u.Name, encoded, u.Expires))
 }
 
 // Renew implements database.Users.
@@ -30,7 +30,7 @@ func (s *server) Renew(ctx context.Context, name string, until time.Time, statem
 	if statements = database.DecodeStatements(statements, nil); len(statements) == 0 {
 		statements = []string{`ALTER ROLE "{{name}}" VALID UNTIL '{{expiration}}'`}
 	}
-	return s.execFilled(ctx, "", statements, placeholders(name, "", until))
+	return s.execFilled(ctx, "", "", statements, placeholders(name, "", until))
 }
 
 // SetPassword implements database.Users.
@@ -44,9 +44,9 @@ func (s *server) SetPassword(ctx context.Context, name, password string, stateme
 		return err
 	}
 	if len(statements) > 0 {
-		return s.execFilled(ctx, password, statements, placeholders(name, encoded, time.Time{}))
+		return s.execFilled(ctx, "", password, statements, placeholders(name, encoded, time.Time{}))
 	}
-	err = s.transact(ctx, name, func(run runner) error {
+	err = s.transact(ctx, func(run runner) error {
 		found, err := run("SELECT 1 FROM pg_roles WHERE rolname = " + literal(name))
 		if err == nil && found == nil {
 			err = engine.Invalid("the database has no user %q", name)
@@ -73,13 +73,14 @@ func literal(s string) string {
 	return ` E'` + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(s) + `'`
 }
 
-// execFilled runs statements in which a role may repeat a long name or password. secret is redacted from errors.
-func (s *server) execFilled(ctx context.Context, secret string, statements []string, values map[string]string) error {
+// execFilled runs statements in which a role may repeat a long name or password. The SQL in first, if any,
+// precedes them. secret is redacted from errors.
+func (s *server) execFilled(ctx context.Context, first, secret string, statements []string, values map[string]string) error {
 	if err := database.CheckFill(statements, values); err != nil {
 		return err
 	}
-	err := s.transact(ctx, values["name"], func(run runner) error {
-		_, err := run(takeTurnSQL + "; SET LOCAL lock_timeout = '10s';" + fill(statements, values))
+	err := s.transact(ctx, func(run runner) error {
+		_, err := run(first + ";" + takeTurnSQL + "; SET LOCAL lock_timeout = '10s';" + fill(statements, values))
 		return err
 	})
 	return engineError(err, secret)
