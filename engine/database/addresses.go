@@ -96,6 +96,19 @@ func (a address) do(ctx context.Context, f func(Database) error) error {
 // dropFunc drops a user in x, the opened database of an address.
 type dropFunc func(at address, x Database) error
 
+// drop calls f as background work. If the user has other addresses, it does not queue at a silent one.
+func (a address) drop(ctx context.Context, hasOthers bool, f dropFunc) error {
+	if a.db == nil {
+		return a.err
+	}
+	a.db.worker = true
+	call := func() error { return a.db.do(ctx, func(x Database) error { return f(a, x) }) }
+	if hasOthers {
+		return a.db.d.silences.call(a.db.key, call)
+	}
+	return call()
+}
+
 // dropInEach succeeds if drop does in each database. The servers are called at once, so that one that does not
 // answer takes no time from the others. forget is the command of forgetAddress, without the number.
 func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc) error {
@@ -117,7 +130,7 @@ func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc
 					failures[i] = fmt.Errorf("the database plugin panicked: %v", p)
 				}
 			}()
-			failures[i] = dropInServer(ctx, versions, forget, drop)
+			failures[i] = dropInServer(versions, forget, func(a address) error { return a.drop(ctx, len(servers) > 1, drop) })
 		})
 	}
 	calls.Wait()
@@ -125,7 +138,7 @@ func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc
 }
 
 // dropInServer tries the versions of each database until one succeeds: only one may have the valid password.
-func dropInServer(ctx context.Context, versions []address, forget string, drop dropFunc) (first error) {
+func dropInServer(versions []address, forget string, drop func(address) error) (first error) {
 	failures := map[string]error{}
 	for _, a := range versions {
 		_, id := a.ids()
@@ -133,10 +146,7 @@ func dropInServer(ctx context.Context, versions []address, forget string, drop d
 		if tried && earlier == nil {
 			continue
 		}
-		if a.db != nil {
-			a.db.worker = true
-		}
-		err := a.do(ctx, func(x Database) error { return drop(a, x) })
+		err := drop(a)
 		if err != nil && a.number != "" {
 			err = fmt.Errorf("at the address that the connection had until %s: %w; if that server is gone for good, run %s%s",
 				a.until.UTC().Format(time.RFC3339), err, forget, a.number)

@@ -34,6 +34,7 @@ type server struct {
 	minLength    int
 	opened, open int
 	dropped      []string // statements
+	beforeDrop   func()
 }
 
 func (s *server) Fields() engine.Group {
@@ -117,6 +118,9 @@ func (c *session) Renew(_ context.Context, name string, until time.Time, _ []str
 }
 
 func (c *session) Drop(_ context.Context, name string, statements []string) error {
+	if c.beforeDrop != nil {
+		c.beforeDrop()
+	}
 	return c.authenticated(func() error {
 		delete(c.passwords, name)
 		c.dropped = append(c.dropped, statements...)

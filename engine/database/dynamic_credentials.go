@@ -40,9 +40,14 @@ func (u *dynamicUser) drop(ctx context.Context, x Database, creation []string) e
 	return accounts.DropAt(ctx, u.Username, hosts, u.Revocation)
 }
 
-// dropFromHome removes the user at the address that has created it. forget is as in dropInEach.
-func (u *dynamicUser) dropFromHome(ctx context.Context, at address, x LocalUsers, forget string) error {
-	err := x.DropFrom(ctx, u.Username, u.Home)
+// dropLocal removes the user at an address. Only the address that has created it must lead to its home.
+// forget is as in dropInEach.
+func (u *dynamicUser) dropLocal(ctx context.Context, at address, x LocalUsers, forget string) error {
+	home := u.Home
+	if !at.leadsToHome(u) {
+		home.Servers = 0
+	}
+	err := x.DropFrom(ctx, u.Username, home)
 	if errors.Is(err, ErrHomeMissing) && at.number == "" { // an earlier address has a number of its own
 		return fmt.Errorf("%w; if that server is gone for good, run %s%s", err, forget, u.Home.Instance)
 	}
@@ -91,7 +96,11 @@ func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
 		return 0
 	}
-	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), MaxDrops)))
+	connections := int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), MaxDrops)))
+	if connections == 0 {
+		return 0
+	}
+	return max(connections, len(all)) // one revocation may wait at each of the other addresses; see silences
 }
 
 // issue creates a dynamic user with a lease.
@@ -180,11 +189,12 @@ func (d *backend) Revoke(ctx context.Context, rq *engine.Request, l *engine.Leas
 	if err != nil {
 		return err
 	}
+	user.Home.Age = rq.Now.Sub(l.Issued)
 	var mu sync.Mutex
 	forget := fmt.Sprintf("grove write %sforget-address/%s number=", rq.Mount.Path, user.DB)
 	drop := func(at address, x Database) (err error) {
-		if local, ok := x.(LocalUsers); ok && at.leadsToHome(user) {
-			err = user.dropFromHome(ctx, at, local, forget)
+		if local, ok := x.(LocalUsers); ok {
+			err = user.dropLocal(ctx, at, local, forget)
 		} else {
 			err = user.drop(ctx, x, r.Creation)
 		}

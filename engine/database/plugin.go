@@ -97,10 +97,12 @@ type LocalUsers interface {
 	DropFrom(ctx context.Context, name string, home Home) error
 }
 
-// Home is the server that has created a user. It is zero if that is unknown.
+// Home is the server that has created a user. The leases of earlier releases have only the Age.
 type Home struct {
 	Instance string `json:"instance"`
-	Servers  int    `json:"servers,omitempty"` // counts the home, its primary and its replicas
+	Servers  int    `json:"servers,omitempty"` // counts the home, its primary and its replicas; 0: unknown
+	// Age is the time since the creation. A younger server is not the home, even if the Instance is unknown.
+	Age time.Duration `json:"-"`
 }
 
 // HomeIDLength is the length of a Home.Instance, which tells it from the number of an earlier address.

@@ -3,6 +3,7 @@ package database
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -89,6 +90,39 @@ func TestMovedConnection(t *testing.T) {
 	}
 	w.down = false
 	w.wantDropped(w.server, second, two)
+}
+
+func TestOnlyOneRevocationWaitsForASilentAddress(t *testing.T) {
+	w := newTestMount(t)
+	synctest.Test(t, func(t *testing.T) {
+		moved := &server{passwords: map[string]string{"root": "first"}}
+		w.d.plugins["other"] = moved
+		var leases []*engine.Lease
+		for range 3 {
+			name, l := w.issue()
+			moved.passwords[name], leases = "copied", append(leases, l)
+		}
+		w.Write("config/main", engine.Values{"plugin_name": "other", "password": "first"})
+		revoke := func(l *engine.Lease) error {
+			return w.d.Revoke(t.Context(), w.Request(engine.Write, "", engine.Values{}), l)
+		}
+		w.down, w.beforeDrop = true, func() { <-time.After(5 * time.Second) }
+		w.Fails(fsm.Unavailable, "down", revoke(leases[0]))
+
+		probe := make(chan error)
+		go func() { probe <- revoke(leases[1]) }()
+		synctest.Wait()
+		start := time.Now()
+		w.Fails(fsm.Unavailable, "down", revoke(leases[2]))
+		if took := time.Since(start); took != 0 || len(moved.passwords) != 1 {
+			t.Errorf("after %s, the new server has %v, want only root at once", took, moved.passwords)
+		}
+		w.Fails(fsm.Unavailable, "down", <-probe)
+		w.down = false
+		if err := revoke(leases[2]); err != nil {
+			t.Errorf("after the repair: got %v, want success", err)
+		}
+	})
 }
 
 func TestOnlyAMoveChangesTheAddressesOfALease(t *testing.T) {

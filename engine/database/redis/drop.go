@@ -18,8 +18,8 @@ const (
 	lookLifetime = 100 * time.Millisecond
 )
 
-// The commands that save users, as INFO names them.
-const aclSave, configRewrite = "acl|save", "config|rewrite"
+// The commands that save and load users, as INFO names them.
+const aclSave, aclLoad, configRewrite = "acl|save", "acl|load", "config|rewrite"
 
 // look records that an instance had not saved its users.
 type look struct {
@@ -44,11 +44,7 @@ type search struct {
 
 // Drop implements database.Database.
 func (s *server) Drop(ctx context.Context, name string, _ []string) error {
-	result, err := s.searchUser(ctx, name, database.Home{})
-	if err != nil {
-		return err
-	}
-	return result.notice
+	return s.DropFrom(ctx, name, database.Home{})
 }
 
 // DropFrom implements database.LocalUsers. A restart gives the home another instance, so it counts as
@@ -131,7 +127,8 @@ func (r *search) visit(c conn) error {
 	isHome := isKnown && state.instance() == r.home.Instance
 	if deleted > 0 || isHome {
 		r.unsaved = isHome && !state.hasRun(aclSave) && !state.hasRun(configRewrite)
-		err := r.dropSavedUser(c, state, isKnown && !isHome)
+		mayHaveLoaded := isKnown || state.hasRun(aclLoad) || state.isYoungerThan(r.home.Age)
+		err := r.dropSavedUser(c, state, !isHome && mayHaveLoaded)
 		r.found = err == nil
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -123,7 +124,7 @@ func (p *pair) issue() issued {
 		p.Fatal(err)
 	}
 	internal, _ := json.Marshal(rs.Secret.Internal)
-	return issued{rs.Data["username"].(string), rs.Data["password"].(string), &engine.Lease{Internal: internal}}
+	return issued{rs.Data["username"].(string), rs.Data["password"].(string), &engine.Lease{Issued: p.Now, Internal: internal}}
 }
 
 // wantRevocation checks that a revocation fails with a text, or succeeds if that is empty.
@@ -208,6 +209,26 @@ func TestRevokedUserLeavesTheFileThatASentinelHasWritten(t *testing.T) {
 	live = p.issue()
 	p.wantRevocation(p.issue(), "")
 	wantSaved(live, false)
+}
+
+// A server that has not created the user has loaded it from a file, whatever the lease knows about its home.
+func TestRevokedUserLeavesTheFileOfAnotherServer(t *testing.T) {
+	p := newPair(t)
+	_, path, _ := strings.Cut(p.run(p.second, "INFO", "server"), "config_file:")
+	path, _, _ = strings.Cut(path, "\r")
+	moved, old := p.issue(), p.issue()
+	old.lease.Issued = p.Now.Add(-time.Hour)
+	old.lease.Internal = regexp.MustCompile(`,"home":\{.*?\}`).ReplaceAll(old.lease.Internal, nil)
+	p.Write("config/c", engine.Values{"port": int64(p.second.Port), "password": p.second.Password})
+	for _, u := range []issued{moved, old} {
+		p.run(p.second, "ACL", "SETUSER", u.name, "on", ">"+u.password)
+		p.run(p.second, "CONFIG", "REWRITE")
+		p.run(p.second, "CONFIG", "RESETSTAT") // as after a restart
+		p.wantRevocation(u, "")
+		if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), u.name) {
+			t.Errorf("got %q and %v, want a file without %s", text, err, u.name)
+		}
+	}
 }
 
 func TestRotatedPasswordsSurviveAFailover(t *testing.T) {

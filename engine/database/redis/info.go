@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"time"
 
 	client "github.com/gomodule/redigo/redis"
 
@@ -62,6 +63,12 @@ func (i info) instance() string {
 		return id
 	}
 	return ""
+}
+
+// isYoungerThan reports whether the server has certainly started within that time. It counts whole seconds.
+func (i info) isYoungerThan(age time.Duration) bool {
+	uptime, err := time.ParseDuration(i.field("uptime_in_seconds") + "s")
+	return err == nil && uptime+time.Second < age
 }
 
 // wasPromoted reports whether the server continues the replication of another one.
