@@ -102,11 +102,13 @@ func (a address) drop(ctx context.Context, hasOthers bool, f dropFunc) error {
 		return a.err
 	}
 	a.db.worker = true
-	call := func() error { return a.db.do(ctx, func(x Database) error { return f(a, x) }) }
 	if hasOthers {
-		return a.db.d.silences.call(a.db.key, call)
+		ping := func() error { return a.db.do(ctx, func(x Database) error { return x.Ping(ctx) }) }
+		if err := a.db.d.silences.ping(a.db.key, ping); err != nil {
+			return err
+		}
 	}
-	return call()
+	return a.db.do(ctx, func(x Database) error { return f(a, x) })
 }
 
 // dropInEach succeeds if drop does in each database. The servers are called at once, so that one that does not

@@ -34,7 +34,8 @@ type server struct {
 	minLength    int
 	opened, open int
 	dropped      []string // statements
-	beforeDrop   func()
+	// pingTime and dropTime delay these calls.
+	pingTime, dropTime time.Duration
 }
 
 func (s *server) Fields() engine.Group {
@@ -88,6 +89,7 @@ func (c *session) authenticated(f func() error) error {
 }
 
 func (c *session) Ping(context.Context) error {
+	<-time.After(c.pingTime)
 	if c.loseReplies {
 		return nil
 	}
@@ -118,9 +120,7 @@ func (c *session) Renew(_ context.Context, name string, until time.Time, _ []str
 }
 
 func (c *session) Drop(_ context.Context, name string, statements []string) error {
-	if c.beforeDrop != nil {
-		c.beforeDrop()
-	}
+	<-time.After(c.dropTime)
 	return c.authenticated(func() error {
 		delete(c.passwords, name)
 		c.dropped = append(c.dropped, statements...)

@@ -106,7 +106,7 @@ func TestOnlyOneRevocationWaitsForASilentAddress(t *testing.T) {
 		revoke := func(l *engine.Lease) error {
 			return w.d.Revoke(t.Context(), w.Request(engine.Write, "", engine.Values{}), l)
 		}
-		w.down, w.beforeDrop = true, func() { <-time.After(5 * time.Second) }
+		w.down, w.pingTime, w.dropTime = true, 5*time.Second, 5*time.Second
 		w.Fails(fsm.Unavailable, "down", revoke(leases[0]))
 
 		probe := make(chan error)
@@ -118,9 +118,16 @@ func TestOnlyOneRevocationWaitsForASilentAddress(t *testing.T) {
 			t.Errorf("after %s, the new server has %v, want only root at once", took, moved.passwords)
 		}
 		w.Fails(fsm.Unavailable, "down", <-probe)
-		w.down = false
-		if err := revoke(leases[2]); err != nil {
-			t.Errorf("after the repair: got %v, want success", err)
+
+		// A server whose drops fail slowly is not silent, so each revocation still reaches it.
+		w.down, w.pingTime, w.loseReplies = false, 0, true
+		w.Fails(fsm.Unavailable, "no answer", revoke(leases[0]))
+		go func() { probe <- revoke(leases[1]) }()
+		synctest.Wait()
+		w.Fails(fsm.Unavailable, "no answer", revoke(leases[2]))
+		w.Fails(fsm.Unavailable, "no answer", <-probe)
+		if len(w.dropped) != len(leases) {
+			t.Errorf("the slow server has got %d drops, want %d", len(w.dropped), len(leases))
 		}
 	})
 }

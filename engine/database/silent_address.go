@@ -1,18 +1,14 @@
 package database
 
 import (
-	"context"
-	"errors"
 	"sync"
 	"time"
-
-	"github.com/tokengrove/grove/fsm"
 )
 
-// silenceAfter tells a call that has hung from one that an address has refused at once.
+// silenceAfter tells a ping that has hung from one that an address has refused at once.
 const silenceAfter = time.Second
 
-// silences remembers the addresses whose last revocation has hung. Only one revocation at a time waits for such an
+// silences remembers the addresses whose last ping has hung. Only one revocation at a time waits for such an
 // address. The others fail there at once, so that their users end at the other addresses without delay.
 type silences struct {
 	mu    sync.Mutex
@@ -24,8 +20,9 @@ type silence struct {
 	probing bool
 }
 
-// call calls f, unless the address is silent and another call already waits for it.
-func (s *silences) call(key string, f func() error) error {
+// ping calls f, unless the address is silent and another ping already waits for it. Only a ping can tell: the
+// failure of a drop may be the slow answer of a healthy server, which must go on locking out other users.
+func (s *silences) ping(key string, f func() error) error {
 	probed, err := s.begin(key)
 	if err != nil {
 		return err
@@ -36,7 +33,7 @@ func (s *silences) call(key string, f func() error) error {
 	return err
 }
 
-// begin returns the silence that the call probes, if any, or the error of a call that must not wait.
+// begin returns the silence that the ping probes, if any, or the error of a ping that must not wait.
 func (s *silences) begin(key string) (*silence, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,10 +54,8 @@ func (s *silences) end(key string, probed *silence, err error, took time.Duratio
 	if probed != nil {
 		probed.probing = false
 	}
-	e, ok := errors.AsType[*fsm.Error](err)
-	unanswered := (ok && e.Code == fsm.Unavailable) || errors.Is(err, context.DeadlineExceeded)
 	switch {
-	case !unanswered || took < silenceAfter:
+	case err == nil || took < silenceAfter:
 		delete(s.byKey, key)
 	case s.byKey[key] == nil:
 		s.byKey[key] = &silence{err: err}
