@@ -86,7 +86,7 @@ report() {
 	echo "=== the stages"
 	cat "$tmp/results"
 	if [ -n "$failed" ]; then
-		loud "CI FAILED after $SECONDS s. Repeat the failed stages with: .ci/run$failed"
+		loud "CI FAILED after $SECONDS s. Repeat the failed stages, in their ordinary form, with: .ci/run$failed"
 		return 1
 	fi
 	[ "$SECONDS" -le "$goal_seconds" ] || loud "TOO LONG: $SECONDS s, want at most $goal_seconds s"

@@ -15,7 +15,7 @@ var anyLease = edit{
 
 // blindRevocation makes the routes with a prefix propose the revocation of a lease that they do not find.
 func blindRevocation(prefix string) edit {
-	const old = "\t_, queued := findRevocation(rq, id)\n"
+	const old = "\t_, queued := findRevocation(rq.Scope(), id)\n"
 	return edit{"httpapi/sysapi/lease_revoke.go", old, old + `	alive = alive || PLANTED && strings.HasPrefix(rq.Input.Path, "` + prefix + `")` + "\n"}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
+	"github.com/tokengrove/grove/test/sample"
 )
 
 // TestRollingRestart restarts one node after the other, five times, under 200 logins a second. A
@@ -42,7 +43,7 @@ func TestRollingRestart(t *testing.T) {
 			})
 		}
 	})
-	for i := range 5 * len(c.Nodes) {
+	for i := range sample.Size(5, 2) * len(c.Nodes) {
 		nd := c.Nodes[i%len(c.Nodes)]
 		if err := nd.Terminate(t.Context()); err != nil {
 			t.Fatal(err)

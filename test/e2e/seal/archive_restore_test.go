@@ -12,13 +12,16 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/grovetest"
+	"github.com/tokengrove/grove/test/sample"
 )
 
 // TestMistakenRevocationIsUndone revokes 100,000 keys by mistake, and restores the moment before. Some of
 // them are revoked on purpose afterwards, also through other nodes while the restore runs.
 func TestMistakenRevocationIsUndone(t *testing.T) {
 	t.Parallel()
-	const keys, batch = 100_000, 1000
+	const batch, shops = 1000, 10
+	keys := sample.Size(100_000, 4)
+	perShop := keys / shops
 	c, dir := start(t, 3), t.TempDir()
 	c.Write("sys/storage/raft/archive/config", map[string]any{"storage_type": "local", "path_prefix": filepath.Join(dir, "archive")})
 	c.Write("auth/token/roles/keys", map[string]any{"allowed_policies": "default", "orphan": true})
@@ -26,7 +29,7 @@ func TestMistakenRevocationIsUndone(t *testing.T) {
 	for first := 0; first < keys; first += batch {
 		rows := make([]map[string]any, batch)
 		for i := range rows {
-			rows[i] = map[string]any{"key": key(first + i), "meta": map[string]string{"shop": fmt.Sprint((first + i) / 10_000)}}
+			rows[i] = map[string]any{"key": key(first + i), "meta": map[string]string{"shop": fmt.Sprint((first + i) / perShop)}}
 		}
 		c.Write("sys/grove/key-import/keys", map[string]any{"keys": rows})
 	}
@@ -46,7 +49,7 @@ func TestMistakenRevocationIsUndone(t *testing.T) {
 	var restored atomic.Bool
 	var revoker sync.WaitGroup
 	revoker.Go(func() {
-		for i := 0; !restored.Load() && revoked.Load() < keys/2; i++ {
+		for i := 0; !restored.Load() && revoked.Load() < int64(keys/2); i++ {
 			r, _ := e2etest.Call(c.Nodes[i%len(c.Nodes)], "POST", "auth/token/revoke", c.Root, map[string]any{"token": key(int(revoked.Load()) + 1)})
 			if r.Status == 204 {
 				revoked.Add(1)
@@ -72,7 +75,7 @@ func TestMistakenRevocationIsUndone(t *testing.T) {
 		lookup(nd, 200, last+2) // the outcome for the key between them may be unknown
 	}
 	counted := c.Write("sys/grove/tokens/revoke", map[string]any{"filter": `meta.shop is not empty`, "dry_run": true})
-	if got, want := counted.Body["data"].(map[string]any)["tokens"].(float64), float64(keys-10_000-1-last); got != want && got != want-1 {
+	if got, want := counted.Body["data"].(map[string]any)["tokens"].(float64), float64(keys-perShop-1-last); got != want && got != want-1 {
 		t.Errorf("%v keys work, want %v", got, want)
 	}
 }
