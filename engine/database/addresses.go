@@ -96,19 +96,17 @@ func (a address) do(ctx context.Context, f func(Database) error) error {
 // dropFunc drops a user in x, the opened database of an address.
 type dropFunc func(at address, x Database) error
 
-// drop calls f as background work. If the user has other addresses, it does not queue at a silent one.
+// drop calls f as background work. If the user has other addresses, it waits for a turn at this one.
 func (a address) drop(ctx context.Context, hasOthers bool, f dropFunc) error {
 	if a.db == nil {
 		return a.err
 	}
 	a.db.worker = true
-	if hasOthers {
-		ping := func() error { return a.db.do(ctx, func(x Database) error { return x.Ping(ctx) }) }
-		if err := a.db.d.silences.ping(a.db.key, ping); err != nil {
-			return err
-		}
+	call := func() error { return a.db.do(ctx, func(x Database) error { return f(a, x) }) }
+	if !hasOthers {
+		return call()
 	}
-	return a.db.do(ctx, func(x Database) error { return f(a, x) })
+	return a.db.d.turns.do(ctx, a.db.key, cmp.Or(a.db.dropConnections(), MaxDrops), call)
 }
 
 // dropInEach succeeds if drop does in each database. The servers are called at once, so that one that does not
@@ -132,7 +130,7 @@ func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc
 					failures[i] = fmt.Errorf("the database plugin panicked: %v", p)
 				}
 			}()
-			failures[i] = dropInServer(versions, forget, func(a address) error { return a.drop(ctx, len(servers) > 1, drop) })
+			failures[i] = dropInServer(versions, forget, func(a address) error { return a.drop(ctx, len(all) > 1, drop) })
 		})
 	}
 	calls.Wait()

@@ -17,7 +17,7 @@ type backend struct {
 	pools      pools
 	waitLimits waitLimits
 	checks     instanceChecks
-	silences   silences
+	turns      addressTurns
 }
 
 // New returns the engine. The keys of plugins are the values of plugin_name that need no registration.
@@ -26,7 +26,7 @@ func New(plugins map[string]Plugin) engine.LeaseEngine {
 		plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now},
 		waitLimits: waitLimits{active: map[string]remote.Semaphore{}},
 		checks:     instanceChecks{last: map[string]token.Instant{}},
-		silences:   silences{byKey: map[string]*silence{}},
+		turns:      addressTurns{queues: map[string]*addressQueue{}},
 	}
 }
 

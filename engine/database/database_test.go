@@ -34,8 +34,7 @@ type server struct {
 	minLength    int
 	opened, open int
 	dropped      []string // statements
-	// pingTime and dropTime delay these calls.
-	pingTime, dropTime time.Duration
+	dropTime     time.Duration
 }
 
 func (s *server) Fields() engine.Group {
@@ -89,7 +88,6 @@ func (c *session) authenticated(f func() error) error {
 }
 
 func (c *session) Ping(context.Context) error {
-	<-time.After(c.pingTime)
 	if c.loseReplies {
 		return nil
 	}

@@ -80,27 +80,31 @@ func (d *backend) Target(l *engine.Lease) string {
 // would only wait, and take those that the applications need.
 const MaxDrops = 8
 
-// Connections implements engine.Pooled. It returns how many connections of the leader's pool drop users.
+// Connections implements engine.Pooled. It returns how many connections of the leader's pool drop users. With
+// several addresses, addressTurns applies that limit to each of them instead.
 func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
-	const field = "max_open_connections"
 	user := &dynamicUser{}
 	if l.Load(user) != nil {
 		return 0
 	}
-	all, _ := d.addressesOf(rq, user, l.Issued)
-	if len(all) == 0 || all[0].db == nil {
+	switch all, _ := d.addressesOf(rq, user, l.Issued); {
+	case len(all) > 1:
+		return movedRevocations
+	case len(all) == 0 || all[0].db == nil:
 		return 0 // Revoke reports the error
+	default:
+		return all[0].db.dropConnections()
 	}
-	db := all[0].db
+}
+
+// dropConnections returns how many connections drop users, or 0 if the plugin has no setting for that.
+func (db *database) dropConnections() int {
+	const field = "max_open_connections"
 	c, err := db.connection(db.outside, db.plugin, "")
 	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
 		return 0
 	}
-	connections := int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), MaxDrops)))
-	if connections == 0 {
-		return 0
-	}
-	return max(connections, len(all)) // one revocation may wait at each of the other addresses; see silences
+	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), MaxDrops)))
 }
 
 // issue creates a dynamic user with a lease.

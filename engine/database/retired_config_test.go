@@ -92,42 +92,39 @@ func TestMovedConnection(t *testing.T) {
 	w.wantDropped(w.server, second, two)
 }
 
-func TestOnlyOneRevocationWaitsForASilentAddress(t *testing.T) {
+// The old server answers pings, but its drops hang, like those of a primary that has lost its synchronous standby.
+func TestHangingAddressDelaysNoUserAtAnother(t *testing.T) {
 	w := newTestMount(t)
 	synctest.Test(t, func(t *testing.T) {
 		moved := &server{passwords: map[string]string{"root": "first"}}
 		w.d.plugins["other"] = moved
 		var leases []*engine.Lease
-		for range 3 {
+		for range 100 {
 			name, l := w.issue()
-			moved.passwords[name], leases = "copied", append(leases, l)
+			moved.passwords[name] = "copied"
+			leases = append(leases, l)
 		}
 		w.Write("config/main", engine.Values{"plugin_name": "other", "password": "first"})
-		revoke := func(l *engine.Lease) error {
-			return w.d.Revoke(t.Context(), w.Request(engine.Write, "", engine.Values{}), l)
-		}
-		w.down, w.pingTime, w.dropTime = true, 5*time.Second, 5*time.Second
-		w.Fails(fsm.Unavailable, "down", revoke(leases[0]))
+		w.dropTime = time.Hour
 
-		probe := make(chan error)
-		go func() { probe <- revoke(leases[1]) }()
-		synctest.Wait()
-		start := time.Now()
-		w.Fails(fsm.Unavailable, "down", revoke(leases[2]))
-		if took := time.Since(start); took != 0 || len(moved.passwords) != 1 {
-			t.Errorf("after %s, the new server has %v, want only root at once", took, moved.passwords)
+		started := min(len(leases), w.d.Connections(w.Request(engine.Write, "", engine.Values{}), leases[0]))
+		results := make(chan error, started)
+		for _, l := range leases[:started] {
+			rq := w.Request(engine.Write, "", engine.Values{})
+			go func() { results <- w.d.Revoke(t.Context(), rq, l) }()
 		}
-		w.Fails(fsm.Unavailable, "down", <-probe)
-
-		// A server whose drops fail slowly is not silent, so each revocation still reaches it.
-		w.down, w.pingTime, w.loseReplies = false, 0, true
-		w.Fails(fsm.Unavailable, "no answer", revoke(leases[0]))
-		go func() { probe <- revoke(leases[1]) }()
+		<-time.After(turnWait)
 		synctest.Wait()
-		w.Fails(fsm.Unavailable, "no answer", revoke(leases[2]))
-		w.Fails(fsm.Unavailable, "no answer", <-probe)
-		if len(w.dropped) != len(leases) {
-			t.Errorf("the slow server has got %d drops, want %d", len(w.dropped), len(leases))
+		if left := len(moved.passwords) - 1; left != 0 {
+			t.Errorf("the new server has %d users left, want 0", left)
+		}
+		if hanging := started - len(results); hanging != MaxDrops {
+			t.Errorf("%d revocations wait for the old server, want %d", hanging, MaxDrops)
+		}
+		for i := range started {
+			if err := <-results; i < started-MaxDrops {
+				w.Fails(fsm.Unavailable, "has not finished", err)
+			}
 		}
 	})
 }
