@@ -96,19 +96,6 @@ func (a address) do(ctx context.Context, f func(Database) error) error {
 // dropFunc drops a user in x, the opened database of an address.
 type dropFunc func(at address, x Database) error
 
-// drop calls f as background work. If the user has other addresses, it waits for a turn at this one.
-func (a address) drop(ctx context.Context, hasOthers bool, f dropFunc) error {
-	if a.db == nil {
-		return a.err
-	}
-	a.db.worker = true
-	call := func() error { return a.db.do(ctx, func(x Database) error { return f(a, x) }) }
-	if !hasOthers {
-		return call()
-	}
-	return a.db.d.turns.do(ctx, a.db.key, cmp.Or(a.db.dropConnections(), MaxDrops), call)
-}
-
 // dropInEach succeeds if drop does in each database. The servers are called at once, so that one that does not
 // answer takes no time from the others. forget is the command of forgetAddress, without the number.
 func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc) error {
@@ -130,7 +117,7 @@ func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc
 					failures[i] = fmt.Errorf("the database plugin panicked: %v", p)
 				}
 			}()
-			failures[i] = dropInServer(versions, forget, func(a address) error { return a.drop(ctx, len(all) > 1, drop) })
+			failures[i] = dropInServer(ctx, versions, forget, drop)
 		})
 	}
 	calls.Wait()
@@ -138,7 +125,7 @@ func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc
 }
 
 // dropInServer tries the versions of each database until one succeeds: only one may have the valid password.
-func dropInServer(versions []address, forget string, drop func(address) error) (first error) {
+func dropInServer(ctx context.Context, versions []address, forget string, drop dropFunc) (first error) {
 	failures := map[string]error{}
 	for _, a := range versions {
 		_, id := a.ids()
@@ -146,7 +133,10 @@ func dropInServer(versions []address, forget string, drop func(address) error) (
 		if tried && earlier == nil {
 			continue
 		}
-		err := drop(a)
+		if a.db != nil {
+			a.db.worker = true
+		}
+		err := a.do(ctx, func(x Database) error { return drop(a, x) })
 		if err != nil && a.number != "" {
 			err = fmt.Errorf("at the address that the connection had until %s: %w; if that server is gone for good, run %s%s",
 				a.until.UTC().Format(time.RFC3339), err, forget, a.number)

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/tokengrove/grove/engine"
@@ -68,10 +69,27 @@ func (db *database) withPassword(ctx context.Context, password, purpose string, 
 	}
 	if db.worker {
 		purpose += "/worker"
+		if n := db.workerConnections(c); n > 0 {
+			c.Values[connectionsField] = int64(n)
+		}
 	}
 	return db.await(ctx, func() error {
 		return db.d.pools.use(db.key+purpose, db.plugin, []any{db.config.Plugin, db.config.Resets, generationOf(db.plugin)}, c, f)
 	})
+}
+
+const connectionsField = "max_open_connections"
+
+// workerConnections returns the size of the pool for background work, or 0 if the plugin has no setting for it.
+func (db *database) workerConnections(c *Connection) int {
+	if _, hasField := db.plugin.Fields().Kinds()[connectionsField]; !hasField {
+		return 0
+	}
+	open := cmp.Or(c.Integer(connectionsField), DefaultConnections)
+	if open < 0 { // no limit
+		return MaxDrops
+	}
+	return int(min(open, MaxDrops))
 }
 
 // currentPassword returns the account's password. During an unfinished root rotation, it tries a

@@ -17,7 +17,6 @@ type backend struct {
 	pools      pools
 	waitLimits waitLimits
 	checks     instanceChecks
-	turns      addressTurns
 }
 
 // New returns the engine. The keys of plugins are the values of plugin_name that need no registration.
@@ -26,7 +25,6 @@ func New(plugins map[string]Plugin) engine.LeaseEngine {
 		plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now},
 		waitLimits: waitLimits{active: map[string]remote.Semaphore{}},
 		checks:     instanceChecks{last: map[string]token.Instant{}},
-		turns:      addressTurns{queues: map[string]*addressQueue{}},
 	}
 }
 

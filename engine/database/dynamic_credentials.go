@@ -1,7 +1,6 @@
 package database
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,8 +79,13 @@ func (d *backend) Target(l *engine.Lease) string {
 // would only wait, and take those that the applications need.
 const MaxDrops = 8
 
-// Connections implements engine.Pooled. It returns how many connections of the leader's pool drop users. With
-// several addresses, addressTurns applies that limit to each of them instead.
+// movedRevocations is the number of concurrent revocations of users that have several addresses. They queue at the
+// pool of each address, so one that hangs or is slow holds only its own connections. It is half of what the leader
+// runs for all targets.
+const movedRevocations = 256
+
+// Connections implements engine.Pooled. It returns how many connections of the leader's pool drop users, or
+// movedRevocations.
 func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	user := &dynamicUser{}
 	if l.Load(user) != nil {
@@ -93,18 +97,13 @@ func (d *backend) Connections(rq *engine.Request, l *engine.Lease) int {
 	case len(all) == 0 || all[0].db == nil:
 		return 0 // Revoke reports the error
 	default:
-		return all[0].db.dropConnections()
+		db := all[0].db
+		c, err := db.connection(db.outside, db.plugin, "")
+		if err != nil {
+			return 0
+		}
+		return db.workerConnections(c)
 	}
-}
-
-// dropConnections returns how many connections drop users, or 0 if the plugin has no setting for that.
-func (db *database) dropConnections() int {
-	const field = "max_open_connections"
-	c, err := db.connection(db.outside, db.plugin, "")
-	if _, hasField := db.plugin.Fields().Kinds()[field]; err != nil || !hasField {
-		return 0
-	}
-	return int(max(0, min(cmp.Or(c.Integer(field), DefaultConnections), MaxDrops)))
 }
 
 // issue creates a dynamic user with a lease.

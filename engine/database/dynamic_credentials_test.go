@@ -26,7 +26,7 @@ func TestRevocationsUseTheConfiguredConnections(t *testing.T) {
 		t.Errorf("got %d for a plugin without the setting, want 0", got)
 	}
 	w.d.plugins["fake"] = pooledServer{w.server}
-	for _, c := range []struct{ configured, want int }{{0, 4}, {1, 1}, {6, 6}, {100, 8}, {-1, 0}} {
+	for _, c := range []struct{ configured, want int }{{0, 4}, {1, 1}, {6, 6}, {100, 8}, {-1, 8}} {
 		w.Write("config/main", engine.Values{"max_open_connections": int64(c.configured)})
 		if got := connections(); got != c.want {
 			t.Errorf("got %d for max_open_connections=%d, want %d", got, c.configured, c.want)

@@ -113,17 +113,13 @@ func TestHangingAddressDelaysNoUserAtAnother(t *testing.T) {
 			rq := w.Request(engine.Write, "", engine.Values{})
 			go func() { results <- w.d.Revoke(t.Context(), rq, l) }()
 		}
-		<-time.After(turnWait)
 		synctest.Wait()
-		if left := len(moved.passwords) - 1; left != 0 {
-			t.Errorf("the new server has %d users left, want 0", left)
+		if left := len(moved.passwords) - 1; left != 0 || len(results) != 0 {
+			t.Errorf("the new server has %d users left, and %d revocations have ended, want none", left, len(results))
 		}
-		if hanging := started - len(results); hanging != MaxDrops {
-			t.Errorf("%d revocations wait for the old server, want %d", hanging, MaxDrops)
-		}
-		for i := range started {
-			if err := <-results; i < started-MaxDrops {
-				w.Fails(fsm.Unavailable, "has not finished", err)
+		for range started {
+			if err := <-results; err != nil {
+				t.Errorf("once the old server answers: got %v, want success", err)
 			}
 		}
 	})

@@ -60,8 +60,24 @@ func (s *server) DropAt(ctx context.Context, name string, hosts database.Hosts, 
 	if !hosts.Certain {
 		hosts.Names = slices.Concat(hosts.Names, namedHosts(statements), []string{"%"})
 	}
+	r := &revocation{server: s, name: name, fallback: hosts.Names, proven: hosts.Certain}
+	if len(statements) > 0 { // they may be slow, so they wait for their turn after the lock-out, and without a connection
+		err := s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
+			r.conn = c
+			r.endAccess(ctx)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		end, err := s.cleanups.Begin(ctx)
+		if err != nil {
+			return err
+		}
+		defer end()
+	}
 	return s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
-		r := &revocation{server: s, conn: c, name: name, fallback: hosts.Names, proven: hosts.Certain}
+		r.conn = c
 		run := func() error { return r.run(ctx, statements) }
 		if err := s.withUserLock(ctx, c, name, "0", run); !errors.Is(err, errUserLocked) {
 			return err
@@ -81,11 +97,16 @@ type revocation struct {
 	proven   bool     // the hosts that were tried are those of the user
 }
 
-func (r *revocation) run(ctx context.Context, statements []string) error {
-	// The clean-up runs even if these fail, and both are repeated after it.
-	const lockOut = "ALTER USER %s ACCOUNT LOCK"
+const lockOut = "ALTER USER %s ACCOUNT LOCK"
+
+// endAccess reports no failure: the clean-up runs anyway, and both steps are repeated after it.
+func (r *revocation) endAccess(ctx context.Context) {
 	_, _ = r.forEachAccount(ctx, lockOut)
 	_ = r.endSessions(ctx)
+}
+
+func (r *revocation) run(ctx context.Context, statements []string) error {
+	r.endAccess(ctx)
 	cleanupErr := r.cleanUp(ctx, statements)
 	stays, lockErr := r.forEachAccount(ctx, lockOut)
 	switch err := cmp.Or(cleanupErr, lockErr, r.endSessions(ctx)); {
@@ -107,11 +128,6 @@ func (r *revocation) cleanUp(ctx context.Context, statements []string) error {
 		_, err := r.forEachAccount(ctx, "DROP USER %s")
 		return err
 	}
-	end, err := r.server.cleanups.Begin(ctx)
-	if err != nil {
-		return err
-	}
-	defer end()
 	// All readers of a table queue behind a statement that waits for it.
 	if _, err := r.conn.ExecContext(ctx, "SET lock_wait_timeout = 1"); err != nil {
 		return connectionError(ctx, err)
