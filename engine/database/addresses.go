@@ -27,8 +27,11 @@ type address struct {
 // addressesOf returns the versions that a user's connection has had since issued, without the forgotten ones.
 // The version that has created the user comes first.
 func (d *backend) addressesOf(rq *engine.Request, user *dynamicUser, issued token.Instant) (all []address, err error) {
-	present, err := engine.LoadOrNil(rq.Storage, configPrefix+user.DB, &config{})
-	if err != nil {
+	var present *config
+	current, loadErr := d.load(rq, user.DB)
+	if loadErr == nil {
+		present = current.config // a mass revocation would notice a second decoding
+	} else if present, err = engine.LoadOrNil(rq.Storage, configPrefix+user.DB, &config{}); err != nil {
 		return nil, err
 	}
 	creator := strconv.Itoa(user.Generation)
@@ -38,8 +41,7 @@ func (d *backend) addressesOf(rq *engine.Request, user *dynamicUser, issued toke
 	folder := retiredPrefix + user.DB + "/"
 	numbers := rq.Storage.List(folder)
 	if present != nil || !slices.Contains(numbers, creator) {
-		db, err := d.load(rq, user.DB)
-		all = append(all, address{db: db, err: err})
+		all = append(all, address{db: current, err: loadErr})
 	}
 	for _, number := range numbers {
 		retired := &retiredConfig{}
@@ -96,9 +98,25 @@ func (a address) do(ctx context.Context, f func(Database) error) error {
 // dropFunc drops a user in x, the opened database of an address.
 type dropFunc func(at address, x Database) error
 
+// drop calls f as background work. forget is as in dropInEach.
+func (a address) drop(ctx context.Context, forget string, f dropFunc) error {
+	if a.db != nil {
+		a.db.worker = true
+	}
+	err := a.do(ctx, func(x Database) error { return f(a, x) })
+	if err == nil || a.number == "" {
+		return err
+	}
+	return fmt.Errorf("at the address that the connection had until %s: %w; if that server is gone for good, run %s%s",
+		a.until.UTC().Format(time.RFC3339), err, forget, a.number)
+}
+
 // dropInEach succeeds if drop does in each database. The servers are called at once, so that one that does not
 // answer takes no time from the others. forget is the command of forgetAddress, without the number.
 func dropInEach(ctx context.Context, all []address, forget string, drop dropFunc) error {
+	if len(all) == 1 {
+		return all[0].drop(ctx, forget, drop)
+	}
 	var servers [][]address
 	for _, a := range all {
 		server, _ := a.ids()
@@ -133,14 +151,7 @@ func dropInServer(ctx context.Context, versions []address, forget string, drop d
 		if tried && earlier == nil {
 			continue
 		}
-		if a.db != nil {
-			a.db.worker = true
-		}
-		err := a.do(ctx, func(x Database) error { return drop(a, x) })
-		if err != nil && a.number != "" {
-			err = fmt.Errorf("at the address that the connection had until %s: %w; if that server is gone for good, run %s%s",
-				a.until.UTC().Format(time.RFC3339), err, forget, a.number)
-		}
+		err := a.drop(ctx, forget, drop)
 		if failures[id] = err; err != nil {
 			failures[id] = cmp.Or(earlier, err)
 		}
