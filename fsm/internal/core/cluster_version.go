@@ -58,7 +58,8 @@ import (
 //
 // Version 9 is that of release 0.8.0. The constants of its changes stand beside their code.
 //
-// Version 10 is that of release 0.9.0.
+// Version 10 is that of release 0.9.0:
+//   - RehearsalVersion: a restore may begin a rehearsal, which LastRestore records.
 const ClusterVersion = 10
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
