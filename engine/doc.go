@@ -40,8 +40,8 @@
 //  7. Errors: Invalid (400), ErrNotFound and Missing (404), ErrForbidden (403), Unreachable (503).
 //     Any other error is a 500, and its text goes to the log only.
 //  8. Call JSON APIs through a remote.Pool, and give any other client library the Dialer of
-//     Request.Outside. Pass the context to every call. Bound all clients and caches that the method
-//     keeps. A test with enginetest.NoNetwork shows that the library uses the dialer.
+//     Request.Outside. Make its calls inside Outside.Call, pass the context to each, and add no
+//     timeout or semaphore. Bound all clients and caches that the method keeps. A test with enginetest.NoNetwork shows that the library uses the dialer.
 //  9. Store secrets that are needed again with Request.Seal. Without a Sealer the request
 //     fails, so no clear text reaches the log.
 //  10. Test the handlers with engine/enginetest, the servers that they call with test/testservices,
@@ -53,7 +53,7 @@
 // with Response.Secret. Then, in this order:
 //
 //  1. The intent is replicated: mount, path, Secret.Internal (encrypted) and a deadline.
-//  2. Secret.Make creates the resource, in 20 s at most.
+//  2. Secret.Make creates the resource, within the deadline of the request and in 90 s at most.
 //  3. The lease is committed, unless the token died meanwhile. One use of a use-limited token is
 //     charged here.
 //  4. The client gets the answer.

@@ -95,7 +95,7 @@ func (p *pipeline) withoutSlot(next error, wait func() error) error {
 	slots := p.slot
 	p.releaseSlot()
 	waitErr := wait()
-	if slots == nil { // an earlier attempt has called leaveSlotFor
+	if slots == nil { // an earlier attempt has left its slot for good
 		return cmp.Or(waitErr, next)
 	}
 	// A client that has only half-closed its connection still gets its answer.

@@ -36,6 +36,23 @@ func (p *pipeline) takeLoginAttempt(key string) bool {
 	return allowed
 }
 
+// SuspendLogin implements request.Runner.
+func (p *pipeline) SuspendLogin() (resume func() error) {
+	key, rates, address := p.loginRateKey, p.router.limits.loginRates, p.rq.Input.HTTP.RemoteAddr
+	if key == "" || p.router.limits.countAllLogins {
+		return func() error { return nil }
+	}
+	rates.Refund(key, address)
+	p.loginRateKey = ""
+	return func() error {
+		if !rates.Allow(key, address, p.rq.Node.Now()) {
+			return errTooManyLogins
+		}
+		p.loginRateKey = key
+		return nil
+	}
+}
+
 // refundLogin returns the attempt of a request that did not fail, if it does not count. By default,
 // correct credentials are free unless they need a password hash. A service introspects once for each
 // of its requests, so its ephemeral logins are free with any setting.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/field"
-	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
@@ -47,6 +46,11 @@ const (
 	// Compiled policies may use this part of the memory, up to maxACLCache.
 	aclCacheShare = 16
 	maxACLCache   = 256 << 20
+
+	// waitMemoryShare is the part of the memory for requests that wait for another system.
+	waitMemoryShare = 2
+	// maxCPUWait is the queue timeout for costly work, such as the hash of a password.
+	maxCPUWait = 20 * time.Second
 
 	// maxConcurrentPages limits pages, which hold the responses of several calls and their HTML.
 	maxConcurrentPages = 64
@@ -101,8 +105,8 @@ func newLimits(l Limits) limits {
 		loginSlots:      limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		quickLoginSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		publicPathSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
-		scheduler:       limit.NewScheduler(runtime.GOMAXPROCS(0), l.Requests, enginecall.Timeout),
-		teams:           limit.NewTeams(runtime.GOMAXPROCS(0), enginecall.Timeout),
+		scheduler:       limit.NewScheduler(runtime.GOMAXPROCS(0), l.Requests, maxCPUWait),
+		teams:           limit.NewTeams(runtime.GOMAXPROCS(0), maxCPUWait),
 		listSlots:       limit.NewSharedSlots(maxConcurrentLists, 2*maxConcurrentLists, l.Waiting, maxListWait),
 		dryRunSlots:     limit.NewSharedSlots(1, 2, maxWaitingDryRuns, maxListWait),
 		pageSlots:       limit.NewConcurrency(pages, l.Waiting, l.Wait),
@@ -128,6 +132,11 @@ func (p *pipeline) acquireSlot(slots *limit.Concurrency) error {
 // releaseSlot also ends the running of the request for its team, because all that follows has places of its own.
 func (p *pipeline) releaseSlot() {
 	p.rq.Pacer().TeamPass().Leave()
+	p.LeaveSlot()
+}
+
+// LeaveSlot implements request.Runner.
+func (p *pipeline) LeaveSlot() {
 	if p.slot != nil {
 		p.slot.Release()
 		p.slot = nil

@@ -58,10 +58,19 @@ var recycledPipelines = sync.Pool{New: func() any { return &pipeline{rq: new(req
 func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *request.Route) *pipeline {
 	p := recycledPipelines.Get().(*pipeline)
 	initContext(p.rq, ro.node, w, r)
+	p.rq.Runner = p
 	p.router, p.route, p.audit.rq, p.audit.route = ro, rt, p.rq, rt
 	p.audit.store, p.audit.unaudited = ro.store, &ro.unaudited
 	p.proposedBefore = ro.proposedIndex()
 	return p
+}
+
+// Began implements request.Runner. The checks of a page are not timed, and begin with their first call.
+func (p *pipeline) Began() time.Time {
+	if p.begin.IsZero() {
+		p.begin = time.Now()
+	}
+	return p.begin
 }
 
 // recycle offers a finished pipeline to another request. Only checks and token operations call it, because

@@ -150,6 +150,8 @@ const (
 	// spendingTime excludes the slowest login. Otherwise one pause of either server would leave uses at the
 	// old server, without which the secret ID would then fail.
 	spendingTime = 3 * time.Second
+	// slowLogin is the most time that is kept free for the next login.
+	slowLogin = 5 * time.Second
 )
 
 // SpendUses logs in with a limited secret ID, of whose uses the old server has at most that many. Only
@@ -176,7 +178,7 @@ func (s *OldServer) SpendUses(
 	preparation := s.now().Sub(began)
 	for err == nil && uses.Left > 0 && uses.Spent < maxSpentUses && total-slowest < spendingTime {
 		// A cancelled login may cost a use, so none starts that is likely to outlast ctx.
-		if end, ok := ctx.Deadline(); ok && time.Until(end) < min(max(preparation/2, 2*slowest), requestTimeout) {
+		if end, ok := ctx.Deadline(); ok && time.Until(end) < min(max(preparation/2, 2*slowest), slowLogin) {
 			if uses.Spent == 0 {
 				err = errors.New("the old server is too slow for moving the uses of a secret ID")
 			}

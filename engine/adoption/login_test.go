@@ -24,8 +24,8 @@ func TestOneCallSpendsABoundedNumberOfUses(t *testing.T) {
 		"a fast server":       {most: 300, want: 256},
 		"a slow server":       {each: time.Second, most: 300, want: 4},
 		"one long pause":      {each: time.Millisecond, second: 4400 * time.Millisecond, most: 7, want: 7},
-		"a near deadline":     {each: 3 * time.Second, deadline: requestTimeout, most: 7, want: 1},
-		"no time for a login": {lookup: 10 * time.Second, deadline: requestTimeout, most: 7, want: 0},
+		"a near deadline":     {each: 3 * time.Second, deadline: slowLogin, most: 7, want: 1},
+		"no time for a login": {lookup: 10 * time.Second, deadline: slowLogin, most: 7, want: 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var logins, elapsed atomic.Int64

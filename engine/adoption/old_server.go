@@ -35,10 +35,9 @@ const (
 )
 
 const (
-	requestTimeout = 5 * time.Second
-	maxAnswer      = 1 << 20
+	maxAnswer = 1 << 20
 	// A list of accessors has about 30 bytes for each token.
-	listTimeout = time.Minute
+	listTimeout = remote.Timeout(time.Minute)
 	maxList     = 128 << 20
 )
 
@@ -102,7 +101,7 @@ func (s *OldServer) realNow() time.Time { return s.Calendar().Time(token.Instant
 // NewOldServer returns a client that follows no redirect, because its requests contain credentials.
 func NewOldServer(c fsm.AdoptionConfig, cr Credentials, clock Clock) (*OldServer, error) {
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	bounds := remote.Bounds{Timeout: requestTimeout, MaxBody: maxAnswer, Redirect: noRedirect}
+	bounds := remote.Bounds{MaxBody: maxAnswer, Redirect: noRedirect}
 	if c.ClientCert != "" || cr.ClientKey != "" {
 		pair, err := tls.X509KeyPair([]byte(c.ClientCert), []byte(cr.ClientKey))
 		if err != nil {
@@ -269,11 +268,19 @@ func (s *OldServer) exchange(ctx context.Context, method, path string, payload [
 	}
 	rs, err := s.http.Do(rq)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot reach the old server: %w", err)
+		return nil, nil, unreachableError{err}
 	}
 	defer rs.Body.Close()
 	answer, err := readAnswer(rs, path)
 	return answer, rs.Header, err
+}
+
+// unreachableError shows an operator the cause of a failure, and tells the gate that the old server has not answered.
+type unreachableError struct{ cause error }
+
+func (e unreachableError) Error() string { return "cannot reach the old server: " + e.cause.Error() }
+func (e unreachableError) Unwrap() []error {
+	return []error{e.cause, remote.Failure("the old server", e.cause)}
 }
 
 func readAnswer(rs *http.Response, path string) ([]byte, error) {

@@ -17,29 +17,15 @@
 package cert
 
 import (
-	"time"
-
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/engine/internal/cache"
 	"github.com/tokengrove/grove/engine/internal/folder"
-	"github.com/tokengrove/grove/engine/remote"
 )
 
-// method implements engine.Method. Its only state is the number of OCSP queries in flight.
-type method struct {
-	responders *lru.Cache[*remote.Outside, remote.Semaphore] // so that each namespace has slots of its own
-	timeout    time.Duration                                 // for all responders, retries included
-}
-
-// maxNamespaces is the number of recently active namespaces whose queries are counted.
-const maxNamespaces = 1024
+// method implements engine.Method.
+type method struct{}
 
 // New returns the certificate login method.
-func New() engine.Method {
-	return method{cache.NewLRU[*remote.Outside, remote.Semaphore](maxNamespaces), ocspTimeout}
-}
+func New() engine.Method { return method{} }
 
 type ops = map[engine.Operation]engine.Handler
 

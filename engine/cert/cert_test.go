@@ -31,9 +31,7 @@ type testMount struct {
 
 func newTestMount(t *testing.T, more values) *testMount {
 	t.Helper()
-	m := New().(method)
-	m.timeout = time.Minute // for a busy machine
-	w := &testMount{TestMount: enginetest.New(t, m)}
+	w := &testMount{TestMount: enginetest.New(t, New())}
 	w.ca = w.authority("root")
 	v := values{"certificate": w.ca.PEM(), "token_policies": []string{"p"}, "token_ttl": time.Minute}
 	maps.Copy(v, more)

@@ -2,6 +2,7 @@ package cert
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/base64"
@@ -25,7 +26,6 @@ const (
 	defaultRetries  = 4
 	maxRetries      = 10
 	retryDelay      = 100 * time.Millisecond
-	ocspTimeout     = 10 * time.Second
 	maxOCSPResponse = 64 << 10 // bytes
 	// maxTeamOCSPResponse bounds the key of an embedded certificate, with which the parser verifies at once.
 	maxTeamOCSPResponse = 8 << 10
@@ -87,8 +87,8 @@ func (s *ocspConfig) applyFields(v engine.Values) error {
 }
 
 // checkOCSP checks whether the client's certificate, sent[0], is revoked, if the entry enables
-// OCSP. If the status is unknown and the entry fails open, ignored holds the failure and err is
-// nil.
+// OCSP. If the responders have failed and the entry fails open, ignored holds the failure and err is
+// nil. A bound of Grove is no failure of a responder.
 func (m method) checkOCSP(
 	ctx context.Context, rq *engine.Request, e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate,
 ) (ignored, err error) {
@@ -99,7 +99,7 @@ func (m method) checkOCSP(
 	if errors.Is(err, errRevoked) {
 		return nil, errNoMatch // the same error as for a certificate on a CRL
 	}
-	if e.OCSP.FailOpen {
+	if e.OCSP.FailOpen && !remote.NotAsked(err) {
 		return err, nil
 	}
 	return nil, err
@@ -117,6 +117,8 @@ func issuerOf(e *entry, chains [][]*x509.Certificate, sent []*x509.Certificate) 
 	}
 	return nil
 }
+
+const responderName = "the OCSP responder"
 
 var errRevoked = errors.New("the certificate is revoked")
 
@@ -142,40 +144,29 @@ func (m method) queryResponders(
 	if q.body, err = ocsp.CreateRequest(c, issuer, nil); err != nil {
 		return fmt.Errorf("creating an OCSP request: %w", err)
 	}
-	const name = "the OCSP responder"
-	slots := m.slotsOf(rq.Outside)
-	if err := slots.Acquire(name); err != nil {
-		return err
-	}
-	defer slots.Release()
 	maxBody := int64(maxOCSPResponse)
 	if !rq.Outside.AllowsAmbient() {
 		maxBody = maxTeamOCSPResponse
 	}
 	if q.client, err = rq.Outside.NewClient(s.Signers,
-		remote.Bounds{Timeout: m.timeout, MaxBody: maxBody, AlsoSystem: true}); err != nil {
+		remote.Bounds{Timeout: remote.OCSP, MaxBody: maxBody, AlsoSystem: true}); err != nil {
 		return fmt.Errorf("creating the OCSP client: %w", err)
 	}
 	defer q.client.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	pending, err = q.tryServers(ctx, pending)
+	// Each responder has had its time. Those that have failed quickly share that time once more.
+	retrying, cancel := remote.OCSP.Start(ctx)
 	defer cancel()
-	for try := int64(0); ; try++ {
-		if pending, err = q.tryServers(ctx, pending); err == nil || errors.Is(err, errRevoked) {
-			return err
+	for try := int64(0); try < s.Retries && len(pending) > 0; try++ {
+		if !phase.Sleep(retrying, phase.Outside, retryDelay<<try) {
+			break
 		}
-		if try >= s.Retries || !phase.Sleep(ctx, phase.Outside, retryDelay<<try) {
-			return engine.Unreachable("%s %s", name, err)
+		var again error
+		if pending, again = q.tryServers(retrying, pending); !remote.NotAsked(again) {
+			err = again
 		}
 	}
-}
-
-// slotsOf returns the limit of the queries that are made through outside.
-func (m method) slotsOf(outside *remote.Outside) remote.Semaphore {
-	slots := remote.NewSemaphore()
-	if earlier, ok, _ := m.responders.PeekOrAdd(outside, slots); ok {
-		return earlier
-	}
-	return slots
+	return err
 }
 
 // ocspQuery is a status request for one certificate. It may be sent to several responders.
@@ -185,65 +176,80 @@ type ocspQuery struct {
 	now          time.Time
 	body         []byte
 	client       *http.Client
+	// These errors outlast the retries of other responders, because each concerns one that gets none.
+	unasked, silent error
 }
 
 // tryServers sends the query to the servers in order. It returns no error if enough of them report
-// a good status. Otherwise it returns errRevoked, or the servers that failed and the last error.
+// a good status. Otherwise it returns the last error, and the servers that are worth another try.
 func (q *ocspQuery) tryServers(ctx context.Context, servers []string) (pending []string, err error) {
 	for _, server := range servers {
-		switch e := q.send(ctx, server); {
-		case errors.Is(e, errRevoked):
-			return nil, e
-		case e != nil:
-			pending, err = append(pending, server), e
-		case !q.config.All:
+		switch failure := q.send(ctx, server); {
+		case failure == nil && !q.config.All:
 			return nil, nil
+		case failure == nil:
+		case errors.Is(failure, errRevoked):
+			return nil, failure
+		case ctx.Err() != nil, remote.NotAsked(failure), remote.IsTooLong(failure):
+			q.unasked = &remote.CallError{Name: responderName, Reason: remote.Reason(failure)}
+		case remote.IsTimeout(failure):
+			q.silent = remote.Failure(responderName, failure)
+		default:
+			pending, err = append(pending, server), failure
 		}
 	}
-	return pending, err
+	return pending, cmp.Or(q.unasked, q.silent, err)
 }
 
 // send queries one responder. It uses POST, because an HTTP cache could answer a GET with an
-// outdated status. The caller prefixes the error texts with "the OCSP responder".
+// outdated status.
 func (q *ocspQuery) send(ctx context.Context, server string) error {
 	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, server, bytes.NewReader(q.body))
 	if err != nil {
-		return errors.New("has an invalid URL")
+		return engine.Unreachable(responderName + " has an invalid URL")
 	}
 	rq.Header.Set("Content-Type", "application/ocsp-request")
 	rq.Header.Set("Accept", "application/ocsp-response")
 	rs, err := q.client.Do(rq)
 	if err != nil {
-		return errors.New(remote.Reason(err))
+		return connectionError{err}
 	}
 	defer rs.Body.Close()
 	if rs.StatusCode != http.StatusOK {
-		return fmt.Errorf("answers with status %d", rs.StatusCode)
+		return engine.Unreachable("%s answers with status %d", responderName, rs.StatusCode)
 	}
 	b, err := io.ReadAll(rs.Body)
 	if err != nil {
-		return errors.New(remote.Reason(err))
+		return connectionError{err}
 	}
 	a, err := ocsp.ParseResponseForCert(b, q.cert, nil)
 	if err != nil || !matchesIssuer(a.TBSResponseData, q.cert, q.issuer, a.IssuerHash) {
-		return errors.New("returned a response that is not the status of the certificate")
+		return engine.Unreachable(responderName + " returned a response that is not the status of the certificate")
 	}
 	return q.checkResponse(a)
+}
+
+// connectionError keeps the cause of a failure, which the client does not see.
+type connectionError struct{ cause error }
+
+func (e connectionError) Error() string { return remote.Failure(responderName, e.cause).Error() }
+func (e connectionError) Unwrap() []error {
+	return []error{remote.Failure(responderName, e.cause), e.cause}
 }
 
 // checkResponse checks the signer, the validity period and the status of a response.
 func (q *ocspQuery) checkResponse(a *ocsp.Response) error {
 	switch {
 	case !q.hasTrustedSigner(a):
-		return errors.New("answers with the signature of an unauthorized signer")
+		return engine.Unreachable(responderName + " answers with the signature of an unauthorized signer")
 	case a.ThisUpdate.After(q.now.Add(ocspClockSkew)),
 		!a.NextUpdate.IsZero() && a.NextUpdate.Before(q.now.Add(-ocspClockSkew)),
 		q.config.MaxAge > 0 && a.ThisUpdate.Before(q.now.Add(-q.config.MaxAge)):
-		return errors.New("answers with a status that is outdated or not yet valid")
+		return engine.Unreachable(responderName + " answers with a status that is outdated or not yet valid")
 	case a.Status == ocsp.Revoked:
 		return errRevoked
 	case a.Status != ocsp.Good:
-		return errors.New("does not know the certificate")
+		return engine.Unreachable(responderName + " does not know the certificate")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"context"
 	"crypto"
 	"crypto/x509"
 	"encoding/base64"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/testservices"
 )
@@ -195,4 +198,38 @@ func TestOCSPWithPinnedCertificate(t *testing.T) {
 	w.wantLogin("pin", "", bob, nil)
 	r.status = ocsp.Revoked
 	w.wantLogin("", noMatch, bob, nil)
+}
+
+// Only a responder that has failed lets a certificate in. A full gate and an answer beyond Grove's limit do not.
+func TestOwnBoundsDoNotFailOpen(t *testing.T) {
+	w := newTestMount(t, values{"ocsp_enabled": true, "ocsp_fail_open": true, "ocsp_max_retries": int64(0)})
+	healthy := w.responder()
+	healthy.status = ocsp.Revoked
+	w.Write("certs/web", values{"ocsp_servers_override": []string{healthy.URL}})
+	bob := w.ca.Issue("bob")
+
+	var entered, left sync.WaitGroup
+	answer := make(chan struct{})
+	entered.Add(remote.MaxCalls)
+	for range remote.MaxCalls {
+		left.Go(func() {
+			w.Outside.Call(t.Context(), remote.Target{Key: healthy.URL}, func() error { entered.Done(); <-answer; return nil })
+		})
+	}
+	entered.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	w.presentCert(bob)
+	_, err := w.DoIn(ctx, engine.Write, "login", nil)
+	w.Fails(fsm.Unavailable, "the OCSP responder was not asked", err)
+	close(answer)
+	left.Wait()
+	w.wantLogin("", noMatch, bob, nil)
+
+	wordy := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+		rw.Write(make([]byte, maxOCSPResponse+1))
+	}))
+	defer wordy.Close()
+	w.Write("certs/web", values{"ocsp_servers_override": []string{wordy.URL}})
+	w.Refused(fsm.Unavailable, "answers with more than", engine.Write, "login", nil)
 }

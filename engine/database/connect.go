@@ -3,6 +3,7 @@ package database
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
@@ -13,7 +14,7 @@ import (
 type database struct {
 	d       *backend
 	name    string
-	key     string // key in pools and waitLimits
+	key     string // key in pools
 	plugin  Plugin
 	outside *remote.Outside
 	config  *config
@@ -80,16 +81,20 @@ func (db *database) withPassword(ctx context.Context, password, purpose string, 
 
 const connectionsField = "max_open_connections"
 
-// workerConnections returns the size of the pool for background work, or 0 if the plugin has no setting for it.
-func (db *database) workerConnections(c *Connection) int {
+// openConnections returns the size of a pool: 0 if the plugin has no setting for it, and a negative number for no limit.
+func (db *database) openConnections(c *Connection) int {
 	if _, hasField := db.plugin.Fields().Kinds()[connectionsField]; !hasField {
 		return 0
 	}
-	open := cmp.Or(c.Integer(connectionsField), DefaultConnections)
-	if open < 0 { // no limit
-		return MaxDrops
+	return int(cmp.Or(c.Integer(connectionsField), DefaultConnections))
+}
+
+// workerConnections returns the size of the pool for background work, or 0 if the plugin has no setting for it.
+func (db *database) workerConnections(c *Connection) int {
+	if open := db.openConnections(c); open >= 0 {
+		return min(open, MaxDrops)
 	}
-	return int(min(open, MaxDrops))
+	return MaxDrops
 }
 
 // currentPassword returns the account's password. During an unfinished root rotation, it tries a
@@ -125,11 +130,20 @@ func (db *database) verifiedPassword(ctx context.Context) (string, error) {
 	return password, db.await(ctx, func() error { return a.verify(ctx, db.outside, db.plugin, true) })
 }
 
-// await runs a call that waits for the database.
+// await runs a call that waits for the database. The leader's background work passes no gate, because its workers
+// have their own limits and must not wait for clients.
 func (db *database) await(ctx context.Context, call func() error) error {
 	if db.worker {
 		defer phase.Begin(ctx, phase.Outside).End()
 		return call()
 	}
-	return db.d.waitLimits.use(ctx, db.key, db.name, call)
+	to := gateOf(db.key+" "+db.databaseID(db.config), db.name)
+	if c, err := db.connection(db.outside, db.plugin, ""); err == nil {
+		to.Places = db.openConnections(c)
+	}
+	return db.outside.Call(ctx, to, call)
+}
+
+func gateOf(key, name string) remote.Target {
+	return remote.Target{Key: key, Name: fmt.Sprintf("database %q", name)}
 }

@@ -182,9 +182,9 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 		}
 		return blameConnection(err)
 	}
-	// Verification has its own wait limit, so that requests stuck on a dead database cannot keep an
+	// Verification has its own gate, so that requests stuck on a dead database cannot keep an
 	// operator from correcting its address.
-	if err := d.waitLimits.use(ctx, rq.Mount.UUID+"/"+name+"/config", name, verify); err != nil {
+	if err := rq.Outside.Call(ctx, gateOf(rq.Mount.UUID+"/"+name+"/config", name), verify); err != nil {
 		return nil, err
 	}
 	rs := &engine.Response{Warnings: append(warnings, c.MissingRights...), UsedAllFields: c.External}

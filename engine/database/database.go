@@ -6,25 +6,22 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/internal/folder"
 	"github.com/tokengrove/grove/engine/plugin"
-	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
 // backend implements engine.LeaseEngine and engine.Periodic for all database mounts.
 type backend struct {
-	plugins    map[string]Plugin // the built-in ones
-	runner     *plugin.Runner    // for those of the catalog
-	pools      pools
-	waitLimits waitLimits
-	checks     instanceChecks
+	plugins map[string]Plugin // the built-in ones
+	runner  *plugin.Runner    // for those of the catalog
+	pools   pools
+	checks  instanceChecks
 }
 
 // New returns the engine. The keys of plugins are the values of plugin_name that need no registration.
 func New(plugins map[string]Plugin) engine.LeaseEngine {
 	return &backend{
 		plugins: plugins, pools: pools{open: map[string]*pool{}, now: time.Now},
-		waitLimits: waitLimits{active: map[string]remote.Semaphore{}},
-		checks:     instanceChecks{last: map[string]token.Instant{}},
+		checks: instanceChecks{last: map[string]token.Instant{}},
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
@@ -133,7 +134,7 @@ func (db *externalDatabase) Create(ctx context.Context, u User, statements []str
 		return db.explain(err, u.Password)
 	}
 	// No lease knows this user, so it is dropped even if the client has left.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), strayUserTimeout)
+	ctx, cancel := remote.Background.Start(context.WithoutCancel(ctx))
 	defer cancel()
 	outcome := "The user was dropped"
 	if err := db.Drop(ctx, name, u.role.Revocation); err != nil {
@@ -143,8 +144,6 @@ func (db *externalDatabase) Create(ctx context.Context, u User, statements []str
 		"Set a username_template whose names the plugin keeps. The plugins for Redis and Valkey keep none: "+
 		"use the built-in redis-database-plugin for their dynamic roles", db.plugin, name, u.Name, outcome)
 }
-
-const strayUserTimeout = 10 * time.Second
 
 func (db *externalDatabase) Renew(ctx context.Context, name string, until time.Time, statements []string) error {
 	return db.explain(db.client.SetExpiry(ctx, name, until, withoutBlanks(statements)))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -15,8 +16,6 @@ import (
 const (
 	// checkInterval is the time between two looks at the servers of a mount's static roles.
 	checkInterval = 30 * time.Second
-	// instanceTimeout limits how long a silent database delays the rotations of its mount.
-	instanceTimeout = 3 * time.Second
 	// maxInstances keeps a server that restarts all the time from enlarging a role. The servers behind a load
 	// balancer must fit, or they get the password again and again.
 	maxInstances = 32
@@ -46,7 +45,7 @@ func instanceOf(ctx context.Context, x Database) string {
 	if !ok {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, instanceTimeout)
+	ctx, cancel := remote.Aside.Start(ctx)
 	defer cancel()
 	return server.Instance(ctx)
 }
@@ -97,7 +96,7 @@ func (s *staticRole) mayBeLost(r engine.Restore, instances map[string]string) bo
 
 // presentInstances returns the instance of each connection whose server tells it.
 func (d *backend) presentInstances(ctx context.Context, rq *engine.Request, connections []string) map[string]string {
-	ctx, cancel := context.WithTimeout(ctx, instanceTimeout)
+	ctx, cancel := remote.Aside.Start(ctx)
 	defer cancel()
 	instances := map[string]string{}
 	var mu sync.Mutex

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// rotationTimeout outlasts any attempt to rotate a password. A rotation that is still pending after
-// this time was interrupted.
+// rotationTimeout outlasts any attempt to rotate a password: remote.Rotation, and a statement that the server still
+// runs. A rotation that is pending after this time was interrupted.
 const rotationTimeout = time.Minute
 
 // reset makes every node reconnect to the database.
@@ -40,6 +41,9 @@ func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.R
 	if err := db.checkRootRotation(rq.Now); err != nil {
 		return nil, err
 	}
+	began := time.Now()
+	ctx, cancel := remote.Rotation.Since(ctx, began)
+	defer cancel()
 	// Detect an unavailable or overloaded database before storing a second candidate password.
 	if db.Password, err = db.verifiedPassword(ctx); err != nil {
 		return nil, err
@@ -48,7 +52,7 @@ func (d *backend) rotateRoot(ctx context.Context, rq *engine.Request) (*engine.R
 		return nil, err
 	}
 	db.Candidates, db.config.Pending = nil, rq.Now
-	return &engine.Response{Then: d.applyRootPassword(name)}, db.config.save(rq, name, db.account)
+	return &engine.Response{Then: d.applyRootPassword(name, began)}, db.config.save(rq, name, db.account)
 }
 
 // checkRootRotation returns an error if the account's password cannot be rotated now.
@@ -71,8 +75,10 @@ func (db *database) checkRootRotation(now token.Instant) error {
 }
 
 // applyRootPassword returns a handler that sets the password stored by rotateRoot.
-func (d *backend) applyRootPassword(name string) engine.Handler {
+func (d *backend) applyRootPassword(name string, began time.Time) engine.Handler {
 	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		ctx, cancel := remote.Rotation.Since(ctx, began)
+		defer cancel()
 		db, err := d.load(rq, name)
 		if err != nil {
 			return nil, err

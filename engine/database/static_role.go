@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -170,7 +171,10 @@ func (d *backend) rotateRole(_ context.Context, rq *engine.Request) (*engine.Res
 
 // applyStaticPassword returns a handler that completes beginRotation within a client's request.
 func (d *backend) applyStaticPassword(name string) engine.Handler {
+	began := time.Now()
 	return func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		ctx, cancel := remote.Rotation.Since(ctx, began)
+		defer cancel()
 		c := d.applyPasswords(ctx, rq, []string{name}, d.load)[0]
 		switch {
 		case c.err == nil:

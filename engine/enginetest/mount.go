@@ -58,7 +58,8 @@ func New(t *testing.T, method Engine) *TestMount {
 	t.Parallel()
 	m := &TestMount{
 		T: t, Method: method, Now: token.InstantOf(time.Unix(1_800_000_000, 0)), From: "192.0.2.1:7",
-		Locked: map[string]bool{}, Sealer: NewSealer(),
+		Outside: remote.Node(),
+		Locked:  map[string]bool{}, Sealer: NewSealer(),
 	}
 	m.Certificates = newCertificates(&m.Now)
 	return m

@@ -36,7 +36,7 @@ func newTestMount(t *testing.T, config values) *testMount {
 	t.Helper()
 	hub := testservices.NewGitHub(t, true, "acme", "other")
 	m := New().(*method)
-	m.ca, m.servers.Timeout = hub.CA, time.Minute // for a busy machine
+	m.ca = hub.CA
 	w := &testMount{enginetest.New(t, m), hub}
 	v := values{"organization": "acme", "base_url": hub.URL}
 	maps.Copy(v, config)

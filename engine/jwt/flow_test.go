@@ -14,7 +14,6 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
-	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -330,25 +329,24 @@ func TestMarksAreTidied(t *testing.T) {
 	}
 }
 
-// The number of concurrent code exchanges with one provider is limited.
-func TestExchangeConcurrencyLimit(t *testing.T) {
+// A provider takes a code only once, and a burst evicts the cached exchange before the handler runs again.
+func TestRequestRedeemsItsCodeOnce(t *testing.T) {
 	w := newTestMount(t).withOIDC(nil, nil)
 	code, state := w.issuer.login(w.authURL(nil))
-	s := must(w.method.keySource(nil, must(loadConfig(w.Request(engine.Read, "config", values{})))))
-	for range remote.MaxConcurrent {
-		if err := s.inFlight.Acquire(serverLabel); err != nil {
-			t.Fatal(err)
+	memo := new(engine.Memo)
+	for range 2 {
+		w.method.exchanges = newMethod(time.Now).exchanges
+		rq := w.Request(engine.Read, "oidc/callback", values{"code": code, "state": state})
+		rq.Memo = memo
+		if rs, err := w.method.callback(t.Context(), rq); err != nil || rs.Login == nil {
+			t.Fatalf("got %v, %v, want a login", rs, err)
 		}
 	}
-	w.Refused(fsm.Unavailable, "32 requests are already waiting", engine.Read, "oidc/callback", values{"code": code, "state": state})
-	s.inFlight.Release()
-	w.callback(values{"code": code, "state": state})
 }
 
 // Logins time out if the provider does not respond. Later logins get the cached failure.
 func TestUnresponsiveProvider(t *testing.T) {
 	w := newTestMount(t)
-	w.method.timeout = requestTimeout
 	w.withOIDC(nil, nil)
 	_, state := w.issuer.login(w.authURL(nil))
 	w.issuer.setOverride(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
@@ -357,8 +355,9 @@ func TestUnresponsiveProvider(t *testing.T) {
 	defer cancel()
 	done := make(chan error, 1)
 	asking, waiting := w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"}), w.Request(engine.Read, "oidc/callback", values{"state": state, "code": "x"})
+	first, endFirst := context.WithCancel(t.Context())
 	go func() { // this request starts the fetch
-		_, err := w.method.callback(t.Context(), asking)
+		_, err := w.method.callback(first, asking)
 		done <- err
 	}()
 	for w.issuer.count("/.well-known/openid-configuration") < 2 {
@@ -366,6 +365,7 @@ func TestUnresponsiveProvider(t *testing.T) {
 	}
 	_, err := w.method.callback(ctx, waiting)
 	w.Fails(fsm.Unavailable, "the OpenID provider is unavailable: the server did not answer in time", err)
+	endFirst()
 	select {
 	case err := <-done:
 		w.Fails(fsm.Unavailable, "the OpenID provider is unavailable", err)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
@@ -16,14 +15,13 @@ import (
 
 // Limits for requests to providers and JWKS servers.
 const (
-	requestTimeout  = 5 * time.Second // per request, including redirects
-	maxResponseSize = 1 << 20         // bytes
+	maxResponseSize = 2 << 20 // bytes
 	maxRedirects    = 3
 )
 
 // newClient returns a client that trusts the CAs in caPEM, or the system roots if caPEM is empty.
-func newClient(outside *remote.Outside, caPEM string, timeout time.Duration) (*http.Client, error) {
-	return outside.NewClient(caPEM, remote.Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: checkRedirect})
+func newClient(outside *remote.Outside, caPEM string) (*http.Client, error) {
+	return outside.NewClient(caPEM, remote.Bounds{MaxBody: maxResponseSize, Redirect: checkRedirect})
 }
 
 // checkRedirect allows a few redirects of a GET, but none from HTTPS to plain HTTP. A POST is never
@@ -70,7 +68,10 @@ func unreachable(message string, err error) error {
 	var transport *url.Error
 	var status statusError
 	var coded *fsm.Error
+	var call *remote.CallError
 	switch {
+	case errors.As(err, &call):
+		return engine.Unreachable("%s: the server %s", message, call.Reason)
 	case errors.As(err, &coded):
 		return err
 	case errors.As(err, &status):

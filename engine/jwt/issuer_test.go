@@ -115,10 +115,9 @@ func (i *issuer) advance(d time.Duration) {
 	i.clock.Store(&now)
 }
 
-// newNode returns a method with empty caches and a timeout that is long enough for a busy machine.
+// newNode returns a method with empty caches.
 func (i *issuer) newNode() *method {
 	m := newMethod(func() time.Time { return *i.clock.Load() })
-	m.timeout = time.Minute
 	return m
 }
 

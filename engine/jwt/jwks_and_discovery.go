@@ -49,7 +49,6 @@ type keySource struct {
 	client   *http.Client
 	keys     *cachedFetch[[]jose.JSONWebKey]
 	provider *cachedFetch[*provider] // nil for a JWKS URL
-	inFlight remote.Semaphore        // limits concurrent code exchanges
 }
 
 // provider holds the discovery document of an OpenID provider.
@@ -71,20 +70,20 @@ func (m *method) keySource(outside *remote.Outside, c *config) (*keySource, erro
 	if s, ok := m.sources.get(key); ok {
 		return s, nil
 	}
-	client, err := newClient(outside, ca, m.timeout)
+	client, err := newClient(outside, ca)
 	if err != nil {
 		return nil, err
 	}
-	s := &keySource{client: client, inFlight: remote.NewSemaphore()}
+	s := &keySource{client: client}
 	if c.Keys.DiscoveryURL == "" {
-		s.keys = newCachedFetch(keysTTL, 2*m.timeout, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
+		s.keys = newCachedFetch(endpoint, keysTTL, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
 			return s.fetchKeys(ctx, endpoint)
 		})
 	} else {
-		s.provider = newCachedFetch(providerTTL, 2*m.timeout, m.clock, func(ctx context.Context) (*provider, error) {
+		s.provider = newCachedFetch(endpoint, providerTTL, m.clock, func(ctx context.Context) (*provider, error) {
 			return s.discover(ctx, endpoint)
 		})
-		s.keys = newCachedFetch(keysTTL, 2*m.timeout, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
+		s.keys = newCachedFetch(endpoint, keysTTL, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
 			p, _, err := s.provider.get(ctx)
 			if err != nil {
 				return nil, err

@@ -53,7 +53,6 @@ type method struct {
 	sources   *teamCache[sourceKey, *keySource]
 	exchanges *teamCache[exchangeKey, *exchange]
 	clock     func() time.Time // for cache expiry
-	timeout   time.Duration    // per request, including redirects
 }
 
 // New returns the JWT/OIDC login method.
@@ -64,7 +63,7 @@ func newMethod(clock func() time.Time) *method {
 		sources: newTeamCache(maxSources, maxTeamSources,
 			func(_ sourceKey, s *keySource) { s.client.CloseIdleConnections() }),
 		exchanges: newTeamCache[exchangeKey, *exchange](maxExchanges, maxExchanges, nil),
-		clock:     clock, timeout: requestTimeout,
+		clock:     clock,
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/tokengrove/grove/engine/remote"
-	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Cache timing.
@@ -25,15 +24,12 @@ const (
 	refreshBurst = 3
 )
 
-// serverLabel describes the provider or JWKS server in errors.
-const serverLabel = "a server that this login needs"
-
 // cachedFetch caches a value from an external server and refreshes it on demand. Concurrent
 // requests share one fetch. It is safe for concurrent use.
 type cachedFetch[T any] struct {
 	fetch   func(context.Context) (T, error)
 	ttl     time.Duration // the age at which value is refreshed
-	timeout time.Duration // per fetch
+	source  remote.Target
 	clock   func() time.Time
 	limiter *rate.Limiter
 
@@ -42,16 +38,16 @@ type cachedFetch[T any] struct {
 	fetchedAt time.Time // zero until the first successful fetch
 	lastErr   error     // the error of the last fetch, if any
 	lastTry   time.Time
-	running   chan struct{}    // closed when the current fetch ends; nil if idle
-	waiting   remote.Semaphore // limits the requests that wait for the fetch
+	abandoned bool          // the last fetch has not reached the server, so a waiting request takes over
+	running   chan struct{} // closed when the current fetch ends; nil if idle
 }
 
 func newCachedFetch[T any](
-	ttl, timeout time.Duration, clock func() time.Time, fetch func(context.Context) (T, error),
+	url string, ttl time.Duration, clock func() time.Time, fetch func(context.Context) (T, error),
 ) *cachedFetch[T] {
 	return &cachedFetch[T]{
-		fetch: fetch, ttl: ttl, timeout: timeout, clock: clock,
-		limiter: rate.NewLimiter(rate.Every(refreshEvery), refreshBurst), waiting: remote.NewSemaphore(),
+		fetch: fetch, ttl: ttl, source: remote.Target{Key: url, Name: "the server"}, clock: clock,
+		limiter: rate.NewLimiter(rate.Every(refreshEvery), refreshBurst),
 	}
 }
 
@@ -71,6 +67,11 @@ func (f *cachedFetch[T]) get(ctx context.Context) (T, time.Time, error) {
 		return f.value, f.fetchedAt, f.lastErr
 	}
 	f.mu.Unlock()
+	if usable { // a silent host must leave the request time to go on with the old value
+		var cancel context.CancelFunc
+		ctx, cancel = remote.Background.Start(ctx)
+		defer cancel()
+	}
 	value, fetchedAt, err := f.refresh(ctx)
 	if err != nil && usable {
 		f.mu.Lock()
@@ -97,40 +98,29 @@ func (f *cachedFetch[T]) getNewer(ctx context.Context, than time.Time) (value T,
 	return value, err == nil, err
 }
 
-// refresh fetches the value, or waits for the fetch in progress. Canceling ctx does not cancel the
-// fetch, because other requests may be waiting for it.
+// refresh fetches the value, or waits for the fetch in progress.
 func (f *cachedFetch[T]) refresh(ctx context.Context) (T, time.Time, error) {
 	f.mu.Lock()
-	if running := f.running; running != nil {
-		if err := f.waiting.Acquire(serverLabel); err != nil {
-			defer f.mu.Unlock()
-			return f.value, f.fetchedAt, err
-		}
+	defer f.mu.Unlock()
+	for f.running != nil {
+		running := f.running
 		f.mu.Unlock()
-		defer phase.Begin(ctx, phase.Outside).End()
-		var ctxErr error
-		select {
-		case <-running:
-		case <-ctx.Done():
-			ctxErr = ctx.Err()
-		}
+		err := remote.AwaitShared(ctx, f.source, running)
 		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.waiting.Release()
-		return f.value, f.fetchedAt, cmp.Or(ctxErr, f.lastErr)
+		if err != nil || !f.abandoned {
+			return f.value, f.fetchedAt, cmp.Or(err, f.lastErr)
+		}
 	}
 	f.running = make(chan struct{})
 	f.mu.Unlock()
-
-	fetchCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.timeout)
-	value, err := f.fetch(fetchCtx)
-	cancel()
-
+	value, err := f.fetch(ctx)
 	f.mu.Lock()
-	defer f.mu.Unlock()
 	close(f.running)
-	f.running = nil
-	if f.lastErr, f.lastTry = err, f.clock(); err == nil {
+	f.running, f.abandoned = nil, remote.NotAsked(err)
+	if !f.abandoned {
+		f.lastErr, f.lastTry = err, f.clock()
+	}
+	if err == nil {
 		f.value, f.fetchedAt = value, f.lastTry
 	}
 	return f.value, f.fetchedAt, err

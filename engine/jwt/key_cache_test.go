@@ -2,69 +2,45 @@ package jwt
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/tokengrove/grove/engine/remote"
 )
 
-// Concurrent requests share one fetch. Each waits only until its own context ends.
+// Any number of requests share one fetch. Each waits only until its own context ends.
 func TestConcurrentRequestsShareFetch(t *testing.T) {
-	t.Parallel()
-	var fetches atomic.Int32
-	open := make(chan struct{})
-	f := newCachedFetch(time.Hour, time.Minute, time.Now, func(context.Context) (int, error) {
-		<-open
-		return int(fetches.Add(1)), nil
-	})
-	first, cancelFirst := context.WithCancel(t.Context())
-	var all sync.WaitGroup
-	get := func(ctx context.Context) {
-		if v, _, err := f.get(ctx); err != nil || v != 1 {
-			t.Errorf("%d %v", v, err)
+	synctest.Test(t, func(t *testing.T) {
+		fetches := 0
+		f := newCachedFetch("keys", time.Hour, time.Now, func(context.Context) (int, error) {
+			<-time.After(time.Minute)
+			if fetches++; fetches == 1 { // a waiting request takes over
+				return 0, &remote.CallError{Reason: "was not asked"}
+			}
+			return fetches, nil
+		})
+		var all sync.WaitGroup
+		all.Go(func() { f.get(t.Context()) })
+		synctest.Wait()
+		for range 1000 {
+			all.Go(func() {
+				if v, _, err := f.get(t.Context()); err != nil || v != 2 {
+					t.Errorf("got %d, %v, want the value of the second fetch", v, err)
+				}
+			})
 		}
-	}
-	all.Go(func() { get(first) })
-	for running := false; !running; runtime.Gosched() {
-		f.mu.Lock()
-		running = f.running != nil
-		f.mu.Unlock()
-	}
-	for range 8 {
-		all.Go(func() { get(t.Context()) })
-	}
-	for len(f.waiting) < 8 {
-		runtime.Gosched() // all must be waiting before the semaphore is filled below
-	}
-	cancelFirst() // canceling the first request must not cancel the fetch
-	late, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	if _, _, err := f.get(late); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want %v", err, context.DeadlineExceeded)
-	}
-	acquired := 0
-	for f.waiting.Acquire(serverLabel) == nil {
-		acquired++
-	}
-	_, _, err := f.get(t.Context())
-	wantError(t, err, "32 requests are already waiting")
-	for range acquired {
-		f.waiting.Release()
-	}
-	close(open)
-	all.Wait()
-	if n := len(f.waiting); n != 0 {
-		t.Errorf("%d semaphore slots are still held, want 0", n)
-	}
-	if n := fetches.Load(); n != 1 {
-		t.Errorf("%d fetches, want 1", n)
-	}
+		late, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, _, err := f.get(late)
+		wantError(t, err, "did not answer in time")
+		all.Wait()
+	})
 }
 
 func TestClientBounds(t *testing.T) {
@@ -90,7 +66,7 @@ func TestClientBounds(t *testing.T) {
 			io.WriteString(w, "fine")
 		}
 	}
-	c, err := newClient(nil, i.ca, time.Minute)
+	c, err := newClient(nil, i.ca)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,12 +82,12 @@ func TestClientBounds(t *testing.T) {
 	} else {
 		r.Body.Close()
 	}
-	if other, err := newClient(nil, "", time.Minute); err != nil {
+	if other, err := newClient(nil, ""); err != nil {
 		t.Error(err)
 	} else if _, err := fetch(t.Context(), other, i.url); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("unknown CA: %v", err)
 	}
-	if _, err := newClient(nil, "no PEM", time.Minute); err == nil {
+	if _, err := newClient(nil, "no PEM"); err == nil {
 		t.Error("newClient accepted invalid PEM")
 	}
 }

@@ -15,12 +15,13 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // exchange is the cached result of a code exchange. A provider accepts a code only once, but a
-// handler may run twice for one request.
+// client may repeat its request.
 type exchange struct {
 	code   digest
 	claims claims
@@ -36,11 +37,8 @@ type exchangeKey struct {
 
 func (k exchangeKey) team() namespace.ID { return k.owner }
 
-// exchangeTTL is how long an exchange is cached. It exceeds the duration of any request.
+// exchangeTTL is how long an exchange is cached.
 const exchangeTTL = time.Minute
-
-// maxUserInfo is the maximum size of a userinfo response in bytes.
-const maxUserInfo = 256 << 10
 
 // exchange returns the claims for an authorization code. A node accepts only one code per attempt.
 func (m *method) exchange(ctx context.Context, f *flow, code string) (claims, error) {
@@ -54,7 +52,8 @@ func (m *method) exchange(ctx context.Context, f *flow, code string) (claims, er
 		}
 		return maps.Clone(x.claims), x.err
 	}
-	c, err := f.redeemCode(ctx, code)
+	// A burst may evict the entry before the handler runs again.
+	c, err := engine.Once(f.rq, "code exchange", func() (claims, error) { return f.redeemCode(ctx, code) })
 	var refused *fsm.Error
 	if err == nil || errors.As(err, &refused) && refused.Code == fsm.Invalid {
 		m.exchanges.add(key, &exchange{sum, c, err, m.clock().Add(exchangeTTL)})
@@ -64,10 +63,6 @@ func (m *method) exchange(ctx context.Context, f *flow, code string) (claims, er
 
 // redeemCode exchanges a code at the provider and verifies the returned ID token.
 func (f *flow) redeemCode(ctx context.Context, code string) (claims, error) {
-	if err := f.source.inFlight.Acquire(serverLabel); err != nil {
-		return nil, err
-	}
-	defer f.source.inFlight.Release()
 	secret, err := f.rq.Open(secretLabel, f.config.Client.Secret)
 	if err != nil {
 		return nil, err
@@ -156,11 +151,14 @@ func (f *flow) addUserInfo(client context.Context, c claims, got *oauth2.Token) 
 		return c, nil
 	}
 	info, err := f.provider.UserInfo(client, oauth2.StaticTokenSource(got))
+	if remote.NotAsked(err) || remote.IsTooLong(err) { // the endpoint has not failed, and may have the groups
+		return nil, engine.Unreachable("the userinfo endpoint of the OpenID provider %s", remote.Reason(err))
+	}
 	if err != nil {
 		return c, client.Err()
 	}
 	var raw json.RawMessage
-	if info.Claims(&raw) != nil || len(raw) > maxUserInfo {
+	if info.Claims(&raw) != nil {
 		return c, nil
 	}
 	more, err := parseClaims(raw)

@@ -53,7 +53,7 @@ routes:
     summary: Exchanges a JWT for a token, by a role of the type `jwt`.
     description: The token's metadata has `role` and the claims that `claim_mappings` names.
     parameters:
-      jwt: (required) The signed JWT, of up to 64 KiB.
+      jwt: (required) The signed JWT.
     issues: auth
     errors:
       400: The signature is wrong, the JWT has expired, the role does not exist, or a claim does not

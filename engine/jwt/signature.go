@@ -11,14 +11,16 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 
 	jose "github.com/go-jose/go-jose/v4"
 
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
-// maxToken is the maximum length of a token in bytes.
-const maxToken = 64 << 10
+// maxHeader limits the part of a token that is parsed before its signature is verified, in bytes. The size of the
+// request bounds the claims.
+const maxHeader = 64 << 10
 
 // maxTeamKeys limits jwt_validation_pubkeys in a namespace, because each login parses them all.
 const maxTeamKeys = 32
@@ -41,8 +43,8 @@ type verifiedToken struct {
 
 // verify parses a token and verifies its signature, which must use an allowed algorithm.
 func verify(ctx context.Context, keys keySet, text string, allowed []jose.SignatureAlgorithm) (*verifiedToken, error) {
-	if len(text) > maxToken {
-		return nil, fmt.Errorf("a token has at most %d bytes, this one has %d", maxToken, len(text))
+	if header, _, _ := strings.Cut(text, "."); len(header) > maxHeader {
+		return nil, fmt.Errorf("the header of a token has at most %d bytes, this one has %d", maxHeader, len(header))
 	}
 	jws, err := jose.ParseSignedCompact(text, allowed)
 	if err != nil {

@@ -52,7 +52,7 @@ func TestAlgorithmConfusion(t *testing.T) {
 		{"Ed25519", sign(jose.EdDSA, edKey(), "", c), allAlgorithms, ""},
 		{"PS512", sign(jose.PS512, rsaKey(), "", c), allAlgorithms, ""},
 		{"empty", "", allAlgorithms, parse},
-		{"too long", strings.Repeat("x", maxToken+1), allAlgorithms, "at most 65536 bytes"},
+		{"too long", strings.Repeat("x", maxHeader+1), allAlgorithms, "at most 65536 bytes"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := verify(t.Context(), keys, tt.token, tt.allowed)
@@ -126,8 +126,8 @@ func FuzzToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if _, err := verify(t.Context(), staticKeys{otherRSA().Public()}, text, allAlgorithms); err == nil {
 			t.Errorf("%q was accepted without the key", text)
-		} else if errors.Is(err, errSignature) && len(text) > maxToken {
-			t.Errorf("a token of %d bytes was verified", len(text))
+		} else if errors.Is(err, errSignature) && strings.Index(text, ".") > maxHeader {
+			t.Errorf("a token of %d bytes with a long header was verified", len(text))
 		}
 	})
 }

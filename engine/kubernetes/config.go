@@ -13,7 +13,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
@@ -37,7 +36,6 @@ const (
 	reviewerLabel = "config/token_reviewer_jwt"
 	defaultIssuer = "kubernetes/serviceaccount"
 	maxToken      = 16 << 10 // bytes of a service account's token
-	maxKeys       = 16
 )
 
 // loadConfig returns the configuration, or nil if it has not been written.
@@ -131,9 +129,6 @@ func (c *config) validate() error {
 	if _, err := remote.ParseBase(c.Host); err != nil {
 		return engine.Invalid("kubernetes_host: %v", err)
 	}
-	if len(c.Keys) > maxKeys {
-		return engine.Invalid("pem_keys has at most %d keys, not %d", maxKeys, len(c.Keys))
-	}
 	_, err := c.publicKeys()
 	return err
 }
@@ -209,9 +204,6 @@ func (m *method) apiServer(ctx context.Context, rq *engine.Request, c *config) (
 	return s, reviewer, nil
 }
 
-// podFileTimeout bounds the read of a file of the service account.
-const podFileTimeout = 5 * time.Second
-
 // orPodFile returns text if it is set, and otherwise the named file of the pod's service account,
 // or "" outside a pod. The file is read on every call, because Kubernetes rotates it.
 func (m *method) orPodFile(ctx context.Context, outside *remote.Outside, text, name string) (string, error) {
@@ -219,7 +211,7 @@ func (m *method) orPodFile(ctx context.Context, outside *remote.Outside, text, n
 		return text, nil
 	}
 	file := filepath.Join(m.accountDir, name)
-	b, err := detach.Call(ctx, m.files.At(file), podFileTimeout, func(context.Context) ([]byte, error) {
+	b, err := detach.Call(ctx, m.files.At(file), remote.PodFile.Duration(), func(context.Context) ([]byte, error) {
 		return outside.ReadFile(file)
 	})
 	if errors.Is(err, fs.ErrNotExist) {

@@ -35,7 +35,7 @@ type testMount struct {
 func newTestMount(t *testing.T, config values) *testMount {
 	t.Helper()
 	m := New().(*method)
-	m.accountDir, m.servers.Timeout = t.TempDir(), time.Minute // for a busy machine
+	m.accountDir = t.TempDir()
 	w := &testMount{enginetest.New(t, m), testservices.NewKubernetes(t)}
 	v := values{"kubernetes_host": w.cluster.URL, "kubernetes_ca_cert": w.cluster.CA, "token_reviewer_jwt": testservices.Reviewer}
 	maps.Copy(v, config)

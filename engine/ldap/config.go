@@ -61,12 +61,17 @@ const (
 	defaultGroupFilter = "(|(memberUid={{.Username}})(member={{.UserDN}})(uniqueMember={{.UserDN}}))"
 )
 
+const (
+	defaultConnectTimeout = 30 * time.Second
+	defaultRequestTimeout = 90 * time.Second
+)
+
 // defaultConfig returns Vault's default configuration.
 func defaultConfig() *config {
 	return &config{
 		Server: serverConfig{
-			URL: "ldap://127.0.0.1", MinTLS: "tls12", MaxTLS: "tls12", ConnectTimeout: 30 * time.Second,
-			RequestTimeout: 90 * time.Second, Aliases: "never",
+			URL: "ldap://127.0.0.1", MinTLS: "tls12", MaxTLS: "tls12", ConnectTimeout: defaultConnectTimeout,
+			RequestTimeout: defaultRequestTimeout, Aliases: "never",
 		},
 		Users:  userConfig{Attr: "cn", Filter: defaultUserFilter},
 		Groups: groupConfig{Filter: defaultGroupFilter, Attr: "cn"},

@@ -46,7 +46,6 @@ func TestConfigRefuses(t *testing.T) {
 		{values{"url": "http://x"}, "want ldap://"},
 		{values{"url": "ldap://x,"}, "want ldap://"},
 		{values{"url": "ldap://x/dc=y"}, "want ldap://"},
-		{values{"url": strings.Repeat("ldap://x,", maxURLs) + "ldap://x"}, "at most 16"},
 		{values{"use_token_groups": true}, "use_token_groups must be false"},
 		{values{"tls_min_version": "tls9"}, "invalid 'tls_min_version'"},
 		{values{"tls_min_version": "tls13"}, "greater than or equal"},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"sync/atomic"
+	"time"
 
 	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
@@ -44,36 +45,55 @@ func (b *limitedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// dial connects to the server. The connection inherits the deadline of ctx, which therefore limits
-// all operations of the session.
-func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
-	connecting, cancel := ctx, context.CancelFunc(func() {})
-	if d.Server.ConnectTimeout > 0 {
-		connecting, cancel = context.WithTimeout(ctx, d.Server.ConnectTimeout)
-	}
+// connect returns a session with a server that has shown that it answers.
+func (s *server) connect(ctx context.Context, d *directory, c *connecting) (*session, error) {
+	limited, cancel := c.timeout.Start(ctx)
 	defer cancel()
-	plain, err := d.outside.Dialer(remote.DialOptions{})(connecting, "tcp", s.hostPort())
+	defer func() { c.timedOut = hasPassed(deadlineOf(limited)) }()
+	session, err := s.dial(limited, d)
 	if err != nil {
-		return nil, &serverError{remote.Reason(err), true}
+		return nil, err
+	}
+	if err := session.greet(c.hasNext); err != nil {
+		session.conn.Close() // err is the error to report
+		return nil, err
+	}
+	session.ctx = ctx
+	return session, nil
+}
+
+func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
+	plain, err := d.outside.Dialer(remote.DialOptions{})(ctx, "tcp", s.hostPort())
+	if err != nil {
+		return nil, remote.Failure(serverName, err)
 	}
 	b := &limitedConn{Conn: plain, confined: !d.outside.AllowsAmbient()}
 	b.left.Store(b.limit())
-	conn, err := s.upgradeTLS(connecting, b, d)
+	conn, err := s.upgradeTLS(ctx, b, d)
 	if err == nil {
-		end, _ := ctx.Deadline()
-		err = plain.SetDeadline(end)
+		err = plain.SetDeadline(time.Time{}) // each operation sets its own
 	}
 	if err != nil {
 		plain.Close() // err is the error to report
-		var serverErr *serverError
-		if !errors.As(err, &serverErr) {
-			serverErr = &serverError{remote.Reason(err), true}
+		if _, refused := errors.AsType[*serverError](err); !refused {
+			err = remote.Failure(serverName, err)
 		}
-		return nil, serverErr
+		return nil, err
 	}
 	l := ldap.NewConn(b.checked(conn), conn != net.Conn(b))
 	l.Start()
 	return &session{directory: d, server: s, ctx: ctx, conn: l, raw: b}, nil
+}
+
+// deadlineOf returns the zero time for a context without a deadline.
+func deadlineOf(ctx context.Context) time.Time {
+	end, _ := ctx.Deadline()
+	return end
+}
+
+// hasPassed also holds for a deadline that is imminent. A connection may time out slightly before its context does.
+func hasPassed(deadline time.Time) bool {
+	return !deadline.IsZero() && time.Until(deadline) < 5*time.Millisecond
 }
 
 // upgradeTLS wraps the connection in TLS if the URL is ldaps:// or starttls is set.

@@ -12,17 +12,11 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
-	"github.com/tokengrove/grove/internal/phase"
 )
 
 const (
-	loginTimeout   = 15 * time.Second // for all servers together
 	failureBackoff = 30 * time.Second // how long a failed server is tried last
-	// maxConcurrent limits the logins in flight to one server, so that an unresponsive server
-	// cannot occupy all request slots of the node.
-	maxConcurrent = 32
-	maxServers    = 64 // the size of the server cache
-	maxURLs       = 16
+	maxServers     = 1024             // the size of the server cache
 )
 
 // address is the parsed URL of a server.
@@ -37,12 +31,9 @@ func parseURLs(text string) ([]address, error) {
 	for part := range strings.SplitSeq(text, ",") {
 		part = strings.TrimSpace(part)
 		u, err := url.Parse(part)
-		switch {
-		case err != nil || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.Hostname() == "" ||
-			strings.Trim(u.Path, "/") != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "":
+		if err != nil || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.Hostname() == "" ||
+			strings.Trim(u.Path, "/") != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 			return nil, fmt.Errorf("want ldap://host[:port] or ldaps://host[:port], separated by commas, not %q", part)
-		case len(all) == maxURLs:
-			return nil, fmt.Errorf("at most %d servers are allowed", maxURLs)
 		}
 		a := address{host: u.Hostname(), port: u.Port(), secure: u.Scheme == "ldaps"}
 		if a.port == "" {
@@ -53,10 +44,9 @@ func parseURLs(text string) ([]address, error) {
 	return all, nil
 }
 
-// server tracks the load and health of a recently used server. It is safe for concurrent use.
+// server tracks the health of a recently used server. It is safe for concurrent use.
 type server struct {
 	address
-	inFlight chan struct{}
 	// backoffUntil is the time, in Unix nanoseconds, until which this server is tried last. It is 0
 	// for a healthy server.
 	backoffUntil atomic.Int64
@@ -64,8 +54,11 @@ type server struct {
 	bindDuration atomic.Int64
 }
 
-// serverError describes the failure of a server. Unauthenticated clients see its text, so it
-// contains no names or addresses.
+// serverName describes a server in errors.
+const serverName = "the LDAP server"
+
+// serverError is a refusal by a server that says nothing about the user. Unauthenticated clients see its text, so it
+// contains no names or addresses. A server that does not answer causes a *remote.CallError instead.
 type serverError struct {
 	text string
 	// failover means that another server of the directory may succeed.
@@ -74,6 +67,20 @@ type serverError struct {
 
 // Error implements error.
 func (f *serverError) Error() string { return f.text }
+
+// Unwrap makes the error a 503.
+func (f *serverError) Unwrap() error { return engine.Unreachable("%s %s", serverName, f.text) }
+
+// failureOf describes err if another server may succeed, and otherwise returns "".
+func failureOf(err error) string {
+	if e, ok := errors.AsType[*serverError](err); ok && e.failover {
+		return e.text
+	}
+	if e, ok := errors.AsType[*remote.CallError](err); ok && e.Asked {
+		return e.Reason
+	}
+	return ""
+}
 
 // serverKey identifies a server. A mount that may not reach an address must not mark it as failed for others.
 type serverKey struct {
@@ -87,7 +94,7 @@ func (m *method) serverAt(outside *remote.Outside, a address) *server {
 	if s, ok := m.servers.Get(key); ok {
 		return s
 	}
-	created := &server{address: a, inFlight: make(chan struct{}, maxConcurrent)}
+	created := &server{address: a}
 	if s, ok, _ := m.servers.PeekOrAdd(key, created); ok {
 		return s
 	}
@@ -117,56 +124,54 @@ func (s *server) recentlyFailed(now int64) bool {
 
 // withFailover runs f in a session with a server of the directory. If that server fails, it tries
 // the next one, so f may run several times.
+//
+// The default of connection_timeout is too long to leave time for several servers. With that value, a server gets a
+// short try while others are left, and the whole time after all of them have failed.
 func (m *method) withFailover(ctx context.Context, d *directory, f func(*session) error) error {
 	all, err := parseURLs(d.Server.URL)
 	if err != nil {
 		return fmt.Errorf("parsing the stored url: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
-	defer cancel()
-	var serverErr *serverError
-	for i, s := range m.failoverOrder(d.outside, all) {
-		err := s.withSession(ctx, d, len(all)-i, f)
-		if !errors.As(err, &serverErr) {
+	order := m.failoverOrder(d.outside, all)
+	for i := 0; i < len(order); i++ {
+		c := connecting{timeout: remote.Configured(d.Server.ConnectTimeout), hasNext: i < len(all)-1}
+		isShort := c.hasNext && d.Server.ConnectTimeout == defaultConnectTimeout
+		if isShort {
+			c.timeout = remote.NextServer
+		}
+		if err = order[i].withSession(ctx, d, &c, f); failureOf(err) == "" || ctx.Err() != nil {
 			return err
 		}
-		if !serverErr.failover || ctx.Err() != nil {
-			break
+		if isShort && c.timedOut {
+			order = append(order, order[i])
 		}
 	}
-	if len(all) > 1 && serverErr.failover {
-		return engine.Unreachable("none of the %d LDAP servers is available: the last one %s", len(all), serverErr.text)
+	if len(all) > 1 {
+		return engine.Unreachable("none of the %d LDAP servers is available: the last one %s", len(all), failureOf(err))
 	}
-	return engine.Unreachable("the LDAP server %s", serverErr.text)
+	return err
 }
 
-// withSession connects to the server and runs f. The timeout is the remaining time divided by
-// servers, the number of servers still to try.
-func (s *server) withSession(ctx context.Context, d *directory, servers int, f func(*session) error) error {
-	select {
-	case s.inFlight <- struct{}{}:
-		defer func() { <-s.inFlight }()
-	default:
-		return &serverError{
-			fmt.Sprintf("is slow, and %d logins are already waiting: try again later", maxConcurrent), true,
+// connecting is one attempt to connect to a server.
+type connecting struct {
+	timeout  remote.Timeout
+	hasNext  bool // another server is left to try
+	timedOut bool // the result
+}
+
+// withSession passes the gate of the server, connects, and runs f.
+func (s *server) withSession(ctx context.Context, d *directory, c *connecting, f func(*session) error) error {
+	err := d.outside.Call(ctx, remote.Target{Key: "ldap://" + s.hostPort(), Name: serverName}, func() error {
+		session, err := s.connect(ctx, d, c)
+		if err != nil {
+			return err
 		}
-	}
-	defer phase.Begin(ctx, phase.Outside).End()
-	end, _ := ctx.Deadline()
-	share := time.Until(end) / time.Duration(servers)
-	if d.Server.RequestTimeout > 0 {
-		share = min(share, d.Server.RequestTimeout)
-	}
-	ctx, cancel := context.WithTimeout(ctx, share)
-	defer cancel()
-	session, err := s.dial(ctx, d)
-	if err == nil {
-		err = f(session)
-		session.conn.Close() // an error cannot change the result
-	}
-	if serverErr, ok := errors.AsType[*serverError](err); ok && serverErr.failover {
+		defer session.conn.Close() // an error cannot change the result
+		return f(session)
+	})
+	if failureOf(err) != "" {
 		s.backoffUntil.Store(time.Now().Add(failureBackoff).UnixNano())
-	} else {
+	} else if !remote.NotAsked(err) {
 		s.backoffUntil.Store(0)
 	}
 	return err

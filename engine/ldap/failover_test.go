@@ -1,7 +1,6 @@
 package ldap
 
 import (
-	"context"
 	"io"
 	"math"
 	"net"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/enginetest"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/test/testservices"
 )
@@ -43,21 +43,17 @@ func TestServerFails(t *testing.T) {
 		{"closed port", "refuses connections", nil, values{"url": "ldap://" + enginetest.ClosedPort(t), "starttls": false}},
 		{"wrong account", "rejects binddn and bindpass", nil, values{"url": w.dir.URL, "bindpass": "no"}},
 	} {
-		wait := loginTimeout // long enough for a busy machine
+		wait := time.Minute // long enough for a busy machine
 		if strings.HasPrefix(tt.name, "silent") {
 			wait = time.Second
 		}
-		w.Write("config", values{"request_timeout": wait})
+		w.Write("config", values{"request_timeout": wait, "connection_timeout": wait})
 		w.Write("config", tt.config)
 		w.dir.Break(tt.broken)
-		start := time.Now()
 		_, err := w.login("amy", "amys")
 		w.Fails(fsm.Unavailable, tt.text, err)
 		if err != nil && (strings.Contains(err.Error(), "s3cret") || strings.Contains(err.Error(), "127.0.0.1")) {
 			t.Errorf("%s: %v leaks internal details", tt.name, err)
-		}
-		if took := time.Since(start); took > loginTimeout {
-			t.Errorf("%s: took %s", tt.name, took)
 		}
 	}
 }
@@ -75,7 +71,7 @@ func TestFailover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := m.serverAt(nil, all[0])
+	s := m.serverAt(w.Outside, all[0])
 	if s.backoffUntil.Load() == 0 {
 		t.Fatal("the dead server is not in backoff")
 	}
@@ -96,38 +92,34 @@ func TestFailover(t *testing.T) {
 	w.Fails(fsm.Unavailable, "none of the 2 LDAP servers is available: the last one did not answer in time", err)
 }
 
-// A login beyond maxConcurrent fails immediately. Finished logins free their slots.
-func TestConcurrencyLimit(t *testing.T) {
+// The time of a login does not shrink with the number of servers, and request_timeout is that of one operation.
+func TestSlowServersServe(t *testing.T) {
 	w := newTestMount(t, nil)
-	var connections atomic.Int32
-	w.dir.Break(func(c net.Conn) { connections.Add(1); silent(c) })
-	ctx, end := context.WithCancel(t.Context())
-	defer end()
-	c, err := loadConfig(w.Request(engine.Read, "config", nil).Storage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d, err := c.open(w.Request(engine.Read, "config", nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := w.Method.(*method)
+	w.dir.Slow(1100 * time.Millisecond)
+	w.Write("config", values{"url": strings.Repeat(w.dir.URL+",", 19) + w.dir.URL, "connection_timeout": time.Minute})
+	w.mustLogin("amy", "amys")
+}
+
+// Without a search account, a silent server is noticed before it gets the user's password.
+func TestFailoverWithoutAnAccount(t *testing.T) {
+	w := newTestMount(t, values{"binddn": "", "bindpass": "", "discoverdn": true})
+	dead := testservices.NewLDAP(t)
+	dead.Break(silent)
+	w.Write("config", values{"url": dead.URL + "," + w.dir.URL})
+	w.mustLogin("amy", "amys")
+}
+
+func TestBurstWaitsForTheServer(t *testing.T) {
+	w := newTestMount(t, nil)
+	w.dir.Slow(20 * time.Millisecond)
 	var all sync.WaitGroup
-	for range maxConcurrent {
+	for range remote.MaxCalls + 50 {
+		rq := w.Request(engine.Write, "login/amy", values{"username": "amy", "password": "amys"})
 		all.Go(func() {
-			m.withFailover(ctx, d, func(*session) error { <-ctx.Done(); return nil })
+			if _, err := w.Method.(*method).login(t.Context(), rq); err != nil {
+				t.Error(err)
+			}
 		})
 	}
-	for deadline := time.Now().Add(time.Minute); connections.Load() < maxConcurrent; {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d connections, want %d", connections.Load(), maxConcurrent)
-		}
-		time.Sleep(time.Millisecond) // wait for all connections
-	}
-	_, err = w.login("amy", "amys")
-	w.Fails(fsm.Unavailable, "32 logins are already waiting", err)
-	end()
 	all.Wait()
-	w.dir.Break(nil)
-	w.mustLogin("amy", "amys")
 }

@@ -143,9 +143,6 @@ func (s *session) authenticate(name, password string) (*member, error) {
 // findUser searches for a user, with the search account or anonymously. It returns nil unless
 // exactly one entry matches.
 func (s *session) findUser(name string) (*member, error) {
-	if err := s.bindAccount(); err != nil {
-		return nil, err
-	}
 	filter, err := s.userFilter(name, s.filterLimit())
 	if err != nil {
 		return nil, fmt.Errorf("parsing the stored userfilter: %w", err)
@@ -182,7 +179,7 @@ func (s *session) loadGroups(user *member, name string) error {
 		return nil
 	}
 	if s.Groups.Anonymous {
-		if err := s.conn.UnauthenticatedBind(""); err != nil {
+		if err := s.next().UnauthenticatedBind(""); err != nil {
 			return s.classifyError(err)
 		}
 	}

@@ -77,5 +77,5 @@ routes:
       400: The password is wrong, or the user is unknown or ambiguous. The response does not tell
         which.
       403: The user is [locked out](mounts.md#get-syslocked-users) after failed logins.
-      503: No server of the directory has answered within 15 seconds.
+      503: No server of the directory has answered in time.
     example: {password: <password>}

@@ -4,22 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // session is a connection to a server during one login.
 type session struct {
 	*directory
 	server *server
-	ctx    context.Context // ends with the connection
+	ctx    context.Context // its deadline bounds each operation
 	conn   *ldap.Conn
 	raw    *limitedConn
+	// deadline is that of the latest operation.
+	deadline time.Time
 }
 
 const (
-	maxPage = 10000
+	maxPage = math.MaxInt32 // as in RFC 2696
 	// maxRejectDelay limits how long the rejection of a password is delayed.
 	maxRejectDelay = time.Second
 )
@@ -38,8 +43,8 @@ var serverResultCodes = map[uint16]bool{
 	ldap.LDAPResultUnavailable: true, ldap.LDAPResultOther: true,
 }
 
-// classifyError converts an error of go-ldap to a serverError.
-func (s *session) classifyError(err error) *serverError {
+// classifyError converts an error of go-ldap to a *serverError or a *remote.CallError.
+func (s *session) classifyError(err error) error {
 	var ldapErr *ldap.Error
 	switch {
 	case s.raw.left.Load() <= 0:
@@ -51,22 +56,37 @@ func (s *session) classifyError(err error) *serverError {
 			fmt.Sprintf("refuses: %s", ldap.LDAPResultCodeMap[ldapErr.ResultCode]),
 			serverResultCodes[ldapErr.ResultCode],
 		}
-	case s.ctx.Err() != nil || s.deadlineReached():
-		return &serverError{"did not answer in time", true}
+	case s.ctx.Err() != nil || hasPassed(s.deadline):
+		return remote.Failure(serverName, context.DeadlineExceeded)
 	}
-	return &serverError{"closed the connection, or is not an LDAP server", true}
+	return &remote.CallError{Name: serverName, Reason: "closed the connection, or is not an LDAP server", Asked: true}
 }
 
-// deadlineReached reports whether the deadline has passed or is imminent. The connection may time
-// out slightly before ctx does.
-func (s *session) deadlineReached() bool {
-	end, _ := s.ctx.Deadline()
-	return time.Until(end) < 5*time.Millisecond
+// next returns the connection for one operation, which may take request_timeout.
+func (s *session) next() *ldap.Conn {
+	ctx, cancel := remote.Configured(s.Server.RequestTimeout).Start(s.ctx)
+	defer cancel()
+	s.deadline = deadlineOf(ctx)
+	_ = s.raw.SetDeadline(s.deadline) // the operation reports a closed connection
+	return s.conn
+}
+
+// greet is the last step of connecting. It binds as the search account. Without one, the first operation may be the
+// user's bind, which can be slow and must not be repeated. So if another server is left, greet reads the root entry.
+func (s *session) greet(hasNext bool) error {
+	if s.hasAccount() || !hasNext {
+		return s.bindAccount()
+	}
+	_, err := s.next().Search(&ldap.SearchRequest{Filter: "(objectClass=*)", Attributes: []string{"1.1"}})
+	if refusal, ok := errors.AsType[*ldap.Error](err); err == nil || (ok && refusal.ResultCode < ldap.ErrorNetwork) {
+		return nil
+	}
+	return s.classifyError(err)
 }
 
 // bind reports whether the directory accepts a name and password.
 func (s *session) bind(name, password string) (bool, error) {
-	err := s.conn.Bind(name, password)
+	err := s.next().Bind(name, password)
 	if err == nil {
 		return true, nil
 	}
@@ -124,7 +144,7 @@ func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, e
 	if page := s.Groups.PageSize; page > 0 && limit == 0 {
 		return s.searchPages(rq, uint32(page))
 	}
-	found, err := s.conn.Search(rq)
+	found, err := s.next().Search(rq)
 	switch { // referrals are not followed
 	case err == nil:
 		return found.Entries, nil
@@ -139,7 +159,7 @@ func (s *session) searchPages(rq *ldap.SearchRequest, size uint32) (entries []*l
 	paging := ldap.NewControlPaging(size)
 	rq.Controls = []ldap.Control{paging}
 	for pages := 0; pages < maxTeamPages || !s.raw.confined; pages++ {
-		found, err := s.conn.Search(rq)
+		found, err := s.next().Search(rq)
 		if err != nil {
 			return nil, s.classifyError(err)
 		}

@@ -24,11 +24,11 @@ func (lateTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // malformed JSON.
 func TestLateResponseIsDiscarded(t *testing.T) {
 	t.Parallel()
-	c, err := NewClient("", Bounds{Timeout: time.Minute, MaxBody: 1})
+	c, err := NewClient("", Bounds{MaxBody: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Transport.(limitedTransport).RegisterProtocol("late", lateTransport{})
+	c.Transport.(gatedTransport).RegisterProtocol("late", lateTransport{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "late://x/", nil)
@@ -58,7 +58,7 @@ func TestAlsoSystem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !c.Transport.(limitedTransport).TLSClientConfig.RootCAs.Equal(want) {
+		if !c.Transport.(gatedTransport).TLSClientConfig.RootCAs.Equal(want) {
 			t.Errorf("AlsoSystem=%v: wrong set of trusted CAs", also)
 		}
 	}
@@ -71,7 +71,7 @@ func TestOnlyAmbientRightsUseTheProxyVariables(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.Transport.(limitedTransport).Proxy != nil; got != want {
+		if got := c.Transport.(gatedTransport).Proxy != nil; got != want {
 			t.Errorf("%+v looks for a proxy: %v, want %v", outside, got, want)
 		}
 	}

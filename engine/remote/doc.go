@@ -16,12 +16,22 @@
 // name, and refuses the addresses of guardedRanges and of the cluster's nodes unless the root namespace has allowed
 // them. Every connection starts there, also that of a redirect or of a driver's second host.
 //
+// # Gates
+//
+// Every call passes the gate of its target: through Outside.Call, or through an HTTP client of this package. A gate
+// has MaxCalls places. Further calls wait until the deadline of their request, and their clients take turns. A request
+// holds no slot of the node from its first call on, so a slow server delays only its own mounts.
+//
+// A target is silent when as many calls in a row as it has places have failed without an answer. While it is silent
+// and its places are taken, calls are refused at once, but for one probe a second. The first answer opens the gate
+// again. A *CallError tells a target that did not answer from one that was not asked.
+//
+// An engine has no timeout of its own. See Timeout for the steps that are shorter than a request.
+//
 // # Calls of a Server
 //
-// A call ends within ten seconds or when its context ends, and the size of its response is limited.
-// The number of calls in flight to one server is limited too, and excess calls fail immediately.
-// Otherwise one unresponsive server would occupy all request slots of the node. Redirects are
-// followed only within the same server, because requests carry credentials.
+// The size of a response is limited. Redirects are followed only within the same server, because requests carry
+// credentials.
 //
 // Failures are engine.Unreachable errors. Unauthenticated clients see their text, so it names the
 // kind of failure ("did not answer in time") but never an address, a body or a credential.

@@ -42,7 +42,7 @@ func (g *guard) dial(ctx context.Context, d *net.Dialer, network, address string
 	}
 	conn, err := g.connect(ctx, d, network, address)
 	if err != nil {
-		g.team.open.Release()
+		g.team.endConnection()
 		return nil, err
 	}
 	return metered(conn, g.team), nil

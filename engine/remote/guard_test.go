@@ -123,7 +123,7 @@ func TestNamespaceHasNoRightOfTheNode(t *testing.T) {
 		}
 	}
 	client, _ := o.NewClient("", Bounds{})
-	if client.Transport.(limitedTransport).Proxy != nil {
+	if client.Transport.(gatedTransport).Proxy != nil {
 		t.Error("a client of a namespace uses the proxy of the environment")
 	}
 }

@@ -19,7 +19,7 @@ func metered(conn net.Conn, team *teamTraffic) net.Conn {
 	open, cancel := context.WithCancel(context.Background())
 	m := &meteredConn{Conn: conn, team: team, open: open, closed: sync.OnceFunc(func() {
 		cancel()
-		team.open.Release()
+		team.endConnection()
 	})}
 	if socket, ok := conn.(syscall.Conn); ok {
 		return struct {

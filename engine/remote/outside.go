@@ -36,6 +36,7 @@ type Outside struct {
 
 	team         namespace.ID // set by For
 	confinements confinements
+	gates        gates
 	memberHosts  sync.Map // a resolvedHost for each host of a member
 }
 
@@ -61,14 +62,16 @@ var errNoNetwork = errors.New("this mount may not use the network")
 
 // DialOptions are the settings of net.Dialer that an engine may choose, with the same zero values.
 type DialOptions struct {
-	Timeout, KeepAlive time.Duration
+	Timeout   Timeout
+	KeepAlive time.Duration
 	// Control sees each resolved address, and refuses it by returning an error.
 	Control func(network, address string, c syscall.RawConn) error
 }
 
 // Dialer returns a function that opens connections, in the form that client libraries accept.
 func (o *Outside) Dialer(with DialOptions) func(ctx context.Context, network, address string) (net.Conn, error) {
-	dial, d := o.orNode().DialFunc, &net.Dialer{Timeout: with.Timeout, KeepAlive: with.KeepAlive, Control: with.Control}
+	dial := o.orNode().DialFunc
+	d := &net.Dialer{Timeout: with.Timeout.Duration(), KeepAlive: with.KeepAlive, Control: with.Control}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		if dial == nil {
 			return nil, errNoNetwork

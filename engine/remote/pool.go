@@ -1,10 +1,8 @@
 package remote
 
 import (
-	"cmp"
 	"slices"
 	"sync"
-	"time"
 )
 
 // maxServers is the capacity of a Pool, which serves all namespaces. A mount typically uses one or two servers.
@@ -13,9 +11,6 @@ const maxServers = 256
 // Pool caches a client and its connections for each recently used server. It is safe for concurrent
 // use.
 type Pool struct {
-	// Timeout limits one call; 0 means ten seconds. Set it before the first use.
-	Timeout time.Duration
-
 	name string
 
 	mu     sync.Mutex
@@ -37,7 +32,7 @@ func (s *Pool) Get(o *Outside, base, ca string) (*Server, error) {
 		s.recent = append(slices.Delete(s.recent, i, i+1), found)
 		return found, nil
 	}
-	created, err := newServer(o, s.name, base, ca, cmp.Or(s.Timeout, defaultTimeout))
+	created, err := newServer(o, s.name, base, ca)
 	if err != nil {
 		return nil, err
 	}

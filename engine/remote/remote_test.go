@@ -11,8 +11,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,11 +27,10 @@ func serve(t *testing.T, h http.HandlerFunc) (base, ca string) {
 	return s.URL, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
 }
 
-// newTestServer returns a Server with a timeout that is long enough for a busy machine.
+// newTestServer returns a Server at base.
 func newTestServer(t *testing.T, base, ca string) *Server {
 	t.Helper()
 	all := NewPool("the oracle")
-	all.Timeout = time.Minute
 	s, err := all.Get(nil, base, ca)
 	if err != nil {
 		t.Fatal(err)
@@ -150,35 +147,24 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// A call beyond MaxConcurrent fails immediately. Finished calls free their slots.
-func TestConcurrencyLimit(t *testing.T) {
+// Each call frees its place, whether it succeeds or fails.
+func TestCallsLeaveTheGate(t *testing.T) {
 	t.Parallel()
-	var in atomic.Int32
-	open := make(chan struct{})
 	base, ca := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		in.Add(1)
-		<-open
-		io.WriteString(w, `{}`)
+		if r.URL.Path == "/cut" {
+			panic(http.ErrAbortHandler)
+		}
+		http.Redirect(w, r, r.URL.Query().Get("to"), http.StatusFound)
 	})
-	s := newTestServer(t, base, ca)
-	call := Call{Method: "GET", Path: "/"}
-	var all sync.WaitGroup
-	for range MaxConcurrent {
-		all.Go(func() {
-			if _, err := s.Do(t.Context(), call); err != nil {
-				t.Error(err)
-			}
-		})
+	o := Node()
+	s, err := NewPool("the oracle").Get(o, base, ca)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for in.Load() < MaxConcurrent {
-		time.Sleep(time.Millisecond) // wait for all calls to arrive
-	}
-	_, err := s.Do(t.Context(), call)
-	wantUnavailable(t, err, "32 requests are already waiting")
-	close(open)
-	all.Wait()
-	if _, err := s.Do(t.Context(), call); err != nil {
-		t.Error(err)
+	for _, path := range []string{"/cut", "/?to=/cut", "/?to=/", "/?to=https://elsewhere..invalid"} {
+		if s.Do(t.Context(), Call{Method: "GET", Path: path}); len(o.gates.byKey) != 0 {
+			t.Errorf("%s has kept its place", path)
+		}
 	}
 }
 

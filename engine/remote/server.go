@@ -11,12 +11,10 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 )
 
 const (
-	defaultTimeout  = 10 * time.Second // per call
-	maxResponseSize = 2 << 20          // bytes
+	maxResponseSize = 2 << 20 // bytes
 	maxRedirects    = 3
 )
 
@@ -26,12 +24,11 @@ type Server struct {
 	outside  *Outside
 	base, ca string
 	http     *http.Client
-	inFlight Semaphore
 }
 
-func newServer(o *Outside, name, base, ca string, timeout time.Duration) (*Server, error) {
-	c, err := o.NewClient(ca, Bounds{Timeout: timeout, MaxBody: maxResponseSize, Redirect: sameServer})
-	return &Server{name: name, outside: o, base: base, ca: ca, inFlight: NewSemaphore(), http: c}, err
+func newServer(o *Outside, name, base, ca string) (*Server, error) {
+	c, err := o.NewClient(ca, Bounds{MaxBody: maxResponseSize, Redirect: sameServer})
+	return &Server{name: name, outside: o, base: base, ca: ca, http: c}, err
 }
 
 var errRedirect = errors.New("redirected to another server")
@@ -63,22 +60,18 @@ type Answer struct {
 
 // Do sends a request and reads the response. Transport failures are engine.Unreachable errors.
 func (s *Server) Do(ctx context.Context, c Call) (*Answer, error) {
-	if err := s.inFlight.Acquire(s.name); err != nil {
-		return nil, err
-	}
-	defer s.inFlight.Release()
 	rq, err := s.request(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	rs, err := s.http.Do(rq)
 	if err != nil {
-		return nil, unreachable("%s %s", s.name, Reason(err))
+		return nil, Failure(s.name, err)
 	}
 	defer rs.Body.Close()
 	body, err := io.ReadAll(rs.Body)
 	if err != nil {
-		return nil, unreachable("%s %s", s.name, Reason(err))
+		return nil, Failure(s.name, err)
 	}
 	return &Answer{Status: rs.StatusCode, Header: rs.Header, name: s.name, body: body}, nil
 }

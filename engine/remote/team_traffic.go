@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"golang.org/x/time/rate"
 )
@@ -30,28 +31,30 @@ var (
 
 // teamTraffic limits all connections of one team.
 type teamTraffic struct {
-	open         Semaphore
+	open         atomic.Int32
 	dials, bytes *rate.Limiter
 	handshakes   handshakeLane
 }
 
 func newTeamTraffic() *teamTraffic {
 	return &teamTraffic{
-		open:       make(Semaphore, maxTeamConnections),
 		dials:      rate.NewLimiter(teamDialsPerSecond, 4*teamDialsPerSecond),
 		bytes:      rate.NewLimiter(teamBytesPerSecond, MaxAnswer),
 		handshakes: newHandshakeLane(),
 	}
 }
 
-// admitConnection waits until the team may connect. Unless it fails, the caller must release t.open.
+// admitConnection waits until the team may connect. Unless it fails, the caller must call endConnection.
 func (t *teamTraffic) admitConnection(ctx context.Context) error {
-	if t.open.Acquire("") != nil {
+	if t.open.Add(1) > maxTeamConnections {
+		t.endConnection()
 		return errTeamConnections
 	}
 	if t.dials.Wait(ctx) != nil {
-		t.open.Release()
+		t.endConnection()
 		return cmp.Or(ctx.Err(), errTeamDials)
 	}
 	return nil
 }
+
+func (t *teamTraffic) endConnection() { t.open.Add(-1) }

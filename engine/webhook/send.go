@@ -18,7 +18,6 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
-	"github.com/tokengrove/grove/internal/phase"
 )
 
 // maxClients limits the cache of HTTP clients, which is cleared when it is full.
@@ -29,6 +28,7 @@ type clientKey struct {
 	outside *remote.Outside
 	ca      string
 	public  bool
+	timeout remote.Timeout
 }
 
 // payload is the body of a webhook call. Retries differ only in Attempt.
@@ -64,8 +64,6 @@ func (h *backend) send(ctx context.Context, outside *remote.Outside, c *config, 
 	if err != nil {
 		return fmt.Errorf("encoding the webhook payload: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.timeout())
-	defer cancel()
 	call, err := http.NewRequestWithContext(ctx, m.method, to.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("calling the webhook: %w", err)
@@ -76,8 +74,7 @@ func (h *backend) send(ctx context.Context, outside *remote.Outside, c *config, 
 	call.Header.Set("X-Grove-Id", m.id)
 	call.Header.Set("X-Grove-Timestamp", timestamp)
 	call.Header.Set("X-Grove-Signature", Sign(m.secret, timestamp, body))
-	defer phase.Begin(ctx, phase.Outside).End()
-	rs, err := h.client(clientKey{outside, c.CA, to.public}).Do(call)
+	rs, err := h.client(clientKey{outside, c.CA, to.public, remote.Configured(c.timeout())}).Do(call)
 	if err != nil {
 		return outage{withoutURL(err)}
 	}
@@ -145,8 +142,7 @@ func (h *backend) client(k clientKey) *http.Client {
 		}
 		clear(h.clients)
 	}
-	// The mount's timeout limits the call. This one ends dials and handshakes that outlive it.
-	dial := remote.DialOptions{Timeout: maxTimeout}
+	dial := remote.DialOptions{Timeout: k.timeout}
 	if k.public {
 		dial.Control = onlyPublic
 	}

@@ -10,7 +10,7 @@ func AddressID(remote string, reported netip.Addr, trusted bool) (id [16]byte) {
 		putNetwork(id[:8], reported)
 		return id
 	}
-	putNetwork(id[:8], parseClientNetwork(remote))
+	putNetwork(id[:8], NetworkOf(remote))
 	putNetwork(id[8:], reported)
 	return id
 }

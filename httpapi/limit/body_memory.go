@@ -53,6 +53,7 @@ type BodyMemory struct {
 type Holder struct {
 	network netip.Addr
 	team    bucketKey
+	target  string // see ReserveWaiting
 }
 
 // TeamHolder returns the Holder for the requests of a team.
@@ -189,7 +190,7 @@ func (b *BodyMemory) Count(r *http.Request) (release func()) {
 	if r.Body == nil || 0 <= r.ContentLength && r.ContentLength <= tinyBody {
 		return func() {}
 	}
-	body := &Body{ReadCloser: r.Body, budget: b, client: Holder{network: parseClientNetwork(r.RemoteAddr)}}
+	body := &Body{ReadCloser: r.Body, budget: b, client: Holder{network: NetworkOf(r.RemoteAddr)}}
 	r.Body = body
 	return func() { b.release(body.client, body.bytesReserved) }
 }

@@ -65,7 +65,7 @@ var ErrOverloaded = fsm.Errorf(fsm.Unavailable,
 // Acquire waits for a slot. If it returns nil, the caller must call Release. remote is the client's
 // address and port. ctx ends when the client disconnects.
 func (a *Concurrency) Acquire(ctx context.Context, remote string) error {
-	return a.acquire(ctx, func() queueID { return parseClientNetwork(remote).As16() })
+	return a.acquire(ctx, func() queueID { return NetworkOf(remote).As16() })
 }
 
 func (a *Concurrency) acquire(ctx context.Context, identify func() queueID) error {
@@ -201,8 +201,8 @@ func (a *Concurrency) remove(t *waiter) {
 	}
 }
 
-// parseClientNetwork returns the ClientNetwork of an address with a port.
-func parseClientNetwork(remote string) netip.Addr {
+// NetworkOf returns the ClientNetwork of an address with a port.
+func NetworkOf(remote string) netip.Addr {
 	ap, err := netip.ParseAddrPort(remote)
 	if err != nil {
 		return netip.Addr{} // all clients without an IP address count as one

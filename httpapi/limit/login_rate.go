@@ -51,7 +51,7 @@ func (r *Rate) Allow(mount, remote string, now time.Time) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := rateKey{mount, parseClientNetwork(remote)}
+	c := rateKey{mount, NetworkOf(remote)}
 	e := r.clients[c]
 	if e == nil {
 		if len(r.clients) >= maxRateClients {
@@ -78,7 +78,7 @@ func (r *Rate) Allow(mount, remote string, now time.Time) bool {
 func (r *Rate) Refund(mount, remote string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.clients[rateKey{mount, parseClientNetwork(remote)}]; e != nil {
+	if e := r.clients[rateKey{mount, NetworkOf(remote)}]; e != nil {
 		t := e.Value.(*bucket)
 		t.fullAt = t.fullAt.Add(-r.interval)
 	}

@@ -22,7 +22,7 @@ func (b *BodyMemory) ReserveResponse(r *Response, remote string, n int64) error 
 		return nil
 	}
 	if r.holder == (Holder{}) {
-		r.holder.network = parseClientNetwork(remote)
+		r.holder.network = NetworkOf(remote)
 	}
 	if !b.reserve(r.holder, n-r.reserved) {
 		return errResponseMemory

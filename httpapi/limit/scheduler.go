@@ -72,7 +72,7 @@ func (s *Scheduler) Acquire(ctx context.Context, job Job) (release func(), err e
 	case lane != nil:
 		return lane.acquire(ctx, job.Remote)
 	case job.Share == nil:
-		return s.strangers.passStages(ctx, job.Work, parseClientNetwork(job.Remote).As16())
+		return s.strangers.passStages(ctx, job.Work, NetworkOf(job.Remote).As16())
 	case job.Share.Sudo:
 		return s.sudo.acquire(ctx, job)
 	}

@@ -111,7 +111,7 @@ func (t *Teams) TakePromptTurn(ctx context.Context, team NamespaceRate, traffic 
 	if debt > 0 {
 		return m.start(ErrOverloaded)
 	}
-	return m.start(m.lane.slots.acquireWithin(ctx, func() queueID { return parseClientNetwork(remote).As16() }, maxPartWait))
+	return m.start(m.lane.slots.acquireWithin(ctx, func() queueID { return NetworkOf(remote).As16() }, maxPartWait))
 }
 
 // TakeNextTurn is TakeTurn for a request that has had one. It always gets a place in the queue, because one write can

@@ -11,22 +11,20 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/adoption"
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
-	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // Bounds of the requests of one node to the old server.
 const (
-	maxAsking  = 16
-	maxWaiting = 128
-	maxWait    = 5 * time.Second
+	// maxAsking stays below a client's burst of guesses, because each unfinished question counts as one.
+	maxAsking  = 32
 	maxTokenID = 512 // bytes
-	// Renewals and revocations go on without the old server after these times.
-	renewalWait    = 3 * time.Second
+	// Revocations go on without the old server after this time.
 	revocationWait = time.Second
 )
 
@@ -61,7 +59,6 @@ var (
 type API struct {
 	// cluster is not that of a request, because the requests of scoped routes adopt tokens too.
 	cluster request.Cluster
-	slots   *limit.Concurrency
 	guesses *guessLimit
 	bars    *guessLimit              // of unverified callers
 	refused *expiringSet[token.Hash] // tokens, and the credentials of logins
@@ -78,7 +75,7 @@ type API struct {
 func New(cluster request.Cluster) *API {
 	return &API{
 		cluster: cluster,
-		slots:   limit.NewConcurrency(maxAsking, maxWaiting, maxWait), guesses: newGuessLimit(), bars: newGuessLimit(),
+		guesses: newGuessLimit(), bars: newGuessLimit(),
 		refused: newExpiringSet[token.Hash](refusalMemory),
 		attempts: map[string]uint64{
 			resultAdopted: 0, resultUnknown: 0, resultRefused: 0, resultLimited: 0, resultFailed: 0,
@@ -99,13 +96,15 @@ func (a *API) Adopt(rq *request.Context, id token.ID) (bool, error) {
 	}
 	var c *fsm.AdoptToken
 	var refusal, held error
-	known, err := a.ask(rq.Ctx, rq, func(old *adoption.OldServer) (_ bool, err error) {
+	ctx, cancel := rq.Outbound()
+	defer cancel()
+	known, err := a.ask(ctx, rq, func(old *adoption.OldServer) (_ bool, err error) {
 		var t *adoption.Token
-		if t, held, err = a.lookupForAdoption(rq, old, id); err != nil {
+		if t, held, err = a.lookupForAdoption(ctx, rq, old, id); err != nil {
 			return false, err
 		}
 		if c, refusal = t.Command(hash); refusal == nil {
-			refusal, err = limitPolicies(rq, old, t, c)
+			refusal, err = limitPolicies(ctx, rq, old, t, c)
 		}
 		return true, err
 	})
@@ -142,20 +141,23 @@ func mayBeServiceToken(id token.ID) bool {
 func (a *API) ask(
 	ctx context.Context, rq *request.Context, question func(*adoption.OldServer) (bool, error),
 ) (known bool, err error) {
-	// The slot comes first, so that waiting requests hold none of their client's attempts.
-	if err := a.slots.Acquire(ctx, rq.Input.HTTP.RemoteAddr); err != nil {
+	var attempt *attempt
+	// The gate comes first, so that waiting requests hold none of their client's attempts.
+	err = a.call(ctx, rq, func(old *adoption.OldServer) (err error) {
+		var ok bool
+		if attempt, ok = a.guesses.begin(rq.Input.HTTP.RemoteAddr, rq.Auth.ReportedClient, rq.Node.Now()); !ok {
+			return errTooManyGuesses
+		}
+		known, err = question(old)
+		return err
+	})
+	if errors.Is(err, errTooManyGuesses) || (attempt == nil && remote.NotAsked(err)) {
 		a.count(resultLimited, nil)
 		return false, err
 	}
-	defer a.slots.Release()
-	attempt, ok := a.guesses.begin(rq.Input.HTTP.RemoteAddr, rq.Auth.ReportedClient, rq.Node.Now())
-	if !ok {
-		a.count(resultLimited, nil)
-		return false, errTooManyGuesses
-	}
-	old, err := a.oldServer()
-	if err == nil {
-		known, err = question(old)
+	if attempt == nil {
+		a.count(resultFailed, err)
+		return false, errOldServer
 	}
 	if err == nil && known {
 		attempt.refund()
@@ -168,6 +170,16 @@ func (a *API) ask(
 	}
 	a.count(resultFailed, err)
 	return false, errOldServer
+}
+
+// call passes the gate of the old server.
+func (a *API) call(ctx context.Context, rq *request.Context, f func(*adoption.OldServer) error) error {
+	old, err := a.oldServer()
+	if err != nil {
+		return err
+	}
+	to := remote.Target{Key: "old server", Name: "the old server", Places: maxAsking}
+	return rq.Node.Engines.Outside.Call(ctx, to, func() error { return f(old) })
 }
 
 // store proposes the adoption, and waits until the local replica has applied it.
@@ -217,6 +229,9 @@ func (a *API) Renew(rq *request.Context, accessor token.Accessor, increment time
 		return nil
 	}
 	deadline, err := a.renewAtOldServer(rq, accessor, increment)
+	if remote.NotAsked(err) {
+		return err
+	}
 	if err != nil && !errors.Is(err, adoption.ErrUnknownToken) { // an unknown token has no deadline, which revokes it
 		a.count(resultFailed, err)
 		rq.Warn("the old server did not renew this adopted token, so it ends no later than before")
@@ -230,21 +245,18 @@ func (a *API) Renew(rq *request.Context, accessor token.Accessor, increment time
 func (a *API) renewAtOldServer(
 	rq *request.Context, accessor token.Accessor, increment time.Duration,
 ) (deadline token.Instant, err error) {
-	ctx, cancel := context.WithTimeout(rq.Ctx, renewalWait)
+	ctx, cancel := rq.Outbound()
 	defer cancel()
-	old, err := a.oldServer()
-	if err != nil {
-		return 0, err
-	}
-	if err := a.slots.Acquire(ctx, rq.Input.HTTP.RemoteAddr); err != nil {
-		return 0, err
-	}
-	defer a.slots.Release()
-	t, err := old.Renew(ctx, accessor, increment)
-	if err != nil {
-		return 0, err
-	}
-	return t.Deadline, nil
+	err = a.call(ctx, rq, func(old *adoption.OldServer) error {
+		renewing, cancel := remote.Aside.Start(ctx)
+		defer cancel()
+		t, err := old.Renew(renewing, accessor, increment)
+		if err == nil {
+			deadline = t.Deadline
+		}
+		return err
+	})
+	return deadline, err
 }
 
 // Bar implements request.Adopter. The old server accepts several spellings of one ID, so Bar covers

@@ -127,7 +127,9 @@ func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoptio
 		return err
 	}
 	defer old.Close()
-	self, err := old.LookupSelf(rq.Ctx)
+	ctx, cancel := rq.Outbound()
+	defer cancel()
+	self, err := old.LookupSelf(ctx)
 	if err != nil {
 		return err
 	}
@@ -142,14 +144,14 @@ func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoptio
 		return errors.New("token: it expires at " + rq.Time(self.Deadline).Format(time.RFC3339) +
 			", before the adoption ends: use a longer TTL or a shorter duration")
 	}
-	if _, err := old.LookupAccessor(rq.Ctx, self.Accessor); err != nil {
+	if _, err := old.LookupAccessor(ctx, self.Accessor); err != nil {
 		return err
 	}
-	if _, _, err := old.Policy(rq.Ctx, policy.Default); errors.Is(err, adoption.ErrForbidden) {
+	if _, _, err := old.Policy(ctx, policy.Default); errors.Is(err, adoption.ErrForbidden) {
 		rq.Advise("%v", errPoliciesHidden)
 	}
 	nobody := adoption.Revocation{Accessor: token.Accessor(rand.Text())}
-	if errors.Is(old.Revoke(rq.Ctx, nobody), adoption.ErrForbidden) {
+	if errors.Is(old.Revoke(ctx, nobody), adoption.ErrForbidden) {
 		rq.Advise("The token for the old server may not use auth/token/revoke-accessor, " +
 			"so after a revocation in Grove, no token with a parent is adopted until you repeat it there")
 	}

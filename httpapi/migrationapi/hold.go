@@ -52,10 +52,10 @@ func (s *sweeper) sweep(rq *request.Context, cluster request.Cluster, old *adopt
 // lookupForAdoption describes a token after the revocations that may end it with a parent.
 // held is the reason if they cannot be completed now.
 func (a *API) lookupForAdoption(
-	rq *request.Context, old *adoption.OldServer, id token.ID,
+	ctx context.Context, rq *request.Context, old *adoption.OldServer, id token.ID,
 ) (t *adoption.Token, held, err error) {
 	state, _ := readState(rq.Scope()) // before the lookup, whose answer a later settlement would outdate
-	if t, err = old.LookupForAdoption(rq.Ctx, id); err != nil {
+	if t, err = old.LookupForAdoption(ctx, id); err != nil {
 		return nil, nil, err
 	}
 	switch {
@@ -71,7 +71,7 @@ func (a *API) lookupForAdoption(
 		held = a.sweepIfNeeded(rq, old, t)
 	}
 	if held == nil {
-		t, err = old.LookupForAdoption(rq.Ctx, id)
+		t, err = old.LookupForAdoption(ctx, id)
 	}
 	return t, held, err
 }

@@ -1,6 +1,7 @@
 package migrationapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,11 +23,11 @@ const policyFolder = "sys/policies/acl/"
 // removes the names that grant nothing at the old server from c. It returns a refusal if a policy
 // that may restrict the token there would not apply here.
 func limitPolicies(
-	rq *request.Context, old *adoption.OldServer, t *adoption.Token, c *fsm.AdoptToken,
+	ctx context.Context, rq *request.Context, old *adoption.OldServer, t *adoption.Token, c *fsm.AdoptToken,
 ) (refusal, err error) {
 	own := slices.Concat(t.Policies, t.IdentityPolicies)
 	names := policiesToCheck(t, own)
-	texts, err := readPolicies(rq, old, names)
+	texts, err := readPolicies(ctx, old, names)
 	if errors.Is(err, adoption.ErrForbidden) {
 		if texts, err = copiedPolicies(rq, names); err != nil {
 			return err, nil
@@ -71,10 +72,10 @@ func policiesToCheck(t *adoption.Token, own []string) []string {
 }
 
 // readPolicies returns the texts of those of the named policies that the old server has.
-func readPolicies(rq *request.Context, old *adoption.OldServer, names []string) (map[string]string, error) {
+func readPolicies(ctx context.Context, old *adoption.OldServer, names []string) (map[string]string, error) {
 	texts := map[string]string{}
 	for _, name := range names {
-		text, exists, err := old.Policy(rq.Ctx, name)
+		text, exists, err := old.Policy(ctx, name)
 		if err != nil {
 			return nil, err
 		}

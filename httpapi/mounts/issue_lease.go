@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -25,6 +26,10 @@ var errBatchLease = apierror.BadRequest("batch tokens cannot have leases here: a
 
 // abandonTimeout limits the proposal that abandons an intent.
 const abandonTimeout = 10 * time.Second
+
+// maxMakeTime ensures that a request has committed or abandoned its intent within lease.IntentLife, however long its
+// own deadline is.
+const maxMakeTime = lease.IntentLife - 30*time.Second
 
 // issueLease creates the secret that an engine returns, and its lease.
 func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error) {
@@ -119,8 +124,7 @@ func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) err
 	if err != nil {
 		return err
 	}
-	until := rq.Time(r.At.Add(d.TTL))
-	if err := enginecall.External(rq, func(ctx context.Context) error { return s.Make(ctx, until) }); err != nil {
+	if err := makeResource(rq, s, rq.Time(r.At.Add(d.TTL))); err != nil {
 		abandonLease(rq, d.ID)
 		return enginecall.FinalError(rq, err)
 	}
@@ -132,4 +136,12 @@ func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) err
 		abandonLease(rq, d.ID)
 	}
 	return err
+}
+
+func makeResource(rq *request.Context, s *engine.Secret, until time.Time) error {
+	ctx, cancel := rq.Outbound()
+	defer cancel()
+	ctx, cancel = context.WithTimeout(ctx, maxMakeTime)
+	defer cancel()
+	return s.Make(ctx, until)
 }

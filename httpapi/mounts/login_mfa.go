@@ -1,8 +1,6 @@
 package mounts
 
 import (
-	"context"
-
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/fsm"
@@ -237,7 +235,7 @@ func (p *pendingLogin) checkDirectory(rq *request.Context) error {
 	if err := p.resume(rq); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
+	ctx, cancel := rq.Outbound()
 	defer cancel()
 	rec := token.Record{
 		Policies: request.SanitizePolicies(p.Login.Policies, !p.Login.NoDefault),

@@ -1,7 +1,6 @@
 package mounts
 
 import (
-	"context"
 	"errors"
 	"strings"
 
@@ -27,7 +26,7 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 			return nil, enginecall.Error(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
+	ctx, cancel := rq.Outbound()
 	defer cancel()
 	call := enginecall.Request(rq)
 	call.Client.DisplayName = rq.Tokens().Profile(&rq.Caller, rq.Input.Token).DisplayName
@@ -39,6 +38,9 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	}
 	if rs == nil {
 		rs = &engine.Response{}
+	}
+	if rs.Login != nil && rq.HasCalledOut() {
+		rq.Scope().View(rq.ReadClock) // the life of a batch token begins now
 	}
 	if rs.UsedAllFields {
 		rq.Outcome.IgnoredFields = nil
@@ -85,7 +87,7 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 
 // runPublic runs the handler of a path that needs no token. Such a handler must have no effect.
 func runPublic(rq *request.Context, h engine.Handler) (*wire.Response, error) {
-	ctx, cancel := context.WithTimeout(rq.Ctx, enginecall.Timeout)
+	ctx, cancel := rq.Outbound()
 	defer cancel()
 	call := enginecall.Request(rq)
 	enginecall.AddCertificates(rq)

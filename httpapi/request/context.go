@@ -58,6 +58,8 @@ type Context struct {
 	Node  *Node
 	Input Input
 
+	Runner Runner
+
 	// Namespace is the one in which the request reads and writes. Only its ID and its path are current.
 	Namespace *namespace.Namespace
 
@@ -199,6 +201,7 @@ type Outcome struct {
 	RatesCounted map[uint64]uint64
 
 	requestID string // generated on first use
+	lastCall  string // the key of the latest call to another system
 	wrapping  wrapState
 	pacing    paceState
 	response  responseState

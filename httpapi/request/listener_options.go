@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"time"
 
 	"github.com/tokengrove/grove/httpapi/field"
 )
@@ -15,6 +16,10 @@ type Listener struct {
 	NoRekey, NoRootByKeys bool
 	// StaleReads lets the local replica answer checks and the operations with Operation.Local.
 	StaleReads bool
+	// MaxDuration is the deadline of a request; see RequestDuration.
+	MaxDuration time.Duration
+	// WriteTimeout is that of the HTTP server, or 0 if it is unknown.
+	WriteTimeout time.Duration
 }
 
 type listenerKey struct{}
@@ -37,6 +42,14 @@ func (l Listener) BodyLimit() int64 {
 		return field.MaxBody
 	}
 	return min(l.MaxBody, field.MaxBody)
+}
+
+// RequestDuration returns how long after its arrival a request may wait for other systems.
+func (l Listener) RequestDuration() time.Duration {
+	if l.MaxDuration <= 0 {
+		return DefaultMaxDuration
+	}
+	return l.MaxDuration
 }
 
 // AcceptsLocalAnswer reports whether the listener of the request has StaleReads, and the client does not ask

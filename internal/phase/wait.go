@@ -53,7 +53,12 @@ func Sleep(ctx context.Context, kind Kind, d time.Duration) bool {
 }
 
 // Begin starts a wait. t may be nil.
-func (t *Timeline) Begin(kind Kind) Wait {
+func (t *Timeline) Begin(kind Kind) Wait { return t.begin(kind, kind == Outside) }
+
+// BeginBlocked is Begin for a wait in which no driver computes, so the goroutine need not keep its thread.
+func BeginBlocked(ctx context.Context, kind Kind) Wait { return Of(ctx).begin(kind, false) }
+
+func (t *Timeline) begin(kind Kind, computes bool) Wait {
 	if t == nil {
 		return Wait{}
 	}
@@ -61,7 +66,7 @@ func (t *Timeline) Begin(kind Kind) Wait {
 	defer t.mu.Unlock()
 	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total, paused: t.meter}
 	if t.meter != nil {
-		if kind == Outside {
+		if computes {
 			w.endCount = t.meter.CountThread()
 		}
 		t.meter.Pause()

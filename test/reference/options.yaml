@@ -52,6 +52,8 @@ sections:
         wait, and the addresses of the clients take turns.
       max_requests_waiting: (default 16384) The number of requests that may wait. Beyond it, the
         clients with the most waiting requests get a 503.
+      default_max_request_duration: (default 90s) The [deadline of a request](../configuration.md#waiting-for-other-systems)
+        that waits for another system, on listeners without `max_request_duration`.
       max_request_wait: (default 2s) The longest time that a request waits before it gets a 503.
       max_body_memory: The bytes for all request bodies and responses above 64 KiB, including their
         decoded form. One client gets at most half. Beyond that, the large response to a write must
@@ -156,6 +158,8 @@ sections:
       stale_reads: Makes this a [local listener](../concepts.md#local-listeners). It answers reads of tokens
         and secrets, decryptions, introspections and uncharged checks from this node's state, which is at
         most `max_stale_age` old. A revoked token can work there for that long.
+      max_request_duration: (default `default_max_request_duration`) The deadline of a request that waits for
+        another system.
       max_request_size: (default 33554432) The size limit of a request body, in bytes. A larger or a
         negative value selects the default. Snapshots have no limit.
       disable_unauthed_rekey_endpoints: Refuses `sys/rekey` and `sys/rekey-recovery-key`, which need no

@@ -31,6 +31,7 @@ type config struct {
 	LeaveOnTerminate                  bool
 	UI                                bool
 	DefaultTTL, MaxTTL                time.Duration
+	MaxRequestDuration                time.Duration // the default of the listeners
 	Listeners                         []listenerBlock
 	Storage                           *storageBlock
 	Join                              joinSecrets

@@ -76,6 +76,7 @@ func (d *decoder) decode(items []item) error {
 // only a warning, so that an upgraded node starts.
 var formerlyIgnored = []string{
 	"log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
+	"default_max_request_duration", "max_request_duration",
 	"max_request_size", "proxy_protocol_authorized_addrs", "unauthenticated_metrics_access",
 	"disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
 	"plugin_directory", "plugin_file_uid", "plugin_file_permissions", "plugin_auto_register",

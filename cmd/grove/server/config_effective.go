@@ -41,7 +41,9 @@ func (c *nodeConfig) effective(nodeID, clusterAddr string) (*config, error) {
 	e.Storage, e.Listeners = &s, slices.Clone(e.Listeners)
 	for i := range e.Listeners {
 		e.Listeners[i].fillDefaults(c.listeners[i].connections)
+		e.Listeners[i].Requests.MaxDuration = c.listeners[i].requests.MaxDuration
 	}
+	e.MaxRequestDuration = e.requestDuration(new(listenerBlock))
 	e.Listeners[0].ClusterAddress = node.ClusterAddr
 	return &e, nil
 }

@@ -6,10 +6,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/field"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
+	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // newListenerBlock returns the defaults of a listener with a label.
@@ -44,6 +46,7 @@ func (l *listenerBlock) decoder(warnings *[]string) *decoder {
 		"proxy_protocol_authorized_addrs":          &l.ProxyProtocol.Authorized,
 		"stale_reads":                              &l.Requests.StaleReads,
 		"max_request_size":                         &l.Requests.MaxBody,
+		"max_request_duration":                     &l.Requests.MaxDuration,
 		"disable_unauthed_rekey_endpoints":         &l.Requests.NoRekey,
 		"disable_unauthed_generate_root_endpoints": &l.Requests.NoRootByKeys,
 	}, blocks: map[string]func(item) error{"telemetry": func(it item) error { return l.decodeTelemetry(it, warnings) }}}
@@ -103,6 +106,11 @@ func (l *listenerBlock) validate() error {
 		return fmt.Errorf("listener %s: %w", l.Address, err)
 	}
 	return nil
+}
+
+// requestDuration returns the deadline of a listener's requests.
+func (c *config) requestDuration(l *listenerBlock) time.Duration {
+	return cmp.Or(max(l.Requests.MaxDuration, 0), max(c.MaxRequestDuration, 0), request.DefaultMaxDuration)
 }
 
 // hasStaleReads reports whether any listener gives local answers.

@@ -21,7 +21,7 @@ var (
 		"enable_unauthenticated_access",
 		"administrative_namespace_path", "reporting", "unsafe_cross_namespace_identity", "cluster_cipher_suites",
 		"ha_storage",
-		"default_max_request_duration", "enable_post_unseal_trace", "post_unseal_trace_directory",
+		"enable_post_unseal_trace", "post_unseal_trace_directory",
 		"request_limiter", "adaptive_overload_protection", "observations", "remove_irrevocable_lease_after",
 		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior",
 		"plugin_oci_auth", "ha_backend", "cloud",
@@ -32,7 +32,7 @@ var (
 	}
 	ignoredListener = []string{
 		"tls_prefer_server_cipher_suites",
-		"x_forwarded_for_client_cert_header_decoders", "max_request_duration",
+		"x_forwarded_for_client_cert_header_decoders",
 		"max_request_json_complexity", "max_request_json_memory", "max_request_json_strings", "max_json_depth",
 		"max_json_token", "max_token_header_size",
 		"max_json_string_value_length", "max_json_object_entry_count", "max_json_array_element_count",
@@ -70,8 +70,8 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 		"cluster_key": &c.Join.Key, "cluster_key_file": &c.Join.KeyFile, "seal_key_file": &c.SealKeyFile,
 		"join_token":   &c.Join.Token,
 		"max_requests": &c.Limits.Requests, "max_requests_waiting": &c.Limits.Waiting,
-		"max_request_wait": &c.Limits.Wait,
-		"audit_directory":  &c.Audit.Directory, "allow_audit_log_raw": &c.Audit.Raw,
+		"max_request_wait": &c.Limits.Wait, "default_max_request_duration": &c.MaxRequestDuration,
+		"audit_directory": &c.Audit.Directory, "allow_audit_log_raw": &c.Audit.Raw,
 		"allow_audit_log_prefixing": &c.Audit.Prefix,
 		"max_body_memory":           &c.Limits.BodyBytes, "login_rate": &c.Limits.LoginRate,
 		"max_stale_age": &c.Limits.StaleAge,

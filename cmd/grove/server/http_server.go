@@ -74,6 +74,7 @@ func (in *instance) serve(l net.Listener, api http.Handler, c listenerConfig) {
 	}
 	h, t := c.proxies.Handler(c.metricsOnly.wrap(api)), c.timeouts
 	t = t.withDefaults()
+	c.requests.WriteTimeout = t.Write
 	s := &http.Server{
 		Handler: h, ReadHeaderTimeout: t.ReadHeader, ReadTimeout: t.Read, WriteTimeout: t.Write, IdleTimeout: t.Idle,
 		BaseContext:    func(net.Listener) context.Context { return c.requests.Context() },

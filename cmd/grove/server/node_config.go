@@ -111,6 +111,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 		if t != nil {
 			t.review = c.reviewCertificates
 		}
+		l.Requests.MaxDuration = c.requestDuration(&l)
 		n.listeners = append(n.listeners, listenerConfig{
 			address: l.Address, tls: t, timeouts: l.Timeouts, connections: l.Connections, proxies: l.Proxies,
 			extAuthz:      l.ExtAuthz,

@@ -10,15 +10,27 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
-// withConn calls work with a connection and a context limited to callTimeout.
+// timedConnector limits connecting with the handshake. The driver's parameter timeout covers only the dial.
+type timedConnector struct {
+	driver.Connector
+	timeout remote.Timeout
+}
+
+// Connect implements driver.Connector.
+func (c timedConnector) Connect(ctx context.Context) (driver.Conn, error) {
+	ctx, cancel := c.timeout.Start(ctx)
+	defer cancel()
+	return c.Connector.Connect(ctx)
+}
+
+// withConn calls work with a connection.
 //
 // After a switchover behind one address, pooled connections stay at the old server, which is read-only
 // and lacks the later users. withConn closes them, until it has a writable connection or a new one.
 func (s *server) withConn(ctx context.Context, work func(context.Context, *sql.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	for pooled := s.db.Stats().OpenConnections; ; pooled-- {
 		c, err := s.db.Conn(ctx)
 		if err != nil {

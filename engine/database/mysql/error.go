@@ -45,13 +45,13 @@ func connectionError(ctx context.Context, err error) error {
 	var e *driver.MySQLError
 	switch {
 	case ctx.Err() != nil:
-		return engine.Unreachable("the database did not answer in time")
+		return remote.Failure("the database", context.DeadlineExceeded)
 	case errors.As(err, &e):
 		return serverError(e, "the connection", e.Message)
 	case errors.Is(err, driver.ErrNoTLS):
 		return engine.Unreachable("the database does not support TLS")
 	}
-	return engine.Unreachable("the database %s", remote.Reason(err))
+	return remote.Failure("the database", err)
 }
 
 func serverError(e *driver.MySQLError, subject, text string) error {

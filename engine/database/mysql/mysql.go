@@ -87,7 +87,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	if err != nil {
 		return nil, errURL
 	}
-	db := sql.OpenDB(connector)
+	db := sql.OpenDB(timedConnector{connector, cmp.Or(remote.Configured(conf.Timeout), remote.Connect)})
 	db.SetMaxOpenConns(open) // a negative number means no limit
 	db.SetMaxIdleConns(idle)
 	db.SetConnMaxLifetime(c.Seconds("max_connection_lifetime"))

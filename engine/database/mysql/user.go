@@ -11,9 +11,6 @@ import (
 	"github.com/tokengrove/grove/engine/database/internal/cleanup"
 )
 
-// callTimeout limits each call to the database.
-const callTimeout = 10 * time.Second
-
 // server implements database.Database.
 type server struct {
 	db       *sql.DB

@@ -56,7 +56,8 @@ func readSettings(c *database.Connection) (*pgxpool.Config, error) {
 		return nil, err
 	}
 	conn := conf.ConnConfig
-	conn.DialFunc = c.Outside.Dialer(remote.DialOptions{Timeout: conn.ConnectTimeout})
+	conn.ConnectTimeout = connectTimeout(conn).Duration()
+	conn.DialFunc = c.Outside.Dialer(remote.DialOptions{})
 	conn.LookupFunc = c.Outside.LookupHost
 	if conn.User == usernameMarker {
 		conn.User = c.Username
@@ -64,14 +65,24 @@ func readSettings(c *database.Connection) (*pgxpool.Config, error) {
 	if conn.Password == passwordMarker {
 		conn.Password = c.Password
 	}
-	if conn.ConnectTimeout == 0 || conn.ConnectTimeout > connectTimeout {
-		conn.ConnectTimeout = connectTimeout
-	}
 	if conn.RuntimeParams["application_name"] == "" {
 		conn.RuntimeParams["application_name"] = "grove"
 	}
 	configureLimits(conf, c)
 	return conf, configureTLS(conf, c)
+}
+
+// connectTimeout returns the time for each host of the URL.
+func connectTimeout(conn *pgx.ConnConfig) remote.Timeout {
+	if conn.ConnectTimeout > 0 {
+		return remote.Configured(conn.ConnectTimeout)
+	}
+	for _, next := range conn.Fallbacks {
+		if next.Host != conn.Host || next.Port != conn.Port {
+			return remote.NextServer
+		}
+	}
+	return remote.Connect
 }
 
 // parseConfig also reads the variables PG*, files below the home folder, and the files that the URL names.
@@ -87,14 +98,14 @@ func parseConfig(url string) (*pgxpool.Config, error) {
 func configureLimits(conf *pgxpool.Config, c *database.Connection) {
 	switch n := c.Integer("max_open_connections"); {
 	case n < 0 || n > math.MaxInt32:
-		conf.MaxConns = math.MaxInt32 // no limit but the engine's on waiting requests
+		conf.MaxConns = math.MaxInt32 // no limit but that of the gate
 	case n == 0:
 		conf.MaxConns = defaultConnections
 	default:
 		conf.MaxConns = int32(n)
 	}
 	conf.MinConns, conf.MinIdleConns = 0, 0
-	conf.MaxConnIdleTime, conf.PingTimeout = maxIdleTime, connectTimeout
+	conf.MaxConnIdleTime, conf.PingTimeout = maxIdleTime, remote.NextServer.Duration()
 	if life := c.Seconds("max_connection_lifetime"); life > 0 {
 		conf.MaxConnLifetime = life
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/test/testservices"
 )
 
@@ -74,6 +75,22 @@ func TestNewConnectionsReadReplacedFiles(t *testing.T) {
 		}
 		if err := handshake(t, conn.TLSConfig, trusted); err != nil {
 			t.Errorf("the CA %s is not trusted: %v", trusted.Cert.Subject, err)
+		}
+	}
+}
+
+func TestConnectTimeoutIsHonoured(t *testing.T) {
+	for url, want := range map[string]time.Duration{
+		"postgresql://db.test/app?connect_timeout=30": 30 * time.Second,
+		"postgresql://db.test/app":                    remote.Connect.Duration(),
+		"postgresql://a.test,b.test/app":              remote.NextServer.Duration(),
+	} {
+		conf, err := readSettings(&database.Connection{Values: engine.Values{"connection_url": url}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := conf.ConnConfig.ConnectTimeout; got != want {
+			t.Errorf("%s: got %s, want %s", url, got, want)
 		}
 	}
 }

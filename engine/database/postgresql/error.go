@@ -50,7 +50,7 @@ func engineError(err error, secret string) error {
 	case strings.Contains(err.Error(), noTLS):
 		return engine.Unreachable("the database does not support TLS")
 	default:
-		return engine.Unreachable("the database %s", remote.Reason(err))
+		return remote.Failure("the database", err)
 	}
 	text := serverMessage(refusal, secret)
 	if isTransient(refusal.Code) {

@@ -64,7 +64,6 @@ func (plugin) UsernameLength() int { return 63 }
 
 const (
 	defaultConnections = database.DefaultConnections
-	connectTimeout     = 5 * time.Second
 	// maxIdleTime is how long an unused connection stays open.
 	maxIdleTime = time.Minute
 )

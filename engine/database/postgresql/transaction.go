@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"time"
 )
 
 const (
@@ -13,9 +14,11 @@ const (
 	// beginSQL starts a transaction, and tells whether the session is read-only. The server enforces
 	// the timeouts, so they also free the locks of a node that is lost. A stricter isolation would hide
 	// the work of a lock's previous holder.
-	beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = '15s';
+	beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = '%ds';
 		SET LOCAL lock_timeout = '10s'; SET LOCAL idle_in_transaction_session_timeout = '5s';
 		SELECT current_setting('transaction_read_only')`
+	// minStatementTime ends a statement of the background before the deadline of its attempt.
+	minStatementTime = 15 * time.Second
 	// shortWaitSQL limits each wait for a lock. All readers of a table queue behind such a wait.
 	shortWaitSQL = `SET LOCAL lock_timeout = '1s'`
 	// advisoryLock is the key of the lock that gives turns to changes of privileges ("grove" in ASCII).
@@ -39,6 +42,12 @@ type runner func(sql string) (row [][]byte, err error)
 // ends access must wait for it.
 func lockCreationSQL(name string) string {
 	return fmt.Sprintf("SELECT pg_advisory_xact_lock(%d, %d)", userLocks, crc32.ChecksumIEEE([]byte(name))>>1)
+}
+
+// statementTime returns how long the server may run a statement: most of the time that the caller has left.
+func statementTime(ctx context.Context) time.Duration {
+	deadline, _ := ctx.Deadline()
+	return max(minStatementTime, time.Until(deadline)/4*3)
 }
 
 // transact runs f in a transaction, and commits unless f has. It returns the errors of the driver.
@@ -68,7 +77,7 @@ func (s *server) transactOnce(ctx context.Context, wantWritable bool, f func(run
 		}
 		return results[len(results)-1].Rows[0], nil
 	}
-	row, err := run(beginSQL)
+	row, err := run(fmt.Sprintf(beginSQL, statementTime(ctx)/time.Second))
 	if err != nil {
 		return err
 	}

@@ -75,12 +75,10 @@ func (s *server) DropFrom(ctx context.Context, name string, home database.Home) 
 
 // searchUser deletes a user at the connection's address, and then at the peers, until it has found the user.
 func (s *server) searchUser(ctx context.Context, name string, home database.Home) (*search, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	result := &search{name: name, home: home, instances: map[string]bool{}}
 	visit := func(c conn) error { return s.visitAddress(c, result) }
 	reuses := s.recent.IdleCount() > 0
-	err := s.withConnFrom(ctx, s.recent.GetContext, visit)
+	err := withConnFrom(ctx, s.recent, visit)
 	if err != nil && reuses { // the server may have closed the connection
 		err = s.withConn(ctx, visit)
 	}

@@ -10,6 +10,7 @@ import (
 	client "github.com/gomodule/redigo/redis"
 
 	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/remote"
 )
 
 // info is the answer to INFO for some sections.
@@ -145,7 +146,7 @@ func (s *server) MissingRights(ctx context.Context) (missing []string) {
 		return []string{"Grove's account is at a Sentinel, whose users cannot log in at Redis: " +
 			"use an address that leads to the primary"}
 	}
-	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
+	ctx, cancel := remote.AllReplicas.Start(ctx)
 	defer cancel()
 	for _, addr := range state.peers() {
 		if err := s.withPeer(ctx, addr, func(conn) error { return nil }); err != nil {

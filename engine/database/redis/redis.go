@@ -36,9 +36,6 @@ import (
 )
 
 const (
-	callTimeout    = 10 * time.Second
-	peerTimeout    = 2 * time.Second // so that a replica that hangs leaves time for the others
-	peersTimeout   = 5 * time.Second // for all replicas after a rotation or a verification
 	maxConnections = 8
 	maxIdleTime    = time.Second
 	plainKeepAlive = 5 * time.Minute // the default of redigo
@@ -89,12 +86,12 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	}
 	s := &server{
 		addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), account: c.Username,
-		slots: make(chan struct{}, maxConnections),
-		options: []client.DialOption{
-			client.DialUsername(c.Username), client.DialPassword(c.Password), client.DialWriteTimeout(callTimeout),
-		},
+		options: []client.DialOption{client.DialUsername(c.Username), client.DialPassword(c.Password)},
 	}
-	s.recent = &client.Pool{DialContext: s.dial, MaxIdle: maxConnections, IdleTimeout: maxIdleTime}
+	s.fresh = &client.Pool{DialContext: s.dial, MaxActive: maxConnections, Wait: true}
+	s.recent = &client.Pool{
+		DialContext: s.dial, MaxActive: maxConnections, Wait: true, MaxIdle: maxConnections, IdleTimeout: maxIdleTime,
+	}
 	dial, err := dialerOf(c, host)
 	if err != nil {
 		return nil, err
@@ -143,7 +140,7 @@ type server struct {
 	addr    string
 	account string // the engine's username
 	options []client.DialOption
-	slots   chan struct{}
+	fresh   *client.Pool // keeps no connection
 	recent  *client.Pool // for Drop
 
 	lastLook atomic.Pointer[look]
@@ -217,7 +214,7 @@ func (s *server) SetPassword(ctx context.Context, name, password string, _ []str
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
+	ctx, cancel := remote.AllReplicas.Start(ctx)
 	defer cancel()
 	for _, addr := range replicas {
 		_ = s.withPeer(ctx, addr, func(c conn) error { return s.replacePassword(c, name, earlier, password) })
@@ -281,27 +278,18 @@ func (c conn) passwordHashes(name string) ([]string, error) {
 }
 
 func (s *server) dial(ctx context.Context) (client.Conn, error) {
+	ctx, cancel := remote.Connect.Start(ctx)
+	defer cancel()
 	return client.DialContext(ctx, "tcp", s.addr, s.options...)
 }
 
 // withConn calls work with a new connection.
 func (s *server) withConn(ctx context.Context, work func(conn) error) error {
-	return s.withConnFrom(ctx, s.dial, work)
+	return withConnFrom(ctx, s.fresh, work)
 }
 
-// withConnFrom calls work with a connection from connect. The whole call is limited to callTimeout.
-func (s *server) withConnFrom(
-	ctx context.Context, connect func(context.Context) (client.Conn, error), work func(conn) error,
-) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-	case <-ctx.Done():
-		return engine.Unreachable("the database did not answer in time")
-	}
-	c, err := connect(ctx)
+func withConnFrom(ctx context.Context, pool *client.Pool, work func(conn) error) error {
+	c, err := pool.GetContext(ctx)
 	if err != nil {
 		return engineError(ctx, err)
 	}
@@ -312,7 +300,7 @@ func (s *server) withConnFrom(
 // withPeer calls work with a new connection to a replica or the primary of the server. With TLS, the peer needs a
 // certificate for the connection's host, as it does after a failover.
 func (s *server) withPeer(ctx context.Context, addr string, work func(conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	ctx, cancel := remote.Replica.Start(ctx)
 	defer cancel()
 	c, err := client.DialContext(ctx, "tcp", addr, s.options...)
 	if err != nil {
@@ -327,9 +315,9 @@ func engineError(ctx context.Context, err error) error {
 	var answer client.Error
 	switch {
 	case ctx.Err() != nil:
-		return engine.Unreachable("the database did not answer in time")
+		return remote.Failure("the database", context.DeadlineExceeded)
 	case !errors.As(err, &answer):
-		return engine.Unreachable("the database %s", remote.Reason(err))
+		return remote.Failure("the database", err)
 	case transientError.MatchString(string(answer)):
 		return engine.Unreachable("the database is temporarily unavailable: %s", string(answer))
 	}

@@ -160,6 +160,13 @@ func TestFailuresAreRetried(t *testing.T) {
 		w.WriteHeader(http.StatusTooManyRequests)
 	})
 	m.Login(m.loginOf(m.web))
+	for _, code := range []string{"Throttling", "ThrottlingException", "RequestLimitExceeded"} {
+		m.aws.Intercept(func(w http.ResponseWriter, _ *http.Request) {
+			m.aws.Intercept(nil)
+			http.Error(w, "<ErrorResponse><Error><Code>"+code+"</Code></Error></ErrorResponse>", http.StatusBadRequest)
+		})
+		m.Login(m.loginOf(m.web))
+	}
 }
 
 // TestEndpoints sees the addresses in a dialer that opens no connection.

@@ -90,8 +90,6 @@ func (n *nodeCredentials) retrieve(ctx context.Context, o *remote.Outside, p par
 	if !o.AllowsAmbient() {
 		return aws.Credentials{}, engine.Invalid("this mount may not use the AWS credentials of the node: " + remedy)
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	n.mu.Lock()
 	provider := n.provider
 	n.mu.Unlock()
@@ -105,7 +103,14 @@ func (n *nodeCredentials) retrieve(ctx context.Context, o *remote.Outside, p par
 		}
 		provider = cfg.Credentials
 	}
-	keys, err := provider.Retrieve(ctx)
+	var keys aws.Credentials
+	err := o.Call(ctx, remote.Target{Key: "AWS credentials", Name: "the source of AWS credentials"}, func() (err error) {
+		keys, err = provider.Retrieve(ctx)
+		return err
+	})
+	if remote.NotAsked(err) {
+		return keys, err
+	}
 	if err != nil {
 		return keys, engine.Unreachable("this node finds no AWS credentials: give it an IAM role, or " + remedy)
 	}

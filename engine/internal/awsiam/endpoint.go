@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/tokengrove/grove/engine"
@@ -20,14 +21,9 @@ import (
 
 const (
 	globalSTS      = "https://sts.amazonaws.com"
-	callTimeout    = 10 * time.Second // with all retries
 	maxAnswerSize  = 256 << 10
 	defaultRetries = 3
 	firstBackoff   = 50 * time.Millisecond
-	// maxInFlight bounds the requests to one endpoint. It exceeds remote.MaxConcurrent, because a fleet starts
-	// at once and STS may be on another continent. One silent endpoint leaves three quarters of the default
-	// request slots free.
-	maxInFlight = 256
 )
 
 // baseURL returns a configured endpoint, which was validated when it was written, or else the fallback.
@@ -57,8 +53,7 @@ type endpointKey struct {
 // endpoint is a client of STS or IAM at one URL.
 type endpoint struct {
 	endpointKey
-	client   *http.Client
-	inFlight remote.Semaphore
+	client *http.Client
 }
 
 // send posts a request to an endpoint, and returns the body of a successful answer.
@@ -66,19 +61,15 @@ func (m *method) send(ctx context.Context, to endpointKey, r *signedRequest, ret
 	e, ok := m.endpoints.Get(to)
 	if !ok {
 		client, err := to.outside.NewClient("", remote.Bounds{
-			Timeout: callTimeout, MaxBody: maxAnswerSize,
+			MaxBody:  maxAnswerSize,
 			Redirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		})
 		if err != nil {
 			return nil, err
 		}
-		e = &endpoint{to, client, make(remote.Semaphore, maxInFlight)}
+		e = &endpoint{to, client}
 		m.endpoints.Add(to, e)
 	}
-	if err := e.inFlight.Acquire(e.service); err != nil {
-		return nil, err
-	}
-	defer e.inFlight.Release()
 	if retries < 0 {
 		retries = defaultRetries
 	}
@@ -86,8 +77,6 @@ func (m *method) send(ctx context.Context, to endpointKey, r *signedRequest, ret
 }
 
 func (e *endpoint) postWithRetries(ctx context.Context, r *signedRequest, retries int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	for backoff := firstBackoff; ; backoff, retries = 2*backoff, retries-1 {
 		body, transient, err := e.post(ctx, r)
 		if !transient || retries == 0 {
@@ -113,7 +102,7 @@ func (e *endpoint) post(ctx context.Context, r *signedRequest) (body []byte, tra
 		body, err = io.ReadAll(rs.Body)
 	}
 	if err != nil {
-		return nil, true, engine.Unreachable("%s %s", e.service, remote.Reason(err))
+		return nil, !remote.NotAsked(err), remote.Failure(e.service, err)
 	}
 	mediaType, _, _ := mime.ParseMediaType(rs.Header.Get("Content-Type"))
 	if rs.StatusCode == http.StatusOK && mediaType == "text/xml" {
@@ -121,8 +110,9 @@ func (e *endpoint) post(ctx context.Context, r *signedRequest) (body []byte, tra
 	}
 	refusal := &refusalError{service: e.service}
 	_ = xml.Unmarshal(body, refusal) // any other body leaves the code empty
+	_, throttled := retry.DefaultThrottleErrorCodes[refusal.Code]
 	switch {
-	case rs.StatusCode >= 500 || rs.StatusCode == http.StatusTooManyRequests || refusal.Code == "Throttling":
+	case rs.StatusCode >= 500 || rs.StatusCode == http.StatusTooManyRequests || throttled:
 		return nil, true, engine.Unreachable("%s is overloaded or failing, and answers with status %d",
 			e.service, rs.StatusCode)
 	case rs.StatusCode >= 400 && refusal.Code != "":

@@ -10,7 +10,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/password"
@@ -20,9 +19,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
-
-// Timeout limits an engine's handler, including its calls to external systems.
-const Timeout = 20 * time.Second
 
 // Request returns the request for the engine. Its transaction reads the storage snapshot that
 // was taken when the route was found.
@@ -122,17 +118,6 @@ func (c callbacks) passwordPolicy(name string) (*password.Policy, error) {
 		return nil, apierror.ErrStale
 	}
 	return c.rq.Scope().PasswordPolicies().Load(name)
-}
-
-// externalTimeout limits one call to an external system. Together with the other timeouts, it
-// ensures that a request has committed or abandoned its intent within lease.IntentLife.
-const externalTimeout = 20 * time.Second
-
-// External runs f with the timeout for external systems.
-func External(rq *request.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(rq.Ctx, externalTimeout)
-	defer cancel()
-	return f(ctx)
 }
 
 // FinalError makes the error of an external call final. It sets BarrierPassed so that the

@@ -2,7 +2,6 @@ package enginecall
 
 import (
 	"cmp"
-	"context"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -43,7 +42,7 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 	path, fields := rq.Path, rq.Fields
 	rq.Mount, rq.Path, rq.Fields = s, source, engine.Values{}
 	defer func() { rq.Path, rq.Fields = path, fields }()
-	ctx, cancel := context.WithTimeout(rq.Ctx, Timeout)
+	ctx, cancel := rq.Outbound()
 	defer cancel()
 	call := Request(rq)
 	terms, err := s.Engine.Method.Renew(ctx, call, rec)
@@ -86,16 +85,15 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) 
 		return nil, err
 	}
 	opened.Increment = fields.Seconds("increment")
-	var terms *engine.Renewal
-	if err := External(rq, func(ctx context.Context) (err error) {
-		terms, err = s.Engine.Secrets.Renew(ctx, call, opened)
-		return err
-	}); err != nil {
+	ctx, cancel := rq.Outbound()
+	defer cancel()
+	terms, err := s.Engine.Secrets.Renew(ctx, call, opened)
+	if err != nil {
 		return nil, Error(err)
 	}
 	expires, maxTTL := leaseExpiry(rq, l, terms, opened.Increment)
 	if terms.Make != nil {
-		if err := External(rq, func(ctx context.Context) error { return terms.Make(ctx, rq.Time(expires)) }); err != nil {
+		if err := terms.Make(ctx, rq.Time(expires)); err != nil {
 			return nil, FinalError(rq, err)
 		}
 	}

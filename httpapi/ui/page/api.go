@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -123,7 +124,7 @@ func (c *Context) roundTrip(call Call) (*Response, error) {
 		return nil, err
 	}
 	rs := &Response{Status: http.StatusOK, Header: http.Header{}}
-	c.site.api.ServeHTTP(recorder{rs}, r)
+	c.site.api.ServeHTTP(recorder{rs, c}, r)
 	c.undo.read(rs.Header)
 	return rs, nil
 }
@@ -171,7 +172,18 @@ func describesClient(header string) bool {
 }
 
 // recorder is an http.ResponseWriter that fills a Response.
-type recorder struct{ rs *Response }
+type recorder struct {
+	rs   *Response
+	page *Context
+}
+
+// BeginLongCall implements request.PageWriter. A page that waits for a directory keeps no other page waiting.
+func (r recorder) BeginLongCall(d time.Duration) {
+	r.page.longCall.Lock()
+	defer r.page.longCall.Unlock()
+	r.page.releaseSlot()
+	r.page.AllowTime(d)
+}
 
 func (r recorder) Header() http.Header    { return r.rs.Header }
 func (r recorder) WriteHeader(status int) { r.rs.Status = status }

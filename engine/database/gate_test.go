@@ -2,12 +2,13 @@ package database
 
 import (
 	"context"
-	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 )
 
@@ -62,44 +63,28 @@ func (c *hangingSession) SetPassword(ctx context.Context, name, password string,
 	return c.ask(ctx, func() error { return c.Database.SetPassword(ctx, name, password, statements) })
 }
 
-// saturate sends more than maxWaiting requests and returns once the excess has been refused. The
-// others keep waiting for m until the test ends.
+// saturate fills the gate of m, and lets further requests wait there until the test ends.
 func (w *testMount) saturate(m *hangingServer, h engine.Handler, path string, v engine.Values) {
 	w.Helper()
-	const beyond = 8
 	before := m.asked.Load()
 	ctx, cancel := context.WithCancel(w.Context())
-	got := make(chan error, maxWaiting+beyond)
-	for range maxWaiting + beyond {
+	var all sync.WaitGroup
+	for range remote.MaxCalls + 8 {
 		rq := w.Request(engine.Write, path, v)
-		go func() {
-			_, err := h(ctx, rq)
-			got <- err
-		}()
+		all.Go(func() {
+			if _, err := h(ctx, rq); err == nil || ctx.Err() == nil {
+				w.Errorf("got %v, want the request to wait until it is canceled", err)
+			}
+		})
 	}
 	w.Cleanup(func() {
 		cancel()
-		want := fsm.Unavailable
-		if strings.HasPrefix(path, "config/") {
-			want = fsm.Invalid // the connection has failed its verification
-		}
-		for range maxWaiting {
-			w.Fails(want, "did not answer in time", <-got)
-		}
+		all.Wait()
 	})
-	late := time.After(time.Minute)
-	for i := range beyond {
-		select {
-		case err := <-got:
-			w.Fails(fsm.Unavailable, "128 requests are already waiting", err)
-		case <-late:
-			w.Fatalf("%d requests of %d were refused, want %d", i, maxWaiting+beyond, beyond)
-		}
-	}
-	for m.asked.Load()-before < maxWaiting { // admitted requests may not have reached m yet
+	for late := time.After(time.Minute); m.asked.Load()-before < remote.MaxCalls; {
 		select {
 		case <-late:
-			w.Fatalf("%d requests wait for the database, want %d", m.asked.Load()-before, maxWaiting)
+			w.Fatalf("%d requests wait for the database, want %d", m.asked.Load()-before, remote.MaxCalls)
 		case <-time.After(time.Millisecond):
 		}
 	}
@@ -114,8 +99,8 @@ func newHangingMount(t *testing.T) (*testMount, *hangingServer) {
 	return w, m
 }
 
-// Excess requests of any kind to a dead database are refused at once, and other databases work.
-func TestWaitLimit(t *testing.T) {
+// Requests of any kind wait at the gate of a database that hangs, and other databases work.
+func TestRequestsWaitAtTheGate(t *testing.T) {
 	w, m := newHangingMount(t)
 	m.awake.Store(true)
 	w.Write("static-roles/app", engine.Values{"db_name": "dead", "username": "app", "rotation_period": time.Hour})
@@ -123,13 +108,16 @@ func TestWaitLimit(t *testing.T) {
 	m.awake.Store(false)
 	w.saturate(m, w.d.issue, "creds/dead", engine.Values{"name": "dead"})
 
-	const full = `database "dead" is slow, and 128 requests are already waiting`
+	const full = `database "dead" was not asked`
+	short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
 	r, err := w.d.Renew(t.Context(), w.Request(engine.Write, "", engine.Values{}), lease)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Fails(fsm.Unavailable, full, r.Make(t.Context(), w.Now.Time()))
-	w.Refused(fsm.Unavailable, full, engine.Write, "rotate-role/app", nil)
+	w.Fails(fsm.Unavailable, full, r.Make(short, w.Now.Time()))
+	_, err = w.DoIn(short, engine.Write, "rotate-role/app", nil)
+	w.Fails(fsm.Unavailable, full, err)
 	w.issue() // uses the connection "main"
 
 	// Background work does not queue behind these requests. It succeeds once the database responds.
@@ -147,14 +135,15 @@ func TestWaitLimit(t *testing.T) {
 	}
 	// An operator can also still update the connection.
 	w.Write("config/dead", engine.Values{"verify_connection": true})
-	w.Refused(fsm.Unavailable, full, engine.Write, "rotate-root/dead", nil)
+	_, err = w.DoIn(short, engine.Write, "rotate-root/dead", nil)
+	w.Fails(fsm.Unavailable, full, err)
 	if c := w.config("dead"); c.Pending != 0 {
 		t.Error("a refused change of the account's password is under way")
 	}
 }
 
-// The verification of new connection settings has a wait limit, too.
-func TestVerificationWaitLimit(t *testing.T) {
+// The verification of new connection settings has a gate of its own.
+func TestVerificationHasItsOwnGate(t *testing.T) {
 	w, m := newHangingMount(t)
 	w.saturate(m, w.d.writeConfig, "config/dead", engine.Values{"name": "dead", "verify_connection": true})
 	w.Write("config/main", engine.Values{"verify_connection": true})

@@ -1,0 +1,109 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/apitest"
+)
+
+// distantMethod admits everybody, after a call to the server of its mount that takes the given time.
+type distantMethod struct{}
+
+func (distantMethod) Paths() []engine.Path {
+	login := func(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
+		to := remote.Target{Key: rq.Mount.Path, Name: "the directory"}
+		return &engine.Response{Login: &engine.Login{Alias: "bob"}}, rq.Outside.Call(ctx, to, func() error {
+			select {
+			case <-time.After(rq.Seconds("takes")):
+				return nil
+			case <-ctx.Done():
+				return remote.Failure(to.Name, ctx.Err())
+			}
+		})
+	}
+	return []engine.Path{{
+		Pattern: "login", Login: true, Fields: engine.Fields{"takes": engine.Seconds},
+		Ops: map[engine.Operation]engine.Handler{engine.Write: login},
+	}}
+}
+
+func (distantMethod) Renew(context.Context, *engine.Request, *token.Record) (engine.RenewalTTLs, error) {
+	return engine.RenewalTTLs{}, nil
+}
+
+func newDistantServer(t *testing.T, limits httpapi.Limits) *apitest.Server {
+	s := apitest.NewServer(t, func(c *httpapi.Config) {
+		c.Engines.Methods, c.Limits = map[string]engine.Method{"distant": distantMethod{}}, limits
+	})
+	for _, path := range []string{"near", "far"} {
+		s.Post(apitest.RootID, "sys/auth/"+path, apitest.Obj{"type": "distant"}).Want(204)
+	}
+	return s
+}
+
+// startLogins sends n logins one by one, so that each runs or waits. wait counts their statuses.
+func startLogins(s *apitest.Server, mount string, n int, takes time.Duration) (wait func() map[int]int) {
+	statuses := map[int]int{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for range n {
+		all.Go(func() {
+			rs := s.Post("", fmt.Sprintf("auth/%s/login", mount), apitest.Obj{"takes": takes.String()})
+			mu.Lock()
+			defer mu.Unlock()
+			statuses[rs.Status]++
+		})
+		synctest.Wait()
+	}
+	return func() map[int]int { all.Wait(); return statuses }
+}
+
+// The burst exceeds the slots, the gate and the rate limit of one address.
+func TestBurstOfLoginsWaitsWithoutSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newDistantServer(t, httpapi.Limits{Requests: 2})
+		const burst = 1100
+		wait := startLogins(s, "far", burst, 10*time.Second)
+		s.Post("", "auth/near/login", nil).Want(200)
+		if got, want := wait(), map[int]int{200: burst}; !maps.Equal(got, want) {
+			t.Errorf("got the statuses %v, want %v", got, want)
+		}
+	})
+}
+
+func TestRequestHasOneDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newDistantServer(t, httpapi.Limits{})
+		for configured, want := range map[time.Duration]time.Duration{0: 90 * time.Second, time.Hour: time.Hour} {
+			s.Listener.MaxDuration = configured
+			s.Post("", "auth/far/login", apitest.Obj{"takes": (want - time.Second).String()}).Want(200)
+			s.Post("", "auth/far/login", apitest.Obj{"takes": (want + time.Second).String()}).
+				Refused(503, "the directory did not answer in time")
+		}
+	})
+}
+
+func TestWaitingRequestsLeaveMemoryForOtherMounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newDistantServer(t, httpapi.Limits{Memory: 1 << 20})
+		far := startLogins(s, "far", remote.MaxCalls+20, time.Second)
+		s.Post("", "auth/far/login", nil).Refused(503, "this node has no memory for more")
+		near := startLogins(s, "near", remote.MaxCalls+1, time.Second)
+		if got := near(); got[200] != remote.MaxCalls+1 {
+			t.Errorf("the other mount: got the statuses %v, want only 200", got)
+		}
+		if got := far(); got[200] <= remote.MaxCalls || got[503] == 0 {
+			t.Errorf("got the statuses %v, want some that have waited and some refusals", got)
+		}
+	})
+}
