@@ -14,8 +14,18 @@ import (
 
 var restoreFields = engine.Fields{"backup": engine.Text, "name": engine.Text, "force": engine.Boolean}
 
-// safeBackupText is the size of a transaction, in which a restore must store all versions.
-const safeBackupText = 8 << 20
+const (
+	// maxRestoredVersions bounds the numbers from the oldest to the latest version of a backup.
+	maxRestoredVersions = 100_000
+	// safeBackupText is a size that one transaction can restore at every cluster version.
+	safeBackupText = 8 << 20
+	// maxBackupBytes is the size of a request. It bounds the memory for the backup of a key that has
+	// more than fewVersions.
+	maxBackupBytes = 32 << 20
+	fewVersions    = 4000
+	// emptyEntryBytes is about the size of the archive's entry for a number, even one without a version.
+	emptyEntryBytes = 256
+)
 
 func (b *backend) backUp(ctx context.Context, rq *engine.Request, k *key) (*engine.Response, error) {
 	switch {
@@ -28,12 +38,25 @@ func (b *backend) backUp(ctx context.Context, rq *engine.Request, k *key) (*engi
 	case k.SoftDeleted:
 		return nil, k.checkNotSoftDeleted()
 	}
+	if k.Latest-k.oldest() >= fewVersions && k.estimateBackupBytes() > maxBackupBytes {
+		return nil, engine.Invalid("the backup would have more than %d bytes: trim the key, or use a snapshot",
+			maxBackupBytes)
+	}
 	text, err := k.encodeBackup(ctx)
 	rs := &engine.Response{Data: result{"backup": text}}
 	if len(text) > safeBackupText {
 		rs.Warnings = []string{"the backup may be too large for a restore: trim the key, or use a snapshot"}
 	}
 	return rs, err
+}
+
+func (k *key) estimateBackupBytes() int {
+	size := (k.Latest - k.oldest()) * emptyEntryBytes
+	for _, n := range k.numbersFrom(1) {
+		stored, _ := k.rq.Storage.Peek(k.versionEntry(n))
+		size += len(stored)
+	}
+	return size
 }
 
 func (k *key) encodeBackup(ctx context.Context) (string, error) {
@@ -71,7 +94,23 @@ type backup struct {
 }
 
 // maxBackupValues bounds the memory for decoding a backup, in which an empty version takes three bytes.
-const maxBackupValues = 64 * maxVersions
+// A backup has each version twice.
+const maxBackupValues = 256_000
+
+// countValues estimates the elements of the lists and maps in JSON. It counts the commas, except those
+// before a field with a name of letters, which adds no element.
+func countValues(text []byte) (count int) {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_"
+	for part := range bytes.SplitSeq(text, []byte(",")) {
+		name, isText := bytes.CutPrefix(part, []byte(`"`))
+		if !isText || !bytes.HasPrefix(bytes.TrimLeft(name, letters), []byte(`":`)) {
+			count++
+		}
+	}
+	return count
+}
+
+var errTooManyVersions = engine.Invalid("the backup has more than %d versions: trim the key first", maxRestoredVersions)
 
 func decodeBackup(ctx context.Context, rq *engine.Request) (*backup, error) {
 	if rq.Text("backup") == "" {
@@ -81,8 +120,8 @@ func decodeBackup(ctx context.Context, rq *engine.Request) (*backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bytes.Count(text, []byte(",")) > maxBackupValues {
-		return nil, engine.Invalid("the backup has too many versions: trim the key first")
+	if countValues(text) > maxBackupValues {
+		return nil, errTooManyVersions
 	}
 	var f backupFile
 	if json.Unmarshal(text, &f) != nil { // its error could quote a key

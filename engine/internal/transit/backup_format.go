@@ -149,8 +149,8 @@ func (p *backupPolicy) settings() (settings, error) {
 	case p.Latest < 1 || p.Latest > maxVersionNumber || min(p.MinAvailable, p.MinDecryption, p.MinEncryption) < 0 ||
 		max(p.MinAvailable, p.MinDecryption, p.MinEncryption) > p.Latest:
 		return settings{}, engine.Invalid("the backup has no latest version, or a minimum version beyond it")
-	case p.Latest-max(1, p.MinAvailable) >= maxVersions:
-		return settings{}, engine.Invalid("the backup has more than %d versions: trim the key first", maxVersions)
+	case p.Latest-max(1, p.MinAvailable) >= maxRestoredVersions:
+		return settings{}, errTooManyVersions
 	}
 	return settings{
 		typ: keyTypes[i], Derived: p.Derived, Convergent: p.Convergent, Exportable: p.Exportable,

@@ -50,7 +50,7 @@ func (k *key) describe(ctx context.Context) (*engine.Response, error) {
 	}
 	rs := &engine.Response{Data: data}
 	if k.checkRoom() != nil {
-		rs.Warnings = []string{"the key has the largest number of versions, and cannot be rotated until it is trimmed"}
+		rs.Warnings = []string{"the key has the highest possible version, and cannot be rotated"}
 	}
 	return rs, nil
 }

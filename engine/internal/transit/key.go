@@ -26,10 +26,9 @@ const (
 )
 
 const (
-	// maxVersions bounds the versions of a key, so that one transaction can trim all of them.
-	maxVersions      = 4000
 	maxVersionNumber = 999_999_999
-	maxNameLength    = 256
+	// maxNameLength leaves room for the prefix, the ID and the number in storage.MaxKey.
+	maxNameLength = 960
 )
 
 // settings is the storage entry of a key.
@@ -271,8 +270,9 @@ func (k *key) versionForReading(n int) (*version, error) {
 
 // checkRoom returns an error if the key can have no further version.
 func (k *key) checkRoom() error {
-	if n := k.highestNumber(); n+1-k.oldest() >= maxVersions || n >= maxVersionNumber {
-		return engine.Invalid("the key %s has %d versions, which is the limit: trim it first", k.name, maxVersions)
+	if k.highestNumber() >= maxVersionNumber {
+		return engine.Invalid("the key %s has the version %d, which is the highest: use a new key",
+			k.name, maxVersionNumber)
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ routes:
     data:
       +: transit_key
     errors:
-      400: The key has 4,000 versions, or was imported without `allow_rotation`.
+      400: The key was imported without `allow_rotation`.
 
   - route: POST rewrap/{name}
     summary: Encrypts a ciphertext again with the latest version, without revealing the plaintext.
@@ -338,7 +338,7 @@ routes:
     parameters:
       name: (example partner) The name of the key.
       version: The version of the key. By default, it is the latest.
-      certificate_chain: (required) The certificate and then its authorities, in at most 64 KiB of PEM.
+      certificate_chain: (required) The certificate and then its authorities, in PEM.
     data:
       name: (string) The name of the key.
       type: (string) The type of the key.

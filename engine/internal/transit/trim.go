@@ -20,8 +20,8 @@ func trim(_ context.Context, k *key) error {
 		return engine.Invalid("missing min_available_version or keep_versions")
 	}
 	if n := rq.Integer("keep_versions"); rq.Has("keep_versions") && n != int64(k.KeepVersions) {
-		if n != 0 && (n < 2 || n >= maxVersions) {
-			return engine.Invalid("keep_versions must be from 2 to %d, or 0 to keep all versions", maxVersions-1)
+		if n != 0 && (n < 2 || n > maxVersionNumber) {
+			return engine.Invalid("keep_versions must be from 2 to %d, or 0 to keep all versions", maxVersionNumber)
 		}
 		k.KeepVersions, k.KeepSince = int(n), rq.Now
 		k.retireOldVersions()
@@ -43,15 +43,26 @@ func trim(_ context.Context, k *key) error {
 	}
 }
 
-// destroyBefore deletes the versions below a number.
+// destroyBefore deletes the versions below a number. It deletes whole millions and thousands by their
+// prefixes, so that one transaction can trim any number of versions.
 func (k *key) destroyBefore(first int) {
-	for _, n := range k.numbersFrom(1) {
-		if n < first {
-			k.rq.Storage.Delete(k.versionEntry(n))
+	for n := k.oldest(); n < first; {
+		entry, size := k.versionEntry(n), 1
+		for nextMultiple(n, size*1000) <= first {
+			entry, size = entry[:len(entry)-len("000")], size*1000
 		}
+		if size == 1 {
+			k.rq.Storage.Delete(entry)
+		} else {
+			k.rq.Storage.DeletePrefix(entry)
+		}
+		n = max(nextMultiple(n, size), k.oldest())
 	}
 	k.MinAvailable = first
 }
+
+// nextMultiple returns the first multiple of size that is greater than n.
+func nextMultiple(n, size int) int { return (n/size + 1) * size }
 
 // firstKept returns the oldest version that keep_versions leaves in use.
 func (s *settings) firstKept() int {
@@ -90,5 +101,5 @@ func (k *key) firstUnexpired() (int, error) {
 		}
 		first = successor - k.KeepVersions + 1
 	}
-	return min(first, k.MinDecryption, k.oldest()+maxVersions), nil
+	return min(first, k.MinDecryption), nil
 }
