@@ -13,9 +13,6 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxCertificateText bounds the field signed_key, so that the certificate fits into the table.
-const maxCertificateText = 40 << 10
-
 func listCertificates(_ context.Context, rq *engine.Request) (rs *engine.Response, err error) {
 	var after engine.Serial
 	if text := rq.Text("after"); text != "" {
@@ -115,9 +112,6 @@ func revokeSignedKey(rq *engine.Request) (token.Instant, error) {
 }
 
 func parseCertificate(text string) (*ssh.Certificate, error) {
-	if len(text) > maxCertificateText {
-		return nil, engine.Invalid("signed_key may have at most %d bytes: send serial_number instead", maxCertificateText)
-	}
 	key, hasMore, err := parseKeyFile(text)
 	if err != nil {
 		return nil, engine.Invalid("failed to parse signed_key as SSH certificate: %v", err)

@@ -27,7 +27,8 @@ const (
 	// noReplacementKey holds disable_replacement. It is kept, so that no restore lifts it.
 	noReplacementKey = storage.KeptPrefix + "disable-replacement"
 	defaultRef       = "default"
-	maxIssuers       = 32
+	// maxIssuers lets one transaction delete all issuers, with three writes each.
+	maxIssuers = 1000
 )
 
 // issuer is the public part of a key that signs certificates.

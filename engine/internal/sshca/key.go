@@ -16,6 +16,9 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
+// maxGeneratedBits bounds the time for generating an RSA key, which cannot be canceled.
+const maxGeneratedBits = 4096
+
 // maxKeyText bounds a key in a request. A private RSA key of 8,192 bits takes 6.5 kB.
 const maxKeyText = 8 << 10
 
@@ -79,9 +82,9 @@ func requestedSpec(v engine.Values) (keySpec, error) {
 	switch {
 	case spec.bits != 0, spec.family == familyEd25519: // the name implies the size
 	case spec.family == familyRSA:
-		if spec.bits = int(cmp.Or(bits, 4096)); spec.bits < 2048 || spec.bits > 4096 {
-			return spec, engine.Invalid("key_bits must be from 2048 to 4096 for an RSA key, got %d: "+
-				"generate a larger key with ssh-keygen", bits)
+		if spec.bits = int(cmp.Or(bits, 4096)); spec.bits < 2048 || spec.bits > maxGeneratedBits {
+			return spec, engine.Invalid("key_bits must be from 2048 to %d for an RSA key, got %d: "+
+				"generate a larger key with ssh-keygen", maxGeneratedBits, bits)
 		}
 	case spec.family == familyECDSA:
 		if spec.bits = int(cmp.Or(bits, 256)); curves[spec.bits] == nil {

@@ -24,9 +24,9 @@ func parseKeyLengths(sent map[string]any) (keyLengths, error) {
 		for _, value := range values {
 			for _, text := range splitList(fmt.Sprint(value)) {
 				bits, err := strconv.Atoi(text)
-				if err != nil || bits < 0 || len(lengths[name]) == maxKeyLengths {
-					return nil, engine.Invalid("allowed_user_key_lengths needs up to %d numbers of bits for %s, "+
-						"such as [3072, 4096]", maxKeyLengths, name)
+				if err != nil || bits < 0 {
+					return nil, engine.Invalid("allowed_user_key_lengths needs numbers of bits for %s, "+
+						"such as [3072, 4096]", name)
 				}
 				lengths[name] = append(lengths[name], bits)
 			}
@@ -34,8 +34,6 @@ func parseKeyLengths(sent map[string]any) (keyLengths, error) {
 	}
 	return lengths, nil
 }
-
-const maxKeyLengths = 64
 
 // check refuses a kind of key that is not listed. If the name of a type implies the size, any number
 // allows it.

@@ -10,9 +10,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// maxPermissionBytes bounds the critical options of a certificate, and its extensions.
-const maxPermissionBytes = 8 << 10
-
 // checkPermissions checks the critical options or the extensions in a field.
 func checkPermissions(field string, permissions map[string]string) error {
 	size := 0
@@ -22,8 +19,8 @@ func checkPermissions(field string, permissions map[string]string) error {
 		}
 		size += len(name) + len(value) + 12 // with the length prefixes of the encoding
 	}
-	if size > maxPermissionBytes {
-		return engine.Invalid("%s may have at most %d bytes", field, maxPermissionBytes)
+	if size > maxPartBytes {
+		return engine.Invalid("%s may have at most %d bytes", field, maxPartBytes)
 	}
 	return nil
 }
@@ -32,13 +29,13 @@ func checkPermissions(field string, permissions map[string]string) error {
 // certificate, so the caller cannot drop one of the role, and may change it only if the role names it.
 func (r *role) criticalOptions(rq *engine.Request) (map[string]string, error) {
 	options, wanted := orEmpty(maps.Clone(r.DefaultOptions)), rq.Pairs("critical_options")
-	allowed := splitList(r.AllowedOptions)
+	allowed := setOf(splitList(r.AllowedOptions))
 	if err := checkPermissions("critical_options", wanted); err != nil {
 		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		switch value, isDefault := options[name]; {
-		case isDefault && value == wanted[name], slices.Contains(allowed, name):
+		case isDefault && value == wanted[name], allowed[name]:
 		case isDefault:
 			return nil, engine.Invalid("the role sets %s, and critical_options may change it only if "+
 				"allowed_critical_options names it", name)
@@ -59,11 +56,11 @@ func isPrivilege(extension string) bool {
 // extensions returns the extensions of a certificate. Those of the caller replace the privileges of the
 // role. The other extensions of the role are kept like its critical options.
 func (r *role) extensions(rq *engine.Request) (map[string]string, error) {
-	wanted, allowed := rq.Pairs("extensions"), splitList(r.AllowedExtensions)
+	wanted, allowed := rq.Pairs("extensions"), setOf(splitList(r.AllowedExtensions))
 	extensions := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(r.DefaultExtensions)) {
 		_, isWanted := wanted[name]
-		if len(wanted) > 0 && isPrivilege(name) && !isWanted || isWanted && slices.Contains(allowed, name) {
+		if len(wanted) > 0 && isPrivilege(name) && !isWanted || isWanted && allowed[name] {
 			continue
 		}
 		value, err := r.defaultExtension(rq, name)
@@ -74,7 +71,7 @@ func (r *role) extensions(rq *engine.Request) (map[string]string, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		switch value, isKept := extensions[name]; {
-		case isKept && value == wanted[name], slices.Contains(allowed, name):
+		case isKept && value == wanted[name], allowed[name]:
 		case isKept && !isPrivilege(name):
 			return nil, engine.Invalid("the role sets %.128q, and extensions may change it only if "+
 				"allowed_extensions names it", name)

@@ -77,7 +77,7 @@ func requestedPrincipals(rq *engine.Request) []string {
 // principals returns the sorted principals of a certificate.
 func (r *role) principals(rq *engine.Request, isHost bool) ([]string, error) {
 	defaultUsers, allowed, domains := r.principalLists()
-	matches := slices.Contains[[]string]
+	matches := func(users map[string]bool, user string) bool { return users[user] }
 	if isHost {
 		allowed, matches = domains, r.allowsHost
 	}
@@ -97,6 +97,7 @@ func (r *role) principals(rq *engine.Request, isHost bool) ([]string, error) {
 			"every user or host: set valid_principals, or default_user in the role")
 	}
 	entries, unusable := allowed.expand(&rq.Client)
+	listed := setOf(entries)
 	for _, p := range wanted {
 		switch {
 		case len(p) > maxPrincipal || hasControl(p) || strings.Contains(p, ","):
@@ -106,7 +107,7 @@ func (r *role) principals(rq *engine.Request, isHost bool) ([]string, error) {
 		case isHost && strings.ContainsAny(p, "*?"):
 			return nil, engine.Invalid("%s is not a valid value for valid_principals: OpenSSH takes * and ? for "+
 				`wildcards, which only a role with the allowed_domains "*" allows`, p)
-		case matches(entries, p):
+		case matches(listed, p):
 		case unusable != "":
 			return nil, allowed.refuseUnusable(p+" is not a valid value for valid_principals", unusable)
 		case isHost:
@@ -120,8 +121,11 @@ func (r *role) principals(rq *engine.Request, isHost bool) ([]string, error) {
 	return wanted, nil
 }
 
-func (r *role) allowsHost(domains []string, host string) bool {
-	return slices.ContainsFunc(domains, func(domain string) bool {
-		return r.AllowBareDomains && host == domain || r.AllowSubdomains && strings.HasSuffix(host, "."+domain)
-	})
+func (r *role) allowsHost(domains map[string]bool, host string) bool {
+	for i := range len(host) {
+		if r.AllowSubdomains && host[i] == '.' && domains[host[i+1:]] {
+			return true
+		}
+	}
+	return r.AllowBareDomains && domains[host]
 }

@@ -44,7 +44,7 @@ routes:
 
   - route: POST issuers/import/{issuer_name}
     summary: Generates or imports an issuer with a name.
-    description: A mount can have 32 issuers. A key that the mount has already is not added again.
+    description: A key that the mount has already is not added again.
     data:
       +: ssh_issuer
     example: {key_type: ed25519}

@@ -28,8 +28,6 @@ const (
 const (
 	defaultPort      = 22
 	defaultNotBefore = 30 * time.Second
-	// maxRoleText bounds each list of a role, because every request parses them.
-	maxRoleText = 32 << 10
 	// maxFlaws bounds the advice about options and extensions, which travels in headers.
 	maxFlaws = 8
 )
@@ -110,10 +108,8 @@ func parseRole(v engine.Values) (*role, error) {
 	case r.MaxTTL != 0 && r.TTL > r.MaxTTL:
 		return nil, engine.Invalid("ttl must not be greater than max_ttl")
 	}
-	for name, text := range r.texts() { // order: any of the errors will do
-		if *text = v.Text(name); len(*text) > maxRoleText {
-			return nil, engine.Invalid("%s may have at most %d bytes", name, maxRoleText)
-		}
+	for name, text := range r.texts() { // order: independent assignments
+		*text = v.Text(name)
 	}
 	if r.KeyType == otpRole {
 		r.Port = cmp.Or(v.Integer("port"), defaultPort)
@@ -231,6 +227,14 @@ func splitList(text string) (entries []string) {
 		}
 	}
 	return entries
+}
+
+func setOf(entries []string) map[string]bool {
+	set := make(map[string]bool, len(entries))
+	for _, entry := range entries {
+		set[entry] = true
+	}
+	return set
 }
 
 func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {

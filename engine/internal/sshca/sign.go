@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,7 +27,9 @@ var certificateFields = engine.Fields{
 }
 
 const (
-	maxKeyID = 1024 // bytes
+	// maxPartBytes bounds the key ID, the critical options and the extensions of a certificate. OpenSSH
+	// reads no packet above 256 KiB, which must hold all three and the principals.
+	maxPartBytes = 64 << 10
 	// maxLifetime keeps the end of a certificate within the range of token.Instant.
 	maxLifetime = 100 * 365 * 24 * time.Hour
 )
@@ -132,23 +135,33 @@ func (r *role) checkKeyID(id string) error {
 	switch {
 	case id != "" && !r.AllowKeyIDs:
 		return engine.Invalid("setting key_id is not allowed by role")
-	case len(id) > maxKeyID || hasControl(id):
-		return engine.Invalid("key_id must have at most %d bytes, and no control character", maxKeyID)
+	case len(id) > maxPartBytes || hasControl(id):
+		return engine.Invalid("key_id must have at most %d bytes, and no control character", maxPartBytes)
 	}
 	return nil
 }
 
 // keyID returns the text by which the log of a host names a certificate.
-func (r *role) keyID(rq *engine.Request, key ssh.PublicKey) string {
+func (r *role) keyID(rq *engine.Request, key ssh.PublicKey) (string, error) {
 	format := "vault-{{token_display_name}}-{{public_key_hash}}"
 	if rq.Client.DisplayName == "" {
 		format = "vault-{{public_key_hash}}"
 	}
 	hash := sha256.Sum256(key.Marshal())
-	displayName := rq.Client.DisplayName[:min(len(rq.Client.DisplayName), maxKeyID)] // the format may repeat it
-	id := strings.NewReplacer("{{token_display_name}}", displayName, "{{role_name}}", rq.Text("role"),
-		"{{public_key_hash}}", hex.EncodeToString(hash[:])).Replace(cmp.Or(r.KeyIDFormat, format))
-	return strings.ToValidUTF8(id[:min(len(id), maxKeyID)], "")
+	format = cmp.Or(r.KeyIDFormat, format)
+	pairs := []string{
+		"{{token_display_name}}", rq.Client.DisplayName, "{{role_name}}", rq.Text("role"),
+		"{{public_key_hash}}", hex.EncodeToString(hash[:]),
+	}
+	size := len(format) // checked first, because the format may repeat a long value
+	for pair := range slices.Chunk(pairs, 2) {
+		variable, value := pair[0], pair[1]
+		size += strings.Count(format, variable) * (len(value) - len(variable))
+	}
+	if size > maxPartBytes {
+		return "", engine.Invalid("a key ID may have %d bytes, and key_id_format of the role gives %d", maxPartBytes, size)
+	}
+	return strings.ToValidUTF8(strings.NewReplacer(pairs...).Replace(format), ""), nil
 }
 
 func (r *role) lifetime(rq *engine.Request) (time.Duration, error) {
@@ -178,7 +191,12 @@ func (d *draft) sign(ctx context.Context, rq *engine.Request, key ssh.PublicKey)
 	}
 	cert := &d.cert
 	d.warnings = append(d.warnings, repairPermissions(cert.CriticalOptions, cert.Extensions)...)
-	cert.Key, cert.KeyId = key, cmp.Or(cert.KeyId, d.role.keyID(rq, key))
+	cert.Key = key
+	if cert.KeyId == "" {
+		if cert.KeyId, err = d.role.keyID(rq, key); err != nil {
+			return nil, err
+		}
+	}
 	if cert.Serial, err = newSerial(rq.Rand); err != nil {
 		return nil, err
 	}

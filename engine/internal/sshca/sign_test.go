@@ -132,7 +132,7 @@ func TestCriticalOptionsAndExtensions(t *testing.T) {
 			want:  pairs{"permit-pty": "", "login@ex.com": "amy"},
 		},
 		{name: "an unlisted option", field: options, allowed: "x", asked: pairs{"y": ""}, refusal: "allowed list"},
-		{name: "a huge option", field: options, asked: pairs{"y": strings.Repeat("y", 9000)}, refusal: "at most"},
+		{name: "a huge option", field: options, asked: pairs{"y": strings.Repeat("y", maxPartBytes)}, refusal: "at most"},
 
 		{
 			name: "default extensions", field: extensions,
