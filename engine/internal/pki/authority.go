@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	// maxIssuers bounds the issuers, and the keys, of a mount.
-	maxIssuers = 100
-	defaultRef = "default"
+	// maxIssuers bounds the issuers, and the keys, of a mount, so that one transaction can delete them all.
+	maxIssuers = 2000
+	// maxIssuerBytes bounds the certificate of an issuer, because each change of a mount parses all of them.
+	maxIssuerBytes = 64 << 10
+	defaultRef     = "default"
 )
 
 // authority holds the issuers, the keys and the configuration of a mount.
@@ -137,7 +139,12 @@ func (a *authority) keyFor(public []byte) *key {
 
 // issuerOf returns an issuer that has signed c, or nil.
 func (a *authority) issuerOf(c *x509.Certificate) *issuer {
-	return find(a.Issuers, func(i *issuer) bool { return i.hasSigned(c) })
+	// Many issuers may share a subject. The key IDs save a check of the signature for each.
+	isLikely := func(i *issuer) bool { return i.cert == c || bytes.Equal(i.cert.SubjectKeyId, c.AuthorityKeyId) }
+	if i := find(a.Issuers, func(i *issuer) bool { return isLikely(i) && i.hasSigned(c) }); i != nil {
+		return i
+	}
+	return find(a.Issuers, func(i *issuer) bool { return !isLikely(i) && i.hasSigned(c) })
 }
 
 func (i *issuer) hasSigned(c *x509.Certificate) bool {
@@ -158,9 +165,15 @@ func (a *authority) chain(of *issuer) []*issuer {
 		}
 		return chain
 	}
+	var parents []signerID
 	for n := 0; n < len(chain); n++ {
+		parent := chain[n].SignedBy
+		if slices.Contains(parents, parent) {
+			continue
+		}
+		parents = append(parents, parent)
 		for _, i := range a.Issuers {
-			if i.signer == chain[n].SignedBy && i.RevokedAt == 0 && !slices.Contains(chain, i) {
+			if i.signer == parent && i.RevokedAt == 0 && i != of {
 				chain = append(chain, i)
 			}
 		}
@@ -211,6 +224,9 @@ func (a *authority) addIssuer(rq *engine.Request, c *x509.Certificate, name stri
 	}
 	if len(a.Issuers) >= maxIssuers {
 		return nil, false, engine.Invalid("a mount may have %d issuers: delete one first", maxIssuers)
+	}
+	if len(c.Raw) > maxIssuerBytes {
+		return nil, false, engine.Invalid("the certificate of an issuer may have %d bytes, got %d", maxIssuerBytes, len(c.Raw))
 	}
 	i = &issuer{Added: rq.Now, key: a.keyFor(c.RawSubjectPublicKeyInfo)}
 	if err := assign(&i.issuerSettings, defaultsOf(issuerSchema)); err != nil {

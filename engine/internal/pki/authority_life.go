@@ -75,16 +75,13 @@ func (e *Engine) warnOfRevokedChain(rq *engine.Request, d *draft) {
 	}
 }
 
-// maxChain bounds the search among CAs that have signed each other.
-const maxChain = 8
-
 // revokedAncestor returns the issuer i of a, or a CA above it, if that is revoked. below are the
 // signers that have led to i.
 func (e *Engine) revokedAncestor(rq *engine.Request, a *authority, i *issuer, below []signerID) *issuer {
 	if i == nil || i.RevokedAt != 0 {
 		return i
 	}
-	if i.isRoot() || len(below) == maxChain || slices.Contains(below, i.signer) {
+	if i.isRoot() || slices.Contains(below, i.signer) {
 		return nil
 	}
 	serial, parent := engine.SerialOf(i.cert.SerialNumber), a.issuerFor(i.SignedBy)

@@ -128,10 +128,10 @@ func listSerials(list serialList) engine.Handler {
 	}
 }
 
-// maxDetails bounds the certificates that one request parses.
-const maxDetails = 10_000
+// maxDetails bounds the certificates that one request parses, and so the memory of its response.
+const maxDetails = 50_000
 
-func listDetails(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+func listDetails(ctx context.Context, rq *engine.Request) (*engine.Response, error) {
 	serials, err := serialList(engine.CertificateTable.Serials).page(rq, maxDetails+1)
 	if err != nil || len(serials) == 0 {
 		return &engine.Response{}, err
@@ -141,6 +141,9 @@ func listDetails(_ context.Context, rq *engine.Request) (*engine.Response, error
 	}
 	keys, info := textsOf(serials), map[string]map[string]any{}
 	for _, serial := range serials {
+		if ctx.Err() != nil {
+			return nil, engine.Unreachable("the detailed list needs too long: use limit and after")
+		}
 		stored, _ := rq.Certificates.Find(serial)
 		if c, err := x509.ParseCertificate(stored.Bytes); err == nil { // or else it has just expired
 			spec, _ := specOf(c.PublicKey)
@@ -148,7 +151,7 @@ func listDetails(_ context.Context, rq *engine.Request) (*engine.Response, error
 				spec.Bits = 256
 			}
 			info[serial.String()] = map[string]any{
-				"common_name": c.Subject.CommonName, "dns_names": c.DNSNames[:min(5, len(c.DNSNames))],
+				"common_name": c.Subject.CommonName, "dns_names": slices.Clone(c.DNSNames[:min(5, len(c.DNSNames))]),
 				"issuer": c.Issuer.String(), "key_type": cmp.Or(spec.Type, "unknown"), "key_bits": spec.Bits,
 				"not_before": c.NotBefore.Format(time.RFC3339), "not_after": c.NotAfter.Format(time.RFC3339),
 			}

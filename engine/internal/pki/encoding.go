@@ -20,8 +20,9 @@ const (
 	pemPrivateKey  = pemfile.PrivateKey
 )
 
-// maxDERBytes bounds a certificate or a CSR, whether a caller sends it or Grove creates it.
-const maxDERBytes = 32 << 10
+// maxDERBytes bounds a certificate or a CSR, whether a caller sends it or Grove creates it. Its PEM
+// fits into a field of a request.
+const maxDERBytes = 512 << 10
 
 // outputFormat holds the fields format and private_key_format.
 type outputFormat struct{ der, bundle, pkcs8 bool }

@@ -23,9 +23,6 @@ func parseBundle(rq *engine.Request, field string) (b bundle, err error) {
 	if err != nil {
 		return b, err
 	}
-	if len(blocks) > maxIssuers {
-		return b, engine.Invalid("a bundle may have %d PEM blocks, got %d", maxIssuers, len(blocks))
-	}
 	for _, block := range blocks {
 		switch {
 		case strings.HasPrefix(block.Type, "EC PARAM"), block.Type == pemCRL:
@@ -78,11 +75,11 @@ func importBundle(field string, withKeys bool) changeHandler {
 		if len(b.keys) > 0 && !withKeys {
 			return nil, engine.Invalid("this path takes only certificates: import keys at issuers/import/bundle")
 		}
-		return a.addBundle(rq, b)
+		return a.addBundle(ctx, rq, b)
 	}
 }
 
-func (a *authority) addBundle(rq *engine.Request, b bundle) (*engine.Response, error) {
+func (a *authority) addBundle(ctx context.Context, rq *engine.Request, b bundle) (*engine.Response, error) {
 	keys, issuers, mapping := map[bool][]keyID{}, map[bool][]issuerID{}, map[issuerID]keyID{}
 	for _, private := range b.keys {
 		k, added, err := a.addKey(rq, private, "")
@@ -92,6 +89,9 @@ func (a *authority) addBundle(rq *engine.Request, b bundle) (*engine.Response, e
 		keys[added] = append(keys[added], k.ID)
 	}
 	for _, c := range b.certificates {
+		if ctx.Err() != nil { // the search for the parents can check many signatures
+			return nil, engine.Unreachable("the import needs too long, and nothing was done: send fewer certificates at once")
+		}
 		i, added, err := a.addIssuer(rq, c, "")
 		if err != nil {
 			return nil, err

@@ -125,36 +125,66 @@ func (r *nameRules) allow(c *engine.Client, n *names) error {
 	case n.serial != "" && !matchesGlob(r.Serials, n.serial):
 		return notAllowed("serial_number", n.serial)
 	}
+	if err := r.checkMatchingWork(n); err != nil {
+		return err
+	}
 	patterns, nested := r.domainList().expand(c)
 	domains := parseDomains(patterns)
 	if n.common != "" && !r.allowsCommonName(domains, n.common) {
 		return refuseName("common name", n.common, nested)
 	}
+	optional := setOf(n.optional)
+	var omitted []string
 	for _, text := range slices.Concat(n.dns, n.emails) {
-		if !r.allowsAltName(domains, text) && !n.omit(text) {
+		switch {
+		case r.allowsAltName(domains, text):
+		case optional[text]:
+			omitted = append(omitted, text)
+		default:
 			return refuseName("subject alternate name", text, nested)
 		}
 	}
-	for _, ip := range n.ips {
-		if !r.allowsIP(ip) {
-			return notAllowed("IP address", ip.String())
-		}
+	n.omit(omitted)
+	if err := r.allowIPs(n.ips); err != nil {
+		return err
 	}
 	for _, id := range n.userIDs {
 		if !matchesGlob(r.UserIDs, id) {
 			return notAllowed("user_id", id)
 		}
 	}
-	for _, o := range n.others {
-		if !r.allowsOtherName(o) {
-			return notAllowed("other SAN", o.String())
-		}
+	if err := r.allowOtherNames(n.others); err != nil {
+		return err
 	}
 	patterns, nested = r.uriList().expand(c)
 	for _, uri := range n.uris {
 		if !slices.ContainsFunc(patterns, func(p pattern) bool { return matchesURI(p.text, uri) }) {
 			return refuseName("URI", uri, nested)
 		}
+	}
+	return nil
+}
+
+// maxMatchingWork bounds the names of a request times the bytes of the patterns that the role has for
+// them, because each name is compared with each pattern.
+const maxMatchingWork = 1 << 30
+
+// minPatternBytes is the least that a pattern counts, because each comparison has a cost of its own.
+const minPatternBytes = 32
+
+func (r *nameRules) checkMatchingWork(n *names) error {
+	bytesOf := func(patterns []string) (size int64) {
+		for _, p := range patterns {
+			size += int64(max(len(p), minPatternBytes))
+		}
+		return size
+	}
+	work := int64(len(n.dns)+len(n.emails))*bytesOf(r.Domains) + int64(len(n.uris))*bytesOf(r.URIs) +
+		int64(len(n.ips))*bytesOf(r.IPBlocks) + int64(len(n.others))*bytesOf(r.OtherNames) +
+		int64(len(n.userIDs))*bytesOf(r.UserIDs)
+	if work > maxMatchingWork {
+		return engine.Invalid("the number of names times the bytes of the role's patterns may be %d, got %d: "+
+			"use a role with fewer patterns", maxMatchingWork, work)
 	}
 	return nil
 }
@@ -215,8 +245,13 @@ func (r *nameRules) allowsAltName(domains []allowedDomain, name string) bool {
 	if h, isHost := parseHost(name); isHost {
 		return r.allowsHost(domains, h)
 	}
-	others := func(d allowedDomain) bool { return d.text != name && d.text != "*" }
-	return r.allowsText(slices.DeleteFunc(slices.Clone(domains), others), name)
+	var literal []allowedDomain
+	for _, d := range domains {
+		if d.text == name || d.text == "*" {
+			literal = append(literal, d)
+		}
+	}
+	return r.allowsText(literal, name)
 }
 
 // isInternational reports whether a name has the form of a host name, if every character outside ASCII
@@ -281,18 +316,38 @@ func isBelow(name, domain string) bool {
 	return ok && domain != "" && len(rest) > 1 && strings.HasSuffix(rest, ".")
 }
 
-func (r *nameRules) allowsIP(ip netip.Addr) bool {
-	return r.IPs && (len(r.IPBlocks) == 0 || slices.ContainsFunc(r.IPBlocks, func(text string) bool {
-		block, err := netip.ParsePrefix(text)
-		return err == nil && block.Contains(ip)
-	}))
+func (r *nameRules) allowIPs(ips []netip.Addr) error {
+	var blocks []netip.Prefix
+	for _, text := range r.IPBlocks {
+		block, _ := netip.ParsePrefix(text) // an invalid block contains nothing
+		blocks = append(blocks, block)
+	}
+	for _, ip := range ips {
+		inBlock := slices.ContainsFunc(blocks, func(block netip.Prefix) bool { return block.Contains(ip) })
+		if !r.IPs || (len(blocks) > 0 && !inBlock) {
+			return notAllowed("IP address", ip.String())
+		}
+	}
+	return nil
 }
 
-func (r *nameRules) allowsOtherName(o otherName) bool {
-	return slices.ContainsFunc(r.OtherNames, func(text string) bool {
-		allowed, err := parseOtherName("", text)
-		return text == "*" || err == nil && allowed.oid.Equal(o.oid) && engine.Glob(allowed.value, o.value)
-	})
+func (r *nameRules) allowOtherNames(others []otherName) error {
+	if len(others) == 0 || slices.Contains(r.OtherNames, "*") {
+		return nil
+	}
+	globs := map[string][]string{} // by OID
+	for _, text := range r.OtherNames {
+		if allowed, err := parseOtherName("", text); err == nil {
+			oid := allowed.oid.String()
+			globs[oid] = append(globs[oid], allowed.value)
+		}
+	}
+	for _, o := range others {
+		if !matchesGlob(globs[o.oid.String()], o.value) {
+			return notAllowed("other SAN", o.String())
+		}
+	}
+	return nil
 }
 
 // matchesURI is engine.Glob, except that the host must match by itself. Otherwise
@@ -300,6 +355,9 @@ func (r *nameRules) allowsOtherName(o otherName) bool {
 //
 // Readers disagree about the parts of a URI without a scheme or with a space, so no pattern matches one.
 func matchesURI(glob, uri string) bool {
+	if !engine.Glob(glob, uri) { // first, because it is cheap
+		return false
+	}
 	if u, err := url.Parse(uri); err != nil || u.Scheme == "" || !isGraphicASCII(uri) {
 		return glob == "*" || glob == uri
 	}
@@ -308,7 +366,7 @@ func matchesURI(glob, uri string) bool {
 	if strings.Contains(host, "@") && glob != "*" && globHost != "*" && !strings.Contains(globHost, "@") {
 		return false // the user could pass for the host
 	}
-	return engine.Glob(glob, uri) && (!hasHost || engine.Glob(globHost, host))
+	return !hasHost || engine.Glob(globHost, host)
 }
 
 func hostOfURI(uri string) (host string, ok bool) {

@@ -22,9 +22,9 @@ func withoutFinalDot(name string) string { return strings.TrimSuffix(name, ".") 
 // certifiedHosts returns names as a certificate has them. TLS clients match none with a final dot.
 func certifiedHosts(hosts []string) (certified []string) {
 	for _, name := range hosts {
-		certified = appendNew(certified, withoutFinalDot(name))
+		certified = append(certified, withoutFinalDot(name))
 	}
-	return certified
+	return uniqueTexts(certified)
 }
 
 func (h host) String() string {

@@ -17,7 +17,7 @@ import (
 
 // The limits of the names in one certificate.
 const (
-	maxNames     = 1024
+	maxNames     = 16_384
 	maxNameBytes = 1024
 )
 
@@ -43,15 +43,36 @@ type names struct {
 	optional, omitted []string
 }
 
-// omit leaves out a name, if it is optional.
-func (n *names) omit(name string) bool {
-	if !slices.Contains(n.optional, name) {
-		return false
+// omit leaves out optional names.
+func (n *names) omit(refused []string) {
+	omitted := setOf(refused)
+	isOmitted := func(name string) bool { return omitted[name] }
+	n.dns, n.emails = slices.DeleteFunc(n.dns, isOmitted), slices.DeleteFunc(n.emails, isOmitted)
+	n.omitted = append(n.omitted, refused...)
+}
+
+func setOf(texts []string) map[string]bool {
+	set := map[string]bool{}
+	for _, text := range texts {
+		set[text] = true
 	}
-	matches := func(other string) bool { return other == name }
-	n.dns, n.emails = slices.DeleteFunc(n.dns, matches), slices.DeleteFunc(n.emails, matches)
-	n.omitted = append(n.omitted, name)
-	return true
+	return set
+}
+
+// withoutRepeats keeps the first of the values that have the same key. It overwrites the list.
+func withoutRepeats[T any](list []T, key func(T) string) []T {
+	seen, kept := map[string]bool{}, list[:0]
+	for _, v := range list {
+		if k := key(v); !seen[k] {
+			seen[k] = true
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}
+
+func uniqueTexts(texts []string) []string {
+	return withoutRepeats(texts, func(text string) string { return text })
 }
 
 func (n *names) warnings() []string {
@@ -188,7 +209,7 @@ func (n *names) addSANs(hosts, ips, uris, others []string) error {
 			n.addHost(h)
 		case isGraphicASCII(text) && !strings.ContainsAny(text, "@*"+nameSeparators) && !strings.HasPrefix(text, ".") &&
 			!strings.HasSuffix(text, "."):
-			n.dns = appendNew(n.dns, text) // for a role without enforce_hostnames
+			n.dns = append(n.dns, text) // for a role without enforce_hostnames
 		default:
 			return engine.Invalid("the alternative name %q is neither a DNS name nor an e-mail address", text)
 		}
@@ -198,32 +219,32 @@ func (n *names) addSANs(hosts, ips, uris, others []string) error {
 		if err != nil || ip.Zone() != "" {
 			return engine.Invalid("the value %q is not a valid IP address", text)
 		}
-		n.ips = appendNew(n.ips, ip.Unmap())
+		n.ips = append(n.ips, ip.Unmap())
 	}
 	for _, text := range withoutEmpty(uris) {
 		uri, ok := parseURI(text)
 		if !ok {
 			return engine.Invalid(`the value %q is not a URI without backslashes and the segments "." and ".."`, text)
 		}
-		n.uris = appendNew(n.uris, uri)
+		n.uris = append(n.uris, uri)
 	}
 	for _, text := range withoutEmpty(others) {
 		o, err := parseOtherName("other_sans", text)
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(n.others, func(p otherName) bool { return p.value == o.value && p.oid.Equal(o.oid) }) {
-			n.others = append(n.others, o)
-		}
+		n.others = append(n.others, o)
 	}
+	n.dns, n.emails, n.uris = uniqueTexts(n.dns), uniqueTexts(n.emails), uniqueTexts(n.uris)
+	n.ips, n.others = withoutRepeats(n.ips, netip.Addr.String), withoutRepeats(n.others, otherName.String)
 	return nil
 }
 
 func (n *names) addHost(h host) {
 	if h.mailbox != "" {
-		n.emails = appendNew(n.emails, h.String())
+		n.emails = append(n.emails, h.String())
 	} else {
-		n.dns = appendNew(n.dns, h.domain)
+		n.dns = append(n.dns, h.domain)
 	}
 }
 

@@ -91,9 +91,11 @@ func (i *issuer) answers(request *ocsp.Request) bool {
 		h.Write(b)
 		return bytes.Equal(h.Sum(nil), want)
 	}
+	if !i.can(usageOCSP) || i.key.Spec.Type == keyEd25519 || !hasHash(i.cert.RawSubject, request.IssuerNameHash) {
+		return false
+	}
 	bits, err := publicKeyBits(i.cert.RawSubjectPublicKeyInfo)
-	return err == nil && i.can(usageOCSP) && i.key.Spec.Type != keyEd25519 &&
-		hasHash(i.cert.RawSubject, request.IssuerNameHash) && hasHash(bits, request.IssuerKeyHash)
+	return err == nil && hasHash(bits, request.IssuerKeyHash)
 }
 
 func (e *Engine) currentOCSP(

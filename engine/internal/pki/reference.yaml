@@ -5,8 +5,8 @@ intro: |
   sets one up and explains [how names are checked](../pki.md#how-names-are-checked).
 
   `issuer_ref` and `key_ref` are an ID, a name, or `default`. A serial number is hexadecimal, with
-  colons, hyphens or no separators. A certificate or a CSR may have 32 KiB, and a mount may have 100
-  issuers and 100 keys. Fields for PEM also take [other forms of files](../pki.md#files).
+  colons, hyphens or no separators. The sizes of certificates and the number of issuers have
+  [limits](../limits.md). Fields for PEM also take [other forms of files](../pki.md#files).
 
   Downloads of issuers and CRLs answer `If-Modified-Since` with 304. Outside `issuer/`, a download in
   DER or PEM answers 204 if there is nothing to return.
@@ -486,7 +486,7 @@ routes:
     summary: Lists the serial numbers of the stored certificates that have not expired.
 
   - route: LIST certs/detailed
-    summary: Describes up to 10,000 stored certificates that have not expired.
+    summary: Describes the stored certificates that have not expired.
     data:
       keys: (list of string) The serial numbers.
       key_info: (map of object) For each one, `common_name`, the first five `dns_names`, `issuer`,

@@ -11,11 +11,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-const (
-	rolePrefix = "role/"
-	// maxRoleBytes bounds the patterns of a role, and with maxNames the cost of checking a request.
-	maxRoleBytes = 64 << 10
-)
+const rolePrefix = "role/"
 
 // role holds the fields of roleSchema.
 type role struct {
@@ -85,11 +81,9 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 	if err != nil {
 		return nil, err
 	}
-	stored, err := json.Marshal(r)
-	if len(stored) > maxRoleBytes || err != nil {
-		return nil, cmp.Or(err, engine.Invalid("a role may have %d bytes, got %d", maxRoleBytes, len(stored)))
+	if err := rq.Storage.Save(entry, r); err != nil {
+		return nil, err
 	}
-	rq.Storage.Put(entry, stored)
 	data, err := show(r, roleSchema)
 	return &engine.Response{Data: data, Warnings: warnings}, err
 }

@@ -139,8 +139,12 @@ func deleteMissing(rq *engine.Request, prefix, ref string) { rq.Storage.Delete(p
 
 // saveFolder writes the values that have changed, and deletes all other entries below prefix.
 func saveFolder[T interface{ entry() string }](tx *engine.Tx, prefix string, all []T) error {
+	kept := map[string]bool{}
+	for _, v := range all {
+		kept[v.entry()] = true
+	}
 	for _, name := range tx.Names(prefix, "", math.MaxInt) {
-		if !slices.ContainsFunc(all, func(v T) bool { return v.entry() == prefix+name }) {
+		if !kept[prefix+name] {
 			tx.Delete(prefix + name)
 		}
 	}

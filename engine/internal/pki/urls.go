@@ -12,8 +12,6 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-const maxURLs = 64
-
 // urls are the addresses that new certificates name.
 type urls struct {
 	Issuing  []string `json:"issuing_certificates"`
@@ -74,9 +72,6 @@ func checkURL(text string) error {
 func (u urls) all() []string { return slices.Concat(u.Issuing, u.CRL, u.OCSP, u.DeltaCRL) }
 
 func (u urls) check(templating bool) error {
-	if max(len(u.Issuing), len(u.CRL), len(u.OCSP), len(u.DeltaCRL)) > maxURLs {
-		return engine.Invalid("a list may have %d URLs", maxURLs)
-	}
 	const sample = "http://example.com"
 	_, err := expandURLs(u.all(), templating, clusterConfig{sample, sample}, "id")
 	return err
@@ -86,6 +81,7 @@ func (u urls) check(templating bool) error {
 func expandURLs(list []string, templating bool, c clusterConfig, id issuerID) ([]string, error) {
 	list = slices.Clone(list)
 	values := [][2]string{{"{{issuer_id}}", string(id)}, {"{{cluster_path}}", c.Path}, {"{{cluster_aia_path}}", c.AIAPath}}
+	size := 0
 	for n := range list {
 		for _, v := range values {
 			if templating && v[1] != "" {
@@ -94,6 +90,9 @@ func expandURLs(list []string, templating bool, c clusterConfig, id issuerID) ([
 		}
 		if err := checkURL(list[n]); err != nil {
 			return nil, err
+		}
+		if size += len(list[n]); size > maxDERBytes {
+			return nil, engine.Invalid("the URLs do not fit into a certificate, which may have %d bytes", maxDERBytes)
 		}
 	}
 	return list, nil
