@@ -247,9 +247,10 @@ func parseCIDRList(in []string) ([]string, error) {
 	return out, nil
 }
 
+const maxUses = 1<<31 - 1
+
 // parseUses validates the use count n of the named field.
 func parseUses(name string, n int64) (uint32, error) {
-	const maxUses = 1<<31 - 1
 	switch {
 	case n < 0:
 		return 0, engine.Invalid("%s cannot be negative", name)

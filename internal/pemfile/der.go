@@ -14,8 +14,9 @@ const (
 	pkcs12 = "PKCS12"
 )
 
-// maxElements bounds the values that are read of one ASN.1 structure.
-const maxElements = 1000
+// maxElements bounds the values that are read of one ASN.1 structure. A field of 1 MiB has room for
+// fewer certificates, so no bundle loses any.
+const maxElements = 10_000
 
 // IsDER reports whether a file is a binary certificate, request, list or key, or a container of them.
 func IsDER(file []byte) bool { return typeOf(file) != "" }

@@ -89,9 +89,9 @@ func decodePEM(text string) (blocks []*pem.Block, err error) {
 // decodeBlock reads the text that follows begin. It returns nothing for a relabeled block.
 func decodeBlock(text string) ([]*pem.Block, error) {
 	label, rest, _ := strings.Cut(text, dashes)
-	label = strings.Join(strings.Fields(label), " ")
+	label = firstWords(label)
 	body, end, complete := strings.Cut(rest, "-----END")
-	if !complete || !labelPattern.MatchString(label) || !strings.HasPrefix(strings.Join(strings.Fields(end), " "), label+"-") {
+	if !complete || !labelPattern.MatchString(label) || !strings.HasPrefix(firstWords(end), label+"-") {
 		return nil, errors.New("its BEGIN or END line is missing or damaged")
 	}
 	if strings.Contains(body, "Proc-Type:") {
@@ -115,6 +115,16 @@ func decodeBlock(text string) ([]*pem.Block, error) {
 		label = kind // programs have several labels for each type
 	}
 	return []*pem.Block{{Type: label, Bytes: der}}, nil
+}
+
+// firstWords joins the words of a text with single spaces, until the result is longer than any label.
+func firstWords(text string) (words string) {
+	for word := range strings.FieldsSeq(text) {
+		if words += " " + word; len(words) > 64 {
+			break
+		}
+	}
+	return strings.TrimPrefix(words, " ")
 }
 
 func decodeBase64(text string) ([]byte, error) {

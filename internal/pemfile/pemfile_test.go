@@ -121,3 +121,9 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestLongBundleInDERIsComplete(t *testing.T) {
+	if blocks, err := Decode(strings.Repeat(string(ca), 1500)); len(blocks) != 1500 || err != nil {
+		t.Errorf("got %d blocks and %v, want 1500", len(blocks), err)
+	}
+}
