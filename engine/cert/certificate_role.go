@@ -58,7 +58,7 @@ func writeEntry(_ context.Context, rq *engine.Request) (*engine.Response, error)
 		return nil, err
 	}
 	if e == nil {
-		if err := checkCapacity(rq.Storage); err != nil {
+		if err := checkCapacity(rq); err != nil {
 			return nil, err
 		}
 		e = &entry{name: nameOf(rq), OCSP: ocspConfig{Retries: defaultRetries}}
@@ -81,7 +81,14 @@ func writeEntry(_ context.Context, rq *engine.Request) (*engine.Response, error)
 	if err := e.OCSP.applyFields(rq.Values); err != nil {
 		return nil, err
 	}
+	markChange(rq.Storage)
 	return &engine.Response{Warnings: e.warnings(&rq.Mount)}, rq.Storage.Save("cert/"+e.name, e)
+}
+
+func deleteEntry(_ context.Context, rq *engine.Request) (*engine.Response, error) {
+	markChange(rq.Storage)
+	rq.Storage.Delete("cert/" + nameOf(rq))
+	return nil, nil
 }
 
 // applyFields validates and applies the certificates and constraints that are present in v.
@@ -106,7 +113,7 @@ func (e *entry) applyFields(v engine.Values) error {
 			return engine.Invalid("required_extensions: %q is neither OID:PATTERN nor hex:OID:PATTERN", text)
 		}
 	}
-	_, err := parseTrusted(e)
+	_, err := parseTrusted(e.Certificate)
 	return err
 }
 

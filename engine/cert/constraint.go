@@ -5,6 +5,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/hex"
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,15 +34,54 @@ func uris(c *x509.Certificate) []string {
 	return all
 }
 
-// allows reports whether c satisfies the entry's constraints: c matches at least one pattern of
-// each non-empty allowed_* field and has all required extensions.
-func (e *entry) allows(c *x509.Certificate) bool {
-	for field, patterns := range e.Allowed {
-		if len(patterns) > 0 && !matchesAny(patterns, nameConstraints[field](c)) {
+// nameFields are the keys of nameConstraints, in the order of clientNames.
+var nameFields = slices.Sorted(maps.Keys(nameConstraints))
+
+// clientNames holds the values of a certificate for each of nameFields.
+type clientNames [][]string
+
+func namesOf(c *x509.Certificate) (names clientNames) {
+	for _, field := range nameFields {
+		names = append(names, nameConstraints[field](c))
+	}
+	return names
+}
+
+// constraints are the demands of an entry on the client's certificate.
+type constraints struct {
+	patterns [][]string // for each of nameFields
+	required []string
+}
+
+func (e *entry) constraints() constraints {
+	c := constraints{patterns: make([][]string, len(nameFields)), required: e.Required}
+	for i, field := range nameFields {
+		c.patterns[i] = e.Allowed[field]
+	}
+	return c
+}
+
+// exactNames returns names of which every allowed certificate has one, or nil if each field is empty or
+// has a wildcard.
+func (e constraints) exactNames() []string {
+	hasWildcard := func(pattern string) bool { return strings.Contains(pattern, "*") }
+	for _, patterns := range e.patterns {
+		if len(patterns) > 0 && !slices.ContainsFunc(patterns, hasWildcard) {
+			return patterns
+		}
+	}
+	return nil
+}
+
+// allows reports whether c, which has the names, matches at least one pattern of each non-empty
+// allowed_* field and has all required extensions.
+func (e constraints) allows(c *x509.Certificate, names clientNames) bool {
+	for i, patterns := range e.patterns {
+		if len(patterns) > 0 && !matchesAny(patterns, names[i]) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(e.Required, func(text string) bool {
+	return !slices.ContainsFunc(e.required, func(text string) bool {
 		r, ok := parseRequiredExtension(text)
 		return !ok || !r.satisfiedBy(c)
 	})

@@ -5,7 +5,9 @@ import "github.com/tokengrove/grove/fsm/storage"
 var layout = &storage.Layout{Objects: []storage.Object{
 	{Prefix: configKey, Class: storage.Credential},
 	{Prefix: "cert/", Class: storage.Credential, Policies: true, RolePath: "certs/", LowerCase: true},
-	{Prefix: "crl/", Path: "crls/", Class: storage.Revocation},
+	{Prefix: crlPrefix, Path: "crls/", Class: storage.Revocation},
+	{Prefix: crlPartPrefix, Path: "crls/", Class: storage.Revocation},
+	{Prefix: changeMarkKey, Class: storage.Auxiliary},
 }, StoredNames: map[string]string{
 	"crl": storage.WholeEntry, "lease": "token_ttl", "ocsp_enabled": "enabled", "ocsp_ca_certificates": "signers",
 	"ocsp_servers_override": "servers", "ocsp_fail_open": "fail_open", "ocsp_query_all_servers": "all",

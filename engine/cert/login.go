@@ -73,7 +73,7 @@ func (m method) authenticate(ctx context.Context, rq *engine.Request, name strin
 	}
 	a, chains, err := func() (*authResult, [][]*x509.Certificate, error) {
 		defer leave()
-		return matchEntry(rq, name)
+		return m.matchEntry(rq, name)
 	}()
 	if err != nil {
 		return nil, err
@@ -87,8 +87,8 @@ func (m method) authenticate(ctx context.Context, rq *engine.Request, name strin
 }
 
 // ResolveRole implements engine.RoleResolver. The role is the entry that matches the certificate.
-func (method) ResolveRole(rq *engine.Request) string {
-	a, _, err := matchEntry(rq, nameOf(rq))
+func (m method) ResolveRole(rq *engine.Request) string {
+	a, _, err := m.matchEntry(rq, nameOf(rq))
 	if err != nil {
 		return ""
 	}
@@ -97,7 +97,7 @@ func (method) ResolveRole(rq *engine.Request) string {
 
 // matchEntry is authenticate without OCSP. The TLS handshake has already proven that the client
 // holds the private key.
-func matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certificate, error) {
+func (m method) matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certificate, error) {
 	switch {
 	case rq.Client.TLS == nil && rq.Client.Forwarded:
 		return nil, nil, errForwarded
@@ -106,7 +106,7 @@ func matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certifi
 	case len(rq.Client.TLS.PeerCertificates) == 0:
 		return nil, nil, errNoCertificate
 	}
-	all, err := loadTrustStore(rq.Storage)
+	all, err := m.loadTrustStore(rq)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -117,16 +117,26 @@ func matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certifi
 	case err != nil:
 		return nil, nil, engine.Invalid("failed to verify client's certificate: %v", err)
 	}
-	chains = withoutRevoked(rq.Storage, chains)
+	chains = withoutRevoked(all.revoked, chains)
+	var digests [][]digest
+	for _, chain := range chains {
+		digests = append(digests, digestsOf(chain))
+	}
+	client := rq.Client.TLS.PeerCertificates[0]
+	names := namesOf(client)
 	err = errNoMatch
-	for _, t := range all.entries {
-		for _, chain := range chains {
-			if name != "" && name != t.name || !t.matches(chain) {
+	for _, t := range all.candidates(name, names, digests) {
+		if !t.constraints.allows(client, names) {
+			continue
+		}
+		for i, chain := range chains {
+			trustedFrom := slices.IndexFunc(digests[i], t.contains)
+			if trustedFrom < 0 {
 				continue
 			}
-			trustedFrom := slices.IndexFunc(chain, t.contains)
 			if err = checkOwnCertificates(rq, chain, trustedFrom); err == nil {
-				return &authResult{entry: t.entry, chain: chain, trustedFrom: trustedFrom}, chains, nil
+				e, err := loadEntry(rq.Storage, t.name)
+				return &authResult{entry: e, chain: chain, trustedFrom: trustedFrom}, chains, err
 			}
 		}
 	}

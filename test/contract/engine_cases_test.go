@@ -98,6 +98,7 @@ func certCase(m *engineMount) {
 	m.markMoment()
 	m.write("login", obj{"name": "edited"})
 	m.write("crls/added", obj{"crl": ca.Revoke(m.TLS.PeerCertificates[0])})
+	m.unwritten = []string{"crl-part/"} // needs a CRL of more than 52,428 certificates
 	m.staysRefused("login", obj{"name": "edited"})
 }
 
