@@ -76,6 +76,32 @@ func TestKeep(t *testing.T) {
 	}
 }
 
+// slowServer answers each renewal after 20 seconds, as if it waited for a database.
+type slowServer struct{}
+
+func (slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !Pause(r.Context(), 20*time.Second) {
+		return nil, r.Context().Err()
+	}
+	body := `{"lease_id":"l","renewable":true,"lease_duration":60}`
+	return &http.Response{StatusCode: 200, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
+}
+
+func TestSlowAnswerRenews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, err := api.NewClient(&api.Config{Address: "http://localhost", HttpClient: &http.Client{Transport: slowServer{}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		lease := &api.Secret{LeaseID: "l", Renewable: true, LeaseDuration: 60}
+		if err := Keep(ctx, client, lease, func(err error) { t.Error(err) }); err != context.DeadlineExceeded {
+			t.Errorf("got %v, want no end", err)
+		}
+	})
+}
+
 // roleServer renews a token by the TTL that its role has at the time.
 type roleServer struct {
 	ttl      time.Duration

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/vault/api"
@@ -26,9 +27,8 @@ type Lifetime struct {
 	Shortened bool          `json:"shortened"` // the last answer granted less than the one before it
 	Lead      time.Duration `json:"lead"`      // brings a renewal forward to about half of the TTL, with jitter
 
-	notBefore  time.Time // of the next renewal
-	unanswered int       // renewals in a row
-	refused    int       // likewise
+	notBefore time.Time // of the next renewal
+	refused   int       // renewals in a row
 }
 
 // NewLifetime starts the schedule of a fresh secret. A TTL of 0 never ends.
@@ -55,13 +55,10 @@ func (l *Lifetime) NextRenewal() time.Time {
 	return planned
 }
 
-// Renew sends one renewal of the token in secret.Auth, or else of the lease of secret, and updates the
+// Renew renews the token in secret.Auth, or else the lease of secret, and updates the
 // schedule. The error is ErrEnded if the secret is gone.
 func (l *Lifetime) Renew(ctx context.Context, client *api.Client, secret *api.Secret) error {
-	attempt, cancel := context.WithTimeout(ctx, l.renewalTimeout())
-	defer cancel()
-	sent := time.Now()
-	answer, err := sendRenewal(attempt, client, secret)
+	answer, sent, err := l.firstAnswer(ctx, client, secret)
 	switch {
 	case err == nil:
 		ttl, renewable := Terms(answer)
@@ -75,20 +72,36 @@ func (l *Lifetime) Renew(ctx context.Context, client *api.Client, secret *api.Se
 		l.refused++
 		l.notBefore = time.Now().Add(max(min(l.Reserve, Until(l.End))/2, l.Reserve/4, 250*time.Millisecond))
 		return err
-	case attempt.Err() != nil:
-		l.unanswered++
 	}
 	l.notBefore = time.Now().Add(min(max(l.Reserve/10, 250*time.Millisecond), 15*time.Second))
 	return err
 }
 
-// renewalTimeout leaves time for further attempts, and grows so that a slow server can answer one.
-func (l *Lifetime) renewalTimeout() time.Duration {
-	timeout := max(l.Reserve*3/20, time.Second) << min(l.unanswered, 4)
+// firstAnswer repeats a renewal that gets no answer, because its connection may have gone silent. It keeps
+// waiting for the earlier attempts too, because the server may be waiting for a slow database.
+func (l *Lifetime) firstAnswer(ctx context.Context, client *api.Client, secret *api.Secret,
+) (answer *api.Secret, sent time.Time, err error) {
+	shortest := max(l.Reserve*3/20, time.Second)
+	timeout := shortest // after the end, the clock may be wrong, so the server decides
 	if left := Until(l.End); left > 0 {
-		return min(timeout, max(left, time.Second))
+		timeout = max(left, time.Second)
 	}
-	return timeout // the clock may be wrong, so the server decides
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var attempts sync.WaitGroup
+	var first sync.Once
+	for pause := shortest; ; pause = max(min(2*pause, Until(l.End)/2), shortest) {
+		attempts.Go(func() {
+			began := time.Now()
+			ownAnswer, ownErr := sendRenewal(ctx, client, secret)
+			first.Do(func() { answer, sent, err = ownAnswer, began, ownErr })
+			cancel()
+		})
+		if !Pause(ctx, pause) {
+			attempts.Wait()
+			return answer, sent, err
+		}
+	}
 }
 
 func sendRenewal(ctx context.Context, client *api.Client, secret *api.Secret) (answer *api.Secret, err error) {
@@ -109,7 +122,7 @@ func (l *Lifetime) extend(sent time.Time, ttl time.Duration, renewable bool) {
 	standsStill := shorter && l.Shortened && end.Sub(l.End).Abs() < 2*tick+time.Since(sent)
 	l.End, l.Granted, l.Shortened, l.Lead = end, ttl, shorter, 0
 	l.Renewable = renewable && ttl > 0 && !standsStill
-	l.notBefore, l.unanswered, l.refused = time.Now().Add(min(tick, ttl/2)), 0, 0
+	l.notBefore, l.refused = time.Now().Add(min(tick, ttl/2)), 0
 	if !shorter {
 		l.Reserve, l.Lead = ttl/3, ttl/6+rand.N(ttl/20+1)
 	}
