@@ -28,8 +28,11 @@ const tokenFileInterval = 2 * time.Second
 var loginKey = credential.Key{Source: credential.Login}
 
 const (
-	shortLogins       = 3
-	shortLoginTimeout = 5 * time.Second
+	// watchedLogins is the number of attempts that end when the server goes silent. The later ones only
+	// have the client's timeout, so they also succeed over a very slow network.
+	watchedLogins = 3
+	// silenceTimeout is the pause before each question whether the server is there, and the time for its answer.
+	silenceTimeout = 5 * time.Second
 )
 
 // Authenticator logs in with one method.
@@ -125,16 +128,15 @@ func (a *Authenticator) storeLogin(store *credential.Store, secret *api.Secret) 
 	return store.Add(answer, keepalive.NewLifetime(keepalive.Terms(secret)), a.details.Metered)
 }
 
-// loginWithRetries starts with short attempts if a token is about to expire. The first login gets the
+// loginWithRetries starts with watched attempts if a token is about to expire. The first login gets the
 // client's whole timeout, because its credential may work only once.
 func (a *Authenticator) loginWithRetries(ctx context.Context, urgent bool) (*api.Secret, error) {
 	for retry := 0; ; retry++ {
-		attempt, cancel := ctx, func() {}
-		if urgent && !a.method.ExitOnError && retry < shortLogins {
-			attempt, cancel = context.WithTimeout(ctx, shortLoginTimeout<<retry)
+		login := a.login
+		if urgent && !a.method.ExitOnError && retry < watchedLogins {
+			login = a.loginUnlessSilent
 		}
-		secret, err := a.login(attempt)
-		cancel()
+		secret, err := login(ctx)
 		if err == nil {
 			return secret, nil
 		}
@@ -146,6 +148,30 @@ func (a *Authenticator) loginWithRetries(ctx context.Context, urgent bool) (*api
 			return nil, err
 		}
 	}
+}
+
+// loginUnlessSilent gives up a login if the server answers no other request either. A login that is only
+// slow keeps its place, because it may wait in the server's queue for another system.
+func (a *Authenticator) loginUnlessSilent(ctx context.Context) (*api.Secret, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel(nil)
+	watcher.Go(func() {
+		for keepalive.Pause(ctx, silenceTimeout) {
+			question, stop := context.WithTimeout(ctx, silenceTimeout)
+			_, _ = a.server.Client("").WithNamespace("").Sys().SealStatusWithContext(question) // any answer counts
+			if question.Err() != nil {
+				cancel(fmt.Errorf("the server has gone silent: %w", question.Err()))
+			}
+			stop()
+		}
+	})
+	secret, err := a.login(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return secret, err
 }
 
 // isOutage reports whether a login has not reached a server that could judge it.
