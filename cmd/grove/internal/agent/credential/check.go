@@ -125,7 +125,9 @@ func (s *Store) lookUp(ctx context.Context, e *Entry) error {
 	end := sent.Add(seconds(info.Data, "ttl"))
 	if info.Data["expire_time"] != nil && !before.Life.End.IsZero() && e.Life.End.Equal(before.Life.End) &&
 		end.Sub(e.Life.End).Abs() > 2*time.Second+time.Since(sent) {
-		e.Life.End, s.unsaved = end, true
+		e.Life.End = end
+		s.markUnsaved(e)
+		s.schedule(e)
 	}
 	return nil
 }
@@ -184,7 +186,6 @@ func readCertificateStatus(ctx context.Context, client *api.Client, mount, seria
 
 // isInRevocationList searches the bytes of the list, which has each serial number as 64 random bits.
 func isInRevocationList(ctx context.Context, client *api.Client, mount string, serial uint64) (bool, error) {
-	const maxListSize = 16 << 20
 	if serial <= math.MaxUint32 {
 		return false, nil
 	}
@@ -195,6 +196,6 @@ func isInRevocationList(ctx context.Context, client *api.Client, mount string, s
 	if err != nil {
 		return false, err
 	}
-	list, err := io.ReadAll(io.LimitReader(response.Body, maxListSize))
+	list, err := io.ReadAll(response.Body)
 	return bytes.Contains(list, binary.BigEndian.AppendUint64(nil, serial)), err
 }

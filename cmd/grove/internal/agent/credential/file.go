@@ -43,14 +43,17 @@ type File struct {
 	Discard     bool   // deletes the file after its import, and writes no further one
 
 	account string // the last identity in AccountFile
+	journal journal
 }
 
 type content struct {
 	Origin  string   `json:"origin"`
 	Records []record `json:"records"`
+	Ended   []uint64 `json:"ended,omitempty"` // only in the journal
 }
 
 type record struct {
+	ID     uint64 `json:"id"`
 	Answer Answer `json:"answer"`
 	State  state  `json:"state"`
 }
@@ -69,13 +72,15 @@ func (s *Store) Persist(f *File) error {
 	sealed, err := os.ReadFile(f.path())
 	if err == nil {
 		if err = s.restore(f, sealed); err == nil && f.Discard {
-			return os.Remove(f.path())
+			return errors.Join(os.Remove(f.path()), f.removeJournal())
 		}
 	}
-	s.file = f
+	s.mu.Lock()
+	s.file, s.unsaved = f, map[*Entry]struct{}{}
+	s.mu.Unlock()
 	s.tasks.Go(func() {
 		for keepalive.Pause(s.ctx, saveInterval) {
-			s.save()
+			s.save(false)
 		}
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -91,6 +96,9 @@ func (s *Store) restore(f *File, sealed []byte) error {
 	}
 	if c.Origin != f.Origin {
 		return errors.New("it belongs to another server, namespace, login method or role")
+	}
+	if c.Records, err = f.replayJournal(c.Records, journalSecret(f.account, sealed)); err != nil {
+		return err
 	}
 	var entries []*Entry
 	for _, r := range c.Records {
@@ -108,41 +116,72 @@ func (s *Store) restore(f *File, sealed []byte) error {
 	for _, e := range entries {
 		s.insert(e)
 	}
+	for _, e := range entries {
+		s.removeIfOwnerless(e)
+	}
 	s.propagate()
 	s.cfg.Log.Info("restored the persistent cache", "credentials", len(s.entries))
 	if login := s.byKey[Key{Source: Login}]; login != nil && !login.Life.End.IsZero() && time.Until(login.Life.End) <= 0 {
 		s.cfg.Log.Warn("the token in the persistent cache has expired")
 	}
+	for _, e := range entries {
+		s.startTimers(e)
+	}
 	return nil
 }
 
-// save writes the file if the store has changed. Concurrent calls share one write.
-func (s *Store) save() {
+func (s *Store) markUnsaved(e *Entry) {
+	if s.unsaved != nil {
+		s.unsaved[e] = struct{}{}
+	}
+}
+
+// save writes the changes of the store. Concurrent calls share one write. The last call leaves no journal.
+func (s *Store) save(last bool) {
 	if s.file == nil {
 		return
 	}
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	s.mu.Lock()
-	c, needed := content{Origin: s.file.Origin}, s.unsaved || s.saveFail
-	if s.unsaved = false; needed {
-		for e := range s.entries {
-			c.Records = append(c.Records, record{e.Answer, e.state})
-		}
-	}
+	changes, entries := len(s.unsaved), len(s.entries)
 	s.mu.Unlock()
-	if !needed {
+	rewrites := s.saveFail || (last && changes+s.file.journal.records > 0)
+	if changes == 0 && !rewrites {
 		return
 	}
-	err := s.file.write(c)
+	_ = s.file.readAccount() // the last identity serves while the file is being replaced
+	var err error
+	if rewrites || !s.file.mayAppend(changes, entries) {
+		err = s.file.write(s.takeUnsaved(true))
+	} else {
+		err = s.file.appendToJournal(s.takeUnsaved(false))
+	}
 	if err != nil && !s.saveFail {
 		s.cfg.Log.Warn("cannot write the persistent cache, so the next start may replace credentials", "error", err)
 	}
 	s.saveFail = err != nil
 }
 
+// takeUnsaved returns the changes since its last call, or else all entries.
+func (s *Store) takeUnsaved(all bool) content {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c, entries := content{Origin: s.file.Origin}, s.unsaved
+	if s.unsaved = map[*Entry]struct{}{}; all {
+		entries = s.entries
+	}
+	for e := range entries {
+		if e.ended.Err() != nil {
+			c.Ended = append(c.Ended, e.id)
+		} else {
+			c.Records = append(c.Records, record{e.id, e.Answer, e.state})
+		}
+	}
+	return c
+}
+
 func (f *File) write(c content) error {
-	_ = f.readAccount() // the last identity serves while the file is being replaced
 	sealed, err := seal(c, f.account)
 	if err != nil {
 		return err
@@ -155,7 +194,11 @@ func (f *File) write(c content) error {
 	if _, err := out.Write(sealed); err != nil {
 		return err
 	}
-	return out.Commit()
+	if err := out.Commit(); err != nil {
+		return err
+	}
+	f.journal = journal{account: f.account, secret: journalSecret(f.account, sealed)}
+	return f.removeJournal()
 }
 
 // readAccount keeps the claims that name the pod and its service account, which stay the same when

@@ -9,6 +9,8 @@
 //	                         └── a child token
 //	                             └── a lease           an untied certificate
 //
+// It holds any number of entries. Their renewals and checks wait in queues, the most urgent one first.
+//
 // The store never requests a credential and never revokes one. With a File, it outlasts the process.
 package credential
 
@@ -16,6 +18,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -62,9 +66,11 @@ type Entry struct {
 	due, ended context.Context // their causes are the reasons
 	markDue    context.CancelCauseFunc
 	markEnded  context.CancelCauseFunc
-	wake       chan struct{} // asks for a check
+	id         uint64 // in the file
 
-	state // guarded by Store.mu
+	// Store.mu guards these.
+	state
+	timers
 }
 
 // state is the part of an entry that changes.
@@ -113,7 +119,11 @@ type Store struct {
 	entries map[*Entry]struct{}
 	byKey   map[Key]*Entry // without the replaced entries
 	byToken map[string]*Entry
-	unsaved bool
+	index   index
+	queues  map[queueKey]*queue
+	lastID  uint64
+	unsaved map[*Entry]struct{} // changed or removed; nil without a file
+	warned  time.Time           // of a failed renewal in the cache
 
 	saving   sync.Mutex
 	file     *File // nil: none
@@ -128,8 +138,12 @@ var (
 
 // NewStore returns an empty store, which the caller must close.
 func NewStore(c Config) *Store {
-	s := &Store{cfg: c, entries: map[*Entry]struct{}{}, byKey: map[Key]*Entry{}, byToken: map[string]*Entry{}}
+	s := &Store{
+		cfg: c, entries: map[*Entry]struct{}{}, byKey: map[Key]*Entry{}, byToken: map[string]*Entry{},
+		index: index{}, queues: map[queueKey]*queue{},
+	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.tasks.Go(s.followWallClock)
 	return s
 }
 
@@ -139,7 +153,7 @@ func (s *Store) Close() {
 	s.stop()
 	s.mu.Unlock()
 	s.tasks.Wait()
-	s.save()
+	s.save(true)
 }
 
 // Add holds a fresh credential in place of the previous one with its key. That one is still renewed,
@@ -153,9 +167,11 @@ func (s *Store) Add(a Answer, life keepalive.Lifetime, metered bool) (*Entry, er
 	s.mu.Lock()
 	e.awaitsLogin = a.Key.Source == Template && s.byToken[a.Token] == nil
 	s.insert(e)
+	s.removeIfOwnerless(e)
 	s.propagate()
+	s.startTimers(e)
 	s.mu.Unlock()
-	s.save()
+	s.save(false)
 	return e, nil
 }
 
@@ -164,7 +180,7 @@ func (s *Store) newEntry(a Answer, initial state) (*Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Entry{Answer: a, Secret: secret, state: initial, wake: make(chan struct{}, 1)}
+	e := &Entry{Answer: a, Secret: secret, state: initial}
 	e.ended, e.markEnded = context.WithCancelCause(context.Background())
 	e.due, e.markDue = context.WithCancelCause(e.ended)
 	return e, nil
@@ -180,14 +196,24 @@ func (s *Store) insert(e *Entry) {
 	if token := e.ownToken(); token != "" {
 		s.byToken[token] = e
 	}
-	s.entries[e], s.unsaved = struct{}{}, true
-	if s.ctx.Err() == nil {
-		s.tasks.Go(func() { s.maintain(e) })
-	}
+	s.lastID++
+	e.id = s.lastID
+	e.lifeTimer = time.AfterFunc(math.MaxInt64, func() { s.withLock(s.schedule, e) })
+	e.checkTimer = time.AfterFunc(math.MaxInt64, func() { s.withLock(s.enqueueCheck, e) })
+	s.entries[e] = struct{}{}
+	s.index.add(e)
+	s.markUnsaved(e)
+}
+
+func (s *Store) withLock(f func(*Entry), e *Entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f(e)
 }
 
 // retire handles an entry whose key goes to another one.
 func (s *Store) retire(e *Entry) {
+	s.markUnsaved(e)
 	if e.Replaced = true; !e.Life.Renewable && e.ownToken() == "" {
 		s.remove(e, errReleased)
 	}
@@ -198,14 +224,20 @@ func (s *Store) retire(e *Entry) {
 func (s *Store) LetEarlierLoginsExpire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e := range s.entries {
-		if e.Key.Source == Login && e.Replaced {
-			e.Life.Renewable, s.unsaved = false, true
+	for e := range s.index[label{hasSource, string(Login)}] {
+		if e.Replaced {
+			e.Life.Renewable = false
+			s.markUnsaved(e)
+			s.schedule(e)
 		}
 	}
 }
 
+// remove drops an entry, and all that is tied to it.
 func (s *Store) remove(e *Entry, reason error) {
+	if e.ended.Err() != nil {
+		return
+	}
 	if s.byKey[e.Key] == e {
 		delete(s.byKey, e.Key)
 	}
@@ -213,26 +245,33 @@ func (s *Store) remove(e *Entry, reason error) {
 		delete(s.byToken, e.ownToken())
 	}
 	delete(s.entries, e)
+	s.index.remove(e)
+	e.lifeTimer.Stop()
+	e.checkTimer.Stop()
 	e.markEnded(reason)
-	s.unsaved = true
+	s.markUnsaved(e)
+	for child := range s.index[label{hasRequester, e.ownToken()}] {
+		s.removeIfOwnerless(child)
+	}
 }
 
 func (e *Entry) hasOwner() bool { return e.Tied && !e.Detached }
 
-// propagate applies the state of each token to the entries that are tied to it.
+// removeIfOwnerless drops an entry that is tied to a token which the store lacks.
+func (s *Store) removeIfOwnerless(e *Entry) {
+	awaitsLogin := e.awaitsLogin && s.byKey[Key{Source: Login}] == nil // a replacement would be no better
+	if e.hasOwner() && s.byToken[e.Token] == nil && !awaitsLogin {
+		s.remove(e, errTokenEnded)
+	}
+}
+
+// propagate applies the state of each token to the secrets of templates that are tied to it.
 func (s *Store) propagate() {
-	for again := true; again; {
-		again = false
-		for e := range s.entries {
-			switch owner := s.byToken[e.Token]; {
-			case !e.hasOwner():
-			case owner == nil && e.awaitsLogin && s.byKey[Key{Source: Login}] == nil: // a replacement would be no better
-			case owner == nil:
-				s.remove(e, errTokenEnded)
-				again = true
-			case e.Key.Source == Template && owner.Replaced && owner.due.Err() != nil && e.outlasts(owner):
-				e.markDue(errTokenDue)
-			}
+	for e := range s.index[label{hasSource, string(Template)}] {
+		s.removeIfOwnerless(e)
+		owner := s.byToken[e.Token]
+		if e.hasOwner() && owner != nil && owner.Replaced && owner.due.Err() != nil && e.outlasts(owner) {
+			e.markDue(errTokenDue)
 		}
 	}
 }
@@ -255,7 +294,7 @@ func (s *Store) Find(ctx context.Context, key Key) (*Entry, error) {
 	if err := s.verify(ctx, e); err != nil {
 		return nil, fmt.Errorf("cannot check the credential in the persistent cache: %w", err)
 	}
-	if s.applyClock(e); e.ended.Err() != nil {
+	if s.withLock(s.applyClock, e); e.ended.Err() != nil {
 		return nil, nil
 	}
 	return e, nil
@@ -275,9 +314,7 @@ func (s *Store) verify(ctx context.Context, e *Entry) error {
 	if err := s.endIfRefused(ctx, e); err != nil {
 		return err
 	}
-	if life := s.applyClock(e); e.ended.Err() == nil && life.Renewable && keepalive.Until(life.NextRenewal()) <= 0 {
-		s.renew(ctx, e, life)
-	}
+	s.renewIfDue(ctx, e)
 	return nil
 }
 
@@ -295,7 +332,7 @@ func (s *Store) Login() *Entry {
 	return s.byKey[Key{Source: Login}]
 }
 
-// Select returns the entries that match.
+// Select returns the entries that match. It visits all entries.
 func (s *Store) Select(matches func(*Entry) bool) (selected []*Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -322,16 +359,21 @@ func (s *Store) Release(entries ...*Entry) { s.End(errReleased, entries...) }
 
 // ReleaseUnused releases the current entries of a source whose names are not in use.
 func (s *Store) ReleaseUnused(source Source, isUsed func(name string) bool) {
-	s.Release(s.Select(func(e *Entry) bool { return e.Key.Source == source && !e.Replaced && !isUsed(e.Key.Name) })...)
+	entries := s.labeled(label{hasSource, string(source)})
+	s.mu.Lock()
+	entries = slices.DeleteFunc(entries, func(e *Entry) bool { return e.Replaced || isUsed(e.Key.Name) })
+	s.mu.Unlock()
+	s.Release(entries...)
 }
 
 // Orphan records that the child tokens of a token outlive it.
 func (s *Store) Orphan(token string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e := range s.entries {
-		if e.Token == token && e.ownToken() != "" {
-			e.Detached, s.unsaved = true, true
+	for e := range s.index[label{hasRequester, token}] {
+		if e.ownToken() != "" {
+			e.Detached = true
+			s.markUnsaved(e)
 		}
 	}
 }
@@ -342,9 +384,7 @@ func (s *Store) Suspect(token string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.byToken[token]; e != nil {
-		select {
-		case e.wake <- struct{}{}:
-		default:
-		}
+		e.suspected = true
+		s.scheduleCheck(e, 0)
 	}
 }

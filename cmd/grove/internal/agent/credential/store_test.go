@@ -27,6 +27,9 @@ type server struct {
 	requests []request
 
 	down, hasBudget, lacksDefault bool
+
+	delay          func(lease string) time.Duration // of an answer; may be nil
+	open, mostOpen int                              // requests
 }
 
 type request struct {
@@ -47,6 +50,16 @@ func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if r.Body != nil {
 		json.NewDecoder(r.Body).Decode(&fields)
+	}
+	if s.delay != nil {
+		s.open++
+		s.mostOpen = max(s.mostOpen, s.open)
+		s.mu.Unlock()
+		waited := keepalive.Pause(r.Context(), s.delay(fields.LeaseID))
+		s.mu.Lock()
+		if s.open--; !waited {
+			return nil, r.Context().Err()
+		}
 	}
 	path := strings.TrimPrefix(r.URL.Path, "/v1/")
 	status, body := s.answer(path, r.Header.Get(api.AuthHeaderName), fields.LeaseID)

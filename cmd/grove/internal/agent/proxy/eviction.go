@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
@@ -17,18 +18,8 @@ var errRevoked = fmt.Errorf("%w: a client of the listener has revoked it", keepa
 
 type selector = func(*credential.Entry) bool
 
-func byToken(token string) selector {
-	return func(e *credential.Entry) bool { return e.IsToken(token) }
-}
-
-func byAccessor(accessor string) selector {
-	return func(e *credential.Entry) bool {
-		return accessor != "" && e.Secret.Auth != nil && e.Secret.Auth.Accessor == accessor
-	}
-}
-
-func byLease(id string) selector {
-	return func(e *credential.Entry) bool { return id != "" && e.Secret.LeaseID == id }
+func filter(entries []*credential.Entry, selects selector) []*credential.Entry {
+	return slices.DeleteFunc(entries, func(e *credential.Entry) bool { return !selects(e) })
 }
 
 // byLeasePrefix matches whole segments. The lease of a token begins with the path of its request.
@@ -45,18 +36,18 @@ func byLeasePrefix(prefix string) selector {
 func (p *Proxy) observe(r *http.Request, body []byte, response *http.Response) {
 	switch response.StatusCode {
 	case http.StatusForbidden:
-		if text, _ := peek(&response.Body); strings.Contains(string(text), keepalive.InvalidToken) {
+		if text, _ := peek(&response.Body, maxBuffered); strings.Contains(string(text), keepalive.InvalidToken) {
 			p.cfg.Store.Suspect(tokenOf(r))
 		}
 	case http.StatusNoContent, http.StatusAccepted: // a dry run answers 200
-		if revoked := p.revokedBy(r, body); revoked != nil {
-			p.cfg.Store.End(errRevoked, p.cfg.Store.Select(revoked)...)
+		if revoked := p.revokedBy(r, body); len(revoked) > 0 {
+			p.cfg.Store.End(errRevoked, revoked...)
 		}
 	}
 }
 
-// revokedBy selects the entries that a successful request has revoked, or returns nil.
-func (p *Proxy) revokedBy(r *http.Request, body []byte) selector {
+// revokedBy returns the entries that a successful request has revoked.
+func (p *Proxy) revokedBy(r *http.Request, body []byte) []*credential.Entry {
 	below, route := credential.SplitRoute(strings.Replace(routeOf(r), "sys/leases/", "sys/", 1))
 	if !strings.Contains(route, "/revoke") {
 		return nil
@@ -68,21 +59,22 @@ func (p *Proxy) revokedBy(r *http.Request, body []byte) selector {
 	_ = json.Unmarshal(body, &fields) // some routes have no body
 	switch route {
 	case "auth/token/revoke-self":
-		return byToken(tokenOf(r))
+		return p.cfg.Store.WithToken(tokenOf(r))
 	case "auth/token/revoke":
-		return byToken(fields.Token)
+		return p.cfg.Store.WithToken(fields.Token)
 	case "auth/token/revoke-orphan":
 		p.cfg.Store.Orphan(fields.Token)
-		return byToken(fields.Token)
+		return p.cfg.Store.WithToken(fields.Token)
 	case "auth/token/revoke-accessor":
-		return byAccessor(fields.Accessor)
+		return p.cfg.Store.WithAccessor(fields.Accessor)
 	}
+	isLocal := within(path.Join(namespaceOf(r), below))
 	rest, isSystem := strings.CutPrefix(route, "sys/")
 	switch verb, argument, _ := strings.Cut(rest, "/"); {
 	case isSystem && verb == "revoke":
-		return within(path.Join(namespaceOf(r), below), byLease(cmp.Or(fields.LeaseID, argument)))
+		return filter(p.cfg.Store.WithLease(cmp.Or(fields.LeaseID, argument)), isLocal)
 	case isSystem && (verb == "revoke-prefix" || verb == "revoke-force"):
-		return within(path.Join(namespaceOf(r), below), byLeasePrefix(argument))
+		return filter(p.cfg.Store.Select(byLeasePrefix(argument)), isLocal)
 	}
 	return nil
 }
@@ -92,12 +84,15 @@ func (p *Proxy) revokedBy(r *http.Request, body []byte) selector {
 func (p *Proxy) clearCache(w http.ResponseWriter, r *http.Request) {
 	var request struct{ Type, Value, Namespace string }
 	err := json.NewDecoder(io.LimitReader(r.Body, maxBuffered)).Decode(&request)
-	selects := map[string]selector{
-		"all": isCached, "token": byToken(request.Value), "token_accessor": byAccessor(request.Value),
-		"lease": byLease(request.Value),
-		"request_path": func(e *credential.Entry) bool {
-			return isCached(e) && e.Namespace == p.resolveNamespace(request.Namespace) &&
-				strings.HasPrefix("/v1/"+e.Path, request.Value)
+	store := p.cfg.Store
+	selects := map[string]func(value string) []*credential.Entry{
+		"all":   func(string) []*credential.Entry { return store.Select(isCached) },
+		"token": store.WithToken, "token_accessor": store.WithAccessor, "lease": store.WithLease,
+		"request_path": func(prefix string) []*credential.Entry {
+			namespace := p.resolveNamespace(request.Namespace)
+			return store.Select(func(e *credential.Entry) bool {
+				return isCached(e) && e.Namespace == namespace && strings.HasPrefix("/v1/"+e.Path, prefix)
+			})
 		},
 	}[request.Type]
 	if err != nil || selects == nil || request.Type != "all" && request.Value == "" {
@@ -105,9 +100,10 @@ func (p *Proxy) clearCache(w http.ResponseWriter, r *http.Request) {
 			`want the "type" all, or a "value" with the "type" token, token_accessor, lease or request_path`)
 		return
 	}
-	for _, selected := range p.cfg.Store.Select(selects) {
-		p.cfg.Store.Release(p.cfg.Store.Select(func(e *credential.Entry) bool {
-			return isCached(e) && (e == selected || e.Tied && selected.IsToken(e.Token))
-		})...)
+	var cleared []*credential.Entry
+	for _, selected := range selects(request.Value) {
+		tied := filter(store.RequestedBy(selected), func(e *credential.Entry) bool { return e.Tied })
+		cleared = append(append(cleared, selected), tied...)
 	}
+	store.Release(filter(cleared, isCached)...)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -15,7 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/vault/api"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	maxCacheEntries = 1000
-	confirmTimeout  = 2 * time.Second
+	// confirmTimeout is the silence after which the cache takes the server to be away, and answers alone.
+	confirmTimeout = 2 * time.Second
 	// runDisplayName marks the tokens of `grove run`, each of which must end with its own command.
 	runDisplayName = "run"
 )
@@ -34,7 +34,6 @@ const (
 // of its own credentials.
 type leaseCache struct {
 	store *credential.Store
-	log   hclog.Logger
 
 	inFlight sync.Map // for each key, a channel that closes when its first request is done
 }
@@ -90,9 +89,14 @@ func (c *leaseCache) accepts(r *http.Request, body []byte) bool {
 	return isLogin(route) || c.store.Holds(tokenOf(r))
 }
 
-// roundTrip answers from the cache, or with send.
-func (c *leaseCache) roundTrip(r *http.Request, body []byte, send func() (*http.Response, error)) (*http.Response, error) {
+// roundTrip answers from the cache, or with send. Without its whole body, a request equals no other one.
+// Its credential is renewed all the same.
+func (c *leaseCache) roundTrip(r *http.Request, body []byte, whole bool, send func() (*http.Response, error),
+) (*http.Response, error) {
 	key, accepted := keyOf(r, body), c.accepts(r, body)
+	if !whole {
+		key.Name = rand.Text()
+	}
 	if accepted {
 		defer c.awaitFirst(r.Context(), key)()
 		if response := c.find(r, key); response != nil {
@@ -151,9 +155,12 @@ func (c *leaseCache) add(r *http.Request, key credential.Key, response *http.Res
 	if response.StatusCode != http.StatusOK || !strings.HasPrefix(response.Header.Get("Content-Type"), "application/json") {
 		return
 	}
-	body, whole := peek(&response.Body)
+	body, whole := peek(&response.Body, anySize)
+	if !whole || !isRenewable(body) { // the client sees a failed read too
+		return
+	}
 	secret, _ := api.ParseSecret(bytes.NewReader(body))
-	if !whole || secret == nil {
+	if secret == nil {
 		return
 	}
 	route := routeOf(r)
@@ -165,15 +172,20 @@ func (c *leaseCache) add(r *http.Request, key credential.Key, response *http.Res
 	if !loggedIn && isLogin(route) && !c.store.Holds(tokenOf(r)) {
 		return
 	}
-	if len(c.store.Select(isCached)) >= maxCacheEntries {
-		c.log.Warn("the cache is full, so the agent does not renew this lease", "path", r.URL.Path)
-		return
-	}
 	answer := credential.Answer{Key: key, Namespace: namespaceOf(r), Path: route, Body: body}
 	if !loggedIn {
 		answer.Token, answer.Tied = tokenOf(r), terms.Tied
 	}
 	_, _ = c.store.Add(answer, keepalive.NewLifetime(terms.TTL, true), false) // the body was parsed above
+}
+
+// isRenewable spares a long list or a large secret the memory of its parsed form.
+func isRenewable(body []byte) bool {
+	var response struct {
+		Renewable bool
+		Auth      struct{ Renewable bool }
+	}
+	return json.Unmarshal(body, &response) == nil && (response.Renewable || response.Auth.Renewable)
 }
 
 func isCached(e *credential.Entry) bool { return e.Key.Source == credential.Listener }

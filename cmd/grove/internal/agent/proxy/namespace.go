@@ -43,9 +43,9 @@ func (p *Proxy) prependNamespace(h http.Header) {
 	}
 }
 
-// within limits a selector to one namespace, because two can have equal paths.
-func within(namespace string, selects selector) selector {
-	return func(e *credential.Entry) bool { return e.Issuer() == namespace && selects(e) }
+// within selects the entries of one namespace, because two can have equal paths.
+func within(namespace string) selector {
+	return func(e *credential.Entry) bool { return e.Issuer() == namespace }
 }
 
 // isLocked reports whether err says that a namespace is locked. The cache must not answer in its place.

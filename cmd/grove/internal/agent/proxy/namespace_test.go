@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
+	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
 )
 
 func TestLoginIsRecognizedBehindANamespace(t *testing.T) {
@@ -21,15 +22,18 @@ func TestLoginIsRecognizedBehindANamespace(t *testing.T) {
 }
 
 func TestRevocationEvictsALoginHoweverBothNameTheNamespace(t *testing.T) {
-	login := &credential.Entry{Secret: &api.Secret{Auth: &api.SecretAuth{}}}
-	login.Namespace, login.Path = "red", "dev/auth/approle/login"
+	p := newProxy(t, nil)
+	login := credential.Answer{Namespace: "red", Path: "dev/auth/approle/login", Body: []byte(`{"auth":{}}`)}
+	if _, err := p.cfg.Store.Add(login, keepalive.Lifetime{}, false); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		header, path string
 		want         bool
 	}{{"red/dev", "", true}, {"", "red/dev/", true}, {"red", "dev/", true}, {"red", "", false}, {"", "blue/dev/", false}} {
 		r := httptest.NewRequest("POST", "/v1/"+c.path+"sys/leases/revoke-prefix/auth/approle", nil)
 		r.Header.Set(api.NamespaceHeaderName, c.header)
-		if got := new(Proxy).revokedBy(r, nil)(login); got != c.want {
+		if got := len(p.revokedBy(r, nil)) == 1; got != c.want {
 			t.Errorf("header %q, path %q: got %v, want %v", c.header, c.path, got, c.want)
 		}
 	}

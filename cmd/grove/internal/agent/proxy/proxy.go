@@ -7,7 +7,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -38,10 +40,14 @@ type Config struct {
 }
 
 const (
-	// maxBuffered is the largest body that the proxy holds for a retry or the cache. Larger ones stream.
-	maxBuffered = 256 << 10
-	// loginWait lets an application start together with its agent.
-	loginWait = 10 * time.Second
+	// maxBuffered is the largest request that the proxy holds for a retry, or compares with earlier ones.
+	// Larger ones stream.
+	maxBuffered = 1 << 20
+	// anySize is the limit for a response that the proxy must understand.
+	anySize = math.MaxInt64 - 1
+	// loginWait lets an application start together with its agent, also if the login is slow. It ends
+	// before the usual timeout of a client, which would hide the reason.
+	loginWait = 55 * time.Second
 )
 
 // Proxy handles the requests of all listeners.
@@ -53,7 +59,7 @@ type Proxy struct {
 
 // New returns a Proxy.
 func New(c Config) *Proxy {
-	p := &Proxy{cfg: c, cache: leaseCache{store: c.Store, log: c.Log}}
+	p := &Proxy{cfg: c, cache: leaseCache{store: c.Store}}
 	p.reverse = httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(c.Server.URL)
@@ -125,7 +131,7 @@ func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer cancel()
 	token := p.cfg.Token(ctx)
 	if token == "" {
-		return nil, errors.New("it has not logged in yet, and its log has the cause")
+		return nil, fmt.Errorf("it has not logged in within %s, and its log has the cause", loginWait)
 	}
 	r.Header.Del("Authorization")
 	r.Header.Set(api.AuthHeaderName, token)
@@ -138,8 +144,10 @@ func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // hideToken blanks the agent's token and its accessor in the response to a lookup or a renewal.
 func hideToken(response *http.Response, token string) {
-	body, whole := peek(&response.Body)
-	if !whole {
+	body, whole := peek(&response.Body, anySize)
+	if !whole { // the part that has arrived may hold the token
+		response.Body.Close()
+		response.Body = io.NopCloser(failedReader{io.ErrUnexpectedEOF})
 		return
 	}
 	type named struct {
@@ -162,11 +170,11 @@ func hideToken(response *http.Response, token string) {
 }
 
 func (p *Proxy) forward(r *http.Request) (*http.Response, error) {
-	body, whole := peek(&r.Body)
-	if !whole {
-		return p.cfg.Server.RoundTrip(r)
-	}
+	body, whole := peek(&r.Body, maxBuffered)
 	send := func() (*http.Response, error) {
+		if !whole {
+			return p.cfg.Server.RoundTrip(r)
+		}
 		response, err := p.send(r, body)
 		if err == nil {
 			p.observe(r, body, response)
@@ -176,7 +184,7 @@ func (p *Proxy) forward(r *http.Request) (*http.Response, error) {
 	if !p.cfg.Caches {
 		return send()
 	}
-	return p.cache.roundTrip(r, body, send)
+	return p.cache.roundTrip(r, body, whole, send)
 }
 
 // send repeats only a request that cannot have reached the server.
@@ -196,11 +204,11 @@ func (p *Proxy) send(r *http.Request, body []byte) (*http.Response, error) {
 }
 
 // peek reads the start of a body, and leaves all of it to be read again.
-func peek(body *io.ReadCloser) (start []byte, whole bool) {
+func peek(body *io.ReadCloser, limit int64) (start []byte, whole bool) {
 	if *body == nil {
 		return nil, true
 	}
-	start, err := io.ReadAll(io.LimitReader(*body, maxBuffered+1))
+	start, err := io.ReadAll(io.LimitReader(*body, limit+1))
 	rest := io.Reader(*body)
 	if err != nil {
 		rest = failedReader{err}
@@ -209,7 +217,7 @@ func peek(body *io.ReadCloser) (start []byte, whole bool) {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(start), rest), *body}
-	return start, err == nil && len(start) <= maxBuffered
+	return start, err == nil && int64(len(start)) <= limit
 }
 
 type failedReader struct{ err error }

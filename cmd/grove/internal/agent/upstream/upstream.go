@@ -38,6 +38,8 @@ type Config struct {
 const (
 	connectTimeout = 5 * time.Second
 	reloadInterval = time.Second
+	// idleConnections lets a burst of renewals and checks reuse its connections.
+	idleConnections = 256
 )
 
 // Server sends requests to the server. It is safe for concurrent use.
@@ -61,7 +63,7 @@ func New(c Config) (*Server, error) {
 	dialer := &net.Dialer{Timeout: connectTimeout}
 	s := &Server{cfg: c, denied: make(chan struct{}, 1), prototype: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext, TLSHandshakeTimeout: connectTimeout,
-		DisableKeepAlives: c.NoKeepAlives, MaxIdleConnsPerHost: 32, IdleConnTimeout: 90 * time.Second,
+		DisableKeepAlives: c.NoKeepAlives, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: 90 * time.Second,
 	}}
 	if c.Proxy != "" {
 		proxy, err := url.Parse(c.Proxy)
