@@ -119,7 +119,7 @@ func readPublicMetrics(ctx context.Context, c *client.Client) ([]byte, error) {
 		return nil, err
 	}
 	defer body.Close()
-	return io.ReadAll(io.LimitReader(body, client.MaxResponseBytes))
+	return client.ReadBody(body)
 }
 
 // hostOf returns the host and port of an address, whose other parts may hold a password.

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/url"
 	"os"
@@ -105,7 +104,7 @@ func (s *session) parseQuery(args []string) (url.Values, error) {
 func (s *session) expand(v string) (string, error) {
 	switch {
 	case v == "-":
-		b, err := io.ReadAll(io.LimitReader(s.env.Stdin, client.MaxResponseBytes))
+		b, err := client.ReadBody(s.env.Stdin)
 		if err != nil {
 			return "", err
 		}
@@ -123,7 +122,7 @@ func (s *session) expandExactly(v string) (string, error) {
 	value, err := []byte(v), error(nil)
 	switch {
 	case v == "-":
-		value, err = io.ReadAll(io.LimitReader(s.env.Stdin, client.MaxResponseBytes))
+		value, err = client.ReadBody(s.env.Stdin)
 	case strings.HasPrefix(v, "@"):
 		value, err = os.ReadFile(v[1:])
 	case strings.HasPrefix(v, `\@`):

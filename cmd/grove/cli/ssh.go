@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -189,7 +188,7 @@ func (o *sshOptions) fetchHostAuthority(s *session) (knownHosts, revoked []byte,
 			return nil, fmt.Errorf("error reading %s: %w", path, err)
 		}
 		defer rs.Body.Close()
-		return io.ReadAll(io.LimitReader(rs.Body, client.MaxResponseBytes))
+		return client.ReadBody(rs.Body)
 	}
 	keys, err := download("public_keys")
 	if err != nil {

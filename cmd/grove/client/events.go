@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	maxEventBytes = 4 << 20
 	// eventSilence is three of the server's heartbeat intervals. A connection that is silent for
 	// this long counts as lost.
 	eventSilence      = 45 * time.Second
@@ -98,7 +97,7 @@ func (r *eventReader) readConnection(ctx context.Context) error {
 	}
 	defer resp.Body.Close()
 	lines := bufio.NewScanner(resp.Body)
-	lines.Buffer(nil, maxEventBytes)
+	lines.Buffer(nil, MaxResponseBytes)
 	for {
 		e, err := scanEvent(lines)
 		if err != nil {

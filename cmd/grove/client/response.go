@@ -133,6 +133,18 @@ func (a *Response) leavesOutcomeOpen(method string) bool {
 const proxyErrorHint = "This answer seems to come from a proxy, so whether the request was applied is unknown. " +
 	"Check that before you repeat it; -idempotency-key makes the repetition of a single request safe."
 
+// ReadBody reads the body of a response, or the input for that of a request. It refuses more than
+// MaxResponseBytes, and never returns a part without an error.
+func ReadBody(r io.Reader) ([]byte, error) { return readUpTo(r, MaxResponseBytes) }
+
+func readUpTo(r io.Reader, limit int64) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(r, limit+1))
+	if int64(len(body)) > limit {
+		return nil, fmt.Errorf("it has more than %d MiB, which is the limit of the command line", limit>>20)
+	}
+	return body, err
+}
+
 // readResponse reads and closes the body. For an error status it returns both the response and an
 // error that names method and target.
 func readResponse(resp *http.Response, method, target string) (*Response, error) {
@@ -142,7 +154,7 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 	}
 	a.Advice = resp.Header.Values("X-Grove-Warning")
 	var err error
-	if a.Body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponseBytes)); err != nil {
+	if a.Body, err = ReadBody(resp.Body); err != nil {
 		return nil, process.Exit(2, fmt.Errorf("reading the response: %w", err))
 	}
 	isJSON, isCSV := a.decode(), strings.HasPrefix(resp.Header.Get("Content-Type"), "text/csv")
@@ -152,8 +164,6 @@ func readResponse(resp *http.Response, method, target string) (*Response, error)
 		return a, process.Exit(2, fmt.Errorf("%w\n\n%s", a.apiError(method, target), proxyErrorHint))
 	case a.status >= 400:
 		return a, process.Exit(2, a.apiError(method, target))
-	case isCSV && len(a.Body) == MaxResponseBytes:
-		return nil, process.Exit(2, fmt.Errorf("%s %s: the file has more than %d bytes", method, target, MaxResponseBytes))
 	case !isJSON && !isCSV:
 		return nil, process.Exit(2,
 			fmt.Errorf("%s %s: the response is not a JSON object: is this a Grove server?", method, target))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/client"
@@ -43,7 +44,7 @@ func (h *holder) close() {
 
 // endLeases revokes the leases and waits until their resources are gone, if the policies allow that.
 // Otherwise the server removes them in the background after the token's revocation, or after a last
-// renewal by one second.
+// renewal by one second. The requests run side by side, so that a slow database takes no time from another.
 func (h *holder) endLeases() {
 	const path = "sys/leases/revoke"
 	if len(h.leases) == 0 {
@@ -52,13 +53,17 @@ func (h *holder) endLeases() {
 	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 	defer cancel()
 	mayRevoke, _ := h.may(ctx, path)
+	var requests sync.WaitGroup
 	for _, id := range h.leases {
-		if mayRevoke {
-			_, _ = h.put(ctx, path, map[string]any{"lease_id": id, "sync": true})
-		} else if h.kept {
-			_, _ = h.renewLease(ctx, id, time.Second)
-		}
+		requests.Go(func() {
+			if mayRevoke {
+				_, _ = h.put(ctx, path, map[string]any{"lease_id": id, "sync": true})
+			} else if h.kept {
+				_, _ = h.renewLease(ctx, id, time.Second)
+			}
+		})
 	}
+	requests.Wait()
 }
 
 // revoke makes one attempt to end the token.

@@ -51,7 +51,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil || t.onToken == nil {
 		return response, err
 	}
-	body, err := io.ReadAll(io.LimitReader(response.Body, client.MaxResponseBytes))
+	body, err := client.ReadBody(response.Body)
 	if response.Body.Close(); err != nil {
 		return nil, err
 	}
