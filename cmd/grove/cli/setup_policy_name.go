@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -11,9 +10,6 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/output"
 )
-
-// maxCheckedObjects bounds the requests for one folder of findPolicyHolder.
-const maxCheckedObjects = 2000
 
 // policyFolders lists the folders of each type of login method whose entries have policies. The default
 // is the folder role.
@@ -70,9 +66,6 @@ func (s *session) findPolicyHolderIn(folder, name, except string) (string, error
 		return "", err
 	}
 	keys, _ := a.Data()["keys"].([]any)
-	if len(keys) > maxCheckedObjects {
-		return "", fmt.Errorf("%s has more than %d entries", folder, maxCheckedObjects)
-	}
 	for _, key := range keys {
 		path := folder + "/" + output.Text(key)
 		object, err := s.readIfExists(path)

@@ -9,9 +9,6 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/process"
 )
 
-// maxCreatedTokens stops a mistyped count.
-const maxCreatedTokens = 100_000
-
 // createTokens sends the same creation count times. Only its response has a token, so each response is
 // printed before the next request, and an interruption lets the present request finish.
 func (s *session) createTokens(count int, path string, body map[string]any) error {
@@ -20,8 +17,8 @@ func (s *session) createTokens(count int, path string, body map[string]any) erro
 		field = "wrapping_token"
 	}
 	switch {
-	case count < 1 || count > maxCreatedTokens:
-		return fmt.Errorf("-count=%d: want 1 to %d", count, maxCreatedTokens)
+	case count < 1:
+		return fmt.Errorf("-count=%d: want at least 1", count)
 	case body["id"] != nil:
 		return errors.New("-count cannot be combined with -id, because each token needs its own value")
 	case s.client.HasIdempotencyKey():

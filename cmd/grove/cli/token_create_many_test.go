@@ -85,8 +85,8 @@ func TestCreateManyTokens(t *testing.T) {
 
 	s.Post(apitest.RootID, "auth/token/roles/few", apitest.Obj{}).Want(204)
 	s.Post(apitest.RootID, "sys/quotas/lease-count/few", apitest.Obj{"max_leases": 3, "path": "auth/token/create/few"}).Want(204)
-	r = create("-count=5", "-role=few", "-field=token")
-	if r.code != 2 || len(strings.Fields(r.out)) != 3 || !strings.Contains(r.errOut, "after 3 of 5") {
+	r = create("-count=500000", "-role=few", "-field=token")
+	if r.code != 2 || len(strings.Fields(r.out)) != 3 || !strings.Contains(r.errOut, "after 3 of 500000") {
 		t.Errorf("got %+v, want the 3 tokens that the quota admits, and exit code 2", r)
 	}
 }

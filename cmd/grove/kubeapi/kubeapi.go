@@ -29,8 +29,7 @@ const (
 	requestTimeout    = 5 * time.Second
 	maxResponseBytes  = 16 << 20
 	maxPages          = 1000
-	// MaxPods is the largest number of pods that ListPods returns.
-	MaxPods = 100
+	podsPerPage       = 100
 )
 
 // Client sends requests to the API server. It reads its files for each request, because Kubernetes
@@ -60,7 +59,7 @@ type Pod struct {
 
 // ListPods returns the pods of a namespace that match both selectors. An empty selector matches all.
 func (c Client) ListPods(ctx context.Context, namespace, labels, fields string) ([]Pod, error) {
-	query := url.Values{"labelSelector": {labels}, "fieldSelector": {fields}, "limit": {fmt.Sprint(MaxPods)}}
+	query := url.Values{"labelSelector": {labels}, "fieldSelector": {fields}, "limit": {fmt.Sprint(podsPerPage)}}
 	var pods []Pod
 	for range maxPages {
 		var page struct {
@@ -75,8 +74,8 @@ func (c Client) ListPods(ctx context.Context, namespace, labels, fields string) 
 			return nil, fmt.Errorf("listing the pods of the namespace %q: %w", namespace, err)
 		}
 		// The server may filter a page after it has cut it, so a short page is not the last one.
-		if pods = append(pods, page.Items...); page.Metadata.Continue == "" || len(pods) >= MaxPods {
-			return pods[:min(len(pods), MaxPods)], nil
+		if pods = append(pods, page.Items...); page.Metadata.Continue == "" {
+			return pods, nil
 		}
 		query.Set("continue", page.Metadata.Continue)
 	}
@@ -135,7 +134,10 @@ func (c Client) send(ctx context.Context, method, path string, patch []byte) ([]
 		return nil, err
 	}
 	defer r.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxResponseBytes))
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxResponseBytes+1))
+	if len(body) > maxResponseBytes {
+		return nil, fmt.Errorf("the answer of the API server has more than %d MiB", maxResponseBytes>>20)
+	}
 	if err != nil || r.StatusCode == http.StatusOK {
 		return body, err
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -15,7 +16,7 @@ func TestListPodsFollowsPages(t *testing.T) {
 	t.Parallel()
 	pages := map[string]string{
 		"":  `{"metadata": {"continue": "a"}, "items": []}`,
-		"a": `{"metadata": {"continue": "b"}, "items": [{"status": {"podIP": "127.0.0.2"}}]}`,
+		"a": `{"metadata": {"continue": "b"}, "items": [` + strings.Repeat(`{},`, 150) + `{}]}`,
 		"b": `{"metadata": {}, "items": [{"status": {"podIP": "127.0.0.3"}}]}`,
 	}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -29,7 +30,7 @@ func TestListPodsFollowsPages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if pods, err := c.ListPods(t.Context(), "tokens", "app=grove", ""); err != nil || len(pods) != 2 {
-		t.Errorf("got %v, %v, want the pods of all pages", pods, err)
+	if pods, err := c.ListPods(t.Context(), "tokens", "app=grove", ""); err != nil || len(pods) != 152 {
+		t.Errorf("got %d pods, %v, want the 152 of all pages", len(pods), err)
 	}
 }

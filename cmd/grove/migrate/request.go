@@ -12,9 +12,9 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/client"
 )
 
-// A request that a rate limit has refused is repeated.
+// A request that a rate limit has refused is repeated, for longer than the interval of a quota per minute.
 const (
-	maxRetries = 30
+	maxRetries = 120
 	retryDelay = time.Second
 )
 
@@ -62,6 +62,9 @@ func (m *migration) call(c *client.Client, method, path string, query url.Values
 			return nil, fmt.Errorf("%s: %w", side, err)
 		case refusal.Status != http.StatusTooManyRequests || try == maxRetries:
 			text := strings.Join(strings.Fields(strings.Join(refusal.Messages, " ")), " ")
+			if try == maxRetries {
+				text += fmt.Sprintf(" (after %d retries)", maxRetries)
+			}
 			return nil, &objectError{
 				status: refusal.Status, text: fmt.Sprintf("%s answers with status %d: %s", side, refusal.Status, text),
 			}

@@ -207,6 +207,10 @@ func (si *Initializer) runPlan(ctx context.Context) error {
 			if _, done := h.Responses[b.Name][r.Name]; done || !run {
 				continue
 			}
+			if position == maxKeyedRequests+1 {
+				si.cfg.Logger.Warn("initialize: the further requests have no idempotency key, so a restart may repeat one",
+					"limit", maxKeyedRequests)
+			}
 			if err := si.runRequest(ctx, e, id, r.Fields, position <= maxKeyedRequests); err != nil {
 				return fmt.Errorf("%s: %w", id, err)
 			}

@@ -188,13 +188,12 @@ func (a *analysis) addRefusal(r Refusal, caller *audit.Auth, at time.Time) {
 		a.verdicts.Uncertain++
 	}
 	key := [3]string{r.Operation, r.Path, r.Reason}
-	if a.refusals[key] == nil && len(a.refusals) < maxRefusals {
+	if a.refusals[key] == nil {
 		a.refusals[key] = &r
 	}
-	if known := a.refusals[key]; known != nil {
-		known.Requests++
-		if known.Include(at); known.Last.Equal(at) {
-			known.Caller = caller.DisplayName
-		}
+	known := a.refusals[key]
+	known.Requests++
+	if known.Include(at); known.Last.Equal(at) {
+		known.Caller = caller.DisplayName
 	}
 }

@@ -62,7 +62,7 @@ type Rule struct {
 type Draft struct {
 	Refused   int       `json:"refused"`
 	Uncertain int       `json:"uncertain"`
-	Refusals  []Refusal `json:"refusals"` // at most maxRefusals
+	Refusals  []Refusal `json:"refusals"`
 }
 
 // Refusal counts equal requests.
@@ -76,10 +76,7 @@ type Refusal struct {
 	auditlog.Period
 }
 
-const (
-	maxExamples = 5
-	maxRefusals = 1000
-)
+const maxExamples = 5
 
 // Analyze reads the files once.
 func Analyze(ctx context.Context, files *auditlog.Files, q Query) (*Usage, error) {

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
+	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 )
@@ -94,5 +96,16 @@ func TestFilesWithoutANodeOrAHolderAreInconclusive(t *testing.T) {
 		if u.checkCoverage(); !u.Inconclusive || len(u.Warnings) != 1 {
 			t.Errorf("got %+v, want it inconclusive, with a warning", u)
 		}
+	}
+}
+
+func TestEachRefusalIsListed(t *testing.T) {
+	const paths = 5000
+	a := &analysis{refusals: map[[3]string]*Refusal{}}
+	for i := range paths {
+		a.addRefusal(Refusal{Path: fmt.Sprint("kv/", i)}, &audit.Auth{}, time.Time{})
+	}
+	if len(a.refusals) != paths {
+		t.Errorf("got %d refusals, want %d", len(a.refusals), paths)
 	}
 }
