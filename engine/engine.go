@@ -171,6 +171,9 @@ type Request struct {
 	// Makers returns the trail of the caller for a credential that the engine stores itself, or nil while the
 	// cluster records no origins. It is nil outside of the requests of clients.
 	Makers func(kind token.StepKind) (token.Trail, error)
+	// SupportsVersion reports whether all servers support a cluster version. It is nil outside of the
+	// requests of clients.
+	SupportsVersion func(version uint32) bool
 	// Deadlines serves NoteDeadline and CheckDeadline. It is nil outside of the requests of clients.
 	Deadlines Deadlines
 	// OldServer is that of a migration. It is nil outside of the requests of clients.

@@ -113,6 +113,9 @@ func (t *Tx) Names(prefix, after string, limit int) []string {
 	return t.current.List(prefix, after, limit)
 }
 
+// Snapshot returns the storage as the handler sees it. Its reads cause no conflict.
+func (t *Tx) Snapshot() storage.Store { return t.current }
+
 // Written reports whether the handler has written anything.
 func (t *Tx) Written() bool { return len(t.writes) > 0 }
 

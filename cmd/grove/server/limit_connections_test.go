@@ -110,3 +110,21 @@ func TestPermissionOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestListenerOverridesTheDefaultRequestDuration(t *testing.T) {
+	for text, want := range map[[2]string]time.Duration{
+		{"", ""}: 90 * time.Second,
+		{`default_max_request_duration = "2m"`, ""}:                         2 * time.Minute,
+		{`default_max_request_duration = "2m"`, "max_request_duration = 5"}: 5 * time.Second,
+		{"", `max_request_duration = "soon"`}:                               90 * time.Second,
+	} {
+		file := cmdtest.RaftStorage + text[0] + "\nlistener \"tcp\" {\ntls_disable = true\n" + text[1] + "\n}\n"
+		c, _, err := loadConfig([]string{cmdtest.WriteFiles(t, map[string]string{"a.hcl": file})}, cmdtest.Env(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.requestDuration(&c.Listeners[0]); got != want {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}

@@ -40,7 +40,7 @@ func Request(rq *request.Context) *engine.Request {
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
 			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers, Deadlines: rq,
 			Outside: rq.Outside(),
-			Plugins: h.plugins,
+			Plugins: h.plugins, SupportsVersion: rq.Node.SupportsVersion,
 		}
 		s.Request.Client.TLS, s.Request.Client.Forwarded = request.ClientTLS(rq.Input.HTTP)
 	}
