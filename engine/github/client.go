@@ -14,7 +14,7 @@ import (
 // Pagination limits.
 const (
 	perPage  = 100
-	maxPages = 200
+	maxPages = 20
 )
 
 // client calls the GitHub API with a user's token.

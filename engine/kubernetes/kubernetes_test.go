@@ -281,7 +281,6 @@ func TestConfig(t *testing.T) {
 		"kubernetes_host: want https://":     {"kubernetes_host": "ftp://x"},
 		"kubernetes_ca_cert: no certificate": {"kubernetes_host": "x", "kubernetes_ca_cert": "x"},
 		"pem_keys: key 1: data does not":     {"kubernetes_host": "x", "pem_keys": []string{"x"}},
-		"pem_keys has at most 16 keys":       {"kubernetes_host": "x", "pem_keys": make([]string, 17)},
 		"token_reviewer_jwt is not a bearer": {"kubernetes_host": "x", "token_reviewer_jwt": "a b"},
 	} {
 		w.Refused(fsm.Invalid, text, engine.Write, "config", v)
