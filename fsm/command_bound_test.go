@@ -182,7 +182,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{entity.KindPutEntity, func(c *largeState) core.Command { return c.putManyEntities() }},
 	{entity.KindPutGroup, func(c *largeState) core.Command {
-		return &entity.PutGroup{Caller: c.As(c.Root), Change: identity.GroupChange{ID: fsmtest.NthID(-1), Create: true, Members: new(fsmtest.FirstIDs(identity.MaxMembers))}}
+		return &entity.PutGroup{Caller: c.As(c.Root), Change: identity.GroupChange{ID: fsmtest.NthID(-1), Create: true, Members: new(fsmtest.FirstIDs(identity.EarlierBounds().Members))}}
 	}},
 	// A return waits for the work that follows a deletion, so it precedes all deletions.
 	{entity.KindReturnEntities, func(*largeState) core.Command {
@@ -195,14 +195,14 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{entity.KindPutGroupAlias, func(c *largeState) core.Command { return c.ExternalGroup(-2, c.auth, "ops") }},
 	{entity.KindPutEntityAlias, func(c *largeState) core.Command { return c.NewAlias(-3, fsmtest.NthID(0), c.auth, "amy") }},
 	{entity.KindEntityLogin, func(c *largeState) core.Command {
-		return c.EntityLogin(c.auth, "bob", fsmtest.Numbered("g", identity.MaxClaimGroups)...)
+		return c.EntityLogin(c.auth, "bob", fsmtest.Numbered("g", identity.EarlierBounds().ClaimGroups)...)
 	}},
 	{entity.KindEntityRenewal, func(c *largeState) core.Command { return c.EntityRenewal(c.auth, fsmtest.NthHash(2), "bob", "ops") }},
 	{entity.KindClaimEntity, func(c *largeState) core.Command {
 		return &entity.ClaimEntity{Caller: c.As(c.Root), Claim: c.Claim(ordered.At(c.M.Mounts.Enabled, core.TokenMount), "svc")}
 	}},
 	{entity.KindImportLogin, func(c *largeState) core.Command {
-		return &entity.ImportLogin{Caller: c.As(c.Root), Claim: c.Claim(c.auth, "imported", fsmtest.Numbered("g", identity.MaxClaimGroups)...)}
+		return &entity.ImportLogin{Caller: c.As(c.Root), Claim: c.Claim(c.auth, "imported", fsmtest.Numbered("g", identity.EarlierBounds().ClaimGroups)...)}
 	}},
 	{adoption.KindConfigureAdoption, func(c *largeState) core.Command {
 		return &adoption.ConfigureAdoption{Caller: c.As(c.Root), Config: adoption.AdoptionConfig{Address: "https://old.example", Until: c.At.Add(time.Hour)}}
@@ -242,7 +242,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	}},
 	{entity.KindReturnGroup, func(*largeState) core.Command {
 		g := identity.Group{ID: fsmtest.NthID(-4), Name: "returned"}
-		return &entity.ReturnGroup{Deleted: identity.DeletedGroup{Group: g, Members: fsmtest.FirstIDs(identity.MaxMembers)}}
+		return &entity.ReturnGroup{Deleted: identity.DeletedGroup{Group: g, Members: fsmtest.FirstIDs(identity.EarlierBounds().Members)}}
 	}},
 	{core.KindUseToken, func(c *largeState) core.Command { return &core.UseToken{Caller: c.As(fsmtest.NthHash(1))} }},
 	{core.KindChargeToken, func(c *largeState) core.Command { return &core.ChargeToken{Caller: c.As(fsmtest.NthHash(1))} }},
@@ -692,7 +692,7 @@ func mfaWorkCases() []workCase {
 	return []workCase{
 		{loginmfa.KindPutMFAMethod, func(c *largeState) core.Command { return c.PutMFAMethod("m") }},
 		{loginmfa.KindPutMFAEnforcement, func(c *largeState) core.Command {
-			e := mfa.Enforcement{ID: "e", Name: "e", Methods: []string{"m"}, Groups: mfa.SortedSet(fsmtest.Numbered("group", mfa.MaxTargets))}
+			e := mfa.Enforcement{ID: "e", Name: "e", Methods: []string{"m"}, Groups: mfa.SortedSet(fsmtest.Numbered("group", mfa.EarlierBounds().Targets))}
 			return &loginmfa.PutMFAEnforcement{Caller: c.As(c.Root), Enforcement: e}
 		}},
 		{loginmfa.KindAddMFASecret, func(c *largeState) core.Command { return c.AddMFASecret(c.AddMFAEntity(1), "s") }},

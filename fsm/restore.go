@@ -42,6 +42,9 @@ type RestoreOptions struct {
 // RehearsalVersion is the cluster version from which a restore may begin a rehearsal.
 const RehearsalVersion = core.RehearsalVersion
 
+// WideBoundsVersion is the cluster version from which the state has its present bounds.
+const WideBoundsVersion = core.WideBoundsVersion
+
 // BeginRehearsal marks m, the result of a merge, as a rehearsal until the next restore. A rehearsal serves clients,
 // but ends and rotates nothing that the restored state names in other systems.
 func (m *Machine) BeginRehearsal() { m.core.Restores.Last.Rehearsal = true }

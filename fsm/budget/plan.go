@@ -13,7 +13,7 @@ import (
 
 // Bounds of plans.
 const (
-	MaxPlans        = 1000
+	EarlierPlans    = 1000 // their number, below cluster version 10
 	MaxRateInterval = 24 * time.Hour
 	// planBytes is the estimated memory of a plan.
 	planBytes = 256

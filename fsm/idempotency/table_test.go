@@ -144,10 +144,10 @@ func TestFullCaller(t *testing.T) {
 	for i := 0; !b.CallerFull(h); i++ {
 		b.Add(Record{Caller: h, Key: Key{byte(i), byte(i >> 8)}, At: 1})
 	}
-	if b.Len() != MaxKeys || b.CallerFull(token.Hash{2}) || b.Full() {
+	if b.Len() != EarlierKeys || b.CallerFull(token.Hash{2}) || b.Full() {
 		t.Errorf("full with %d records", b.Len())
 	}
-	b.Add(Record{Caller: token.Hash{2}, At: 1, Memo: make([]byte, CallerBytes)})
+	b.Add(Record{Caller: token.Hash{2}, At: 1, Memo: make([]byte, EarlierCallerBytes)})
 	if !b.CallerFull(token.Hash{2}) {
 		t.Error("not full with all its bytes")
 	}

@@ -67,7 +67,7 @@ func (s *Store) PutAlias(c *AliasChange, stamp Stamp) error {
 	if !c.Derived.IsZero() && c.Derived != e.ID && !s.Used(c.Derived) {
 		e.Merged = e.Merged.with(c.Derived)
 	}
-	if err := e.checkSize(); err != nil {
+	if err := e.checkSize(stamp.Bounds()); err != nil {
 		return err
 	}
 	if moved {

@@ -22,14 +22,16 @@ type EntityChange struct {
 }
 
 // Check validates the fields, without regard to the state.
-func (c *EntityChange) Check() error {
-	return cmp.Or(checkIfSet(c.Name, checkKey), checkIfSet(c.Policies, checkPolicies),
+func (c *EntityChange) Check() error { return c.check(PresentBounds()) }
+
+func (c *EntityChange) check(b Bounds) error {
+	return cmp.Or(checkIfSet(c.Name, checkKey), checkIfSet(c.Policies, b.checkPolicies),
 		checkIfSet(c.Metadata, checkMetadata))
 }
 
 // PutEntity applies a change.
 func (s *Store) PutEntity(c *EntityChange, stamp Stamp) error {
-	if err := c.Check(); err != nil {
+	if err := c.check(stamp.Bounds()); err != nil {
 		return err
 	}
 	e, err := s.entityForWrite(c.ID, c.Create, c.home, stamp)
@@ -135,8 +137,13 @@ func (s *Store) Merge(c *Merge, stamp Stamp) error {
 
 // absorb adds from to the entity to. It does not change the store.
 func (s *Store) absorb(to *Entity, from Entity, keep []ID, stamp Stamp) error {
+	owned := map[string]Alias{}
+	for a := range to.Aliases.All {
+		owned[a.Mount] = a
+	}
+	var moved []Alias
 	for a := range from.Aliases.All {
-		own, clash := to.Aliases.On(a.Mount)
+		own, clash := owned[a.Mount]
 		switch {
 		case clash && slices.Contains(keep, own.ID):
 			s.dropAlias(&from, a.Mount)
@@ -147,17 +154,18 @@ func (s *Store) absorb(to *Entity, from Entity, keep []ID, stamp Stamp) error {
 			s.dropAlias(to, a.Mount)
 		}
 		a.MergedFrom, a.Updated = a.MergedFrom.with(from.ID), stamp.At
-		to.Aliases = to.Aliases.with(a)
+		moved = append(moved, a)
 	}
+	to.Aliases = packAliases(slices.AppendSeq(moved, to.Aliases.All))
 	to.Merged = to.Merged.with(append(slices.Collect(from.Merged.All), from.ID)...)
 	to.groups = packIDs(s.groups.keysWhere(to.groups+from.groups, func(*Group) bool { return true }))
 	to.Disabled, to.LastLogin = to.Disabled || from.Disabled, max(to.LastLogin, from.LastLogin)
-	return to.checkSize()
+	return to.checkSize(stamp.Bounds())
 }
 
-func (e *Entity) checkSize() error {
-	if e.Aliases.Len() > maxAliases || e.Merged.Len() > maxMerged {
-		return refusal.New(refusal.EntityTooLarge, maxAliases, maxMerged)
+func (e *Entity) checkSize(b Bounds) error {
+	if e.Aliases.Len() > b.Aliases || e.Merged.Len() > b.Merged {
+		return refusal.New(refusal.EntityTooLarge, b.Aliases, b.Merged)
 	}
 	return nil
 }

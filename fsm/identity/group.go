@@ -92,7 +92,9 @@ func newGroupTable() groupTable {
 
 // put adds a group, or replaces the one with its ID. A group with a new key has no members.
 func (t *groupTable) put(g *Group) {
+	var parents []ID
 	if old := t.byID[g.ID]; old != nil {
+		parents = old.Parents
 		t.unindex(old)
 		if old.key() != g.key() {
 			t.keyDropped = g.Epoch
@@ -105,14 +107,30 @@ func (t *groupTable) put(g *Group) {
 	if a := g.Alias; a != nil {
 		t.byAliasID[a.ID], t.byAlias[mountedName{a.Mount, fold(a.Name)}] = g, g
 	}
-	for _, parent := range g.Parents {
-		addToSet(t.subgroups, parent, g.ID)
+	t.moveSubgroup(g.ID, parents, g.Parents)
+}
+
+// moveSubgroup updates the subgroups for a group whose parents change. It skips the common start and end of
+// the lists, because most writes change at most one of many parents.
+func (t *groupTable) moveSubgroup(id ID, before, after []ID) {
+	for len(before) > 0 && len(after) > 0 && before[0] == after[0] {
+		before, after = before[1:], after[1:]
+	}
+	for len(before) > 0 && len(after) > 0 && before[len(before)-1] == after[len(after)-1] {
+		before, after = before[:len(before)-1], after[:len(after)-1]
+	}
+	for _, parent := range before {
+		deleteFromSet(t.subgroups, parent, id)
+	}
+	for _, parent := range after {
+		addToSet(t.subgroups, parent, id)
 	}
 }
 
 // remove deletes a group that has no subgroups.
 func (t *groupTable) remove(g *Group, epoch uint64) {
 	t.unindex(g)
+	t.moveSubgroup(g.ID, g.Parents, nil)
 	t.keyDropped = epoch
 	t.sorted = ordered.Delete(t.sorted, g.ID.key())
 	t.byNamespace.remove(g.Name, g.ID)
@@ -127,15 +145,19 @@ func (t *groupTable) unindex(g *Group) {
 		delete(t.byAliasID, a.ID)
 		delete(t.byAlias, mountedName{a.Mount, fold(a.Name)})
 	}
-	for _, parent := range g.Parents {
-		deleteFromSet(t.subgroups, parent, g.ID)
-	}
 }
 
-// moveMember updates the members for an entity whose group keys change.
+// moveMember updates the members for an entity whose group keys change, as moveSubgroup does.
 func (t *groupTable) moveMember(at slot, before, after IDs) {
 	if before == after {
 		return
+	}
+	const n = len(ID{})
+	for len(before) >= n && len(after) >= n && before[:n] == after[:n] {
+		before, after = before[n:], after[n:]
+	}
+	for len(before) >= n && len(after) >= n && before[len(before)-n:] == after[len(after)-n:] {
+		before, after = before[:len(before)-n], after[:len(after)-n]
 	}
 	for key := range before.All {
 		deleteFromSet(t.members, key, at)

@@ -24,17 +24,19 @@ type GroupChange struct {
 }
 
 // Check validates the fields, without regard to the state.
-func (c *GroupChange) Check() error {
-	if c.Members != nil && len(*c.Members) > MaxMembers || c.Subgroups != nil && len(*c.Subgroups) > MaxSubgroups {
-		return refusal.New(refusal.TooManyGroupMembers, MaxMembers, MaxSubgroups)
+func (c *GroupChange) Check() error { return c.check(PresentBounds()) }
+
+func (c *GroupChange) check(b Bounds) error {
+	if (c.Members != nil && len(*c.Members) > b.Members) || (c.Subgroups != nil && len(*c.Subgroups) > b.Subgroups) {
+		return refusal.New(refusal.TooManyGroupMembers, b.Members, b.Subgroups)
 	}
-	return cmp.Or(checkIfSet(c.Name, checkKey), checkIfSet(c.Policies, checkPolicies),
+	return cmp.Or(checkIfSet(c.Name, checkKey), checkIfSet(c.Policies, b.checkPolicies),
 		checkIfSet(c.Metadata, checkMetadata))
 }
 
 // PutGroup applies a change.
 func (s *Store) PutGroup(c *GroupChange, stamp Stamp) error {
-	if err := c.Check(); err != nil {
+	if err := c.check(stamp.Bounds()); err != nil {
 		return err
 	}
 	g, err := s.groupForWrite(c.ID, c.Create, c.home, stamp)
@@ -42,7 +44,7 @@ func (s *Store) PutGroup(c *GroupChange, stamp Stamp) error {
 		return err
 	}
 	if err := cmp.Or(s.setGroupFields(g, c, stamp), s.checkMembers(g, c.Members),
-		s.checkSubgroups(g, c.Subgroups), s.checkLinks(g, c.Subgroups)); err != nil {
+		s.checkSubgroups(g, c.Subgroups, stamp.Bounds()), s.checkLinks(g, c.Subgroups)); err != nil {
 		return err
 	}
 	s.groups.put(g)
@@ -116,7 +118,7 @@ func (s *Store) checkMembers(g *Group, members *[]ID) error {
 	return nil
 }
 
-func (s *Store) checkSubgroups(g *Group, subgroups *[]ID) error {
+func (s *Store) checkSubgroups(g *Group, subgroups *[]ID, b Bounds) error {
 	if subgroups == nil {
 		return nil
 	}
@@ -132,8 +134,8 @@ func (s *Store) checkSubgroups(g *Group, subgroups *[]ID) error {
 			return refusal.New(refusal.GroupCycle, id)
 		case sub == nil:
 			return refusal.New(refusal.MemberGroupNotFound, id)
-		case len(sub.Parents) >= maxParents && !slices.Contains(sub.Parents, g.ID):
-			return refusal.New(refusal.TooManyParentGroups, id, maxParents)
+		case len(sub.Parents) >= b.Parents && !slices.Contains(sub.Parents, g.ID):
+			return refusal.New(refusal.TooManyParentGroups, id, b.Parents)
 		}
 	}
 	return nil

@@ -138,13 +138,17 @@ func pinnedKeys(groups token.Texts) IDs {
 
 // AddPinned makes e a member of the groups of a pinned login that later logins have taken from it. It
 // reports whether there were any, and does not change the store.
-func (s *Store) AddPinned(e *Entity, groups token.Texts) (added bool) {
+func (s *Store) AddPinned(e *Entity, groups token.Texts) bool {
+	var lost []ID
 	for text := range groups.All {
 		if key, _ := ParseID(text); !e.groups.Has(key) && s.groups.byKey[key] != nil {
-			e.groups, added = e.groups.with(key), true
+			lost = append(lost, key)
 		}
 	}
-	return added
+	if len(lost) > 0 {
+		e.groups = e.groups.with(lost...)
+	}
+	return len(lost) > 0
 }
 
 // WithholdGuarded takes from e its memberships in the guarded groups and in their subgroups. It

@@ -40,11 +40,19 @@ type Claim struct {
 }
 
 // Check validates the fields, without regard to the state.
-func (c *Claim) Check() error {
-	if c.Name == "" || len(c.Name) > MaxClaimName || len(c.Groups) > MaxClaimGroups {
-		return refusal.New(refusal.InvalidClaim, MaxClaimName, MaxClaimGroups)
+func (c *Claim) Check() error { return c.CheckWithin(PresentBounds()) }
+
+// CheckWithin is Check for the bounds of a cluster version.
+func (c *Claim) CheckWithin(b Bounds) error {
+	if c.Name == "" || len(c.Name) > MaxClaimName || len(c.Groups) > b.ClaimGroups {
+		return refusal.New(refusal.InvalidClaim, MaxClaimName, b.ClaimGroups)
 	}
-	return cmp.Or(checkMetadata(c.Metadata), checkMetadata(c.Custom), checkMetadata(c.LoginCustom))
+	if b.LoginMetadata {
+		if err := checkMetadata(c.Metadata); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(checkMetadata(c.Custom), checkMetadata(c.LoginCustom))
 }
 
 // Outcome is the effect of a login on its entity.

@@ -68,9 +68,9 @@ func checkName(name string) error {
 // checkKey is checkName for the name of an entity or a group.
 func checkKey(key string) error { return checkName(namespace.NameOf(key)) }
 
-func checkPolicies(names []string) error {
-	if len(names) > MaxPolicies {
-		return refusal.New(refusal.TooManyIdentityPolicies, MaxPolicies)
+func (b Bounds) checkPolicies(names []string) error {
+	if len(names) > b.Policies {
+		return refusal.New(refusal.TooManyIdentityPolicies, b.Policies)
 	}
 	for _, name := range names {
 		if name == "root" {
@@ -85,12 +85,17 @@ func ValidPair(key, value string) bool {
 	return key != "" && len(key) <= MaxMetadataKey && len(value) <= MaxMetadataValue
 }
 
-func checkMetadata(pairs map[string]string) error {
+// ValidMetadata reports whether the pairs are within the bounds of metadata.
+func ValidMetadata(pairs map[string]string) bool {
 	valid := len(pairs) <= MaxMetadataPairs
 	for key, value := range pairs { // order: all must be valid
 		valid = valid && ValidPair(key, value)
 	}
-	if !valid {
+	return valid
+}
+
+func checkMetadata(pairs map[string]string) error {
+	if !ValidMetadata(pairs) {
 		return refusal.New(refusal.IdentityMetadata, MaxMetadataPairs, MaxMetadataKey, MaxMetadataValue)
 	}
 	return nil

@@ -39,14 +39,14 @@ func (c *GroupAliasChange) Qualify(id namespace.ID) bool { return c.home.set(id)
 // Qualify is that of EntityChange.
 func (c *Claim) Qualify(id namespace.ID) bool { return c.home.set(id) }
 
-// IDs returns the group and its members, within the bounds that Check demands.
-func (c *GroupChange) IDs() []ID {
+// IDs returns the group and its members, within the bounds.
+func (c *GroupChange) IDs(b Bounds) []ID {
 	ids := []ID{c.ID}
 	if c.Members != nil {
-		ids = append(ids, (*c.Members)[:min(len(*c.Members), MaxMembers)]...)
+		ids = append(ids, (*c.Members)[:min(len(*c.Members), b.Members)]...)
 	}
 	if c.Subgroups != nil {
-		ids = append(ids, (*c.Subgroups)[:min(len(*c.Subgroups), MaxSubgroups)]...)
+		ids = append(ids, (*c.Subgroups)[:min(len(*c.Subgroups), b.Subgroups)]...)
 	}
 	return ids
 }

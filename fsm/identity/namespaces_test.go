@@ -21,25 +21,27 @@ func TestLinksOfANamespacesGroupsAreBounded(t *testing.T) {
 		return f.PutGroup(&c, f.stamp())
 	}
 	var ids []ID
-	for range maxGroupLinks / MaxPolicies {
+	for range maxGroupLinks / manyPolicies {
 		ids = append(ids, f.id())
-		f.must(put(red, GroupChange{ID: ids[len(ids)-1], Create: true}, MaxPolicies-1))
+		f.must(put(red, GroupChange{ID: ids[len(ids)-1], Create: true}, manyPolicies-1))
 	}
 	for name, err := range map[string]error{
 		"a group":    put(red, GroupChange{ID: f.id(), Create: true}, 0),
-		"a policy":   put(red, GroupChange{ID: ids[0]}, MaxPolicies),
-		"a subgroup": put(red, GroupChange{ID: ids[0], Subgroups: &[]ID{ids[1]}}, MaxPolicies-1),
+		"a policy":   put(red, GroupChange{ID: ids[0]}, manyPolicies),
+		"a subgroup": put(red, GroupChange{ID: ids[0], Subgroups: &[]ID{ids[1]}}, manyPolicies-1),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "4096 together") {
 			t.Errorf("%s beyond the bound: got %v, want a refusal", name, err)
 		}
 	}
-	f.must(put(red, GroupChange{ID: ids[0], Subgroups: &[]ID{ids[1]}}, MaxPolicies-2))
-	f.must(put(blue, GroupChange{ID: f.id(), Create: true}, MaxPolicies))
-	for range 1 + maxGroupLinks/MaxPolicies {
-		f.must(put(namespace.Root, GroupChange{ID: f.id(), Create: true}, MaxPolicies))
+	f.must(put(red, GroupChange{ID: ids[0], Subgroups: &[]ID{ids[1]}}, manyPolicies-2))
+	f.must(put(blue, GroupChange{ID: f.id(), Create: true}, manyPolicies))
+	for range 1 + maxGroupLinks/manyPolicies {
+		f.must(put(namespace.Root, GroupChange{ID: f.id(), Create: true}, manyPolicies))
 	}
-	if got, want := f.rootGroupCount(), 1+maxGroupLinks/MaxPolicies; got != want {
+	if got, want := f.rootGroupCount(), 1+maxGroupLinks/manyPolicies; got != want {
 		t.Errorf("got %d groups that count against the root namespace's bound, want %d", got, want)
 	}
 }
+
+const manyPolicies = 1024

@@ -111,9 +111,9 @@ func (s *Store) addKeys(e *Entity, stamp Stamp) bool {
 		if _, clash := to.Aliases.On(a.Mount); clash {
 			return false
 		}
-		to.Aliases = to.Aliases.with(a)
 	}
-	if to.Merged = to.Merged.with(slices.Collect(e.Merged.All)...); at == 0 || to.checkSize() != nil {
+	to.Aliases = packAliases(slices.AppendSeq(slices.Collect(to.Aliases.All), e.Aliases.All))
+	if to.Merged = to.Merged.with(slices.Collect(e.Merged.All)...); at == 0 || to.checkSize(stamp.Bounds()) != nil {
 		return false
 	}
 	s.write(&to, stamp)
@@ -191,7 +191,7 @@ func (s *Store) KeepBareGroup(present *Store, id ID, hasMount func(accessor stri
 	s.setMembers(g, slices.Collect(packIDs(members).All), stamp)
 	var subgroups []ID
 	for _, sub := range present.Subgroups(from) {
-		if s.KeepBareGroup(present, sub, hasMount, stamp); s.checkSubgroups(g, &[]ID{sub}) == nil {
+		if s.KeepBareGroup(present, sub, hasMount, stamp); s.checkSubgroups(g, &[]ID{sub}, stamp.Bounds()) == nil {
 			subgroups = append(subgroups, sub)
 		}
 	}

@@ -113,7 +113,7 @@ func (s *Store) WithAncestors(ids []ID) (groups []*Group) {
 // ReturnGroup adds a deleted group again. It skips the members that are gone, and follows those that were merged.
 func (s *Store) ReturnGroup(d *DeletedGroup, stamp Stamp) error {
 	g := d.Group
-	if err := s.checkReturn(d); err != nil {
+	if err := s.checkReturn(d, stamp.Bounds()); err != nil {
 		return err
 	}
 	g.Epoch = stamp.Epoch
@@ -128,15 +128,15 @@ func (s *Store) ReturnGroup(d *DeletedGroup, stamp Stamp) error {
 	return nil
 }
 
-func (s *Store) checkReturn(d *DeletedGroup) error {
+func (s *Store) checkReturn(d *DeletedGroup, b Bounds) error {
 	g := &d.Group
 	switch {
 	case g.ID.IsZero() || s.GroupOccupant(g) != nil:
 		return refusal.New(refusal.IdentityIDInUse, g.ID)
 	case s.rootGroupCount() >= maxGroups:
 		return refusal.New(refusal.TooManyGroups, maxGroups)
-	case len(d.Members) > MaxMembers || len(d.Subgroups) > MaxSubgroups:
-		return refusal.New(refusal.TooManyGroupMembers, MaxMembers, MaxSubgroups)
+	case len(d.Members) > b.Members || len(d.Subgroups) > b.Subgroups:
+		return refusal.New(refusal.TooManyGroupMembers, b.Members, b.Subgroups)
 	case g.Alias != nil && !g.External:
 		return refusal.New(refusal.AliasOfInternalGroup)
 	}
@@ -145,5 +145,5 @@ func (s *Store) checkReturn(d *DeletedGroup) error {
 			return refusal.New(refusal.GroupNotFound, id)
 		}
 	}
-	return s.checkSubgroups(g, &d.Subgroups)
+	return s.checkSubgroups(g, &d.Subgroups, b)
 }

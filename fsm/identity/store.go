@@ -33,6 +33,16 @@ func NewStore() *Store { return &Store{seed: maphash.MakeSeed(), groups: newGrou
 type Stamp struct {
 	At    token.Instant
 	Epoch uint64
+	// Earlier subjects the write to EarlierBounds instead of PresentBounds.
+	Earlier bool
+}
+
+// Bounds returns the bounds of the write.
+func (s Stamp) Bounds() Bounds {
+	if s.Earlier {
+		return EarlierBounds()
+	}
+	return PresentBounds()
 }
 
 // Len returns the number of entities.

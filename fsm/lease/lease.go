@@ -20,18 +20,22 @@ const (
 	Revoking State = 3
 )
 
-// Bounds of a Table. Add refuses a row that would exceed one.
+// Bounds of a row. The memory budget bounds their number.
 const (
-	MaxData    = 96 << 10 // sealed bytes of one row
-	MaxName    = 4 << 10  // bytes of an ID or a resource name
-	MaxError   = 1 << 10  // bytes of a stored error; longer ones are truncated
-	MaxIntents = 4096     // uncommitted intents
-	MaxOwned   = 1 << 16  // rows of one token
-	MaxBytes   = 1 << 30  // all rows, including the overhead
+	MaxData  = 96 << 10 // sealed bytes of one row
+	MaxName  = 4 << 10  // bytes of an ID or a resource name
+	MaxError = 1 << 10  // bytes of a stored error; longer ones are truncated
 )
 
-// MaxTeamIntents is the part of MaxIntents that one team gets; see Table.CheckTeamIntents.
-const MaxTeamIntents = MaxIntents / 4
+// Bounds of a Table below cluster version 10; see Table.CheckEarlierBounds.
+const (
+	earlierIntents = 4096    // uncommitted intents
+	earlierOwned   = 1 << 16 // rows of one token
+	earlierBytes   = 1 << 30 // all rows, including the overhead
+)
+
+// MaxTeamIntents bounds the uncommitted intents of one team; see Table.CheckTeamIntents.
+const MaxTeamIntents = 1024
 
 // overhead is the approximate memory of a row and its index entries, without its texts.
 const overhead = 1024

@@ -120,10 +120,6 @@ func (t *Table) Add(l Lease) error {
 	switch {
 	case t.hasRow(l.ID):
 		return ErrTaken
-	case t.usage.bytes+l.bytes() > MaxBytes, l.State == Intended && t.usage.intents >= MaxIntents:
-		return ErrFull
-	case known && t.usage.byOwner[n] >= MaxOwned:
-		return ErrTooMany
 	case !known:
 		t.next.Number++
 		n = t.next.Number
@@ -134,6 +130,18 @@ func (t *Table) Add(l Lease) error {
 	t.insertRow(&l)
 	t.notifyHeld(&l, 1)
 	t.OnChange.notify(nil, &l)
+	return nil
+}
+
+// CheckEarlierBounds returns the error of a cluster below version 10 for a row that Add would accept.
+func (t *Table) CheckEarlierBounds(l *Lease) error {
+	switch n, known := ordered.Get(t.owners, string(l.Owner[:])); {
+	case !l.valid() || t.hasRow(l.ID):
+	case t.usage.bytes+l.bytes() > earlierBytes, l.State == Intended && t.usage.intents >= earlierIntents:
+		return ErrFull
+	case known && t.usage.byOwner[n] >= earlierOwned:
+		return ErrTooMany
+	}
 	return nil
 }
 

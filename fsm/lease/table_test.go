@@ -16,40 +16,47 @@ func row(id string, n byte) Lease {
 	return Lease{ID: id, Owner: token.Hash{n}, Mount: "m", State: Active, Lifetime: Lifetime{Issued: 1, Expires: 100, TTL: 99, MaxTTL: 99}}
 }
 
-// TestBounds checks that Add refuses rows at each bound, and that existing rows can still be
+func (t *Table) addBelowVersion10(l Lease) error {
+	if err := t.CheckEarlierBounds(&l); err != nil {
+		return err
+	}
+	return t.Add(l)
+}
+
+// TestEarlierBounds checks that rows are refused at each bound, and that existing rows can still be
 // revoked.
-func TestBounds(t *testing.T) {
+func TestEarlierBounds(t *testing.T) {
 	t.Parallel()
 	var b Table
-	for i := range MaxIntents {
+	for i := range earlierIntents {
 		l := row(fmt.Sprintf("m/%d", i), byte(i%7+1))
 		l.State, l.Until = Intended, 50
-		if err := b.Add(l); err != nil {
+		if err := b.addBelowVersion10(l); err != nil {
 			t.Fatal(err)
 		}
 	}
 	l := row("m/more", 1)
 	l.State, l.Until = Intended, 50
-	if err := b.Add(l); !errors.Is(err, ErrFull) {
+	if err := b.addBelowVersion10(l); !errors.Is(err, ErrFull) {
 		t.Errorf("one intent more: %v, want ErrFull", err)
 	}
-	b.Reclaim(50, MaxIntents)
-	if err := b.Add(l); err != nil {
+	b.Reclaim(50, earlierIntents)
+	if err := b.addBelowVersion10(l); err != nil {
 		t.Errorf("after the intents are over: %v", err)
 	}
-	if got := b.RevocationCounts(); got.Pending != MaxIntents {
-		t.Errorf("%+v, want %d pending", got, MaxIntents)
+	if got := b.RevocationCounts(); got.Pending != earlierIntents {
+		t.Errorf("%+v, want %d pending", got, earlierIntents)
 	}
 
 	var many Table
-	if err := many.Add(row("m/1", 1)); err != nil {
+	if err := many.addBelowVersion10(row("m/1", 1)); err != nil {
 		t.Fatal(err)
 	}
-	many.usage.byOwner[1] = MaxOwned // without adding that many
-	if err := many.Add(row("m/more", 1)); !errors.Is(err, ErrTooMany) {
+	many.usage.byOwner[1] = earlierOwned // without adding that many
+	if err := many.addBelowVersion10(row("m/more", 1)); !errors.Is(err, ErrTooMany) {
 		t.Errorf("one lease more of a token: %v, want ErrTooMany", err)
 	}
-	if err := many.Add(row("m/other", 2)); err != nil {
+	if err := many.addBelowVersion10(row("m/other", 2)); err != nil {
 		t.Errorf("another token's: %v", err)
 	}
 
@@ -59,14 +66,14 @@ func TestBounds(t *testing.T) {
 	for ; ; n++ {
 		l := row(fmt.Sprintf("m/%d", n), byte(n%250+1))
 		l.Data = data // shared, so that the test needs no gigabyte
-		if err := big.Add(l); err != nil {
+		if err := big.addBelowVersion10(l); err != nil {
 			if !errors.Is(err, ErrFull) {
 				t.Fatal(err)
 			}
 			break
 		}
 	}
-	if big.usage.bytes > MaxBytes || big.usage.bytes < MaxBytes-MaxData-2*overhead {
+	if big.usage.bytes > earlierBytes || big.usage.bytes < earlierBytes-MaxData-2*overhead {
 		t.Errorf("full with %d bytes in %d leases", big.usage.bytes, n)
 	}
 }

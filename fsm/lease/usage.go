@@ -41,7 +41,7 @@ func (u *usage) countIntent(l *Lease, n int) {
 }
 
 // CheckTeamIntents returns ErrTeamFull if the team of the row with the ID may not begin another intent. An intent
-// lasts as long as the team's server takes, so the team could otherwise occupy all MaxIntents.
+// lasts as long as the team's server takes, so the team could otherwise pile them up.
 func (t *Table) CheckTeamIntents(namespaces namespace.Table, id string) error {
 	if t.usage.intents < MaxTeamIntents {
 		return nil

@@ -11,10 +11,20 @@ import (
 
 // Bounds of enforcements.
 const (
-	MaxEnforcements = 256
+	// MaxEnforcements is that of the root namespace. Each login evaluates them all.
+	MaxEnforcements = 4096
 	// MaxTargets is the length limit of each list of an enforcement.
-	MaxTargets = 1024
+	MaxTargets = 1 << 16
 )
+
+// Bounds holds the values of MaxEnforcements and MaxTargets at a cluster version.
+type Bounds struct{ Enforcements, Targets int }
+
+// PresentBounds returns the bounds from cluster version 10 on.
+func PresentBounds() Bounds { return Bounds{Enforcements: MaxEnforcements, Targets: MaxTargets} }
+
+// EarlierBounds returns the bounds below cluster version 10.
+func EarlierBounds() Bounds { return Bounds{Enforcements: 256, Targets: 1024} }
 
 // Enforcement requires a passcode of any one of its methods from the logins that one of its other
 // lists selects. All lists are sorted and have no duplicates.
@@ -59,7 +69,9 @@ func (e *Enforcement) SatisfiedBy(methods token.Texts) bool {
 }
 
 // Check returns a refusal if the enforcement is invalid.
-func (e *Enforcement) Check() error {
+func (e *Enforcement) Check() error { return e.check(PresentBounds()) }
+
+func (e *Enforcement) check(b Bounds) error {
 	switch {
 	case !validID(e.ID) || !validName(namespace.NameOf(e.Name)):
 		return refusal.New(refusal.MFAName, "name", maxName)
@@ -69,9 +81,9 @@ func (e *Enforcement) Check() error {
 		return refusal.New(refusal.MFAEnforcementWithoutTarget)
 	}
 	for _, list := range e.lists() {
-		if len(list) > MaxTargets || !slices.Equal(list, SortedSet(list)) ||
+		if len(list) > b.Targets || !slices.Equal(list, SortedSet(list)) ||
 			slices.ContainsFunc(list, func(s string) bool { return !validName(s) }) {
-			return refusal.New(refusal.MFAEnforcementList, MaxTargets, maxName)
+			return refusal.New(refusal.MFAEnforcementList, b.Targets, maxName)
 		}
 	}
 	return nil

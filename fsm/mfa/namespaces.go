@@ -52,9 +52,9 @@ func (t Table) methodsFull(in namespace.ID) (most int, full bool) {
 	return maxNamespaceMethods, len(t.MethodsIn(in)) >= maxNamespaceMethods
 }
 
-func (t Table) enforcementsFull(in namespace.ID) (most int, full bool) {
+func (t Table) enforcementsFull(in namespace.ID, b Bounds) (most int, full bool) {
 	if most = maxNamespaceEnforcements; in == namespace.Root {
-		most = MaxEnforcements
+		most = b.Enforcements
 	}
 	count := 0
 	t.EnforcementsIn(in, func(string, Enforcement) bool { count++; return true })

@@ -145,11 +145,11 @@ func (t *Table) DeleteSecretsOfMethod(id string) {
 }
 
 // PutEnforcement writes the next version of an enforcement.
-func (t *Table) PutEnforcement(e Enforcement) error {
-	if err := cmp.Or(e.Check(), t.checkMethods(&e)); err != nil {
+func (t *Table) PutEnforcement(e Enforcement, b Bounds) error {
+	if err := cmp.Or(e.check(b), t.checkMethods(&e)); err != nil {
 		return err
 	}
-	if most, full := t.enforcementsFull(namespace.Of(e.Name)); e.Version == 0 && full {
+	if most, full := t.enforcementsFull(namespace.Of(e.Name), b); e.Version == 0 && full {
 		return refusal.New(refusal.TooManyMFAEnforcements, most)
 	}
 	e.Version++

@@ -17,12 +17,14 @@ import (
 	"github.com/tokengrove/grove/fsm/refusal"
 )
 
-// Bounds of a Table.
+// MaxKey is the largest length of a key. The memory budget bounds the values.
+const MaxKey = 256
+
+// Bounds of a Table below cluster version 10.
 const (
-	MaxEntries = 4096
-	MaxKey     = 256
-	MaxValue   = 128 << 10
-	MaxBytes   = 32 << 20
+	earlierEntries = 4096
+	earlierValue   = 128 << 10
+	earlierBytes   = 32 << 20
 )
 
 // SigningKeyPrefix starts the keys of the signing keys of identity tokens. A restore keeps their
@@ -107,13 +109,22 @@ func (t Table) With(e Entry) (Table, error) {
 		return Table{ordered.Delete(t.entries, e.Key)}, nil
 	case e.Key == "" || len(e.Key) > MaxKey:
 		return t, refusal.New(refusal.SettingKeyLength, MaxKey, len(e.Key))
-	case len(e.Value) > MaxValue:
-		return t, refusal.New(refusal.SettingTooLarge, e.Key, len(e.Value), MaxValue)
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s%s", len(e.Key), e.Key, e.Value))
 	after := ordered.Put(t.entries, e.Key, versionedValue{e.Value, Version(binary.BigEndian.Uint64(sum[:]))}, len(e.Value))
-	if ordered.Len(after) > MaxEntries || ordered.Weight(after) > MaxBytes {
-		return t, refusal.New(refusal.SettingsFull, MaxEntries, MaxBytes)
-	}
 	return Table{after}, nil
+}
+
+// WithinEarlierBounds is With for a cluster below version 10.
+func (t Table) WithinEarlierBounds(e Entry) (Table, error) {
+	switch after, err := t.With(e); {
+	case err != nil || len(e.Value) == 0:
+		return after, err
+	case len(e.Value) > earlierValue:
+		return t, refusal.New(refusal.SettingTooLarge, e.Key, len(e.Value), earlierValue)
+	case ordered.Len(after.entries) > earlierEntries || ordered.Weight(after.entries) > earlierBytes:
+		return t, refusal.New(refusal.SettingsFull, earlierEntries, earlierBytes)
+	default:
+		return after, nil
+	}
 }

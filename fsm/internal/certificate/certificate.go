@@ -16,9 +16,11 @@ import (
 
 // Bounds of one certificate.
 const (
-	MaxSerial = 64       // bytes of the serial number
-	MaxIssuer = 128      // bytes of the issuer's name
-	MaxBytes  = 64 << 10 // of the encoding, the role and the names together
+	MaxSerial = 64      // bytes of the serial number
+	MaxIssuer = 128     // bytes of the issuer's name
+	MaxBytes  = 1 << 20 // of the encoding, the role and the names together
+	// EarlierBytes is MaxBytes below cluster version 10.
+	EarlierBytes = 64 << 10
 	// MaxNotAfter is the latest expiry, in the year 2262.
 	MaxNotAfter = token.Instant(math.MaxInt64 - 2*lastSecond)
 )
@@ -38,13 +40,16 @@ type Description struct {
 }
 
 // Valid reports whether the description is complete and within the bounds.
-func (d *Description) Valid() bool {
+func (d *Description) Valid() bool { return d.ValidWithin(MaxBytes) }
+
+// ValidWithin is Valid with another value of MaxBytes.
+func (d *Description) ValidWithin(bytes int) bool {
 	size := len(d.Bytes) + len(d.Role) + len(d.CommonName)
 	for _, name := range d.Names {
 		size += 1 + len(name)
 	}
 	return len(d.Serial) > 0 && len(d.Serial) <= MaxSerial && d.Issuer != "" && len(d.Issuer) <= MaxIssuer &&
-		utf8.ValidString(d.Issuer) && d.NotAfter > 0 && d.NotAfter <= MaxNotAfter && size <= MaxBytes
+		utf8.ValidString(d.Issuer) && d.NotAfter > 0 && d.NotAfter <= MaxNotAfter && size <= bytes
 }
 
 // Row is a certificate with its origin. Its CBOR keys continue those of Description.

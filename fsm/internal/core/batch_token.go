@@ -18,8 +18,11 @@ const MaxBatchTTL = 365 * 24 * time.Hour
 
 // Bounds of the content of a batch token, which is sent with every request.
 const (
-	MaxBatchBytes = 4096                // encoded content, without the origin
+	// MaxBatchBytes bounds the encoded content. The sealed token then fits into 64 KiB of headers.
+	MaxBatchBytes = 44 << 10
 	MaxBatchPath  = revokedpath.MaxPath // source path
+
+	earlierBatchBytes = 4096 // without the origin, below WideBoundsVersion
 )
 
 // BatchToken is the content of a batch token. It is not stored: the client holds it, sealed.
@@ -62,21 +65,33 @@ func EncodeBatchToken(b *BatchToken) ([]byte, error) {
 		return nil, err
 	}
 	out, err := encMode.Marshal(b)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("encoding a batch token: %w", err)
-	case len(out) > MaxBatchBytes+min(len(b.Login.Origin), token.MaxOrigin):
-		return nil, Errorf(Invalid, "a batch token holds at most %d bytes of policies, metadata, names and paths, "+
-			"this one would hold %d: use fewer, or a service token", MaxBatchBytes, len(out))
+	}
+	if err := b.CheckSize(len(out), ClusterVersion); err != nil {
+		return nil, err
 	}
 	return out, nil
+}
+
+// CheckSize refuses an encoding of b that some server of a cluster at that version would not decode.
+func (b *BatchToken) CheckSize(encoded int, clusterVersion uint32) error {
+	most, uncounted := MaxBatchBytes, 0
+	if clusterVersion < WideBoundsVersion {
+		most, uncounted = earlierBatchBytes, min(len(b.Login.Origin), token.MaxOrigin)
+	}
+	if encoded > most+uncounted {
+		return Errorf(Invalid, "a batch token holds at most %d bytes of policies, metadata, names and paths, "+
+			"this one would hold %d: use fewer, or a service token", most, encoded)
+	}
+	return nil
 }
 
 // DecodeBatchToken is the inverse of EncodeBatchToken.
 func DecodeBatchToken(body []byte) (*BatchToken, error) {
 	b := new(BatchToken)
-	if len(body) > MaxBatchBytes+token.MaxOrigin {
-		return nil, fmt.Errorf("a batch token of %d bytes, at most %d", len(body), MaxBatchBytes+token.MaxOrigin)
+	if len(body) > MaxBatchBytes {
+		return nil, fmt.Errorf("a batch token of %d bytes, at most %d", len(body), MaxBatchBytes)
 	}
 	if err := DecMode.Unmarshal(body, b); err != nil {
 		return nil, fmt.Errorf("decoding a batch token: %w", err)

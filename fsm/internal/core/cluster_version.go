@@ -60,6 +60,7 @@ import (
 //
 // Version 10 is that of release 0.9.0:
 //   - RehearsalVersion: a restore may begin a rehearsal, which LastRestore records.
+//   - WideBoundsVersion: the bounds whose names start with "earlier" are raised, or left to the memory budget.
 const ClusterVersion = 10
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
@@ -148,6 +149,15 @@ func (md *Metadata) Supports(feature uint32) bool { return md.Version >= feature
 
 // Supports is Metadata.Supports for a frozen state.
 func (f *Frozen) Supports(feature uint32) bool { return f.header.Version >= feature }
+
+// Bound returns present from WideBoundsVersion on, and earlier before. Decoders and invariants know only
+// the present bounds, because these include the earlier ones.
+func Bound[T any](md *Metadata, earlier, present T) T {
+	if md.Supports(WideBoundsVersion) {
+		return present
+	}
+	return earlier
+}
 
 // FairBound returns bound from fairShareVersion on, and 0 before.
 func (md *Metadata) FairBound(bound int) int {

@@ -31,9 +31,15 @@ type Transact struct {
 
 // Bounds of one transaction.
 const (
-	MaxTransactItems = 4096    // of reads, of listings and of writes
-	MaxTransactBytes = 8 << 20 // of all writes
+	MaxTransactItems = 1 << 17  // of reads, of listings and of writes
+	MaxTransactBytes = 32 << 20 // of all writes
+
+	earlierTransactItems = 4096
+	earlierTransactBytes = 8 << 20
 )
+
+// TransactItems returns the value of MaxTransactItems at the present cluster version.
+func (md *Metadata) TransactItems() int { return Bound(md, earlierTransactItems, MaxTransactItems) }
 
 // Read is the version of an entry that the engine has read, 0 if there was none.
 type Read struct {
@@ -165,8 +171,8 @@ func (c *Transact) WritesHold(m *Machine, isLogin bool) Outcome {
 
 // StorageAfterWrites returns the storage after all writes, or an error if a bound is exceeded.
 func (c *Transact) StorageAfterWrites(s storage.Store, md *Metadata) (storage.Store, error) {
-	if max(len(c.Reads), len(c.Listed), len(c.Writes)) > MaxTransactItems {
-		return s, refusal.New(refusal.TooManyTransactionItems, MaxTransactItems)
+	if max(len(c.Reads), len(c.Listed), len(c.Writes)) > md.TransactItems() {
+		return s, refusal.New(refusal.TooManyTransactionItems, md.TransactItems())
 	}
 	size := 0
 	for i := range c.Writes {
@@ -189,9 +195,9 @@ func (c *Transact) StorageAfterWrites(s storage.Store, md *Metadata) (storage.St
 			return s, refusal.New(refusal.UnknownWriteKind, w.Kind)
 		}
 	}
-	switch {
-	case size > MaxTransactBytes:
-		return s, refusal.New(refusal.TransactionTooLarge, MaxTransactBytes, size)
+	switch most := Bound(md, earlierTransactBytes, MaxTransactBytes); {
+	case size > most:
+		return s, refusal.New(refusal.TransactionTooLarge, most, size)
 	case size > 0 && md.exceedsMountLimit(s):
 		return s, refusal.New(refusal.StorageFull, storage.MaxBytes)
 	}

@@ -32,8 +32,11 @@ func (f *Frozen) Identities() *identity.Frozen { return FrozenOf[frozenIdentitie
 
 // NextStamp returns the stamp of a write that begins the next authorisation epoch.
 func (a *IdentityArea) NextStamp() identity.Stamp {
-	return identity.Stamp{At: a.Meta.At, Epoch: a.rules.Epoch + 1}
+	return identity.Stamp{At: a.Meta.At, Epoch: a.rules.Epoch + 1, Earlier: !a.Meta.Supports(WideBoundsVersion)}
 }
+
+// Bounds returns the bounds of identities at the present cluster version.
+func (a *IdentityArea) Bounds() identity.Bounds { return a.NextStamp().Bounds() }
 
 // Write applies an operator's change, which begins a new authorisation epoch. Entities and groups
 // store the epoch of their last change, so it takes no place among the changes of Rules.
@@ -106,7 +109,8 @@ func (a *IdentityArea) Merge(mg *RestoreMerge) {
 	if !mg.SameCluster {
 		return
 	}
-	present, stamp := mg.Present.Entities.Store, identity.Stamp{At: a.Meta.At, Epoch: a.rules.Epoch}
+	present := mg.Present.Entities.Store
+	stamp := identity.Stamp{At: a.Meta.At, Epoch: a.rules.Epoch, Earlier: !a.Meta.Supports(WideBoundsVersion)}
 	for _, name := range a.Store.KeepDisabled(present, stamp) {
 		mg.Kept.Add(changeOfDisabledEntity, RestoreKeeps, name)
 	}

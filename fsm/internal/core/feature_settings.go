@@ -15,7 +15,13 @@ type settingTable struct{ setting.Table }
 // Settings returns the configuration of built-in features.
 func (m *Machine) Settings() setting.Table { return m.settings.Table }
 
-func (t *settingTable) put(e setting.Entry) (err error) {
+func (t *settingTable) put(md *Metadata, e setting.Entry) (err error) {
+	with := Bound(md, t.WithinEarlierBounds, t.With)
+	t.Table, err = with(e)
+	return err
+}
+
+func (t *settingTable) restore(e setting.Entry) (err error) {
 	t.Table, err = t.With(e)
 	return err
 }
@@ -44,7 +50,7 @@ func (c *PutSetting) Growth(m *Machine) Growth {
 }
 
 func (c *PutSetting) Apply(m *Machine, _ *ApplyContext) Result {
-	if err := m.settings.put(c.Entry); err != nil {
+	if err := m.settings.put(&m.Meta, c.Entry); err != nil {
 		return RefuseFor(Invalid, err)
 	}
 	return Result{}
@@ -63,7 +69,7 @@ func (c *PutSetting) GoingBack(*Machine) Outcome {
 // identity tokens.
 var grantingSettings = []string{"gateway/", "oidc/role/"}
 
-// Check has nothing to do: put enforces the bounds, also for the rows of a snapshot.
+// Check has nothing to do: setting.Table.With validates each entry.
 func (*settingTable) Check(*Machine) error { return nil }
 
 func (t *settingTable) Memory() []MemoryCount {
@@ -79,13 +85,13 @@ func (t *settingTable) Merge(mg *RestoreMerge) {
 	t.keepSwitches(mg)
 	m, now := mg.Restored, mg.Present
 	if mg.KeepsProtections() && m.Meta.Cluster.Salt == now.Meta.Cluster.Salt && m.Keys.Ring.Includes(now.Keys.Ring) {
-		t.keepSigningKeys(now.settings.Table, &mg.Kept)
+		t.keepSigningKeys(&m.Meta, now.settings.Table, &mg.Kept)
 	}
 }
 
 // keepSigningKeys replaces the snapshot's keys of identity tokens with the present ones, so that a
 // key pair that was rotated away or deleted never signs or verifies again.
-func (t *settingTable) keepSigningKeys(now setting.Table, kept *RestoreChanges) {
+func (t *settingTable) keepSigningKeys(md *Metadata, now setting.Table, kept *RestoreChanges) {
 	saved := t.Table
 	for name := range saved.Below(setting.SigningKeyPrefix) {
 		key := setting.SigningKeyPrefix + name
@@ -98,7 +104,7 @@ func (t *settingTable) keepSigningKeys(now setting.Table, kept *RestoreChanges) 
 		key := setting.SigningKeyPrefix + name
 		old, _ := saved.Get(key)
 		// A full table leaves the key out, and DescribeRestore reports that.
-		if t.put(setting.Entry{Key: key, Value: value}) == nil && !bytes.Equal(old, value) {
+		if t.put(md, setting.Entry{Key: key, Value: value}) == nil && !bytes.Equal(old, value) {
 			kept.Add(changeOfSigningKey, RestoreKeeps, name)
 		}
 	}
@@ -108,7 +114,7 @@ func (t *settingTable) keepSigningKeys(now setting.Table, kept *RestoreChanges) 
 const RowSetting RowKind = 165
 
 func (t *settingTable) RowTypes(*Restorer) []RowType {
-	return []RowType{NewRowType(RowSetting, "settings", t.put)}
+	return []RowType{NewRowType(RowSetting, "settings", t.restore)}
 }
 
 func (t *settingTable) Freeze(*Machine) FrozenArea { return *t }

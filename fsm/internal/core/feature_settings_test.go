@@ -19,5 +19,5 @@ func TestSettingsSurviveASnapshotAndDetectConflicts(t *testing.T) {
 	b.WantStale(create)
 	b.MustApply(remove)
 	b.WantStale(remove)
-	b.WantRefused(core.Invalid, "at most", &core.PutSetting{Entry: setting.Entry{Key: "a", Value: make([]byte, setting.MaxValue+1)}})
+	b.WantRefused(core.Invalid, "256", &core.PutSetting{Entry: setting.Entry{Key: string(make([]byte, setting.MaxKey+1)), Value: []byte("v")}})
 }

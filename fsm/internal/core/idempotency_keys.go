@@ -98,9 +98,9 @@ func (c *Once) Apply(m *Machine, _ *ApplyContext) Result {
 	switch {
 	case rec.Accessor == "":
 		return Refuse(Forbidden, refusal.PermissionDenied)
-	case m.Dedup.Answers.CallerFull(caller.Token):
+	case !m.Meta.Supports(WideBoundsVersion) && m.Dedup.Answers.CallerFull(caller.Token):
 		return Refuse(TooMany, refusal.TooManyKeysOfToken,
-			idempotency.MaxKeys, idempotency.CallerBytes>>20, idempotency.Lifetime)
+			idempotency.EarlierKeys, idempotency.EarlierCallerBytes>>20, idempotency.Lifetime)
 	case m.Meta.Supports(fairShareVersion) && m.Dedup.Answers.OverShare(caller.Token):
 		return Refuse(TooMany, refusal.KeysOverShare, idempotency.Lifetime)
 	case m.Dedup.Answers.Full():

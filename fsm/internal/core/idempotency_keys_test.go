@@ -179,15 +179,15 @@ func TestAnswersDieWithTheirCaller(t *testing.T) {
 
 func TestOnceIsBounded(t *testing.T) {
 	b := fsmtest.NewFixture(t)
-	h := b.CreateToken(b.Root, func(r *token.Record) { r.NumUses = idempotency.MaxKeys + 5; r.TTL = 100 * time.Hour })
+	h := b.CreateToken(b.Root, func(r *token.Record) { r.NumUses = idempotency.EarlierKeys + 5; r.TTL = 100 * time.Hour })
 	var all []core.Command
-	for i := range idempotency.MaxKeys {
+	for i := range idempotency.EarlierKeys {
 		o := b.Once(0, &core.UseToken{Caller: b.As(h)})
 		o.Key = idempotency.Key{byte(i), byte(i >> 8), 1}
 		all = append(all, o)
 	}
 	b.MustApplyAll(all)
-	b.WantRefused(core.TooMany, fmt.Sprintf("%d idempotency keys", idempotency.MaxKeys), b.Once(7, &core.UseToken{Caller: b.As(h)}))
+	b.WantRefused(core.TooMany, fmt.Sprintf("%d idempotency keys", idempotency.EarlierKeys), b.Once(7, &core.UseToken{Caller: b.As(h)}))
 	if rec, _ := b.M.Lookup(h, b.At); rec.UsesLeft != 5 {
 		t.Errorf("%d uses left, want 5: a refusal for want of room charges nothing", rec.UsesLeft)
 	}

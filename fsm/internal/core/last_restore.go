@@ -9,6 +9,9 @@ import (
 // RehearsalVersion is the cluster version from which a restore may begin a rehearsal.
 const RehearsalVersion = 10
 
+// WideBoundsVersion is the cluster version from which Apply checks the present bounds; see Bound.
+const WideBoundsVersion = 10
+
 // LastRestore describes the last restore of a snapshot.
 type LastRestore struct {
 	// StoreEpoch counts the restores; 0 means none.

@@ -78,7 +78,7 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 func TestLargeTokensAreBounded(t *testing.T) {
 	fsmtest.LargeTest(t)
 	b := fsmtest.NewFixture(t)
-	b.UpgradeCluster()
+	b.MustApply(&core.SetClusterVersion{Version: core.WideBoundsVersion - 1})
 	large := func(size int) func(*token.Record) {
 		return func(r *token.Record) {
 			r.Hash, r.Accessor = token.Hash{1, byte(size), byte(size >> 8), byte(size >> 16), byte(size >> 24)}, token.Accessor("large")

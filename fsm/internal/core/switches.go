@@ -106,7 +106,7 @@ func (m *Machine) enforceSwitchesIfNew(version uint32) {
 	}
 	for _, e := range switches {
 		if version >= e.version {
-			_ = m.settings.put(setting.Entry{Key: e.setting, Value: []byte(enforceValue)}) // version 0 has no settings
+			_ = m.settings.put(&m.Meta, setting.Entry{Key: e.setting, Value: []byte(enforceValue)}) // version 0 has no settings
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (m *Machine) setSwitch(s Switch, enforce bool) Result {
 	if enforce {
 		state.Value = []byte(enforceValue)
 	}
-	if err := m.settings.put(state); err != nil {
+	if err := m.settings.put(&m.Meta, state); err != nil {
 		return RefuseFor(Invalid, err)
 	}
 	m.Meta.Events.Add(Event{Type: EventPolicyChanged, Cause: string(s), More: true})
@@ -167,7 +167,7 @@ func (t *settingTable) keepSwitches(mg *RestoreMerge) {
 			continue
 		}
 		// A full table leaves the switch off, and DescribeRestore reports that.
-		if t.put(setting.Entry{Key: e.setting, Value: []byte(enforceValue)}) == nil {
+		if t.put(&mg.Restored.Meta, setting.Entry{Key: e.setting, Value: []byte(enforceValue)}) == nil {
 			mg.Kept.Add(changeOfSwitch, RestoreKeeps, string(e.name))
 		}
 	}

@@ -18,7 +18,7 @@ const MaxAccessor = 64
 // forest.LargeProperties bytes.
 const (
 	MaxTokenBytes  = 4 << 20   // per token
-	MaxLargeTokens = 256 << 20 // all large tokens; the last one may exceed it
+	MaxLargeTokens = 256 << 20 // all large tokens, below WideBoundsVersion; the last one may exceed it
 )
 
 // FullNameVersion is the cluster version from which a token keeps its token.Record.FullName.
@@ -214,7 +214,7 @@ func (ts *Tokens) CheckRoom(rec *token.Record) (r Result, ok bool) {
 	if rec.Size() > MaxTokenBytes {
 		return Refuse(Invalid, refusal.TokenTooLarge, MaxTokenBytes, rec.Size()), false
 	}
-	if ts.Forest.ExcessBytes() >= MaxLargeTokens {
+	if !ts.Meta.Supports(WideBoundsVersion) && ts.Forest.ExcessBytes() >= MaxLargeTokens {
 		return Refuse(Unavailable, refusal.LargeTokensFull, forest.LargeProperties, MaxLargeTokens>>20), false
 	}
 	return r, true

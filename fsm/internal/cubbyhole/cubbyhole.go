@@ -16,10 +16,28 @@ import (
 
 // The bounds.
 const (
-	MaxEntries    = 1024      // per token
-	MaxBytes      = 4 << 20   // keys and sealed values per token
+	MaxEntries    = 1 << 16   // per token
+	MaxBytes      = 16 << 20  // keys and sealed values per token
+	MaxWrapped    = 4 << 20   // key and sealed value of a wrapped response
 	MaxTotalBytes = 512 << 20 // all tokens, including the overhead
 )
+
+// Bounds holds the bounds of one write.
+type Bounds struct {
+	Entries, Bytes int // of the cubbyhole
+	// Total bounds all entries of this kind together; 0 means no bound, as at cluster version 0.
+	Total int
+	// Overhead counts the overhead of each further entry towards the token's share of Total.
+	Overhead bool
+}
+
+// PresentBounds returns the bounds of a token's own entries from cluster version 10 on.
+func PresentBounds(total int) Bounds {
+	return Bounds{Entries: MaxEntries, Bytes: MaxBytes, Total: total, Overhead: true}
+}
+
+// EarlierBounds returns those below cluster version 10.
+func EarlierBounds(total int) Bounds { return Bounds{Entries: 1024, Bytes: 4 << 20, Total: total} }
 
 // overhead is the approximate memory of an entry or owner in addition to keys and values.
 const overhead = 512
@@ -91,22 +109,25 @@ func SizeOf(s storage.Store) int { return s.Bytes() + overhead*(s.Len()+1) }
 // remaining room, so that few tokens cannot exhaust it.
 func (t *Table) share(most int) int { return max(0, most-t.Size()) / 8 }
 
-// Put writes one entry, unless it would exceed a bound. most bounds all entries of this kind
-// together; 0 means no bound, as at cluster version 0.
-func (t *Table) Put(h token.Hash, path string, e storage.Entry, most int) error {
+// Put writes one entry, unless it would exceed a bound.
+func (t *Table) Put(h token.Hash, path string, e storage.Entry, b Bounds) error {
 	if err := storage.CheckKey(path); err != nil {
 		return err
 	}
 	before := t.held.Of(h)
 	after := before.Put(path, e)
+	used := after.Bytes()
+	if b.Overhead {
+		used += overhead * (after.Len() - 1)
+	}
 	switch longer, larger := after.Len() > before.Len(), after.Bytes() > before.Bytes(); {
-	case after.Len() > MaxEntries && longer:
-		return refusal.New(refusal.CubbyholeTooManyEntries, MaxEntries)
-	case after.Bytes() > MaxBytes && larger:
-		return refusal.New(refusal.CubbyholeTooLarge, MaxBytes, after.Bytes())
+	case after.Len() > b.Entries && longer:
+		return refusal.New(refusal.CubbyholeTooManyEntries, b.Entries)
+	case after.Bytes() > b.Bytes && larger:
+		return refusal.New(refusal.CubbyholeTooLarge, b.Bytes, after.Bytes())
 	case t.Full() && (larger || longer):
 		return refusal.New(refusal.CubbyholesFull, MaxTotalBytes>>20)
-	case most > 0 && after.Bytes() > t.share(most) && larger:
+	case b.Total > 0 && used > t.share(b.Total) && larger:
 		return refusal.New(refusal.CubbyholeOverShare, t.Size()>>20)
 	}
 	t.Set(h, after)
@@ -120,7 +141,7 @@ func (t *Table) PutWrapped(h, creator token.Hash, e storage.Entry, most int) err
 	if made := t.wrapped[creator]; !creator.IsZero() && most > 0 && made > 0 && made+len(e.Value) > t.share(most) {
 		return refusal.New(refusal.WrappedOverShare, made>>10)
 	}
-	err := t.Put(h, ResponseKey, e, most)
+	err := t.Put(h, ResponseKey, e, Bounds{Entries: MaxEntries, Bytes: MaxWrapped, Total: most})
 	if err == nil && !creator.IsZero() {
 		t.Set(h, t.held.Of(h).Put(creatorKey, storage.Entry{Value: creator[:], Version: e.Version}))
 	}

@@ -51,8 +51,8 @@ func (c *PutPlan) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	}
 	if old := b.Plan(c.Name); old != nil {
 		p = *old
-	} else if b.Table.NumPlans() >= budget.MaxPlans {
-		return core.Refuse(core.Invalid, refusal.TooManyPlans, budget.MaxPlans)
+	} else if !m.Meta.Supports(core.WideBoundsVersion) && b.Table.NumPlans() >= budget.EarlierPlans {
+		return core.Refuse(core.Invalid, refusal.TooManyPlans, budget.EarlierPlans)
 	}
 	core.SetIfPresent(&p.Requests, c.Requests)
 	core.SetIfPresent(&p.MaxKeys, c.MaxKeys)

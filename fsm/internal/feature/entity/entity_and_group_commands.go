@@ -86,8 +86,8 @@ func (*DeleteEntities) Needs() core.Requirement { return needsIdentity }
 
 func (c *DeleteEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(identity.Stamp) error {
-		if len(c.IDs) > identity.MaxBatch {
-			return refusal.New(refusal.TooManyEntityDeletions, identity.MaxBatch)
+		if most := m.Entities.Bounds().Deletions; len(c.IDs) > most {
+			return refusal.New(refusal.TooManyEntityDeletions, most)
 		}
 		if err := x.ResolveIdentities(m, c.IDs...); err != nil {
 			return err
@@ -106,7 +106,7 @@ func (c *DeleteEntities) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 
 func (c *DeleteEntities) GoingBack(m *core.Machine) core.Outcome {
 	var deleted []deletedEntity
-	for _, id := range c.IDs[:min(len(c.IDs), identity.MaxBatch)] {
+	for _, id := range c.IDs[:min(len(c.IDs), m.Entities.Bounds().Deletions)] {
 		e, _ := m.Identities().Entity(id)
 		deleted = append(deleted, deletedEntity{id, m.Identities().AllIDs(id.String()), e.Disabled})
 	}
@@ -278,7 +278,7 @@ func (c *PutGroup) Conflicts(m *core.Machine) bool {
 
 func (c *PutGroup) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		if err := x.ResolveIdentities(m, c.Change.IDs()...); err != nil {
+		if err := x.ResolveIdentities(m, c.Change.IDs(stamp.Bounds())...); err != nil {
 			return err
 		}
 		return x.Identities(m).PutGroup(&c.Change, stamp)

@@ -72,7 +72,7 @@ func applyLogin(m *core.Machine, x *core.ApplyContext, c *identity.Claim, rest f
 	if !a.Meta.Supports(core.ProofVersion) && (c.GroupSource != "" || len(c.LoginCustom) > 0) {
 		return core.Refuse(core.Invalid, refusal.ProofUnsupported, core.ProofVersion)
 	}
-	if err := c.Check(); err != nil {
+	if err := c.CheckWithin(a.Bounds()); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
 	outcome := store.Preview(c, a.Meta.At)
@@ -133,7 +133,7 @@ func (c *EntityRenewal) Growth(m *core.Machine) core.Growth { return c.Transact.
 
 func (c *EntityRenewal) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	mt, _, _ := x.ResolveMount(m, c.Transact.Mount, c.Transact.UUID)
-	if c.Transact.Renew == nil || mt.Accessor != c.Claim.Mount || c.Claim.Check() != nil {
+	if c.Transact.Renew == nil || mt.Accessor != c.Claim.Mount || c.Claim.CheckWithin(m.Entities.Bounds()) != nil {
 		return core.Refuse(core.Invalid, refusal.ClaimOfOtherLogin)
 	}
 	r := c.Transact.Apply(m, x)

@@ -1,7 +1,6 @@
 package entity
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
@@ -103,8 +102,10 @@ func (rw *rewind) keepEntityDeletions(entities []deletedEntity, name string) {
 		rw.keepDisablingOf(d)
 		deleted = append(deleted, d.allIDs...)
 	}
+	listed := map[identity.ID]bool{}
 	for _, id := range deleted {
-		if e, stored := rw.Past.Identities().OfToken(id); stored && e.ID.String() == id && !slices.Contains(ids, e.ID) {
+		if e, stored := rw.Past.Identities().OfToken(id); stored && e.ID.String() == id && !listed[e.ID] {
+			listed[e.ID] = true
 			ids, names = append(ids, e.ID), append(names, restore.EntityLabel(&e))
 		}
 	}

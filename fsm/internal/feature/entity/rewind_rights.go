@@ -128,9 +128,12 @@ func (rw *rewind) keepClaim(c *identity.Claim) {
 	if len(groups) == 0 {
 		return
 	}
-	stays := s.DirectGroups(new(s.Preview(c, rw.Past.Meta.At).Entity))
+	stays := map[identity.ID]bool{}
+	for _, g := range s.DirectGroups(new(s.Preview(c, rw.Past.Meta.At).Entity)) {
+		stays[g.ID] = true
+	}
 	for _, g := range groups {
-		if !slices.Contains(stays, g) {
+		if !stays[g.ID] {
 			rw.keepMemberRemoval(g, e.ID)
 		}
 	}

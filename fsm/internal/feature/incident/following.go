@@ -30,9 +30,14 @@ func (in *Incident) withPresentAccounts(m *core.Machine, further ...FormerAccoun
 		return nil
 	}
 	s, accounts := &in.Source, slices.Clip(in.Accounts)
+	most, listed := core.Bound(&m.Meta, earlierAccounts, maxAccounts), map[identity.Account]bool{}
+	for _, a := range accounts {
+		listed[a] = true
+	}
 	add := func(accessor, name string) {
 		for _, a := range m.AccountsOf(accessor, name) {
-			if len(accounts) < maxAccounts && !slices.Contains(accounts, a) {
+			if len(accounts) < most && !listed[a] {
+				listed[a] = true
 				accounts = append(accounts, a)
 			}
 		}

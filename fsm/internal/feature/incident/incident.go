@@ -14,7 +14,8 @@ import (
 const (
 	maxIncidents    = 1024
 	reservedForRoot = 16 // of maxIncidents, so that a stolen responder cannot fill the list
-	maxAccounts     = 1024
+	maxAccounts     = 1 << 18
+	earlierAccounts = 1024 // below core.WideBoundsVersion
 	maxText         = 512
 	// MaxNames is the number of entities, tokens and sets of logins in one source.
 	MaxNames = 1024

@@ -137,11 +137,12 @@ func (c *ChangeCertificates) validate(m *core.Machine, uuid string) (core.Result
 	case c.Step.Login != nil || c.Step.Renew != nil:
 		return core.Refuse(core.Invalid, refusal.SeveralEffects), false
 	}
+	most := core.Bound(&m.Meta, certificate.EarlierBytes, certificate.MaxBytes)
 	valid := uuid != "" && max(len(c.Path), len(c.Account)) <= lease.MaxName
 	added, tied := map[string]bool{}, 0
 	for _, n := range c.Added {
 		serial := string(n.Certificate.Serial)
-		if valid = valid && n.Certificate.Valid(); valid && (added[serial] || findCertificate(m, uuid, &n.Certificate) != nil) {
+		if valid = valid && n.Certificate.ValidWithin(most); valid && (added[serial] || findCertificate(m, uuid, &n.Certificate) != nil) {
 			return core.Refuse(core.Invalid, refusal.DuplicateSerial, SerialText(serial)), false
 		}
 		if added[serial] = true; n.isTied() {
@@ -149,14 +150,14 @@ func (c *ChangeCertificates) validate(m *core.Machine, uuid string) (core.Result
 		}
 	}
 	for _, r := range c.Revoked {
-		valid = valid && r.At > 0 && (!r.stores() || r.Certificate.Valid())
+		valid = valid && r.At > 0 && (!r.stores() || r.Certificate.ValidWithin(most))
 	}
 	for _, d := range c.Issuers {
-		valid = valid && d.Valid()
+		valid = valid && d.ValidWithin(most)
 	}
 	switch {
 	case !valid:
-		return core.Refuse(core.Invalid, refusal.InvalidCertificate, certificate.MaxSerial, certificate.MaxBytes), false
+		return core.Refuse(core.Invalid, refusal.InvalidCertificate, certificate.MaxSerial, most), false
 	case tied > 1:
 		return core.Refuse(core.Invalid, refusal.SeveralEffects), false
 	}

@@ -223,7 +223,7 @@ func TestRefusedCertificateChangesNothing(t *testing.T) {
 	}{
 		{core.Invalid, "serial number 61", a.Issue(a.Root, "a")},
 		{core.Invalid, "serial number 62", twice},
-		{core.Invalid, "65536 bytes", large},
+		{core.Invalid, "1048576 bytes", large},
 		{core.Invalid, "needs an issuer", a.Issue(a.Root, "")},
 		{core.Invalid, "batch token", a.IssueTied(token.Hash{}, "b")},
 		{core.Invalid, "last use", a.IssueTied(a.CreateToken(a.Root, func(r *token.Record) { r.NumUses = 1 }), "b")},

@@ -143,6 +143,11 @@ func addRow(m *core.Machine, l lease.Lease) error {
 			return err
 		}
 	}
+	if !m.Meta.Supports(core.WideBoundsVersion) {
+		if err := table.CheckEarlierBounds(&l); err != nil {
+			return err
+		}
+	}
 	return table.Add(l)
 }
 

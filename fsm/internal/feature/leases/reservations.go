@@ -93,7 +93,7 @@ func Settle(m *core.Machine, uuid string, d *LeaseDraft, wanted bool) core.Resul
 		wanted = wanted && ls.Table.MayCommit(reserved) && forest.Alive(forest.Find(reserved.Owner), now)
 		l.Owner = reserved.Owner
 		ls.Table.Withdraw(reserved)
-		if wanted && ls.Table.Add(l) == nil {
+		if wanted && addRow(m, l) == nil {
 			return core.Result{Count: 1}
 		}
 	}

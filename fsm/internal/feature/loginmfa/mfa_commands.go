@@ -30,6 +30,11 @@ func (c *PutMFAMethod) Conflicts(m *core.Machine) bool {
 
 func (c *PutMFAMethod) Growth(*core.Machine) core.Growth { return growthOfVersion(c.Method.Version) }
 
+// Bounds returns the bounds of enforcements at the present cluster version.
+func Bounds(m *core.Machine) mfa.Bounds {
+	return core.Bound(&m.Meta, mfa.EarlierBounds(), mfa.PresentBounds())
+}
+
 // growthOfVersion classifies the write of an object that replaces the given version.
 func growthOfVersion(version uint64) core.Growth {
 	if version > 0 {
@@ -102,7 +107,7 @@ func (c *PutMFAEnforcement) Apply(m *core.Machine, x *core.ApplyContext) core.Re
 	if r, ok := resolveOwn(m, x, e.Methods, slices.Concat(e.Groups, e.Entities)...); !ok {
 		return r
 	}
-	if err := ResolveTable(m, x).PutEnforcement(c.Enforcement); err != nil {
+	if err := ResolveTable(m, x).PutEnforcement(c.Enforcement, Bounds(m)); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
 	if m.Meta.Supports(core.ProofVersion) && len(c.Enforcement.Groups) > 0 {

@@ -35,8 +35,11 @@ func UnprovenGroups(m *core.Machine, entity string) []string {
 	all := store.Groups(&e)
 	store.WithholdGained(&e)
 	WithholdGroups(m, namespace.Of(e.Name), &e, token.EmptyProof)
-	granting := store.Groups(&e)
-	return core.GroupNames(slices.DeleteFunc(all, func(g *identity.Group) bool { return slices.Contains(granting, g) }))
+	granting := map[identity.ID]bool{}
+	for _, g := range store.Groups(&e) {
+		granting[g.ID] = true
+	}
+	return core.GroupNames(slices.DeleteFunc(all, func(g *identity.Group) bool { return granting[g.ID] }))
 }
 
 // ProvenOwner is Owner with only the groups that grant to a token; see WithholdGroups.

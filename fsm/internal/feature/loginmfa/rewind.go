@@ -36,11 +36,12 @@ func (rw *rewind) keepEnforcement(name string, earlier MFA) {
 	target := "MFA enforcement " + name
 	for i, list := range enforcementTargets(&after) {
 		for _, added := range *list {
-			rw.Step.Repeats = slices.Contains(*enforcementTargets(&before)[i], added)
+			_, rw.Step.Repeats = slices.BinarySearch(*enforcementTargets(&before)[i], added)
 			element := restore.ListElement{"targets " + strconv.Itoa(i), name, added}
 			rw.TakeElement(element, restore.LaterEnforcement, target, func(m *core.Machine) bool {
 				e, _ := Of(m).Enforcement(name)
-				return !slices.Contains(*enforcementTargets(&e)[i], added)
+				_, listed := slices.BinarySearch(*enforcementTargets(&e)[i], added)
+				return !listed
 			}, func() {
 				e, stored := Of(rw.Past).Enforcement(name)
 				if !stored {
@@ -89,7 +90,7 @@ func (rw *rewind) putEnforcement(e mfa.Enforcement, written MFA) {
 			_ = t.PutMethod(method) // the history has accepted it, and the bound is for version 0
 		}
 	}
-	_ = t.PutEnforcement(e) // likewise
+	_ = t.PutEnforcement(e, Bounds(rw.History)) // likewise
 }
 
 // keepSelfEnrollmentEnd notes that a method does not let a password alone enroll.
@@ -150,7 +151,7 @@ func (rw *rewind) deleteMethod(id string) (dependents []string) {
 		for _, other := range e.Methods {
 			rw.endSelfEnrollment(other)
 		}
-		if e.Methods = restore.Without(e.Methods, id); t.PutEnforcement(e) != nil {
+		if e.Methods = restore.Without(e.Methods, id); t.PutEnforcement(e, Bounds(rw.History)) != nil {
 			dependents = append(dependents, name)
 		}
 	}
@@ -225,6 +226,7 @@ func (rw *rewind) keepEnforcedAccounts(e mfa.Enforcement, hasMount func(accessor
 	if rw.Config.Mode == restore.RewindExactly {
 		return false
 	}
+	e.Entities = slices.Clone(e.Entities)
 	rw.ChangeIdentities(func(s *identity.Store, stamp identity.Stamp) {
 		for _, entity := range selectedEntities(rw.History.Identities(), &e) {
 			for a := range entity.Aliases.All {
@@ -233,8 +235,9 @@ func (rw *rewind) keepEnforcedAccounts(e mfa.Enforcement, hasMount func(accessor
 				}
 				switch holder := s.KeepAccount(entity, a, stamp); {
 				case e.Selects(LoginOf(s, &holder, a.Mount)):
-				case len(e.Entities) < mfa.MaxTargets:
-					e.Entities, extended = mfa.SortedSet(append(slices.Clone(e.Entities), holder.ID.String())), true
+				case len(e.Entities) < Bounds(rw.History).Targets:
+					i, _ := slices.BinarySearch(e.Entities, holder.ID.String())
+					e.Entities, extended = slices.Insert(e.Entities, i, holder.ID.String()), true
 				default:
 					e.MountAccessors, extended = mfa.SortedSet(append(slices.Clone(e.MountAccessors), a.Mount)), true
 				}

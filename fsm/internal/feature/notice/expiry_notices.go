@@ -19,7 +19,8 @@ import (
 
 // Bounds of expiry notices.
 const (
-	maxNotices        = 32
+	maxNotices        = 1024
+	earlierNotices    = 32 // below core.WideBoundsVersion
 	maxNoticeName     = 128
 	maxNoticeReceiver = 96 << 10
 	// MaxNoticeError is the largest length of Notice.LastError.
@@ -161,13 +162,14 @@ func (c *PutNotice) Preselection() core.PreselectionRequest {
 
 func (c *PutNotice) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 	n, known := Of(m).Get(c.Notice.Name)
+	most := core.Bound(&m.Meta, earlierNotices, maxNotices)
 	switch err := c.Notice.check(m.Tokens.Preselections.Take(c.Preselection()), m.Meta.KnowsFields); {
 	case c.Notice.Dialect > m.FilterDialect():
 		return core.Refuse(core.Invalid, refusal.NoticeDialectUnsupported, core.DialectVersion)
 	case err != nil:
 		return core.RefuseFor(core.Invalid, err)
-	case !known && ordered.Len(Of(m).byName) >= maxNotices:
-		return core.Refuse(core.Invalid, refusal.TooManyNotices, maxNotices)
+	case !known && ordered.Len(Of(m).byName) >= most:
+		return core.Refuse(core.Invalid, refusal.TooManyNotices, most)
 	}
 	next := c.Notice
 	next.Version, next.Sent, next.LastError = n.Version+1, n.Sent, ""

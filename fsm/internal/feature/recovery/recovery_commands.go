@@ -67,7 +67,7 @@ func (c *RecoverMount) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 	}
 	_, hasLeases := ordered.Get(m.Mounts.Disabled, uuid)
 	switch wasRemoved := certificates.IsRemoved(uuid); {
-	case !ok || !validCertificates(c.Certificates, uuid):
+	case !ok || !validCertificates(m, c.Certificates, uuid):
 		return core.Refuse(core.Invalid, refusal.InvalidRecovery)
 	case hasLeases || wasRemoved && certificates.Pending():
 		return core.Refuse(core.Unavailable, refusal.MountStillEnding)

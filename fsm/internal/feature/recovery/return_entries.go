@@ -53,7 +53,7 @@ func (c *ReturnEntries) Apply(m *core.Machine, x *core.ApplyContext) core.Result
 	switch {
 	case err != nil:
 		return core.RefuseFor(core.Invalid, err)
-	case staged.Len() > core.MaxTransactItems || !validCertificates(c.Issuers, uuid):
+	case staged.Len() > m.Meta.TransactItems() || !validCertificates(m, c.Issuers, uuid):
 		return core.Refuse(core.Invalid, refusal.InvalidRecovery)
 	case slices.ContainsFunc(c.Owners, func(o EntryDigest) bool { return s.Find(o.Key).Version == 0 }):
 		return core.Refuse(core.Conflict, refusal.OwnerNotReturned)

@@ -87,6 +87,9 @@ func installContent(m *core.Machine, x *core.ApplyContext, uuid string, s storag
 	m.Revived()
 }
 
-func validCertificates(rows []certificate.Row, uuid string) bool {
-	return !slices.ContainsFunc(rows, func(r certificate.Row) bool { return !r.Valid() || r.Mount != uuid || r.Holder != 0 })
+func validCertificates(m *core.Machine, rows []certificate.Row, uuid string) bool {
+	most := core.Bound(&m.Meta, certificate.EarlierBytes, certificate.MaxBytes)
+	return !slices.ContainsFunc(rows, func(r certificate.Row) bool {
+		return !r.ValidWithin(most) || r.Mount != uuid || r.Holder != 0
+	})
 }

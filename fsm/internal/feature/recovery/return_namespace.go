@@ -47,7 +47,7 @@ func (c *ReturnNamespace) Apply(m *core.Machine, _ *core.ApplyContext) core.Resu
 	if r := m.CheckNamespacePlace(parent, n.Name()); r.Code != 0 {
 		return r
 	}
-	rules, err := c.withRules(loginmfa.Of(m).Table)
+	rules, err := c.withRules(loginmfa.Of(m).Table, loginmfa.Bounds(m))
 	if err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
@@ -59,7 +59,7 @@ func (c *ReturnNamespace) Apply(m *core.Machine, _ *core.ApplyContext) core.Resu
 	return new(core.EnableMount{Mount: c.TokenStore}).Add(m)
 }
 
-func (c *ReturnNamespace) withRules(t mfa.Table) (mfa.Table, error) {
+func (c *ReturnNamespace) withRules(t mfa.Table, bounds mfa.Bounds) (mfa.Table, error) {
 	for _, method := range c.Methods {
 		method.Version = 0
 		if err := t.PutMethod(method); err != nil {
@@ -68,7 +68,7 @@ func (c *ReturnNamespace) withRules(t mfa.Table) (mfa.Table, error) {
 	}
 	for _, e := range c.Enforcements {
 		e.Version = 0
-		if err := t.PutEnforcement(e); err != nil {
+		if err := t.PutEnforcement(e, bounds); err != nil {
 			return t, err
 		}
 	}

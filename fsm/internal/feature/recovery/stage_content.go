@@ -47,7 +47,7 @@ func (c *StageContent) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 		s = stage{}
 	}
 	switch {
-	case !c.addTo(&s, x.Index) || !validCertificates(c.Certificates, c.Mount):
+	case !c.addTo(&s, x.Index) || !validCertificates(m, c.Certificates, c.Mount):
 		return core.Refuse(core.Invalid, refusal.InvalidRecovery)
 	case isEnding(m, c.Mount):
 		return core.Refuse(core.Unavailable, refusal.MountStillEnding)

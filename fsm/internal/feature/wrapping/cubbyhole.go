@@ -19,6 +19,7 @@ import (
 const (
 	MaxCubbyholeEntries = cubbyhole.MaxEntries    // per token
 	MaxCubbyholeBytes   = cubbyhole.MaxBytes      // keys and sealed values per token
+	MaxWrappedBytes     = cubbyhole.MaxWrapped    // key and sealed value of a wrapped response
 	MaxCubbyholes       = cubbyhole.MaxTotalBytes // all tokens, including the overhead
 	// MaxOwnCubbyholes is the part of MaxCubbyholes for entries that tokens write themselves, from
 	// cluster version 1 on. The rest is reserved for wrapped responses.
@@ -117,7 +118,9 @@ func (c *WriteCubbyhole) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 		return core.Refuse(core.Invalid, refusal.CubbyholeWithoutCaller)
 	}
 	e := storage.Entry{Value: c.Value, Version: x.Index}
-	return cubbyholeResult(Of(m).table.Put(c.Caller.Token, c.Path, e, m.Meta.FairBound(MaxOwnCubbyholes)))
+	total := m.Meta.FairBound(MaxOwnCubbyholes)
+	bounds := core.Bound(&m.Meta, cubbyhole.EarlierBounds(total), cubbyhole.PresentBounds(total))
+	return cubbyholeResult(Of(m).table.Put(c.Caller.Token, c.Path, e, bounds))
 }
 
 // cubbyholeResult returns the result of a write to a cubbyhole.

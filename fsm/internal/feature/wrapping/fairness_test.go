@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/cubbyhole"
 	"github.com/tokengrove/grove/fsm/internal/feature/wrapping"
 	"github.com/tokengrove/grove/fsm/internal/fsmtest"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -17,14 +18,14 @@ import (
 // values share their memory.
 func fillCubbyholes(b *fsmtest.Fixture, most int) (tokens int) {
 	b.Helper()
-	value := make([]byte, wrapping.MaxCubbyholeBytes-100)
+	value := make([]byte, wrapping.MaxWrappedBytes-100)
 	for ; len(value) > 1000; tokens++ {
 		h := token.Hash{0xee, byte(tokens), byte(tokens >> 8)}
 		if _, err := b.M.Tokens.Forest.Insert(&token.Record{Hash: h, Accessor: token.Accessor(fmt.Sprint("filler", tokens)), Type: token.Service, Path: "x", Created: b.At}, 0); err != nil {
 			b.Fatal(err)
 		}
 		for len(value) > 1000 {
-			if wrapping.Of(b.M).Table().Put(h, "k", storage.Entry{Value: value, Version: b.M.Meta.Index}, most) == nil {
+			if wrapping.Of(b.M).Table().Put(h, "k", storage.Entry{Value: value, Version: b.M.Meta.Index}, cubbyhole.PresentBounds(most)) == nil {
 				break
 			}
 			value = value[:len(value)/2]
