@@ -105,8 +105,8 @@ func deleteEntities(rq *request.Context) (*wire.Response, error) {
 	switch {
 	case len(texts) == 0:
 		return nil, apierror.BadRequest("missing entity ids to delete")
-	case len(texts) > identity.MaxBatch:
-		return nil, apierror.BadRequest("field entity_ids: one request deletes at most %d entities", identity.MaxBatch)
+	case len(texts) > identity.MaxDeletions:
+		return nil, apierror.BadRequest("field entity_ids: one request deletes at most %d entities", identity.MaxDeletions)
 	}
 	ids := make([]identity.ID, len(texts))
 	for i, text := range texts {

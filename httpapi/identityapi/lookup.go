@@ -104,6 +104,9 @@ func findEntity(rq *request.Context) (d *entityData) {
 	return d
 }
 
+// largeGroup is the number of members above which findGroup reads a frozen copy.
+const largeGroup = 16384
+
 // findGroup describes the group that one of the lookupFields names, or returns nil. The members of
 // a very large group come from a frozen copy, so that writes do not wait for them.
 func findGroup(rq *request.Context) (d *groupData, err error) {
@@ -115,7 +118,7 @@ func findGroup(rq *request.Context) (d *groupData, err error) {
 		if g = namedGroup(rq, s); g == nil {
 			return
 		}
-		if d, large = newGroupData(v, g), s.MemberCount(g) > identity.MaxMembers; !large {
+		if d, large = newGroupData(v, g), s.MemberCount(g) > largeGroup; !large {
 			members = s.Members(g)
 		}
 	})

@@ -133,8 +133,10 @@ func updateTargets(rq *request.Context, e *mfa.Enforcement) (err error) {
 				list.field, len(values), mfa.MaxTargets)
 		}
 		rq.Scope().View(func(view fsm.ScopeView) {
-			if i := slices.IndexFunc(values,
-				func(v string) bool { return !list.exists(view, v) && !slices.Contains(*list.values, v) }); i >= 0 {
+			if i := slices.IndexFunc(values, func(v string) bool {
+				_, stored := slices.BinarySearch(*list.values, v)
+				return !stored && !list.exists(view, v)
+			}); i >= 0 {
 				err = apierror.BadRequest("%s: %.128q is invalid: it must be %s", list.field, values[i], list.want)
 			}
 		})

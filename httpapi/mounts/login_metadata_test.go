@@ -154,3 +154,32 @@ func TestCustomMetadataOfLoginsAndOperatorsStayApart(t *testing.T) {
 	c.login("of-a", obj{})
 	c.wantReads(plain, tenantPaths, "t/a")
 }
+
+func TestLongClaimIsStoredOrReported(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 5000)
+	c := newCompany(t, fsm.WideBoundsVersion-1)
+	if got := fmt.Sprint(c.login("basic", obj{"tenant": long}).At("warnings")); !strings.Contains(got, "The alias lacks 1 ") {
+		t.Errorf("before the upgrade, the warnings are %s, want one about the alias", got)
+	}
+	c.RaiseClusterVersion()
+	login := c.login("basic", obj{"tenant": long})
+	aliases, _ := c.Get(rootID, "identity/entity/id/"+login.Text("auth.entity_id")).At("data.aliases").([]any)
+	c.Get(rootID, fmt.Sprint("identity/entity-alias/id/", aliases[0].(obj)["id"])).Is("data.metadata.tenant", long)
+}
+
+func TestBatchTokenWithManyPolicies(t *testing.T) {
+	t.Parallel()
+	policies := []string{"default"}
+	for i := range 1500 {
+		policies = append(policies, fmt.Sprintf("team-%04d-reads-its-secrets", i))
+	}
+	c := newCompany(t, fsm.WideBoundsVersion-1)
+	c.Post(rootID, "auth/token/create", obj{"type": "batch", "policies": policies[:150]}).Refused(400, "at most 4096 bytes")
+	c.RaiseClusterVersion()
+	id := c.Post(rootID, "auth/token/create", obj{"type": "batch", "policies": policies}).Want(200).Text("auth.client_token")
+	c.Get(id, "auth/token/lookup-self").Want(200)
+	if len(id) > 60<<10 {
+		t.Errorf("the token has %d bytes, want it to fit into 64 KiB of headers", len(id))
+	}
+}

@@ -54,7 +54,11 @@ func (c MemberChange) Apply(api API, read func() (Members, error)) (before, afte
 
 // applyTo never returns nil, which the API would ignore.
 func (c MemberChange) applyTo(members []string) []string {
-	ids := slices.DeleteFunc(append([]string{}, members...), func(id string) bool { return slices.Contains(c.IDs, id) })
+	named := slices.Sorted(slices.Values(c.IDs))
+	ids := slices.DeleteFunc(append([]string{}, members...), func(id string) bool {
+		_, found := slices.BinarySearch(named, id)
+		return found
+	})
 	if !c.Remove {
 		ids = append(ids, c.IDs...)
 	}

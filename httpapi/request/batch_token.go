@@ -24,7 +24,7 @@ var ErrNoKeys = fsm.Errorf(fsm.Unavailable, "this node has no keyring")
 var batchEncoding = base64.RawURLEncoding.Strict()
 
 // maxBatchID is the length limit of a batch token. Encryption adds less than 100 bytes.
-var maxBatchID = len(token.BatchPrefix) + batchEncoding.EncodedLen(fsm.MaxBatchBytes+token.MaxOrigin+100)
+var maxBatchID = len(token.BatchPrefix) + batchEncoding.EncodedLen(fsm.MaxBatchBytes+100)
 
 // IsBatchToken reports whether id has the prefix of a batch token. It does not validate id.
 func IsBatchToken(id token.ID) bool { return strings.HasPrefix(string(id), token.BatchPrefix) }
@@ -92,21 +92,25 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 		login.Proof = "" // follows from the parent
 	}
 	var issuer fsm.BatchIssuer
+	var version uint32
 	resumed := rq.NoteDeadline(rec.Created.Add(rec.TTL))
-	rq.Scope().View(func(v fsm.ScopeView) {
-		if issuer = v.BatchIssuers()[0]; v.ClusterVersion() < fsm.CalendarVersion {
-			resumed = 0 // earlier releases refuse the field
-		}
-	})
-	plain, err := fsm.EncodeBatchToken(&fsm.BatchToken{
+	rq.Scope().View(func(v fsm.ScopeView) { issuer, version = v.BatchIssuers()[0], v.ClusterVersion() })
+	if version < fsm.CalendarVersion {
+		resumed = 0 // earlier releases refuse the field
+	}
+	content := &fsm.BatchToken{
 		Limits: limits, Elevated: elevated,
 		Parent: parent, Policies: rec.Policies, Path: rec.Path, DisplayName: rec.DisplayName, Meta: rec.Meta,
 		BoundCIDRs: rec.BoundCIDRs,
 		Created:    rec.Created, TTL: rec.TTL, Role: rec.Role, Issued: at, Login: login, Settled: rec.Settled,
 		Inherited: rec.Inherited,
 		Budget:    rec.Budget, Constraints: rec.Constraints, Resumed: resumed,
-	})
+	}
+	plain, err := fsm.EncodeBatchToken(content)
 	if err != nil {
+		return "", err
+	}
+	if err := content.CheckSize(len(plain), version); err != nil {
 		return "", err
 	}
 	sealed, err := rq.Node.Keys.Seal(plain, issuer.SealContext())

@@ -60,7 +60,10 @@ type EntityClaim struct {
 // Claim completes c, a login method's description of a user, with the entity and its
 // policies. It returns nil below fsm.IdentityVersion.
 func (es Entities) Claim(c identity.Claim) (claim *EntityClaim, err error) {
-	c.Metadata, c.Custom = es.withinMetadataBounds(c.Metadata), es.withinMetadataBounds(c.Custom)
+	c.Custom = es.withinMetadataBounds(c.Custom)
+	if !identity.ValidMetadata(c.Metadata) && !es.rq.Node.SupportsVersion(fsm.WideBoundsVersion) {
+		c.Metadata = es.withinMetadataBounds(c.Metadata)
+	}
 	es.rq.Scope().View(func(v fsm.ScopeView) {
 		if v.ClusterVersion() >= fsm.IdentityVersion {
 			claim, err = es.previewClaim(v.Identities(), c, v.ClusterVersion() >= fsm.ProofVersion)
@@ -113,11 +116,7 @@ func (es Entities) assignNewIDs(s fsm.IdentityView, c *identity.Claim) (err erro
 // withinMetadataBounds leaves out the pairs that an alias cannot store. Refusing the login would
 // lock out users whom earlier releases accept, and a missing value grants nothing.
 func (es Entities) withinMetadataBounds(pairs map[string]string) map[string]string {
-	valid := len(pairs) <= identity.MaxMetadataPairs
-	for key, value := range pairs {
-		valid = valid && identity.ValidPair(key, value)
-	}
-	if valid {
+	if identity.ValidMetadata(pairs) {
 		return pairs
 	}
 	kept := map[string]string{}
@@ -126,7 +125,7 @@ func (es Entities) withinMetadataBounds(pairs map[string]string) map[string]stri
 			kept[key] = pairs[key]
 		}
 	}
-	es.rq.Advise("The alias lacks %d of the login's metadata keys: it holds %d, with values of at most %d bytes",
+	es.rq.Warn("The alias lacks %d of the login's metadata keys: it holds %d, with values of at most %d bytes",
 		len(pairs)-len(kept), identity.MaxMetadataPairs, identity.MaxMetadataValue)
 	return kept
 }

@@ -232,8 +232,7 @@ func TestNoticeConfiguration(t *testing.T) {
 	s.Delete(rootID, noticePath).Want(204)
 	s.Get(rootID, noticePath).Want(404)
 
-	for i := range 32 {
+	for i := range 40 {
 		s.Post(rootID, fmt.Sprint(noticePath, i), obj{"before": "1w"}).Want(200)
 	}
-	s.Post(rootID, noticePath, obj{"before": "1w"}).Refused(400, "there are 32 notices")
 }

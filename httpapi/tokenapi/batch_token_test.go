@@ -55,7 +55,7 @@ func TestBatchTokenRefused(t *testing.T) {
 		{obj{"id": "mine"}, `batch tokens cannot have "id" set`},
 		{obj{"policies": arr{"root"}}, "batch tokens cannot be root tokens"},
 		{obj{"policies": nil}, "batch tokens cannot be root tokens"}, // inherited
-		{obj{"meta": obj{"k": strings.Repeat("x", 5000)}}, "a batch token holds at most 4096 bytes"},
+		{obj{"meta": obj{"k": strings.Repeat("x", 50_000)}}, "a batch token holds at most 45056 bytes"},
 	} {
 		body := apitest.Merged(obj{"type": "batch", "policies": arr{"default"}, "ttl": "10m"}, c.body)
 		s.Post(rootID, "auth/token/create", body).Refused(400, c.part)

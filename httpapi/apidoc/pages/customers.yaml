@@ -8,7 +8,7 @@ routes:
   - route: POST sys/grove/plans/{name}
     summary: Creates a plan, or changes it for all its customers.
     description: Omitted limits keep their values, and a limit of 0 is none. Unknown and empty
-      parameters are refused. Lower limits end no key. A cluster has at most 1,000 plans.
+      parameters are refused. Lower limits end no key.
     parameters:
       name: (example pro) The name of the plan, with up to 64 lower-case letters, digits, dots, hyphens
         and underscores.

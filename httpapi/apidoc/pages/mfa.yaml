@@ -128,8 +128,7 @@ routes:
   - route: POST identity/mfa/login-enforcement/{name}
     summary: Creates an enforcement, or replaces the given lists of an existing one.
     description: A login needs a passcode if any of the last four lists selects it, and one of them
-      must have an entry. Each list has at most 1,024 entries, and there can be 256 enforcements. A
-      login must satisfy all that select it. Existing tokens are not affected.
+      must have an entry. A login must satisfy all that select it. Existing tokens are not affected.
     parameters:
       mfa_method_ids: (required) The IDs of the methods. A passcode of any one is enough.
       auth_method_accessors: Selects the logins at these mounts.
