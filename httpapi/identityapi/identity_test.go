@@ -155,14 +155,15 @@ func TestBatchLoginsNeedAnEntryOnlyForChanges(t *testing.T) {
 	}
 }
 
-func TestLoginDropsMetadataBeyondTheBounds(t *testing.T) {
+func TestLoginStoresLongMetadata(t *testing.T) {
 	s := newServer(t)
 	roleID, _ := s.CreateAppRole(obj{"alias_metadata": obj{"tier": "gold"}})
 	secret := s.Post(root, "auth/m/role/r/secret-id", obj{"metadata": fmt.Sprintf(`{"host": "h", "long": %q}`, strings.Repeat("x", 513))}).Want(200)
-	a := s.Post("", "auth/m/login", obj{"role_id": roleID, "secret_id": secret.Text("data.secret_id")}).Want(200).Advises("lacks 1")
+	a := s.Post("", "auth/m/login", obj{"role_id": roleID, "secret_id": secret.Text("data.secret_id")}).Want(200)
 	alias := s.Get(root, "identity/entity/id/"+a.Text("auth.entity_id")).At("data.aliases").(arr)[0].(obj)
 	s.Get(root, fmt.Sprint("identity/entity-alias/id/", alias["id"])).
-		Is("data.metadata", obj{"host": "h", "role_name": "r"}).Is("data.custom_metadata", obj{"tier": "gold"})
+		Is("data.metadata", obj{"host": "h", "long": strings.Repeat("x", 513), "role_name": "r"}).
+		Is("data.custom_metadata", obj{"tier": "gold"})
 }
 
 func TestReplayShowsThePoliciesOfTheFirstResponse(t *testing.T) {
