@@ -438,7 +438,7 @@ func TestPools(t *testing.T) {
 	ps := &w.d.pools
 	use := func(name string, f func()) {
 		t.Helper()
-		if err := ps.use(name, w.server, nil, &Connection{Password: name}, func(Database) error { f(); return nil }); err != nil {
+		if err := ps.use(name, w.server, nil, &Connection{Password: name, Outside: w.Outside}, func(Database) error { f(); return nil }); err != nil {
 			t.Error(err)
 		}
 	}

@@ -3,13 +3,13 @@ package database
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
-	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -68,7 +68,7 @@ func (d *backend) findLostPasswords(ctx context.Context, rq *engine.Request) (*e
 	if !d.checks.begin(rq.Mount.UUID, rq.Now) {
 		return nil, nil
 	}
-	names := rq.Storage.Names(staticPrefix, "", storage.MaxListed)
+	names := rq.Storage.Names(staticPrefix, "", math.MaxInt)
 	roles := make([]staticRole, len(names))
 	connections := map[string]bool{}
 	for i, name := range names {

@@ -2,12 +2,12 @@ package database
 
 import (
 	"context"
+	"math"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -110,8 +110,8 @@ func (d *backend) loadRetired(rq *engine.Request, name, number string, retired *
 
 // pruneRetired checks at most one retired connection and deletes it if no lease needs it.
 func pruneRetired(rq *engine.Request) error {
-	for _, name := range rq.Storage.Names(retiredPrefix, "", storage.MaxListed) {
-		for _, n := range rq.Storage.Names(retiredPrefix+name, "", storage.MaxListed) {
+	for _, name := range rq.Storage.Names(retiredPrefix, "", math.MaxInt) {
+		for _, n := range rq.Storage.Names(retiredPrefix+name, "", math.MaxInt) {
 			retired := &retiredConfig{}
 			key := retiredPrefix + name + n
 			if err := peek(rq, key, retired); err != nil {

@@ -3,12 +3,12 @@ package database
 import (
 	"cmp"
 	"context"
+	"math"
 	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/remote"
-	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -129,7 +129,7 @@ func (db *database) finishRootRotation(rq *engine.Request, name, password string
 // recoverRootRotation determines the valid password after an interrupted root rotation. It handles
 // at most one connection per call.
 func (d *backend) recoverRootRotation(ctx context.Context, rq *engine.Request) error {
-	for _, name := range rq.Storage.Names(configPrefix, "", storage.MaxListed) {
+	for _, name := range rq.Storage.Names(configPrefix, "", math.MaxInt) {
 		c := &config{}
 		if err := peek(rq, configPrefix+name, c); err != nil {
 			return err

@@ -7,11 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -65,7 +65,7 @@ func dueRoles(rq *engine.Request) (names []string, err error) {
 		due  token.Instant
 	}
 	var rows []row
-	for _, name := range rq.Storage.Names(staticPrefix, "", storage.MaxListed) {
+	for _, name := range rq.Storage.Names(staticPrefix, "", math.MaxInt) {
 		s := &staticRole{}
 		if err := peek(rq, staticPrefix+name, s); err != nil {
 			return nil, err

@@ -195,7 +195,6 @@ func (si *Initializer) runPlan(ctx context.Context) error {
 		return fmt.Errorf("initialize: %w", err)
 	}
 	e := &evaluator{getenv: si.cfg.Getenv, history: h, files: map[string]string{}}
-	position := 0
 	for _, b := range si.cfg.Plan {
 		run, err := e.condition(b.When)
 		if err != nil {
@@ -203,15 +202,10 @@ func (si *Initializer) runPlan(ctx context.Context) error {
 		}
 		for _, r := range b.Requests {
 			id := requestID{b.Name, r.Name}
-			position++
 			if _, done := h.Responses[b.Name][r.Name]; done || !run {
 				continue
 			}
-			if position == maxKeyedRequests+1 {
-				si.cfg.Logger.Warn("initialize: the further requests have no idempotency key, so a restart may repeat one",
-					"limit", maxKeyedRequests)
-			}
-			if err := si.runRequest(ctx, e, id, r.Fields, position <= maxKeyedRequests); err != nil {
+			if err := si.runRequest(ctx, e, id, r.Fields); err != nil {
 				return fmt.Errorf("%s: %w", id, err)
 			}
 		}
@@ -219,13 +213,8 @@ func (si *Initializer) runPlan(ctx context.Context) error {
 	return nil
 }
 
-// maxKeyedRequests keeps the idempotency keys below the limit of one token, with room for failures.
-const maxKeyedRequests = 900
-
 // runRequest sends one request and records it.
-func (si *Initializer) runRequest(
-	ctx context.Context, e *evaluator, id requestID, fields map[string]any, keyed bool,
-) error {
+func (si *Initializer) runRequest(ctx context.Context, e *evaluator, id requestID, fields map[string]any) error {
 	if run, err := e.condition(fields["when"]); err != nil || !run {
 		return err
 	}
@@ -235,9 +224,8 @@ func (si *Initializer) runRequest(
 	}
 	var key string
 	if c.Token == nil {
-		if c.Token = &si.progress.RootToken; keyed {
-			key = idempotencyKey(id, si.progress.Failures, record)
-		}
+		c.Token = &si.progress.RootToken
+		key = idempotencyKey(id, si.progress.Failures, record)
 	}
 	response, err := si.send(ctx, c, key)
 	switch {
