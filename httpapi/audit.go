@@ -208,7 +208,9 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	}
 	if t.check != nil {
 		r.Request.Data, r.PlainRequest = t.check.AuditData()
-		r.KnownField = func(string) bool { return true } // no client has chosen these names
+		r.KnownField = everyField // no client has chosen these names
+	} else if err == nil && t.isPermittedWrite() {
+		r.WrittenField = writtenFields(t.route)
 	}
 	host, port, _ := net.SplitHostPort(rq.Input.HTTP.RemoteAddr)
 	r.Request.RemoteAddress, r.Request.WrapTTL = host, wire.Seconds(rq.Input.WrapTTL)
@@ -219,6 +221,26 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	t.mask.rq = rq
 	t.mask.request(r)
 	return r
+}
+
+func everyField(string) bool { return true }
+
+// isPermittedWrite reports whether the request has a token whose policies allow it to write at a route.
+func (t *auditTrail) isPermittedWrite() bool {
+	rq := t.rq
+	writes := rq.Op == acl.Create || rq.Op == acl.Update || rq.Op == acl.Patch
+	return writes && t.route != nil && rq.HasToken() && rq.Auth.Decision.Allowed
+}
+
+// writtenFields returns the function that tells the own fields of a write at rt.
+func writtenFields(rt *request.Route) func(name string) bool {
+	switch {
+	case rt.Ops[acl.Update].StoresBody, rt.CallsPlugin:
+		return everyField
+	case strings.HasPrefix(rt.Path, "sys/grove/key-import/"): // no kind of field fits its list of keys
+		return func(name string) bool { return name == "keys" || rt.HasField(name) }
+	}
+	return rt.HasField
 }
 
 // clusterKeyPaths start the routes with a token that take or return unseal keys, seal keys, join tokens

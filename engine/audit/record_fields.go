@@ -176,6 +176,9 @@ type Record struct {
 	// KnownField, if set, reports whether the operation uses a field of the request's data. Data
 	// that is too large loses the other fields first.
 	KnownField func(name string) bool `json:"-"`
+	// WrittenField is set for a permitted write with a token. It reports whether a field of the request's
+	// data is the route's own. Those fields have a larger bound, because they tell what was changed.
+	WrittenField func(name string) bool `json:"-"`
 	// SecretNames lists the fields of the request's data whose names are hashed too.
 	SecretNames []string
 
@@ -195,10 +198,12 @@ func (r *Record) Answered() *Record {
 }
 
 // short returns a copy of r without the token fields of unbounded size. Otherwise a death record
-// that is too large for a datagram would block all later death records.
+// that is too large for a datagram would block all later death records. The fields of a write get
+// the bound of other data, or a large write would fail at such a device.
 func (r *Record) short() *Record {
 	s := *r
 	s.heads, s.Auth = new(heads), r.Auth.short()
+	s.WrittenField = nil
 	if r.Response != nil {
 		p := *r.Response
 		p.Auth, s.Response = p.Auth.short(), &p

@@ -14,6 +14,7 @@ import (
 const (
 	maxAnonymousData = 8 << 10  // request or response data without a valid token
 	maxData          = 64 << 10 // with one
+	maxWrittenData   = 1 << 20  // the fields that Record.WrittenField accepts, beside maxData for the others
 	maxListData      = 1 << 20  // response data of a list
 	maxText          = 4 << 10  // a path, display name or error
 	maxTexts         = 16 << 10 // metadata, a list of policies, all headers or all warnings
@@ -32,8 +33,30 @@ const (
 func boundRequest(q *Request, r *Record) {
 	q.Path, q.ClientCertificateSerialNumber = shortenText(q.Path, maxText),
 		shortenText(q.ClientCertificateSerialNumber, maxText)
-	q.Data = shortenMap(q.Data, r.dataLimit(), r.KnownField, shortenAt(1), leftOutValue)
+	q.Data = boundRequestData(q.Data, r)
 	q.Headers = shortenMap(q.Headers, maxTexts, nil, shortenTexts, func(note string) []string { return []string{note} })
+}
+
+// boundRequestData returns data, or a shortened copy. The fields of a write have a room of their own, which
+// padding can neither use nor take away.
+func boundRequestData(data map[string]any, r *Record) map[string]any {
+	if r.WrittenField == nil {
+		return shortenMap(data, r.dataLimit(), r.KnownField, shortenAt(1), leftOutValue)
+	}
+	if mapSize(data) <= maxData {
+		return data
+	}
+	written, others := map[string]any{}, map[string]any{}
+	for name, value := range data { // order: fills maps
+		if r.WrittenField(name) {
+			written[name] = value
+		} else {
+			others[name] = value
+		}
+	}
+	kept := shortenMap(others, maxData, nil, shortenAt(1), leftOutValue)
+	maps.Copy(kept, shortenMap(written, maxWrittenData, nil, shortenAt(1), leftOutValue))
+	return kept
 }
 
 // boundResponse shortens p, a hashed copy of r.Response.
@@ -170,9 +193,9 @@ func shortenMap[T any](
 	kept := map[string]T{}
 	room -= markerBytes
 	for _, k := range keys {
-		// A shortened field leaves half of the room to the others.
-		if forValue := room/2 - textSize(k) - len(":,"); sizes[k] > room && forValue >= 2*markerBytes {
-			kept[k], room = shorten(m[k], forValue), room-room/2
+		forOthers := min(room-room/2, maxData) // the room that a shortened field leaves
+		if forValue := room - forOthers - textSize(k) - len(":,"); sizes[k] > room && forValue >= 2*markerBytes {
+			kept[k], room = shorten(m[k], forValue), forOthers
 		} else if sizes[k] <= room {
 			kept[k], room = m[k], room-sizes[k]
 		}

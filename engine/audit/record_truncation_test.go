@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,5 +54,45 @@ func TestPaddingDoesNotHideKnownFields(t *testing.T) {
 	}
 	if e, text := lineOf(t, r, nil); at(e, "request", "data", "policies") == nil || len(text) > maxData+4<<10 {
 		t.Errorf("got %d bytes with the field %v, want it within the bound", len(text), at(e, "request", "data", "policies"))
+	}
+}
+
+func TestWrittenFieldsHaveTheirOwnBound(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct{ sent, atLeast int }{
+		"whole":            {10_000, 10_000},
+		"beyond the bound": {20_000, 12_000},
+	} {
+		r, list := sample("request"), slices.Repeat([]any{"id"}, tc.sent)
+		r.Request.ClientID, r.Request.Data = "client", map[string]any{"members": list, "padding": list[:2000]}
+		r.WrittenField = func(name string) bool { return name == "members" }
+		line, err := (&format{hasher: newHasher(table.Salt{1})}).line(r, nil)
+		var e struct {
+			Request struct {
+				Data struct{ Members, Padding []string }
+			}
+		}
+		if err := cmp.Or(err, json.Unmarshal(line, &e)); err != nil {
+			t.Fatal(err)
+		}
+		members, padding := e.Request.Data.Members, e.Request.Data.Padding
+		if len(members) < tc.atLeast || len(padding) > 500 || len(line) > maxWrittenData+maxData+4<<10 {
+			t.Fatalf("%s: got %d members and %d elements of padding in %d bytes", name, len(members), len(padding), len(line))
+		}
+		if noted := strings.HasSuffix(members[len(members)-1], "left out]"); noted != (len(members) < tc.sent) {
+			t.Errorf("%s: got %d of %d members, with a note: %v", name, len(members), tc.sent, noted)
+		}
+	}
+}
+
+func TestLargeWriteFitsIntoADatagram(t *testing.T) {
+	t.Parallel()
+	c := listenPacket(t, "udp", "127.0.0.1:0")
+	r := sample("request")
+	r.Request.ClientID, r.Request.Data = "client", map[string]any{"members": slices.Repeat([]any{"id"}, 900)}
+	r.WrittenField = func(string) bool { return true }
+	mustWrite(t, newBroker(t, Config{}, socketAt("s/", "udp", c.LocalAddr().String())), r)
+	if text := string(nextDatagram(t, c)); !strings.Contains(text, "elements left out]") {
+		t.Errorf("got %.300s, want a note of the omission", text)
 	}
 }

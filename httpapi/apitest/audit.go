@@ -1,7 +1,7 @@
 package apitest
 
 import (
-	"bufio"
+	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -53,15 +53,14 @@ func (r *AuditedServer) Device() table.Device {
 // Lines returns the audit records, flattened to dotted names.
 func (r *AuditedServer) Lines() (out []map[string]any) {
 	r.Helper()
-	f, err := os.Open(r.File)
+	text, err := os.ReadFile(r.File)
 	if err != nil {
 		r.Fatal(err)
 	}
-	defer f.Close()
-	for sc := bufio.NewScanner(f); sc.Scan(); {
+	for line := range bytes.Lines(text) {
 		var m map[string]any
-		if err := json.Unmarshal(sc.Bytes(), &m); err != nil {
-			r.Fatalf("line %q: %v", sc.Text(), err)
+		if err := json.Unmarshal(line, &m); err != nil {
+			r.Fatalf("line %q: %v", line, err)
 		}
 		flat := map[string]any{}
 		Flatten(flat, "", m)
