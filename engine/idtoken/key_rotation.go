@@ -54,7 +54,7 @@ func (r *Rotator) RotateDue(ctx context.Context) {
 	if err != nil {
 		r.Log("failed to load the keys of identity tokens", "error", err)
 	}
-	for name, k := range keys { // order: independent
+	for name, k := range keys.ByName { // order: independent
 		if now.Sub(k.Rotated) < k.RotationPeriod || ctx.Err() != nil {
 			continue
 		}

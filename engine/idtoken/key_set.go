@@ -14,39 +14,67 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// KeySet holds all keys by name. Its users share it, and must not modify it.
-type KeySet map[string]*Key
+// KeySet holds all keys. Its users share it, and must not modify it.
+type KeySet struct {
+	ByName map[string]*Key
 
-// KeyCache decodes the keys once after each change. It is safe for concurrent use.
+	pairs map[string]*keyPair // by their key ID
+	// decoded lets the next KeySet reuse the keys that have not changed.
+	decoded map[setting.Version]*Key
+	version setting.Version // of all keys
+}
+
+// KeyCache decodes each key once after a change. It is safe for concurrent use.
 type KeyCache struct{ last atomic.Pointer[cachedKeys] }
 
 type cachedKeys struct {
-	keys    KeySet
-	version setting.Version
+	settings setting.Table
+	keys     KeySet
 }
 
-// Keys returns the keys in settings.
+// Keys returns the keys in settings. It takes constant time until a setting changes.
 func (c *KeyCache) Keys(settings setting.Table) (keys KeySet, err error) {
-	version := settings.Read(KeyPrefix).Version
-	if last := c.last.Load(); last != nil && last.version == version {
+	if last := c.last.Load(); last != nil && last.settings == settings {
 		return last.keys, nil
+	} else if last != nil {
+		keys = last.keys
 	}
-	keys = KeySet{}
+	if keys, err = keys.updated(settings); err == nil {
+		c.last.Store(&cachedKeys{settings, keys})
+	}
+	return keys, err
+}
+
+// updated returns the keys in settings.
+func (s KeySet) updated(settings setting.Table) (next KeySet, err error) {
+	version := settings.Read(KeyPrefix).Version
+	if version == s.version {
+		return s, nil
+	}
+	next = KeySet{
+		ByName: map[string]*Key{}, pairs: map[string]*keyPair{}, decoded: map[setting.Version]*Key{}, version: version,
+	}
 	for name := range settings.Below(KeyPrefix) {
-		if keys[name], err = Load[Key](settings, KeyPrefix+name); err != nil {
-			return nil, err
+		_, keyVersion := settings.Get(KeyPrefix + name)
+		k := s.decoded[keyVersion]
+		if k == nil {
+			if k, err = Load[Key](settings, KeyPrefix+name); err != nil {
+				return KeySet{}, err
+			}
+		}
+		next.ByName[name], next.decoded[keyVersion] = k, k
+		for _, p := range k.pairs() {
+			next.pairs[p.Public.KeyID] = p
 		}
 	}
-	c.last.Store(&cachedKeys{keys, version})
-	return keys, nil
+	return next, nil
 }
 
 // Published returns the public keys that are valid at now.
 func (s KeySet) Published(now token.Instant) *jose.JSONWebKeySet {
 	public := []jose.JSONWebKey{}
-	for _, name := range slices.Sorted(maps.Keys(s)) {
-		public = append(public, s[name].Current.Public, s[name].Next.Public)
-		for _, p := range s[name].Retired {
+	for _, name := range slices.Sorted(maps.Keys(s.ByName)) {
+		for _, p := range s.ByName[name].pairs() {
 			if !p.expired(now) {
 				public = append(public, p.Public)
 			}
@@ -55,13 +83,19 @@ func (s KeySet) Published(now token.Instant) *jose.JSONWebKeySet {
 	return &jose.JSONWebKeySet{Keys: public}
 }
 
+// verifySignature reports whether a key that is valid at now has signed a JWT. If so, it decodes the claims.
+func (s KeySet) verifySignature(parsed *jwt.JSONWebToken, now token.Instant, claims ...any) bool {
+	p := s.pairs[parsed.Headers[0].KeyID] // the compact form has one header
+	return p != nil && !p.expired(now) && parsed.Claims(p.Public, claims...) == nil
+}
+
 // HasSigned reports whether a key that is valid at now has signed a JWT.
 func (s KeySet) HasSigned(text string, now token.Instant) bool {
-	if len(s) == 0 {
+	if len(s.ByName) == 0 {
 		return false
 	}
 	parsed, err := jwt.ParseSigned(text, Algorithms)
-	return err == nil && parsed.Claims(s.Published(now)) == nil
+	return err == nil && s.verifySignature(parsed, now)
 }
 
 // Verify checks the signature, the times, the issuer and, unless it is empty, the audience of a
@@ -74,7 +108,7 @@ func (s KeySet) Verify(
 		return nil, fmt.Errorf("error parsing token: %w", err)
 	}
 	var registered jwt.Claims
-	if parsed.Claims(s.Published(now), &registered, &claims) != nil {
+	if !s.verifySignature(parsed, now, &registered, &claims) {
 		return nil, errors.New("unable to validate the token signature")
 	}
 	expected := jwt.Expected{Issuer: issuer, Time: calendar.Time(now)}

@@ -15,12 +15,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-const (
-	maxClientID  = 256
-	maxClientIDs = 256
-	// maxClaimBytes bounds a template, and the sum of the values that it inserts.
-	maxClaimBytes = 16 << 10
-)
+// maxClaimBytes bounds the sum of the values that a template inserts, because it can repeat a large one. It is
+// enough for the IDs and names of some 10,000 groups.
+const maxClaimBytes = 1 << 20
 
 // Role defines the audience, lifetime and additional claims of identity tokens.
 type Role struct {
@@ -47,21 +44,18 @@ var (
 )
 
 func invalidClientID(id string) bool {
-	return id == "" || len(id) > maxClientID ||
-		strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' })
+	return id == "" || strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
 // Validate checks the role against its key.
 func (r *Role) Validate(k *Key) error {
 	switch {
 	case invalidClientID(r.ClientID):
-		return engine.Invalid("client_id needs 1 to %d printable ASCII characters", maxClientID)
+		return engine.Invalid("client_id needs printable ASCII characters")
 	case r.TTL <= 0:
 		return engine.Invalid("ttl must be at least one second")
 	case r.TTL > k.VerificationTTL:
 		return engine.Invalid("a role's token ttl cannot be longer than the verification_ttl of the key it references")
-	case len(r.Template) > maxClaimBytes:
-		return engine.Invalid("the template has %d bytes, at most %d are allowed", len(r.Template), maxClaimBytes)
 	}
 	// Each parameter is replaced by [""], which does not parse inside a string, as a key, or as the
 	// whole template. The fields of a token therefore cannot change the structure of the claims.

@@ -21,6 +21,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -31,12 +32,8 @@ const (
 	RolePrefix = "oidc/role/"
 )
 
-const (
-	maxRetired        = 64
-	maxRotationPeriod = 10 * 365 * 24 * time.Hour
-	// maxVerificationPeriods is Vault's limit for verification_ttl, in rotation periods.
-	maxVerificationPeriods = 10
-)
+// maxVerificationPeriods is Vault's limit for verification_ttl, in rotation periods.
+const maxVerificationPeriods = 10
 
 // Algorithms lists the signature algorithms.
 var Algorithms = []jose.SignatureAlgorithm{
@@ -82,20 +79,29 @@ func (k *Key) Validate() error {
 	switch {
 	case !slices.Contains(Algorithms, jose.SignatureAlgorithm(k.Algorithm)):
 		return engine.Invalid("unknown signing algorithm %q: use one of %v", k.Algorithm, Algorithms)
-	case k.RotationPeriod < time.Minute || k.RotationPeriod > maxRotationPeriod:
-		return engine.Invalid("rotation_period must be at least one minute and at most ten years")
-	case len(k.AllowedClientIDs) > maxClientIDs || slices.ContainsFunc(k.AllowedClientIDs, invalidClientID):
-		return engine.Invalid("allowed_client_ids takes at most %d IDs of 1 to %d printable characters",
-			maxClientIDs, maxClientID)
+	case k.RotationPeriod < time.Minute || k.RotationPeriod > fsm.MaxLife:
+		return engine.Invalid("rotation_period must be at least one minute and at most 100 years")
+	case slices.ContainsFunc(k.AllowedClientIDs, invalidClientID):
+		return engine.Invalid("each of allowed_client_ids needs printable ASCII characters")
 	}
 	return k.checkVerificationTTL(k.VerificationTTL)
 }
 
 func (k *Key) checkVerificationTTL(ttl time.Duration) error {
-	if ttl > maxVerificationPeriods*k.RotationPeriod {
-		return engine.Invalid("verification_ttl cannot be longer than %dx rotation_period", maxVerificationPeriods)
+	if ttl/maxVerificationPeriods > k.RotationPeriod || ttl > fsm.MaxLife {
+		return engine.Invalid("verification_ttl cannot be longer than %dx rotation_period, or 100 years",
+			maxVerificationPeriods)
 	}
 	return nil
+}
+
+// pairs returns the current, the next and the retired key pairs.
+func (k *Key) pairs() []*keyPair {
+	all := []*keyPair{&k.Current, &k.Next}
+	for i := range k.Retired {
+		all = append(all, &k.Retired[i])
+	}
+	return all
 }
 
 // Allows reports whether the key signs for a role with that client ID.
@@ -114,10 +120,6 @@ func (k *Key) Rotate(sealer engine.Sealer, now token.Instant, verificationTTL ti
 	}
 	k.Retired = slices.DeleteFunc(k.Retired, func(p keyPair) bool { return p.expired(now) })
 	if k.Current.Private != nil && verificationTTL > 0 {
-		if len(k.Retired) >= maxRetired {
-			return engine.Invalid("%d earlier keys are still published: wait until one expires, "+
-				"or rotate with verification_ttl=0", maxRetired)
-		}
 		k.Retired = append(k.Retired, keyPair{Public: k.Current.Public, Deadline: now.Add(verificationTTL)})
 	}
 	k.Current, k.Rotated = k.Next, now

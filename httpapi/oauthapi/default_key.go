@@ -28,8 +28,6 @@ func createDefaultKey(rq *request.Context, settings setting.Table, r *idtoken.Ro
 		return apierror.ErrStale
 	case !rq.Scope().TokenACL(&rq.Caller, 0).Allowed(creation).Allowed:
 		return apierror.BadRequest("cannot find key %q, and this token may not create %s", defaultKey, creation.Path)
-	case len(settings.Names(idtoken.KeyPrefix)) >= maxKeys:
-		return apierror.BadRequest("identity/%s has %d entries: delete one first", idtoken.KeyPrefix, maxKeys)
 	}
 	if err := r.Validate(k); err != nil {
 		return err

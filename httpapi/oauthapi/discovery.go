@@ -45,10 +45,10 @@ func publicDocument(pattern string, document request.Handler) request.Route {
 func (a *api) publishedKeys(rq *request.Context) (*wire.Response, error) {
 	keys, err := a.cache.Keys(rq.Scope().Settings())
 	rs := &wire.Response{PlainBody: keys.Published(rq.State.Now)}
-	if len(keys) > 0 {
+	if len(keys.ByName) > 0 {
 		rs.MaxAge = keysMaxAge
 	}
-	for _, k := range keys {
+	for _, k := range keys.ByName {
 		rs.MaxAge = min(rs.MaxAge, max(k.Rotated.Add(k.RotationPeriod).Sub(rq.State.Now), time.Second))
 	}
 	return rs, err

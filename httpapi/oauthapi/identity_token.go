@@ -22,8 +22,8 @@ func (a *api) identityTokenRoutes() []request.Route {
 			Ops:  request.Ops{acl.Read: request.ReadThenCharge(linearizable(a.issueIdentityToken))},
 		},
 		{
-			Path: identityPath + "introspect",
-			Ops:  request.Ops{acl.Update: request.Query(fields, linearizable(a.introspectIdentityToken)).AlsoLocally()},
+			Path: identityPath + "introspect", LongTexts: []string{"token"},
+			Ops: request.Ops{acl.Update: request.Query(fields, linearizable(a.introspectIdentityToken)).AlsoLocally()},
 		},
 	}
 }
@@ -78,7 +78,7 @@ func (a *api) roleAndKey(rq *request.Context) (*idtoken.Role, *idtoken.Key, erro
 		return nil, nil, cmp.Or(err, apierror.BadRequest("role %q not found", name))
 	}
 	keys, err := a.cache.Keys(settings)
-	if key := keys[role.Key]; key != nil && key.Allows(role.ClientID) {
+	if key := keys.ByName[role.Key]; key != nil && key.Allows(role.ClientID) {
 		return role, key, nil
 	}
 	return nil, nil, cmp.Or(err,

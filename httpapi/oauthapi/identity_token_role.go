@@ -1,6 +1,7 @@
 package oauthapi
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"strings"
@@ -19,11 +20,8 @@ import (
 
 var selectorFeature = request.Feature{Name: "template: aliases and groups", Plural: true, Since: fsm.TemplatesVersion}
 
-const (
-	maxRoles = 1024
-	// defaultTTL is short, because an offline verifier does not see a revocation.
-	defaultTTL = 5 * time.Minute
-)
+// defaultTTL is short, because an offline verifier does not see a revocation.
+const defaultTTL = 5 * time.Minute
 
 // selectorsOfToken starts the warnings about a role for which HasSelectorsOfToken holds.
 const selectorsOfToken = "In this role, identity.entity.id, name and metadata are the accessor, " +
@@ -55,7 +53,7 @@ func readRole(rq *request.Context) (*wire.Response, error) {
 // writeRole creates a role or changes the given fields.
 func writeRole(rq *request.Context) (*wire.Response, error) {
 	settings, random := rq.Scope().Settings(), tokencrypto.Random{Source: rq.Node.Rand}
-	r, err := loadForWrite(rq, settings, idtoken.RolePrefix, maxRoles, &idtoken.Role{
+	r, err := loadForWrite(rq, settings, idtoken.RolePrefix, &idtoken.Role{
 		TTL: defaultTTL, ClientID: random.UUID(),
 	})
 	if err = cmp.Or(err, random.Err); err != nil {
@@ -111,7 +109,11 @@ func deleteRole(rq *request.Context) (*wire.Response, error) {
 // rolesOfKey lists the roles that use a key and whose tokens live longer than ttl.
 func rolesOfKey(settings setting.Table, key string, ttl time.Duration) (string, error) {
 	var names []string
-	for name := range settings.Below(idtoken.RolePrefix) {
+	quoted := []byte(`"` + key + `"`) // JSON escapes no character of a validName
+	for name, value := range settings.Below(idtoken.RolePrefix) {
+		if !bytes.Contains(value, quoted) {
+			continue
+		}
 		r, err := idtoken.Load[idtoken.Role](settings, idtoken.RolePrefix+name)
 		if err != nil {
 			return "", err

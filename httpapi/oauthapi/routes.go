@@ -37,7 +37,7 @@ func Routes() []request.Route {
 		roleRoutes())
 }
 
-var validName = lazyregexp.New(`^\w([\w.-]{0,126}\w)?$`)
+var validName = lazyregexp.New(`^\w([\w.-]*\w)?$`)
 
 // collection returns the routes of the settings below prefix, which is also their path below
 // identity/.
@@ -56,9 +56,7 @@ func collection(prefix string, ops request.Ops) []request.Route {
 }
 
 // loadForWrite returns the member of a collection that the request names, or defaults if it is new.
-func loadForWrite[T any](
-	rq *request.Context, settings setting.Table, prefix string, limit int, defaults *T,
-) (*T, error) {
+func loadForWrite[T any](rq *request.Context, settings setting.Table, prefix string, defaults *T) (*T, error) {
 	name := rq.Fields.Text("name")
 	v, err := idtoken.Load[T](settings, prefix+name)
 	switch {
@@ -69,10 +67,8 @@ func loadForWrite[T any](
 	case v != nil:
 		return v, nil
 	case !validName.MatchString(name):
-		return nil, apierror.BadRequest("invalid name %q: use at most 128 letters, digits and underscores, "+
+		return nil, apierror.BadRequest("invalid name %.256q: use letters, digits and underscores, "+
 			"with dots or dashes between them", name)
-	case len(settings.Names(prefix)) >= limit:
-		return nil, apierror.BadRequest("identity/%s has %d entries: delete one first", prefix, limit)
 	}
 	return defaults, nil
 }

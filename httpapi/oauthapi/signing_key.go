@@ -12,8 +12,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-const maxKeys = 64
-
 func keyRoutes() []request.Route {
 	shared := engine.Fields{"verification_ttl": engine.Seconds}
 	rotation := shared.With(engine.Fields{"withdraw_all": engine.Boolean})
@@ -50,10 +48,11 @@ func newKey() *idtoken.Key {
 // writeKey creates a key or changes the given fields. A new algorithm causes a rotation.
 func writeKey(rq *request.Context) (*wire.Response, error) {
 	settings, name := rq.Scope().Settings(), rq.Fields.Text("name")
-	k, err := loadForWrite(rq, settings, idtoken.KeyPrefix, maxKeys, newKey())
+	k, err := loadForWrite(rq, settings, idtoken.KeyPrefix, newKey())
 	if err != nil {
 		return nil, err
 	}
+	earlierTTL := k.VerificationTTL
 	engine.Set(rq.Fields, "algorithm", &k.Algorithm)
 	engine.Set(rq.Fields, "rotation_period", &k.RotationPeriod)
 	engine.Set(rq.Fields, "verification_ttl", &k.VerificationTTL)
@@ -61,20 +60,21 @@ func writeKey(rq *request.Context) (*wire.Response, error) {
 	if err := k.Validate(); err != nil {
 		return nil, err
 	}
-	if roles, err := rolesOfKey(settings, name, k.VerificationTTL); roles != "" || err != nil {
-		return nil, cmp.Or(err,
-			apierror.BadRequest("unable to update key %q: these roles have a ttl above its verification_ttl: %s",
-				name, roles))
+	var dependencies []string
+	if rq.Auth.TargetExists && k.VerificationTTL < earlierTTL { // no other change can conflict with a role
+		if roles, err := rolesOfKey(settings, name, k.VerificationTTL); roles != "" || err != nil {
+			return nil, cmp.Or(err,
+				apierror.BadRequest("unable to update key %q: these roles have a ttl above its verification_ttl: %s",
+					name, roles))
+		}
+		dependencies = []string{idtoken.RolePrefix}
 	}
 	if k.Algorithm != k.Current.Public.Algorithm {
 		if err := rotate(rq, k, k.VerificationTTL); err != nil {
 			return nil, err
 		}
 	}
-	if !rq.Auth.TargetExists { // no role can refer to the key yet
-		return nil, save(rq, settings, idtoken.KeyPrefix+name, k)
-	}
-	return nil, save(rq, settings, idtoken.KeyPrefix+name, k, idtoken.RolePrefix)
+	return nil, save(rq, settings, idtoken.KeyPrefix+name, k, dependencies...)
 }
 
 func rotateKey(rq *request.Context) (*wire.Response, error) {
