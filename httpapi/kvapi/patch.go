@@ -3,8 +3,8 @@ package kvapi
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -27,20 +27,47 @@ const maxWaitingPatches = 512
 var errPatchOvertaken = apierror.New(http.StatusServiceUnavailable,
 	"other writes of this secret overtook the patch for 20s, and nothing was done: try again")
 
+var errWaitingPatches = fsm.Errorf(fsm.Unavailable, "%d patches may wait for other patches of their secrets on this "+
+	"node, and half of them for one holder; nothing was done: try again", maxWaitingPatches)
+
 // patchTurns lets one patch of each secret run on a node. If all ran at once, each round would
 // apply one and replicate the others in vain.
 type patchTurns struct {
-	seed    maphash.Seed
-	turns   [256]chan struct{} // secrets share them by the hash of their path
 	waiting *limit.Places
+
+	mu    sync.Mutex
+	turns map[fsm.SecretPath]*patchTurn // of the secrets that are being patched
+}
+
+// patchTurn orders the patches of one secret.
+type patchTurn struct {
+	running chan struct{} // full while a patch has the turn
+	patches int           // running and waiting; guarded by patchTurns.mu
 }
 
 func newPatchTurns() *patchTurns {
-	p := &patchTurns{seed: maphash.MakeSeed(), waiting: limit.NewPlaces(maxWaitingPatches, maxWaitingPatches)}
-	for i := range p.turns {
-		p.turns[i] = make(chan struct{}, 1)
+	return &patchTurns{
+		waiting: limit.NewPlaces(maxWaitingPatches, maxWaitingPatches), turns: map[fsm.SecretPath]*patchTurn{},
 	}
-	return p
+}
+
+// join returns the turn of a secret. The caller must call leave.
+func (p *patchTurns) join(path fsm.SecretPath) chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.turns[path] == nil {
+		p.turns[path] = &patchTurn{running: make(chan struct{}, 1)}
+	}
+	p.turns[path].patches++
+	return p.turns[path].running
+}
+
+func (p *patchTurns) leave(path fsm.SecretPath) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.turns[path].patches--; p.turns[path].patches == 0 {
+		delete(p.turns, path)
+	}
 }
 
 // patchAttempt merges a patch into the secret s of t, and proposes the result.
@@ -55,7 +82,8 @@ func (p *patchTurns) run(rq *request.Context, attempt patchAttempt) (*wire.Respo
 	ctx, cancel := context.WithTimeout(rq.Ctx, patchTimeout)
 	defer cancel()
 	path := pathOf(rq)
-	turn := p.turns[maphash.Comparable(p.seed, path)%uint64(len(p.turns))]
+	turn := p.join(path)
+	defer p.leave(path)
 	if err := p.awaitTurn(ctx, rq, turn); err != nil {
 		return nil, err
 	}
@@ -94,7 +122,7 @@ func (p *patchTurns) awaitTurn(ctx context.Context, rq *request.Context, turn ch
 	}
 	share := rq.Pacer().Share()
 	if p.waiting.Enter(share, 1) != nil {
-		return limit.ErrOverloaded
+		return errWaitingPatches
 	}
 	defer p.waiting.Leave(share, 1)
 	defer phase.Begin(ctx, phase.Queue).End()

@@ -18,6 +18,9 @@ import (
 
 // API holds the state that the KV requests of one node share.
 type API struct {
+	// Memory is the memory of the node, which bounds the waiting reads. Register reads it.
+	Memory int64
+
 	dataRoute *request.Route // nil until Register
 	patches   *patchTurns
 	rivals    *rivalTable
@@ -28,15 +31,13 @@ type API struct {
 
 // New returns the API of a node. closing ends all waits when the node stops.
 func New(closing context.Context) *API {
-	return &API{
-		patches: newPatchTurns(), rivals: newRivalTable(), places: limit.NewPlaces(maxNodeWaits, maxTreeWaits),
-		watches: newWatchList(), closing: closing,
-	}
+	return &API{patches: newPatchTurns(), rivals: newRivalTable(), watches: newWatchList(), closing: closing}
 }
 
 // Register adds both KV versions to the types of mount. If an embedding program has its own engine
 // of the type kv, its mounts keep that engine, and Register does nothing.
 func (a *API) Register(e *request.Engines, metrics *metric.Registry) {
+	a.places = limit.NewPlaces(waitPlaces(a.Memory), waitPlaces(a.Memory))
 	if e.Secrets[request.KVType] != nil {
 		return
 	}

@@ -21,10 +21,11 @@ const (
 	// answerTime is the time for answering after the end of a wait.
 	answerTime = time.Minute
 
-	// A waiting request occupies no request slot, so these bound their number. A request with a large
-	// token counts several times; see request.Pacer.Weight.
-	maxNodeWaits = 4096
-	maxTreeWaits = 256
+	// A waiting request occupies no request slot, so these bound their number: a node has one place for each
+	// memoryPerWait of its memory. A wait needs about a third of that. A request with a large token takes
+	// several places; see request.Pacer.Weight.
+	memoryPerWait = 96 << 10
+	minNodeWaits  = 4096
 
 	// A wait checks its caller at each callerCheck, and not after each write, which would make every
 	// write cost as much as all waiting requests. At each quorumCheck it passes a read barrier, so that
@@ -33,13 +34,8 @@ const (
 	quorumCheck = 10 * time.Second
 )
 
-var (
-	errNodeWaits = apierror.New(http.StatusServiceUnavailable,
-		fmt.Sprintf("%d requests wait for secrets on this node: use another node", maxNodeWaits))
-	errTreeWaits = apierror.New(http.StatusTooManyRequests,
-		"this token and those of the same holder have their share of the waiting requests on this node: end some, "+
-			"or use another node")
-)
+// waitPlaces returns the number of places on a node with that memory.
+func waitPlaces(memory int64) int { return max(int(memory/memoryPerWait), minNodeWaits) }
 
 // checkWait validates the fields of a read that concern waiting.
 func checkWait(v engine.Values) error {
@@ -82,9 +78,12 @@ func (a *API) await(rq *request.Context) (wait func() error, err error) {
 func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
 	share, weight := rq.Pacer().Share(), rq.Pacer().Weight()
 	if err := a.places.Enter(share, weight); errors.Is(err, limit.ErrShareFull) {
-		return errTreeWaits
+		return apierror.New(http.StatusTooManyRequests, fmt.Sprintf("this token and those of the same holder have "+
+			"their share of the waiting requests on this node, which is half of its %d places or less: end some, "+
+			"or use another node", waitPlaces(a.Memory)))
 	} else if err != nil {
-		return errNodeWaits
+		return apierror.New(http.StatusServiceUnavailable,
+			fmt.Sprintf("%d requests wait for secrets on this node: use another node", waitPlaces(a.Memory)))
 	}
 	defer a.places.Leave(share, weight)
 	w := a.watches.add(seen)

@@ -87,29 +87,32 @@ func (s server) holdWaits(id string, n int) {
 	}
 }
 
+// smallNode has the fewest places for waits, 4,096.
+func smallNode(c *httpapi.Config) { c.Limits.Memory = 256 << 20 }
+
 func TestWaitsAreCountedByTree(t *testing.T) {
-	s := newServer(t)
+	s := newServer(t, smallNode)
 	reader := rule("secret/data/a", "read") + rule("auth/token/create*", "update")
 	holder, other := s.TokenWithPolicy(reader), s.TokenWithPolicy(reader)
-	s.holdWaits(holder, 256)
-	s.awaitWaits(256)
+	s.holdWaits(holder, 2048)
+	s.awaitWaits(2048)
 	const wait = "secret/data/a?after_version=0&wait=1s"
 	child, orphan := s.ChildOf(holder, obj{}), s.Post(holder, "auth/token/create-orphan", nil).Want(200).Text("auth.client_token")
 	for _, id := range []string{holder, child, s.ChildOf(child, obj{}), s.Batch(holder, obj{}), orphan} {
 		s.Get(id, wait).Refused(429, "their share of the waiting requests")
 	}
 	s.holdWaits(other, 1)
-	s.awaitWaits(257)
+	s.awaitWaits(2049)
 }
 
 func TestWaitOfALargeTokenTakesManyPlaces(t *testing.T) {
-	s := newServer(t)
+	s := newServer(t, smallNode)
 	meta := obj{}
 	for i := range 5000 {
 		meta[fmt.Sprint(i)] = ""
 	}
 	id := s.TokenWithPolicy(rule("secret/data/a", "read"), obj{"meta": meta})
-	s.holdWaits(id, 4)
-	s.awaitWaits(4)
+	s.holdWaits(id, 32)
+	s.awaitWaits(32)
 	s.Get(id, "secret/data/a?after_version=0&wait=1s").Want(429)
 }

@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// A stream occupies no request slot, so these bound their number.
-	maxStreams     = 1024
-	maxTreeStreams = 512
+	// A stream occupies no request slot, so these bound their number: a node has one place for each
+	// memoryPerStream of its memory.
+	memoryPerStream = 256 << 10
+	minStreams      = 1024
 	// streamBuffer is the size of a stream's write buffer.
 	streamBuffer = 32 << 10
 
@@ -32,15 +33,11 @@ const (
 	pausePerStream = time.Millisecond
 )
 
-var (
-	errTooManyStreams = apierror.New(http.StatusServiceUnavailable,
-		fmt.Sprintf("this node has %d event streams: use another node, or follow=false", maxStreams))
-	errTreeStreams = apierror.New(http.StatusTooManyRequests,
-		"this token and those of the same holder have their share of the event streams on this node: end some, "+
-			"or use follow=false")
-	errStreamClosed = apierror.New(http.StatusServiceUnavailable,
-		"this node is closing the stream: resume at any node")
-)
+var errStreamClosed = apierror.New(http.StatusServiceUnavailable,
+	"this node is closing the stream: resume at any node")
+
+// streamPlaces returns the number of places on a node with that memory.
+func streamPlaces(memory int64) int { return max(int(memory/memoryPerStream), minStreams) }
 
 // eventStream sends server-sent events to one client.
 type eventStream struct {
@@ -79,9 +76,12 @@ func (s *eventServer) openStream(rq *request.Context, q *eventQuery) (*wire.Resp
 func (st *eventStream) enter() error {
 	err := st.server.places.Enter(st.share, st.weight)
 	if errors.Is(err, limit.ErrShareFull) {
-		return errTreeStreams
+		return apierror.New(http.StatusTooManyRequests, fmt.Sprintf("this token and those of the same holder have "+
+			"their share of the event streams on this node, which is half of its %d places or less: end some, "+
+			"or use follow=false", st.server.capacity))
 	} else if err != nil {
-		return errTooManyStreams
+		return apierror.New(http.StatusServiceUnavailable,
+			fmt.Sprintf("this node has %d event streams: use another node, or follow=false", st.server.capacity))
 	}
 	return nil
 }

@@ -42,12 +42,15 @@ type eventServer struct {
 	buffer    *event.Buffer
 	route     request.Route
 	places    *limit.Places // of the open streams
+	capacity  int           // of places
 	summaries summaryFeed
 }
 
 func (a *API) eventRoutes() []request.Route {
+	capacity := streamPlaces(a.Memory)
 	s := &eventServer{
-		buffer: a.Events, places: limit.NewPlaces(maxStreams, maxTreeStreams), summaries: summaryFeed{buffer: a.Events},
+		buffer: a.Events, places: limit.NewPlaces(capacity, capacity), capacity: capacity,
+		summaries: summaryFeed{buffer: a.Events},
 	}
 	s.route = request.Route{
 		Path: "sys/grove/events", Entrance: request.BySudo,

@@ -30,7 +30,10 @@ type eventServer struct {
 
 func newEventServer(t *testing.T, capacity int) *eventServer {
 	s := &eventServer{buffer: event.NewBuffer(capacity)}
-	s.Server, _ = apitest.NewLeaseServer(t, func(c *httpapi.Config) { c.Events = s.buffer })
+	s.Server, _ = apitest.NewLeaseServer(t, func(c *httpapi.Config) {
+		c.Events = s.buffer
+		c.Limits.Memory = 256 << 20 // for 1,024 streams
+	})
 	s.RaiseClusterVersion()
 	s.buffer.Reset(s.Store.Index)
 	s.Store.Events = s.buffer

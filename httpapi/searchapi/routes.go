@@ -21,6 +21,8 @@ type API struct {
 	// HolderSlots limits the concurrent requests for one's own tokens. They share no queue with the
 	// lists of administrators, which holders could otherwise delay.
 	HolderSlots *limit.SharedSlots
+	// Memory is the memory of the node, which bounds the event streams.
+	Memory int64
 }
 
 // Routes returns the routes of this package.

@@ -73,8 +73,8 @@ routes:
     errors:
       404: There is no such version. If it is deleted or destroyed, the body still has `metadata`.
       429: The tokens of this holder have their share of the waiting requests on this node, which is at
-        most 256.
-      503: The node has 4,096 waiting requests.
+        most half.
+      503: The node has as many waiting requests as its memory allows.
 
   - route: DELETE data/{path}
     summary: Deletes the current version, which can be undeleted.

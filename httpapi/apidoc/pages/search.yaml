@@ -243,7 +243,7 @@ routes:
     errors:
       410: The node no longer has the events after this position. Read the current state, and start
         again without a position.
-      429: The tokens of this holder have their share of the streams on this node, which is at most 512.
+      429: The tokens of this holder have their share of the streams on this node, which is at most half.
     example: {follow: false, types: token.locked, last: 1}
 objects:
   - name: listed_token
