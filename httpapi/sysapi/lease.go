@@ -2,6 +2,7 @@ package sysapi
 
 import (
 	"cmp"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -153,7 +154,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 	case "":
 		counts = countLiveLeases(rq)
 	case "irrevocable":
-		for _, r := range parkedRevocations(rq, fsm.MaxRevocations) {
+		for _, r := range parkedRevocations(rq, math.MaxInt) {
 			counts[rq.Show(r.Mount.Path)]++
 		}
 	default:
@@ -183,21 +184,27 @@ func countLiveLeases(rq *request.Context) map[string]int {
 	return byPath
 }
 
-// maxIrrevocable is Vault's limit for the list of irrevocable leases.
+// maxIrrevocable is Vault's default limit for the list of irrevocable leases.
 const maxIrrevocable = 10_000
 
 // listIrrevocable lists the leases whose revocation is parked.
 func listIrrevocable(rq *request.Context) (*wire.Response, error) {
 	limit := maxIrrevocable
-	if s := strings.ToLower(rq.Fields.Text("limit")); s != "" && s != "none" {
-		n, err := strconv.Atoi(s)
-		if err != nil || n < 1 {
+	if s := strings.ToLower(rq.Fields.Text("limit")); s == "none" {
+		limit = math.MaxInt
+	} else if s != "" {
+		var err error
+		if limit, err = strconv.Atoi(s); err != nil || limit < 1 {
 			return nil, apierror.BadRequest("limit must be 'none' or a positive integer")
 		}
-		limit = min(n, maxIrrevocable)
+	}
+	parked := parkedRevocations(rq, min(limit, math.MaxInt-1)+1)
+	if len(parked) > limit {
+		parked = parked[:limit]
+		rq.Warn("there are more than %d irrevocable leases: list all with limit=none", limit)
 	}
 	leases := []any{}
-	for _, r := range parkedRevocations(rq, limit) {
+	for _, r := range parked {
 		leases = append(leases, map[string]any{
 			"lease_id": namespace.NameOf(r.ID), "mount_id": r.Mount.Accessor, "error": r.Revocation.Error,
 		})

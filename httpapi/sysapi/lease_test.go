@@ -247,6 +247,21 @@ func TestLeaseOnAReplicaThatLags(t *testing.T) {
 	s.Put(rootID, "sys/leases/renew", obj{"lease_id": a.Text("lease_id")}).Refused(400, "lease not found")
 }
 
+func TestIrrevocableListSaysThatItIsCut(t *testing.T) {
+	s, _ := apitest.NewLeaseServer(t)
+	ids := []string{s.Get(rootID, "bank/creds/a").Text("lease_id"), s.Get(rootID, "bank/creds/b").Text("lease_id")}
+	s.Put(rootID, "sys/leases/revoke-prefix/bank/creds", nil).Want(204)
+	for _, id := range ids {
+		r, _ := rowOf(s, id)
+		s.Apply(&fsm.FailRevocation{ID: id, Turn: r.Revocation.Turn, Attempts: r.Revocation.Attempts, Error: "down", Wait: time.Minute, Park: true})
+	}
+	s.Get(rootID, "sys/leases?limit=1").Is("data.lease_count", 1).
+		Is("warnings", []string{"there are more than 1 irrevocable leases: list all with limit=none"})
+	for _, limit := range []string{"2", "none"} {
+		s.Get(rootID, "sys/leases?limit="+limit).Is("data.lease_count", 2).Is("warnings", nil)
+	}
+}
+
 func TestRevocationsAreShownRetriedAndForced(t *testing.T) {
 	s, _ := apitest.NewLeaseServer(t)
 	one, two := s.Get(rootID, "bank/creds/a").Text("lease_id"), s.Get(rootID, "bank/creds/b").Text("lease_id")

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
@@ -45,6 +46,19 @@ func TestHomeShowsOnlyWhatTheHolderCanUse(t *testing.T) {
 
 	s.signIn(s.tokenWithPolicy("")).get("/ui/").want(200, "This session").wantNo("/ui/new-token", "/ui/secrets", "/ui/credentials")
 	s.signIn(s.issueToken(obj{"type": "batch", "policies": []string{"default"}})).get("/ui/").want(200, "Nothing to manage")
+}
+
+func TestHomeOmitsNoSecretAndNoMount(t *testing.T) {
+	t.Parallel()
+	s, _ := startServerWithHolder(t)
+	s.api("POST", "sys/mounts/last", obj{"type": "database"})
+	rules := `path "last/creds/a" { capabilities = ["read"] }`
+	for i := range 120 {
+		for _, prefix := range []string{"team/data/s", "database/creds/r"} {
+			rules += fmt.Sprintf("\npath \"%s%03d\" { capabilities = [\"read\"] }", prefix, i)
+		}
+	}
+	s.signIn(s.tokenWithPolicy(rules)).get("/ui/home").want(200, "team/s000", "team/s119", "mount=last")
 }
 
 func TestHolderCreatesAndLocksAChild(t *testing.T) {

@@ -135,8 +135,8 @@ routes:
   - route: GET sys/leases
     summary: Lists the parked revocations in Vault's format.
     parameters:
-      limit: (default 10000) The largest number of leases in the response, or `none` for the
-        default, which is also the maximum.
+      limit: (default 10000) The largest number of leases in the response, or `none` for all.
+        A response that lacks some has a warning.
       type: (compat) It has no effect. Vault's clients send `irrevocable`.
     data:
       lease_count: (integer) The number of leases in the response.

@@ -72,8 +72,11 @@ func hasCredentials(c *page.Context) bool {
 
 func offeredCredentials(c *page.Context) (offered []credential) {
 	for _, source := range credentialSources(c) {
-		if len(offered) >= maxOffers {
-			break
+		if len(offered) >= maxOffers { // further mounts are offered without their roles
+			if source.names().isOffered(c) {
+				offered = append(offered, source)
+			}
+			continue
 		}
 		roles, unlisted := source.names().usableNames(c)
 		if unlisted {

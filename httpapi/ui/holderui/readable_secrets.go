@@ -1,12 +1,8 @@
 package holderui
 
-import (
-	"slices"
+import "github.com/tokengrove/grove/httpapi/ui/page"
 
-	"github.com/tokengrove/grove/httpapi/ui/page"
-)
-
-// maxOffers bounds the secrets, roles and credentials that a page offers.
+// maxOffers bounds the names that a page offers for a choice. The user can type the others.
 const maxOffers = 100
 
 // readableSecret is a secret or a folder of secrets that the user's policies name.
@@ -19,6 +15,7 @@ type readableSecret struct {
 // readableSecrets derives the readable secrets from the user's rules. It reads none of them, so the
 // audit trail records no access.
 func readableSecrets(c *page.Context) (secrets []readableSecret) {
+	known := map[string]bool{}
 	for _, m := range c.Access().Mounts {
 		if !m.IsKV() {
 			continue
@@ -30,8 +27,8 @@ func readableSecrets(c *page.Context) (secrets []readableSecret) {
 		for _, r := range c.Access().RulesBelow(data) {
 			s := readableSecret{Pattern: m.Path + r.Pattern(), Writable: r.Allows("update")}
 			s.URL = page.URL("/ui/secrets", "path", m.Path+r.NamedPath())
-			known := slices.ContainsFunc(secrets, func(other readableSecret) bool { return other.Pattern == s.Pattern })
-			if r.Allows("read") && !known && len(secrets) < maxOffers {
+			if r.Allows("read") && !known[s.Pattern] {
+				known[s.Pattern] = true
 				secrets = append(secrets, s)
 			}
 		}
