@@ -18,8 +18,8 @@ import (
 
 const (
 	authorizePath = "sys/grove/authorize"
-	// maxToken is longer than any token.
-	maxToken = 8 << 10
+	// maxToken leaves room for the other headers in the 64 KiB that a node reads.
+	maxToken = 60 << 10
 	// chargeWindow is the time for which Grove charges a request ID only once.
 	chargeWindow = 30 * time.Second
 )

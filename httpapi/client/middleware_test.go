@@ -14,6 +14,9 @@ import (
 	"testing/synctest"
 )
 
+// longToken is as good as "good".
+var longToken = strings.Repeat("x", 32<<10)
+
 // decideByToken allows the token "good" to read below app/shop/a/ from 192.0.2.1.
 func decideByToken(r *http.Request) (*http.Response, error) {
 	var q struct {
@@ -22,7 +25,7 @@ func decideByToken(r *http.Request) (*http.Response, error) {
 	}
 	json.NewDecoder(r.Body).Decode(&q)
 	switch r.Header.Get("X-Vault-Token") {
-	case "good":
+	case "good", longToken:
 		allowed := q.Capability == "read" && q.ClientAddress == "192.0.2.1" && len(q.Path) > 11 && q.Path[:11] == "app/shop/a/"
 		return respond(200, fmt.Sprintf(`{"data":{"allowed":%v,"token":{"accessor":"x","meta":{"customer":"acme"}}}}`, allowed))
 	case "exhausted":
@@ -43,6 +46,7 @@ func TestRequire(t *testing.T) {
 	}{
 		{"/a/files/x/y", []string{"Authorization", "bearer good"}, 200},
 		{"/a/files/x", []string{"X-Vault-Token", "good", "Authorization", "Basic other"}, 200},
+		{"/a/files/x", []string{"X-Vault-Token", longToken}, 200},
 		{"/b/files/x", []string{"X-Vault-Token", "good"}, 403},
 		{"/a%2F..%2Fb/files/x", []string{"X-Vault-Token", "good"}, 400},
 		{"/a%2Fb/files/x", []string{"X-Vault-Token", "good"}, 400},

@@ -59,7 +59,7 @@ func TestCheckRefusesInvalidFields(t *testing.T) {
 	} {
 		s.Post(rootID, apitest.AuthorizePath, apitest.Merged(obj{}, one, change)).Refused(400, want)
 	}
-	for _, questions := range []any{arr{}, "x", arr{1}, arr{obj{"path": 1, "capability": "read"}}, slices.Repeat(arr{one}, 101)} {
+	for _, questions := range []any{arr{}, "x", arr{1}, arr{obj{"path": 1, "capability": "read"}}, slices.Repeat(arr{one}, 1001)} {
 		s.Post(rootID, apitest.AuthorizePath, obj{"questions": questions}).Refused(400, "question")
 	}
 	s.Get(rootID, apitest.ReadOrder+"&path=app/y").Want(400)
@@ -221,6 +221,19 @@ func TestGatewayTokenSourcesAndResponseHeaders(t *testing.T) {
 	s.ThroughGateway("", "GET", "/", "X-Api-Key", id).Want(200)
 	s.ThroughGateway("", "GET", "/?key="+id).Want(200).HasHeader("X-Grove-Policies", "shop").HasHeader("X-Grove-Accessor").
 		HasHeader("X-Grove-Meta-User-Name", "%C3%A9%20%2B%0D%0AX%3A%201").HasHeader("X-Grove-Meta-Absent", "")
+}
+
+func TestManyQuestionsAndTrustedAddresses(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t).OpenShop()
+	questions := slices.Repeat(arr{obj{"path": "app/x", "capability": "read"}}, 1000)
+	s.Post(rootID, apitest.AuthorizePath, obj{"questions": questions}).Want(200).Is("data.allowed", true)
+	var addresses []string
+	for i := range 1000 {
+		addresses = append(addresses, fmt.Sprintf("10.0.%d.%d", i/256, i%256))
+	}
+	s.Post(rootID, apitest.ShopGateway, obj{"trusted_addresses": append(addresses, "192.0.2.1")}).Want(204)
+	s.ThroughGateway(rootID, "GET", "/").Want(200)
 }
 
 func TestGatewayConfiguration(t *testing.T) {

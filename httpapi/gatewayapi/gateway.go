@@ -170,9 +170,9 @@ func (g *gateway) validate() error {
 }
 
 func (g *gateway) validateLists() error {
-	if len(g.TokenFrom) == 0 ||
-		max(len(g.TokenFrom), len(g.ResponseHeaders), len(g.TrustedAddresses), len(g.ExtraMethods)) > maxEntries {
-		return fmt.Errorf("token_from needs an entry, and no list may have more than %d", maxEntries)
+	if len(g.TokenFrom) == 0 || max(len(g.TokenFrom), len(g.ResponseHeaders), len(g.ExtraMethods)) > maxEntries {
+		return fmt.Errorf("token_from needs an entry, and token_from, response_headers and extra_methods "+
+			"have at most %d each", maxEntries)
 	}
 	if _, err := engine.ParseCIDRs(g.TrustedAddresses); err != nil {
 		return fmt.Errorf("trusted_addresses: %w", err)

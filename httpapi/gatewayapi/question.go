@@ -16,7 +16,7 @@ import (
 
 // Bounds of one check.
 const (
-	maxQuestions = 100
+	maxQuestions = 1000
 	maxRequestID = 255
 	// maxAuditedPath is the number of characters that an audit record keeps of an invalid path.
 	maxAuditedPath = 1 << 10

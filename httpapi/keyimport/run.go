@@ -163,10 +163,11 @@ func (b *batch) fill(file *Reader, lines firstLines) error {
 }
 
 // maxKeyBytes is above the size of any key that the API accepts. A larger row would fail its batch.
-const maxKeyBytes = 16 << 10
+const maxKeyBytes = 256 << 10
 
 func sizeOf(k *wire.ImportKey) int {
-	size := len(k.Key) + len(k.SHA256) + len(k.Name) + len(k.Owner) + len(k.Expires)
+	const nameCopies = 2 // the API derives a display name and a full name
+	size := len(k.Key) + len(k.SHA256) + nameCopies*len(k.Name) + len(k.Owner) + len(k.Expires)
 	for name, value := range k.Meta {
 		size += len(name) + len(value) + len(`"":"",`)
 	}

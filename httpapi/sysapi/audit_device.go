@@ -39,8 +39,7 @@ func auditPath(rq *request.Context) string {
 
 // Size limits of a device's configuration. Device types may add their own.
 const (
-	maxAuditOptions = 64
-	maxAuditBytes   = 64 << 10
+	maxAuditBytes = 64 << 10
 )
 
 // auditDevice builds the requested device with a new salt.
@@ -56,9 +55,8 @@ func auditDevice(rq *request.Context) (table.Device, error) {
 	switch {
 	case d.Path == "/":
 		return d, apierror.BadRequest("backend path must be specified: invalid configuration")
-	case len(d.Options) > maxAuditOptions || size > maxAuditBytes:
-		return d, apierror.BadRequest("an audit device has at most %d options, and %d bytes in all",
-			maxAuditOptions, maxAuditBytes)
+	case size > maxAuditBytes:
+		return d, apierror.BadRequest("an audit device has at most %d bytes in all, with its options", maxAuditBytes)
 	}
 	adviseOfUnknownKeys(rq, "options", audit.DropUnknownOptions(&d))
 	if _, err := io.ReadFull(rq.Node.Rand, d.Salt[:]); err != nil {

@@ -54,7 +54,7 @@ func TestSearchForTheUsersOfAPolicyIsBounded(t *testing.T) {
 	putPolicy(s, "p")
 	s.Post(rootID, "sys/auth/m", obj{"type": "userpass"}).Want(204)
 	mount, _ := s.Store.Leader.MountTable().Get("auth/m/")
-	for i := range 17 {
+	for i := range 65 {
 		tx, c := engine.NewTx(s.Store.Leader.MountTable().Storage(mount.UUID)), &fsm.Transact{Mount: mount.Path, UUID: mount.UUID}
 		tx.Put(fmt.Sprint("user/", i), make([]byte, 1<<20))
 		tx.Into(c)

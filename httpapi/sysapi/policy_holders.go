@@ -22,8 +22,8 @@ import (
 // request.
 const (
 	maxUsageTokens  = 1 << 20  // and entities
-	maxUsageEntries = 1 << 16  // mounts, token roles and entries of login methods
-	maxUsageBytes   = 16 << 20 // of those roles and entries
+	maxUsageEntries = 1 << 20  // mounts, token roles and entries of login methods
+	maxUsageBytes   = 64 << 20 // of those roles and entries
 )
 
 // policyUsage collects the tokens, entities, groups, roles and users that have a policy.

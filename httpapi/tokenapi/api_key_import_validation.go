@@ -20,9 +20,7 @@ import (
 
 // Bounds of one imported key.
 const (
-	minImportedKey  = request.MinKeyLength // bytes
-	maxImportedName = 256
-	maxImportedMeta = 4096
+	minImportedKey = request.MinKeyLength // bytes
 	// minKeyAlphabet is the number of different characters that sets a key apart from a placeholder.
 	minKeyAlphabet = 5
 )
@@ -38,10 +36,10 @@ func (im *keyImport) readKey(item any) (key fsm.ImportedKey, err error) {
 	switch {
 	case !ok:
 		return key, errKeyFields
-	case len(in.Name) > maxImportedName:
-		return key, fmt.Errorf("the name has more than %d bytes", maxImportedName)
-	case pairsSize(in.Meta) > maxImportedMeta:
-		return key, fmt.Errorf("the metadata has more than %d bytes", maxImportedMeta)
+	case len(in.Name) > request.MaxNameBytes:
+		return key, fmt.Errorf("the name has more than %d bytes", request.MaxNameBytes)
+	case pairsSize(in.Meta) > request.MaxMetaBytes:
+		return key, fmt.Errorf("the metadata has more than %d bytes", request.MaxMetaBytes)
 	}
 	if in.Key != "" { // lists and audit records show the name
 		in.Name = strings.ReplaceAll(in.Name, in.Key, "key")

@@ -18,7 +18,6 @@ import (
 // The default and the longest time for which a replaced key works.
 const (
 	defaultOverlap = time.Hour
-	maxOverlap     = 90 * 24 * time.Hour
 )
 
 // rotatesAny is the route that reaches tokens outside of the caller's tree.
@@ -154,10 +153,10 @@ func overlapEnd(rq *request.Context) (token.Instant, error) {
 	overlap, given := rq.Fields.Seconds("overlap"), rq.Fields.Has("overlap")
 	raw, sent := rq.Input.Data["overlap"]
 	switch reissue := rq.Fields.Boolean("reissue"); {
-	case sent && (raw == nil || raw == ""), overlap < 0, overlap > maxOverlap:
+	case sent && (raw == nil || raw == ""), overlap < 0, overlap > fsm.MaxLife:
 		// An unset variable must not end a key at once.
 		return 0, apierror.BadRequest("field overlap: want a duration from 0 to %s, such as 24h",
-			wire.FormatDuration(maxOverlap))
+			wire.FormatDuration(fsm.MaxLife))
 	case reissue && given:
 		return 0, apierror.BadRequest("reissue keeps the running overlap: send no overlap")
 	case reissue, given && overlap == 0:

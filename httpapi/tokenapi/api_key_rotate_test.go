@@ -117,7 +117,7 @@ func TestRotationIsSafeToRepeat(t *testing.T) {
 func TestInvalidRotations(t *testing.T) {
 	s := newKeyServer(t)
 	key, _ := newKey(s)
-	for _, overlap := range []any{"", nil, "91d"} {
+	for _, overlap := range []any{"", nil, "36501d"} {
 		s.Post(key, rotateSelf, obj{"overlap": overlap}).Refused(400, "field overlap")
 	}
 	s.Post(key, rotateSelf, obj{"reissue": true}).Refused(400, "overlap is running")

@@ -17,8 +17,9 @@ var limitsFeature = request.Feature{
 	Name: "allow, deny, bound_cidrs and max_depth", Plural: true, Since: fsm.DelegationVersion,
 }
 
-// maxBoundCIDRs is the number of address blocks that a creator may name.
-const maxBoundCIDRs = 64
+// maxBoundCIDRs is the number of address blocks that a creator may name. Each request of the token
+// parses them.
+const maxBoundCIDRs = 4096
 
 // narrowingFields are the fields with which a creator narrows a token.
 var narrowingFields = engine.Fields{
@@ -120,25 +121,12 @@ func (d *tokenDraft) bindAddresses() (asked bool, err error) {
 	case len(cidrs) == 0 || len(cidrs) > maxBoundCIDRs:
 		return false, apierror.BadRequest("field bound_cidrs: want 1 to %d addresses or blocks, or leave the field out",
 			maxBoundCIDRs)
-	case !engine.CIDRsWithin(cidrs, rec.BoundCIDRs):
+	case len(blocksWithin(cidrs, rec.BoundCIDRs)) < len(cidrs):
 		return false, apierror.BadRequest("field bound_cidrs: want addresses within those of the "+
 			"creator or the role: %s", strings.Join(rec.BoundCIDRs, ", "))
 	}
 	rec.BoundCIDRs = cidrs
 	return true, nil
-}
-
-// commonCIDRs returns the blocks of the addresses that are in both lists. An empty list b stands for
-// all addresses. Two blocks are either disjoint, or one contains the other.
-func commonCIDRs(a, b []string) (common []string) {
-	for _, lists := range [2][2][]string{{a, b}, {b, a}} {
-		for i, block := range lists[0] {
-			if engine.CIDRsWithin(lists[0][i:i+1], lists[1]) && !slices.Contains(common, block) {
-				common = append(common, block)
-			}
-		}
-	}
-	return common
 }
 
 // isNarrowed reports whether the token gets inline rules, addresses or a depth.

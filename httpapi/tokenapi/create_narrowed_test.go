@@ -68,6 +68,19 @@ func TestNarrowedTokenIsUseful(t *testing.T) {
 	}
 }
 
+func TestManyBoundAddresses(t *testing.T) {
+	t.Parallel()
+	s := newDelegationServer(t)
+	blocks := []string{"192.0.2.0/24"} // the address of the test's client
+	for i := range 4095 {
+		blocks = append(blocks, fmt.Sprintf("10.%d.%d.0/24", i/256, i%256))
+	}
+	parent := s.Token(obj{"bound_cidrs": blocks})
+	s.Post(parent, "auth/token/create", obj{"bound_cidrs": blocks[1:]}).Want(200)
+	s.Post(parent, "auth/token/create", obj{"bound_cidrs": "10.16.0.0/24"}).Refused(400, "want addresses within")
+	s.Post(rootID, "auth/token/create", obj{"bound_cidrs": append(blocks, "::1")}).Refused(400, "want 1 to 4096 addresses")
+}
+
 func TestNarrowingRefusesBadInput(t *testing.T) {
 	t.Parallel()
 	s := newDelegationServer(t)

@@ -61,6 +61,14 @@ func TestImportedKeysOfEveryShapeWorkEverywhere(t *testing.T) {
 	}
 }
 
+func TestImportedKeysAreAsLargeAsOtherTokens(t *testing.T) {
+	s, text := withKeyRole(apitest.NewServer(t)), strings.Repeat("x", 60_000)
+	wantImport(s, nil, []obj{
+		byHash(oldKey, obj{"name": text[:4096], "meta": obj{"a": text}}), byHash("second", obj{"name": text}),
+	}, "new", "invalid: the name has more than 4096 bytes")
+	s.Get(oldKey, "auth/token/lookup-self").Want(200).Is("data.meta.a", text)
+}
+
 func TestTheHashIsNoKeyAndIsNotStored(t *testing.T) {
 	audited := apitest.NewAuditedServer(t)
 	s, digest := withKeyRole(audited.Server), sha256.Sum256([]byte(oldKey))

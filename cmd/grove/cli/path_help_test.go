@@ -16,7 +16,7 @@ func TestPathHelp(t *testing.T) {
 	}{
 		{"/auth/token/create/", 0, "POST auth/token/create\n"},
 		{"auth/token/roles/{role_name}", 0, "allowed_policies (list)"},
-		{"sys/grove/authorize", 0, "Checks up to 100 capabilities"},
+		{"sys/grove/authorize", 0, "Checks up to 1,000 capabilities"},
 		{"/", 0, "GET sys/health"},
 		{"-format=json sys/audit", 0, `"x-vault-sudo": true`},
 		{"auth/nothing", 2, "no route is at or below this path"},

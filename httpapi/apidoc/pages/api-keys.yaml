@@ -4,7 +4,7 @@ intro: |
   These routes are Grove's additions to the [routes of tokens](tokens.md). The
   [guide to API keys](../api-keys.md) explains prefixes, rotations and reports of leaks.
 parameters:
-  overlap: (default 1h) The time for which the previous key still works, at most 90 days. With 0,
+  overlap: (default 1h) The time for which the previous key still works. With 0,
     all earlier keys end at once.
   reissue: Replaces the new key of a rotation whose overlap is running, because it was lost. The
     overlap stays as it is.

@@ -51,12 +51,12 @@ routes:
 
   - route: POST sys/grove/authorize
     like: GET sys/grove/authorize
-    summary: Checks up to 100 capabilities of the calling token, and describes the token.
+    summary: Checks up to 1,000 capabilities of the calling token, and describes the token.
     description: A denial is no error here, so **check `allowed`** and not only the status.
     access: token
     permission: The request consumes a use only with `charge`.
     parameters:
-      questions: (direct; type objects) From 1 to 100 objects with a `path` and a `capability`,
+      questions: (direct; type objects) From 1 to 1,000 objects with a `path` and a `capability`,
         instead of these two parameters.
       path: The path to ask about, if there are no `questions`.
       capability: The capability to ask about, if there are no `questions`.

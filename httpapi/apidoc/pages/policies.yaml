@@ -79,14 +79,14 @@ routes:
       entities: (object) The same for the entities that list it.
       members: (object) The same for the further members of those groups and of their subgroups.
       roles: (object) The same for token roles, and for the roles and users of login methods.
-      incomplete: (boolean) The cluster has more than 1,048,576 tokens or entities, or more than 65,536 roles
+      incomplete: (boolean) The cluster has more than 1,048,576 tokens or entities, or as many roles
         and users, so holders may be missing.
 
   - route: DELETE sys/policies/acl/{name}
     summary: Deletes a policy.
     description: Tokens keep its name, which grants nothing until a policy with that name is written
       again. If tokens, roles or users have the policy, the header `X-Grove-Warning` says so. That
-      search covers 1,048,576 tokens, and 65,536 roles and users.
+      search covers 1,048,576 tokens, and as many roles and users.
     errors:
       400: The policy is built in.
 
