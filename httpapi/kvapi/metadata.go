@@ -108,7 +108,7 @@ func (a *API) patchMetadata(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	c.Exists = true
-	return a.patches.run(rq, func(t kv.Table, s *kv.Secret) (*wire.Response, error) {
+	return a.runPatch(rq, func(t kv.Table, s *kv.Secret) (*wire.Response, error) {
 		if rq.Fields.Has("custom_metadata") {
 			if c.Custom, err = patchCustomMetadata(rq, t, &c.Path, s); err != nil {
 				return nil, err

@@ -21,20 +21,15 @@ import (
 // patchTimeout limits the time for which a patch waits for its turn and repeats.
 const patchTimeout = 20 * time.Second
 
-// maxWaitingPatches is half of the default number of request slots, because a waiting patch holds one.
-const maxWaitingPatches = 512
+// bodyBytesPerPlace is the size of a body for which a waiting patch takes one more place.
+const bodyBytesPerPlace = 8 << 10
 
 var errPatchOvertaken = apierror.New(http.StatusServiceUnavailable,
 	"other writes of this secret overtook the patch for 20s, and nothing was done: try again")
 
-var errWaitingPatches = fsm.Errorf(fsm.Unavailable, "%d patches may wait for other patches of their secrets on this "+
-	"node, and half of them for one holder; nothing was done: try again", maxWaitingPatches)
-
 // patchTurns lets one patch of each secret run on a node. If all ran at once, each round would
 // apply one and replicate the others in vain.
 type patchTurns struct {
-	waiting *limit.Places
-
 	mu    sync.Mutex
 	turns map[fsm.SecretPath]*patchTurn // of the secrets that are being patched
 }
@@ -45,11 +40,7 @@ type patchTurn struct {
 	patches int           // running and waiting; guarded by patchTurns.mu
 }
 
-func newPatchTurns() *patchTurns {
-	return &patchTurns{
-		waiting: limit.NewPlaces(maxWaitingPatches, maxWaitingPatches), turns: map[fsm.SecretPath]*patchTurn{},
-	}
-}
+func newPatchTurns() *patchTurns { return &patchTurns{turns: map[fsm.SecretPath]*patchTurn{}} }
 
 // join returns the turn of a secret. The caller must call leave.
 func (p *patchTurns) join(path fsm.SecretPath) chan struct{} {
@@ -73,18 +64,18 @@ func (p *patchTurns) leave(path fsm.SecretPath) {
 // patchAttempt merges a patch into the secret s of t, and proposes the result.
 type patchAttempt func(t kv.Table, s *kv.Secret) (*wire.Response, error)
 
-// run calls attempt on the newest state, and again for as long as other writes of the secret make it
+// runPatch calls attempt on the newest state, and again for as long as other writes of the secret make it
 // stale. Any other cause of staleness is left to the pipeline, which authorizes the request anew.
-func (p *patchTurns) run(rq *request.Context, attempt patchAttempt) (*wire.Response, error) {
+func (a *API) runPatch(rq *request.Context, attempt patchAttempt) (*wire.Response, error) {
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale // a 404 of a lagging replica, or to a revoked token, must not be final
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, patchTimeout)
 	defer cancel()
 	path := pathOf(rq)
-	turn := p.join(path)
-	defer p.leave(path)
-	if err := p.awaitTurn(ctx, rq, turn); err != nil {
+	turn := a.patches.join(path)
+	defer a.patches.leave(path)
+	if err := a.awaitTurn(ctx, rq, turn); err != nil {
 		return nil, err
 	}
 	defer func() { <-turn }()
@@ -113,18 +104,22 @@ func (p *patchTurns) run(rq *request.Context, attempt patchAttempt) (*wire.Respo
 	return nil, errPatchOvertaken
 }
 
-// awaitTurn fills turn, unless the caller has its share of waiting patches or the client leaves.
-func (p *patchTurns) awaitTurn(ctx context.Context, rq *request.Context, turn chan<- struct{}) error {
+// awaitTurn fills turn, unless the caller has its share of the waits or the client leaves. A patch that
+// waits gives up its request slot, so that the patches of one secret delay no other request.
+func (a *API) awaitTurn(ctx context.Context, rq *request.Context, turn chan<- struct{}) error {
 	select {
 	case turn <- struct{}{}:
 		return nil
 	default:
 	}
-	share := rq.Pacer().Share()
-	if p.waiting.Enter(share, 1) != nil {
-		return errWaitingPatches
+	// A larger body has reserved its memory.
+	body := int(min(max(rq.Input.HTTP.ContentLength, 0), limit.SmallBody))
+	leave, err := a.enterWait(rq, rq.Pacer().Weight()+body/bodyBytesPerPlace)
+	if err != nil {
+		return err
 	}
-	defer p.waiting.Leave(share, 1)
+	defer leave()
+	rq.Runner.LeaveSlot()
 	defer phase.Begin(ctx, phase.Queue).End()
 	select {
 	case turn <- struct{}{}:
@@ -143,7 +138,7 @@ func (a *API) patchData(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	p := pathOf(rq)
-	return a.patches.run(rq, func(t kv.Table, s *kv.Secret) (*wire.Response, error) {
+	return a.runPatch(rq, func(t kv.Table, s *kv.Secret) (*wire.Response, error) {
 		v, _ := t.Version(p.Name, s.Current)
 		switch {
 		case cas != 0 && cas != fsm.ExpectVersion(s.Current) && (s.Current == 0 || !v.Readable(rq.State.Now)):

@@ -18,7 +18,7 @@ import (
 
 // API holds the state that the KV requests of one node share.
 type API struct {
-	// Memory is the memory of the node, which bounds the waiting reads. Register reads it.
+	// Memory is the memory of the node, which bounds the waiting reads and patches. Register reads it.
 	Memory int64
 
 	dataRoute *request.Route // nil until Register

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -75,17 +76,26 @@ func (a *API) await(rq *request.Context) (wait func() error, err error) {
 	return func() error { return a.waitForVersion(rq, seen) }, nil
 }
 
-func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
-	share, weight := rq.Pacer().Share(), rq.Pacer().Weight()
+// enterWait takes that many places for a read or a patch that waits. Unless it fails, the caller must call leave.
+func (a *API) enterWait(rq *request.Context, weight int) (leave func(), err error) {
+	share := rq.Pacer().Share()
 	if err := a.places.Enter(share, weight); errors.Is(err, limit.ErrShareFull) {
-		return apierror.New(http.StatusTooManyRequests, fmt.Sprintf("this token and those of the same holder have "+
+		return nil, apierror.New(http.StatusTooManyRequests, fmt.Sprintf("this token and those of the same holder have "+
 			"their share of the waiting requests on this node, which is half of its %d places or less: end some, "+
 			"or use another node", waitPlaces(a.Memory)))
 	} else if err != nil {
-		return apierror.New(http.StatusServiceUnavailable,
-			fmt.Sprintf("%d requests wait for secrets on this node: use another node", waitPlaces(a.Memory)))
+		return nil, fsm.Errorf(fsm.Unavailable, "%d requests wait for secrets on this node: use another node",
+			waitPlaces(a.Memory))
 	}
-	defer a.places.Leave(share, weight)
+	return func() { a.places.Leave(share, weight) }, nil
+}
+
+func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
+	leave, err := a.enterWait(rq, rq.Pacer().Weight())
+	if err != nil {
+		return err
+	}
+	defer leave()
 	w := a.watches.add(seen)
 	defer a.watches.remove(w)
 	if !seen.isCurrent(rq.Scope()) {
