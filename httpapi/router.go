@@ -155,11 +155,13 @@ func New(cfg Config) (http.Handler, error) {
 	mounts.AddLeaseless(&node.Engines, cfg.Engines.Leaseless, cluster.Metrics)
 	mounts.AddPlugins(&node.Engines, cfg.Engines.PluginHost, cluster.Metrics)
 	kv := kvapi.New(closing)
+	kv.Memory = cfg.Limits.Memory
 	kv.Register(&node.Engines, cluster.Metrics)
 	node.Engines.SampleMount, cluster.SecretWaits = cfg.Engines.SampleMount, kv.Waits
 
 	search := &searchapi.API{
 		Events:      cfg.Events,
+		Memory:      cfg.Limits.Memory,
 		HolderSlots: limit.NewSharedSlots(maxConcurrentLists, maxConcurrentLists, maxWaitingDryRuns, maxListWait),
 	}
 	debugging := &debugapi.API{

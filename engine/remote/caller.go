@@ -10,13 +10,18 @@ type Caller interface {
 	// BeginCall frees all that other requests wait for, such as the request's slot. It reports whether the
 	// previous call of the request had the same key.
 	BeginCall(key string) (again bool)
-	// BeginWait fails if the node has no memory for another waiting request. Otherwise end must follow the wait.
-	// If end fails, the request may not make its call.
-	BeginWait(key string) (end func(admitted bool) error, err error)
+	// BeginWait fails if the node has no memory for another waiting request.
+	BeginWait(key string) (Wait, error)
 	// Network identifies the client, which takes turns with the others.
 	Network() netip.Addr
-	// Gone is closed when the client has left.
-	Gone() <-chan struct{}
+}
+
+// Wait is the wait of a Caller for its turn.
+type Wait struct {
+	// Stop is closed when the request must give up, as when its client has left.
+	Stop <-chan struct{}
+	// End must follow the wait. It returns the reason for Stop, or why an admitted request may not make its call.
+	End func(admitted bool) error
 }
 
 type callerKey struct{}
@@ -38,8 +43,7 @@ type background struct{}
 
 func (background) BeginCall(string) bool { return false }
 func (background) Network() netip.Addr   { return netip.Addr{} }
-func (background) Gone() <-chan struct{} { return nil }
 
-func (background) BeginWait(string) (func(bool) error, error) {
-	return func(bool) error { return nil }, nil
+func (background) BeginWait(string) (Wait, error) {
+	return Wait{End: func(bool) error { return nil }}, nil
 }

@@ -74,19 +74,20 @@ func AwaitShared(ctx context.Context, to Target, done <-chan struct{}) error {
 
 // await returns nil when done is closed, and the caller may go on.
 func await(ctx context.Context, caller Caller, to Target, done <-chan struct{}) error {
-	end, err := caller.BeginWait(to.Key)
+	wait, err := caller.BeginWait(to.Key)
 	if err != nil {
 		return notAsked(to.Name, err.Error())
 	}
 	defer phase.BeginBlocked(ctx, phase.Outside).End()
 	select {
 	case <-done:
+		err = wait.End(true)
 	case <-ctx.Done():
-		err = errors.New("it was busy with earlier calls until the deadline of the request")
-	case <-caller.Gone():
-		err = errors.New("the client has closed its connection")
+		err = cmp.Or(wait.End(false), errors.New("it was busy with earlier calls until the deadline of the request"))
+	case <-wait.Stop:
+		err = wait.End(false)
 	}
-	if err = cmp.Or(err, end(err == nil)); err != nil {
+	if err != nil {
 		return notAsked(to.Name, err.Error())
 	}
 	return nil

@@ -24,7 +24,15 @@ type client struct {
 
 func (c client) BeginCall(string) bool { return c.again }
 func (c client) Network() netip.Addr   { return netip.AddrFrom4([4]byte{10, 0, 0, c.address}) }
-func (c client) Gone() <-chan struct{} { return c.gone }
+
+func (c client) BeginWait(string) (Wait, error) {
+	return Wait{Stop: c.gone, End: func(admitted bool) error {
+		if !admitted {
+			return errors.New("the client has left")
+		}
+		return nil
+	}}, nil
+}
 
 func answerAfter(d time.Duration) func() error {
 	return func() error { <-time.After(d); return nil }

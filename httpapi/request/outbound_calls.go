@@ -32,7 +32,24 @@ type PageWriter interface {
 	BeginLongCall(time.Duration)
 }
 
-var errNoMemoryToWait = errors.New("too many requests wait for it, and this node has no memory for more")
+// Connection is the connection of a client, as its listener counts it.
+type Connection interface {
+	// BeginWait lets a full listener call displace, and then give the room of the connection to a new one.
+	BeginWait(displace func()) (end func())
+}
+
+type countedConnectionKey struct{}
+
+// WithConnection returns the context for the requests of c.
+func WithConnection(ctx context.Context, c Connection) context.Context {
+	return context.WithValue(ctx, countedConnectionKey{}, c)
+}
+
+var (
+	errNoMemoryToWait = errors.New("too many requests wait for it, and this node has no memory for more")
+	errDisplaced      = errors.New("too many requests wait, and this node needs their connections for others")
+	errLeftTheQueue   = errors.New("the client has closed its connection")
+)
 
 // Outbound returns the context for the work of an engine, and for any other call to another system. It ends at the
 // deadline of the request, and not when the client leaves.
@@ -77,20 +94,44 @@ func (c outboundCaller) extendWriteDeadline() {
 
 // BeginWait suspends a login, because the rate limit takes every unfinished one for a wrong guess. It would refuse a
 // burst of correct ones.
-func (c outboundCaller) BeginWait(key string) (end func(admitted bool) error, err error) {
-	release, ok := c.rq.Node.WaitMemory.ReserveWaiting(c.rq.Input.HTTP, key)
+func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
+	rq := c.rq
+	release, ok := rq.Node.WaitMemory.ReserveWaiting(rq.Input.HTTP, key)
 	if !ok {
-		return nil, errNoMemoryToWait
+		return remote.Wait{}, errNoMemoryToWait
 	}
-	resume := c.rq.Runner.SuspendLogin()
-	return func(admitted bool) error {
+	resumeLogin := rq.Runner.SuspendLogin()
+	waiting, stop := context.WithCancelCause(rq.Input.HTTP.Context())
+	keepConnection := c.offerConnection(func() { stop(errDisplaced) })
+	return remote.Wait{Stop: waiting.Done(), End: func(admitted bool) error {
+		defer stop(nil)
+		keepConnection()
 		release()
-		if !admitted {
-			return nil
+		displaced := context.Cause(waiting) == errDisplaced
+		if displaced && rq.Input.Writer != nil {
+			rq.Input.Writer.Header().Set("Connection", "close")
 		}
-		return resume()
-	}, nil
+		switch {
+		case admitted:
+			return resumeLogin()
+		case displaced:
+			return errDisplaced
+		case waiting.Err() != nil:
+			return errLeftTheQueue
+		}
+		return nil
+	}}, nil
 }
 
-func (c outboundCaller) Network() netip.Addr   { return limit.NetworkOf(c.rq.Input.HTTP.RemoteAddr) }
-func (c outboundCaller) Gone() <-chan struct{} { return c.rq.ClientCtx().Done() }
+// offerConnection keeps the requests to a silent server from taking all connections of a listener. A connection of
+// HTTP/2, or of a combined request, serves other requests too.
+func (c outboundCaller) offerConnection(displace func()) (end func()) {
+	r := c.rq.Input.HTTP
+	conn, ok := r.Context().Value(countedConnectionKey{}).(Connection)
+	if !ok || r.ProtoMajor != 1 || c.rq.Input.Part != nil {
+		return func() {}
+	}
+	return conn.BeginWait(displace)
+}
+
+func (c outboundCaller) Network() netip.Addr { return limit.NetworkOf(c.rq.Input.HTTP.RemoteAddr) }

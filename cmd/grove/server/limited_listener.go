@@ -79,12 +79,20 @@ func (l *limitedListener) admit(c *limitedConn, proxy bool) (replaced *limitedCo
 	defer l.mu.Unlock()
 	c.idleSince = l.now()
 	if full := l.fullQueue(c.client, proxy); full != nil {
-		if replaced = full.longestIdle(); replaced == nil || c.idleSince.Sub(replaced.idleSince) < minIdleTime {
+		idle, waiting := full.longestIdle(), full.longestWaiting()
+		switch {
+		case idle != nil && c.idleSince.Sub(idle.idleSince) >= minIdleTime:
+			l.warnOfLimit("connection limit reached: closing idle connections", c)
+			l.forget(idle)
+			replaced = idle
+		case waiting != nil:
+			l.warnOfLimit("connection limit reached: refusing requests that wait for another system", c)
+			l.forget(waiting)
+			waiting.displace()
+		default:
 			l.warnOfLimit("connection limit reached: refusing connections", c)
 			return nil, false
 		}
-		l.warnOfLimit("connection limit reached: closing idle connections", c)
-		l.forget(replaced)
 	}
 	if c.siblings = l.clients[c.client]; c.siblings == nil {
 		c.siblings = newConnectionQueue()
@@ -127,15 +135,21 @@ func (l *limitedListener) forget(c *limitedConn) {
 // trackIdleness is an http.Server.ConnState. A connection is idle until the headers of a request have arrived, and
 // again after the response. A stream of events keeps it busy.
 func trackIdleness(conn net.Conn, state http.ConnState) {
+	if c, ok := countedConn(conn); ok && (state == http.StateActive || state == http.StateIdle) {
+		c.setIdle(state == http.StateIdle)
+	}
+}
+
+// countedConn returns the limitedConn below TLS and the PROXY protocol.
+func countedConn(conn net.Conn) (*limitedConn, bool) {
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()
 	}
 	if proxied, ok := conn.(*proxyproto.Conn); ok {
 		conn = proxied.Raw()
 	}
-	if c, ok := conn.(*limitedConn); ok && (state == http.StateActive || state == http.StateIdle) {
-		c.setIdle(state == http.StateIdle)
-	}
+	c, ok := conn.(*limitedConn)
+	return c, ok
 }
 
 // limitedConn is a connection that a limitedListener counts.
@@ -148,20 +162,48 @@ type limitedConn struct {
 	idleSince         time.Time
 	siblings          *connectionQueue // the connections of the client; nil once this one no longer counts
 	inAll, inSiblings *list.Element
+	displace          func() // ends the wait of its request; nil without one
 }
 
 func (c *limitedConn) setIdle(idle bool) {
 	l := c.listener
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c.siblings == nil {
-		return
-	}
-	if idle {
+	switch {
+	case !idle:
+		c.enter(busyConn)
+	case c.siblings == nil:
+		c.Conn.Close() // it was displaced, and has sent its response
+	default:
 		c.idleSince = l.now()
+		c.enter(idleConn)
 	}
-	l.all.move(c.inAll, idle)
-	c.siblings.move(c.inSiblings, idle)
+}
+
+// BeginWait implements request.Connection.
+func (c *limitedConn) BeginWait(displace func()) (end func()) {
+	l := c.listener
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c.displace != nil { // a page makes several calls at once
+		return func() {}
+	}
+	c.displace = displace
+	c.enter(waitingConn)
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		c.displace = nil
+		c.enter(busyConn)
+	}
+}
+
+// enter moves a connection that still counts. The caller holds the listener's mutex.
+func (c *limitedConn) enter(state connState) {
+	if c.siblings != nil {
+		c.listener.all.move(c.inAll, state)
+		c.siblings.move(c.inSiblings, state)
+	}
 }
 
 // Close implements net.Conn.
@@ -170,43 +212,6 @@ func (c *limitedConn) Close() error {
 	c.listener.forget(c)
 	c.listener.mu.Unlock()
 	return c.Conn.Close()
-}
-
-// connectionQueue orders connections so that no request allocates and no search is needed:
-//
-//	idle longest … idle shortest | divider | busy …
-type connectionQueue struct {
-	order   list.List
-	divider *list.Element
-}
-
-func newConnectionQueue() *connectionQueue {
-	q := new(connectionQueue)
-	q.divider = q.order.PushBack((*limitedConn)(nil))
-	return q
-}
-
-// len returns the number of connections. A nil queue has none.
-func (q *connectionQueue) len() int {
-	if q == nil {
-		return 0
-	}
-	return q.order.Len() - 1
-}
-
-func (q *connectionQueue) add(c *limitedConn) *list.Element {
-	return q.order.InsertBefore(c, q.divider)
-}
-
-// longestIdle returns nil if all connections are busy.
-func (q *connectionQueue) longestIdle() *limitedConn { return q.order.Front().Value.(*limitedConn) }
-
-func (q *connectionQueue) move(e *list.Element, idle bool) {
-	if idle {
-		q.order.MoveBefore(e, q.divider)
-	} else {
-		q.order.MoveToBack(e)
-	}
 }
 
 // clientOf returns the key under which a remote address counts toward the per-client limit.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -192,3 +193,36 @@ func TestClientOf(t *testing.T) {
 		}
 	}
 }
+
+// The requests to a silent server must not keep new clients out. The one that has waited longest gives way.
+func TestWaitingRequestGivesWayToANewConnection(t *testing.T) {
+	l := limitListener(unboundListener{}, connectionLimits{Total: 3, PerClient: 3}, true, hclog.NewNullLogger())
+	connect := func() (*limitedConn, bool) {
+		c := &limitedConn{listener: l}
+		_, ok := l.admit(c, false)
+		if ok {
+			c.setIdle(false)
+		}
+		return c, ok
+	}
+	var displaced []int
+	for i := range 3 {
+		c, _ := connect()
+		if end := c.BeginWait(func() { displaced = append(displaced, i) }); i == 1 {
+			end()
+		}
+	}
+	for i, want := range []bool{true, true, false} {
+		if _, ok := connect(); ok != want {
+			t.Errorf("further connection %d: got admitted = %v, want %v", i, ok, want)
+		}
+	}
+	if want := []int{0, 2}; !slices.Equal(displaced, want) {
+		t.Errorf("the requests %v were displaced, want %v", displaced, want)
+	}
+}
+
+// unboundListener only has an address for the log.
+type unboundListener struct{ net.Listener }
+
+func (unboundListener) Addr() net.Addr { return new(net.TCPAddr) }

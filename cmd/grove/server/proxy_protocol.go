@@ -93,5 +93,8 @@ func connectionContext(ctx context.Context, c net.Conn) context.Context {
 			ctx = httpapi.WithSocketPeer(ctx, proxied.Raw().RemoteAddr())
 		}
 	}
+	if counted, ok := countedConn(c); ok {
+		ctx = request.WithConnection(ctx, counted)
+	}
 	return request.ConnectionContext(ctx, c)
 }
