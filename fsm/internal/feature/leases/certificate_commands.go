@@ -54,7 +54,8 @@ func (r CertificateRevocation) stores() bool { return r.Certificate.Issuer != ""
 
 // Bounds of ChangeCertificates.
 const (
-	maxCertificateChanges = 256
+	// One import or deletion may change all issuers of a mount.
+	maxCertificateChanges, earlierCertificateChanges = 4096, 256
 	// minCertificateShare is the memory that the certificates of any requester may have, and
 	// unbudgetedCertificateShare the most in a cluster without a memory budget.
 	minCertificateShare        = 1 << 20
@@ -129,9 +130,10 @@ func (c *ChangeCertificates) GoingBack(m *core.Machine) core.Outcome { return c.
 
 // validate returns a refusal and false if no caller could make the changes in the mount with that UUID.
 func (c *ChangeCertificates) validate(m *core.Machine, uuid string) (core.Result, bool) {
+	mostChanges := core.Bound(&m.Meta, earlierCertificateChanges, maxCertificateChanges)
 	switch {
-	case len(c.Added)+len(c.Revoked)+len(c.Issuers)+len(c.RemovedIssuers) > maxCertificateChanges:
-		return core.Refuse(core.Invalid, refusal.TooManyCertificateChanges, maxCertificateChanges), false
+	case len(c.Added)+len(c.Revoked)+len(c.Issuers)+len(c.RemovedIssuers) > mostChanges:
+		return core.Refuse(core.Invalid, refusal.TooManyCertificateChanges, mostChanges), false
 	case c.Origin != "" && !m.Meta.Supports(core.OriginVersion):
 		return core.Refuse(core.Invalid, refusal.OriginsUnsupported, core.OriginVersion), false
 	case c.Step.Login != nil || c.Step.Renew != nil:
