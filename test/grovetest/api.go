@@ -2,6 +2,7 @@ package grovetest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -56,7 +57,7 @@ func (n *Node) CallWithHeader(
 	if token != "" {
 		req.Header.Set("X-Vault-Token", token)
 	}
-	resp, err := Client.Do(req)
+	resp, err := cmp.Or(n.Client, Client).Do(req)
 	if err != nil {
 		return Response{}, err
 	}

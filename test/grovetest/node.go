@@ -3,6 +3,7 @@ package grovetest
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,8 @@ type Node struct {
 	Name string
 	// URL is the address of the API.
 	URL string
+	// Client sends the requests of Call; nil: the Client of the package.
+	Client *http.Client
 	// Output receives the log of the next process; nil: the file that Log returns.
 	Output *os.File
 	// Env holds additional variables of the next process, as NAME=VALUE.

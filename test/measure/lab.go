@@ -50,12 +50,15 @@ type target struct {
 	flags      []string // of grove bench, for this target only
 	unprofiled bool
 	auditFile  string // emptied after each round, or it would fill the disk
+
+	tlsAddresses []string // of the same servers; they listen there only with Options.CertificateFile
 }
 
 func targetOf(c *grovetest.Cluster) target {
 	t := target{token: c.Root, root: c.Root}
 	for _, n := range c.Nodes {
 		t.addresses = append(t.addresses, n.URL)
+		t.tlsAddresses = append(t.tlsAddresses, n.TLSURL())
 	}
 	return t
 }

@@ -32,7 +32,7 @@ type experiment struct {
 var longExperiments = []string{
 	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
 	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory", "distance", "local-listener",
-	"namespaces", "namespace-interference",
+	"namespaces", "namespace-interference", "bursts", "silent",
 }
 
 const (
@@ -57,6 +57,8 @@ var experiments = []experiment{
 	{"transit", performancePage, measureTransit},
 	{"certificates", performancePage, measureCertificates},
 	{"interference", performancePage, measureInterference},
+	{"bursts", performancePage, measureBursts},
+	{"silent", performancePage, measureSilent},
 	{"namespaces", performancePage, measureNamespaces},
 	{"namespace-interference", performancePage, measureNamespaceInterference},
 	{"tracing", performancePage, measureTracing},

@@ -84,17 +84,16 @@ func (l *lab) startPeer(ctx context.Context) (t target, leaderPID int, err error
 	return t, pids[0], nil
 }
 
-// startPeerWith uses the options Hosts, Server and Link.
+// startPeerWith uses the options Hosts, Server, Link, CertificateFile and KeyFile.
 func (l *lab) startPeerWith(ctx context.Context, o grovetest.Options) (t target, pids []int, err error) {
-	var nodes []*grovetest.Node
 	for range 3 {
-		n, pid, err := l.startPeerNode(ctx, nodes, o)
+		pid, err := l.startPeerNode(ctx, &t, o)
 		if err != nil {
 			return t, nil, err
 		}
 		pids = append(pids, pid)
-		nodes, t.addresses = append(nodes, n), append(t.addresses, n.URL)
 	}
+	nodes := t.nodes()
 	r, err := nodes[0].Call(ctx, "POST", "sys/init", "", map[string]int{"secret_shares": 1, "secret_threshold": 1})
 	keys, _ := r.Body["keys"].([]any)
 	if err != nil || len(keys) != 1 {
@@ -115,39 +114,50 @@ func (l *lab) startPeerWith(ctx context.Context, o grovetest.Options) (t target,
 	})
 }
 
-// startPeerNode starts a node that joins the first of the earlier ones.
-func (l *lab) startPeerNode(
-	ctx context.Context, earlier []*grovetest.Node, o grovetest.Options,
-) (*grovetest.Node, int, error) {
+// startPeerNode starts a node that joins the first node of t, adds it to t, and returns its process ID.
+func (l *lab) startPeerNode(ctx context.Context, t *target, o grovetest.Options) (int, error) {
 	dir, err := os.MkdirTemp(l.dir, "peer")
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
-	port, err := freeport.Get(2)
+	port, err := freeport.Get(4) // each of the two listeners has a cluster port
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 	advertised, err := o.AdvertisedPort(port + 1)
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 	join := ""
-	if len(earlier) > 0 {
-		join = fmt.Sprintf("retry_join { leader_api_addr = %q }", earlier[0].URL)
+	if len(t.addresses) > 0 {
+		join = fmt.Sprintf("retry_join { leader_api_addr = %q }", t.addresses[0])
 	}
 	config := filepath.Join(dir, "server.hcl")
-	host := o.Hosts.At(len(earlier))
+	host := o.Hosts.At(len(t.addresses))
 	text := fmt.Appendf(nil, peerConfig, port, advertised, dir, join, host.IP, strings.Join(o.Server, "\n"))
+	if o.CertificateFile != "" {
+		text = fmt.Appendf(text, peerTLSListener, host.IP, port+2, o.CertificateFile, o.KeyFile)
+	}
 	if err := os.WriteFile(config, text, 0o600); err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 	pid, err := l.startCommand(host.Command(l.peer, "server", "-config="+config))
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 	n := &grovetest.Node{URL: fmt.Sprintf("http://%s:%d", host.IP, port)}
-	return n, pid, awaitAnswer(ctx, n)
+	t.addresses = append(t.addresses, n.URL)
+	t.tlsAddresses = append(t.tlsAddresses, fmt.Sprintf("https://%s:%d", host.IP, port+2))
+	return pid, awaitAnswer(ctx, n)
 }
+
+const peerTLSListener = `
+listener "tcp" {
+  address       = "%s:%d"
+  tls_cert_file = %q
+  tls_key_file  = %q
+}
+`
 
 const peerConfig = `
 api_addr      = "http://%[5]s:%[1]d"

@@ -37,10 +37,8 @@ func (l *lab) startAudited(ctx context.Context) (target, error) {
 
 // startWithTLS starts three nodes whose clients use TLS.
 func (l *lab) startWithTLS(ctx context.Context) (target, error) {
-	o := grovetest.Options{
-		CertificateFile: filepath.Join(l.dir, "server.pem"), KeyFile: filepath.Join(l.dir, "server.key"),
-	}
-	if err := writeLoopbackCertificate(o.CertificateFile, o.KeyFile); err != nil {
+	o, err := tlsOptions(l.dir)
+	if err != nil {
 		return target{}, err
 	}
 	c, err := l.startClusterWith(ctx, l.grove, 3, o)
@@ -52,6 +50,12 @@ func (l *lab) startWithTLS(ctx context.Context) (target, error) {
 		t.addresses = append(t.addresses, n.TLSURL())
 	}
 	return t, nil
+}
+
+// tlsOptions writes a certificate to dir, and returns the options of a listener that uses it.
+func tlsOptions(dir string) (grovetest.Options, error) {
+	o := grovetest.Options{CertificateFile: filepath.Join(dir, "server.pem"), KeyFile: filepath.Join(dir, "server.key")}
+	return o, writeLoopbackCertificate(o.CertificateFile, o.KeyFile)
 }
 
 func writeLoopbackCertificate(certificateFile, keyFile string) error {

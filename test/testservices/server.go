@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // server is the HTTP server of a fake service.
@@ -20,6 +21,7 @@ type server struct {
 
 	t      testing.TB
 	calls  atomic.Int32
+	delay  atomic.Int64 // a time.Duration
 	mu     sync.Mutex
 	broken http.HandlerFunc
 }
@@ -30,6 +32,7 @@ func (s *server) start(t testing.TB, secure bool, h http.Handler) {
 	s.t = t
 	hs := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.calls.Add(1)
+		time.Sleep(time.Duration(s.delay.Load()))
 		s.mu.Lock()
 		broken := s.broken
 		s.mu.Unlock()
@@ -56,6 +59,9 @@ func (s *server) Break(h http.HandlerFunc) {
 	defer s.mu.Unlock()
 	s.broken = h
 }
+
+// Slow delays every response.
+func (s *server) Slow(delay time.Duration) { s.delay.Store(int64(delay)) }
 
 // Calls returns the number of requests received.
 func (s *server) Calls() int { return int(s.calls.Load()) }
