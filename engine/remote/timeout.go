@@ -18,8 +18,9 @@ const (
 	Background = Timeout(20 * time.Second)
 	// Aside is for a question whose answer the caller can do without.
 	Aside = Timeout(3 * time.Second)
-	// Replica lets a replica that hangs leave time for the others, and AllReplicas is for all of them.
-	Replica     = Timeout(2 * time.Second)
+	// Replica lets a replica that hangs leave time for the others.
+	Replica = Timeout(2 * time.Second)
+	// AllReplicas is for a step at each of them.
 	AllReplicas = Timeout(5 * time.Second)
 	// OCSP is the time after which a responder has failed, which may admit a certificate.
 	OCSP = Timeout(10 * time.Second)

@@ -164,7 +164,7 @@ func mountPostgreSQL(f *fixture, mount string, db *testservices.Database) callMa
 
 func delayed(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		time.Sleep(serverDelay)
+		<-time.After(serverDelay) // the latency of the server
 		h(w, r)
 	}
 }

@@ -32,7 +32,7 @@ func (s *server) start(t testing.TB, secure bool, h http.Handler) {
 	s.t = t
 	hs := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.calls.Add(1)
-		time.Sleep(time.Duration(s.delay.Load()))
+		<-time.After(time.Duration(s.delay.Load()))
 		s.mu.Lock()
 		broken := s.broken
 		s.mu.Unlock()
