@@ -13,7 +13,7 @@ func TestIgnoredRestrictionsAreKeptForADiagnosis(t *testing.T) {
 	listener := func(option string) string { return "listener \"tcp\" {\ntls_disable = true\n" + option + "\n}\n" }
 	for text, want := range map[string]string{
 		listener(`require_request_header = true`):                                          "require_request_header",
-		listener(`max_request_duration = "soon"`):                                            "max_request_duration",
+		listener(`max_request_duration = "soon"`):                                          "max_request_duration",
 		listener(`custom_response_headers { "default" = { "X-A" = ["b"] } }`):              "custom_response_headers",
 		listener(`disable_unauthed_rekey_endpoints = "yes"`):                               "disable_unauthed_rekey_endpoints",
 		listener(`telemetry { disallow_metrics = true, metrics_onyl = true }`):             "telemetry block is ignored",
