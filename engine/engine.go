@@ -220,6 +220,8 @@ type Client struct {
 	// Request.AwaitCPU. If both are nil, there is no limit.
 	WaitForCPU func(ctx context.Context) (leave func(), err error)
 	Schedule   func(ctx context.Context, work Work) (leave func(), err error)
+	// Reserve serves Request.ReserveMemory. If it is nil, there is no limit.
+	Reserve func(bytes int64) error
 	// Sent holds the request's fields before type conversion. Numbers are json.Number.
 	Sent map[string]any
 }

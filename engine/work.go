@@ -48,3 +48,12 @@ func KeyWork(bits int) Work {
 	}
 	return ShortWork
 }
+
+// ReserveMemory must precede the building of a large value, such as a response. It fails while the client has its share
+// of the node's memory. The reservation lasts until the response is sent.
+func (rq *Request) ReserveMemory(bytes int) error {
+	if rq.Client.Reserve == nil {
+		return nil
+	}
+	return rq.Client.Reserve(int64(bytes))
+}

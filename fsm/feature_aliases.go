@@ -433,7 +433,6 @@ const (
 	MaxCubbyholes       = wrapping.MaxCubbyholes
 	MaxOwnCubbyholes    = wrapping.MaxOwnCubbyholes
 	MaxWrapTTL          = wrapping.MaxWrapTTL
-	MaxWrappedBytes     = wrapping.MaxWrappedBytes
 	NotWrapping         = wrapping.NotWrapping
 	RowCubbyhole        = wrapping.RowCubbyhole
 	WrappedResponseKey  = wrapping.WrappedResponseKey

@@ -107,3 +107,23 @@ func TestWaitingRequestsLeaveMemoryForOtherMounts(t *testing.T) {
 		}
 	})
 }
+
+// A client that renews after two thirds of lease_duration must not lose its lease to the time of a slow call.
+func TestLeaseDurationIsTrueAfterASlowCall(t *testing.T) {
+	s, leases := apitest.NewLeaseServer(t)
+	wait := func() { s.Clock = s.Clock.Add(45 * time.Second) }
+	leases.DuringMake = func() error { wait(); return nil }
+	id := s.Post(apitest.RootID, "bank/creds/a", apitest.Obj{"ttl": 60}).Is("lease_duration", 15).Text("lease_id")
+
+	s.Post(apitest.RootID, "sys/leases/renew", apitest.Obj{"lease_id": id, "increment": 60}).Want(200)
+	var extended time.Time
+	once := sync.OnceFunc(wait)
+	leases.OnRenew = func(*engine.Lease) (*engine.Renewal, error) {
+		return &engine.Renewal{Make: func(_ context.Context, until time.Time) error { once(); extended = until; return nil }}, nil
+	}
+	s.Post(apitest.RootID, "sys/leases/renew", apitest.Obj{"lease_id": id, "increment": 60}).Is("lease_duration", 60)
+	s.Post(apitest.RootID, "sys/leases/lookup", apitest.Obj{"lease_id": id}).Is("data.ttl", 60)
+	if want := s.Clock.Add(time.Minute); !extended.Equal(want) {
+		t.Errorf("the resource lasts until %s, want %s", extended, want)
+	}
+}

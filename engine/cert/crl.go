@@ -154,15 +154,23 @@ func encodeSerial(n *big.Int) ([]byte, bool) {
 	return n.FillBytes(make([]byte, serialSize)), true
 }
 
+// shownSerialBytes is the memory of one serial number in a response and its encoding.
+const shownSerialBytes = 300
+
 func readCRL(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 	list, ok := rq.Storage.Find(crlPrefix + nameOf(rq))
 	if !ok {
 		return nil, noSuchCRLError(rq)
 	}
+	parts := [][]byte{list}
 	for _, key := range laterParts(rq.Storage, nameOf(rq)) {
 		part, _ := rq.Storage.Peek(key)
-		list = slices.Concat(list, part)
+		parts = append(parts, part)
 	}
+	if err := rq.ReserveMemory(len(parts) * len(list) / serialSize * shownSerialBytes); err != nil {
+		return nil, err
+	}
+	list = slices.Concat(parts...)
 	serials, empty := make(map[string]any, len(list)/serialSize), map[string]any{}
 	for s := range slices.Chunk(list, serialSize) {
 		serials[new(big.Int).SetBytes(s).String()] = empty

@@ -1,10 +1,14 @@
 package idtoken
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/go-jose/go-jose/v4"
@@ -20,8 +24,17 @@ type KeySet struct {
 
 	pairs map[string]*keyPair // by their key ID
 	// decoded lets the next KeySet reuse the keys that have not changed.
-	decoded map[setting.Version]*Key
-	version setting.Version // of all keys
+	decoded   map[setting.Version]*Key
+	version   setting.Version // of all keys
+	published *publishedKeys  // nil without keys
+}
+
+// publishedKeys is the encoded set of public keys. Strangers ask for it, so they share one copy.
+type publishedKeys struct {
+	mu   sync.Mutex
+	json []byte
+	// The text holds from one instant until the first of its keys expires.
+	from, until token.Instant
 }
 
 // KeyCache decodes each key once after a change. It is safe for concurrent use.
@@ -53,6 +66,7 @@ func (s KeySet) updated(settings setting.Table) (next KeySet, err error) {
 	}
 	next = KeySet{
 		ByName: map[string]*Key{}, pairs: map[string]*keyPair{}, decoded: map[setting.Version]*Key{}, version: version,
+		published: new(publishedKeys),
 	}
 	for name := range settings.Below(KeyPrefix) {
 		_, keyVersion := settings.Get(KeyPrefix + name)
@@ -70,17 +84,30 @@ func (s KeySet) updated(settings setting.Table) (next KeySet, err error) {
 	return next, nil
 }
 
-// Published returns the public keys that are valid at now.
-func (s KeySet) Published(now token.Instant) *jose.JSONWebKeySet {
-	public := []jose.JSONWebKey{}
+// Published returns the JSON of the public keys that are valid at now. The caller must not change it.
+func (s KeySet) Published(now token.Instant) ([]byte, error) {
+	cached := cmp.Or(s.published, new(publishedKeys))
+	cached.mu.Lock()
+	defer cached.mu.Unlock()
+	if cached.from <= now && now < cached.until {
+		return cached.json, nil
+	}
+	public, from, until := []jose.JSONWebKey{}, token.Instant(0), token.Instant(math.MaxInt64)
 	for _, name := range slices.Sorted(maps.Keys(s.ByName)) {
 		for _, p := range s.ByName[name].pairs() {
-			if !p.expired(now) {
-				public = append(public, p.Public)
+			if p.expired(now) {
+				from = max(from, p.Deadline)
+				continue
 			}
+			public, until = append(public, p.Public), min(until, cmp.Or(p.Deadline, until))
 		}
 	}
-	return &jose.JSONWebKeySet{Keys: public}
+	text, err := json.Marshal(jose.JSONWebKeySet{Keys: public})
+	if err != nil {
+		return nil, fmt.Errorf("encoding the public keys: %w", err)
+	}
+	cached.json, cached.from, cached.until = append(text, '\n'), from, until
+	return cached.json, nil
 }
 
 // verifySignature reports whether a key that is valid at now has signed a JWT. If so, it decodes the claims.

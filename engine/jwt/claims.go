@@ -2,6 +2,7 @@ package jwt
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,23 @@ import (
 
 // claims is the decoded payload of a token. Numbers are json.Number.
 type claims map[string]any
+
+const (
+	// smallClaims is the size up to which claims need no reservation, so that an ordinary burst is never refused.
+	smallClaims = 48 << 10
+	// claimValueBytes is the memory of one decoded value in the worst case, a map with one entry.
+	claimValueBytes = 400
+)
+
+// reserveForClaims precedes parseClaims. Decoded claims may be fifty times as large as their text.
+func reserveForClaims(ctx context.Context, payload []byte) error {
+	rq, ok := ctx.Value(requestKey{}).(*engine.Request)
+	if !ok || len(payload) <= smallClaims {
+		return nil
+	}
+	values := bytes.Count(payload, []byte(",")) + bytes.Count(payload, []byte("{")) + bytes.Count(payload, []byte("["))
+	return rq.ReserveMemory(2*len(payload) + values*claimValueBytes)
+}
 
 // parseClaims reads the payload of a token.
 func parseClaims(payload []byte) (claims, error) {

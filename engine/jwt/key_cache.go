@@ -1,7 +1,6 @@
 package jwt
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -38,8 +37,7 @@ type cachedFetch[T any] struct {
 	fetchedAt time.Time // zero until the first successful fetch
 	lastErr   error     // the error of the last fetch, if any
 	lastTry   time.Time
-	abandoned bool          // the last fetch has not reached the server, so a waiting request takes over
-	running   chan struct{} // closed when the current fetch ends; nil if idle
+	running   *refresh // nil if idle
 }
 
 func newCachedFetch[T any](
@@ -72,7 +70,7 @@ func (f *cachedFetch[T]) get(ctx context.Context) (T, time.Time, error) {
 		ctx, cancel = remote.Background.Start(ctx)
 		defer cancel()
 	}
-	value, fetchedAt, err := f.refresh(ctx)
+	value, fetchedAt, err := f.join(ctx)
 	if err != nil && usable {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -94,34 +92,77 @@ func (f *cachedFetch[T]) getNewer(ctx context.Context, than time.Time) (value T,
 		return value, false, nil
 	}
 	f.mu.Unlock()
-	value, _, err = f.refresh(ctx)
+	value, _, err = f.join(ctx)
 	return value, err == nil, err
 }
 
-// refresh fetches the value, or waits for the fetch in progress.
-func (f *cachedFetch[T]) refresh(ctx context.Context) (T, time.Time, error) {
+// refresh is one attempt to get a new value. A connection may be lost without a sign, so a waiting request starts a
+// further fetch whenever the latest one has run for remote.NextServer. The first result ends them all.
+type refresh struct {
+	ended     context.Context
+	end       context.CancelFunc
+	fetches   int
+	latest    time.Time // the start of the latest fetch
+	hasResult bool      // false if no fetch has reached the server
+}
+
+// join returns the result of the refresh in progress, or of a new one.
+func (f *cachedFetch[T]) join(ctx context.Context) (T, time.Time, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.running != nil {
-		running := f.running
-		f.mu.Unlock()
-		err := remote.AwaitShared(ctx, f.source, running)
-		f.mu.Lock()
-		if err != nil || !f.abandoned {
-			return f.value, f.fetchedAt, cmp.Or(err, f.lastErr)
+	for {
+		if f.running == nil {
+			f.running = new(refresh)
+			f.running.ended, f.running.end = context.WithCancel(context.Background())
+		}
+		r := f.running
+		var err error
+		if time.Since(r.latest) >= remote.NextServer.Duration() {
+			err = f.fetchFor(ctx, r)
+		} else {
+			err = f.await(ctx, r)
+		}
+		if r.hasResult {
+			return f.value, f.fetchedAt, f.lastErr
+		}
+		if err != nil {
+			return f.value, f.fetchedAt, err
 		}
 	}
-	f.running = make(chan struct{})
+}
+
+// await waits until r ends, or needs a further fetch. It gives up f.mu meanwhile.
+func (f *cachedFetch[T]) await(ctx context.Context, r *refresh) error {
+	due, cancel := remote.NextServer.Since(r.ended, r.latest)
+	defer cancel()
+	f.mu.Unlock()
+	defer f.mu.Lock()
+	return remote.AwaitShared(ctx, f.source, due.Done())
+}
+
+// fetchFor makes one fetch of r. It gives up f.mu meanwhile.
+func (f *cachedFetch[T]) fetchFor(ctx context.Context, r *refresh) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ended, cancel)()
+	r.fetches++
+	r.latest = time.Now()
 	f.mu.Unlock()
 	value, err := f.fetch(ctx)
 	f.mu.Lock()
-	close(f.running)
-	f.running, f.abandoned = nil, remote.NotAsked(err)
-	if !f.abandoned {
+	r.fetches--
+	if r.hasResult {
+		return err
+	}
+	if r.hasResult = !remote.NotAsked(err); r.hasResult {
 		f.lastErr, f.lastTry = err, f.clock()
 	}
 	if err == nil {
 		f.value, f.fetchedAt = value, f.lastTry
 	}
-	return f.value, f.fetchedAt, err
+	if r.hasResult || r.fetches == 0 {
+		r.end()
+		f.running = nil
+	}
+	return err
 }

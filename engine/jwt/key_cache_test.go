@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,7 +20,7 @@ func TestConcurrentRequestsShareFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fetches := 0
 		f := newCachedFetch("keys", time.Hour, time.Now, func(context.Context) (int, error) {
-			<-time.After(time.Minute)
+			<-time.After(2 * time.Second)
 			if fetches++; fetches == 1 { // a waiting request takes over
 				return 0, &remote.CallError{Reason: "was not asked"}
 			}
@@ -40,6 +41,31 @@ func TestConcurrentRequestsShareFetch(t *testing.T) {
 		_, _, err := f.get(late)
 		wantError(t, err, "did not answer in time")
 		all.Wait()
+	})
+}
+
+func TestLostFetchIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var fetches atomic.Int32
+		f := newCachedFetch("keys", time.Hour, time.Now, func(ctx context.Context) (int32, error) {
+			n := fetches.Add(1)
+			if n == 1 {
+				<-ctx.Done()
+			}
+			return n, ctx.Err()
+		})
+		began := time.Now()
+		var all sync.WaitGroup
+		for range 10 {
+			all.Go(func() {
+				if v, _, err := f.get(t.Context()); err != nil || v != 2 {
+					t.Errorf("got %d, %v, want the value of the second fetch", v, err)
+				}
+			})
+		}
+		if all.Wait(); time.Since(began) != remote.NextServer.Duration() {
+			t.Errorf("the requests took %s, want %s", time.Since(began), remote.NextServer.Duration())
+		}
 	})
 }
 

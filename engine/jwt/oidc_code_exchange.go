@@ -161,6 +161,9 @@ func (f *flow) addUserInfo(client context.Context, c claims, got *oauth2.Token) 
 	if info.Claims(&raw) != nil {
 		return c, nil
 	}
+	if err := reserveForClaims(client, raw); err != nil {
+		return nil, err
+	}
 	more, err := parseClaims(raw)
 	if err != nil || more.text("sub") != c.text("sub") {
 		return c, nil // malformed, or about another user

@@ -54,6 +54,9 @@ func verify(ctx context.Context, keys keySet, text string, allowed []jose.Signat
 	if err != nil {
 		return nil, err
 	}
+	if err := reserveForClaims(ctx, payload); err != nil {
+		return nil, err
+	}
 	c, err := parseClaims(payload)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,5 +81,16 @@ func TestATeamCannotEvictTheExchangeOfAnother(t *testing.T) {
 	}
 	if err := exchange(nil, code, state); err != nil {
 		t.Errorf("the second run of the handler got %v, want the result of the first", err)
+	}
+}
+
+func TestLargeClaimsReserveTheirMemory(t *testing.T) {
+	full := engine.Unreachable("no memory")
+	rq := &engine.Request{Client: engine.Client{Reserve: func(int64) error { return full }}}
+	for groups, want := range map[int]error{1000: nil, 20_000: full} {
+		payload := `{"groups":[` + strings.Repeat(`"team",`, groups) + `"all"]}`
+		if err := reserveForClaims(withTurns(t.Context(), rq), []byte(payload)); err != want {
+			t.Errorf("%d groups: got %v, want %v", groups, err, want)
+		}
 	}
 }

@@ -139,7 +139,7 @@ func (m *method) withFailover(ctx context.Context, d *directory, f func(*session
 		if isShort {
 			c.timeout = remote.NextServer
 		}
-		if err = order[i].withSession(ctx, d, &c, f); failureOf(err) == "" || ctx.Err() != nil {
+		if err = order[i].withSession(ctx, d, &c, f); failureOf(err) == "" || ctx.Err() != nil || hasPassed(deadlineOf(ctx)) {
 			return err
 		}
 		if isShort && c.timedOut {

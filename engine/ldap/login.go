@@ -54,6 +54,9 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 	}
 	var user *member
 	err = m.withFailover(ctx, d, func(s *session) (err error) {
+		if rq.Locked(lockoutName) { // guesses that have waited at the gate could lock the account in the directory
+			return engine.ErrForbidden
+		}
 		user, err = s.authenticate(name, password)
 		return err
 	})

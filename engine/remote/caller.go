@@ -7,14 +7,26 @@ import (
 
 // Caller is the request for which an engine calls another system. Only the goroutine of that request uses it.
 type Caller interface {
-	// BeginCall frees all that other requests wait for, such as the request's slot. It reports whether the
-	// previous call of the request had the same key.
-	BeginCall(key string) (again bool)
+	// BeginCall frees all that other requests wait for, such as the request's slot.
+	BeginCall(key string) Class
 	// BeginWait fails if the node has no memory for another waiting request.
 	BeginWait(key string) (Wait, error)
 	// Network identifies the client, which takes turns with the others.
 	Network() netip.Addr
 }
+
+// Class selects the queue of a call at a gate.
+type Class int
+
+const (
+	// Ordinary is the first call of any other request.
+	Ordinary Class = iota
+	// Renewal extends what would expire in a long queue. Such calls get every second turn.
+	Renewal
+	// Continued follows a call of the same request at the same gate, and goes first. Under overload, requests thus
+	// finish one after the other, instead of all reaching their deadlines halfway.
+	Continued
+)
 
 // Wait is the wait of a Caller for its turn.
 type Wait struct {
@@ -41,8 +53,8 @@ func callerOf(ctx context.Context) Caller {
 // background is the Caller of all work that belongs to no request. Its workers bound their own number.
 type background struct{}
 
-func (background) BeginCall(string) bool { return false }
-func (background) Network() netip.Addr   { return netip.Addr{} }
+func (background) BeginCall(string) Class { return Ordinary }
+func (background) Network() netip.Addr    { return netip.Addr{} }
 
 func (background) BeginWait(string) (Wait, error) {
 	return Wait{End: func(bool) error { return nil }}, nil

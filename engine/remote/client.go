@@ -16,6 +16,7 @@ type Bounds struct {
 	// or else Background.
 	Timeout  Timeout
 	MaxBody  int64 // maximum response size in bytes, after decompression
+	Places   int   // see Target
 	Redirect func(to *http.Request, via []*http.Request) error
 	// AlsoSystem trusts the system roots in addition to the given CAs.
 	AlsoSystem bool
@@ -47,8 +48,14 @@ func (o *Outside) NewClient(ca string, b Bounds) (*http.Client, error) {
 		t.Proxy = nil
 	}
 	t.TLSClientConfig, t.TLSHandshakeTimeout = conf, Connect.Duration()
+	t.HTTP2 = checkedHTTP2()
 	t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = maxIdleConnections, maxIdleConnections, 64<<10
-	return &http.Client{Transport: gatedTransport{t, o, b.Timeout, b.MaxBody}, CheckRedirect: b.Redirect}, nil
+	return &http.Client{Transport: gatedTransport{t, o, b.Timeout, b.MaxBody, b.Places}, CheckRedirect: b.Redirect}, nil
+}
+
+// checkedHTTP2 replaces a connection that is lost without a sign. All calls to a server share it.
+func checkedHTTP2() *http.HTTP2Config {
+	return &http.HTTP2Config{SendPingTimeout: Connect.Duration(), PingTimeout: Connect.Duration()}
 }
 
 // maxIdleConnections is the number of connections that a client keeps after a burst.
@@ -65,12 +72,12 @@ func (o *Outside) NewDirectClient(ca string, dial DialOptions) *http.Client {
 	}
 	t := &http.Transport{
 		DialContext: o.Dialer(dial), TLSClientConfig: conf, TLSHandshakeTimeout: dial.Timeout.Duration(),
-		ForceAttemptHTTP2:   true,
+		ForceAttemptHTTP2: true, HTTP2: checkedHTTP2(),
 		MaxIdleConnsPerHost: 4, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
 		MaxResponseHeaderBytes: 64 << 10,
 	}
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport:     gatedTransport{t, o, dial.Timeout, maxResponseSize},
+		Transport:     gatedTransport{t, o, dial.Timeout, maxResponseSize, 0},
 	}
 }

@@ -7,7 +7,10 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -75,4 +78,45 @@ func TestOnlyAmbientRightsUseTheProxyVariables(t *testing.T) {
 			t.Errorf("%+v looks for a proxy: %v, want %v", outside, got, want)
 		}
 	}
+}
+
+// serialTransport answers one request a second.
+type serialTransport struct{ turn chan struct{} }
+
+// RoundTrip implements http.RoundTripper.
+func (s serialTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+		<-time.After(time.Second)
+		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: r}, nil
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+}
+
+// A burst that times out in the queue of a server does not make that server a failed one.
+func TestTimeoutAtABusyServerIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, err := NewClient("", Bounds{Timeout: OCSP})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Transport.(gatedTransport).RegisterProtocol("serial", serialTransport{make(chan struct{}, 1)})
+		var late atomic.Int32
+		var all sync.WaitGroup
+		for range 30 {
+			all.Go(func() {
+				rs, err := c.Get("serial://x/")
+				if err == nil {
+					rs.Body.Close()
+				} else if late.Add(1); !NotAsked(err) {
+					t.Errorf("%v counts as a failure of the server", err)
+				}
+			})
+		}
+		if all.Wait(); late.Load() == 0 {
+			t.Error("no call has timed out")
+		}
+	})
 }

@@ -5,10 +5,32 @@ import (
 	"net/netip"
 )
 
-// fairQueue holds the calls that wait at a gate. Its clients take turns, so one with a thousand calls delays another by
-// one call. The zero value is empty.
+// classQueues holds the calls that wait at a gate. The zero value is empty.
+type classQueues struct {
+	of   [Continued + 1]fairQueue
+	last Class // of the latest call that was not Continued
+}
+
+// next returns the queue whose turn it is, or nil if no call waits.
+func (qs *classQueues) next() *fairQueue {
+	order := []Class{Continued, Renewal, Ordinary}
+	if qs.last == Renewal {
+		order = []Class{Continued, Ordinary, Renewal}
+	}
+	for _, class := range order {
+		if qs.of[class].rotation.Len() == 0 {
+			continue
+		}
+		if class != Continued {
+			qs.last = class
+		}
+		return &qs.of[class]
+	}
+	return nil
+}
+
+// fairQueue lets its clients take turns, so one with a thousand calls delays another by one call.
 type fairQueue struct {
-	urgent   clientQueue // precedes the rotation
 	clients  map[netip.Addr]*clientQueue
 	rotation list.List // of *clientQueue; the front is served next
 }
@@ -20,44 +42,37 @@ type clientQueue struct {
 }
 
 type queueEntry struct {
-	queue   *clientQueue
+	queue   *fairQueue
+	client  *clientQueue
 	element *list.Element
 }
 
-func (q *fairQueue) isEmpty() bool { return q.urgent.calls.Len() == 0 && q.rotation.Len() == 0 }
-
-func (q *fairQueue) push(p *place, network netip.Addr, urgent bool) {
+func (q *fairQueue) push(p *place, network netip.Addr) {
 	c := q.clients[network]
-	switch {
-	case urgent:
-		c = &q.urgent
-	case c == nil:
+	if c == nil {
 		if q.clients == nil {
 			q.clients = map[netip.Addr]*clientQueue{}
 		}
 		c = &clientQueue{network: network}
 		q.clients[network], c.turn = c, q.rotation.PushBack(c)
 	}
-	p.entry = &queueEntry{c, c.calls.PushBack(p)}
+	p.entry = &queueEntry{q, c, c.calls.PushBack(p)}
 }
 
 // pop removes the next call. The queue must not be empty.
 func (q *fairQueue) pop() *place {
-	c := &q.urgent
-	if c.calls.Len() == 0 {
-		c = q.rotation.Front().Value.(*clientQueue)
-		q.rotation.MoveToBack(c.turn)
-	}
+	c := q.rotation.Front().Value.(*clientQueue)
+	q.rotation.MoveToBack(c.turn)
 	p := c.calls.Front().Value.(*place)
-	q.remove(p)
+	p.dequeue()
 	return p
 }
 
-func (q *fairQueue) remove(p *place) {
-	c := p.entry.queue
+func (p *place) dequeue() {
+	q, c := p.entry.queue, p.entry.client
 	c.calls.Remove(p.entry.element)
 	p.entry = nil
-	if c.calls.Len() == 0 && c != &q.urgent {
+	if c.calls.Len() == 0 {
 		q.rotation.Remove(c.turn)
 		delete(q.clients, c.network)
 	}

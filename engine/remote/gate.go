@@ -15,8 +15,8 @@ const (
 	MaxCalls = 256
 	// maxTeamCalls is lower, because a team chooses its servers, and with them the cost of their answers.
 	maxTeamCalls = 32
-	// minFailures keeps one lost connection from silencing a target with very few places.
-	minFailures = 4
+	// minFailures keeps the reset of a small pool from silencing its target.
+	minFailures = 8
 	// probeInterval is the time between the calls that a silent target gets beyond its places.
 	probeInterval = time.Second
 )
@@ -44,7 +44,8 @@ type gate struct {
 	era       int
 	failures  int // calls without an answer since the last answer
 	nextProbe time.Time
-	waiting   fairQueue
+	answered  time.Time // of the latest answer
+	waiting   classQueues
 }
 
 // isSilent reports whether a whole round of calls has failed without an answer.
@@ -131,9 +132,8 @@ func (o *Outside) enter(ctx context.Context, to Target) (*place, error) {
 	return p, nil
 }
 
-// claim admits a call, refuses it, or queues it. A request that calls again goes first. Under overload, requests thus
-// finish one after the other, instead of all reaching their deadlines halfway.
-func (gs *gates) claim(key string, places int, caller Caller, again bool) *place {
+// claim admits a call, refuses it, or queues it.
+func (gs *gates) claim(key string, places int, caller Caller, class Class) *place {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	g := gs.byKey[key]
@@ -153,7 +153,7 @@ func (gs *gates) claim(key string, places int, caller Caller, again bool) *place
 		g.admit(p)
 	case !g.isSilent():
 		p.decided = make(chan struct{})
-		g.waiting.push(p, caller.Network(), again)
+		g.waiting.of[class].push(p, caller.Network())
 	case !p.arrived.Before(g.nextProbe):
 		g.nextProbe = p.arrived.Add(probeInterval)
 		g.admit(p)
@@ -168,8 +168,12 @@ func (g *gate) admit(p *place) {
 
 // admitWaiting fills the free places. At a silent target it refuses the remaining calls, which may have another server.
 func (g *gate) admitWaiting() {
-	for !g.waiting.isEmpty() && (g.running < g.places || g.isSilent()) {
-		p := g.waiting.pop()
+	for g.running < g.places || g.isSilent() {
+		queue := g.waiting.next()
+		if queue == nil {
+			return
+		}
+		p := queue.pop()
 		if g.running < g.places {
 			g.admit(p)
 		}
@@ -186,11 +190,11 @@ const (
 	unanswered
 )
 
-// leave ends an admitted call with its result. A call that has lost most of its time in the queue says nothing about
+// leave ends an admitted call with its result. A call that has lost most of its time in a queue says nothing about
 // the target.
 func (p *place) leave(ctx context.Context, err error) {
 	_, failed := errors.AsType[*CallError](err)
-	hadLittleTime := time.Since(p.began) < p.began.Sub(p.arrived)
+	hadLittleTime := time.Since(p.began) < max(p.began.Sub(p.arrived), Aside.Duration())
 	switch {
 	case err == nil:
 		p.release(answered)
@@ -203,15 +207,25 @@ func (p *place) leave(ctx context.Context, err error) {
 	}
 }
 
+// hasAnsweredWithin reports whether the target has answered any call since d before p arrived.
+func (p *place) hasAnsweredWithin(d time.Duration) bool {
+	p.gates.mu.Lock()
+	defer p.gates.mu.Unlock()
+	return p.gate.answered.After(p.arrived.Add(-d))
+}
+
 func (p *place) release(result outcome) {
 	p.gates.mu.Lock()
 	defer p.gates.mu.Unlock()
 	g := p.gate
 	if p.entry != nil {
-		g.waiting.remove(p)
+		p.dequeue()
 	}
 	if p.admitted && p.era == g.era {
 		g.running--
+	}
+	if result == answered {
+		g.answered = time.Now()
 	}
 	switch {
 	case result == answered && g.isSilent():

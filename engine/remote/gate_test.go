@@ -18,12 +18,12 @@ var oracle = Target{Key: "oracle", Name: "the oracle", Places: minFailures}
 type client struct {
 	background
 	address byte
-	again   bool
+	class   Class
 	gone    chan struct{}
 }
 
-func (c client) BeginCall(string) bool { return c.again }
-func (c client) Network() netip.Addr   { return netip.AddrFrom4([4]byte{10, 0, 0, c.address}) }
+func (c client) BeginCall(string) Class { return c.class }
+func (c client) Network() netip.Addr    { return netip.AddrFrom4([4]byte{10, 0, 0, c.address}) }
 
 func (c client) BeginWait(string) (Wait, error) {
 	return Wait{Stop: c.gone, End: func(admitted bool) error {
@@ -66,17 +66,20 @@ func TestBurstWaitsAtAHealthyTarget(t *testing.T) {
 	})
 }
 
-func TestClientsTakeTurnsAfterUnfinishedRequests(t *testing.T) {
+func TestClientsAndClassesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, to := Node(), Target{Key: "x", Places: 1}
 		start(t.Context(), o, to, 1, answerAfter(time.Second))
 		var order []byte
-		for _, c := range []client{{address: 1}, {address: 1}, {address: 1}, {address: 2}, {address: 3, again: true}} {
+		for _, c := range []client{
+			{address: 1}, {address: 1}, {address: 1}, {address: 2}, {address: 3, class: Continued},
+			{address: 4, class: Renewal}, {address: 4, class: Renewal},
+		} {
 			start(WithCaller(t.Context(), c), o, to, 1, func() error { order = append(order, c.address); return nil })
 		}
 		<-time.After(time.Second)
 		synctest.Wait()
-		if want := []byte{3, 1, 2, 1, 1}; !slices.Equal(order, want) {
+		if want := []byte{3, 4, 1, 4, 2, 1, 1}; !slices.Equal(order, want) {
 			t.Errorf("got the order %v, want %v", order, want)
 		}
 	})

@@ -16,6 +16,7 @@ type gatedTransport struct {
 	outside *Outside
 	timeout Timeout
 	maxBody int64
+	places  int
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -25,7 +26,7 @@ func (t gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if _, hasDeadline := ctx.Deadline(); !hasDeadline && timeout == 0 {
 		timeout = Background
 	}
-	p, err := t.outside.enter(ctx, Target{Key: r.URL.Scheme + "://" + r.URL.Host, Name: name})
+	p, err := t.outside.enter(ctx, Target{Key: r.URL.Scheme + "://" + r.URL.Host, Name: name, Places: t.places})
 	if err != nil {
 		if r.Body != nil {
 			r.Body.Close()
@@ -35,6 +36,10 @@ func (t gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	calling, cancel := timeout.Start(ctx)
 	rs, err := t.send(calling, r)
 	if err != nil {
+		// The calls of this node may have filled a queue at the server. That is no failure of the server.
+		if calling.Err() != nil && ctx.Err() == nil && p.hasAnsweredWithin(timeout.Duration()) {
+			err = &CallError{Name: name, Reason: "is busy: it answers other calls, but did not answer this one in time"}
+		}
 		cancel()
 		p.leave(ctx, Failure(name, err))
 		return nil, err

@@ -57,8 +57,8 @@ func (t *Table) Check(at token.Instant) error {
 func (t *Table) checkCallers() error {
 	left, count, revocable := 0, 0, 0
 	for h, s := range t.callers { // order: any failure will do
-		if len(s.places) == 0 {
-			return fmt.Errorf("caller %s has no answers", h)
+		if len(s.places) == 0 || len(s.places) > MaxKeys {
+			return fmt.Errorf("caller %s has %d answers, 1 to %d are allowed", h, len(s.places), MaxKeys)
 		}
 		if err := t.checkCaller(h, s); err != nil {
 			return err

@@ -10,14 +10,12 @@ import (
 // Lifetime is the time for which a record is kept.
 const Lifetime = 24 * time.Hour
 
-// TotalBytes bounds a Table; the last record may exceed it. At a bound, new keys are refused, and old
-// ones are never evicted.
-const TotalBytes = 256 << 20
-
-// Bounds of one caller below cluster version 10. Later, only Table.OverShare bounds it.
+// Bounds of a Table. At a bound, new keys are refused; old ones are never evicted.
 const (
-	EarlierKeys        = 1000
-	EarlierCallerBytes = 4 << 20 // the last record may exceed it
+	MaxKeys     = 10_000    // per caller
+	EarlierKeys = 1000      // the same below cluster version 10
+	CallerBytes = 4 << 20   // per caller; the last record may exceed it
+	TotalBytes  = 256 << 20 // all callers; the last record may exceed it
 )
 
 // Estimated memory of a record without its texts (struct, index entries, allocator rounding), and

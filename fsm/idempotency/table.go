@@ -7,7 +7,7 @@
 // Check verifies these invariants:
 //   - A record is found by caller and key for exactly Lifetime, unless its caller dies earlier.
 //   - Records are in time order, and expire from the front in bounded steps.
-//   - A full caller or table gets no new record.
+//   - A caller has at most MaxKeys records. A full caller or table gets no new record.
 //   - The byte counters of the callers and the table match the records.
 //   - All records of a caller that spent its last use or revoked itself have the same AfterDeath.
 //     The index by accessor holds exactly these callers.
@@ -91,10 +91,10 @@ func (t *Table) Find(caller token.Hash, k Key, now token.Instant) *Record {
 	return nil
 }
 
-// CallerFull reports whether a caller has reached EarlierKeys or EarlierCallerBytes.
-func (t *Table) CallerFull(caller token.Hash) bool {
+// CallerFull reports whether a caller has that many keys, or CallerBytes.
+func (t *Table) CallerFull(caller token.Hash, keys int) bool {
 	s := t.findCaller(caller)
-	return s != nil && (len(s.places) >= EarlierKeys || s.bytes >= EarlierCallerBytes)
+	return s != nil && (len(s.places) >= keys || s.bytes >= CallerBytes)
 }
 
 // OverShare reports whether a caller uses more than an eighth of the remaining room. This limit

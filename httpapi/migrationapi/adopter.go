@@ -245,7 +245,7 @@ func (a *API) Renew(rq *request.Context, accessor token.Accessor, increment time
 func (a *API) renewAtOldServer(
 	rq *request.Context, accessor token.Accessor, increment time.Duration,
 ) (deadline token.Instant, err error) {
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.OutboundForRenewal()
 	defer cancel()
 	err = a.call(ctx, rq, func(old *adoption.OldServer) error {
 		renewing, cancel := remote.Aside.Start(ctx)

@@ -51,18 +51,29 @@ func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error
 	if rs.Data != nil {
 		out.Data = rs.Data
 	}
-	if out, err = rq.Prerender(out); err != nil {
-		return nil, err
-	}
-	if s.Make == nil {
-		err = rq.Commit(&fsm.IssueLease{Step: *enginecall.Transaction(rq), Draft: d})
-	} else {
-		err = createResource(rq, s, d)
-	}
+	rendered, err := rq.Prerender(out)
 	if err != nil {
 		return nil, err
 	}
-	return out, nil
+	if s.Make == nil {
+		if err := rq.Commit(&fsm.IssueLease{Step: *enginecall.Transaction(rq), Draft: d}); err != nil {
+			return nil, err
+		}
+		return rendered, nil
+	}
+	issued, err := createResource(rq, s, d)
+	if err != nil {
+		return nil, err
+	}
+	// The TTL of a wrapped secret is past anyway when somebody unwraps it.
+	if rq.Input.WrapTTL == 0 && rq.HasLostMuchOf(d.TTL, issued) {
+		out.Lease.TTL = max(0, issued.Add(d.TTL).Sub(rq.State.Now))
+		rendered, _ = rq.Prerender(out) // only wrapping fails
+	}
+	if err := commitLease(rq, d.ID); err != nil {
+		return nil, err
+	}
+	return rendered, nil
 }
 
 // newLeaseDraft computes the ID and TTLs of a lease and encrypts the engine's internal data.
@@ -112,36 +123,36 @@ func abandonLease(rq *request.Context, id string) {
 	}
 }
 
-// createResource replicates an intent, creates the external resource and commits the lease. Package
-// engine explains this order.
-func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) error {
+// createResource replicates an intent, and then creates the external resource. Package engine explains this order.
+func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) (issued token.Instant, err error) {
 	if rq.Input.WrapTTL > 0 { // the wrapping token is stored only after the resource was made
 		if err := rq.CheckLeaseQuotas(leasecount.OfLease(rq.Path, rq.Caller.Login)); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	r, err := rq.ProposeFirstStep(&fsm.BeginLease{Step: *enginecall.Transaction(rq), Draft: d})
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err := makeResource(rq, s, rq.Time(r.At.Add(d.TTL))); err != nil {
-		abandonLease(rq, d.ID)
-		return enginecall.FinalError(rq, err)
-	}
-	if _, err = rq.Propose(&fsm.CommitLease{Caller: rq.CommandCaller(), ID: d.ID}); err == nil {
-		return nil
-	}
-	// If the outcome is unknown, a retry with the same Idempotency-Key may still receive the lease.
-	if e := new(fsm.Error); rq.Idempotency == nil || !errors.As(err, &e) || e.Code != fsm.OutcomeUnknown {
-		abandonLease(rq, d.ID)
-	}
-	return err
-}
-
-func makeResource(rq *request.Context, s *engine.Secret, until time.Time) error {
 	ctx, cancel := rq.Outbound()
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, maxMakeTime)
 	defer cancel()
-	return s.Make(ctx, until)
+	if err := s.Make(ctx, rq.Time(r.At.Add(d.TTL))); err != nil {
+		abandonLease(rq, d.ID)
+		return 0, enginecall.FinalError(rq, err)
+	}
+	return r.At, nil
+}
+
+func commitLease(rq *request.Context, id string) error {
+	_, err := rq.Propose(&fsm.CommitLease{Caller: rq.CommandCaller(), ID: id})
+	if err == nil {
+		return nil
+	}
+	// If the outcome is unknown, a retry with the same Idempotency-Key may still receive the lease.
+	if e := new(fsm.Error); rq.Idempotency == nil || !errors.As(err, &e) || e.Code != fsm.OutcomeUnknown {
+		abandonLease(rq, id)
+	}
+	return err
 }

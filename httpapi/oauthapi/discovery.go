@@ -44,7 +44,11 @@ func publicDocument(pattern string, document request.Handler) request.Route {
 // that the first key is found at once.
 func (a *api) publishedKeys(rq *request.Context) (*wire.Response, error) {
 	keys, err := a.cache.Keys(rq.Scope().Settings())
-	rs := &wire.Response{PlainBody: keys.Published(rq.State.Now)}
+	if err != nil {
+		return nil, err
+	}
+	body, err := keys.Published(rq.State.Now)
+	rs := &wire.Response{RenderedBody: body}
 	if len(keys.ByName) > 0 {
 		rs.MaxAge = keysMaxAge
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -54,7 +56,27 @@ var (
 // Outbound returns the context for the work of an engine, and for any other call to another system. It ends at the
 // deadline of the request, and not when the client leaves.
 func (rq *Context) Outbound() (context.Context, context.CancelFunc) {
-	return context.WithDeadline(remote.WithCaller(rq.Ctx, outboundCaller{rq}), rq.deadline())
+	return rq.outbound(remote.Ordinary)
+}
+
+// OutboundForRenewal is Outbound for the renewal of a token or a lease.
+func (rq *Context) OutboundForRenewal() (context.Context, context.CancelFunc) {
+	return rq.outbound(remote.Renewal)
+}
+
+func (rq *Context) outbound(class remote.Class) (context.Context, context.CancelFunc) {
+	return context.WithDeadline(remote.WithCaller(rq.Ctx, outboundCaller{rq, class}), rq.deadline())
+}
+
+// HasLostMuchOf reports whether a tenth of a TTL that began at start has passed, and at least a second. The TTL
+// would then mislead a client, which renews after two thirds of it. If so, HasLostMuchOf updates State.Now.
+func (rq *Context) HasLostMuchOf(ttl time.Duration, start token.Instant) (lost bool) {
+	rq.Scope().View(func(v fsm.ScopeView) {
+		if lost = v.Now(rq.Node.LocalInstant()).Sub(start) > max(ttl/10, time.Second); lost {
+			rq.ReadClock(v)
+		}
+	})
+	return lost
 }
 
 func (rq *Context) deadline() time.Time {
@@ -65,9 +87,12 @@ func (rq *Context) deadline() time.Time {
 func (rq *Context) HasCalledOut() bool { return rq.Outcome.lastCall != "" }
 
 // outboundCaller implements remote.Caller.
-type outboundCaller struct{ rq *Context }
+type outboundCaller struct {
+	rq    *Context
+	class remote.Class
+}
 
-func (c outboundCaller) BeginCall(key string) (again bool) {
+func (c outboundCaller) BeginCall(key string) remote.Class {
 	rq := c.rq
 	rq.Runner.LeaveSlot()
 	rq.Pacer().TeamPass().Leave()
@@ -75,9 +100,12 @@ func (c outboundCaller) BeginCall(key string) (again bool) {
 	if !rq.HasCalledOut() {
 		c.extendWriteDeadline()
 	}
-	again = rq.Outcome.lastCall == key
+	previous := rq.Outcome.lastCall
 	rq.Outcome.lastCall = key
-	return again
+	if previous == key {
+		return remote.Continued
+	}
+	return c.class
 }
 
 // extendWriteDeadline keeps the wait from using up the time in which the client must read its response.

@@ -106,7 +106,7 @@ func (w Wrapper) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration) (
 	if err != nil {
 		return nil, err
 	}
-	if most := fsm.MaxWrappedBytes - len(fsm.WrappedResponseKey); len(sealed) > most {
+	if most := fsm.MaxCubbyholeBytes - len(fsm.WrappedResponseKey); len(sealed) > most {
 		return nil, apierror.BadRequest("the wrapped response has %d bytes, at most %d are allowed: "+
 			"send no X-Vault-Wrap-TTL", len(sealed), most)
 	}

@@ -120,8 +120,8 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 		return nil, err
 	}
 	// The TTL counts from the start of the request, as in the expiry. Clients take a TTL below
-	// their increment for the end of the lease, so the time spent meanwhile is not subtracted.
-	ttl := c.Expires.Sub(rq.State.Now)
+	// their increment for the end of the lease, so a short time spent meanwhile is not subtracted.
+	ttl := max(0, c.Expires.Sub(rq.State.Now))
 	if rq.Idempotency != nil {
 		rq.Idempotency.Memo.TTL = ttl
 	}

@@ -18,7 +18,7 @@ import (
 func TestFewCallersLeaveRoomForIdempotencyKeys(t *testing.T) {
 	b := fsmtest.NewFixture(t)
 	b.UpgradeCluster()
-	memo := make([]byte, idempotency.EarlierCallerBytes)
+	memo := make([]byte, idempotency.CallerBytes)
 	result, err := core.AppendResults(nil, []core.Result{{}})
 	if err != nil {
 		t.Fatal(err)

@@ -95,12 +95,13 @@ func (c *Once) Apply(m *Machine, _ *ApplyContext) Result {
 		}
 		return Result{Code: Replayed}
 	}
+	mostKeys := Bound(&m.Meta, idempotency.EarlierKeys, idempotency.MaxKeys)
 	switch {
 	case rec.Accessor == "":
 		return Refuse(Forbidden, refusal.PermissionDenied)
-	case !m.Meta.Supports(WideBoundsVersion) && m.Dedup.Answers.CallerFull(caller.Token):
+	case m.Dedup.Answers.CallerFull(caller.Token, mostKeys):
 		return Refuse(TooMany, refusal.TooManyKeysOfToken,
-			idempotency.EarlierKeys, idempotency.EarlierCallerBytes>>20, idempotency.Lifetime)
+			mostKeys, idempotency.CallerBytes>>20, idempotency.Lifetime)
 	case m.Meta.Supports(fairShareVersion) && m.Dedup.Answers.OverShare(caller.Token):
 		return Refuse(TooMany, refusal.KeysOverShare, idempotency.Lifetime)
 	case m.Dedup.Answers.Full():

@@ -16,15 +16,14 @@ import (
 
 // The bounds.
 const (
-	MaxEntries    = 1 << 16   // per token
-	MaxBytes      = 16 << 20  // keys and sealed values per token
-	MaxWrapped    = 4 << 20   // key and sealed value of a wrapped response
+	MaxEntries    = 1 << 14   // per token
+	MaxBytes      = 4 << 20   // keys and sealed values per token
 	MaxTotalBytes = 512 << 20 // all tokens, including the overhead
 )
 
 // Bounds holds the bounds of one write.
 type Bounds struct {
-	Entries, Bytes int // of the cubbyhole
+	Entries int // of the cubbyhole
 	// Total bounds all entries of this kind together; 0 means no bound, as at cluster version 0.
 	Total int
 	// Overhead counts the overhead of each further entry towards the token's share of Total.
@@ -33,11 +32,11 @@ type Bounds struct {
 
 // PresentBounds returns the bounds of a token's own entries from cluster version 10 on.
 func PresentBounds(total int) Bounds {
-	return Bounds{Entries: MaxEntries, Bytes: MaxBytes, Total: total, Overhead: true}
+	return Bounds{Entries: MaxEntries, Total: total, Overhead: true}
 }
 
 // EarlierBounds returns those below cluster version 10.
-func EarlierBounds(total int) Bounds { return Bounds{Entries: 1024, Bytes: 4 << 20, Total: total} }
+func EarlierBounds(total int) Bounds { return Bounds{Entries: 1024, Total: total} }
 
 // overhead is the approximate memory of an entry or owner in addition to keys and values.
 const overhead = 512
@@ -123,8 +122,8 @@ func (t *Table) Put(h token.Hash, path string, e storage.Entry, b Bounds) error 
 	switch longer, larger := after.Len() > before.Len(), after.Bytes() > before.Bytes(); {
 	case after.Len() > b.Entries && longer:
 		return refusal.New(refusal.CubbyholeTooManyEntries, b.Entries)
-	case after.Bytes() > b.Bytes && larger:
-		return refusal.New(refusal.CubbyholeTooLarge, b.Bytes, after.Bytes())
+	case after.Bytes() > MaxBytes && larger:
+		return refusal.New(refusal.CubbyholeTooLarge, MaxBytes, after.Bytes())
 	case t.Full() && (larger || longer):
 		return refusal.New(refusal.CubbyholesFull, MaxTotalBytes>>20)
 	case b.Total > 0 && used > t.share(b.Total) && larger:
@@ -141,7 +140,7 @@ func (t *Table) PutWrapped(h, creator token.Hash, e storage.Entry, most int) err
 	if made := t.wrapped[creator]; !creator.IsZero() && most > 0 && made > 0 && made+len(e.Value) > t.share(most) {
 		return refusal.New(refusal.WrappedOverShare, made>>10)
 	}
-	err := t.Put(h, ResponseKey, e, Bounds{Entries: MaxEntries, Bytes: MaxWrapped, Total: most})
+	err := t.Put(h, ResponseKey, e, Bounds{Entries: MaxEntries, Total: most})
 	if err == nil && !creator.IsZero() {
 		t.Set(h, t.held.Of(h).Put(creatorKey, storage.Entry{Value: creator[:], Version: e.Version}))
 	}

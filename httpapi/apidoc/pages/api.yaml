@@ -108,8 +108,8 @@ intro: |
     reached the log is judged again.
   - A token that has spent its last use still gets its stored responses, until its deadline or until
     it, an ancestor or its path is revoked. Revocations by filter and locks apply to such a token too.
-  - The responses of a token can take an eighth of the [free room](../limits.md) for all of them. Beyond
-    that, the request gets a 429 and consumes no use.
+  - The keys of a token and their responses have [limits](../limits.md#tokens). Beyond
+    them, the request gets a 429 and consumes no use.
 
   ## Dry runs
 

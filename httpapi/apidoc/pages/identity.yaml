@@ -125,8 +125,8 @@ routes:
       name: A unique name of up to 512 bytes, whose case does not matter. By default, it is `group_`
         and the start of the ID.
       type: (default internal) Either `internal` or `external`. It cannot change.
-      member_entity_ids: All entities of an internal group, at most 16,384.
-      member_group_ids: All groups in an internal group, at most 1,024. Their members get the
+      member_entity_ids: All entities of an internal group.
+      member_group_ids: All groups in an internal group. Their members get the
         policies of this group.
     data:
       id: (string) The ID of the new group.
@@ -364,7 +364,7 @@ routes:
   - route: POST identity/entity/batch-delete
     summary: Deletes several entities in one step.
     parameters:
-      entity_ids: (required) The entities, at most 4,096. A missing one is no error.
+      entity_ids: (required) The entities. A missing one is no error.
     example: {entity_ids: [<ID of another entity>]}
 objects:
   - name: entity

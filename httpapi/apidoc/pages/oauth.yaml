@@ -150,7 +150,7 @@ routes:
 
   - route: POST identity/oidc/key/{name}
     summary: Creates or changes a key that signs identity tokens.
-    description: Grove generates the key and never reveals its private part. There can be 64 keys.
+    description: Grove generates the key and never reveals its private part.
     parameters:
       name: (example main) The name of the key.
       allowed_client_ids: The client IDs of the roles that may use the key. A `*` allows all. By
@@ -188,7 +188,7 @@ routes:
 
   - route: POST identity/oidc/role/{name}
     summary: Creates or changes a role, which describes the identity tokens for one audience.
-    description: There can be 1,024 roles. A role that names the missing key `default` creates it for
+    description: A role that names the missing key `default` creates it for
       all client IDs, if the token may create that key.
     parameters:
       name: (example shop) The name of the role.

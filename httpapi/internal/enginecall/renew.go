@@ -42,7 +42,7 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 	path, fields := rq.Path, rq.Fields
 	rq.Mount, rq.Path, rq.Fields = s, source, engine.Values{}
 	defer func() { rq.Path, rq.Fields = path, fields }()
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.OutboundForRenewal()
 	defer cancel()
 	call := Request(rq)
 	terms, err := s.Engine.Method.Renew(ctx, call, rec)
@@ -85,19 +85,29 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) 
 		return nil, err
 	}
 	opened.Increment = fields.Seconds("increment")
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.OutboundForRenewal()
 	defer cancel()
 	terms, err := s.Engine.Secrets.Renew(ctx, call, opened)
 	if err != nil {
 		return nil, Error(err)
 	}
-	expires, maxTTL := leaseExpiry(rq, l, terms, opened.Increment)
-	if terms.Make != nil {
-		if err := terms.Make(ctx, rq.Time(expires)); err != nil {
+	// After a wait at the gate, the resource is extended once more from the present. That call goes first.
+	c, warnings := &fsm.RenewLease{ID: l.ID}, rq.Outcome.Warnings
+	for range 2 {
+		rq.Outcome.Warnings = warnings
+		c.Expires, c.MaxTTL = leaseExpiry(rq, l, terms, opened.Increment)
+		if terms.Make == nil {
+			break
+		}
+		if err := terms.Make(ctx, rq.Time(c.Expires)); err != nil {
 			return nil, FinalError(rq, err)
 		}
+		if !rq.HasLostMuchOf(c.Expires.Sub(rq.State.Now), rq.State.Now) {
+			break
+		}
 	}
-	return &fsm.RenewLease{Step: *Transaction(rq), ID: l.ID, Expires: expires, MaxTTL: maxTTL}, nil
+	c.Step = *Transaction(rq)
+	return c, nil
 }
 
 // leaseExpiry computes the new expiry of a lease. Apply enforces the same limits.

@@ -19,7 +19,6 @@ import (
 const (
 	MaxCubbyholeEntries = cubbyhole.MaxEntries    // per token
 	MaxCubbyholeBytes   = cubbyhole.MaxBytes      // keys and sealed values per token
-	MaxWrappedBytes     = cubbyhole.MaxWrapped    // key and sealed value of a wrapped response
 	MaxCubbyholes       = cubbyhole.MaxTotalBytes // all tokens, including the overhead
 	// MaxOwnCubbyholes is the part of MaxCubbyholes for entries that tokens write themselves, from
 	// cluster version 1 on. The rest is reserved for wrapped responses.

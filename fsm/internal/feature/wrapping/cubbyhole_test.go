@@ -38,7 +38,7 @@ func TestCubbyholeRefusals(t *testing.T) {
 	for path, text := range map[string]string{"": "1 to 1024 bytes", "/a": "no empty segment", "a/": "no empty segment", "a//b": "no empty segment", strings.Repeat("a", 1025): "1 to 1024 bytes"} {
 		b.WantRefused(core.Invalid, text, &wrapping.WriteCubbyhole{Caller: b.As(h), Path: path, Value: []byte("x")})
 	}
-	b.WantRefused(core.Invalid, "at most 4194304 bytes", &wrapping.WriteCubbyhole{Caller: b.As(h), Path: "a", Value: make([]byte, wrapping.MaxWrappedBytes)})
+	b.WantRefused(core.Invalid, "at most 4194304 bytes", &wrapping.WriteCubbyhole{Caller: b.As(h), Path: "a", Value: make([]byte, wrapping.MaxCubbyholeBytes)})
 	b.WantRefused(core.Invalid, "that of a token", &wrapping.WriteCubbyhole{Path: "a", Value: []byte("x")})
 	b.WantRefused(core.Forbidden, "denied", &wrapping.WriteCubbyhole{Caller: b.As(token.Hash{0x77}), Path: "a", Value: []byte("x")})
 	b.WantStale(&wrapping.WriteCubbyhole{Caller: b.As(h), Path: "a", Value: []byte("x"), Replaces: true})
@@ -62,7 +62,7 @@ func TestCubbyholeBounds(t *testing.T) {
 	b.WriteCubbyhole(h, "one-more", "x")
 
 	// At the total bound, writes that do not grow a cubbyhole still succeed.
-	large := bytes.Repeat([]byte("v"), wrapping.MaxWrappedBytes-10)
+	large := bytes.Repeat([]byte("v"), wrapping.MaxCubbyholeBytes-10)
 	for i := 0; !wrapping.Of(b.M).Full(); i++ {
 		other := b.CreateToken(b.Root, func(r *token.Record) { r.Accessor = token.Accessor(fmt.Sprint("x", i)) })
 		wrapping.Of(b.M).Table().Set(other, storage.Store{}.Put("k", storage.Entry{Value: large, Version: 1}))

@@ -18,7 +18,7 @@ import (
 // values share their memory.
 func fillCubbyholes(b *fsmtest.Fixture, most int) (tokens int) {
 	b.Helper()
-	value := make([]byte, wrapping.MaxWrappedBytes-100)
+	value := make([]byte, wrapping.MaxCubbyholeBytes-100)
 	for ; len(value) > 1000; tokens++ {
 		h := token.Hash{0xee, byte(tokens), byte(tokens >> 8)}
 		if _, err := b.M.Tokens.Forest.Insert(&token.Record{Hash: h, Accessor: token.Accessor(fmt.Sprint("filler", tokens)), Type: token.Service, Path: "x", Created: b.At}, 0); err != nil {

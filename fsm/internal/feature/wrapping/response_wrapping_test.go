@@ -49,7 +49,7 @@ func TestFailedWrapHasNoEffect(t *testing.T) {
 
 	use := &core.UseToken{Caller: b.As(limited)}
 	for name, change := range map[string]func(*wrapping.Wrap){
-		"too much":     func(w *wrapping.Wrap) { w.Content = make([]byte, wrapping.MaxWrappedBytes) },
+		"too much":     func(w *wrapping.Wrap) { w.Content = make([]byte, wrapping.MaxCubbyholeBytes) },
 		"no time":      func(w *wrapping.Wrap) { w.TTL = 0 },
 		"for ever":     func(w *wrapping.Wrap) { w.TTL = wrapping.MaxWrapTTL + 1 },
 		"no path":      func(w *wrapping.Wrap) { w.Path = "" },
