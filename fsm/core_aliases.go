@@ -232,7 +232,7 @@ const (
 	LineageVersion           = core.LineageVersion
 	CalendarVersion          = core.CalendarVersion
 	PolicyOptionsVersion     = core.PolicyOptionsVersion
-	MaxBatchBytes            = core.MaxBatchBytes
+	MaxBatchContent          = core.MaxBatchBytes
 	MaxBatchPath             = core.MaxBatchPath
 	MaxBatchTTL              = core.MaxBatchTTL
 	MaxCeilingBytes          = core.MaxCeilingBytes
@@ -248,8 +248,8 @@ const (
 	MaxOwnTokens             = core.MaxOwnTokens
 	MaxSessions              = core.MaxSessions
 	MaxTokenBytes            = core.MaxTokenBytes
-	MaxTransactBytes         = core.MaxTransactBytes
-	MaxTransactItems         = core.MaxTransactItems
+	MaxTransactionBytes      = core.MaxTransactBytes
+	MaxTransactionItems      = core.MaxTransactItems
 	MaxUses                  = core.MaxUses
 	MaxWindow                = core.MaxWindow
 	MaxWindowBytes           = core.MaxWindowBytes

@@ -16,3 +16,12 @@ func (m *Machine) Identity() ClusterIdentity { return m.ClusterIdentity() }
 //
 // Deprecated: Use OwnScope.
 type Holder = OwnScope
+
+// These bounds hold below cluster version 10. MaxBatchContent, MaxTransactionBytes and MaxTransactionItems are the
+// present ones, and docs/limits.md has that of a cubbyhole.
+const (
+	MaxBatchBytes       = 4096
+	MaxTransactBytes    = 8 << 20
+	MaxTransactItems    = 4096
+	MaxCubbyholeEntries = 1024
+)

@@ -429,7 +429,6 @@ const (
 	KindWrap            = wrapping.KindWrap
 	KindWriteCubbyhole  = wrapping.KindWriteCubbyhole
 	MaxCubbyholeBytes   = wrapping.MaxCubbyholeBytes
-	MaxCubbyholeEntries = wrapping.MaxCubbyholeEntries
 	MaxCubbyholes       = wrapping.MaxCubbyholes
 	MaxOwnCubbyholes    = wrapping.MaxOwnCubbyholes
 	MaxWrapTTL          = wrapping.MaxWrapTTL

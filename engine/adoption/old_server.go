@@ -37,7 +37,7 @@ const (
 const (
 	maxAnswer = 1 << 20
 	// A list of accessors has about 30 bytes for each token.
-	listTimeout = remote.Timeout(time.Minute)
+	listTimeout = time.Minute
 	maxList     = 128 << 20
 )
 

@@ -82,8 +82,8 @@ func TestCRLWithSeveralParts(t *testing.T) {
 
 func TestLargestCRLFitsIntoATransaction(t *testing.T) {
 	parts := maxRevoked/serialsPerPart + 1
-	if size := maxRevoked*serialSize + (parts+1)*storage.MaxKey; size > fsm.MaxTransactBytes {
-		t.Errorf("got %d bytes, want at most %d", size, fsm.MaxTransactBytes)
+	if size := maxRevoked*serialSize + (parts+1)*storage.MaxKey; size > fsm.MaxTransactionBytes {
+		t.Errorf("got %d bytes, want at most %d", size, fsm.MaxTransactionBytes)
 	}
 }
 

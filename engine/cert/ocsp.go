@@ -152,7 +152,7 @@ func (m method) queryResponders(
 		maxBody = maxTeamOCSPResponse
 	}
 	if q.client, err = rq.Outside.NewClient(s.Signers,
-		remote.Bounds{Timeout: remote.OCSP, Places: maxQueries, MaxBody: maxBody, AlsoSystem: true}); err != nil {
+		remote.Bounds{Timeout: remote.OCSP.Duration(), Places: maxQueries, MaxBody: maxBody, AlsoSystem: true}); err != nil {
 		return fmt.Errorf("creating the OCSP client: %w", err)
 	}
 	defer q.client.CloseIdleConnections()

@@ -14,7 +14,7 @@ import (
 type Bounds struct {
 	// Timeout limits one request from its admission at the gate. Without it, the deadline of the context applies,
 	// or else Background.
-	Timeout  Timeout
+	Timeout  time.Duration
 	MaxBody  int64 // maximum response size in bytes, after decompression
 	Places   int   // see Target
 	Redirect func(to *http.Request, via []*http.Request) error
@@ -43,14 +43,14 @@ func (o *Outside) NewClient(ca string, b Bounds) (*http.Client, error) {
 		}
 	}
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.DialContext = o.Dialer(DialOptions{Timeout: Connect, KeepAlive: 30 * time.Second})
+	t.DialContext = o.Dialer(DialOptions{Timeout: Connect.Duration(), KeepAlive: 30 * time.Second})
 	if !o.AllowsAmbient() {
 		t.Proxy = nil
 	}
 	t.TLSClientConfig, t.TLSHandshakeTimeout = conf, Connect.Duration()
 	t.HTTP2 = checkedHTTP2()
 	t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = maxIdleConnections, maxIdleConnections, 64<<10
-	return &http.Client{Transport: gatedTransport{t, o, b.Timeout, b.MaxBody, b.Places}, CheckRedirect: b.Redirect}, nil
+	return &http.Client{Transport: gatedTransport{t, o, Timeout(b.Timeout), b.MaxBody, b.Places}, CheckRedirect: b.Redirect}, nil
 }
 
 // checkedHTTP2 replaces a connection that is lost without a sign. All calls to a server share it.
@@ -71,13 +71,13 @@ func (o *Outside) NewDirectClient(ca string, dial DialOptions) *http.Client {
 		conf.RootCAs.AppendCertsFromPEM(pemfile.Normalize(ca))
 	}
 	t := &http.Transport{
-		DialContext: o.Dialer(dial), TLSClientConfig: conf, TLSHandshakeTimeout: dial.Timeout.Duration(),
+		DialContext: o.Dialer(dial), TLSClientConfig: conf, TLSHandshakeTimeout: dial.Timeout,
 		ForceAttemptHTTP2: true, HTTP2: checkedHTTP2(),
 		MaxIdleConnsPerHost: 4, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
 		MaxResponseHeaderBytes: 64 << 10,
 	}
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport:     gatedTransport{t, o, dial.Timeout, maxResponseSize, 0},
+		Transport:     gatedTransport{t, o, Timeout(dial.Timeout), maxResponseSize, 0},
 	}
 }

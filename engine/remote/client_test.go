@@ -98,7 +98,7 @@ func (s serialTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // A burst that times out in the queue of a server does not make that server a failed one.
 func TestTimeoutAtABusyServerIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := NewClient("", Bounds{Timeout: OCSP})
+		c, err := NewClient("", Bounds{Timeout: OCSP.Duration()})
 		if err != nil {
 			t.Fatal(err)
 		}

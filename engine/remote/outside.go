@@ -62,8 +62,7 @@ var errNoNetwork = errors.New("this mount may not use the network")
 
 // DialOptions are the settings of net.Dialer that an engine may choose, with the same zero values.
 type DialOptions struct {
-	Timeout   Timeout
-	KeepAlive time.Duration
+	Timeout, KeepAlive time.Duration
 	// Control sees each resolved address, and refuses it by returning an error.
 	Control func(network, address string, c syscall.RawConn) error
 }
@@ -71,7 +70,7 @@ type DialOptions struct {
 // Dialer returns a function that opens connections, in the form that client libraries accept.
 func (o *Outside) Dialer(with DialOptions) func(ctx context.Context, network, address string) (net.Conn, error) {
 	dial := o.orNode().DialFunc
-	d := &net.Dialer{Timeout: with.Timeout.Duration(), KeepAlive: with.KeepAlive, Control: with.Control}
+	d := &net.Dialer{Timeout: with.Timeout, KeepAlive: with.KeepAlive, Control: with.Control}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		if dial == nil {
 			return nil, errNoNetwork

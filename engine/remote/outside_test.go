@@ -62,7 +62,7 @@ func TestSupplierGetsTheOptionsOfADial(t *testing.T) {
 		return nil, d.Control(network, address, nil)
 	}}
 	dial := outside.Dialer(remote.DialOptions{
-		Timeout: remote.Configured(time.Second), KeepAlive: time.Minute, Control: func(string, string, syscall.RawConn) error { return refusal },
+		Timeout: time.Second, KeepAlive: time.Minute, Control: func(string, string, syscall.RawConn) error { return refusal },
 	})
 	if _, err := dial(t.Context(), "tcp", enginetest.ClosedPort(t)); !errors.Is(err, refusal) {
 		t.Errorf("got %v, want %v", err, refusal)
@@ -80,7 +80,7 @@ func TestRedirectIsDialedThroughTheOutside(t *testing.T) {
 		dialed = append(dialed, "http://"+address)
 		return d.DialContext(ctx, network, address)
 	}}
-	client, err := outside.NewClient("", remote.Bounds{Timeout: remote.Configured(time.Minute), MaxBody: 100})
+	client, err := outside.NewClient("", remote.Bounds{Timeout: time.Minute, MaxBody: 100})
 	if err != nil {
 		t.Fatal(err)
 	}

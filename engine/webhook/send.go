@@ -142,7 +142,7 @@ func (h *backend) client(k clientKey) *http.Client {
 		}
 		clear(h.clients)
 	}
-	dial := remote.DialOptions{Timeout: k.timeout}
+	dial := remote.DialOptions{Timeout: k.timeout.Duration()}
 	if k.public {
 		dial.Control = onlyPublic
 	}

@@ -39,8 +39,11 @@ func (c *GroupAliasChange) Qualify(id namespace.ID) bool { return c.home.set(id)
 // Qualify is that of EntityChange.
 func (c *Claim) Qualify(id namespace.ID) bool { return c.home.set(id) }
 
-// IDs returns the group and its members, within the bounds.
-func (c *GroupChange) IDs(b Bounds) []ID {
+// IDs is IDsWithin with the present bounds.
+func (c *GroupChange) IDs() []ID { return c.IDsWithin(PresentBounds()) }
+
+// IDsWithin returns the group and its members, within the bounds.
+func (c *GroupChange) IDsWithin(b Bounds) []ID {
 	ids := []ID{c.ID}
 	if c.Members != nil {
 		ids = append(ids, (*c.Members)[:min(len(*c.Members), b.Members)]...)

@@ -144,8 +144,13 @@ func (t *Table) DeleteSecretsOfMethod(id string) {
 	t.secrets, _ = ordered.Cut(t.secrets, SecretKey(id, ""))
 }
 
-// PutEnforcement writes the next version of an enforcement.
-func (t *Table) PutEnforcement(e Enforcement, b Bounds) error {
+// PutEnforcement is PutEnforcementWithin with the present bounds.
+func (t *Table) PutEnforcement(e Enforcement) error {
+	return t.PutEnforcementWithin(e, PresentBounds())
+}
+
+// PutEnforcementWithin writes the next version of an enforcement.
+func (t *Table) PutEnforcementWithin(e Enforcement, b Bounds) error {
 	if err := cmp.Or(e.check(b), t.checkMethods(&e)); err != nil {
 		return err
 	}

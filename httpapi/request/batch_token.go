@@ -24,7 +24,7 @@ var ErrNoKeys = fsm.Errorf(fsm.Unavailable, "this node has no keyring")
 var batchEncoding = base64.RawURLEncoding.Strict()
 
 // maxBatchID is the length limit of a batch token. Encryption adds less than 100 bytes.
-var maxBatchID = len(token.BatchPrefix) + batchEncoding.EncodedLen(fsm.MaxBatchBytes+100)
+var maxBatchID = len(token.BatchPrefix) + batchEncoding.EncodedLen(fsm.MaxBatchContent+100)
 
 // IsBatchToken reports whether id has the prefix of a batch token. It does not validate id.
 func IsBatchToken(id token.ID) bool { return strings.HasPrefix(string(id), token.BatchPrefix) }

@@ -41,6 +41,7 @@ var ownBoundsRule = rule{
 		{"engine/jwt/a.go", `import "time"; func f() { conn.SetDeadline(time.Now().Add(limit)) }`},
 		{"engine/cert/a.go", `import "github.com/tokengrove/grove/engine/remote"; var t = remote.Timeout(limit)`},
 		{"engine/cert/a.go", `import "github.com/tokengrove/grove/engine/remote"; var t = remote.Configured(limit)`},
+		{"engine/cert/a.go", `var b = remote.Bounds{Timeout: ocspTimeout}`},
 	},
 	good: []snippet{
 		{"engine/jwt/a.go", `var done = make(chan struct{})`},
@@ -67,11 +68,11 @@ func (f *file) ownBounds() (found []string) {
 				found = append(found, f.at(n, timeout))
 			}
 		case *ast.KeyValueExpr:
-			if strings.HasSuffix(spelledName(imports, n.Key), "Timeout") && usesTime(imports, n.Value) {
+			if setsOwnTimeout(imports, n.Key, n.Value) {
 				found = append(found, f.at(n, timeout))
 			}
 		case *ast.AssignStmt:
-			if strings.HasSuffix(spelledName(imports, n.Lhs[0]), "Timeout") && usesTime(imports, n.Rhs[0]) {
+			if setsOwnTimeout(imports, n.Lhs[0], n.Rhs[0]) {
 				found = append(found, f.at(n, timeout))
 			}
 		}
@@ -101,6 +102,16 @@ func isOwnTimeout(imports map[string]string, name string, call *ast.CallExpr) bo
 		return computed && usesTime(imports, call.Args[0])
 	}
 	return name == module+"/engine/remote.Timeout" || timerNames.MatchString(name)
+}
+
+// setsOwnTimeout judges the value of a field. One that is named Timeout takes only the Duration of a remote.Timeout.
+func setsOwnTimeout(imports map[string]string, field, value ast.Expr) bool {
+	name := spelledName(imports, field)
+	if name == "Timeout" || name == ".Timeout" {
+		call, ok := value.(*ast.CallExpr)
+		return !ok || spelledName(imports, call.Fun) != ".Duration"
+	}
+	return strings.HasSuffix(name, "Timeout") && usesTime(imports, value)
 }
 
 // spelledName returns "name" for an identifier, "path.Name" for a name of a package, and ".Name" for a field or method.

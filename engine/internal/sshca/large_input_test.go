@@ -42,7 +42,7 @@ func TestManyIssuers(t *testing.T) {
 	m.Must(engine.Delete, "config/ca", nil)
 	var deletion fsm.Transact
 	m.Last.Into(&deletion)
-	if writes := len(deletion.Writes) * maxIssuers / 100; writes > fsm.MaxTransactItems {
-		t.Errorf("deleting the most issuers needs %d writes, want at most %d", writes, fsm.MaxTransactItems)
+	if writes := len(deletion.Writes) * maxIssuers / 100; writes > fsm.MaxTransactionItems {
+		t.Errorf("deleting the most issuers needs %d writes, want at most %d", writes, fsm.MaxTransactionItems)
 	}
 }

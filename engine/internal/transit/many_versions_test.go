@@ -37,8 +37,8 @@ func TestHourlyRotationGoesOnAfterAYear(t *testing.T) {
 	m.Write("keys/k/config", values{"min_decryption_version": int64(first), "min_encryption_version": int64(first)})
 	m.Write("keys/k/trim", values{"min_available_version": int64(first)})
 	var trim fsm.Transact
-	if m.Last.Into(&trim); len(trim.Writes) > fsm.MaxTransactItems {
-		t.Errorf("the trim has %d writes, want at most %d", len(trim.Writes), fsm.MaxTransactItems)
+	if m.Last.Into(&trim); len(trim.Writes) > fsm.MaxTransactionItems {
+		t.Errorf("the trim has %d writes, want at most %d", len(trim.Writes), fsm.MaxTransactionItems)
 	}
 	var left []string
 	m.Store.Walk(versionPrefix, func(key string, _ storage.Entry) bool {

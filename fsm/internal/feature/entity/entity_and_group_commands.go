@@ -278,7 +278,7 @@ func (c *PutGroup) Conflicts(m *core.Machine) bool {
 
 func (c *PutGroup) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	return m.Entities.Write(func(stamp identity.Stamp) error {
-		if err := x.ResolveIdentities(m, c.Change.IDs(stamp.Bounds())...); err != nil {
+		if err := x.ResolveIdentities(m, c.Change.IDsWithin(stamp.Bounds())...); err != nil {
 			return err
 		}
 		return x.Identities(m).PutGroup(&c.Change, stamp)

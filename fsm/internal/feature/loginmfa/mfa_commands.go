@@ -107,7 +107,7 @@ func (c *PutMFAEnforcement) Apply(m *core.Machine, x *core.ApplyContext) core.Re
 	if r, ok := resolveOwn(m, x, e.Methods, slices.Concat(e.Groups, e.Entities)...); !ok {
 		return r
 	}
-	if err := ResolveTable(m, x).PutEnforcement(c.Enforcement, Bounds(m)); err != nil {
+	if err := ResolveTable(m, x).PutEnforcementWithin(c.Enforcement, Bounds(m)); err != nil {
 		return core.RefuseFor(core.Invalid, err)
 	}
 	if m.Meta.Supports(core.ProofVersion) && len(c.Enforcement.Groups) > 0 {

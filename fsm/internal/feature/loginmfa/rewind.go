@@ -90,7 +90,7 @@ func (rw *rewind) putEnforcement(e mfa.Enforcement, written MFA) {
 			_ = t.PutMethod(method) // the history has accepted it, and the bound is for version 0
 		}
 	}
-	_ = t.PutEnforcement(e, Bounds(rw.History)) // likewise
+	_ = t.PutEnforcementWithin(e, Bounds(rw.History)) // likewise
 }
 
 // keepSelfEnrollmentEnd notes that a method does not let a password alone enroll.
@@ -151,7 +151,7 @@ func (rw *rewind) deleteMethod(id string) (dependents []string) {
 		for _, other := range e.Methods {
 			rw.endSelfEnrollment(other)
 		}
-		if e.Methods = restore.Without(e.Methods, id); t.PutEnforcement(e, Bounds(rw.History)) != nil {
+		if e.Methods = restore.Without(e.Methods, id); t.PutEnforcementWithin(e, Bounds(rw.History)) != nil {
 			dependents = append(dependents, name)
 		}
 	}

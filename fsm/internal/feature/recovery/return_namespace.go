@@ -68,7 +68,7 @@ func (c *ReturnNamespace) withRules(t mfa.Table, bounds mfa.Bounds) (mfa.Table, 
 	}
 	for _, e := range c.Enforcements {
 		e.Version = 0
-		if err := t.PutEnforcement(e, bounds); err != nil {
+		if err := t.PutEnforcementWithin(e, bounds); err != nil {
 			return t, err
 		}
 	}
