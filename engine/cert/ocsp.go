@@ -29,9 +29,6 @@ const (
 	maxOCSPResponse = 64 << 10 // bytes
 	// maxTeamOCSPResponse bounds the key of an embedded certificate, with which the parser verifies at once.
 	maxTeamOCSPResponse = 8 << 10
-	// maxQueries is the number of queries in flight to one responder. Many answer one query at a time, and the others
-	// use up their time in its queue.
-	maxQueries = 64
 	// ocspClockSkew is the tolerated error of a responder's clock.
 	ocspClockSkew = 5 * time.Minute
 )
@@ -152,7 +149,7 @@ func (m method) queryResponders(
 		maxBody = maxTeamOCSPResponse
 	}
 	if q.client, err = rq.Outside.NewClient(s.Signers,
-		remote.Bounds{Timeout: remote.OCSP.Duration(), Places: maxQueries, MaxBody: maxBody, AlsoSystem: true}); err != nil {
+		remote.Bounds{Silence: remote.OCSP, MaxBody: maxBody, AlsoSystem: true}); err != nil {
 		return fmt.Errorf("creating the OCSP client: %w", err)
 	}
 	defer q.client.CloseIdleConnections()

@@ -210,8 +210,8 @@ func TestOwnBoundsDoNotFailOpen(t *testing.T) {
 
 	var entered, left sync.WaitGroup
 	answer := make(chan struct{})
-	entered.Add(maxQueries)
-	for range maxQueries {
+	entered.Add(remote.MaxCalls)
+	for range remote.MaxCalls {
 		left.Go(func() {
 			w.Outside.Call(t.Context(), remote.Target{Key: healthy.URL}, func() error { entered.Done(); <-answer; return nil })
 		})

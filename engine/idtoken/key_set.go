@@ -38,7 +38,10 @@ type publishedKeys struct {
 }
 
 // KeyCache decodes each key once after a change. It is safe for concurrent use.
-type KeyCache struct{ last atomic.Pointer[cachedKeys] }
+type KeyCache struct {
+	last     atomic.Pointer[cachedKeys]
+	updating sync.Mutex // lets a burst of requests share one decoding
+}
 
 type cachedKeys struct {
 	settings setting.Table
@@ -49,7 +52,10 @@ type cachedKeys struct {
 func (c *KeyCache) Keys(settings setting.Table) (keys KeySet, err error) {
 	if last := c.last.Load(); last != nil && last.settings == settings {
 		return last.keys, nil
-	} else if last != nil {
+	}
+	c.updating.Lock()
+	defer c.updating.Unlock()
+	if last := c.last.Load(); last != nil {
 		keys = last.keys
 	}
 	if keys, err = keys.updated(settings); err == nil {

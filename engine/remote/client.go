@@ -14,9 +14,11 @@ import (
 type Bounds struct {
 	// Timeout limits one request from its admission at the gate. Without it, the deadline of the context applies,
 	// or else Background.
-	Timeout  time.Duration
-	MaxBody  int64 // maximum response size in bytes, after decompression
-	Places   int   // see Target
+	Timeout time.Duration
+	MaxBody int64 // maximum response size in bytes, after decompression
+	// Silence ends a request when its server has answered no request at all for that long. A server that works
+	// through a queue does not fail, however long the queue is.
+	Silence  Timeout
 	Redirect func(to *http.Request, via []*http.Request) error
 	// AlsoSystem trusts the system roots in addition to the given CAs.
 	AlsoSystem bool
@@ -50,7 +52,7 @@ func (o *Outside) NewClient(ca string, b Bounds) (*http.Client, error) {
 	t.TLSClientConfig, t.TLSHandshakeTimeout = conf, Connect.Duration()
 	t.HTTP2 = checkedHTTP2()
 	t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = maxIdleConnections, maxIdleConnections, 64<<10
-	return &http.Client{Transport: gatedTransport{t, o, Timeout(b.Timeout), b.MaxBody, b.Places}, CheckRedirect: b.Redirect}, nil
+	return &http.Client{Transport: gatedTransport{t, o, Timeout(b.Timeout), b.MaxBody, b.Silence}, CheckRedirect: b.Redirect}, nil
 }
 
 // checkedHTTP2 replaces a connection that is lost without a sign. All calls to a server share it.

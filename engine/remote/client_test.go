@@ -80,43 +80,66 @@ func TestOnlyAmbientRightsUseTheProxyVariables(t *testing.T) {
 	}
 }
 
-// serialTransport answers one request a second.
-type serialTransport struct{ turn chan struct{} }
+// queueTransport is a server that works through its requests in order, also those that their clients have given up.
+type queueTransport struct {
+	workers chan struct{}
+	takes   time.Duration
+}
 
 // RoundTrip implements http.RoundTripper.
-func (s serialTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s queueTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	done := make(chan struct{})
+	go func() {
+		s.workers <- struct{}{}
+		<-time.After(s.takes)
+		<-s.workers
+		close(done)
+	}()
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-		<-time.After(time.Second)
+	case <-done:
 		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: r}, nil
 	case <-r.Context().Done():
-		return nil, r.Context().Err()
+		return nil, context.Cause(r.Context())
 	}
 }
 
-// A burst that times out in the queue of a server does not make that server a failed one.
-func TestTimeoutAtABusyServerIsNoFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, err := NewClient("", Bounds{Timeout: OCSP.Duration()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Transport.(gatedTransport).RegisterProtocol("serial", serialTransport{make(chan struct{}, 1)})
-		var late atomic.Int32
-		var all sync.WaitGroup
-		for range 30 {
-			all.Go(func() {
-				rs, err := c.Get("serial://x/")
-				if err == nil {
-					rs.Body.Close()
-				} else if late.Add(1); !NotAsked(err) {
-					t.Errorf("%v counts as a failure of the server", err)
+// The failure of an OCSP responder may admit a certificate, so the bursts of three nodes must not look like one.
+func TestOnlySilenceFailsAServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		workers       int
+		takes, within time.Duration
+		failures      int32
+	}{
+		"one query at a time":  {workers: 1, takes: 300 * time.Millisecond, within: 91 * time.Second},
+		"all queries at once":  {workers: 1000, takes: 300 * time.Millisecond, within: 2 * time.Second},
+		"slow, but in time":    {workers: 1000, takes: 4 * time.Second, within: 30 * time.Second},
+		"silent for a quarter": {workers: 1000, takes: 15 * time.Minute, within: 21 * time.Second, failures: 300},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			server, began := queueTransport{make(chan struct{}, c.workers), c.takes}, time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			var failures atomic.Int32
+			var all sync.WaitGroup
+			for range 3 {
+				node, _ := Node().NewClient("", Bounds{Silence: OCSP}) // fails only with a CA
+				node.Transport.(gatedTransport).RegisterProtocol("queue", server)
+				for range 100 {
+					all.Go(func() {
+						r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "queue://x/", nil)
+						if rs, err := node.Do(r); err == nil {
+							rs.Body.Close()
+						} else if !NotAsked(err) {
+							failures.Add(1)
+						}
+					})
 				}
-			})
-		}
-		if all.Wait(); late.Load() == 0 {
-			t.Error("no call has timed out")
-		}
-	})
+			}
+			all.Wait()
+			if took := time.Since(began); failures.Load() != c.failures || took > c.within {
+				t.Errorf("%s: %d failures after %s, want %d within %s", name, failures.Load(), took, c.failures, c.within)
+			}
+			<-time.After(time.Hour) // the server finishes its work
+		})
+	}
 }

@@ -20,7 +20,7 @@ func unreachable(format string, args ...any) error {
 // CallError is the result of a call that has got no answer. It unwraps to an engine.Unreachable error.
 type CallError struct {
 	Name, Reason string
-	// Asked is false if a bound of Grove has prevented the call, or has ended it at a busy server. The target may be healthy, so the caller must not
+	// Asked is false if a bound of Grove has prevented the call. The target may be healthy, so the caller must not
 	// act as if it had failed. A refusal at the gate of a silent target counts as asked.
 	Asked bool
 }

@@ -15,11 +15,14 @@ const (
 	MaxCalls = 256
 	// maxTeamCalls is lower, because a team chooses its servers, and with them the cost of their answers.
 	maxTeamCalls = 32
-	// minFailures keeps the reset of a small pool from silencing its target.
+	// minFailures keeps the reset of a small pool from silencing its target. A Target with Prompt starts
+	// with as many places.
 	minFailures = 8
 	// probeInterval is the time between the calls that a silent target gets beyond its places.
 	probeInterval = time.Second
 )
+
+var errBusy = errors.New("it was busy with earlier calls until the deadline of the request")
 
 // Target is a server, or a pool of connections to one.
 type Target struct {
@@ -28,6 +31,9 @@ type Target struct {
 	// Places lowers the number of calls in flight if it is positive. It should be the size of a pool, so that
 	// requests wait at the gate and not in the driver.
 	Places int
+	// Prompt is for a server whose silence has an effect. If it is positive, the gate starts with few places, and adds
+	// one for each answer within that time. So a burst waits at the gate, and not unseen at the server.
+	Prompt time.Duration
 }
 
 // gates holds the gate of each target that has calls.
@@ -44,7 +50,8 @@ type gate struct {
 	era       int
 	failures  int // calls without an answer since the last answer
 	nextProbe time.Time
-	answered  time.Time // of the latest answer
+	answered  time.Time     // of the latest answer
+	slowest   time.Duration // about the longest time of the recent answers
 	waiting   classQueues
 }
 
@@ -84,7 +91,7 @@ func await(ctx context.Context, caller Caller, to Target, done <-chan struct{}) 
 	case <-done:
 		err = wait.End(true)
 	case <-ctx.Done():
-		err = cmp.Or(wait.End(false), errors.New("it was busy with earlier calls until the deadline of the request"))
+		err = cmp.Or(wait.End(false), errBusy)
 	case <-wait.Stop:
 		err = wait.End(false)
 	}
@@ -96,31 +103,38 @@ func await(ctx context.Context, caller Caller, to Target, done <-chan struct{}) 
 
 // place is the claim of one call at a gate.
 type place struct {
-	gates *gates
-	gate  *gate
-	key   string
+	gates    *gates
+	gate     *gate
+	target   Target
+	deadline time.Time // zero without one
 	// decided is closed when a waiting call is admitted or refused.
 	decided        chan struct{}
 	entry          *queueEntry // nil unless the call waits
 	admitted       bool
+	tooLate        bool // its turn has come with too little time left
 	era            int
 	arrived, began time.Time
 }
 
 // enter waits for a place. Unless it fails, the caller must call leave.
 func (o *Outside) enter(ctx context.Context, to Target) (*place, error) {
-	places := MaxCalls
+	most := MaxCalls
 	if !o.AllowsAmbient() {
-		places = maxTeamCalls
+		most = maxTeamCalls
 	}
-	if to.Places > 0 {
-		places = min(places, to.Places)
+	if to.Places <= 0 || to.Places > most {
+		to.Places = most
 	}
 	caller := callerOf(ctx)
-	p := o.orNode().gates.claim(to.Key, places, caller, caller.BeginCall(to.Key))
+	p := &place{gates: &o.orNode().gates, target: to, arrived: time.Now()}
+	p.deadline, _ = ctx.Deadline()
+	p.claim(caller, caller.BeginCall(to.Key))
 	var err error
 	if p.decided != nil {
 		err = await(ctx, caller, to, p.decided)
+	}
+	if err == nil && p.tooLate {
+		err = notAsked(to.Name, errBusy.Error())
 	}
 	if err == nil && !p.admitted {
 		err = &CallError{Name: to.Name, Reason: "did not answer the latest calls, and further ones still wait for it", Asked: true}
@@ -133,21 +147,24 @@ func (o *Outside) enter(ctx context.Context, to Target) (*place, error) {
 }
 
 // claim admits a call, refuses it, or queues it.
-func (gs *gates) claim(key string, places int, caller Caller, class Class) *place {
+func (p *place) claim(caller Caller, class Class) {
+	gs, to := p.gates, p.target
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	g := gs.byKey[key]
+	g := gs.byKey[to.Key]
 	if g == nil {
 		if gs.byKey == nil {
 			gs.byKey = map[string]*gate{}
 		}
-		g = new(gate)
-		gs.byKey[key] = g
+		g = &gate{places: minFailures}
+		gs.byKey[to.Key] = g
 	}
+	p.gate = g
 	g.calls++
-	g.places = places
+	if to.Prompt == 0 {
+		g.places = to.Places
+	}
 	g.admitWaiting()
-	p := &place{gates: gs, gate: g, key: key, arrived: time.Now()}
 	switch {
 	case g.running < g.places:
 		g.admit(p)
@@ -158,7 +175,6 @@ func (gs *gates) claim(key string, places int, caller Caller, class Class) *plac
 		g.nextProbe = p.arrived.Add(probeInterval)
 		g.admit(p)
 	}
-	return p
 }
 
 func (g *gate) admit(p *place) {
@@ -175,10 +191,18 @@ func (g *gate) admitWaiting() {
 		}
 		p := queue.pop()
 		if g.running < g.places {
-			g.admit(p)
+			if p.tooLate = p.lacksTime(); !p.tooLate {
+				g.admit(p)
+			}
 		}
 		close(p.decided)
 	}
+}
+
+// lacksTime reports whether a call would probably reach its deadline. Under lasting overload, such calls would take
+// all places, and none would succeed. A call that has a quarter of its time left always gets its try.
+func (p *place) lacksTime() bool {
+	return !p.deadline.IsZero() && time.Until(p.deadline) < min(2*p.gate.slowest, p.deadline.Sub(p.arrived)/4)
 }
 
 // outcome is what a call has shown about its target.
@@ -207,11 +231,19 @@ func (p *place) leave(ctx context.Context, err error) {
 	}
 }
 
-// hasAnsweredWithin reports whether the target has answered any call since d before p arrived.
-func (p *place) hasAnsweredWithin(d time.Duration) bool {
+// silence returns for how long the target has answered no call, since p was admitted.
+func (p *place) silence() time.Duration {
 	p.gates.mu.Lock()
 	defer p.gates.mu.Unlock()
-	return p.gate.answered.After(p.arrived.Add(-d))
+	return min(time.Since(p.began), time.Since(p.gate.answered))
+}
+
+func (g *gate) recordAnswer(p *place) {
+	took := time.Since(p.began)
+	g.answered, g.slowest = time.Now(), max(took, g.slowest-g.slowest/16)
+	if took < p.target.Prompt && g.running >= g.places && g.places < p.target.Places {
+		g.places++
+	}
 }
 
 func (p *place) release(result outcome) {
@@ -221,11 +253,11 @@ func (p *place) release(result outcome) {
 	if p.entry != nil {
 		p.dequeue()
 	}
+	if result == answered {
+		g.recordAnswer(p)
+	}
 	if p.admitted && p.era == g.era {
 		g.running--
-	}
-	if result == answered {
-		g.answered = time.Now()
 	}
 	switch {
 	case result == answered && g.isSilent():
@@ -238,6 +270,6 @@ func (p *place) release(result outcome) {
 	}
 	g.admitWaiting()
 	if g.calls--; g.calls == 0 {
-		delete(p.gates.byKey, p.key)
+		delete(p.gates.byKey, p.target.Key)
 	}
 }

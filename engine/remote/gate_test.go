@@ -152,3 +152,32 @@ func TestRefusalsOfATargetAreAnswers(t *testing.T) {
 		}
 	})
 }
+
+// Twice as many calls arrive as the target can answer. Those that get a place must have the time to use it.
+func TestLastingOverloadKeepsTheTargetUseful(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, to := Node(), Target{Key: "x", Places: 1}
+		var answers atomic.Int32
+		var all sync.WaitGroup
+		const seconds = 100
+		for range 2 * seconds {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+				o.Call(ctx, to, func() error {
+					select {
+					case <-time.After(time.Second):
+						answers.Add(1)
+						return nil
+					case <-ctx.Done():
+						return Failure(to.Name, ctx.Err())
+					}
+				})
+			})
+			<-time.After(time.Second / 2)
+		}
+		if all.Wait(); answers.Load() < seconds {
+			t.Errorf("got %d answers, want one for each of %d seconds", answers.Load(), seconds)
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/tokengrove/grove/internal/phase"
 )
@@ -16,7 +17,7 @@ type gatedTransport struct {
 	outside *Outside
 	timeout Timeout
 	maxBody int64
-	places  int
+	silence Timeout
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -26,7 +27,7 @@ func (t gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if _, hasDeadline := ctx.Deadline(); !hasDeadline && timeout == 0 {
 		timeout = Background
 	}
-	p, err := t.outside.enter(ctx, Target{Key: r.URL.Scheme + "://" + r.URL.Host, Name: name, Places: t.places})
+	p, err := t.outside.enter(ctx, Target{Key: r.URL.Scheme + "://" + r.URL.Host, Name: name, Prompt: t.silence.Duration() / 2})
 	if err != nil {
 		if r.Body != nil {
 			r.Body.Close()
@@ -34,12 +35,11 @@ func (t gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	calling, cancel := timeout.Start(ctx)
+	if t.silence > 0 {
+		calling = untilSilent(calling, p, t.silence.Duration())
+	}
 	rs, err := t.send(calling, r)
 	if err != nil {
-		// The calls of this node may have filled a queue at the server. That is no failure of the server.
-		if calling.Err() != nil && ctx.Err() == nil && p.hasAnsweredWithin(timeout.Duration()) {
-			err = &CallError{Name: name, Reason: "is busy: it answers other calls, but did not answer this one in time"}
-		}
 		cancel()
 		p.leave(ctx, Failure(name, err))
 		return nil, err
@@ -52,6 +52,21 @@ func (t gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return rs, nil
 }
 
+// untilSilent returns a context that ends when the server has answered no call for that long. ctx must end.
+func untilSilent(ctx context.Context, p *place, limit time.Duration) context.Context {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for left := limit; left > 0 && ctx.Err() == nil; left = limit - p.silence() {
+			select {
+			case <-time.After(left):
+			case <-ctx.Done():
+			}
+		}
+		cancel(context.DeadlineExceeded)
+	}()
+	return ctx
+}
+
 // send discards a response that arrives after the deadline. A server that notices the closing connection may abort
 // its work and still respond. http.Transport would return that response instead of the timeout.
 func (t gatedTransport) send(ctx context.Context, r *http.Request) (*http.Response, error) {
@@ -59,7 +74,7 @@ func (t gatedTransport) send(ctx context.Context, r *http.Request) (*http.Respon
 	rs, err := t.Transport.RoundTrip(r.WithContext(ctx))
 	if err == nil && ctx.Err() != nil {
 		rs.Body.Close()
-		return nil, ctx.Err()
+		return nil, context.Cause(ctx)
 	}
 	return rs, err
 }

@@ -22,7 +22,7 @@ const (
 	Replica = Timeout(2 * time.Second)
 	// AllReplicas is for a step at each of them.
 	AllReplicas = Timeout(5 * time.Second)
-	// OCSP is the time after which a responder has failed, which may admit a certificate.
+	// OCSP is the silence after which a responder has failed, which may admit a certificate.
 	OCSP = Timeout(10 * time.Second)
 	// Rotation ends a request that changes a password, before another node takes it for interrupted.
 	Rotation = Timeout(40 * time.Second)

@@ -3,6 +3,7 @@ package cache
 
 import (
 	"bytes"
+	"sync"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -14,6 +15,8 @@ import (
 // versions. Unchanged bytes have the same address, which makes that free.
 type Entries[T any] struct {
 	entries *lru.Cache[entryName, decodedEntry[T]]
+	// decoding lets a burst of requests share one decoding of an entry. Each would otherwise hold a copy.
+	decoding *lru.Cache[entryName, *sync.Mutex]
 }
 
 type entryName struct{ mount, key string }
@@ -28,7 +31,7 @@ type decodedEntry[T any] struct {
 
 // New returns a cache for size entries.
 func New[T any](size int) Entries[T] {
-	return Entries[T]{NewLRU[entryName, decodedEntry[T]](size)}
+	return Entries[T]{NewLRU[entryName, decodedEntry[T]](size), NewLRU[entryName, *sync.Mutex](size)}
 }
 
 // NewLRU returns a cache for size values of any kind.
@@ -49,8 +52,23 @@ func (c Entries[T]) Load(rq *engine.Request, key string, decode func([]byte) (*T
 // Decode is Load for an entry that the caller has read.
 func (c Entries[T]) Decode(rq *engine.Request, key string, stored []byte, decode func([]byte) (*T, error)) (*T, error) {
 	name := entryName{rq.Mount.UUID, key}
-	if e, ok := c.entries.Get(name); ok && e.restored == rq.Mount.Restored && bytes.Equal(e.stored, stored) {
-		return e.value, nil
+	cached := func() *T {
+		if e, ok := c.entries.Get(name); ok && e.restored == rq.Mount.Restored && bytes.Equal(e.stored, stored) {
+			return e.value
+		}
+		return nil
+	}
+	if value := cached(); value != nil {
+		return value, nil
+	}
+	turn := new(sync.Mutex)
+	if earlier, ok, _ := c.decoding.PeekOrAdd(name, turn); ok {
+		turn = earlier
+	}
+	turn.Lock()
+	defer turn.Unlock()
+	if value := cached(); value != nil {
+		return value, nil
 	}
 	value, err := decode(stored)
 	if value != nil && err == nil {
