@@ -110,10 +110,11 @@ func TestOnlySilenceFailsAServer(t *testing.T) {
 		takes, within time.Duration
 		failures      int32
 	}{
-		"one query at a time":  {workers: 1, takes: 300 * time.Millisecond, within: 91 * time.Second},
-		"all queries at once":  {workers: 1000, takes: 300 * time.Millisecond, within: 2 * time.Second},
-		"slow, but in time":    {workers: 1000, takes: 4 * time.Second, within: 30 * time.Second},
-		"silent for a quarter": {workers: 1000, takes: 15 * time.Minute, within: 21 * time.Second, failures: 300},
+		"one query at a time":   {workers: 1, takes: 300 * time.Millisecond, within: 91 * time.Second},
+		"a quick one at a time": {workers: 1, takes: 60 * time.Millisecond, within: 19 * time.Second},
+		"all queries at once":   {workers: 1000, takes: 300 * time.Millisecond, within: 2 * time.Second},
+		"slow, but in time":     {workers: 1000, takes: 4 * time.Second, within: 30 * time.Second},
+		"silent for a quarter":  {workers: 1000, takes: 15 * time.Minute, within: 21 * time.Second, failures: 300},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			server, began := queueTransport{make(chan struct{}, c.workers), c.takes}, time.Now()

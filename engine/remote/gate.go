@@ -18,6 +18,8 @@ const (
 	// minFailures keeps the reset of a small pool from silencing its target. A Target with Prompt starts
 	// with as many places.
 	minFailures = 8
+	// jitter is a delay of an answer that shows no queue at its server.
+	jitter = 100 * time.Millisecond
 	// probeInterval is the time between the calls that a silent target gets beyond its places.
 	probeInterval = time.Second
 )
@@ -32,7 +34,7 @@ type Target struct {
 	// requests wait at the gate and not in the driver.
 	Places int
 	// Prompt is for a server whose silence has an effect. If it is positive, the gate starts with few places, and adds
-	// one for each answer within that time. So a burst waits at the gate, and not unseen at the server.
+	// one for each answer within that time that shows no queue at the server. So a burst waits at the gate instead.
 	Prompt time.Duration
 }
 
@@ -51,6 +53,7 @@ type gate struct {
 	failures  int // calls without an answer since the last answer
 	nextProbe time.Time
 	answered  time.Time     // of the latest answer
+	fastest   time.Duration // 0 before the first answer
 	slowest   time.Duration // about the longest time of the recent answers
 	waiting   classQueues
 }
@@ -215,14 +218,14 @@ const (
 )
 
 // leave ends an admitted call with its result. A call that has lost most of its time in a queue says nothing about
-// the target.
+// the target. Nor does any deadline of a request if the target's silence has an effect.
 func (p *place) leave(ctx context.Context, err error) {
 	_, failed := errors.AsType[*CallError](err)
 	hadLittleTime := time.Since(p.began) < max(p.began.Sub(p.arrived), Aside.Duration())
 	switch {
 	case err == nil:
 		p.release(answered)
-	case NotAsked(err), ctx.Err() == context.Canceled, ctx.Err() != nil && hadLittleTime:
+	case NotAsked(err), ctx.Err() == context.Canceled, ctx.Err() != nil && (hadLittleTime || p.target.Prompt > 0):
 		p.release(noOutcome)
 	case failed, ctx.Err() != nil:
 		p.release(unanswered)
@@ -241,8 +244,13 @@ func (p *place) silence() time.Duration {
 func (g *gate) recordAnswer(p *place) {
 	took := time.Since(p.began)
 	g.answered, g.slowest = time.Now(), max(took, g.slowest-g.slowest/16)
-	if took < p.target.Prompt && g.running >= g.places && g.places < p.target.Places {
-		g.places++
+	g.fastest = min(cmp.Or(g.fastest, took), took)
+	switch to := p.target; {
+	case to.Prompt == 0:
+	case took > min(to.Prompt, 2*g.fastest+jitter):
+		g.places = max(g.places-1, minFailures)
+	case g.running >= g.places:
+		g.places = min(g.places+1, to.Places)
 	}
 }
 

@@ -181,3 +181,16 @@ func TestLastingOverloadKeepsTheTargetUseful(t *testing.T) {
 		}
 	})
 }
+
+// Requests with a short deadline give up at a server that only has a queue. That must not open the way for others.
+func TestDeadlinesDoNotSilenceAPromptTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, to := Node(), Target{Key: "x", Prompt: time.Second}
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		start(ctx, o, to, minFailures, timeOutAfter(8*time.Second+1))
+		if err := errors.Join(start(t.Context(), o, to, 50, answerAfter(time.Second))()...); err != nil {
+			t.Error(err)
+		}
+	})
+}

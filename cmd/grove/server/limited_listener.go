@@ -88,6 +88,7 @@ func (l *limitedListener) admit(c *limitedConn, proxy bool) (replaced *limitedCo
 		case waiting != nil:
 			l.warnOfLimit("connection limit reached: refusing requests that wait for another system", c)
 			l.forget(waiting)
+			waiting.displaced = true
 			waiting.displace()
 		default:
 			l.warnOfLimit("connection limit reached: refusing connections", c)
@@ -163,6 +164,7 @@ type limitedConn struct {
 	siblings          *connectionQueue // the connections of the client; nil once this one no longer counts
 	inAll, inSiblings *list.Element
 	displace          func() // ends the wait of its request; nil without one
+	displaced         bool
 }
 
 func (c *limitedConn) setIdle(idle bool) {
@@ -172,8 +174,8 @@ func (c *limitedConn) setIdle(idle bool) {
 	switch {
 	case !idle:
 		c.enter(busyConn)
-	case c.siblings == nil:
-		c.Conn.Close() // it was displaced, and has sent its response
+	case c.displaced:
+		c.Conn.Close() // it has sent its response
 	default:
 		c.idleSince = l.now()
 		c.enter(idleConn)

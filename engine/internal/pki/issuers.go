@@ -104,7 +104,13 @@ func (a *authority) signingIssuer(rq *engine.Request, ref string) (*issuer, erro
 	return i, nil
 }
 
+// listedIssuerBytes is the memory of one issuer in a list and its encoding. Strangers may ask for that list.
+const listedIssuerBytes = 1536
+
 func listIssuers(a *authority, rq *engine.Request) (*engine.Response, error) {
+	if err := rq.ReserveMemory(len(a.Issuers) * listedIssuerBytes); err != nil {
+		return nil, err
+	}
 	info := map[string]map[string]any{}
 	for _, i := range a.Issuers {
 		info[string(i.ID)] = map[string]any{

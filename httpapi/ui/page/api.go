@@ -179,8 +179,6 @@ type recorder struct {
 
 // BeginLongCall implements request.PageWriter. A page that waits for a directory keeps no other page waiting.
 func (r recorder) BeginLongCall(d time.Duration) {
-	r.page.longCall.Lock()
-	defer r.page.longCall.Unlock()
 	r.page.releaseSlot()
 	r.page.AllowTime(d)
 }

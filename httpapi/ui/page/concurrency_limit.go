@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"net/http"
+	"sync"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -43,30 +44,42 @@ func (c *Context) requireLiveToken() error {
 	return limitError(err)
 }
 
+// heldSlots are the slots of a page. The copies of its Context share them, and may call the API at once.
+type heldSlots struct {
+	mu       sync.Mutex
+	releases []func()
+}
+
 // acquireSlot waits for the page's turn. The slot covers neither reading the form nor writing the
 // response, so a slow client occupies none.
 func (c *Context) acquireSlot(signedIn bool) error {
+	c.slots = new(heldSlots)
 	if signedIn {
 		release, err := c.site.api.AcquirePageShare(c.Request, c.Session.Token)
 		if err != nil {
 			return limitError(err)
 		}
-		c.releases = append(c.releases, release)
+		c.slots.releases = append(c.slots.releases, release)
 	}
 	slots := c.site.api.PageSlots(signedIn)
 	if err := slots.Acquire(c.Request.Context(), c.Request.RemoteAddr); err != nil {
 		return limitError(err)
 	}
-	c.releases = append(c.releases, slots.Release)
+	c.slots.releases = append(c.slots.releases, slots.Release)
 	return nil
 }
 
 // releaseSlot frees the slots that the page holds.
 func (c *Context) releaseSlot() {
-	for _, release := range c.releases {
+	if c.slots == nil {
+		return
+	}
+	c.slots.mu.Lock()
+	defer c.slots.mu.Unlock()
+	for _, release := range c.slots.releases {
 		release()
 	}
-	c.releases = nil
+	c.slots.releases = nil
 }
 
 // limitError turns an error of a Limiter into an *Error.

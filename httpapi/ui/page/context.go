@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/field"
@@ -26,8 +25,7 @@ type Context struct {
 	templates *templates
 	start     time.Time
 	access    *Access    // nil until Access has read it
-	releases  []func()   // of the slots that the page holds
-	longCall  sync.Mutex // a page may make several calls at once
+	slots     *heldSlots // nil before acquireSlot
 	typed     url.Values // nil unless the request is a query form
 	warnings  []string   // of the page's changes, for RedirectWithFlash
 	undo      undoOffer  // of its last destructive request, likewise
