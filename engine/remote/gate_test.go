@@ -16,7 +16,6 @@ var oracle = Target{Key: "oracle", Name: "the oracle", Places: minFailures}
 
 // client is a Caller at an address.
 type client struct {
-	background
 	address byte
 	class   Class
 	gone    chan struct{}
