@@ -94,8 +94,10 @@ func TestWaitsAreCountedByTree(t *testing.T) {
 	s := newServer(t, smallNode)
 	reader := rule("secret/data/a", "read") + rule("auth/token/create*", "update")
 	holder, other := s.TokenWithPolicy(reader), s.TokenWithPolicy(reader)
-	s.holdWaits(holder, 2048)
-	s.awaitWaits(2048)
+	for held := 256; held <= 2048; held += 256 { // more at once than there are request slots could time out in their queue
+		s.holdWaits(holder, 256)
+		s.awaitWaits(held)
+	}
 	const wait = "secret/data/a?after_version=0&wait=1s"
 	child, orphan := s.ChildOf(holder, obj{}), s.Post(holder, "auth/token/create-orphan", nil).Want(200).Text("auth.client_token")
 	for _, id := range []string{holder, child, s.ChildOf(child, obj{}), s.Batch(holder, obj{}), orphan} {
