@@ -81,6 +81,8 @@ func (l *lab) addBurstRows(ctx context.Context, t *table, kind burstKind) error 
 		if err != nil {
 			return err
 		}
+		// Only its active node writes. Its standbys learn the authority of a new mount half a minute late.
+		peer.addresses, peer.tlsAddresses = peer.addresses[:1], peer.tlsAddresses[:1]
 		targets = append(targets, peer)
 	}
 	for _, size := range []int{max(1, l.size/10_000), l.size / 1000} {
@@ -129,7 +131,6 @@ func sendBurst(f *fixture, makeCalls callMaker, size int, trust *tls.Config) []a
 		c.ended.Wait()
 		return c.answers
 	}
-	// The standbys of the peer learn of a mount some time after its creation.
 	for attempt := 1; ; attempt++ {
 		answers := send(nodes)
 		failed := slices.IndexFunc(answers, func(a answer) bool { return a.status != http.StatusOK })
