@@ -1,19 +1,23 @@
 package httpapi
 
 import (
+	"cmp"
+	"context"
 	"io"
 	"net/http"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/receipt"
+	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// A client that gets no answer in time repeats its request at another node, and pays there. The first
-// node must not charge for its copy when it gets to it at last. The end of the connection alone proves
-// nothing, because some clients half-close it and still read the answer. It counts for a late request.
+// A client that gets no answer in time repeats its request at another node, and goes on. The first node must
+// not run its copy when it gets to it at last: that would charge twice, or overwrite later writes. The end of the
+// connection alone proves nothing, because some clients half-close it and still read the answer. It counts for a
+// late request.
 const (
 	// backlogTime is the time after a pause in which a node reads the requests that arrived meanwhile.
 	backlogTime = 2 * time.Second
@@ -29,8 +33,8 @@ const (
 var errAbandoned = apierror.New(http.StatusServiceUnavailable,
 	"this node was paused or slow, and the client may have repeated the request; nothing was done; try again")
 
-// checkAbandoned refuses a request that costs its caller something, if the client has given it up. It
-// runs before the handler, so that a client gains nothing by hanging up. An upload is checked at its end.
+// checkAbandoned refuses a write, or a request that costs its caller something, if the client has given it up.
+// It runs before the handler, so that a client gains nothing by hanging up. An upload is checked at its end.
 // rt may be nil.
 func (p *pipeline) checkAbandoned(rt *request.Route) error {
 	rq := p.rq
@@ -40,10 +44,31 @@ func (p *pipeline) checkAbandoned(rt *request.Route) error {
 		}
 	}
 	costs := rq.Caller.UseLimited() || rq.Caller.Budget != 0 || rq.Caller.TrackUsage || rt.Enters(request.Login)
-	if costs && !rq.Outcome.Decided && !rq.Outcome.Waited && p.isAbandoned() && !rq.EndsCredentials(rt) {
+	hasEffect := p.mayWrite(rt) || (costs && !rq.Outcome.Waited)
+	if hasEffect && !rq.Outcome.Decided && p.isAbandoned() && !rq.OnlyRemovesAccess(rt) {
 		return errAbandoned
 	}
 	return nil
+}
+
+// mayWrite also goes by the method, because an undo or a step-down changes the cluster without a command of its
+// request. An authorization check can have any method.
+func (p *pipeline) mayWrite(rt *request.Route) bool {
+	if rt == nil || rt == &checkRoute {
+		return false
+	}
+	op := rt.Ops[p.rq.Op]
+	reads := p.rq.Op == acl.Read || p.rq.Op == acl.List || op.Local
+	return op.Write || !reads
+}
+
+// CheckAbandoned implements request.Runner.
+func (p *pipeline) CheckAbandoned() error { return p.checkAbandoned(cmp.Or(p.audit.route, p.route)) }
+
+// AfterAbandoned implements request.Runner.
+func (p *pipeline) AfterAbandoned(f func()) (stop func() bool) {
+	late := p.Began().Add(slowRequest)
+	return context.AfterFunc(p.rq.Input.HTTP.Context(), func() { time.AfterFunc(time.Until(late), f) })
 }
 
 func (p *pipeline) isAbandoned() bool {
@@ -53,7 +78,7 @@ func (p *pipeline) isAbandoned() bool {
 	client := p.rq.Input.HTTP.Context()
 	woke, paused := p.router.health.LastPause()
 	switch {
-	case p.begin.After(woke.Add(backlogTime)):
+	case p.Began().After(woke.Add(backlogTime)):
 		return client.Err() != nil && time.Since(p.begin) >= slowRequest
 	case paused >= longPause:
 		return true

@@ -127,3 +127,33 @@ func TestLeaseDurationIsTrueAfterASlowCall(t *testing.T) {
 		t.Errorf("the resource lasts until %s, want %s", extended, want)
 	}
 }
+
+func TestALoginAtAGateEndsOnlyIfItsClientHasGivenItUp(t *testing.T) {
+	for name, tc := range map[string]struct {
+		patience, ahead, paused time.Duration
+		want                    int
+	}{
+		"a half-closed connection":    {0, 500 * time.Millisecond, 0, 200},
+		"the client has left":         {2 * time.Second, 5 * time.Second, 0, 503},
+		"the client waits":            {time.Hour, 5 * time.Second, 0, 200},
+		"a long pause, a proxy waits": {time.Hour, 5 * time.Second, 40 * time.Second, 503},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			health := new(fakeHealth)
+			s := apitest.NewServer(t, func(c *httpapi.Config) {
+				c.Engines.Methods, c.Health = map[string]engine.Method{"distant": distantMethod{}}, health
+			})
+			s.Post(apitest.RootID, "sys/auth/far", apitest.Obj{"type": "distant"}).Want(204)
+			defer startLogins(s, "far", remote.MaxCalls, 10*time.Second)()
+			time.Sleep(10*time.Second - tc.ahead)
+			s.Handler = hangUpAfter(tc.patience, s.Handler)
+			last := startLogins(s, "far", 1, 0)
+			if tc.paused > 0 {
+				health.woke, health.paused = time.Now(), tc.paused
+			}
+			if got := last(); got[tc.want] != 1 {
+				t.Errorf("%s: got the status %v, want %d", name, got, tc.want)
+			}
+		})
+	}
+}

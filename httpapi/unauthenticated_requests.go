@@ -77,6 +77,9 @@ func (p *pipeline) serveOpen(e openEntrance) (*wire.Response, error) {
 	if err := p.audit.recordRequest(nil); err != nil {
 		return nil, err
 	}
+	if err := p.checkAbandoned(p.route); err != nil {
+		return p.audit.recordResponse(nil, err)
+	}
 	return p.audit.recordResponse(op.Run(rq))
 }
 
@@ -146,6 +149,9 @@ func (p *pipeline) handlePublicPath() (*wire.Response, error) {
 		return nil, err
 	}
 	if err := p.audit.recordRequest(nil); err != nil {
+		return nil, err
+	}
+	if err := p.checkAbandoned(rt); err != nil {
 		return nil, err
 	}
 	p.leaveSlotFor(rt)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -140,4 +141,46 @@ func TestACheckThatOutlastsItsClientIsNotCharged(t *testing.T) {
 		s.Post(id, "sys/grove/authorize", chargedCheck).Refused(503, "nothing was done")
 		s.WantUses(id, 9)
 	})
+}
+
+func TestAbandonedWritesDoNotBegin(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		method, path string
+		refused      bool
+	}{
+		{"PUT", "sys/policies/acl/app", true},
+		{"DELETE", "sys/policies/acl/app", true},
+		{"POST", "auth/token/create", true},
+		{"POST", "cubbyhole/a", true},
+		{"DELETE", "sys/mounts/kv", true},
+		{"DELETE", "sys/auth/approle", true},
+		{"DELETE", "sys/grove/locks/a", true},
+		{"POST", "sys/grove/incidents/a/release", true},
+		{"POST", "sys/grove/undo/00000000-0000-0000-0000-000000000000", true},
+		{"POST", "sys/step-down", true},
+		{"POST", "sys/wrapping/unwrap", true},
+		{"POST", "sys/generate-root/attempt", true},
+		{"GET", "sys/mounts", false},
+		{"POST", "sys/grove/authorize", false},
+		{"POST", "auth/token/revoke", false},
+		{"POST", "sys/leases/revoke-prefix/kv", false},
+		{"POST", "sys/grove/locks/a", false},
+		{"POST", "sys/grove/incidents/a", false},
+		{"POST", "sys/namespaces/api-lock/lock/a", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, health := newServerWithHealth(t)
+			health.woke, health.paused = time.Now(), 3*time.Second
+			s.Handler = hangUpAfter(time.Millisecond, s.Handler)
+			var body obj
+			if tc.path == "sys/grove/authorize" {
+				body = obj{"path": "sys/mounts", "capability": "read"}
+			}
+			a := s.Call(tc.method, rootID, tc.path, body)
+			if refused := a.Status == 503 && strings.Contains(string(a.Raw), "nothing was done"); refused != tc.refused {
+				t.Errorf("%s: got %d %s, want refused to be %t", a.What, a.Status, a.Raw, tc.refused)
+			}
+		})
+	}
 }

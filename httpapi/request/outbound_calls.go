@@ -26,6 +26,10 @@ type Runner interface {
 	LeaveSlot()
 	// SuspendLogin takes a login out of its rate limit, until resume counts it again.
 	SuspendLogin() (resume func() error)
+	// CheckAbandoned returns an error if the request must not go on after a wait, because its client has given it up.
+	CheckAbandoned() error
+	// AfterAbandoned calls f when the request is late and its connection has ended. f may still run after stop.
+	AfterAbandoned(f func()) (stop func() bool)
 }
 
 // PageWriter is the http.ResponseWriter of a call of the web interface.
@@ -129,10 +133,12 @@ func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
 		return remote.Wait{}, errNoMemoryToWait
 	}
 	resumeLogin := rq.Runner.SuspendLogin()
-	waiting, stop := context.WithCancelCause(rq.Input.HTTP.Context())
+	waiting, stop := context.WithCancelCause(context.Background())
+	stopWatching := rq.Runner.AfterAbandoned(func() { stop(errLeftTheQueue) })
 	keepConnection := c.offerConnection(func() { stop(errDisplaced) })
 	return remote.Wait{Stop: waiting.Done(), End: func(admitted bool) error {
 		defer stop(nil)
+		stopWatching()
 		keepConnection()
 		release()
 		displaced := context.Cause(waiting) == errDisplaced
@@ -141,7 +147,7 @@ func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
 		}
 		switch {
 		case admitted:
-			return resumeLogin()
+			return cmp.Or(resumeLogin(), rq.Runner.CheckAbandoned())
 		case displaced:
 			return errDisplaced
 		case waiting.Err() != nil:

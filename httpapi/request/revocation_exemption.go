@@ -43,6 +43,16 @@ func (rq *Context) EndsCredentials(rt *Route) bool {
 	return rq.revokes(rt) || rq.Op == acl.Update && rt.hasAnyOf(lockings)
 }
 
+// OnlyRemovesAccess reports whether the request is harmless if it runs late. Disabling a mount also deletes data,
+// and releasing an incident returns access. rt may be nil.
+func (rq *Context) OnlyRemovesAccess(rt *Route) bool {
+	if !rq.removesAccess(rt) {
+		return false
+	}
+	disables := rq.Mount == nil && rq.Op == acl.Delete
+	return !disables && !strings.HasSuffix(rt.Path, "/release")
+}
+
 // renewsCaller reports whether the request renews its own token.
 func (g Gatekeeper) renewsCaller(rt *Route) bool {
 	rq := g.rq
