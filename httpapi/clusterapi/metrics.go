@@ -71,7 +71,7 @@ func (a *API) CollectMetrics(n request.Cluster, yield func(metric.Metric)) {
 	collectBackups(n, yield)
 	a.collectArchive(n, yield)
 	collectDrills(n, yield)
-	collectSeal(n, st.Seal, yield)
+	collectSeal(n, st, yield)
 	collectAdmission(a.admissionStatus(), yield)
 	a.collectCertificates(yield)
 	gauge(metric.RaftLeader, oneIf(st.IsLeader))

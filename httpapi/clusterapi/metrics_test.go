@@ -76,3 +76,15 @@ func TestTokenCountWithDeadTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestTheMetricOfTheSealSaysWhatItsStatusSays(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	for initialized, want := range map[bool]string{true: "\ngrove_sealed 0\n", false: "\ngrove_sealed 1\n"} {
+		s.Cluster.State.Initialized = initialized
+		s.Get("", "sys/seal-status").Is("sealed", !initialized)
+		if !strings.Contains(s.Get(rootID, "sys/metrics?format=prometheus").Want(200).Raw, want) {
+			t.Errorf("the metrics lack %q", want)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/internal/nodestatus"
 	"github.com/tokengrove/grove/httpapi/metric"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -203,9 +204,10 @@ func addWarning(body map[string]any, text string) {
 	body["warnings"] = append(warnings, text)
 }
 
-func collectSeal(n request.Cluster, s fsm.NodeSeal, yield func(metric.Metric)) {
+func collectSeal(n request.Cluster, st fsm.ClusterStatus, yield func(metric.Metric)) {
+	s := st.Seal
 	flag := func(id metric.ID, set bool) { yield(metric.Metric{ID: id, Value: oneIf(set)}) }
-	flag(metric.Sealed, false)
+	flag(metric.Sealed, nodestatus.Sealed(st))
 	flag(metric.SealProtected, s.Stored != "")
 	flag(metric.SealPending, s.Pending != "")
 	flag(metric.SealFailing, s.Failure != "")

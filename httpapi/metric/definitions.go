@@ -494,9 +494,9 @@ var definitions = [numberOfIDs]Definition{
 	},
 	Sealed: {
 		Name: "grove_sealed", Type: Gauge,
-		Help: "1 while the starting node waits for its key service or for unseal keys, else 0.",
-		Details: "A sealed node reports only this metric, `vault_core_unsealed` and the wrong unseal keys, " +
-			"and needs no token for that.",
+		Help: "1 while the node waits for its key service, for unseal keys or for a cluster, else 0.",
+		Details: "It says what `sys/seal-status` says. A node that cannot open its data reports only this metric, " +
+			"`vault_core_unsealed` and the wrong unseal keys, and needs no token for that.",
 	},
 	SealProtected: {
 		Name: "grove_seal_protected", Type: Gauge,

@@ -13,7 +13,7 @@ import (
 // HealthBody returns the body of sys/health.
 func HealthBody(version string, st fsm.ClusterStatus, now time.Time) map[string]any {
 	return map[string]any{
-		"initialized": st.Initialized, "sealed": !st.Initialized, "standby": !st.Initialized,
+		"initialized": st.Initialized, "sealed": Sealed(st), "standby": !st.Initialized,
 		"performance_standby":          false,
 		"replication_performance_mode": "disabled", "replication_dr_mode": "disabled", "server_time_utc": now.Unix(),
 		"version": version, "enterprise": false, "echo_duration_ms": 0, "clock_skew_ms": ClockSkewMillis(st, st.NodeID),

@@ -6,10 +6,13 @@ package nodestatus
 
 import "github.com/tokengrove/grove/fsm"
 
+// Sealed reports whether a running node counts as sealed. As in Vault, it does until it belongs to a cluster.
+func Sealed(st fsm.ClusterStatus) bool { return !st.Initialized }
+
 // SealBody returns the body of sys/seal-status.
 func SealBody(version string, st fsm.ClusterStatus) map[string]any {
 	return map[string]any{
-		"type": "shamir", "initialized": st.Initialized, "sealed": !st.Initialized, "t": 1, "n": 1, "progress": 0,
+		"type": "shamir", "initialized": st.Initialized, "sealed": Sealed(st), "t": 1, "n": 1, "progress": 0,
 		"nonce":   "",
 		"version": version, "build_date": BuildDate, "migration": false, "recovery_seal": false, "storage_type": "raft",
 		"removed_from_cluster": st.IsRemoved(),

@@ -44,7 +44,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} waits for its key service or for unseal keys."
+          summary: "{{ $labels.instance }} waits for its key service, for unseal keys or for a cluster."
           description: The command grove status shows the reason. Do not restart the other nodes meanwhile.
       - alert: GroveSealFailing
         expr: grove_seal_failing == 1
