@@ -35,7 +35,37 @@ func replaceable(names []string, applied uint64) []string {
 	return names
 }
 
-// applyRetention deletes the oldest snapshots of a schedule that has too many.
+// noteFailedAttempts remembers which snapshots are of the failures that s has recorded. A store may keep an upload
+// without confirming it, and another leader may have made the attempt. names is sorted by age, oldest first.
+func (svc *Service) noteFailedAttempts(s fsm.Schedule, names []string) {
+	if s.Good.Index == 0 { // the files may be the backups of a deleted schedule of this name
+		return
+	}
+	attempts := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, own := svc.saved.Load(name)
+		return own || indexInName(name) <= s.Good.Index
+	})
+	for _, name := range attempts[max(0, len(attempts)-int(s.Failures)):] {
+		svc.saved.Store(name, false)
+	}
+}
+
+// surplus returns the snapshots that a schedule does not retain: those of failed attempts, and the oldest of the
+// others. names is sorted by age, oldest first.
+func (svc *Service) surplus(s fsm.Schedule, names []string) []string {
+	svc.noteFailedAttempts(s, names)
+	var failed, backups []string
+	for _, name := range names {
+		if succeeded, known := svc.saved.Load(name); known && !succeeded.(bool) {
+			failed = append(failed, name)
+		} else {
+			backups = append(backups, name)
+		}
+	}
+	return append(failed, backups[:max(0, len(backups)-int(s.Retain))]...)
+}
+
+// applyRetention follows a successful snapshot, and deletes the surplus of its schedule.
 func (svc *Service) applyRetention(ctx context.Context, s fsm.Schedule) error {
 	names, err := svc.listSnapshots(ctx, s)
 	if err != nil {
@@ -48,7 +78,7 @@ func (svc *Service) applyRetention(ctx context.Context, s fsm.Schedule) error {
 	old := slices.DeleteFunc(replaceable(names, svc.cfg.Replica.Applied()), func(name string) bool {
 		return slices.Contains(lost, name)
 	})
-	if old = old[:max(0, len(old)-int(s.Retain))]; len(old) == 0 || !svc.mayDelete(ctx, s) {
+	if old = svc.surplus(s, old); len(old) == 0 || !svc.mayDelete(ctx, s) {
 		return nil
 	}
 	if s.S3 != nil {

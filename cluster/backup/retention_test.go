@@ -1,10 +1,13 @@
 package backup
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/tokengrove/grove/fsm"
 )
 
 func TestRetentionGoesByTheLogAndSparesALostHistory(t *testing.T) {
@@ -30,5 +33,38 @@ func TestAFileThatCannotBeDeletedIsReportedAndSparesNoOther(t *testing.T) {
 	err := removeFiles(dir, []string{"gone", "stuck", "old"})
 	if left, _ := os.ReadDir(dir); err == nil || len(left) != 1 {
 		t.Errorf("got %v and the files %v, want an error and one file", err, left)
+	}
+}
+
+func TestFailedAttemptsDisplaceNoBackup(t *testing.T) {
+	name := func(index uint64) string {
+		return fmt.Sprintf("a-20270101T000000.000000000Z-%d-0123456789ab.snap", index)
+	}
+	names := func(indexes ...uint64) (all []string) {
+		for _, index := range indexes {
+			all = append(all, name(index))
+		}
+		return all
+	}
+	for what, tc := range map[string]struct {
+		schedule  fsm.Schedule
+		ownFailed []string
+		want      []string
+	}{
+		"no failure":                       {fsm.Schedule{Good: fsm.SnapshotRun{Index: 5}}, nil, names(1, 2, 3)},
+		"own failures":                     {fsm.Schedule{Good: fsm.SnapshotRun{Index: 3}}, names(4, 5), names(4, 5, 1)},
+		"failures of another leader":       {fsm.Schedule{Good: fsm.SnapshotRun{Index: 3}, Failures: 2}, nil, names(4, 5, 1)},
+		"failures that have left no file":  {fsm.Schedule{Good: fsm.SnapshotRun{Index: 5}, Failures: 9}, nil, names(1, 2, 3)},
+		"failures of a recreated schedule": {fsm.Schedule{Failures: 9}, nil, names(1, 2, 3)},
+	} {
+		svc := new(Service)
+		svc.saved.Store(name(6), true)
+		for _, failed := range tc.ownFailed {
+			svc.saved.Store(failed, false)
+		}
+		tc.schedule.Retain = 3
+		if got := svc.surplus(tc.schedule, names(1, 2, 3, 4, 5, 6)); !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got %q, want %q", what, got, tc.want)
+		}
 	}
 }

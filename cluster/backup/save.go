@@ -104,7 +104,7 @@ type Service struct {
 	restoreSem task.Semaphore  // restores on the leader
 	scheduleMu sync.Mutex      // held while this node takes automatic snapshots
 	calls      detach.Detacher // to the folders and buckets of schedules
-	saved      sync.Map        // its keys name the scheduled snapshots of this process, until it deletes them
+	saved      sync.Map        // whether a scheduled snapshot has succeeded, by name, until this process deletes it
 
 	engineLayouts atomic.Value // storage.Layouts
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -76,6 +77,9 @@ func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 		write = svc.uploadScheduledSnapshot
 	}
 	err := write(ctx, s, &run)
+	if err == nil {
+		svc.saved.Store(path.Base(run.File), true)
+	}
 	if ctx.Err() != nil {
 		return // the next leader takes it
 	}
@@ -113,11 +117,11 @@ func errorText(err error) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
 }
 
-// newFileName returns the name of a schedule's snapshot, and remembers it. It has the real time.
+// newFileName returns the name of a schedule's snapshot, and remembers it as an attempt. It has the real time.
 func (svc *Service) newFileName(s fsm.Schedule, run *fsm.SnapshotRun, tag string) string {
 	name := fmt.Sprintf("%s-%s-%d-%s.snap", s.FilePrefix,
 		svc.cfg.Calendar().Time(run.Start).Format(scheduleTimeFormat), run.Index, tag)
-	svc.saved.Store(name, nil)
+	svc.saved.Store(name, false)
 	return name
 }
 
