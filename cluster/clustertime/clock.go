@@ -6,8 +6,9 @@
 //   - If the clocks of a majority of all voters agree on a later time, it leaps to that time. If they
 //     agree on an earlier one, it keeps running, ahead of them by an offset; see token.Calendar.
 //   - A node that starts takes the time from a member that has kept running.
-//   - After all voters were off, it runs on from the last entry of the log. As soon as a majority
-//     agrees, it adds the time spent switched off; see token.Calendar.Resume.
+//   - After all voters were off, it runs on from the last entry of the log, and adds the time spent
+//     switched off; see token.Calendar.Resume. Until a majority agrees, it adds only as much as the
+//     clocks of a majority have all reached.
 package clustertime
 
 import (

@@ -98,7 +98,8 @@ func (c Clock) Compare(at Uptime, r Round) Clock {
 	case c.known:
 		c.doubt = Doubt{}
 	default:
-		c.estimatePause(now, r)
+		c.countCertainPause(at, r)
+		c.estimatePause(c.Now(at), r)
 	}
 	return c
 }
@@ -130,9 +131,30 @@ func (c *Clock) followMajority(at Uptime, now, reading token.Instant) {
 	c.known, c.doubt = true, Doubt{}
 }
 
-// estimatePause handles a round without agreement after all voters were off. Cluster time stays as it is.
-// Real time, which ends nothing, is taken from the slowest clock that is not behind the log, or else
-// from the fastest.
+// countCertainPause handles a round without agreement after all voters were off. It advances cluster time to
+// what the clocks of a majority have all reached. Counted later, that time would shorten the tokens that are issued
+// meanwhile. A majority includes a right clock, so a minority of wrong ones ends no token.
+func (c *Clock) countCertainPause(at Uptime, r Round) {
+	if len(r.Readings) < r.Quorum {
+		return
+	}
+	now := c.Now(at)
+	var resumed []token.Instant
+	for _, wall := range r.sorted(-1) {
+		t := c.logged.Resume(now, wall)
+		if c.logged.Resume(t, wall) != t { // Resume has cut a very long pause, and each round would add to it
+			t = max(now, wall)
+		}
+		resumed = append(resumed, t)
+	}
+	slices.Sort(resumed)
+	if reached := resumed[len(resumed)-r.Quorum]; reached.Sub(now) > token.ClockTolerance {
+		c.set(at, reached)
+	}
+}
+
+// estimatePause puts the rest of the pause in doubt. Real time, which ends nothing, is taken from the slowest
+// clock that is not behind cluster time, or else from the fastest.
 func (c *Clock) estimatePause(now token.Instant, r Round) {
 	walls := r.sorted(0)
 	c.doubt.Pause = 0

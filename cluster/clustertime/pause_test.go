@@ -77,3 +77,38 @@ func TestAVoterTakesTheTimeOfANonVoterThatHasKeptRunning(t *testing.T) {
 		t.Errorf("time has advanced by %v, want 1h", got)
 	}
 }
+
+func TestWhatAMajorityHasReachedCountsWithoutAgreement(t *testing.T) {
+	const weekend = 60 * hour
+	setBack := token.Calendar{}.With(token.Era{From: noon, Offset: 30 * year})
+	for name, tc := range map[string]struct {
+		calendar         token.Calendar
+		clocks           []time.Duration // after noon
+		counted, inDoubt time.Duration
+	}{
+		"clocks 20 s apart":       {clocks: []time.Duration{weekend, weekend + 20*time.Second}, counted: weekend, inDoubt: 20 * time.Second},
+		"one clock far ahead":     {clocks: []time.Duration{weekend, weekend + year}, counted: weekend, inDoubt: year},
+		"one clock in 1970":       {clocks: []time.Duration{weekend, -57 * year}, inDoubt: weekend},
+		"three that differ":       {clocks: []time.Duration{hour, weekend, weekend + hour}, counted: weekend, inDoubt: hour},
+		"no majority answers":     {clocks: []time.Duration{weekend}, inDoubt: weekend},
+		"decades, with an offset": {calendar: setBack, clocks: []time.Duration{-10 * year, -9 * year}, inDoubt: year},
+	} {
+		round := Round{Quorum: 2, Limit: 10 * time.Second, Own: noon.Add(tc.clocks[0])}
+		for _, clock := range tc.clocks {
+			round.Readings = append(round.Readings, Reading{Wall: noon.Add(clock)})
+		}
+		c, _ := Clock{}.Follow(0, Log{Stamp: noon, Calendar: tc.calendar})
+		c = c.Compare(0, round).Compare(0, round)
+		if counted := c.Now(0).Sub(noon); counted != tc.counted || c.Doubt() != (Doubt{Since: noon, Pause: tc.inDoubt}) {
+			t.Errorf("%s: %v count and %+v is in doubt, want %v and %v", name, counted, c.Doubt(), tc.counted, tc.inDoubt)
+		}
+	}
+}
+
+func TestClocksThatDisagreeMoveNothingWithoutAPause(t *testing.T) {
+	c, _ := Clock{}.Follow(0, Log{Stamp: noon})
+	round := Round{Readings: []Reading{{Wall: noon.Add(hour)}, {Wall: noon.Add(2 * hour)}}, Quorum: 2, Limit: time.Second}
+	if got := c.Compare(0, soleVoter(noon)).Compare(0, round).Now(0).Sub(noon); got != 0 {
+		t.Errorf("time has advanced by %v, want 0", got)
+	}
+}

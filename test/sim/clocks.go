@@ -43,7 +43,7 @@ type clockRun struct {
 	now, reading token.Instant
 	left         []time.Duration // the remaining life of each token
 	// resuming holds from a power cut until a majority agrees. off is the time for which the voters were off
-	// meanwhile, and idle the time before that which no entry has recorded.
+	// meanwhile, less what has counted already, and idle the time before that which no entry has recorded.
 	resuming  bool
 	off, idle time.Duration
 }
@@ -191,18 +191,18 @@ func (r *clockRun) majority() (reading token.Instant, ok bool) {
 func (r *clockRun) advanceModel() error {
 	reading, ok := r.majority()
 	if !ok {
-		return nil
+		return r.advanceWithoutAgreement()
 	}
 	earliest := max(r.now, reading)
 	latest := earliest
 	if r.resuming {
 		c, lost := r.machine.Calendar(), r.off+r.idle
 		latest = max(r.now, reading.Add(c.Offset()))
-		if unchanged := reading == r.reading; unchanged && latest != r.now.Add(lost) {
+		if unchanged := reading == r.reading; unchanged && latest != r.now.Add(max(0, lost)) {
 			return fmt.Errorf("the calendar gives a pause of %v, want %v", latest.Sub(r.now), lost)
 		} else if unchanged && !r.resemblesStepBack(lost) {
 			earliest = latest
-		} else if step := reading.Sub(r.reading); r.isStepBack(step) && lost <= step/10 {
+		} else if step := reading.Sub(r.reading); r.isStepBack(step) && 0 <= lost && lost <= step/10 {
 			latest = max(reading, r.now.Add(lost)) // a correction adds nothing
 		}
 		latest = min(latest, max(r.now.Add(year), reading))
@@ -214,6 +214,37 @@ func (r *clockRun) advanceModel() error {
 	}
 	r.advance(got.Sub(r.now))
 	r.resuming, r.reading = false, reading
+	return nil
+}
+
+// advanceWithoutAgreement adds the part of a power cut that the clocks of a majority have all reached. A minority
+// of changed clocks must not add more than has passed.
+func (r *clockRun) advanceWithoutAgreement() error {
+	if !r.resuming {
+		return nil
+	}
+	var walls []token.Instant
+	changed := 0
+	for _, v := range r.running() {
+		wall := r.truth.Add(v.wrongBy)
+		if walls = append(walls, wall); wall != r.reading {
+			changed++
+		}
+	}
+	slices.Sort(walls)
+	reached := walls[len(walls)-r.quorum()]
+	earliest, latest := max(r.now, reached), max(r.now, reached.Add(r.machine.Calendar().Offset()))
+	if changed < r.quorum() {
+		latest = min(latest, r.now.Add(max(0, r.off+r.idle)))
+	}
+	v := r.running()[0]
+	got := v.clock.Now(r.uptime(v))
+	if got < earliest || got > latest {
+		return fmt.Errorf("without agreement, time has leapt by %v, want %v to %v",
+			got.Sub(r.now), earliest.Sub(r.now), latest.Sub(r.now))
+	}
+	r.off -= got.Sub(r.now)
+	r.advance(got.Sub(r.now))
 	return nil
 }
 
@@ -234,8 +265,20 @@ func (r *clockRun) resemblesStepBack(d time.Duration) bool {
 	return slices.ContainsFunc(r.stepsBack(), func(step time.Duration) bool { return (d - step).Abs() <= step/10+2*time.Minute })
 }
 
-// compareClocks lets each running voter ask the others, in a random order.
+// compareClocks runs one round if a majority agrees. Otherwise the time that one round has added can make another
+// clock pass for a corrected one, so the voters need further rounds to arrive at one time.
 func (r *clockRun) compareClocks() {
+	rounds := len(r.voters)
+	if _, agreed := r.majority(); agreed {
+		rounds = 1
+	}
+	for range rounds {
+		r.compareOnce()
+	}
+}
+
+// compareOnce lets each running voter ask the others, in a random order.
+func (r *clockRun) compareOnce() {
 	running := r.running()
 	for _, i := range r.r.Perm(len(running)) {
 		v := running[i]
