@@ -110,6 +110,25 @@ func TestReplacedMachinesHandOverTheirVotes(t *testing.T) {
 	}
 }
 
+func TestThreeNewMachinesReplaceThreeOldOnes(t *testing.T) {
+	t.Parallel()
+	c := start(t, 6)
+	apply(t, c.Leader(), &fsm.PutAutopilot{LastContactThreshold: new(2 * time.Second)})
+	old := slices.Clone(c.Nodes[:3])
+	old[2].Kill()
+	harness.Await(t, "the first old node has lost its vote", func() bool { return !hasVote(c, old[2]) })
+	create(c, c.Leader(), 0) // the leader shows a change of the voters before that is committed
+	old[1].Kill()
+	old[0].Kill()
+	written := create(c, c.Leader(), 0)
+	if voters, all := serverIDs(c.Leader()); len(strings.Fields(voters)) != 5 || len(strings.Fields(all)) != 6 {
+		t.Fatalf("got the voters %q of %q, want five of six", voters, all)
+	}
+	old[2].Start()
+	harness.Await(t, "the returned node votes again", func() bool { return hasVote(c, old[2]) })
+	awaitTokens(t, old[2], written)
+}
+
 func TestSilentVoterKeepsItsVoteWithinTheThreshold(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3)

@@ -136,7 +136,7 @@ func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[ra
 
 // CalculatePromotionsAndDemotions implements autopilot.Promoter. A stable server is promoted unless
 // it is a permanent non-voter, may not vote yet, or has not reported. Of those with a redundancy zone,
-// at most one is promoted.
+// at most one is promoted. The library applies a demotion only in a round without a promotion.
 func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	var promotions, spares []raft.ServerID
 	for _, id := range p.StablePromoter.CalculatePromotionsAndDemotions(c, s).Promotions {
@@ -151,7 +151,18 @@ func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *auto
 	if spare := p.nextSpare(s, spares); spare != "" {
 		promotions = append(promotions, spare)
 	}
-	return autopilot.RaftChanges{Promotions: promotions}
+	return autopilot.RaftChanges{Promotions: promotions, Demotions: p.votersToShed(c, s)}
+}
+
+// votersToShed returns at most one voter.
+func (p *Autopilot) votersToShed(c *autopilot.Config, s *autopilot.State) []raft.ServerID {
+	i := slices.IndexFunc(s.Voters, func(id raft.ServerID) bool {
+		return id != s.Leader && p.timeSinceContact(string(id)) > c.LastContactThreshold
+	})
+	if i < 0 || !p.service.mayShedVoter(len(s.Voters)) {
+		return nil
+	}
+	return []raft.ServerID{s.Voters[i]}
 }
 
 // ServeAutopilot returns the autopilot's state on the leader.

@@ -52,9 +52,10 @@ func (s guardedRaft) RemoveServer(id raft.ServerID, _ uint64, _ time.Duration) r
 	return resolvedFuture{fmt.Errorf("server %s is not stale", id)}
 }
 
-// DemoteVoter implements autopilot.Raft. The promoter requests no demotions: Promote makes them.
-func (s guardedRaft) DemoteVoter(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
-	return resolvedFuture{fmt.Errorf("the autopilot may not demote server %s", id)}
+// DemoteVoter implements autopilot.Raft. The promoter requests a demotion only to shed a silent voter.
+// Promote makes those that pass a vote on.
+func (s guardedRaft) DemoteVoter(raft.ServerID, uint64, time.Duration) raft.IndexFuture {
+	return resolvedFuture{s.service.shedSilentVoter(s.ctx, s.Raft)}
 }
 
 // LeadershipTransferToServer implements autopilot.Raft. The promoter never requests a transfer.

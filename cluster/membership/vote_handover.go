@@ -56,6 +56,29 @@ func (svc *Service) replaceSilent(ctx context.Context, r *raft.Raft, silent, id 
 	return svc.demoteSilent(ctx, r, silent, id)
 }
 
+// mayShedVoter reports whether the cluster can spare the vote of a silent node without passing it on. One voter
+// fewer than an even number needs a smaller quorum, so the cluster then survives one more failure.
+func (svc *Service) mayShedVoter(voters int) bool {
+	return voters > 3 && voters%2 == 0 && uint64(voters) > svc.settings().MinQuorum
+}
+
+// shedSilentVoter takes the vote of a node that is silent beyond last_contact_threshold. It asks the voters and
+// decides again, because the autopilot's state can be seconds old.
+func (svc *Service) shedSilentVoter(ctx context.Context, r *raft.Raft) error {
+	svc.changeMu.Lock()
+	defer svc.changeMu.Unlock()
+	silent, silence := svc.longestSilentVoter(ctx, r)
+	if silence <= svc.settings().LastContactThreshold || !svc.mayShedVoter(localraft.CountVoters(r)) {
+		return nil
+	}
+	if err := svc.cfg.ConfirmLeadership(); err != nil { // all servers are silent to a partitioned leader
+		return fmt.Errorf("no majority answers: %w", err)
+	}
+	svc.cfg.Logger.Warn("taking the vote of a silent node, because the number of voters is even: it stays a member, "+
+		"and can vote again when it returns", "id", silent)
+	return svc.takeVote(ctx, r, demotion, silent)
+}
+
 func (svc *Service) promote(ctx context.Context, r *raft.Raft, id raft.ServerID) error {
 	svc.cfg.Logger.Info("promoting a node to voter: it has caught up", "id", id)
 	return svc.changeVoters(ctx, r, promotion, id)
