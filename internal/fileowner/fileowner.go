@@ -13,10 +13,14 @@ import (
 	"path/filepath"
 )
 
-// Inherit calls chown with the owner of dir if this process runs as root, so that the service user can open
+// MayGiveAway reports whether this process runs as root, and can still open a file that it has given to another
+// user. Root in a container may lack that capability.
+func MayGiveAway() bool { return os.Geteuid() == 0 && overridesPermissions() }
+
+// Inherit calls chown with the owner of dir if MayGiveAway holds, so that the service user can open
 // the file later. A failure does not matter to this process, and the next start as that user names the file.
 func Inherit(dir string, chown func(uid, gid int) error) {
-	if os.Geteuid() != 0 {
+	if !MayGiveAway() {
 		return
 	}
 	if info, err := os.Stat(dir); err == nil {

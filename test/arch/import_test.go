@@ -179,8 +179,12 @@ var libraries = map[string][]string{
 	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername"},
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},
-	// The timer slack; the foreground of a terminal; statx; faccessat; sealed files in memory; processor times.
-	"golang.org/x/sys": {"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit", "engine/plugin", "cluster/internal/datadir", "httpapi/limit"},
+	// The timer slack; the foreground of a terminal; statx; faccessat; sealed files in memory; processor times;
+	// the unsent bytes of a socket; capabilities.
+	"golang.org/x/sys": {
+		"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit", "engine/plugin",
+		"cluster/internal/datadir", "httpapi/limit", "cluster/peertls", "internal/fileowner",
+	},
 	// A password that is typed is not shown.
 	"golang.org/x/term": {"cmd"},
 	// JWS and JWK, with a list of allowed algorithms.

@@ -112,7 +112,7 @@ func Restrict(dir string) (exposed []string, err error) {
 		if err != nil {
 			return // CheckAccess reports it
 		}
-		if ownedByRoot(info) && uid != 0 && os.Geteuid() == 0 {
+		if ownedByRoot(info) && uid != 0 && fileowner.MayGiveAway() {
 			_ = root.Chown(name, uid, gid) // the next start as that user names the file
 		}
 		if info.Mode().Perm()&0o077 != 0 && root.Chmod(name, info.Mode()&^0o077) != nil {

@@ -1,0 +1,9 @@
+package fileowner
+
+import "golang.org/x/sys/unix"
+
+func overridesPermissions() bool {
+	var sets [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
+	return err != nil || sets[0].Effective&(1<<unix.CAP_DAC_OVERRIDE) != 0
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package fileowner
+
+func overridesPermissions() bool { return true }
