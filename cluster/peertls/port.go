@@ -238,6 +238,7 @@ func (p *Port) dialTLS(addr string, timeout time.Duration, cfg *tls.Config) (net
 	if err != nil {
 		return nil, err
 	}
+	limitUnsentBytes(plain)
 	conn := p.track(plain)
 	conn.SetDeadline(time.Now().Add(timeout))
 	sec := tls.Client(conn, cfg)

@@ -32,7 +32,7 @@ func repeatIfStale(send func() error) error {
 	}
 }
 
-// staleMarker is a stream layer whose outgoing connections report errStale.
+// staleMarker is a stream layer whose outgoing connections report errStale, and time out only after silence.
 type staleMarker struct{ raft.StreamLayer }
 
 func (s staleMarker) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -40,7 +40,7 @@ func (s staleMarker) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	return &pooledConn{Conn: conn}, nil
+	return &pooledConn{Conn: &patientConn{Conn: conn}}, nil
 }
 
 type pooledConn struct {

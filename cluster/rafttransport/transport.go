@@ -10,6 +10,7 @@
 //   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
 //   - adapts elections to slow disks and links (election.go);
 //   - repeats a request that has met a closed connection (stale_connections.go);
+//   - lets a request take any time while it makes progress (silence.go);
 //   - gives up a snapshot whose leader has vanished (snapshot_stream.go);
 //   - sends requests and gives votes to a member by its ID, not by its address;
 //   - disables the unsafe heartbeat fast path;
@@ -31,9 +32,10 @@ import (
 )
 
 const (
-	// raftTimeout bounds one Raft request and its response.
+	// raftTimeout bounds the silence of a member during a request and its response.
 	raftTimeout = 10 * time.Second
-	// snapshotTimeoutScale is the number of snapshot bytes allowed per raftTimeout, about 5 GB/h.
+	// snapshotTimeoutScale is the number of snapshot bytes for which a member may be silent for another
+	// raftTimeout, as it is while it stores and loads them.
 	// With the library's default, a stalled member could hold a 1 GB transfer for eleven hours.
 	snapshotTimeoutScale = 16 << 20
 )

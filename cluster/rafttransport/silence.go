@@ -1,0 +1,48 @@
+package rafttransport
+
+import (
+	"net"
+	"sync/atomic"
+	"time"
+)
+
+// The library gives a whole request one deadline. A snapshot or a large append would never get through a narrow
+// link, because each attempt starts anew. Its deadlines therefore bound only silence.
+
+// writePieceBytes is the progress that counts as a sign of life.
+const writePieceBytes = 64 << 10
+
+// patientConn applies the time until a deadline to each read, and to each piece of a write. The library sets a
+// deadline before every request.
+type patientConn struct {
+	net.Conn
+	readPatience, writePatience atomic.Int64 // durations
+}
+
+func (c *patientConn) SetDeadline(t time.Time) error {
+	c.SetReadDeadline(t)
+	return c.SetWriteDeadline(t)
+}
+
+func (c *patientConn) SetReadDeadline(t time.Time) error {
+	c.readPatience.Store(int64(time.Until(t)))
+	return nil
+}
+
+func (c *patientConn) SetWriteDeadline(t time.Time) error {
+	c.writePatience.Store(int64(time.Until(t)))
+	return nil
+}
+
+func (c *patientConn) Read(b []byte) (int, error) {
+	c.Conn.SetReadDeadline(time.Now().Add(time.Duration(c.readPatience.Load())))
+	return c.Conn.Read(b)
+}
+
+func (c *patientConn) Write(b []byte) (written int, err error) {
+	for n := 0; written < len(b) && err == nil; written += n {
+		c.Conn.SetWriteDeadline(time.Now().Add(time.Duration(c.writePatience.Load())))
+		n, err = c.Conn.Write(b[written:min(len(b), written+writePieceBytes)])
+	}
+	return written, err
+}
