@@ -2,8 +2,10 @@ package cli
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -193,8 +195,49 @@ func checkSwitchover(primary, standby *session) (own, theirs wire.ArchiveStatus,
 	case !hasReached(theirs.Timeline, theirs.LastIndex, own):
 		err = fmt.Errorf("the standby at %s lacks archived writes: it reads %s, and this cluster writes %s",
 			address, theirs.Location, own.Location)
+	case own.Role == "primary": // after the demotion, a refusal would leave no site that serves
+		err = checkSiteClocks(primary, standby)
 	}
 	return own, theirs, err
+}
+
+// maxSiteSkew is the default of max_clock_skew, within which the clocks of one cluster agree.
+const maxSiteSkew = 10 * time.Second
+
+// checkSiteClocks returns an error if the clocks of the sites differ. A promotion counts the difference as time
+// that has passed. The primary is asked before and after the standby, so that slow answers do not count.
+func checkSiteClocks(primary, standby *session) error {
+	var times [3]time.Time
+	for i, site := range []*session{primary, standby, primary} {
+		var err error
+		if times[i], err = site.readServerTime(); err != nil {
+			return fmt.Errorf("reading the clock of %s: %w", site.client.Addr, err)
+		}
+	}
+	direction, skew := "ahead of", times[1].Sub(times[2])
+	if behind := times[0].Sub(times[1]); behind > skew {
+		direction, skew = "behind", behind
+	}
+	if skew <= maxSiteSkew {
+		return nil
+	}
+	return fmt.Errorf("the clocks of the standby at %s are %s %s those of this cluster, and may differ by %s at most, "+
+		"or tokens end at the wrong time: correct the wrong ones", standby.client.Addr, skew, direction, maxSiteSkew)
+}
+
+// readServerTime returns the time of a majority of a cluster's clocks, in whole seconds.
+func (s *session) readServerTime() (time.Time, error) {
+	anyHealth := url.Values{"drsecondarycode": {"200"}, "haunhealthycode": {"200"}}
+	a, err := s.client.Preparatory().Call(s.ctx, http.MethodGet, "sys/health", anyHealth, nil)
+	if err != nil {
+		return time.Time{}, err
+	}
+	number, _ := a.Fields["server_time_utc"].(json.Number)
+	seconds, err := number.Int64()
+	if err != nil {
+		return time.Time{}, errors.New("sys/health has no server_time_utc")
+	}
+	return time.Unix(seconds, 0), nil
 }
 
 func newStandbyDemote(env *process.Env) *cobra.Command {

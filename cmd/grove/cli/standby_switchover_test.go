@@ -10,6 +10,30 @@ import (
 	"testing"
 )
 
+// siteStatus answers both sys/health and the status of the archive.
+const siteStatus = `{"server_time_utc": %d,
+	"data": {"enabled": true, "cluster_id": %q, "role": %q, "primary": "a", "timeline": 1}}`
+
+func TestASwitchoverToOtherClocksIsRefusedBeforeTheDemotion(t *testing.T) {
+	t.Parallel()
+	site := func(id, role string, clock int) string {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodGet {
+				t.Errorf("got %s %s, want only reads", r.Method, r.URL.Path)
+			}
+			fmt.Fprintf(w, siteStatus, 1_800_000_000+clock, id, role)
+		}))
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	for clock, want := range map[int]string{7200: "2h0m0s ahead of", -11: "11s behind"} {
+		r := runAt(t, site("a", "primary", 0), "operator", "standby", "switchover", site("b", "standby", clock))
+		if r.code != 2 || !strings.Contains(r.errOut, want) {
+			t.Errorf("got %+v, want a refusal with %q", r, want)
+		}
+	}
+}
+
 func TestASwitchoverPromotesNoStandbyThatLacksTheDemotion(t *testing.T) {
 	t.Parallel()
 	var demoted atomic.Bool
@@ -25,7 +49,7 @@ func TestASwitchoverPromotesNoStandbyThatLacksTheDemotion(t *testing.T) {
 			if id == "a" && !demoted.Load() {
 				role = "primary"
 			}
-			fmt.Fprintf(w, `{"data": {"enabled": true, "cluster_id": %q, "role": %q, "primary": "a", "timeline": 1}}`, id, role)
+			fmt.Fprintf(w, siteStatus, 0, id, role)
 		}))
 		t.Cleanup(s.Close)
 		return s.URL
