@@ -191,11 +191,6 @@ func (t *Tuning) setDefaults() {
 	t.SnapshotInterval = cmp.Or(t.SnapshotInterval, 30*time.Second)
 	t.MaxLogBytes = cmp.Or(t.MaxLogBytes, 512<<20)
 	t.SegmentBytes = cmp.Or(t.SegmentBytes, raftlog.DefaultSegmentBytes)
-	if t.Dial == nil {
-		t.Dial = func(addr string, timeout time.Duration) (net.Conn, error) {
-			return net.DialTimeout("tcp", addr, timeout)
-		}
-	}
 	t.UseInterval = cmp.Or(t.UseInterval, time.Minute)
 	t.CheckInterval = cmp.Or(t.CheckInterval, time.Minute)
 	t.AddressTakeoverDelay = cmp.Or(t.AddressTakeoverDelay, time.Minute)

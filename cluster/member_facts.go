@@ -98,6 +98,7 @@ func (n *Node) serveDetails(ctx context.Context, _ []byte) ([]byte, error) {
 		d.AuthorityStart, d.AuthorityEnd = authority.NotBefore, authority.NotAfter
 	}
 	d.ForeignClusters = n.foreign.foreignClusters()
+	d.LookupWarning = n.lookupWarning()
 	others, _ := n.raft.OtherVoters()
 	d.SoleVoter = len(others) == 0
 	if unreadable := n.foreign.unreadable.Load(); unreadable != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/internal/hostname"
 )
 
 // peerNetwork holds the components that connect a node to the other members.
@@ -17,6 +18,7 @@ type peerNetwork struct {
 	rpc    *rpc.Transport
 	info   *nodeinfo.Client
 	gossip *gossip.Pool
+	names  hostname.Cache
 }
 
 // close ends all connections on the cluster port.

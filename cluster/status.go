@@ -54,6 +54,7 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 	st.ConfigIndex = f.Index()
 	skews := n.clocks.Skews()
 	st.ClockWarning, st.ClockOffset = skews.Warning, max(0, n.Calendar().Offset())
+	st.LookupWarning = n.lookupWarning()
 	for _, s := range f.Configuration().Servers {
 		if string(s.ID) == st.NodeID && n.joiner.expelled.Load() { // the node will never get the entry that says so
 			continue

@@ -84,6 +84,7 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(func() { n.runner.stopWhenBroken(r) })
 	n.tasks.Go(func() { n.runner.limitLogSize(r, n.raft.Store()) })
 	n.tasks.Go(n.clocks.Run)
+	n.tasks.Go(n.refreshNames)
 	n.tasks.Go(n.stampDeadlines)
 	n.tasks.Go(n.scanDeadlines)
 	campaign := n.runner.transport.Campaign
@@ -146,7 +147,7 @@ func (n *Node) wireLocalState(l net.Listener) {
 func (n *Node) wirePeers(l net.Listener) {
 	n.peers.port = peertls.NewPort(peertls.PortConfig{
 		Logger: n.cfg.Logger, Tasks: n.tasks, TLS: n.peers.tls,
-		Advertised: n.raft.Addr(), Dial: n.cfg.Tune.Dial, ConfiguredAddress: n.raft.ConfiguredAddress,
+		Advertised: n.raft.Addr(), Dial: n.dialMember, ConfiguredAddress: n.raft.ConfiguredAddress,
 		OnReplaced: func(by pki.Name) { n.joiner.onReplaced(by) },
 	}, l)
 	n.peers.rpc = rpc.New(rpc.Config{Logger: n.cfg.Logger, Tasks: n.tasks, Dial: n.peers.port.Dial})
@@ -156,7 +157,7 @@ func (n *Node) wirePeers(l net.Listener) {
 	})
 	n.peers.gossip = gossip.New(gossip.Config{
 		Logger: n.cfg.Logger, Tasks: n.tasks, Replica: n.replica, TLS: n.peers.tls,
-		Raft: n.raft, BindAddr: l.Addr().String(),
+		Raft: n.raft, Names: &n.peers.names, BindAddr: l.Addr().String(),
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/hostname"
 )
 
 // Config holds the dependencies of a Pool. All fields are required.
@@ -31,6 +32,7 @@ type Config struct {
 	Replica *replica.Replica
 	TLS     *peertls.Store
 	Raft    *localraft.Handle
+	Names   *hostname.Cache
 	// BindAddr is the IP address and port on which the cluster port listens.
 	BindAddr string
 }
@@ -220,7 +222,7 @@ func (gp *Pool) joinMembers() {
 			applied, peers = now, gp.memberAddrs()
 		}
 		if g := gp.running(); g != nil && len(peers) > 0 && g.NumMembers() <= len(peers) {
-			if _, err := g.Join(peers); err != nil {
+			if _, err := g.Join(gp.resolve(peers)); err != nil {
 				gp.cfg.Logger.Debug("failed to join the gossip pool", "error", err)
 			}
 		}
@@ -230,6 +232,18 @@ func (gp *Pool) joinMembers() {
 			return
 		}
 	}
+}
+
+// resolve replaces the names in addrs. memberlist would look them up without a deadline, and delay Node.Close.
+func (gp *Pool) resolve(addrs []string) (resolved []string) {
+	for _, addr := range addrs {
+		name, port, _ := net.SplitHostPort(addr)
+		hosts, _ := gp.cfg.Names.Lookup(gp.cfg.Tasks.Context(), name) // the node's health names a failure
+		for _, host := range hosts {
+			resolved = append(resolved, net.JoinHostPort(host, port))
+		}
+	}
+	return resolved
 }
 
 // memberAddrs returns the gossip addresses of the other members in the replicated state.

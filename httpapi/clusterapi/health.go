@@ -53,6 +53,9 @@ func (a *API) health(rq *request.Context) (*wire.Response, error) {
 	if st.ClockWarning != "" {
 		body["clock_warning"] = st.ClockWarning
 	}
+	if st.LookupWarning != "" {
+		body["lookup_warning"] = st.LookupWarning
+	}
 	if st.ClockOffset > 0 {
 		body["clock_offset_ms"] = st.ClockOffset.Milliseconds()
 	}

@@ -48,6 +48,8 @@ type Details struct {
 	SoleVoter bool `json:"sole_voter"`
 	// UnreadableJoinAddresses holds the errors of the retry_join addresses that answer, but not as a node.
 	UnreadableJoinAddresses map[string]string `json:"unreadable_join_addresses"`
+	// LookupWarning names the members whose host names the node fails to look up.
+	LookupWarning string `json:"lookup_warning"`
 
 	// IgnoredRestrictions has the warnings about options of the configuration that restrict nothing in Grove.
 	IgnoredRestrictions []string `json:"ignored_restrictions"`

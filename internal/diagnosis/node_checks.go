@@ -88,6 +88,20 @@ func CheckHealth(n Node) []Finding {
 	return []Finding{f}
 }
 
+// CheckNames finds failing lookups of the members' host names.
+func CheckNames(n Node) []Finding {
+	if n.Details.LookupWarning == "" {
+		return nil
+	}
+	return []Finding{{
+		Severity:    Warning,
+		Problem:     fmt.Sprintf("Name resolution fails or is slow: %s.", n.Details.LookupWarning),
+		Consequence: "The node uses the last answer while its name servers are silent, but has none after a restart.",
+		Advice:      "Repair the name servers of this machine, or the record of the member, before you restart the node.",
+		Commands:    []string{"cat /etc/resolv.conf"},
+	}}
+}
+
 // CheckClock finds a wrong clock.
 func CheckClock(n Node) []Finding {
 	if n.ClockSkew.Abs() <= maxClockSkew {

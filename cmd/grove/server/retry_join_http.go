@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/internal/hostname"
 )
 
 // joinTimeout limits one request to a retry_join address.
@@ -26,13 +27,14 @@ type joinTransport struct {
 	blocks     []*blockTransport
 	named      map[string]*blockTransport // by host:port of the URL
 	discovered *discovery
+	names      hostname.Cache // a slow lookup outlasts joinTimeout, and serves the next request
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t *joinTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if c := httpapi.JoinTLS(r.Context()); c != nil { // single use, so no keep-alive
 		return (&http.Transport{
-			TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true,
+			DialContext: t.names.DialContext, TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true,
 		}).RoundTrip(r)
 	}
 	if tr, ok := t.named[r.URL.Host]; ok {
@@ -61,6 +63,7 @@ func (t *joinTransport) reload(blocks []joinBlock) (err error) {
 type blockTransport struct {
 	address, autoJoin string        // identify the block
 	user              *url.Userinfo // of the address, or nil
+	names             *hostname.Cache
 	current           atomic.Pointer[http.Transport]
 }
 
@@ -82,7 +85,8 @@ func (b *blockTransport) load(j *joinBlock) error {
 	}
 	// A load balancer chooses a node for each connection, so a kept one could lead to an empty node for ever.
 	b.current.Store(&http.Transport{
-		TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout, DisableKeepAlives: true, ForceAttemptHTTP2: true,
+		DialContext: b.names.DialContext, TLSClientConfig: c, TLSHandshakeTimeout: joinTimeout,
+		DisableKeepAlives: true, ForceAttemptHTTP2: true,
 	})
 	return nil
 }
@@ -96,7 +100,7 @@ func (s *storageBlock) join(d *discovery) (cluster.Join, error) {
 		if err != nil {
 			return join, fmt.Errorf("leader_api_addr: %w", err)
 		}
-		transport := &blockTransport{address: j.APIAddr, autoJoin: j.AutoJoin.Text, user: u.User}
+		transport := &blockTransport{address: j.APIAddr, autoJoin: j.AutoJoin.Text, user: u.User, names: &t.names}
 		if err := transport.load(&j); err != nil {
 			return join, err
 		}

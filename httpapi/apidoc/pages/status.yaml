@@ -44,6 +44,8 @@ routes:
         voters.
       clock_warning: (string; optional) The [clocks](../cluster.md#clocks) that are wrong, and what
         follows from them. The node serves nevertheless.
+      lookup_warning: (string; optional) The [host names of members](../cluster.md#host-names) whose
+        lookups fail or are slow. The node serves nevertheless.
       clock_offset_ms: (integer; optional) How far cluster time is ahead of the clocks, after they
         were set back. It needs no action.
       performance_standby: (boolean) It is always false.

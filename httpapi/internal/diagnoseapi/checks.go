@@ -31,6 +31,7 @@ var checks = []check{
 	{name: "replicas", state: checkReplicas, obstacle: func(f *facts) error { return f.comparisonErr }},
 	{name: "releases", members: checkReleases, obstacle: lacksDetails},
 	{name: "clocks", node: diagnosis.CheckClock},
+	{name: "names", node: diagnosis.CheckNames},
 	{name: "configuration", node: diagnosis.CheckConfiguration},
 	{name: "seal", node: diagnosis.CheckSeal, state: checkSealsAgree},
 	{name: "tls", node: diagnosis.CheckTLS},

@@ -51,6 +51,7 @@ func TestChecks(t *testing.T) {
 		"later cause":     {"nodes", critical, func(f *facts) { f.nodes[2].Cause = "of_a_later_release" }},
 		"cleaned up":      {"nodes", warning, func(f *facts) { f.cleanedUp = []fsm.Member{{ID: "d"}} }},
 		"being removed":   {"nodes", diagnosis.OK, func(f *facts) { f.cleanedUp = []fsm.Member{{ID: "c"}} }},
+		"failing lookup":  {"names", warning, func(f *facts) { f.nodes[2].Details.LookupWarning = "the lookup of a fails" }},
 		"slow clock":      {"clocks", warning, func(f *facts) { f.nodes[2].ClockSkew = -3 * time.Second }},
 		"failing seal":    {"seal", critical, func(f *facts) { f.nodes[2].Details.SealFailure = "refused" }},
 		"other seal":      {"seal", critical, func(f *facts) { f.nodes[2].Details.Seal = "static" }},

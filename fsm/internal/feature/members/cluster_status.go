@@ -44,6 +44,8 @@ type ClusterStatus struct {
 	ClockWarning string
 	// ClockOffset is how far cluster time is ahead of real time.
 	ClockOffset time.Duration
+	// LookupWarning names the members whose host names this node fails to look up, or is empty.
+	LookupWarning string
 }
 
 // UnknownAge is the StateAge of a node whose state may be of any age. It exceeds every limit.
