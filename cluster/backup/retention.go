@@ -35,25 +35,23 @@ func replaceable(names []string, applied uint64) []string {
 	return names
 }
 
-// noteFailedAttempts remembers which snapshots are of the failures that s has recorded. A store may keep an upload
-// without confirming it, and another leader may have made the attempt. names is sorted by age, oldest first.
-func (svc *Service) noteFailedAttempts(s fsm.Schedule, names []string) {
-	if s.Good.Index == 0 { // the files may be the backups of a deleted schedule of this name
+// noteFailedUploads remembers the objects that other processes have left since the last success of s. A store may
+// keep an upload without confirming it. A file in a folder gets its name only when it is verified.
+func (svc *Service) noteFailedUploads(s fsm.Schedule, names []string) {
+	if s.S3 == nil || s.Good.Index == 0 { // without a success, they may be the backups of a deleted schedule
 		return
 	}
-	attempts := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		_, own := svc.saved.Load(name)
-		return own || indexInName(name) <= s.Good.Index
-	})
-	for _, name := range attempts[max(0, len(attempts)-int(s.Failures)):] {
-		svc.saved.Store(name, false)
+	for _, name := range names {
+		if indexInName(name) > s.Good.Index {
+			svc.saved.LoadOrStore(name, false)
+		}
 	}
 }
 
 // surplus returns the snapshots that a schedule does not retain: those of failed attempts, and the oldest of the
 // others. names is sorted by age, oldest first.
 func (svc *Service) surplus(s fsm.Schedule, names []string) []string {
-	svc.noteFailedAttempts(s, names)
+	svc.noteFailedUploads(s, names)
 	var failed, backups []string
 	for _, name := range names {
 		if succeeded, known := svc.saved.Load(name); known && !succeeded.(bool) {

@@ -46,24 +46,26 @@ func TestFailedAttemptsDisplaceNoBackup(t *testing.T) {
 		}
 		return all
 	}
+	bucket := new(fsm.S3Target)
 	for what, tc := range map[string]struct {
-		schedule  fsm.Schedule
+		target    *fsm.S3Target
+		lastGood  uint64
 		ownFailed []string
 		want      []string
 	}{
-		"no failure":                       {fsm.Schedule{Good: fsm.SnapshotRun{Index: 5}}, nil, names(1, 2, 3)},
-		"own failures":                     {fsm.Schedule{Good: fsm.SnapshotRun{Index: 3}}, names(4, 5), names(4, 5, 1)},
-		"failures of another leader":       {fsm.Schedule{Good: fsm.SnapshotRun{Index: 3}, Failures: 2}, nil, names(4, 5, 1)},
-		"failures that have left no file":  {fsm.Schedule{Good: fsm.SnapshotRun{Index: 5}, Failures: 9}, nil, names(1, 2, 3)},
-		"failures of a recreated schedule": {fsm.Schedule{Failures: 9}, nil, names(1, 2, 3)},
+		"no failure":                       {bucket, 5, nil, names(1, 2, 3)},
+		"own failures":                     {nil, 3, names(4, 5), names(4, 5, 1)},
+		"uploads of another leader":        {bucket, 3, nil, names(4, 5, 1)},
+		"verified files of another leader": {nil, 3, nil, names(1, 2, 3)},
+		"a recreated schedule":             {bucket, 0, nil, names(1, 2, 3)},
 	} {
 		svc := new(Service)
 		svc.saved.Store(name(6), true)
 		for _, failed := range tc.ownFailed {
 			svc.saved.Store(failed, false)
 		}
-		tc.schedule.Retain = 3
-		if got := svc.surplus(tc.schedule, names(1, 2, 3, 4, 5, 6)); !slices.Equal(got, tc.want) {
+		s := fsm.Schedule{S3: tc.target, Retain: 3, Good: fsm.SnapshotRun{Index: tc.lastGood}}
+		if got := svc.surplus(s, names(1, 2, 3, 4, 5, 6)); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: got %q, want %q", what, got, tc.want)
 		}
 	}

@@ -77,7 +77,8 @@ func (svc *Service) takeScheduledSnapshot(ctx context.Context, s fsm.Schedule) {
 		write = svc.uploadScheduledSnapshot
 	}
 	err := write(ctx, s, &run)
-	if err == nil {
+	interruptedRename := ctx.Err() != nil && run.File != "" // any other leader counts that file too
+	if err == nil || interruptedRename {
 		svc.saved.Store(path.Base(run.File), true)
 	}
 	if ctx.Err() != nil {
