@@ -22,16 +22,16 @@ func (n *Node) dialMember(addr string, timeout time.Duration) (net.Conn, error) 
 // refreshNames runs until the node closes.
 func (n *Node) refreshNames() {
 	for ctx := n.tasks.Context(); ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(nameRefreshInterval)) {
-		n.peers.names.Refresh(n.otherHosts())
+		n.peers.names.Refresh(n.memberHosts())
 	}
 }
 
 // lookupWarning names the members whose lookups fail, or is empty.
-func (n *Node) lookupWarning() string { return n.peers.names.Warning(n.otherHosts()) }
+func (n *Node) lookupWarning() string { return n.peers.names.Warning(n.memberHosts()) }
 
-func (n *Node) otherHosts() (hosts []string) {
+func (n *Node) memberHosts() (hosts []string) {
 	for _, s := range n.raft.Servers() {
-		if host, _, err := net.SplitHostPort(string(s.Address)); err == nil && string(s.ID) != n.raft.ID() {
+		if host, _, err := net.SplitHostPort(string(s.Address)); err == nil {
 			hosts = append(hosts, host)
 		}
 	}

@@ -43,7 +43,10 @@ func (t *joinTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if tr := t.discovered.transportFor(r.URL.Host); tr != nil {
 		return tr.RoundTrip(r)
 	}
-	return http.DefaultTransport.RoundTrip(r)
+	other := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: t.names.DialContext, DisableKeepAlives: true, ForceAttemptHTTP2: true,
+	}
+	return other.RoundTrip(r)
 }
 
 // reload reads the authorities and client certificates of the retry_join blocks again. A block whose
