@@ -5,9 +5,11 @@
 package undoapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
+	"sync"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
@@ -71,7 +73,10 @@ func readRequest(rq *request.Context) (fsm.UndoRequest, error) {
 			"as `grove undo` lists it", idLength)
 	}
 	if !rq.Caller.UseLimited() { // this request may have spent the last use
-		ask.Admit = func() error { return rq.Gatekeeper().Readmit(&request.Route{Entrance: request.BySudo}) }
+		mayBegin := sync.OnceValue(rq.Runner.CheckAbandoned) // the replay before the first change takes long
+		ask.Admit = func() error {
+			return cmp.Or(mayBegin(), rq.Gatekeeper().Readmit(&request.Route{Entrance: request.BySudo}))
+		}
 	}
 	return ask, nil
 }
