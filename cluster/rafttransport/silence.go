@@ -40,6 +40,8 @@ func (c *patientConn) Read(b []byte) (int, error) {
 }
 
 func (c *patientConn) Write(b []byte) (written int, err error) {
+	// A proxy may still hold a part of a request that was slow to send, so the response gets as much time again.
+	defer func(start time.Time) { c.readPatience.Add(int64(time.Since(start))) }(time.Now())
 	for n := 0; written < len(b) && err == nil; written += n {
 		c.Conn.SetWriteDeadline(time.Now().Add(time.Duration(c.writePatience.Load())))
 		n, err = c.Conn.Write(b[written:min(len(b), written+writePieceBytes)])

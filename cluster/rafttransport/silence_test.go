@@ -20,7 +20,7 @@ func TestARequestFailsOnSilenceAndNotOnItsTotalTime(t *testing.T) {
 	}{
 		"a narrow link":            {size, true, nil, 20 * time.Second},
 		"silent during a transfer": {3 * bytesPerSecond, false, os.ErrDeadlineExceeded, 3*time.Second + raftTimeout},
-		"silent after a transfer":  {size, false, os.ErrDeadlineExceeded, 20*time.Second + raftTimeout},
+		"silent after a transfer":  {size, false, os.ErrDeadlineExceeded, 40*time.Second + raftTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			near, far := net.Pipe()
