@@ -199,6 +199,9 @@ func (r *run) compareMembers(servers map[string]server) error {
 		return fmt.Errorf("the leader lists %+v, want only %v", servers, r.members)
 	}
 	r.voters = voters
+	if n, silent := len(r.votingMembers()), r.silentVoters(); n > 3 && n%2 == 0 && len(silent) > 0 {
+		return fmt.Errorf("%d members vote, and the silent ones %v are among them, want one to lose its vote", n, silent)
+	}
 	return nil
 }
 
