@@ -75,8 +75,9 @@ func (c *archivedCluster) interrupt(dir string) (resume func()) {
 			c.t.Fatal(err)
 		}
 	}
-	must(os.Rename(dir, dir+".away"), os.WriteFile(dir, nil, 0o600))
-	return func() { must(os.Remove(dir), os.Rename(dir+".away", dir)) }
+	away := dir + ".away"
+	must(os.WriteFile(away, nil, 0o600), exchangeNames(dir, away))
+	return func() { must(exchangeNames(dir, away), os.Remove(away)) }
 }
 
 // clusterState is the hash of a replica at an index.

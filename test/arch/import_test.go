@@ -180,10 +180,10 @@ var libraries = map[string][]string{
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},
 	// The timer slack; the foreground of a terminal; statx; faccessat; sealed files in memory; processor times;
-	// the unsent bytes of a socket; capabilities.
+	// the unsent bytes of a socket; capabilities; exchanging two names.
 	"golang.org/x/sys": {
 		"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit", "engine/plugin",
-		"cluster/internal/datadir", "httpapi/limit", "cluster/peertls", "internal/fileowner",
+		"cluster/internal/datadir", "httpapi/limit", "cluster/peertls", "internal/fileowner", "tests",
 	},
 	// A password that is typed is not shown.
 	"golang.org/x/term": {"cmd"},

@@ -1,0 +1,8 @@
+package cluster_test
+
+import "golang.org/x/sys/unix"
+
+// exchangeNames is atomic, because the archive creates a folder that it finds missing.
+func exchangeNames(a, b string) error {
+	return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
+}
