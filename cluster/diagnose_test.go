@@ -299,3 +299,20 @@ func TestDiagnoseAdviceRemovesACleanedUpNode(t *testing.T) {
 	retryChange(t, "the operator removes the node", func() error { return leader.RemovePeer(ctx, reader.Name) })
 	o.awaitPassed("nodes")
 }
+
+func TestDiagnoseNamesAFailingLookup(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 1)
+	n := c.Leader()
+	o := newOperator(c, n)
+	const host = "no..such.host" // so malformed that no name server is asked
+	if err := n.AddNamedMember("gone", host+":8201"); err != nil {
+		t.Fatal(err)
+	}
+	o.wantFinding("Name resolution fails or is slow", "the record of the member", n)
+	if got, want := n.Status().LookupWarning, "the lookup of "+host+" fails: no such host"; got != want {
+		t.Errorf("got the warning %q, want %q", got, want)
+	}
+	removePeer(c, "gone")
+	o.awaitPassed("names")
+}

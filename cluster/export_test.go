@@ -484,3 +484,10 @@ func (n *Node) AskAcrossRotation(addr string) bool {
 
 // IsSuperseded reports whether the node has decided to set its data aside.
 func (n *Node) IsSuperseded() bool { return n.joiner.votes.superseded.Load() }
+
+// AddNamedMember adds a non-voter that never answers, and looks its name up.
+func (n *Node) AddNamedMember(id, addr string) error {
+	err := n.raft.WaitForFuture(n.raft.Get().AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, 0))
+	n.peers.names.Refresh(n.memberHosts())
+	return err
+}

@@ -128,6 +128,16 @@ func TestLeaseDurationIsTrueAfterASlowCall(t *testing.T) {
 	}
 }
 
+// pauseAhead reports its pause only after the end of that pause.
+type pauseAhead struct{ fakeHealth }
+
+func (h *pauseAhead) LastPause() (time.Time, time.Duration) {
+	if h.paused == 0 || time.Now().Before(h.woke) {
+		return time.Time{}, 0
+	}
+	return h.woke, h.paused
+}
+
 func TestALoginAtAGateEndsOnlyIfItsClientHasGivenItUp(t *testing.T) {
 	for name, tc := range map[string]struct {
 		patience, ahead, paused time.Duration
@@ -139,7 +149,7 @@ func TestALoginAtAGateEndsOnlyIfItsClientHasGivenItUp(t *testing.T) {
 		"a long pause, a proxy waits": {time.Hour, 5 * time.Second, 40 * time.Second, 503},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			health := new(fakeHealth)
+			health := &pauseAhead{fakeHealth{woke: time.Now().Add(9 * time.Second), paused: tc.paused}}
 			s := apitest.NewServer(t, func(c *httpapi.Config) {
 				c.Engines.Methods, c.Health = map[string]engine.Method{"distant": distantMethod{}}, health
 			})
@@ -148,9 +158,6 @@ func TestALoginAtAGateEndsOnlyIfItsClientHasGivenItUp(t *testing.T) {
 			time.Sleep(10*time.Second - tc.ahead)
 			s.Handler = hangUpAfter(tc.patience, s.Handler)
 			last := startLogins(s, "far", 1, 0)
-			if tc.paused > 0 {
-				health.woke, health.paused = time.Now(), tc.paused
-			}
 			if got := last(); got[tc.want] != 1 {
 				t.Errorf("%s: got the status %v, want %d", name, got, tc.want)
 			}
