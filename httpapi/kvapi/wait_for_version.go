@@ -106,8 +106,20 @@ func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
 	ctx, cancel := context.WithTimeout(rq.Input.HTTP.Context(), timeout)
 	defer cancel()
 	defer context.AfterFunc(a.closing, cancel)()
-	return a.awaitChange(ctx, rq, w)
+	ctx, displace := context.WithCancelCause(ctx)
+	defer displace(nil)
+	keepConnection := rq.OfferConnection(func() { displace(errDisplaced) })
+	err = a.awaitChange(ctx, rq, w)
+	keepConnection()
+	if context.Cause(ctx) == errDisplaced { // the present version would make the client return at once
+		rq.Input.Writer.Header().Set("Connection", "close")
+		return errDisplaced
+	}
+	return err
 }
+
+var errDisplaced = apierror.New(http.StatusServiceUnavailable, "too many requests wait, and this node needs their "+
+	"connections for others: use another node or HTTP/2, or raise max_connections")
 
 func (a *API) awaitChange(ctx context.Context, rq *request.Context, w *watch) error {
 	for barrierAt := time.Now().Add(quorumCheck); ; {

@@ -2,6 +2,7 @@ package kvapi_test
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/engine/event"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/test/poll"
 )
 
@@ -117,4 +119,22 @@ func TestWaitOfALargeTokenTakesManyPlaces(t *testing.T) {
 	s.holdWaits(id, 32)
 	s.awaitWaits(32)
 	s.Get(id, "secret/data/a?after_version=0&wait=1s").Want(429)
+}
+
+// fullListener needs each connection back as soon as its request waits.
+type fullListener struct{}
+
+func (fullListener) BeginWait(displace func()) (end func()) {
+	displace()
+	return func() {}
+}
+
+func TestAWaitGivesItsConnectionToAFullListener(t *testing.T) {
+	s := newServer(t)
+	s.write("a")
+	api := s.Handler
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		api.ServeHTTP(w, r.WithContext(request.WithConnection(r.Context(), fullListener{})))
+	})
+	s.Get(root, "secret/data/a?after_version=1&wait=5s").Refused(503, "max_connections")
 }

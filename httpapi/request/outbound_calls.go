@@ -38,19 +38,6 @@ type PageWriter interface {
 	BeginLongCall(time.Duration)
 }
 
-// Connection is the connection of a client, as its listener counts it.
-type Connection interface {
-	// BeginWait lets a full listener call displace, and then give the room of the connection to a new one.
-	BeginWait(displace func()) (end func())
-}
-
-type countedConnectionKey struct{}
-
-// WithConnection returns the context for the requests of c.
-func WithConnection(ctx context.Context, c Connection) context.Context {
-	return context.WithValue(ctx, countedConnectionKey{}, c)
-}
-
 var (
 	errNoMemoryToWait = errors.New("too many requests wait for it, and this node has no memory for more")
 	errDisplaced      = errors.New("too many requests wait, and this node needs their connections for others")
@@ -135,7 +122,7 @@ func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
 	resumeLogin := rq.Runner.SuspendLogin()
 	waiting, stop := context.WithCancelCause(context.Background())
 	stopWatching := rq.Runner.AfterAbandoned(func() { stop(errLeftTheQueue) })
-	keepConnection := c.offerConnection(func() { stop(errDisplaced) })
+	keepConnection := rq.OfferConnection(func() { stop(errDisplaced) })
 	return remote.Wait{Stop: waiting.Done(), End: func(admitted bool) error {
 		defer stop(nil)
 		stopWatching()
@@ -155,17 +142,6 @@ func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
 		}
 		return nil
 	}}, nil
-}
-
-// offerConnection keeps the requests to a silent server from taking all connections of a listener. A connection of
-// HTTP/2, or of a combined request, serves other requests too.
-func (c outboundCaller) offerConnection(displace func()) (end func()) {
-	r := c.rq.Input.HTTP
-	conn, ok := r.Context().Value(countedConnectionKey{}).(Connection)
-	if !ok || r.ProtoMajor != 1 || c.rq.Input.Part != nil {
-		return func() {}
-	}
-	return conn.BeginWait(displace)
 }
 
 func (c outboundCaller) Network() netip.Addr { return limit.NetworkOf(c.rq.Input.HTTP.RemoteAddr) }

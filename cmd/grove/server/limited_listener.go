@@ -86,7 +86,7 @@ func (l *limitedListener) admit(c *limitedConn, proxy bool) (replaced *limitedCo
 			l.forget(idle)
 			replaced = idle
 		case waiting != nil:
-			l.warnOfLimit("connection limit reached: refusing requests that wait for another system", c)
+			l.warnOfLimit("connection limit reached: ending the requests that have waited longest", c)
 			l.forget(waiting)
 			waiting.displaced = true
 			waiting.displace()
