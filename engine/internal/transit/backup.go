@@ -15,14 +15,13 @@ import (
 var restoreFields = engine.Fields{"backup": engine.Text, "name": engine.Text, "force": engine.Boolean}
 
 const (
-	// maxRestoredVersions bounds the numbers from the oldest to the latest version of a backup.
-	maxRestoredVersions = 100_000
+	// maxRestoredVersions bounds the numbers from the oldest to the latest version of a backup. A restore needs
+	// about 4 KB of memory for each.
+	maxRestoredVersions = 20_000
 	// safeBackupText is a size that one transaction can restore at every cluster version.
 	safeBackupText = 8 << 20
-	// maxBackupBytes is the size of a request. It bounds the memory for the backup of a key that has
-	// more than fewVersions.
+	// maxBackupBytes is the size of a request. It bounds the memory for a backup.
 	maxBackupBytes = 32 << 20
-	fewVersions    = 4000
 	// emptyEntryBytes is about the size of the archive's entry for a number, even one without a version.
 	emptyEntryBytes = 256
 )
@@ -38,9 +37,14 @@ func (b *backend) backUp(ctx context.Context, rq *engine.Request, k *key) (*engi
 	case k.SoftDeleted:
 		return nil, k.checkNotSoftDeleted()
 	}
-	if k.Latest-k.oldest() >= fewVersions && k.estimateBackupBytes() > maxBackupBytes {
-		return nil, engine.Invalid("the backup would have more than %d bytes: trim the key, or use a snapshot",
-			maxBackupBytes)
+	numbers := k.Latest - k.oldest() + 1
+	size := numbers*emptyEntryBytes + 2*k.storedBytes(k.numbersFrom(1)) // a backup has each version twice
+	if size > maxBackupBytes || numbers > maxRestoredVersions {
+		return nil, engine.Invalid("the backup would have more than %d bytes or %d versions: trim the key, "+
+			"or use a snapshot", maxBackupBytes, maxRestoredVersions)
+	}
+	if err := rq.ReserveMemory(size * shownCopies); err != nil {
+		return nil, err
 	}
 	text, err := k.encodeBackup(ctx)
 	rs := &engine.Response{Data: result{"backup": text}}
@@ -48,15 +52,6 @@ func (b *backend) backUp(ctx context.Context, rq *engine.Request, k *key) (*engi
 		rs.Warnings = []string{"the backup may be too large for a restore: trim the key, or use a snapshot"}
 	}
 	return rs, err
-}
-
-func (k *key) estimateBackupBytes() int {
-	size := (k.Latest - k.oldest()) * emptyEntryBytes
-	for _, n := range k.numbersFrom(1) {
-		stored, _ := k.rq.Storage.Peek(k.versionEntry(n))
-		size += len(stored)
-	}
-	return size
 }
 
 func (k *key) encodeBackup(ctx context.Context) (string, error) {

@@ -15,6 +15,9 @@ var (
 	chainFields = engine.Fields{"version": engine.Integer, "certificate_chain": engine.Text}
 )
 
+// maxChainText bounds a chain, because each read of its key returns it.
+const maxChainText = 64 << 10
+
 // versionToCertify returns the version that the request names, with its key and its number.
 func (b *backend) versionToCertify(rq *engine.Request) (*key, int, *version, error) {
 	k, err := b.existingKey(rq)
@@ -84,6 +87,9 @@ func (b *backend) setChain(_ context.Context, rq *engine.Request) (*engine.Respo
 }
 
 func requestedChain(rq *engine.Request, publicDER []byte) ([][]byte, error) {
+	if len(rq.Text("certificate_chain")) > maxChainText {
+		return nil, engine.Invalid("certificate_chain may have at most %d bytes", maxChainText)
+	}
 	chain, err := requestedBlocks(rq, "certificate_chain", "CERTIFICATE")
 	for i, der := range chain {
 		switch c, err := x509.ParseCertificate(der); {

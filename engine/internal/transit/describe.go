@@ -57,11 +57,26 @@ func (k *key) describe(ctx context.Context) (*engine.Response, error) {
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
+// shownCopies is how often the bytes of a version are in memory while a response shows it.
+const shownCopies = 4
+
+func (k *key) storedBytes(numbers []int) (size int) {
+	for _, n := range numbers {
+		stored, _ := k.rq.Storage.Peek(k.versionEntry(n))
+		size += len(stored)
+	}
+	return size
+}
+
 // describeVersions shows the versions in use. A symmetric one is only the time of its creation.
 func (k *key) describeVersions(ctx context.Context) (result, error) {
+	numbers := k.numbersFrom(k.MinDecryption)
+	if err := k.rq.ReserveMemory(k.storedBytes(numbers) * shownCopies); err != nil {
+		return nil, err
+	}
 	versions, turns := result{}, turnsOf(k.rq)
 	defer turns.stop()
-	for i, n := range k.numbersFrom(k.MinDecryption) {
+	for i, n := range numbers {
 		if i > cheapBatch {
 			if err := turns.wait(ctx); err != nil {
 				return nil, err

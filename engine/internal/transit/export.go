@@ -102,6 +102,9 @@ func (k *key) exportVersions(ctx context.Context, format func(*version) (string,
 			return nil, engine.Invalid("invalid key version %.64q: want a number or latest", text)
 		}
 	}
+	if err := k.rq.ReserveMemory(k.storedBytes(numbers) * shownCopies); err != nil {
+		return nil, err
+	}
 	keys, turns := map[string]string{}, turnsOf(k.rq)
 	defer turns.stop()
 	for _, n := range numbers {

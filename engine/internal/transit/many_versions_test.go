@@ -1,6 +1,7 @@
 package transit
 
 import (
+	"errors"
 	"context"
 	"strings"
 	"testing"
@@ -96,6 +97,29 @@ func TestLongestNameFitsIntoTheStorage(t *testing.T) {
 	for key := range m.Store.All {
 		if err := storage.CheckKey(key); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestNoBackupHasMoreVersionsThanARestoreTakes(t *testing.T) {
+	m := newMount(t)
+	m.Write("keys/k", values{"exportable": true, "allow_plaintext_backup": true})
+	m.copyFirstVersion(maxRestoredVersions+1, maxRestoredVersions+1)
+	m.Refused(fsm.Invalid, "or 20000 versions", engine.Read, "backup/k", nil)
+}
+
+func TestShowingAllVersionsReservesMemory(t *testing.T) {
+	m := newMount(t)
+	m.Write("keys/k", values{"exportable": true, "allow_plaintext_backup": true})
+	full := errors.New("no memory")
+	describe := func(ctx context.Context, _ *engine.Request, k *key) (*engine.Response, error) { return k.describe(ctx) }
+	for name, handler := range map[string]engine.Handler{
+		"read": m.backend.withKey(describe), "backup": m.backend.withKey(m.backend.backUp), "export": m.backend.export,
+	} {
+		rq := m.Request(engine.Read, "", values{"name": "k", "type": "encryption-key"})
+		rq.Client.Reserve = func(int64) error { return full }
+		if _, err := m.Serve(m.Context(), rq, handler); err != full {
+			t.Errorf("%s: got %v, want %v", name, err, full)
 		}
 	}
 }
