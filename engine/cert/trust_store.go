@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -31,9 +30,10 @@ type trustedEntry struct {
 	authorities []authority // empty if pinned
 }
 
+// authority is the CA at the same position of trustedEntry.certs.
 type authority struct {
-	id, subject digest
-	der         []byte
+	subject digest
+	der     []byte
 }
 
 func decodeTrusted(name string, stored []byte) (*trustedEntry, error) {
@@ -49,8 +49,9 @@ func decodeTrusted(name string, stored []byte) (*trustedEntry, error) {
 	t := &trustedEntry{name: name, stored: stored, constraints: e.constraints(), pinned: parsed.pinned}
 	t.certs = digestsOf(parsed.certs)
 	if !t.pinned {
+		t.authorities = make([]authority, len(parsed.certs))
 		for i, c := range parsed.certs {
-			t.authorities = append(t.authorities, authority{t.certs[i], sha256.Sum256(c.RawSubject), c.Raw})
+			t.authorities[i] = authority{sha256.Sum256(c.RawSubject), c.Raw}
 		}
 	}
 	return t, nil
@@ -74,15 +75,15 @@ type trustStore struct {
 	// lists the exact names of the clients, because many such entries may share the CA.
 	byCertificate map[digest][]int
 	byHolder      map[string][]int
-	roots         map[digest]map[digest][]byte // the DER of the CAs, by subject and by ID
-	revoked       [][]byte                     // the parts of all CRLs
+	roots         map[digest][][]byte // the DER of the different CAs, by subject
+	revoked       [][]byte            // the parts of all CRLs
 }
 
 // newTrustStore parses only the entries that differ from those of the previous state.
 func newTrustStore(s storage.Store, previous map[string]*trustedEntry) (*trustStore, error) {
 	all := &trustStore{
 		source: s, byName: make(map[string]*trustedEntry, len(previous)), byCertificate: map[digest][]int{},
-		byHolder: map[string][]int{}, roots: map[digest]map[digest][]byte{},
+		byHolder: map[string][]int{}, roots: map[digest][][]byte{},
 	}
 	var pinned, others []*trustedEntry
 	for key, stored := range s.All {
@@ -106,8 +107,15 @@ func newTrustStore(s storage.Store, previous map[string]*trustedEntry) (*trustSt
 			others = append(others, t)
 		}
 	}
+	isRoot := map[digest]bool{}
 	for _, t := range slices.Concat(pinned, others) {
 		all.add(t)
+		for i, ca := range t.authorities {
+			if id := t.certs[i]; !isRoot[id] {
+				isRoot[id] = true
+				all.roots[ca.subject] = append(all.roots[ca.subject], ca.der)
+			}
+		}
 	}
 	return all, nil
 }
@@ -116,12 +124,6 @@ func (s *trustStore) add(t *trustedEntry) {
 	position := len(s.entries)
 	s.entries = append(s.entries, t)
 	s.byName[t.name] = t
-	for _, ca := range t.authorities {
-		if s.roots[ca.subject] == nil {
-			s.roots[ca.subject] = map[digest][]byte{}
-		}
-		s.roots[ca.subject][ca.id] = ca.der
-	}
 	if holders := t.constraints.exactNames(); len(holders) > 0 && !t.pinned {
 		for _, name := range holders {
 			s.byHolder[name] = append(s.byHolder[name], position)
@@ -164,7 +166,7 @@ func (s *trustStore) rootsFor(sent []*x509.Certificate) (*x509.CertPool, error) 
 	}
 	pool := x509.NewCertPool()
 	for subject := range subjects { // order: the pool separates the subjects
-		for _, der := range slices.SortedFunc(maps.Values(s.roots[subject]), bytes.Compare) {
+		for _, der := range s.roots[subject] {
 			c, err := x509.ParseCertificate(der)
 			if err != nil {
 				return nil, err
