@@ -28,7 +28,7 @@ const (
 // Bounds of the texts that an operator writes. Those of metadata are Vault's.
 const (
 	MaxName          = 512
-	MaxPolicies      = 1 << 16
+	MaxPolicies      = 10_000
 	MaxMetadataPairs = 64
 	MaxMetadataKey   = 128
 	MaxMetadataValue = 512
