@@ -43,7 +43,7 @@ func (b *backend) backUp(ctx context.Context, rq *engine.Request, k *key) (*engi
 		return nil, engine.Invalid("the backup would have more than %d bytes or %d versions: trim the key, "+
 			"or use a snapshot", maxBackupBytes, maxRestoredVersions)
 	}
-	if err := rq.ReserveMemory(size * shownCopies); err != nil {
+	if err := k.reserveToShow(size); err != nil {
 		return nil, err
 	}
 	text, err := k.encodeBackup(ctx)

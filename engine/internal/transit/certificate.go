@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -15,8 +16,8 @@ var (
 	chainFields = engine.Fields{"version": engine.Integer, "certificate_chain": engine.Text}
 )
 
-// maxChainText bounds a chain, because each read of its key returns it.
-const maxChainText = 64 << 10
+// maxKeyBytes bounds the versions of a key with their chains, because each read of the key returns them all.
+const maxKeyBytes = 32 << 20
 
 // versionToCertify returns the version that the request names, with its key and its number.
 func (b *backend) versionToCertify(rq *engine.Request) (*key, int, *version, error) {
@@ -78,6 +79,10 @@ func (b *backend) setChain(_ context.Context, rq *engine.Request) (*engine.Respo
 	if err != nil {
 		return nil, err
 	}
+	others := slices.DeleteFunc(k.numbersFrom(1), func(other int) bool { return other == n })
+	if k.storedBytes(others)+len(rq.Text("certificate_chain")) > maxKeyBytes {
+		return nil, engine.Invalid("the versions of a key may have %d bytes with their chains: trim the key", maxKeyBytes)
+	}
 	certified := *v
 	if certified.chain, err = requestedChain(rq, v.publicDER); err != nil {
 		return nil, err
@@ -87,9 +92,6 @@ func (b *backend) setChain(_ context.Context, rq *engine.Request) (*engine.Respo
 }
 
 func requestedChain(rq *engine.Request, publicDER []byte) ([][]byte, error) {
-	if len(rq.Text("certificate_chain")) > maxChainText {
-		return nil, engine.Invalid("certificate_chain may have at most %d bytes", maxChainText)
-	}
 	chain, err := requestedBlocks(rq, "certificate_chain", "CERTIFICATE")
 	for i, der := range chain {
 		switch c, err := x509.ParseCertificate(der); {

@@ -57,8 +57,23 @@ func (k *key) describe(ctx context.Context) (*engine.Response, error) {
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// shownCopies is how often the bytes of a version are in memory while a response shows it.
-const shownCopies = 4
+const (
+	// shownCopies is how often the bytes of a version are in memory while a response shows it.
+	shownCopies = 4
+	// shownTimeBytes is the size of a symmetric version in a response.
+	shownTimeBytes = 24
+	// ordinaryKeyBytes is the size up to which a response is built without a reservation, which would refuse
+	// a part of a burst.
+	ordinaryKeyBytes = 512 << 10
+)
+
+// reserveToShow precedes the building of a response with that many bytes of versions.
+func (k *key) reserveToShow(size int) error {
+	if size <= ordinaryKeyBytes {
+		return nil
+	}
+	return k.rq.ReserveMemory(size * shownCopies)
+}
 
 func (k *key) storedBytes(numbers []int) (size int) {
 	for _, n := range numbers {
@@ -71,7 +86,11 @@ func (k *key) storedBytes(numbers []int) (size int) {
 // describeVersions shows the versions in use. A symmetric one is only the time of its creation.
 func (k *key) describeVersions(ctx context.Context) (result, error) {
 	numbers := k.numbersFrom(k.MinDecryption)
-	if err := k.rq.ReserveMemory(k.storedBytes(numbers) * shownCopies); err != nil {
+	size := len(numbers) * shownTimeBytes
+	if k.typ.signs() {
+		size = k.storedBytes(numbers)
+	}
+	if err := k.reserveToShow(size); err != nil {
 		return nil, err
 	}
 	versions, turns := result{}, turnsOf(k.rq)

@@ -102,7 +102,7 @@ func (k *key) exportVersions(ctx context.Context, format func(*version) (string,
 			return nil, engine.Invalid("invalid key version %.64q: want a number or latest", text)
 		}
 	}
-	if err := k.rq.ReserveMemory(k.storedBytes(numbers) * shownCopies); err != nil {
+	if err := k.reserveToShow(k.storedBytes(numbers)); err != nil {
 		return nil, err
 	}
 	keys, turns := map[string]string{}, turnsOf(k.rq)

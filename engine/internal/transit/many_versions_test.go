@@ -1,8 +1,8 @@
 package transit
 
 import (
-	"errors"
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -108,18 +108,39 @@ func TestNoBackupHasMoreVersionsThanARestoreTakes(t *testing.T) {
 	m.Refused(fsm.Invalid, "or 20000 versions", engine.Read, "backup/k", nil)
 }
 
-func TestShowingAllVersionsReservesMemory(t *testing.T) {
-	m := newMount(t)
-	m.Write("keys/k", values{"exportable": true, "allow_plaintext_backup": true})
+func TestOnlyLargeKeysReserveMemoryToBeShown(t *testing.T) {
 	full := errors.New("no memory")
 	describe := func(ctx context.Context, _ *engine.Request, k *key) (*engine.Response, error) { return k.describe(ctx) }
+	m := newMount(t)
+	m.Write("keys/k", values{"type": "ecdsa-p256", "exportable": true, "allow_plaintext_backup": true})
+	serve := func(handler engine.Handler) error {
+		rq := m.Request(engine.Read, "", values{"name": "k", "type": "signing-key"})
+		rq.Client.Reserve = func(int64) error { return full }
+		_, err := m.Serve(m.Context(), rq, handler)
+		return err
+	}
+	m.copyFirstVersion(2, 365)
+	if err := serve(m.backend.withKey(describe)); err != nil {
+		t.Errorf("a year of daily rotation: got %v, want no reservation", err)
+	}
+	m.copyFirstVersion(366, 5000)
 	for name, handler := range map[string]engine.Handler{
 		"read": m.backend.withKey(describe), "backup": m.backend.withKey(m.backend.backUp), "export": m.backend.export,
 	} {
-		rq := m.Request(engine.Read, "", values{"name": "k", "type": "encryption-key"})
-		rq.Client.Reserve = func(int64) error { return full }
-		if _, err := m.Serve(m.Context(), rq, handler); err != full {
+		if err := serve(handler); err != full {
 			t.Errorf("%s: got %v, want %v", name, err, full)
 		}
 	}
+}
+
+func TestChainsOfAKeyAreBoundedTogether(t *testing.T) {
+	m := newMount(t)
+	m.Write("keys/k", values{"type": "ed25519"})
+	folder := versionPrefix + string(m.Store.Find(namePrefix+"k").Value) + "/"
+	large := m.Store.Find(folder + padded(1))
+	large.Value = make([]byte, 1<<20)
+	for n := range maxKeyBytes >> 20 {
+		m.Store = m.Store.Put(folder+padded(2+n), large)
+	}
+	m.refuses("with their chains", "keys/k/set-certificate", values{"version": int64(1), "certificate_chain": "x"})
 }

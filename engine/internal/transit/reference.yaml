@@ -338,7 +338,7 @@ routes:
     parameters:
       name: (example partner) The name of the key.
       version: The version of the key. By default, it is the latest.
-      certificate_chain: (required) The certificate and then its authorities, in at most 64 KiB of PEM.
+      certificate_chain: (required) The certificate and then its authorities, in PEM.
     data:
       name: (string) The name of the key.
       type: (string) The type of the key.
