@@ -1,6 +1,7 @@
 package identityapi_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -242,4 +243,33 @@ func TestBadInputIsRefused(t *testing.T) {
 		s.Post(root, "identity/"+tc.path, tc.body).Refused(400, tc.want)
 	}
 	s.List(root, "identity/group/id").Want(404)
+}
+
+func TestEachOfManyAliasesShowsItsMount(t *testing.T) {
+	s := newServer(t)
+	const count = 20
+	id := s.Post(root, "identity/entity", obj{"name": "amy"}).Want(200).Text("data.id")
+	for i := range count {
+		path := fmt.Sprint("m", i)
+		s.Post(root, "sys/auth/"+path, obj{"type": "userpass"}).Want(204)
+		at := s.Get(root, "sys/auth/"+path).Want(200).Text("data.accessor")
+		s.Post(root, "identity/entity-alias", obj{"name": path, "mount_accessor": at, "canonical_id": id}).Want(200)
+	}
+	var read struct {
+		Data struct {
+			Aliases []struct {
+				Name string
+				Path string `json:"mount_path"`
+			}
+		}
+	}
+	raw := s.Get(root, "identity/entity/id/"+id).Want(200).Raw
+	if err := json.Unmarshal([]byte(raw), &read); err != nil || len(read.Data.Aliases) != count {
+		t.Fatalf("got %s and %v, want %d aliases", raw, err, count)
+	}
+	for _, a := range read.Data.Aliases {
+		if want := "auth/" + a.Name + "/"; a.Path != want {
+			t.Errorf("got the mount %q, want %q", a.Path, want)
+		}
+	}
 }

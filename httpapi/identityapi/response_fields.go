@@ -51,6 +51,31 @@ type aliasData struct {
 
 func newAliasData(v fsm.ScopeView, owner identity.ID, a *identity.Alias) *aliasData {
 	mt, _ := v.MountTable().ByAccessor(a.Mount)
+	return aliasDataAt(v, owner, a, mt)
+}
+
+// searchedAliases is the number of aliases up to which a search of all mounts for each is cheaper than an index.
+const searchedAliases = 16
+
+func aliasesOf(v fsm.ScopeView, e *identity.Entity) []*aliasData {
+	aliases, shown := slices.Collect(e.Aliases.All), []*aliasData{}
+	if len(aliases) <= searchedAliases {
+		for _, a := range aliases {
+			shown = append(shown, newAliasData(v, e.ID, &a))
+		}
+		return shown
+	}
+	byAccessor := map[string]mount.Mount{}
+	for _, mt := range v.MountTable().ByPath().All {
+		byAccessor[mt.Accessor] = mt
+	}
+	for _, a := range aliases {
+		shown = append(shown, aliasDataAt(v, e.ID, &a, byAccessor[a.Mount]))
+	}
+	return shown
+}
+
+func aliasDataAt(v fsm.ScopeView, owner identity.ID, a *identity.Alias, mt mount.Mount) *aliasData {
 	return &aliasData{
 		ID: a.ID.String(), Name: a.Name, CanonicalID: owner.String(), Metadata: a.Metadata.Map(),
 		CustomMetadata: a.AllCustom().Map(),
@@ -91,18 +116,14 @@ func newEntityData(v fsm.ScopeView, e *identity.Entity) *entityData {
 	}
 	slices.Sort(groups[:direct])
 	slices.Sort(groups[direct:])
-	d := &entityData{
+	return &entityData{
 		ID: e.ID.String(), Name: e.Name, Disabled: e.Disabled, Policies: wire.OrEmpty(e.Policies.List()),
 		Metadata: e.Metadata.Map(),
-		Aliases:  []*aliasData{}, DirectGroups: groups[:direct], InheritedGroups: groups[direct:], Groups: groups,
+		Aliases:  aliasesOf(v, e), DirectGroups: groups[:direct], InheritedGroups: groups[direct:], Groups: groups,
 		Merged:      e.Merged.Strings(),
 		NamespaceID: string(v.Namespace()), Created: v.Calendar().Time(e.Created), Updated: v.Calendar().Time(e.Updated),
 		LastLogin: wire.TimeOrNull(v.Calendar(), e.LastLogin), Implicit: e.Implicit,
 	}
-	for a := range e.Aliases.All {
-		d.Aliases = append(d.Aliases, newAliasData(v, e.ID, &a))
-	}
-	return d
 }
 
 // optionalAlias is the alias of a group. Without one, it is an empty object, as in Vault.
