@@ -17,7 +17,7 @@ var (
 )
 
 // maxKeyBytes bounds the versions of a key with their chains, because each read of the key returns them all.
-const maxKeyBytes = 32 << 20
+const maxKeyBytes = 16 << 20
 
 // versionToCertify returns the version that the request names, with its key and its number.
 func (b *backend) versionToCertify(rq *engine.Request) (*key, int, *version, error) {
