@@ -61,6 +61,15 @@ func (s *Store) AddPolicies(own []string, e *Entity) []string {
 	return slices.Concat(own, added)
 }
 
+// CountGroupPolicies returns how many names the groups of an entity add in AddPolicies.
+func (s *Store) CountGroupPolicies(e *Entity) (n int) {
+	var groupBuffer [searchedGroups]*Group
+	for _, g := range s.groups.appendAll(groupBuffer[:0], e.groups) {
+		n += len(g.Policies)
+	}
+	return n
+}
+
 // ChangedSince reports whether the entity or one of its groups has changed after an authorisation
 // epoch. It ignores the metadata that logins write; see Entity.LoginMetadataChangedSince.
 func (s *Store) ChangedSince(e *Entity, epoch uint64) bool {

@@ -37,6 +37,9 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		if rq.Caller, caller.known = rq.findCaller(v); !caller.known {
 			return
 		}
+		if caller.large.postponesGroups(rq, v) {
+			return
+		}
 		g.enterNamespace(v, rt)
 		rq.Auth.Status = statusOf(v, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 		rq.Origins().noteCaller(v, &rq.Caller, rq.BatchTokens().ParentOfCaller())

@@ -118,6 +118,7 @@ type Authorization struct {
 	InDoubt             bool            // see InspectedToken
 	// ReportedClient is the address of the client for which a gateway asks, or zero.
 	ReportedClient netip.Addr
+	largeGroups    bool // of the caller; see hasLargeGroups
 
 	route   *Route     // of the last admission; may be nil
 	rules   pendingACL // of the caller

@@ -58,6 +58,9 @@ func (v Identities) AddPolicies(own []string, e *identity.Entity) []string {
 	return v.of.AddPolicies(own, e)
 }
 
+// CountGroupPolicies returns how many names the groups of an entity add in AddPolicies.
+func (v Identities) CountGroupPolicies(e *identity.Entity) int { return v.of.CountGroupPolicies(e) }
+
 // CanReturn reports whether the group of a removed alias exists, and is linked to no other mount.
 func (v Identities) CanReturn(a *identity.GroupAliasChange) bool { return v.of.CanReturn(a) }
 
