@@ -91,8 +91,13 @@ func (t *Table) Find(caller token.Hash, k Key, now token.Instant) *Record {
 	return nil
 }
 
-// CallerFull reports whether a caller has that many keys, or CallerBytes.
-func (t *Table) CallerFull(caller token.Hash, keys int) bool {
+// CallerFull is CallerHasReached for EarlierKeys.
+//
+// Deprecated: the number of keys depends on the cluster version. Use CallerHasReached.
+func (t *Table) CallerFull(caller token.Hash) bool { return t.CallerHasReached(caller, EarlierKeys) }
+
+// CallerHasReached reports whether a caller has that many keys, or CallerBytes.
+func (t *Table) CallerHasReached(caller token.Hash, keys int) bool {
 	s := t.findCaller(caller)
 	return s != nil && (len(s.places) >= keys || s.bytes >= CallerBytes)
 }

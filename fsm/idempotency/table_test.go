@@ -141,14 +141,14 @@ func TestFullCaller(t *testing.T) {
 	t.Parallel()
 	b := New()
 	h := token.Hash{1}
-	for i := 0; !b.CallerFull(h, EarlierKeys); i++ {
+	for i := 0; !b.CallerHasReached(h, EarlierKeys); i++ {
 		b.Add(Record{Caller: h, Key: Key{byte(i), byte(i >> 8)}, At: 1})
 	}
-	if b.Len() != EarlierKeys || b.CallerFull(token.Hash{2}, EarlierKeys) || b.Full() {
+	if b.Len() != EarlierKeys || b.CallerHasReached(token.Hash{2}, EarlierKeys) || b.Full() {
 		t.Errorf("full with %d records", b.Len())
 	}
 	b.Add(Record{Caller: token.Hash{2}, At: 1, Memo: make([]byte, CallerBytes)})
-	if !b.CallerFull(token.Hash{2}, EarlierKeys) {
+	if !b.CallerHasReached(token.Hash{2}, EarlierKeys) {
 		t.Error("not full with all its bytes")
 	}
 	b.bytes = TotalBytes

@@ -99,7 +99,7 @@ func (c *Once) Apply(m *Machine, _ *ApplyContext) Result {
 	switch {
 	case rec.Accessor == "":
 		return Refuse(Forbidden, refusal.PermissionDenied)
-	case m.Dedup.Answers.CallerFull(caller.Token, mostKeys):
+	case m.Dedup.Answers.CallerHasReached(caller.Token, mostKeys):
 		return Refuse(TooMany, refusal.TooManyKeysOfToken,
 			mostKeys, idempotency.CallerBytes>>20, idempotency.Lifetime)
 	case m.Meta.Supports(fairShareVersion) && m.Dedup.Answers.OverShare(caller.Token):
