@@ -21,7 +21,8 @@ const (
 	// lookupTimeout covers three name servers, each with the two attempts of five seconds that are the default.
 	lookupTimeout = 30 * time.Second
 	// freshAnswerWait is the time from the start of a lookup in which callers prefer its answer to the last one.
-	freshAnswerWait = 50 * time.Millisecond
+	// A failover spends it twice if the resolver has just fallen silent.
+	freshAnswerWait = 5 * time.Millisecond
 	// slowLookup is the duration from which a lookup counts as failing.
 	slowLookup = 2 * time.Second
 )
