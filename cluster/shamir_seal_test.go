@@ -267,6 +267,12 @@ func TestStagedKeysOutlastARestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A restore keeps the keys only for such a member, and a poll from before the end of init can undo the record.
+	harness.Await(t, "the node is recorded as sealed by the keys", func() bool {
+		var record fsm.Member
+		n.View(func(m *fsm.Machine) { record, _ = m.Membership().Get(n.ID()) })
+		return record.Sealed
+	})
 	restoreFrom(t, n, source)
 	n.View(func(m *fsm.Machine) { present = m.UnsealKeys() })
 	for _, set := range []fsm.UnsealKeySet{present.Set(), present.Next} {
