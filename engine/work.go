@@ -49,8 +49,8 @@ func KeyWork(bits int) Work {
 	return ShortWork
 }
 
-// ReserveMemory must precede the building of a large value, such as a response. It fails while the client has its share
-// of the node's memory. The reservation lasts until the response is sent.
+// ReserveMemory must precede the building of a large value, such as a response. It waits while the client has its share
+// of the node's memory, so the request must hold no turn of AwaitCPU. The reservation lasts until the response is sent.
 func (rq *Request) ReserveMemory(bytes int) error {
 	if rq.Client.Reserve == nil {
 		return nil

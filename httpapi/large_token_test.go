@@ -90,27 +90,3 @@ func TestRequestIsAdmittedAgainAfterItsTurn(t *testing.T) {
 		}
 	})
 }
-
-func TestAMemberOfGroupsWithManyPoliciesCountsAsLarge(t *testing.T) {
-	s := apitest.NewServer(t)
-	s.RaiseClusterVersion()
-	s.Post(apitest.RootID, "auth/token/roles/r", apitest.Obj{"allowed_entity_aliases": "amy", "allowed_policies": "default"}).Want(204)
-	created := s.Post(apitest.RootID, "auth/token/create/r", apitest.Obj{"entity_alias": "amy"}).Want(200)
-	member, node := created.Text("auth.client_token"), httpapi.NodeOf(s.Handler)
-	lookups, turns := node.LargeLookups, node.Engines.Scheduler.Turns
-	for group, want := range []int{200, 200, 200, 200, 200, 503} {
-		var policies []string
-		for i := range 10_000 {
-			policies = append(policies, fmt.Sprint(i))
-		}
-		s.Post(apitest.RootID, "identity/group", apitest.Obj{
-			"name": fmt.Sprint("g", group), "policies": policies, "member_entity_ids": created.Text("auth.entity_id"),
-		}).Want(200)
-		node.LargeLookups = takenSlot(t)
-		s.Get(member, "auth/token/lookup-self").Want(want)
-		node.LargeLookups, node.Engines.Scheduler.Turns = lookups, takenSlot(t)
-		s.Get(member, "auth/token/lookup-self").Want(want)
-		node.Engines.Scheduler.Turns = turns
-	}
-	s.Get(member, "auth/token/lookup-self").Want(200)
-}

@@ -137,6 +137,7 @@ func (p *pipeline) releaseSlot() {
 
 // LeaveSlot implements request.Runner.
 func (p *pipeline) LeaveSlot() {
+	p.rq.ReleaseGroupMemory()
 	if p.slot != nil {
 		p.slot.Release()
 		p.slot = nil

@@ -46,6 +46,7 @@ type BodyMemory struct {
 	mu        sync.Mutex
 	available int64
 	clients   map[Holder]int64 // reserved bytes; no zero values
+	waiting   []*memoryWaiter
 }
 
 // Holder is the party for which memory counts: one class of a team's requests, or else the network of a client. Teams
@@ -82,6 +83,10 @@ func (b *BodyMemory) ChargeTo(h Holder, body io.Reader, r *Response) error {
 func (b *BodyMemory) reserve(client Holder, n int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	return b.reserveLocked(client, n)
+}
+
+func (b *BodyMemory) reserveLocked(client Holder, n int64) bool {
 	if held := b.clients[client]; held+n > b.available-n {
 		return false
 	}
@@ -97,6 +102,9 @@ func (b *BodyMemory) release(client Holder, n int64) {
 	b.available += n
 	if b.clients[client] -= n; b.clients[client] == 0 {
 		delete(b.clients, client)
+	}
+	if n > 0 {
+		b.admitWaiting()
 	}
 }
 
@@ -201,6 +209,12 @@ func BytesRead(body io.Reader) int64 {
 		return m.bytesRead
 	}
 	return 0
+}
+
+// HoldsMemory reports whether a body has reserved memory.
+func HoldsMemory(body io.Reader) bool {
+	m, ok := body.(*Body)
+	return ok && m.bytesReserved > 0
 }
 
 // ReadError returns the error with which a limit or Authorize rejected the body, or nil.

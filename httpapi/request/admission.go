@@ -203,6 +203,7 @@ func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admissi
 		return g.RefuseWithoutToken(rate, apierror.ErrMissingToken)
 	}
 	defer rq.Pacer().EndTeamWork()
+	defer rq.ReleaseGroupMemory()
 	for {
 		a, err := g.identifyCaller(rt)
 		if err != nil {

@@ -34,10 +34,7 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		}
 		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = v.Index(), v.Epoch(),
 			v.StateVersion(), v.Audit()
-		if rq.Caller, caller.known = rq.findCaller(v); !caller.known {
-			return
-		}
-		if caller.large.postponesGroups(rq, v) {
+		if rq.Caller, caller.known = rq.findCaller(v); !caller.known || rq.lacksMemoryForToken(v, &rq.Caller) {
 			return
 		}
 		g.enterNamespace(v, rt)
@@ -55,6 +52,12 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		if err := rq.Pacer().beginCallerWork(caller.unmetered, rt); err != nil {
 			return Admission{}, err
 		}
+		return g.identifyCaller(rt)
+	}
+	if reserved, err := rq.awaitGroupMemory(); err != nil {
+		rq.Caller = token.Record{} // its audit record would unite the policies
+		return Admission{}, err
+	} else if reserved {
 		return g.identifyCaller(rt)
 	}
 	if caller.known {

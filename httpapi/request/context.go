@@ -118,7 +118,6 @@ type Authorization struct {
 	InDoubt             bool            // see InspectedToken
 	// ReportedClient is the address of the client for which a gateway asks, or zero.
 	ReportedClient netip.Addr
-	largeGroups    bool // of the caller; see hasLargeGroups
 
 	route   *Route     // of the last admission; may be nil
 	rules   pendingACL // of the caller
@@ -206,6 +205,7 @@ type Outcome struct {
 	wrapping  wrapState
 	pacing    paceState
 	response  responseState
+	groups    groupMemory
 	// Miss is set by a handler that finds nothing to end, if the path does not name its target; see RecordMiss.
 	Miss *fsm.RecordMiss
 }

@@ -166,6 +166,7 @@ func (p Pacer) EndTurn() {
 
 // Finish ends the turn and the meter of the request. Each pipeline defers it, and a long wait follows it.
 func (p Pacer) Finish() {
+	p.rq.ReleaseGroupMemory()
 	p.EndTurn()
 	p.EndTeamWork()
 }

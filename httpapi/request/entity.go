@@ -69,6 +69,11 @@ func (es Entities) Claim(c identity.Claim) (claim *EntityClaim, err error) {
 			claim, err = es.previewClaim(v.Identities(), c, v.ClusterVersion() >= fsm.ProofVersion)
 		}
 	})
+	if reserved, err := es.rq.awaitGroupMemory(); err != nil {
+		return nil, err
+	} else if reserved {
+		return es.Claim(c)
+	}
 	return claim, err
 }
 
@@ -90,6 +95,9 @@ func (es Entities) previewClaim(s fsm.IdentityView, c identity.Claim, storesProo
 	e := &outcome.Entity
 	if e.Disabled {
 		return nil, ErrEntityDisabled
+	}
+	if es.rq.lacksMemoryFor(s, e) {
+		return nil, nil
 	}
 	c.Policies = s.Policies(e)
 	var reported token.Texts

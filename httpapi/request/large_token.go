@@ -14,19 +14,6 @@ func isLarge(v fsm.ScopeView, t fsm.Target) bool {
 	return v.Tokens().Exceeds(t, largeBytes, largeTokenKeys)
 }
 
-// largeGroupPolicies is the number of policies in the groups of a token from which it counts as large. Each request
-// unites them, and needs about 150 bytes for each.
-const largeGroupPolicies = 50_000
-
-func hasLargeGroups(v fsm.ScopeView, rec *token.Record) bool {
-	if rec.Login.Entity == "" {
-		return false
-	}
-	identities := v.HomeOf(rec).Identities()
-	e, ok := identities.OfToken(rec.Login.Entity)
-	return ok && identities.CountGroupPolicies(&e) > largeGroupPolicies
-}
-
 // NewLargeLookups returns the slot for Node.LargeLookups.
 func NewLargeLookups() *limit.SharedSlots {
 	return limit.NewTurnSlots(1)
@@ -43,25 +30,11 @@ type largeCaller struct {
 // postpones reports whether a lookup of the caller h must return at once, because it needs the slot.
 // A request in its turn does not, or the turn would pass while it waits.
 func (l *largeCaller) postpones(rq *Context, v fsm.ScopeView, h token.Hash) bool {
-	if !l.mayPostpone(rq) || !isLarge(v, fsm.Target{Token: h}) {
+	if l.found || rq.Node.LargeLookups == nil || !isLarge(v, fsm.Target{Token: h}) || rq.Pacer().hasTurn() {
 		return false
 	}
 	l.found, l.tree = true, v.Tokens().RootHash(h)
 	return true
-}
-
-// postponesGroups is postpones for the groups of a caller that is already decoded. Each entity has a share.
-func (l *largeCaller) postponesGroups(rq *Context, v fsm.ScopeView) bool {
-	if rq.Auth.largeGroups = hasLargeGroups(v, &rq.Caller); !rq.Auth.largeGroups || !l.mayPostpone(rq) {
-		return false
-	}
-	l.found = true
-	copy(l.tree[:], rq.Caller.Login.Entity)
-	return true
-}
-
-func (l *largeCaller) mayPostpone(rq *Context) bool {
-	return !l.found && rq.Node.LargeLookups != nil && !rq.Pacer().hasTurn()
 }
 
 // view runs lookUp inside a view, and again in the slot if postpones has stopped it.
@@ -100,7 +73,7 @@ func (p Pacer) involvesLargeToken(rt *Route) bool {
 	case []any:
 		keys += len(meta)
 	}
-	return keys > largeTokenKeys || rq.Caller.Size() > largeBytes || rq.Auth.largeGroups || p.readsLargeToken(rt)
+	return keys > largeTokenKeys || rq.Caller.Size() > largeBytes || p.readsLargeToken(rt)
 }
 
 // readsLargeToken reports whether a token other than the caller is large: the parent of a batch token,

@@ -65,6 +65,7 @@ type Node struct {
 	Archive            Archive // nil if the node cannot write one
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
+	MemoryLimit        int64              // the memory of the node
 	WaitMemory         *limit.BodyMemory  // holds the requests that wait for another system
 	BodyMemory         *limit.BodyMemory  // also holds large responses
 	LargeLookups       *limit.SharedSlots // see NewLargeLookups

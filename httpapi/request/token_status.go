@@ -54,9 +54,18 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		if isCaller && t.alive {
 			rq.Origins().noteCaller(v, &t.Record, t.BatchParent)
 		}
+		if t.alive {
+			rq.lacksMemoryForToken(v, &t.Record)
+		}
 	})
 	if err != nil {
 		return nil, err
+	}
+	if reserved, err := rq.awaitGroupMemory(); err != nil {
+		return nil, err
+	} else if reserved {
+		rq.Scope().View(rq.ReadClock)
+		return ts.Inspect(id, accessor) // the token may have ended meanwhile
 	}
 	if t.alive {
 		rq.KeyResolver().LimitToKey(&t.Record, id, &t.Status)

@@ -75,6 +75,9 @@ func capabilitiesOf(rq *request.Context, rec *token.Record) (*wire.Response, err
 	case slices.Contains(paths, ""):
 		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("missing path"))
 	}
+	if err := rq.Tokens().AwaitMemoryFor(rec); err != nil {
+		return nil, err
+	}
 	data := map[string]any{}
 	for _, p := range paths {
 		if err := rq.Pacer().Pace(); err != nil {

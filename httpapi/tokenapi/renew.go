@@ -54,6 +54,9 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 	if err := rq.Tokens().CheckDoubt(rec); err != nil {
 		return nil, err
 	}
+	if err := rq.Tokens().AwaitMemoryFor(rec); err != nil {
+		return nil, err
+	}
 	rq.Entities().RememberPolicies(rec)
 	switch {
 	case rec.Type == token.Batch:

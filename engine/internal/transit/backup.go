@@ -20,8 +20,6 @@ const (
 	maxRestoredVersions = 20_000
 	// safeBackupText is a size that one transaction can restore at every cluster version.
 	safeBackupText = 8 << 20
-	// maxBackupBytes is the size of a request. It bounds the memory for a backup.
-	maxBackupBytes = 32 << 20
 	// emptyEntryBytes is about the size of the archive's entry for a number, even one without a version.
 	emptyEntryBytes = 256
 )
@@ -38,11 +36,11 @@ func (b *backend) backUp(ctx context.Context, rq *engine.Request, k *key) (*engi
 		return nil, k.checkNotSoftDeleted()
 	}
 	numbers := k.Latest - k.oldest() + 1
-	size := numbers*emptyEntryBytes + 2*k.storedBytes(k.numbersFrom(1)) // a backup has each version twice
-	if size > maxBackupBytes || numbers > maxRestoredVersions {
-		return nil, engine.Invalid("the backup would have more than %d bytes or %d versions: trim the key, "+
-			"or use a snapshot", maxBackupBytes, maxRestoredVersions)
+	if numbers > maxRestoredVersions {
+		return nil, engine.Invalid("the backup would have more than %d versions: trim the key, or use a snapshot",
+			maxRestoredVersions)
 	}
+	size := numbers*emptyEntryBytes + 2*k.storedBytes(k.numbersFrom(1)) // a backup has each version twice
 	if err := k.reserveToShow(size); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
@@ -15,9 +14,6 @@ var (
 	csrFields   = engine.Fields{"version": engine.Integer, "csr": engine.Text}
 	chainFields = engine.Fields{"version": engine.Integer, "certificate_chain": engine.Text}
 )
-
-// maxKeyBytes bounds the versions of a key with their chains, because each read of the key returns them all.
-const maxKeyBytes = 16 << 20
 
 // versionToCertify returns the version that the request names, with its key and its number.
 func (b *backend) versionToCertify(rq *engine.Request) (*key, int, *version, error) {
@@ -78,10 +74,6 @@ func (b *backend) setChain(_ context.Context, rq *engine.Request) (*engine.Respo
 	k, n, v, err := b.versionToCertify(rq)
 	if err != nil {
 		return nil, err
-	}
-	others := slices.DeleteFunc(k.numbersFrom(1), func(other int) bool { return other == n })
-	if k.storedBytes(others)+len(rq.Text("certificate_chain")) > maxKeyBytes {
-		return nil, engine.Invalid("the versions of a key may have %d bytes with their chains: trim the key", maxKeyBytes)
 	}
 	certified := *v
 	if certified.chain, err = requestedChain(rq, v.publicDER); err != nil {

@@ -59,21 +59,13 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 const (
 	// shownCopies is how often the bytes of a version are in memory while a response shows it.
-	shownCopies = 4
+	shownCopies = 6
 	// shownTimeBytes is the size of a symmetric version in a response.
 	shownTimeBytes = 24
-	// ordinaryKeyBytes is the size up to which a response is built without a reservation, which would refuse
-	// a part of a burst.
-	ordinaryKeyBytes = 512 << 10
 )
 
 // reserveToShow precedes the building of a response with that many bytes of versions.
-func (k *key) reserveToShow(size int) error {
-	if size <= ordinaryKeyBytes {
-		return nil
-	}
-	return k.rq.ReserveMemory(size * shownCopies)
-}
+func (k *key) reserveToShow(size int) error { return k.rq.ReserveMemory(size * shownCopies) }
 
 func (k *key) storedBytes(numbers []int) (size int) {
 	for _, n := range numbers {

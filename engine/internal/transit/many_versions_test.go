@@ -84,13 +84,6 @@ func TestOnlyElementsCountAsValues(t *testing.T) {
 	}
 }
 
-func TestHugeBackupIsRefused(t *testing.T) {
-	m := newMount(t)
-	m.Write("keys/k", values{"exportable": true, "allow_plaintext_backup": true})
-	m.copyFirstVersion(5_000_000, 5_000_000)
-	m.Refused(fsm.Invalid, "more than 33554432 bytes", engine.Read, "backup/k", nil)
-}
-
 func TestLongestNameFitsIntoTheStorage(t *testing.T) {
 	m := newMount(t)
 	m.Write("keys/"+strings.Repeat("n", maxNameLength), nil)
@@ -105,10 +98,10 @@ func TestNoBackupHasMoreVersionsThanARestoreTakes(t *testing.T) {
 	m := newMount(t)
 	m.Write("keys/k", values{"exportable": true, "allow_plaintext_backup": true})
 	m.copyFirstVersion(maxRestoredVersions+1, maxRestoredVersions+1)
-	m.Refused(fsm.Invalid, "or 20000 versions", engine.Read, "backup/k", nil)
+	m.Refused(fsm.Invalid, "more than 20000 versions", engine.Read, "backup/k", nil)
 }
 
-func TestOnlyLargeKeysReserveMemoryToBeShown(t *testing.T) {
+func TestKeysReserveMemoryToBeShown(t *testing.T) {
 	full := errors.New("no memory")
 	describe := func(ctx context.Context, _ *engine.Request, k *key) (*engine.Response, error) { return k.describe(ctx) }
 	m := newMount(t)
@@ -119,11 +112,6 @@ func TestOnlyLargeKeysReserveMemoryToBeShown(t *testing.T) {
 		_, err := m.Serve(m.Context(), rq, handler)
 		return err
 	}
-	m.copyFirstVersion(2, 365)
-	if err := serve(m.backend.withKey(describe)); err != nil {
-		t.Errorf("a year of daily rotation: got %v, want no reservation", err)
-	}
-	m.copyFirstVersion(366, 5000)
 	for name, handler := range map[string]engine.Handler{
 		"read": m.backend.withKey(describe), "backup": m.backend.withKey(m.backend.backUp), "export": m.backend.export,
 	} {
@@ -133,14 +121,14 @@ func TestOnlyLargeKeysReserveMemoryToBeShown(t *testing.T) {
 	}
 }
 
-func TestChainsOfAKeyAreBoundedTogether(t *testing.T) {
+func TestChainsOfOtherVersionsRefuseNoChain(t *testing.T) {
 	m := newMount(t)
 	m.Write("keys/k", values{"type": "ed25519"})
 	folder := versionPrefix + string(m.Store.Find(namePrefix+"k").Value) + "/"
 	large := m.Store.Find(folder + padded(1))
-	large.Value = make([]byte, 1<<20)
-	for n := range maxKeyBytes >> 20 {
+	large.Value = make([]byte, 64<<10)
+	for n := range 1000 {
 		m.Store = m.Store.Put(folder+padded(2+n), large)
 	}
-	m.refuses("with their chains", "keys/k/set-certificate", values{"version": int64(1), "certificate_chain": "x"})
+	m.refuses("certificate_chain: ", "keys/k/set-certificate", values{"version": int64(1), "certificate_chain": "x"})
 }

@@ -35,7 +35,7 @@ func Request(rq *request.Context) *engine.Request {
 			Client: engine.Client{
 				Address: rq.Input.HTTP.RemoteAddr, Header: rq.Input.HTTP.Header.Get,
 				Sent: rq.Input.Data, WaitForCPU: h.waitForCPU, Schedule: rq.Pacer().AwaitCPU,
-				Reserve: rq.Responder().Reserve,
+				Reserve: rq.Responder().AwaitMemory,
 			},
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
