@@ -250,24 +250,41 @@ func TestClusterThatIsAheadRestoresOnlyItsOwnSnapshots(t *testing.T) {
 	}
 }
 
-func TestStandbyThatIsAheadSaysSoAndNeedsForce(t *testing.T) {
+func TestPromotionContinuesTheTimeOfThePrimary(t *testing.T) {
 	t.Parallel()
-	const want = "would end 10h0m0s early"
-	c, standby := startArchived(t, harness.Options{Nodes: 1}), start(t, 1)
-	initUnsealKeys(t, c.follow(standby.Leader()))
-	leapAndCorrect(standby, 10*time.Hour)
-	harness.Await(t, "an error in the status", func() bool {
-		st, _ := standby.Leader().ArchiveStatus(ctx)
-		return strings.Contains(st.Error, want)
-	})
-	if _, err := standby.Leader().PromoteStandby(ctx, fsm.PromotionRequest{}); err == nil || !strings.Contains(err.Error(), want) {
-		t.Fatalf("got %v, want a refusal with %q", err, want)
-	}
-	c.write() // the refusal has not stopped the primary
-	c.flush()
-	p, err := standby.Leader().PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
-	if err != nil || !strings.Contains(strings.Join(p.Warnings, "\n"), want) {
-		t.Errorf("got %v and the warnings %q, want a promotion with %q", err, p.Warnings, want)
+	for name, tc := range map[string]struct{ primaryLeap, standbyLeap time.Duration }{
+		"standby was ahead": {0, 10 * time.Hour},
+		"both were ahead":   {3 * time.Hour, 10 * time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, standby := startArchived(t, harness.Options{Nodes: 1}), startSteady(t, 3)
+			initUnsealKeys(t, c.follow(standby.Leader()))
+			leapAndCorrect(c.Cluster, tc.primaryLeap)
+			leapAndCorrect(standby, tc.standbyLeap)
+			h, late := create(c.Cluster, c.Leader(), 0), standby.Followers()[0]
+			c.flush()
+			late.Kill()
+
+			p, err := standby.Leader().PromoteStandby(ctx, fsm.PromotionRequest{})
+			if err != nil || len(p.Warnings) > 0 || p.Restore.Aged != 0 {
+				t.Fatalf("got %v, the warnings %q and an aging of %v, want none of them", err, p.Warnings, p.Restore.Aged)
+			}
+			late.Start()
+			awaitTime(standby, tc.primaryLeap, 0)
+			wantAlive(standby, h, true)
+			standby.Leader().View(func(m *fsm.Machine) {
+				if installed := m.Keyring().Last().Installed; installed > m.Now(0) {
+					t.Errorf("the new data key is from %v in the future", installed.Sub(m.Now(0)))
+				}
+			})
+			standby.Root = c.Root
+			wantExpiry(standby)
+
+			restartAll(standby, 0)
+			awaitTime(standby, tc.primaryLeap, 0)
+			wantAlive(standby, h, true)
+		})
 	}
 }
 

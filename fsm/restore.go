@@ -42,6 +42,12 @@ type RestoreOptions struct {
 // RehearsalVersion is the cluster version from which a restore may begin a rehearsal.
 const RehearsalVersion = core.RehearsalVersion
 
+// TimeEpochVersion is the cluster version from which a promotion continues the cluster time of the primary.
+const TimeEpochVersion = core.TimeEpochVersion
+
+// TimeEpoch counts the promotions that have replaced the cluster time of this site.
+func (m *Machine) TimeEpoch() uint64 { return m.core.Restores.Last.TimeEpoch }
+
 // WideBoundsVersion is the cluster version from which the state has its present bounds.
 const WideBoundsVersion = core.WideBoundsVersion
 

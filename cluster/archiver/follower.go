@@ -180,9 +180,13 @@ func (f *follower) checkAging() (err error) {
 	if f.followsItself() {
 		return nil // its own tokens already count in its time
 	}
-	f.svc.cfg.Replica.View(func(own *fsm.Machine) { err = backup.CheckAging(f.cursor.Machine(), own, f.svc.cfg.Now()) })
+	f.svc.cfg.Replica.View(func(own *fsm.Machine) {
+		if own.ClusterVersion() < fsm.TimeEpochVersion {
+			err = backup.CheckAging(f.cursor.Machine(), own, f.svc.cfg.Now())
+		}
+	})
 	if err != nil {
-		return fmt.Errorf("%w. If the clocks are right, set the standby up again with empty data directories", err)
+		return fmt.Errorf("%w. If the clocks are right, upgrade all nodes of this site", err)
 	}
 	return nil
 }

@@ -274,7 +274,10 @@ func (p *promotion) install(ctx context.Context, setup fsm.ArchiveSetup, claimed
 	}
 	p.report.Restore, err = p.svc.cfg.Install(ctx, m, backup.Installation{
 		Force: true, Promotion: true, SealKeys: keys,
-		Merge: func(m, present *fsm.Machine) fsm.RestoreReport { return m.MergePromoted(present, s) },
+		Merge: func(m, present *fsm.Machine) fsm.RestoreReport {
+			s.RealNow = token.InstantOf(p.svc.cfg.RealNow())
+			return m.MergePromoted(present, s)
+		},
 	})
 	if refused, ok := err.(rpc.RefusedError); ok {
 		return "not promoted, although the primary stops serving: " + refused

@@ -221,9 +221,9 @@ func (s *Service) leaderStatus() fsm.ArchiveStatus {
 
 // NoteRestore offers the state that this leader is about to restore as the base of the next timeline.
 // Without it, that timeline would begin some entries later. A nil image withdraws the offer.
-func (s *Service) NoteRestore(image *fsm.Frozen, firstEntry uint64) {
+func (s *Service) NoteRestore(image *fsm.Frozen, at token.Instant, firstEntry uint64) {
 	if t := s.term.Load(); t != nil {
 		o, _ := s.cfg.Openers() // without the key, the shipper fails and says so
-		t.restored.Store(&restoredState{image, token.InstantOf(s.cfg.Now()), firstEntry, o.Key})
+		t.restored.Store(&restoredState{image, at, firstEntry, o.Key})
 	}
 }

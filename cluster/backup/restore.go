@@ -214,11 +214,11 @@ func (svc *Service) replaceState(
 		"snapshot_time", m.Calendar().Time(c.At),
 		"snapshot_index", c.Index, "tokens", c.Tokens, "tokens_that_come_back", c.Returned, "tokens_that_go", c.Lost,
 		"store_epoch", c.StoreEpoch, "rehearsal", how.Rehearsal)
-	svc.cfg.NoteRestore(image, r.LastIndex()+2) // the snapshot itself takes an index
+	svc.cfg.NoteRestore(image, svc.timeOfRestore(m, how), r.LastIndex()+2) // the snapshot itself takes an index
 	begin, expected := time.Now(), minRestoreTime+time.Duration(file.Size()/minRestoreRate)*time.Second
 	defer time.AfterFunc(svc.cfg.Raft.Scale(expected), allowTransfers).Stop()
 	if err := svc.restoreInRaft(r, file, file.Size(), leader.Term); err != nil {
-		svc.cfg.NoteRestore(nil, 0)
+		svc.cfg.NoteRestore(nil, 0, 0)
 		return c, err
 	}
 	resume()
@@ -323,10 +323,18 @@ func (svc *Service) mergeRestored(m *fsm.Machine, how Installation) (c fsm.Resto
 		return c, nil, rpc.RefusedError(fmt.Sprintf("the snapshot is not restored: "+
 			"it is invalid after merging with this cluster's state: %v", err))
 	}
-	m.DescribeRestore(&c, present, token.InstantOf(svc.cfg.Now()), restoreListLimit)
+	m.DescribeRestore(&c, present, svc.timeOfRestore(m, how), restoreListLimit)
 	sum, err := snapshot.Digest(f.Portable())
 	c.Hash = fmt.Sprintf("%x", sum)
 	return c, f, err
+}
+
+// timeOfRestore returns the present in the cluster time of m, a merged state. A promotion ends that of the standby.
+func (svc *Service) timeOfRestore(m *fsm.Machine, how Installation) token.Instant {
+	if how.Promotion {
+		return m.Now(0)
+	}
+	return token.InstantOf(svc.cfg.Now())
 }
 
 // checkRestorable returns an error if m must not replace the current state.

@@ -1,14 +1,16 @@
 // Package clustertime decides what time it is in a cluster. It is pure: the caller passes in all
 // readings of clocks, so that a simulation can drive it.
 //
-// Cluster time decides all deadlines. It never goes back, and it follows four rules:
-//   - It runs with the monotonic clock.
+// Cluster time decides all deadlines. It follows five rules:
+//   - It runs with the monotonic clock, and never goes back within an epoch.
 //   - If the clocks of a majority of all voters agree on a later time, it leaps to that time. If they
 //     agree on an earlier one, it keeps running, ahead of them by an offset; see token.Calendar.
 //   - A node that starts takes the time from a member that has kept running.
 //   - After all voters were off, it runs on from the last entry of the log, and adds the time spent
 //     switched off; see token.Calendar.Resume. Until a majority agrees, it adds only as much as the
 //     clocks of a majority have all reached.
+//   - The promotion of a standby begins an epoch. Each node forgets its time, and runs on from the log as if all
+//     voters had been off.
 package clustertime
 
 import (
@@ -26,6 +28,7 @@ type Clock struct {
 	base  token.Instant // cluster time at uptime 0
 	floor token.Instant // the time before base was last moved, below which Now never falls
 
+	epoch  uint64         // as in the log
 	logged token.Calendar // as in the log
 	era    token.Era      // the present era, which the log may not have yet
 
@@ -40,6 +43,8 @@ type Log struct {
 	// Stamp is the time of the last entry.
 	Stamp    token.Instant
 	Calendar token.Calendar
+	// Epoch changes with each promotion that replaces the time of the cluster.
+	Epoch uint64
 }
 
 // Doubt describes the time that may have passed while all voters were off. The zero value means none.
@@ -57,6 +62,7 @@ type Report struct {
 	// Known means that Now includes the time for which all voters were off. Otherwise Since is Doubt.Since.
 	Known bool          `json:"known,omitempty"`
 	Since token.Instant `json:"since,omitempty"`
+	Epoch uint64        `json:"epoch,omitempty"`
 }
 
 // Now returns cluster time.
@@ -82,7 +88,7 @@ func (c Clock) Report(at Uptime) Report {
 	if !c.compared {
 		return Report{}
 	}
-	return Report{Now: c.Now(at), Offset: c.era.Offset, Known: c.known, Since: c.doubt.Since}
+	return Report{Now: c.Now(at), Offset: c.era.Offset, Known: c.known, Since: c.doubt.Since, Epoch: c.epoch}
 }
 
 // UnloggedEra returns the era that a leader must add to the log.
@@ -103,6 +109,12 @@ func (c Clock) StampInterval() time.Duration {
 // comparison.
 func (c Clock) Follow(at Uptime, log Log) (next Clock, changed bool) {
 	stamp, logged := log.Stamp, log.Calendar
+	if log.Epoch != c.epoch {
+		return Clock{
+			base: stamp.Add(-time.Duration(at)), epoch: log.Epoch, compared: c.compared, agreed: c.agreed,
+			logged: logged, era: token.Era{From: stamp, Offset: logged.Offset()}, doubt: Doubt{Since: stamp},
+		}, true
+	}
 	if ahead := stamp.Sub(c.Now(at)); ahead > token.ClockTolerance || ahead > 0 && !c.compared {
 		c.set(at, stamp)
 		changed = true

@@ -106,7 +106,7 @@ func (c Clock) Compare(at Uptime, r Round) Clock {
 
 // learn takes over the time of a peer that knows more.
 func (c *Clock) learn(at Uptime, peer Report) {
-	if peer == (Report{}) {
+	if peer == (Report{}) || peer.Epoch != c.epoch {
 		return
 	}
 	later := peer.Now.Sub(c.Now(at)) > token.ClockTolerance

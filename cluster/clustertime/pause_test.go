@@ -112,3 +112,17 @@ func TestClocksThatDisagreeMoveNothingWithoutAPause(t *testing.T) {
 		t.Errorf("time has advanced by %v, want 0", got)
 	}
 }
+
+func TestANewEpochForgetsTheTimeAndIgnoresPeersOfTheOldOne(t *testing.T) {
+	ahead := noon.Add(10 * hour)
+	old, _ := Clock{}.Follow(0, Log{Stamp: ahead})
+	old = old.Compare(0, soleVoter(noon))
+
+	c, changed := old.Follow(0, Log{Stamp: noon.Add(-time.Minute), Epoch: 1})
+	round := soleVoter(noon)
+	round.NonVoters = []Report{old.Report(0)}
+	if c = c.Compare(0, round); !changed || c.Now(0) != noon || c.RealNow(0) != noon {
+		t.Errorf("changed: %v; got a cluster time %v and a real time %v after noon, want both at noon",
+			changed, c.Now(0).Sub(noon), c.RealNow(0).Sub(noon))
+	}
+}

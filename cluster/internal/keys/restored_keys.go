@@ -65,7 +65,9 @@ func (kr *DataKeys) addOwnDataKey(m *fsm.Machine, inherited bool) error {
 	if err != nil {
 		return fmt.Errorf("adding a data key: %w", err)
 	}
-	k.Installed = token.InstantOf(kr.cfg.Now())
+	if k.Installed = token.InstantOf(kr.cfg.Now()); inherited {
+		k.Installed = m.Now(0) // the time of the standby ends with its promotion
+	}
 	m.AdoptKeys(ring.With(k).Keys, ring)
 	return nil
 }

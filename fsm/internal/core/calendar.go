@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -56,7 +57,7 @@ func (a *calendarArea) Merge(mg *RestoreMerge) {
 		a.Calendar = present
 		return
 	}
-	reading := mg.Present.Meta.At.Add(-present.Offset())
+	reading := cmp.Or(mg.RealNow, mg.Present.Meta.At.Add(-present.Offset()))
 	md.At = max(md.At, a.Resume(mg.Snapshot.At, reading))
 	if offset := md.At.Sub(reading); (offset - a.Offset()).Abs() > token.ClockTolerance {
 		a.Calendar = a.With(token.Era{From: md.At, Offset: offset})

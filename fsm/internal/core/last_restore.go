@@ -12,6 +12,9 @@ const RehearsalVersion = 10
 // WideBoundsVersion is the cluster version from which Apply checks the present bounds; see Bound.
 const WideBoundsVersion = 10
 
+// TimeEpochVersion is the cluster version from which a promotion continues the cluster time of the primary.
+const TimeEpochVersion = 10
+
 // LastRestore describes the last restore of a snapshot.
 type LastRestore struct {
 	// StoreEpoch counts the restores; 0 means none.
@@ -27,6 +30,9 @@ type LastRestore struct {
 	// Rehearsal reports that another cluster may still use what the restored state names in other systems.
 	// This cluster therefore ends and rotates none of that. Since RehearsalVersion.
 	Rehearsal bool `cbor:"6,keyasint,omitempty"`
+	// TimeEpoch counts the promotions that have replaced the cluster time of this site. Within one epoch, cluster
+	// time never goes back. Since TimeEpochVersion.
+	TimeEpoch uint64 `cbor:"7,keyasint,omitempty"`
 }
 
 // Restored returns the time of the last restore, 0 if there was none, and whether the snapshot came
@@ -52,6 +58,10 @@ func (r *restoreRecord) Merge(mg *RestoreMerge) {
 		StoreEpoch: max(r.Last.StoreEpoch, mg.Present.Restores.Last.StoreEpoch) + 1,
 		Restored:   mg.Restored.Meta.At, Snapshot: mg.Snapshot.At, Cluster: mg.Snapshot.Cluster.ClusterID,
 		Rehearsal: mg.Promotion && r.Last.Rehearsal, // the standby of a rehearsal continues it
+		TimeEpoch: mg.Present.Restores.Last.TimeEpoch,
+	}
+	if mg.RealNow != 0 {
+		r.Last.TimeEpoch++
 	}
 }
 

@@ -207,7 +207,14 @@ func (*sessionTable) Memory() []MemoryCount { return nil }
 func (*sessionTable) BelongsTo() Side { return Site }
 
 // Merge keeps the present sessions with their results, so that no proposal is applied twice.
-func (t *sessionTable) Merge(mg *RestoreMerge) { *t = maps.Clone(mg.Present.sessions) }
+func (t *sessionTable) Merge(mg *RestoreMerge) {
+	*t = maps.Clone(mg.Present.sessions)
+	for id, s := range *t { // order: each session on its own
+		kept := *s
+		kept.used = mg.Past(s.used)
+		(*t)[id] = &kept
+	}
+}
 
 // SessionRow is one session. At cluster version 0, Results holds its results, sorted by sequence
 // number. From version 1 on, each result is a row of its own, which bounds the size of rows.

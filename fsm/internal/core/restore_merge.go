@@ -1,12 +1,20 @@
 package core
 
-import "github.com/tokengrove/grove/fsm/revokedpath"
+import (
+	"time"
+
+	"github.com/tokengrove/grove/fsm/revokedpath"
+	"github.com/tokengrove/grove/fsm/token"
+)
 
 // Way describes how an earlier state replaces the present one. The zero Way restores a snapshot or a moment.
 type Way struct {
 	Preview   bool // areas skip the work that does not decide about access
 	Promotion bool // a standby takes over the state of its primary
 	Complete  bool // that state has all entries of the primary
+	// RealNow is the real time of a promotion that continues the primary's cluster time, and otherwise 0. Such
+	// a promotion may set the standby's cluster time back. Since TimeEpochVersion.
+	RealNow token.Instant
 }
 
 // RestoreMerge holds the inputs and the report of the merge of all areas.
@@ -22,6 +30,16 @@ type RestoreMerge struct {
 	SnapshotHasKeys bool
 
 	Kept RestoreChanges // the protections that differ from those of the snapshot
+}
+
+// SetBack returns by how much the merge sets cluster time back. The deadlines of the site move with it.
+func (mg *RestoreMerge) SetBack() time.Duration {
+	return max(0, mg.Present.Meta.At.Sub(mg.Restored.Meta.At))
+}
+
+// Past returns the time of an earlier event of the site, so that it does not lie after the merge.
+func (mg *RestoreMerge) Past(event token.Instant) token.Instant {
+	return min(event, mg.Restored.Meta.At)
 }
 
 // keptProtectionsVersion is the cluster version from which a restore keeps the present locks,

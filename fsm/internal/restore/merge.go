@@ -23,11 +23,14 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 		Way: way, Restored: m, PresentEpoch: now.Epoch(), SameCluster: !way.Promotion && OriginMismatch(m, now) == "",
 		Snapshot: m.Meta, SnapshotVersion: m.StateVersion(), SnapshotHasKeys: len(m.Keyring().Keys) > 0, Kept: kept,
 	}
-	aged := Aging(m, now, now.Meta.At)
+	at, aged := max(m.Meta.At, now.Meta.At), Aging(m, now, now.Meta.At)
+	if way.RealNow != 0 {
+		at, aged = m.Calendar().Resume(m.Meta.At, way.RealNow), 0
+	}
 	for _, hook := range m.Hooks.Restoring {
 		hook(m)
 	}
-	m.Meta.Index, m.Meta.At, m.Meta.Version = now.Meta.Index, max(m.Meta.At, now.Meta.At), now.Meta.Version
+	m.Meta.Index, m.Meta.At, m.Meta.Version = now.Meta.Index, at, now.Meta.Version
 	m.Meta.Cluster.ClusterID, m.Meta.Cluster.ClusterName = now.Meta.Cluster.ClusterID, now.Meta.Cluster.ClusterName
 	present := map[core.Side]*core.Machine{core.Site: now, core.Data: now}
 	if way.Promotion {

@@ -133,6 +133,10 @@ func (ms *Membership) Merge(mg *core.RestoreMerge) {
 	ms.meta = &mg.Restored.Meta
 	ms.members, ms.incarnations, ms.joinTokens = maps.Clone(ms.members), maps.Clone(ms.incarnations),
 		maps.Clone(ms.joinTokens)
+	for hash, t := range ms.joinTokens { // order: each token on its own
+		t.Deadline = t.Deadline.Add(-mg.SetBack())
+		ms.joinTokens[hash] = t
+	}
 }
 
 // The kinds of the snapshot rows of Membership.

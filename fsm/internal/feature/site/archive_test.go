@@ -236,3 +236,34 @@ func TestTheRootTokensOfAStandbyEndWhenItServes(t *testing.T) {
 		})
 	}
 }
+
+func TestPromotionSetsTheTimeOfTheSiteBack(t *testing.T) {
+	b := fsmtest.NewFixture(t)
+	b.UpgradeCluster()
+	takeRole(b, site.RolePrimary)
+	kept := b.CreateToken(b.Root, func(r *token.Record) { r.TTL = time.Hour })
+	archived := b.Clone()
+	realNow := archived.Now(0).Add(time.Minute)
+	takeRole(b, site.RoleStandby)
+	b.Now = b.Now.Add(10 * time.Hour)
+	b.MustApply(&site.PutSchedule{Schedule: site.Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "/b", FilePrefix: "s"}})
+	b.MustApply(&site.RecordSnapshot{Name: "s", Run: site.SnapshotRun{Start: b.Now, End: b.Now, File: "f"}})
+	join := &members.PutJoinToken{Caller: b.As(b.Root), Hash: members.JoinHash{1}, TTL: time.Hour}
+	b.MustApply(join)
+
+	report := site.MergePromoted(archived, b.M, site.Succession{Claimed: true, RealNow: realNow})
+	b.M, b.Now = archived, realNow
+	b.Check()
+	if got := b.M.Now(0); got != realNow || report.Aged != 0 || b.M.Restores.Last.TimeEpoch != 1 {
+		t.Errorf("the time is %v ahead, the aging %v and the epoch %d, want 0, 0 and 1",
+			got.Sub(realNow), report.Aged, b.M.Restores.Last.TimeEpoch)
+	}
+	b.WantAlive(true, kept)
+	if got := site.Of(b.M).Schedules()[0].Next().Sub(realNow); got != time.Hour {
+		t.Errorf("the next snapshot is due in %v, want 1h", got)
+	}
+	b.Now = realNow.Add(time.Hour)
+	if r := b.Apply(&members.UseJoinToken{Hash: join.Hash, Node: members.NodeKey{1}}); r.Code != core.Forbidden {
+		t.Errorf("got %v for the join token after its hour, want a refusal", r.Err())
+	}
+}

@@ -3,6 +3,7 @@ package site
 import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // Succession holds what a promotion has achieved before it installs the state.
@@ -10,6 +11,8 @@ type Succession struct {
 	Setup    ArchiveSetup
 	Claimed  bool // the archive has the claim
 	Complete bool // see Promotion
+	// RealNow is the real time of the promotion. Without it, the result keeps the cluster time of the standby.
+	RealNow token.Instant
 }
 
 // MergePromoted is restore.Merge for a standby, where m is the state at the end of the archive. It
@@ -19,7 +22,11 @@ func MergePromoted(m *core.Machine, now *core.Machine, s Succession) restore.Res
 	u, seal := Of(m), now.Keyring().Last().Seal
 	theirs, c := u.archive, &u.archive
 	u.setUpArchive(s.Setup, seal) // so that the merge links none of the keys that this retires
-	report := restore.Merge(m, now, core.Way{Promotion: true, Complete: s.Complete})
+	way := core.Way{Promotion: true, Complete: s.Complete}
+	if now.Meta.Supports(core.TimeEpochVersion) {
+		way.RealNow = s.RealNow
+	}
+	report := restore.Merge(m, now, way)
 	u.setUpArchive(s.Setup, seal)
 	if theirs.Enabled() {
 		c.Retention, c.BaseInterval = theirs.Retention, theirs.BaseInterval
