@@ -245,14 +245,14 @@ func TestPromotionSetsTheTimeOfTheSiteBack(t *testing.T) {
 	archived := b.Clone()
 	realNow := archived.Now(0).Add(time.Minute)
 	takeRole(b, site.RoleStandby)
-	b.Now = b.Now.Add(10 * time.Hour)
+	b.At = b.At.Add(10 * time.Hour)
 	b.MustApply(&site.PutSchedule{Schedule: site.Schedule{Name: "s", Interval: time.Hour, Retain: 1, PathPrefix: "/b", FilePrefix: "s"}})
-	b.MustApply(&site.RecordSnapshot{Name: "s", Run: site.SnapshotRun{Start: b.Now, End: b.Now, File: "f"}})
+	b.MustApply(&site.RecordSnapshot{Name: "s", Run: site.SnapshotRun{Start: b.At, End: b.At, File: "f"}})
 	join := &members.PutJoinToken{Caller: b.As(b.Root), Hash: members.JoinHash{1}, TTL: time.Hour}
 	b.MustApply(join)
 
 	report := site.MergePromoted(archived, b.M, site.Succession{Claimed: true, RealNow: realNow})
-	b.M, b.Now = archived, realNow
+	b.M, b.At = archived, realNow
 	b.Check()
 	if got := b.M.Now(0); got != realNow || report.Aged != 0 || b.M.Restores.Last.TimeEpoch != 1 {
 		t.Errorf("the time is %v ahead, the aging %v and the epoch %d, want 0, 0 and 1",
@@ -262,7 +262,7 @@ func TestPromotionSetsTheTimeOfTheSiteBack(t *testing.T) {
 	if got := site.Of(b.M).Schedules()[0].Next().Sub(realNow); got != time.Hour {
 		t.Errorf("the next snapshot is due in %v, want 1h", got)
 	}
-	b.Now = realNow.Add(time.Hour)
+	b.At = realNow.Add(time.Hour)
 	if r := b.Apply(&members.UseJoinToken{Hash: join.Hash, Node: members.NodeKey{1}}); r.Code != core.Forbidden {
 		t.Errorf("got %v for the join token after its hour, want a refusal", r.Err())
 	}
