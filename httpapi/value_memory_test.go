@@ -90,6 +90,16 @@ func TestRequestsForLargeValuesWaitForMemory(t *testing.T) {
 			}
 		}
 
+		reader := s.TokenWithPolicy(`path "transit/*" { capabilities = ["read"] }`, apitest.Obj{})
+		release, status := takeBodyMemory(s), make(chan int)
+		go func() { status <- s.Get(reader, "transit/backup/k").Status }()
+		synctest.Wait()
+		s.Post(apitest.RootID, "auth/token/revoke", apitest.Obj{"token": reader}).Want(204)
+		release()
+		if got := <-status; got != 403 {
+			t.Errorf("a token that was revoked during its wait: got the status %d, want 403", got)
+		}
+
 		defer takeBodyMemory(s)()
 		began := time.Now()
 		s.Get(member, "auth/token/lookup-self").Want(503)
@@ -100,10 +110,10 @@ func TestRequestsForLargeValuesWaitForMemory(t *testing.T) {
 	})
 }
 
-func TestValueBeyondHalfOfTheNodesMemoryIsRefused(t *testing.T) {
+func TestValueBeyondAThirdOfTheNodesMemoryIsRefused(t *testing.T) {
 	s := apitest.NewServer(t)
 	s.RaiseClusterVersion()
 	member, _ := memberOfLargeGroups(s)
 	httpapi.NodeOf(s.Handler).MemoryLimit = 4 << 20
-	s.Get(member, "auth/token/lookup-self").Refused(400, "more than half of this node's memory of 4 MiB")
+	s.Get(member, "auth/token/lookup-self").Refused(400, "more than a third of this node's memory of 4 MiB")
 }

@@ -31,8 +31,8 @@ func (r Responder) AwaitMemory(n int64) error {
 }
 
 func (rq *Context) checkValueSize(n int64) error {
-	if memory := rq.Node.MemoryLimit; n > memory/2 {
-		return apierror.BadRequest("the request needs about %d MiB, which is more than half of this node's memory of "+
+	if memory := rq.Node.MemoryLimit; n > memory/3 {
+		return apierror.BadRequest("the request needs about %d MiB, which is more than a third of this node's memory of "+
 			"%d MiB: make the object smaller, or give the node more memory", n>>20, memory>>20)
 	}
 	return nil
@@ -64,7 +64,10 @@ func (rq *Context) awaitMemory(reservation *limit.Response, n int64) error {
 		_ = wait.End(false) // the lack of memory is the cause
 		return refusal
 	}
-	return wait.End(true)
+	if err := wait.End(true); err != nil || !rq.HasToken() {
+		return err
+	}
+	return rq.Pacer().checkCallerExists()
 }
 
 // groupMemory is the memory for uniting the policies of groups.
