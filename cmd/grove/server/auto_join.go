@@ -24,6 +24,8 @@ const (
 const (
 	// discoveryInterval is the shortest time between two questions to a provider.
 	discoveryInterval = 3 * time.Second
+	// discoveryTimeout bounds one question. It covers silent name servers before one that answers.
+	discoveryTimeout = 30 * time.Second
 	// maxDiscovered bounds the hosts of one block, in case its selector is too wide.
 	maxDiscovered = 32
 )
@@ -62,6 +64,10 @@ type autoJoin struct {
 	transport *blockTransport
 	hosts     []string // with ports
 	reported  string   // the last result in the log
+	// answered is closed when the provider has answered the last question. It is nil before the first.
+	answered chan struct{}
+	asked    time.Time // the end of the last question
+	asking   bool
 }
 
 // discovery finds the addresses of all auto_join blocks.
@@ -69,21 +75,23 @@ type discovery struct {
 	services discover.Services
 	log      hclog.Logger
 
-	mu     sync.Mutex
+	mu     sync.Mutex // guards the results of the blocks
 	blocks []*autoJoin
-	asked  time.Time
 }
 
-// addresses implements cluster.Join.Discover. If a provider fails, its last hosts stay in use.
+// addresses implements cluster.Join.Discover. If a provider fails or is slow, its last hosts stay in use. A slow
+// question goes on, and serves a later call.
 func (d *discovery) addresses(ctx context.Context) (urls []string) {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	for _, answered := range d.ask() {
+		select {
+		case <-answered:
+		case <-ctx.Done():
+		}
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.asked) >= discoveryInterval {
-		for _, b := range d.blocks {
-			d.refresh(ctx, b)
-		}
-		d.asked = time.Now()
-	}
 	for _, b := range d.blocks {
 		for _, host := range b.hosts {
 			urls = append(urls, cmp.Or(b.options.Scheme, defaultAutoJoinScheme)+"://"+host)
@@ -92,10 +100,28 @@ func (d *discovery) addresses(ctx context.Context) (urls []string) {
 	return urls
 }
 
-func (d *discovery) refresh(ctx context.Context, b *autoJoin) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+// ask starts the questions that are due, and returns a channel for the answer of each block.
+func (d *discovery) ask() (answers []<-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, b := range d.blocks {
+		if !b.asking && time.Since(b.asked) >= discoveryInterval {
+			b.asking, b.answered = true, make(chan struct{})
+			go d.refresh(b) // ends within discoveryTimeout
+		}
+		answers = append(answers, b.answered)
+	}
+	return answers
+}
+
+func (d *discovery) refresh(b *autoJoin) {
+	ctx, cancel := context.WithTimeout(context.Background(), discoveryTimeout)
 	defer cancel()
 	found, err := b.options.source.Find(ctx, d.services)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	defer close(b.answered)
+	b.asking, b.asked = false, time.Now()
 	if err == nil {
 		b.hosts = nil
 		for _, host := range found[:min(len(found), maxDiscovered)] {
