@@ -60,6 +60,8 @@ const (
 	// rotation, and rotationIdleInterval how often at other times.
 	rotationPollInterval = 250 * time.Millisecond
 	rotationIdleInterval = time.Second
+	// rotationWarningInterval is how often a node logs that it fails to follow.
+	rotationWarningInterval = time.Minute
 	// authorityMargin is how long before its expiry a CA is rotated automatically.
 	authorityMargin = 365 * 24 * time.Hour
 )
@@ -213,7 +215,12 @@ func (ca *caService) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 				seen[sv.ID] = in
 			}
 		}
-		st.Waiting = laggingServers(t, s, servers, seen)
+		st.Waiting, st.Failures = laggingServers(t, s, servers, seen), map[string]string{}
+		for _, id := range st.Waiting {
+			if failure := seen[raft.ServerID(id)].Trust.Failure; failure != "" {
+				st.Failures[id] = failure
+			}
+		}
 	}
 	return json.Marshal(st)
 }
@@ -221,10 +228,9 @@ func (ca *caService) serveTrust(ctx context.Context, _ []byte) ([]byte, error) {
 // followRotation keeps the node's credentials in line with the replicated CAs until the node
 // closes.
 func (ca *caService) followRotation() {
-	for last := ""; ; {
-		err := ca.followRotationStep()
-		if err != nil && err.Error() != last {
-			last = err.Error()
+	for warned := (time.Time{}); ; {
+		if err := ca.followRotationStep(); err != nil && time.Since(warned) >= rotationWarningInterval {
+			warned = time.Now()
 			ca.cfg.Logger.Warn("failed to apply a CA rotation step", "error", err)
 		}
 		interval := rotationIdleInterval

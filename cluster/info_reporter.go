@@ -62,6 +62,9 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 	in.Member.Zone = ir.cfg.Zone
 	if s := ir.peers.tls.Current(); s != nil {
 		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}
+		if err := ir.peers.tls.UpdateError(); err != nil {
+			in.Trust.Failure = err.Error()
+		}
 	}
 	if r := ir.raft.Get(); r != nil {
 		addr, _ := r.LeaderWithID()

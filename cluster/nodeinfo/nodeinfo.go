@@ -100,6 +100,8 @@ type JoinInfo struct {
 type Trust struct {
 	Version   uint64 `json:"version"`
 	Authority string `json:"authority"` // fingerprint of the CA that signed its certificate
+	// Failure says why the node cannot store the next step. Earlier releases do not send it.
+	Failure string `json:"failure,omitempty"`
 }
 
 // Config holds the dependencies of a Client. All fields are required.

@@ -32,8 +32,12 @@ func trustData(st fsm.TrustStatus) map[string]any {
 			"fingerprint": a.Fingerprint, "signs": a.Signs, "expire_time": a.End.UTC().Format(time.RFC3339),
 		})
 	}
-	return map[string]any{
+	data := map[string]any{
 		"rotating": st.Rotating, "version": st.Version, "authorities": authorities,
 		"waiting_for": wire.OrEmpty(st.Waiting),
 	}
+	if len(st.Failures) > 0 {
+		data["failures"] = st.Failures
+	}
+	return data
 }

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -79,8 +81,21 @@ func (f *rotateFlags) await(s *session, a *client.Response) (*client.Response, e
 		if err != nil {
 			return nil, err
 		}
+		if failures, _ := next.Data()["failures"].(map[string]any); len(failures) > 0 {
+			return nil, blockedRotation(failures)
+		}
 		a = next
 	}
+}
+
+// blockedRotation returns the error for nodes that cannot store their new credentials.
+func blockedRotation(failures map[string]any) error {
+	var causes []string
+	for _, id := range slices.Sorted(maps.Keys(failures)) {
+		causes = append(causes, fmt.Sprintf("node %s: %s", output.Text(id), output.Text(failures[id])))
+	}
+	return fmt.Errorf("the rotation waits for nodes that cannot store their new credentials, and continues by itself "+
+		"when they can: %s", strings.Join(causes, "; "))
 }
 
 // describePending names the nodes that a rotation waits for.

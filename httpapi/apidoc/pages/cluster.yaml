@@ -412,6 +412,7 @@ objects:
       authorities: (list of object) The trusted authorities, each with its `fingerprint`, its
         `expire_time`, and whether it `signs` new certificates.
       waiting_for: (list of string) The IDs of the nodes that have not completed the current step.
+      failures: (object; optional) For each of those nodes that cannot store its new credentials, the reason.
   - name: root_generation
     summary: The state of an attempt to generate a root token.
     fields:

@@ -107,6 +107,7 @@ type TrustStatus struct {
 	Rotating    bool              // a rotation is in progress
 	Authorities []AuthorityStatus // that the leader trusts
 	Waiting     []string          // nodes that the next step waits for
+	Failures    map[string]string // why some of those nodes cannot store their credentials
 }
 
 // AuthorityStatus describes one certificate authority of the cluster.
