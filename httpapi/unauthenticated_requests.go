@@ -43,7 +43,7 @@ func quickLoginSlots(l *limits) *limit.Concurrency { return l.quickLoginSlots }
 func (p *pipeline) serveOpen(e openEntrance) (*wire.Response, error) {
 	rq := p.rq
 	if e.tooMany != nil {
-		if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.Now()) {
+		if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.SteadyNow()) {
 			return nil, e.tooMany
 		}
 		rq.Input.Token, rq.Auth.Decision.Allowed = "", true
@@ -72,6 +72,9 @@ func (p *pipeline) serveOpen(e openEntrance) (*wire.Response, error) {
 	case err != nil:
 		return p.audit.recordResponse(nil, err)
 	case e.unaudited:
+		if err := p.checkAbandoned(p.route); err != nil {
+			return nil, err
+		}
 		return op.Run(rq)
 	}
 	if err := p.audit.recordRequest(nil); err != nil {

@@ -119,8 +119,9 @@ func TestAbandonedRestoreDoesNotBegin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				for _, path := range []string{"sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force"} {
-					health, snapshots := &fakeHealth{woke: time.Now().Add(-tc.awake), paused: tc.paused}, new(uploadReader)
+					health, snapshots := new(fakeHealth), new(uploadReader)
 					s := apitest.NewServer(t, func(c *httpapi.Config) { c.Health, c.Snapshots = health, snapshots })
+					health.woke, health.paused = time.Now().Add(-tc.awake), tc.paused
 					s.Handler = hangUpAfter(tc.patience, s.Handler)
 					if a := s.Post(rootID, path, obj{}); snapshots.restored != tc.restored {
 						t.Errorf("%s: got %d %s, want restored to be %t", path, a.Status, a.Raw, tc.restored)
@@ -161,6 +162,7 @@ func TestAbandonedWritesDoNotBegin(t *testing.T) {
 		{"POST", "sys/step-down", true},
 		{"POST", "sys/wrapping/unwrap", true},
 		{"POST", "sys/generate-root/attempt", true},
+		{"POST", "sys/init", true},
 		{"GET", "sys/mounts", false},
 		{"POST", "sys/grove/authorize", false},
 		{"POST", "auth/token/revoke", false},

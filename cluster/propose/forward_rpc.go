@@ -140,15 +140,24 @@ func (f *Forwarder) deliverResults(
 // node while this one was paused, and only a receipt that is still valid prevents a second charge.
 const maxSendDelay = receipt.Lifetime - 5*time.Second
 
-// failExpired fails the proposals that are older than maxSendDelay, and returns the others.
+// withdrawalAge is the age from which a proposal is not sent for a client that has closed its connection. That alone
+// proves nothing, because some clients half-close it.
+const withdrawalAge = time.Second
+
+// failExpired fails the proposals that are older than maxSendDelay, or that their clients have given up. It returns
+// the others.
 func (f *Forwarder) failExpired(batch []*proposal) []*proposal {
 	now := time.Now()
 	return slices.DeleteFunc(batch, func(p *proposal) bool {
-		expired := now.Sub(p.start) > maxSendDelay
-		if expired {
+		switch age := now.Sub(p.start); {
+		case age > maxSendDelay:
 			f.session.fail(p, fsm.Errorf(fsm.Unavailable, "not done within %s", maxSendDelay))
+		case age >= withdrawalAge && p.withdrawer != nil && p.withdrawer.Err() != nil:
+			f.session.fail(p, fsm.Errorf(fsm.Unavailable, "the client has closed its connection while the write waited for a leader"))
+		default:
+			return false
 		}
-		return expired
+		return true
 	})
 }
 

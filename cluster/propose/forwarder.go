@@ -48,6 +48,8 @@ type proposal struct {
 	start time.Time
 	done  chan proposalResult
 	trace string // the traceparent of a traced request, or ""
+	// withdrawer ends when the client leaves. It is nil for a command that must be sent anyway.
+	withdrawer context.Context
 
 	queued time.Duration // until its batch was complete; only the sender of the batch uses it
 
@@ -115,7 +117,7 @@ func (f *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, err
 	}
 	timeline := phase.Of(ctx)
 	wait := timeline.Begin(phase.Forward)
-	p.trace = wait.TraceParent()
+	p.trace, p.withdrawer = wait.TraceParent(), phase.Withdrawer(ctx)
 	a := proposalResult{err: f.enqueue(p)}
 	if a.err == nil {
 		a = f.waitForResult(ctx, p)

@@ -1,12 +1,14 @@
 package propose
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 func proposals(n int) []*proposal {
@@ -126,5 +128,35 @@ func TestAProposalFromBeforeALongPauseIsNotSent(t *testing.T) {
 	}
 	if e, ok := errors.AsType[*fsm.Error]((<-old.done).err); !ok || e.Code != fsm.Unavailable {
 		t.Errorf("got %v, want Unavailable", e)
+	}
+}
+
+func TestALateProposalIsNotSentForAClientThatHasLeft(t *testing.T) {
+	t.Parallel()
+	gone, leave := context.WithCancel(t.Context())
+	leave()
+	for name, tc := range map[string]struct {
+		ctx          context.Context
+		age          time.Duration
+		maybeApplied bool
+		want         fsm.Code // 0 if it is sent
+	}{
+		"left":                  {phase.NewTimeline(gone).Withdrawable(), 2 * time.Second, false, fsm.Unavailable},
+		"left after an attempt": {phase.NewTimeline(gone).Withdrawable(), 2 * time.Second, true, fsm.OutcomeUnknown},
+		"half-closed":           {phase.NewTimeline(gone).Withdrawable(), -time.Hour, false, 0},
+		"waiting":               {phase.NewTimeline(t.Context()).Withdrawable(), 2 * time.Second, false, 0},
+		"revocation":            {phase.NewTimeline(gone), 2 * time.Second, false, 0},
+	} {
+		f, ps := &Forwarder{session: newTestSession(t)}, proposals(1)
+		p := ps[0]
+		p.start, p.maybeApplied, p.withdrawer = time.Now().Add(-tc.age), tc.maybeApplied, phase.Withdrawer(tc.ctx)
+		var got fsm.Code
+		if len(f.failExpired(ps)) == 0 {
+			e, _ := errors.AsType[*fsm.Error]((<-p.done).err)
+			got = e.Code
+		}
+		if got != tc.want {
+			t.Errorf("%s: got the code %v, want %v", name, got, tc.want)
+		}
 	}
 }

@@ -39,10 +39,10 @@ func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	meter := rq.Pacer().TeamMeter()
 	meter.Pause() // a Store need not mark its waits
 	defer meter.Resume()
-	r, err := rq.proposer().Propose(rq.Ctx, c)
+	r, err := rq.proposer().Propose(rq.writeCtx(), c)
 	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r) ||
 		rq.namespaceGainsRoom(&r)) {
-		r, err = rq.Node.store.Propose(rq.Ctx, c)
+		r, err = rq.Node.store.Propose(rq.writeCtx(), c)
 	}
 	rq.noteOwnWrite(r.Index)
 	if err == nil && r.OverBudget() {

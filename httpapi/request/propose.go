@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
 
 // proposer replicates commands; see Store.Propose.
@@ -23,6 +24,17 @@ func (rq *Context) proposer() proposer {
 		return part
 	}
 	return rq.Node.store
+}
+
+// writeCtx returns the context for a command of the request. Its client may withdraw the command while that waits for a
+// leader, unless the request has no caller, only ends access, or may already have had an effect.
+func (rq *Context) writeCtx() context.Context {
+	timeline, isPlain := rq.Ctx.(*phase.Timeline)
+	rt, hadEffect := rq.Auth.route, rq.Outcome.Decided || rq.HasCalledOut()
+	if !isPlain || rt == nil || hadEffect || rq.OnlyRemovesAccess(rt) {
+		return rq.Ctx
+	}
+	return timeline.Withdrawable()
 }
 
 // CommandCaller returns the Caller field for a command. It omits a batch token, which Propose

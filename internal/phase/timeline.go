@@ -74,6 +74,27 @@ func (c clientContext) Deadline() (time.Time, bool) { return c.client.Deadline()
 func (c clientContext) Done() <-chan struct{}       { return c.client.Done() }
 func (c clientContext) Err() error                  { return c.client.Err() }
 
+// Withdrawable returns a context with this timeline for a write that need not be sent once its client has left.
+func (t *Timeline) Withdrawable() context.Context { return withdrawable{t} }
+
+type withdrawable struct{ *Timeline }
+
+// withdrawerKey is the context key of the client that may withdraw a write.
+type withdrawerKey struct{}
+
+func (w withdrawable) Value(key any) any {
+	if key == (withdrawerKey{}) {
+		return w.client
+	}
+	return w.Timeline.Value(key)
+}
+
+// Withdrawer returns a context that ends when the client leaves, or nil unless ctx is from Withdrawable.
+func Withdrawer(ctx context.Context) context.Context {
+	client, _ := ctx.Value(withdrawerKey{}).(context.Context)
+	return client
+}
+
 // Trace makes the waits children of a span. It must precede them.
 func (t *Timeline) Trace(request Span) { t.span = request }
 
