@@ -8,9 +8,18 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Now returns cluster time, which decides all deadlines. It never goes back and always runs, whatever
-// the local clock does. Calendar translates it to real time.
+// Now returns cluster time, which decides all deadlines. It always runs, whatever the local clock does, and
+// goes back only when a standby is promoted. Calendar translates it to real time.
 func (n *Node) Now() time.Time { return n.clocks.Now() }
+
+// stampEntry returns the time for a new entry. An entry that follows an uncommitted promotion gets the time of the
+// promoted state, because the node's clock still has that of the standby.
+func (n *Node) stampEntry() (token.Instant, bool) {
+	if restored := n.replica.RestoredTime(); restored != nil && restored.Epoch != n.clocks.Clock().Epoch() {
+		return restored.Stamp, true
+	}
+	return n.clocks.Stamp()
+}
 
 // RealNow returns the time that the clocks of a majority of the voters read. Until the node has caught up
 // with a leader, it returns the local clock.

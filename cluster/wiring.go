@@ -177,7 +177,7 @@ func (n *Node) wireRequestPath() (err error) {
 		ShortInterruption: archiver.ShortInterruption, LongInterruption: archiver.MaxInterruption,
 	})
 	n.proposer = propose.NewProposer(propose.ProposerConfig{
-		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Stamp: n.clocks.Stamp,
+		Tasks: n.tasks, Replica: n.replica, Raft: n.raft, Stamp: n.stampEntry,
 		CheckRoom: func(size int) error { return n.members.CheckRoom(size) }, Distance: n.majorityDistance,
 	})
 	n.forwarder, err = propose.NewForwarder(propose.ForwarderConfig{

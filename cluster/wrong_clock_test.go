@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -286,6 +287,39 @@ func TestPromotionContinuesTheTimeOfThePrimary(t *testing.T) {
 			wantAlive(standby, h, true)
 		})
 	}
+}
+
+func TestLeaderThatTakesOverAPromotionContinuesTheTimeOfThePrimary(t *testing.T) {
+	t.Parallel()
+	var standby *harness.Cluster
+	var promoter atomic.Pointer[harness.Node]
+	cutOffPromoter := func(_ *harness.Node, message string) {
+		if message != "Installed remote snapshot" {
+			return
+		}
+		if n := promoter.Swap(nil); n != nil {
+			standby.Isolate(n) // before it learns that a quorum has the promoted state
+		}
+	}
+	c := startArchived(t, harness.Options{Nodes: 1})
+	standby = startWith(t, harness.Options{Nodes: 3, Logged: cutOffPromoter})
+	initUnsealKeys(t, c.follow(standby.Leader()))
+	leapAndCorrect(standby, 10*time.Hour)
+	h := create(c.Cluster, c.Leader(), 0)
+	c.flush()
+
+	first := standby.Leader()
+	promoter.Store(first)
+	_, _ = first.PromoteStandby(ctx, fsm.PromotionRequest{}) // its outcome is unknown to that node
+	harness.Await(t, "another leader has committed the promotion", func() (promoted bool) {
+		for _, n := range standby.Nodes {
+			n.View(func(m *fsm.Machine) { promoted = promoted || (n != first && m.TimeEpoch() == 1) })
+		}
+		return promoted
+	})
+	standby.Heal()
+	awaitTime(standby, 0, 0)
+	wantAlive(standby, h, true)
 }
 
 func TestMomentOnANewClusterReportsALaterLeapOfItsArchive(t *testing.T) {

@@ -63,7 +63,7 @@ func (p *pipeline) selfRevocation() fsm.Command {
 // rate of failed logins.
 func (p *pipeline) recordSelfRevocation(refusal error) error {
 	rq := p.rq
-	if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.Now()) {
+	if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.SteadyNow()) {
 		return errTooManyDeadRevocations
 	}
 	c := p.selfRevocation()

@@ -29,7 +29,7 @@ func (p *pipeline) countLogin() error {
 
 func (p *pipeline) takeLoginAttempt(key string) bool {
 	key = p.rq.Key(key)
-	allowed := p.router.limits.loginRates.Allow(key, p.rq.Input.HTTP.RemoteAddr, p.rq.Node.Now())
+	allowed := p.router.limits.loginRates.Allow(key, p.rq.Input.HTTP.RemoteAddr, p.rq.Node.SteadyNow())
 	if allowed {
 		p.loginRateKey = key
 	}
@@ -45,7 +45,7 @@ func (p *pipeline) SuspendLogin() (resume func() error) {
 	rates.Refund(key, address)
 	p.loginRateKey = ""
 	return func() error {
-		if !rates.Allow(key, address, p.rq.Node.Now()) {
+		if !rates.Allow(key, address, p.rq.Node.SteadyNow()) {
 			return errTooManyLogins
 		}
 		p.loginRateKey = key

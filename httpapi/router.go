@@ -95,6 +95,7 @@ func New(cfg Config) (http.Handler, error) {
 		node: node, store: cfg.Store, state: state, cluster: cfg.Cluster, limits: newLimits(cfg.Limits),
 		maxStaleAge: cfg.Limits.StaleAge,
 	}
+	_, node.StoreHasClock = cfg.Store.(interface{ Now() time.Time })
 	node.MemoryLimit = cfg.Limits.Memory
 	node.WaitMemory = limit.NewBodyMemory(cfg.Limits.Memory / waitMemoryShare)
 	node.BodyMemory, node.LargeLookups = ro.limits.bodyMemory, request.NewLargeLookups()

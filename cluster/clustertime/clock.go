@@ -74,6 +74,9 @@ func (c Clock) RealNow(at Uptime) token.Instant { return c.Now(at).Add(-c.era.Of
 // Calendar returns the calendar of the log, with the present era.
 func (c Clock) Calendar() token.Calendar { return c.logged.With(c.era) }
 
+// Epoch returns that of the last Log.
+func (c Clock) Epoch() uint64 { return c.epoch }
+
 // Compared reports whether Compare has run. Before, the Clock knows only the log.
 func (c Clock) Compared() bool { return c.compared }
 

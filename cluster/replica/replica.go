@@ -123,9 +123,10 @@ func (r *Replica) applySome(logs []*raft.Log, out []any) (n int, index uint64) {
 }
 
 // publishTime calls Config.OnTime. The caller holds r.mu.
-func (r *Replica) publishTime() {
-	m := r.machine
-	r.cfg.OnTime(clustertime.Log{Stamp: m.Now(0), Calendar: m.Calendar(), Epoch: m.TimeEpoch()})
+func (r *Replica) publishTime() { r.cfg.OnTime(timeOf(r.machine)) }
+
+func timeOf(m *fsm.Machine) clustertime.Log {
+	return clustertime.Log{Stamp: m.Now(0), Calendar: m.Calendar(), Epoch: m.TimeEpoch()}
 }
 
 func (r *Replica) apply(l *raft.Log) ApplyResult {

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 
+	"github.com/tokengrove/grove/cluster/clustertime"
 	"github.com/tokengrove/grove/cluster/raftlog"
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 	"github.com/tokengrove/grove/fsm"
@@ -25,6 +26,8 @@ type restoreState struct {
 	base atomic.Pointer[raftlog.Position]
 	// pendingEnd is the index of base until that is known to be committed, and then 0.
 	pendingEnd atomic.Uint64
+	// time is the time of the machine when it was restored, or nil.
+	time atomic.Pointer[clustertime.Log]
 	// pinned, if set, is the machine that reads see. Replica.mu guards it.
 	pinned *fsm.Machine
 	// replaced is true if the machine was replaced since PinView. Replica.mu guards it.
@@ -92,11 +95,16 @@ func (r *Replica) replaceMachine(m *fsm.Machine, end raftlog.Position) (committe
 	}
 	r.machine, r.restore.replaced = m, true
 	r.restore.base.Store(&end)
+	r.restore.time.Store(new(timeOf(m)))
 	if committed {
 		r.publishTime()
 	}
 	return committed
 }
+
+// RestoredTime returns the time of the last restored state, or nil. Config.OnTime learns of it only when it is
+// committed, but the next entry of a leader already follows that state.
+func (r *Replica) RestoredTime() *clustertime.Log { return r.restore.time.Load() }
 
 // WasReplaced reports whether the machine was replaced since PinView.
 func (r *Replica) WasReplaced() bool {

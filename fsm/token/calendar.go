@@ -19,8 +19,8 @@ type Era struct {
 	Offset time.Duration `cbor:"2,keyasint"`
 }
 
-// Calendar translates between cluster time and real time. An Instant is cluster time, which never
-// goes back and always runs. Real time is what the clocks of a majority of the voters read. The two
+// Calendar translates between cluster time and real time. An Instant is cluster time, which always
+// runs, and never goes back for a token. Real time is what the clocks of a majority of the voters read. The two
 // are equal until those clocks are set back. Cluster time is then ahead by an offset.
 //
 // A Calendar is immutable and cheap to copy. In the zero value, both times have always been equal.

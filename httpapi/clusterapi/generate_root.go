@@ -89,7 +89,7 @@ func (a *API) admitRootGeneration(rq *request.Context) (c rootCeremony, err erro
 	switch {
 	case a.RootGeneration.KeyFile == "":
 		return c, apierror.ErrUnsupportedPath
-	case !a.LoginRates.Allow("sys/generate-root/", rq.Input.HTTP.RemoteAddr, rq.Node.Now()):
+	case !a.LoginRates.Allow("sys/generate-root/", rq.Input.HTTP.RemoteAddr, rq.Node.SteadyNow()):
 		return c, apierror.New(http.StatusTooManyRequests, "too many requests from this address: try again later")
 	case !a.Cluster.Status().Initialized:
 		return c, apierror.BadRequest("server is not yet initialized")

@@ -105,7 +105,7 @@ func (a *API) admitRekey(rq *request.Context) (c rekeyCeremony, err error) {
 	switch {
 	case a.UnsealKeys == nil:
 		return c, apierror.ErrUnsupportedPath
-	case !a.LoginRates.Allow("sys/rekey/", rq.Input.HTTP.RemoteAddr, rq.Node.Now()):
+	case !a.LoginRates.Allow("sys/rekey/", rq.Input.HTTP.RemoteAddr, rq.Node.SteadyNow()):
 		return c, apierror.New(http.StatusTooManyRequests, "too many requests from this address: try again later")
 	case !a.Cluster.Status().Initialized:
 		return c, apierror.BadRequest("server is not yet initialized")

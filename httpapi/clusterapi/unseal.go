@@ -199,7 +199,7 @@ func (a *API) isKeyOf(set fsm.UnsealKeySet, key string) bool {
 // submitUnsealKey charges the client's rate for each key that fails.
 func (a *API) submitUnsealKey(rq *request.Context, key string, submit func(context.Context, string) error) error {
 	client := rq.Input.HTTP.RemoteAddr
-	if !a.WrongKeys.Allow(rq.Path, client, rq.Node.Now()) {
+	if !a.WrongKeys.Allow(rq.Path, client, rq.Node.SteadyNow()) {
 		return apierror.New(http.StatusTooManyRequests,
 			"too many wrong unseal keys from this address: try again in a second")
 	}

@@ -42,7 +42,7 @@ type Limiter struct {
 // NewLimiter returns the limiter of a node. peers may be nil.
 func NewLimiter(cluster request.Cluster, peers Peers) *Limiter {
 	l := &Limiter{cluster: cluster, holders: newHolderFinder(cluster), refusals: map[string]uint64{}}
-	l.windows = limit.NewWindows(cluster.Now, func() func(uint64) bool {
+	l.windows = limit.NewWindows(cluster.SteadyNow, func() func(uint64) bool {
 		var t fsm.RateView
 		cluster.View(func(v fsm.ClusterView) { t = v.Rates() })
 		return func(id uint64) bool { return id == customerQuota || t.Has(id) }

@@ -33,7 +33,7 @@ type bindingReports struct {
 func (r *bindingReports) allow(rec *token.Record, now token.Instant) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.byKey == nil || now.Sub(r.start) >= bindingReportWindow {
+	if r.byKey == nil || now.Sub(r.start).Abs() >= bindingReportWindow {
 		r.start, r.count, r.byKey = now, 0, map[string][]token.Hash{}
 	}
 	key := rec.Constraints.Binding().Key

@@ -65,6 +65,7 @@ type Node struct {
 	Archive            Archive // nil if the node cannot write one
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
+	StoreHasClock      bool               // see SteadyNow
 	MemoryLimit        int64              // the memory of the node
 	WaitMemory         *limit.BodyMemory  // holds the requests that wait for another system
 	BodyMemory         *limit.BodyMemory  // also holds large responses
@@ -98,6 +99,15 @@ type Node struct {
 
 	tokenBudgetRefusals tokenBudgetRefusals
 	namespaceRefusals   namespaceRefusals
+}
+
+// SteadyNow returns the time for rates. Unlike cluster time, it does not go back when a standby is promoted. It is Now
+// for a store without a clock of its own.
+func (n *Node) SteadyNow() time.Time {
+	if n.StoreHasClock {
+		return time.Now()
+	}
+	return n.Now()
 }
 
 // LocalInstant returns the cluster time as this node knows it.

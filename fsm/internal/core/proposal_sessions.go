@@ -211,7 +211,7 @@ func (t *sessionTable) Merge(mg *RestoreMerge) {
 	*t = maps.Clone(mg.Present.sessions)
 	for id, s := range *t { // order: each session on its own
 		kept := *s
-		kept.used = mg.Past(s.used)
+		kept.used = mg.Moved(s.used)
 		(*t)[id] = &kept
 	}
 }

@@ -32,14 +32,17 @@ type RestoreMerge struct {
 	Kept RestoreChanges // the protections that differ from those of the snapshot
 }
 
-// SetBack returns by how much the merge sets cluster time back. The deadlines of the site move with it.
+// SetBack returns by how much the merge sets cluster time back.
 func (mg *RestoreMerge) SetBack() time.Duration {
 	return max(0, mg.Present.Meta.At.Sub(mg.Restored.Meta.At))
 }
 
-// Past returns the time of an earlier event of the site, so that it does not lie after the merge.
-func (mg *RestoreMerge) Past(event token.Instant) token.Instant {
-	return min(event, mg.Restored.Meta.At)
+// Moved returns an instant of the site in the time of the merged state. 0 stays 0.
+func (mg *RestoreMerge) Moved(i token.Instant) token.Instant {
+	if i == 0 {
+		return 0
+	}
+	return i.Add(-mg.SetBack())
 }
 
 // keptProtectionsVersion is the cluster version from which a restore keeps the present locks,

@@ -134,7 +134,7 @@ func (ms *Membership) Merge(mg *core.RestoreMerge) {
 	ms.members, ms.incarnations, ms.joinTokens = maps.Clone(ms.members), maps.Clone(ms.incarnations),
 		maps.Clone(ms.joinTokens)
 	for hash, t := range ms.joinTokens { // order: each token on its own
-		t.Deadline = t.Deadline.Add(-mg.SetBack())
+		t.Deadline = mg.Moved(t.Deadline)
 		ms.joinTokens[hash] = t
 	}
 }

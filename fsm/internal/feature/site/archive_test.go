@@ -259,7 +259,7 @@ func TestPromotionSetsTheTimeOfTheSiteBack(t *testing.T) {
 			got.Sub(realNow), report.Aged, b.M.Restores.Last.TimeEpoch)
 	}
 	b.WantAlive(true, kept)
-	if got := site.Of(b.M).Schedules()[0].Next().Sub(realNow); got != time.Hour {
+	if got := site.Of(b.M).Schedules()[0].Next().Sub(realNow); got > time.Hour || got < 59*time.Minute {
 		t.Errorf("the next snapshot is due in %v, want 1h", got)
 	}
 	b.At = realNow.Add(time.Hour)

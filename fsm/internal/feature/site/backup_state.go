@@ -62,21 +62,18 @@ func (*Maintenance) BelongsTo() core.Side { return core.Site }
 func (u *Maintenance) Merge(mg *core.RestoreMerge) {
 	now := Of(mg.Present)
 	*u = Maintenance{
-		schedules: maps.Clone(now.schedules), lastBackup: mg.Past(now.lastBackup), archive: now.archive, former: now.former,
+		schedules: maps.Clone(now.schedules), lastBackup: mg.Moved(now.lastBackup), archive: now.archive, former: now.former,
 		keyHistory: now.keyHistory.afterRestore(mg), lastRestore: u.lastRestore,
-	}
-	if mg.SetBack() == 0 {
-		return
 	}
 	// A run in the future would put off the next one.
 	for name, s := range u.schedules { // order: each schedule on its own
 		for _, run := range []*SnapshotRun{&s.Last, &s.Good} {
-			run.Start, run.End = mg.Past(run.Start), mg.Past(run.End)
+			run.Start, run.End = mg.Moved(run.Start), mg.Moved(run.End)
 		}
 		u.schedules[name] = s
 	}
 	for _, run := range []*DrillRun{&u.archive.Drills.Last, &u.archive.Drills.Good} {
-		run.Start, run.End = mg.Past(run.Start), mg.Past(run.End)
+		run.Start, run.End = mg.Moved(run.Start), mg.Moved(run.End)
 	}
 }
 

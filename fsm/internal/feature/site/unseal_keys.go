@@ -224,7 +224,7 @@ func (a *unsealArea) Merge(mg *core.RestoreMerge) {
 	*a = unsealArea{restored: neededFor(mg.Restored.Keys.Ring, append([]UnsealKeys{a.keys, next}, a.restored...))}
 	needed := members.Of(mg.Present).HasSealed() || Of(mg.Present).archive.Enabled()
 	if own := UnsealKeysOf(mg.Present); mg.Promotion {
-		own.AdoptedAt = mg.Past(own.AdoptedAt)
+		own.AdoptedAt = mg.Moved(own.AdoptedAt)
 		a.keys = own
 	} else if needed && !own.Escrow.IsZero() {
 		own.Interim = true
