@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"mime"
 	"net/http"
@@ -19,7 +18,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/field"
-	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/internal/phase"
 )
@@ -75,10 +73,6 @@ func (p *pipeline) decodeRequest(rt *request.Route) error {
 	}
 	if err != nil {
 		return err
-	}
-	if r := rq.Input.HTTP; op == acl.Delete && r.ContentLength != 0 && rq.Input.Part == nil {
-		// net/http notices that a client has left only after the end of its body; see checkAbandoned.
-		_, _ = io.CopyN(io.Discard, r.Body, limit.SmallBody)
 	}
 	trimRevoked(rq, rt)
 	return checkConsistencyHeader(rq, rt)
