@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
@@ -116,4 +117,32 @@ func TestValueBeyondAThirdOfTheNodesMemoryIsRefused(t *testing.T) {
 	member, _ := memberOfLargeGroups(s)
 	httpapi.NodeOf(s.Handler).MemoryLimit = 4 << 20
 	s.Get(member, "auth/token/lookup-self").Refused(400, "more than a third of this node's memory of 4 MiB")
+}
+
+func TestABurstOfCostlyWorkWaitsBeyondItsShareOfTheSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scheduler := limit.NewScheduler(1, 16, time.Minute)
+		s := apitest.NewServer(t, func(c *httpapi.Config) { c.Engines.Secrets, c.Engines.Leaseless = registry.SecretsEngines() })
+		s.RaiseClusterVersion()
+		s.Post(apitest.RootID, "sys/mounts/transit", apitest.Obj{"type": "transit"}).Want(204)
+		s.Post(apitest.RootID, "transit/keys/k", apitest.Obj{"type": "ed25519"}).Want(200)
+		reader := s.TokenWithPolicy(`path "transit/*" { capabilities = ["read"] }`, apitest.Obj{})
+		httpapi.NodeOf(s.Handler).Engines.Scheduler = scheduler
+		release, err := scheduler.AcquireBackground(t.Context(), engine.ShortWork)
+		if err != nil {
+			t.Fatal(err)
+		}
+		const burst = 24
+		status := make(chan int, burst)
+		for range burst {
+			go func() { status <- s.Get(reader, "transit/export/public-key/k").Status }()
+			synctest.Wait()
+		}
+		release()
+		for range burst {
+			if got := <-status; got != 200 {
+				t.Errorf("got the status %d, want 200", got)
+			}
+		}
+	})
 }

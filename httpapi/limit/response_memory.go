@@ -59,9 +59,9 @@ type memoryWaiter struct {
 	granted chan struct{}
 }
 
-// AwaitValue follows a ReserveValue that has failed, and waits until the memory is free or stop is closed. The request
+// AwaitValue follows a ReserveValue that has failed, and waits until the memory is free or ctx ends. The request
 // must hold no memory of b, or two requests could wait for each other.
-func (b *BodyMemory) AwaitValue(ctx context.Context, stop <-chan struct{}, r *Response, n int64) bool {
+func (b *BodyMemory) AwaitValue(ctx context.Context, r *Response, n int64) bool {
 	w := &memoryWaiter{holder: r.holder, bytes: min(n, b.largestValue()), granted: make(chan struct{})}
 	b.mu.Lock()
 	b.waiting = append(b.waiting, w)
@@ -70,7 +70,6 @@ func (b *BodyMemory) AwaitValue(ctx context.Context, stop <-chan struct{}, r *Re
 
 	select {
 	case <-w.granted:
-	case <-stop:
 	case <-ctx.Done():
 	}
 

@@ -41,14 +41,16 @@ type Job struct {
 	Remote string // the client's address and port
 	// Continues marks a later job of a request. It always gets a place, so the earlier work is not wasted.
 	Continues bool
+	// Slotless marks the job of a request that has given up its request slot. It needs no place.
+	Slotless bool
 }
 
 // ErrTooMuchWork rejects the job of a holder that has its share of the queue.
 var ErrTooMuchWork = fsm.Errorf(fsm.Unavailable,
 	"too many costly requests wait for a processor of this node, and nothing was done: send fewer at once")
 
-// NewScheduler returns a Scheduler for a node with the given number of request slots. A waiting job keeps
-// its request slot, so the jobs of holders may take only half of them.
+// NewScheduler returns a Scheduler for a node with the given number of request slots. The jobs of holders
+// may keep only half of them while they wait.
 func NewScheduler(processors, requests int, wait time.Duration) *Scheduler {
 	places, half := max(requests/2, 2*processors), max(1, processors/2)
 	stage := func(slots int) *Concurrency { return NewConcurrency(slots, 2*requests, wait) }
@@ -87,6 +89,9 @@ func (s *Scheduler) AcquireBackground(ctx context.Context, work engine.Work) (re
 // acquire gives the job of a holder a place, and then its slots.
 func (c *class) acquire(ctx context.Context, job Job) (release func(), err error) {
 	share := *job.Share
+	if job.Slotless {
+		return c.passStages(ctx, job.Work, share.owner())
+	}
 	if job.Continues {
 		c.places.reenter(share)
 	} else if c.places.Enter(share, 1) != nil {

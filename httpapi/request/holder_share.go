@@ -30,7 +30,7 @@ func (p Pacer) AcquireSlot(slots *limit.SharedSlots) (release func(), err error)
 // does. It must not be called inside a view.
 func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), err error) {
 	rq := p.rq
-	job := limit.Job{Work: work, Remote: rq.Input.HTTP.RemoteAddr, Continues: rq.Outcome.UsedCPUSlot}
+	job := limit.Job{Work: work, Remote: rq.Input.HTTP.RemoteAddr, Continues: rq.Outcome.UsedCPUSlot, Slotless: rq.HasCalledOut()}
 	if !rq.Caller.Hash.IsZero() {
 		job.Share = new(p.Share())
 	}
@@ -42,12 +42,28 @@ func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), 
 		return nil, err
 	}
 	endJob, err := rq.Node.Engines.Scheduler.Acquire(ctx, job)
+	if err == limit.ErrTooMuchWork && rq.Input.Part == nil && rq.Runner != nil {
+		endJob, err = p.awaitCPUWithoutSlot(job)
+	}
 	if err != nil {
 		endTurn()
 		return nil, err
 	}
 	rq.Outcome.UsedCPUSlot = true
 	return func() { endJob(); endTurn() }, nil
+}
+
+// awaitCPUWithoutSlot queues the job of a holder whose other requests already keep its share of the request slots.
+func (p Pacer) awaitCPUWithoutSlot(job limit.Job) (release func(), err error) {
+	job.Slotless = true
+	err = p.rq.waitWithoutSlot("processor", limit.ErrTooMuchWork, func(ctx context.Context) bool {
+		release, _ = p.rq.Node.Engines.Scheduler.Acquire(ctx, job) // each refusal means a queue that is too long
+		return release != nil
+	})
+	if err != nil && release != nil {
+		release()
+	}
+	return release, err
 }
 
 // Each of these amounts costs about as much memory and time as a whole small request.

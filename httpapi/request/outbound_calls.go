@@ -77,6 +77,28 @@ func (rq *Context) deadline() time.Time {
 // HasCalledOut reports whether the request has waited for another system. State.Now may then be long past.
 func (rq *Context) HasCalledOut() bool { return rq.Outcome.lastCall != "" }
 
+// waitWithoutSlot runs a wait for a resource of this node as one for another system. The context of wait ends when the
+// request must give up. The result is refusal if the request cannot wait, or wait returns false.
+func (rq *Context) waitWithoutSlot(resource string, refusal error, wait func(context.Context) bool) error {
+	caller := outboundCaller{rq: rq}
+	caller.BeginCall(resource)
+	waiting, end, err := caller.beginWait(resource)
+	if err != nil {
+		return refusal
+	}
+	ctx, cancel := rq.Outbound()
+	defer cancel()
+	defer context.AfterFunc(waiting, cancel)()
+	if !wait(ctx) {
+		_ = end(false) // refusal names the cause
+		return refusal
+	}
+	if err := end(true); err != nil || !rq.HasToken() {
+		return err
+	}
+	return rq.Pacer().checkCallerExists()
+}
+
 // outboundCaller implements remote.Caller.
 type outboundCaller struct {
 	rq    *Context
@@ -111,19 +133,27 @@ func (c outboundCaller) extendWriteDeadline() {
 	}
 }
 
-// BeginWait suspends a login, because the rate limit takes every unfinished one for a wrong guess. It would refuse a
-// burst of correct ones.
 func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
+	waiting, end, err := c.beginWait(key)
+	if err != nil {
+		return remote.Wait{}, err
+	}
+	return remote.Wait{Stop: waiting.Done(), End: end}, nil
+}
+
+// beginWait suspends a login, because the rate limit takes every unfinished one for a wrong guess. It would refuse a
+// burst of correct ones.
+func (c outboundCaller) beginWait(key string) (_ context.Context, end func(admitted bool) error, _ error) {
 	rq := c.rq
 	release, ok := rq.Node.WaitMemory.ReserveWaiting(rq.Input.HTTP, key)
 	if !ok {
-		return remote.Wait{}, errNoMemoryToWait
+		return nil, nil, errNoMemoryToWait
 	}
 	resumeLogin := rq.Runner.SuspendLogin()
 	waiting, stop := context.WithCancelCause(context.Background())
 	stopWatching := rq.Runner.AfterAbandoned(func() { stop(errLeftTheQueue) })
 	keepConnection := rq.OfferConnection(func() { stop(errDisplaced) })
-	return remote.Wait{Stop: waiting.Done(), End: func(admitted bool) error {
+	return waiting, func(admitted bool) error {
 		defer stop(nil)
 		stopWatching()
 		keepConnection()
@@ -141,7 +171,7 @@ func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
 			return errLeftTheQueue
 		}
 		return nil
-	}}, nil
+	}, nil
 }
 
 func (c outboundCaller) Network() netip.Addr { return limit.NetworkOf(c.rq.Input.HTTP.RemoteAddr) }

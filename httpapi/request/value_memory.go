@@ -2,6 +2,7 @@ package request
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
@@ -16,9 +17,6 @@ const (
 	ordinaryGroupPolicies = 16_384
 	groupPolicyBytes      = 150
 )
-
-// memoryQueue is the key under which requests wait for memory, as others wait for a server.
-const memoryQueue = "memory"
 
 // AwaitMemory is Reserve for a value that the request has yet to build. It waits for the memory until the deadline of
 // the request.
@@ -51,23 +49,9 @@ func (rq *Context) awaitMemory(reservation *limit.Response, n int64) error {
 	case rq.Input.Part != nil:
 		return rq.Input.Part.RefuseToWait()
 	}
-
-	caller := outboundCaller{rq: rq}
-	caller.BeginCall(memoryQueue)
-	wait, err := caller.BeginWait(memoryQueue)
-	if err != nil {
-		return refusal
-	}
-	ctx, cancel := rq.Outbound()
-	defer cancel()
-	if !budget.AwaitValue(ctx, wait.Stop, reservation, n) {
-		_ = wait.End(false) // the lack of memory is the cause
-		return refusal
-	}
-	if err := wait.End(true); err != nil || !rq.HasToken() {
-		return err
-	}
-	return rq.Pacer().checkCallerExists()
+	return rq.waitWithoutSlot("memory", refusal, func(ctx context.Context) bool {
+		return budget.AwaitValue(ctx, reservation, n)
+	})
 }
 
 // groupMemory is the memory for uniting the policies of groups.

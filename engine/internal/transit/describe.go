@@ -62,9 +62,6 @@ const (
 	shownCopies = 6
 	// shownTimeBytes is the size of a symmetric version in a response.
 	shownTimeBytes = 24
-	// cheapVersions is the number of versions that a response shows without a turn, unless it derives their keys. The
-	// queue for turns would refuse a part of a burst.
-	cheapVersions = 4096
 )
 
 // reserveToShow precedes the building of a response with that many bytes of versions.
@@ -90,12 +87,8 @@ func (k *key) describeVersions(ctx context.Context) (result, error) {
 	}
 	versions, turns := result{}, turnsOf(k.rq)
 	defer turns.stop()
-	free := cheapVersions
-	if k.typ == ed25519Type && k.Derived && k.rq.Text("context") != "" {
-		free = cheapBatch
-	}
 	for i, n := range numbers {
-		if i > free {
+		if i > cheapBatch {
 			if err := turns.wait(ctx); err != nil {
 				return nil, err
 			}

@@ -132,21 +132,3 @@ func TestChainsOfOtherVersionsRefuseNoChain(t *testing.T) {
 	}
 	m.refuses("certificate_chain: ", "keys/k/set-certificate", values{"version": int64(1), "certificate_chain": "x"})
 }
-
-func TestReadingAYearOfVersionsNeedsNoTurn(t *testing.T) {
-	full := errors.New("the queue is full")
-	describe := func(ctx context.Context, _ *engine.Request, k *key) (*engine.Response, error) { return k.describe(ctx) }
-	m := newMount(t)
-	m.Write("keys/k", nil)
-	for _, tc := range []struct {
-		versions int
-		want     error
-	}{{365, nil}, {5000, full}} {
-		m.copyFirstVersion(2, tc.versions)
-		rq := m.Request(engine.Read, "", values{"name": "k"})
-		rq.Client.WaitForCPU = func(context.Context) (func(), error) { return nil, full }
-		if _, err := m.Serve(m.Context(), rq, m.backend.withKey(describe)); err != tc.want {
-			t.Errorf("%d versions: got %v, want %v", tc.versions, err, tc.want)
-		}
-	}
-}
