@@ -173,6 +173,20 @@ func (r *run) configuration() (map[string]server, error) {
 	return nil, errors.New("no running member leads")
 }
 
+// leader waits until a running member leads, and returns it.
+func (r *run) leader() (leader *machine) {
+	r.await(serviceTime, "a member leads", func() error {
+		servers, err := r.configuration()
+		for id, s := range servers {
+			if s.Leader {
+				leader = r.member(id)
+			}
+		}
+		return err
+	})
+	return leader
+}
+
 // read decodes the body of a GET into out, and reports whether it has succeeded.
 func (r *run) read(m *machine, path string, out any) bool {
 	response := m.addr.call(requestTimeout, http.MethodGet, path, r.root, nil)
@@ -227,19 +241,23 @@ func (r *run) checkTokens() {
 	}
 }
 
-// checkLookups repeats a lookup that gets no verdict, because a busy machine can cause an election.
 func checkLookups(m *machine, tokens []string, want int, what string) error {
 	for _, token := range tokens {
-		response := lookUp(m, token, requestTimeout)
-		for end := time.Now().Add(serviceTime); !isVerdict(response) && time.Now().Before(end); {
-			time.Sleep(pollInterval)
-			response = lookUp(m, token, requestTimeout)
-		}
-		if response.Status != want {
+		if response := lookUpUntilVerdict(m, token); response.Status != want {
 			return fmt.Errorf("%s answers the lookup of %s with %s, want %d", m, what, describe(response), want)
 		}
 	}
 	return nil
+}
+
+// lookUpUntilVerdict repeats a lookup that gets no verdict, because a busy machine can cause an election.
+func lookUpUntilVerdict(m *machine, token string) grovetest.Response {
+	response := lookUp(m, token, requestTimeout)
+	for end := time.Now().Add(serviceTime); !isVerdict(response) && time.Now().Before(end); {
+		time.Sleep(pollInterval)
+		response = lookUp(m, token, requestTimeout)
+	}
+	return response
 }
 
 // checkNoneWorks checks a node that need not serve. It begins with the latest end, which an

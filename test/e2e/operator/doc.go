@@ -1,9 +1,12 @@
 // Package operator explores an operator's steps on a cluster of real processes.
 //
 // A seed founds a cluster and plays a sequence of steps, which move, clone, remove, replace and add
-// nodes, also while others are down. Other steps give the machines a wrong clock, owner, volume or key,
-// or change the backups, and correct that. The explorer sees only what an operator sees: processes, files and
-// the API. It therefore runs any server binary. scripts/explore-operator starts it.
+// nodes, also while others are down, or replace all machines. Other steps give the machines a wrong clock,
+// owner, volume or key, or change the backups, and correct that. One step freezes a node under writing clients.
+// Another returns the nodes one by one after an outage, with clocks that differ by seconds.
+//
+// The explorer sees only what an operator sees: processes, files and the API. It therefore runs any server
+// binary, but shifts clocks only in one with the build tag chaos. scripts/explore-operator starts it.
 //
 //	steps_test.go      the table of all steps; the files *_steps_test.go play them
 //	model_test.go      what the operator knows about the machines, and what follows from it

@@ -36,6 +36,8 @@ type machine struct {
 	hasData bool // it has served, or its directory is a copy of one that has
 	lost    bool // it never starts again
 	demoted bool
+	// retiring is set while the member is being replaced. The operator then changes the voters at other members.
+	retiring bool
 	// listedAt is the cluster address that the leader last listed for the member.
 	listedAt string
 }

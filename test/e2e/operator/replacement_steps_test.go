@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -104,4 +105,102 @@ func (r *run) replaceInPlace() {
 	if a == old.addr {
 		r.forget(old)
 	}
+}
+
+const (
+	// newMachines is the size of the cluster after the replacement of all machines.
+	newMachines = 3
+	// sheddingTime is the time that an operator who omits remove-peer lets pass after a machine has become silent.
+	sheddingTime = 5 * time.Second
+)
+
+// replaceAll follows "Replacing all machines" in docs/cluster.md. In half of the cases in which the new machines have
+// at least half of the votes, the operator forgets remove-peer until all old ones are stopped. The new machines must
+// serve in both cases, and survive a failure in the end.
+func (r *run) replaceAll() {
+	old := slices.Clone(r.members)
+	var fresh []*machine
+	for range newMachines {
+		fresh = append(fresh, r.newMember(r.addresses.next()))
+	}
+	r.start(fresh...)
+	r.awaitHealthyInAutopilot(fresh)
+	r.settle() // a healthy node may not vote yet
+	var addresses []address
+	for _, m := range fresh {
+		addresses = append(addresses, m.addr)
+	}
+	r.ledger.useAddresses(addresses)
+	for _, m := range old {
+		m.retiring = true
+	}
+
+	if r.oneIn(2) && len(r.votingMembers()) <= 2*newMachines {
+		r.retireWithLateRemoval(old)
+	} else {
+		r.retire(old)
+	}
+	r.settle()
+
+	for _, m := range fresh { // the restart takes the old addresses out of retry_join
+		r.stop(m)
+		r.awaitService(serviceTime)
+		r.start(m)
+		r.settle()
+	}
+}
+
+// retire stops and removes one member after the other.
+func (r *run) retire(members []*machine) {
+	for len(members) > 0 {
+		m := r.nextToRetire(members)
+		r.destroy(m)
+		r.removeMember(m)
+		members = without(members, m)
+	}
+}
+
+// retireWithLateRemoval stops one member after the other, and removes them only in the end. It checks the service
+// and not the list of voters, because the clients depend on the service.
+func (r *run) retireWithLateRemoval(members []*machine) {
+	r.logf("forget remove-peer")
+	for left := filter(members, answers); len(left) > 0; {
+		m := r.nextToRetire(left)
+		r.destroy(m)
+		r.await(serviceTime, "the remaining machines serve after the stop of "+m.String(), r.allWrite)
+		if left = without(left, m); len(left) > 0 {
+			r.awaitSilence(m)
+			r.observe(sheddingTime)
+		}
+	}
+	r.settle()
+	r.retire(members)
+}
+
+// nextToRetire returns a member that is down, or else a follower, or else the leader.
+func (r *run) nextToRetire(members []*machine) *machine {
+	if down := filter(members, func(m *machine) bool { return !m.up }); len(down) > 0 {
+		return r.pick(down)
+	}
+	if followers := without(members, r.leader()); len(followers) > 0 {
+		return r.pick(followers)
+	}
+	return members[0]
+}
+
+func (r *run) awaitHealthyInAutopilot(members []*machine) {
+	r.await(serviceTime, fmt.Sprintf("the autopilot shows %v as healthy", members), func() error {
+		var body struct {
+			Data struct {
+				Servers map[string]struct{ Healthy bool }
+			}
+		}
+		if !r.read(r.running()[0], "sys/storage/raft/autopilot/state", &body) {
+			return errors.New("its state cannot be read")
+		}
+		if slices.ContainsFunc(members, func(m *machine) bool { return !body.Data.Servers[m.id].Healthy }) {
+			return fmt.Errorf("it shows %+v", body.Data.Servers)
+		}
+		return nil
+	})
 }

@@ -14,7 +14,7 @@ type step struct {
 	// possible reports whether the step can be played now, without losing the quorum for good.
 	possible func(*model) bool
 	play     func(*run)
-	// slow steps wait for a minute, so short sequences leave them out.
+	// slow steps can take half a minute or more, so short sequences leave them out.
 	slow bool
 	// needs reports whether the host can play the step; nil: every host can.
 	needs func(*host) bool
@@ -24,6 +24,7 @@ type step struct {
 var steps = []step{
 	{name: "stop", weight: 3, possible: (*model).hasQuorum, play: (*run).stopMember},
 	{name: "start", weight: 3, possible: hasStopped, play: (*run).startMember},
+	{name: "freeze", weight: 3, possible: hasFreezable, play: (*run).freezeUnderWrites, slow: true},
 
 	{name: "move", weight: 2, possible: always, play: (*run).move},
 	{name: "rename", weight: 2, possible: hasNameable, play: (*run).rename},
@@ -40,6 +41,7 @@ var steps = []step{
 	{name: "replace-same-id", weight: 1, possible: hasSpare, play: (*run).replaceWithSameID},
 	{name: "replace-new-id", weight: 2, possible: hasReplaceable, play: (*run).replaceWithNewID},
 	{name: "replace-in-place", weight: 1, possible: hasSpareVoter, play: (*run).replaceInPlace, slow: true},
+	{name: "replace-all", weight: 3, possible: (*model).hasQuorum, play: (*run).replaceAll, slow: true},
 
 	{name: "clone", weight: 1, possible: mayCopy, play: (*run).clone},
 	{name: "namesakes", weight: 1, possible: mayCopy, play: (*run).startNamesakes},
@@ -60,6 +62,7 @@ var steps = []step{
 	{name: "power-cut", weight: 2, possible: (*model).hasQuorum, play: (*run).stayOff},
 	{name: "one-clock", weight: 2, possible: (*model).hasQuorum, play: (*run).stepOneClock, needs: shiftsClocks},
 	{name: "most-clocks", weight: 4, possible: (*model).hasQuorum, play: (*run).stepMostClocks, needs: shiftsClocks},
+	{name: "weekend", weight: 3, possible: hasSeveralVoters, play: (*run).returnOneByOne, needs: shiftsClocks, slow: true},
 
 	{name: "wrong-key", weight: 2, possible: (*model).hasQuorum, play: (*run).giveWrongKeys},
 	{name: "mistaken-seal", weight: 2, possible: lacksStaticSeal, play: (*run).startWithMistakenSeal},
@@ -75,7 +78,8 @@ var steps = []step{
 }
 
 const (
-	// maxLiving, maxMembers and maxWaiting bound the processes of a seed and its dead members.
+	// maxLiving, maxMembers and maxWaiting bound the processes of a seed and its dead members. Only the
+	// replacement of all machines exceeds them, until it ends.
 	maxLiving, maxMembers, maxWaiting = 5, 8, 3
 	// shortSequence is the largest number of steps without slow ones.
 	shortSequence = 10
@@ -92,6 +96,9 @@ func hasRoom(s *model) bool        { return s.hasQuorum() && len(s.living()) < m
 func hasDemoted(s *model) bool     { return s.hasQuorum() && len(demoted(s)) > 0 }
 func mayCopy(s *model) bool        { return s.hasQuorum() && len(s.waiting) < maxWaiting }
 func hasSuccessor(s *model) bool   { return len(successors(s)) > 0 }
+func hasFreezable(s *model) bool   { return len(freezable(s)) > 0 }
+
+func hasSeveralVoters(s *model) bool { return s.hasQuorum() && s.quorum() > 1 }
 
 func hasStaticSeal(s *model) bool      { return s.hasQuorum() && s.keys.seal == staticSeal }
 func lacksStaticSeal(s *model) bool    { return s.hasQuorum() && s.keys.seal != staticSeal }

@@ -101,9 +101,9 @@ func (r *run) leave() {
 	}
 }
 
-// requestChange sends a request about the member m to a random running member.
+// requestChange sends a request about the member m to a random running member that is not retiring.
 func (r *run) requestChange(verb string, m *machine) grovetest.Response {
-	running := r.running()
+	running := filter(r.running(), func(m *machine) bool { return !m.retiring })
 	at := running[r.retries.IntN(len(running))]
 	response := at.addr.call(serviceTime, http.MethodPost, "sys/storage/raft/"+verb, r.root,
 		map[string]any{"server_id": m.id})
