@@ -98,6 +98,11 @@ func (r *run) settle() {
 		return
 	}
 	r.awaitService(serviceTime)
+	r.awaitMembers()
+}
+
+// awaitMembers waits until the leader lists the members of the model, which then knows the voters.
+func (r *run) awaitMembers() {
 	r.await(serviceTime, "the leader lists the members, and those that run vote unless they are demoted", func() error {
 		servers, err := r.configuration()
 		if err == nil {

@@ -97,7 +97,7 @@ func (r *run) changeClocks(offsets map[*machine]time.Duration) {
 }
 
 func (r *run) setClock(m *machine, offset time.Duration) {
-	r.logf("set the clock of %s to the real time plus %s", m, offset)
+	r.logf("set the clock of %s to the real time, shifted by %s", m, offset)
 	next := m.clockFile() + ".new"
 	r.must(os.WriteFile(next, []byte(offset.String()), 0o600))
 	r.must(r.host.handOver(next))

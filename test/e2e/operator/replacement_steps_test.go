@@ -173,7 +173,7 @@ func (r *run) retireWithLateRemoval(members []*machine) {
 			r.observe(sheddingTime)
 		}
 	}
-	r.settle()
+	r.awaitMembers() // the model still counts the votes that were shed
 	r.retire(members)
 }
 
