@@ -33,6 +33,9 @@ func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), 
 	job := limit.Job{Work: work, Remote: rq.Input.HTTP.RemoteAddr, Continues: rq.Outcome.UsedCPUSlot, Slotless: rq.HasCalledOut()}
 	if !rq.Caller.Hash.IsZero() {
 		job.Share = new(p.Share())
+		if !job.Continues && rq.Runner != nil {
+			outboundCaller{rq: rq}.extendWriteDeadline()
+		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
