@@ -102,6 +102,9 @@ func (f *Forwarder) submitToLeader(
 	}
 	out, times, err := f.callLeader(ctx, t, g, traces)
 	if err != nil {
+		if ctx.Err() != nil { // this node has lost the leader, and the callers may give up before the link returns
+			f.cfg.RPC.Retract(t.Server)
+		}
 		return nil, times, err
 	}
 	rs, err := fsm.DecodeResults(out)

@@ -110,6 +110,26 @@ func (c *Transport) callOnStream(ctx context.Context, to raft.Server, kind byte,
 	return reply{status, out}, err
 }
 
+// retractionDelay gives the kernel time to repeat a packet that has only just got lost.
+const retractionDelay = 300 * time.Millisecond
+
+// Retract follows a call that was given up without an answer. If the link to the member is cut, it discards what the
+// member has not received, so that the call does not arrive when the link returns. All other calls to the member then
+// fail too. Retract does not wait.
+func (c *Transport) Retract(to raft.Server) {
+	to.Suffrage = 0
+	c.mu.Lock()
+	p := c.peers[to]
+	c.mu.Unlock()
+	if p == nil || p.resetIfStalled() {
+		return
+	}
+	c.cfg.Tasks.Go(func() {
+		task.Sleep(c.cfg.Tasks.Context(), retractionDelay+2*c.Distance(to))
+		p.resetIfStalled()
+	})
+}
+
 // OpenStream opens a yamux stream to a member.
 func (c *Transport) OpenStream(ctx context.Context, to raft.Server) (net.Conn, error) {
 	p, err := c.peer(ctx, to)
@@ -125,6 +145,7 @@ func (c *Transport) OpenStream(ctx context.Context, to raft.Server) (net.Conn, e
 type peer struct {
 	session *yamux.Session
 	mux     *muxClient
+	conns   [2]net.Conn // below session and mux
 }
 
 func (p *peer) alive() bool { return !p.session.IsClosed() && !p.mux.closed() }
@@ -132,6 +153,16 @@ func (p *peer) alive() bool { return !p.session.IsClosed() && !p.mux.closed() }
 func (p *peer) close() {
 	p.mux.close()
 	p.session.Close()
+}
+
+func (p *peer) resetIfStalled() (reset bool) {
+	for _, conn := range p.conns {
+		reset = peertls.ResetIfStalled(conn) || reset
+	}
+	if reset {
+		p.close()
+	}
+	return reset
 }
 
 // closeTogether closes both connections when one has ended.
@@ -235,7 +266,7 @@ func (c *Transport) connect(to raft.Server) (*peer, error) {
 		s.Close()
 		return nil, err
 	}
-	p := &peer{session: s, mux: newMuxClient(writeDeadlineConn{stream}, c.cfg.Tasks.Go)}
+	p := &peer{session: s, mux: newMuxClient(writeDeadlineConn{stream}, c.cfg.Tasks.Go), conns: [2]net.Conn{conn, stream}}
 	if !c.cfg.Tasks.Go(p.closeTogether) || !c.cfg.Tasks.Go(func() { p.keepAlive(clientKeepAlive) }) {
 		p.close()
 		return nil, net.ErrClosed
