@@ -63,7 +63,7 @@ func (ir *infoReporter) localInfo() nodeinfo.Info {
 	if s := ir.peers.tls.Current(); s != nil {
 		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}
 		if err := ir.peers.tls.UpdateError(); err != nil {
-			in.Trust.Failure = err.Error()
+			in.Trust.Failure = ir.cfg.Lock.TranslateError(err).Error()
 		}
 	}
 	if r := ir.raft.Get(); r != nil {

@@ -72,6 +72,7 @@ func (n *Node) startComponents(l net.Listener) error {
 	n.tasks.Go(func() { n.peers.port.Serve(serve) })
 	n.proposer.Start()
 	n.tasks.Go(n.forwarder.Run)
+	n.tasks.Go(func() { n.pauses.Run(n.tasks.Context()) }) // an init must not begin late either
 	return nil
 }
 
@@ -98,7 +99,6 @@ func (n *Node) startRaftLoops(r *raft.Raft, notify <-chan bool) {
 	n.tasks.Go(n.ca.followRotation)
 	n.tasks.Go(n.keys.Data.MonitorSealKey)
 	n.tasks.Go(n.health.Run)
-	n.tasks.Go(func() { n.pauses.Run(n.tasks.Context()) })
 	n.keys.StartSealLoops()
 	n.tasks.Go(func() { n.uses.Run(n.tasks.Context()) })
 	n.tasks.Go(func() { n.usage.Run(n.tasks.Context()) })
