@@ -289,6 +289,32 @@ func TestPromotionContinuesTheTimeOfThePrimary(t *testing.T) {
 	}
 }
 
+func TestStandbyWithFastClocksSaysSoUntilTheyAreCorrected(t *testing.T) {
+	t.Parallel()
+	const want = "would end that much early"
+	c, standby := startArchived(t, harness.Options{Nodes: 1}), start(t, 1)
+	initUnsealKeys(t, c.follow(standby.Leader()))
+	shiftAll(standby, 2*time.Hour)
+	harness.Await(t, "an error in the status", func() bool {
+		c.write()
+		c.flush()
+		st, _ := standby.Leader().ArchiveStatus(ctx)
+		return strings.Contains(st.Error, want)
+	})
+	if _, err := standby.Leader().PromoteStandby(ctx, fsm.PromotionRequest{}); err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got %v, want a refusal with %q", err, want)
+	}
+	h := create(c.Cluster, c.Leader(), 0) // the refusal has not stopped the primary
+	c.flush()
+
+	shiftAll(standby, 0)
+	awaitTime(standby, 2*time.Hour, 0)
+	if _, err := standby.Leader().PromoteStandby(ctx, fsm.PromotionRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	wantAlive(standby, h, true)
+}
+
 func TestLeaderThatTakesOverAPromotionContinuesTheTimeOfThePrimary(t *testing.T) {
 	t.Parallel()
 	var standby *harness.Cluster

@@ -45,6 +45,7 @@ type follower struct {
 	checkedKeysAt time.Time
 
 	writes writeCheck // on which a promotion depends
+	lead   clockLead
 
 	// roots are the root tokens that this cluster has in common with the primary. They are nil before the search
 	// for them.
@@ -188,7 +189,7 @@ func (f *follower) checkAging() (err error) {
 	if err != nil {
 		return fmt.Errorf("%w. If the clocks are right, upgrade all nodes of this site", err)
 	}
-	return nil
+	return f.lead.check(f.svc.cfg.RealNow())
 }
 
 // checkAbandoned returns an error if the primary has left the archive, and no longer looks for claims in it.
@@ -223,7 +224,11 @@ func (f *follower) connect(ctx context.Context, c fsm.ArchiveConfig) error {
 
 func (f *follower) catchUp(ctx context.Context, confirmEnd bool) (err error) {
 	if f.cursor != nil {
-		err = f.advance(ctx, confirmEnd || f.damage != nil)
+		begin := time.Now()
+		if err = f.advance(ctx, confirmEnd || f.damage != nil); err == nil {
+			end := f.cursor.Moment()
+			f.lead.observe(begin, end, f.cursor.Machine().Calendar().Time(end.At))
+		}
 		if !isDamage(err) {
 			f.damage = nil
 			return err

@@ -9,8 +9,7 @@
 //   - After all voters were off, it runs on from the last entry of the log, and adds the time spent
 //     switched off; see token.Calendar.Resume. Until a majority agrees, it adds only as much as the
 //     clocks of a majority have all reached.
-//   - The promotion of a standby begins an epoch. Each node forgets its time, and runs on from the log as if all
-//     voters had been off.
+//   - The promotion of a standby begins an epoch. Each node forgets its time, and runs on from the log.
 package clustertime
 
 import (
@@ -113,10 +112,10 @@ func (c Clock) StampInterval() time.Duration {
 func (c Clock) Follow(at Uptime, log Log) (next Clock, changed bool) {
 	stamp, logged := log.Stamp, log.Calendar
 	if log.Epoch != c.epoch {
-		return Clock{
-			base: stamp.Add(-time.Duration(at)), epoch: log.Epoch, compared: c.compared, agreed: c.agreed,
-			logged: logged, era: token.Era{From: stamp, Offset: logged.Offset()}, doubt: Doubt{Since: stamp},
-		}, true
+		c.epoch, c.base, c.floor = log.Epoch, stamp.Add(-time.Duration(at)), 0
+		c.logged, c.era = logged, token.Era{From: stamp, Offset: logged.Offset()}
+		c.doubt.Since = min(c.doubt.Since, stamp)
+		return c, true
 	}
 	if ahead := stamp.Sub(c.Now(at)); ahead > token.ClockTolerance || ahead > 0 && !c.compared {
 		c.set(at, stamp)

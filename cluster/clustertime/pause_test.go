@@ -126,3 +126,13 @@ func TestANewEpochForgetsTheTimeAndIgnoresPeersOfTheOldOne(t *testing.T) {
 			changed, c.Now(0).Sub(noon), c.RealNow(0).Sub(noon))
 	}
 }
+
+func TestClocksThatDisagreeDoNotMoveANewEpoch(t *testing.T) {
+	c, _ := Clock{}.Follow(0, Log{Stamp: noon})
+	c, _ = c.Compare(0, soleVoter(noon)).Follow(0, Log{Stamp: noon, Epoch: 1})
+	readings := []Reading{{Wall: noon}, {Wall: noon.Add(2 * hour)}, {Wall: noon.Add(5 * hour)}}
+	c = c.Compare(0, Round{Readings: readings, Quorum: 2, Limit: time.Second, Own: noon})
+	if c.Now(0) != noon || c.Doubt() != (Doubt{}) {
+		t.Errorf("got a time %v after noon and the doubt %+v, want noon without a doubt", c.Now(0).Sub(noon), c.Doubt())
+	}
+}
