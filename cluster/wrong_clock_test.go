@@ -301,6 +301,11 @@ func TestStandbyWithFastClocksSaysSoUntilTheyAreCorrected(t *testing.T) {
 		st, _ := standby.Leader().ArchiveStatus(ctx)
 		return strings.Contains(st.Error, want)
 	})
+	harness.Await(t, "the lead is in the log", func() (logged bool) {
+		standby.Leader().View(func(m *fsm.Machine) { logged = m.Maintenance().Archive().TimeAhead > time.Hour })
+		return logged
+	})
+	restartAll(standby, 2*time.Hour)
 	if _, err := standby.Leader().PromoteStandby(ctx, fsm.PromotionRequest{}); err == nil || !strings.Contains(err.Error(), want) {
 		t.Fatalf("got %v, want a refusal with %q", err, want)
 	}

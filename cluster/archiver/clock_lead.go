@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -36,12 +37,39 @@ func (l *clockLead) observe(begin time.Time, end fsm.ArchiveMoment, written time
 
 func (l *clockLead) primaryTime() time.Time { return l.written.Add(time.Since(l.arrived)) }
 
-// check returns an error if a promotion at the real time now would count a lead as time that has passed.
-func (l *clockLead) check(now time.Time) error {
-	lead := now.Sub(l.primaryTime())
-	if l.arrived.IsZero() || lead <= maxClockLead {
+// timeAhead returns how far the cluster time of this site is ahead of the primary's clocks. Until this leader has seen an
+// entry arrive, it is the figure of an earlier one.
+func (f *follower) timeAhead(c fsm.ArchiveConfig) time.Duration {
+	if f.lead.arrived.IsZero() {
+		return c.TimeAhead
+	}
+	return max(0, f.svc.cfg.Now().Sub(f.lead.primaryTime()))
+}
+
+// recordTimeAhead keeps the figure for later leaders, to whom a lost primary sends no entry.
+func (f *follower) recordTimeAhead(ctx context.Context, followed fsm.ArchiveConfig) error {
+	c := f.svc.config()
+	ahead := f.timeAhead(c)
+	if (ahead-c.TimeAhead).Abs() <= maxClockLead/2 || versionOf(c) != versionOf(followed) {
+		return nil
+	}
+	var supported bool
+	f.svc.cfg.Replica.View(func(own *fsm.Machine) { supported = own.ClusterVersion() >= fsm.TimeEpochVersion })
+	if !supported {
+		return nil
+	}
+	c.TimeAhead = ahead
+	return f.svc.putConfig(ctx, c, fsm.ArchiveSetup{})
+}
+
+// checkClockLead returns an error if a promotion would count a lead of the clocks as time that has passed.
+func (f *follower) checkClockLead() error {
+	offset := f.svc.cfg.Now().Sub(f.svc.cfg.RealNow())
+	lead := f.timeAhead(f.svc.config()) - offset
+	if lead <= maxClockLead {
 		return nil
 	}
 	return fmt.Errorf("the clocks of this site are %v ahead of the dates of the primary's new entries, so its tokens "+
-		"and leases would end that much early: correct the clocks of the wrong site", lead.Round(time.Second))
+		"and leases would end that much early: correct the clocks of the wrong site. If both are right, the primary has "+
+		"archived its entries late: write there once more", lead.Round(time.Second))
 }

@@ -124,7 +124,7 @@ func (f *follower) step(ctx context.Context, c fsm.ArchiveConfig) error {
 	if f.writes.isDue(!f.checkedEnd.Before(begin) || f.writes.ended.IsZero()) {
 		f.writes.runBriefly(ctx, f.archive) // the status has the error
 	}
-	return f.checkOwnKeys(ctx)
+	return cmp.Or(f.checkOwnKeys(ctx), f.recordTimeAhead(ctx, c))
 }
 
 // read succeeds if the cursor and the root tokens of this cluster are current.
@@ -189,7 +189,7 @@ func (f *follower) checkAging() (err error) {
 	if err != nil {
 		return fmt.Errorf("%w. If the clocks are right, upgrade all nodes of this site", err)
 	}
-	return f.lead.check(f.svc.cfg.RealNow())
+	return f.checkClockLead()
 }
 
 // checkAbandoned returns an error if the primary has left the archive, and no longer looks for claims in it.

@@ -85,7 +85,7 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[token.Login]():        {"Creators", "Proof", "Issuers", "Account", "Bound", "Origin"},
 	reflect.TypeFor[policy.Policy]():      {"Templates"},
 	reflect.TypeFor[mfa.Method]():         {"Namespace"},
-	reflect.TypeFor[site.ArchiveConfig](): {"Drills"},
+	reflect.TypeFor[site.ArchiveConfig](): {"Drills", "TimeAhead"},
 	reflect.TypeFor[site.Schedule]():      {"S3", "FolderList", "FolderRevision"},
 	reflect.TypeFor[site.UnsealKeys]():    {"Escrow", "Next", "NextEscrow", "Interim", "Tag", "Authenticator", "AdoptedAt"},
 	reflect.TypeFor[members.Member]():     {"Sealed", "Zone", "CleanedUp", "WantedVoters"},

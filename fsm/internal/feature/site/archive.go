@@ -95,6 +95,10 @@ type ArchiveConfig struct {
 	// the location or the role changes.
 	OtherTokens bool `cbor:"12,keyasint,omitempty"`
 
+	// TimeAhead is how far the cluster time of a standby was ahead of its primary's clocks when it last measured that,
+	// or 0. PutArchive clears it with OtherTokens. Since core.TimeEpochVersion.
+	TimeAhead time.Duration `cbor:"13,keyasint,omitempty"`
+
 	// Drills has commands of its own, and PutArchive keeps it.
 	Drills Drills `cbor:"20,keyasint,omitzero"`
 }
@@ -105,7 +109,7 @@ func (c ArchiveConfig) Enabled() bool { return !c.Location.IsZero() }
 // Promoted returns c in the role of the primary. A cluster that could not claim the archive must serve
 // without the store.
 func (c ArchiveConfig) Promoted(claimed bool) ArchiveConfig {
-	c.Role, c.Successor, c.OtherTokens = RolePrimary, "", false
+	c.Role, c.Successor, c.OtherTokens, c.TimeAhead = RolePrimary, "", false, 0
 	if !claimed {
 		c.HasStandby, c.StopAfter = false, 0
 	}
@@ -146,7 +150,10 @@ func (*PutArchive) GoingBack(*core.Machine) core.Outcome { return core.FromPrese
 func (*PutArchive) Traits() core.Traits                  { return core.Traits{OperatesCluster: true} }
 func (c *PutArchive) Sender() core.Caller                { return c.Caller }
 
-func (*PutArchive) Needs() core.Requirement {
+func (c *PutArchive) Needs() core.Requirement {
+	if c.Config.TimeAhead != 0 {
+		return core.Since(core.TimeEpochVersion, refusal.ArchiveUnsupported)
+	}
 	return core.Since(core.ArchiveVersion, refusal.ArchiveUnsupported)
 }
 
@@ -175,7 +182,9 @@ func (c *PutArchive) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if next.RoleSince = present.RoleSince; next.Role != present.Role || !present.Enabled() {
 		next.RoleSince = x.At
 	}
-	next.OtherTokens = next.OtherTokens && next.Role == present.Role && next.Location.SamePlace(present.Location)
+	if next.Role != present.Role || !next.Location.SamePlace(present.Location) {
+		next.OtherTokens, next.TimeAhead = false, 0
+	}
 	next.Revision, next.Drills, next.Tenure = next.Revision+1, present.Drills, present.Tenure
 	*present = next
 	Of(m).setUpArchive(c.Setup, m.Keyring().Last().Seal)
