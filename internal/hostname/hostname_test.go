@@ -98,3 +98,26 @@ func TestDialTriesEveryAddressOfAName(t *testing.T) {
 		t.Errorf("got %v, want a refused connection", err)
 	}
 }
+
+func TestADialFollowsAMemberThatMovesMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const old, moved = "192.0.2.1", "192.0.2.2"
+		resolver := new(fakeResolver)
+		resolver.Store(&answer{20 * time.Millisecond, nil, errors.New("server failure")})
+		time.AfterFunc(500*time.Millisecond, func() { resolver.Store(&answer{20 * time.Millisecond, []string{moved}, nil}) })
+		began := time.Now()
+		_, err := (&Cache{Resolver: resolver}).dialAny(t.Context(), "a", []string{old}, func(ctx context.Context, ip string) (net.Conn, error) {
+			if ip == moved {
+				conn, _ := net.Pipe()
+				return conn, nil
+			}
+			ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+			defer cancel()
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		if took := time.Since(began); err != nil || took > time.Second {
+			t.Errorf("got %v after %v, want a connection to the new address within a second", err, took)
+		}
+	})
+}
