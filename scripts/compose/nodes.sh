@@ -87,6 +87,21 @@ serve() {
 	done
 }
 
+lacks_leader() { [ "$(field leader_id "$state")" = n/a ]; }
+
+# serve_with_quorum N... is serve, and repeats check_quorum while it fails. A node names a lost leader for a moment.
+serve_with_quorum() {
+	serve "$@" && return
+	local n state problem # the caller reports those of serve
+	for n; do
+		if has_data "$n" && ask "$n" && lacks_leader; then
+			check_quorum
+			break
+		fi
+	done
+	return 1
+}
+
 # are_the_cluster N... reports whether the nodes serve, and are the only voters.
 are_the_cluster() {
 	local names
