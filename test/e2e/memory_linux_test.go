@@ -40,7 +40,7 @@ func (c *smallNode) boot() {
 }
 
 // kill ends the process and checks the most memory that it has had. The pages of the binary do not
-// count, because a container drops them under pressure.
+// count, because a container drops them under pressure. They are shared memory if the binary lies in /dev/shm.
 func (c *smallNode) kill() {
 	c.T.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.node.PID()))
@@ -55,7 +55,7 @@ func (c *smallNode) kill() {
 		}
 		return kib >> 10
 	}
-	peak := mib("VmHWM:") - mib("RssFile:")
+	peak := mib("VmHWM:") - mib("RssFile:") - mib("RssShmem:")
 	if c.T.Logf("peak memory: %d MiB", peak); peak > smallNodeMiB {
 		c.T.Errorf("peak memory %d MiB, want at most %d", peak, smallNodeMiB)
 	}
