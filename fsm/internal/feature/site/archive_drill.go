@@ -93,13 +93,18 @@ func (*RecordDrill) GoingBack(*core.Machine) core.Outcome { return core.FromPres
 func (*RecordDrill) Traits() core.Traits                  { return core.Traits{OperatesCluster: true} }
 func (*RecordDrill) Needs() core.Requirement              { return core.RecoveryRequirement }
 
-func (c *RecordDrill) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
+func (c *RecordDrill) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 	if !Of(m).archive.Enabled() {
 		return core.Result{}
 	}
+	run := c.Run
+	// A drill that has ended just before a promotion has the time of the standby, and would put off the next one.
+	if ahead := run.End.Sub(x.At); ahead > token.ClockTolerance && m.Meta.Supports(core.TimeEpochVersion) {
+		run.Start, run.End = run.Start.Add(-ahead), x.At
+	}
 	d := &Of(m).archive.Drills
-	if d.Last, d.Failures = c.Run, d.Failures+1; c.Run.Error == "" {
-		d.Good, d.Failures = c.Run, 0
+	if d.Last, d.Failures = run, d.Failures+1; run.Error == "" {
+		d.Good, d.Failures = run, 0
 	}
 	return core.Result{}
 }

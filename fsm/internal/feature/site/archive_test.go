@@ -267,3 +267,15 @@ func TestPromotionSetsTheTimeOfTheSiteBack(t *testing.T) {
 		t.Errorf("got %v for the join token after its hour, want a refusal", r.Err())
 	}
 }
+
+func TestADrillFromTheFuturePutsOffNoOther(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	takeRole(b, site.RolePrimary)
+	b.MustApply(&site.ScheduleDrills{Caller: b.As(b.Root), Interval: time.Hour})
+	end := b.At.Add(10 * time.Hour)
+	b.MustApply(&site.RecordDrill{Run: site.DrillRun{Start: end.Add(-time.Minute), End: end}})
+	drills := site.Of(b.M).Archive().Drills
+	if got := drills.Next().Sub(b.M.Now(0)); got != time.Hour {
+		t.Errorf("the next drill is due in %v, want 1h", got)
+	}
+}
