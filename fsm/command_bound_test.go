@@ -446,6 +446,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{hosting.KindEndPluginCall, func(*largeState) core.Command {
 		return &hosting.EndPluginCall{Mount: pluginMount.UUID, ID: pluginMount.Path + "creds/1", Outcome: hosting.CallLost}
 	}},
+	{hosting.KindDrainPlugins, func(*largeState) core.Command { return &hosting.DrainPlugins{} }},
 	{hosting.KindDismissIntents, func(*largeState) core.Command {
 		name := hosting.IntentName{Mount: pluginMount.UUID, ID: pluginMount.Path + "creds/1"}
 		return &hosting.DismissIntents{Intents: slices.Repeat([]hosting.IntentName{name}, hosting.MaxIntents)}

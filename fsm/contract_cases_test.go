@@ -314,6 +314,7 @@ func (s *contractTable) addHosting() {
 	epoch := s.index + 2
 	// Every way back releases the mounts, and keeps only the special paths.
 	s.changes("plugin_owners", enable, claim).exception = []contractWay{wayAtStandby}
+	s.changes("plugin_owners", enable, &DrainPlugins{}).exception = []contractWay{wayAtStandby}
 	describe := &DescribePlugin{Mount: mt.UUID, Epoch: epoch, Paths: PluginPaths{Sudo: []string{"a"}}}
 	s.changes("plugin_owners.Paths", enable, claim, describe).exception = []contractWay{wayAtPrimary}
 	write := &WritePluginStorage{Mount: mt.UUID, Epoch: epoch, Write: Write{Kind: WritePut, Key: "data/k", Value: s.bytes}}

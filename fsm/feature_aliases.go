@@ -333,6 +333,7 @@ type (
 	CallOutcome        = hosting.CallOutcome
 	DescribePlugin     = hosting.DescribePlugin
 	DismissIntents     = hosting.DismissIntents
+	DrainPlugins       = hosting.DrainPlugins
 	EndPluginCall      = hosting.EndPluginCall
 	IntentName         = hosting.IntentName
 	PluginCall         = hosting.PluginCall
@@ -345,10 +346,11 @@ type (
 
 // The constants of package [hosting].
 const (
-	CallAnswered     = hosting.CallAnswered
-	CallLost         = hosting.CallLost
-	CallWithheld     = hosting.CallWithheld
-	MaxPluginIntents = hosting.MaxIntents
+	CallAnswered       = hosting.CallAnswered
+	CallLost           = hosting.CallLost
+	CallWithheld       = hosting.CallWithheld
+	MaxPluginIntents   = hosting.MaxIntents
+	PluginDrainVersion = hosting.DrainVersion
 )
 
 // The types of package [plugincatalog]; see `go doc ./fsm/internal/feature/plugincatalog NAME`.

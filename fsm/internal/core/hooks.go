@@ -38,6 +38,8 @@ type Hooks struct {
 	NotedRequest []func(*Machine, *ForRequest) (applied func())
 	// MountLeft gets a mount with its former path. to is "" if it is disabled; its storage still exists.
 	MountLeft []func(m *Machine, mt mount.Mount, to string)
+	// MountDrains reports whether a disabled mount still has running calls, which need its storage.
+	MountDrains []func(m *Machine, uuid string) bool
 	// EntityChanged follows a change in which an entity may have lost aliases, or was deleted.
 	EntityChanged []func(m *Machine, before *identity.Entity)
 

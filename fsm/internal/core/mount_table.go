@@ -21,8 +21,8 @@ const SecretsMountType = "kv"
 // MountTable holds the mounts with their storage.
 type MountTable struct {
 	Enabled ordered.Tree[mount.Mount]
-	// Disabled are the disabled mounts with unrevoked leases, by UUID. Their storage is kept,
-	// because revoking the leases needs it.
+	// Disabled are the disabled mounts with unrevoked leases or running calls, by UUID. Their storage is
+	// kept, because both need it.
 	Disabled ordered.Tree[mount.Mount]
 	Stores   ordered.Tree[storage.Store] // by the UUID of the mount, without empty ones
 	// listingSums caches the digests of listings that transactions have relied on, by the UUID of

@@ -34,6 +34,8 @@ type RestoreReport struct {
 	// Aged is how much earlier than by real time the deadlines of the snapshot end, because the time of
 	// this cluster, or that at the end of an archive, has run ahead since and cannot go back.
 	Aged time.Duration `json:"aged,omitempty"`
+	// CutCalls names the calls of plugins that had not finished when their mounts were drained.
+	CutCalls []string `json:"cut_calls,omitempty"`
 	// Effects is nil if the leader runs a release that does not report them.
 	Effects *RestoreEffects `json:"effects,omitempty"`
 	// Later is nil unless the restore is one to a moment; see Rewind.

@@ -24,6 +24,7 @@ const (
 	KindEndPluginCall      core.Kind = 630
 	KindDismissIntents     core.Kind = 631
 	KindAmendAnswer        core.Kind = 632
+	KindDrainPlugins       core.Kind = 633
 )
 
 // The kinds of the snapshot rows.
@@ -35,11 +36,14 @@ const (
 // Feature describes this package to the core.
 var Feature = core.Feature{
 	Commands: []core.Command{
-		new(SetPluginOwner), new(DescribePlugin), new(WritePluginStorage),
+		new(SetPluginOwner), new(DescribePlugin), new(WritePluginStorage), new(DrainPlugins),
 		new(BeginPluginCall), new(EndPluginCall), new(DismissIntents), new(AmendAnswer),
 	},
-	Areas:    func() []core.Area { return []core.Area{new(Owners), new(Intents)} },
-	AddHooks: func(h *core.Hooks) { h.MountLeft = append(h.MountLeft, leaveMount) },
+	Areas: func() []core.Area { return []core.Area{new(Owners), new(Intents)} },
+	AddHooks: func(h *core.Hooks) {
+		h.MountLeft = append(h.MountLeft, leaveMount)
+		h.MountDrains = append(h.MountDrains, drains)
+	},
 }
 
 func requirement() core.Requirement { return core.Since(version, refusal.PluginsUnsupported) }

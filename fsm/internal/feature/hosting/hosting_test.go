@@ -81,7 +81,10 @@ func TestOnlyThePresentEpochWrites(t *testing.T) {
 		"another owner":         func(f *fixture) { f.setOwner("b") },
 		"a restart of the node": func(f *fixture) { f.setOwner("a") },
 		"a release":             func(f *fixture) { f.setOwner("") },
-		"a disabled mount":      func(f *fixture) { f.MustApply(&core.DisableMount{Path: ldap.Path}) },
+		"a disabled mount that has drained": func(f *fixture) {
+			f.MustApply(&core.DisableMount{Path: ldap.Path})
+			f.setOwner("")
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
@@ -17,10 +18,12 @@ type PluginOwner struct {
 	Node  string `cbor:"2,keyasint,omitempty"` // "" while the mount has no owner
 	// Epoch is the log index of the last change of the owner, so no two processes have the same one.
 	Epoch uint64 `cbor:"3,keyasint"`
-	// Disabled reports that the process only revokes the leases of a disabled mount.
+	// Disabled reports that the mount was disabled. Its process drains, or only revokes leases.
 	Disabled bool `cbor:"4,keyasint,omitempty"`
 	// Paths is nil until a process has described itself. It outlasts the owner.
 	Paths *PluginPaths `cbor:"5,keyasint,omitempty"`
+	// Drain is the log index from which the mount takes no calls, or 0. The process may finish those that it has.
+	Drain uint64 `cbor:"6,keyasint,omitempty"`
 }
 
 // PluginPaths are the patterns of the paths that a plugin wants admitted in a special way.
@@ -101,7 +104,11 @@ func (c *SetPluginOwner) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	os := OwnersOf(m)
 	switch disabled, exists := findMount(m, c.Mount); {
 	case exists && len(c.Node) <= maxNodeID:
-		os.put(PluginOwner{Mount: c.Mount, Node: c.Node, Epoch: x.Index, Disabled: disabled, Paths: os.Of(c.Mount).Paths})
+		o := os.Of(c.Mount)
+		o.Mount, o.Node, o.Epoch, o.Disabled = c.Mount, c.Node, x.Index, disabled
+		if os.put(o); disabled {
+			endDrain(m, o)
+		}
 	case c.Node == "":
 		os.byMount = ordered.Delete(os.byMount, c.Mount)
 	default:
@@ -134,26 +141,16 @@ func (c *DescribePlugin) Apply(m *core.Machine, _ *core.ApplyContext) core.Resul
 	return core.Result{}
 }
 
-// leaveMount fences the process of a mount that is disabled. An undo may bring the mount back with other
-// storage than that process has cached.
-func leaveMount(m *core.Machine, mt mount.Mount, to string) {
-	os := OwnersOf(m)
-	o, known := ordered.Get(os.byMount, mt.UUID)
-	switch _, hasLeases := ordered.Get(m.Mounts.Disabled, mt.UUID); {
-	case !known || to != "":
-	case hasLeases:
-		os.put(PluginOwner{Mount: o.Mount, Epoch: m.Meta.Index, Paths: o.Paths})
-	default:
-		os.byMount = ordered.Delete(os.byMount, mt.UUID)
-	}
-}
-
 // Check verifies that the next epoch is a new one.
 func (os *Owners) Check(m *core.Machine) error {
 	for uuid, o := range ordered.All(os.byMount) {
 		if o.Mount != uuid || o.Epoch == 0 || o.Epoch > m.Meta.Index || !m.Meta.Supports(version) {
 			return fmt.Errorf("the owner of mount %s has epoch %d at index %d and cluster version %d",
 				uuid, o.Epoch, m.Meta.Index, m.Meta.Version)
+		}
+		if o.Drain != 0 && (o.Drain > m.Meta.Index || !m.Meta.Supports(DrainVersion)) {
+			return fmt.Errorf("mount %s drains from index %d at index %d and cluster version %d",
+				uuid, o.Drain, m.Meta.Index, m.Meta.Version)
 		}
 	}
 	return core.CheckCounted("owners of mounts", os.byMount, PluginOwner.footprint)
@@ -169,6 +166,9 @@ func (*Owners) BelongsTo() core.Side { return core.Site }
 func (os *Owners) Merge(mg *core.RestoreMerge) {
 	restored, present := *os, OwnersOf(mg.Present)
 	os.byMount = ordered.Tree[PluginOwner]{}
+	for _, o := range restored.All() {
+		leases.Of(mg.Restored).FinishDisabledMount(o.Mount) // it may have been draining
+	}
 	for _, mt := range pluginMounts(mg.Restored) {
 		if paths := cmp.Or(present.Of(mt.UUID).Paths, restored.Of(mt.UUID).Paths); paths != nil {
 			os.put(PluginOwner{Mount: mt.UUID, Epoch: mg.Restored.Meta.Index, Paths: paths})

@@ -142,7 +142,7 @@ func (cs *Certificates) finishLeases() {
 			cs.Table.Revoke(c, cs.meta.At, cs.meta.At)
 		}
 		cs.leases.Table.Finish(id, l.Revocation.Turn)
-		cs.leases.finishDisabledMount(l.Mount)
+		cs.leases.FinishDisabledMount(l.Mount)
 	}
 	cs.endedLeases = nil
 }

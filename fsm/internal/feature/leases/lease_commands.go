@@ -210,7 +210,7 @@ func (c *FinishRevocation) Apply(m *core.Machine, _ *core.ApplyContext) core.Res
 	if !ok || !Of(m).Table.Finish(c.ID, c.Turn) {
 		return core.Result{}
 	}
-	Of(m).finishDisabledMount(l.Mount)
+	Of(m).FinishDisabledMount(l.Mount)
 	return core.Result{Count: 1}
 }
 
@@ -235,7 +235,7 @@ func (c *FailRevocation) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	if !ok || !Of(m).Table.Fail(c.ID, c.Turn, c.Attempts, c.Error, x.At.Add(max(0, c.Wait)), c.Park) {
 		return core.Result{}
 	}
-	Of(m).finishDisabledMount(l.Mount) // a forced revocation ends with a failure
+	Of(m).FinishDisabledMount(l.Mount) // a forced revocation ends with a failure
 	return core.Result{Count: 1}
 }
 

@@ -82,7 +82,7 @@ func keepLeaseEnds(rw *restore.Part) {
 		past.Table.Revoke(l, now, false)
 		if l, _ = past.Table.Row(l.ID); !stored && l.Certificate == nil {
 			past.Table.Finish(l.ID, l.Revocation.Turn)
-			past.finishDisabledMount(l.Mount)
+			past.FinishDisabledMount(l.Mount)
 		}
 	}
 }

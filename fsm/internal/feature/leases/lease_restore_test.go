@@ -11,6 +11,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/keyring"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
@@ -56,6 +57,21 @@ func TestRestoreKeepsWhatRevokesLaterLeases(t *testing.T) {
 	b.MustApply(b.Transaction(db, fsmtest.Put("config/rotated", `{"a":5}`)))
 	b.Restore(past, 10)
 	wantKept(db, "former/rotated-", `{"a":4}`)
+}
+
+func TestRestoreKeepsTheAddressesThatRevokeTheLeasesOfALaterNamespace(t *testing.T) {
+	b := fsmtest.NewFixture(t)
+	b.UpgradeCluster()
+	past, team := b.Clone(), fsmtest.NamespaceID(1)
+	allowed := namespace.Allowance{Addresses: []string{"127.0.0.1:5432"}}
+	b.MustApply(fsmtest.NewNamespace(1))
+	b.MustApply(&core.AllowNamespace{ID: team, Allowance: allowed})
+	later := b.IssueLease(b.EnableLeaseMount(team.Key("hook/")), b.Root, "leases/1", "")
+	b.Restore(past, 10)
+	b.WantDue(later)
+	if got := b.M.Namespaces.Table.AllowanceOf(team); !got.Equal(allowed) {
+		t.Errorf("got the allowance %+v, want %+v", got, allowed)
+	}
 }
 
 // TestCountUnrevocableLeases checks that leases count as unrevocable if the snapshot lacks their

@@ -2,6 +2,7 @@ package leases
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -24,6 +26,7 @@ const LeaseStep = 512
 type Leases struct {
 	Table lease.Table
 
+	machine      *core.Machine
 	meta         *core.Metadata
 	tokens       *core.Tokens
 	mounts       *core.MountTable
@@ -36,7 +39,8 @@ func Of(m *core.Machine) *Leases { return core.AreaOf[*Leases](m) }
 
 func (ls *Leases) Init(m *core.Machine) {
 	*ls = Leases{
-		meta: &m.Meta, tokens: &m.Tokens, mounts: &m.Mounts, quotas: QuotasOf(m), certificates: CertificatesOf(m),
+		machine: m, meta: &m.Meta, tokens: &m.Tokens, mounts: &m.Mounts,
+		quotas: QuotasOf(m), certificates: CertificatesOf(m),
 	}
 	ls.Table.OnChange = func(old, l *lease.Lease) {
 		ls.addEvent(old, l)
@@ -190,9 +194,15 @@ func leaveMount(m *core.Machine, mt mount.Mount, to string) {
 	}
 }
 
-// finishDisabledMount deletes a disabled mount and its storage after its last lease was revoked.
-func (ls *Leases) finishDisabledMount(uuid string) {
-	if _, ok := ordered.Get(ls.mounts.Disabled, uuid); ok && ls.Table.OfMount(uuid) == 0 {
+// needsMount reports whether a disabled mount has a lease to revoke, or a running call.
+func (ls *Leases) needsMount(uuid string) bool {
+	drains := func(hook func(*core.Machine, string) bool) bool { return hook(ls.machine, uuid) }
+	return ls.Table.OfMount(uuid) > 0 || slices.ContainsFunc(ls.machine.Hooks.MountDrains, drains)
+}
+
+// FinishDisabledMount deletes a disabled mount and its storage, unless they are still needed.
+func (ls *Leases) FinishDisabledMount(uuid string) {
+	if _, ok := ordered.Get(ls.mounts.Disabled, uuid); ok && !ls.needsMount(uuid) {
 		ls.mounts.Disabled = ordered.Delete(ls.mounts.Disabled, uuid)
 		ls.mounts.SetStorage(uuid, storage.Store{})
 	}
@@ -274,7 +284,7 @@ func (ls *Leases) Check(*core.Machine) error {
 		known[mt.UUID] = true
 	}
 	for uuid, mt := range ordered.All(ls.mounts.Disabled) {
-		if known[uuid] || mt.UUID != uuid || ls.Table.OfMount(uuid) == 0 {
+		if known[uuid] || mt.UUID != uuid || !ls.needsMount(uuid) {
 			return fmt.Errorf("disabled mount %s has %d leases; also enabled: %v",
 				uuid, ls.Table.OfMount(uuid), known[uuid])
 		}
@@ -314,6 +324,18 @@ func (ls *Leases) Merge(mg *core.RestoreMerge) {
 	ls.keepRenewals(Of(mg.Present))
 	if !mg.Preview {
 		ls.revokeIssuedSince(Of(mg.Present))
+		keepAllowances(mg)
+	}
+}
+
+// keepAllowances lets the revocations in a namespace that the restore removes reach the addresses that it was allowed.
+func keepAllowances(mg *core.RestoreMerge) {
+	restored := &mg.Restored.Namespaces.Table
+	for _, mt := range ordered.All(mg.Restored.Mounts.Disabled) {
+		id := namespace.Of(mt.Path)
+		if present := mg.Present.Namespaces.Table.AllowanceOf(id); restored.Get(id) == nil && !present.IsZero() {
+			*restored = restored.KeepAllowance(id, present)
+		}
 	}
 }
 

@@ -68,7 +68,7 @@ func Release(m *core.Machine, uuid, id string) {
 	ls := Of(m)
 	if l := ls.findReservation(uuid, id); l != nil {
 		ls.Table.Withdraw(l)
-		ls.finishDisabledMount(uuid)
+		ls.FinishDisabledMount(uuid)
 	}
 }
 
