@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 )
@@ -14,6 +16,7 @@ import (
 // pluginCallReceiver passes the calls of other members to this node's plugins. Each handler is nil until it is set.
 type pluginCallReceiver struct {
 	mounts, databases atomic.Pointer[rpc.Handler]
+	drain             atomic.Pointer[backup.DrainFunc]
 }
 
 // SetPluginHost sets the function that answers CallPluginHost of the other members.
@@ -24,6 +27,16 @@ func (n *Node) SetPluginHost(serve func(ctx context.Context, message []byte) ([]
 // SetDatabasePluginHost sets the function that answers CallDatabasePlugin of the other members.
 func (n *Node) SetDatabasePluginHost(serve func(ctx context.Context, message []byte) ([]byte, error)) {
 	n.plugins.databases.Store(new(rpc.Handler(serve)))
+}
+
+// SetPluginDrain sets the function that lets the plugins finish their calls before a restore.
+func (n *Node) SetPluginDrain(drain backup.DrainFunc) { n.plugins.drain.Store(&drain) }
+
+func (n *Node) drainPlugins(ctx context.Context) (cut []string, reopen func(), err error) {
+	if drain := n.plugins.drain.Load(); drain != nil {
+		return (*drain)(ctx)
+	}
+	return nil, func() {}, nil
 }
 
 // servePluginCalls refuses a removed node on followers too, because its certificate stays valid for weeks.
@@ -47,6 +60,16 @@ func (n *Node) PeerIDs() (ids []string) {
 		}
 	}
 	return ids
+}
+
+// IsVoter reports whether this node has a vote in Raft's latest configuration.
+func (n *Node) IsVoter() bool {
+	r := n.raft.Get()
+	if r == nil {
+		return false
+	}
+	self, found := localraft.FindServer(r, raft.ServerID(n.ID()))
+	return found && self.Suffrage == raft.Voter
 }
 
 // CallPluginHost sends a message to the host of another member's plugins, at most once. An error with the code

@@ -265,7 +265,7 @@ func (n *Node) newBackupService() *backup.Service {
 		MembershipLock: n.members.ChangeLock(), TransferLock: &n.transfer.mu,
 		AdoptKeys: n.keys.Seal.AdoptDataKeys, FlushArchive: n.archiver.FlushBeforeRestore, NoteRestore: n.archiver.NoteRestore,
 		CompleteKeys: n.keys.Data.CompleteRestored, HoldsSealKey: n.keys.Seal.Holds, DiskKey: n.peers.tls.DiskKey,
-		TickFromReserve: n.forwarder.TickFromReserve, CheckRestoreRoom: n.checkRestoreRoom,
+		TickFromReserve: n.forwarder.TickFromReserve, CheckRestoreRoom: n.checkRestoreRoom, DrainPlugins: n.drainPlugins,
 	})
 }
 

@@ -36,6 +36,10 @@ const (
 	minRestoreRate = 1 << 20
 )
 
+// DrainFunc closes the mounts of plugins, and waits for their running calls. It returns those that it has cut.
+// reopen must follow unless the state is replaced.
+type DrainFunc func(context.Context) (cut []string, reopen func(), err error)
+
 // Installation says how a state replaces that of the cluster.
 type Installation struct {
 	// Force allows the state of another cluster, and SealKeys may decrypt its data keys.
@@ -87,7 +91,7 @@ func (svc *Service) restoreOnLeader(ctx context.Context, file *spool, o fsm.Rest
 
 func (svc *Service) install(
 	ctx context.Context, load func() (*fsm.Machine, error), how Installation,
-) (fsm.RestoreReport, error) {
+) (report fsm.RestoreReport, err error) {
 	if !svc.restoreSem.TryAcquire() {
 		return fsm.RestoreReport{}, rpc.RefusedError("another snapshot is being restored: " +
 			"try again when that restore has finished")
@@ -114,6 +118,15 @@ func (svc *Service) install(
 	if err := svc.adoptKeys(ctx, m, how); err != nil {
 		return fsm.RestoreReport{}, err
 	}
+	cut, reopen, err := svc.drainPlugins(ctx, m, how)
+	if err != nil {
+		return fsm.RestoreReport{}, refusal(err)
+	}
+	defer func() {
+		if err != nil {
+			reopen()
+		}
+	}()
 	if err := svc.advanceTime(ctx); err != nil {
 		return fsm.RestoreReport{}, err
 	}
@@ -137,9 +150,20 @@ func (svc *Service) install(
 			return fsm.RestoreReport{}, err
 		}
 	}
-	report, err := svc.replaceState(ctx, r, m, how, resume, allowTransfers)
-	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
+	report, err = svc.replaceState(ctx, r, m, how, resume, allowTransfers)
+	report.Keys, report.Unreadable, report.CutCalls = keys, svc.lacksSealKey(m), cut
 	return report, err
+}
+
+// drainPlugins lets a rotation store its password before the restore fences it. It leaves the plugins alone if the
+// merge is going to refuse m.
+func (svc *Service) drainPlugins(ctx context.Context, m *fsm.Machine, how Installation) (cut []string, reopen func(), _ error) {
+	var refused error
+	svc.cfg.Replica.View(func(now *fsm.Machine) { refused = svc.checkRestorable(m, now, how) })
+	if refused != nil {
+		return nil, func() {}, nil
+	}
+	return svc.cfg.DrainPlugins(ctx)
 }
 
 // lacksSealKey reports whether this node cannot decrypt all data keys of a merged state.

@@ -85,6 +85,7 @@ type Config struct {
 	// FlushArchive ships the rest of the log before a restore deletes it. It gives up after a few seconds,
 	// and then returns false.
 	FlushArchive func(context.Context) bool
+	DrainPlugins DrainFunc
 	// NoteRestore shows the archiver the state that is about to be restored, its time, and the index that follows it.
 	NoteRestore func(image *fsm.Frozen, at token.Instant, firstEntry uint64)
 	// CompleteKeys lets the cluster encrypt in a merged state, which is about to replace the present one.

@@ -86,8 +86,10 @@ const (
 	RequestTimeout = 30 * time.Second
 	// CheckTimeout bounds a consistency check of all replicas.
 	CheckTimeout = 5 * time.Minute
-	// pluginTimeout covers the start of a plugin, its work on a request and the commit of its lease.
-	pluginTimeout = 90 * time.Second
+	// databasePluginTimeout covers the start of a database plugin and its work on a request.
+	databasePluginTimeout = 90 * time.Second
+	// pluginTimeout is beyond any max_request_duration. The owner of a mount ends each call at its own deadline.
+	pluginTimeout = 24 * time.Hour
 	// promotionTimeout covers a standby that has yet to read its base.
 	promotionTimeout = 30 * time.Minute
 )
@@ -101,8 +103,10 @@ func TimeoutOf(kind byte) time.Duration {
 		return fsm.ReplayTimeout
 	case CallVerifyArchive, CallCatchUpStandby:
 		return fsm.VerifyTimeout
-	case CallPlugin, CallDatabasePlugin:
+	case CallPlugin:
 		return pluginTimeout
+	case CallDatabasePlugin:
+		return databasePluginTimeout
 	case CallCapture:
 		return diagnosis.MaxCapture + RequestTimeout
 	case CallPromoteStandby:

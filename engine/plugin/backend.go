@@ -24,6 +24,8 @@ type BackendConfig struct {
 	Options map[string]string // of the mount
 	Storage Storage
 	System  System
+	// OnlyRevokes omits the call Initialize, in which plugins start the timers of their rotations.
+	OnlyRevokes bool
 }
 
 // Description is what a backend says about itself when it starts.
@@ -53,6 +55,9 @@ func (r *Runner) Backend(c BackendConfig) *Backend {
 		}
 		if p.description.Kind != c.Kind {
 			return wrongKind(p.description.Kind, c.Kind)
+		}
+		if c.OnlyRevokes {
+			return nil
 		}
 		return initializeBackend(withInstance(p.ctx, c.UUID), p, r.cfg.Logger.With("plugin", c.Binary.label(), "mount", c.Mount))
 	})}

@@ -167,3 +167,13 @@ func TestLoginMethod(t *testing.T) {
 		t.Error("got a renewal after the password has changed, want a refusal")
 	}
 }
+
+func TestProcessThatOnlyRevokesIsNotInitialized(t *testing.T) {
+	t.Parallel()
+	r, binary := newRunner(t)
+	cfg := backendConfig(binary, plugin.Secret)
+	cfg.OnlyRevokes = true
+	if _, data := send(t, r.Backend(cfg), request(plugin.Read, "process", nil)); data["initialized"] != false {
+		t.Errorf("got initialized=%v, want false", data["initialized"])
+	}
+}

@@ -37,6 +37,7 @@ type Error struct {
 	// Dispatched is false if the call certainly did not reach the plugin. Otherwise its outcome is unknown.
 	Dispatched bool
 	Detail     string
+	atStart    bool
 }
 
 // Error implements error.
@@ -61,6 +62,12 @@ func (e *Error) Unwrap() error { return fsm.Errorf(fsm.Unavailable, "%s", e.Erro
 func NotDispatched(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && !e.Dispatched
+}
+
+// FailedToStart reports whether err is that of a process that never became ready.
+func FailedToStart(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.atStart
 }
 
 func (b Binary) errorf(reason Reason, format string, args ...any) *Error {

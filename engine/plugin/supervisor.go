@@ -95,7 +95,9 @@ func (s *supervisor) runProcess(p *process) (time.Duration, *Error) {
 		err = s.setup(p)
 	}
 	if timeout.Stop(); err != nil {
-		return 0, s.failStart(p, err)
+		failure := *s.failStart(p, err)
+		failure.atStart = failure.Reason != Closed
+		return 0, &failure
 	}
 	began := time.Now()
 	s.log.Debug("started a plugin", "pid", p.command.cmd.Process.Pid)

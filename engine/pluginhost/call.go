@@ -10,6 +10,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/engine/remote"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/internal/phase"
@@ -24,6 +25,8 @@ const (
 	CheckExistence Purpose = "exists" // ask whether a write would create or update
 	AwaitStart     Purpose = "start"  // only wait until the plugin runs
 	ping           Purpose = "ping"   // concerns no mount
+	offer          Purpose = "offer"  // ask another node whether it would take the mount
+	drain          Purpose = "drain"  // wait until the process has ended
 )
 
 // Call is a request for the plugin of a mount.
@@ -39,6 +42,11 @@ type Call struct {
 	Intent string
 	// Index is that of the log entry after which the owner may serve the call.
 	Index uint64
+
+	// Host sets the other fields.
+	Timeout time.Duration `json:",omitempty"` // that the caller has left; zero from release 0.8.0
+	Rank    rank          `json:",omitempty"` // of the owner that makes an offer
+	Epoch   uint64        `json:",omitempty"` // of the process that drains
 }
 
 // Answer is the result of a Call that the plugin has answered.
@@ -70,23 +78,34 @@ type reply struct {
 	Dispatched bool
 	// Later reports that the call has not reached a plugin, and that the mount may be served in a moment.
 	Later bool
+	// Accepted answers an offer, and Cut a drain.
+	Accepted bool     `json:",omitempty"`
+	Cut      []string `json:",omitempty"`
 }
 
 const (
 	// maxOwnerWait is how long a call waits for its mount to get an owner that answers.
 	maxOwnerWait = 10 * time.Second
-	// claimTime is enough for every node to claim a free mount. After it, no node has the binary.
-	claimTime = 3 * pollInterval
-	// callTimeout bounds a plugin's work on a request. The answer must still fit into the HTTP write timeout.
-	callTimeout = 45 * time.Second
+	// claimTime is enough for a node of any rank to claim a free mount. After it, no node has the binary.
+	claimTime = 5 * pollInterval
+	// defaultCallTimeout is Vault's default of max_request_duration.
+	defaultCallTimeout = 90 * time.Second
+	// lateAnswerTime is how long an owner still waits for an answer that its caller has given up.
+	lateAnswerTime = 90 * time.Second
 	// commitTimeout bounds the command that ends a call.
 	commitTimeout = 30 * time.Second
 )
 
-// Call takes a call to the owner of its mount, and waits for one if there is none. The error is an
-// *engine.Unanswered if the plugin may have acted. Otherwise it has the code fsm.Unavailable.
+// Call takes a call to the owner of its mount, and waits for one if there is none. The plugin has until the deadline
+// of ctx. The error is an *engine.Unanswered if the plugin may have acted. Otherwise it has the code fsm.Unavailable.
 func (h *Host) Call(ctx context.Context, c *Call) (*Answer, error) {
 	defer phase.Begin(ctx, phase.Outside).End()
+	remote.BeginCall(ctx, "plugin "+c.Mount)
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, h.cfg.CallTimeout)
+		defer cancel()
+	}
 	s := h.supervisorOf(c.Mount)
 	p, r := h.deliver(ctx, s, c)
 	if r.Failure == "" {
@@ -117,19 +136,17 @@ func (h *Host) EndIntent(ctx context.Context, uuid, id string, outcome fsm.CallO
 func (h *Host) deliver(ctx context.Context, s *supervisor, c *Call) (p placement, r reply) {
 	for begun := time.Now(); ; {
 		p = s.placement()
+		if refusal := p.refusalOf(c); refusal != "" {
+			return p, reply{Failure: refusal}
+		}
 		switch c.Index = max(c.Index, p.index); {
-		case !p.exists():
-			return p, reply{Failure: "it was disabled"}
-		case p.rehearsal:
-			return p, reply{Failure: "this cluster is a rehearsal, which runs no plugin"}
-		case p.unresolved != nil:
-			return p, reply{Failure: p.unresolved.Error()}
+		case p.drains():
+			begun = time.Now() // only a revocation gets here, and it waits for the next process
+			r = reply{Failure: "its plugin is finishing its calls", Later: true}
 		case p.owner.Node == "":
 			r = h.awaitClaim(s, &p)
-		case p.owner.Node == h.cfg.Cluster.ID():
-			r = h.serve(ctx, c)
 		default:
-			r = h.forward(ctx, s, &p, c)
+			r = h.callOwner(ctx, s, &p, c)
 		}
 		if !r.Later || time.Since(begun) > maxOwnerWait || !pause(ctx, retryInterval) {
 			return p, r
@@ -146,13 +163,32 @@ func (h *Host) awaitClaim(s *supervisor, p *placement) reply {
 	return reply{Failure: "no node has become its owner", Later: true}
 }
 
+// callOwner makes one attempt. ctx must have a deadline.
+func (h *Host) callOwner(ctx context.Context, s *supervisor, p *placement, c *Call) reply {
+	deadline, _ := ctx.Deadline()
+	if c.Timeout = time.Until(deadline); c.Timeout <= 0 {
+		return reply{Failure: "the deadline of the request has passed"}
+	}
+	if p.owner.Node == h.cfg.Cluster.ID() {
+		return h.serve(ctx, c)
+	}
+	return h.forward(ctx, s, p, c)
+}
+
+// timedOut is the reply for a call that goes on at the owner, after its caller has stopped waiting.
+func timedOut(c *Call) reply {
+	return reply{Dispatched: true, Failure: fmt.Sprintf("its plugin did not answer in time (%s); "+
+		"the outcome of the request is unknown", c.Timeout.Round(time.Second))}
+}
+
 // forward makes a call to another node. It gives up when that node is deposed.
 func (h *Host) forward(ctx context.Context, s *supervisor, p *placement, c *Call) (r reply) {
 	message, err := json.Marshal(c)
 	if err != nil {
 		return reply{Failure: "cannot encode the request: " + err.Error()}
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout+commitTimeout)
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watched := make(chan struct{})
 	watch := time.AfterFunc(pollInterval, func() {
@@ -167,6 +203,9 @@ func (h *Host) forward(ctx context.Context, s *supervisor, p *placement, c *Call
 	if hasCode(err, fsm.Unavailable) {
 		return reply{Failure: fmt.Sprintf("its owner %s cannot be reached: %v", p.owner.Node, err), Later: true}
 	}
+	if err != nil && time.Now().After(deadline) {
+		return timedOut(c)
+	}
 	if err = cmp.Or(err, json.Unmarshal(out, &r)); err != nil {
 		return reply{
 			Failure:    fmt.Sprintf("its owner %s was lost (%v); the outcome of the request is unknown", p.owner.Node, err),
@@ -177,11 +216,11 @@ func (h *Host) forward(ctx context.Context, s *supervisor, p *placement, c *Call
 }
 
 // awaitDeposal returns a moment after node has lost the mount, or when ctx ends. In that moment the last answer of a
-// planned stop arrives. A disabled mount loses its owner at once, and that owner still finishes its calls.
+// planned stop arrives. Below fsm.PluginDrainVersion, a disabled mount loses its owner before its calls finish.
 func (s *supervisor) awaitDeposal(ctx context.Context, node string) {
 	for owns := true; owns; {
 		p, wait := s.placement(), pollInterval/2
-		if owns = p.owner.Node == node; !owns && (p.disabled || !p.exists()) {
+		if owns = p.owner.Node == node; !owns && p.isGone() && !p.canDrain {
 			wait += gracePeriod
 		}
 		owns = pause(ctx, wait) && owns

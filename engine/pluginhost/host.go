@@ -9,19 +9,21 @@
 //
 // # Owners
 //
-// Any node with the binary claims a mount that has no owner, and takes a new epoch for each start. An owner releases
-// its mount when it stops or loses the binary. The leader only deposes an owner that does not answer, so an election
-// moves nothing.
+// Any node with the binary claims a mount that has no owner, and takes a new epoch for each start. Voters come first.
+// An owner releases its mount when it stops, loses the binary, or finds a node that suits the mount better. The leader
+// only deposes an owner that does not answer, so an election moves nothing. Every other change drains the mount first.
 //
 // # Contract
 //
 //   - A call that may have reached a plugin is never sent again, and its caller's departure does not cancel it.
 //   - The owner commits a lease before it answers. A lease that no client gets is revoked.
+//   - The process of a mount that is gone only revokes leases, and runs only for that.
 //   - Every stored value is encrypted. A deposed process can neither write nor go on reading.
 //   - While the catalog is empty, a Host has no process and makes no call.
 package pluginhost
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync"
@@ -40,6 +42,9 @@ import (
 // Cluster is the node that a Host runs on. Its methods are safe for concurrent use, and time out on their own.
 type Cluster interface {
 	ID() string
+	// PeerIDs returns the other members.
+	PeerIDs() []string
+	IsVoter() bool
 	// View runs f under the state machine's read lock. f must not block or retain m.
 	View(f func(m *fsm.Machine))
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)
@@ -52,7 +57,7 @@ type Cluster interface {
 	CallPluginHost(ctx context.Context, node string, message []byte) ([]byte, error)
 }
 
-// Config holds the dependencies of a Host. All exported fields are required.
+// Config holds the dependencies of a Host. All exported fields but CallTimeout are required.
 type Config struct {
 	Cluster Cluster
 	Runner  *plugin.Runner
@@ -61,8 +66,12 @@ type Config struct {
 	Rand    io.Reader
 	// LeaseTTLs returns the TTLs of a mount, with the system's defaults and limits.
 	LeaseTTLs func(mt *mount.Mount) (defaultTTL, maxTTL time.Duration)
+	// CallTimeout is the time of a plugin for a revocation, and for a call without a deadline. Zero means 90 seconds.
+	CallTimeout time.Duration
 
-	rollbackClock func() time.Time // only tests replace time.Now
+	// Only tests replace time.Now and gracePeriod.
+	rollbackClock func() time.Time
+	grace         func() time.Duration
 }
 
 // Host owns some mounts, and forwards the calls of the others. It is safe for concurrent use.
@@ -88,6 +97,10 @@ func Start(cfg Config) *Host {
 	if cfg.rollbackClock == nil {
 		cfg.rollbackClock = time.Now
 	}
+	if cfg.grace == nil {
+		cfg.grace = func() time.Duration { return gracePeriod }
+	}
+	cfg.CallTimeout = cmp.Or(cfg.CallTimeout, defaultCallTimeout)
 	h := &Host{cfg: cfg, supervisors: map[string]*supervisor{}}
 	h.ctx, h.close = context.WithCancel(context.Background())
 	h.confirmed.Store(new(time.Time))

@@ -43,6 +43,7 @@ type testCluster struct {
 	outside plugintest.Outside
 	sealer  engine.Sealer
 	clock   rollbackClock
+	noGrace atomic.Bool // a drain cuts the running calls at once
 }
 
 // testNode implements Cluster.
@@ -50,15 +51,22 @@ type testNode struct {
 	*testCluster
 	id, directory string
 	host          *Host
+	runner        *plugin.Runner
 	cutOff        atomic.Bool
+	nonVoter      atomic.Bool
 	barriers      atomic.Int64
 }
 
 var errCutOff = fsm.Errorf(fsm.Unavailable, "cut off")
 
 func (n *testNode) ID() string                              { return n.id }
+func (n *testNode) IsVoter() bool                           { return !n.nonVoter.Load() }
 func (n *testNode) WaitIndex(context.Context, uint64) error { return nil }
 func (n *testNode) CheckServing(ctx context.Context) error  { return n.Barrier(ctx) }
+
+func (n *testNode) PeerIDs() []string {
+	return slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == n.id })
+}
 
 func (n *testNode) Barrier(context.Context) error {
 	if n.barriers.Add(1); n.cutOff.Load() {
@@ -120,6 +128,13 @@ func (c *testCluster) owner() (o fsm.PluginOwner) {
 	return o
 }
 
+func (c *testCluster) grace() time.Duration {
+	if c.noGrace.Load() {
+		return 0
+	}
+	return gracePeriod
+}
+
 func (c *testCluster) epoch() (epoch uint64) {
 	c.View(func(m *fsm.Machine) { epoch = m.Epoch() })
 	return epoch
@@ -155,10 +170,11 @@ func newTestCluster(t *testing.T) *testCluster {
 func (c *testCluster) startNode(id string) *testNode {
 	n := &testNode{testCluster: c, id: id, directory: c.TempDir()}
 	runner := plugin.NewRunner(plugin.Config{Directory: n.directory})
+	n.runner = runner
 	n.host = Start(Config{
 		Cluster: n, Runner: runner, Sealer: c.sealer, Logger: hclog.NewNullLogger(), Rand: rand.Reader,
 		LeaseTTLs:     func(*mount.Mount) (_, _ time.Duration) { return time.Hour, time.Hour },
-		rollbackClock: c.clock.now,
+		rollbackClock: c.clock.now, grace: c.grace,
 	})
 	c.Cleanup(runner.Close)
 	c.Cleanup(n.host.Close)
@@ -184,6 +200,17 @@ func (n *testNode) must(op plugin.Operation, path, data string) (fields map[stri
 }
 
 func (n *testNode) pid() any { return n.must(plugin.Read, "process", "")["pid"] }
+
+// awaitClosedInstance waits until the process on this node accepts no more calls.
+func (n *testNode) awaitClosedInstance() {
+	poll.Until(n.T, "the drain", func() bool {
+		s := n.host.supervisorOf(testMount.UUID)
+		s.wake()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.instance == nil
+	})
+}
 
 // holdRotation starts a rotation that waits before it stores its password. The channel gets its error.
 func (n *testNode) holdRotation() <-chan error {
@@ -243,12 +270,7 @@ func TestPlannedStopFinishesItsCallsAndHandsOver(t *testing.T) {
 	rotation := c.c.holdRotation()
 	var stop sync.WaitGroup
 	stop.Go(old.host.Close)
-	poll.Until(t, "the drain", func() bool {
-		s := old.host.supervisorOf(testMount.UUID)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.instance == nil
-	})
+	old.awaitClosedInstance()
 	c.outside.Release()
 	if err := <-rotation; err != nil {
 		t.Errorf("the rotation has failed: %v", err)
@@ -259,21 +281,26 @@ func TestPlannedStopFinishesItsCallsAndHandsOver(t *testing.T) {
 	c.c.must(plugin.Update, "rotate-root", "") // it needs the stored password
 }
 
-func TestForwardedCallOutlastsItsDisabledMount(t *testing.T) {
-	c := newTestCluster(t)
-	const intent = "p/creds/r/1"
+// beginCredentials commits the intent of a request for a user, and returns its call.
+func (c *testCluster) beginCredentials(intent, fault string) *Call {
 	begun := c.apply(&fsm.BeginPluginCall{
 		Caller: fsm.Caller{Token: token.Hash{1}, Epoch: c.epoch()}, Mount: testMount.Path, UUID: testMount.UUID,
 		Call: fsm.PluginCall{ID: intent}, MayLend: true,
 	})
 	if begun.Count != 1 {
-		t.Fatalf("the call has no place for a lease: %+v", begun)
+		c.Fatalf("the call has no place for a lease: %+v", begun)
 	}
+	return &Call{Purpose: Handle, Mount: testMount.UUID, Intent: intent, Request: plugin.Request{
+		Operation: plugin.Read, Path: "creds/r", Data: fmt.Appendf(nil, `{"fault": %q}`, fault), Connection: &plugin.Connection{},
+	}}
+}
+
+func TestForwardedCallOutlastsItsDisabledMount(t *testing.T) {
+	c := newTestCluster(t)
 	done := make(chan error, 1)
+	call := c.beginCredentials("p/creds/r/1", "1s")
 	go func() {
-		_, err := c.c.host.Call(t.Context(), &Call{Purpose: Handle, Mount: testMount.UUID, Intent: intent, Request: plugin.Request{
-			Operation: plugin.Read, Path: "creds/r", Data: []byte(`{"fault": "3s"}`), Connection: &plugin.Connection{},
-		}})
+		_, err := c.c.host.Call(t.Context(), call)
 		done <- err
 	}()
 	poll.Until(t, "the user", func() bool { return len(c.outside.Users()) == 1 })

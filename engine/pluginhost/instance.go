@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,36 +32,46 @@ type instance struct {
 	// ctx ends after the process, and bounds the commands of the last calls.
 	ctx    context.Context
 	cancel context.CancelFunc
-	calls  sync.WaitGroup
+	calls  runningCalls
 
-	revocations  revocationMemory
-	lastRollback time.Time // only the supervisor uses it
-	rollingBack  atomic.Bool
+	stopped chan struct{} // closed after the end of the process
+	cut     []string      // the calls that its end has cut; valid after that
+
+	// Only the supervisor uses these.
+	lastRollback, lastOffer time.Time
+
+	rollingBack atomic.Bool
+	// unwanted reports that no other node has taken the mount since the plugin has failed to start.
+	unwanted atomic.Bool
 }
 
 func newInstance(s *supervisor, p *placement, binary plugin.Binary, epoch uint64) *instance {
 	in := &instance{
 		host: s.host, supervisor: s, epoch: epoch, started: *p, lastRollback: s.host.cfg.rollbackClock(),
-		storage: &fencedStorage{host: s.host, mount: s.uuid, epoch: epoch},
+		storage: &fencedStorage{host: s.host, mount: s.uuid, epoch: epoch}, stopped: make(chan struct{}),
 	}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
 	in.storage.ctx = in.ctx
 	in.backend = s.host.cfg.Runner.Backend(plugin.BackendConfig{
 		Binary: binary, Kind: plugin.Kind(p.registration.Type), Mount: p.mount.Path, UUID: s.uuid,
 		Options: p.mount.Tuning.Options, Storage: in.storage, System: system{s, namespace.Of(p.mount.Path)},
+		OnlyRevokes: p.onlyRevokes(),
 	})
 	return in
 }
 
 // stop ends the process after its calls, or after the grace period. No call may enter any more.
 func (in *instance) stop() {
-	grace, cancel := context.WithTimeout(context.Background(), gracePeriod)
+	grace, cancel := context.WithTimeout(context.Background(), in.host.cfg.grace())
 	defer cancel()
 	drained := make(chan struct{})
 	go func() { in.calls.Wait(); close(drained) }()
 	select {
 	case <-drained:
 	case <-grace.Done():
+		in.cut = in.calls.names()
+		in.host.cfg.Logger.Warn("cutting the calls that a plugin has not finished: their outcome is unknown",
+			"mount", in.started.mount.Path, "calls", in.cut)
 	}
 	// Without a quorum, the last writes would be repeated for long.
 	defer time.AfterFunc(releaseTimeout, in.cancel).Stop()
@@ -74,7 +83,7 @@ func (in *instance) stop() {
 // describe waits until the process runs and the cluster knows its special paths, and returns those.
 func (in *instance) describe(ctx context.Context) (plugin.SpecialPaths, error) {
 	d, err := in.backend.Start(ctx)
-	if err != nil {
+	if in.supervisor.noteStart(&in.started, err); err != nil {
 		return d.Paths, err
 	}
 	c, uuid := in.host.cfg.Cluster, in.supervisor.uuid
@@ -100,7 +109,9 @@ func (in *instance) rollBackIfDue() {
 		return
 	}
 	in.lastRollback = now
-	in.calls.Go(func() {
+	leave := in.calls.add(in.started.mount.Path, &plugin.Request{Operation: plugin.Rollback})
+	go func() {
+		defer leave()
 		defer in.rollingBack.Store(false)
 		p, log := in.supervisor.placement(), in.host.cfg.Logger
 		if err := cmp.Or(in.host.cfg.Cluster.CheckServing(in.ctx), in.storage.check(in.ctx)); err != nil {
@@ -111,5 +122,5 @@ func (in *instance) rollBackIfDue() {
 		if r, refused := errors.AsType[*plugin.Refusal](err); err != nil && !(refused && r.Unsupported) {
 			log.Warn("the periodic work of a plugin has failed", "mount", p.mount.Path, "error", err)
 		}
-	})
+	}()
 }

@@ -22,30 +22,39 @@ type placement struct {
 	index    uint64
 	// rehearsal runs no process, like a standby. A plugin may rotate passwords as soon as it starts.
 	rehearsal bool
+	// inDeletedNamespace reports an enabled mount that a later log entry will disable.
+	inDeletedNamespace bool
+	canDrain           bool // the cluster version has fsm.DrainPlugins
 
 	registration catalog.Plugin
 	generation   uint64
 	unresolved   error // the catalog lacks the plugin
+	notAllowed   error // the namespace of an enabled mount may not run the plugin
 }
 
 // readPlacement finds a mount by its UUID. path is its last known one, which saves a scan of all mounts.
 func readPlacement(c Cluster, uuid, path string) (p placement) {
-	var table catalog.Table
+	var table, allowed catalog.Table
 	c.View(func(m *fsm.Machine) {
 		v := m.View()
 		p.owner, p.index = v.PluginOwner(uuid), v.Index()
 		p.primary = v.Maintenance().Archive().Role == fsm.RolePrimary
-		p.rehearsal = v.InRehearsal()
+		p.rehearsal, p.canDrain = v.InRehearsal(), m.ClusterVersion() >= fsm.PluginDrainVersion
 		if p.mount, _ = v.MountTable().Get(path); p.mount.UUID != uuid {
 			if p.mount, p.disabled = v.MountTable().DisabledByUUID(uuid); !p.disabled {
 				p.mount = v.MountTable().MountByUUID(uuid)
 			}
 		}
-		table = v.In(namespace.Of(p.mount.Path)).Plugins()
+		in := namespace.Of(p.mount.Path)
+		table, allowed = v.Plugins(), v.In(in).Plugins()
+		p.inDeletedNamespace = !p.disabled && in != namespace.Root && v.Namespaces().Get(in) == nil
 	})
 	if ref, ok := catalog.OfMount(&p.mount); ok {
 		p.registration, p.unresolved = table.Resolve(ref)
 		p.generation = table.Generation(p.registration, uuid)
+		if !p.disabled {
+			_, p.notAllowed = allowed.Resolve(ref)
+		}
 	} else {
 		p.mount = mount.Mount{}
 	}
@@ -57,10 +66,39 @@ func (p *placement) exists() bool { return p.mount.UUID != "" }
 // mayRun reports whether the cluster runs the processes of plugins.
 func (p *placement) mayRun() bool { return p.primary && !p.rehearsal }
 
+// isGone reports whether Grove has told an operator that the mount no longer exists.
+func (p *placement) isGone() bool { return !p.exists() || p.disabled || p.inDeletedNamespace }
+
+// onlyRevokes reports whether the process may do nothing but end leases, which needs no allowance.
+func (p *placement) onlyRevokes() bool { return p.disabled || p.notAllowed != nil }
+
+// drains reports whether the process must finish its calls, and no other one may start yet.
+func (p *placement) drains() bool { return p.owner.Drain != 0 || p.inDeletedNamespace }
+
 // needsSameProcess reports whether a process that was started for earlier suits p.
 func (p *placement) needsSameProcess(earlier *placement) bool {
-	return p.mayRun() && p.unresolved == nil && p.disabled == earlier.disabled && p.generation == earlier.generation &&
-		p.registration.Ref == earlier.registration.Ref && maps.Equal(p.mount.Tuning.Options, earlier.mount.Tuning.Options)
+	sameRole := p.disabled == earlier.disabled && p.onlyRevokes() == earlier.onlyRevokes()
+	samePlugin := p.unresolved == nil && p.registration.Ref == earlier.registration.Ref && p.generation == earlier.generation
+	return p.mayRun() && !p.drains() && sameRole && samePlugin &&
+		maps.Equal(p.mount.Tuning.Options, earlier.mount.Tuning.Options)
+}
+
+// refusalOf returns the reason why no node may pass a call to the plugin, or "".
+func (p *placement) refusalOf(c *Call) string {
+	revokes := c.Request.Operation == plugin.Revoke
+	switch {
+	case !p.exists() || (p.isGone() && !revokes):
+		return "it was disabled"
+	case p.rehearsal:
+		return "this cluster is a rehearsal, which runs no plugin"
+	case p.notAllowed != nil && !revokes:
+		return p.notAllowed.Error()
+	case p.unresolved != nil:
+		return p.unresolved.Error()
+	case p.drains() && !revokes:
+		return "it is closed for a restore or a switchover: try again"
+	}
+	return ""
 }
 
 // usableBinary returns the binary of the mount, or the reason why this node cannot run it.

@@ -1,12 +1,14 @@
 package pluginhost
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm/mount"
@@ -29,35 +31,61 @@ func (h *Host) Serve(ctx context.Context, message []byte) ([]byte, error) {
 	return json.Marshal(r)
 }
 
-// serve runs a call on the owner. ctx ends only the wait for the plugin.
+// serve answers a call on the node that it is for. The end of ctx does not end the plugin's work.
 func (h *Host) serve(ctx context.Context, c *Call) reply {
-	ctx, cancel := context.WithTimeout(ctx, maxOwnerWait)
+	waiting, cancel := context.WithTimeout(ctx, maxOwnerWait)
 	defer cancel()
-	if err := h.cfg.Cluster.WaitIndex(ctx, c.Index); err != nil {
+	if err := h.cfg.Cluster.WaitIndex(waiting, c.Index); err != nil {
 		return reply{Failure: "its owner lags behind: " + err.Error(), Later: true}
 	}
 	s := h.supervisorOf(c.Mount)
+	switch c.Purpose {
+	case offer:
+		return s.answerOffer(c)
+	case drain:
+		return s.awaitStop(ctx, c.Epoch)
+	}
 	p := s.placement()
-	in := s.enter(&p)
+	if refusal := p.refusalOf(c); refusal != "" {
+		return reply{Failure: refusal}
+	}
+	in, leave := s.enter(&p, &c.Request)
 	if in == nil {
 		s.wake()
 		return reply{Failure: "its plugin is being started or stopped", Later: true}
 	}
-	defer in.calls.Done()
-	paths, err := in.describe(ctx)
-	if lacksBinary(err) {
-		s.wake()
+	paths, err := in.describe(waiting)
+	// A revocation waits for a slow start, because the process of a mount that is gone ends when no call waits.
+	if c.Request.Operation == plugin.Revoke && !plugin.FailedToStart(err) {
+		err = nil
 	}
-	switch rq := withMount(c.Request, &p.mount); {
-	case err != nil:
-		return reply{Failure: err.Error(), Later: lacksBinary(err)}
-	case c.Purpose == AwaitStart:
+	if err != nil || c.Purpose == AwaitStart {
+		leave()
+		return in.startReply(err)
+	}
+	done, call := make(chan reply, 1), *c // the caller may change c after its deadline
+	go func() {
+		defer leave()
+		done <- in.dispatch(&call, &p, paths)
+	}()
+	select {
+	case r := <-done:
+		return r
+	case <-ctx.Done():
+		return timedOut(c)
+	}
+}
+
+// startReply reports the result of a start. After a failure, the caller waits while another node may take over.
+func (in *instance) startReply(err error) reply {
+	if err == nil {
 		return reply{}
-	case !admits(paths, c):
-		return in.finish(c, &p, nil, &plugin.Refusal{Status: http.StatusForbidden, Text: "permission denied"})
-	default:
-		return in.dispatch(c, rq, &p)
 	}
+	mayMove := plugin.FailedToStart(err) && !in.unwanted.Load()
+	if mayMove {
+		in.supervisor.wake()
+	}
+	return reply{Failure: err.Error(), Later: mayMove}
 }
 
 // ownOperations are those that Grove sends by itself, and that no policy grants.
@@ -80,17 +108,34 @@ func withMount(rq plugin.Request, mt *mount.Mount) *plugin.Request {
 	return &rq
 }
 
-// dispatch passes a request to the plugin. Nothing but its deadline cancels it.
-func (in *instance) dispatch(c *Call, rq *plugin.Request, p *placement) (r reply) {
-	ctx, cancel := context.WithTimeout(in.ctx, callTimeout)
+// timeoutOf returns the time that the plugin gets. gRPC drops an answer after its deadline, so a call that may issue
+// a secret gets more than its caller has. A revocation outlasts one attempt of the revoker, and the next one joins it.
+func (h *Host) timeoutOf(c *Call) time.Duration {
+	switch timeout := cmp.Or(c.Timeout, h.cfg.CallTimeout); {
+	case c.Request.Operation == plugin.Revoke:
+		return max(timeout, h.cfg.CallTimeout)
+	case c.Intent != "":
+		return timeout + lateAnswerTime
+	default:
+		return timeout
+	}
+}
+
+// dispatch passes a request to the plugin, if its special paths admit that. Nothing but its deadline cancels it.
+func (in *instance) dispatch(c *Call, p *placement, paths plugin.SpecialPaths) (r reply) {
+	if !admits(paths, c) {
+		return in.finish(c, p, nil, &plugin.Refusal{Status: http.StatusForbidden, Text: "permission denied"})
+	}
+	ctx, cancel := context.WithTimeout(in.ctx, in.host.timeoutOf(c))
 	defer cancel()
+	rq := withMount(c.Request, &p.mount)
 	var rs *plugin.Response
 	var err error
 	switch {
 	case c.Purpose == CheckExistence:
 		r.Checked, r.Exists, err = in.backend.Exists(ctx, rq)
 	case rq.Operation == plugin.Revoke:
-		err = in.revocations.once(rq.Secret.ID, func() error {
+		err = in.supervisor.revocations.once(rq.Secret.ID, func() error {
 			_, err := in.backend.Handle(ctx, rq)
 			return err
 		})

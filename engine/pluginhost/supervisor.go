@@ -15,6 +15,8 @@ const (
 	// maxIsolation is how long an owner keeps its process without contact to a quorum. It outlasts the storage
 	// call of a rotation that an election delays.
 	maxIsolation = 45 * time.Second
+	// revocationIdleTime lets the process of a mount that is gone take the next revocation of a series.
+	revocationIdleTime = 500 * time.Millisecond
 	// releaseTimeout bounds how long a stop waits for a quorum. The leader deposes the node otherwise.
 	releaseTimeout = 2 * time.Second
 )
@@ -25,10 +27,14 @@ type supervisor struct {
 	uuid   string
 	wakeUp chan struct{}
 
+	revocations revocationMemory
+
 	mu       sync.Mutex
 	path     string    // of the mount, when it was last seen
 	instance *instance // nil unless this node owns the mount and accepts calls
+	stopping *instance // the last one that has stopped accepting calls
 	unowned  time.Time // since when this node has seen no owner; zero while there is one
+	failure  startFailure
 }
 
 // wake makes the supervisor look at the state now.
@@ -92,6 +98,15 @@ func (s *supervisor) claim(p *placement) *instance {
 	if !p.mayRun() || (p.owner.Node != "" && p.owner.Node != self) {
 		return nil
 	}
+	if p.drains() {
+		if p.owner.Node == self && p.isGone() {
+			s.release(p.owner.Epoch)
+		}
+		return nil
+	}
+	if p.owner.Node == "" && s.unownedFor() < s.rank(p).claimDelay() {
+		return nil
+	}
 	binary, err := h.usableBinary(p)
 	if err != nil {
 		if p.owner.Node == self {
@@ -122,17 +137,23 @@ func (s *supervisor) release(epoch uint64) {
 	}
 }
 
+// ending says why a process must end. The zero value lets it run.
+type ending struct {
+	reason  string
+	release bool // this node must not keep the mount
+}
+
 // own serves the mount until its process must end.
 func (s *supervisor) own(in *instance) {
-	h := s.host
+	defer close(in.stopped)
 	s.setInstance(in)
-	reason := s.tend(in)
-	for ; reason == ""; reason = s.tend(in) {
+	end := s.tend(in)
+	for ; end.reason == ""; end = s.tend(in) {
 		s.sleep()
 	}
 	s.setInstance(nil)
-	h.cfg.Logger.Info("stopping the plugin of a mount", "mount", in.started.mount.Path, "reason", reason)
-	if in.stop(); h.ctx.Err() != nil {
+	s.host.cfg.Logger.Info("stopping the plugin of a mount", "mount", in.started.mount.Path, "reason", end.reason)
+	if in.stop(); end.release || s.host.ctx.Err() != nil {
 		s.release(in.epoch)
 	}
 }
@@ -140,35 +161,44 @@ func (s *supervisor) own(in *instance) {
 func (s *supervisor) setInstance(in *instance) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.instance = in
+	s.instance, s.stopping = in, s.instance
 }
 
-// tend does the periodic work of an owner. It returns the reason why the process must end, or "".
-func (s *supervisor) tend(in *instance) (reason string) {
-	h := s.host
-	switch p := s.placement(); {
+// tend does the periodic work of an owner.
+func (s *supervisor) tend(in *instance) ending {
+	h, p := s.host, s.placement()
+	switch {
 	case h.ctx.Err() != nil:
-		return "the node stops"
+		return ending{reason: "the node stops"}
 	case !p.exists() || p.owner.Node == "" || p.owner.Epoch != in.epoch:
-		return "its epoch has ended"
+		return ending{reason: "its epoch has ended"}
+	case p.drains():
+		return ending{reason: "it is being disabled, restored or switched over", release: p.isGone()}
 	case !p.needsSameProcess(&in.started):
-		return "its registration, its mount or the role of the cluster has changed"
+		return ending{reason: "its registration, its mount or the role of the cluster has changed"}
 	case in.storage.inDoubt.Load():
-		return "the outcome of a write is unknown"
+		return ending{reason: "the outcome of a write is unknown"}
 	case h.isIsolated():
-		return "the node has no contact to a quorum"
+		return ending{reason: "the node has no contact to a quorum"}
 	}
-	// A start that hangs must not hide a change of the placement.
-	ctx, cancel := context.WithTimeout(h.ctx, pollInterval)
-	defer cancel()
-	_, err := in.describe(ctx)
-	if lacksBinary(err) {
-		pause(h.ctx, retryInterval*10) // the next claim may fail in the same way
-		return err.Error()
-	} else if err == nil {
-		in.rollBackIfDue()
+	if !p.onlyRevokes() {
+		// A start that hangs must not hide a change of the placement.
+		ctx, cancel := context.WithTimeout(h.ctx, pollInterval)
+		defer cancel()
+		if _, err := in.describe(ctx); lacksBinary(err) {
+			pause(h.ctx, retryInterval*10) // the next claim may fail in the same way
+			return ending{reason: err.Error()}
+		} else if err == nil {
+			in.rollBackIfDue()
+		}
 	}
-	return ""
+	switch {
+	case s.findsBetterOwner(in, &p):
+		return ending{reason: "another node suits it better", release: true}
+	case p.onlyRevokes() && in.calls.idleFor() >= revocationIdleTime:
+		return ending{reason: "it has nothing to revoke now"}
+	}
+	return ending{}
 }
 
 // isIsolated reports whether the node has reached no quorum for maxIsolation. It tries long before that, so that a
@@ -184,14 +214,13 @@ func lacksBinary(err error) bool {
 	return ok && (e.Reason == plugin.Missing || e.Reason == plugin.Altered || e.Reason == plugin.NoDirectory)
 }
 
-// enter returns the instance that suits the placement, or nil. The caller must call its calls.Done.
-func (s *supervisor) enter(p *placement) *instance {
+// enter returns the instance that suits the placement, or nil. The caller must call leave after its call.
+func (s *supervisor) enter(p *placement, rq *plugin.Request) (in *instance, leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	in := s.instance
+	in = s.instance
 	if in == nil || p.owner.Node == "" || p.owner.Epoch != in.epoch || !p.needsSameProcess(&in.started) {
-		return nil
+		return nil, nil
 	}
-	in.calls.Add(1)
-	return in
+	return in, in.calls.add(p.mount.Path, rq)
 }

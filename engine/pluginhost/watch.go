@@ -22,17 +22,22 @@ type silence struct {
 	missed int
 }
 
-// WatchOwners deposes the owners that do not answer, until ctx ends. The leader runs it. One judge is needed,
-// because two nodes that cannot reach each other would take a mount from each other without end.
+// WatchOwners deposes the owners that do not answer, and ends abandoned drains, until ctx ends. The leader runs it.
+// One judge is needed, because two nodes that cannot reach each other would take a mount from each other without end.
 func (h *Host) WatchOwners(ctx context.Context) {
 	var silent map[string]silence
+	var drains drainWatch
+	h.cfg.Cluster.View(func(m *fsm.Machine) { drains.begun = m.Index() })
 	for pause(ctx, engine.UntilTick(pollInterval)) {
 		var owners []fsm.PluginOwner
 		h.cfg.Cluster.View(func(m *fsm.Machine) {
 			if v := m.View(); v.Maintenance().Archive().Role == fsm.RolePrimary {
 				owners = v.PluginOwners()
+			} else {
+				drains.begun = v.Index()
 			}
 		})
+		h.endDrains(ctx, drains.overdue(owners, time.Now()))
 		if len(owners) == 0 {
 			silent = nil
 			continue

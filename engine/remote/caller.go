@@ -43,6 +43,9 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
+// BeginCall announces a call that passes no gate; see Caller.BeginCall.
+func BeginCall(ctx context.Context, key string) { callerOf(ctx).BeginCall(key) }
+
 func callerOf(ctx context.Context) Caller {
 	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
 		return c

@@ -295,7 +295,8 @@ func (w *Worker) request(s Store, r *fsm.LeaseRevocation) (rq *engine.Request, s
 	return &engine.Request{
 		Op: engine.Delete, Storage: engine.NewTx(store), Path: namespace.NameOf(r.Path()), Now: now, Calendar: engine.CalendarOf(s),
 		Values: engine.Values{},
-		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: engine.OutsideOf(s, in, w.cfg.Outside), Plugins: engine.CatalogOf(s, in),
+		Sealer: w.cfg.Sealer, Rand: w.cfg.Rand, Outside: engine.OutsideOf(s, in, w.cfg.Outside),
+		Plugins: engine.CatalogOf(s, namespace.Root), // ending a lease needs no allowance for its plugin
 		Mount: engine.Mount{
 			Path: namespace.NameOf(mt.Path), UUID: mt.UUID, Accessor: mt.Accessor,
 			DefaultTTL: mt.DefaultTTL, MaxTTL: mt.MaxTTL,

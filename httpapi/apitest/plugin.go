@@ -39,6 +39,8 @@ func HostPlugins(t *testing.T, directory string) func(*httpapi.Config) {
 type soleNode struct{ httpapi.Store }
 
 func (soleNode) ID() string                         { return "n1" }
+func (soleNode) PeerIDs() []string                  { return nil }
+func (soleNode) IsVoter() bool                      { return true }
 func (soleNode) CheckServing(context.Context) error { return nil }
 
 func (soleNode) CallPluginHost(context.Context, string, []byte) ([]byte, error) {

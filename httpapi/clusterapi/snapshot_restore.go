@@ -101,6 +101,9 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 	warnOfAging(rq, c, source)
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
+	if len(c.CutCalls) > 0 {
+		rq.Warn("%s", rq.DescribeCutCalls(c.CutCalls))
+	}
 	if keys := rq.Node.Keys; keys != nil && c.Keys.SealKey.IsZero() {
 		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
 	}

@@ -147,7 +147,22 @@ func (a *API) demote(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	c.Role = fsm.RoleDemoting
-	return putArchive(rq, c)
+	host := rq.Node.Engines.PluginHost
+	if host == nil {
+		return putArchive(rq, c)
+	}
+	cut, reopen, err := host.DrainAll(rq.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(cut) > 0 {
+		rq.Advise("%s", rq.DescribeCutCalls(cut))
+	}
+	rs, err := putArchive(rq, c)
+	if err != nil {
+		reopen()
+	}
+	return rs, err
 }
 
 func (a *API) promote(rq *request.Context) (*wire.Response, error) {

@@ -197,15 +197,6 @@ func TestPluginLeaseEndsWithItsToken(t *testing.T) {
 	s.revokeAll(0)
 }
 
-func TestDisabledPluginMountRevokesItsLeases(t *testing.T) {
-	s := newPluginServer(t)
-	s.Get(rootID, "p/creds/r").Want(200)
-	finish := s.hold(rootID)
-	s.Delete(rootID, "sys/mounts/p").Want(204)
-	finish().Refused(400, "revoked at once")
-	s.revokeAll(0)
-}
-
 func TestPluginIssuesNoLeaseThatNobodyCanHold(t *testing.T) {
 	s := newPluginServer(t)
 	batch := s.TokenWithPolicy(allOfPlugin, obj{"type": "batch"})

@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
+	"github.com/tokengrove/grove/fsm/mount"
 )
 
 // PluginRunner is the part of a *plugin.Runner that handlers use. A node without plugins has a nil
@@ -24,4 +25,6 @@ type PluginRunner interface {
 type PluginHost interface {
 	Call(ctx context.Context, c *pluginhost.Call) (*pluginhost.Answer, error)
 	EndIntent(ctx context.Context, uuid, id string, outcome fsm.CallOutcome)
+	AwaitDrain(ctx context.Context, index uint64, mounts []mount.Mount) (cut []string)
+	DrainAll(ctx context.Context) (cut []string, reopen func(), err error)
 }

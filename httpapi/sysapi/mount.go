@@ -274,10 +274,11 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 // disableAuth unmounts an auth method, which deletes its data and revokes its tokens.
 func disableAuth(rq *request.Context) (*wire.Response, error) {
 	path := mountPath(rq, &authMounts)
-	method := descendants.OfMethod(rq, path)
+	method, plugins := descendants.OfMethod(rq, path), rq.PluginMountAt(path)
 	err := rq.Commit(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
 	if err == nil {
 		revocation.AdviseOfMethodSurvivors(rq, method)
+		rq.AwaitDrain(plugins)
 	}
 	return nil, err
 }
@@ -295,8 +296,10 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	authority.AdviseOfDisabling(rq, path)
+	plugins := rq.PluginMountAt(path)
 	r, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
 	if err == nil {
+		rq.AwaitDrain(plugins)
 		retryFailedBelow(rq, strings.TrimSuffix(path, "/"), &r)
 	}
 	return nil, err

@@ -21,6 +21,7 @@ func (in *instance) startPluginHost(api *httpapi.Config) error {
 		LeaseTTLs: func(mt *mount.Mount) (_, _ time.Duration) { return request.EffectiveTTLs(mt, defaultTTL, maxTTL) },
 	})
 	in.node.SetPluginHost(in.pluginHost.Serve)
+	in.node.SetPluginDrain(in.pluginHost.DrainAll)
 	in.node.SetDatabasePluginHost(in.plugins.ServePeer)
 	in.plugins.SetPeers(in.node)
 	api.Engines.PluginHost = in.pluginHost

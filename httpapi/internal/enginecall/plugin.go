@@ -41,7 +41,7 @@ func callPlugin(rq *request.Context, mt *mount.Mount, c pluginhost.Call) (*plugi
 	}
 	defer leave()
 	c.Mount = mt.UUID
-	return rq.Node.Engines.PluginHost.Call(rq.Ctx, &c)
+	return rq.CallPlugin(&c)
 }
 
 // AwaitPlugin follows the command that has enabled or tuned a mount. It returns when the plugin runs and all nodes can

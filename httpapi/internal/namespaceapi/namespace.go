@@ -182,5 +182,10 @@ func remove(rq *request.Context) (*wire.Response, error) {
 		return rq.CommitAndRespond(&fsm.UseToken{Caller: c.Caller}, wire.System(nil))
 	}
 	c.ID = n.ID
-	return rq.CommitAndRespond(c, wire.System(map[string]any{"status": "deleted"}))
+	plugins := rq.PluginMountsIn(n.ID)
+	rs, err := rq.CommitAndRespond(c, wire.System(map[string]any{"status": "deleted"}))
+	if err == nil {
+		rq.AwaitDrain(plugins)
+	}
+	return rs, err
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/tokengrove/grove/engine/plugin"
@@ -61,7 +62,9 @@ func TestPluginPasswords(t *testing.T) {
 
 	c.WantOutput(c.Nodes[0], 0, "", "operator", "raft", "snapshot", "save", backup)
 	c.wantRestored(func() { rotate("after the backup") }, func() {
-		c.WantOutput(c.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", backup)
+		c.duringRotation(mountName, engine, func() {
+			c.WantOutput(c.Nodes[0], 0, "", "operator", "raft", "snapshot", "restore", backup)
+		})
 	})
 	wantAllWorks("after the restore of a backup")
 
@@ -97,5 +100,21 @@ func (c *pluginCluster) wantRestored(change, restore func()) {
 	restore()
 	for _, nd := range c.Nodes {
 		c.AwaitStatus(403, nd, "GET", "auth/token/lookup-self", later, nil)
+	}
+}
+
+// duringRotation makes a change while a rotation has set a password that it has not stored yet. The rotation goes on
+// when the mount refuses new calls.
+func (c *pluginCluster) duringRotation(mount string, outside plugintest.Outside, change func()) {
+	c.T.Helper()
+	rotation := c.callInBackground(c.Nodes[1], "POST", mount+"/rotate-root", map[string]any{"fault": "hold"})
+	c.awaitHeld(outside, 1)
+	var changing sync.WaitGroup
+	changing.Go(change)
+	defer changing.Wait()
+	c.AwaitStatus(503, c.Nodes[2], "GET", mount+"/echo", c.Root, nil)
+	outside.Release()
+	if r := rotation(); r.Status != 204 {
+		c.T.Errorf("the rotation has ended with %d %s, want 204", r.Status, r.Raw)
 	}
 }
