@@ -73,13 +73,19 @@ func (n *node) claimPluginMounts() {
 type pluginOwner struct{ *node }
 
 func (pluginOwner) ID() string                         { return "n1" }
+func (pluginOwner) PeerIDs() []string                  { return []string{"owner"} }
+func (pluginOwner) IsVoter() bool                      { return true }
 func (pluginOwner) CheckServing(context.Context) error { return nil }
 
-// CallPluginHost answers for the plugin, and ends the intent as an owner does.
+// CallPluginHost answers for the plugin, ends the intent and releases a drained mount, as an owner does.
 func (o pluginOwner) CallPluginHost(ctx context.Context, _ string, message []byte) ([]byte, error) {
 	var c pluginhost.Call
 	if err := json.Unmarshal(message, &c); err != nil {
 		return nil, err
+	}
+	if drains := c.Epoch != 0; drains {
+		_, err := o.Propose(ctx, &fsm.SetPluginOwner{Mount: c.Mount, Replaces: c.Epoch})
+		return []byte("{}"), err
 	}
 	a := pluginhost.Answer{Checked: c.Purpose == pluginhost.CheckExistence, Exists: true}
 	if c.Purpose == pluginhost.Handle {
