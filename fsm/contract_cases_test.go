@@ -323,6 +323,7 @@ func (s *contractTable) addHosting() {
 	begin := &BeginPluginCall{Caller: Caller{Epoch: s.system.Epoch + 1}, Mount: mt.Path, UUID: mt.UUID, Call: PluginCall{ID: id}}
 	lost := &EndPluginCall{Mount: mt.UUID, ID: id, Outcome: CallLost}
 	s.changes("plugin_intents", enable, begin)
+	s.changes("plugin_uses", enable, begin)
 	s.changes("plugin_intents", enable, begin, lost)
 	s.changes("plugin_intents", enable, begin, lost, &DismissIntents{Intents: []IntentName{{Mount: mt.UUID, ID: id}}})
 }

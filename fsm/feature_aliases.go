@@ -339,16 +339,20 @@ type (
 	PluginIntent       = hosting.PluginIntent
 	PluginOwner        = hosting.PluginOwner
 	PluginPaths        = hosting.PluginPaths
+	PluginUse          = hosting.PluginUse
+	PluginUses         = hosting.Uses
 	SetPluginOwner     = hosting.SetPluginOwner
+	UnlistedIntents    = hosting.UnlistedIntents
 	WritePluginStorage = hosting.WritePluginStorage
 )
 
 // The constants of package [hosting].
 const (
-	CallAnswered     = hosting.CallAnswered
-	CallLost         = hosting.CallLost
-	CallWithheld     = hosting.CallWithheld
-	MaxPluginIntents = hosting.MaxIntents
+	CallAnswered      = hosting.CallAnswered
+	CallLost          = hosting.CallLost
+	CallWithheld      = hosting.CallWithheld
+	MaxPluginIntents  = hosting.MaxIntents
+	PluginUsesVersion = hosting.UsesVersion
 )
 
 // The types of package [plugincatalog]; see `go doc ./fsm/internal/feature/plugincatalog NAME`.

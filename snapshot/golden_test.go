@@ -90,6 +90,7 @@ func writeFixtures(t *testing.T) {
 
 		"catalog":         sampleCatalog(t),
 		"hosting":         sampleHosting(t),
+		"plugin-uses":     samplePluginUses(t),
 		"namespaces":      sampleNamespaces(t),
 		"calendar":        sampleCalendar(t),
 		"backup-folders":  sampleBackupFolders(t),

@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
 )
 
 // sampleCatalog has a pinned plugin with a mount, and a reload of each.
@@ -42,6 +43,20 @@ func sampleHosting(t testing.TB) *fsm.Machine {
 		}},
 		&fsm.BeginPluginCall{Caller: fsm.Caller{Epoch: b.machine.Epoch()}, Mount: mt.Path, UUID: mt.UUID, Call: call},
 		&fsm.EndPluginCall{Mount: mt.UUID, ID: call.ID, Outcome: fsm.CallLost},
+	)
+	return b.machine
+}
+
+// samplePluginUses has a mount from before its callers were recorded, and one caller since.
+func samplePluginUses(t testing.TB) *fsm.Machine {
+	b := sampleAt(t, fsm.CatalogVersion)
+	mt := mount.Mount{Path: "aws/", Type: mount.PluginType, UUID: "uuid-aws", Accessor: "aws_1"}
+	b.applyEach(&fsm.EnableMount{Mount: mt}, &fsm.SetClusterVersion{Version: 10})
+	origin := token.Trail{{token.NewStep(token.LoginStep, 1, sampleTime, "auth/staff/login/amy")}}.Pack()
+	call := fsm.PluginCall{ID: "aws/static/r/1", Origin: origin}
+	b.applyEach(
+		&fsm.BeginPluginCall{Caller: fsm.Caller{Epoch: b.machine.Epoch()}, Mount: mt.Path, UUID: mt.UUID, Call: call},
+		&fsm.EndPluginCall{Mount: mt.UUID, ID: call.ID, Outcome: fsm.CallAnswered},
 	)
 	return b.machine
 }

@@ -105,6 +105,16 @@ func (s *Source) MayHideIn(step *Step) bool {
 	return step.Lossy
 }
 
+// StepIn returns the whole step of the one credential that is the source, or the zero Step if a trail lacks it.
+func (s *Source) StepIn(t Trail) Step {
+	for _, l := range t {
+		if i := l.indexOfAny(s.Tokens); i >= 0 && len(s.Tokens) == 1 && l[i].Kind != HopStep {
+			return l[i]
+		}
+	}
+	return Step{}
+}
+
 // SparesAll reports whether each line of a trail passes a spared credential.
 func (s *Source) SparesAll(t Trail) bool {
 	return len(t) > 0 && !slices.ContainsFunc(t, func(l Line) bool { return !s.spares(l) })

@@ -246,6 +246,7 @@ var outlastDeletion = []string{
 	"namespace_heirs",    // they make the parent pay for the other rows of this list
 	"revoked_paths",      // they refuse its batch tokens
 	"name_changes",       // they explain the origins of tokens, and their table is bounded
+	"plugin_uses",        // an incident still names its mounts, and their table is bounded
 	"idempotent_answers", // those of a token that has revoked itself stay for their usual time
 }
 

@@ -61,6 +61,7 @@ import (
 // Version 10 is that of release 0.9.0:
 //   - RehearsalVersion: a restore may begin a rehearsal, which LastRestore records.
 //   - WideBoundsVersion: the bounds whose names start with "earlier" are raised, or left to the memory budget.
+//   - UsesVersion in package hosting: the callers of plugins are recorded, and a full list of intents refuses nothing.
 const ClusterVersion = 10
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
@@ -135,9 +136,15 @@ func (c *SetClusterVersion) Apply(m *Machine, _ *ApplyContext) Result {
 		m.adoptEarlierTokens()
 	}
 	m.enforceSwitchesIfNew(c.Version)
-	m.Meta.Version = max(m.Meta.Version, c.Version)
+	from := m.Meta.Version
+	m.Meta.Version = max(from, c.Version)
 	m.Tokens.startTracking()
 	m.issuers.bindIfDue(m)
+	if c.Version > from {
+		for _, hook := range m.Hooks.VersionRaised {
+			hook(m, from)
+		}
+	}
 	return Result{}
 }
 

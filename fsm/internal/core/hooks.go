@@ -44,6 +44,9 @@ type Hooks struct {
 	// ClearNamespace removes a bounded part of a deleted namespace, and reports whether nothing is left.
 	ClearNamespace []func(*Machine, namespace.ID) (done bool)
 
+	// VersionRaised follows a change of the cluster version.
+	VersionRaised []func(m *Machine, from uint32)
+
 	Revived []func(*Machine) // see Machine.Revived
 
 	// Restoring gets a state before it is merged with the present one.

@@ -21,3 +21,9 @@ func (v Scope) PluginHolds(uuid string, epoch uint64) bool { return hosting.Hold
 func (v Scope) UnansweredIntents(now token.Instant) iter.Seq[hosting.PluginIntent] {
 	return hosting.IntentsOf(v.m).Unanswered(*hosting.OwnersOf(v.m), v.Now(now))
 }
+
+// UnlistedIntents returns the counts of the unanswered intents that have found the list of their mount full.
+func (v Scope) UnlistedIntents() []hosting.UnlistedIntents { return hosting.UsesOf(v.m).Unlisted() }
+
+// PluginUses returns the callers of the mounts of plugins. The result stays valid after its view.
+func (v Scope) PluginUses(now token.Instant) hosting.Uses { return hosting.KnownUses(v.m, v.Now(now)) }

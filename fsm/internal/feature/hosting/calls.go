@@ -57,7 +57,7 @@ func (c *BeginPluginCall) Apply(m *core.Machine, x *core.ApplyContext) (r core.R
 	case mt.Type != mount.PluginType || !strings.HasPrefix(in.ID, mt.Path) || len(in.ID) > lease.MaxName ||
 		ordered.At(table, in.ID) != nil:
 		return core.Refuse(core.Invalid, refusal.InvalidPluginCall, lease.MaxName)
-	case ordered.Len(table) >= MaxIntents:
+	case ordered.Len(table) >= MaxIntents && !m.Meta.Supports(UsesVersion):
 		return core.Refuse(core.Unavailable, refusal.TooManyIntents, mt.Path, MaxIntents)
 	}
 	if c.MayLend && x.Caller != 0 && !mt.Auth() {
@@ -70,6 +70,11 @@ func (c *BeginPluginCall) Apply(m *core.Machine, x *core.ApplyContext) (r core.R
 		in.Epoch = o.Epoch
 	}
 	is.put(in)
+	if m.Meta.Supports(UsesVersion) {
+		UsesOf(m).record(&mt, useOf(in))
+		is.loseExpired(m, mt.UUID)
+		UsesOf(m).trim(m)
+	}
 	return r
 }
 
@@ -88,7 +93,8 @@ const (
 
 // EndPluginCall commits the outcome of a call. Its lease becomes active if the intent still has its place, and the
 // token, the path and the process are still valid. Result.Count is then 1. Any other lease is revoked, also one
-// from a fenced process, because its account exists. Repeating the command is no error.
+// from a fenced process, because its account exists, and one whose intent is lost, unlisted or dismissed. Repeating
+// the command is no error.
 type EndPluginCall struct {
 	Mount   string      `cbor:"1,keyasint"` // UUID
 	ID      string      `cbor:"2,keyasint"`
@@ -111,10 +117,8 @@ func (c *EndPluginCall) Apply(m *core.Machine, _ *core.ApplyContext) core.Result
 	case c.Outcome != CallLost:
 		is.delete(c.Mount, c.ID)
 	case in != nil:
-		lost := *in
-		lost.Lost = true
-		is.put(&lost)
-	default: // the owner has committed the answer, which has not arrived
+		is.lose(m, in)
+	default: // the owner has committed the answer, which has not arrived, or the intent is no longer listed
 		(&leases.AbandonLease{ID: c.ID}).Apply(m, new(core.ApplyContext))
 	}
 	leases.Release(m, c.Mount, c.ID)

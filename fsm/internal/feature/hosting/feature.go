@@ -3,6 +3,8 @@
 // Such a mount has one process, on its owner node. Each process has an epoch of its own, and only the writes of the
 // present epoch commit. A request that may create something outside of Grove has an intent, from before it reaches
 // the plugin until its answer is committed. So every account that a plugin makes has a lease or an intent.
+// A mount with too many unanswered intents only counts further ones. The callers of each mount stay recorded, so that
+// an incident can name the mounts that its source has used.
 //
 // The storage of such a mount is opaque: all values are encrypted, and no restore picks among them.
 package hosting
@@ -14,6 +16,10 @@ import (
 
 // version is the cluster version from which mounts have owners.
 const version = 9
+
+// UsesVersion is the cluster version from which Uses records the callers of plugins, and counts the unanswered intents
+// beyond MaxIntents.
+const UsesVersion = 10
 
 // The kinds of the commands; see core.Kind.
 const (
@@ -30,6 +36,7 @@ const (
 const (
 	RowPluginOwner  core.RowKind = 240
 	RowPluginIntent core.RowKind = 241
+	RowPluginUse    core.RowKind = 242
 )
 
 // Feature describes this package to the core.
@@ -38,8 +45,11 @@ var Feature = core.Feature{
 		new(SetPluginOwner), new(DescribePlugin), new(WritePluginStorage),
 		new(BeginPluginCall), new(EndPluginCall), new(DismissIntents), new(AmendAnswer),
 	},
-	Areas:    func() []core.Area { return []core.Area{new(Owners), new(Intents)} },
-	AddHooks: func(h *core.Hooks) { h.MountLeft = append(h.MountLeft, leaveMount) },
+	Areas: func() []core.Area { return []core.Area{new(Owners), new(Intents), new(Uses)} },
+	AddHooks: func(h *core.Hooks) {
+		h.MountLeft = append(h.MountLeft, leaveMount, followMove)
+		h.VersionRaised = append(h.VersionRaised, startRecording)
+	},
 }
 
 func requirement() core.Requirement { return core.Since(version, refusal.PluginsUnsupported) }

@@ -1,7 +1,6 @@
 package hosting_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -26,9 +25,11 @@ type fixture struct {
 	caller token.Hash
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T) *fixture { return newFixtureAt(t, core.ClusterVersion) }
+
+func newFixtureAt(t *testing.T, version uint32) *fixture {
 	f := &fixture{Fixture: fsmtest.NewFixture(t)}
-	f.UpgradeCluster()
+	f.MustApply(&core.SetClusterVersion{Version: version})
 	f.MustApply(&core.EnableMount{Mount: ldap})
 	f.epoch, f.caller = f.setOwner("a"), f.CreateToken(f.Root, nil)
 	return f
@@ -177,17 +178,6 @@ func TestUnansweredIntentsStayUntilTheyAreDismissed(t *testing.T) {
 	f.wantUnanswered(t, "ldap/a/1", "ldap/b/1")
 	dismiss("ldap/b/1")
 	f.wantUnanswered(t, "ldap/a/1")
-}
-
-func TestIntentsOfAMountAreBounded(t *testing.T) {
-	f := newFixture(t)
-	var calls []core.Command
-	for i := range hosting.MaxIntents {
-		c := f.begin(fmt.Sprint("ldap/a/", i))
-		c.MayLend, calls = false, append(calls, c)
-	}
-	f.MustApplyAll(calls)
-	f.WantRefused(core.Unavailable, "dismiss them", f.begin("ldap/a/last"))
 }
 
 func TestFullQuotaRefusesOnlyThePathsThatLend(t *testing.T) {

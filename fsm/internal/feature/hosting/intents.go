@@ -8,11 +8,12 @@ import (
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
+	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// MaxIntents bounds the intents of one mount. A mount at the bound refuses requests, because an intent is the only
-// trace of an account that may exist.
+// MaxIntents bounds the lost intents of one mount. Further ones are unlisted: only an IntentCount remains of them. A
+// running call always has its intent. Below UsesVersion, the bound includes those, and a full mount refuses requests.
 const MaxIntents = 4096
 
 // PluginCall describes a request for the operator who must clean up after it. The CBOR keys are on disk: never
@@ -48,6 +49,7 @@ func (in *PluginIntent) footprint() int {
 // Intents holds the intents of all mounts, also of those that are gone. A copy is immutable.
 type Intents struct {
 	byMount ordered.Tree[ordered.Tree[*PluginIntent]] // by UUID and ID, without empty tables
+	open    ordered.Tree[ordered.Tree[*PluginIntent]] // the same for those that are not Lost, without weights
 }
 
 // IntentsOf returns the intents of the calls of plugins.
@@ -57,9 +59,64 @@ func (is Intents) of(uuid string) ordered.Tree[*PluginIntent] { return ordered.A
 
 func (is *Intents) put(in *PluginIntent) {
 	is.setTable(in.Mount, ordered.Put(is.of(in.Mount), in.ID, in, in.footprint()))
+	if open := ordered.At(is.open, in.Mount); in.Lost {
+		is.setOpen(in.Mount, ordered.Delete(open, in.ID))
+	} else {
+		is.setOpen(in.Mount, ordered.Put(open, in.ID, in, 0))
+	}
 }
 
-func (is *Intents) delete(uuid, id string) { is.setTable(uuid, ordered.Delete(is.of(uuid), id)) }
+func (is *Intents) delete(uuid, id string) {
+	is.setTable(uuid, ordered.Delete(is.of(uuid), id))
+	is.setOpen(uuid, ordered.Delete(ordered.At(is.open, uuid), id))
+}
+
+func (is *Intents) setOpen(uuid string, t ordered.Tree[*PluginIntent]) {
+	if ordered.Len(t) == 0 {
+		is.open = ordered.Delete(is.open, uuid)
+	} else {
+		is.open = ordered.Put(is.open, uuid, t, 0)
+	}
+}
+
+func (is Intents) countLost(uuid string) int {
+	return ordered.Len(is.of(uuid)) - ordered.Len(ordered.At(is.open, uuid))
+}
+
+// lose marks an intent as lost, or only counts it if the list of its mount is full.
+func (is *Intents) lose(m *core.Machine, in *PluginIntent) {
+	switch {
+	case in.Lost:
+	case is.countLost(in.Mount) >= MaxIntents && m.Meta.Supports(UsesVersion):
+		is.delete(in.Mount, in.ID)
+		UsesOf(m).countUnlisted(in)
+		UsesOf(m).trim(m)
+	default:
+		lost := *in
+		lost.Lost = true
+		is.put(&lost)
+	}
+}
+
+// expiryStep bounds the work of loseExpired. Each request adds only one intent.
+const expiryStep = 64
+
+// loseExpired bounds the intents that nobody ends, because their node has died. It spares those of a former owner,
+// whose calls the next owner may still serve.
+func (is *Intents) loseExpired(m *core.Machine, uuid string) {
+	if ordered.Len(is.of(uuid)) <= MaxIntents {
+		return
+	}
+	left := expiryStep
+	for _, in := range ordered.All(ordered.At(is.open, uuid)) {
+		if in.isExpired(m.Meta.At) {
+			is.lose(m, in)
+			if left--; left == 0 {
+				return
+			}
+		}
+	}
+}
 
 func (is *Intents) setTable(uuid string, t ordered.Tree[*PluginIntent]) {
 	if ordered.Len(t) == 0 {
@@ -92,8 +149,10 @@ func (is Intents) Unanswered(owners Owners, now token.Instant) func(yield func(P
 }
 
 func (in *PluginIntent) isUnanswered(owners Owners, now token.Instant) bool {
-	return in.Lost || in.At.Add(lease.IntentLife) <= now || in.Epoch != 0 && in.Epoch != owners.Of(in.Mount).Epoch
+	return in.Lost || in.isExpired(now) || (in.Epoch != 0 && in.Epoch != owners.Of(in.Mount).Epoch)
 }
+
+func (in *PluginIntent) isExpired(now token.Instant) bool { return in.At.Add(lease.IntentLife) <= now }
 
 // IntentName identifies an intent.
 type IntentName struct {
@@ -102,17 +161,25 @@ type IntentName struct {
 }
 
 // DismissIntents deletes up to MaxIntents unanswered intents, after an operator has looked for their accounts.
-// Result.Count is their number.
+// Result.Count is their number, with that of the unlisted ones.
 type DismissIntents struct {
 	Caller  core.Caller  `cbor:"1,keyasint"`
 	Intents []IntentName `cbor:"2,keyasint,omitempty"`
+	// Unlisted has the counts that the proposer has read, so later intents stay. Since UsesVersion.
+	Unlisted []UnlistedIntents `cbor:"3,keyasint,omitempty"`
 }
 
 func (*DismissIntents) Kind() core.Kind                      { return KindDismissIntents }
 func (c *DismissIntents) Sender() core.Caller                { return c.Caller }
-func (*DismissIntents) Needs() core.Requirement              { return requirement() }
 func (*DismissIntents) Traits() core.Traits                  { return core.Traits{RelievesBudget: true} }
 func (*DismissIntents) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+
+func (c *DismissIntents) Needs() core.Requirement {
+	if len(c.Unlisted) > 0 {
+		return core.Since(UsesVersion, refusal.PluginsUnsupported)
+	}
+	return requirement()
+}
 
 func (c *DismissIntents) Apply(m *core.Machine, x *core.ApplyContext) (r core.Result) {
 	is := IntentsOf(m)
@@ -122,14 +189,24 @@ func (c *DismissIntents) Apply(m *core.Machine, x *core.ApplyContext) (r core.Re
 			r.Count++
 		}
 	}
+	for _, read := range c.Unlisted[:min(len(c.Unlisted), MaxIntents)] {
+		r.Count += UsesOf(m).dismissUnlisted(read)
+	}
 	return r
 }
 
 // Check verifies the bounds and the counts.
 func (is *Intents) Check(m *core.Machine) error {
 	for uuid, table := range ordered.All(is.byMount) {
-		if n := ordered.Len(table); n == 0 || n > MaxIntents || !m.Meta.Supports(version) {
-			return fmt.Errorf("mount %s has %d intents at cluster version %d", uuid, n, m.Meta.Version)
+		n, lost := ordered.Len(table), 0
+		for _, in := range ordered.All(table) {
+			if in.Lost {
+				lost++
+			}
+		}
+		exceedsBound := lost > MaxIntents || (n > MaxIntents && !m.Meta.Supports(UsesVersion))
+		if n == 0 || exceedsBound || lost != is.countLost(uuid) || !m.Meta.Supports(version) {
+			return fmt.Errorf("mount %s has %d intents, %d of them lost, at cluster version %d", uuid, n, lost, m.Meta.Version)
 		}
 		if err := core.CheckCounted("intents", table, (*PluginIntent).footprint); err != nil {
 			return err
@@ -158,8 +235,10 @@ func (is *Intents) Merge(mg *core.RestoreMerge) {
 	if mg.SameCluster {
 		*is = Intents{}
 	}
-	for uuid, table := range ordered.All(IntentsOf(mg.Present).byMount) {
+	present := IntentsOf(mg.Present)
+	for uuid, table := range ordered.All(present.byMount) {
 		is.setTable(uuid, table)
+		is.setOpen(uuid, ordered.At(present.open, uuid))
 	}
 	keepStorage(mg)
 }

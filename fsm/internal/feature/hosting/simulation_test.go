@@ -23,14 +23,19 @@ type modelCall struct {
 	spoiled  bool // its lease must not be alive
 	answered bool
 	removed  bool // the revoker has removed its account
+	unlisted bool // its intent has found the list full
 }
 
 // TestRandomCalls mixes calls with everything that can overtake them. At each step, every account has a lease or an
-// intent, and exactly the leases that nothing has overtaken are alive.
+// intent, and exactly the leases that nothing has overtaken are alive. An intent may be only counted once its call
+// cannot succeed. The first seeds start with a list that is almost full.
 func TestRandomCalls(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			f, random := newFixture(t), rand.New(rand.NewPCG(seed, 0))
+			if seed < 3 {
+				f.beginCalls("earlier", hosting.MaxIntents-1, true)
+			}
 			start := f.Clone()
 			var calls []*modelCall
 			spoil := func(running bool) {
@@ -41,8 +46,9 @@ func TestRandomCalls(t *testing.T) {
 			for step := range 60 {
 				if len(calls) == 0 || random.IntN(3) == 0 {
 					c := &modelCall{id: fmt.Sprint("ldap/creds/r/", step), epoch: f.epoch, begun: f.At}
-					f.MustApply(f.begin(c.id))
+					f.MustApply(f.beginAs(c.id, c.id))
 					calls = append(calls, c)
+					checkCalls(t, f.M, calls)
 					continue
 				}
 				switch c := calls[random.IntN(len(calls))]; random.IntN(14) {
@@ -94,12 +100,24 @@ func checkCalls(t *testing.T, m *core.Machine, calls []*modelCall) {
 	for in := range hosting.IntentsOf(m).Unanswered(*hosting.OwnersOf(m), m.Meta.At.Add(lease.IntentLife)) {
 		intents[in.ID] = true
 	}
+	var unlisted uint64
 	for _, c := range calls {
+		c.unlisted = c.unlisted || (c.spoiled && !c.answered && !intents[c.id])
+		if c.unlisted {
+			unlisted++
+		}
+		wantUses(t, m, ofOwner(c.id), token.Step{}, ldap.Path)
+		if told := isToldOfUnlisted(m, c.id); told != c.unlisted {
+			t.Fatalf("%+v: an incident learns of an unlisted intent: %v", *c, told)
+		}
 		row, stored := leases.Of(m).Table.Row(c.id)
 		_, alive := leases.Of(m).Get(c.id, m.Meta.At)
 		revocable := stored && row.Data != nil
-		if intents[c.id] == c.answered || revocable != (c.answered && !c.removed) || alive != (c.answered && !c.spoiled) {
+		if intents[c.id] == (c.answered || c.unlisted) || revocable != (c.answered && !c.removed) || alive != (c.answered && !c.spoiled) {
 			t.Fatalf("%+v: got intent=%v, revocable=%v, alive=%v", *c, intents[c.id], revocable, alive)
 		}
+	}
+	if got := countUnlisted(m); got != unlisted {
+		t.Fatalf("got %d unlisted intents, want %d", got, unlisted)
 	}
 }
