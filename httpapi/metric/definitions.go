@@ -344,8 +344,9 @@ var definitions = [numberOfIDs]Definition{
 	},
 	PluginIntents: {
 		Name: "grove_plugin_unanswered_intents", Type: Gauge,
-		Help:    "Requests that a plugin has not answered.",
-		Details: "Each may have left [an account without a lease](../plugins.md#unanswered-requests).",
+		Help: "Requests that a plugin has not answered.",
+		Details: "Each may have left [an account without a lease](../plugins.md#unanswered-requests). " +
+			"The number includes those beyond a full list.",
 	},
 	PluginProcesses: {
 		Name: "grove_plugin_processes", Type: Gauge, Labels: []string{"plugin"},

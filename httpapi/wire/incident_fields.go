@@ -52,6 +52,7 @@ type Descendants struct {
 	Next           string               `json:"next"`
 	Branches       []Branch             `json:"branches"`
 	BeyondReach    []BeyondReach        `json:"beyond_reach"`
+	PluginMounts   []UsedPluginMount    `json:"plugin_mounts"`
 	WithoutOrigin  fsm.CredentialCounts `json:"without_origin"`
 	// Undecided has the newest credentials whose origins are too long to tell. They keep working.
 	Undecided []Credential `json:"undecided"`
@@ -86,6 +87,30 @@ type Branch struct {
 	CredentialNames
 	Parent      token.StepID `json:"parent,omitzero"`
 	Credentials uint64       `json:"credentials"`
+}
+
+// UsedPluginMount is the mount of a plugin that a source has used. Grove cannot end what it issues without a lease.
+type UsedPluginMount struct {
+	// Path is the present or last one. The texts are empty for the mounts that were disabled too long ago.
+	Path     string `json:"path"`
+	Type     string `json:"type"`
+	Accessor string `json:"accessor"`
+	Disabled bool   `json:"disabled"`
+	// Certain is false if Grove cannot tell whether the requests were those of the source.
+	Certain bool `json:"certain"`
+	// LastUse is a time after which the source has sent no request there.
+	LastUse time.Time `json:"last_use"`
+}
+
+// Name describes the mount for people.
+func (m *UsedPluginMount) Name() string {
+	switch {
+	case m.Path == "":
+		return "mounts that were disabled long ago"
+	case m.Disabled:
+		return m.Path + " (disabled)"
+	}
+	return m.Path
 }
 
 // BeyondReach describes something that neither a containment nor an ending stops.

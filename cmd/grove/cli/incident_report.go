@@ -22,7 +22,8 @@ import (
 // incidentReport adds what only the server knows to the findings in the files.
 type incidentReport struct {
 	*exposure.Report
-	LiveWithoutOrigin map[string]int `json:"live_without_origin"` // by the kind of credential
+	LiveWithoutOrigin map[string]int         `json:"live_without_origin"` // by the kind of credential
+	PluginMounts      []wire.UsedPluginMount `json:"plugin_mounts"`
 }
 
 func newIncidentReport(env *process.Env) *cobra.Command {
@@ -73,7 +74,8 @@ func buildIncidentReport(s *session, source *incidentSource, args []string) (*in
 		}
 		WithoutOrigin map[string]int `json:"without_origin"`
 		Credentials   []wire.Credential
-		OlderLogins   []wire.Credential `json:"older_logins"`
+		OlderLogins   []wire.Credential      `json:"older_logins"`
+		PluginMounts  []wire.UsedPluginMount `json:"plugin_mounts"`
 	}
 	now := time.Now()
 	a, err := s.query("finding the source", http.MethodPost, descendantsPath, body)
@@ -89,11 +91,16 @@ func buildIncidentReport(s *session, source *incidentSource, args []string) (*in
 	if resolved.Source.Kind == "token" && accessorPattern.MatchString(resolved.Source.Name) {
 		accessors, hashErr = new(whoFlags).namesOf(s, resolved.Source.Name)
 	}
-	r := &incidentReport{LiveWithoutOrigin: resolved.WithoutOrigin}
+	r := &incidentReport{LiveWithoutOrigin: resolved.WithoutOrigin, PluginMounts: resolved.PluginMounts}
 	return r, s.withAuditFiles(names, func(files *auditlog.Files) (err error) {
 		q := exposure.Query{Source: resolved.Source.Selector, Accessors: accessors, Nodes: nodes, Now: now}
 		for _, c := range slices.Concat(resolved.Credentials, resolved.OlderLogins) {
 			q.Trails = append(q.Trails, c.Origin)
+		}
+		for _, mt := range r.PluginMounts {
+			if mt.Accessor != "" {
+				q.PluginMounts = append(q.PluginMounts, mt.Accessor)
+			}
 		}
 		if r.Report, err = exposure.Build(s.ctx, files, q); err == nil {
 			r.Warnings = append(r.Warnings, warnings...)
@@ -107,10 +114,12 @@ func buildIncidentReport(s *session, source *incidentSource, args []string) (*in
 }
 
 func (r *incidentReport) printTables(s *session) error {
-	keys := newTitledTable("Keys used", "Key,Operation,Requests,Last")
-	for _, k := range r.Keys {
-		keys.add(k.Key, k.Operation, countWithUnanswered(k.Requests, k.Unanswered), auditTime(k.Last))
+	keys := useTable("Keys used", "Key", r.Keys)
+	mounts := newTitledTable("Mounts of plugins (Grove cannot end what they issue without a lease)", "Mount,Plugin,Use,Not after")
+	for _, mt := range r.PluginMounts {
+		mounts.add(mt.Name(), mt.Type, pluginUseState(&mt), auditTime(mt.LastUse))
 	}
+	pluginRequests := useTable("Requests to plugins without a lease", "Path", r.PluginRequests)
 	changes := newTitledTable("Changes to check", "Time,Kind,Request,Result,Request ID,Fields")
 	for _, c := range r.Changes {
 		changes.add(auditTime(c.Time), c.Kind, c.Operation+" "+c.Path, changeResult(&c), c.RequestID, c.Detail)
@@ -121,7 +130,22 @@ func (r *incidentReport) printTables(s *session) error {
 		s.printLine("Requests of the source: %d (%d refused or failed)%s", r.Requests, r.Refused, auditPeriod(r.Period)),
 		writeTitledTables(s.env.Stdout, exposedSecretTable("Secrets to rotate", r.Secrets),
 			exposedSecretTable("Secrets changed or moved since (an edit of a part of a field counts too)", r.Changed),
-			keys, changes, ways, logins, gapTable(r.Gaps), r.noOriginTable()))
+			keys, mounts, pluginRequests, changes, ways, logins, gapTable(r.Gaps), r.noOriginTable()))
+}
+
+func useTable(title, firstColumn string, uses []exposure.KeyUse) *titledTable {
+	t := newTitledTable(title, firstColumn+",Operation,Requests,Last")
+	for _, k := range uses {
+		t.add(k.Key, k.Operation, countWithUnanswered(k.Requests, k.Unanswered), auditTime(k.Last))
+	}
+	return t
+}
+
+func pluginUseState(mt *wire.UsedPluginMount) string {
+	if mt.Certain {
+		return "used"
+	}
+	return "undecided"
 }
 
 // printWaysIn prints the start of the report, and an empty line after it.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/cmd/grove/auditlog"
+	"github.com/tokengrove/grove/cmd/grove/auditlog/exposure"
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/internal/spreadsheet"
 )
@@ -33,12 +34,14 @@ func (r *incidentReport) rows() (rows []reportRow) {
 			count: strconv.Itoa(s.Reads + s.Unanswered), period: s.Period, detail: s.Detail,
 		})
 	}
-	for _, k := range r.Keys {
+	rows = append(rows, useRows("key", r.Keys)...)
+	for _, mt := range r.PluginMounts {
 		rows = append(rows, reportRow{
-			section: "key", name: k.Key, operation: k.Operation, count: strconv.Itoa(k.Requests + k.Unanswered),
-			period: k.Period,
+			section: "plugin mount", name: mt.Name(), state: pluginUseState(&mt), period: auditlog.Period{Last: mt.LastUse},
+			detail: mt.Type,
 		})
 	}
+	rows = append(rows, useRows("plugin request", r.PluginRequests)...)
 	for _, c := range r.Changes {
 		rows = append(rows, reportRow{
 			section: "change", kind: c.Kind, name: c.Path, operation: c.Operation, state: changeResult(&c), count: "1",
@@ -67,6 +70,16 @@ func (r *incidentReport) rows() (rows []reportRow) {
 	}
 	for _, text := range r.Warnings {
 		rows = append(rows, reportRow{section: "warning", detail: text})
+	}
+	return rows
+}
+
+func useRows(section string, uses []exposure.KeyUse) (rows []reportRow) {
+	for _, k := range uses {
+		rows = append(rows, reportRow{
+			section: section, name: k.Key, operation: k.Operation, count: strconv.Itoa(k.Requests + k.Unanswered),
+			period: k.Period,
+		})
 	}
 	return rows
 }

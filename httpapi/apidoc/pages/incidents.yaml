@@ -77,9 +77,20 @@ objects:
     summary: Something that an incident does not stop.
     fields:
       kind: (string) One of `undecided`, `older_login`, `undecided_batch`, `login`, `untraced_login`, `without_origin`,
-        `jwt`, `certificate`, `unstored_certificate`, `root_certificate`, `lease`, `plugin_intent` and `secret`.
+        `jwt`, `certificate`, `unstored_certificate`, `root_certificate`, `lease`, `plugin_intent`,
+        `unlisted_plugin_intent`, `plugin_mount`, `undecided_plugin_mount` and `secret`.
       count: (integer; optional) Their number, if Grove knows it.
       text: (string) Where and for how long they work.
+  - name: used_plugin_mount
+    summary: The mount of a plugin that a source has used. Grove cannot end what it issues without a lease.
+    fields:
+      path: (string) Its present or last path. The texts are empty for the mounts that were disabled too long ago.
+      type: (string) The name of its plugin.
+      accessor: (string) Its accessor, which audit records have as `mount_accessor`.
+      disabled: (boolean) Whether the mount is gone.
+      certain: (boolean) It is false if Grove [cannot tell](../incident.md#mounts-of-plugins) whether the requests
+        were those of the source.
+      last_use: (time) A time after which the source has sent no request there.
 routes:
   - route: POST sys/grove/descendants
     summary: Lists the stored credentials that descend from a source and have not ended.
@@ -102,6 +113,7 @@ routes:
         have made directly.
       beyond_reach: (list of beyond_reach) What may go on working outside of Grove. It omits the kinds that
         cannot apply to this cluster or source.
+      plugin_mounts: (list of used_plugin_mount) The mounts of plugins that the source has used or may have used.
       undecided: (list of descendant) The 100 newest credentials whose origins are too long or too old to tell. They keep working.
       older_logins: (list of descendant) The 100 newest logins of the source that only `since` spares. They keep working.
       without_origin: (credential_counts) The other credentials of the cluster whose makers are not recorded.

@@ -5,7 +5,7 @@ intro: |
   request that may change another system has an *intent* until its answer is committed. An intent
   without an answer may stand for an account that no lease names.
 parameters:
-  mount: The path that the mount had at the time of the requests.
+  mount: The path that the mount had at the time of the requests, behind that of its namespace.
 routes:
   - route: GET sys/grove/plugin-mounts
     summary: Lists the mounts of plugins with their owners.
@@ -18,17 +18,18 @@ routes:
       limit: (default 1000) The largest number of intents in the response.
       after: The `next_after` of the previous page.
     data:
-      total: (integer) The number of intents on all pages.
+      total: (integer) The number of intents on all pages, and of the unlisted ones.
       intents: (list of plugin_intent) One page, sorted by ID.
+      unlisted: (list of unlisted_intents) The counts of the intents that have found the list of their mount full.
       next_after: (string; optional) The value of `after` for the next page, if there is one.
 
   - route: POST sys/grove/plugin-intents/dismiss
     summary: Deletes unanswered intents, after you have looked for their accounts.
     parameters:
-      ids: The IDs of intents, in place of `mount`. Unknown ones are ignored.
+      ids: The IDs of intents, in place of `mount`. Unknown ones are ignored. Only `mount` dismisses unlisted intents.
     example: {mount: example/}
     data:
-      dismissed: (integer) The number of deleted intents, at most 4096 for one request.
+      dismissed: (integer) The number of deleted intents. One request deletes all unlisted ones, and up to 4096 others.
 objects:
   - name: plugin_mount
     summary: A mount that a plugin serves.
@@ -39,6 +40,13 @@ objects:
       owner: (string) The ID of the node that runs the plugin, or an empty text if none does.
       epoch: (integer) It grows with each new owner, and with each reload.
       unanswered_intents: (integer) The number of its requests without an answer.
+  - name: unlisted_intents
+    summary: The unanswered requests of a mount beyond the 4096 that Grove lists.
+    fields:
+      mount: (string) The path of the mount.
+      count: (integer) Their number. It includes those that the plugin has answered too late.
+      first_time: (string) The time of the earliest one.
+      last_time: (string) The time of the latest one.
   - name: plugin_intent
     summary: A request on which a plugin may have acted.
     fields:

@@ -68,7 +68,7 @@ type facts struct {
 	originErr, unboundErr             error
 
 	missingRights      []missingRight
-	intents            []fsm.PluginIntent
+	intents            intentFacts
 	rootTokens         int
 	issuers            []issuer
 	issuersWithoutCRL  []issuer
@@ -109,7 +109,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	f.missingSecrets = acl.PoliciesMissingSecrets(n.Root().LintAPI(), f.policies, "")
 	f.withoutOrigin, f.originErr = origins.get(n)
 	f.plugins, f.pluginUses = pluginuse.Read(n.View)
-	f.intents = slices.Collect(n.Root().UnansweredIntents())
+	f.intents = countIntents(n)
 	state, err := n.Freeze()
 	if err != nil {
 		f.rootErr, f.issuerErr, f.unboundErr = err, err, err

@@ -15,6 +15,9 @@ func CollectMetrics(s request.Scope, processes []plugin.Status, yield func(metri
 	for range s.UnansweredIntents() {
 		unanswered++
 	}
+	for _, u := range s.UnlistedIntents() {
+		unanswered += float64(u.Count)
+	}
 	yield(metric.Metric{ID: metric.PluginIntents, Value: unanswered})
 
 	type totals struct{ running, starts, calls, failures float64 }

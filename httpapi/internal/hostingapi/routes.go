@@ -48,20 +48,25 @@ type shownMount struct {
 	Disabled   bool   `json:"disabled"`
 	Owner      string `json:"owner"`
 	Epoch      uint64 `json:"epoch"`
-	Unanswered int    `json:"unanswered_intents"`
+	Unanswered uint64 `json:"unanswered_intents"`
 }
 
 func listMounts(rq *request.Context) (*wire.Response, error) {
-	unanswered := map[string]int{}
+	unanswered := map[string]uint64{}
 	for in := range rq.Scope().UnansweredIntents() {
 		unanswered[in.Mount]++
+	}
+	for _, u := range rq.Scope().UnlistedIntents() {
+		unanswered[u.Mount] += u.Count
 	}
 	shown := []shownMount{}
 	rq.Scope().View(func(v fsm.ScopeView) {
 		enabled := v.MountTable().All()
 		for i, mt := range append(enabled, v.MountTable().Disabled()...) {
 			if o := v.PluginOwner(mt.UUID); mt.Type == mount.PluginType {
-				shown = append(shown, shownMount{mt.Path, mt.ShownType(), i >= len(enabled), o.Node, o.Epoch, unanswered[mt.UUID]})
+				shown = append(shown, shownMount{
+					rq.Show(mt.Path), mt.ShownType(), i >= len(enabled), o.Node, o.Epoch, unanswered[mt.UUID],
+				})
 			}
 		}
 	})
@@ -80,11 +85,30 @@ type shownIntent struct {
 	Origin      token.Trail    `json:"origin"`
 }
 
+// shownCount stands for the unanswered requests that have found the list of their mount full.
+type shownCount struct {
+	Mount string    `json:"mount"`
+	Count uint64    `json:"count"`
+	First time.Time `json:"first_time"`
+	Last  time.Time `json:"last_time"`
+}
+
+// selectsMount reports whether the field "mount" is empty, or has the key of a mount or its path from the root namespace.
+func selectsMount(rq *request.Context, key string) bool {
+	path := strings.Trim(rq.Fields.Text("mount"), "/")
+	return path == "" || path == strings.Trim(key, "/") || path+"/" == rq.Show(key)
+}
+
+func selectUnlisted(rq *request.Context) []fsm.UnlistedIntents {
+	return slices.DeleteFunc(rq.Scope().UnlistedIntents(), func(u fsm.UnlistedIntents) bool {
+		return !selectsMount(rq, u.MountPath)
+	})
+}
+
 // selectIntents returns the unanswered intents of the field "mount", or else all, sorted by ID.
 func selectIntents(rq *request.Context) (found []fsm.PluginIntent) {
-	path := strings.Trim(rq.Fields.Text("mount"), "/")
 	for in := range rq.Scope().UnansweredIntents() {
-		if path == "" || in.MountPath == path+"/" {
+		if selectsMount(rq, in.MountPath) {
 			found = append(found, in)
 		}
 	}
@@ -98,14 +122,20 @@ func listIntents(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	all, shown := selectIntents(rq), []shownIntent{}
-	data := map[string]any{"total": len(all)}
+	total, unlisted := uint64(len(all)), []shownCount{}
+	for _, u := range selectUnlisted(rq) {
+		total += u.Count
+		unlisted = append(unlisted, shownCount{rq.Show(u.MountPath), u.Count, rq.Time(u.First), rq.Time(u.Last)})
+	}
+	slices.SortStableFunc(unlisted, func(a, b shownCount) int { return strings.Compare(a.Mount, b.Mount) })
+	data := map[string]any{"total": total, "unlisted": unlisted}
 	for _, in := range all {
 		if len(shown) == limit {
 			data["next_after"] = shown[limit-1].ID
 			break
 		} else if in.ID > rq.Fields.Text("after") {
 			shown = append(shown, shownIntent{
-				in.ID, in.MountPath, in.Operation, in.Request, in.Accessor, in.DisplayName, rq.Time(in.At),
+				in.ID, rq.Show(in.MountPath), in.Operation, in.Request, in.Accessor, in.DisplayName, rq.Time(in.At),
 				in.Origin.Unpack().InRealTime(rq.Calendar()),
 			})
 		}
@@ -123,11 +153,19 @@ func dismissIntents(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	slices.Sort(ids)
+	has := func(id string) bool {
+		_, found := slices.BinarySearch(ids, id)
+		return found
+	}
 	c := &fsm.DismissIntents{Caller: rq.CommandCaller()}
 	for _, in := range selectIntents(rq) {
-		if _, named := slices.BinarySearch(ids, in.ID); (named || len(ids) == 0) && len(c.Intents) < fsm.MaxPluginIntents {
+		named := len(ids) == 0 || has(in.ID) || has(rq.Show(in.ID)) // an incident shows the path of a namespace
+		if named && len(c.Intents) < fsm.MaxPluginIntents {
 			c.Intents = append(c.Intents, fsm.IntentName{Mount: in.Mount, ID: in.ID})
 		}
+	}
+	if len(ids) == 0 {
+		c.Unlisted = selectUnlisted(rq)
 	}
 	r, err := rq.Propose(c)
 	return showDismissed(rq, &r, err)

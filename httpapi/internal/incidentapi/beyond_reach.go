@@ -13,7 +13,7 @@ import (
 
 // beyondReach lists what may go on working outside of Grove. Grove stores nothing about some of it, and so
 // names it whenever the cluster could have issued it.
-func (l *listing) beyondReach(rq *request.Context, found *fsm.Descendants) (all []wire.BeyondReach) {
+func (l *listing) beyondReach(rq *request.Context, found *fsm.Descendants, used usedMounts) (all []wire.BeyondReach) {
 	s, undecided, older, types := &l.source.Source, l.undecided.total, l.older.total, mountTypes(rq.Cluster())
 	add := func(applies bool, kind string, count uint64, text string) {
 		if applies {
@@ -51,6 +51,9 @@ func (l *listing) beyondReach(rq *request.Context, found *fsm.Descendants) (all 
 		"Leased credentials, such as database users, work at their systems until the ending revokes them.")
 	intents := unansweredIntents(rq, s)
 	add(len(intents) > 0, "plugin_intent", uint64(len(intents)), "The source has made "+describeIntents(intents)+".")
+	unlisted, text := used.unlistedIntents()
+	add(unlisted > 0, "unlisted_plugin_intent", unlisted, "The source may have made some of the "+text+".")
+	all = append(all, used.beyondReach()...)
 	add(true, "secret", 0, "Secrets that were read stay known, and changed policies, roles and users stay changed. "+
 		"The report lists them.")
 	return all

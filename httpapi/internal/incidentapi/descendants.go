@@ -54,8 +54,9 @@ type listing struct {
 	branches branchSet
 	// undecided have origins that do not tell, and older are the logins that the time spares.
 	undecided, older newest
-	withGap          uint64 // results that may have lost the ID of a spared branch
-	longestLine      int    // in the origins of the results
+	withGap          uint64     // results that may have lost the ID of a spared branch
+	longestLine      int        // in the origins of the results
+	own              token.Step // of a source that is one credential, if a result shows it
 }
 
 // newest counts credentials, and keeps the last maxNewest.
@@ -127,6 +128,9 @@ func (l *listing) add(c *fsm.Credential) {
 	for _, line := range c.Trail {
 		l.longestLine = max(l.longestLine, len(line))
 	}
+	if l.own.ID == 0 {
+		l.own = l.source.StepIn(c.Trail)
+	}
 	l.branches.add(c, &l.source.Source)
 }
 
@@ -145,11 +149,13 @@ func (l *listing) warn(rq *request.Context, found *fsm.Descendants) {
 }
 
 func (l *listing) describe(rq *request.Context, found *fsm.Descendants) *wire.Descendants {
+	used := findUsedMounts(rq, &l.source.Source, l.own)
 	d := &wire.Descendants{
 		Source: l.source.describe(rq), Total: found.Total(), Counts: found.Counts, Spared: found.Spared,
 		IncludesCaller: l.source.Covers(rq.Origins().Caller()),
 		Branches:       l.branches.largest(rq.Cluster()),
-		BeyondReach:    l.beyondReach(rq, found),
+		BeyondReach:    l.beyondReach(rq, found, used),
+		PluginMounts:   used.describe(),
 		WithoutOrigin:  found.WithoutOrigin,
 	}
 	page, next := l.page.Values()

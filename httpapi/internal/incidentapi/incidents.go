@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/refusal"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -94,7 +95,8 @@ func describeEnding(rq *request.Context, _ *fsm.Result, err error) (*wire.Respon
 	if err != nil || !found || in.Unfinished {
 		return replay(rq, nil, err)
 	}
-	left, err := findRemains(rq, &in)
+	used := findUsedMounts(rq, &in.Source, token.Step{})
+	left, err := findRemains(rq, &in, used)
 	if err != nil {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "the incident has ended, but its remains were not counted: repeat the request")
 	}
@@ -104,6 +106,7 @@ func describeEnding(rq *request.Context, _ *fsm.Result, err error) (*wire.Respon
 				"their owner or an administrator can lift them", n)
 		}
 	}
+	used.warn(rq)
 	shown := describe(rq, &in)
 	if shown.StillWorking = &left.total; left.total > 0 {
 		rq.Warn("the ending is incomplete, because these still work: %s", strings.Join(left.texts, "; "))

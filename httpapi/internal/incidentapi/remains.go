@@ -27,7 +27,7 @@ func (r *remains) add(n uint64, what string) {
 }
 
 // findRemains examines an incident whose ending is finished.
-func findRemains(rq *request.Context, in *fsm.Incident) (r remains, _ error) {
+func findRemains(rq *request.Context, in *fsm.Incident, used usedMounts) (r remains, _ error) {
 	var undecided uint64
 	left, err := descendants.Find(rq, fsm.DescendantQuery{Source: in.Source, VisitUndecided: func(*fsm.Credential) { undecided++ }})
 	if err != nil {
@@ -48,6 +48,8 @@ func findRemains(rq *request.Context, in *fsm.Incident) (r remains, _ error) {
 		"lists their branches: end the suspicious ones with a further incident)")
 	intents := unansweredIntents(rq, &in.Source)
 	r.add(uint64(len(intents)), "of the "+describeIntents(intents))
+	unlisted, text := used.unlistedIntents()
+	r.add(unlisted, "at most of the "+text)
 	names := slices.Concat(uncoveredNames(rq.Cluster(), in), uncoveredNamesakes(rq.Cluster(), in))
 	slices.Sort(names)
 	if names = slices.Compact(names); len(names) > 0 {

@@ -22,22 +22,24 @@ type collector struct {
 	history    *history
 	ways       waysBackIn
 
-	accessors []string
-	leftOut   [beforeSince + 1]int // the requests of others, by their descent
+	accessors    []string
+	pluginMounts []string
+	leftOut      [beforeSince + 1]int // the requests of others, by their descent
 
-	pending  map[string][]byte // request records without a response so far, by ID
-	answered map[string]bool
-	keys     map[[2]string]KeyUse // by key and operation
-	callers  map[string]*Caller
+	pending        map[string][]byte // request records without a response so far, by ID
+	answered       map[string]bool
+	keys           keyUseCounts
+	pluginRequests keyUseCounts
+	callers        map[string]*Caller
 }
 
 func newCollector(q Query) *collector {
 	s := q.Source
 	c := &collector{
 		matcher: newSourceMatcher(s, newWaysIn(&q)), history: newHistory(), report: Report{Changes: []Change{}},
-		ways: waysBackIn{}, accessors: q.Accessors,
+		ways: waysBackIn{}, accessors: q.Accessors, pluginMounts: q.PluginMounts,
 		pending: map[string][]byte{}, answered: map[string]bool{},
-		keys: map[[2]string]KeyUse{}, callers: map[string]*Caller{},
+		keys: keyUseCounts{}, pluginRequests: keyUseCounts{}, callers: map[string]*Caller{},
 	}
 	if s.Since != 0 {
 		c.since = s.Since.Time().UTC()
@@ -105,10 +107,13 @@ func (c *collector) add(record []byte) error {
 	c.answered[x.ID] = true
 	c.report.Requests++
 	c.report.Include(x.time)
+	if c.mayIssueWithoutLease(x) {
+		c.pluginRequests.add(x, x.Namespace.Path+x.Path, x.Operation)
+	}
 	if x.failed() {
 		c.report.Refused++
 	} else if key, operation := usedKey(x); key != "" {
-		c.addKeyUse(x, x.Namespace.Path+key, operation)
+		c.keys.add(x, x.Namespace.Path+key, operation)
 	} else if kind := changeKind(x); kind != "" {
 		c.report.Changes = append(c.report.Changes, Change{
 			Time: x.time, Kind: kind, Operation: x.Operation, Path: x.Namespace.Path + x.Path, Detail: changeDetail(x),
@@ -118,15 +123,32 @@ func (c *collector) add(record []byte) error {
 	return nil
 }
 
-func (c *collector) addKeyUse(x *exchange, key, operation string) {
-	use := c.keys[[2]string{key, operation}]
+// mayIssueWithoutLease reports whether a plugin may have given the source something that no ending revokes.
+func (c *collector) mayIssueWithoutLease(x *exchange) bool {
+	mayReveal := (x.reads() || x.writes()) && x.Operation != "delete" && !x.failed()
+	return mayReveal && x.response.Secret == nil && slices.Contains(c.pluginMounts, x.Mount.Accessor)
+}
+
+// keyUseCounts holds the uses by key and operation.
+type keyUseCounts map[[2]string]KeyUse
+
+func (counts keyUseCounts) add(x *exchange, key, operation string) {
+	use := counts[[2]string{key, operation}]
 	if use.Key, use.Operation = key, operation; x.succeeded() {
 		use.Requests++
 	} else {
 		use.Unanswered++
 	}
 	use.Include(x.time)
-	c.keys[[2]string{key, operation}] = use
+	counts[[2]string{key, operation}] = use
+}
+
+func (counts keyUseCounts) sorted() []KeyUse {
+	all := slices.AppendSeq([]KeyUse{}, maps.Values(counts))
+	slices.SortFunc(all, func(a, b KeyUse) int {
+		return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.Operation, b.Operation))
+	})
+	return all
 }
 
 // finish adds the requests without a response, and sorts the lists.
@@ -139,10 +161,8 @@ func (c *collector) finish() *Report {
 	for i, w := range r.WaysIn {
 		r.WaysIn[i].Path, r.WaysIn[i].Remedy = c.namespaces.Show(w.Path), c.namespaces.Show(w.Remedy)
 	}
-	r.Keys, r.NoOrigin.Callers = slices.AppendSeq([]KeyUse{}, maps.Values(c.keys)), []Caller{}
-	slices.SortFunc(r.Keys, func(a, b KeyUse) int {
-		return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.Operation, b.Operation))
-	})
+	r.Keys, r.PluginRequests = c.keys.sorted(), c.pluginRequests.sorted()
+	r.NoOrigin.Callers = []Caller{}
 	slices.SortFunc(r.Changes, func(a, b Change) int {
 		return cmp.Or(a.Time.Compare(b.Time), strings.Compare(a.RequestID, b.RequestID))
 	})

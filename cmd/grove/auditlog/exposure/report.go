@@ -25,8 +25,10 @@ type Query struct {
 	Accessors []string
 	// Trails are those of stored credentials of the source, which show its ways in even if the files do not.
 	Trails []token.Trail
-	Nodes  []string  // the members of the cluster, whose records the files should have
-	Now    time.Time // up to which they should have them; may be zero
+	// PluginMounts has the accessors of the mounts of plugins, which audit records do not tell from others.
+	PluginMounts []string
+	Nodes        []string  // the members of the cluster, whose records the files should have
+	Now          time.Time // up to which they should have them; may be zero
 }
 
 // Report is the result of Build.
@@ -37,15 +39,17 @@ type Report struct {
 	Refused  int `json:"refused"`  // or failed, among them
 	auditlog.Period
 
-	Secrets    []Secret               `json:"secrets"` // to rotate
-	Changed    []Secret               `json:"changed"` // read, and changed or moved away since
-	Keys       []KeyUse               `json:"keys"`
-	Changes    []Change               `json:"changes"`
-	WaysBackIn []*WayBackIn           `json:"ways_back_in"`
-	Gaps       []auditlog.Gap         `json:"gaps"`
-	NoOrigin   NoOrigin               `json:"no_origin"`
-	Files      []auditlog.FileSummary `json:"files"`
-	Warnings   []string               `json:"warnings"`
+	Secrets []Secret `json:"secrets"` // to rotate
+	Changed []Secret `json:"changed"` // read, and changed or moved away since
+	Keys    []KeyUse `json:"keys"`
+	// PluginRequests has the paths at which plugins have answered without a lease.
+	PluginRequests []KeyUse               `json:"plugin_requests"`
+	Changes        []Change               `json:"changes"`
+	WaysBackIn     []*WayBackIn           `json:"ways_back_in"`
+	Gaps           []auditlog.Gap         `json:"gaps"`
+	NoOrigin       NoOrigin               `json:"no_origin"`
+	Files          []auditlog.FileSummary `json:"files"`
+	Warnings       []string               `json:"warnings"`
 }
 
 // SecretKind tells how a secret is rotated.
@@ -88,7 +92,7 @@ type Secret struct {
 	auditlog.Period
 }
 
-// KeyUse counts one kind of operation with a key.
+// KeyUse counts one kind of operation with a key, or at the path of a plugin.
 type KeyUse struct {
 	Key        string `json:"key"`
 	Operation  string `json:"operation"`

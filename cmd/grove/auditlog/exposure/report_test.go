@@ -88,6 +88,20 @@ func states(r *Report) string {
 	return strings.Join(all, ", ")
 }
 
+// A built-in engine stands for the plugin, because only the query tells the two apart.
+func TestReportListsTheAnswersOfPlugins(t *testing.T) {
+	s := newTheft(t)
+	s.query.PluginMounts = []string{s.Get(root, "sys/mounts/v1").Text("data.accessor")}
+	s.Get(s.thief, "v1/a").Want(200)
+	s.Get(s.thief, "v1/missing").Want(404)
+	s.List(s.thief, "v1").Want(200)
+	s.Get(root, "v1/a").Want(200)
+	s.steal("a")
+	if got := build(t, s.query, s.lines()).PluginRequests; len(got) != 1 || got[0].Key != "v1/a" || got[0].Requests != 1 {
+		t.Errorf("got the requests %+v, want one of v1/a", got)
+	}
+}
+
 func TestReportHasExactlyTheSecretsThatAreStillKnown(t *testing.T) {
 	for _, c := range []struct {
 		name, want string

@@ -16,6 +16,7 @@ var files embed.FS
 const (
 	pluginsURL  = "/ui/plugins"
 	pluginsPath = "sys/grove/plugins"
+	mountsPath  = "sys/grove/plugin-mounts"
 )
 
 // Family returns the pages of this package.
@@ -30,10 +31,24 @@ func Family() page.Family {
 	}
 }
 
+// catalog is the data of the page.
+type catalog struct {
+	wire.PluginList
+	Mounts []struct {
+		Path       string
+		Unanswered int `json:"unanswered_intents"`
+	}
+}
+
 func showCatalog(c *page.Context) error {
-	var list wire.PluginList
-	if err := c.Read(page.Path(pluginsPath).Sudo(), nil, &list); err != nil {
+	var list catalog
+	if err := c.Read(page.Path(pluginsPath).Sudo(), nil, &list.PluginList); err != nil {
 		return err
+	}
+	if c.Can(page.Need(mountsPath, "read", "sudo")) {
+		if err := c.Read(page.Path(mountsPath).Sudo(), nil, &list); err != nil {
+			return err
+		}
 	}
 	return c.Render(page.View{Template: "catalog", Title: "Plugins", Data: &list})
 }
