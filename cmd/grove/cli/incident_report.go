@@ -115,11 +115,6 @@ func buildIncidentReport(s *session, source *incidentSource, args []string) (*in
 
 func (r *incidentReport) printTables(s *session) error {
 	keys := useTable("Keys used", "Key", r.Keys)
-	mounts := newTitledTable("Mounts of plugins (Grove cannot end what they issue without a lease)", "Mount,Plugin,Use,Not after")
-	for _, mt := range r.PluginMounts {
-		mounts.add(mt.Name(), mt.Type, pluginUseState(&mt), auditTime(mt.LastUse))
-	}
-	pluginRequests := useTable("Requests to plugins without a lease", "Path", r.PluginRequests)
 	changes := newTitledTable("Changes to check", "Time,Kind,Request,Result,Request ID,Fields")
 	for _, c := range r.Changes {
 		changes.add(auditTime(c.Time), c.Kind, c.Operation+" "+c.Path, changeResult(&c), c.RequestID, c.Detail)
@@ -130,7 +125,21 @@ func (r *incidentReport) printTables(s *session) error {
 		s.printLine("Requests of the source: %d (%d refused or failed)%s", r.Requests, r.Refused, auditPeriod(r.Period)),
 		writeTitledTables(s.env.Stdout, exposedSecretTable("Secrets to rotate", r.Secrets),
 			exposedSecretTable("Secrets changed or moved since (an edit of a part of a field counts too)", r.Changed),
-			keys, mounts, pluginRequests, changes, ways, logins, gapTable(r.Gaps), r.noOriginTable()))
+			keys),
+		writeTitledTables(s.env.Stdout, r.pluginTables()...),
+		writeTitledTables(s.env.Stdout, changes, ways, logins, gapTable(r.Gaps), r.noOriginTable()))
+}
+
+// pluginTables returns nothing if the source has used no plugin.
+func (r *incidentReport) pluginTables() []*titledTable {
+	if len(r.PluginMounts) == 0 {
+		return nil
+	}
+	mounts := newTitledTable("Mounts of plugins (Grove cannot end what they issue without a lease)", "Mount,Plugin,Use,Not after")
+	for _, mt := range r.PluginMounts {
+		mounts.add(mt.Name(), mt.Type, pluginUseState(&mt), auditTime(mt.LastUse))
+	}
+	return []*titledTable{mounts, useTable("Requests to plugins without a lease", "Path", r.PluginRequests)}
 }
 
 func useTable(title, firstColumn string, uses []exposure.KeyUse) *titledTable {
