@@ -340,7 +340,10 @@ type (
 	PluginIntent       = hosting.PluginIntent
 	PluginOwner        = hosting.PluginOwner
 	PluginPaths        = hosting.PluginPaths
+	PluginUse          = hosting.PluginUse
+	PluginUses         = hosting.Uses
 	SetPluginOwner     = hosting.SetPluginOwner
+	UnlistedIntents    = hosting.UnlistedIntents
 	WritePluginStorage = hosting.WritePluginStorage
 )
 
@@ -351,6 +354,7 @@ const (
 	CallWithheld       = hosting.CallWithheld
 	MaxPluginIntents   = hosting.MaxIntents
 	PluginDrainVersion = hosting.DrainVersion
+	PluginUsesVersion  = hosting.UsesVersion
 )
 
 // The types of package [plugincatalog]; see `go doc ./fsm/internal/feature/plugincatalog NAME`.
