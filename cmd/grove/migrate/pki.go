@@ -284,7 +284,8 @@ func (p *pkiMount) listRemainder() error {
 			return err
 		} else if old.flag("enabled") {
 			p.differ(NotCopied, p.path+config,
-				"Grove has no ACME, EST, SCEP or CMP. Keep the old server for these clients.")
+				"The built-in engine has no ACME, EST, SCEP or CMP. Set up ACME with a plugin, as docs/acme.md shows, "+
+					"and keep the old server for the other clients.")
 		}
 	}
 	programs, err := p.listOptional(p.path + "cel/roles/")
