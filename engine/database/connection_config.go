@@ -163,7 +163,7 @@ func (d *backend) writeConfig(ctx context.Context, rq *engine.Request) (*engine.
 		}
 	}
 	stored, before := *c, a.databaseID(c)
-	warnings, err := d.updateConfig(rq, c, a)
+	warnings, err := d.updateConfig(ctx, rq, c, a)
 	if err != nil {
 		return nil, err
 	}
@@ -214,12 +214,12 @@ func blameConnection(err error) error {
 }
 
 // updateConfig applies the fields of the request to c and a, and returns warnings.
-func (d *backend) updateConfig(rq *engine.Request, c *config, a *account) ([]string, error) {
+func (d *backend) updateConfig(ctx context.Context, rq *engine.Request, c *config, a *account) ([]string, error) {
 	warnings, err := c.updateGenerators(rq)
 	if err != nil {
 		return nil, err
 	}
-	more, err := d.choosePlugin(rq, c)
+	more, err := d.choosePlugin(ctx, rq, c)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm/catalog"
+	"github.com/tokengrove/grove/fsm/namespace"
 )
 
 // HostPlugins lets the engine from New run the plugins of the catalog. Call it before the first request.
@@ -22,7 +24,7 @@ func catalogOf(rq *engine.Request) catalog.Table {
 
 // choosePlugin applies plugin_name and plugin_version. Tools repeat the name in every write, so only another
 // name or an explicit version moves a connection between a built-in plugin and a registered one.
-func (d *backend) choosePlugin(rq *engine.Request, c *config) (warnings []string, err error) {
+func (d *backend) choosePlugin(ctx context.Context, rq *engine.Request, c *config) (warnings []string, err error) {
 	name, version := c.Plugin, rq.Text("plugin_version")
 	engine.Set(rq.Values, "plugin_name", &name)
 	builtins := strings.Join(d.pluginNames(), ", ")
@@ -35,6 +37,10 @@ func (d *backend) choosePlugin(rq *engine.Request, c *config) (warnings []string
 	case same && version == "":
 		builtin = false
 	}
+	var blockErr error
+	if mayBeExternal := !builtin || version != ""; mayBeExternal && namespace.Of(rq.Mount.Path) == namespace.Root {
+		blockErr = d.runner.AwaitBlocks(ctx, catalog.Ref{Type: catalog.Database, Name: name, Version: version})
+	}
 	table := catalogOf(rq)
 	// Configurations from Vault name versions of plugins that are built in here, and release 0.7.0 accepted them.
 	if builtin && version != "" && !(same && c.External) && len(table.Versions(catalog.Database, name)) == 0 {
@@ -43,7 +49,9 @@ func (d *backend) choosePlugin(rq *engine.Request, c *config) (warnings []string
 			"of that name", name)}, nil
 	}
 	p, external, err := table.Select(catalog.Database, name, version, builtin)
-	if errors.Is(err, catalog.ErrNotFound) && plugin.Source(catalog.Database, name) != "" {
+	if err != nil && blockErr != nil {
+		return nil, blockErr
+	} else if errors.Is(err, catalog.ErrNotFound) && plugin.Source(catalog.Database, name) != "" {
 		return nil, engine.Invalid("%v. %s", err, plugin.RegistrationAdvice(catalog.Database, name))
 	} else if errors.Is(err, catalog.ErrNotFound) {
 		return nil, engine.Invalid("%.300v; want one of %s, or register it with `grove plugin register`", err, builtins)

@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"cmp"
+	"context"
 	"io/fs"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/internal/detach"
 )
 
@@ -22,6 +24,8 @@ type Config struct {
 	// CheckWriters, if set, returns an error while the server writes files into Directory. No binary passes its
 	// check or starts then. Clients without a token may see the error, so it must not name a file.
 	CheckWriters func() error
+	// AwaitBlocks, if set, implements Runner.AwaitBlocks.
+	AwaitBlocks func(ctx context.Context, want catalog.Ref) error
 	// FileUID, if set, must own the directory and each binary.
 	FileUID *int
 	// FilePermissions, if set, has all permissions that the directory and the binaries may give to their

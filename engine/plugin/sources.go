@@ -33,11 +33,54 @@ var sources = []source{
 	}},
 }
 
+// published has a version of each plugin of which OpenBao publishes images, by the name of its releases.
+var published = map[string]string{
+	"auth-aws": "v0.1.2", "auth-azure": "v0.23.1", "auth-gcp": "v0.22.1", "auth-kerberos": "v0.1.0", "auth-radius": "v0.2.0",
+	"secrets-aws": "v0.3.3", "secrets-azure": "v0.23.1", "secrets-consul": "v0.1.2", "secrets-gcp": "v0.23.2",
+	"secrets-gcpkms": "v0.21.1", "secrets-ldap": "v0.1.1", "secrets-nomad": "v0.1.7",
+	"database-mongodb": "v0.0.2",
+}
+
+// shortName removes the affixes of a database plugin's name.
+func shortName(typ catalog.Type, name string) string {
+	if typ != catalog.Database {
+		return name
+	}
+	return strings.TrimPrefix(strings.TrimSuffix(name, "-database-plugin"), "vault-plugin-database-")
+}
+
+// releaseName returns the name that OpenBao would give to the releases of a plugin.
+func releaseName(typ catalog.Type, name string) string {
+	switch {
+	case typ == catalog.Secret && name == "openldap":
+		return "secrets-ldap"
+	case typ == catalog.Secret:
+		return "secrets-" + name
+	}
+	return string(typ) + "-" + shortName(typ, name)
+}
+
+// blockAdvice shows the configuration that installs a published plugin.
+const blockAdvice = `Add this to the configuration of each node, and restart them:
+
+plugin_directory     = "/var/lib/grove/plugins"
+plugin_auto_download = true
+plugin_auto_register = true
+
+plugin %[1]q %[2]q {
+  image       = "ghcr.io/openbao/openbao-plugin-%[3]s"
+  version     = %[4]q
+  binary_name = "openbao-plugin-%[3]s"
+  sha256sum   = "SUM"
+}
+
+SUM is the SHA-256 of the binary for the nodes' platform, from ` +
+	`https://github.com/openbao/openbao-plugins/releases/tag/%[3]s-%[4]s
+`
+
 // Source returns where the code of a well-known plugin is, or "".
 func Source(typ catalog.Type, name string) string {
-	if typ == catalog.Database {
-		name = strings.TrimPrefix(strings.TrimSuffix(name, "-database-plugin"), "vault-plugin-database-")
-	}
+	name = shortName(typ, name)
 	for _, s := range sources {
 		if s.typ == typ && slices.Contains(s.names, name) {
 			return fmt.Sprintf(s.address, name)
@@ -50,6 +93,10 @@ func Source(typ catalog.Type, name string) string {
 func RegistrationAdvice(typ catalog.Type, name string) string {
 	steps := fmt.Sprintf("its binary into the plugin_directory of each node, and run "+
 		"`grove plugin register -sha256=SUM -command=FILE %s %s`", typ, name)
+	if release := releaseName(typ, name); published[release] != "" {
+		block := fmt.Sprintf(blockAdvice, typ, name, release, published[release])
+		return fmt.Sprintf("Grove runs %s as an external plugin. %sOr get it from %s, copy %s", name, block, Source(typ, name), steps)
+	}
 	if from := Source(typ, name); from != "" {
 		return fmt.Sprintf("Grove runs %s as an external plugin. Get it from %s, copy %s", name, from, steps)
 	}

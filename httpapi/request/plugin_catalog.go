@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/internal/plugindir"
 )
@@ -43,6 +44,14 @@ func (e *Engines) Builtins(typ catalog.Type) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(types)), func(name string) bool {
 		return name == mount.PluginType || name == VersionedKVType
 	})
+}
+
+// AwaitPluginBlocks is plugin.Runner.AwaitBlocks. A namespace learns nothing of the node's configuration.
+func (rq *Context) AwaitPluginBlocks(want catalog.Ref) error {
+	if rq.Namespace.ID != namespace.Root {
+		return nil
+	}
+	return rq.Node.Engines.Plugins.AwaitBlocks(rq.Ctx, want)
 }
 
 // CheckPluginFile precedes a change that starts a plugin. It refuses a file with another hash, which suggests a

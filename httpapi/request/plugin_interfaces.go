@@ -16,6 +16,7 @@ import (
 // load again for each family of routes.
 type PluginRunner interface {
 	Directory() string
+	AwaitBlocks(ctx context.Context, want catalog.Ref) error
 	CheckRegistrations(ctx context.Context, plugins []catalog.Plugin) []error
 	Probe(ctx context.Context, b plugin.Binary) (plugin.Info, error)
 }

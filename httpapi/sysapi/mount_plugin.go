@@ -12,30 +12,35 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// currentCatalog returns the catalog with the registrations that other nodes have just accepted. Otherwise the
-// mount that follows one could get an earlier version, or the built-in engine.
-func currentCatalog(rq *request.Context) (catalog.Table, error) {
-	if t := rq.Scope().PluginCatalog(); t == (catalog.Table{}) && rq.Node.Engines.PluginDirectory() == "" {
-		return t, nil
+// awaitCatalog waits for the registrations that other nodes have just accepted. Otherwise the mount that follows
+// one could get an earlier version, or the built-in engine.
+func awaitCatalog(rq *request.Context) error {
+	if rq.Scope().PluginCatalog() == (catalog.Table{}) && rq.Node.Engines.PluginDirectory() == "" {
+		return nil
 	}
-	err := rq.Barrier()
-	return rq.Scope().PluginCatalog(), err
+	return rq.Barrier()
 }
 
 // selectPlugin returns the external plugin for a new mount of a type. It is zero for a built-in type.
 func (c *mountClass) selectPlugin(rq *request.Context, kind string) (mount.Plugin, error) {
-	table, err := currentCatalog(rq)
-	if err != nil {
+	if err := awaitCatalog(rq); err != nil {
 		return mount.Plugin{}, err
 	}
-	engines := &rq.Node.Engines
+	engines, version := &rq.Node.Engines, requestedVersion(rq)
 	builtin := engines.IsBuiltin(c.pluginType, kind) || c == &secretMounts && isKV(engines, kind)
-	p, external, err := table.Select(c.pluginType, kind, requestedVersion(rq), builtin)
+	var blockErr error
+	if !builtin || version != "" {
+		blockErr = rq.AwaitPluginBlocks(catalog.Ref{Type: c.pluginType, Name: kind, Version: version})
+	}
+	table := rq.Scope().PluginCatalog()
+	p, external, err := table.Select(c.pluginType, kind, version, builtin)
 	switch unregistered := len(table.Versions(c.pluginType, kind)) == 0; {
-	case unregistered && builtin: // checkVersion refuses a version
-		return mount.Plugin{}, nil
+	case err != nil && blockErr != nil:
+		return mount.Plugin{}, blockErr
 	case errors.Is(err, catalog.ErrNotFound) && plugin.Source(c.pluginType, kind) != "":
 		return mount.Plugin{}, apierror.BadRequest("%v. %s", err, plugin.RegistrationAdvice(c.pluginType, kind))
+	case unregistered && builtin: // checkVersion refuses a version
+		return mount.Plugin{}, nil
 	case err != nil:
 		return mount.Plugin{}, apierror.BadRequest("%v", err)
 	case !external:
@@ -64,13 +69,13 @@ func tuneVersion(rq *request.Context, mt *mount.Mount) error {
 		return apierror.BadRequest("cannot select a built-in version for the mount of an external plugin, " +
 			"because the two store their data differently: enable a new mount")
 	}
-	table, err := currentCatalog(rq)
-	if err != nil {
+	if err := awaitCatalog(rq); err != nil {
 		return err
 	}
-	p, _, err := table.Select(r.Type, r.Name, version, false)
+	blockErr := rq.AwaitPluginBlocks(catalog.Ref{Type: r.Type, Name: r.Name, Version: version})
+	p, _, err := rq.Scope().PluginCatalog().Select(r.Type, r.Name, version, false)
 	if err != nil {
-		return apierror.BadRequest("%v", err)
+		return cmp.Or(blockErr, apierror.BadRequest("%v", err))
 	}
 	mt.Tuning.Plugin.Version = p.Version
 	return rq.CheckPluginFile(p)

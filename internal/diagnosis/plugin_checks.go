@@ -11,6 +11,8 @@ type Plugins struct {
 	BlockErrors    []string `json:"block_errors"`    // of the plugin blocks that have no effect
 	// Errors says why the node cannot run a registration, by texts such as "secret plugin aws v1.2.3".
 	Errors map[string]string `json:"errors"`
+	// DownloadErrors says why the node cannot install the image of a block, by the same texts.
+	DownloadErrors map[string]string `json:"download_errors,omitempty"`
 	// Incomplete is set if some binaries could not be read in time.
 	Incomplete bool `json:"incomplete"`
 }
@@ -18,8 +20,8 @@ type Plugins struct {
 // PluginStatusCommand lists the registrations with the mounts that use them.
 const PluginStatusCommand = "grove plugin status"
 
-// CheckPlugins finds an unusable directory, blocks without effect, and registrations that do not run on a node.
-// Other nodes may serve their mounts, so these are warnings. It needs n.Details.
+// CheckPlugins finds an unusable directory, blocks without effect, failed downloads, and registrations that do
+// not run on a node. Other nodes may serve their mounts, so these are warnings. It needs n.Details.
 func CheckPlugins(n Node) (found []Finding) {
 	p := n.Details.Plugins
 	if p.DirectoryError != "" {
@@ -41,7 +43,19 @@ func CheckPlugins(n Node) (found []Finding) {
 			Commands:    []string{reloadCommand},
 		})
 	}
+	for _, name := range slices.Sorted(maps.Keys(p.DownloadErrors)) {
+		found = append(found, Finding{
+			Severity:    Warning,
+			Problem:     "The node cannot download the " + name + ": " + p.DownloadErrors[name],
+			Consequence: "The node does not run this plugin, and does not register it while it leads.",
+			Advice:      "The node keeps trying. Repair the registry or the directory, or correct the block and reload the node.",
+			Commands:    []string{reloadCommand},
+		})
+	}
 	for _, name := range slices.Sorted(maps.Keys(p.Errors)) {
+		if p.DownloadErrors[name] != "" {
+			continue
+		}
 		found = append(found, Finding{
 			Severity:    Warning,
 			Problem:     "The node cannot run the " + name + ": " + p.Errors[name],

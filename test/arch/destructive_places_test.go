@@ -31,6 +31,10 @@ var destructivePlaces = []struct{ function, calls, reason string }{
 		"only a program that embeds the API and names its own key file gets there"},
 	{"httpapi/clusterapi.RootGeneration.removeKey", "os.Remove",
 		"the one-time key has ended"},
+	{"cmd/grove/internal/pluginimage.Directory.install", "os.Remove os.Rename",
+		"it deletes its own partial file, and replaces only an unusable binary of the block by one with the right sum"},
+	{"cmd/grove/internal/pluginimage.Directory.removeAbandoned", "os.Remove",
+		"the name is that of a partial download, and the lock proves that no process writes it"},
 	{"engine/plugin.socketDir.remove", "os.RemoveAll",
 		"the folder has the sockets of one plugin process, and its lock proves that no server uses it"},
 

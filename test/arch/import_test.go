@@ -121,8 +121,10 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/go-bexpr": {"fsm/filter"},
 	// Versions of plugins, spelled and ordered as in Vault.
 	"github.com/hashicorp/go-version": {"fsm/catalog"},
+	// Pulls the images of plugins. OpenBao uses it too, so references and credentials mean the same.
+	"github.com/google/go-containerregistry": {"cmd/grove/internal/pluginimage"},
 	// Zstd without cgo.
-	"github.com/klauspost/compress": {"snapshot", "cmd/grove/auditlog"},
+	"github.com/klauspost/compress": {"snapshot", "cmd/grove/auditlog", "cmd/grove/internal/pluginimage"},
 	// Metrics and their text format.
 	"github.com/prometheus": {"httpapi/metric"},
 	// Spans, and their export in OTLP.

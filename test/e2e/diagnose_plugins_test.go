@@ -84,7 +84,7 @@ func TestDiagnoseFindsBrokenPlugins(t *testing.T) {
 	o.run("mv $dir.away $dir")
 	o.awaitEnd("The plugin directory is unusable")
 	o.AwaitStatus(200, node, "GET", "sys/plugins/catalog/secret/example?version=v1.0.0", o.Root, nil)
-	if f := o.awaitFinding("A plugin block has no effect"); !strings.Contains(f.Problem, "OCI images") {
+	if f := o.awaitFinding("A plugin block has no effect"); !strings.Contains(f.Problem, "an image needs a version") {
 		t.Errorf("got %q, want the block with an image", f.Problem)
 	}
 	removeFromConfig("pulled")

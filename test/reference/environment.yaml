@@ -26,6 +26,7 @@ sections:
       SKIP_VERIFY: With `true`, the server's certificate is not verified, which exposes the token to
         attackers.
       AGENT_ADDR: The address of an agent or proxy, which is used instead of `GROVE_ADDR`.
+      CONFIG_PATH: The files and folders that `grove plugin init` reads without `-config`, separated by commas.
       AGENT_CONFIG_PATH: The configuration of `grove agent`, if it has no `-config`.
       PROXY_CONFIG_PATH: The configuration of `grove proxy`, if it has no `-config`.
       AGENT_DISABLE_KEEP_ALIVES: With any value, each request of `grove agent` has its own connection.

@@ -41,6 +41,12 @@ sections:
       plugin_file_permissions: An octal mode, such as `"0750"`. The plugin directory and the binaries
         may give their group and others no further permission.
       plugin_auto_register: Registers the plugins of the `plugin` blocks. SIGHUP applies a change.
+      plugin_auto_download: Downloads the `image` of each `plugin` block whose binary the node lacks, and
+        creates a missing `plugin_directory`. SIGHUP applies a change.
+      plugin_download_max_size: (default 536870912) The size in bytes of the largest binary that is taken
+        from an image. The other files of the image may unpack to this size too, and always to 512 MiB.
+      plugin_download_behavior: (default fail) With `continue` or `warn`, `grove plugin init` succeeds
+        although a download has failed. A server always starts, and repeats the download.
       plugin: Declares a [plugin](#plugin).
       pid_file: A file into which the server writes its process ID.
       leave_on_terminate: Makes a node that is stopped leave the cluster, if at least three voters
@@ -269,17 +275,21 @@ sections:
 
   - title: plugin
     intro: |
-      `plugin "TYPE" "NAME" { … }` [registers a plugin](../plugins.md#registering-in-the-configuration)
-      of the type `auth`, `database` or `secret`, if `plugin_auto_register` is set. The blocks of the
-      leader apply, and SIGHUP reads them again. A faulty block is a warning, and never stops a node.
+      `plugin "TYPE" "NAME" { … }` [declares a plugin](../plugins.md#install-from-an-image)
+      of the type `auth`, `database` or `secret`. Each node downloads its image if `plugin_auto_download`
+      is set, and the leader registers it if `plugin_auto_register` is set. SIGHUP reads the blocks
+      again. A faulty block is a warning, and never stops a node.
     entries:
-      command: The name of the binary in `plugin_directory`. It is required.
+      command: The name of the binary in `plugin_directory`. A block needs either this or `image`.
       sha256sum: The SHA-256 of the binary, in hexadecimal. It is required.
       version: A semantic version, such as `v1.2.3`. Blocks of one plugin can differ in it.
+        It is the tag of an `image` without one, and defaults to the tag of any other.
       args: The arguments of the program.
       env: Its variables, each of the form `KEY=value`.
-      image: Grove downloads no OCI images, so a block with this option has no effect.
-      binary_name: It concerns only `image`.
+      image: The OCI image with the binary, such as `ghcr.io/openbao/openbao-plugin-secrets-aws`. It may end
+        in `:TAG`, `@sha256:DIGEST` or both.
+      binary_name: The path of the binary in the image. The default is the first word of the image's
+        `ENTRYPOINT`, or else of its `CMD`.
 
   - title: user_lockout
     intro: |

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/output"
 	"github.com/tokengrove/grove/cmd/grove/process"
+	"github.com/tokengrove/grove/cmd/grove/server"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -23,12 +24,12 @@ const pluginCatalogPath = "sys/plugins/catalog"
 var missingPluginCommands = map[string]string{
 	"reload-status": "a reload reaches every node, and `grove operator diagnose` names those that cannot run a plugin",
 	"runtime":       "Grove runs a plugin as a child process, and has no container runtimes",
-	"init":          "Grove downloads no plugins, so copy the binaries into plugin_directory",
 }
 
 func newPlugin(env *process.Env) *cobra.Command {
-	c := group("plugin", "Register and reload the plugins of Vault and OpenBao",
+	c := group("plugin", "Install, register and reload the plugins of Vault and OpenBao",
 		newPluginRegister(env), newPluginDeregister(env), newPluginInfo(env), newPluginList(env), newPluginReload(env),
+		server.NewPluginInitCommand(env),
 		clientCommand(env, "status", "List the registered plugins with the mounts that use them", cobra.NoArgs, showPluginStatus))
 	c.FParseErrWhitelist.UnknownFlags = true // those of the missing commands
 	c.Args = func(_ *cobra.Command, args []string) error {
@@ -100,7 +101,7 @@ func newPluginRegister(env *process.Env) *cobra.Command {
 	f.StringArrayVar(&variables, "env", nil, "variable of the plugin as KEY=VALUE; may be repeated")
 	f.StringVar(&image, "oci_image", "", "refused: Grove runs no containers")
 	f.StringVar(&runtime, "runtime", "", "refused: Grove runs no containers")
-	f.BoolVar(&download, "download", false, "refused: Grove downloads no plugins")
+	f.BoolVar(&download, "download", false, "refused: only a plugin block of the configuration causes a download")
 	return c
 }
 

@@ -78,9 +78,14 @@ func (m *migration) choosePlugin(old mount) bool {
 func (m *migration) noteUnregistered(old mount, fallback string) {
 	text := fallback
 	if plugin.Source(old.pluginType(), old.kind) != "" || old.text("running_sha256") != "" {
-		text = plugin.RegistrationAdvice(old.pluginType(), old.kind) + ". Then run grove migrate again."
+		text = registrationAdvice(old.pluginType(), old.kind) + ". Then run grove migrate again."
 	}
 	m.note(old.path+" ("+old.kind+")", text)
+}
+
+// registrationAdvice returns the advice in one line, as the report needs it. A block stays valid that way.
+func registrationAdvice(typ catalog.Type, name string) string {
+	return strings.Join(strings.Fields(plugin.RegistrationAdvice(typ, name)), " ")
 }
 
 // pluginAt returns the plugin that serves a path.
@@ -242,7 +247,7 @@ func (m *migration) noteConnections(mountPath string) error {
 		case len(versions) > 0:
 			m.note(path, fmt.Sprintf("Grove's catalog has %s. Write these connections with their passwords.", name))
 		default:
-			m.note(path+" ("+name+")", plugin.RegistrationAdvice(catalog.Database, name)+
+			m.note(path+" ("+name+")", registrationAdvice(catalog.Database, name)+
 				". Then write these connections with their passwords.")
 		}
 	}

@@ -206,8 +206,11 @@ func (f *serverFlags) reload(env *process.Env, in *instance, nc *nodeConfig, sta
 		log.Warn("these options have changed, but keep their values until the node restarts", "options", changed)
 	}
 	nc.pluginOptions.Store(&c.Plugins)
-	for _, failure := range c.Plugins.blockErrors() {
-		log.Warn("a plugin block has no effect: " + failure)
+	if in.declarations != nil { // a sealed node has none
+		in.declarations.startDownloads()
+	}
+	for _, warning := range c.reviewPlugins() {
+		log.Warn(warning)
 	}
 	if err := nc.reloadJoin(c); err != nil {
 		log.Error("cannot reload the TLS settings of retry_join, keeping the current ones", "error", err)

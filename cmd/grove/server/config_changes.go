@@ -29,8 +29,11 @@ func (c *config) startOptions() startOptions {
 	for i := range c.Listeners {
 		add(fmt.Sprintf("listener[%d].", i), c.Listeners[i].decoder(nil).values)
 	}
-	delete(options, "log_level")
-	delete(options, "plugin_auto_register")
+	for _, name := range []string{
+		"log_level", "plugin_auto_register", "plugin_auto_download", "plugin_download_max_size", "plugin_download_behavior",
+	} {
+		delete(options, name)
+	}
 	if c.Storage.Type == inmemStorage { // each start makes a folder
 		delete(options, "storage.path")
 	}

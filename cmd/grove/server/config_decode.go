@@ -80,6 +80,7 @@ var formerlyIgnored = []string{
 	"max_request_size", "proxy_protocol_authorized_addrs", "unauthenticated_metrics_access",
 	"disable_unauthed_rekey_endpoints", "disable_unauthed_generate_root_endpoints",
 	"plugin_directory", "plugin_file_uid", "plugin_file_permissions", "plugin_auto_register",
+	"plugin_auto_download", "plugin_download_max_size", "plugin_download_behavior",
 }
 
 func (d *decoder) decodeLeniently(it item, dst any) {

@@ -23,11 +23,11 @@ var (
 		"ha_storage",
 		"enable_post_unseal_trace", "post_unseal_trace_directory",
 		"request_limiter", "adaptive_overload_protection", "observations", "remove_irrevocable_lease_after",
-		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins", "plugin_download_behavior",
+		"unsafe_allow_api_audit_creation", "disable_standby_reads", "plugins",
 		"plugin_oci_auth", "ha_backend", "cloud",
 		"sentinel", "replication", "kms_library", "enable_multiseal", "disable_ssc_tokens",
 		"allow_unauthenticated_workflows",
-		"plugin_auto_download", "plugin_download_max_size", "unsafe_relative_paths",
+		"unsafe_relative_paths",
 		"retain_logs",
 	}
 	ignoredListener = []string{
@@ -82,6 +82,8 @@ func (c *config) topLevelDecoder(warnings *[]string) *decoder {
 
 		"plugin_directory": &c.Plugins.Directory, "plugin_auto_register": &c.Plugins.AutoRegister,
 		"plugin_file_uid": &c.Plugins.FileUID, "plugin_file_permissions": &c.Plugins.FilePermissions,
+		"plugin_auto_download": &c.Plugins.AutoDownload, "plugin_download_max_size": &c.Plugins.MaxDownloadSize,
+		"plugin_download_behavior": &c.Plugins.DownloadBehavior,
 	}}
 	storage := func(it item) error { return c.decodeStorage(it, warnings) }
 	d.blocks = map[string]func(item) error{

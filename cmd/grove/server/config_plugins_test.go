@@ -16,6 +16,7 @@ func TestFaultyPluginOptionsAreOnlyWarnings(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	inDir, valid := fmt.Sprintf("plugin_directory = %q\n", dir), fmt.Sprintf(`command = "a", sha256sum = %q`, someSum)
+	image := fmt.Sprintf(`plugin "secret" "a" { image = "127.0.0.1:1/a", version = "v1", sha256sum = %q }`, someSum)
 	for _, c := range []struct {
 		text, want string
 		runs       bool // the node has a plugin directory
@@ -33,7 +34,15 @@ func TestFaultyPluginOptionsAreOnlyWarnings(t *testing.T) {
 		{`plugin "secret" "a" { ` + valid + ` }`, "needs the option plugin_directory", false},
 		{inDir + `plugin "secret" "a" { ` + valid + ` }`, "only with plugin_auto_register = true", true},
 		{`plugin "kms" "a" { ` + valid + ` }`, "auth, database or secret", false},
-		{`plugin "secret" "a" { image = "x" }`, "OCI images", false},
+		{`plugin "secret" "a" { image = "x" }`, "an image needs a version", false},
+		{`plugin "secret" "a" { image = "x:v1" }`, "needs sha256sum", false},
+		{`plugin "secret" "a" { image = "x:v1", ` + valid + ` }`, "image and command exclude each other", false},
+		{`plugin "secret" "a" { image = "x", version = "latest" }`, "semantic version", false},
+		{image, "plugin_directory and plugin_auto_download = true and plugin_auto_register = true", false},
+		{inDir + image, "set plugin_auto_download = true, or run `grove plugin init`", true},
+		{inDir + `plugin_auto_download = "sometimes"`, "want true or false", true},
+		{inDir + "plugin_auto_download = true\nplugin_download_max_size = \"1MB\"\n" + image, "is not downloaded: plugin_download_max_size", true},
+		{inDir + `plugin_download_behavior = "fail"`, "has no effect on a server", true},
 		{`plugin "secret" "a" { command = "a" }`, "command and sha256sum are needed", false},
 		{`plugin "secret" "a" { ` + valid + `, version = "new" }`, "semantic version", false},
 		{`plugin "secret" "a" { ` + valid + `, sandbox = true }`, `unknown option "sandbox"`, false},

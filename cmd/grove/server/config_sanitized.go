@@ -18,6 +18,7 @@ var shownOptions = []string{
 	"cluster_key_file", "seal_key_file", "max_requests", "max_requests_waiting", "max_request_wait", "max_body_memory",
 	"login_rate", "max_stale_age", "audit_directory", "allow_audit_log_raw", "allow_audit_log_prefixing",
 	"plugin_directory", "plugin_auto_register", "plugin_file_uid", "plugin_file_permissions",
+	"plugin_auto_download", "plugin_download_max_size", "plugin_download_behavior",
 	// listener
 	"address", "cluster_address", "gateway", "tls_disable", "tls_cert_file", "tls_key_file", "tls_min_version",
 	"tls_max_version", "tls_cipher_suites", "tls_client_ca_file", "tls_require_and_verify_client_cert",

@@ -204,7 +204,7 @@ func TestIgnoredOptions(t *testing.T) {
 		unsafe_allow_api_audit_creation = true
 		disable_standby_reads = true
 		plugins "x" { url = "y" }
-		plugin_download_behavior = "continue"
+		plugin_tmpdir = "/tmp"
 		plugin_oci_auth "x" { token = "y" }
 		ha_backend "consul" { path = "x" }
 		listener "tcp" {

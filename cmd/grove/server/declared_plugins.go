@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/task"
+	"github.com/tokengrove/grove/cmd/grove/internal/pluginimage"
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/pluginuse"
 	"github.com/tokengrove/grove/fsm"
@@ -24,11 +26,16 @@ import (
 // declarationInterval is how often the leader compares its plugin blocks with the catalog.
 const declarationInterval = time.Second
 
-// pluginDeclarations brings the plugin blocks of a node into the catalog. As in OpenBao, those of the leader apply.
+var errNotRegistered = errors.New("the leader has not registered it: the cluster must be upgraded, " +
+	"and the leader needs the same block and binary")
+
+// pluginDeclarations installs the binaries of a node's plugin blocks, and brings the blocks into the catalog. As in
+// OpenBao, those of the leader apply there.
 type pluginDeclarations struct {
-	options *atomic.Pointer[pluginOptions] // SIGHUP replaces the value
-	runner  *plugin.Runner
-	log     hclog.Logger
+	options   *atomic.Pointer[pluginOptions] // SIGHUP replaces the value
+	runner    *plugin.Runner
+	installer *pluginimage.Installer
+	log       hclog.Logger
 
 	mu sync.Mutex // held during apply
 	// The options and the catalog that needed no change, and the last error in the log.
@@ -49,6 +56,7 @@ func (d *pluginDeclarations) run(ctx context.Context, n *cluster.Node) {
 func (d *pluginDeclarations) beforeInitializeBlocks(n *cluster.Node, api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if request.IsFromConfiguration(r.Context()) {
+			d.awaitFirstAttempts(r.Context())
 			d.apply(r.Context(), n)
 		}
 		api.ServeHTTP(w, r)
@@ -65,8 +73,8 @@ func (d *pluginDeclarations) apply(ctx context.Context, n *cluster.Node) {
 	if !supported || o == d.settled && table == d.settledTable {
 		return
 	}
-	commands, err := d.changes(ctx, n, o, table)
-	if len(commands) == 0 && err == nil {
+	commands, downloading, err := d.changes(ctx, n, o, table)
+	if len(commands) == 0 && !downloading && err == nil {
 		d.settled, d.settledTable, d.logged = o, table, ""
 	}
 	for _, c := range commands {
@@ -93,10 +101,11 @@ func (d *pluginDeclarations) logChange(c fsm.Command) {
 	}
 }
 
-// changes returns the commands that make the catalog agree with the blocks.
+// changes returns the commands that make the catalog agree with the blocks. downloading is true if a block
+// awaits the installer, which logs its own failures.
 func (d *pluginDeclarations) changes(
 	ctx context.Context, n *cluster.Node, o *pluginOptions, table catalog.Table,
-) (commands []fsm.Command, err error) {
+) (commands []fsm.Command, downloading bool, err error) {
 	blocks := o.activeBlocks()
 	for _, b := range blocks {
 		if old, _ := table.Get(b.Ref); old.Declared && plugin.Describes(old, b.binary, n.Keys()) {
@@ -104,7 +113,10 @@ func (d *pluginDeclarations) changes(
 		}
 		p, failure := plugin.Registration(table, b.Ref, b.binary, n.Keys())
 		if failure == nil { // a hash without its file would stop the mounts that work
-			failure = d.runner.CheckRegistrations(ctx, []catalog.Plugin{p})[0]
+			if failure = d.runner.CheckRegistrations(ctx, []catalog.Plugin{p})[0]; failure != nil && o.downloads(b) {
+				downloading = true
+				continue
+			}
 		}
 		if err = errors.Join(err, failure); failure == nil {
 			p.Declared = true
@@ -116,7 +128,7 @@ func (d *pluginDeclarations) changes(
 			commands = append(commands, withdrawal(n, o, p))
 		}
 	}
-	return commands, err
+	return commands, downloading, err
 }
 
 // withdrawal returns the command for a registration whose block is gone. Unless that is certainly meant and
@@ -137,16 +149,17 @@ func (o *pluginOptions) activeBlocks() []pluginBlock {
 	return o.Blocks
 }
 
-// unappliedBlocks says why the catalog differs from valid blocks.
+// unappliedBlocks says why the catalog differs from valid blocks. It leaves failed downloads to downloadErrors.
 func (d *pluginDeclarations) unappliedBlocks(ctx context.Context, n *cluster.Node, table catalog.Table) (reasons []string) {
-	for _, b := range d.options.Load().activeBlocks() {
-		if old, _ := table.Get(b.Ref); plugin.Describes(old, b.binary, n.Keys()) {
+	o := d.options.Load()
+	for _, b := range o.activeBlocks() {
+		state := d.installer.State(o.downloadOf(b))
+		if old, _ := table.Get(b.Ref); state.Err != nil || plugin.Describes(old, b.binary, n.Keys()) {
 			continue
 		}
-		reason := d.runner.CheckAll(ctx, []plugin.Binary{b.binary})[0]
-		if reason == nil || plugin.HasReason(reason, plugin.TimedOut) {
-			reason = errors.New("the leader has not registered it: the cluster must be upgraded, " +
-				"and the leader needs the same block and binary")
+		reason := explainDelay(state)
+		if !state.Busy {
+			reason = cmp.Or(o.checkFile(ctx, d.runner, b), reason)
 		}
 		reasons = append(reasons, fmt.Sprintf("the %s: %v", b.Ref, reason))
 	}

@@ -91,6 +91,7 @@ func serveDev(ctx context.Context, f *serverFlags, env *process.Env, hangup <-ch
 		for _, in := range ins {
 			in.reload()
 		}
+		d.reloadPluginBlocks(ins)
 	}, ins...)
 }
 

@@ -32,3 +32,19 @@ func (d *devCluster) registerPlugins(ctx context.Context, runner *plugin.Runner)
 		}
 	}
 }
+
+// reloadPluginBlocks reads the plugin blocks of -config again.
+func (d *devCluster) reloadPluginBlocks(ins []*instance) {
+	c, _, err := loadDevConfig(d.flags, d.env)
+	if err != nil {
+		d.log.Logger().Error("cannot reload the plugin blocks, keeping the current ones", "error", err)
+		return
+	}
+	for _, warning := range c.reviewPlugins() {
+		fmt.Fprintln(d.env.Stderr, "Warning:", warning)
+	}
+	for _, in := range ins {
+		in.declarations.options.Store(&c.Plugins)
+		in.declarations.startDownloads()
+	}
+}

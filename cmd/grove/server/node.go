@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/cluster/disk"
+	"github.com/tokengrove/grove/cmd/grove/internal/pluginimage"
 	"github.com/tokengrove/grove/cmd/grove/internal/tracing"
 	"github.com/tokengrove/grove/engine/audit"
 	"github.com/tokengrove/grove/engine/database"
@@ -24,6 +26,7 @@ import (
 	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/engine/remote"
+	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/ui"
 	"github.com/tokengrove/grove/internal/plugindir"
@@ -105,6 +108,7 @@ func startNode(c nodeConfig) (*instance, error) {
 		closeAll()
 		return nil, errors.Join(err, in.node.Close())
 	}
+	in.declarations.startDownloads()
 	handler = in.startInitializer(c.initializer, handler)
 	if c.devSeal != nil {
 		handler = c.devSeal.wrap(&c, in.node, handler)
@@ -126,12 +130,16 @@ func startNode(c nodeConfig) (*instance, error) {
 	return in, nil
 }
 
-// preparePlugins creates the runner, which starts no process yet.
+// preparePlugins creates the runner and the installer, which start nothing yet.
 func (in *instance) preparePlugins(c *nodeConfig) {
 	c.plugins.Logger, c.plugins.Version = in.log.Named("plugin"), apiVersion
 	c.plugins.CheckWriters = func() error { return in.checkStoredWriters(plugindir.Dir(in.plugins.Directory())) }
+	c.plugins.AwaitBlocks = func(ctx context.Context, want catalog.Ref) error {
+		return in.declarations.awaitBlocks(ctx, in.node, want)
+	}
 	in.plugins = plugin.NewRunner(c.plugins)
-	in.declarations = &pluginDeclarations{options: c.pluginOptions, runner: in.plugins, log: in.log}
+	installer := pluginimage.NewInstaller(pluginimage.NewDirectory(in.plugins, c.plugins), c.plugins.Logger)
+	in.declarations = &pluginDeclarations{options: c.pluginOptions, runner: in.plugins, installer: installer, log: in.log}
 	c.api.Engines.Plugins = in.plugins
 }
 

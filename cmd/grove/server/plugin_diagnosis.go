@@ -6,7 +6,6 @@ import (
 
 	"github.com/tokengrove/grove/cluster"
 	"github.com/tokengrove/grove/engine/plugin"
-	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
@@ -19,12 +18,12 @@ const pluginCheckTimeout = 1500 * time.Millisecond
 func (d *pluginDeclarations) diagnose(n *cluster.Node) (facts diagnosis.Plugins) {
 	ctx, cancel := context.WithTimeout(context.Background(), pluginCheckTimeout)
 	defer cancel()
-	var table catalog.Table
-	n.View(func(m *fsm.Machine) { table = m.Plugins() })
+	table := catalogOf(n)
 	if err := d.runner.CheckConfigured(ctx); err != nil {
 		facts.DirectoryError = err.Error()
 	}
 	facts.BlockErrors = append(d.options.Load().blockErrors(), d.unappliedBlocks(ctx, n, table)...)
+	facts.DownloadErrors = d.downloadErrors()
 	facts.Errors = map[string]string{}
 	for _, s := range d.runner.Status() {
 		r := catalog.Ref{Type: catalog.Type(s.Kind), Name: s.Name, Version: s.Version}

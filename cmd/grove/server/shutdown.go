@@ -94,6 +94,7 @@ func (in *instance) stop() error {
 	defer cancel()
 	close(in.done)
 	in.events.Close() // streams would delay the drain
+	in.declarations.installer.Close()
 	err := in.stopServers(ctx)
 	if in.gate != nil {
 		err = errors.Join(err, in.gate.drain(ctx))

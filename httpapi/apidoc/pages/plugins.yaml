@@ -29,7 +29,7 @@ routes:
       oci_image: (compat) It is refused, because Grove runs no containers.
       oci: (compat) It is refused.
       runtime: (compat) It is refused.
-      download: (compat) It is refused, because Grove downloads no plugins.
+      download: (compat) It is refused, because only a `plugin` block of the configuration causes a download.
     errors:
       400: The node lacks the file, the plugin reports another type or version, a `plugin` block
         declares the registration, or it is in use and would not run.

@@ -34,10 +34,13 @@ func writePin(rq *request.Context, r catalog.Ref) (*wire.Response, error) {
 	if r.Version == "" {
 		return nil, apierror.BadRequest("missing plugin version: set version to a registered one")
 	}
+	blockErr := rq.AwaitPluginBlocks(r)
 	if p, registered := rq.Scope().PluginCatalog().Get(r); registered {
 		if err := rq.CheckPluginFile(p); err != nil {
 			return nil, err
 		}
+	} else if blockErr != nil {
+		return nil, blockErr
 	}
 	return commitPin(rq, r)
 }

@@ -54,7 +54,8 @@ func errDeclared(r catalog.Ref) error {
 
 // readBinary decodes and validates the fields of a registration.
 func readBinary(rq *request.Context, r catalog.Ref) (plugin.Binary, error) {
-	const instead = "copy the binary into the plugin_directory of each node, and register it with command and sha256"
+	const instead = "declare the image in a plugin block of the configuration, " +
+		"or copy the binary into the plugin_directory of each node, and register it with command and sha256"
 	f := rq.Fields
 	b := plugin.Binary{
 		Name: r.Name, Version: r.Version, Args: f.Strings("args"), Env: f.Strings("env"),
@@ -63,11 +64,11 @@ func readBinary(rq *request.Context, r catalog.Ref) (plugin.Binary, error) {
 	r.Type = cmp.Or(r.Type, catalog.Secret) // to check the name
 	switch words := strings.Fields(f.Text("command")); {
 	case f.Text("oci_image") != "" || f.Boolean("oci"):
-		return b, apierror.BadRequest("Grove does not run plugins from OCI images: %s", instead)
+		return b, apierror.BadRequest("the API registers no OCI images: %s", instead)
 	case f.Text("runtime") != "":
 		return b, apierror.BadRequest("Grove has no plugin runtimes, and runs a plugin as a child process: omit runtime")
 	case f.Boolean("download"):
-		return b, apierror.BadRequest("Grove does not download plugins: %s", instead)
+		return b, apierror.BadRequest("the API does not download plugins: %s", instead)
 	case r.Check() != nil:
 		return b, apierror.BadRequest("%v", r.Check())
 	case catalog.IsBuiltinVersion(r.Version):
