@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/hosting"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
@@ -80,6 +81,8 @@ func TestLaterFieldBytes(t *testing.T) {
 		{&incident.PutIncident{Source: token.Source{Moves: []token.Move{{Path: "p", At: 7}}}}, "\x0b\x81\xa2\x01\x61p\x02\x07"},
 		{&incident.EndCredentials{Locks: [][]byte{{7}}}, "\x08\x81\x41\x07"},
 		{&undo.ReturnTokens{Tokens: []undo.ReturningToken{{Locks: []core.HolderLock{{Origin: "o"}}}}}, "\x08\x61o"},
+		{&hosting.BeginPluginCall{Life: 7}, "\x06\x07"},
+		{&hosting.DismissIntents{Unlisted: []hosting.UnlistedIntents{{Mount: "m"}}}, "\x61m"},
 		{&undo.FinishUndo{Incomplete: true}, "\x02\xf5"},
 		{&core.CreateToken{Customer: 7}, "\x0b\x07"},
 		{&apikey.ImportKeys{Keys: []apikey.ImportedKey{{Accessor: "a", Customer: 9}}}, "\x61a\x0b\x09"},

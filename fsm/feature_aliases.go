@@ -349,12 +349,13 @@ type (
 
 // The constants of package [hosting].
 const (
-	CallAnswered       = hosting.CallAnswered
-	CallLost           = hosting.CallLost
-	CallWithheld       = hosting.CallWithheld
-	MaxPluginIntents   = hosting.MaxIntents
-	PluginDrainVersion = hosting.DrainVersion
-	PluginUsesVersion  = hosting.UsesVersion
+	CallAnswered          = hosting.CallAnswered
+	CallLost              = hosting.CallLost
+	CallWithheld          = hosting.CallWithheld
+	MaxPluginIntents      = hosting.MaxIntents
+	PluginDrainVersion    = hosting.DrainVersion
+	LongPluginCallVersion = hosting.LongCallVersion
+	PluginUsesVersion     = hosting.UsesVersion
 )
 
 // The types of package [plugincatalog]; see `go doc ./fsm/internal/feature/plugincatalog NAME`.

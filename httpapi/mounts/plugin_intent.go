@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/pluginhost"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/leasecount"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -72,6 +74,9 @@ var pendingMemo = idempotency.Memo{Refused: true, Status: http.StatusInternalSer
 		"it is not sent again",
 }}
 
+// commitTime is the time for the commit of a lease whose answer arrives just before the deadline.
+const commitTime = 30 * time.Second
+
 // beginPluginCall commits the intent of c. noLease is the reason why the caller could not hold a lease, or nil.
 func beginPluginCall(rq *request.Context, c *pluginhost.Call) (noLease, err error) {
 	s, random := rq.Mount, tokencrypto.Random{Source: rq.Node.Rand}
@@ -85,6 +90,10 @@ func beginPluginCall(rq *request.Context, c *pluginhost.Call) (noLease, err erro
 	}
 	if random.Err != nil {
 		return nil, random.Err
+	}
+	life := request.ListenerOf(rq.Ctx).RequestDuration() + commitTime
+	if life > lease.IntentLife && rq.Node.SupportsVersion(fsm.LongPluginCallVersion) {
+		begin.Life = life
 	}
 	if !s.Entry.Auth() && rq.Op != acl.Delete {
 		noLease = checkLeaseHolder(rq)

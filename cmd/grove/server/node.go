@@ -177,7 +177,7 @@ func (in *instance) newHandler(c *nodeConfig) (http.Handler, error) {
 		}
 		c.api.Configuration = effective.sanitized()
 	}
-	if err := in.startPluginHost(&c.api); err != nil {
+	if err := in.startPluginHost(&c.api, c.revocationTimeout); err != nil {
 		return nil, err
 	}
 	in.startTracing(c)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -38,6 +39,7 @@ type nodeConfig struct {
 	auditDevices        []table.Device        // declared in the configuration
 	ignoredRestrictions []string              // for a diagnosis
 	plugins             plugin.Config
+	revocationTimeout   time.Duration                  // of a plugin; 0: the default
 	pluginOptions       *atomic.Pointer[pluginOptions] // for the blocks, which SIGHUP replaces
 	// On shutdown, transferLeadership hands leadership to a peer, and leave removes the node from
 	// the cluster.
@@ -67,6 +69,7 @@ func (c *config) nodeConfig(log hclog.Logger) (*nodeConfig, error) {
 	}
 	n := &nodeConfig{
 		ignoredRestrictions: c.ignoredRestrictions(),
+		revocationTimeout:   max(c.MaxRequestDuration, 0),
 		cluster: cluster.Config{
 			DataDir: c.Storage.Path, NodeID: c.Storage.NodeID, Multiplier: c.Storage.Multiplier, Logger: log,
 			SealKey: sealKey,

@@ -11,14 +11,15 @@ import (
 )
 
 // startPluginHost lets the open node own the mounts of plugins, and call the other owners.
-func (in *instance) startPluginHost(api *httpapi.Config) error {
+func (in *instance) startPluginHost(api *httpapi.Config, revocationTimeout time.Duration) error {
 	if err := api.Validate(); err != nil { // it fills in the TTLs
 		return err
 	}
 	defaultTTL, maxTTL := api.DefaultTTL, api.MaxTTL
 	in.pluginHost = pluginhost.Start(pluginhost.Config{
 		Cluster: in.node, Runner: in.plugins, Sealer: in.node.Keys(), Logger: api.Logger.Named("plugin"), Rand: rand.Reader,
-		LeaseTTLs: func(mt *mount.Mount) (_, _ time.Duration) { return request.EffectiveTTLs(mt, defaultTTL, maxTTL) },
+		CallTimeout: revocationTimeout,
+		LeaseTTLs:   func(mt *mount.Mount) (_, _ time.Duration) { return request.EffectiveTTLs(mt, defaultTTL, maxTTL) },
 	})
 	in.node.SetPluginHost(in.pluginHost.Serve)
 	in.node.SetPluginDrain(in.pluginHost.DrainAll)

@@ -14,6 +14,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/apikey"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
 	"github.com/tokengrove/grove/fsm/internal/feature/holder"
+	"github.com/tokengrove/grove/fsm/internal/feature/hosting"
 	"github.com/tokengrove/grove/fsm/internal/feature/incident"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
@@ -119,6 +120,9 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[adoption.ConfigureAdoption](): {"ReleaseHold", "Detach"},
 	reflect.TypeFor[adoption.AdoptToken]():        {"Lead", "IssueTime", "HasParent"},
 	reflect.TypeFor[adoption.UpdateAdopted]():     {"Owed", "Settled", "Swept", "Own", "OwnBarred", "Unsent", "Recheck", "Survivors"},
+
+	reflect.TypeFor[hosting.BeginPluginCall](): {"Life"},
+	reflect.TypeFor[hosting.DismissIntents]():  {"Unlisted"},
 
 	reflect.TypeFor[token.Source]():            {"CoversUse", "Logins", "Moves"},
 	reflect.TypeFor[incident.EndCredentials](): {"Locks"},

@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"strings"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/idempotency"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -14,6 +15,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
+// LongCallVersion is the cluster version from which a call may outlast lease.IntentLife.
+const LongCallVersion = 10
+
 // BeginPluginCall charges a request and records its intent, before the request reaches the plugin. Result.Count is 1
 // if the request has a place for a lease.
 type BeginPluginCall struct {
@@ -23,13 +27,21 @@ type BeginPluginCall struct {
 	Call   PluginCall  `cbor:"4,keyasint"`
 	// MayLend asks for a place for a lease.
 	MayLend bool `cbor:"5,keyasint,omitempty"`
+	// Life replaces lease.IntentLife for a request with a later deadline. Since LongCallVersion.
+	Life time.Duration `cbor:"6,keyasint,omitempty"`
 }
 
 func (*BeginPluginCall) Kind() core.Kind                      { return KindBeginPluginCall }
 func (*BeginPluginCall) Scoped()                              {}
 func (c *BeginPluginCall) Sender() core.Caller                { return c.Caller }
-func (*BeginPluginCall) Needs() core.Requirement              { return requirement() }
 func (*BeginPluginCall) GoingBack(*core.Machine) core.Outcome { return core.FromPresent }
+
+func (c *BeginPluginCall) Needs() core.Requirement {
+	if c.Life != 0 {
+		return core.Since(LongCallVersion, refusal.PluginsUnsupported)
+	}
+	return requirement()
+}
 
 func (c *BeginPluginCall) Qualify(id namespace.ID) bool { return id.Qualify(&c.Mount, &c.Call.ID) }
 
@@ -52,7 +64,7 @@ func (c *BeginPluginCall) Apply(m *core.Machine, x *core.ApplyContext) (r core.R
 	}
 	is := IntentsOf(m)
 	// scope: the ID is new, and lies below the resolved mount.
-	in := &PluginIntent{PluginCall: c.Call, Mount: mt.UUID, MountPath: mt.Path, At: x.At}
+	in := &PluginIntent{PluginCall: c.Call, Mount: mt.UUID, MountPath: mt.Path, At: x.At, Life: min(c.Life, core.MaxLife)}
 	switch table := is.of(mt.UUID); {
 	case mt.Type != mount.PluginType || !strings.HasPrefix(in.ID, mt.Path) || len(in.ID) > lease.MaxName ||
 		ordered.At(table, in.ID) != nil:
@@ -62,7 +74,7 @@ func (c *BeginPluginCall) Apply(m *core.Machine, x *core.ApplyContext) (r core.R
 	}
 	if c.MayLend && x.Caller != 0 && !mt.Auth() {
 		// scope: the token is the caller.
-		if r = leases.Reserve(m, x, c.Caller.Token, mt.UUID, in.ID); r.Code != 0 {
+		if r = leases.Reserve(m, x, c.Caller.Token, mt.UUID, in.ID, in.life()); r.Code != 0 {
 			return r
 		}
 	}

@@ -143,6 +143,21 @@ func TestLeaseOfACall(t *testing.T) {
 	}
 }
 
+func TestCallWithALateDeadlineKeepsThePlaceOfItsLease(t *testing.T) {
+	const id = "ldap/creds/r/1"
+	f := newFixture(t)
+	begin := f.begin(id)
+	begin.Life = 2 * lease.IntentLife
+	f.MustApply(begin)
+	f.At = f.At.Add(lease.IntentLife + time.Minute)
+	f.MustApply(&core.Tick{})
+	f.SnapshotAndRestore()
+	f.wantUnanswered(t)
+	if r := f.MustApply(f.lend(id)); r.Count != 1 {
+		t.Errorf("got %+v, want an active lease", r)
+	}
+}
+
 func TestLeaseWhoseAnswerIsLostIsRevoked(t *testing.T) {
 	const id = "ldap/creds/r/1"
 	f := newFixture(t)

@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/tokengrove/grove/fsm/footprint"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -37,6 +38,7 @@ type PluginIntent struct {
 	At        token.Instant `cbor:"12,keyasint"`
 	Epoch     uint64        `cbor:"13,keyasint,omitempty"` // of the owner at that time; 0 without one
 	Lost      bool          `cbor:"14,keyasint,omitempty"` // the client got no answer
+	Life      time.Duration `cbor:"15,keyasint,omitempty"` // see BeginPluginCall.Life
 }
 
 const intentBytes = 320
@@ -152,7 +154,9 @@ func (in *PluginIntent) isUnanswered(owners Owners, now token.Instant) bool {
 	return in.Lost || in.isExpired(now) || (in.Epoch != 0 && in.Epoch != owners.Of(in.Mount).Epoch)
 }
 
-func (in *PluginIntent) isExpired(now token.Instant) bool { return in.At.Add(lease.IntentLife) <= now }
+func (in *PluginIntent) life() time.Duration { return max(in.Life, lease.IntentLife) }
+
+func (in *PluginIntent) isExpired(now token.Instant) bool { return in.At.Add(in.life()) <= now }
 
 // IntentName identifies an intent.
 type IntentName struct {

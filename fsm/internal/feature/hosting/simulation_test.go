@@ -79,6 +79,8 @@ func TestRandomCalls(t *testing.T) {
 						c.removed = c.answered
 						f.FinishRevocation(id)
 					}
+				case 7: // a drain spoils no call
+					f.MustApply(&hosting.DrainPlugins{Reopen: random.IntN(2) == 0})
 				default:
 					if lend := f.lend(c.id); !c.answered {
 						lend.Epoch, c.answered = c.epoch, true

@@ -1,6 +1,8 @@
 package leases
 
 import (
+	"time"
+
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/lease"
 	"github.com/tokengrove/grove/fsm/leasecount"
@@ -27,13 +29,11 @@ func (ls *Leases) Lends(path string) (found bool) {
 
 // Reserve adds a reservation of the caller, whose hash is owner. Result.Count is 1 if it has. A request without one
 // is refused only at a path that Lends, so that a full quota does not keep operators from the plugin's settings.
-func Reserve(m *core.Machine, x *core.ApplyContext, owner token.Hash, uuid, id string) core.Result {
+func Reserve(m *core.Machine, x *core.ApplyContext, owner token.Hash, uuid, id string, life time.Duration) core.Result {
 	ls, caller := Of(m), m.Tokens.Forest.Token(x.Caller)
 	l := lease.Lease{
-		ID: id, Owner: owner, Mount: uuid, State: lease.Intended, Until: x.At.Add(lease.IntentLife),
-		Lifetime: lease.Lifetime{
-			Issued: x.At, Expires: x.At.Add(lease.IntentLife), TTL: lease.IntentLife, MaxTTL: lease.IntentLife,
-		},
+		ID: id, Owner: owner, Mount: uuid, State: lease.Intended, Until: x.At.Add(life),
+		Lifetime: lease.Lifetime{Issued: x.At, Expires: x.At.Add(life), TTL: life, MaxTTL: life},
 	}
 	subject := leasecount.OfLease(l.Path(), caller.Login())
 	var refused core.Result
