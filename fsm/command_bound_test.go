@@ -576,6 +576,7 @@ var workCases = append(mfaWorkCases(), []workCase{
 		return &leases.CommitLease{Caller: c.As(c.Root), ID: "lends/intent"}
 	}},
 	{leases.KindAbandonLease, func(*largeState) core.Command { return &leases.AbandonLease{ID: "lends/none"} }},
+	{leases.KindAmendLease, func(*largeState) core.Command { return &leases.AmendLease{ID: "lends/intent", Data: []byte("new")} }},
 	{leases.KindIssueLease, func(c *largeState) core.Command {
 		step, draft := c.Draft(c.secrets, c.Root, "one", "")
 		return &leases.IssueLease{Step: step, Draft: draft}

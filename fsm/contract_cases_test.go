@@ -379,6 +379,10 @@ func (s *contractTable) addLeases() {
 	s.changes("leases", issue, revoke).exception = exceptLeaseEnd
 	s.changes("leases", begin, &CommitLease{Caller: s.root, ID: id})
 	s.changes("leases", begin, &AbandonLease{ID: id})
+	withData := &IssueLease{Step: remove, Draft: draft}
+	withData.Draft.Data = s.bytes
+	amend := &AmendLease{ID: id, Data: []byte("new")}
+	s.takes("leases.Data", withData, amend).exception = []contractWay{waySnapshot, wayUndo} // the old data revokes nothing
 	s.changes("leases", issue, revoke, &FinishRevocation{ID: id, Turn: 1}).exception = exceptLeaseEnd
 	s.changes("leases", issue, revoke, &FailRevocation{ID: id, Turn: 1, Error: "e"})
 	s.changes("leases", issue, revoke, &RetryRevocation{ID: id, Forced: true})

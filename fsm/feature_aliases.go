@@ -440,6 +440,7 @@ const (
 // The types of package [leases]; see `go doc ./fsm/internal/feature/leases NAME`.
 type (
 	AbandonLease           = leases.AbandonLease
+	AmendLease             = leases.AmendLease
 	BeginLease             = leases.BeginLease
 	Certificate            = leases.Certificate
 	CertificateDescription = leases.CertificateDescription
@@ -476,6 +477,7 @@ const (
 	EventCertificateRevoked  = leases.EventCertificateRevoked
 	EventQuotaExceeded       = leases.EventQuotaExceeded
 	KindAbandonLease         = leases.KindAbandonLease
+	KindAmendLease           = leases.KindAmendLease
 	KindBeginLease           = leases.KindBeginLease
 	KindChangeCertificates   = leases.KindChangeCertificates
 	KindCommitLease          = leases.KindCommitLease

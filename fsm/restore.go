@@ -51,6 +51,12 @@ func (m *Machine) TimeEpoch() uint64 { return m.core.Restores.Last.TimeEpoch }
 // WideBoundsVersion is the cluster version from which the state has its present bounds.
 const WideBoundsVersion = core.WideBoundsVersion
 
+// AmendmentVersion is the cluster version from which the data of a lease or a login can change.
+const AmendmentVersion = core.AmendmentVersion
+
+// OptionalLockoutVersion is the cluster version from which a mount may have mount.Lockout.ByDefault.
+const OptionalLockoutVersion = 10
+
 // BeginRehearsal marks m, the result of a merge, as a rehearsal until the next restore. A rehearsal serves clients,
 // but ends and rotates nothing that the restored state names in other systems.
 func (m *Machine) BeginRehearsal() { m.core.Restores.Last.Rehearsal = true }

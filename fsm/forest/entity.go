@@ -41,3 +41,14 @@ func (f *Forest) setLogin(r Ref, l token.Login) {
 	rec.Login = l
 	f.replaceProperties(r, &rec)
 }
+
+// SetLoginData replaces the data that the login method of a token gets at a renewal. It ignores data with another
+// role, because quotas have counted the token for its present one.
+func (f *Forest) SetLoginData(r Ref, data string) {
+	l := f.Token(r).Login()
+	if l.Mount == "" || l.Data == data || l.Role() != (token.Login{Data: data}).Role() {
+		return
+	}
+	l.Data = data
+	f.setLogin(r, l)
+}

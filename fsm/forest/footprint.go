@@ -15,7 +15,7 @@ const (
 )
 
 // Footprint returns the estimated memory of all tokens, including dead ones that are not reclaimed.
-// Shared properties and paths count once. A renewal does not change it.
+// Shared properties and paths count once. A new deadline does not change it.
 func (f *Forest) Footprint() int {
 	return f.Len()*tokenBytes + (f.properties.count+f.origins.texts.count)*propertiesBytes + f.paths.count*pathBytes +
 		footprint.Text(f.properties.textBytes+f.origins.texts.textBytes+f.paths.textBytes)

@@ -22,10 +22,13 @@ const (
 
 // Bounds of a row. The memory budget bounds their number.
 const (
-	MaxData  = 96 << 10 // sealed bytes of one row
+	MaxData  = 32 << 20 // sealed bytes of one row; half of a log entry
 	MaxName  = 4 << 10  // bytes of an ID or a resource name
 	MaxError = 1 << 10  // bytes of a stored error; longer ones are truncated
 )
+
+// EarlierData is MaxData below cluster version 10.
+const EarlierData = 96 << 10
 
 // Bounds of a Table below cluster version 10; see Table.CheckEarlierBounds.
 const (
@@ -61,6 +64,8 @@ type Lease struct {
 	// Certificate is the serial number of the certificate that the lease stands for, or nil. The state
 	// machine revokes such a lease itself.
 	Certificate []byte `cbor:"18,keyasint,omitempty"`
+	// Revision counts the changes of Data, since cluster version 10.
+	Revision uint64 `cbor:"19,keyasint,omitempty"`
 }
 
 // Lifetime holds the times of a lease. Its CBOR keys continue those of Lease.

@@ -136,6 +136,8 @@ func (t *Table) Add(l Lease) error {
 // CheckEarlierBounds returns the error of a cluster below version 10 for a row that Add would accept.
 func (t *Table) CheckEarlierBounds(l *Lease) error {
 	switch n, known := ordered.Get(t.owners, string(l.Owner[:])); {
+	case len(l.Data) > EarlierData:
+		return ErrBadRow
 	case !l.valid() || t.hasRow(l.ID):
 	case t.usage.bytes+l.bytes() > earlierBytes, l.State == Intended && t.usage.intents >= earlierIntents:
 		return ErrFull
@@ -272,6 +274,22 @@ func (t *Table) Renew(l *Lease, now, expires token.Instant) *Lease {
 	after := *l
 	after.Renewed, after.Expires = now, expires
 	return t.replace(l, after)
+}
+
+// EndRenewals makes an active lease not renewable.
+func (t *Table) EndRenewals(l *Lease) {
+	after := *l
+	after.Renewable = false
+	putEntry(&t.rows, l.ID, &after)
+}
+
+// SetData replaces the data of a row in any state. No index depends on it.
+func (t *Table) SetData(l *Lease, data []byte, revision uint64) *Lease {
+	after := *l
+	after.Data, after.Revision = data, revision
+	putEntry(&t.rows, l.ID, &after)
+	t.usage.addBytes(l, after.bytes()-l.bytes())
+	return &after
 }
 
 // OwnerRemoved records the removal of a token. Its leases are dead, and Reclaim revokes them.

@@ -61,7 +61,7 @@ func TestEarlierBounds(t *testing.T) {
 	}
 
 	var big Table
-	data := make([]byte, MaxData)
+	data := make([]byte, EarlierData)
 	n := 0
 	for ; ; n++ {
 		l := row(fmt.Sprintf("m/%d", n), byte(n%250+1))
@@ -73,7 +73,7 @@ func TestEarlierBounds(t *testing.T) {
 			break
 		}
 	}
-	if big.usage.bytes > earlierBytes || big.usage.bytes < earlierBytes-MaxData-2*overhead {
+	if big.usage.bytes > earlierBytes || big.usage.bytes < earlierBytes-EarlierData-2*overhead {
 		t.Errorf("full with %d bytes in %d leases", big.usage.bytes, n)
 	}
 }

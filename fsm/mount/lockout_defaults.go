@@ -9,6 +9,8 @@ type Lockout struct {
 	Duration  time.Duration `cbor:"2,keyasint,omitempty"` // from the last failure; 0: 15 min
 	Reset     time.Duration `cbor:"3,keyasint,omitempty"` // pause that resets the count; 0: 15 min
 	Disabled  bool          `cbor:"4,keyasint,omitempty"`
+	// ByDefault reports that no operator has chosen Disabled, so that any setting ends it. Since cluster version 10.
+	ByDefault bool `cbor:"5,keyasint,omitempty"`
 }
 
 // The defaults of a Lockout.

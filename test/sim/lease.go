@@ -26,6 +26,7 @@ type modelLease struct {
 	expires    token.Instant
 	max        time.Duration
 	renewable  bool
+	data       []byte
 	until      token.Instant // the deadline of an intent
 	canceled   bool
 	revocation revocation
@@ -46,6 +47,7 @@ type leaseModel struct {
 	// of the queue, so it takes each turn from there.
 	machineRevocation func(id string) (fsm.LeaseRevocation, bool)
 	counter           int
+	amendments        int // makes the data of each one new
 }
 
 func (m *leaseModel) find(id string) *modelLease {
@@ -80,6 +82,9 @@ func (g *generator) leaseCommand() fsm.Command {
 		return &fsm.BeginLease{Step: g.leaseStep(), Draft: g.draft()}
 	case n < 12:
 		return g.commit()
+	case n < 13 && g.r.IntN(2) == 0:
+		g.m.leases.amendments++
+		return &fsm.AmendLease{ID: id, Data: fmt.Append(nil, g.m.leases.amendments)}
 	case n < 13:
 		return &fsm.AbandonLease{ID: id}
 	case n < 15:
@@ -181,6 +186,13 @@ func (m *model) applyLease(c fsm.Command, caller *modelToken) fsm.Code {
 		if l := m.leases.find(c.ID); l != nil {
 			l.revoke()
 		}
+	case *fsm.AmendLease:
+		l := m.leases.find(c.ID)
+		if l == nil || l.data == nil || m.stage != raised {
+			return fsm.Invalid
+		}
+		l.data = c.Data
+		l.unpark()
 	case *fsm.RenewLease:
 		return m.renewLease(c)
 	case *fsm.RevokeLease:
@@ -253,7 +265,7 @@ func (m *leaseModel) remove(l *modelLease) {
 func (l *modelLease) revoke() {
 	if l.state != lease.Revoking {
 		*l = modelLease{
-			id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking,
+			id: l.id, owner: l.owner, mount: l.mount, state: lease.Revoking, data: l.data,
 			revocation: revocation{forcing: l.revocation.forcing},
 		}
 	}
@@ -280,7 +292,7 @@ func (m *model) addLease(step *fsm.Transact, d *fsm.LeaseDraft, caller *modelTok
 	}
 	l := &modelLease{
 		id: d.ID, owner: caller, mount: step.UUID, state: state, issued: m.at, expires: m.at.Add(d.TTL),
-		max: d.MaxTTL, renewable: d.Renewable,
+		max: d.MaxTTL, renewable: d.Renewable, data: d.Data,
 	}
 	if state == lease.Intended {
 		l.until = m.at.Add(lease.IntentLife)

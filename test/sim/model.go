@@ -228,7 +228,7 @@ func (m *model) apply(c fsm.Command, caller *modelToken) (fsm.Code, *token.Recor
 	case *fsm.Unwrap:
 		return m.unwrap(c, caller), nil
 	case *fsm.IssueLease, *fsm.BeginLease, *fsm.CommitLease, *fsm.AbandonLease, *fsm.RenewLease, *fsm.RevokeLease,
-		*fsm.RevokeForce, *fsm.Prepare,
+		*fsm.RevokeForce, *fsm.Prepare, *fsm.AmendLease,
 		*fsm.RetryRevocation, *fsm.FinishRevocation, *fsm.FailRevocation:
 		return m.applyLease(c, caller), nil
 	case *fsm.ChangeCertificates:

@@ -59,6 +59,8 @@ import (
 // Version 9 is that of release 0.8.0. The constants of its changes stand beside their code.
 //
 // Version 10 is that of release 0.9.0:
+//   - AmendmentVersion: the data of a lease or a login can change, and a renewal can be the last one of its lease.
+//   - The lockout of a mount may be disabled by default; the proposer checks the version.
 //   - RehearsalVersion: a restore may begin a rehearsal, which LastRestore records.
 //   - WideBoundsVersion: the bounds whose names start with "earlier" are raised, or left to the memory budget.
 const ClusterVersion = 10

@@ -89,6 +89,8 @@ type Renewal struct {
 	ExplicitMax time.Duration `cbor:"5,keyasint,omitempty"`
 	DefaultTTL  time.Duration `cbor:"6,keyasint"`
 	MaxTTL      time.Duration `cbor:"7,keyasint"`
+	// Data, if set, replaces token.Login.Data, which only the login method reads. Since AmendmentVersion.
+	Data string `cbor:"8,keyasint,omitempty"`
 }
 
 func (*Transact) Kind() Kind       { return KindTransact }
@@ -114,6 +116,8 @@ func (c *Transact) Growth(m *Machine) Growth {
 	}
 	before, after := c.storageChange(m)
 	switch {
+	case c.Renew.enlarges(m):
+		return UpkeepGrowth
 	case after.Footprint() <= before.Footprint():
 		return NoGrowth
 	case after.Len() <= before.Len():
@@ -242,7 +246,16 @@ func (c *Renewal) apply(m *Machine, x *ApplyContext) Result {
 	return m.Tokens.renew(ref, &rec, TTLRules{
 		Increment: c.Increment, TTL: c.TTL, Period: c.Period, ExplicitMax: MinNonZero(rec.ExplicitMax, c.ExplicitMax),
 		Default: c.DefaultTTL, Max: c.MaxTTL, Created: rec.Created,
-	}, x)
+	}, c.Data, x)
+}
+
+// enlarges reports whether the renewal has more data than its token.
+func (c *Renewal) enlarges(m *Machine) bool {
+	if c == nil || c.Data == "" {
+		return false
+	}
+	ref := m.Tokens.FindLive(c.Target)
+	return ref != 0 && len(c.Data) > len(m.Tokens.Forest.Token(ref).Login().Data)
 }
 
 // Prepare is the first of two transactions of an engine that changes something outside of Grove. It

@@ -8,6 +8,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
+// AmendmentVersion is the cluster version from which the data of a lease or a login can change.
+const AmendmentVersion = 10
+
 // RenewToken extends a token. DefaultTTL and MaxTTL are those of the mount.
 type RenewToken struct {
 	Caller     Caller        `cbor:"1,keyasint"`
@@ -64,11 +67,11 @@ func (c *RenewToken) Apply(m *Machine, x *ApplyContext) Result {
 	for _, limit := range m.Hooks.LimitRenewal {
 		t = limit(m, rec, t)
 	}
-	return m.Tokens.renew(ref, &rec, t, x)
+	return m.Tokens.renew(ref, &rec, t, "", x)
 }
 
-// renew sets the deadline of a live token by the given rules.
-func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *ApplyContext) Result {
+// renew sets the deadline of a live token by the given rules. loginData is as Renewal.Data.
+func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, loginData string, x *ApplyContext) Result {
 	if !rec.Renewable || rec.Deadline == 0 {
 		return Refuse(Invalid, refusal.NotRenewable)
 	}
@@ -78,6 +81,13 @@ func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, x *ApplyC
 	g, ok := t.Resolve(x.At)
 	if !ok {
 		return Refuse(Invalid, refusal.PastMaxTTL)
+	}
+	if loginData != "" && ts.Meta.Supports(AmendmentVersion) {
+		rec.Login.Data = loginData
+		if r, ok := ts.CheckRoom(rec); !ok {
+			return r
+		}
+		ts.Forest.SetLoginData(ref, loginData)
 	}
 	ts.Forest.Renew(ref, g.Until, x.At, g.TTL)
 	ts.Meta.Events.AddToken(EventTokenRenewed, "", ts.Forest.Token(ref))

@@ -96,6 +96,10 @@ var laterFields = map[reflect.Type][]string{
 	reflect.TypeFor[leases.ChangeCertificates](): {"Origin"},
 	reflect.TypeFor[certificate.Row]():           {"Origin"},
 
+	reflect.TypeFor[core.Renewal]():      {"Data"},
+	reflect.TypeFor[leases.RenewLease](): {"Last"},
+	reflect.TypeFor[mount.Lockout]():     {"ByDefault"},
+
 	reflect.TypeFor[core.Lock]():             {"Dialect", "Descendants"},
 	reflect.TypeFor[notice.Notice]():         {"Dialect", "Certificates"},
 	reflect.TypeFor[search.RevokeByFilter](): {"Dialect"},

@@ -88,3 +88,28 @@ func TestTakingARestoreBackRevivesTheTokensWhoseRenewalItHasDropped(t *testing.T
 		b.WantAlive(false, revoked)
 	}
 }
+
+func TestRestoresKeepTheLastDataOfALogin(t *testing.T) {
+	for _, toMoment := range []bool{false, true} {
+		b := fsmtest.NewCurrentFixture(t)
+		mt := b.EnableAuthMount("p")
+		login := b.Login(mt, "amy")
+		b.MustApply(login)
+		h := login.Login.Token.Hash
+		past, rw := b.Clone(), b.MarkMoment(restore.RewindConfig{})
+		b.At = b.At.Add(time.Minute)
+		for _, data := range []string{"d renewed", "", "other role"} {
+			renewal := b.Transaction(mt)
+			renewal.Renew = &core.Renewal{Target: core.Target{Token: h}, DefaultTTL: time.Minute, MaxTTL: time.Hour, Data: data}
+			b.MustApply(renewal)
+		}
+		if toMoment {
+			b.Rewind(rw)
+		} else {
+			b.Restore(past, 10)
+		}
+		if got := fsmtest.MustLookup(b, h).Login.Data; got != "d renewed" {
+			t.Errorf("to a moment: %v: got the data %q, want that of the first renewal", toMoment, got)
+		}
+	}
+}

@@ -26,6 +26,14 @@ func (v Leases) Get(id string, now token.Instant) (lease.Lease, bool) {
 	return l, ok
 }
 
+// Data returns the sealed data of a row in any state, or nil.
+func (v Leases) Data(id string) []byte {
+	if l, ok := v.of.Table.Row(v.in.Key(id)); ok {
+		return l.Data
+	}
+	return nil
+}
+
 // MayHaveUnqueued reports whether leases may be dead without being revocations yet.
 func (v Leases) MayHaveUnqueued(now token.Instant) bool { return v.of.MayHaveUnqueued(now) }
 

@@ -21,6 +21,7 @@ const (
 	KindFailRevocation     core.Kind = 118
 	KindRetryRevocation    core.Kind = 119
 	KindEndLeases          core.Kind = 121
+	KindAmendLease         core.Kind = 122
 	KindPutLeaseQuota      core.Kind = 330
 	KindDeleteLeaseQuota   core.Kind = 331
 	KindChangeCertificates core.Kind = 380
@@ -31,7 +32,7 @@ var Feature = core.Feature{
 	Commands: []core.Command{
 		new(BeginLease), new(CommitLease), new(AbandonLease), new(IssueLease), new(RenewLease),
 		new(RevokeLease), new(FinishRevocation), new(FailRevocation), new(RetryRevocation), new(EndLeases),
-		new(PutLeaseQuota), new(DeleteLeaseQuota), new(ChangeCertificates),
+		new(PutLeaseQuota), new(DeleteLeaseQuota), new(ChangeCertificates), new(AmendLease),
 	},
 	Areas: func() []core.Area { return []core.Area{new(Leases), new(Certificates), new(LeaseQuotas)} },
 	AddHooks: func(h *core.Hooks) {

@@ -126,6 +126,8 @@ type RenewLease struct {
 	Expires token.Instant `cbor:"3,keyasint"` // deadline of the external thing
 	// current maximum of role and mount; 0: that of the lease
 	MaxTTL time.Duration `cbor:"4,keyasint,omitempty"`
+	// Last forbids further renewals, since core.AmendmentVersion.
+	Last bool `cbor:"5,keyasint,omitempty"`
 }
 
 func (*RenewLease) Kind() core.Kind                  { return KindRenewLease }
@@ -159,7 +161,10 @@ func (c *RenewLease) Apply(m *core.Machine, x *core.ApplyContext) core.Result {
 		return core.RefuseFor(core.Invalid, err)
 	}
 	m.Mounts.SetStorage(l.Mount, after)
-	Of(m).Table.Renew(l, x.At, expires)
+	l = Of(m).Table.Renew(l, x.At, expires)
+	if c.Last && m.Meta.Supports(core.AmendmentVersion) {
+		Of(m).Table.EndRenewals(l)
+	}
 	return core.Result{Granted: expires.Sub(x.At)}
 }
 

@@ -312,6 +312,9 @@ func (*Leases) Scoped()              {}
 
 func (ls *Leases) Merge(mg *core.RestoreMerge) {
 	ls.keepRenewals(Of(mg.Present))
+	if mg.SameCluster { // the keys of another cluster could not decrypt the data
+		ls.keepAmendments(Of(mg.Present))
+	}
 	if !mg.Preview {
 		ls.revokeIssuedSince(Of(mg.Present))
 	}

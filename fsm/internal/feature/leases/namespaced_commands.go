@@ -11,6 +11,7 @@ func (c *BeginLease) Qualify(id namespace.ID) bool      { return id.Qualify(&c.S
 func (c *RenewLease) Qualify(id namespace.ID) bool      { return id.Qualify(&c.Step.Mount, &c.ID) }
 func (c *CommitLease) Qualify(id namespace.ID) bool     { return id.Qualify(&c.ID) }
 func (c *AbandonLease) Qualify(id namespace.ID) bool    { return id.Qualify(&c.ID) }
+func (c *AmendLease) Qualify(id namespace.ID) bool      { return id.Qualify(&c.ID) }
 func (c *RevokeLease) Qualify(id namespace.ID) bool     { return id.Qualify(&c.ID) }
 func (c *RetryRevocation) Qualify(id namespace.ID) bool { return id.Qualify(&c.ID) }
 

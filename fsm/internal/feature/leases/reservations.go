@@ -82,7 +82,7 @@ func Settle(m *core.Machine, uuid string, d *LeaseDraft, wanted bool) core.Resul
 	}}
 	reserved := ls.findReservation(uuid, d.ID)
 	switch old, exists := ls.Table.Row(d.ID); {
-	case ttl <= 0 || d.MaxTTL < ttl || len(d.Data) == 0 || len(d.Data) > lease.MaxData || len(d.ID) > lease.MaxName:
+	case ttl <= 0 || d.MaxTTL < ttl || len(d.Data) == 0 || len(d.Data) > MaxData(m) || len(d.ID) > lease.MaxName:
 		return core.Refuse(core.Invalid, refusal.InvalidLease)
 	case exists && reserved == nil && ls.alive(old, now): // the command is a repeat
 		return core.Result{Count: 1}

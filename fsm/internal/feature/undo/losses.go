@@ -164,6 +164,7 @@ func (l *losses) followLimits(c core.Command) {
 		if ref := past.Tokens.FindLive(core.Target{Accessor: e.Token.Accessor()}); ref != 0 {
 			rec := e.Token.Record()
 			past.Tokens.Forest.Renew(ref, rec.Deadline, rec.Renewed, rec.LeaseTTL)
+			past.Tokens.Forest.SetLoginData(ref, rec.Login.Data)
 		}
 	}
 	switch c.(type) {
