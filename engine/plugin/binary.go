@@ -3,6 +3,7 @@ package plugin
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"os"
 	"slices"
 	"strings"
 
@@ -84,12 +85,26 @@ var reservedVariables = []string{
 	"VAULT_PLUGIN_AUTOMTLS_ENABLED", "BAO_PLUGIN_AUTOMTLS_ENABLED", "VAULT_PLUGIN_METADATA_MODE", "BAO_PLUGIN_METADATA_MODE",
 }
 
+// inheritedPrefixes select the variables of the server that a plugin gets. They tell where the node runs, and hold
+// no secret. Any other one may be, or lead to, a credential of the seal or of a cloud: so does HOME.
+var inheritedPrefixes = []string{
+	"PATH=", "TZ=", "KUBERNETES_SERVICE_HOST=", "KUBERNETES_SERVICE_PORT=", "KUBERNETES_SERVICE_PORT_HTTPS=",
+	"KUBERNETES_PORT=", "KUBERNETES_PORT_443_TCP",
+}
+
 // environment returns the variables of a process, without those that go-plugin adds. Later entries
 // take precedence. Older plugins put their socket into TMPDIR.
-func (b Binary) environment(tempDir string) []string {
-	return slices.Concat([]string{"TMPDIR=" + tempDir}, b.Env, []string{
+func (b Binary) environment(tempDir, serverVersion string) []string {
+	env := []string{"TMPDIR=" + tempDir, "VAULT_VERSION=" + serverVersion, "BAO_VERSION=" + serverVersion}
+	for _, entry := range os.Environ() {
+		if slices.ContainsFunc(inheritedPrefixes, func(prefix string) bool { return strings.HasPrefix(entry, prefix) }) {
+			env = append(env, entry)
+		}
+	}
+	return slices.Concat(env, b.Env, []string{
 		databaseCookieName + "=" + databaseCookie,
 		"VAULT_PLUGIN_AUTOMTLS_ENABLED=true", "BAO_PLUGIN_AUTOMTLS_ENABLED=true",
+		"VAULT_PLUGIN_METADATA_MODE=false", "BAO_PLUGIN_METADATA_MODE=false",
 	})
 }
 

@@ -21,6 +21,8 @@ type command struct {
 	cmd    *exec.Cmd
 	stdout *os.File
 	exited chan struct{} // closed after cmd.ProcessState is set
+
+	startErr error // why no process exists
 }
 
 func (c *command) Start(context.Context) error {
@@ -32,7 +34,8 @@ func (c *command) Start(context.Context) error {
 	c.stdout, c.cmd.Stdout, c.cmd.WaitDelay = stdout, childsEnd, outputGrace
 	started := make(chan error)
 	go c.startAndWait(started)
-	return <-started
+	c.startErr = <-started
+	return c.startErr
 }
 
 // startAndWait keeps its thread for the life of the child. Linux sends the parent-death signal when the

@@ -62,10 +62,12 @@ func decodeResponse(in *pb.Response) (*Response, dataFields, error) {
 		}
 	}
 	if _, isRaw := data["http_status_code"]; isRaw {
-		if rs.Secret != nil || rs.Auth != nil {
-			return nil, nil, errors.New("a raw response has a lease or a login")
+		if rs.Auth != nil {
+			return nil, nil, errors.New("a raw response has a login")
 		}
-		rs.Data = nil
+		if rs.Secret == nil {
+			rs.Data = nil
+		}
 		rs.Raw, err = data.raw()
 	}
 	return rs, data, err

@@ -16,7 +16,7 @@ func TestMalformedResponsesAreNoRefusals(t *testing.T) {
 		"data are a list":      {Data: "[1]"},
 		"broken internal data": {Secret: &pb.Secret{InternalData: "{"}},
 		"unknown token type":   {Auth: &pb.Auth{TokenType: 9}},
-		"raw with a lease":     {Data: `{"http_status_code":204}`, Secret: &pb.Secret{}},
+		"raw with a login":     {Data: `{"http_status_code":204}`, Auth: &pb.Auth{}},
 		"raw status":           {Data: `{"http_status_code":42}`},
 		"raw without a type":   {Data: `{"http_status_code":200}`},
 	} {

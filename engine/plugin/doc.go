@@ -1,16 +1,16 @@
-// Package plugin runs the unchanged plugins of Vault and OpenBao as child processes, and speaks their
+// Package plugin runs most plugins of Vault and OpenBao unchanged as child processes, and speaks their
 // two gRPC protocols: Backend that of login methods and secrets engines, and DatabaseClient that of
 // databases. It knows nothing of Raft, leases or routes, and its API has no protobuf types.
 //
 // # Contract
 //
 // A Runner costs nothing until a plugin is used. It starts only files that lie directly in its
-// directory, and compares their SHA-256 at each start. On Linux it runs a sealed copy of the bytes that
-// it has hashed, so no change of the file can come between the check and the start.
+// directory, and compares their SHA-256 at each start. A plugin runs from its place there, and so
+// finds the files beside it.
 //
 // A plugin is trusted code with the rights of the server. It gets its registered arguments and
-// environment, and nothing of the server's environment. Both directions use mutual TLS on Unix sockets
-// in a private folder.
+// environment, and only the few variables of the server that tell where it runs. Both directions use
+// mutual TLS on Unix sockets in a private folder.
 //
 // A call has three outcomes: an answer, which may be a Refusal; an Error that was certainly not
 // dispatched; and an Error whose outcome is unknown. No call is repeated.
@@ -25,5 +25,5 @@
 //	supervisor               keeps one process running, and bounds its calls
 //	process                  one run: handshake, health checks, release of its resources
 //	command                  the child process, as go-plugin sees it
-//	image, socketDir         the verified bytes, and the folder of the sockets
+//	program, socketDir       the verified file, and the folder of the sockets
 package plugin

@@ -82,7 +82,7 @@ func (l *Login) encode() *pb.Auth {
 func (a Alias) encode() *logical.Alias {
 	return &logical.Alias{
 		ID: a.ID, Name: a.Name, MountType: a.MountType, MountAccessor: a.MountAccessor,
-		Metadata: a.Metadata, CustomMetadata: a.CustomMetadata,
+		Metadata: a.Metadata, CustomMetadata: a.CustomMetadata, NamespaceID: a.NamespaceID,
 	}
 }
 
@@ -100,13 +100,22 @@ func (c *Connection) encode() *pb.Connection {
 	}
 	out := &pb.Connection{RemoteAddr: c.RemoteAddr, RemotePort: int32(c.RemotePort), PeerCertificatesRaw: c.PeerCertificates}
 	if c.TLS {
-		chain := &pb.CertificateChain{}
-		for _, der := range c.PeerCertificates {
-			chain.Certificates = append(chain.Certificates, &pb.Certificate{Asn1Data: der})
+		state := &pb.ConnectionState{
+			HandshakeComplete: true, ServerName: validText(c.ServerName), PeerCertificates: encodeChain(c.PeerCertificates),
+			Version: uint32(c.Version), CipherSuite: uint32(c.CipherSuite), NegotiatedProtocol: validText(c.NegotiatedProtocol),
 		}
-		out.ConnectionState = &pb.ConnectionState{
-			HandshakeComplete: true, ServerName: validText(c.ServerName), PeerCertificates: chain,
+		for _, chain := range c.VerifiedChains {
+			state.VerifiedChains = append(state.VerifiedChains, encodeChain(chain))
 		}
+		out.ConnectionState = state
 	}
 	return out
+}
+
+func encodeChain(raw [][]byte) *pb.CertificateChain {
+	chain := &pb.CertificateChain{}
+	for _, der := range raw {
+		chain.Certificates = append(chain.Certificates, &pb.Certificate{Asn1Data: der})
+	}
+	return chain
 }

@@ -77,6 +77,7 @@ func wantError(t *testing.T, err error, reason plugin.Reason, dispatched bool) {
 type system struct{}
 
 func (system) LeaseTTLs() (time.Duration, time.Duration) { return time.Minute, time.Hour }
+func (system) Mount() plugin.MountState                  { return plugin.MountState{} }
 func (system) Cluster() (string, string)                 { return "name", "cluster-id" }
 
 func (system) Entity(_ context.Context, id string) (*plugin.Entity, error) {

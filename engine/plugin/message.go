@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"net"
 	"strconv"
@@ -35,7 +36,7 @@ type Request struct {
 	Operation Operation
 	Path      string // below the mount
 	// Data is a JSON object, or empty. It has the query of a read or a list. For Renew and Revoke of a lease it
-	// is the Data of the issuing response.
+	// is the Data of the response that has issued or renewed it.
 	Data    json.RawMessage `json:",omitempty"`
 	Secret  *Lease          // for Renew and Revoke of a lease
 	Auth    *Login          // for Renew of a token
@@ -57,6 +58,10 @@ type Connection struct {
 	TLS              bool
 	ServerName       string
 	PeerCertificates [][]byte // in DER, the leaf first
+
+	Version, CipherSuite uint16
+	NegotiatedProtocol   string
+	VerifiedChains       [][][]byte // each like PeerCertificates
 }
 
 // NewConnection describes the client at an address of the form host:port. state is nil without TLS.
@@ -68,11 +73,20 @@ func NewConnection(address string, state *tls.ConnectionState) *Connection {
 	}
 	if state != nil {
 		c.TLS, c.ServerName = true, state.ServerName
-		for _, certificate := range state.PeerCertificates {
-			c.PeerCertificates = append(c.PeerCertificates, certificate.Raw)
+		c.Version, c.CipherSuite, c.NegotiatedProtocol = state.Version, state.CipherSuite, state.NegotiatedProtocol
+		c.PeerCertificates = rawChain(state.PeerCertificates)
+		for _, chain := range state.VerifiedChains {
+			c.VerifiedChains = append(c.VerifiedChains, rawChain(chain))
 		}
 	}
 	return c
+}
+
+func rawChain(chain []*x509.Certificate) (raw [][]byte) {
+	for _, certificate := range chain {
+		raw = append(raw, certificate.Raw)
+	}
+	return raw
 }
 
 // Lifetime holds the times of a lease or a token. Zero TTLs stand for those of the mount.
@@ -114,6 +128,7 @@ type Login struct {
 type Alias struct {
 	ID, Name, MountType, MountAccessor string
 	Metadata, CustomMetadata           map[string]string
+	NamespaceID                        string `json:",omitempty"`
 }
 
 // Response is the answer of a Backend.
@@ -125,7 +140,7 @@ type Response struct {
 	Redirect string
 	Headers  map[string][]string
 	WrapTTL  time.Duration // if set, the plugin demands wrapping
-	Raw      *Raw          // replaces Data
+	Raw      *Raw          // replaces Data, which then only a Secret needs
 }
 
 // Raw is a complete HTTP response.

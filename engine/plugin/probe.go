@@ -58,6 +58,7 @@ var errNoMount = errors.New("the plugin is not mounted")
 
 func (absentSystem) LeaseTTLs() (time.Duration, time.Duration)       { return time.Hour, time.Hour }
 func (absentSystem) Cluster() (string, string)                       { return "", "" }
+func (absentSystem) Mount() MountState                               { return MountState{} }
 func (absentSystem) Entity(context.Context, string) (*Entity, error) { return nil, nil }
 func (absentSystem) Groups(context.Context, string) ([]Group, error) { return nil, nil }
 

@@ -5,10 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -57,33 +57,46 @@ func (p *process) failure() *Error {
 	return e
 }
 
+// A file cannot run while it is open for writing. Just after it was written, that also holds while a process that
+// the writer has forked meanwhile has not called exec yet.
+const (
+	busyAttempts = 20
+	busyPause    = 50 * time.Millisecond
+)
+
 // start verifies and runs the binary, and connects to it. The caller calls release in any case.
 func (p *process) start(r *Runner, output *outputLog) error {
-	if err := r.check(p.ctx, p.binary); err != nil { // spares the copy while a wrong file stays in place
+	for attempt := 1; ; attempt++ {
+		p.command = nil
+		err := p.verifyAndRun(r, output)
+		busy := p.command != nil && errors.Is(p.command.startErr, syscall.ETXTBSY)
+		if !busy || attempt == busyAttempts || !sleep(p.ctx, busyPause) {
+			return err
+		}
+	}
+}
+
+func (p *process) verifyAndRun(r *Runner, output *outputLog) error {
+	if err := r.check(p.ctx, p.binary); err != nil { // spares the hash while a wrong file stays in place
 		return err
 	}
-	im, err := inDirectory(p.ctx, r, p.binary, func(ctx context.Context) (*image, error) {
-		im, err := r.loadImage(p.binary)
-		if err == nil && ctx.Err() != nil { // nobody may be waiting for it
-			r.images.release(im)
-			return nil, ctx.Err()
-		}
-		return im, err
+	program, err := inDirectory(p.ctx, r, p.binary, func(context.Context) (*program, error) {
+		return r.openProgram(p.binary)
 	})
 	if err != nil {
 		return err
 	}
-	p.cleanups = append(p.cleanups, func() { r.images.release(im) })
+	defer program.file.Close()
 	dir, err := newSocketDir()
 	if err != nil {
 		return err
 	}
 	p.cleanups = append(p.cleanups, dir.remove, output.flush)
 	cmd := &exec.Cmd{
-		Args: append([]string{filepath.Join(r.cfg.Directory, p.binary.Command)}, p.binary.Args...),
-		Env:  p.binary.environment(dir.path()), Stderr: output,
+		Args: append([]string{program.path}, p.binary.Args...),
+		Env:  p.binary.environment(dir.path(), r.cfg.Version), Stderr: output,
 	}
-	if err := prepareCommand(cmd, im, dir.path()); err != nil {
+	if err := prepareCommand(cmd, program, dir.path()); err != nil {
 		return err
 	}
 	p.command = &command{cmd: cmd, exited: make(chan struct{})}
@@ -128,8 +141,8 @@ func (p *process) handshakeError(err error, log hclog.Logger) error {
 	log.Debug("the handshake with the plugin failed", "error", err)
 	_ = p.command.Kill(p.ctx)
 	<-p.command.exited
-	return p.binary.errorf(StartFailed, "no handshake (%v): check that the file is a plugin with an SDK of "+
-		"Vault 1.12 or later, and see its output in the server's log", p.command.cmd.ProcessState)
+	return p.binary.errorf(StartFailed, "no handshake (%v): check that the file is a plugin, and see its output in the "+
+		"server's log. If its SDK is older than that of Vault 1.12, rebuild it with a newer SDK", p.command.cmd.ProcessState)
 }
 
 // supervisedCommand ties a command to the context of its process.

@@ -65,7 +65,6 @@ type Runner struct {
 	limits limits
 	files  detach.Detacher // the directory may be on a file system that hangs
 	sums   sumCache
-	images imageCache
 	hosts  databaseHosts
 	peers  atomic.Pointer[Peers]
 	guests sync.Map // the clients that serve peers, by the instance of the peer's client

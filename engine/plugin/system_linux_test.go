@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -82,21 +83,56 @@ func TestPluginOutlivesThreads(t *testing.T) {
 	}
 }
 
-func TestProcessRunsASealedCopy(t *testing.T) {
+func TestPluginRunsFromItsFolder(t *testing.T) {
 	t.Parallel()
 	r, binary := newRunner(t)
-	b := r.Backend(backendConfig(binary, plugin.Secret))
-	pid := pidOf(t, b)
-	if exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); !strings.HasPrefix(exe, "/memfd:") {
-		if policy, _ := os.ReadFile("/proc/sys/vm/memfd_noexec"); string(policy) == "2\n" {
-			t.Skip("this system runs no files from memory")
-		}
-		t.Fatalf("the plugin runs %q, want a file in memory", exe)
-	}
-	if err := os.WriteFile(filepath.Join(r.Directory(), binary.Command), nil, 0o755); err != nil {
+	script := "#!/bin/sh\nexec \"$(dirname \"$0\")/" + binary.Command + "\" \"$@\"\n"
+	if err := os.WriteFile(filepath.Join(r.Directory(), "wrapper"), []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if got := pidOf(t, b); got != pid {
-		t.Errorf("after the file was overwritten: got process %d, want %d", got, pid)
+	sum, _ := r.Sum("wrapper")
+	path := filepath.Join(r.Directory(), binary.Command)
+	executable, _ := filepath.EvalSymlinks(path)
+	directory, _ := os.Getwd()
+	for _, b := range []plugin.Binary{binary, {Command: "wrapper", SHA256: sum}} {
+		_, data := send(t, r.Backend(backendConfig(b, plugin.Secret)), request(plugin.Read, "process", nil))
+		if data["name"] != path || data["executable"] != executable || data["directory"] != directory {
+			t.Errorf("%s: got %v and %v in %v, want %s in %s", b.Command, data["name"], data["executable"],
+				data["directory"], path, directory)
+		}
+	}
+}
+
+func TestPluginInheritsItsPodAndNoSecret(t *testing.T) {
+	want := map[string]bool{
+		"KUBERNETES_SERVICE_HOST": true, "KUBERNETES_SERVICE_PORT_HTTPS": true, "KUBERNETES_SERVICE_ACCOUNT_TOKEN": false,
+		"AWS_SECRET_ACCESS_KEY": false, "VAULT_TOKEN": false, "HTTPS_PROXY": false, "KUBERNETES_SERVICE_PORT": false,
+	}
+	r, binary := newRunner(t)
+	for name := range want {
+		t.Setenv(name, "of-the-node")
+	}
+	binary.Env = []string{"KUBERNETES_SERVICE_PORT=registered"}
+	_, data := send(t, r.Backend(backendConfig(binary, plugin.Secret)), request(plugin.Read, "process", nil))
+	for name, inherited := range want {
+		if got := slices.Contains(data["env"].([]any), any(name+"=of-the-node")); got != inherited {
+			t.Errorf("the plugin has the node's %s: got %v, want %v", name, got, inherited)
+		}
+	}
+}
+
+func TestErrorOfAnOldPluginSaysToRebuildIt(t *testing.T) {
+	t.Parallel()
+	r, _ := newRunner(t)
+	// Such a plugin offers version 4 of the protocol, or ends because it gets no token for its TLS key.
+	for name, script := range map[string]string{"offers": "echo '1|4|unix|/none|grpc|'; exec sleep 60", "ends": "exit 1"} {
+		if err := os.WriteFile(filepath.Join(r.Directory(), name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		sum, _ := r.Sum(name)
+		_, err := r.Probe(t.Context(), plugin.Binary{Name: name, Command: name, SHA256: sum})
+		if err == nil || !strings.Contains(err.Error(), "rebuild it with a newer SDK") {
+			t.Errorf("%s: got %v, want the advice to rebuild the plugin", name, err)
+		}
 	}
 }

@@ -3,20 +3,16 @@
 package plugin
 
 import (
-	"errors"
 	"io/fs"
-	"os"
 	"os/exec"
 	"syscall"
 	"time"
 )
 
-func sealedCopy(string, *os.File) (*os.File, error) { return nil, errors.ErrUnsupported }
-
-// prepareCommand makes cmd run the file of an image by its path.
-func prepareCommand(cmd *exec.Cmd, im *image, _ string) error {
+// prepareCommand makes cmd run a program by its path.
+func prepareCommand(cmd *exec.Cmd, p *program, _ string) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Path = im.file.Name()
+	cmd.Path = p.path
 	return nil
 }
 

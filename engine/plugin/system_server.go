@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openbao/openbao/sdk/v2/helper/consts"
 	"github.com/openbao/openbao/sdk/v2/logical"
 	"github.com/openbao/openbao/sdk/v2/plugin/pb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -22,6 +23,14 @@ type System interface {
 	// Wrap puts a JSON object behind a wrapping token.
 	Wrap(ctx context.Context, data json.RawMessage, ttl time.Duration) (*Wrapped, error)
 	Cluster() (name, id string)
+	Mount() MountState
+}
+
+// MountState holds the flags of a mount that a plugin can ask for.
+type MountState struct {
+	Tainted bool // it is being removed
+	Local   bool
+	NoCache bool
 }
 
 // Entity is a plugin's view of an entity.
@@ -34,8 +43,8 @@ type Entity struct {
 
 // Group is a plugin's view of a group.
 type Group struct {
-	ID, Name string
-	Metadata map[string]string
+	ID, Name, NamespaceID string
+	Metadata              map[string]string
 }
 
 // Wrapped describes a wrapping token.
@@ -63,24 +72,24 @@ func (s *systemServer) MaxLeaseTTL(context.Context, *pb.Empty) (*pb.TTLReply, er
 	return &pb.TTLReply{TTL: int64(ttl)}, nil
 }
 
-func (*systemServer) Tainted(context.Context, *pb.Empty) (*pb.TaintedReply, error) {
-	return &pb.TaintedReply{}, nil
+func (s *systemServer) Tainted(context.Context, *pb.Empty) (*pb.TaintedReply, error) {
+	return &pb.TaintedReply{Tainted: s.system.Mount().Tainted}, nil
 }
 
-func (*systemServer) CachingDisabled(context.Context, *pb.Empty) (*pb.CachingDisabledReply, error) {
-	return &pb.CachingDisabledReply{}, nil
+func (s *systemServer) CachingDisabled(context.Context, *pb.Empty) (*pb.CachingDisabledReply, error) {
+	return &pb.CachingDisabledReply{Disabled: s.system.Mount().NoCache}, nil
 }
 
 func (*systemServer) ReplicationState(context.Context, *pb.Empty) (*pb.ReplicationStateReply, error) {
-	return &pb.ReplicationStateReply{}, nil
+	return &pb.ReplicationStateReply{State: int32(consts.ReplicationDRDisabled | consts.ReplicationPerformanceDisabled)}, nil
 }
 
 func (*systemServer) MlockEnabled(context.Context, *pb.Empty) (*pb.MlockEnabledReply, error) {
 	return &pb.MlockEnabledReply{}, nil
 }
 
-func (*systemServer) LocalMount(context.Context, *pb.Empty) (*pb.LocalMountReply, error) {
-	return &pb.LocalMountReply{}, nil
+func (s *systemServer) LocalMount(context.Context, *pb.Empty) (*pb.LocalMountReply, error) {
+	return &pb.LocalMountReply{Local: s.system.Mount().Local}, nil
 }
 
 func (s *systemServer) PluginEnv(context.Context, *pb.Empty) (*pb.PluginEnvReply, error) {
@@ -110,7 +119,7 @@ func (s *systemServer) GroupsForEntity(ctx context.Context, args *pb.EntityInfoA
 	groups, err := s.system.Groups(ctx, args.EntityID)
 	reply := &pb.GroupsForEntityReply{Err: errorText(err)}
 	for _, g := range groups {
-		reply.Groups = append(reply.Groups, &logical.Group{ID: g.ID, Name: g.Name, Metadata: g.Metadata})
+		reply.Groups = append(reply.Groups, &logical.Group{ID: g.ID, Name: g.Name, Metadata: g.Metadata, NamespaceID: g.NamespaceID})
 	}
 	return reply, nil
 }

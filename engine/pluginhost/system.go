@@ -35,7 +35,13 @@ func (s system) Cluster() (name, id string) {
 	return name, id
 }
 
-// Entity omits the metadata that logins have added to an alias, which belongs to the token of each login.
+func (s system) Mount() plugin.MountState {
+	p := s.of.placement()
+	return plugin.MountState{Tainted: p.disabled, Local: bool(p.mount.Local), NoCache: p.mount.Tuning.ForceNoCache}
+}
+
+// Entity has the present metadata of each alias, which a later login than the caller's may have written: the call
+// names no token.
 func (s system) Entity(_ context.Context, id string) (found *plugin.Entity, _ error) {
 	s.view(func(v fsm.ScopeView) {
 		e, ok := v.Identities().OfToken(id)
@@ -47,7 +53,7 @@ func (s system) Entity(_ context.Context, id string) (found *plugin.Entity, _ er
 			mt, _ := v.MountTable().ByAccessor(a.Mount)
 			found.Aliases = append(found.Aliases, plugin.Alias{
 				ID: a.ID.String(), Name: a.Name, MountType: mt.ShownType(), MountAccessor: a.Mount,
-				Metadata: a.Metadata.Map(), CustomMetadata: a.Custom.Map(),
+				Metadata: a.Metadata.Map(), CustomMetadata: a.AllCustom().Map(), NamespaceID: string(s.in),
 			})
 			return true
 		})
@@ -59,7 +65,9 @@ func (s system) Groups(_ context.Context, entityID string) (groups []plugin.Grou
 	s.view(func(v fsm.ScopeView) {
 		if e, ok := v.Identities().OfToken(entityID); ok {
 			for _, g := range v.Identities().Groups(&e) {
-				groups = append(groups, plugin.Group{ID: g.ID.String(), Name: g.Name, Metadata: g.Metadata})
+				groups = append(groups, plugin.Group{
+					ID: g.ID.String(), Name: g.Name, Metadata: g.Metadata, NamespaceID: string(s.in),
+				})
 			}
 		}
 	})

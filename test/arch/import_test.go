@@ -179,7 +179,7 @@ var libraries = map[string][]string{
 	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername"},
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},
-	// The timer slack; the foreground of a terminal; statx; faccessat; sealed files in memory; processor times;
+	// The timer slack; the foreground of a terminal; statx; faccessat; processor times;
 	// the unsent bytes of a socket; capabilities; exchanging two names.
 	"golang.org/x/sys": {
 		"cmd/grove/tuning", "cmd/grove/internal/agent/child", "engine/audit", "engine/plugin",

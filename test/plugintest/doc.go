@@ -20,6 +20,9 @@
 //	creds/ROLE     read or write: a new user with a lease, with optional ttl and max_ttl. Renewals are counted
 //	               in the User. Revoking a missing user is an error, as it is with LDAP, unless the mount has
 //	               the option ignore_missing.
+//	keys           a new user with a lease, which only the data of the last answer names. size, internal_size and
+//	               renewed_size pad the answers, and raw makes the first one raw. A renewal replaces the user, and
+//	               with last it is the only one.
 //	rotate-root    changes the root password outside and then in storage, and undoes that if the storage refuses
 //	once/NAME      a write stores value, and a read returns it once. Only a lock in the process guards it.
 //	overwrite/KEY  writes rising numbers to data/KEY until three writes have failed, and returns their errors
@@ -30,13 +33,16 @@
 //	login/NAME     needs password, and keeps it in the data for renewals, as RADIUS does. A renewal fails if the
 //	               password, the policies or the client's address have changed. The tokens of the user
 //	               "fixed" are not renewable.
+//	public/ticket  a login that is a creation, with size bytes of internal data. Each renewal needs the ticket of the
+//	               previous one, asks for more policies, and describes its request in data/ticket.
 //
 // # Both
 //
 //	data/KEY       create, read, update, patch, delete and list with after and limit; the field is value
 //	echo           returns the request as the plugin sees it, and sets the header X-Echo. So do public/echo,
 //	               which needs no token, and admin, which needs sudo.
-//	process        returns pid, args, env, options, and the counts of rollback calls and invalidations
+//	process        returns pid, name, args, executable, directory, env, options, and the counts of rollback calls,
+//	               invalidations and lookaheads
 //	system         returns what the server says; the fields policy and wrap make it generate and wrap
 //	answer/KIND    raw, redirect, wrapped, warning, invalid, denied, coded (418), internal
 //	fault          only runs the fault

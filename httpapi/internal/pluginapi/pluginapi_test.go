@@ -2,6 +2,7 @@ package pluginapi_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -75,7 +76,8 @@ func (s *server) wantText(r *apitest.Response, texts ...string) {
 }
 
 func (s *server) alterBinary() {
-	if err := os.WriteFile(filepath.Join(s.dir, plugintest.Command), []byte("other"), 0o755); err != nil {
+	path := filepath.Join(s.dir, plugintest.Command)
+	if err := errors.Join(os.Remove(path), os.WriteFile(path, []byte("other"), 0o755)); err != nil {
 		s.Fatal(err)
 	}
 }

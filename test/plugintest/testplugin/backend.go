@@ -29,6 +29,7 @@ type backend struct {
 	rollbacks, invalidations atomic.Int64
 	root                     sync.RWMutex // guards the root password
 	once                     sync.Mutex   // guards single-use secrets
+	lookaheads               atomic.Int64
 }
 
 func newBackend(kind logical.BackendType, conf *logical.BackendConfig) *backend {
@@ -155,7 +156,10 @@ func echo(_ context.Context, rq *logical.Request, _ *framework.FieldData) (*logi
 }
 
 func (b *backend) describeProcess(context.Context, *logical.Request, *framework.FieldData) (*logical.Response, error) {
+	executable, _ := os.Executable()
+	directory, _ := os.Getwd()
 	return &logical.Response{Data: object{
+		"name": os.Args[0], "executable": executable, "directory": directory, "lookaheads": b.lookaheads.Load(),
 		"pid": os.Getpid(), "args": os.Args[1:], "env": os.Environ(), "options": b.options, "version": version,
 		"initialized": b.initialized.Load(), "rollbacks": b.rollbacks.Load(), "invalidations": b.invalidations.Load(),
 	}}, nil

@@ -26,11 +26,12 @@ func newLoginMethod(ctx context.Context, conf *logical.BackendConfig) (logical.B
 	b.Paths = append(b.Paths,
 		path("users/"+name, user, handlers{logical.UpdateOperation: writeAccount, logical.DeleteOperation: deleteData}),
 		path("login/"+name, textFields("name", "password", "fault"), handlers{
-			logical.UpdateOperation: logIn, logical.AliasLookaheadOperation: lookAhead,
+			logical.UpdateOperation: logIn, logical.AliasLookaheadOperation: b.lookAhead,
 		}),
 	)
 	b.PathsSpecial.Unauthenticated = append(b.PathsSpecial.Unauthenticated, "login/+")
 	b.AuthRenew = renewToken
+	b.addTickets()
 	return b, b.Setup(ctx, conf)
 }
 
@@ -43,7 +44,8 @@ func writeAccount(ctx context.Context, rq *logical.Request, d *framework.FieldDa
 	return nil, save(ctx, rq, rq.Path, a)
 }
 
-func lookAhead(_ context.Context, _ *logical.Request, d *framework.FieldData) (*logical.Response, error) {
+func (b *backend) lookAhead(_ context.Context, _ *logical.Request, d *framework.FieldData) (*logical.Response, error) {
+	b.lookaheads.Add(1)
 	return &logical.Response{Auth: &logical.Auth{Alias: &logical.Alias{Name: text(d, "name")}}}, nil
 }
 
@@ -82,6 +84,9 @@ func logIn(ctx context.Context, rq *logical.Request, d *framework.FieldData) (*l
 }
 
 func renewToken(ctx context.Context, rq *logical.Request, _ *framework.FieldData) (*logical.Response, error) {
+	if rq.Auth.InternalData["ticket"] != nil {
+		return renewTicket(ctx, rq)
+	}
 	password, _ := rq.Auth.InternalData["password"].(string)
 	a, err := authenticate(ctx, rq, rq.Auth.Metadata["username"], password)
 	if err != nil {

@@ -38,6 +38,7 @@ func newSecretsEngine(ctx context.Context, conf *logical.BackendConfig) (logical
 		}),
 	)
 	b.Secrets = []*framework.Secret{{Type: "user", Renew: b.renew, Revoke: b.revoke}}
+	b.addKeys()
 	return b, b.Setup(ctx, conf)
 }
 
