@@ -13,7 +13,7 @@ import (
 // the state machine decides lockouts from the mount alone. It returns ErrStale after a change.
 func StoreLockoutDefaults(rq *request.Context) error {
 	mt := rq.Mount.Entry
-	if _, ok := rq.Node.Engines.Lockouts[mt.Type]; !ok {
+	if _, ok := rq.Node.Engines.ConfiguredLockout(&mt); !ok {
 		return nil
 	}
 	want := rq.Node.Engines.LockoutOf(&mt)

@@ -156,10 +156,26 @@ const BuiltinVersionSuffix = "+builtin.grove"
 // TokenTypes are the values of token_type in token roles and mounts.
 var TokenTypes = []string{"default-service", "default-batch", "service", "batch"}
 
+// ConfiguredLockout returns the node's user_lockout settings for mt. A plugin that has the name of a method with
+// settings of its own gets those.
+func (e *Engines) ConfiguredLockout(mt *mount.Mount) (l mount.Lockout, ok bool) {
+	if !mt.Auth() {
+		return l, false
+	}
+	if l, ok = e.Lockouts[mt.ShownType()]; !ok {
+		l, ok = e.Lockouts[mt.Type]
+	}
+	return l, ok
+}
+
 // LockoutOf returns the lockout tuning of mt, with the node's user_lockout settings in its unset
 // fields. Set fields never change, so nodes with different settings do not conflict.
 func (e *Engines) LockoutOf(mt *mount.Mount) mount.Lockout {
-	tuned, defaults := mt.Tuning.Lockout, e.Lockouts[mt.Type]
+	tuned := mt.Tuning.Lockout
+	defaults, configured := e.ConfiguredLockout(mt)
+	if configured && tuned.ByDefault {
+		tuned = mount.Lockout{}
+	}
 	if tuned == (mount.Lockout{}) && defaults.Disabled {
 		return defaults.Resolved() // remains non-zero if the mount is tuned to enable lockout
 	}
@@ -168,7 +184,8 @@ func (e *Engines) LockoutOf(mt *mount.Mount) mount.Lockout {
 
 // OverridesLockout reports whether the tuning of mt contradicts the node's user_lockout settings.
 func (e *Engines) OverridesLockout(mt *mount.Mount) bool {
-	return fillLockout(e.Lockouts[mt.Type], mt.Tuning.Lockout) != mt.Tuning.Lockout
+	configured, _ := e.ConfiguredLockout(mt)
+	return fillLockout(configured, mt.Tuning.Lockout) != mt.Tuning.Lockout
 }
 
 func fillLockout(l, from mount.Lockout) mount.Lockout {

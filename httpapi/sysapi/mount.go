@@ -29,8 +29,8 @@ func showMount(n request.Scope, mt mount.Mount) map[string]any {
 		"force_no_cache": mt.Tuning.ForceNoCache,
 	}
 	showTuning(&mt, config)
-	if mt.Tuning.Lockout != (mount.Lockout{}) {
-		config["user_lockout_config"] = showLockout(mt.Tuning.Lockout)
+	if l, shown := shownLockout(&n.Engines, &mt); shown {
+		config["user_lockout_config"] = showLockout(l)
 	}
 	data := map[string]any{
 		"type": shownType(&mt), "description": mt.Description, "accessor": mt.Accessor, "uuid": mt.UUID,
@@ -220,6 +220,7 @@ func enableMount(rq *request.Context, c *mountClass, accessor string) (*wire.Res
 	if !rq.InRoot() && !rq.Node.Engines.WorksInNamespaces(&mt) {
 		return nil, rq.RequireRoot("the type " + kind)
 	}
+	mt.Tuning.Lockout = defaultLockout(rq, &mt)
 	mt.Tuning.Lockout = rq.Node.Engines.LockoutOf(&mt)
 	if err := configureMount(rq, &mt); err != nil {
 		return nil, err

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"encoding/hex"
 	"errors"
+	"slices"
 
 	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -42,6 +44,19 @@ func (c *mountClass) selectPlugin(rq *request.Context, kind string) (mount.Plugi
 		return mount.Plugin{}, nil
 	}
 	return mount.Plugin{Name: p.Name, Version: p.Version}, rq.CheckPluginFile(p)
+}
+
+// lookaheadMethods are the login methods that Vault asks for the user's name before a login.
+var lookaheadMethods = []string{"approle", "ldap", "userpass"}
+
+// defaultLockout returns the lockout of a new mount without settings. Other plugins than lookaheadMethods get none,
+// because many answer the question for the name with a whole login, which spends a nonce or sends a push message.
+func defaultLockout(rq *request.Context, mt *mount.Mount) mount.Lockout {
+	isLoginPlugin := mt.Type == mount.PluginType && mt.Auth()
+	if !isLoginPlugin || slices.Contains(lookaheadMethods, mt.ShownType()) || !rq.Node.SupportsVersion(fsm.OptionalLockoutVersion) {
+		return mount.Lockout{}
+	}
+	return mount.Lockout{Disabled: true, ByDefault: true}
 }
 
 // requestedVersion returns the plugin_version of a new mount, which clients send in either of two places.

@@ -44,6 +44,15 @@ func showTuning(mt *mount.Mount, data map[string]any) {
 	}
 }
 
+// shownLockout returns the lockout that reads of a mount show. Plugins always show theirs, because its default
+// depends on the age of the mount.
+func shownLockout(e *request.Engines, mt *mount.Mount) (l mount.Lockout, shown bool) {
+	if mt.Type == mount.PluginType && mt.Auth() {
+		return e.LockoutOf(mt), true
+	}
+	return mt.Tuning.Lockout, mt.Tuning.Lockout != (mount.Lockout{})
+}
+
 func showLockout(l mount.Lockout) map[string]any {
 	l = l.Resolved()
 	return map[string]any{
@@ -73,8 +82,8 @@ func (c *mountClass) showTune(rq *request.Context) (*wire.Response, error) {
 		data["plugin_version"] = version
 	}
 	showTuning(&mt, data)
-	if mt.Tuning.Lockout != (mount.Lockout{}) {
-		maps.Copy(data, showLockout(mt.Tuning.Lockout))
+	if l, shown := shownLockout(&rq.Node.Engines, &mt); shown {
+		maps.Copy(data, showLockout(l))
 	}
 	return wire.LegacySystem(data), nil
 }
@@ -237,6 +246,9 @@ func tuneLockout(rq *request.Context, l *mount.Lockout, config map[string]any) e
 		return err
 	}
 	adviseOfUnknownKeys(rq, "user_lockout_config", ignored)
+	if l.ByDefault && len(v) > 0 {
+		*l = mount.Lockout{}
+	}
 	if v.Has("lockout_threshold") {
 		n := v.Integer("lockout_threshold")
 		if n < 0 || n > request.MaxNumUses {
