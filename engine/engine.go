@@ -303,6 +303,8 @@ type Login struct {
 	JWT string `json:",omitempty"`
 	// Thumbprint is the x5t#S256 of the only client certificate that BindCertificate accepts. It may be "".
 	Thumbprint string `json:",omitempty"`
+	// ResponseData is a JSON object that the client gets beside the token, or "".
+	ResponseData string `json:",omitempty"`
 	// NotRenewable forbids renewal of the token.
 	NotRenewable bool
 	// InDirectory reports that an external system holds the user. A login that has waited for MFA
@@ -320,6 +322,8 @@ type RenewalTTLs struct {
 	// User is set by a method that has just asked its directory. Otherwise the groups of the entity
 	// stay as the last login has left them.
 	User *DirectoryUser
+	// Data, if set, replaces the Login.Data of the token. It must name the same role.
+	Data string
 }
 
 // Directory is a Method whose users can log in under several names.

@@ -42,6 +42,9 @@ var ErrNotFound error = fsm.Errorf(fsm.NotFound, "")
 var ErrRehearsal error = fsm.Errorf(fsm.Invalid, "this cluster is a rehearsal, so it leaves the leases, passwords and "+
 	"old server of its snapshot alone: to take them over, restore without -rehearsal")
 
+// ErrNeedsOperator marks the error of a revocation that is parked at once, because further attempts would do harm.
+var ErrNeedsOperator error = fsm.Errorf(fsm.Invalid, "the revocation needs an operator")
+
 // Missing returns a 404 error with a message.
 func Missing(format string, args ...any) error { return fsm.Errorf(fsm.NotFound, format, args...) }
 

@@ -91,6 +91,10 @@ type Secret struct {
 	// lease's expiry time. If Make fails, the client gets the error and the resource is revoked.
 	// Make is nil if the resource already exists.
 	Make func(ctx context.Context, until time.Time) error
+	// Amend is set by Grove, for a Make that learns the resource's name only from the other system. Make changes
+	// Internal and Response.Data, and then calls Amend to store them. If Amend fails, or is nil because a server
+	// runs an earlier release, Make must remove the resource itself.
+	Amend func(ctx context.Context) error
 }
 
 // MaxInternal bounds Secret.Internal, as JSON.
@@ -102,6 +106,7 @@ type Lease struct {
 	ID              string
 	Path            string // of the issuing request, relative to the mount at that time
 	Issued, Expires token.Instant
+	Renewed         token.Instant // 0 before the first renewal
 	TTL             time.Duration // as it was issued
 	// Increment is the TTL that a renewal requests, or 0 for the default.
 	Increment time.Duration
@@ -128,6 +133,11 @@ type Renewal struct {
 	TTL, MaxTTL time.Duration
 	// Make, if set, extends the external resource before the lease is renewed.
 	Make func(ctx context.Context, until time.Time) error
+	// Last forbids further renewals.
+	Last bool
+	// Data, a JSON object or empty, and Warnings go to the client.
+	Data     json.RawMessage
+	Warnings []string
 }
 
 // LeaseContext returns the Sealer context that binds encrypted data to its lease.
@@ -137,7 +147,7 @@ func LeaseContext(id string) []byte { return []byte("lease " + namespace.NameOf(
 func OpenLease(row *lease.Lease, mountPath string, s Sealer) (*Lease, error) {
 	l := &Lease{
 		ID: namespace.NameOf(row.ID), Path: strings.TrimPrefix(row.Path(), mountPath), Issued: row.Issued,
-		Expires: row.Expires, TTL: row.TTL,
+		Expires: row.Expires, Renewed: row.Renewed, TTL: row.TTL,
 		Attempt: int(row.Revocation.Attempts) + 1,
 	}
 	if len(row.Data) == 0 {

@@ -22,7 +22,8 @@
 // # External plugins
 //
 // A connection may instead name a plugin of the catalog; externalPlugin adapts it to Plugin. Every node runs
-// its own process of it. The engine still names each user first, and refuses a plugin that changes the name.
+// its own process of it. The engine still names each user first. If the plugin returns another name, the lease
+// gets that one before the client does. A crash in between leaves a user whose password nobody has.
 //
 // # Passwords
 //

@@ -135,14 +135,36 @@ func (d *backend) issue(ctx context.Context, rq *engine.Request) (*engine.Respon
 	if err := db.do(ctx, func(x Database) error { return user.locate(ctx, x, r.Creation) }); err != nil {
 		return nil, err
 	}
-	return &engine.Response{
-		Data: map[string]any{"username": user.Username, "password": password},
-		Secret: &engine.Secret{TTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Internal: user,
-			Make: func(ctx context.Context, until time.Time) error {
-				u := User{Name: user.Username, Password: password, Expires: until.Add(expiryGrace), roleName: name, role: r}
-				return db.do(ctx, func(x Database) error { return x.Create(ctx, u, r.Creation) })
-			}},
-	}, nil
+	rs := &engine.Response{
+		Data:   map[string]any{"username": user.Username, "password": password},
+		Secret: &engine.Secret{TTL: r.DefaultTTL, MaxTTL: r.MaxTTL, Internal: user},
+	}
+	rs.Secret.Make = func(ctx context.Context, until time.Time) error {
+		u := User{
+			Name: user.Username, Password: password, Expires: until.Add(expiryGrace),
+			issuance: &issuance{role: r, user: user, response: rs},
+		}
+		return db.do(ctx, func(x Database) error { return x.Create(ctx, u, r.Creation) })
+	}
+	return rs, nil
+}
+
+// issuance is the request for a dynamic user, whose intent is stored.
+type issuance struct {
+	role     *role
+	user     *dynamicUser
+	response *engine.Response
+}
+
+// rename puts the name that a plugin has chosen into the lease and into the response.
+func (i *issuance) rename(ctx context.Context, name string) error {
+	amend := i.response.Secret.Amend
+	if amend == nil {
+		return errors.New("that is possible once all servers run this release")
+	}
+	i.user.Username = name
+	i.response.Data["username"] = name
+	return amend(ctx)
 }
 
 // checkRoleAllowed returns an error unless role matches the connection's allowed_roles.

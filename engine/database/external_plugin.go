@@ -78,7 +78,7 @@ func (p *externalPlugin) Open(c *Connection) (Database, error) {
 	if c.Password != "" {
 		fields["password"] = c.Password
 	}
-	// The engine stores a user's name before the user exists, so the plugin must take the name that it is given.
+	// The engine stores a user's name before the user exists. If the plugin takes that name, no crash loses the user.
 	fields["username_template"] = "{{.DisplayName}}"
 	text, err := json.Marshal(fields)
 	if err != nil {
@@ -127,22 +127,29 @@ func (db *externalDatabase) validate(ctx context.Context) error {
 
 func (db *externalDatabase) Create(ctx context.Context, u User, statements []string) error {
 	name, err := db.client.CreateUser(ctx, plugin.NewUser{
-		DisplayName: u.Name, Role: u.roleName, Password: u.Password, Expires: u.Expires,
-		Statements: withoutBlanks(statements), Rollback: withoutBlanks(u.role.Rollback),
+		DisplayName: u.Name, Role: u.issuance.user.Role, Password: u.Password, Expires: u.Expires,
+		Statements: withoutBlanks(statements), Rollback: withoutBlanks(u.issuance.role.Rollback),
 	})
 	if err != nil || name == u.Name {
 		return db.explain(err, u.Password)
 	}
-	// No lease knows this user, so it is dropped even if the client has left.
-	ctx, cancel := remote.Background.Start(context.WithoutCancel(ctx))
+	if name == "" {
+		return engine.Invalid("plugin %s has not named its new user: look for one that resembles %q, and drop it",
+			db.plugin, u.Name)
+	}
+	// No lease knows this user yet, so these steps outlast the request.
+	ctx = context.WithoutCancel(ctx)
+	if err = u.issuance.rename(ctx, name); err == nil {
+		return nil
+	}
+	ctx, cancel := remote.Background.Start(ctx)
 	defer cancel()
 	outcome := "The user was dropped"
-	if err := db.Drop(ctx, name, u.role.Revocation); err != nil {
+	if err := db.Drop(ctx, name, u.issuance.role.Revocation); err != nil {
 		outcome = fmt.Sprintf("Drop that user yourself, because Grove could not (%v)", err)
 	}
-	return engine.Invalid("plugin %s named a user %.256q instead of %q, so its lease could not revoke it. %s. "+
-		"Set a username_template whose names the plugin keeps. The plugins for Redis and Valkey keep none: "+
-		"use the built-in redis-database-plugin for their dynamic roles", db.plugin, name, u.Name, outcome)
+	return engine.Invalid("plugin %s has named a user %.256q, and its lease cannot store that name: %v. %s",
+		db.plugin, name, err, outcome)
 }
 
 func (db *externalDatabase) Renew(ctx context.Context, name string, until time.Time, statements []string) error {

@@ -130,7 +130,5 @@ type User struct {
 	Name, Password string
 	Expires        time.Time
 
-	// External plugins need more of the role than its creation statements.
-	roleName string
-	role     *role
+	issuance *issuance // for external plugins
 }

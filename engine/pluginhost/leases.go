@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
@@ -14,12 +15,6 @@ import (
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/namespace"
 )
-
-// leaseData is what a plugin gets back when it renews or revokes a lease. It is stored encrypted.
-type leaseData struct {
-	Internal json.RawMessage `json:"internal,omitempty"`
-	Data     json.RawMessage `json:"data,omitempty"` // of the response that has issued the lease
-}
 
 // finish commits the end of a call that the plugin has answered, with its lease.
 func (in *instance) finish(c *Call, p *placement, rs *plugin.Response, refusal *plugin.Refusal) reply {
@@ -57,31 +52,31 @@ func (in *instance) draftLease(id string, p *placement, rs *plugin.Response) (*f
 	}
 	l := &Lease{ID: namespace.NameOf(id), Asked: cmp.Or(max(0, rs.Secret.TTL), defaultTTL), Renewable: rs.Secret.Renewable}
 	l.TTL = min(l.Asked, maxTTL)
-	data := leaseData{Internal: rs.Secret.Internal, Data: rs.Data}
-	if len(data.Internal)+len(data.Data) > engine.MaxInternal/2 {
-		data.Data = nil // few plugins read it
-	}
-	plain, err := json.Marshal(data)
-	if err != nil {
-		return nil, nil, err
-	} else if len(plain) > engine.MaxInternal {
-		return nil, nil, fmt.Errorf("its internal data has %d bytes, at most %d are allowed", len(plain), engine.MaxInternal)
-	}
-	d := &fsm.LeaseDraft{TTL: l.TTL, MaxTTL: maxTTL, Renewable: l.Renewable}
-	d.Data, err = in.host.cfg.Sealer.Seal(plain, engine.LeaseContext(id))
-	return d, l, err
+	data := leaseData{Internal: rs.Secret.Internal, Data: objectOrEmpty(rs.Data), MaxTTL: rs.Secret.MaxTTL}
+	sealed, err := in.host.sealLeaseData(id, data, 0)
+	return &fsm.LeaseDraft{TTL: l.TTL, MaxTTL: maxTTL, Renewable: l.Renewable, Data: sealed}, l, err
 }
 
-// revokeUnstored makes the only attempt to revoke a secret that cannot get a lease.
+// revokeUnstored makes the only attempt to revoke a secret that cannot get a lease. If that fails, the intent stays.
 func (in *instance) revokeUnstored(c *Call, p *placement, rs *plugin.Response, why error) reply {
 	ctx, cancel := context.WithTimeout(in.ctx, commitTimeout)
 	defer cancel()
 	rq := plugin.Request{Operation: plugin.Revoke, Path: c.Request.Path, Data: rs.Data, Secret: rs.Secret}
-	result := "it was revoked"
 	if _, err := in.backend.Handle(ctx, withMount(rq, &p.mount)); err != nil {
-		result = "its revocation has failed: " + err.Error()
+		return reply{Failure: unrevokedText(why, err), Dispatched: true}
 	}
-	return reply{Failure: fmt.Sprintf("the plugin's secret cannot be stored: %v; %s", why, result), Dispatched: true}
+	return in.finish(c, p, nil, revokedRefusal(why))
+}
+
+func revokedRefusal(why error) *plugin.Refusal {
+	return &plugin.Refusal{
+		Status: http.StatusBadRequest,
+		Text:   fmt.Sprintf("the plugin's secret was revoked at once, because its answer cannot be stored: %v", why),
+	}
+}
+
+func unrevokedText(why, failure error) string {
+	return fmt.Sprintf("the plugin's answer cannot be stored: %v; the revocation of its secret has failed: %v", why, failure)
 }
 
 // LeaseEngine returns the engine that renews and revokes the leases of all mounts of plugins. It has no paths.
@@ -96,32 +91,44 @@ func (e leaseEngine) Revoke(ctx context.Context, rq *engine.Request, l *engine.L
 	if len(l.Internal) == 0 {
 		return nil
 	}
-	_, err := e.call(ctx, rq, l, plugin.Revoke)
+	var data leaseData
+	if err := l.Load(&data); err != nil {
+		return err
+	}
+	_, err := e.host.callOnce(ctx, rq, leaseRequest(rq, l, plugin.Revoke, data))
+	// A plugin that misses the data usually crashes, which also fails the other calls of its mount. A single
+	// missing answer may have another cause.
+	if _, unanswered := errors.AsType[*engine.Unanswered](err); unanswered && data.Data == nil && l.Attempt > 1 {
+		return fmt.Errorf("%w: an earlier release has stored this lease without the data of its answer, which the "+
+			"plugin may need; end the secret in the other system, and force the revocation: %v", engine.ErrNeedsOperator, err)
+	}
 	return err
 }
 
 func (e leaseEngine) Renew(ctx context.Context, rq *engine.Request, l *engine.Lease) (*engine.Renewal, error) {
-	rs, err := e.call(ctx, rq, l, plugin.Renew)
+	var data leaseData
+	if err := l.Load(&data); err != nil {
+		return nil, err
+	}
+	rs, err := e.host.callOnce(ctx, rq, leaseRequest(rq, l, plugin.Renew, data))
 	if err != nil {
 		return nil, err
 	} else if rs == nil || rs.Secret == nil {
 		return nil, engine.Invalid("the plugin has not renewed the lease")
 	}
-	return &engine.Renewal{TTL: max(0, rs.Secret.TTL), MaxTTL: max(0, rs.Secret.MaxTTL)}, nil
+	return &engine.Renewal{
+		TTL: max(0, rs.Secret.TTL), MaxTTL: max(0, rs.Secret.MaxTTL), Last: !rs.Secret.Renewable,
+		Data: rs.Data, Warnings: rs.Warnings,
+	}, nil
 }
 
-func (e leaseEngine) call(
-	ctx context.Context, rq *engine.Request, l *engine.Lease, op plugin.Operation,
-) (*plugin.Response, error) {
-	var data leaseData
-	if err := l.Load(&data); err != nil {
-		return nil, err
+// leaseRequest returns the call that renews or revokes a lease. Its TTL is the one that was granted last.
+func leaseRequest(rq *engine.Request, l *engine.Lease, op plugin.Operation, data leaseData) plugin.Request {
+	lifetime := plugin.Lifetime{
+		TTL: l.Expires.Sub(max(l.Issued, l.Renewed)).Round(time.Second), Increment: l.Increment, Renewable: true,
+		IssueTime: rq.Time(l.Issued),
 	}
-	lifetime := plugin.Lifetime{TTL: l.TTL, Increment: l.Increment, Renewable: true, IssueTime: rq.Time(l.Issued)}
-	return e.host.callOnce(ctx, rq, plugin.Request{
-		Operation: op, Path: l.Path, Data: data.Data,
-		Secret: &plugin.Lease{Lifetime: lifetime, ID: l.ID, Internal: data.Internal},
-	})
+	return data.into(plugin.Request{Operation: op, Path: l.Path, Secret: &plugin.Lease{Lifetime: lifetime, ID: l.ID}})
 }
 
 // callOnce makes a call for an engine's request, which may run several times. Later runs get the first answer.
@@ -156,16 +163,21 @@ type revocation struct {
 	done bool
 }
 
-// once calls revoke, unless an earlier call for that lease has succeeded. It waits for one that is running.
-func (m *revocationMemory) once(id string, revoke func() error) error {
+// of returns the entry of a lease, whose lock also orders its renewals.
+func (m *revocationMemory) of(id string) *revocation {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	if time.Since(m.since) > revocationMemoryTime {
 		m.former, m.recent, m.since = m.recent, map[string]*revocation{}, time.Now()
 	}
 	r := cmp.Or(m.recent[id], m.former[id], new(revocation))
 	m.recent[id] = r
-	m.mu.Unlock()
+	return r
+}
 
+// once calls revoke, unless an earlier call for that lease has succeeded. It waits for one that is running.
+func (m *revocationMemory) once(id string, revoke func() error) error {
+	r := m.of(id)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.done {

@@ -6,12 +6,14 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/engine/plugin"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
 )
 
@@ -54,26 +56,35 @@ func groupNames(auth *plugin.Login) (names []string) {
 	return names
 }
 
+// maxRenewalData leaves room in a token for the encoding of the data, and for its metadata.
+const maxRenewalData = fsm.MaxTokenBytes / 2
+
 // RenewalData returns the engine.Login.Data of a renewable token. It is encrypted, because some plugins keep the
 // user's password there. It starts with a space, as the login has no role; see token.Login.Role.
 func RenewalData(rq *engine.Request, auth *plugin.Login) (string, error) {
 	kept := *auth
 	kept.Metadata = nil // the token has it
+	return sealRenewalData(rq, &kept)
+}
+
+func sealRenewalData(rq *engine.Request, kept *plugin.Login) (string, error) {
 	plain, err := json.Marshal(kept)
 	if err != nil {
 		return "", fmt.Errorf("encoding the data of a login: %w", err)
-	} else if len(plain) > engine.MaxInternal {
+	} else if len(plain) > maxRenewalData {
 		return "", engine.Invalid("the plugin's data for renewals has %d bytes, at most %d are allowed",
-			len(plain), engine.MaxInternal)
+			len(plain), maxRenewalData)
 	}
 	sealed, err := rq.Seal(loginDataName, plain)
 	return " " + base64.RawStdEncoding.EncodeToString(sealed), err
 }
 
+var errNotRenewable = engine.Invalid("lease is not renewable")
+
 func openRenewalData(rq *engine.Request, data string) (auth *plugin.Login, err error) {
 	sealed, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(data))
 	if err != nil || len(sealed) == 0 { // the plugin has issued the token as not renewable, or has not issued it
-		return nil, engine.Invalid("lease is not renewable")
+		return nil, errNotRenewable
 	}
 	plain, err := rq.Open(loginDataName, sealed)
 	if err != nil {
@@ -90,26 +101,66 @@ type method struct{ host *Host }
 func (method) Paths() []engine.Path { return nil }
 
 func (m method) Renew(ctx context.Context, rq *engine.Request, rec *token.Record) (terms engine.RenewalTTLs, _ error) {
-	auth, err := openRenewalData(rq, rec.Login.Data)
+	kept, err := openRenewalData(rq, rec.Login.Data)
 	if err != nil {
 		return terms, err
+	} else if !kept.Renewable {
+		return terms, errNotRenewable
 	}
-	groups := groupNames(auth)
-	auth.Policies, auth.Metadata, auth.TTL, auth.IssueTime = rec.Policies, rec.Meta, rec.TTL, rq.Time(rec.Created)
-	auth.Accessor, auth.EntityID = string(rec.Accessor), rec.Login.Entity
+	sent := describeToken(rq, rec, *kept)
 	client := plugin.NewConnection(rq.Client.Address, rq.Client.TLS) // certificate logins renew only for its holder
-	rs, err := m.host.callOnce(ctx, rq, plugin.Request{Operation: plugin.Renew, Path: rq.Path, Auth: auth, Connection: client})
+	rs, err := m.host.callOnce(ctx, rq, plugin.Request{Operation: plugin.Renew, Path: rq.Path, Auth: sent, Connection: client})
 	if err != nil {
 		return terms, err
 	} else if rs == nil || rs.Auth == nil {
 		return terms, engine.Invalid("the plugin has not renewed the token")
 	}
 	now := groupNames(rs.Auth)
-	if slices.ContainsFunc(groups, func(name string) bool { return !slices.Contains(now, name) }) {
+	if slices.ContainsFunc(groupNames(kept), func(name string) bool { return !slices.Contains(now, name) }) {
 		return terms, engine.Invalid("the user has left a group of this token: log in again")
 	}
-	return engine.RenewalTTLs{
+	terms = engine.RenewalTTLs{
 		TTL: max(0, rs.Auth.TTL), MaxTTL: max(0, rs.Auth.MaxTTL), Period: max(0, rs.Auth.Period),
 		ExplicitMax: max(0, rs.Auth.ExplicitMaxTTL),
-	}, nil
+	}
+	if keepChanges(kept, sent, rs.Auth) {
+		terms.Data, err = sealRenewalData(rq, kept)
+	}
+	return terms, err
+}
+
+// describeToken completes the data of a login with what its token has now.
+func describeToken(rq *engine.Request, rec *token.Record, auth plugin.Login) *plugin.Login {
+	if auth.Metadata == nil {
+		auth.Metadata = rec.Meta
+	}
+	if auth.Alias != nil {
+		auth.Alias = new(*auth.Alias)
+		auth.Alias.MountAccessor = rq.Mount.Accessor
+	}
+	auth.TTL = cmp.Or(rec.LeaseTTL, rec.TTL)
+	auth.Increment = rq.Seconds("increment")
+	auth.IssueTime = rq.Time(rec.Created)
+	auth.Policies = rec.Policies
+	auth.DisplayName = rec.DisplayName
+	auth.TokenType = "service"
+	auth.Accessor = string(rec.Accessor)
+	auth.EntityID = rec.Login.Entity
+	return &auth
+}
+
+// keepChanges copies what the plugin must get back at the next renewal into kept, and reports whether any of it is
+// new. The token itself keeps the policies, the metadata, the groups and the limits of its login.
+func keepChanges(kept, sent, answer *plugin.Login) (changed bool) {
+	sameMetadata := maps.Equal(answer.Metadata, sent.Metadata)
+	if !sameMetadata {
+		kept.Metadata = map[string]string{} // nil stands for the token's
+		maps.Copy(kept.Metadata, answer.Metadata)
+	}
+	sameTimes := answer.MaxTTL == sent.MaxTTL && answer.Period == sent.Period &&
+		answer.ExplicitMaxTTL == sent.ExplicitMaxTTL
+	kept.Internal = answer.Internal
+	kept.Renewable = answer.Renewable
+	kept.MaxTTL, kept.Period, kept.ExplicitMaxTTL = answer.MaxTTL, answer.Period, answer.ExplicitMaxTTL
+	return !sameMetadata || !sameTimes || !answer.Renewable || !sameObject(answer.Internal, sent.Internal)
 }

@@ -89,11 +89,8 @@ func (in *instance) dispatch(c *Call, rq *plugin.Request, p *placement) (r reply
 	switch {
 	case c.Purpose == CheckExistence:
 		r.Checked, r.Exists, err = in.backend.Exists(ctx, rq)
-	case rq.Operation == plugin.Revoke:
-		err = in.revocations.once(rq.Secret.ID, func() error {
-			_, err := in.backend.Handle(ctx, rq)
-			return err
-		})
+	case rq.Secret != nil:
+		rs, err = in.handleLease(ctx, rq, p)
 	default:
 		rs, err = in.backend.Handle(ctx, rq)
 	}

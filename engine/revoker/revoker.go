@@ -195,6 +195,10 @@ func (w *Worker) failureCommand(r *fsm.LeaseRevocation, err error) fsm.Command {
 	case errors.Is(err, engine.ErrRehearsal): // no retry can succeed
 		c.Park = true
 		c.Wait = untilRetried
+	case errors.Is(err, engine.ErrNeedsOperator):
+		w.cfg.Log("revocation is parked: see sys/grove/revocations", "lease", r.ID, "error", err)
+		c.Park = true
+		c.Wait = untilRetried
 	case failures >= w.cfg.Attempts:
 		w.cfg.Log("revocation failed too often and is parked: see sys/grove/revocations", "lease", r.ID, "attempts",
 			failures, "error", err)

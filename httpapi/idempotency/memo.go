@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -38,6 +39,15 @@ type renderedResponse struct {
 	Body        []byte         `json:"b,omitempty"`
 	ShowsCaller bool           `json:"o,omitempty"` // render from the caller after the charge
 	Wrap        *wire.WrapInfo `json:"u,omitempty"` // without its creation time
+}
+
+// RefuseIfLarge replaces a body above MaxBody with the refusal that a repeat gets.
+func (m *Memo) RefuseIfLarge() {
+	if len(m.Body) > MaxBody {
+		*m = Memo{Refused: true, Status: http.StatusConflict, Messages: []string{
+			"the request with this Idempotency-Key has succeeded, but its response is too large to store",
+		}}
+	}
 }
 
 // SealMemo encrypts the memo, so that reading it requires both the caller's token ID and the

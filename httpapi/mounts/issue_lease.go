@@ -24,7 +24,7 @@ import (
 var errBatchLease = apierror.BadRequest("batch tokens cannot have leases here: a lease ends with its token, " +
 	"which must be stored; use a service token")
 
-// abandonTimeout limits the proposal that abandons an intent.
+// abandonTimeout limits the proposal that amends or abandons an intent.
 const abandonTimeout = 10 * time.Second
 
 // maxMakeTime ensures that a request has committed or abandoned its intent within lease.IntentLife, however long its
@@ -61,6 +61,15 @@ func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error
 		}
 		return rendered, nil
 	}
+	if rq.Node.SupportsVersion(fsm.AmendmentVersion) {
+		s.Amend = func(ctx context.Context) (err error) {
+			if err := amendLease(ctx, rq, d.ID, s); err != nil {
+				return err
+			}
+			rendered, err = rq.Prerender(out)
+			return err
+		}
+	}
 	issued, err := createResource(rq, s, d)
 	if err != nil {
 		return nil, err
@@ -92,21 +101,44 @@ func newLeaseDraft(rq *request.Context, s *engine.Secret) (d fsm.LeaseDraft, err
 		return d, m.Err
 	}
 	d.ID = rq.NewLeaseID(cmp.Or(s.Name, string(name)))
+	d.Data, err = sealInternal(rq, d.ID, s)
+	return d, err
+}
+
+// sealInternal returns the data of a lease, or nil if the engine has none.
+func sealInternal(rq *request.Context, id string, s *engine.Secret) ([]byte, error) {
 	if s.Internal == nil {
-		return d, nil
+		return nil, nil
 	}
 	plain, err := json.Marshal(s.Internal)
 	switch {
 	case err != nil:
-		return d, fmt.Errorf("encoding the internal data of a lease: %w", err)
+		return nil, fmt.Errorf("encoding the internal data of a lease: %w", err)
 	case len(plain) > engine.MaxInternal:
-		return d, apierror.BadRequest("the internal data of a lease is limited to %d bytes, got %d",
+		return nil, apierror.BadRequest("the internal data of a lease is limited to %d bytes, got %d",
 			engine.MaxInternal, len(plain))
 	case rq.Node.Engines.Sealer == nil:
-		return d, errNoSealer
+		return nil, errNoSealer
 	}
-	d.Data, err = rq.Node.Engines.Sealer.Seal(plain, engine.LeaseContext(d.ID))
-	return d, err
+	return rq.Node.Engines.Sealer.Seal(plain, engine.LeaseContext(id))
+}
+
+// amendLease stores the present data of a secret in its intent. It waits through an election, because no other copy
+// of that data exists.
+func amendLease(ctx context.Context, rq *request.Context, id string, s *engine.Secret) error {
+	data, err := sealInternal(rq, id, s)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, abandonTimeout)
+	defer cancel()
+	for attempt := 0; ; attempt++ {
+		r, err := rq.ProposeAside(ctx, &fsm.AmendLease{ID: id, Data: data})
+		if err == nil || ctx.Err() != nil {
+			return cmp.Or(err, r.Err())
+		}
+		waitBackoff(ctx, attempt)
+	}
 }
 
 // errNoSealer refuses a lease whose internal data would have to be stored unencrypted.

@@ -80,6 +80,7 @@ func finishServiceLogin(
 	}
 	rq.Origins().NoteLogin(&rec)
 	rs, err := rq.Prerender(&wire.Response{
+		Data: loginResponseData(l),
 		Auth: wire.NewAuth(id, &rec, rec.TTL).WithIdentityPolicies(identityPolicies(rq, claim, &rec)),
 	})
 	if err != nil {
@@ -95,6 +96,13 @@ func finishServiceLogin(
 		return nil, err
 	}
 	return rs, nil
+}
+
+func loginResponseData(l *engine.Login) any {
+	if l.ResponseData == "" {
+		return nil
+	}
+	return wire.Encoded(l.ResponseData)
 }
 
 // confirmChain withholds a stored token if the revocation of its client certificate has overtaken the
@@ -227,6 +235,7 @@ func finishBatchLogin(
 		return nil, err
 	}
 	rs, err := rq.Prerender(&wire.Response{
+		Data: loginResponseData(l),
 		Auth: wire.NewAuth(id, rec, rec.TTL).WithIdentityPolicies(identityPolicies(rq, claim, rec)),
 	})
 	if err != nil {

@@ -30,7 +30,7 @@ func loginAtPlugin(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.Refusal != nil || v.Response == nil || v.Response.Auth == nil {
+	if v.Refusal != nil || v.Response == nil || v.Response.Auth == nil || !mayLogIn(rq.Op) {
 		rs, err := pluginResponse(rq, v.Answer)
 		if v.countedAs != "" && isWrongGuess(rq, v.Refusal) {
 			err = errors.Join(err, &engine.Denied{Alias: v.countedAs}) // the first error has the status
@@ -42,6 +42,7 @@ func loginAtPlugin(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.ResponseData = string(v.Response.Data)
 	if l.CountedAs, l.Unguessable = v.countedAs, v.countedAs == ""; !l.NotRenewable && !isBatchLogin(rq, l) {
 		if l.Data, err = pluginhost.RenewalData(call, v.Response.Auth); err != nil {
 			return nil, err
@@ -50,7 +51,11 @@ func loginAtPlugin(rq *request.Context) (*wire.Response, error) {
 	return finishLogin(rq, l)
 }
 
-// askForLogin asks the plugin who wants to log in, and then passes the request on unless that user is locked out.
+// mayLogIn reports whether an operation can issue a token.
+func mayLogIn(op acl.Operation) bool { return op == acl.Update || op == acl.Read }
+
+// askForLogin passes a request on to the plugin. On a mount with a lockout, it first asks who wants to log in, and
+// refuses a user who is locked out. Many plugins answer that question with their whole login.
 func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if !rq.State.BarrierPassed { // for the owner and the lockouts; it also keeps the pipeline from repeating a refusal
 		return v, apierror.ErrStale
@@ -78,6 +83,9 @@ func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	}
 	if v.countedAs != "" && enginecall.LockedOut(rq, v.countedAs) {
 		return v, apierror.ErrPermissionDenied
+	}
+	if err := chooseCreation(rq, c); err != nil {
+		return v, err
 	}
 	v.Answer, err = host.Call(rq.Ctx, c)
 	return v, err

@@ -50,11 +50,33 @@ func askPlugin(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := chooseCreation(rq, c); err != nil {
+		return nil, err
+	}
 	a, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, c)
 	if rq.State.BarrierPassed = true; err != nil { // the pipeline must not repeat the call
 		return nil, err
 	}
 	return pluginResponse(rq, a)
+}
+
+// chooseCreation makes a write without a token a creation, if the plugin says that its object does not exist. Other
+// writes have passed checkExistence.
+func chooseCreation(rq *request.Context, c *pluginhost.Call) error {
+	if !c.Request.Unauthenticated || c.Request.Operation != plugin.Update {
+		return nil
+	}
+	check := *c
+	check.Purpose = pluginhost.CheckExistence
+	switch a, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, &check); {
+	case err != nil:
+		return err
+	case a.Refusal != nil:
+		return enginecall.PluginError(a.Refusal)
+	case a.Checked && !a.Exists:
+		c.Request.Operation = plugin.Create
+	}
+	return nil
 }
 
 var pluginOperations = map[acl.Operation]plugin.Operation{
@@ -73,7 +95,7 @@ func newPluginCall(rq *request.Context) (*pluginhost.Call, error) {
 	}
 	if c := &rq.Caller; rq.HasToken() {
 		sent.TokenHash, sent.TokenAccessor, sent.EntityID = c.Hash.String(), string(c.Accessor), c.Login.Entity
-		sent.DisplayName, sent.RemainingUses = rq.Tokens().Profile(c, rq.Input.Token).DisplayName, int(c.UsesLeft)
+		sent.DisplayName = rq.Tokens().Profile(c, rq.Input.Token).DisplayName
 	}
 	if len(rq.Input.Data) > 0 {
 		var err error

@@ -20,7 +20,7 @@ var (
 	errLeaseNotGiven = apierror.BadRequest("the plugin's secret was revoked at once, because no token can hold its lease: " +
 		"this kind of request issues none, or the token, the path or the mount's process has ended meanwhile")
 	errMisplacedLogin = apierror.New(http.StatusInternalServerError,
-		"the plugin has returned a login, which only the unauthenticated paths of a login method may do")
+		"the plugin has returned a login, which only a read or a write at an unauthenticated path of a login method may do")
 )
 
 // pluginResponse converts an answer other than a login.

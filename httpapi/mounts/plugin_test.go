@@ -8,7 +8,10 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/engine/database"
+	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/engine/revoker"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
@@ -21,15 +24,24 @@ type pluginServer struct {
 	*apitest.Server
 	outside plugintest.Outside
 	config  *httpapi.Config
+	binary  plugin.Binary
 }
 
-func newPluginServer(t *testing.T) *pluginServer {
+func newPluginServer(t *testing.T) *pluginServer { return newPluginServerAt(t, fsm.ClusterVersion) }
+
+func newPluginServerAt(t *testing.T, version uint32) *pluginServer {
 	t.Parallel()
 	dir := t.TempDir()
 	binary := plugintest.Install(t, dir)
 	s := &pluginServer{outside: plugintest.NewOutside(t)}
-	s.Server = apitest.NewServer(t, apitest.HostPlugins(t, dir), func(c *httpapi.Config) { s.config = c })
-	s.RaiseClusterVersion()
+	s.Server = apitest.NewServer(t, apitest.HostPlugins(t, dir), func(c *httpapi.Config) {
+		s.config = c
+		databases := database.New(nil)
+		database.HostPlugins(databases, c.Engines.Plugins)
+		c.Engines.Secrets = map[string]engine.LeaseEngine{"database": databases}
+	})
+	s.Apply(&fsm.SetClusterVersion{Version: version})
+	s.binary = binary
 	for _, kind := range []string{"secret", "auth"} {
 		s.Post(rootID, "sys/plugins/catalog/"+kind+"/example",
 			obj{"sha256": binary.SHA256, "command": binary.Command, "args": arr{kind}}).Want(204)
@@ -40,6 +52,13 @@ func newPluginServer(t *testing.T) *pluginServer {
 	return s
 }
 
+func (s *pluginServer) runRevoker(ctx context.Context) {
+	engines := map[string]engine.LeaseEngine{
+		mount.PluginType: s.config.Engines.PluginHost.LeaseEngine(), "database": s.config.Engines.Secrets["database"],
+	}
+	revoker.New(revoker.Config{Engines: engines, Sealer: s.Keys, Now: s.Store.Now, Rand: rand.Reader}).Run(ctx, s.Store)
+}
+
 // revokeAll runs the revoker until the outside system has that many users.
 func (s *pluginServer) revokeAll(users int) {
 	s.Helper()
@@ -47,12 +66,7 @@ func (s *pluginServer) revokeAll(users int) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	running.Go(func() {
-		revoker.New(revoker.Config{
-			Engines: map[string]engine.LeaseEngine{mount.PluginType: s.config.Engines.PluginHost.LeaseEngine()},
-			Sealer:  s.Keys, Now: s.Store.Now, Rand: rand.Reader,
-		}).Run(ctx, s.Store)
-	})
+	running.Go(func() { s.runRevoker(ctx) })
 	poll.Until(s.T, "the revocations", func() bool {
 		queued := s.Get(rootID, "sys/grove/revocations").Want(200).At("data.revocations").(arr)
 		return len(s.outside.Users()) == users && len(queued) == 0
@@ -330,6 +344,7 @@ func TestLoginAtAPlugin(t *testing.T) {
 	login("job", password).Want(200).Is("auth.token_type", "batch")
 
 	write("bob", nil)
+	s.Post(rootID, "sys/auth/p/tune", obj{"user_lockout_config": obj{"lockout_disable": false}}).Want(204)
 	for _, name := range []string{"bob", "Bob", "BOB", "bob", "bob"} {
 		login(name, "wrong").Refused(400, "invalid username or password")
 	}

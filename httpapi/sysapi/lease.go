@@ -115,20 +115,33 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 	if err := rq.Wrapper().CheckAfterEffect(); err != nil {
 		return nil, err
 	}
-	c, err := enginecall.LeaseRenewal(rq, l)
+	c, data, err := enginecall.LeaseRenewal(rq, l)
 	if err != nil {
 		return nil, err
 	}
 	// The TTL counts from the start of the request, as in the expiry. Clients take a TTL below
 	// their increment for the end of the lease, so a short time spent meanwhile is not subtracted.
 	ttl := max(0, c.Expires.Sub(rq.State.Now))
-	if rq.Idempotency != nil {
-		rq.Idempotency.Memo.TTL = ttl
+	rs, err := showRenewedLease(rq, ttl)
+	if err != nil {
+		return nil, err
+	}
+	rs.Lease.Renewable = !c.Last
+	if len(data) > 0 {
+		rs.Data = data
+	}
+	if k := rq.Idempotency; k != nil {
+		if k.Memo.TTL = ttl; len(data) > 0 || c.Last { // replayLeaseRenewal knows neither
+			if rs, err = rq.Prerender(rs); err != nil {
+				return nil, err
+			}
+			k.Memo.RefuseIfLarge()
+		}
 	}
 	if _, err := rq.Propose(c); err != nil {
 		return nil, err
 	}
-	return showRenewedLease(rq, ttl)
+	return rs, nil
 }
 
 // replayLeaseRenewal repeats the answer of a renewal. The memos of earlier releases have no TTL.

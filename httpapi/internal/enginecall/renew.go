@@ -2,6 +2,7 @@ package enginecall
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -12,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // issuingMount returns the mount that serves path. It returns nil if that is no longer the mount
@@ -40,7 +42,7 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 		return nil, nil, apierror.BadRequest("the mount that issued this token no longer exists")
 	}
 	path, fields := rq.Path, rq.Fields
-	rq.Mount, rq.Path, rq.Fields = s, source, engine.Values{}
+	rq.Mount, rq.Path, rq.Fields = s, source, engine.Values{"increment": fields.Seconds("increment")}
 	defer func() { rq.Path, rq.Fields = path, fields }()
 	ctx, cancel := rq.OutboundForRenewal()
 	defer cancel()
@@ -58,23 +60,28 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 		Period: terms.Period, ExplicitMax: terms.ExplicitMax,
 		DefaultTTL: call.Mount.DefaultTTL, MaxTTL: request.MinNonZero(call.Mount.MaxTTL, terms.MaxTTL),
 	}
+	if rq.Node.SupportsVersion(fsm.AmendmentVersion) {
+		c.Renew.Data = terms.Data
+	} else if terms.Data != "" {
+		rq.Warn("the plugin has changed the data of the login, which is not stored until all servers run this release")
+	}
 	return withCurrentGroups(rq, c, rec.Login.Entity, terms.User), c.Renew, nil
 }
 
 // LeaseRenewal asks the engine of a lease for its current TTLs, extends the external resource, and
-// returns the command that extends the lease.
-func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) {
+// returns the command that extends the lease. data is for the client, and may be empty.
+func LeaseRenewal(rq *request.Context, l *lease.Lease) (c *fsm.RenewLease, data wire.Encoded, err error) {
 	if err := rq.CheckDeadline(max(l.Issued, l.Renewed), l.Expires); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var inherited bool
 	rq.Scope().View(func(v fsm.ScopeView) { inherited = v.PrecedesRehearsal(l.Issued) })
 	if inherited { // the new deadline could be earlier than the one that the other cluster has set
-		return nil, engine.ErrRehearsal
+		return nil, nil, engine.ErrRehearsal
 	}
 	s := issuingMount(rq, l.ID, l.Mount)
 	if s == nil || s.Engine.Secrets == nil {
-		return nil, apierror.BadRequest("lease not found")
+		return nil, nil, apierror.BadRequest("lease not found")
 	}
 	path, fields := rq.Path, rq.Fields
 	rq.Mount, rq.Path, rq.Fields = s, l.Path(), engine.Values{}
@@ -82,17 +89,18 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) 
 	call := Request(rq)
 	opened, err := engine.OpenLease(l, s.Entry.Path, rq.Node.Engines.Sealer)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	opened.Increment = fields.Seconds("increment")
 	ctx, cancel := rq.OutboundForRenewal()
 	defer cancel()
 	terms, err := s.Engine.Secrets.Renew(ctx, call, opened)
 	if err != nil {
-		return nil, Error(err)
+		return nil, nil, Error(err)
 	}
+	c = &fsm.RenewLease{ID: l.ID, Last: terms.Last && rq.Node.SupportsVersion(fsm.AmendmentVersion)}
 	// After a wait at the gate, the resource is extended once more from the present. That call goes first.
-	c, warnings := &fsm.RenewLease{ID: l.ID}, rq.Outcome.Warnings
+	warnings := slices.Concat(rq.Outcome.Warnings, terms.Warnings)
 	for range 2 {
 		rq.Outcome.Warnings = warnings
 		c.Expires, c.MaxTTL = leaseExpiry(rq, l, terms, opened.Increment)
@@ -100,14 +108,14 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (*fsm.RenewLease, error) 
 			break
 		}
 		if err := terms.Make(ctx, rq.Time(c.Expires)); err != nil {
-			return nil, FinalError(rq, err)
+			return nil, nil, FinalError(rq, err)
 		}
 		if !rq.HasLostMuchOf(c.Expires.Sub(rq.State.Now), rq.State.Now) {
 			break
 		}
 	}
 	c.Step = *Transaction(rq)
-	return c, nil
+	return c, wire.Encoded(terms.Data), nil
 }
 
 // leaseExpiry computes the new expiry of a lease. Apply enforces the same limits.
