@@ -283,10 +283,10 @@ sections:
 
   - title: user_lockout
     intro: |
-      `user_lockout "all" { … }` sets the lockout for all login methods that count failures. A block
-      for `"userpass"`, `"approle"` or `"ldap"` overrides it. Grove copies the values into a mount
-      that has none when the mount is enabled, tuned or used. **Editing or removing the block does
-      not change the copies**; use `grove auth tune` for that.
+      `user_lockout "all" { … }` sets the lockout for all login methods that count failures, and
+      turns it on for login plugins. A block for `"userpass"`, `"approle"` or `"ldap"` overrides it.
+      Grove copies the values into a mount that has none when the mount is enabled, tuned or used.
+      **Editing or removing the block does not change the copies**; use `grove auth tune` for that.
     entries:
       lockout_threshold: (default 5) The number of failed logins that lock a user out.
       lockout_duration: (default 15m) The duration of a lockout.

@@ -27,7 +27,7 @@ var missingPluginCommands = map[string]string{
 }
 
 func newPlugin(env *process.Env) *cobra.Command {
-	c := group("plugin", "Register and reload the plugins of Vault and OpenBao",
+	c := group("plugin", "Register and reload plugins; most plugins of Vault and OpenBao work",
 		newPluginRegister(env), newPluginDeregister(env), newPluginInfo(env), newPluginList(env), newPluginReload(env),
 		clientCommand(env, "status", "List the registered plugins with the mounts that use them", cobra.NoArgs, showPluginStatus))
 	c.FParseErrWhitelist.UnknownFlags = true // those of the missing commands

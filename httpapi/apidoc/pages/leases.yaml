@@ -53,7 +53,8 @@ routes:
 
   - route: POST sys/leases/renew
     summary: Extends a lease, and the resource if it has a lifetime of its own.
-    description: If the maximum lifetime shortens the renewal, the response has a warning.
+    description: If the maximum lifetime shortens the renewal, the response has a warning. A plugin may
+      add data and warnings.
     parameters:
       url_lease_id: (compat) Another name of `lease_id`.
     issues: lease

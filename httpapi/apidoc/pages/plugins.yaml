@@ -1,5 +1,5 @@
 title: Plugins
-summary: Register, pin and reload the plugins of Vault and OpenBao.
+summary: Register, pin and reload plugins. Most plugins of Vault and OpenBao run unchanged.
 intro: |
   A *plugin* is a program that adds a login method, a secrets engine or a type of database. The
   *catalog* holds its *registration*: the name of a file in the `plugin_directory` of the nodes, its
@@ -24,8 +24,8 @@ routes:
       version: A semantic version, such as `v1.2.3`. By default, it is the one that the plugin
         reports, if any. Several versions of a plugin can be registered at once.
       args: The arguments of the program. Reads return them, so keep secrets in `env`.
-      env: (secret) Variables of the form `KEY=value`. They are stored encrypted. A plugin inherits
-        none of the node's variables.
+      env: (secret) Variables of the form `KEY=value`. They are stored encrypted. Of the node's variables, a
+        plugin inherits only `PATH`, `TZ` and the address of the Kubernetes API.
       oci_image: (compat) It is refused, because Grove runs no containers.
       oci: (compat) It is refused.
       runtime: (compat) It is refused.
