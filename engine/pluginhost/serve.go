@@ -109,12 +109,13 @@ func withMount(rq plugin.Request, mt *mount.Mount) *plugin.Request {
 }
 
 // timeoutOf returns the time that the plugin gets. gRPC drops an answer after its deadline, so a call that may issue
-// a secret gets more than its caller has. A revocation outlasts one attempt of the revoker, and the next one joins it.
+// or replace a secret gets more than its caller has. A revocation outlasts an attempt of the revoker, and the next one
+// joins it.
 func (h *Host) timeoutOf(c *Call) time.Duration {
 	switch timeout := cmp.Or(c.Timeout, h.cfg.CallTimeout); {
 	case c.Request.Operation == plugin.Revoke:
 		return max(timeout, h.cfg.CallTimeout)
-	case c.Intent != "":
+	case c.Intent != "" || c.Request.Secret != nil:
 		return timeout + lateAnswerTime
 	default:
 		return timeout
@@ -134,11 +135,8 @@ func (in *instance) dispatch(c *Call, p *placement, paths plugin.SpecialPaths) (
 	switch {
 	case c.Purpose == CheckExistence:
 		r.Checked, r.Exists, err = in.backend.Exists(ctx, rq)
-	case rq.Operation == plugin.Revoke:
-		err = in.supervisor.revocations.once(rq.Secret.ID, func() error {
-			_, err := in.backend.Handle(ctx, rq)
-			return err
-		})
+	case rq.Secret != nil:
+		rs, err = in.handleLease(ctx, rq, p)
 	default:
 		rs, err = in.backend.Handle(ctx, rq)
 	}
