@@ -32,7 +32,7 @@ func chargeAndAskPlugin(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, c)
+	a, err := rq.CallPlugin(c)
 	if err != nil {
 		if !errors.As(err, new(*engine.Unanswered)) && rq.Idempotency != nil {
 			amendAnswer(rq, nil)
@@ -61,7 +61,7 @@ func preparePluginCall(rq *request.Context) (*pluginhost.Call, error) {
 	}
 	if rq.Meter().IsCharged() && rq.Outcome.Existence.Mount == "" { // a plugin that is down must not cost uses
 		start := &pluginhost.Call{Purpose: pluginhost.AwaitStart, Mount: rq.Mount.Entry.UUID}
-		if _, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, start); err != nil {
+		if _, err := rq.CallPlugin(start); err != nil {
 			return nil, err
 		}
 	}

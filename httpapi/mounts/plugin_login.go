@@ -65,7 +65,6 @@ func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 		return v, err
 	}
 	defer leave()
-	host := rq.Node.Engines.PluginHost
 	c, err := newPluginCall(rq)
 	if err != nil {
 		return v, err
@@ -73,7 +72,7 @@ func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if rq.Op == acl.Update && !rq.Mount.Entry.Tuning.Lockout.Disabled {
 		lookahead := *c
 		lookahead.Request.Operation = plugin.AliasLookahead
-		a, err := host.Call(rq.Ctx, &lookahead)
+		a, err := rq.CallPlugin(&lookahead)
 		if err != nil {
 			return v, err
 		}
@@ -87,7 +86,7 @@ func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if err := chooseCreation(rq, c); err != nil {
 		return v, err
 	}
-	v.Answer, err = host.Call(rq.Ctx, c)
+	v.Answer, err = rq.CallPlugin(c)
 	return v, err
 }
 

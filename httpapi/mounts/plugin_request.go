@@ -53,7 +53,7 @@ func askPlugin(rq *request.Context) (*wire.Response, error) {
 	if err := chooseCreation(rq, c); err != nil {
 		return nil, err
 	}
-	a, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, c)
+	a, err := rq.CallPlugin(c)
 	if rq.State.BarrierPassed = true; err != nil { // the pipeline must not repeat the call
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func chooseCreation(rq *request.Context, c *pluginhost.Call) error {
 	}
 	check := *c
 	check.Purpose = pluginhost.CheckExistence
-	switch a, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, &check); {
+	switch a, err := rq.CallPlugin(&check); {
 	case err != nil:
 		return err
 	case a.Refusal != nil:

@@ -116,7 +116,7 @@ func checkExistence(rq *request.Context) (ask func() error) {
 			return err
 		}
 		c.Purpose, c.Sudo = pluginhost.CheckExistence, true // the gates decide afterwards
-		a, err := rq.Node.Engines.PluginHost.Call(rq.Ctx, c)
+		a, err := rq.CallPlugin(c)
 		if err != nil {
 			return err
 		} else if a.Refusal != nil {
