@@ -111,3 +111,13 @@ func TestMountWithAFullListOfIntentsServesAndCounts(t *testing.T) {
 	s.Get(rootID, "sys/grove/plugin-intents").Is("data.total", 0).Is("data.unlisted", arr{})
 	s.Post(rootID, "sys/grove/incidents/late/end", nil).Want(200).Is("data.still_working", 0)
 }
+
+func TestIncidentNamesTheLoginPluginThatItsSourceHasRead(t *testing.T) {
+	s := newPluginServer(t)
+	s.Post(rootID, "auth/p/data/role-id", obj{"value": "v"}).Want(204)
+	reader := s.TokenWithPolicy(`path "auth/p/*" { capabilities = ["read", "list"] }`)
+	s.List(reader, "auth/p/data").Want(200)
+	s.wantUsedMounts(obj{"token": reader})
+	s.Get(reader, "auth/p/data/role-id").Want(200).Is("data.value", "v")
+	s.wantUsedMounts(obj{"token": reader}, "auth/p/")
+}

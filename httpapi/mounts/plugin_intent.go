@@ -51,7 +51,7 @@ func chargeAndAskPlugin(rq *request.Context) (*wire.Response, error) {
 
 // preparePluginCall finds the reasons to refuse a request while that is still free.
 func preparePluginCall(rq *request.Context) (*pluginhost.Call, error) {
-	if rq.Mount.Entry.Auth() {
+	if rq.Mount.Entry.Auth() && rq.Op != acl.Read {
 		if err := rq.GuardCredentials(nil); err != nil {
 			return nil, err
 		}

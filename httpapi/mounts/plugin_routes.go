@@ -56,11 +56,8 @@ func newPluginRoutes(isLogin bool) *pluginRoutes {
 		if key.checked {
 			rt.Exists = func(rq *request.Context, _ fsm.ScopeView) bool { return rq.Outcome.Existence.Exists }
 		}
-		// These operations make no account, so they need no intent.
-		read := request.Operation{Run: inTurn(request.HolderLane, askPlugin), IgnoresStale: true}
-		if rt.Ops[acl.List] = read; isLogin {
-			rt.Ops[acl.Read] = read
-		}
+		// A list makes no account and reveals no credential, so it needs no intent.
+		rt.Ops[acl.List] = request.Operation{Run: inTurn(request.HolderLane, askPlugin), IgnoresStale: true}
 		rs.withCaller[key] = rt
 	}
 	return rs
