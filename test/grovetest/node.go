@@ -8,8 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Node is a grove process with its configuration file, log and data directory.
@@ -115,11 +117,23 @@ func (n *Node) PID() int {
 	return p.Pid
 }
 
-// Signal sends a signal to the process, if there is one.
+// Signal sends a signal to the process, if there is one. After SIGSTOP, it returns when the process has stopped.
 func (n *Node) Signal(s syscall.Signal) {
-	if p, _ := n.process(); p != nil {
-		p.Signal(s) // fails only when the process has ended
+	p, _ := n.process()
+	if p == nil || p.Signal(s) != nil { // it fails only when the process has ended
+		return
 	}
+	// Until one thread has taken the signal, the others go on serving. On a busy machine that lasts for several requests.
+	for limit := time.Now().Add(5 * time.Second); s == syscall.SIGSTOP && isRunning(p.Pid) && time.Now().Before(limit); {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// isRunning reports whether Linux shows a process as neither stopped nor ended.
+func isRunning(pid int) bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	_, state, found := strings.Cut(string(stat), ") ")
+	return found && strings.ContainsAny(state[:1], "RSD")
 }
 
 // Kill ends the process with SIGKILL.
