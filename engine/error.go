@@ -27,7 +27,10 @@ func (e *ServerError) Error() string { return e.Text }
 
 // Unanswered is the 503 for a request that a plugin has not answered, and may have acted on. Unlike other 503s, it
 // does not invite clients to repeat the request. Text reaches the client.
-type Unanswered struct{ Text string }
+type Unanswered struct {
+	Text    string
+	Crashed bool // the process has ended by itself
+}
 
 // Error implements error.
 func (e *Unanswered) Error() string { return e.Text }

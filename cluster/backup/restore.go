@@ -36,7 +36,7 @@ const (
 	minRestoreRate = 1 << 20
 )
 
-// DrainFunc closes the mounts of plugins, and waits for their running calls. It returns those that it has cut.
+// DrainFunc closes the mounts of plugins, and waits for their running calls. It returns those that still run.
 // reopen must follow unless the state is replaced.
 type DrainFunc func(context.Context) (cut []string, reopen func(), err error)
 

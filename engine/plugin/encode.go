@@ -17,7 +17,7 @@ func (rq *Request) encode() *pb.Request {
 	out := &pb.Request{
 		ID: rq.ID, Operation: string(rq.Operation), Path: validText(rq.Path), Data: encodeObject(rq.Data),
 		Auth: rq.Auth.encode(), Connection: rq.Connection.encode(),
-		ClientToken: rq.TokenHash, ClientTokenAccessor: rq.TokenAccessor, ClientTokenRemainingUses: int64(rq.RemainingUses),
+		ClientToken: rq.TokenHash, ClientTokenAccessor: rq.TokenAccessor,
 		DisplayName: rq.DisplayName, EntityID: rq.EntityID, Unauthenticated: rq.Unauthenticated,
 		MountPoint: rq.MountPoint, MountType: rq.MountType, MountAccessor: rq.MountAccessor,
 	}

@@ -44,7 +44,6 @@ type Request struct {
 
 	// TokenHash stands for the caller's token, which a plugin never sees.
 	TokenHash, TokenAccessor, DisplayName, EntityID string
-	RemainingUses                                   int
 	MountPoint, MountType, MountAccessor            string
 	WrapTTL                                         time.Duration
 	Unauthenticated                                 bool

@@ -76,6 +76,7 @@ type reply struct {
 	Failure string `json:",omitempty"`
 	// Dispatched reports that the plugin may have acted in spite of the Failure.
 	Dispatched bool
+	Crashed    bool `json:",omitempty"` // the Failure is the end of the process
 	// Later reports that the call has not reached a plugin, and that the mount may be served in a moment.
 	Later bool
 	// Accepted answers an offer, and Cut a drain.
@@ -87,7 +88,7 @@ const (
 	// maxOwnerWait is how long a call waits for its mount to get an owner that answers.
 	maxOwnerWait = 10 * time.Second
 	// claimTime is enough for a node of any rank to claim a free mount. After it, no node has the binary.
-	claimTime = 5 * pollInterval
+	claimTime = 6 * pollInterval
 	// defaultCallTimeout is Vault's default of max_request_duration.
 	defaultCallTimeout = 90 * time.Second
 	// lateAnswerTime is how long an owner still waits for an answer that its caller has given up.
@@ -114,7 +115,7 @@ func (h *Host) Call(ctx context.Context, c *Call) (*Answer, error) {
 	outcome, err := fsm.CallAnswered, p.unavailable("%s", r.Failure)
 	if r.Dispatched && c.Purpose == Handle {
 		outcome = fsm.CallLost
-		err = &engine.Unanswered{Text: fmt.Sprintf("the mount %s has not answered: %s",
+		err = &engine.Unanswered{Crashed: r.Crashed, Text: fmt.Sprintf("the mount %s has not answered: %s",
 			namespace.NameOf(p.mount.Path), r.Failure)}
 	}
 	if c.Intent != "" {

@@ -17,12 +17,13 @@ import (
 const (
 	// drainTimeout leaves an owner the time to end its process after the grace period, and to release its mount.
 	drainTimeout = gracePeriod + 3*releaseTimeout
-	// maxCutCalls bounds the names in an answer. The log of the owner has all.
+	// maxCutCalls bounds the names in an answer. The intents have the others.
 	maxCutCalls = 16
 )
 
 // DrainAll closes all mounts before a restore or a switchover, and waits until their processes have ended. It returns
-// the calls that were cut. The caller must call reopen if its change fails, and the leader does if the caller is lost.
+// the calls that still run after the grace period, and that the change will cut. The caller must call reopen if its
+// change fails, and the leader does if the caller is lost.
 func (h *Host) DrainAll(ctx context.Context) (cut []string, reopen func(), err error) {
 	mounts := h.mounts()
 	if len(mounts) == 0 {
@@ -50,7 +51,7 @@ func (h *Host) reopen(ctx context.Context) {
 }
 
 // AwaitDrain waits for the processes of those mounts that the log entry at index has closed. It returns the calls
-// that were cut, because they had not finished after the grace period.
+// that have not finished in the grace period.
 func (h *Host) AwaitDrain(ctx context.Context, index uint64, mounts []mount.Mount) (cut []string) {
 	defer phase.Begin(ctx, phase.Outside).End()
 	remote.BeginCall(ctx, "drain")
@@ -88,7 +89,8 @@ func (s *supervisor) awaitOwner(ctx context.Context) (cut []string) {
 	}
 }
 
-// awaitStop is the owner's side of awaitOwner.
+// awaitStop is the owner's side of awaitOwner. Before a restore, the calls that outlast the grace period go on until
+// that restore fences them, so one that fails has cut nothing.
 func (s *supervisor) awaitStop(ctx context.Context, epoch uint64) reply {
 	s.wake()
 	s.mu.Lock()
@@ -97,11 +99,17 @@ func (s *supervisor) awaitStop(ctx context.Context, epoch uint64) reply {
 	if in == nil || in.epoch != epoch {
 		return reply{}
 	}
-	select {
-	case <-in.stopped:
-		return reply{Cut: in.cut}
-	case <-ctx.Done():
-		return reply{Failure: "its plugin is still being stopped"}
+	for graceEnds := time.After(s.host.cfg.grace()); ; {
+		select {
+		case <-in.stopped:
+			return reply{Cut: in.cut}
+		case <-graceEnds:
+			if p, running := s.placement(), in.calls.names(); !p.isGone() && len(running) > 0 {
+				return reply{Cut: running}
+			}
+		case <-ctx.Done():
+			return reply{Failure: "its plugin is still being stopped"}
+		}
 	}
 }
 

@@ -68,7 +68,7 @@ func TestDrainNamesTheCallsThatItCuts(t *testing.T) {
 
 func TestDrainAllClosesTheMountsUntilTheyAreReopened(t *testing.T) {
 	c := newTestCluster(t)
-	owner, rotation, drained := c.node(c.owner().Node), c.c.holdRotation(), make(chan func())
+	rotation, drained := c.c.holdRotation(), make(chan func())
 	go func() {
 		cut, reopen, err := c.c.host.DrainAll(t.Context())
 		if cut != nil || err != nil {
@@ -76,10 +76,10 @@ func TestDrainAllClosesTheMountsUntilTheyAreReopened(t *testing.T) {
 		}
 		drained <- reopen
 	}()
-	owner.awaitClosedInstance()
-	if _, err := c.c.call(plugin.Read, "config", ""); err == nil || !strings.Contains(err.Error(), "closed for a restore") {
-		t.Errorf("a new call has ended with %v, want a refusal", err)
-	}
+	poll.Until(t, "the refusal of a new call", func() bool {
+		_, err := c.c.call(plugin.Read, "config", "")
+		return err != nil && strings.Contains(err.Error(), "closed for a restore")
+	})
 	c.outside.Release()
 	reopen := <-drained
 	if err := <-rotation; err != nil || c.hasProcess() {
@@ -87,6 +87,21 @@ func TestDrainAllClosesTheMountsUntilTheyAreReopened(t *testing.T) {
 	}
 	reopen()
 	c.c.must(plugin.Update, "rotate-root", "") // it needs the stored password
+}
+
+func TestRestoreThatIsRefusedAfterItsDrainCutsNothing(t *testing.T) {
+	c := newTestCluster(t)
+	c.noGrace.Store(true)
+	rotation := c.c.holdRotation()
+	running, reopen, err := c.c.host.DrainAll(t.Context())
+	if want := []string{"update p/rotate-root"}; err != nil || !slices.Equal(running, want) {
+		t.Fatalf("got the running calls %q and %v, want %q", running, err, want)
+	}
+	reopen()
+	c.outside.Release()
+	if err := <-rotation; err != nil {
+		t.Errorf("the rotation has failed: %v", err)
+	}
 }
 
 func TestDrainDoesNotWaitForALostOwner(t *testing.T) {

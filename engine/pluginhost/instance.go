@@ -83,7 +83,8 @@ func (in *instance) stop() {
 // describe waits until the process runs and the cluster knows its special paths, and returns those.
 func (in *instance) describe(ctx context.Context) (plugin.SpecialPaths, error) {
 	d, err := in.backend.Start(ctx)
-	if in.supervisor.noteStart(&in.started, err); err != nil {
+	in.supervisor.noteStart(&in.started, err)
+	if err != nil {
 		return d.Paths, err
 	}
 	c, uuid := in.host.cfg.Cluster, in.supervisor.uuid

@@ -163,6 +163,8 @@ func (in *instance) revokeUnamended(id string, rq plugin.Request, why error) (re
 	defer cancel()
 	rq.Operation = plugin.Revoke
 	_, failure := in.backend.Handle(ctx, &rq)
+	ctx, cancel = context.WithTimeout(in.ctx, commitTimeout) // the plugin may have used up the first one
+	defer cancel()
 	if _, _, err := in.host.proposeUntilDone(ctx, &fsm.AbandonLease{ID: id}); err != nil {
 		in.host.cfg.Logger.Warn("failed to end a lease whose renewal is not stored", "lease", id, "error", err)
 	}

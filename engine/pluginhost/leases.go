@@ -97,8 +97,8 @@ func (e leaseEngine) Revoke(ctx context.Context, rq *engine.Request, l *engine.L
 	}
 	_, err := e.host.callOnce(ctx, rq, leaseRequest(rq, l, plugin.Revoke, data))
 	// A plugin that misses the data usually crashes, which also fails the other calls of its mount. A single
-	// missing answer may have another cause.
-	if _, unanswered := errors.AsType[*engine.Unanswered](err); unanswered && data.Data == nil && l.Attempt > 1 {
+	// crash may have another cause.
+	if u, unanswered := errors.AsType[*engine.Unanswered](err); unanswered && u.Crashed && data.Data == nil && l.Attempt > 1 {
 		return fmt.Errorf("%w: an earlier release has stored this lease without the data of its answer, which the "+
 			"plugin may need; end the secret in the other system, and force the revocation: %v", engine.ErrNeedsOperator, err)
 	}

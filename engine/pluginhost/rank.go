@@ -15,8 +15,10 @@ const (
 	voter rank = 0
 	// nonVoter is often far from the leader, which each write of the plugin must reach.
 	nonVoter rank = 1
-	// failing means that the plugin has failed to start on the node within failureMemory.
-	failing rank = 2
+	// failedEarlier and failing mean that the last start of the plugin on the node has failed, and the latter that this
+	// was within failureMemory. So such a node never takes a mount from one on which the plugin works.
+	failedEarlier rank = 2
+	failing       rank = 3
 )
 
 const (
@@ -27,7 +29,7 @@ const (
 )
 
 // claimDelay lets the nodes of a better rank claim a free mount first. Each of them needs up to one pollInterval.
-func (r rank) claimDelay() time.Duration { return time.Duration(r) * pollInterval * 3 / 2 }
+func (r rank) claimDelay() time.Duration { return time.Duration(r) * pollInterval * 7 / 5 }
 
 // startFailure records the last start of a plugin on this node, if that has failed.
 type startFailure struct {
@@ -51,9 +53,11 @@ func (s *supervisor) rank(p *placement) rank {
 	s.mu.Lock()
 	failure := s.failure
 	s.mu.Unlock()
-	switch {
-	case failure.of != nil && time.Since(failure.at) < failureMemory && p.needsSameProcess(failure.of):
+	switch failed := failure.of != nil && p.needsSameProcess(failure.of); {
+	case failed && time.Since(failure.at) < failureMemory:
 		return failing
+	case failed:
+		return failedEarlier
 	case !s.host.cfg.Cluster.IsVoter():
 		return nonVoter
 	}
@@ -65,7 +69,8 @@ func (s *supervisor) rank(p *placement) rank {
 func (s *supervisor) findsBetterOwner(in *instance, p *placement) (found bool) {
 	own := s.rank(p)
 	isNewFailure := own == failing && !in.unwanted.Load()
-	if own == voter || (time.Since(in.lastOffer) < offerInterval && !isNewFailure) {
+	mayWait := own == nonVoter && in.calls.any() // the move would cut a long call
+	if own == voter || mayWait || (time.Since(in.lastOffer) < offerInterval && !isNewFailure) {
 		in.unwanted.Store(own == failing)
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tokengrove/grove/engine/plugin"
 	"github.com/tokengrove/grove/fsm"
@@ -56,5 +57,23 @@ func TestNonVoterOwnsAMountOnlyWhileNoVoterCan(t *testing.T) {
 	c.node(c.owner().Node).host.Close()
 	if c.c.pid(); c.owner().Node != first.id {
 		t.Errorf("got the owner %+v, want the non-voter %s", c.owner(), first.id)
+	}
+}
+
+func TestNodeWhoseStartHasFailedTakesAMountOnlyFromAFailingOwner(t *testing.T) {
+	c := newTestCluster(t)
+	other := c.a
+	if c.owner().Node == other.id {
+		other = c.b
+	}
+	s := other.host.supervisorOf(testMount.UUID)
+	failure := startFailure{time.Now().Add(-failureMemory), new(s.placement())}
+	s.mu.Lock()
+	s.failure = failure
+	s.mu.Unlock()
+	for owner, want := range map[rank]bool{nonVoter: false, failing: true} {
+		if got := s.answerOffer(&Call{Rank: owner}).Accepted; got != want {
+			t.Errorf("the offer of an owner of rank %d: got accepted=%t, want %t", owner, got, want)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package pluginhost
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -22,11 +23,15 @@ type runningCall struct {
 	operation plugin.Operation
 	path      string // with that of the mount
 	request   string // its ID in the audit log, or ""
+	lease     string // its ID, or ""
 }
 
 // add records a call at the mount with that path, until leave is called.
 func (rc *runningCalls) add(mount string, rq *plugin.Request) (leave func()) {
-	c := &runningCall{rq.Operation, mount + rq.Path, rq.ID}
+	c := &runningCall{operation: rq.Operation, path: mount + rq.Path, request: rq.ID}
+	if rq.Secret != nil {
+		c.lease = rq.Secret.ID
+	}
 	rc.Add(1)
 	rc.mu.Lock()
 	defer rc.mu.Unlock()
@@ -41,6 +46,12 @@ func (rc *runningCalls) add(mount string, rq *plugin.Request) (leave func()) {
 		delete(rc.running, c)
 		rc.lastEnd = time.Now()
 	}
+}
+
+func (rc *runningCalls) any() bool {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	return len(rc.running) > 0
 }
 
 // idleFor returns the time since the last call has ended. It is 0 before the first call, and during each.
@@ -58,7 +69,7 @@ func (rc *runningCalls) names() (names []string) {
 	rc.mu.Lock()
 	defer rc.mu.Unlock()
 	for c := range rc.running {
-		name := fmt.Sprintf("%s %.200s", c.operation, c.path)
+		name := fmt.Sprintf("%s %.200s", c.operation, cmp.Or(c.lease, c.path))
 		if c.request != "" {
 			name += " (request " + c.request + ")"
 		}

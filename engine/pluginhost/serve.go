@@ -143,7 +143,9 @@ func (in *instance) dispatch(c *Call, p *placement, paths plugin.SpecialPaths) (
 	refusal, refused := errors.AsType[*plugin.Refusal](err)
 	switch {
 	case err != nil && !refused:
-		return reply{Failure: err.Error(), Dispatched: !plugin.NotDispatched(err)}
+		failure, known := errors.AsType[*plugin.Error](err)
+		crashed := known && failure.Reason == plugin.Crashed
+		return reply{Failure: err.Error(), Dispatched: !plugin.NotDispatched(err), Crashed: crashed}
 	case c.Purpose == CheckExistence || slices.Contains(ownOperations, rq.Operation):
 		r.Response, r.Refusal = rs, refusal
 		return r

@@ -153,7 +153,8 @@ func (s *supervisor) own(in *instance) {
 	}
 	s.setInstance(nil)
 	s.host.cfg.Logger.Info("stopping the plugin of a mount", "mount", in.started.mount.Path, "reason", end.reason)
-	if in.stop(); end.release || s.host.ctx.Err() != nil {
+	in.stop()
+	if end.release || s.host.ctx.Err() != nil {
 		s.release(in.epoch)
 	}
 }
@@ -172,14 +173,16 @@ func (s *supervisor) tend(in *instance) ending {
 		return ending{reason: "the node stops"}
 	case !p.exists() || p.owner.Node == "" || p.owner.Epoch != in.epoch:
 		return ending{reason: "its epoch has ended"}
-	case p.drains():
-		return ending{reason: "it is being disabled, restored or switched over", release: p.isGone()}
-	case !p.needsSameProcess(&in.started):
-		return ending{reason: "its registration, its mount or the role of the cluster has changed"}
 	case in.storage.inDoubt.Load():
 		return ending{reason: "the outcome of a write is unknown"}
 	case h.isIsolated():
 		return ending{reason: "the node has no contact to a quorum"}
+	case p.drains() && p.isGone():
+		return ending{reason: "it was disabled", release: true}
+	case p.drains() && p.mayRun() && in.calls.any():
+		return ending{} // only the restore itself cuts them, because it may still be refused
+	case !p.needsSameProcess(&in.started):
+		return ending{reason: "a restore, or a change of its registration, its mount or the role of the cluster"}
 	}
 	if !p.onlyRevokes() {
 		// A start that hangs must not hide a change of the placement.

@@ -155,12 +155,11 @@ func (a *API) demote(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(cut) > 0 {
-		rq.Advise("%s", rq.DescribeCutCalls(cut))
-	}
 	rs, err := putArchive(rq, c)
 	if err != nil {
 		reopen()
+	} else if len(cut) > 0 {
+		rq.Advise("%s", rq.DescribeCutCalls(cut))
 	}
 	return rs, err
 }

@@ -134,6 +134,9 @@ func amendLease(ctx context.Context, rq *request.Context, id string, s *engine.S
 	defer cancel()
 	for attempt := 0; ; attempt++ {
 		r, err := rq.ProposeAside(ctx, &fsm.AmendLease{ID: id, Data: data})
+		if err == nil && r.Stale {
+			return engine.Unreachable("the namespace was locked or deleted during the request")
+		}
 		if err == nil || ctx.Err() != nil {
 			return cmp.Or(err, r.Err())
 		}

@@ -18,11 +18,16 @@ func (rq *Context) CallPlugin(c *pluginhost.Call) (*pluginhost.Answer, error) {
 	return rq.Node.Engines.PluginHost.Call(ctx, c)
 }
 
-// PluginMountAt returns the mount at path if a plugin serves it.
+// PluginMountAt returns the mount at path if a plugin serves it, and the disabled ones of that path that still drain.
 func (rq *Context) PluginMountAt(path string) (found []mount.Mount) {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		if mt, _ := v.MountTable().Get(path); mt.Type == mount.PluginType {
 			found = append(found, mt)
+		}
+		for _, mt := range v.MountTable().Disabled() {
+			if mt.Path == rq.Key(path) && v.PluginOwner(mt.UUID).Drain != 0 {
+				found = append(found, mt)
+			}
 		}
 	})
 	return found

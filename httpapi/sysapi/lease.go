@@ -131,7 +131,8 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 		rs.Data = data
 	}
 	if k := rq.Idempotency; k != nil {
-		if k.Memo.TTL = ttl; len(data) > 0 || c.Last { // replayLeaseRenewal knows neither
+		k.Memo.TTL = ttl
+		if len(data) > 0 || c.Last { // replayLeaseRenewal knows neither
 			if rs, err = rq.Prerender(rs); err != nil {
 				return nil, err
 			}

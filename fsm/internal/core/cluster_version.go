@@ -63,6 +63,8 @@ import (
 //   - The lockout of a mount may be disabled by default; the proposer checks the version.
 //   - RehearsalVersion: a restore may begin a rehearsal, which LastRestore records.
 //   - WideBoundsVersion: the bounds whose names start with "earlier" are raised, or left to the memory budget.
+//   - DrainVersion and LongCallVersion in package hosting: a mount drains before its process is fenced, and a call
+//     keeps its place until its own deadline.
 //   - UsesVersion in package hosting: the callers of plugins are recorded, and a full list of intents refuses nothing.
 const ClusterVersion = 10
 

@@ -126,7 +126,8 @@ func (d Download) copyBinary(image v1.Image, w io.Writer, progress func()) error
 			return err
 		}
 		err = x.readLayer(content)
-		if content.Close(); err != nil {
+		content.Close()
+		if err != nil {
 			return err
 		}
 	}

@@ -37,7 +37,8 @@ func (c *DrainPlugins) Apply(m *core.Machine, x *core.ApplyContext) core.Result 
 		if !known {
 			o = PluginOwner{Mount: mt.UUID, Epoch: x.Index}
 		}
-		if o.Drain = x.Index; c.Reopen {
+		o.Drain = x.Index
+		if c.Reopen {
 			o.Drain = 0
 		}
 		os.put(o)

@@ -106,7 +106,8 @@ func (c *SetPluginOwner) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	case exists && len(c.Node) <= maxNodeID:
 		o := os.Of(c.Mount)
 		o.Mount, o.Node, o.Epoch, o.Disabled = c.Mount, c.Node, x.Index, disabled
-		if os.put(o); disabled {
+		os.put(o)
+		if disabled {
 			endDrain(m, o)
 		}
 	case c.Node == "":
