@@ -39,6 +39,7 @@ type instance struct {
 
 	// Only the supervisor uses these.
 	lastRollback, lastOffer time.Time
+	drainBegun              time.Time // of a restore that waits for calls, which then have no second grace period
 
 	rollingBack atomic.Bool
 	// unwanted reports that no other node has taken the mount since the plugin has failed to start.
@@ -62,7 +63,8 @@ func newInstance(s *supervisor, p *placement, binary plugin.Binary, epoch uint64
 
 // stop ends the process after its calls, or after the grace period. No call may enter any more.
 func (in *instance) stop() {
-	grace, cancel := context.WithTimeout(context.Background(), in.host.cfg.grace())
+	graceEnds := cmp.Or(in.drainBegun, time.Now()).Add(in.host.cfg.grace())
+	grace, cancel := context.WithDeadline(context.Background(), graceEnds)
 	defer cancel()
 	drained := make(chan struct{})
 	go func() { in.calls.Wait(); close(drained) }()
@@ -70,6 +72,8 @@ func (in *instance) stop() {
 	case <-drained:
 	case <-grace.Done():
 		in.cut = in.calls.names()
+	}
+	if len(in.cut) > 0 {
 		in.host.cfg.Logger.Warn("cutting the calls that a plugin has not finished: their outcome is unknown",
 			"mount", in.started.mount.Path, "calls", in.cut)
 	}

@@ -1,6 +1,7 @@
 package pluginhost
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -180,10 +181,13 @@ func (s *supervisor) tend(in *instance) ending {
 	case p.drains() && p.isGone():
 		return ending{reason: "it was disabled", release: true}
 	case p.drains() && p.mayRun() && in.calls.any():
+		in.drainBegun = cmp.Or(in.drainBegun, time.Now())
 		return ending{} // only the restore itself cuts them, because it may still be refused
 	case !p.needsSameProcess(&in.started):
-		return ending{reason: "a restore, or a change of its registration, its mount or the role of the cluster"}
+		const reason = "a restore, or a change of its registration, its mount or the role of the cluster"
+		return ending{reason: reason, release: !h.cfg.Cluster.IsVoter()} // a voter may be able to run the next one
 	}
+	in.drainBegun = time.Time{}
 	if !p.onlyRevokes() {
 		// A start that hangs must not hide a change of the placement.
 		ctx, cancel := context.WithTimeout(h.ctx, pollInterval)
