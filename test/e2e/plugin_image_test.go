@@ -117,7 +117,8 @@ func TestFailedPluginDownloadsSayWhy(t *testing.T) {
 	node := o.Nodes[0]
 	for _, c := range cases {
 		o.WantOutput(node, 2, c.want, "secrets", "enable", c.name)
-		if f := o.awaitFinding("cannot download the secret plugin " + c.name); !strings.Contains(f.Problem, c.want) {
+		name := "secret plugin " + c.name
+		if f := o.awaitFinding("cannot download the " + name); !strings.Contains(f.Problem, c.want) {
 			t.Errorf("got the finding %q, want %q", f.Problem, c.want)
 		}
 		o.Await(c.want+" in the log", func() bool { return strings.Contains(cmdtest.ReadFile(t, node.Log()), c.want) })
