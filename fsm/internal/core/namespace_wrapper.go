@@ -129,6 +129,13 @@ func (m *Machine) ApplyIn(id namespace.ID, c Command) Result {
 	return m.ApplyCommand(c)
 }
 
+// RepeatIn is ApplyIn for a way back. It checks neither a caller nor a limit.
+func (m *Machine) RepeatIn(id namespace.ID, c Command) {
+	m.Namespaces.acting = id
+	defer func() { m.Namespaces.acting = "" }()
+	c.Apply(m, &ApplyContext{Index: m.Meta.Index, At: m.Meta.At})
+}
+
 // ReachOf returns the namespace that c is confined to, or namespace.All.
 func ReachOf(c Command) namespace.ID {
 	if r, ok := c.(*ForRequest); ok {

@@ -4,7 +4,9 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
@@ -57,7 +59,7 @@ func (rw *rewind) keepDisabled() {
 			m = rw.Past
 		}
 		if e, ok := m.Identities().Entity(id); ok && e.Disabled != holds {
-			new(PutEntity{Change: identity.EntityChange{ID: id, Disabled: &holds}}).Apply(m, nil)
+			repeatAtHome(m, id, &PutEntity{Change: identity.EntityChange{ID: id, Disabled: &holds}})
 		}
 	}
 }
@@ -118,7 +120,7 @@ func (rw *rewind) keepEntityDeletions(entities []deletedEntity, name string) {
 				rw.deleted = map[identity.ID]identity.Entity{}
 			}
 			rw.deleted[id], _ = rw.Past.Identities().Entity(id)
-			new(DeleteEntities{IDs: []identity.ID{id}}).Apply(rw.Past, nil)
+			repeatAtHome(rw.Past, id, &DeleteEntities{IDs: []identity.ID{id}})
 		}
 	}
 }
@@ -135,4 +137,10 @@ func (rw *rewind) keepEntityReturn(returned identity.Entity) {
 			})
 		}
 	}
+}
+
+// repeatAtHome applies a command in the namespace of an entity or a group. Every other namespace is refused, even root.
+func repeatAtHome(m *core.Machine, id identity.ID, c core.Command) {
+	name, _ := m.Identities().NameOf(id)
+	m.RepeatIn(namespace.Of(name), c)
 }

@@ -150,7 +150,7 @@ func (rw *rewind) keepEntityPolicyRemoval(e *identity.Entity, name string) {
 		func() {
 			e, _ := rw.Past.Identities().OfToken(id)
 			change := identity.EntityChange{ID: e.ID, Policies: new(restore.Without(e.Policies.List(), name))}
-			new(PutEntity{Change: change}).Apply(rw.Past, nil)
+			repeatAtHome(rw.Past, e.ID, &PutEntity{Change: change})
 		})
 }
 
@@ -166,7 +166,7 @@ func (rw *rewind) keepAliasRemoval(e *identity.Entity, a identity.Alias) {
 	rw.TakeElement(element, restore.LaterDeletion, "alias "+a.Name+" of entity "+e.Name, exists, func() {
 		if owner, _ := rw.Past.Identities().EntityByAlias(a.Mount, a.Name); exists(rw.Past) {
 			stored, _ := owner.Aliases.On(a.Mount)
-			new(DeleteEntityAlias{ID: stored.ID}).Apply(rw.Past, nil)
+			repeatAtHome(rw.Past, owner.ID, &DeleteEntityAlias{ID: stored.ID})
 		}
 	})
 }
@@ -202,7 +202,7 @@ func (rw *rewind) keepGroupPolicyRemoval(g *identity.Group, name string) {
 		func() {
 			if g := rw.Past.Identities().Group(g.ID); g != nil {
 				change := identity.GroupChange{ID: g.ID, Policies: new(restore.Without(g.Policies, name))}
-				new(PutGroup{Change: change}).Apply(rw.Past, nil)
+				repeatAtHome(rw.Past, g.ID, &PutGroup{Change: change})
 			}
 		})
 }
@@ -222,7 +222,7 @@ func (rw *rewind) keepSubgroupRemoval(g *identity.Group, id identity.ID) {
 		func() {
 			if g := s.Group(g.ID); g != nil {
 				change := identity.GroupChange{ID: g.ID, Subgroups: new(restore.Without(s.Subgroups(g), id))}
-				new(PutGroup{Change: change}).Apply(rw.Past, nil)
+				repeatAtHome(rw.Past, g.ID, &PutGroup{Change: change})
 			}
 		})
 }
@@ -239,7 +239,7 @@ func (rw *rewind) keepGroupAliasRemoval(g *identity.Group) {
 	element := restore.ListElement{"aliases", g.ID.String(), g.Alias.Mount + "/" + g.Alias.Name}
 	rw.TakeElement(element, restore.LaterDeletion, "alias "+g.Alias.Name+" of group "+g.Name, exists, func() {
 		if exists(rw.Past) {
-			new(DeleteGroupAlias{ID: rw.Past.Identities().Group(g.ID).Alias.ID}).Apply(rw.Past, nil)
+			repeatAtHome(rw.Past, g.ID, &DeleteGroupAlias{ID: rw.Past.Identities().Group(g.ID).Alias.ID})
 		}
 	})
 }
@@ -249,6 +249,6 @@ func (rw *rewind) keepGroupDeletion(g *identity.Group) {
 	if g != nil {
 		rw.TakeAway(restore.LaterDeletion, "group "+g.Name,
 			func(m *core.Machine) bool { return m.Identities().Group(g.ID) != nil },
-			func() { new(DeleteGroup{ID: g.ID}).Apply(rw.Past, nil) })
+			func() { repeatAtHome(rw.Past, g.ID, &DeleteGroup{ID: g.ID}) })
 	}
 }
