@@ -165,6 +165,17 @@ func (s *Store) AllInNamespace(home namespace.ID) (entities, groups []ID) {
 	return s.byNamespace.first(home, math.MaxInt), s.groups.byNamespace.first(home, math.MaxInt)
 }
 
+// VisitNamespaced calls visit with the kind and the name of each entity and group outside of the root namespace.
+func (s *Store) VisitNamespaced(visit func(kind, key string)) {
+	for _, id := range ordered.All(s.byNamespace.ids) {
+		e, _ := s.findID(id)
+		visit("entity", e.Name)
+	}
+	for _, id := range ordered.All(s.groups.byNamespace.ids) {
+		visit("group", s.groups.byID[id].Name)
+	}
+}
+
 // In returns the entity as a namespace sees it. ok is false if it belongs to another one.
 func (e Entity) In(id namespace.ID) (_ Entity, ok bool) {
 	if e.Name, ok = id.Name(e.Name); !ok {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 )
 
@@ -42,12 +43,17 @@ func (s *Store) KeepDisabled(present *Store, stamp Stamp) (names []string) {
 			}
 		}
 		if _, taken := s.EntityByName(e.Name); taken {
-			e.Name = s.NewEntityName(e.ID)
+			e.Name = s.newNameOf(&e)
 		}
 		s.write(&e, stamp)
 		names = append(names, e.Name)
 	}
 	return names
+}
+
+// newNameOf returns a generated name for an entity, in the namespace of its present name.
+func (s *Store) newNameOf(e *Entity) string {
+	return s.NewEntityNameAt(namespace.Of(e.Name).Prefix(), e.ID)
 }
 
 // Disable disables a stored entity, and reports whether it was enabled.
@@ -72,7 +78,7 @@ func (s *Store) KeepAccounts(e Entity, stamp Stamp) {
 		aliases[i].forgetLogins()
 		aliases[i].Custom = ""
 	}
-	e.Name, e.Policies, e.Metadata, e.Aliases = s.NewEntityName(e.ID), "", "", packAliases(aliases)
+	e.Name, e.Policies, e.Metadata, e.Aliases = s.newNameOf(&e), "", "", packAliases(aliases)
 	e.Updated, e.epoch = stamp.At, stamp.Epoch
 	s.put(&e)
 }
@@ -170,7 +176,7 @@ func (s *Store) KeepBareGroup(present *Store, id ID, hasMount func(accessor stri
 	if from == nil {
 		return
 	}
-	g, err := s.groupForWrite(id, true, "", stamp)
+	g, err := s.groupForWrite(id, true, homePrefix(namespace.Of(from.Name).Prefix()), stamp)
 	if err != nil {
 		return
 	}

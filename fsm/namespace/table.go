@@ -27,6 +27,9 @@ func ValidName(name string) bool {
 		!slices.Contains(Reserved, strings.ToLower(name))
 }
 
+// LostKey is the key of the metadata that marks a namespace which Grove has made for content without one.
+const LostKey = "grove_lost"
+
 // KeyDigest is the SHA-256 of the key that opens a lock.
 type KeyDigest [32]byte
 

@@ -19,7 +19,7 @@ func (m *Machine) coreAreas() []Area {
 }
 
 // Area is one kind of replicated state. It may also implement Scoped, Initializer, Linker, Sweeper,
-// Reclaimer, TokenDependent, Dated, Merger and Accountable.
+// Reclaimer, TokenDependent, Dated, Merger, Accountable and Resident.
 type Area interface {
 	// Freeze returns an immutable copy. It runs on the machine's writer for every search, scrape
 	// and snapshot, so a table that can grow must be shared and not copied.

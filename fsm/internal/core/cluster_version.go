@@ -66,6 +66,7 @@ import (
 //   - DrainVersion and LongCallVersion in package hosting: a mount drains before its process is fenced, and a call
 //     keeps its place until its own deadline.
 //   - UsesVersion in package hosting: the callers of plugins are recorded, and a full list of intents refuses nothing.
+//   - ResidentVersion: each mount, rule and identity has its namespace. Raising the version adds the missing ones.
 const ClusterVersion = 10
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
@@ -144,6 +145,9 @@ func (c *SetClusterVersion) Apply(m *Machine, _ *ApplyContext) Result {
 	m.Meta.Version = max(from, c.Version)
 	m.Tokens.startTracking()
 	m.issuers.bindIfDue(m)
+	if from < ResidentVersion && m.Meta.Supports(ResidentVersion) {
+		m.repairResidents()
+	}
 	if c.Version > from {
 		for _, hook := range m.Hooks.VersionRaised {
 			hook(m, from)

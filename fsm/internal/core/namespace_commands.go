@@ -84,13 +84,21 @@ func (m *Machine) CheckNamespacePlace(parent *namespace.Namespace, name string) 
 	if parent.Depth() >= namespace.MaxDepth || m.Namespaces.Table.Len() >= namespace.MaxCount {
 		return Refuse(Invalid, refusal.TooManyNamespaces, namespace.MaxCount, namespace.MaxDepth)
 	}
-	start := parent.ID.Key(name + "/")
-	if floor, _, next := ordered.Floor(m.Mounts.Enabled, start); floor == start {
-		return Refuse(Invalid, refusal.MountPathInUse, floor)
-	} else if strings.HasPrefix(next, start) {
-		return Refuse(Invalid, refusal.MountPathInUse, next)
+	if key := m.mountAtName(parent.ID, name); key != "" {
+		return Refuse(Invalid, refusal.MountPathInUse, key)
 	}
 	return Result{}
+}
+
+// mountAtName returns the key of a mount of a namespace whose path starts with the segment name, or "".
+func (m *Machine) mountAtName(id namespace.ID, name string) string {
+	start := id.Key(name + "/")
+	if floor, _, next := ordered.Floor(m.Mounts.Enabled, start); floor == start {
+		return floor
+	} else if strings.HasPrefix(next, start) {
+		return next
+	}
+	return ""
 }
 
 func metadataSize(pairs map[string]string) (size int) {

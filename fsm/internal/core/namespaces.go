@@ -62,24 +62,27 @@ func (ns *Namespaces) ReclaimPending() bool { return ns.Table.NextDeleted() != n
 // Reclaim removes a part of the content of a deleted namespace, and finally its row.
 func (ns *Namespaces) Reclaim() {
 	ns.sweepHeirs()
-	n, m := ns.Table.NextDeleted(), ns.machine
-	if n == nil {
-		return
+	if n := ns.Table.NextDeleted(); n != nil && ns.machine.clearNamespaceStep(n.ID) {
+		ns.removeRow(n)
+		ns.dropKeptAllowances()
 	}
-	for _, mt := range namespace.Entries(m.Mounts.Enabled, n.ID) {
+}
+
+// clearNamespaceStep removes a bounded part of the content of a namespace, and reports whether nothing is left.
+func (m *Machine) clearNamespaceStep(id namespace.ID) (done bool) {
+	for _, mt := range namespace.Entries(m.Mounts.Enabled, id) {
 		m.removeMount(mt) // its storage stays until its leases have ended
-		return
+		return false
 	}
-	if !m.clearRules(n.ID) {
-		return
+	if !m.clearRules(id) {
+		return false
 	}
 	for _, clear := range m.Hooks.ClearNamespace {
-		if !clear(m, n.ID) {
-			return
+		if !clear(m, id) {
+			return false
 		}
 	}
-	ns.removeRow(n)
-	ns.dropKeptAllowances()
+	return true
 }
 
 // clearRules removes at most ClearStep policies and roles of a namespace, and reports whether none is left.
@@ -122,7 +125,7 @@ func (ns *Namespaces) Check(m *Machine) error {
 	if ns.Table.Len() > 0 && !m.Meta.Supports(NamespaceVersion) {
 		return fmt.Errorf("namespaces at cluster version %d", m.Meta.Version)
 	}
-	return cmp.Or(ns.Table.Check(), ns.accounting.check())
+	return cmp.Or(ns.Table.Check(), m.checkResidents(), ns.accounting.check())
 }
 
 func (ns *Namespaces) Memory() []MemoryCount {
@@ -200,6 +203,6 @@ func (f frozenNamespaces) rows(withDeleted bool) (rows []namespace.Namespace) {
 }
 
 func (f frozenNamespaces) Compare(c *RestoreComparison) {
-	CompareByName(&c.Changes, "namespace", f.rows(false), FrozenOf[frozenNamespaces](c.Present).rows(false),
+	CompareByName(&c.Changes, changeOfNamespace, f.rows(false), FrozenOf[frozenNamespaces](c.Present).rows(false),
 		func(n namespace.Namespace) (string, string) { return n.Path, fmt.Sprintf("%s %q", n.ID, n.Metadata) })
 }

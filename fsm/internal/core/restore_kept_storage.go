@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
@@ -52,6 +53,9 @@ func (t *MountTable) keepStorage(mg *RestoreMerge) {
 	}
 	present, restored := &mg.Present.Mounts, t.UUIDs()
 	for _, mt := range ordered.All(present.Enabled) {
+		if home := mg.Present.Namespaces.Table.Row(namespace.Of(mt.Path)); home != nil && home.Deleted && !restored[mt.UUID] {
+			continue // the deletion has not reached it yet
+		}
 		s, hasKept := ordered.At(t.Stores, mt.UUID), false
 		ordered.At(present.Stores, mt.UUID).Walk(storage.KeptPrefix, func(key string, e storage.Entry) bool {
 			switch old := s.Find(key); {
@@ -72,23 +76,32 @@ func (t *MountTable) keepStorage(mg *RestoreMerge) {
 	}
 }
 
-// keepMount adds a mount that was enabled after the snapshot. If a restored mount needs its path, it
-// moves to the path that its accessor names.
+// keepMount adds a mount that was enabled after the snapshot. If a restored mount or namespace needs its
+// path, it moves to the path that its accessor names in the same namespace.
 func (t *MountTable) keepMount(mg *RestoreMerge, mt mount.Mount) {
 	name := mt.Path
-	if t.overlaps(mt.Path) {
-		for mt.Path = mt.Accessor + "/"; t.overlaps(mt.Path); {
-			mt.Path = "_" + mt.Path
-		}
+	for free := mt.Accessor + "/"; mg.Restored.isPathTaken(mt.Path); free = "_" + free {
+		mt.Path = namespace.Of(mt.Path).Key(free)
+	}
+	if mt.Path != name {
 		name += " at " + mt.Path
 	}
+	t.Disabled = ordered.Delete(t.Disabled, mt.UUID) // it may have returned since the snapshot
 	PutCounted(&t.Enabled, mt.Path, mt, mount.Footprint)
 	t.SetStorage(mt.UUID, ordered.At(mg.Present.Mounts.Stores, mt.UUID))
 	mg.Kept.Add("mount", RestoreKeeps, name)
 }
 
-func (t *MountTable) overlaps(path string) bool {
-	return slices.ContainsFunc(t.All(), func(mt mount.Mount) bool { return mount.Conflict(mt.Path, path) })
+// isPathTaken reports whether the key of a mount overlaps with another mount, or leads into a child namespace.
+func (m *Machine) isPathTaken(key string) bool {
+	home, path := namespace.Split(key)
+	for other := range namespace.Entries(m.Mounts.Enabled, home) {
+		if mount.Conflict(other, path) {
+			return true
+		}
+	}
+	segment, _, _ := strings.Cut(path, "/")
+	return m.Namespaces.Table.Child(home, segment) != nil
 }
 
 // addEntry adds an entry of a mount's storage.

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -30,6 +31,8 @@ type RestoreMerge struct {
 	SnapshotHasKeys bool
 
 	Kept RestoreChanges // the protections that differ from those of the snapshot
+
+	wanted []namespace.ID // see KeepNamespaceOf
 }
 
 // SetBack returns by how much the merge sets cluster time back.

@@ -36,12 +36,16 @@ func mergeAreas(m, now *core.Machine, way core.Way, kept core.RestoreChanges) Re
 	if way.Promotion {
 		present[core.Data] = now.Registry.NewMachine()
 	}
+	mg.Present = present[core.Data]
+	mg.ClearReturnedNamespaces()
 	for _, a := range m.Areas.All {
 		if merger, ok := a.(core.Merger); ok {
 			mg.Present = present[a.BelongsTo()]
 			merger.Merge(mg)
 		}
 	}
+	mg.Present = present[core.Data]
+	mg.KeepNamespaces()
 	m.RecountUsage()
 	return RestoreReport{
 		Cluster: mg.Snapshot.Cluster.ClusterID, Index: mg.Snapshot.Index, At: mg.Snapshot.At,

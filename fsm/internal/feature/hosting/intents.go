@@ -243,6 +243,8 @@ func (is *Intents) Merge(mg *core.RestoreMerge) {
 	for uuid, table := range ordered.All(present.byMount) {
 		is.setTable(uuid, table)
 		is.setOpen(uuid, ordered.At(present.open, uuid))
+		_, _, first := ordered.Floor(table, "") // an ID starts with the path of its mount
+		mg.KeepNamespaceOf(first)
 	}
 	keepStorage(mg)
 }

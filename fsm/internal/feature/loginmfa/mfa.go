@@ -139,6 +139,16 @@ func (t *MFA) Check(m *core.Machine) error { return t.Table.Check(m.HasEntity) }
 // completedRequestBytes is the estimated memory of an entry of MFA.completed.
 const completedRequestBytes = footprint.TreeEntry + 48
 
+func (t *MFA) VisitResidents(visit func(kind, key string)) {
+	methods, enforcements, _ := t.Table.Trees()
+	core.VisitKeys(enforcements, "MFA enforcement", visit)
+	for id, m := range ordered.All(methods) {
+		if m.Home() != namespace.Root {
+			visit("MFA method", m.Home().Key(id))
+		}
+	}
+}
+
 // Account leaves out the completed logins, which end within minutes.
 func (t *MFA) Account(a *core.Accounting) {
 	core.FollowNames(a, func() ordered.Tree[mfa.Enforcement] { _, all, _ := t.Table.Trees(); return all })
