@@ -10,6 +10,7 @@ import (
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/budget"
 	"github.com/tokengrove/grove/fsm/catalog"
+	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/identity"
 	"github.com/tokengrove/grove/fsm/internal/feature/entity"
@@ -25,6 +26,7 @@ import (
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/setting"
+	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/fsm/usage"
 )
@@ -37,21 +39,38 @@ type contractTable struct {
 	bytes        []byte
 	soon         token.Instant
 	index        uint64 // of the state from which the cases start
+
+	dialect     filter.Dialect
+	home        namespace.ID // of the tokens and mounts
+	empty, base contractState
+	prelude     []Command // leads from empty, an initialized cluster, to base, from which the cases start
 }
 
 // contractCases returns the cases, and the state from which they start.
 func contractCases(t *testing.T, empty contractState) (base contractState, cases []*contractCase) {
-	s := &contractTable{bytes: []byte("{}"), soon: contractStart.Add(30 * time.Minute)}
+	s := newContractTable(t, empty, namespace.Root)
+	return s.base, s.cases
+}
+
+func newContractTable(t *testing.T, empty contractState, home namespace.ID) *contractTable {
+	s := &contractTable{home: namespace.Root, bytes: []byte("{}"), soon: contractStart.Add(30 * time.Minute)}
 	s.db, s.auth = s.mount("db/", "database"), s.mount("auth/u/", "userpass")
 	root := s.record("root")
 	root.Policies, root.TTL = []string{policy.Root}, 0
+	s.home = home
+	mounts := []mount.Mount{s.db, s.auth, s.mount("kv/", SecretsMountType)}
+	if home != namespace.Root {
+		s.prelude, mounts = contractPrelude(mounts), nil
+	}
 	initialize, upgrade := &Initialize{
 		ClusterID: "c", Root: root, Policies: []policy.Policy{{Name: policy.Default}},
-		Mounts: []mount.Mount{s.db, s.auth, s.mount("kv/", SecretsMountType), s.mount("auth/token/", "token")},
+		Mounts: append(mounts, s.mount("auth/token/", "token")),
 	}, &SetClusterVersion{Version: ClusterVersion}
-	base = empty.after(t, initialize, upgrade, &AddKey{Key: s.key(1)}, s.archive(0, "/a"))
-	s.system.Epoch = base.frozen.Header().Epoch
-	s.root, s.index = s.caller("root"), base.thaw(t).Index()
+	s.empty = empty.after(t, initialize, upgrade, &AddKey{Key: s.key(1)}, s.archive(0, "/a"))
+	s.base = s.empty.after(t, s.prelude...)
+	s.system.Epoch = s.base.frozen.Header().Epoch
+	m := s.base.thaw(t)
+	s.root, s.index, s.dialect = s.caller("root"), m.Index(), m.FilterDialect()
 
 	s.changes("header.ClusterID", initialize).bare = true
 	s.changes("header.Version", initialize, upgrade).bare = true
@@ -72,7 +91,7 @@ func contractCases(t *testing.T, empty contractState) (base contractState, cases
 	}
 	s.grants("passes", &toy.PutPass{Mount: "db/"}, &toy.DeletePass{Mount: "db/"})
 	s.takes("passes", &toy.PutPass{Mount: "db/"}, &DisableMount{Path: "db/"})
-	return base, s.cases
+	return s
 }
 
 func (s *contractTable) addNamespaces(t *testing.T) {
@@ -167,7 +186,7 @@ func (s *contractTable) caller(name string) Caller {
 
 func (s *contractTable) record(name string) token.Record {
 	return token.Record{
-		Hash: s.hash(name), Accessor: token.Accessor(name), Type: token.Service, Path: "auth/u/" + name,
+		Hash: s.hash(name), Accessor: token.Accessor(name), Type: token.Service, Path: s.home.Key("auth/u/" + name),
 		Policies: []string{"a", "b"}, TTL: time.Hour, Renewable: true,
 	}
 }
@@ -175,7 +194,15 @@ func (s *contractTable) record(name string) token.Record {
 func (s *contractTable) create(name, parent string) *CreateToken {
 	c := &CreateToken{Caller: s.caller(parent), Token: s.record(name)}
 	c.Token.Parent = s.hash(parent)
+	c.Elevated = parent == "root" && s.home != namespace.Root
 	return c
+}
+
+func (s *contractTable) tokenAccessor() string {
+	if s.home == namespace.Root {
+		return "token"
+	}
+	return string(s.home)
 }
 
 func (*contractTable) mount(path, typ string) mount.Mount {
@@ -252,9 +279,14 @@ func (s *contractTable) addTokens() {
 func (s *contractTable) addRevocations() {
 	a, target := s.create("a", "root"), Target{Accessor: "a"}
 	revoke := &RevokeToken{Target: target}
+	byFilter := &RevokeByFilter{Filter: `path == "auth/u/a"`}
+	if s.home != namespace.Root {
+		byFilter.Filter += ` and namespace_id == "` + string(s.home) + `"`
+		byFilter.Dialect = s.dialect
+	}
 	for _, c := range []Command{
 		revoke, &RevokeOrphan{Target: target}, &RevokeKey{Key: s.hash("a")},
-		&RevokePrefix{Prefix: "auth/u/a"}, &RevokeForce{Prefix: "auth/u/a"}, &RevokeByFilter{Filter: `path == "auth/u/a"`},
+		&RevokePrefix{Prefix: "auth/u/a"}, &RevokeForce{Prefix: "auth/u/a"}, byFilter,
 		&RevokeOwn{Caller: s.root, Targets: []token.Accessor{"a"}, Selection: &OwnSelection{Target: target}},
 	} {
 		s.takes("tokens", a, c)
@@ -284,7 +316,8 @@ func (s *contractTable) addLocks() {
 	a, own := s.create("a", "root"), &LockOwn{Caller: s.root, Targets: []token.Accessor{"a"}, Name: "l"}
 	s.takes("holder_locks", a, own)
 	s.changes("holder_locks", a, own, &UnlockOwn{Caller: s.root, Name: "l"})
-	s.changes("holder_locks", a, own, &DeleteHolderLocks{Target: "a"})
+	s.changes("holder_locks", s.create("a", ""), s.create("b", "a"),
+		&LockOwn{Caller: s.caller("a"), Targets: []token.Accessor{"b"}, Name: "l"}, &DeleteHolderLocks{Target: "b"})
 	s.eachChanges("failed_logins",
 		&RecordLoginFailure{Mount: s.auth.Path, UUID: s.auth.UUID, Alias: "amy"}, &UnlockUser{UUID: s.auth.UUID, Alias: "amy"})
 	s.takes("settings", &PutDelegation{}, &PutDelegation{Enforce: true})
@@ -358,10 +391,13 @@ func (s *contractTable) addMounts() {
 	s.changes("", stage, &ReturnGroups{Mount: stage.Mount, Stage: stage.Digest})
 	s.changes("mounts", stage, &ReturnMount{Enable: enable, Stage: stage.Digest})
 	s.add(effectGivesAgain, "mounts", &enable, &DisableMount{Path: "pki/"}, stage, &ReturnMount{Enable: enable, Stage: stage.Digest}).prepared = 1
-	s.takes("tokens", &MoveMount{From: "auth/u/", To: "auth/v/"})
+	s.takes("mounts", &enable, &DisableMount{Path: "pki/"})
+	s.takes("tokens", s.create("a", ""), &MoveMount{From: "auth/u/", To: "auth/v/"})
 
 	put, remove := s.role(s.db)
 	s.changes("stored", &put)
+	key := s.step(s.db, Write{Kind: WritePut, Key: storage.KeptPrefix + "k", Value: s.bytes})
+	s.changes("stored", &key).exception = []contractWay{waySnapshot, wayMoment, wayUndo, wayRecovery}
 	for _, c := range []Command{&remove, &Prepare{Step: remove}, &ReturnEntries{Step: remove}, &BatchLogin{Transact: remove}} {
 		s.takes("stored", &put, c)
 	}
@@ -411,7 +447,7 @@ func (s *contractTable) addSecrets() {
 	s.takes(probe, write, &ChangeSecretVersions{Caller: s.root, Path: a, Action: kv.Destroy})
 
 	written := kv.Table{}.AddVersion("a", kv.Secret{},
-		&kv.Version{Created: contractStart.Add(5 * time.Second), Sealed: string(s.bytes), Binding: string(binding)})
+		&kv.Version{Created: s.base.frozen.Header().At.Add(time.Second), Sealed: string(s.bytes), Binding: string(binding)})
 	sum := written.Summarize("a")
 	move := CopySecrets{Caller: s.root, From: a, To: b, Content: sum.Content, Bindings: binding, Move: true}
 	s.changes(probe, write, &DeleteSecrets{Caller: s.root, Path: a, Names: sum.Names})
@@ -456,7 +492,7 @@ func (s *contractTable) addEntities() {
 		&PutEntityAlias{Change: identity.AliasChange{ID: alias}, Repeats: true})
 	s.takes("entities.Policies", create, policies("admin"), &PutEntity{Change: identity.EntityChange{ID: bob, Create: true}},
 		&MergeEntities{Merge: identity.Merge{To: bob, From: []identity.ID{amy}}})
-	s.eachChanges("entities", &ClaimEntity{Claim: identity.Claim{Mount: "token", Name: "amy", Entity: amy, NewAlias: alias}},
+	s.eachChanges("entities", &ClaimEntity{Claim: identity.Claim{Mount: s.tokenAccessor(), Name: "amy", Entity: amy, NewAlias: alias}},
 		&PruneEntities{IDs: []identity.ID{amy}, Before: s.soon})
 
 	login := s.step(s.auth)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -39,20 +40,27 @@ func (s contractState) after(t *testing.T, log ...Command) contractState {
 // contractApply applies one command a second, and fails unless all are accepted.
 func contractApply(t *testing.T, m *core.Machine, log ...Command) {
 	t.Helper()
+	if err := contractTry(m, log...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func contractTry(m *core.Machine, log ...Command) error {
 	for _, c := range log {
 		kind, body, err := m.Registry.EncodeCommand(c)
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
 		e := Entry{At: m.Now(contractStart).Add(time.Second), Groups: []Group{{Items: []Item{{Kind: kind, Body: body}}}}}
 		results, err := m.Apply(m.Index()+1, AppendEntry(nil, e))
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
-		if r := results[0]; r.Stale || r.Code != 0 && !(r.Code == NotFound && core.TraitsOf(c).KeptIfNotFound) {
-			t.Fatalf("%T: got code %d %q, stale %v; want it accepted", c, r.Code, r.Message, r.Stale)
+		if r := results[0]; r.Stale || r.Code != 0 && !(r.Code == NotFound && core.TraitsOf(core.Innermost(c)).KeptIfNotFound) {
+			return fmt.Errorf("%T: got code %d %q, stale %v; want it accepted", core.Innermost(c), r.Code, r.Message, r.Stale)
 		}
 	}
+	return nil
 }
 
 // contractProbe returns the rows that a probe names, and the side of their area. The empty probe reads all areas.

@@ -2,11 +2,13 @@ package contract
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi"
@@ -18,16 +20,19 @@ type engineMount struct {
 	*apitest.Server
 	httpapi.History // only ReadMoment is implemented
 
-	path, sysPath string
+	home          namespace.ID
+	path, sysPath string // both start at the root namespace
 	isMethod      bool
 	layout        storage.Layout
 	layouts       storage.Layouts // as the API hands them to a node
 
 	written map[string]bool // the keys that the mount has had before any command
 	moment  *fsm.Frozen     // Store.Log has the later commands
-	later   []func()        // run right after the moment
-	objects []string        // the paths at which a DELETE may remove something
-	deleted []objectDeletion
+	// earlierLog has the commands before the moment.
+	earlierLog []fsm.Command
+	later      []func() // run right after the moment
+	objects    []string // the paths at which a DELETE may remove something
+	deleted    []objectDeletion
 	// holds are checks of a client, which pass after every way back but the restore of a snapshot.
 	holds []func()
 	// unwritten has the prefixes of the layout that the case does not reach.
@@ -40,7 +45,15 @@ type engineMount struct {
 type objectDeletion struct{ path, change string }
 
 func newEngineMount(t *testing.T, mountType string, e engine.SecretsEngine) *engineMount {
-	m := &engineMount{path: "m/", sysPath: "sys/mounts/m", layout: engine.LayoutOf(e), written: map[string]bool{}}
+	m := newEngineServer(t, mountType, e)
+	m.Post(apitest.RootID, m.sysPath, obj{"type": mountType}).Want(204)
+	m.Store.ProposeError = func() error { m.noteKeys(); return nil }
+	return m
+}
+
+// newEngineServer returns an engineMount whose mount is not enabled yet.
+func newEngineServer(t *testing.T, mountType string, e engine.SecretsEngine) *engineMount {
+	m := &engineMount{home: namespace.Root, path: "m/", sysPath: "sys/mounts/m", layout: engine.LayoutOf(e), written: map[string]bool{}}
 	m.Server = apitest.NewServer(t, func(c *httpapi.Config) {
 		c.History = m
 		switch e := e.(type) {
@@ -56,8 +69,6 @@ func newEngineMount(t *testing.T, mountType string, e engine.SecretsEngine) *eng
 	m.Apply(&fsm.PutArchive{Config: fsm.ArchiveConfig{
 		Location: fsm.ArchiveLocation{PathPrefix: "/unused"}, Retention: time.Hour, BaseInterval: time.Hour,
 	}})
-	m.Post(apitest.RootID, m.sysPath, obj{"type": mountType}).Want(204)
-	m.Store.ProposeError = func() error { m.noteKeys(); return nil }
 	return m
 }
 
@@ -121,6 +132,7 @@ func (m *engineMount) delete(path string) {
 }
 
 func (m *engineMount) markMoment() {
+	m.earlierLog = m.Store.Log
 	m.moment, m.Store.Log = m.Store.Leader.Freeze(), nil
 	for _, change := range m.later {
 		change()
@@ -159,16 +171,30 @@ func (m *engineMount) applyLog(history *fsm.Machine, log []fsm.Command) {
 	}
 }
 
+func (m *engineMount) restoreSnapshot() {
+	restored := m.thaw(m.moment)
+	restored.MergeClusterState(m.Store.Leader)
+	m.install(restored.Freeze())
+}
+
 func (m *engineMount) restoreMoment(undo ...string) {
 	restored, _, _, err := m.replay(fsm.RewindForRestore, undo...).Merge()
 	m.check(err)
 	m.install(restored.Freeze())
 }
 
+// key returns the path of the mount as the state has it.
+func (m *engineMount) key() string {
+	if m.home == namespace.Root {
+		return m.path
+	}
+	return m.home.Key(strings.SplitN(m.path, "/", 3)[2]) // behind the team and its child
+}
+
 // entries returns the storage of the mount. A stored value is never nil.
 func (m *engineMount) entries(machine *fsm.Machine) map[string][]byte {
 	all := map[string][]byte{}
-	mt, _ := machine.MountTable().Get(m.path)
+	mt, _ := machine.MountTable().Get(m.key())
 	machine.MountTable().Storage(mt.UUID).Walk("", func(key string, e storage.Entry) bool {
 		all[key] = append([]byte{}, e.Value...)
 		return true

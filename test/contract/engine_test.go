@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/test/contract/internal/toyengine"
@@ -120,9 +121,7 @@ func (m *engineMount) goBackEachWay(t *testing.T) {
 		})
 	}
 	fromPresent("snapshot", func() {
-		restored := m.thaw(m.moment)
-		restored.MergeClusterState(m.Store.Leader)
-		m.install(restored.Freeze())
+		m.restoreSnapshot()
 		m.checkEntries(m.withPasswords(then), now, entryAfterSnapshot)
 		m.checkRetired()
 	})
@@ -148,6 +147,9 @@ func (m *engineMount) goBackEachWay(t *testing.T) {
 		m.checkEntries(then, now, entryAfterPromotion)
 		m.checkAsClient()
 	})
+	if m.home != namespace.Root {
+		return
+	}
 	fromPresent("recovery of the mount", func() {
 		m.Delete(apitest.RootID, m.sysPath).Want(204)
 		m.finishRevocations()

@@ -19,18 +19,22 @@ func TestEnginesUndoEachDeletion(t *testing.T) {
 			t.Parallel()
 			m := newEngineMount(t, name, e)
 			engineCases[name](m)
-			present, undone := m.Store.Leader.Freeze(), 0
-			for _, path := range append(slices.Compact(slices.Sorted(slices.Values(m.objects))), m.sysPath) {
-				if m.install(present); m.checkUndo(path) {
-					undone++
-					m.install(present)
-					m.checkRepeatedDeletion(path)
-				}
-			}
-			if undone < 2 {
-				t.Errorf("undid %d deletions, want those of an object and of the mount", undone)
-			}
+			m.undoEachDeletion()
 		})
+	}
+}
+
+func (m *engineMount) undoEachDeletion() {
+	present, undone := m.Store.Leader.Freeze(), 0
+	for _, path := range append(slices.Compact(slices.Sorted(slices.Values(m.objects))), m.sysPath) {
+		if m.install(present); m.checkUndo(path) {
+			undone++
+			m.install(present)
+			m.checkRepeatedDeletion(path)
+		}
+	}
+	if undone < 2 {
+		m.Errorf("undid %d deletions, want those of an object and of the mount", undone)
 	}
 }
 
