@@ -68,6 +68,8 @@ func TestChecks(t *testing.T) {
 		"parked lease":    {"revocations", critical, func(f *facts) { f.metrics.Revocations.Parked = 1 }},
 		"missing right":   {"revocations", warning, func(f *facts) { f.missingRights = []missingRight{{"db/config/a", "b"}} }},
 		"expired issuer":  {"issuers", critical, func(f *facts) { f.issuers = []issuer{{certificate: new(x509.Certificate)}} }},
+		"lost namespace":  {"restored-keys", warning, func(f *facts) { f.restoreTraces.lost = []string{"lost-1"} }},
+		"displaced mount": {"restored-keys", warning, func(f *facts) { f.restoreTraces.moved = []string{"transit_1/"} }},
 		"failed scan":     {"root-tokens", unknown, func(f *facts) { f.rootErr = errors.New("closed") }},
 		"old state":       {"root-tokens", unknown, func(f *facts) { f.stale = true }},
 		"standby":         {"root-tokens", "", func(f *facts) { f.archive.Role = fsm.RoleStandby }},

@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/fsm/catalog"
 	"github.com/tokengrove/grove/fsm/filter"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/fsm/token"
@@ -57,6 +58,9 @@ type facts struct {
 	pluginUses   pluginuse.Uses
 	incidents    fsm.Incidents
 	rehearsal    bool
+
+	restoreTraces restoreTraces
+	traceErr      error
 
 	comparison    fsm.CheckReport // the leader's last one
 	comparisonErr error
@@ -113,10 +117,14 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	state, err := n.Freeze()
 	if err != nil {
 		f.rootErr, f.issuerErr, f.unboundErr = err, err, err
+		f.traceErr = err
 		return f
 	}
 	f.rootTokens, f.rootErr = countRootTokens(state, f.now)
 	f.unbound, f.unboundErr = rolesWithUnboundTokens(state.Root(), f.now)
+	var namespaces namespace.Table
+	n.View(func(v fsm.ClusterView) { namespaces = v.Namespaces() })
+	f.restoreTraces = findRestoreTraces(namespaces, state.Root())
 	f.readIssuers(n, state)
 	f.readMissingRights(n, state)
 	return f
