@@ -13,6 +13,7 @@
 package namespace
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"io"
 	"iter"
@@ -63,6 +64,14 @@ func (id ID) IsGenerated() bool {
 func (id ID) Number() uint64 {
 	n, _ := strconv.ParseUint(string(id), 16, 64)
 	return n
+}
+
+// IDOfNumber is the inverse of ID.Number.
+func IDOfNumber(n uint64) ID {
+	if n == 0 {
+		return Root
+	}
+	return ID(hex.EncodeToString(binary.BigEndian.AppendUint64(nil, n)))
 }
 
 // Prefix returns the start of all keys of the namespace.

@@ -2,14 +2,18 @@
 // use. Unlike idempotency records, receipts are small, short-lived and not limited per token.
 //
 // Contract: a Table has no clock, lock or goroutine. Losing a receipt never grants access: the
-// repeat is charged again or refused. A full table therefore evicts its oldest receipts.
+// repeat is charged again or refused. A full table therefore evicts the oldest receipts of the
+// team that has the most. The root namespace counts as one team.
 package receipt
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -33,6 +37,7 @@ type Receipt struct {
 	At     token.Instant `cbor:"2,keyasint"`
 	Bytes  int           `cbor:"3,keyasint"`           // stays the same when UsedUp is revoked
 	UsedUp *UsedUp       `cbor:"4,keyasint,omitempty"` // set if the charge was the last use
+	Team   namespace.ID  `cbor:"5,keyasint,omitempty"` // "" for the root namespace, and below cluster version 10
 }
 
 // UsedUp is a token after its last use. It is immutable.
@@ -48,10 +53,18 @@ func (u *UsedUp) At() token.Instant { return u.at }
 
 // Table holds the receipts of all tokens. The zero value is empty.
 type Table struct {
-	queue  queue // in time order
+	shares []share // in the order of their teams; none is empty
+	count  int
 	times  map[Key]token.Instant
 	usedUp ordered.Tree[*UsedUp] // tokens that are not revoked, by hashKey and by accessorKey
 	bytes  int
+}
+
+// share holds the receipts of one team.
+type share struct {
+	team  namespace.ID
+	queue queue // in time order
+	bytes int
 }
 
 func hashKey(h token.Hash) string         { return "h" + string(h[:]) }
@@ -69,26 +82,29 @@ func (t *Table) UsedUp(h token.Hash) *UsedUp {
 	return u
 }
 
-// Add stores the receipt of a charge. usedUp is nil unless the charge was the token's last use.
-func (t *Table) Add(k Key, at token.Instant, usedUp *UsedUp) {
-	r := Receipt{Key: k, At: at, Bytes: receiptBytes, UsedUp: usedUp}
+// Add is AddFor in the root namespace.
+func (t *Table) Add(k Key, at token.Instant, usedUp *UsedUp) { t.AddFor("", k, at, usedUp) }
+
+// AddFor stores the receipt of a team's charge. usedUp is nil unless the charge was the token's last use.
+func (t *Table) AddFor(team namespace.ID, k Key, at token.Instant, usedUp *UsedUp) {
+	r := Receipt{Key: k, At: at, Bytes: receiptBytes, UsedUp: usedUp, Team: team}
 	if usedUp != nil {
 		r.Bytes += usedUpBytes + usedUp.Record.Size()
 	}
 	t.push(r)
 	for t.bytes > maxBytes {
-		t.dropOldest()
+		t.dropOldest(t.largestShare())
 	}
 }
 
 // Footprint returns the estimated memory of all receipts.
-func (t *Table) Footprint() int { return t.bytes + t.queue.len()*receiptBytes } // with spare capacity
+func (t *Table) Footprint() int { return t.bytes + t.count*receiptBytes } // with spare capacity
 
-// Trim evicts the oldest receipts while Footprint exceeds limit, at most trimStep of them. A limit
+// Trim evicts receipts while Footprint exceeds limit, at most trimStep of them. A limit
 // of 0 evicts nothing.
 func (t *Table) Trim(limit int) {
 	for i := 0; i < trimStep && limit > 0 && t.Footprint() > limit; i++ {
-		t.dropOldest()
+		t.dropOldest(t.largestShare())
 	}
 }
 
@@ -108,7 +124,15 @@ func (t *Table) push(r Receipt) {
 	if t.times == nil {
 		t.times = map[Key]token.Instant{}
 	}
-	t.queue.push(r)
+	i, found := slices.BinarySearchFunc(t.shares, r.Team, func(s share, team namespace.ID) int {
+		return cmp.Compare(s.team, team)
+	})
+	if !found {
+		t.shares = slices.Insert(t.shares, i, share{team: r.Team})
+	}
+	t.shares[i].queue.push(r)
+	t.shares[i].bytes += r.Bytes
+	t.count++
 	t.times[r.Key] = r.At
 	t.bytes += r.Bytes
 	if u := r.UsedUp; u != nil {
@@ -140,13 +164,30 @@ func (t *Table) RevokeAll() { t.usedUp = ordered.Tree[*UsedUp]{} }
 
 // DropExpired deletes at most limit expired receipts.
 func (t *Table) DropExpired(now token.Instant, limit int) {
-	for ; limit > 0 && t.queue.len() > 0 && t.queue.at(0).At.Add(Lifetime) <= now; limit-- {
-		t.dropOldest()
+	for i := 0; i < len(t.shares) && limit > 0; {
+		if now < t.shares[i].queue.at(0).At.Add(Lifetime) {
+			i++
+			continue
+		}
+		t.dropOldest(i)
+		limit--
 	}
 }
 
-func (t *Table) dropOldest() {
-	r := t.queue.at(0)
+// largestShare returns the position of the first share with the most bytes.
+func (t *Table) largestShare() (largest int) {
+	for i := range t.shares {
+		if t.shares[i].bytes > t.shares[largest].bytes {
+			largest = i
+		}
+	}
+	return largest
+}
+
+// dropOldest deletes the oldest receipt of share i, and the share with its last receipt.
+func (t *Table) dropOldest(i int) {
+	s := &t.shares[i]
+	r := s.queue.at(0)
 	if t.times[r.Key] == r.At { // an expired key may have been charged again
 		delete(t.times, r.Key)
 	}
@@ -154,22 +195,29 @@ func (t *Table) dropOldest() {
 		t.Revoke(token.Hash{}, r.UsedUp.Record.Accessor)
 	}
 	t.bytes -= r.Bytes
-	if t.queue.dropOldest(); t.queue.len() == 0 {
+	s.bytes -= r.Bytes
+	t.count--
+	if s.queue.dropOldest(); s.queue.len() == 0 {
+		t.shares = slices.Delete(t.shares, i, i+1)
+	}
+	if t.count == 0 {
 		*t = Table{}
 	}
 }
 
-// Freeze returns the receipts in time order. They may be read while the table changes.
+// Freeze returns the receipts team by team, each in time order. They may be read while the table changes.
 func (t *Table) Freeze() iter.Seq[Receipt] {
-	frozen := Table{queue: t.queue, usedUp: t.usedUp}
+	frozen := Table{shares: slices.Clone(t.shares), usedUp: t.usedUp}
 	return func(yield func(Receipt) bool) {
-		for i := range frozen.queue.len() {
-			r := *frozen.queue.at(i)
-			if r.UsedUp != nil && frozen.UsedUp(r.UsedUp.Record.Hash) != r.UsedUp {
-				r.UsedUp = nil
-			}
-			if !yield(r) {
-				return
+		for _, s := range frozen.shares {
+			for i := range s.queue.len() {
+				r := *s.queue.at(i)
+				if r.UsedUp != nil && frozen.UsedUp(r.UsedUp.Record.Hash) != r.UsedUp {
+					r.UsedUp = nil
+				}
+				if !yield(r) {
+					return
+				}
 			}
 		}
 	}

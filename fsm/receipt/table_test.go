@@ -40,3 +40,31 @@ func TestFrozenCopiesKeepTheirReceipts(t *testing.T) {
 		}
 	}
 }
+
+func TestFullTableEvictsTheTeamWithTheMost(t *testing.T) {
+	const limit = 100 * 2 * receiptBytes
+	var table, restored Table
+	table.AddFor("blue", Key{0, 1}, 1, nil)
+	table.Add(Key{0, 2}, 2, nil)
+	for i := range byte(200) {
+		table.Trim(limit)
+		table.AddFor("red", Key{i}, 3, nil)
+	}
+	for r := range table.Freeze() {
+		if err := restored.Restore(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, table := range []*Table{&table, &restored} {
+		table.Trim(limit / 2)
+		for key, want := range map[Key]bool{{0, 1}: true, {0, 2}: true, {0}: false, {199}: true} {
+			if got := table.Has(key, 3); got != want {
+				t.Errorf("Has(%v): got %t, want %t", key[:2], got, want)
+			}
+		}
+		table.DropExpired(token.Instant(2).Add(Lifetime), limit)
+		if got := len(slices.Collect(table.Freeze())); got != 48 {
+			t.Errorf("got %d receipts after the first two have expired, want 48", got)
+		}
+	}
+}

@@ -66,6 +66,7 @@ import (
 //   - DrainVersion and LongCallVersion in package hosting: a mount drains before its process is fenced, and a call
 //     keeps its place until its own deadline.
 //   - UsesVersion in package hosting: the callers of plugins are recorded, and a full list of intents refuses nothing.
+//   - teamReceiptVersion: a full table of receipts evicts those of the team that has the most.
 const ClusterVersion = 10
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm/budget"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -140,6 +141,11 @@ func (c *SpendBudget) Apply(m *Machine, x *ApplyContext) Result {
 	if !m.Meta.Supports(briefSpendingVersion) {
 		r = ts.describeSpender(chain, x)
 	}
+	home := namespace.IDOfNumber(chain[0].Home) // for a batch token
+	if hasKey && x.Caller != 0 {
+		caller := ts.Forest.Record(x.Caller)
+		home = caller.Namespace()
+	}
 	var usedUp *receipt.UsedUp
 	if c.Use && x.Caller != 0 && ts.Forest.Token(x.Caller).UseLimited() {
 		if r.Caller = ts.chargeUse(x.Caller); r.Caller.UsesLeft == 0 {
@@ -150,8 +156,7 @@ func (c *SpendBudget) Apply(m *Machine, x *ApplyContext) Result {
 		m.revokeIfUsedUp(x.Caller, r.Caller)
 	}
 	if hasKey {
-		ts.Receipts.Trim(m.Budget.EvictingLimit())
-		ts.Receipts.Add(c.Key, x.At, usedUp)
+		m.addReceipt(home, c.Key, x.At, usedUp)
 	}
 	return r
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/receipt"
 	"github.com/tokengrove/grove/fsm/refusal"
 	"github.com/tokengrove/grove/fsm/token"
@@ -51,16 +52,29 @@ func (c *ChargeToken) Apply(m *Machine, x *ApplyContext) Result {
 		return Refuse(Forbidden, refusal.PermissionDenied)
 	}
 	var usedUp *receipt.UsedUp
-	if rec := ts.Forest.Record(ref); rec.UsesLeft == 1 {
+	rec := ts.Forest.Record(ref)
+	if rec.UsesLeft == 1 {
 		rec.UsesLeft = 0
 		usedUp = &receipt.UsedUp{Record: rec, Parent: m.Dedup.afterDeathOf(ref, &rec).Parent}
 	}
 	r := m.ApplyCommand(&UseToken{Caller: c.Caller})
 	if r.Caller != nil {
-		ts.Receipts.Trim(m.Budget.EvictingLimit())
-		ts.Receipts.Add(c.Key, x.At, usedUp)
+		m.addReceipt(rec.Namespace(), c.Key, x.At, usedUp)
 	}
 	return r
+}
+
+// teamReceiptVersion is the cluster version from which each receipt belongs to a team.
+const teamReceiptVersion = 10
+
+// addReceipt stores the receipt for a token of the namespace home.
+func (m *Machine) addReceipt(home namespace.ID, k receipt.Key, at token.Instant, usedUp *receipt.UsedUp) {
+	var team namespace.ID
+	if m.Meta.Supports(teamReceiptVersion) {
+		team = m.Namespaces.Table.TeamOf(home)
+	}
+	m.Tokens.Receipts.Trim(m.Budget.EvictingLimit())
+	m.Tokens.Receipts.AddFor(team, k, at, usedUp)
 }
 
 // HasReceipt reports whether a repeat of the charge k is free at now.

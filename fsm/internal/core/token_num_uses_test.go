@@ -120,3 +120,26 @@ func TestManyRevocationsOfATeamEndOnlyItsOwnRepeats(t *testing.T) {
 		}
 	}
 }
+
+func TestReceiptsOfATeamDisplaceOnlyItsOwn(t *testing.T) {
+	b := fsmtest.NewCurrentFixture(t)
+	b.MustApply(fsmtest.NewNamespace(1))
+	b.MustApply(fsmtest.NewNamespace(2))
+	useUp := func(id namespace.ID, name string) receipt.Key {
+		c := b.CreateCommand(b.Root, func(r *token.Record) { r.NumUses, r.Path, r.DisplayName = 1, id.Key(r.Path), name })
+		c.Elevated = true
+		key := receipt.Key(c.Token.Hash)
+		b.MustApply(b.InNamespace(id, c))
+		b.MustApply(b.InNamespace(id, &core.ChargeToken{Caller: b.As(c.Token.Hash), Key: key}))
+		return key
+	}
+	busy, large := fsmtest.NamespaceID(1), strings.Repeat("x", 3<<20)
+	other, first := useUp(fsmtest.NamespaceID(2), ""), useUp(busy, large)
+	for range 22 {
+		useUp(busy, large)
+		b.MustApply(&core.Tick{})
+	}
+	if kept, own := b.M.Tokens.HasReceipt(other, b.At), b.M.Tokens.HasReceipt(first, b.At); !kept || own {
+		t.Errorf("got the other team's receipt: %t, and the busy team's first: %t, want only the former", kept, own)
+	}
+}
