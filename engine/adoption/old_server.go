@@ -7,6 +7,7 @@ package adoption
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -16,6 +17,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -82,6 +84,7 @@ type OldServer struct {
 	address, namespace, token string
 	http, lists               *http.Client
 	clock                     Clock
+	source                    *atomic.Pointer[string] // the result of Source
 }
 
 // Clock tells the cluster time, and its relation to the real time that the old server names.
@@ -120,6 +123,7 @@ func NewOldServer(c fsm.AdoptionConfig, cr Credentials, clock Clock) (*OldServer
 	}
 	return &OldServer{
 		address: c.Address, namespace: c.Namespace, token: cr.Token, http: client, lists: lists, clock: clock,
+		source: new(atomic.Pointer[string]),
 	}, nil
 }
 
@@ -200,6 +204,30 @@ func (s *OldServer) Policy(ctx context.Context, name string) (text string, exist
 		return "", false, nil
 	}
 	return data.Policy, err == nil, err
+}
+
+// Source returns the accessor of the token store, by which the inventory of a migration names the old server and
+// its namespace. It is "" if the old server does not tell.
+func (s *OldServer) Source(ctx context.Context) (string, error) {
+	if known := s.source.Load(); known != nil {
+		return *known, nil
+	}
+	var data struct {
+		Accessor string
+		Store    struct{ Accessor string } `json:"token/"`
+	}
+	// The first path answers every token that may use the token store.
+	for _, path := range []string{"sys/internal/ui/mounts/auth/token/", "sys/auth"} {
+		err := s.get(ctx, path, &data)
+		if source := cmp.Or(data.Accessor, data.Store.Accessor); source != "" {
+			s.source.Store(&source)
+			return source, nil
+		}
+		if _, unreachable := errors.AsType[unreachableError](err); unreachable {
+			return "", err
+		}
+	}
+	return "", nil
 }
 
 // Accessors lists the accessors of all tokens.

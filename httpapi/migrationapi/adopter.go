@@ -148,6 +148,9 @@ func (a *API) ask(
 		if attempt, ok = a.guesses.begin(rq.Input.HTTP.RemoteAddr, rq.Auth.ReportedClient, rq.Node.Now()); !ok {
 			return errTooManyGuesses
 		}
+		if err := checkSource(ctx, a.cluster, old); err != nil { // the copy may have followed the start
+			return err
+		}
 		known, err = question(old)
 		return err
 	})
@@ -164,6 +167,10 @@ func (a *API) ask(
 		return true, nil
 	}
 	attempt.fail(rq.Node.Now())
+	if errors.Is(err, errTeamSource) {
+		a.count(resultRefused, err)
+		return false, nil
+	}
 	if err == nil || errors.Is(err, adoption.ErrUnknownToken) {
 		a.count(resultUnknown, nil)
 		return false, nil

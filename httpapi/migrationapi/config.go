@@ -144,6 +144,9 @@ func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoptio
 		return errors.New("token: it expires at " + rq.Time(self.Deadline).Format(time.RFC3339) +
 			", before the adoption ends: use a longer TTL or a shorter duration")
 	}
+	if err := checkSource(ctx, rq.Cluster(), old); err != nil {
+		return err
+	}
 	if _, err := old.LookupAccessor(ctx, self.Accessor); err != nil {
 		return err
 	}

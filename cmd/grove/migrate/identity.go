@@ -110,6 +110,7 @@ func (s *identities) createGroup(path string, g *group) error {
 		return err
 	}
 	g.old = old
+	s.checkIdentityReferences(path, old)
 	s.checkFields(path, old, identityFields, groupFields)
 	if present == nil {
 		if err := cmp.Or(s.checkDeletedPolicies(old), s.requirePolicies(path, old)); err != nil {
@@ -196,6 +197,7 @@ func (s *identities) copyEntity(path string) (outcome, error) {
 	if err != nil {
 		return 0, err
 	}
+	s.checkIdentityReferences(path, old)
 	unrestricted := s.requirePolicies(path, old)
 	twin, merged := s.twinOf(old.text("id"))
 	if unrestricted != nil && !isRefusal(unrestricted) {

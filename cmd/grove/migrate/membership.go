@@ -90,7 +90,7 @@ func (s *identities) disableNewMembers(old object, refusal error) error {
 func (s *identities) entitiesIn(c *client.Client, groupIDs []string) ([]string, error) {
 	entities, seen := map[string]bool{}, map[string]bool{}
 	for queue := slices.Clone(groupIDs); len(queue) > 0; queue = queue[1:] {
-		if seen[queue[0]] {
+		if seen[queue[0]] || (c == s.Old && !s.isListed(groupFolder+queue[0])) {
 			continue
 		}
 		seen[queue[0]] = true

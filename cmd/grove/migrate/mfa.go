@@ -49,6 +49,7 @@ func (s *identities) copyEnforcement(path string, method func() (string, error))
 		return 0, err
 	}
 	s.note(path, enforcementAdvice)
+	s.checkEnforcementReferences(path, old)
 	outsiders, err := s.outsiders(old)
 	if err != nil {
 		return 0, err

@@ -66,6 +66,7 @@ type migration struct {
 	cluster      *client.Client // Grove's root namespace
 	isChild      bool           // the run of its parent has compared the servers
 	children     []string       // the paths of the old server's child namespaces
+	references   references
 	stage        *client.Client // the server for rehearsals
 	oldIsGrove   bool
 	oldIsOpenBao bool
@@ -98,9 +99,10 @@ type migration struct {
 var phases = [][]func(*migration) error{
 	{
 		(*migration).checkServers, (*migration).readCatalog, (*migration).listPolicies, (*migration).copyLoginMethods,
-		(*migration).compareSeals, (*migration).copyPolicies, (*migration).copyTokenRoles,
+		(*migration).compareSeals, (*migration).findNeighbors, (*migration).copyPolicies, (*migration).copyTokenRoles,
 		(*migration).copyIdentities, (*migration).copyLoginEntries, (*migration).copyKV,
 		(*migration).copyPasswordPolicies, (*migration).copyNamespaces, (*migration).listRemainder,
+		(*migration).checkNamedGroups, (*migration).checkOwnAliases, (*migration).checkAncestors,
 	},
 	{(*migration).copyQuotas},
 }

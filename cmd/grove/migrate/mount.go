@@ -199,6 +199,9 @@ func (m *migration) copyLoginMethods() error {
 	m.oldVersion = old[tokenMount].text("running_plugin_version")
 	m.oldIsGrove = strings.HasSuffix(m.oldVersion, "+builtin.grove")
 	m.oldIsOpenBao = strings.HasSuffix(m.oldVersion, "+builtin.bao")
+	for _, mt := range old {
+		m.references.accessors = append(m.references.accessors, mt.text("accessor"))
+	}
 	m.source = cmp.Or(old[tokenMount].text("accessor"), "unknown")
 	if err := m.readInventory(); err != nil {
 		return err

@@ -189,6 +189,7 @@ func (m *migration) keepOwnTokens(text, present string) string {
 
 // rewriteAccessors replaces the mount accessors in the templates of a policy with Grove's.
 func (m *migration) rewriteAccessors(path, text string) string {
+	m.checkTemplateReferences(path, text)
 	return aliasTemplate.ReplaceAllStringFunc(text, func(template string) string {
 		accessor, comesAlong := m.accessors[strings.TrimPrefix(template, aliasPrefix)]
 		if !comesAlong {

@@ -12,7 +12,11 @@ const (
 	quotaConfig      = "sys/quotas/config"
 )
 
-const namespaceQuotaText = "Grove has no quotas inside a namespace. Set its limits with grove namespace limits."
+const (
+	namespaceQuotaText = "Grove has no quotas inside a namespace. Set its limits with grove namespace limits."
+	prefixedQuotaText  = "The paths of these quotas start with the old server's namespace. Write them in Grove without it."
+	inheritedQuotaText = "These quotas are not inheritable at the old server, but apply to all namespaces in Grove."
+)
 
 // quotaFields define a quota of either type. Grove derives inheritable from the path.
 var quotaFields = []string{
@@ -100,6 +104,12 @@ func (m *migration) copyQuota(path string, mounts []string) (outcome, error) {
 	scope := old.text("path")
 	if first, _, _ := strings.Cut(scope, "/"); slices.Contains(m.children, namespaceFolder+first) {
 		return 0, &objectError{kind: Restriction, text: namespaceQuotaText}
+	}
+	if own := m.oldNamespacePath(); own != "" && strings.HasPrefix(scope, own) {
+		return 0, &objectError{kind: Restriction, text: prefixedQuotaText}
+	}
+	if scope == "" && old["inheritable"] == false && len(m.children) > 0 {
+		m.differ(ChangedField, path, inheritedQuotaText)
 	}
 	if scope != "" && !slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(scope, mount) }) {
 		m.note(path, "Grove lacks the mount of this quota. If you enable that mount in Grove, run the command again.")

@@ -53,8 +53,8 @@ var (
 		`is greater than (the|system)`, `does not specify an audience`, // roles
 		`sent in clear text`, `^insecure_tls`, `^userfilter`, `^ocsp_cache_size`, // configurations of login methods
 		`^allowed_domains allows nothing`, `^A template has no effect`, `^The CRLs are empty`, `^No CRL of`, // PKI
-		`grant access in the new namespace`,        // namespaces
-		`^The quota is stored`, `^only a final \*`, // quotas
+		`grant access in the new namespace`,                                            // namespaces
+		`^The quota is stored`, `^only a final \*`, `^all namespaces share the quotas`, // quotas
 	}, "|"))
 	// groveTexts match those warnings of a policy's rules that are about Grove.
 	groveTexts = lazyregexp.New(`in Grove|is not a selector|does not match yet`)

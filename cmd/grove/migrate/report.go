@@ -183,6 +183,9 @@ func (m *migration) report() *Report {
 		Manual: m.manual.sorted(), Advice: m.advice.sorted(), Unchecked: m.unchecked.sorted(),
 		Failures: m.failures.sorted(),
 	}
+	if !m.inRoot() {
+		r.inventory[teamSourceFolder+m.source] = m.namespacePath()
+	}
 	for _, kind := range kinds {
 		if kind != Namespaces || len(m.children) > 0 {
 			r.Counts = append(r.Counts, *m.counts[kind])

@@ -250,7 +250,7 @@ func (s *identities) ancestry(c *client.Client, id string) (ids, names []string,
 		}
 		names = append(names, policiesOf(g)...)
 		for _, parent := range g.texts("parent_group_ids") {
-			if !slices.Contains(ids, parent) {
+			if !slices.Contains(ids, parent) && (c == s.New || s.isListed(groupFolder+parent)) {
 				ids = append(ids, parent)
 			}
 		}

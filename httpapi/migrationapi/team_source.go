@@ -1,0 +1,70 @@
+package migrationapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/tokengrove/grove/engine/adoption"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/fsm/storage"
+	"github.com/tokengrove/grove/httpapi/request"
+)
+
+// A run that copies a source into a namespace adds the name teamSourceFolder + source to the inventory, with the path
+// of the namespace as its value. These entries have keys of their own, so that an adoption need not read the others.
+const (
+	teamSourceFolder = basePath + "source/"
+	teamSourcePrefix = inventoryPrefix + "source/"
+)
+
+var errTeamSource = errors.New("credentials are adopted only in the root namespace, " +
+	"where a team's token would get the policies that have the same names")
+
+// checkSource returns an error that wraps errTeamSource unless the old server certainly was not copied into a namespace.
+func checkSource(ctx context.Context, c request.Cluster, old *adoption.OldServer) error {
+	paths := teamSources(c)
+	if len(paths) == 0 {
+		return nil
+	}
+	switch source, err := old.Source(ctx); {
+	case err != nil:
+		return err
+	case source == "":
+		return fmt.Errorf("%w. Grove cannot tell whether the old server was copied into a namespace: "+
+			"let the token for the old server read sys/auth", errTeamSource)
+	case paths[source] != "":
+		return fmt.Errorf("%w. The old server was copied into the namespace %s: give its clients new credentials there. "+
+			"To adopt them instead, delete %sinventory, and run grove migrate without -namespace",
+			errTeamSource, paths[source], basePath)
+	}
+	return nil
+}
+
+// teamSources returns the paths of the namespaces into which sources were copied, by source.
+func teamSources(c request.Cluster) map[string]string {
+	var inventory storage.Store
+	var table namespace.Table
+	c.View(func(v fsm.ClusterView) {
+		mt, _ := v.Root().MountTable().Get(request.TokenMount)
+		inventory, table = v.Root().MountTable().Storage(mt.UUID), v.Namespaces()
+	})
+	paths := map[string]string{}
+	// Release 0.8.0 writes no entries in teamSourceFolder, but every source has the policy default.
+	for _, n := range table.Rows() {
+		if e := inventory.Find(inventoryKey(n.Path + policyFolder + policy.Default)); e.Version != 0 && n.ID != namespace.Root {
+			source, _, _ := strings.Cut(string(e.Value), "\n")
+			source, _, _ = strings.Cut(source, " ") // the state of the copy follows
+			paths[source] = n.Path
+		}
+	}
+	inventory.Walk(teamSourcePrefix, func(_ string, e storage.Entry) bool {
+		path, name, _ := strings.Cut(string(e.Value), "\n")
+		paths[strings.TrimPrefix(name, teamSourceFolder)] = path
+		return true
+	})
+	return paths
+}
