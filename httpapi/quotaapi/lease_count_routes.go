@@ -134,6 +134,8 @@ func countCommand(rq *request.Context) (c *fsm.PutLeaseQuota, err error) {
 			"unless 'max_leases_per_entity' is set")
 	case scope.Mount == quota.Applications:
 		return nil, apierror.BadRequest("invalid mount path %q: no tokens or leases are made there", scope.Path())
+	case q.Max > 0:
+		warnIfShared(rq, quota.LeaseCount, c.Name, scope)
 	}
 	return c, err
 }

@@ -101,6 +101,7 @@ func writeRate(rq *request.Context) (*wire.Response, error) {
 		return nil, fmt.Errorf("generating the ID of a quota: %w", err)
 	}
 	q.Name, q.ID = name, binary.BigEndian.Uint64(id[:])|1
+	warnIfShared(rq, quota.RateLimit, name, q.Scope)
 	return nil, propose(rq, &fsm.PutRateQuota{Caller: rq.CommandCaller(), Quota: q, Replaces: old.ID})
 }
 

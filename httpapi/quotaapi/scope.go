@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -103,4 +104,12 @@ func checkRole(rq *request.Context, s quota.Scope) error {
 			s.Role, quota.MaxPath)
 	}
 	return nil
+}
+
+// warnIfShared warns of a quota that counts the requests of existing teams together. It is in the body, because
+// few clients show the header of Advise. A cluster without namespaces keeps Vault's 204.
+func warnIfShared(rq *request.Context, kind, name string, s quota.Scope) {
+	if s.Global() && rq.State.Namespaces.HasChildren(namespace.Root) {
+		rq.WarnOfSharedQuotas(kind + "/" + name)
+	}
 }

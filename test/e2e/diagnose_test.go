@@ -148,6 +148,19 @@ VAULT_TOKEN=$(grove token create -orphan -policy=admin -field=token)`)
 	o.mend("root token", "", "ACCESSOR", "$root", " -dry-run", "")
 }
 
+func TestDiagnoseNamesAFullNamespaceAndASharedQuota(t *testing.T) {
+	t.Parallel()
+	o := newOperator(start(t, 1))
+	o.run(`grove namespace create red
+grove namespace create -namespace=red dev
+grove namespace limits -namespace=red -tokens=1 dev
+grove token create -namespace=red/dev -policy=default`)
+	o.awaitFinding("red/dev/ uses 100% of its limit (tokens: 1)")
+	o.mend("of its limit", "")
+	o.run("grove write sys/quotas/lease-count/all max_leases=200")
+	o.mend("One team can fill the quota all, which all namespaces share: red/", "")
+}
+
 func TestDiagnoseNamesAnIgnoredRestriction(t *testing.T) {
 	t.Parallel()
 	o := newOperator(start(t, 1, `listener "tcp" {

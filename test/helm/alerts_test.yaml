@@ -15,6 +15,7 @@ tests:
       - {series: 'grove_disk_sync_seconds{job="g",instance="idle"}', values: 0.5x100}
       - {series: 'grove_backup_age_seconds{job="g",instance="a"}', values: 60x100}
       - {series: 'grove_memory_used_bytes{job="g",instance="a"}', values: 900x100}
+      - {series: 'grove_namespaces_near_limit{job="g",instance="a",limit="tokens"}', values: 0x100}
       - {series: 'grove_memory_budget_bytes{job="g",instance="a"}', values: 0x100}
       - {series: 'grove_http_request_duration_seconds_count{job="g",instance="a",code="501"}', values: 0+60x100}
       - {series: 'grove_http_request_duration_seconds_count{job="g",instance="b",code="503",route="sys/health"}', values: 0+30x100}
@@ -40,6 +41,7 @@ tests:
       - {series: 'grove_audit_failures_total{job="g",instance="a",device="file/"}', values: 0+1x1500}
       - {series: 'grove_memory_used_bytes{job="g",instance="a"}', values: 900x1500}
       - {series: 'grove_memory_budget_bytes{job="g",instance="a"}', values: 1000x1500}
+      - {series: 'grove_namespaces_near_limit{job="g",instance="a",limit="tokens"}', values: 1x1500}
       - {series: 'grove_certificate_expiry_timestamp_seconds{job="g",instance="a",certificate="tls.crt"}', values: 100000x1500}
       - {series: 'grove_clock_skew_seconds{job="g",instance="a"}', values: -5x1500}
       - {series: 'grove_revocations{job="g",instance="a",state="parked"}', values: 2x1500}
@@ -52,7 +54,7 @@ tests:
     promql_expr_test:
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 1450m
-        exp_samples: [{labels: "{}", value: 23}]
+        exp_samples: [{labels: "{}", value: 24}]
   - name: a standby takes no snapshots
     interval: 1m
     input_series:

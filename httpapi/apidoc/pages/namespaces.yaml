@@ -8,6 +8,7 @@ objects:
     summary: A namespace.
     fields:
       id: (string) The ID, which no other namespace ever gets.
+      uuid: (string) A UUID that follows from the ID, for clients of OpenBao. No route takes it.
       path: (string) The path from the root namespace, with a final slash.
       custom_metadata: (map of string) The texts that describe the namespace.
       locked: (boolean) Whether the namespace has a lock of its own.
@@ -31,7 +32,7 @@ objects:
 routes:
   - route: POST sys/namespaces/{path}
     summary: Creates a child namespace, or replaces its metadata.
-    description: A warning names the policies of the ancestors whose patterns grant access in a new namespace.
+    description: Warnings name the policies of the ancestors whose patterns or templates grant access in a new namespace, and the quotas that a new team shares with the others.
     parameters:
       path: (example red) The name of the child, without a slash.
       custom_metadata: Texts that describe the namespace, at most 16 KiB.

@@ -51,6 +51,7 @@ var checks = []check{
 	{name: "filters", state: checkFilters, primaryOnly: true},
 	{name: "origins", state: checkOrigins, obstacle: func(f *facts) error { return f.originErr }, primaryOnly: true},
 	{name: "incidents", state: checkIncidents, primaryOnly: true},
+	{name: "namespace-limits", state: checkNamespaceLimits, primaryOnly: true},
 	{name: "plugins", node: diagnosis.CheckPlugins, state: checkPluginUses, obstacle: lacksPluginHashes},
 	{name: "plugin-intents", state: checkIntents, primaryOnly: true},
 	{name: "revocations", state: checkRevocations, primaryOnly: true},

@@ -58,6 +58,9 @@ type facts struct {
 	incidents    fsm.Incidents
 	rehearsal    bool
 
+	namespaceUsages []request.NamespaceUsage
+	leaseQuotas     []fsm.LeaseQuotaStatus
+
 	comparison    fsm.CheckReport // the leader's last one
 	comparisonErr error
 
@@ -110,6 +113,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	f.withoutOrigin, f.originErr = origins.get(n)
 	f.plugins, f.pluginUses = pluginuse.Read(n.View)
 	f.intents = countIntents(n)
+	f.namespaceUsages = n.NamespaceUsages()
 	state, err := n.Freeze()
 	if err != nil {
 		f.rootErr, f.issuerErr, f.unboundErr = err, err, err
@@ -162,6 +166,7 @@ func (f *facts) readSettings(v fsm.ClusterView) {
 	f.lastBackup, f.schedules = v.Maintenance().LastBackup(), v.Maintenance().Schedules()
 	f.archive, f.cleanedUp = v.Maintenance().Archive(), v.Membership().CleanedUp()
 	f.rehearsal = v.InRehearsal()
+	f.leaseQuotas = v.LeaseQuotas().All()
 	for _, s := range fsm.Switches() {
 		if !v.Enforces(s) {
 			f.switchesOff = append(f.switchesOff, s)

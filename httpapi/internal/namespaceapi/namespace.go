@@ -1,6 +1,7 @@
 package namespaceapi
 
 import (
+	"crypto/sha256"
 	"encoding/hex"
 	"maps"
 	"strings"
@@ -37,8 +38,15 @@ func describe(n *namespace.Namespace) map[string]any {
 		metadata = map[string]string{}
 	}
 	return map[string]any{
-		"id": n.ID, "path": n.Path, "custom_metadata": metadata, "locked": n.HasLock(), "tainted": false,
+		"id": n.ID, "uuid": uuidOf(n.ID), "path": n.Path, "custom_metadata": metadata, "locked": n.HasLock(),
+		"tainted": false,
 	}
+}
+
+// uuidOf derives the second ID that OpenBao's clients expect. Clients store it, so never change the formula.
+func uuidOf(id namespace.ID) string {
+	sum := sha256.Sum256([]byte("namespace " + id))
+	return tokencrypto.FormatUUID([16]byte(sum[:16]))
 }
 
 func list(rq *request.Context) (*wire.Response, error) { return listChildren(rq, describe) }
@@ -141,6 +149,9 @@ func create(rq *request.Context, name string, metadata map[string]string) (*wire
 	if err := warnOfReachingPolicies(rq, name); err != nil {
 		return nil, err
 	}
+	var shared []string
+	rq.Scope().View(func(v fsm.ScopeView) { shared = v.SharedQuotas() })
+	rq.WarnOfSharedQuotas(shared...)
 	n := &namespace.Namespace{ID: c.ID, Path: rq.Namespace.Path + name + "/", Metadata: metadata}
 	rs, err := rq.CommitAndRespond(c, wire.System(describe(n)))
 	if err == nil {

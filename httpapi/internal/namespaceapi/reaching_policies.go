@@ -7,7 +7,7 @@ import (
 )
 
 // warnOfReachingPolicies names the policies whose patterns, such as "*" or "+/kv/*", grant something in a new
-// child. It leaves out the namespaces above that of the caller.
+// child, or whose templates do so for some identity. It leaves out the namespaces above that of the caller.
 func warnOfReachingPolicies(rq *request.Context, child string) error {
 	table := rq.State.Namespaces
 	for n := rq.Namespace; n != nil && table.Reaches(rq.Caller.Namespace(), n.ID); n = table.Get(n.Parent) {
@@ -18,7 +18,7 @@ func warnOfReachingPolicies(rq *request.Context, child string) error {
 			if err := rq.Pacer().Pace(); err != nil {
 				return err
 			}
-			if holder.Policies = []string{name}; rq.Scope().TokenACL(&holder, 0).GrantsBelow(child + "/") {
+			if holder.Policies = []string{name}; rq.Scope().TokenACL(&holder, 0).MayGrantBelow(child + "/") {
 				reaching = append(reaching, request.QuoteName(name))
 			}
 		}

@@ -103,6 +103,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its memory budget."
           description: A full cluster refuses new tokens and secrets. Revoke some, or add memory.
+      - alert: GroveNamespaceNearlyFull
+        expr: max by (job, limit) (grove_namespaces_near_limit) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} namespaces of {{ $labels.job }} use at least 80% of their limit of {{ $labels.limit }}."
+          description: A full namespace refuses logins or writes. grove operator diagnose names it, and grove namespace limits raises the limit.
       - alert: GroveNoRecentBackup
         expr: max by (job) (grove_build_info) unless min by (job) (grove_backup_age_seconds) < 26 * 3600 unless max by (job) (grove_archive_role{role=~"standby|replaced"}) > 0
         for: 1h
