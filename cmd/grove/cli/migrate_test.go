@@ -27,7 +27,9 @@ func guardOldServer(t *testing.T, old *testServer) []string {
 		t.Fatal(err)
 	}
 	proxy := httptest.NewUnstartedServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		if got := r.In.Header.Get("X-Vault-Namespace"); got != "team" {
+		// A run also looks for the enforcements and quotas of the ancestors.
+		mayApplyBelow := strings.Contains(r.In.URL.Path, "/login-enforcement") || strings.Contains(r.In.URL.Path, "/quotas/")
+		if got := r.In.Header.Get("X-Vault-Namespace"); got != "team" && !mayApplyBelow {
 			t.Errorf("%s has the namespace %q, want team", r.In.URL, got)
 		}
 		r.Out.Header.Del("X-Vault-Namespace")
