@@ -67,6 +67,7 @@ import (
 //     keeps its place until its own deadline.
 //   - UsesVersion in package hosting: the callers of plugins are recorded, and a full list of intents refuses nothing.
 //   - ResidentVersion: each mount, rule and identity has its namespace. Raising the version adds the missing ones.
+//   - teamReceiptVersion: a full table of receipts evicts those of the team that has the most.
 const ClusterVersion = 10
 
 // The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the

@@ -52,6 +52,7 @@ var checks = []check{
 	{name: "origins", state: checkOrigins, obstacle: func(f *facts) error { return f.originErr }, primaryOnly: true},
 	{name: "incidents", state: checkIncidents, primaryOnly: true},
 	{name: "restored-keys", state: checkRestoreTraces, obstacle: func(f *facts) error { return f.traceErr }, primaryOnly: true},
+	{name: "namespace-limits", state: checkNamespaceLimits, primaryOnly: true},
 	{name: "plugins", node: diagnosis.CheckPlugins, state: checkPluginUses, obstacle: lacksPluginHashes},
 	{name: "plugin-intents", state: checkIntents, primaryOnly: true},
 	{name: "revocations", state: checkRevocations, primaryOnly: true},
