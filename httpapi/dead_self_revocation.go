@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -74,7 +75,12 @@ func (p *pipeline) recordSelfRevocation(refusal error) error {
 	if err != nil {
 		return err
 	}
-	r, err := rq.ProposeAside(rq.Ctx, c)
+	home := namespace.RootNamespace() // the namespace that the request names may be deleted or locked
+	if p.lacksOnlyItsEntity() {
+		home = rq.Namespace
+	}
+	var r fsm.Result
+	rq.Inside(home, func() { r, err = rq.ProposeAside(rq.Ctx, c) })
 	if r.Stale {
 		rq.Outcome.Decided = false
 		return apierror.ErrStale

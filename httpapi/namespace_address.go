@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
@@ -12,7 +13,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-const namespaceHeader = "X-Vault-Namespace"
+const (
+	namespaceHeader  = "X-Vault-Namespace"
+	maxNamespacePath = namespace.MaxDepth * (namespace.MaxName + 1)
+)
 
 // addressKey is the context key of the namespace that resolveNamespace has found.
 type addressKey struct{}
@@ -39,16 +43,13 @@ func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 	case err != nil:
 		return nil, err
 	}
-	table := ro.namespaces()
-	n := table.Find(namespace.RootNamespace(), named)
-	if n == nil {
-		if table, err = ro.currentNamespaces(r); err != nil {
+	n, rest, found := ro.findAddress(named, path)
+	if !found {
+		if err := ro.catchUp(r); err != nil {
 			return nil, err
-		} else if n = table.Find(namespace.RootNamespace(), named); n == nil {
-			return nil, request.ErrNoNamespace
 		}
+		n, rest, _ = ro.findAddress(named, path)
 	}
-	n, rest := table.Descend(n, path)
 	if n.ID == namespace.Root {
 		return r, nil
 	} else if rest == combinedapi.Path {
@@ -62,20 +63,64 @@ func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 	return r, nil
 }
 
+// findAddress returns the namespace of a request and the rest of its path. If the replica lacks that namespace, the
+// result is a request.UnknownNamespace: only the gates know whether the node may say that it does not exist.
+func (ro *router) findAddress(named, path string) (n *namespace.Namespace, rest string, found bool) {
+	table := ro.namespaces()
+	below, revocation := cutTokenRevocation(path)
+	if n = table.Find(namespace.RootNamespace(), named); n == nil {
+		if below != "" {
+			return request.UnknownNamespace(named + "/" + below), revocation, false
+		}
+		return request.UnknownNamespace(named), path, false
+	}
+	n, rest = table.Descend(n, path)
+	if below, revocation = cutTokenRevocation(rest); below != "" && !ro.isMounted(n.ID.Key(rest)) {
+		return request.UnknownNamespace(n.Path + below), revocation, false
+	}
+	return n, rest, true
+}
+
+// cutTokenRevocation splits a path such as red/auth/token/revoke-self, whose start could name a namespace. below is
+// "" for any other path, which looks the same whether it misses a namespace or a mount.
+func cutTokenRevocation(path string) (below, revocation string) {
+	for _, revocation := range request.TokenRevocations {
+		start, ok := strings.CutSuffix(path, revocation)
+		if !ok {
+			continue
+		}
+		below, ok := strings.CutSuffix(start, "/")
+		isInvalid := func(name string) bool { return !namespace.ValidName(name) }
+		if ok && len(below) <= maxNamespacePath && !slices.ContainsFunc(strings.Split(below, "/"), isInvalid) {
+			return below, revocation
+		}
+	}
+	return "", ""
+}
+
 func (ro *router) namespaces() (table namespace.Table) {
 	ro.state.View(func(v fsm.ClusterView) { table = v.Namespaces() })
 	return table
 }
 
-// currentNamespaces passes a read barrier, because a lagging replica may lack a namespace.
-func (ro *router) currentNamespaces(r *http.Request) (namespace.Table, error) {
+func (ro *router) isMounted(key string) (mounted bool) {
+	ro.state.View(func(v fsm.ClusterView) { _, mounted = v.MountTable().Containing(key) })
+	return mounted
+}
+
+// catchUp passes a read barrier, because a lagging replica may lack a namespace.
+func (ro *router) catchUp(r *http.Request) error {
+	if ro.health != nil {
+		if err := ro.health.CheckHealth(r.Context()); err != nil {
+			return err
+		}
+	}
 	slots := ro.limits.publicPathSlots
 	if err := slots.Acquire(r.Context(), r.RemoteAddr); err != nil {
-		return namespace.Table{}, err
+		return err
 	}
 	defer slots.Release()
-	err := ro.state.Barrier(r.Context())
-	return ro.namespaces(), apierror.AsUnavailable(err)
+	return apierror.AsUnavailable(ro.state.Barrier(r.Context()))
 }
 
 // namespaceInHeader returns the path that the header names, which is "" for the root namespace.
@@ -84,7 +129,7 @@ func namespaceInHeader(h http.Header) (path string, err error) {
 		if value = strings.Trim(value, "/ "); value == string(namespace.Root) {
 			value = ""
 		}
-		if len(value) > namespace.MaxDepth*(namespace.MaxName+1) {
+		if len(value) > maxNamespacePath {
 			return "", apierror.BadRequest("%s is longer than the path of any namespace", namespaceHeader)
 		}
 		if i > 0 && value != path {
@@ -101,6 +146,8 @@ func checkReach(rq *request.Context, rt *request.Route) error {
 	case rt == nil || rt.Reach != request.RootOnly:
 		return nil
 	case rt.Enters(request.Check): // see checkNamedNamespace
+	case rq.HasUnknownAddress() && rq.Node.IsPrimary():
+		return request.ErrNoNamespace
 	case !rq.InRoot():
 		return rq.RequireRoot("the path " + rq.Path[:min(len(rq.Path), 200)])
 	}

@@ -102,9 +102,11 @@ func (g Gatekeeper) recordUse(a Admission) {
 }
 
 // RefuseWithoutToken refuses a request whose token is missing or cannot be valid. It returns reason,
-// unless the request is over its rate.
+// unless the request is over its rate or has a wrong address.
 func (g Gatekeeper) RefuseWithoutToken(rate RateCounter, reason error) error {
-	if err := g.AdmitRequest(Admission{Rate: rate}); g.rq.Auth.RefusedBy != TokenGate {
+	a := g.withoutToken()
+	a.Rate = rate
+	if err := g.AdmitRequest(a); g.rq.Auth.RefusedBy != TokenGate || a.NamespaceRefusal != nil {
 		return err
 	}
 	return reason

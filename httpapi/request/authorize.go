@@ -67,7 +67,7 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	}
 	rq.Caller = token.Record{}
 	if adopted, err := rq.Tokens().adoptUnknown(rq.Input.Token); err != nil || !adopted {
-		return Admission{}, err
+		return g.withoutToken(), err
 	}
 	return g.identifyCaller(rt)
 }

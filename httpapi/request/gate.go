@@ -156,10 +156,13 @@ func (a Admission) Pass() (Gate, error) {
 
 // checkToken refuses a token that is unknown, expired, revoked or used up, or whose key is replaced.
 func checkToken(a Admission) error {
-	if a.Token == nil {
-		return apierror.ErrInvalidToken
+	switch {
+	case a.Token != nil:
+		return nil
+	case a.NamespaceRefusal != nil:
+		return a.NamespaceRefusal
 	}
-	return nil
+	return apierror.ErrInvalidToken
 }
 
 func checkNamespace(a Admission) error { return a.NamespaceRefusal }

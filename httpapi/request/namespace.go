@@ -138,7 +138,7 @@ var errNamespaceIsNew = apierror.New(http.StatusServiceUnavailable,
 // enterNamespace sets the namespace of an attempt whose caller is known.
 func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 	rq, table := g.rq, g.rq.State.Namespaces
-	if rq.Input.Namespace == nil || table.Len() == 0 {
+	if rq.Input.Namespace == nil || (table.Len() == 0 && !rq.HasUnknownAddress()) {
 		return // the request is derived from another one, or there is nothing to enter
 	}
 	within, home := rq.Caller.Namespace(), namespace.ID("")
@@ -162,9 +162,12 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 	case OfNamedAccessor:
 		accessor, _ := rq.Input.Data["accessor"].(string)
 		home = v.NamespaceOfToken(fsm.Target{Accessor: token.Accessor(accessor)})
-		if !table.Reaches(rq.Input.Namespace.ID, home) {
-			home = ""
-		}
+	}
+	switch {
+	case rq.HasUnknownAddress() && rq.revokesWithoutAddress(rt, home):
+		home = within
+	case rq.HasUnknownAddress(), rt.reach() == OfNamedAccessor && !table.Reaches(rq.Input.Namespace.ID, home):
+		home = ""
 	}
 	if rq.Namespace = rq.Input.Namespace; table.Reaches(within, home) {
 		rq.Namespace = table.Get(home)
@@ -185,18 +188,10 @@ func (rq *Context) namespaceRefusal(rt *Route, caller *token.Record) error {
 	if table.Len() == 0 && rq.InRoot() && (caller == nil || caller.Namespace() == namespace.Root) {
 		return nil
 	}
+	if err := rq.addressRefusal(); err != nil {
+		return err
+	}
 	n := table.Get(rq.Namespace.ID)
-	if n == nil {
-		if table.Find(namespace.RootNamespace(), rq.Namespace.Path) != nil {
-			return errNamespaceIsNew
-		}
-		return ErrNoNamespace
-	}
-	if rq.Input.Namespace != nil { // the router has resolved the address on an earlier state
-		if _, rest := table.Descend(rq.Input.Namespace, rq.Input.Path); rest != rq.Input.Path && rest != "" {
-			return errNamespaceIsNew
-		}
-	}
 	if caller != nil && !table.Reaches(caller.Namespace(), n.ID) {
 		return apierror.ErrPermissionDenied
 	}
@@ -220,7 +215,12 @@ func (rq *Context) homeRefusal(rec *token.Record) error {
 	if home == nil {
 		return apierror.ErrInvalidToken
 	}
-	if locked := rq.State.Namespaces.LockOver(home); locked != nil {
+	return rq.RequireUnlocked(home)
+}
+
+// RequireUnlocked refuses work in a namespace that has a lock, or lies below one.
+func (rq *Context) RequireUnlocked(n *namespace.Namespace) error {
+	if locked := rq.State.Namespaces.LockOver(n); locked != nil {
 		return lockedError(locked)
 	}
 	return nil

@@ -1,0 +1,80 @@
+package request
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/token"
+)
+
+// unknownID has the length of a generated ID, so its keys are well formed. No command can act in it.
+const unknownID namespace.ID = "unknownnamespace"
+
+// UnknownNamespace returns the address of a request to a namespace that the replica lacks. Its scope is empty, and
+// the gates refuse the request unless it is one of TokenRevocations.
+func UnknownNamespace(path string) *namespace.Namespace {
+	return &namespace.Namespace{ID: unknownID, Path: strings.ToValidUTF8(path, "?") + "/"}
+}
+
+// HasUnknownAddress reports whether the request names an UnknownNamespace.
+func (rq *Context) HasUnknownAddress() bool {
+	return rq.Input.Namespace != nil && rq.Input.Namespace.ID == unknownID
+}
+
+// TokenRevocations are the routes that count while their namespace is deleted. Their clients take the token for
+// ended, so an undo of the deletion must not bring it back.
+var TokenRevocations = []string{
+	TokenMount + "revoke-self", TokenMount + "revoke", TokenMount + "revoke-orphan", TokenMount + "revoke-accessor",
+	OwnPrefix + "tokens/revoke",
+}
+
+// revokesWithoutAddress reports whether a request to an unknown namespace runs in the namespace of its caller. It
+// must give up the caller's own tokens, or name a token whose home is gone. Any other token lies outside the address.
+func (rq *Context) revokesWithoutAddress(rt *Route, home namespace.ID) bool {
+	if !slices.Contains(TokenRevocations, rq.Input.Path) {
+		return false
+	}
+	var named string
+	var isOwn bool
+	switch rt.reach() {
+	case OfCaller:
+		return true
+	case OfNamedToken:
+		named, _ = rq.Input.Data["token"].(string)
+		isOwn = token.ID(named) == rq.Input.Token
+	case OfNamedAccessor:
+		named, _ = rq.Input.Data["accessor"].(string)
+		isOwn = token.Accessor(named) == rq.Caller.Accessor
+	}
+	// A lagging replica may lack the named token. The refusal leads to another attempt after a read barrier.
+	isGone := rq.State.Namespaces.Get(home) == nil && rq.State.BarrierPassed
+	return named != "" && (isOwn || isGone)
+}
+
+// addressRefusal returns an error if the namespace of the request does not exist, or if the router has resolved the
+// address on a state that lacked it.
+func (rq *Context) addressRefusal() error {
+	table := rq.State.Namespaces
+	if table.Get(rq.Namespace.ID) == nil {
+		if table.Find(namespace.RootNamespace(), rq.Namespace.Path) != nil {
+			return errNamespaceIsNew
+		}
+		return ErrNoNamespace
+	}
+	if rq.Input.Namespace != nil {
+		if _, rest := table.Descend(rq.Input.Namespace, rq.Input.Path); rest != rq.Input.Path && rest != "" {
+			return errNamespaceIsNew
+		}
+	}
+	return nil
+}
+
+// withoutToken returns the admission of a request that has no live token. A wrong address explains its refusal
+// better than the token does, except that a revocation must learn that its token has ended.
+func (g Gatekeeper) withoutToken() Admission {
+	if slices.Contains(TokenRevocations, g.rq.Input.Path) {
+		return Admission{}
+	}
+	return Admission{NamespaceRefusal: g.rq.addressRefusal()}
+}
