@@ -6,6 +6,7 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/identity"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/internal/enginecall"
 	"github.com/tokengrove/grove/httpapi/request"
 )
@@ -38,7 +39,10 @@ func checkOwnJWT(rq *request.Context, l *engine.Login) error {
 	if l.JWT == "" {
 		return nil
 	}
-	own, err := rq.Node.CheckOwnJWT(rq, l)
+	var own bool
+	var err error
+	// Only the root namespace issues identity tokens, so it has their keys and their subjects.
+	rq.Inside(namespace.RootNamespace(), func() { own, err = rq.Node.CheckOwnJWT(rq, l) })
 	if !own {
 		l.JWT = ""
 	}

@@ -15,7 +15,10 @@ import (
 )
 
 // trustOwnKeys enables the method "own", which accepts the user's identity token. It returns that token.
-func (s *exchangeServer) trustOwnKeys() string {
+func (s *exchangeServer) trustOwnKeys() string { return s.trustOwnKeysIn("") }
+
+// trustOwnKeysIn is trustOwnKeys for the namespace with a path such as "team/".
+func (s *exchangeServer) trustOwnKeysIn(namespace string) string {
 	s.Put(rootID, "sys/policies/acl/guard", obj{"policy": `path "identity/oidc/token/r" { capabilities = ["read"] }`}).Want(204)
 	s.Post(rootID, "identity/oidc/config", obj{"issuer": "https://grove.example"})
 	s.Post(rootID, "identity/oidc/key/k", obj{"allowed_client_ids": "*", "algorithm": "ES256"}).Want(204)
@@ -29,9 +32,9 @@ func (s *exchangeServer) trustOwnKeys() string {
 		der, _ := x509.MarshalPKIXPublicKey(k.Key)
 		keys = append(keys, string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
 	}
-	s.Post(rootID, "sys/auth/own", obj{"type": "jwt"}).Want(204)
-	s.Post(rootID, "auth/own/config", obj{"jwt_validation_pubkeys": keys, "jwt_supported_algs": "ES256", "default_role": "r"})
-	s.Post(rootID, "auth/own/role/r", obj{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "mail"})
+	s.Post(rootID, namespace+"sys/auth/own", obj{"type": "jwt"}).Want(204)
+	s.Post(rootID, namespace+"auth/own/config", obj{"jwt_validation_pubkeys": keys, "jwt_supported_algs": "ES256", "default_role": "r"})
+	s.Post(rootID, namespace+"auth/own/role/r", obj{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "mail"})
 	return s.IdentityToken(s.user)
 }
 
@@ -59,6 +62,15 @@ func TestInactiveIdentityTokenDoesNotLogIn(t *testing.T) {
 			end(s)
 			s.Post("", "auth/own/login", obj{"jwt": jwt + "\n"}).Refused(400, "not active")
 			s.OAuth("token?mount=own", exchangeOf(jwt)).Want(400)
+		})
+		t.Run(name+" at the login of a team", func(t *testing.T) {
+			s := newExchangeServer(t)
+			s.RaiseClusterVersion()
+			s.Post(rootID, "sys/namespaces/team", nil).Want(200)
+			jwt := s.trustOwnKeysIn("team/")
+			s.Post("", "team/auth/own/login", obj{"jwt": jwt}).Want(200)
+			end(s)
+			s.Post("", "team/auth/own/login", obj{"jwt": jwt}).Refused(400, "not active")
 		})
 	}
 }
