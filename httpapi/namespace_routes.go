@@ -14,7 +14,7 @@ var namespacedRoutes = map[request.Reach][]string{
 	request.OfCaller: {
 		"auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self", "sys/grove/budgets/self",
 
-		"sys/grove/usage", "sys/grove/own/tokens", "sys/grove/own/forest", "sys/grove/own/tokens/revoke",
+		"sys/grove/why", "sys/grove/usage", "sys/grove/own/tokens", "sys/grove/own/forest", "sys/grove/own/tokens/revoke",
 		"sys/grove/own/tokens/{accessor:[^/]+}", "sys/grove/own/tokens/{accessor:[^/]+}/locks",
 		"sys/grove/own/tokens/{accessor}/usage", "sys/grove/own/locks{_:/?}", "sys/grove/own/locks/{name:[^/]+}",
 	},
@@ -47,7 +47,7 @@ var namespacedRoutes = map[request.Reach][]string{
 
 		"sys/policies/acl{_:/?}", "sys/policies/acl/{name:.+}", "sys/policy{_:/?}", "sys/policy/{name:.+}",
 		"sys/capabilities", "sys/capabilities-self", "sys/capabilities-accessor", "sys/internal/ui/resultant-acl",
-		"sys/grove/policy-check", "sys/grove/policy-holders/{name:.+}", "sys/grove/explain", "sys/grove/why",
+		"sys/grove/policy-check", "sys/grove/policy-holders/{name:.+}", "sys/grove/explain",
 		"sys/grove/inactive-templates",
 		"sys/policies/password{_:/?}", "sys/policies/password/{name:.+}", "sys/policies/password/{name:.+}/generate",
 

@@ -43,12 +43,12 @@ func (q *question) forbids(reason acl.Reason) bool {
 func (q *question) gatewayGrants(policies []string, l token.Limits) bool {
 	rec := q.subject.Record
 	rec.Policies, rec.Limits = policies, l.Pack()
-	return policycheck.Grants(q.rq, &rec, q.capability, q.rq.Fields.Text("path"))
+	return policycheck.Grants(q.rq, &rec, q.capability, q.subject.path)
 }
 
 func inlineRuleObstacle(q *question) *Refusal {
 	for i, set := range q.subject.policies.Rules {
-		x := acl.ExplainInline(set, q.asked.Auth.CaseInsensitiveFrom, q.asked.ACLRequest(q.route))
+		x := acl.ExplainInline(set, q.anyCase(), q.aclRequest())
 		denied := x.Deny != "" && q.forbids(acl.DenyRule)
 		if !denied && q.passes(x.Decision) &&
 			(!q.isExternal() || q.gatewayGrants([]string{policy.Root}, token.Limits{Rules: []token.RuleSet{set}})) {
@@ -74,7 +74,7 @@ func inlineRuleObstacle(q *question) *Refusal {
 func ancestorObstacle(q *question) *Refusal {
 	limits := q.subject.Record.Limits.Unpack()
 	for i, ceiling := range q.subject.policies.Ceilings {
-		x := ceiling.Explain(q.asked.Auth.CaseInsensitiveFrom, q.asked.ACLRequest(q.route))
+		x := ceiling.Explain(q.anyCase(), q.aclRequest())
 		alone := token.Limits{Ceilings: limits.Ceilings[i : i+1], Creator: limits.Creator}
 		if !q.forbids(x.Reason) && q.passes(x.Decision) &&
 			(!q.isExternal() || q.gatewayGrants(q.subject.Record.Policies, alone)) {
@@ -110,14 +110,16 @@ func (q *question) sources() (found fsm.LimitSources) {
 	if rec.Type == token.Batch {
 		start = fsm.Target{Accessor: q.subject.BatchParent}
 	}
-	q.rq.Scope().View(func(v fsm.ScopeView) { found = v.Tokens().LimitSources(rec, start) })
+	q.atHome(func() {
+		q.rq.Scope().View(func(v fsm.ScopeView) { found = v.Tokens().LimitSources(rec, start) })
+	})
 	return found
 }
 
 // visible returns an accessor if the caller may look it up, and "" otherwise.
 func (q *question) visible(a token.Accessor) token.Accessor {
 	if a == "" || a == q.rq.Caller.Accessor ||
-		requireCapability(q.rq, "update", "auth/token/lookup-accessor", map[string]any{"accessor": string(a)}) == nil {
+		q.callerMay("update", "auth/token/lookup-accessor", map[string]any{"accessor": string(a)}) {
 		return a
 	}
 	return ""

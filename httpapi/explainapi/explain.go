@@ -101,6 +101,7 @@ func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.path = rq.Fields.Text("path")
 	return wire.System(e.decide(rq, s, rq.Fields.Text("capability")).answer), nil
 }
 
@@ -123,7 +124,7 @@ func (e *explainer) decide(rq *request.Context, s *subject, capability string) *
 // judgePolicies returns the answer that follows from the subject's own policies.
 func (q *question) judgePolicies() *Answer {
 	rq, asked, rt, s := q.rq, q.asked, q.route, q.subject
-	x := s.policies.Explain(asked.Auth.CaseInsensitiveFrom, asked.ACLRequest(rt))
+	x := s.policies.Explain(q.anyCase(), q.aclRequest())
 	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.policies.Names, Rules: x.Rules}
 	if !s.forHolder { // these warnings quote policies
 		rq.Outcome.Warnings = slices.Concat(rq.Outcome.Warnings, x.Warnings,
@@ -141,7 +142,7 @@ func (q *question) judgePolicies() *Answer {
 	case q.forbids(x.Reason):
 	case rt != nil && rt.Path == "sys/grove/token-preview":
 		creation := asked.ACLRequest(rt)
-		creation.Path = "auth/token/create"
+		creation.Path = s.below + "auth/token/create"
 		x = s.policies.Explain(0, creation)
 		a.Allowed, a.Reason, a.Rules = x.Allowed, x.Reason, x.Rules
 		rq.Warn("a preview needs the right to create the token: this answer is for auth/token/create without a role")
@@ -172,7 +173,7 @@ func (a *Answer) applyGateway(allowed, conditional bool) {
 
 // route returns the request in question as the pipeline would authorize it, and its route or nil.
 func (e *explainer) route(rq *request.Context, s *subject, capability string) (*request.Context, *request.Route) {
-	op, path := operations[capability], rq.Fields.Text("path")
+	op, path := operations[capability], s.path
 	switch {
 	case op == acl.List:
 		path = strings.TrimSuffix(path, "/") + "/"

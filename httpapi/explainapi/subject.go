@@ -24,6 +24,8 @@ type subject struct {
 	policies request.TokenPolicies
 	// forHolder reports that the caller may be unable to read the policies; see question.answerHolder.
 	forHolder bool
+	path      string // in question, which starts at the namespace of the request
+	below     string // the path of that namespace below the token's, at which its rules start
 }
 
 // findSubject returns the subject of the request, if the caller may see it, all its policies

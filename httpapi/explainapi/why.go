@@ -56,18 +56,30 @@ func (e *explainer) why(rq *request.Context) (*wire.Response, error) {
 	if err := policycheck.Validate(capability, rq.Fields.Text("path")); err != nil {
 		return nil, err
 	}
-	s, err := findHeld(rq)
+	n, path := askedNamespace(rq)
+	if !rq.Namespace.Contains(n) {
+		return wire.System(answerOutside(rq, n, capability)), nil
+	}
+	if err := rq.RequireUnlocked(n); err != nil {
+		return nil, err
+	}
+	s, err := findHeldIn(rq, n)
 	if err != nil {
 		return nil, err
 	}
+	s.path = path
 	if err := rq.Pacer().AwaitTurnFor(&s.policies); err != nil {
 		return nil, err
 	}
-	q := e.decide(rq, s, capability)
-	if isWrite {
-		q = e.decideWrite(q)
-	}
-	return wire.System(q.answerHolder()), nil
+	var q *question
+	rq.Inside(n, func() {
+		if q = e.decide(rq, s, capability); isWrite {
+			q = e.decideWrite(q)
+		}
+	})
+	var answer *HolderAnswer
+	q.atHome(func() { answer = q.answerHolder() })
+	return wire.System(answer), nil
 }
 
 // decideWrite completes the question about an update. It never looks whether the object exists, so
@@ -99,9 +111,6 @@ func findHeld(rq *request.Context) (*subject, error) {
 		if t, err = findDescendant(rq, accessor); err != nil {
 			return nil, err
 		}
-	}
-	if err := requireOwnNamespace(rq, t); err != nil {
-		return nil, err
 	}
 	return &subject{InspectedToken: t, policies: rq.Node.TokenPolicies(&t.Record), forHolder: true}, nil
 }
@@ -204,7 +213,7 @@ func (q *question) answerHolder() *HolderAnswer {
 // readable returns the rules of those policies that the caller may read.
 func (q *question) readable(rules []acl.MatchedRule) []acl.MatchedRule {
 	return slices.DeleteFunc(append([]acl.MatchedRule{}, rules...), func(m acl.MatchedRule) bool {
-		return q.subject.forHolder && requireCapability(q.rq, "read", "sys/policies/acl/"+m.Policy, nil) != nil
+		return q.subject.forHolder && !q.callerMay("read", "sys/policies/acl/"+m.Policy, nil)
 	})
 }
 

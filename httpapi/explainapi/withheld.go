@@ -13,7 +13,7 @@ const WithheldGroup acl.Reason = "withheld_group"
 
 func withheldGroupObstacle(q *question) *Refusal {
 	for _, limit := range q.subject.policies.Withheld {
-		x := limit.Explain(q.asked.Auth.CaseInsensitiveFrom, q.asked.ACLRequest(q.route))
+		x := limit.Explain(q.anyCase(), q.aclRequest())
 		if q.passes(x.Decision) {
 			continue
 		}

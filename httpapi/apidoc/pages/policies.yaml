@@ -158,7 +158,8 @@ routes:
       wrap_ttl: The `X-Vault-Wrap-TTL` of the request, for rules that demand wrapping.
     data:
       allowed: (boolean) Whether the request would be allowed.
-      reason: (string) A `reason` of `sys/grove/explain`, or `not_allowed` if the token may not learn it.
+      reason: (string) A `reason` of `sys/grove/explain`, `not_allowed` if the token may not learn it, or
+        `other_namespace` if the token does not reach the namespace of the request.
       message: (string) The cause, for people.
       path: (string) The path as policies see it.
       capability: (string) The capability that the answer is about.
