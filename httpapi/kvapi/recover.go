@@ -11,6 +11,8 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/kv"
+	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/moment"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -69,6 +71,9 @@ func recoverSecrets(rq *request.Context) (*wire.Response, error) {
 	if n := len(r.shortened); n > 0 {
 		rq.Warn("secrets with too large a history return without their oldest versions (%d, such as %s): "+
 			"recover those from an earlier moment, with to", n, r.shortened[0])
+	}
+	for _, paths := range [][]string{r.data.Recovered, r.data.Overwritten, r.data.Skipped, r.data.Unreadable} {
+		moment.Show(rq, paths)
 	}
 	return r.proposeSteps()
 }
@@ -137,13 +142,18 @@ func newRecoverer(rq *request.Context) (r *recoverer, err error) {
 	if err := checkSelection("path", path); err != nil {
 		return nil, err
 	}
-	if r.to, err = findSelection(r.singleRequests, destination); err != nil {
+	home, rest, err := moment.Locate(rq, path)
+	if err != nil {
 		return nil, err
 	}
+	if err := r.findDestination(home, destination); err != nil {
+		return nil, err
+	}
+	key := home.Key(rest)
 	if r.data.Recovery, err = moment.Read(rq, fsm.RewindForRecovery, func(past fsm.PastView) error {
-		if mt, _ := past.MountTable().Containing(path); mt.Type == fsm.SecretsMountType {
+		if mt, _ := past.MountTable().Containing(key); mt.Type == fsm.SecretsMountType {
 			r.from = &selection{
-				SecretPath: fsm.SecretPath{Mount: mt.Path, UUID: mt.UUID, Name: path[len(mt.Path):]},
+				SecretPath: fsm.SecretPath{Mount: mt.Path, UUID: mt.UUID, Name: key[len(mt.Path):]},
 				versioned:  request.IsVersionedKV(&mt), table: past.Secrets().Table(mt.UUID),
 			}
 		}
@@ -151,10 +161,28 @@ func newRecoverer(rq *request.Context) (r *recoverer, err error) {
 	}); err != nil {
 		return nil, err
 	}
-	if r.to, err = findSelection(r.singleRequests, destination); err != nil { // the replay has taken a while
+	if err := r.findDestination(home, destination); err != nil { // the replay has taken a while
 		return nil, err
 	}
 	return r, r.checkPaths(path)
+}
+
+// findDestination sets r.to, whose mount is a key.
+func (r *recoverer) findDestination(home namespace.ID, field string) error {
+	path, err := moment.LocateDestination(r.rq, home, strings.TrimPrefix(r.rq.Fields.Text(field), "/"))
+	if err != nil {
+		return err
+	}
+	var mt mount.Mount
+	r.to = new(selection)
+	r.rq.Cluster().View(func(v fsm.ClusterView) {
+		mt, _ = v.MountTable().Containing(home.Key(path))
+		r.to.table = v.Secrets().Table(mt.UUID)
+	})
+	mt.Path = namespace.NameOf(mt.Path)
+	err = r.to.locate(r.singleRequests, field, path, &mt)
+	r.to.Mount = home.Key(r.to.Mount)
+	return err
 }
 
 func (r *recoverer) checkPaths(path string) error {

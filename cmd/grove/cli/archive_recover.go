@@ -55,7 +55,11 @@ func (r recovery) command(env *process.Env) *cobra.Command {
 			for name, set := range flags {
 				body[strings.ReplaceAll(name, "-", "_")] = *set
 			}
-			a, err := s.replay("recovering "+args[0], "recover/"+r.kind, body)
+			inRoot := *s // only the root namespace has the archive
+			if path := s.client.Namespace(); path != "" {
+				body["namespace"], inRoot.client = path, s.client.InNamespace("")
+			}
+			a, err := inRoot.replay("recovering "+args[0], "recover/"+r.kind, body)
 			if err != nil {
 				return err
 			}
@@ -65,7 +69,7 @@ func (r recovery) command(env *process.Env) *cobra.Command {
 			return s.printRecoveredSecrets(a.Data())
 		})
 	c.Long = r.short + ", as it was at a moment of the archive. Nothing else changes, and nothing that exists is " +
-		"replaced unless a flag says so. It needs a root token."
+		"replaced unless a flag says so. It needs a root token, also with -namespace."
 	moment.register(c, true)
 	for _, f := range append([]recoveryFlag{
 		{"dry-run", "show what would come back, and change nothing"},

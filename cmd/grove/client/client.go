@@ -64,6 +64,16 @@ const namespaceHeader = "X-Vault-Namespace"
 // Namespace returns the path of the namespace that requests go to, which is "" for the root namespace.
 func (c *Client) Namespace() string { return c.header.Get(namespaceHeader) }
 
+// InNamespace returns a copy of the client whose requests go to the namespace at path.
+func (c *Client) InNamespace(path string) *Client {
+	other := *c
+	other.header = c.header.Clone()
+	if other.header.Del(namespaceHeader); path != "" {
+		other.SetHeader(namespaceHeader, path)
+	}
+	return &other
+}
+
 // ExtendTimeout lets later requests take longer by d.
 func (c *Client) ExtendTimeout(d time.Duration) { c.http.Timeout += d }
 

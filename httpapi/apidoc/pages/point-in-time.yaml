@@ -13,6 +13,7 @@ parameters:
   index: The moment is just after the log entry with this index.
   timeline: The timeline of the moment. By default, it is the newest one that has the moment.
   dry_run: Only reports what would change.
+  namespace: The path of the namespace that has the object. The fields `path` and `to` may continue it.
   allow_gaps: Goes on although the archive lacks some writes after the moment. Revocations and changes
     of credentials among them can then be undone unnoticed.
   revive_credentials: Confirms that logins work again. A login method and its roles need it.

@@ -85,12 +85,15 @@ var ErrNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: this n
 
 // RecoveryRoute returns the route on which a root token brings back one kind of object.
 func RecoveryRoute(kind string, own engine.Fields, h request.Handler) request.Route {
-	fields := Fields.With(engine.Fields{"dry_run": engine.Boolean, "allow_gaps": engine.Boolean}).With(own)
+	fields := Fields.With(own).With(engine.Fields{
+		"dry_run": engine.Boolean, "allow_gaps": engine.Boolean, "namespace": engine.Text,
+	})
 	asRoot := func(rq *request.Context) (*wire.Response, error) {
 		if !rq.CallerHasAllRights() {
 			return nil, ErrNeedsRoot
 		}
-		return h(rq)
+		rs, err := h(rq)
+		return rs, showError(rq, err)
 	}
 	return request.Route{
 		Path: "sys/storage/raft/archive/recover/" + kind, Entrance: request.BySudo, Workload: request.LargeList,
@@ -132,11 +135,15 @@ func Read(
 		r = Recovery{DryRun: rq.Fields.Boolean("dry_run"), Time: Format(rq.Calendar(), at), Index: index}
 		return read(past)
 	})
-	return r, err
+	if err != nil {
+		return r, err
+	}
+	return r, checkStillOpen(rq)
 }
 
 // Finish answers a recovery with data, and proposes c unless it is nil or the request is a dry run.
 func Finish[T any](rq *request.Context, data *T, c fsm.Command) (*wire.Response, error) {
+	Show(rq, rq.Outcome.Warnings)
 	rs := wire.System(data)
 	if c == nil || rq.Fields.Boolean("dry_run") {
 		return rs, nil

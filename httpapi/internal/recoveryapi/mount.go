@@ -48,6 +48,8 @@ func recoverMount(rq *request.Context) (*wire.Response, error) {
 	} else if len(steps) == 0 {
 		return nil, errMissing("mount "+from, &data.Recovery)
 	}
+	data.Path = rq.State.Namespaces.Show(data.Path)
+	moment.Show(rq, data.Reverted)
 	for ; len(steps) > 1 && !data.DryRun; steps = steps[1:] {
 		if _, err := rq.ProposeFirstStep(steps[0]); err != nil {
 			return nil, err // the mount is still disabled, and a repeat continues its stage
@@ -141,22 +143,34 @@ func completeGroupAliases(rq *request.Context, c *fsm.MountPlan, atMoment []*ide
 		"were deleted, unlinked or linked elsewhere since ("+summary("group", slices.Sorted(maps.Values(skipped)))+")")
 }
 
-// mountPaths returns the former and the new path of the mount.
+// mountPaths returns the keys of the former and the new path of the mount.
 func mountPaths(rq *request.Context) (from, to string, err error) {
 	from = strings.Trim(rq.Fields.Text("path"), "/")
 	to = cmp.Or(strings.Trim(rq.Fields.Text("to"), "/"), from)
-	switch {
-	case from == "":
+	if from == "" {
 		return "", "", apierror.BadRequest("path is missing: name a mount such as secret/ or auth/userpass/")
-	case strings.HasPrefix(to, "auth/") != strings.HasPrefix(from, "auth/"):
+	}
+	if err := request.CheckPathField("to", to); err != nil {
+		return "", "", err
+	}
+	home, from, err := moment.Locate(rq, from)
+	if err != nil {
+		return "", "", err
+	}
+	if to, err = moment.LocateDestination(rq, home, to); err != nil {
+		return "", "", err
+	}
+	if strings.HasPrefix(to, "auth/") != strings.HasPrefix(from, "auth/") {
 		return "", "", apierror.BadRequest("to: only the path of a login method starts with auth/")
 	}
-	return from + "/", to + "/", request.CheckPathField("to", to)
+	return home.Key(from + "/"), home.Key(to + "/"), nil
 }
 
 // checkDisabled refuses a mount that is still enabled, and a new path that is taken.
 func checkDisabled(rq *request.Context, mt *mount.Mount, to string) (err error) {
-	for _, other := range rq.Scope().Mounts() {
+	var enabled []mount.Mount
+	rq.Cluster().View(func(v fsm.ClusterView) { enabled = v.MountTable().All() })
+	for _, other := range enabled {
 		if other.UUID == mt.UUID {
 			return fsm.Errorf(fsm.Conflict, "that mount is enabled at %s: recover its secrets or roles instead",
 				other.Path)

@@ -97,12 +97,15 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 	if name == "" {
 		return nil, apierror.BadRequest("name is missing: name a policy")
 	}
-	data := &recoveredPolicy{recovered: recovered{Path: "sys/policies/acl/" + name}}
-	var err error
+	home, _, err := moment.Locate(rq, "") // the name of a policy may have slashes, so it names no namespace
+	if err != nil {
+		return nil, err
+	}
+	data := &recoveredPolicy{recovered: recovered{Path: rq.PathOf(home) + "sys/policies/acl/" + name}}
 	var old, present policy.Policy
 	var existed, exists bool
 	if data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(past fsm.PastView) error {
-		old, existed = past.Rules().Policy(name)
+		old, existed = past.Rules().Policy(home.Key(name))
 		return nil
 	}); err != nil {
 		return nil, err
@@ -112,7 +115,7 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 		return nil, apierror.BadRequest("the policy %s of that moment has expired at %s: write it again instead",
 			request.QuoteName(name), moment.Format(rq.Calendar(), old.Expiration))
 	}
-	rq.Cluster().View(func(v fsm.ClusterView) { present, exists = v.Rules().Policy(name) })
+	rq.Cluster().View(func(v fsm.ClusterView) { present, exists = v.Rules().Policy(home.Key(name)) })
 	equal := old.Text == present.Text && reflect.DeepEqual(old.Templates, present.Templates) &&
 		old.Expiration == present.Expiration && old.CASRequired == present.CASRequired
 	if data.Policy, data.Effect = old.Text, effectOf(exists, equal); data.Effect == unchanged {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/role"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -30,7 +31,7 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	compare := r.compareEntries
-	if r.mount.Path == request.TokenMount {
+	if r.ofTokenStore() {
 		compare = r.compareTokenRole
 	}
 	var c fsm.Command
@@ -48,7 +49,7 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 	if err := r.data.confirmOverwrite(rq); err != nil {
 		return nil, err
 	}
-	if r.mount.Auth() && r.mount.Path != request.TokenMount {
+	if r.mount.Auth() && !r.ofTokenStore() {
 		if err := confirm(rq, "revive_credentials", "everybody who could log in with "+r.data.Path+
 			" at that moment can do that again, also if its role ID or its limits were changed later, "+
 			"unless it takes a secret ID that was deleted"); err != nil {
@@ -58,23 +59,32 @@ func recoverRole(rq *request.Context) (*wire.Response, error) {
 	return moment.Finish(rq, &r.data, c)
 }
 
+func (r *roleRecovery) ofTokenStore() bool {
+	return namespace.NameOf(r.mount.Path) == request.TokenMount
+}
+
 // findRole resolves the field "path".
 func findRole(rq *request.Context) (*roleRecovery, error) {
 	r, path := &roleRecovery{rq: rq}, strings.TrimPrefix(rq.Fields.Text("path"), "/")
-	rq.Cluster().View(func(v fsm.ClusterView) { r.mount, _ = v.MountTable().Containing(path) })
+	home, rest, err := moment.Locate(rq, path)
+	if err != nil {
+		return nil, err
+	}
+	key := home.Key(rest)
+	rq.Cluster().View(func(v fsm.ClusterView) { r.mount, _ = v.MountTable().Containing(key) })
 	var objects []storage.Object
-	if r.mount.Path == request.TokenMount {
+	if r.ofTokenStore() {
 		objects = []storage.Object{{RolePath: "roles/"}}
 	} else if t := rq.Node.Engines.Of(&r.mount); t != nil && t.MountType.Layout != nil {
 		objects = t.MountType.Layout.Objects
 	}
 	for _, o := range objects {
-		name, inFolder := strings.CutPrefix(path, r.mount.Path+o.RolePath)
+		name, inFolder := strings.CutPrefix(key, r.mount.Path+o.RolePath)
 		if o.LowerCase {
 			name = strings.ToLower(name)
 		}
 		if o.RolePath != "" && inFolder && name != "" && !strings.Contains(name, "/") {
-			r.object, r.name, r.data.Path = o, name, r.mount.Path+o.RolePath+name
+			r.object, r.name, r.data.Path = o, name, rq.State.Namespaces.Show(r.mount.Path)+o.RolePath+name
 			return r, nil
 		}
 	}
@@ -84,13 +94,14 @@ func findRole(rq *request.Context) (*roleRecovery, error) {
 
 // compareTokenRole sets the effect, and returns the command, or nil if past lacks the role.
 func (r *roleRecovery) compareTokenRole(past fsm.PastView) (fsm.Command, error) {
-	old, existed := past.Rules().Role(r.name)
+	key := namespace.Of(r.mount.Path).Key(r.name)
+	old, existed := past.Rules().Role(key)
 	if !existed {
 		return nil, nil
 	}
 	var present role.Role
 	var exists bool
-	r.rq.Cluster().View(func(v fsm.ClusterView) { present, exists = v.Rules().Role(r.name) })
+	r.rq.Cluster().View(func(v fsm.ClusterView) { present, exists = v.Rules().Role(key) })
 	r.data.Effect = effectOf(exists, reflect.DeepEqual(old, present))
 	return &fsm.PutRole{Caller: r.rq.CommandCaller(), Role: old}, nil
 }
