@@ -30,6 +30,7 @@ type holder struct {
 	job    *Job
 	name   string         // of the token, for messages
 	client *client.Client // has the token
+	home   string         // the namespace in which the run token was created
 	auth   *api.SecretAuth
 	leases []string
 

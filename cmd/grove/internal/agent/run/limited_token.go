@@ -57,7 +57,7 @@ func (h *holder) createLimited(ctx context.Context, policies, scope []string) (*
 			body[field] = names
 		}
 	}
-	return h.client.Call(ctx, http.MethodPost, createPath, nil, body)
+	return h.client.InNamespace(h.home).Call(ctx, http.MethodPost, createPath, nil, body)
 }
 
 // policyChoice holds the fields that limit a child to some policies. A child keeps the entity of its

@@ -33,11 +33,16 @@ func (j *Job) createRunToken(ctx context.Context, caller *client.Client) (*holde
 	if j.MaxTTL > 0 {
 		body["explicit_max_ttl"] = j.MaxTTL.String()
 	}
+	caller, err := j.issuer(ctx, caller)
+	if err != nil {
+		return nil, err
+	}
 	created, err := parseToken(caller.Call(ctx, http.MethodPost, createPath+"/"+j.Role, nil, body))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoChild, err)
 	}
 	h := newHolder(ctx, j, "the command's token", created.Auth)
+	h.home = caller.Namespace()
 	if err = j.checkLifetime(created); err == nil {
 		err = h.checkControl(ctx)
 	}
@@ -49,6 +54,31 @@ func (j *Job) createRunToken(ctx context.Context, caller *client.Client) (*holde
 		return nil, err
 	}
 	return h, nil
+}
+
+// issuer returns the client that creates the run token. That token stays in the namespace of a caller from above,
+// because it would lose the caller's policies in the addressed one. Only a role gives it others there.
+func (j *Job) issuer(ctx context.Context, caller *client.Client) (*client.Client, error) {
+	addressed := caller.Namespace()
+	if addressed == "" || j.Role != "" {
+		return caller, nil
+	}
+	self, err := caller.Call(ctx, http.MethodGet, lookupPath, nil, nil)
+	if isRefusal(err) {
+		return caller, nil // the creation tells whether the token works there
+	} else if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoChild, err)
+	}
+	home, _ := self.Data()["namespace_path"].(string)
+	if !strings.HasPrefix(addressed, home) { // home ends in a slash, so this also holds for the addressed one
+		return caller, nil
+	}
+	if len(j.Policies) > 0 || j.Limits["allow"] != nil || j.Limits["deny"] != nil {
+		return nil, fmt.Errorf("-policy, -allow and -deny would apply in the namespace of your token, which is above "+
+			"%s/: use -role, or omit -namespace and start the paths with %s/",
+			addressed, strings.TrimPrefix(addressed, home))
+	}
+	return caller.InNamespace(strings.TrimSuffix(home, "/")), nil
 }
 
 // checkLifetime refuses a new token to which the role has given another lifetime than the requested one.
