@@ -57,7 +57,10 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 			flags: cmd.Flags(), nonInteractive: *nonInteractive, undo: &undoNotices{offers: cl.CollectUndoOffers()},
 		}
 		defer s.printUndoNotices()
-		return do(s, args)
+		if err := do(s, args); err != nil {
+			return &sessionError{err, s}
+		}
+		return nil
 	}
 	return c
 }

@@ -144,7 +144,8 @@ func (s *session) findIdentity(kind identityKind, arg string) (o *identityObject
 	}
 	if o == nil && err == nil {
 		return nil, missingIdentityError{process.Exit(2,
-			fmt.Errorf("no %s has the name, ID or alias %q: try grove identity %s list -search=TEXT", kind, arg, kind))}
+			fmt.Errorf("no %s has the name, ID or alias %q: try %s -search=TEXT", kind, arg,
+				s.command(fmt.Sprintf("identity %s list", kind))))}
 	}
 	return o, err
 }
@@ -211,7 +212,7 @@ func (s *session) methodAccessor(method string) (string, error) {
 			return m.Accessor, nil
 		}
 	}
-	return "", process.Exit(2, fmt.Errorf("no login method has the path %q: see grove auth list", method))
+	return "", process.Exit(2, fmt.Errorf("no login method has the path %q: see %s", method, s.command("auth list")))
 }
 
 // printSuccess prints a message for people, and otherwise the response.

@@ -62,9 +62,9 @@ func newAliasAdd(env *process.Env) *cobra.Command {
 			}
 			if other != nil && other.ID != id && !move {
 				return process.Exit(2,
-					fmt.Errorf("the alias belongs to the entity %q: take it over with its tokens by grove identity "+
-						"merge %s -into=%s, or without them by -move",
-						other.Name, other.ID, id))
+					fmt.Errorf("the alias belongs to the entity %q: take it over with its tokens by "+
+						"%s %s -into=%s, or without them by -move",
+						other.Name, s.command("identity merge"), other.ID, id))
 			}
 			a, err := s.put("adding the alias", "identity/entity-alias", map[string]any{
 				"canonical_id": id, "mount_accessor": accessor, "name": args[2],

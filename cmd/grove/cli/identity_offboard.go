@@ -41,6 +41,8 @@ func newIdentityShow(env *process.Env) *cobra.Command {
 
 // offboardFlags are the flags of `grove identity offboard`.
 type offboardFlags struct {
+	listCommand string // for the hint that lists the detached tokens
+
 	disable, dryRun, yes bool
 	expect               int
 }
@@ -57,6 +59,7 @@ func newIdentityOffboard(env *process.Env) *cobra.Command {
 }
 
 func (f *offboardFlags) run(s *session, args []string) error {
+	f.listCommand = s.command("token list")
 	switch {
 	case s.flags.Changed("expect") && !f.yes:
 		return errors.New("-expect needs -yes")
@@ -127,7 +130,7 @@ func (f *offboardFlags) print(p *output.Printer, a *client.Response) error {
 		if f.disable {
 			effect += ", and disable the entity"
 		}
-		lines := append(r.Tables(time.Now(), p.Width), r.Detached.Table(time.Now(), p.Width)...)
+		lines := append(r.Tables(time.Now(), p.Width), r.Detached.Table(f.listCommand, time.Now(), p.Width)...)
 		return p.Lines(append(lines, output.Line{Text: "Would revoke " + effect, Style: output.Bold})...)
 	})
 }

@@ -82,7 +82,8 @@ func (s *session) addTeam(name, issuer string) error {
 	} else if err != nil {
 		return fmt.Errorf("%w\n\nThe setup is not complete, and it is safe to repeat the command", err)
 	}
-	return s.printLine("Success! Add each member with: grove identity add-person PERSON -group=%s -passcodes=%s",
+	return s.printLine("Success! Add each member with: %s PERSON -group=%s -passcodes=%s",
+		s.command("identity add-person"),
 		name, methodName)
 }
 
@@ -94,7 +95,8 @@ func (s *session) offerUserpass() error {
 	case err != nil || visibility == "unauth":
 		return err
 	case visibility == "hidden":
-		s.warn("Warning: the sign-in page hides userpass. To offer it, run: grove auth tune -listing-visibility=unauth userpass")
+		s.warn("Warning: the sign-in page hides userpass. To offer it, run: %s -listing-visibility=unauth userpass",
+			s.command("auth tune"))
 		return nil
 	}
 	body := map[string]any{"listing_visibility": "unauth"}

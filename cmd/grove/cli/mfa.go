@@ -82,7 +82,7 @@ func (s *session) mfaMethodIDs(methods ...string) (ids []string, err error) {
 	}
 	for _, m := range methods {
 		if byName[m] == "" && !isUUID(m) {
-			return nil, process.Exit(2, fmt.Errorf("no MFA method is named %q: see grove mfa method list", m))
+			return nil, process.Exit(2, fmt.Errorf("no MFA method is named %q: see %s", m, s.command("mfa method list")))
 		}
 		ids = append(ids, cmp.Or(byName[m], m))
 	}
@@ -214,7 +214,7 @@ func (s *session) authAccessors(paths []string) (accessors []string, err error) 
 	for _, path := range paths {
 		mount, ok := a.Data()[strings.TrimPrefix(strings.Trim(path, "/"), "auth/")+"/"].(map[string]any)
 		if !ok {
-			return nil, process.Exit(2, fmt.Errorf("no login method is enabled at %q: see grove auth list", path))
+			return nil, process.Exit(2, fmt.Errorf("no login method is enabled at %q: see %s", path, s.command("auth list")))
 		}
 		accessors = append(accessors, output.Text(mount["accessor"]))
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/cmd/grove/view"
 )
 
 func TestNamespaceCommands(t *testing.T) {
@@ -184,4 +185,44 @@ func TestAgentInNamespaces(t *testing.T) {
 		c.grove("namespace", "delete", "-ns=red", "ops")
 		logIn("ops", http.StatusNotFound)
 	})
+}
+
+func TestCommandsKeepTheirNamespace(t *testing.T) {
+	t.Parallel()
+	s := startDevServer(t)
+	tokens := map[string]string{"root": s.root}
+	for _, step := range []struct {
+		as, args string
+		code     int
+		want     string
+	}{
+		{"root", "namespace create red", 0, ""},
+		{"root", "secrets enable -ns=red kv", 0, ""},
+		{"root", "kv put -ns=red kv/app key=red-key", 0, ""},
+		{"root", "kv get -ns=red kv/none", 2, "No value found at kv/none\nNamespace: red/\n"},
+		{"root", "identity entity read -ns=red amy", 2, "grove identity entity list -namespace=red -search"},
+		{"root", "run -ns=red -env=KEY=kv/app#key -- /usr/bin/printenv KEY", 0, "red-key"},
+		{"root", "run -ns=red -max-depth=1 -env=KEY=kv/app#key -- /usr/bin/printenv KEY", 0, "red-key"},
+		{"root", "run -ns=red -policy=default -- /usr/bin/printenv", 1, "would apply in the namespace of your token"},
+		{"root", "token create -ns=red -field=token", 0, ""},
+		{"red", "secrets list -ns=red", 2, "run: grove token why -namespace=red read sys/mounts"},
+		{"red", "token why read sys/mounts", exitDenied, "Use -namespace=red"},
+	} {
+		vars := map[string]string{"VAULT_ADDR": s.addrs[0], "VAULT_TOKEN": tokens[step.as]}
+		r := runCLI(t.Context(), vars, "", strings.Fields(step.args)...)
+		if r.code != step.code || !strings.Contains(r.out+r.errOut, step.want) {
+			t.Errorf("%s: got %d %q %q, want %d and %q", step.args, r.code, r.out, r.errOut, step.code, step.want)
+		}
+		if strings.HasPrefix(step.args, "token create") {
+			tokens["red"] = strings.TrimSpace(r.out)
+		}
+	}
+}
+
+func TestEventNamesTheNamespaceOfItsToken(t *testing.T) {
+	t.Parallel()
+	line, err := view.Event([]byte(`{"type":"token.created","token":{"accessor":"a","namespace_path":"red/"}}`), 0)
+	if want := "namespace_path=red/"; err != nil || !strings.Contains(line.Text, want) {
+		t.Errorf("got %q, %v, want %q", line.Text, err, want)
+	}
 }

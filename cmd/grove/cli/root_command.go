@@ -39,8 +39,16 @@ func Run(ctx context.Context, args []string, env *process.Env) int {
 	if text := err.Error(); text != "" {
 		fmt.Fprintln(env.Stderr, output.EscapeControls(capitalized(text)))
 	}
+	failed, ok := errors.AsType[*sessionError](err)
+	if !ok {
+		return code
+	}
+	// The namespace has a line of its own, so the message stays as scripts know it.
+	if path := failed.session.client.Namespace(); path != "" && err.Error() != "" {
+		fmt.Fprintf(env.Stderr, "Namespace: %s/\n", output.SingleLine(path))
+	}
 	// A refusal during a migration may come from the old server.
-	if hint := whyHint(err); hint != "" && !strings.HasPrefix(command.CommandPath(), "grove migrate") {
+	if hint := failed.session.whyHint(err); hint != "" && !strings.HasPrefix(command.CommandPath(), "grove migrate") {
 		fmt.Fprintln(env.Stderr, output.SingleLine(hint))
 	}
 	return code

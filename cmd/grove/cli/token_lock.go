@@ -76,7 +76,7 @@ func (f *lockFlags) run(s *session, args []string) error {
 		return err
 	}
 	return printDecoded(s.print, a, func(l view.Lock) error {
-		end := "you run: grove token unlock " + args[0]
+		end := "you run: " + s.command("token unlock") + " " + args[0]
 		if !l.ExpireTime.IsZero() {
 			end = l.ExpireTime.Local().Format("Monday, 2006-01-02 15:04 MST")
 		}

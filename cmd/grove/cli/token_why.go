@@ -81,7 +81,7 @@ var (
 )
 
 // whyHint returns the command that explains the refusal in err, or "" if it would add nothing.
-func whyHint(err error) string {
+func (s *session) whyHint(err error) string {
 	refusal := unexplainedRefusal(err)
 	if refusal == nil {
 		return ""
@@ -90,5 +90,9 @@ func whyHint(err error) string {
 	if path = strings.TrimPrefix(path, mountLookupPath); path == explainapi.WhyPath || loginPath.MatchString(path) {
 		return ""
 	}
-	return fmt.Sprintf("To find out why, run: grove token why %s %s", capabilityOfMethod[method], quoteForShell(path))
+	why := s.command("token why")
+	if strings.HasPrefix(path, archivePath+"recover/") {
+		why = s.rootCommand("token why")
+	}
+	return fmt.Sprintf("To find out why, run: %s %s %s", why, capabilityOfMethod[method], quoteForShell(path))
 }

@@ -41,7 +41,7 @@ func (s *session) printUndoNotices() {
 	for _, o := range offers[:min(len(offers), maxUndoNotices)] {
 		switch id := output.SingleLine(o.Request); o.State {
 		case wire.UndoAvailable:
-			s.warn("To undo this: grove undo %s", id)
+			s.warn("To undo this: %s", s.rootCommand("undo "+id))
 		case wire.UndoRestoreOnly:
 			s.warn("`grove undo` does not take this back: reverse it by hand, or restore the cluster. The ID of the request is %s", id)
 		}

@@ -34,6 +34,9 @@ func Event(data []byte, width int) (output.Line, error) {
 	for _, shown := range []string{"id", "index", "time", "type", "token"} {
 		delete(details, shown)
 	}
+	if e.Token.Namespace != "" {
+		details["namespace_path"] = e.Token.Namespace
+	}
 	id := fmt.Sprintf("%-8s ", e.ID)
 	if width > 0 && width < minWidthForIDs {
 		id = ""

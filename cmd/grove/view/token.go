@@ -146,7 +146,8 @@ type Detached struct {
 }
 
 // Table returns the sample below a heading, followed by an empty line. It is empty without tokens.
-func (d *Detached) Table(now time.Time, width int) []output.Line {
+// list is the command that lists tokens.
+func (d *Detached) Table(list string, now time.Time, width int) []output.Line {
 	if d.Tokens == 0 {
 		return nil
 	}
@@ -156,7 +157,7 @@ func (d *Detached) Table(now time.Time, width int) []output.Line {
 			Style: output.Yellow,
 		}},
 		Tokens(d.Sample, now, width), tableEnd(d.Tokens-int64(len(d.Sample))),
-		[]output.Line{{Text: "To list them all: grove token list -filter='" + d.Filter + "'"}, {}})
+		[]output.Line{{Text: "To list them all: " + list + " -filter='" + d.Filter + "'"}, {}})
 }
 
 // Tables returns the counts and the sample, each followed by an empty line.
