@@ -130,7 +130,7 @@ func (a *addition) compareWithEnforcements() error {
 	}
 	if a.mfaMethod != "" && !required {
 		a.note("Warning: no enforcement requires this passcode from the person, so logins do not ask for it. To "+
-			"require it, run: grove mfa enforcement write NAME -method=%s -entity=%s", a.mfaMethod, e.ID)
+			"require it, run: %s NAME -method=%s -entity=%s", a.Command("mfa enforcement write"), a.mfaMethod, e.ID)
 	}
 	return nil
 }

@@ -36,6 +36,8 @@ type Request struct {
 	Password  string
 	Groups    []string // names of internal groups
 	Passcodes string   // the name or ID of an MFA method; "": no enrollment
+	// Command returns the start of a command line for a hint. By default, it puts "grove" before the name.
+	Command func(name string) string
 }
 
 // Result tells what Add has done. After an error, it has the steps before that error.
@@ -83,6 +85,9 @@ type addition struct {
 
 // Add adds a person, or completes an earlier run.
 func Add(api API, r Request) (Result, error) {
+	if r.Command == nil {
+		r.Command = func(name string) string { return "grove " + name }
+	}
 	a := &addition{Request: r, api: api}
 	for _, step := range []func() error{
 		a.checkNames, a.findMethod, a.findAccount, a.findEntity, a.checkGroups, a.findMFAMethod,
@@ -222,7 +227,8 @@ func (a *addition) checkGroups() error {
 		case !a.existed || slices.Contains(g.MemberEntityIDs, a.entity.ID):
 		case a.entity.LastLogin != nil || a.entity.Name != a.Name:
 			return refuse("the person %q exists, and would get the group %q: choose another name and account, or "+
-				"if it is the same person, first run: grove identity group add %[2]q %[1]q", a.entity.Name, g.Name)
+				"if it is the same person, first run: %[3]s %[2]q %[1]q",
+				a.entity.Name, g.Name, a.Command("identity group add"))
 		default:
 			a.note("Warning: no new person was added. The existing %q has joined the group %q. If you meant "+
 				"somebody else, remove that membership.", a.entity.Name, g.Name)
@@ -287,7 +293,7 @@ func (a *addition) createAccount() error {
 	}
 	if !a.listed {
 		a.note("The sign-in page of the web interface does not offer this login method. To change that, run: "+
-			"grove auth tune -listing-visibility=unauth %s", a.Method)
+			"%s -listing-visibility=unauth %s", a.Command("auth tune"), a.Method)
 	}
 	if a.Password == "" {
 		a.result.Password = password

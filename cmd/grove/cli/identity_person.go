@@ -38,6 +38,7 @@ func (f *personFlags) run(s *session, args []string) error {
 	if err := f.complete(s, args[0]); err != nil {
 		return err
 	}
+	f.Command = s.command
 	added, err := person.Add(s.personAPI, f.Request)
 	if _, refused := errors.AsType[person.Refusal](err); refused {
 		return process.Exit(2, err)

@@ -201,6 +201,8 @@ func TestCommandsKeepTheirNamespace(t *testing.T) {
 		{"root", "kv put -ns=red kv/app key=red-key", 0, ""},
 		{"root", "kv get -ns=red kv/none", 2, "No value found at kv/none\nNamespace: red/\n"},
 		{"root", "identity entity read -ns=red amy", 2, "grove identity entity list -namespace=red -search"},
+		{"root", "auth enable -ns=red userpass", 0, ""},
+		{"root", "identity add-person -ns=red amy", 0, "run: grove auth tune -namespace=red"},
 		{"root", "run -ns=red -env=KEY=kv/app#key -- /usr/bin/printenv KEY", 0, "red-key"},
 		{"root", "run -ns=red -max-depth=1 -env=KEY=kv/app#key -- /usr/bin/printenv KEY", 0, "red-key"},
 		{"root", "run -ns=red -policy=default -- /usr/bin/printenv", 1, "would apply in the namespace of your token"},
