@@ -106,10 +106,9 @@ func checkRole(rq *request.Context, s quota.Scope) error {
 	return nil
 }
 
-// warnIfShared warns of a quota that counts the requests of existing teams together. It is in the body, because
-// few clients show the header of Advise. A cluster without namespaces keeps Vault's 204.
+// warnIfShared warns of a quota that counts the requests of existing teams together.
 func warnIfShared(rq *request.Context, kind, name string, s quota.Scope) {
 	if s.Global() && rq.State.Namespaces.HasChildren(namespace.Root) {
-		rq.WarnOfSharedQuotas(kind + "/" + name)
+		rq.Advise("%s", request.DescribeSharedQuotas(kind+"/"+name))
 	}
 }

@@ -147,9 +147,6 @@ func (m *engineMount) goBackEachWay(t *testing.T) {
 		m.checkEntries(then, now, entryAfterPromotion)
 		m.checkAsClient()
 	})
-	if m.home != namespace.Root {
-		return
-	}
 	fromPresent("recovery of the mount", func() {
 		m.Delete(apitest.RootID, m.sysPath).Want(204)
 		m.finishRevocations()

@@ -151,7 +151,9 @@ func create(rq *request.Context, name string, metadata map[string]string) (*wire
 	}
 	var shared []string
 	rq.Scope().View(func(v fsm.ScopeView) { shared = v.SharedQuotas() })
-	rq.WarnOfSharedQuotas(shared...)
+	if len(shared) > 0 {
+		rq.Warn("%s", request.DescribeSharedQuotas(shared...))
+	}
 	n := &namespace.Namespace{ID: c.ID, Path: rq.Namespace.Path + name + "/", Metadata: metadata}
 	rs, err := rq.CommitAndRespond(c, wire.System(describe(n)))
 	if err == nil {

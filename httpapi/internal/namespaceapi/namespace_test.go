@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 type obj = apitest.Obj
@@ -57,7 +58,8 @@ func TestOperatorIsWarnedOfSharedQuotas(t *testing.T) {
 	s := newServer(t)
 	wantWarning := func(path string, body obj, want bool) {
 		t.Helper()
-		if got := s.Post(root, path, body); got.Status >= 300 || strings.Contains(got.Raw, "share the quotas") != want {
+		got := s.Post(root, path, body)
+		if text := got.Raw + got.Header.Get(wire.WarningHeader); got.Status >= 300 || strings.Contains(text, "share the quotas") != want {
 			t.Errorf("%s %v: got %d %s, want a warning: %t", path, body, got.Status, got.Raw, want)
 		}
 	}
