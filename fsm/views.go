@@ -4,15 +4,16 @@ import "github.com/tokengrove/grove/fsm/internal/view"
 
 // The read-only views of the state; see `go doc ./fsm/internal/view`.
 type (
-	ScopeView     = view.Scope
-	ClusterView   = view.Cluster
-	FrozenScope   = view.FrozenScope
-	FrozenCluster = view.FrozenCluster
-	PastView      = view.Past
-	IdentityView  = view.Identities
-	MountPaths    = view.MountPaths
-	RateView      = view.Rates
-	Metrics       = view.Metrics
+	ScopeView         = view.Scope
+	ClusterView       = view.Cluster
+	FrozenScope       = view.FrozenScope
+	FrozenCluster     = view.FrozenCluster
+	PastView          = view.Past
+	IdentityView      = view.Identities
+	MountPaths        = view.MountPaths
+	MountCertificates = view.MountCertificates
+	RateView          = view.Rates
+	Metrics           = view.Metrics
 )
 
 // These names let Machine and Frozen embed their views without an exported field.
@@ -20,6 +21,10 @@ type (
 	clusterView   = ClusterView
 	frozenCluster = FrozenCluster
 )
+
+// AcrossNamespaces returns a view that reaches the tokens of all namespaces, and whose names are keys. It serves
+// the admission of requests, which must judge a token before it knows what that token reaches.
+func AcrossNamespaces(v ScopeView) ScopeView { return view.AcrossNamespaces(v) }
 
 // View returns the read-only view of m, which needs the same lock.
 func (m *Machine) View() ClusterView { return m.clusterView }

@@ -54,11 +54,11 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	}
 	caller := rq.CallerHash()
 	rq.Scope().View(func(v fsm.ScopeView) {
-		if old, known = v.Deduplication().Answer(caller, k.Key, rq.State.Now); known {
+		if old, known = fsm.AcrossNamespaces(v).Deduplication().Answer(caller, k.Key, rq.State.Now); known {
 			sender = &request.InspectedToken{
-				Record: old.Caller, Status: v.Tokens().Status(old.Caller.Hash, rq.State.Now),
+				Record: old.Caller, Status: fsm.AcrossNamespaces(v).Tokens().Status(old.Caller.Hash, rq.State.Now),
 			}
-			sender.Status.Entity = v.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
+			sender.Status.Entity = fsm.AcrossNamespaces(v).Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
 		}
 	})
 	if known {
@@ -101,7 +101,7 @@ func isRepeat(rq *request.Context) (known bool) {
 		return false
 	}
 	rq.Scope().View(func(v fsm.ScopeView) {
-		_, known = v.Deduplication().Answer(rq.Caller.Hash, k.Key, rq.State.Now)
+		_, known = fsm.AcrossNamespaces(v).Deduplication().Answer(rq.Caller.Hash, k.Key, rq.State.Now)
 	})
 	return known
 }

@@ -117,7 +117,8 @@ func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
 	}
 	rq.Scope().View(func(v fsm.ScopeView) {
 		rq.ReadClock(v)
-		limited = v.Tokens().UseLimited(rq.CallerHash()) || v.Tokens().LimitsRequestsOf(rq.CallerHash())
+		tokens := fsm.AcrossNamespaces(v).Tokens()
+		limited = tokens.UseLimited(rq.CallerHash()) || tokens.LimitsRequestsOf(rq.CallerHash())
 	})
 	return limited
 }

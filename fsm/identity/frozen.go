@@ -29,7 +29,15 @@ func (s *Store) Freeze() *Frozen {
 }
 
 // Len returns the number of entities.
-func (f *Frozen) Len() int { return f.count }
+func (f *Frozen) Len() (n int) {
+	if f.sees == namespace.All {
+		return f.count
+	}
+	for range f.Entities {
+		n++
+	}
+	return n
+}
 
 // Entities yields the entities in an order that differs between replicas.
 func (f *Frozen) Entities(yield func(Entity) bool) {

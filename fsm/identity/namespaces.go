@@ -191,6 +191,9 @@ func (g *Group) In(id namespace.ID) *Group {
 
 // In returns a copy whose methods Entities, SortedEntities, Groups and Group see only one namespace.
 func (f *Frozen) In(id namespace.ID) *Frozen {
+	if f.sees != namespace.All && f.sees != id {
+		return &Frozen{sees: f.sees} // a part does not lead to another one
+	}
 	part := *f
 	part.sees = id
 	return &part

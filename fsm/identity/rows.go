@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -16,7 +17,11 @@ type EntityRow struct {
 
 // EntityRows yields the rows of the entities, sorted by ID.
 func (f *Frozen) EntityRows(yield func(EntityRow) bool) {
-	f.sortedRecords(func(r *record) bool { return yield(EntityRow{[]byte(r.encoded), r.lastLogin}) })
+	f.sortedRecords(func(r *record) bool { return f.hides(r) || yield(EntityRow{[]byte(r.encoded), r.lastLogin}) })
+}
+
+func (f *Frozen) hides(r *record) bool {
+	return f.sees != namespace.All && !f.sees.Owns(r.entity().Name)
 }
 
 // RetiredIDs yields the derived IDs of deleted entities, sorted.

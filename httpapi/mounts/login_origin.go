@@ -20,7 +20,9 @@ func loginOrigin(rq *request.Context, l *engine.Login) (token.Origin, error) {
 	}
 	for _, c := range enginecall.StoredCertificates(rq, l.Chain) {
 		var isRoot bool
-		rq.Scope().View(func(v fsm.ScopeView) { isRoot = v.Certificates().IsRoot(c.Mount, string(c.Serial)) })
+		rq.Scope().View(func(v fsm.ScopeView) {
+			isRoot = fsm.AcrossNamespaces(v).Certificates().IsRoot(c.Mount, string(c.Serial))
+		})
 		if !isRoot {
 			return c.Trail().Pack(), nil
 		}

@@ -89,7 +89,7 @@ func (s *resourceServer) checkSubject(rq *request.Context, claims map[string]any
 		return s.checkToken(rq, token.Accessor(subject))
 	}
 	var standing identity.Standing
-	rq.Scope().View(func(v fsm.ScopeView) { standing = v.Identities().Standing(subject) })
+	rq.Scope().View(func(v fsm.ScopeView) { standing = fsm.AcrossNamespaces(v).Identities().Standing(subject) })
 	if standing != identity.Active {
 		return apierror.BadRequest("the subject's entity is disabled or deleted")
 	}
@@ -117,7 +117,7 @@ func (s *resourceServer) checkBatchToken(rq *request.Context, claims map[string]
 	parent, _ := claims[idtoken.AccessorClaim].(string)
 	var revoked bool
 	rq.Scope().View(func(v fsm.ScopeView) {
-		revoked = v.MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Calendar(), claims))
+		revoked = fsm.AcrossNamespaces(v).MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Calendar(), claims))
 	})
 	if revoked {
 		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")

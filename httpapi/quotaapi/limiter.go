@@ -93,7 +93,7 @@ func (r *Request) appendMatches(matches []match, t fsm.RateView) []match {
 			rule = own
 		}
 		if rule != nil && !t.Exempts(path) &&
-			!slices.ContainsFunc(matches, func(m match) bool { return m.rule == rule }) {
+			!slices.ContainsFunc(matches, func(m match) bool { return m.rule.Name == rule.Name }) {
 			matches = append(matches, match{rule: rule, path: path})
 		}
 	}

@@ -111,7 +111,9 @@ func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
 	} else {
 		l = token.LineageOf(found.Key)
 	}
-	rq.Scope().View(func(v fsm.ScopeView) { found.Token, found.Replaced = v.TokenOfRevokedKey(found.Key, now) })
+	rq.Scope().View(func(v fsm.ScopeView) {
+		found.Token, found.Replaced = fsm.AcrossNamespaces(v).TokenOfRevokedKey(found.Key, now)
+	})
 	if needsLineage && found.Token == found.Key && found.Replaced == nil && rotations.Of(found.Key) == nil {
 		found.Lineage = l
 	}
@@ -151,7 +153,7 @@ func (k KeyResolver) IsMistyped(id token.ID) bool {
 	var known bool
 	rq.Scope().View(func(v fsm.ScopeView) {
 		rq.ReadClock(v)
-		known = v.Tokens().IsAlive(k.TokenHash(id), rq.State.Now) || v.Adoptions().Active(rq.State.Now)
+		known = fsm.AcrossNamespaces(v).Tokens().IsAlive(k.TokenHash(id), rq.State.Now) || v.Adoptions().Active(rq.State.Now)
 		roles = v.Rules().RoleTable()
 	})
 	return !known && rq.Node.keyPrefixesOf(roles)[prefix]

@@ -140,12 +140,12 @@ func (g Gatekeeper) createOrUpdate(v fsm.ScopeView, rt *Route) {
 
 func (rq *Context) findCaller(v fsm.ScopeView) (token.Record, bool) {
 	if rq.Auth.batch == nil {
-		return v.LookupCaller(rq.CallerHash(), rq.State.Now)
+		return fsm.AcrossNamespaces(v).LookupCaller(rq.CallerHash(), rq.State.Now)
 	}
-	if !rq.batchAlive(v.HomeOfBatch(rq.Auth.batch), rq.Auth.batch) {
+	if !rq.batchAlive(fsm.AcrossNamespaces(v).HomeOfBatch(rq.Auth.batch), rq.Auth.batch) {
 		return token.Record{}, false
 	}
-	return v.BatchRecord(rq.Auth.batch, rq.CallerHash()), true
+	return fsm.AcrossNamespaces(v).BatchRecord(rq.Auth.batch, rq.CallerHash()), true
 }
 
 // CallerHash returns the hash of the token that the client sent.

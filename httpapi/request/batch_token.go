@@ -94,7 +94,7 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	var issuer fsm.BatchIssuer
 	var version uint32
 	resumed := rq.NoteDeadline(rec.Created.Add(rec.TTL))
-	rq.Scope().View(func(v fsm.ScopeView) { issuer, version = v.BatchIssuers()[0], v.ClusterVersion() })
+	rq.Scope().View(func(v fsm.ScopeView) { issuer, version = v.BatchIssuer(), v.ClusterVersion() })
 	if version < fsm.CalendarVersion {
 		resumed = 0 // earlier releases refuse the field
 	}

@@ -240,6 +240,7 @@ func (rq *Context) ForgetCaller() {
 
 // ReadClock updates State.Now and the immutable tables of State from v.
 func (rq *Context) ReadClock(v fsm.ScopeView) {
+	v = fsm.AcrossNamespaces(v)
 	rq.State.Cluster, rq.State.Now = v.ClusterIdentity(), v.Now(rq.Node.LocalInstant())
 	rq.State.Rates, rq.State.Namespaces = v.Rates(), v.Namespaces()
 	rq.State.Rotations = v.Rotations()

@@ -178,8 +178,9 @@ type pendingACL struct {
 // the same view in which it finds the token. It stores the values for the ACL's templates in values.
 func (s Scope) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
 	prefix := ""
-	if v = v.HomeOf(rec); v.Namespace() != s.in {
-		home, below := v.Namespaces().Get(v.Namespace()), v.Namespaces().Get(s.in)
+	all := fsm.AcrossNamespaces(v)
+	if v = all.HomeOf(rec); v.Namespace() != s.in {
+		home, below := all.Namespaces().Get(v.Namespace()), all.Namespaces().Get(s.in)
 		if home == nil || below == nil || !home.Contains(below) {
 			*values = EntityValues{}
 			return pendingACL{cached: acl.Compile(nil)}

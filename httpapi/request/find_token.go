@@ -50,7 +50,7 @@ func (ts Tokens) IsLive(text string) bool {
 	h := rq.KeyResolver().TokenHash(token.ID(text))
 	alive := h == rq.Caller.Hash
 	if !alive {
-		rq.Scope().View(func(v fsm.ScopeView) { alive = v.Tokens().IsAlive(h, rq.State.Now) })
+		rq.Scope().View(func(v fsm.ScopeView) { alive = fsm.AcrossNamespaces(v).Tokens().IsAlive(h, rq.State.Now) })
 	}
 	return alive
 }
@@ -98,7 +98,7 @@ func (ts Tokens) ParentAccessor(rec *token.Record, id token.ID) (parent token.Ac
 		return parent
 	}
 	ts.rq.Scope().View(func(v fsm.ScopeView) {
-		if chain := v.Tokens().Chain(rec.Accessor, 1); len(chain) > 0 {
+		if chain := fsm.AcrossNamespaces(v).Tokens().Chain(rec.Accessor, 1); len(chain) > 0 {
 			parent = chain[0].Parent()
 		}
 	})

@@ -61,10 +61,10 @@ func (k KeyResolver) IsIssued(id token.ID) (issued bool) {
 func (k KeyResolver) isIssued(v fsm.ScopeView, id token.ID) bool {
 	rq := k.rq
 	h := rq.Node.tokenHasher(rq.State.Cluster.Salt).Hash(id)
-	if r := v.Rotations().Of(h); r != nil {
+	if r := fsm.AcrossNamespaces(v).Rotations().Of(h); r != nil {
 		h = r.Token
 	}
-	return v.Tokens().IsAlive(h, rq.State.Now)
+	return fsm.AcrossNamespaces(v).Tokens().IsAlive(h, rq.State.Now)
 }
 
 // RequireCurrentHash makes a revocation by value start over after a read barrier if the replica may

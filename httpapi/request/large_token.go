@@ -11,7 +11,7 @@ import (
 
 // isLarge reports whether a stored token is costly to decode, to describe and to audit.
 func isLarge(v fsm.ScopeView, t fsm.Target) bool {
-	return v.Tokens().Exceeds(t, largeBytes, largeTokenKeys)
+	return fsm.AcrossNamespaces(v).Tokens().Exceeds(t, largeBytes, largeTokenKeys)
 }
 
 // NewLargeLookups returns the slot for Node.LargeLookups.
@@ -33,7 +33,7 @@ func (l *largeCaller) postpones(rq *Context, v fsm.ScopeView, h token.Hash) bool
 	if l.found || rq.Node.LargeLookups == nil || !isLarge(v, fsm.Target{Token: h}) || rq.Pacer().hasTurn() {
 		return false
 	}
-	l.found, l.tree = true, v.Tokens().RootHash(h)
+	l.found, l.tree = true, fsm.AcrossNamespaces(v).Tokens().RootHash(h)
 	return true
 }
 

@@ -43,7 +43,7 @@ func loginValuesOf(v fsm.ScopeView, rec *token.Record) loginValues {
 	case rec.Orphan():
 		l.path, l.meta = rec.Path, rec.Meta
 	case l.proof == "":
-		l.root = new(v.Tokens().Root(rec.Parent))
+		l.root = new(fsm.AcrossNamespaces(v).Tokens().Root(rec.Parent))
 	}
 	return l
 }

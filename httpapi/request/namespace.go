@@ -106,7 +106,7 @@ func (rq *Context) NamespaceOfToken(id token.ID) *namespace.Namespace {
 		home = namespace.Of(b.Path)
 	} else {
 		hash := rq.KeyResolver().TokenHash(id)
-		rq.Scope().View(func(v fsm.ScopeView) { home = v.NamespaceOfToken(fsm.Target{Token: hash}) })
+		rq.Scope().View(func(v fsm.ScopeView) { home = fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Token: hash}) })
 	}
 	return cmp.Or(rq.State.Namespaces.Get(home), rq.Namespace)
 }
@@ -151,8 +151,8 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 		} else if b := rq.Auth.named; b != nil {
 			home = namespace.Of(b.Path)
 		} else {
-			key, _ := v.TokenOfRevokedKey(rq.KeyResolver().TokenHash(token.ID(id)), rq.State.Now)
-			home = v.NamespaceOfToken(fsm.Target{Token: key})
+			key, _ := fsm.AcrossNamespaces(v).TokenOfRevokedKey(rq.KeyResolver().TokenHash(token.ID(id)), rq.State.Now)
+			home = fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Token: key})
 		}
 	case OfNamedLease:
 		home = rq.Input.namespaceOfLease()
@@ -161,7 +161,7 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 		home = n.ID
 	case OfNamedAccessor:
 		accessor, _ := rq.Input.Data["accessor"].(string)
-		home = v.NamespaceOfToken(fsm.Target{Accessor: token.Accessor(accessor)})
+		home = fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Accessor: token.Accessor(accessor)})
 		if !table.Reaches(rq.Input.Namespace.ID, home) {
 			home = ""
 		}

@@ -68,6 +68,7 @@ func (rq *Context) namespaceGainsRoom(r *fsm.Result) bool {
 	defer cancel()
 	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil && rq.Node.WaitIndex(ctx, index) == nil; {
 		rq.Scope().View(func(v fsm.ScopeView) {
+			v = fsm.AcrossNamespaces(v) // the full namespace may be an ancestor
 			table := v.Namespaces()
 			if n := table.Find(namespace.RootNamespace(), path); n != nil {
 				l, u := v.LimitsOf(n)
@@ -86,6 +87,7 @@ func (w Wrapper) checkNamespaceRoom() error {
 		return nil
 	}
 	rq.Scope().View(func(v fsm.ScopeView) {
+		v = fsm.AcrossNamespaces(v)
 		table := v.Namespaces()
 		for n := table.Get(rq.Namespace.ID); n != nil && n.ID != namespace.Root; n = table.Get(n.Parent) {
 			if l, u := v.LimitsOf(n); u.Memory >= l.Memory {

@@ -19,7 +19,7 @@ func (rq *Context) Origins() Origins { return Origins{rq} }
 func (o Origins) noteCaller(v fsm.ScopeView, caller *token.Record, batchParent token.Accessor) {
 	rq := o.rq
 	if rq.Auth.trail = nil; rq.Input.WrapTTL > 0 || rq.IsAudited() {
-		rq.Auth.trail = v.Tokens().Shorten(v.Tokens().TrailOf(caller, batchParent))
+		rq.Auth.trail = v.Tokens().Shorten(fsm.AcrossNamespaces(v).Tokens().TrailOf(caller, batchParent))
 	}
 }
 
@@ -37,7 +37,7 @@ func (o Origins) Caller() token.Trail {
 	rq := o.rq
 	if rq.Auth.trail == nil && rq.HasToken() && rq.BatchTokens().openCaller() == nil {
 		rq.Scope().View(func(v fsm.ScopeView) {
-			rq.Auth.trail = v.Tokens().Shorten(v.Tokens().TrailOf(&rq.Caller, rq.BatchTokens().ParentOfCaller()))
+			rq.Auth.trail = v.Tokens().Shorten(fsm.AcrossNamespaces(v).Tokens().TrailOf(&rq.Caller, rq.BatchTokens().ParentOfCaller()))
 		})
 	}
 	return rq.Auth.trail
@@ -63,14 +63,14 @@ func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
 
 func (o Origins) callerLives() (alive bool) {
 	rq := o.rq
-	rq.Scope().View(func(v fsm.ScopeView) { alive = v.Tokens().IsAlive(rq.Caller.Hash, 0) })
+	rq.Scope().View(func(v fsm.ScopeView) { alive = fsm.AcrossNamespaces(v).Tokens().IsAlive(rq.Caller.Hash, 0) })
 	return alive || rq.Caller.Type == token.Batch
 }
 
 // Admit refuses a new credential with that trail if an incident would contain it.
 func (o Origins) Admit(t token.Trail) error {
 	var locks []fsm.Lock
-	o.rq.Scope().View(func(v fsm.ScopeView) { locks = v.Tokens().ContainmentsOf(t) })
+	o.rq.Scope().View(func(v fsm.ScopeView) { locks = fsm.AcrossNamespaces(v).Tokens().ContainmentsOf(t) })
 	if len(locks) > 0 {
 		return apierror.New(http.StatusForbidden, refusal.New(refusal.SourceContained, locks[0].Name).Error())
 	}
@@ -81,7 +81,7 @@ func (o Origins) Admit(t token.Trail) error {
 // account. makers are those of the token.
 func (o Origins) AdmitAccount(accessor, name string, makers token.Origin) (err error) {
 	o.rq.Scope().View(func(v fsm.ScopeView) {
-		if l, contained := v.ContainmentOfAccount(accessor, name, makers); contained {
+		if l, contained := fsm.AcrossNamespaces(v).ContainmentOfAccount(accessor, name, makers); contained {
 			err = apierror.New(http.StatusForbidden, refusal.New(refusal.SourceContained, l.Name).Error())
 		}
 	})

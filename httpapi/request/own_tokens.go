@@ -51,7 +51,7 @@ func (ts Tokens) FindOwn(a token.Accessor) (rec token.Record, ok bool) {
 	rq := ts.rq
 	h := rq.Holder()
 	rq.Scope().View(func(v fsm.ScopeView) {
-		if v.Tokens().Holds(h, a, rq.State.Now) {
+		if rq.CallerView(v).Tokens().Holds(h, a, rq.State.Now) {
 			rec, ok = v.LookupBelow(fsm.Target{Accessor: a}, rq.State.Now)
 		}
 	})

@@ -11,7 +11,7 @@ import (
 type RateTally struct {
 	Table fsm.RateView
 	Costs []RateCost
-	index map[*quota.RateRule]int // into Costs
+	index map[string]int // into Costs, by the name of the quota
 }
 
 // RateCost is the number of requests that count against one quota.
@@ -50,13 +50,13 @@ func (t *RateTally) find(path string) (i int, ok bool) {
 	if rule == nil || t.Table.Exempts(path) {
 		return 0, false
 	}
-	if i, ok := t.index[rule]; ok {
+	if i, ok := t.index[rule.Name]; ok {
 		return i, true
 	}
 	if t.index == nil {
-		t.index = map[*quota.RateRule]int{}
+		t.index = map[string]int{}
 	}
-	t.index[rule], t.Costs = len(t.Costs), append(t.Costs, RateCost{Rule: rule, Path: path})
+	t.index[rule.Name], t.Costs = len(t.Costs), append(t.Costs, RateCost{Rule: rule, Path: path})
 	return len(t.Costs) - 1, true
 }
 

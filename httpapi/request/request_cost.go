@@ -62,7 +62,7 @@ func (mt Meter) isAnswered() (answered bool) {
 	rq := mt.rq
 	if rq.Idempotency != nil {
 		rq.Scope().View(func(v fsm.ScopeView) {
-			_, answered = v.Deduplication().Answer(rq.Caller.Hash, rq.Idempotency.Key, rq.State.Now)
+			_, answered = fsm.AcrossNamespaces(v).Deduplication().Answer(rq.Caller.Hash, rq.Idempotency.Key, rq.State.Now)
 		})
 	}
 	return answered
@@ -128,7 +128,7 @@ func (mt Meter) budgetGainsRoom(r *fsm.Result) bool {
 	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil &&
 		rq.Node.WaitIndex(ctx, index) == nil; {
 		rq.Scope().View(func(v fsm.ScopeView) {
-			room = hasRoom(v.TokenBudgets().Chain(id, 0))
+			room = hasRoom(fsm.AcrossNamespaces(v).TokenBudgets().Chain(id, 0))
 			pending, index = v.Tokens().HasDead(at), v.Index()+1
 		})
 	}

@@ -20,6 +20,21 @@ type Scope struct {
 // Scope returns the scope of the request. For a route of the cluster, that is the root scope.
 func (rq *Context) Scope() Scope { return Scope{rq.Node, rq.Namespace.ID} }
 
+// CallerView returns the view of the caller's own namespace, which may lie above that of v. The gates have
+// admitted the caller, so it reaches that namespace. Without a caller, the result is v.
+func (rq *Context) CallerView(v fsm.ScopeView) fsm.ScopeView {
+	if !rq.HasToken() {
+		return v
+	}
+	return fsm.AcrossNamespaces(v).HomeOf(&rq.Caller)
+}
+
+// CallerMayCreate reports whether the caller may make tokens. That depends on entities, which may belong to a
+// namespace above its own.
+func (rq *Context) CallerMayCreate(v fsm.ScopeView) bool {
+	return fsm.AcrossNamespaces(v).Tokens().MayCreate(rq.Caller.Login)
+}
+
 func (n *Node) root() Scope { return Scope{n, namespace.Root} }
 
 // homeOf returns the scope in which a token has its policies and its entity.

@@ -13,6 +13,7 @@ import (
 // the turn.
 func (p Pacer) unmeteredHome(v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken) namespace.ID {
 	rq, table := p.rq, p.rq.State.Namespaces
+	v = fsm.AcrossNamespaces(v)
 	switch {
 	case p.meter != nil || table.Len() == 0:
 	case batch != nil:

@@ -44,9 +44,9 @@ func (rq *Context) inDoubt(v fsm.ScopeView, rec *token.Record, batch *fsm.BatchT
 	case latest == 0:
 		return false
 	case batch != nil:
-		return !v.BatchAlive(batch, latest)
+		return !fsm.AcrossNamespaces(v).BatchAlive(batch, latest)
 	default:
-		return rec.Expired(latest) || !v.Tokens().IsAlive(rec.Hash, latest)
+		return rec.Expired(latest) || !fsm.AcrossNamespaces(v).Tokens().IsAlive(rec.Hash, latest)
 	}
 }
 

@@ -113,7 +113,7 @@ func (s Selection) Search() (*fsm.Search, error) {
 func (s Selection) MatchesCaller(f *filter.Filter) (matches bool) {
 	rq := s.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
-		matches = v.Tokens().WouldLock(f, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
+		matches = fsm.AcrossNamespaces(v).Tokens().WouldLock(f, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 	})
 	return matches
 }

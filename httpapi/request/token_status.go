@@ -80,9 +80,9 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 // statusOf returns the status of batch, or of the service token h if batch is nil.
 func statusOf(v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken, now token.Instant) fsm.TokenStatus {
 	if batch != nil {
-		return v.Tokens().BatchStatus(batch, now)
+		return fsm.AcrossNamespaces(v).Tokens().BatchStatus(batch, now)
 	}
-	return v.Tokens().Status(h, now)
+	return fsm.AcrossNamespaces(v).Tokens().Status(h, now)
 }
 
 // IgnoresLocks reports whether a locked token may request op. rt may be nil.

@@ -76,7 +76,7 @@ func (rq *Context) lacksMemoryForToken(v fsm.ScopeView, rec *token.Record) bool 
 	if rec.Login.Entity == "" {
 		return false
 	}
-	identities := v.HomeOf(rec).Identities()
+	identities := fsm.AcrossNamespaces(v).HomeOf(rec).Identities()
 	e, ok := identities.OfToken(rec.Login.Entity)
 	return ok && rq.lacksMemoryFor(identities, &e)
 }

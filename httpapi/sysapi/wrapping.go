@@ -57,6 +57,7 @@ func findWrapped(rq *request.Context) (id token.ID, rec token.Record, sealed []b
 	t := new(request.InspectedToken)
 	rq.Scope().View(func(v fsm.ScopeView) {
 		rq.ReadClock(v)
+		v = fsm.AcrossNamespaces(v)
 		rec, sealed, found = v.CubbyholeStore().Wrapped(rq.KeyResolver().TokenHash(id), rq.State.Now)
 		t.Record, t.Status = rec, v.Tokens().Status(rec.Hash, rq.State.Now)
 	})

@@ -90,10 +90,13 @@ func (im *keyImport) countRates() error {
 	rq := im.rq
 	tally := request.RateTally{Table: rq.State.Rates}
 	tally.Include(im.creationPath())
-	if len(tally.Costs) == 0 || tally.Costs[0].Rule == tally.Table.Find(rq.Path, "") {
+	if len(tally.Costs) == 0 {
 		return nil
 	}
 	cost := &tally.Costs[0]
+	if own := tally.Table.Find(rq.Path, ""); own != nil && own.Name == cost.Rule.Name {
+		return nil
+	}
 	cost.Requests = min(uint64(len(im.keys)), max(1, min(cost.Rule.Limit, cost.Rule.OtherLimit)))
 	im.keys = im.keys[:cost.Requests]
 	err := rq.CountRates(&tally)

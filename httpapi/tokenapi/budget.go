@@ -77,6 +77,7 @@ func showBudgets(rq *request.Context, chain budget.Chain) *wire.Response {
 		outermost = outermost.Parent
 	}
 	rq.Scope().View(func(v fsm.ScopeView) {
+		v = fsm.AcrossNamespaces(v)
 		if a, ok := v.TokenBudgets().Account(chain[len(chain)-1].ID, rq.State.Now); ok {
 			outermost.Customer, outermost.Plan = a.Name, a.Plan.Name
 		}

@@ -374,7 +374,7 @@ func (d *tokenDraft) checkDepth() error {
 		return nil
 	}
 	var depth int
-	rq.Scope().View(func(v fsm.ScopeView) { depth = v.Tokens().Depth(rq.Caller.Hash, request.MaxDepth) })
+	rq.Scope().View(func(v fsm.ScopeView) { depth = rq.CallerView(v).Tokens().Depth(rq.Caller.Hash, request.MaxDepth) })
 	if depth == request.MaxDepth {
 		return apierror.BadRequest("a token can have at most %d ancestors: create the child with a token higher up "+
 			"in the tree, or renew a token instead of replacing it with a child", request.MaxDepth)

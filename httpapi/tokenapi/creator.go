@@ -20,7 +20,7 @@ func (d *tokenDraft) bindToCreator() error {
 	}
 	var supported, mayCreate bool
 	rq.Scope().View(func(v fsm.ScopeView) {
-		supported, mayCreate = v.ClusterVersion() >= fsm.CreatorVersion, v.Tokens().MayCreate(rq.Caller.Login)
+		supported, mayCreate = v.ClusterVersion() >= fsm.CreatorVersion, rq.CallerMayCreate(v)
 	})
 	switch {
 	case !supported:

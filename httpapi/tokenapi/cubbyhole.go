@@ -27,7 +27,7 @@ func cubbyholeEntries(rq *request.Context) (storage.Store, error) {
 		return s, errPreviousKeyStores
 	}
 	var alive bool
-	rq.Scope().View(func(v fsm.ScopeView) { s, alive = v.CubbyholeStore().Get(rq.Caller.Hash, rq.State.Now) })
+	rq.Scope().View(func(v fsm.ScopeView) { s, alive = rq.CallerView(v).CubbyholeStore().Get(rq.Caller.Hash, rq.State.Now) })
 	if !alive {
 		return s, apierror.ErrInvalidToken
 	}
@@ -43,7 +43,7 @@ func cubbyholeKey(rq *request.Context) string {
 
 // cubbyholeEntryExists distinguishes create from update.
 func cubbyholeEntryExists(rq *request.Context, v fsm.ScopeView) bool {
-	s, _ := v.CubbyholeStore().Get(rq.Caller.Hash, rq.State.Now)
+	s, _ := rq.CallerView(v).CubbyholeStore().Get(rq.Caller.Hash, rq.State.Now)
 	return s.Find(strings.TrimPrefix(rq.Path, request.CubbyholeMount)).Version != 0
 }
 

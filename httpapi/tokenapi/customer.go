@@ -55,6 +55,7 @@ func (d *tokenDraft) inheritCustomer() error {
 	}
 	var chain budget.Chain
 	read := func(v fsm.ScopeView) {
+		v = fsm.AcrossNamespaces(v)
 		if chain = v.TokenBudgets().Chain(rq.Caller.Budget, 0); chain.Customer() != nil {
 			account, _ := v.TokenBudgets().Account(chain.Customer().ID, 0)
 			d.ownCustomer = account.Name

@@ -33,7 +33,7 @@ func (d *tokenDraft) checkCustomerClaim(meta map[string]string) error {
 			continue
 		}
 		var exists bool
-		rq.Scope().View(func(v fsm.ScopeView) { _, exists = v.TokenBudgets().Account(id, 0) })
+		rq.Scope().View(func(v fsm.ScopeView) { _, exists = fsm.AcrossNamespaces(v).TokenBudgets().Account(id, 0) })
 		if creator, _ := rq.Node.ServiceProfile(&rq.Caller); exists && creator.Meta[budget.CustomerKey] != meta[key] {
 			return errCustomerClaimed
 		}
@@ -48,7 +48,7 @@ func (d *tokenDraft) withholdCustomer(creator request.Profile) (_ request.Profil
 		return creator, false
 	}
 	d.rq.Scope().View(func(v fsm.ScopeView) {
-		budgets := v.TokenBudgets()
+		budgets := fsm.AcrossNamespaces(v).TokenBudgets()
 		withheld = v.Enforces(fsm.SwitchCustomerNames) && len(budgets.Plans()) > 0 &&
 			budgets.Chain(d.rq.Caller.Budget, 0).Customer() == nil
 	})

@@ -57,7 +57,7 @@ func show(rq *request.Context, rec *token.Record) *wire.Response {
 		return &wire.Response{Data: d}
 	}
 	var h usage.History
-	rq.Scope().View(func(v fsm.ScopeView) { h = v.Usage().Of(rec.Hash) })
+	rq.Scope().View(func(v fsm.ScopeView) { h = v.UsageOf(rec.Hash) })
 	d.Allowed, d.Refused = h.Total.Allowed, h.Total.Refused
 	today := usage.DayOf(max(rq.NowDate(), h.Last))
 	for day := today - usage.Days + 1; day <= today; day++ {

@@ -241,3 +241,16 @@ func (ns *Namespaces) Account(a *Accounting) {
 func at[V any](table *ordered.Tree[V]) func() ordered.Tree[V] {
 	return func() ordered.Tree[V] { return *table }
 }
+
+// HomeOfMount returns the namespace of an enabled or disabled mount, and Root if there is none.
+func (m *Machine) HomeOfMount(uuid string) namespace.ID {
+	if index := &m.Namespaces.accounting.mounts; !index.isBehind(&m.Mounts) {
+		return index.homeOf(uuid)
+	}
+	// Only Apply may update the index, because readers share their lock.
+	mt, disabled := ordered.Get(m.Mounts.Disabled, uuid)
+	if !disabled {
+		mt = m.Mounts.MountByUUIDIn(namespace.All, uuid)
+	}
+	return namespace.Of(mt.Path)
+}

@@ -23,7 +23,7 @@ type Cluster struct{ root }
 type root = Scope
 
 // Of returns the view of m.
-func Of(m *core.Machine) Cluster { return Cluster{Scope{m, namespace.All}} }
+func Of(m *core.Machine) Cluster { return Cluster{scopeOf(m, namespace.All)} }
 
 // Root returns the view of the root scope.
 func (v Cluster) Root() Scope { return v.In(namespace.Root) }
@@ -36,6 +36,9 @@ func (v Cluster) MemoryByArea() map[string]int64 { return v.m.MemoryByArea() }
 
 // FreesMemorySoon reports whether dead tokens or leases still count against the budget.
 func (v Cluster) FreesMemorySoon() bool { return leases.FreesMemorySoon(v.m) }
+
+// BatchIssuers is Scope.BatchIssuers without the copy, because each request with a batch token reads them.
+func (v Cluster) BatchIssuers() []core.BatchIssuer { return v.m.BatchIssuers() }
 
 // Keyring returns the sealed data keys, never nil.
 func (v Cluster) Keyring() *keyring.Ring { return v.m.Keyring() }

@@ -8,14 +8,20 @@ import (
 )
 
 // Deduplication reads the answers for idempotency keys.
-type Deduplication struct{ of *core.Deduplication }
+type Deduplication struct {
+	of *core.Deduplication
+	wall
+}
 
 // Deduplication returns the answers for idempotency keys.
-func (v Scope) Deduplication() Deduplication { return Deduplication{&v.m.Dedup} }
+func (v Scope) Deduplication() Deduplication { return Deduplication{&v.m.Dedup, v.wall} }
 
 // Answer returns the remembered answer for a key of the caller.
 func (v Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.Instant) (core.Answer, bool) {
-	return v.of.Answer(caller, k, now)
+	if a, ok := v.of.Answer(caller, k, now); ok && v.reachesKey(a.Caller.Path) {
+		return copyOf(a), true
+	}
+	return core.Answer{}, false
 }
 
 // OwnUsedUp returns the used-up tokens of a holder that still have answers and that a bounded filter
@@ -23,8 +29,13 @@ func (v Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.In
 func (v Deduplication) OwnUsedUp(
 	scope core.OwnScope, below token.Accessor, f *filter.Filter, from string, now token.Instant,
 ) (selected []token.Accessor, next string) {
-	return v.of.OwnUsedUp(scope, below, f, from, now)
+	return v.of.OwnUsedUp(v.holder(scope), below, f, from, now)
 }
 
 // UsedUpAccessor returns the accessor of a used-up token for RevokeOwn.UsedUp, "" if it has no answers.
-func (v Deduplication) UsedUpAccessor(t core.Target) token.Accessor { return v.of.UsedUpAccessor(t) }
+func (v Deduplication) UsedUpAccessor(t core.Target) token.Accessor {
+	if u, ok := v.of.Answers.FindUsedUp(t.Token, t.Accessor); !ok || !v.reachesKey(u.Path) {
+		return ""
+	}
+	return v.of.UsedUpAccessor(t)
+}

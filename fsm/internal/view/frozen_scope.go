@@ -54,7 +54,12 @@ func (v FrozenScope) TokenCounts(now token.Instant, idleFor, within time.Duratio
 // TokensWithLogin yields the live tokens whose Login matches.
 func (v FrozenScope) TokensWithLogin(now token.Instant, match func(token.Login) bool) iter.Seq[token.Record] {
 	return func(yield func(token.Record) bool) {
-		v.f.TokensWithLogin(now, match)(func(rec token.Record) bool { return !v.in.Owns(rec.Path) || yield(rec) })
+		live := v.f.Forest().LiveView(max(v.At(), now))
+		for ref := range live.Tokens {
+			if v.in.Owns(live.Path(ref)) && match(live.Login(ref)) && !yield(live.Record(ref)) {
+				return
+			}
+		}
 	}
 }
 
@@ -95,7 +100,9 @@ func (v FrozenScope) Descendants(q incident.Query) *incident.Descendants {
 func (v FrozenScope) CustomerKeys(
 	now token.Instant, visit func(key *token.Record, ro role.Role, hasIssuersEntity bool) bool,
 ) {
-	apikey.CustomerKeys(v.whole(), now, visit)
+	apikey.CustomerKeys(v.whole(), now, func(key *token.Record, ro role.Role, hasIssuersEntity bool) bool {
+		return visit(key, copyOfRole(ro), hasIssuersEntity)
+	})
 }
 
 // Accounts yields all customers as they are at now, in the order of their IDs.
@@ -113,7 +120,9 @@ func (v FrozenScope) Roles(yield func(name string, r role.Role) bool) {
 
 // Mounts yields the mounts with their storage, sorted by path.
 func (v FrozenScope) Mounts(yield func(mount.Mount, storage.Store) bool) {
-	v.f.Mounts(func(mt mount.Mount, s storage.Store) bool { return !v.in.Owns(mt.Path) || yield(mountIn(v.in, mt), s) })
+	v.f.Mounts(func(mt mount.Mount, s storage.Store) bool {
+		return !v.in.Owns(mt.Path) || yield(copyOf(mountIn(v.in, mt)), s)
+	})
 }
 
 // Leases returns the names directly below a prefix that is empty or ends in a slash, sorted.
@@ -138,5 +147,12 @@ func (v FrozenScope) UnusedEntities(before, now token.Instant, mount string) []i
 
 // OwnersOfUser returns the sorted entity IDs of the live logins of a user at the mount with that UUID.
 func (v FrozenScope) OwnersOfUser(mount, user string, now token.Instant) (ids []string) {
+	reached := seesRoot(v.in)
+	for mt := range v.Mounts {
+		reached = reached || mt.UUID == mount
+	}
+	if !reached {
+		return nil
+	}
 	return entity.OwnersOfUser(v.f, mount, user, now)
 }

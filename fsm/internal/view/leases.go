@@ -10,11 +10,11 @@ import (
 // Leases reads the leases and their revocations.
 type Leases struct {
 	of *leases.Leases
-	in namespace.ID
+	wall
 }
 
 // Leases returns the leases and their revocations.
-func (v Scope) Leases() Leases { return Leases{leases.Of(v.m), v.in} }
+func (v Scope) Leases() Leases { return Leases{leases.Of(v.m), v.wall} }
 
 // Empty reports whether there is no lease, intent or pending revocation.
 func (v Leases) Empty() bool { return v.of.Empty() }
@@ -23,13 +23,13 @@ func (v Leases) Empty() bool { return v.of.Empty() }
 func (v Leases) Get(id string, now token.Instant) (lease.Lease, bool) {
 	l, ok := v.of.Get(v.in.Key(id), now)
 	l.ID = nameIn(v.in, l.ID)
-	return l, ok
+	return copyOfFound(l, ok)
 }
 
 // Data returns the sealed data of a row in any state, or nil.
 func (v Leases) Data(id string) []byte {
 	if l, ok := v.of.Table.Row(v.in.Key(id)); ok {
-		return l.Data
+		return copyOf(l.Data)
 	}
 	return nil
 }
@@ -40,14 +40,14 @@ func (v Leases) MayHaveUnqueued(now token.Instant) bool { return v.of.MayHaveUnq
 // OwnedBy returns at most limit live leases of a live token, oldest first, starting behind the lease
 // whose Seq is after.
 func (v Leases) OwnedBy(owner token.Hash, after uint64, limit int, now token.Instant) (rows []lease.Lease) {
-	return v.of.OwnedBy(owner, after, limit, now)
+	return copyOf(v.of.OwnedBy(v.hash(owner), after, limit, now))
 }
 
 // Revocation returns the revocation of a lease, false if the lease is not being revoked.
 func (v Leases) Revocation(id string) (leases.LeaseRevocation, bool) {
 	r, ok := v.of.Revocation(v.in.Key(id))
 	r.ID, r.Mount = nameIn(v.in, r.ID), mountIn(v.in, r.Mount)
-	return r, ok
+	return copyOfFound(r, ok)
 }
 
 // Scan visits the rows whose IDs start with prefix and are greater than after, in order, until visit
@@ -82,13 +82,20 @@ func (v Leases) TooManyToReport() bool { return v.of.TooManyToReport() }
 
 // WithMount returns a dead lease as a revocation, even if it is not in the queue yet.
 func (v Leases) WithMount(l *lease.Lease) leases.LeaseRevocation {
+	if v.hidesMount(l.Mount) {
+		return leases.LeaseRevocation{Lease: copyOf(*l)}
+	}
 	r := v.of.WithMount(l)
 	r.Mount = mountIn(v.in, r.Mount)
-	return r
+	return copyOf(r)
 }
 
-// Len returns the number of live leases, and of some that died with their token.
+// Len returns the number of live leases, and of some that died with their token. It is 0 outside of
+// the root namespace.
 func (v Leases) Len() int {
+	if !seesRoot(v.in) {
+		return 0
+	}
 	ended := v.RevocationCounts()
 	return v.of.Table.Len() - ended.Pending - ended.Retrying - ended.Parked
 }
@@ -97,7 +104,7 @@ func (v Leases) Len() int {
 func (v Leases) Lends(path string) bool { return v.of.Lends(v.in.Key(path)) }
 
 // OfMount counts the leases of the mount with that UUID, including those that wait for their revocation.
-func (v Leases) OfMount(uuid string) int { return v.of.Table.OfMount(uuid) }
+func (v Leases) OfMount(uuid string) int { return v.of.Table.OfMount(v.mountUUID(uuid)) }
 
 // RevocationCounts counts the leases that wait for their revocation.
 func (v Leases) RevocationCounts() lease.RevocationCounts { return v.of.Table.RevocationCounts() }

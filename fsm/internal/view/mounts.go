@@ -1,6 +1,8 @@
 package view
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/feature/kvstore"
 	"github.com/tokengrove/grove/fsm/kv"
@@ -13,11 +15,11 @@ import (
 // MountTable reads the mounts and their storage.
 type MountTable struct {
 	of *core.MountTable
-	in namespace.ID
+	wall
 }
 
 // MountTable returns the mounts and their storage.
-func (v Scope) MountTable() MountTable { return MountTable{&v.m.Mounts, v.in} }
+func (v Scope) MountTable() MountTable { return MountTable{&v.m.Mounts, v.wall} }
 
 func mountIn(in namespace.ID, mt mount.Mount) mount.Mount {
 	mt.Path = nameIn(in, mt.Path)
@@ -43,20 +45,23 @@ func (v MountPaths) Get(path string) (mount.Mount, bool) {
 }
 
 // All returns all mounts, sorted by path.
-func (v MountTable) All() []mount.Mount { return v.ByPath().Values() }
+func (v MountTable) All() []mount.Mount { return copyOf(v.ByPath().Values()) }
 
 // DisabledByUUID returns one of Disabled.
 func (v MountTable) DisabledByUUID(uuid string) (mount.Mount, bool) {
-	return ordered.Get(v.of.Disabled, uuid)
+	return copyOfFound(ordered.Get(v.of.Disabled, v.mountUUID(uuid)))
 }
 
 // Disabled returns the disabled mounts whose leases await their revocation.
-func (v MountTable) Disabled() []mount.Mount { return ordered.Values(v.of.Disabled) }
+func (v MountTable) Disabled() []mount.Mount {
+	hidden := func(mt mount.Mount) bool { return !v.reachesKey(mt.Path) }
+	return copyOf(slices.DeleteFunc(ordered.Values(v.of.Disabled), hidden))
+}
 
 // ByAccessor returns the mount with that accessor.
 func (v MountTable) ByAccessor(accessor string) (mount.Mount, bool) {
 	mt, ok := v.of.ByAccessorIn(v.in, accessor)
-	return mountIn(v.in, mt), ok
+	return copyOfFound(mountIn(v.in, mt), ok)
 }
 
 // ByPath returns an immutable copy of the mounts, by their paths.
@@ -75,7 +80,7 @@ func (v MountTable) Get(path string) (mount.Mount, bool) { return v.Paths().Get(
 
 // MountByUUID returns the enabled mount with that UUID, zero if there is none.
 func (v MountTable) MountByUUID(uuid string) mount.Mount {
-	return mountIn(v.in, v.of.MountByUUIDIn(v.in, uuid))
+	return copyOf(mountIn(v.in, v.of.MountByUUIDIn(v.in, uuid)))
 }
 
 // SameMount reports whether the mount with that UUID is still at path, and has not changed after epoch.
@@ -84,7 +89,7 @@ func (v MountTable) SameMount(path, uuid string, epoch uint64) bool {
 }
 
 // Storage returns the storage of a mount.
-func (v MountTable) Storage(uuid string) storage.Store { return v.of.Storage(uuid) }
+func (v MountTable) Storage(uuid string) storage.Store { return v.of.Storage(v.mountUUID(uuid)) }
 
 // Unchanged reports whether SameMount holds, and neither the audit devices nor, for a login method, the
 // MFA enforcements have changed after epoch.
@@ -93,13 +98,21 @@ func (v MountTable) Unchanged(path, uuid string, epoch uint64) bool {
 }
 
 // Secrets reads the content of the KV mounts.
-type Secrets struct{ of *kvstore.Secrets }
+type Secrets struct {
+	of *kvstore.Secrets
+	wall
+}
 
 // Secrets returns the content of the KV mounts.
-func (v Scope) Secrets() Secrets { return Secrets{kvstore.Of(v.m)} }
+func (v Scope) Secrets() Secrets { return Secrets{kvstore.Of(v.m), v.wall} }
 
 // Table returns the secrets of a mount.
-func (v Secrets) Table(uuid string) kv.Table { return v.of.Table(uuid) }
+func (v Secrets) Table(uuid string) kv.Table { return v.of.Table(v.mountUUID(uuid)) }
 
-// Usage returns the counts of all mounts together.
-func (v Secrets) Usage() (total kv.Usage) { return v.of.Usage() }
+// Usage returns the counts of all mounts together, and none outside of the root namespace.
+func (v Secrets) Usage() (total kv.Usage) {
+	if !seesRoot(v.in) {
+		return total
+	}
+	return v.of.Usage()
+}

@@ -10,7 +10,7 @@ import (
 )
 
 // In returns the scope of a namespace.
-func (v Cluster) In(id namespace.ID) Scope { return Scope{v.m, id} }
+func (v Cluster) In(id namespace.ID) Scope { return scopeOf(v.m, id) }
 
 // In returns the scope of a namespace.
 func (v FrozenCluster) In(id namespace.ID) FrozenScope { return FrozenScope{v.f, id} }
@@ -18,11 +18,33 @@ func (v FrozenCluster) In(id namespace.ID) FrozenScope { return FrozenScope{v.f,
 // Namespace returns the namespace that v reads.
 func (v Scope) Namespace() namespace.ID { return v.in }
 
-// Namespaces returns the tree of all namespaces.
-func (v Scope) Namespaces() namespace.Table { return v.m.Namespaces.Table }
+// Namespaces returns the namespace of the scope and those below it.
+func (v Scope) Namespaces() namespace.Table {
+	if seesRoot(v.in) {
+		return v.m.Namespaces.Table
+	}
+	return subtree(v.m.Namespaces.Table, v.in)
+}
+
+// subtree returns copies of a namespace and of all below it.
+func subtree(all namespace.Table, top namespace.ID) (own namespace.Table) {
+	var add func(*namespace.Namespace) bool
+	add = func(n *namespace.Namespace) bool {
+		own = own.Put(copyOf(*n))
+		all.Children(n.ID, add)
+		return true
+	}
+	if n := all.Get(top); n != nil {
+		add(n)
+	}
+	return own
+}
 
 // LimitsOf returns the tightest limits of a namespace and its ancestors, and its usage with that of all below it.
 func (v Scope) LimitsOf(n *namespace.Namespace) (namespace.Limits, namespace.Usage) {
+	if !v.reaches(n.ID) {
+		return namespace.Limits{}, namespace.Usage{}
+	}
 	return v.m.Namespaces.Table.LimitsOver(n, v.m.Budget.Limit()), v.m.Namespaces.Usage(n.ID)
 }
 
@@ -36,20 +58,21 @@ func (v Scope) InheritedMaxTTL() (most time.Duration) {
 	return most
 }
 
-// HomeOf returns the scope in which a token has its policies, its role and its entity.
-func (v Scope) HomeOf(rec *token.Record) Scope { return Scope{v.m, rec.Namespace()} }
+// HomeOf returns the scope in which a token has its policies, its role and its entity. That scope is
+// empty unless the token is in or below v.
+func (v Scope) HomeOf(rec *token.Record) Scope { return v.enter(rec.Namespace()) }
 
 // HomeOfBatch is HomeOf for a batch token.
-func (v Scope) HomeOfBatch(b *core.BatchToken) Scope { return Scope{v.m, namespace.Of(b.Path)} }
+func (v Scope) HomeOfBatch(b *core.BatchToken) Scope { return v.enter(namespace.Of(b.Path)) }
 
-// LookupCaller is Lookup among the tokens of all namespaces. The admission decides what the token reaches.
+// LookupCaller is Lookup among the tokens in and below the scope.
 func (v Scope) LookupCaller(h token.Hash, now token.Instant) (token.Record, bool) {
-	return v.m.Lookup(h, now)
+	return v.m.Lookup(v.hash(h), now)
 }
 
-// NamespaceOfToken returns the namespace of a stored token, or "".
+// NamespaceOfToken returns the namespace of a stored token in or below the scope, or "".
 func (v Scope) NamespaceOfToken(t core.Target) namespace.ID {
-	if ref := v.m.Tokens.FindStored(t); ref != 0 {
+	if ref := v.m.Tokens.FindStored(v.target(t)); ref != 0 {
 		return namespace.Of(v.m.Tokens.Forest.Token(ref).Path())
 	}
 	return ""
@@ -57,16 +80,13 @@ func (v Scope) NamespaceOfToken(t core.Target) namespace.ID {
 
 // LookupBelow returns a live token of the scope or of a namespace below it. A search shows both kinds.
 func (v Scope) LookupBelow(t core.Target, now token.Instant) (token.Record, bool) {
-	if !seesRoot(v.in) && !v.Namespaces().Reaches(v.in, v.NamespaceOfToken(t)) {
-		return token.Record{}, false
-	}
-	return v.m.Tokens.LiveRecord(v.m.Tokens.FindStored(t), now)
+	return v.m.Tokens.LiveRecord(v.m.Tokens.FindStored(v.target(t)), now)
 }
 
 // MountKeyOf returns the key of the mount of a lease that Leases.OwnedBy has returned, and whose ID is a key.
 func (v Scope) MountKeyOf(leaseID string) string {
 	home, name := namespace.Split(leaseID)
-	mt, _ := Scope{v.m, home}.MountTable().Containing(name)
+	mt, _ := v.enter(home).MountTable().Containing(name)
 	return home.Key(mt.Path)
 }
 
@@ -80,9 +100,6 @@ func (v Scope) own(rec token.Record, ok bool) (token.Record, bool) {
 	}
 	return rec, true
 }
-
-// seesRoot reports whether a scope has the state that only the root namespace has so far.
-func seesRoot(in namespace.ID) bool { return in.Prefix() == "" }
 
 // whole returns the state for a query that cannot tell namespaces apart. In the root namespace it reaches
 // into all others. Elsewhere it panics, because only a wrongly declared route can ask.
@@ -113,4 +130,9 @@ func part[V any](t ordered.Tree[V], in namespace.ID, rename func(namespace.ID, V
 		}
 	}
 	return ordered.Map[V](own)
+}
+
+// namesIn returns the names that a namespace has in a table, sorted.
+func namesIn[V any](t ordered.Tree[V], in namespace.ID) []string {
+	return part(t, in, func(_ namespace.ID, v V) V { return v }).Keys()
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/tokengrove/grove/fsm/internal/feature/members"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/storage"
 )
@@ -19,13 +20,14 @@ func (v Scope) MemberAddresses() (addresses []string) {
 	return addresses
 }
 
-// AuthorityStores yields the storage of the mounts of a type in all namespaces, because the revocation of a
-// certificate authority holds wherever a login method trusts it. The result stays valid after its view.
+// AuthorityStores yields the storage of the mounts of a type in and below the scope. The result stays valid
+// after its view.
 func (v Scope) AuthorityStores(mountType string) iter.Seq[storage.Store] {
-	mounts, stores := v.m.Mounts.Enabled, v.m.Mounts.Stores
+	mounts, stores, table := v.m.Mounts.Enabled, v.m.Mounts.Stores, v.m.Namespaces.Table
 	return func(yield func(storage.Store) bool) {
 		for _, mt := range ordered.All(mounts) {
-			if mt.Type == mountType && !yield(ordered.At(stores, mt.UUID)) {
+			reached := seesRoot(v.in) || table.Reaches(v.in, namespace.Of(mt.Path))
+			if mt.Type == mountType && reached && !yield(ordered.At(stores, mt.UUID)) {
 				return
 			}
 		}

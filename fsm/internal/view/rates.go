@@ -1,6 +1,8 @@
 package view
 
 import (
+	"slices"
+
 	"github.com/tokengrove/grove/fsm/internal/feature/ratequota"
 	"github.com/tokengrove/grove/fsm/quota"
 )
@@ -19,13 +21,19 @@ func (v Rates) Exist() bool { return v.of != nil }
 func (v Rates) Has(id uint64) bool { return v.of.Has(id) }
 
 // Config returns the settings of all quotas.
-func (v Rates) Config() quota.Config { return v.of.Config }
+func (v Rates) Config() quota.Config {
+	c := v.of.Config
+	c.Exempt, c.AbsoluteExempt = slices.Clone(c.Exempt), slices.Clone(c.AbsoluteExempt)
+	return c
+}
 
 // Find returns the quota of a request, or nil. role is that of a login, or "".
-func (v Rates) Find(path, role string) *quota.RateRule { return v.of.Find(path, role) }
+func (v Rates) Find(path, role string) *quota.RateRule { return copyOfFlat(v.of.Find(path, role)) }
 
 // FindInMount is Find without the global quota.
-func (v Rates) FindInMount(path, role string) *quota.RateRule { return v.of.FindInMount(path, role) }
+func (v Rates) FindInMount(path, role string) *quota.RateRule {
+	return copyOfFlat(v.of.FindInMount(path, role))
+}
 
 // HasRoles reports whether a quota names a role of the mount.
 func (v Rates) HasRoles(mount string) bool { return v.of.HasRoles(mount) }

@@ -20,12 +20,12 @@ func (v Scope) Rules() Rules { return Rules{&v.m.Rules, v.in} }
 
 func policyIn(in namespace.ID, p policy.Policy) policy.Policy {
 	p.Name = nameIn(in, p.Name)
-	return p
+	return copyOfPolicy(p)
 }
 
 func roleIn(in namespace.ID, r role.Role) role.Role {
 	r.Name = nameIn(in, r.Name)
-	return r
+	return copyOfRole(r)
 }
 
 // LivePolicy returns a stored policy unless it has expired.
@@ -35,7 +35,15 @@ func (v Rules) LivePolicy(name string, now token.Instant) (policy.Policy, bool) 
 }
 
 // Policies returns the stored policies, sorted by name.
-func (v Rules) Policies() []policy.Policy { return v.PolicyTable().Values() }
+func (v Rules) Policies() []policy.Policy {
+	all := v.PolicyTable().Values()
+	if seesRoot(v.in) { // the table of another namespace is a copy already
+		for i := range all {
+			all[i] = copyOfPolicy(all[i])
+		}
+	}
+	return all
+}
 
 // PoliciesChanged reports whether one of the named policies may have changed after epoch.
 func (v Rules) PoliciesChanged(names []string, epoch uint64) bool {
@@ -49,7 +57,9 @@ func (v Rules) Policy(name string) (policy.Policy, bool) {
 }
 
 // PolicyNames returns the names of all stored policies, sorted.
-func (v Rules) PolicyNames() []string { return v.PolicyTable().Keys() }
+func (v Rules) PolicyNames() []string {
+	return namesIn(ordered.Tree[policy.Policy](v.of.PolicyTable()), v.in)
+}
 
 // PolicyTable returns an immutable copy of the stored policies.
 func (v Rules) PolicyTable() ordered.Map[policy.Policy] {
@@ -63,7 +73,7 @@ func (v Rules) Role(name string) (role.Role, bool) {
 }
 
 // RoleNames returns the names of all token roles, sorted.
-func (v Rules) RoleNames() []string { return v.RoleTable().Keys() }
+func (v Rules) RoleNames() []string { return namesIn(ordered.Tree[role.Role](v.of.RoleTable()), v.in) }
 
 // RoleTable returns an immutable copy of the token roles.
 func (v Rules) RoleTable() ordered.Map[role.Role] {

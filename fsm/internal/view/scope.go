@@ -14,21 +14,18 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/feature/leases"
 	"github.com/tokengrove/grove/fsm/internal/feature/loginmfa"
 	"github.com/tokengrove/grove/fsm/internal/feature/tokenusage"
-	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/revokedpath"
 	"github.com/tokengrove/grove/fsm/setting"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/fsm/usage"
 )
 
 // Scope reads the state of one scope, and the few facts of the cluster that every request depends on: time,
 // versions, switches, audit devices and rate limits.
 //
-// A Scope takes and returns the names that its namespace uses, and does not find the objects of another one.
+// A Scope takes and returns the names that its namespace uses, and finds no object above or beside it.
 // Only the source path of a token stays a key, so that each record tells its namespace.
-type Scope struct {
-	m  *core.Machine
-	in namespace.ID
-}
+type Scope struct{ wall }
 
 // Index returns the last log index that was applied or passed.
 func (v Scope) Index() uint64 { return v.m.Index() }
@@ -89,35 +86,64 @@ func (v Scope) LookupAccessor(a token.Accessor, now token.Instant) (token.Record
 }
 
 // Rotations returns the keys of the rotated tokens.
-func (v Scope) Rotations() core.Rotations { return v.m.Rotations() }
+func (v Scope) Rotations() core.Rotations {
+	if !seesRoot(v.in) {
+		return core.Rotations{}
+	}
+	return v.m.Rotations()
+}
 
 // ImportedKeys returns the keys that were ever imported.
-func (v Scope) ImportedKeys() imported.Set { return apikey.ImportedKeys(v.m) }
+func (v Scope) ImportedKeys() imported.Set {
+	if !seesRoot(v.in) {
+		return imported.Set{}
+	}
+	return apikey.ImportedKeys(v.m)
+}
 
 // PreviewImport returns the outcome that the import of a key would have, unless a limit refuses it.
 func (v Scope) PreviewImport(
 	k *apikey.ImportedKey, revive bool, now token.Instant,
 ) (core.ImportOutcome, token.Accessor) {
+	if !seesRoot(v.in) {
+		var none core.ImportOutcome
+		return none, ""
+	}
 	return apikey.PreviewImport(v.m, k, revive, now)
 }
 
 // TokenOfRevokedKey returns the Record.Hash of the token that RevokeKey acts on.
 func (v Scope) TokenOfRevokedKey(key token.Hash, now token.Instant) (h token.Hash, replaced *core.Rotation) {
-	return v.m.TokenOfRevokedKey(key, now)
+	if !seesRoot(v.in) {
+		return key, nil
+	}
+	h, replaced = v.m.TokenOfRevokedKey(key, now)
+	return h, copyOfFlat(replaced)
 }
 
 // AcceptsLeakReport reports whether the token h is alive, and anyone may revoke it with its key.
 func (v Scope) AcceptsLeakReport(h token.Hash, now token.Instant) bool {
-	return v.m.AcceptsLeakReport(h, now)
+	return v.m.AcceptsLeakReport(v.hash(h), now)
 }
 
-// TokenCounter returns a counter that is valid as long as v.
+// TokenCounter returns a counter for the tokens in and below the scope that is valid as long as v.
 func (v Scope) TokenCounter(now token.Instant) *tokenusage.TokenCounter {
+	if !seesRoot(v.in) {
+		return tokenusage.NewTokenCounterWithin(v.m, now, v.reachesKey)
+	}
 	return tokenusage.NewTokenCounter(v.m, now)
 }
 
-// Usage returns the request counts of tokens.
-func (v Scope) Usage() tokenusage.Usage { return *tokenusage.Of(v.m) }
+// UsageOf returns the request counts of a token.
+func (v Scope) UsageOf(h token.Hash) usage.History { return tokenusage.Of(v.m).Of(v.hash(h)) }
+
+// Usage returns the request counts of all tokens. It is empty outside of the root namespace.
+func (v Scope) Usage() tokenusage.Usage {
+	if !seesRoot(v.in) {
+		return tokenusage.Usage{}
+	}
+	return *tokenusage.Of(v.m)
+}
 
 // Adoptions returns the state of the adoption of tokens.
 func (v Scope) Adoptions() (a adoption.Adoptions) {
@@ -130,12 +156,17 @@ func (v Scope) Adoptions() (a adoption.Adoptions) {
 // ContainmentOfAccount returns a containment that refuses the login of a name at the method with that accessor.
 // makers are those of the new token.
 func (v Scope) ContainmentOfAccount(accessor, name string, makers token.Origin) (l core.Lock, contained bool) {
+	if !seesRoot(v.in) {
+		return l, false
+	}
 	return v.m.ContainmentOfAccount(accessor, name, makers)
 }
 
-// BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The caller must not
-// modify them.
-func (v Scope) BatchIssuers() []core.BatchIssuer { return v.m.BatchIssuers() }
+// BatchIssuers returns the issuers whose tokens the cluster accepts, newest first.
+func (v Scope) BatchIssuers() []core.BatchIssuer { return copyOf(v.m.BatchIssuers()) }
+
+// BatchIssuer returns the issuer of new batch tokens.
+func (v Scope) BatchIssuer() core.BatchIssuer { return v.m.BatchIssuers()[0] }
 
 // BatchAlive reports whether a batch token is valid.
 func (v Scope) BatchAlive(b *core.BatchToken, now token.Instant) bool {
@@ -144,13 +175,16 @@ func (v Scope) BatchAlive(b *core.BatchToken, now token.Instant) bool {
 
 // BatchRecord is BatchToken.Record with the entity and the ceilings that the token inherits.
 func (v Scope) BatchRecord(b *core.BatchToken, h token.Hash) token.Record {
+	if !v.reachesKey(b.Path) {
+		return token.Record{}
+	}
 	return v.m.BatchRecord(b, h)
 }
 
 // MayHaveStoppedBatchToken reports whether a revocation or a lock at or after a time may apply to a batch
-// token of an entity.
+// token of an entity. Only the root namespace can rule that out.
 func (v Scope) MayHaveStoppedBatchToken(entity string, parent token.Accessor, at token.Instant) bool {
-	return v.m.MayHaveStoppedBatchToken(entity, parent, at)
+	return !seesRoot(v.in) || v.m.MayHaveStoppedBatchToken(entity, parent, at)
 }
 
 // Origin names the issuer and the present state, for a signed token.
@@ -165,7 +199,7 @@ func (v Scope) HasOrigin(origin string, at token.Instant) bool { return v.m.HasO
 // The root namespace sees the names of another one behind its path. Any other sees only the ID of a foreign entity.
 func (v Scope) Owner(entity string) core.Owner {
 	o, table := v.m.Owner(entity), v.m.Namespaces.Table
-	if home := namespace.Of(o.Name); !seesRoot(v.in) && !table.Reaches(v.in, home) {
+	if !v.reachesKey(o.Name) {
 		return core.Owner{ID: o.ID}
 	}
 	o.Name = table.ShowIn(v.in, o.Name)
@@ -176,7 +210,26 @@ func (v Scope) Owner(entity string) core.Owner {
 }
 
 // Owners returns the evaluator of conditions on owners and groups.
-func (v Scope) Owners() filter.Owners { return v.m.Owners() }
+func (v Scope) Owners() filter.Owners {
+	if !seesRoot(v.in) {
+		return walledOwners{v.m.Owners(), v.wall}
+	}
+	return v.m.Owners()
+}
+
+// walledOwners knows no entity behind the wall.
+type walledOwners struct {
+	of filter.Owners
+	wall
+}
+
+func (o walledOwners) IsOwner(entity, owner string) bool {
+	return !o.hidesEntity(entity) && o.of.IsOwner(entity, owner)
+}
+
+func (o walledOwners) InGroup(entity string, pin token.Pin, group string) bool {
+	return !o.hidesEntity(entity) && o.of.InGroup(entity, pin, group)
+}
 
 // UnknownOwners returns the conditions of f that name no stored entity or group.
 func (v Scope) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
@@ -189,7 +242,12 @@ func (v Scope) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
 }
 
 // ProvenOwner is Owner with only the groups that grant to a token.
-func (v Scope) ProvenOwner(l token.Login) core.Owner { return loginmfa.ProvenOwner(v.m, l) }
+func (v Scope) ProvenOwner(l token.Login) core.Owner {
+	if v.hidesEntity(l.Entity) {
+		return core.Owner{ID: l.Entity}
+	}
+	return loginmfa.ProvenOwner(v.m, l)
+}
 
 // Prunable returns those of ids that are implicit and have had no login since before.
 func (v Scope) Prunable(ids []identity.ID, before token.Instant) []identity.ID {
@@ -201,7 +259,12 @@ func (v Scope) Prunable(ids []identity.ID, before token.Instant) []identity.ID {
 
 // UnprovenGroups returns the names of the groups of an entity that grant nothing to a token without a proof
 // while SwitchLoginProof is on.
-func (v Scope) UnprovenGroups(entity string) []string { return loginmfa.UnprovenGroups(v.m, entity) }
+func (v Scope) UnprovenGroups(entity string) []string {
+	if v.hidesEntity(entity) {
+		return nil
+	}
+	return loginmfa.UnprovenGroups(v.m, entity)
+}
 
 // WithholdGroups takes from e the groups that grant nothing to a token with that proof, and reports whether
 // there were any.
@@ -232,5 +295,5 @@ func (v Scope) CheckPolicy(c *core.PutPolicy, now token.Instant) error {
 
 // RevocationList returns the list of an issuer in constant time.
 func (v Scope) RevocationList(mount, issuer string) leases.RevocationList {
-	return leases.RevocationListOf(v.m, mount, issuer)
+	return leases.RevocationListOf(v.m, v.mountUUID(mount), issuer)
 }

@@ -42,7 +42,7 @@ func AdviseOfDisabling(rq *request.Context, path string) {
 		return
 	}
 	var hasCertificates bool
-	rq.Scope().View(func(v fsm.ScopeView) { hasCertificates = new(v.Certificates().View()).HasMount(mt.UUID) })
+	rq.Scope().View(func(v fsm.ScopeView) { hasCertificates = v.Certificates().OfMount(mt.UUID).Exist() })
 	if !hasCertificates {
 		return
 	}
@@ -71,7 +71,9 @@ func readHierarchy(rq *request.Context) *hierarchy {
 		leaves: map[issuer]int{}, signedCAs: map[issuer][]identity{},
 	}
 	var view fsm.CertificateView
-	rq.Scope().View(func(v fsm.ScopeView) { view, h.mounts = v.Certificates().View(), v.MountTable().All() })
+	rq.Scope().View(func(v fsm.ScopeView) {
+		view, h.mounts = fsm.AcrossNamespaces(v).Certificates().View(), v.MountTable().All()
+	})
 	for c := range view.ByExpiry {
 		if c.Expired(rq.NowDate()) || view.Listed(c) != 0 {
 			continue

@@ -135,7 +135,7 @@ func (c callbacks) leaseAlive(id string) (alive bool, err error) {
 	}
 	c.rq.Scope().View(func(v fsm.ScopeView) {
 		if l, ok := v.Leases().Get(id+c.rq.LeaseSuffix(), c.rq.State.Now); ok {
-			holder := v.Tokens().Status(l.Owner, c.rq.State.Now)
+			holder := fsm.AcrossNamespaces(v).Tokens().Status(l.Owner, c.rq.State.Now)
 			// The request comes from a host, so only the gates that suspend the holder apply.
 			a := request.Admission{Status: &holder, Waived: ^request.SetOf(request.EntityGate, request.LockGate)}
 			gate, _ := a.Pass()

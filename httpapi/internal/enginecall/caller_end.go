@@ -22,8 +22,8 @@ const maxRenewedAncestors = 256
 func (t certificateTable) CallerEnd() (end token.Instant) {
 	var chain []forest.TokenCopy
 	t.rq.Scope().View(func(v fsm.ScopeView) {
-		if chain = v.Tokens().Chain(t.rq.Caller.Accessor, maxRenewedAncestors+1); len(chain) > maxRenewedAncestors {
-			end = v.Tokens().EarliestDeadline(chain[maxRenewedAncestors].Record().Hash)
+		if chain = fsm.AcrossNamespaces(v).Tokens().Chain(t.rq.Caller.Accessor, maxRenewedAncestors+1); len(chain) > maxRenewedAncestors {
+			end = fsm.AcrossNamespaces(v).Tokens().EarliestDeadline(chain[maxRenewedAncestors].Record().Hash)
 		}
 	})
 	for i := range chain {

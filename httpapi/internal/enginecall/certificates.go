@@ -36,18 +36,17 @@ func (t certificateTable) Find(serial engine.Serial) (engine.StoredCertificate, 
 	}}, found
 }
 
-func (t certificateTable) view() *fsm.CertificateView {
-	v := new(fsm.CertificateView)
-	t.rq.Scope().View(func(view fsm.ScopeView) { *v = view.Certificates().View() })
-	return v
+func (t certificateTable) view() (own fsm.MountCertificates) {
+	t.rq.Scope().View(func(v fsm.ScopeView) { own = v.Certificates().OfMount(t.mount.UUID) })
+	return own
 }
 
 func (t certificateTable) Serials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().Serials(t.mount.UUID, string(after), pageSize(limit), t.rq.NowDate()))
+	return serials(t.view().Serials(string(after), pageSize(limit), t.rq.NowDate()))
 }
 
 func (t certificateTable) RevokedSerials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().ListedSerials(t.mount.UUID, string(after), pageSize(limit), t.rq.NowDate()))
+	return serials(t.view().ListedSerials(string(after), pageSize(limit), t.rq.NowDate()))
 }
 
 func pageSize(limit int) int {

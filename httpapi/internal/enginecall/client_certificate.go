@@ -30,6 +30,7 @@ func StoredCertificates(rq *request.Context, chain []engine.CertificateRef) (sto
 
 func findCertificateRows(rq *request.Context, ref engine.CertificateRef) (rows []fsm.Certificate) {
 	rq.Scope().View(func(v fsm.ScopeView) {
+		v = fsm.AcrossNamespaces(v)
 		for uuid := range new(v.Certificates().View()).Mounts {
 			if c, ok := v.Certificates().Find(uuid, string(ref.Serial), rq.Node.LocalInstant()); ok {
 				rows = append(rows, c)
@@ -78,7 +79,7 @@ func hasRevocationMark(rq *request.Context, chain []engine.CertificateRef) bool 
 			return true
 		}
 	}
-	for _, ended := range (certificateTable{rq: rq}).view().EndedIssuers() {
+	for _, ended := range allCertificates(rq).EndedIssuers() {
 		if slices.Contains(keys, ended.Key) {
 			return true
 		}
@@ -90,7 +91,7 @@ func hasRevocationMark(rq *request.Context, chain []engine.CertificateRef) bool 
 // authority's key can write them, so no namespace can revoke the authority of another.
 func mountHasMark(rq *request.Context, mountType string, keys []string) bool {
 	var stores iter.Seq[storage.Store]
-	rq.Scope().View(func(v fsm.ScopeView) { stores = v.AuthorityStores(mountType) })
+	rq.Scope().View(func(v fsm.ScopeView) { stores = fsm.AcrossNamespaces(v).AuthorityStores(mountType) })
 	for store := range stores {
 		tx := engine.NewTx(store)
 		if slices.ContainsFunc(keys, func(key string) bool { _, marked := tx.Peek(key); return marked }) {
@@ -101,3 +102,10 @@ func mountHasMark(rq *request.Context, mountType string, keys []string) bool {
 }
 
 func (c callbacks) chainRevoked(chain []engine.CertificateRef) bool { return ChainRevoked(c.rq, chain) }
+
+// allCertificates returns the certificates of all namespaces.
+func allCertificates(rq *request.Context) *fsm.CertificateView {
+	all := new(fsm.CertificateView)
+	rq.Scope().View(func(v fsm.ScopeView) { *all = fsm.AcrossNamespaces(v).Certificates().View() })
+	return all
+}

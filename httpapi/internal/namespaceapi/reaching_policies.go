@@ -13,7 +13,7 @@ func warnOfReachingPolicies(rq *request.Context, child string) error {
 	for n := rq.Namespace; n != nil && table.Reaches(rq.Caller.Namespace(), n.ID); n = table.Get(n.Parent) {
 		holder := token.Record{Path: n.ID.Key(request.TokenMount)}
 		var all, reaching []string
-		rq.Scope().View(func(v fsm.ScopeView) { all = v.HomeOf(&holder).Rules().PolicyNames() })
+		rq.Scope().View(func(v fsm.ScopeView) { all = rq.CallerView(v).HomeOf(&holder).Rules().PolicyNames() })
 		for _, name := range all {
 			if err := rq.Pacer().Pace(); err != nil {
 				return err

@@ -88,10 +88,14 @@ func (t MFA) SecretsAfter(method, entity string, yield func(mfa.Secret) bool) {
 }
 
 // SecretsOf returns the secrets of an entity.
-func (t MFA) SecretsOf(entity string) (secrets []mfa.Secret) { return t.Table.SecretsOf(entity) }
+func (t MFA) SecretsOf(entity string) (secrets []mfa.Secret) {
+	return slices.DeleteFunc(t.Table.SecretsOf(entity), func(s mfa.Secret) bool { return t.hides(s.Method) })
+}
 
 // MaySelfEnroll reports whether an entity may get a secret for a method during a login.
-func (t MFA) MaySelfEnroll(method, entity string) bool { return t.Table.MaySelfEnroll(method, entity) }
+func (t MFA) MaySelfEnroll(method, entity string) bool {
+	return !t.hides(method) && t.Table.MaySelfEnroll(method, entity)
+}
 
 // CountSecrets returns the number of secrets, and of those that are locked out. It reads them all.
 func (t MFA) CountSecrets(now token.Instant) (all, lockedOut int) { return t.Table.CountSecrets(now) }

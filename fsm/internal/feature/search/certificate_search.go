@@ -60,6 +60,9 @@ type CertificatePage struct {
 
 // Certificates returns one page of the matches of a query, those that expire first at its start.
 func (s *Search) Certificates(q CertificateQuery, after string, limit int) (page CertificatePage) {
+	if s.within != nil {
+		return page // only the root namespace searches certificates
+	}
 	status, size, last := s.CertificateStatus(), 0, ""
 	for c, path := range s.SelectCertificates(q, status) {
 		switch page.Count++; {

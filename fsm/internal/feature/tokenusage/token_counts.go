@@ -16,6 +16,7 @@ import (
 // TokenCounter computes the figures of budgets and usage that lists show, filter and sort by. It is
 // not safe for concurrent use.
 type TokenCounter struct {
+	reaches      func(path string) bool // nil for all tokens
 	budgets      func() *budget.Table
 	usage        Usage
 	now          token.Date
@@ -52,6 +53,9 @@ func FrozenCounter(f *core.Frozen, now token.Instant) *TokenCounter {
 
 // Of returns a count of a token, or filter.NoCount.
 func (c *TokenCounter) Of(rec *token.Record, field filter.Field) int64 {
+	if c.reaches != nil && !c.reaches(rec.Path) {
+		return filter.NoCount
+	}
 	return c.Count(forest.Metering{Hash: rec.Hash, Budget: rec.Budget, TrackUsage: rec.TrackUsage}, field)
 }
 
@@ -98,4 +102,11 @@ func countBudget(chain budget.Chain, field filter.Field) int64 {
 	default:
 		return int64(percent)
 	}
+}
+
+// NewTokenCounterWithin returns a counter whose Of answers only for the tokens whose source path passes reaches.
+func NewTokenCounterWithin(m *core.Machine, now token.Instant, reaches func(path string) bool) *TokenCounter {
+	c := *NewTokenCounter(m, now)
+	c.reaches = reaches
+	return &c
 }
