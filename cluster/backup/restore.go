@@ -151,7 +151,10 @@ func (svc *Service) install(
 		}
 	}
 	report, err = svc.replaceState(ctx, r, m, how, resume, allowTransfers)
-	report.Keys, report.Unreadable, report.CutCalls = keys, svc.lacksSealKey(m), cut
+	report.Keys, report.Unreadable = keys, svc.lacksSealKey(m)
+	if report.Effects != nil {
+		report.Effects.CutCalls = cut
+	}
 	return report, err
 }
 

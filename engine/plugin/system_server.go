@@ -23,10 +23,9 @@ type System interface {
 	// Wrap puts a JSON object behind a wrapping token.
 	Wrap(ctx context.Context, data json.RawMessage, ttl time.Duration) (*Wrapped, error)
 	Cluster() (name, id string)
-	Mount() MountState
 }
 
-// MountState holds the flags of a mount that a plugin can ask for.
+// MountState holds the flags of a mount that a plugin can ask for. A System may have a method Mount that returns them.
 type MountState struct {
 	Tainted bool // it is being removed
 	Local   bool
@@ -72,12 +71,19 @@ func (s *systemServer) MaxLeaseTTL(context.Context, *pb.Empty) (*pb.TTLReply, er
 	return &pb.TTLReply{TTL: int64(ttl)}, nil
 }
 
+func (s *systemServer) mount() MountState {
+	if system, ok := s.system.(interface{ Mount() MountState }); ok {
+		return system.Mount()
+	}
+	return MountState{}
+}
+
 func (s *systemServer) Tainted(context.Context, *pb.Empty) (*pb.TaintedReply, error) {
-	return &pb.TaintedReply{Tainted: s.system.Mount().Tainted}, nil
+	return &pb.TaintedReply{Tainted: s.mount().Tainted}, nil
 }
 
 func (s *systemServer) CachingDisabled(context.Context, *pb.Empty) (*pb.CachingDisabledReply, error) {
-	return &pb.CachingDisabledReply{Disabled: s.system.Mount().NoCache}, nil
+	return &pb.CachingDisabledReply{Disabled: s.mount().NoCache}, nil
 }
 
 func (*systemServer) ReplicationState(context.Context, *pb.Empty) (*pb.ReplicationStateReply, error) {
@@ -89,7 +95,7 @@ func (*systemServer) MlockEnabled(context.Context, *pb.Empty) (*pb.MlockEnabledR
 }
 
 func (s *systemServer) LocalMount(context.Context, *pb.Empty) (*pb.LocalMountReply, error) {
-	return &pb.LocalMountReply{Local: s.system.Mount().Local}, nil
+	return &pb.LocalMountReply{Local: s.mount().Local}, nil
 }
 
 func (s *systemServer) PluginEnv(context.Context, *pb.Empty) (*pb.PluginEnvReply, error) {
