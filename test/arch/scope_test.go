@@ -9,9 +9,13 @@ import (
 // crossings lists the files outside of httpapi/request that leave the scope of their request, each with the reason.
 // All of them judge a credential, or serve the root namespace.
 var crossings = map[string]string{
-	"httpapi/decode_request.go":    "it enters the namespace that the request addresses",
-	"httpapi/idempotent_replay.go": "it admits the sender of a repeat, which may be used up",
-	"httpapi/read_consistency.go":  "it reads the limits of the token before the gates do",
+	"httpapi/dead_self_revocation.go": "it records the logout of a token whose namespace is deleted",
+	"httpapi/decode_request.go":       "it enters the namespace that the request addresses",
+	"httpapi/idempotent_replay.go":    "it admits the sender of a repeat, which may be used up",
+	"httpapi/read_consistency.go":     "it reads the limits of the token before the gates do",
+
+	"httpapi/explainapi/namespace.go": "it examines a token in its own namespace",
+	"httpapi/explainapi/why.go":       "it repeats the admission of a request below the namespace of the caller",
 
 	"httpapi/gatewayapi/check.go":     "a check starts in the root namespace, which has the gateways",
 	"httpapi/gatewayapi/namespace.go": "a check admits the tokens of the namespace that root has named",
@@ -22,6 +26,7 @@ var crossings = map[string]string{
 	"httpapi/internal/enginecall/client_certificate.go": "the revocation of a certificate holds at every login",
 	"httpapi/internal/incidentapi/source.go":            "root names a token of any namespace as a source",
 	"httpapi/mounts/login_origin.go":                    "a login descends from its certificate, wherever that was issued",
+	"httpapi/mounts/own_credentials.go":                 "it admits an identity token, which only the root namespace issues",
 	"httpapi/oauthapi/introspect_and_revoke.go":         "it admits the tokens of the namespace that root's client names",
 	"httpapi/oauthapi/subject.go":                       "it admits the subject of a signed token",
 	"httpapi/sysapi/capabilities.go":                    "it examines a token that the caller reaches",
