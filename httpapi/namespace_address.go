@@ -76,7 +76,9 @@ func (ro *router) findAddress(named, path string) (n *namespace.Namespace, rest 
 	}
 	n, rest = table.Descend(n, path)
 	if below, revocation = cutTokenRevocation(rest); below != "" && !ro.isMounted(n.ID.Key(rest)) {
-		return request.UnknownNamespace(n.Path + below), revocation, false
+		guessed := request.UnknownNamespace(n.Path + below)
+		guessed.Parent = n.ID
+		return guessed, revocation, false
 	}
 	return n, rest, true
 }

@@ -84,6 +84,20 @@ func TestRevocationCountsWhileItsNamespaceIsDeleted(t *testing.T) {
 	}
 }
 
+func TestPathOfARevocationRevealsNoMount(t *testing.T) {
+	t.Parallel()
+	root := newRootTenant(t)
+	root.child("red").withSecret()
+	blue := root.child("blue").holder("admin", `path "*" { capabilities = ["update", "list", "sudo"] }`)
+	for _, token := range []string{"", blue.token} {
+		for _, method := range []string{"LIST", "POST"} {
+			for _, mount := range []string{"kv", "missing"} {
+				root.s.Call(method, token, "red/"+mount+"/auth/token/revoke", obj{"token": "x"}).Want(403)
+			}
+		}
+	}
+}
+
 func TestWhyAcrossNamespaces(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)
@@ -97,7 +111,8 @@ func TestWhyAcrossNamespaces(t *testing.T) {
 	}{
 		{ci.at(red), "kv/s", "granted"}, {ci.at(blue), "kv/s", "no_rule"}, {red, "sys/audit", "root_only"},
 		{app.at(root), "kv/s", "other_namespace"}, {app.at(blue), "kv/s", "other_namespace"},
-		{app.at(root), "red/kv/s", "granted"},
+		{app.at(root), "red/kv/s", "granted"}, {root, "red/sys/audit", "root_only"}, {ci.at(root), "red/kv/s", "granted"},
+		{app.at(root), "auth/token/lookup-self", "granted"}, {ci.at(red), "auth/token/lookup-self", "granted"},
 	} {
 		// No asker may read the policy that decides.
 		c.asker.set("sys/grove/why", obj{"capability": "read", "path": c.path}).Is("data.reason", c.reason).Is("data.rules", []any{})

@@ -216,6 +216,7 @@ func (s *OldServer) Source(ctx context.Context) (string, error) {
 		Accessor string
 		Store    struct{ Accessor string } `json:"token/"`
 	}
+	var failure error // of a server that is sealed or overloaded, and may tell later
 	// The first path answers every token that may use the token store.
 	for _, path := range []string{"sys/internal/ui/mounts/auth/token/", "sys/auth"} {
 		err := s.get(ctx, path, &data)
@@ -226,8 +227,11 @@ func (s *OldServer) Source(ctx context.Context) (string, error) {
 		if _, unreachable := errors.AsType[unreachableError](err); unreachable {
 			return "", err
 		}
+		if err != nil && !errors.Is(err, ErrForbidden) && !isMissing(err) {
+			failure = err
+		}
 	}
-	return "", nil
+	return "", failure
 }
 
 // Accessors lists the accessors of all tokens.

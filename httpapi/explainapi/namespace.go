@@ -43,13 +43,10 @@ func warnOfNamespaceBelow(rq *request.Context, s *subject, path string) {
 const OtherNamespace acl.Reason = "other_namespace"
 
 // askedNamespace returns the namespace and the path of a holder's question. The request itself is served in the
-// holder's namespace. If it is addressed above that, the path may lead there.
+// holder's namespace. The path may lead further down than the address.
 func askedNamespace(rq *request.Context) (*namespace.Namespace, string) {
 	n, path := rq.Input.Namespace, rq.Fields.Text("path")
-	if rq.Namespace.Contains(n) {
-		return n, path
-	}
-	if below, rest := rq.State.Namespaces.Descend(n, path); rq.Namespace.Contains(below) {
+	if below, rest := rq.State.Namespaces.Descend(n, path); rest != "" && rq.Namespace.Contains(below) {
 		return below, rest
 	}
 	return n, path

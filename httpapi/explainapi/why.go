@@ -57,6 +57,9 @@ func (e *explainer) why(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	n, path := askedNamespace(rq)
+	if rt, _ := e.staticRoute(path); rt != nil && rt.Reach == request.OfCaller {
+		n = rq.Namespace
+	}
 	if !rq.Namespace.Contains(n) {
 		return wire.System(answerOutside(rq, n, capability)), nil
 	}

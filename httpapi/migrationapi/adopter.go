@@ -98,7 +98,7 @@ func (a *API) Adopt(rq *request.Context, id token.ID) (bool, error) {
 	var refusal, held error
 	ctx, cancel := rq.Outbound()
 	defer cancel()
-	known, err := a.ask(ctx, rq, func(old *adoption.OldServer) (_ bool, err error) {
+	known, err := a.askToAdopt(ctx, rq, func(old *adoption.OldServer) (_ bool, err error) {
 		var t *adoption.Token
 		if t, held, err = a.lookupForAdoption(ctx, rq, old, id); err != nil {
 			return false, err
@@ -147,9 +147,6 @@ func (a *API) ask(
 		var ok bool
 		if attempt, ok = a.guesses.begin(rq.Input.HTTP.RemoteAddr, rq.Auth.ReportedClient, rq.Node.Now()); !ok {
 			return errTooManyGuesses
-		}
-		if err := checkSource(ctx, a.cluster, old); err != nil { // the copy may have followed the start
-			return err
 		}
 		known, err = question(old)
 		return err

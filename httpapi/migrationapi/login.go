@@ -130,7 +130,7 @@ func (l logins) askOnce(ctx context.Context, credentials []string, q question) (
 	if l.api.refused.has(key, l.rq.Node.Now()) {
 		return false, nil
 	}
-	known, err := l.api.ask(ctx, l.rq, func(old *adoption.OldServer) (bool, error) {
+	known, err := l.api.askToAdopt(ctx, l.rq, func(old *adoption.OldServer) (bool, error) {
 		known, err := q(old)
 		if errors.Is(err, adoption.ErrSecondFactor) || errors.Is(err, adoption.ErrLoginRefused) ||
 			errors.Is(err, adoption.ErrForbidden) { // trying again does not help

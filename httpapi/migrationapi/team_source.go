@@ -24,6 +24,19 @@ const (
 var errTeamSource = errors.New("credentials are adopted only in the root namespace, " +
 	"where a team's token would get the policies that have the same names")
 
+// askToAdopt is ask for a credential that Grove would accept. The copy into a namespace may have followed the start
+// of the adoption. Revocations still reach the old server then.
+func (a *API) askToAdopt(
+	ctx context.Context, rq *request.Context, question func(*adoption.OldServer) (bool, error),
+) (known bool, err error) {
+	return a.ask(ctx, rq, func(old *adoption.OldServer) (bool, error) {
+		if err := checkSource(ctx, a.cluster, old); err != nil {
+			return false, err
+		}
+		return question(old)
+	})
+}
+
 // checkSource returns an error that wraps errTeamSource unless the old server certainly was not copied into a namespace.
 func checkSource(ctx context.Context, c request.Cluster, old *adoption.OldServer) error {
 	paths := teamSources(c)

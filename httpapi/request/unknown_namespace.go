@@ -6,6 +6,7 @@ import (
 
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
 // unknownID has the length of a generated ID, so its keys are well formed. No command can act in it.
@@ -22,6 +23,12 @@ func (rq *Context) HasUnknownAddress() bool {
 	return rq.Input.Namespace != nil && rq.Input.Namespace.ID == unknownID
 }
 
+// hasGuessedAddress reports whether the path misses a namespace or a mount below the address's Parent. A refusal must
+// be the one that an existing mount gives, or else a stranger could list the mounts.
+func (rq *Context) hasGuessedAddress() bool {
+	return rq.HasUnknownAddress() && rq.Input.Namespace.Parent != ""
+}
+
 // TokenRevocations are the routes that count while their namespace is deleted. Their clients take the token for
 // ended, so an undo of the deletion must not bring it back.
 var TokenRevocations = []string{
@@ -33,6 +40,9 @@ var TokenRevocations = []string{
 // must give up the caller's own tokens, or name a token whose home is gone. Any other token lies outside the address.
 func (rq *Context) revokesWithoutAddress(rt *Route, home namespace.ID) bool {
 	if !slices.Contains(TokenRevocations, rq.Input.Path) {
+		return false
+	}
+	if rq.hasGuessedAddress() && !rq.State.Namespaces.Reaches(rq.Caller.Namespace(), rq.Input.Namespace.Parent) {
 		return false
 	}
 	var named string
@@ -60,6 +70,9 @@ func (rq *Context) addressRefusal() error {
 		if table.Find(namespace.RootNamespace(), rq.Namespace.Path) != nil {
 			return errNamespaceIsNew
 		}
+		if rq.hasGuessedAddress() && !rq.CallerHasAllRights() {
+			return apierror.ErrPermissionDenied
+		}
 		return ErrNoNamespace
 	}
 	if rq.Input.Namespace != nil {
@@ -73,7 +86,7 @@ func (rq *Context) addressRefusal() error {
 // withoutToken returns the admission of a request that has no live token. A wrong address explains its refusal
 // better than the token does, except that a revocation must learn that its token has ended.
 func (g Gatekeeper) withoutToken() Admission {
-	if slices.Contains(TokenRevocations, g.rq.Input.Path) {
+	if g.rq.hasGuessedAddress() || slices.Contains(TokenRevocations, g.rq.Input.Path) {
 		return Admission{}
 	}
 	return Admission{NamespaceRefusal: g.rq.addressRefusal()}

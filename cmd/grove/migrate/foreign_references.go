@@ -78,8 +78,10 @@ func (m *migration) checkAccessor(path, field, accessor string) {
 // checkIdentityReferences checks both ends of a membership, because a run may copy only one of the namespaces.
 func (m *migration) checkIdentityReferences(path string, old object) {
 	m.checkIDs(path, "member_entity_ids", entityFolder, old.texts("member_entity_ids"))
-	for _, field := range []string{"member_group_ids", "parent_group_ids", "direct_group_ids"} {
-		m.checkIDs(path, field, groupFolder, old.texts(field))
+	m.checkIDs(path, "member_group_ids", groupFolder, old.texts("member_group_ids"))
+	if m.references.hasNeighbors { // OpenBao leaves the ID of a deleted parent in its member groups
+		m.checkIDs(path, "parent_group_ids", groupFolder, old.texts("parent_group_ids"))
+		m.checkIDs(path, "direct_group_ids", groupFolder, old.texts("direct_group_ids"))
 	}
 	for _, alias := range append(old.objects("aliases"), old.object("alias")) {
 		m.checkAccessor(path, "mount_accessor", object(alias).text("mount_accessor"))

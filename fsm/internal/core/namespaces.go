@@ -140,7 +140,7 @@ func (*Namespaces) Scoped()         {}
 func (ns *Namespaces) Merge(mg *RestoreMerge) {
 	for _, n := range ns.Table.Rows() {
 		present := mg.Present.Namespaces.Table.Get(n.ID)
-		if present == nil {
+		if present == nil || standsInFor(present, n) {
 			continue
 		}
 		kept := *n
@@ -158,6 +158,13 @@ func (ns *Namespaces) Merge(mg *RestoreMerge) {
 			mg.Kept.Add("namespace_limits", RestoreKeeps, n.Path)
 		}
 	}
+}
+
+// standsInFor reports whether Grove has made present for the lost keys of restored. It knows none of its settings.
+func standsInFor(present, restored *namespace.Namespace) bool {
+	_, isLost := present.Metadata[namespace.LostKey]
+	_, wasLost := restored.Metadata[namespace.LostKey]
+	return isLost && !wasLost && present.Parent == namespace.Root
 }
 
 // RowNamespace is the kind of the snapshot rows of namespaces.

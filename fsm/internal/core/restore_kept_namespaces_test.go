@@ -208,6 +208,19 @@ func TestKeysWithoutANamespaceGetALockedOne(t *testing.T) {
 	}
 }
 
+func TestNamespaceFromBeforeItsLossGetsNoSettingsOfItsStandIn(t *testing.T) {
+	b, id := fsmtest.NewFixture(t), fsmtest.NamespaceID(1)
+	b.UpgradeCluster()
+	b.MustApply(fsmtest.NewNamespace(1))
+	b.MustApply(&core.AllowNamespace{ID: id, Allowance: namespace.Allowance{Addresses: []string{"::1"}}})
+	damaged := damagedFixture(t)
+	damaged.UpgradeCluster()
+	restore.Merge(b.M, damaged.M, core.Way{})
+	if n := b.M.Namespaces.Table.Get(id); n.HasLock() || n.Allowance.IsZero() {
+		t.Errorf("got the namespace %+v, want its own allowance and no lock", n)
+	}
+}
+
 func TestCheckNamesARowWithoutANamespace(t *testing.T) {
 	m := damagedFixture(t).M
 	m.Meta.Version = core.ClusterVersion

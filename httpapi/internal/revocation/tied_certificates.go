@@ -6,11 +6,11 @@ import (
 )
 
 // AdviseOfTiedCertificates warns that a suspension of tokens revokes no certificate, if the cluster
-// has tied ones.
+// has tied ones. A team always gets the advice, because it must not learn what others have.
 func AdviseOfTiedCertificates(rq *request.Context) {
 	tied := 0
 	rq.Scope().View(func(v fsm.ScopeView) { tied = v.Certificates().Tied() })
-	if tied > 0 {
+	if tied > 0 || !rq.InRoot() {
 		rq.Advise("Certificates that are tied to the suspended tokens stay valid. To revoke them, revoke the " +
 			"tokens or offboard their owner.")
 	}
