@@ -84,6 +84,28 @@ func TestRevocationCountsWhileItsNamespaceIsDeleted(t *testing.T) {
 	}
 }
 
+func TestOnlyAnAncestorRevokesATokenOfADeletedNamespace(t *testing.T) {
+	t.Parallel()
+	for _, route := range []string{"auth/token/revoke", "auth/token/revoke-orphan", "sys/grove/own/tokens/revoke"} {
+		for team, want := range map[string]int{"red": 403, "blue": 200} {
+			t.Run(route+" of "+team, func(t *testing.T) {
+				t.Parallel()
+				root, _ := newUndoingTenant(t)
+				const all = `path "*" { capabilities = ["create", "update", "sudo"] }`
+				red := root.child("red")
+				dev := red.child("dev")
+				admins := map[string]tenant{"red": red.holder("admin", all), "blue": root.child("blue").holder("admin", all)}
+				job := admins["red"].at(dev).set("auth/token/create", obj{"policies": []string{"default"}}).Text("auth.client_token")
+				deletion := red.remove("sys/namespaces/dev")
+				admins[team].post(route, obj{"token": job})
+				root.settle()
+				root.wantUndo(deletion)
+				root.as(job).get("auth/token/lookup-self").Want(want)
+			})
+		}
+	}
+}
+
 func TestPathOfARevocationRevealsNoMount(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)

@@ -8,6 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/token"
 )
@@ -279,9 +280,16 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	}
 }
 
+// reaches reports whether the step could have revoked a token of the copy. A request acts in the namespace of the token
+// that it names, so it has stayed further up only because the history had lost that token.
+func (rw *Rewind) reaches(ref forest.Ref) bool {
+	path := rw.Past.Tokens.Forest.Token(ref).Path()
+	return rw.reach.Owns(path) || rw.Past.Namespaces.Table.Reaches(rw.reach, namespace.Of(path))
+}
+
 // revokeRevived repeats a revocation that has found its token dead in the history. ref may be 0.
 func (rw *Rewind) revokeRevived(ref forest.Ref) {
-	if rw.IsRevived(ref) && rw.reach.Owns(rw.Past.Tokens.Forest.Token(ref).Path()) {
+	if rw.IsRevived(ref) && rw.reaches(ref) {
 		rw.EndTrees(LaterRevocation, "token "+string(rw.AccessorOf(ref)), ref)
 	}
 }
@@ -335,7 +343,7 @@ func (rw *Rewind) RevokeRevivedLease(id string) {
 // KeepOrphaning repeats a RevokeOrphan. If the children cannot become orphans in the copy, they end too.
 func (rw *Rewind) KeepOrphaning(t core.Target) {
 	ref, replaced := rw.FindPast(t) // a previous key is refused
-	if ref == 0 || replaced != nil || rw.findInHistory(ref) != 0 && !rw.IsRevived(ref) {
+	if ref == 0 || replaced != nil || !rw.reaches(ref) || (rw.findInHistory(ref) != 0 && !rw.IsRevived(ref)) {
 		return
 	}
 	ts, target := &rw.Past.Tokens, "token "+string(rw.AccessorOf(ref))+" without its children"
@@ -399,7 +407,7 @@ func (rw *Rewind) MatchRevived(text string, d filter.Dialect) (refs []forest.Ref
 // command in entries that are lost.
 func (rw *Rewind) keepDeaths() {
 	rw.reviveExpired()
-	rw.Step = rewindStep{}
+	rw.Step, rw.reach = rewindStep{}, namespace.All
 	isDead := func(ref forest.Ref) bool {
 		return rw.Revived[rw.Past.Tokens.Forest.Token(ref).Hash()] != revivedToken && rw.findInHistory(ref) == 0
 	}
