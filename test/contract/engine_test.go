@@ -13,7 +13,6 @@ import (
 	"github.com/tokengrove/grove/engine/database"
 	"github.com/tokengrove/grove/engine/registry"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/test/contract/internal/toyengine"
