@@ -44,7 +44,7 @@ func (s *Store) PutGroup(c *GroupChange, stamp Stamp) error {
 		return err
 	}
 	if err := cmp.Or(s.setGroupFields(g, c, stamp), s.checkMembers(g, c.Members),
-		s.checkSubgroups(g, c.Subgroups, stamp.Bounds()), s.checkLinks(g, c.Subgroups)); err != nil {
+		s.checkSubgroups(g, c.Subgroups, stamp.Bounds()), s.checkLinks(g, c.Subgroups, stamp)); err != nil {
 		return err
 	}
 	s.groups.put(g)

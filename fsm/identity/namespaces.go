@@ -126,9 +126,9 @@ func (x *namespaceIndex) first(home namespace.ID, most int) (ids []ID) {
 func (s *Store) rootGroupCount() int { return s.GroupCount() - ordered.Len(s.groups.byNamespace.ids) }
 
 // checkLinks refuses a write of g that takes its namespace beyond maxGroupLinks, or further beyond.
-func (s *Store) checkLinks(g *Group, subgroups *[]ID) error {
+func (s *Store) checkLinks(g *Group, subgroups *[]ID, stamp Stamp) error {
 	home := namespace.Of(g.Name)
-	if home == namespace.Root {
+	if home == namespace.Root || !stamp.Earlier {
 		return nil
 	}
 	added := 1 + len(g.Policies)

@@ -8,7 +8,7 @@ import (
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
-func TestLinksOfANamespacesGroupsAreBounded(t *testing.T) {
+func TestEarlierBoundOfANamespacesGroups(t *testing.T) {
 	const red, blue namespace.ID = "00000000000000a1", "00000000000000b2"
 	f := newFixture(t)
 	put := func(home namespace.ID, c GroupChange, policies int) error {
@@ -18,7 +18,9 @@ func TestLinksOfANamespacesGroupsAreBounded(t *testing.T) {
 		}
 		c.Policies = &names
 		c.Qualify(home)
-		return f.PutGroup(&c, f.stamp())
+		stamp := f.stamp()
+		stamp.Earlier = true
+		return f.PutGroup(&c, stamp)
 	}
 	var ids []ID
 	for range maxGroupLinks / manyPolicies {
@@ -45,3 +47,14 @@ func TestLinksOfANamespacesGroupsAreBounded(t *testing.T) {
 }
 
 const manyPolicies = 1024
+
+func TestNamespaceHoldsManyGroups(t *testing.T) {
+	f := newFixture(t)
+	for i := range 10_000 {
+		c := GroupChange{ID: f.id(), Create: true, Policies: &[]string{"read", "write"}}
+		c.Qualify("00000000000000a1")
+		if err := f.PutGroup(&c, f.stamp()); err != nil {
+			t.Fatalf("group %d: got %v, want no error", i+1, err)
+		}
+	}
+}

@@ -17,8 +17,8 @@ const (
 const (
 	// maxGroups is that of the root namespace. The limit of memory bounds those of a team.
 	maxGroups = 1 << 17
-	// maxGroupLinks is the sum of the groups, their policy names and their parents in any other namespace. Each
-	// request of a member may visit them all while it holds the state's lock.
+	// maxGroupLinks is the sum of the groups, their policy names and their parents in any other
+	// namespace. It applies only below cluster version 10.
 	maxGroupLinks = 4096
 	// MaxMembers is the number of entities in an internal group, which one log entry writes. External groups
 	// have no bound.

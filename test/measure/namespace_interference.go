@@ -160,7 +160,7 @@ func (s *setup) prepareFullTeam(root string) []holderLoad {
 	return loads
 }
 
-// addBusiestMember returns a token of red whose entity has nearly as many groups, policies and templates as are allowed.
+// addBusiestMember returns a token of red whose entity has 1,000 groups, and nearly as many templates as are allowed.
 func (s *setup) addBusiestMember(red string) string {
 	var templates strings.Builder
 	for i := range 1500 {
