@@ -1,6 +1,7 @@
 package ldap
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"io"
@@ -10,11 +11,9 @@ import (
 // The limits of a server that a team runs. asn1-ber allocates several hundred bytes for each element, and copies
 // the content once for each level above it.
 const (
-	maxTeamResponseSize = 512 << 10 // bytes of one login
-	maxTeamPages        = 8         // of one search
-	maxElements         = 4096      // of one message
-	maxDepth            = 8
-	maxControlsSize     = 4 << 10 // bytes; go-ldap decodes the strings in a control as BER again
+	maxElements     = 1 << 17 // of one login
+	maxDepth        = 8
+	maxControlsSize = 4 << 10 // bytes; go-ldap decodes the strings in a control as BER again
 )
 
 // Parts of the encoding (X.690, RFC 4511).
@@ -27,11 +26,13 @@ const (
 
 var errMessageShape = errors.New("an LDAP message is malformed, or has too many elements")
 
-// boundedConn passes a message on only after it has checked its shape. It does not read past the message.
+// boundedConn passes a message on only after it has checked its shape.
 type boundedConn struct {
 	net.Conn
-	message bytes.Buffer
-	raw     *limitedConn
+	input        *bufio.Reader // reads Conn
+	elementsLeft int
+	message      bytes.Buffer
+	raw          *limitedConn
 }
 
 // checked returns c, which is b or a TLS connection on it, with the check of messages if b belongs to a namespace.
@@ -39,14 +40,13 @@ func (b *limitedConn) checked(c net.Conn) net.Conn {
 	if !b.confined {
 		return c
 	}
-	return &boundedConn{Conn: c, raw: b}
+	return &boundedConn{Conn: c, input: bufio.NewReader(c), elementsLeft: maxElements, raw: b}
 }
 
 // Read implements io.Reader.
 func (c *boundedConn) Read(p []byte) (int, error) {
 	if c.message.Len() == 0 {
-		left := maxElements
-		if err := readElement(io.TeeReader(c.Conn, &c.message), 0, &left); err != nil {
+		if err := readElement(io.TeeReader(c.input, &c.message), 0, &c.elementsLeft); err != nil {
 			c.message.Reset()
 			c.raw.misshapen.Store(errors.Is(err, errMessageShape))
 			return 0, err

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,36 +67,53 @@ func FuzzReadElement(f *testing.F) {
 	})
 }
 
+const groupsOfAmy = "(|(memberUid=amy)(member=" + amy + ")(uniqueMember=" + amy + "))"
+
+// newTeamMount is newTestMount for a namespace.
+func newTeamMount(t *testing.T, config values) *testMount {
+	w := newTestMount(t, config)
+	w.Outside = &remote.Outside{DialFunc: remote.Node().DialFunc}
+	return w
+}
+
 func TestAnswersToANamespaceAreBounded(t *testing.T) {
-	const groups = "(|(memberUid=amy)(member=" + amy + ")(uniqueMember=" + amy + "))"
-	for want, names := range map[string][]string{
-		"more than 4096 elements": strings.Fields(strings.Repeat("g ", maxElements)),
-		"more than 524288 bytes":  {strings.Repeat("g", maxTeamResponseSize)},
-	} {
-		t.Run(want, func(t *testing.T) {
-			w := newTestMount(t, nil)
-			w.Outside = &remote.Outside{DialFunc: remote.Node().DialFunc}
-			w.mustLogin("amy", "amys")
-			w.dir.Find(groups, ldap.NewEntry("cn=g,ou=groups,dc=x", map[string][]string{"cn": names}))
-			w.Refused(fsm.Unavailable, want, engine.Write, "login/amy", values{"password": "amys"})
-		})
-	}
+	half := ldap.NewEntry("cn=g,ou=groups,dc=x", map[string][]string{"cn": slices.Repeat([]string{"g"}, maxElements/2)})
+	w := newTeamMount(t, nil)
+	w.dir.Find(groupsOfAmy, half, half)
+	w.Refused(fsm.Unavailable, "more than 131072 elements", engine.Write, "login/amy", values{"password": "amys"})
 }
 
-func TestPagesOfANamespaceAreBounded(t *testing.T) {
-	w := newTestMount(t, values{"max_page_size": int64(1)})
-	w.Outside = &remote.Outside{DialFunc: remote.Node().DialFunc}
-	w.mustLogin("amy", "amys")
+func TestPagesOfANamespaceEnd(t *testing.T) {
+	w := newTeamMount(t, values{"max_page_size": int64(1)})
 	w.dir.EndlessPages.Store(true)
-	w.Refused(fsm.Unavailable, "more than 8 pages", engine.Write, "login/amy", values{"password": "amys"})
+	w.Refused(fsm.Unavailable, "more than 131072 elements", engine.Write, "login/amy", values{"password": "amys"})
 }
 
-func TestFiltersOfANamespaceAreShorter(t *testing.T) {
-	w, long := newTestMount(t, nil), values{"groupfilter": "(a=" + strings.Repeat("b", maxTeamFilter) + ")"}
-	w.Write("config", long)
-	w.Outside = &remote.Outside{DialFunc: remote.Node().DialFunc}
-	w.Refused(fsm.Invalid, "more than 2048 bytes", engine.Write, "config", long)
-	w.Refused(fsm.Invalid, "at most 64", engine.Write, "config", values{"groupfilter": "(" + strings.Repeat("!", 64) + "(a=b))"})
+func TestUserOfANamespaceHasManyGroups(t *testing.T) {
+	var names []string
+	var entries []*ldap.Entry
+	for i := range 10_000 {
+		entries = append(entries, group(fmt.Sprint("group-", i)))
+		names = append(names, fmt.Sprintf("cn=group-%d,ou=security groups,ou=europe,dc=example,dc=com", i))
+	}
+	t.Run("entries", func(t *testing.T) {
+		w := newTeamMount(t, values{"max_page_size": int64(500)})
+		w.dir.Find(groupsOfAmy, entries...)
+		w.mustLogin("amy", "amys")
+	})
+	t.Run("memberOf", func(t *testing.T) {
+		w := newTeamMount(t, values{"groupattr": "memberOf"})
+		w.dir.Find(groupsOfAmy, ldap.NewEntry(amy, map[string][]string{"memberOf": names}))
+		w.mustLogin("amy", "amys")
+	})
+}
+
+func TestFilterOfANamespaceNamesManyGroups(t *testing.T) {
+	groups := strings.Repeat("(memberOf=cn=developers,ou=groups,dc=example,dc=com)", 100)
+	w := newTeamMount(t, nil)
+	w.Write("config", values{"userfilter": "(&(uid={{.Username}})(|" + groups + "))"})
+	w.dir.Find("(&(uid=amy)(|"+groups+"))", person(amy, "amy"))
+	w.mustLogin("amy", "amys")
 }
 
 func TestFiltersAreBounded(t *testing.T) {
@@ -102,7 +121,7 @@ func TestFiltersAreBounded(t *testing.T) {
 		"operators": "(" + strings.Repeat("!", maxOperators) + "(a=b))",
 		"bytes":     "(a=" + strings.Repeat("{{.UserDN}}", 40) + ")",
 	} {
-		_, err := renderFilter(template, maxFilter, map[string]string{".UserDN": strings.Repeat("x", 1000)})
+		_, err := renderFilter(template, map[string]string{".UserDN": strings.Repeat("x", 1000)})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error about %s", err, want)
 		}

@@ -181,9 +181,7 @@ func writeConfig(_ context.Context, rq *engine.Request) (*engine.Response, error
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	if d, err := c.open(rq); err != nil {
-		return nil, err
-	} else if err := c.validateFilters(d.filterLimit()); err != nil {
+	if _, err := c.open(rq); err != nil {
 		return nil, err
 	}
 	if err := c.Update(rq.Values); err != nil {
@@ -231,15 +229,10 @@ func (c *config) validate() error {
 	if c.Groups.PageSize < -1 || c.Groups.PageSize > maxPage { // -1 is the default of Terraform's provider
 		return engine.Invalid("max_page_size must be at most %d, or 0 or -1 for no paging", maxPage)
 	}
-	return nil
-}
-
-// validateFilters renders both filters with short values.
-func (c *config) validateFilters(maxBytes int) error {
-	if _, err := c.userFilter("x", maxBytes); err != nil {
+	if _, err := c.userFilter("x"); err != nil {
 		return engine.Invalid("invalid userfilter: %v", err)
 	}
-	if _, err := c.groupFilter("cn=x", "x", maxBytes); err != nil {
+	if _, err := c.groupFilter("cn=x", "x"); err != nil {
 		return engine.Invalid("invalid groupfilter: %v", err)
 	}
 	return nil

@@ -26,13 +26,6 @@ type limitedConn struct {
 	misshapen atomic.Bool // a boundedConn has refused a message
 }
 
-func (b *limitedConn) limit() int64 {
-	if b.confined {
-		return maxTeamResponseSize
-	}
-	return maxResponseSize
-}
-
 var errResponseTooLarge = errors.New("response size limit exceeded")
 
 // Read implements io.Reader.
@@ -68,7 +61,7 @@ func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
 		return nil, remote.Failure(serverName, err)
 	}
 	b := &limitedConn{Conn: plain, confined: !d.outside.AllowsAmbient()}
-	b.left.Store(b.limit())
+	b.left.Store(maxResponseSize)
 	conn, err := s.upgradeTLS(ctx, b, d)
 	if err == nil {
 		err = plain.SetDeadline(time.Time{}) // each operation sets its own

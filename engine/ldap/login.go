@@ -146,7 +146,7 @@ func (s *session) authenticate(name, password string) (*member, error) {
 // findUser searches for a user, with the search account or anonymously. It returns nil unless
 // exactly one entry matches.
 func (s *session) findUser(name string) (*member, error) {
-	filter, err := s.userFilter(name, s.filterLimit())
+	filter, err := s.userFilter(name)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the stored userfilter: %w", err)
 	}
@@ -186,7 +186,7 @@ func (s *session) loadGroups(user *member, name string) error {
 			return s.classifyError(err)
 		}
 	}
-	filter, err := s.groupFilter(user.dn, name, s.filterLimit())
+	filter, err := s.groupFilter(user.dn, name)
 	if err != nil {
 		return fmt.Errorf("parsing the stored groupfilter: %w", err)
 	}

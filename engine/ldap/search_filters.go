@@ -60,26 +60,15 @@ func prepareName(name string) string {
 const (
 	maxFilter    = 32 << 10 // bytes
 	maxOperators = 512
-	// maxTeamFilter is lower, because all logins of a team that have started compile their filters at once.
-	maxTeamFilter    = 2 << 10
-	bytesPerOperator = 32 // gives a team 64
 )
-
-// filterLimit returns the most bytes of a filter with its values.
-func (d *directory) filterLimit() int {
-	if d.outside.AllowsAmbient() {
-		return maxFilter
-	}
-	return maxTeamFilter
-}
 
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)
 
 // renderFilter replaces the {{.Name}} placeholders of a template and checks the resulting filter.
 // No other template syntax is supported. The caller must escape the values.
-func renderFilter(template string, maxBytes int, values map[string]string) (string, error) {
-	tooLong := fmt.Errorf("the filter has more than %d bytes with its values", maxBytes)
-	if len(template) > maxBytes {
+func renderFilter(template string, values map[string]string) (string, error) {
+	tooLong := fmt.Errorf("the filter has more than %d bytes with its values", maxFilter)
+	if len(template) > maxFilter {
 		return "", tooLong
 	}
 	var unknown error
@@ -90,7 +79,7 @@ func renderFilter(template string, maxBytes int, values map[string]string) (stri
 		if !ok && unknown == nil {
 			unknown = fmt.Errorf("%s is unknown: use %s", p, placeholderNames(values))
 		}
-		if inserted += len(v); inserted > maxBytes {
+		if inserted += len(v); inserted > maxFilter {
 			return ""
 		}
 		return v
@@ -98,36 +87,36 @@ func renderFilter(template string, maxBytes int, values map[string]string) (stri
 	if unknown != nil {
 		return "", unknown
 	}
-	if max(inserted, len(text)) > maxBytes {
+	if max(inserted, len(text)) > maxFilter {
 		return "", tooLong
 	}
 	operators := 0
 	for _, operator := range []string{"(", "!", "&", "|"} {
 		operators += strings.Count(text, operator)
 	}
-	if most := min(maxOperators, maxBytes/bytesPerOperator); operators > most {
-		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, most)
+	if operators > maxOperators {
+		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, maxOperators)
 	}
 	_, err := ldap.CompileFilter(text)
 	return text, err
 }
 
 // userFilter returns the search filter for a login name.
-func (c *config) userFilter(name string, maxBytes int) (string, error) {
+func (c *config) userFilter(name string) (string, error) {
 	template := cmp.Or(c.Users.Filter, defaultUserFilter)
 	values := map[string]string{".UserAttr": c.Users.Attr, ".Username": ldap.EscapeFilter(name)}
 	if c.Users.UPNDomain != "" {
 		values[".UserAttr"], values[".Username"] = upnAttr, ldap.EscapeFilter(name+"@"+c.Users.UPNDomain)
 	}
-	return renderFilter(template, maxBytes, values)
+	return renderFilter(template, values)
 }
 
 // upnAttr is the Active Directory attribute that holds user@domain.
 const upnAttr = "userPrincipalName"
 
 // groupFilter returns the search filter for the groups of a user.
-func (c *config) groupFilter(dn, name string, maxBytes int) (string, error) {
-	return renderFilter(c.Groups.Filter, maxBytes, map[string]string{
+func (c *config) groupFilter(dn, name string) (string, error) {
+	return renderFilter(c.Groups.Filter, map[string]string{
 		".UserDN": ldap.EscapeFilter(dn), ".Username": ldap.EscapeFilter(name),
 	})
 }

@@ -48,9 +48,9 @@ func (s *session) classifyError(err error) error {
 	var ldapErr *ldap.Error
 	switch {
 	case s.raw.left.Load() <= 0:
-		return &serverError{fmt.Sprintf("answers with more than %d bytes", s.raw.limit()), false}
+		return &serverError{fmt.Sprintf("answers with more than %d bytes", maxResponseSize), false}
 	case s.raw.misshapen.Load():
-		return &serverError{fmt.Sprintf("sends a message that is not LDAP or has more than %d elements", maxElements), false}
+		return &serverError{fmt.Sprintf("sends a message that is not LDAP, or more than %d elements", maxElements), false}
 	case errors.As(err, &ldapErr) && ldapErr.ResultCode < ldap.ErrorNetwork:
 		return &serverError{
 			fmt.Sprintf("refuses: %s", ldap.LDAPResultCodeMap[ldapErr.ResultCode]),
@@ -154,11 +154,11 @@ func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, e
 	return nil, s.classifyError(err)
 }
 
-// searchPages replaces SearchWithPaging, which follows a server without end. Each page compiles the filter again.
+// searchPages replaces SearchWithPaging, so that each page gets its own timeout.
 func (s *session) searchPages(rq *ldap.SearchRequest, size uint32) (entries []*ldap.Entry, err error) {
 	paging := ldap.NewControlPaging(size)
 	rq.Controls = []ldap.Control{paging}
-	for pages := 0; pages < maxTeamPages || !s.raw.confined; pages++ {
+	for {
 		found, err := s.next().Search(rq)
 		if err != nil {
 			return nil, s.classifyError(err)
@@ -170,7 +170,6 @@ func (s *session) searchPages(rq *ldap.SearchRequest, size uint32) (entries []*l
 		}
 		paging.SetCookie(next.Cookie)
 	}
-	return nil, &serverError{fmt.Sprintf("answers with more than %d pages: raise max_page_size", maxTeamPages), false}
 }
 
 // searchUnique returns the user entry that matches filter, or nil unless exactly one matches.
