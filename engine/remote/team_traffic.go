@@ -13,13 +13,14 @@ const (
 	// maxTeamConnections keeps the pools of one team from using up the file descriptors of a node.
 	maxTeamConnections = 1024
 	// A driver logs in and parses answers in goroutines of its own, so the team's share of the
-	// processors misses that work. These rates bound it instead. Bytes count in both directions, which also slows
-	// down every loop of a driver.
-	teamDialsPerSecond = 50
-	teamBytesPerSecond = 2 << 20
-	// A read or write counts for at least minTransfer bytes, because of its system call, and moves at most maxTransfer.
+	// processors misses that work. These rates are upper bounds for it, above the needs of a burst of
+	// logins. Bytes count in both directions, which also slows down every loop of a driver.
+	teamDialsPerSecond = 2000
+	teamBytesPerSecond = 64 << 20
+	// burstSeconds is how far a team may be ahead of each rate.
+	burstSeconds = 4
+	// minTransfer is the least that a read or write counts, because of its system call.
 	minTransfer = 256
-	maxTransfer = 32 << 10
 )
 
 var (
@@ -33,14 +34,12 @@ var (
 type teamTraffic struct {
 	open         atomic.Int32
 	dials, bytes *rate.Limiter
-	handshakes   handshakeLane
 }
 
 func newTeamTraffic() *teamTraffic {
 	return &teamTraffic{
-		dials:      rate.NewLimiter(teamDialsPerSecond, 4*teamDialsPerSecond),
-		bytes:      rate.NewLimiter(teamBytesPerSecond, MaxAnswer),
-		handshakes: newHandshakeLane(),
+		dials: rate.NewLimiter(teamDialsPerSecond, burstSeconds*teamDialsPerSecond),
+		bytes: rate.NewLimiter(teamBytesPerSecond, burstSeconds*teamBytesPerSecond),
 	}
 }
 

@@ -37,8 +37,8 @@ func TestConnectionsOfATeamAreBounded(t *testing.T) {
 		for range maxTeamConnections {
 			last, _ = dial(dev)
 		}
-		if got := time.Since(start).Truncate(time.Second); got != 16*time.Second {
-			t.Errorf("%d connections took %v, want 16s", maxTeamConnections, got)
+		if got := time.Since(start); got != 0 {
+			t.Errorf("%d connections took %v, want no wait", maxTeamConnections, got)
 		}
 		_, ofTeam := dial(red)
 		_, ofOther := dial(blue)
@@ -54,51 +54,67 @@ func TestConnectionsOfATeamAreBounded(t *testing.T) {
 func TestServersOfATeamShareOneRate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		dial := newEndlessDialer(t)
+		dial, message := newEndlessDialer(t), make([]byte, teamBytesPerSecond/16)
 		for _, c := range []struct {
 			id   namespace.ID
 			want time.Duration
-		}{{red, 0}, {dev, 4 * time.Second}, {blue, 0}} {
+		}{{red, 0}, {dev, burstSeconds * time.Second}, {blue, 0}} {
 			conn, err := dial(c.id)
 			if err != nil {
 				t.Fatal(err)
 			}
 			start := time.Now()
-			if _, err := io.CopyN(io.Discard, conn, MaxAnswer); err != nil || time.Since(start).Round(time.Second) != c.want {
-				t.Errorf("%s: the largest answer took %v, want %v; error: %v", c.id, time.Since(start), c.want, err)
+			for range 8 * burstSeconds {
+				conn.Write(message)
+				io.ReadFull(conn, message)
 			}
-		}
-		conn, _ := dial(blue)
-		start := time.Now()
-		if n, _ := conn.Write(make([]byte, MaxAnswer)); n != MaxAnswer || time.Since(start).Round(time.Second) != 4*time.Second {
-			t.Errorf("sent %d bytes in %v, want %d in 4s", n, time.Since(start), MaxAnswer)
+			if got := time.Since(start).Round(time.Second); got != c.want {
+				t.Errorf("%s: the bytes of a burst took %v, want %v", c.id, got, c.want)
+			}
 		}
 	})
 }
 
-func TestHandshakesOfATeamGetTheirShare(t *testing.T) {
+func TestConnectionsOfATeamHaveARate(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		dial, start := newEndlessDialer(t), time.Now()
+		for range (burstSeconds + 1) * teamDialsPerSecond {
+			conn, _ := dial(red)
+			conn.Close()
+		}
+		if got := time.Since(start).Round(time.Second); got != time.Second {
+			t.Errorf("the connections took %v, want 1s", got)
+		}
+	})
+}
+
+func TestBurstOfATeamDoesNotWait(t *testing.T) {
+	t.Parallel()
+	const signature = 10 * time.Millisecond
 	hello := new(firstWrite)
 	tls.Client(hello, &tls.Config{ServerName: "db.test"}).Handshake()
-	for first, want := range map[string]time.Duration{string(hello.sent): 10500 * time.Millisecond, "PING\r\n": 100 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
-			dial, start := newEndlessDialer(t), time.Now()
-			var clients sync.WaitGroup
-			for range 20 {
-				conn, _ := dial(red)
-				clients.Go(func() {
-					conn.Write([]byte(first))
-					conn.Read(make([]byte, 1))
-					time.Sleep(100 * time.Millisecond) // stands for a signature
-					conn.Write([]byte("finished"))
-					conn.Read(make([]byte, 1)) // the connection then rests in a pool
-				})
+	synctest.Test(t, func(t *testing.T) {
+		dial, start := newEndlessDialer(t), time.Now()
+		var logins sync.WaitGroup
+		for range 1000 {
+			conn, err := dial(red)
+			if err != nil {
+				t.Fatal(err)
 			}
-			if clients.Wait(); time.Since(start) != want {
-				t.Errorf("20 connections that start with %.6q took %v, want %v", first, time.Since(start), want)
-			}
-		})
-	}
+			logins.Go(func() {
+				defer conn.Close()
+				conn.Write(hello.sent)
+				conn.Read(make([]byte, 4096))
+				time.Sleep(signature)
+				conn.Write([]byte("finished"))
+				io.CopyN(io.Discard, conn, 200<<10) // the groups of the user
+			})
+		}
+		if logins.Wait(); time.Since(start) != signature {
+			t.Errorf("1,000 logins over TLS took %v, want %v", time.Since(start), signature)
+		}
+	})
 }
 
 // firstWrite keeps the first message of a client, and then fails.
