@@ -69,14 +69,20 @@ func CIDRsWithin(inner, outer []string) bool {
 	if len(outer) == 0 {
 		return true
 	}
-	for _, s := range inner {
-		p, err := parseCIDR(s)
-		if err != nil || !slices.ContainsFunc(outer, func(o string) bool {
-			q, err := parseCIDR(o)
-			return err == nil && q.Bits() <= p.Bits() && q.Contains(p.Addr())
-		}) {
-			return false
+	blocks := make(map[netip.Prefix]bool, len(outer))
+	for _, s := range outer {
+		if p, err := parseCIDR(s); err == nil {
+			blocks[p.Masked()] = true
 		}
 	}
-	return true
+	isOutside := func(s string) bool {
+		p, err := parseCIDR(s)
+		for bits := p.Bits(); err == nil && bits >= 0; bits-- {
+			if blocks[netip.PrefixFrom(p.Addr(), bits).Masked()] {
+				return false
+			}
+		}
+		return true
+	}
+	return !slices.ContainsFunc(inner, isOutside)
 }

@@ -209,27 +209,26 @@ func TestTemplatesOfANamespaceAreBounded(t *testing.T) {
 	team.post("sys/policies/acl/b", rules).Refused(400, "may take 8")
 }
 
-func TestListsInTheRolesOfANamespaceAreBounded(t *testing.T) {
+func TestTeamStoresTheSameListsAsRoot(t *testing.T) {
 	t.Parallel()
+	var names, blocks []string
+	for i := range 3000 {
+		names = append(names, fmt.Sprintf("service-%d.shop.example.com", i))
+		blocks = append(blocks, fmt.Sprintf("10.%d.%d.0/24", i/256, i%256))
+	}
 	root := newRootTenant(t)
-	team, many := root.child("team"), strings.Repeat("a,", 256)+"a"
-	for _, in := range []tenant{root, team} {
+	for _, in := range []tenant{root, root.child("team")} {
+		in.set("sys/auth/approle", obj{"type": "approle"})
 		in.set("sys/auth/jwt", obj{"type": "jwt"})
 		in.set("sys/mounts/pki", obj{"type": "pki"})
-	}
-	for route, body := range map[string]obj{
-		"pki/roles/globs":         {"allowed_user_ids": many},
-		"auth/token/create":       {"policies": strings.Split(many, ",")},
-		"auth/token/roles/globs":  {"allowed_policies_glob": many},
-		"auth/jwt/role/audiences": {"bound_audiences": many},
-		"auth/jwt/role/numbers":   {"bound_claims": obj{"a": make([]int, 200), "b": make([]int, 200)}},
-		"auth/jwt/role/text":      {"bound_claims": obj{"a": strings.Repeat("a", 65<<10)}},
-	} {
-		if strings.HasPrefix(route, "auth/jwt/") {
-			body["role_type"], body["user_claim"] = "jwt", "sub"
-		}
-		root.set(route, body)
-		team.post(route, body).Refused(400, "in a namespace, at most 256")
+		in.set("pki/roles/shop", obj{"allowed_domains": names})
+		in.set("auth/token/roles/shop", obj{"allowed_policies": names, "token_bound_cidrs": blocks})
+		in.set("auth/token/create/shop", obj{"policies": names})
+		in.set("auth/approle/role/shop", obj{"secret_id_bound_cidrs": blocks})
+		in.set("auth/approle/role/shop/secret-id", obj{"cidr_list": blocks})
+		in.set("auth/jwt/role/shop", obj{
+			"role_type": "jwt", "user_claim": "sub", "bound_audiences": names, "bound_claims": obj{"repository": names},
+		})
 	}
 }
 

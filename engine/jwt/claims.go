@@ -137,7 +137,7 @@ func anyEqual(want []any, presented valueIndex, globs bool) bool {
 	return slices.ContainsFunc(want, func(w any) bool {
 		switch w := w.(type) {
 		case string:
-			return presented.texts[w] || globs && presented.matches(w)
+			return presented.texts[w] || (globs && strings.Contains(w, "*") && presented.matches(w))
 		case bool:
 			return !globs && presented.booleans[w]
 		case json.Number:

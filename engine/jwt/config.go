@@ -89,9 +89,6 @@ func (m *method) writeConfig(ctx context.Context, rq *engine.Request) (*engine.R
 	if err := c.validate(rq.Text("oidc_client_secret") != ""); err != nil {
 		return nil, err
 	}
-	if n := len(c.Keys.PublicKeys); n > maxTeamKeys && !rq.Outside.AllowsAmbient() {
-		return nil, engine.Invalid("jwt_validation_pubkeys has %d keys, at most %d are allowed in a namespace", n, maxTeamKeys)
-	}
 	ignored, err := checkUnsupported(rq.Values)
 	if err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ import (
 // Cache sizes per node.
 const (
 	maxSources     = 256 // providers and JWKS URLs, across all mounts
-	maxTeamSources = 32  // those of one team
+	maxTeamSources = 128 // those of one team
 	maxExchanges   = 128 // recent code exchanges
 )
 

@@ -22,9 +22,6 @@ import (
 // request bounds the claims.
 const maxHeader = 64 << 10
 
-// maxTeamKeys limits jwt_validation_pubkeys in a namespace, because each login parses them all.
-const maxTeamKeys = 32
-
 // errSignature is the error for both an unknown key and a wrong signature.
 var errSignature = errors.New("error verifying token signature: failed to verify id token signature")
 

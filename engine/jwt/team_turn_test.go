@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,42 @@ func TestTeamsCannotEvictTheSourceOfAnother(t *testing.T) {
 	}
 	if source(node, 0) != first {
 		t.Error("the source of the root namespace was evicted")
+	}
+}
+
+func TestTeamCachesTheKeysOfManyProviders(t *testing.T) {
+	t.Parallel()
+	m, team := newMethod(time.Now), remote.Node().For("0000000000000064", namespace.Table{}, nil)
+	for n := range 100 {
+		must(m.keySource(team, &config{Keys: keyConfig{JWKSURL: fmt.Sprint("http://keys.test/", n)}}))
+	}
+	if got := m.sources.entries.Len(); got != 100 {
+		t.Errorf("got %d sources, want 100", got)
+	}
+}
+
+func TestTeamConfiguresManyKeys(t *testing.T) {
+	w := newTestMount(t)
+	w.Outside = new(remote.Outside)
+	w.Write("config", values{"jwt_validation_pubkeys": slices.Repeat([]string{publicPEM(ecKey())}, 300)})
+}
+
+func TestLongListsAreNotComparedPairByPair(t *testing.T) {
+	var bound, presented []string
+	var boundValues, presentedValues []any
+	for i := range 50_000 {
+		bound, presented = append(bound, fmt.Sprint("a", i)), append(presented, fmt.Sprint("b", i))
+		boundValues, presentedValues = append(boundValues, bound[i]), append(presentedValues, presented[i])
+	}
+	start := time.Now()
+	if intersect(bound, presented) {
+		t.Error("got a common audience, want none")
+	}
+	if (claims{"a": presentedValues}).checkBound(claims{"a": boundValues[:10_000]}, true) == nil {
+		t.Error("got a matching claim, want none")
+	}
+	if took := time.Since(start); took > 5*time.Second {
+		t.Errorf("the comparisons took %v, want milliseconds", took)
 	}
 }
 

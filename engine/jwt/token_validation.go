@@ -73,7 +73,11 @@ func (r *role) validateJWT(c claims, issuer string, now time.Time) error {
 }
 
 func intersect(a, b []string) bool {
-	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+	sorted := slices.Sorted(slices.Values(b))
+	return slices.ContainsFunc(a, func(s string) bool {
+		_, found := slices.BinarySearch(sorted, s)
+		return found
+	})
 }
 
 // idTokenValidator holds the values expected in an ID token.

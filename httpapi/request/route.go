@@ -142,9 +142,6 @@ func (rt *Route) Resolve(rq *Context) (Operation, error) {
 	var err error
 	rq.Fields, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
 		rq.pathVariables())
-	if err == nil {
-		err = rq.checkTeamLists()
-	}
 	if err == nil && op.Write && !op.StoresBody {
 		err = rq.RefuseUnlessConfigured(field.CheckIgnored(rq.Input.Data, rq.Outcome.IgnoredFields))
 	}

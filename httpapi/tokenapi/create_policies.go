@@ -85,14 +85,15 @@ func (ro *tokenRole) policies(asked, parent []string, wantDefault bool) ([]strin
 		allowed, globs := request.SanitizePolicies(ro.AllowedPolicies, addDefault),
 			request.SanitizePolicies(ro.AllowedPoliciesGlob, false)
 		for _, p := range final {
-			if !matchesAny(p, allowed, globs) {
+			if _, listed := slices.BinarySearch(allowed, p); !listed && !matchesAny(p, nil, globs) {
 				return nil, apierror.BadRequest("token policies (%q) must be subset of the role's allowed policies "+
 					"(%q) or glob policies (%q)", final, allowed, globs)
 			}
 		}
 	}
+	disallowed := slices.Sorted(slices.Values(ro.DisallowedPolicies))
 	for _, p := range final {
-		if matchesAny(p, ro.DisallowedPolicies, ro.DisallowedPoliciesGlob) {
+		if _, listed := slices.BinarySearch(disallowed, p); listed || matchesAny(p, nil, ro.DisallowedPoliciesGlob) {
 			return nil, apierror.BadRequest("token policy %q is disallowed by this role", p)
 		}
 	}
