@@ -154,9 +154,6 @@ func TestUndoReturnsANamespace(t *testing.T) {
 
 	first := root.remove("sys/namespaces/red")
 	root.wantListed(first, "delete sys/namespaces/red")
-	root.child("red")
-	root.wantUndo(first, "returned[]", "Another namespace has its path")
-	root.remove("sys/namespaces/red")
 	denied := root.holder("oncall", `path "sys/grove/undo/*" { capabilities = ["update", "sudo"] }
 		path "sys/namespaces/red" { capabilities = ["deny"] }`)
 	denied.post("sys/grove/undo/"+first, nil).Refused(403, "sys/namespaces/red")

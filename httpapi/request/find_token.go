@@ -34,8 +34,12 @@ func (ts Tokens) Find(t fsm.Target) (rec token.Record, ok bool) {
 // FindListed looks up the token named by the field "accessor" among those that a search shows: the tokens in and
 // below the namespace of the request.
 func (ts Tokens) FindListed() (rec token.Record, ok bool) {
+	return ts.FindBelow(fsm.Target{Accessor: token.Accessor(ts.rq.Fields.Text("accessor"))})
+}
+
+// FindBelow looks up a service token in or below the namespace of the request.
+func (ts Tokens) FindBelow(target fsm.Target) (rec token.Record, ok bool) {
 	rq := ts.rq
-	target := fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
 	rq.Scope().View(func(v fsm.ScopeView) { rec, ok = v.LookupBelow(target, rq.State.Now) })
 	return rec, ok
 }

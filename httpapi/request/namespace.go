@@ -56,9 +56,13 @@ func (rq *Context) LeaseSuffix() string {
 }
 
 // namespaceOfLease returns the namespace of the lease ID in the body, or else of the one that ends the path.
-func (in *Input) namespaceOfLease() namespace.ID {
+func (in *Input) namespaceOfLease(v fsm.ScopeView) namespace.ID {
 	id, _ := in.Data["lease_id"].(string)
-	return NamespaceOfLease(cmp.Or(id, in.Path))
+	id = cmp.Or(id, in.Path)
+	if _, hash, ofToken := fsm.ParseLeaseID(id); ofToken {
+		return fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Token: hash})
+	}
+	return NamespaceOfLease(id)
 }
 
 // NamespaceOfLease returns the namespace in the LeaseSuffix of a lease ID, or "" if it has none.
@@ -155,7 +159,7 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 			home = fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Token: key})
 		}
 	case OfNamedLease:
-		home = rq.Input.namespaceOfLease()
+		home = rq.Input.namespaceOfLease(v)
 	case OfNamedMount:
 		n, _ := table.Descend(rq.Input.Namespace, strings.TrimPrefix(rq.Input.Path, MountLookupPath)+"/")
 		home = n.ID

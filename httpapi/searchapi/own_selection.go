@@ -99,7 +99,7 @@ func nameOwnToken(rq *request.Context) (*ownSet, []*ownToken, error) {
 	} else if rq.KeyResolver().IsMistyped(id) {
 		return nil, nil, apierror.BadRequest("field token: %s", request.MistypedKey)
 	} else if id != "" {
-		rec, _ := rq.Tokens().Find(fsm.Target{Token: rq.KeyResolver().FindRevoked(id).Token})
+		rec, _ := rq.Tokens().FindBelow(fsm.Target{Token: rq.KeyResolver().FindRevoked(id).Token})
 		accessor = rec.Accessor
 	}
 	if accessor == rq.Caller.Accessor {

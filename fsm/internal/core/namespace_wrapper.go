@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -40,7 +41,7 @@ type InNamespace struct {
 	Inner Kind         `cbor:"2,keyasint"`
 	Body  []byte       `cbor:"3,keyasint"`
 	// Guardian is the namespace of the caller, if the request only takes access away. Such a request passes
-	// the locks below that namespace.
+	// the locks below that namespace, and a Rewind repeats it for the lost tokens there.
 	Guardian namespace.ID `cbor:"4,keyasint,omitempty"`
 
 	command Command // the decoded Inner and Body
@@ -138,11 +139,24 @@ func (m *Machine) RepeatIn(id namespace.ID, c Command) {
 
 // ReachOf returns the namespace that c is confined to, or namespace.All.
 func ReachOf(c Command) namespace.ID {
-	if r, ok := c.(*ForRequest); ok {
-		c = r.command
-	}
-	if in, ok := c.(*InNamespace); ok {
+	if in := confinementOf(c); in != nil {
 		return in.ID
 	}
 	return namespace.All
+}
+
+// GuardianOf returns the namespace in and below which the sender of c may end tokens, whatever it has addressed.
+func GuardianOf(c Command) namespace.ID {
+	if in := confinementOf(c); in != nil {
+		return cmp.Or(in.Guardian, in.ID)
+	}
+	return namespace.Root
+}
+
+func confinementOf(c Command) *InNamespace {
+	if r, ok := c.(*ForRequest); ok {
+		c = r.command
+	}
+	in, _ := c.(*InNamespace)
+	return in
 }

@@ -78,12 +78,12 @@ func (p revokedPaths) Compare(c *RestoreComparison) {
 		return
 	}
 	present := FrozenOf[revokedPaths](c.Present)
-	known := make(map[revokedpath.Entry]bool, p.Len())
+	revokedUntil := make(map[string]revokedpath.Version, p.Len())
 	for _, e := range p.All() {
-		known[e] = true
+		revokedUntil[e.Prefix] = e.Version
 	}
 	for _, e := range present.All() {
-		if !known[e] && !isJoin(e) {
+		if revokedUntil[e.Prefix].Before(e.Version) && !isJoin(e) {
 			c.Changes.Add("batch_tokens_of_path", RestoreReturns, e.Prefix)
 		}
 	}

@@ -38,6 +38,7 @@ type Rewind struct {
 	listed   map[laterList]int // counts later.Listed
 	Step     rewindStep
 	reach    namespace.ID // of the step; see core.ReachOf
+	guardian namespace.ID // of the step; see core.GuardianOf
 	removals []removal    // in the order of the log
 	held     []heldChange
 	// taken has the elements of lists that later writes have taken away; see TakeElement.
@@ -47,6 +48,7 @@ type Rewind struct {
 	Changes core.RestoreChanges
 	// momentStorage has the storage of the mounts at the moment, by UUID.
 	momentStorage ordered.Tree[storage.Store]
+	namespaces    replacements
 
 	// Revived has the tokens of the copy whose end or new key in the history is undone.
 	Revived map[token.Hash]revival
@@ -97,6 +99,8 @@ func NewRewind(m *core.Machine, cfg RewindConfig) (*Rewind, error) {
 		Config: cfg, History: m, reach: namespace.All, undo: map[string]bool{}, Revived: map[token.Hash]revival{},
 		formerKeys: map[token.Hash]token.Hash{},
 		taken:      map[ListElement]bool{}, listed: map[laterList]int{},
+		guardian:   namespace.Root,
+		namespaces: replacements{former: map[namespace.ID]namespace.ID{}, replaced: map[namespace.ID]bool{}},
 	}
 	for _, name := range cfg.Undo {
 		rw.undo[name] = false
@@ -142,7 +146,7 @@ func (rw *Rewind) observe(c core.Command) core.Result {
 		return h.ApplyCommand(c)
 	}
 	inner := core.Innermost(c)
-	rw.reach = core.ReachOf(c)
+	rw.reach, rw.guardian = core.ReachOf(c), core.GuardianOf(c)
 	rw.beginStep(inner, request)
 	r := h.ApplyCommand(c)
 	if !r.Stale {
@@ -295,6 +299,10 @@ func (rw *Rewind) Merge() (m *core.Machine, report RestoreReport, present *core.
 		})
 	}
 	rw.call(m.Hooks.MomentMerged)
+	for m.Namespaces.ReclaimPending() { // or else the report lists the content of deleted namespaces as returning
+		m.Namespaces.Reclaim()
+	}
+	m.RecountUsage()
 	report.Effects.Changes = append(report.Effects.Changes, rw.Changes...)
 	m.Restores.Last.Undo = rw.undoRecord()
 	rw.later.Rules = revertedRules(m, present, report.At)

@@ -127,7 +127,7 @@ func (rw *Rewind) PastMount(path, uuid string) mount.Mount {
 	if mt := past.MountByUUID(uuid); mt.Path != "" {
 		return mt
 	}
-	if mt, ok := ordered.Get(past.Enabled, path); ok && mt.Type == ordered.At(history.Enabled, path).Type &&
+	if mt, ok := ordered.Get(past.Enabled, rw.pastKey(path)); ok && mt.Type == ordered.At(history.Enabled, path).Type &&
 		history.MountByUUID(mt.UUID).Path == "" {
 		return mt
 	}
@@ -141,7 +141,8 @@ func (rw *Rewind) KeepDisabledMount(path, uuid string) {
 	if uuid != "" {
 		rw.keepDisabling(rw.Past.Mounts.MountByUUID(uuid))
 	}
-	if mt := ordered.At(rw.Past.Mounts.Enabled, path); mt.UUID != uuid && (uuid == "" || mt.Type != core.SecretsMountType) {
+	mt := ordered.At(rw.Past.Mounts.Enabled, rw.pastKey(path))
+	if mt.UUID != uuid && (uuid == "" || mt.Type != core.SecretsMountType) {
 		rw.keepDisabling(mt)
 	}
 }

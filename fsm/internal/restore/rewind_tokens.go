@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/filter"
 	"github.com/tokengrove/grove/fsm/forest"
@@ -176,6 +177,9 @@ func (rw *Rewind) keepEvent(e *core.Event) {
 	if e.Type == core.EventTokenRevoked && e.Cause == core.CausePrefix {
 		rw.keepPrefix(e.Detail.Prefix)
 	}
+	if e.Type == core.EventNamespaceChanged {
+		rw.noteReplacement(e.Detail)
+	}
 	if e.Token.IsZero() || e.Type == core.EventTokenCreated || e.Cause == core.CauseOrphan {
 		return
 	}
@@ -280,13 +284,6 @@ func (rw *Rewind) keepRotation(ref forest.Ref) {
 	}
 }
 
-// reaches reports whether the step could have revoked a token of the copy. A request acts in the namespace of the token
-// that it names, so it has stayed further up only because the history had lost that token.
-func (rw *Rewind) reaches(ref forest.Ref) bool {
-	path := rw.Past.Tokens.Forest.Token(ref).Path()
-	return rw.reach.Owns(path) || rw.Past.Namespaces.Table.Reaches(rw.reach, namespace.Of(path))
-}
-
 // revokeRevived repeats a revocation that has found its token dead in the history. ref may be 0.
 func (rw *Rewind) revokeRevived(ref forest.Ref) {
 	if rw.IsRevived(ref) && rw.reaches(ref) {
@@ -335,7 +332,7 @@ func (rw *Rewind) RevokeRevivedCaller(key token.Hash) {
 func (rw *Rewind) RevokeRevivedLease(id string) {
 	path, h, ok := core.ParseLeaseID(id)
 	if ref := rw.Past.Tokens.FindLive(core.Target{Token: h}); ok && ref != 0 &&
-		rw.Past.Tokens.Forest.Record(ref).Path == path {
+		namespace.NameOf(rw.Past.Tokens.Forest.Record(ref).Path) == namespace.NameOf(path) {
 		rw.revokeRevived(ref)
 	}
 }
@@ -358,7 +355,11 @@ func (rw *Rewind) KeepOrphaning(t core.Target) {
 // keepPrefix repeats the revocation of a source path. It always counts, because of the batch tokens.
 func (rw *Rewind) keepPrefix(path string) {
 	if rw.Record(LaterRevocation, "prefix "+path); !rw.Step.Undone {
-		rw.CountEnded(func() { rw.Past.RevokeTokensBelow(path) })
+		rw.CountEnded(func() {
+			for _, key := range slices.Compact([]string{path, rw.pastKey(path)}) {
+				rw.Past.RevokeTokensBelow(key)
+			}
+		})
 		return
 	}
 	for _, ref := range rw.pastTokens() {
@@ -379,7 +380,9 @@ func (rw *Rewind) KeepFilter(text string, d filter.Dialect) {
 			refs = append(refs, ref)
 		}
 	}
-	rw.EndTrees(LaterRevocation, "filter "+text, append(refs, rw.MatchRevived(text, d)...)...)
+	// The proposer has confined the filter by the ID of the namespace of its request.
+	inPast := strings.ReplaceAll(text, string(rw.reach), string(rw.pastNamespace(rw.reach)))
+	rw.EndTrees(LaterRevocation, "filter "+text, append(refs, rw.MatchRevived(inPast, d)...)...)
 }
 
 // MatchRevived returns the revived tokens that a filter selects, with the entities of the history.
@@ -407,7 +410,7 @@ func (rw *Rewind) MatchRevived(text string, d filter.Dialect) (refs []forest.Ref
 // command in entries that are lost.
 func (rw *Rewind) keepDeaths() {
 	rw.reviveExpired()
-	rw.Step, rw.reach = rewindStep{}, namespace.All
+	rw.Step, rw.guardian = rewindStep{}, namespace.Root
 	isDead := func(ref forest.Ref) bool {
 		return rw.Revived[rw.Past.Tokens.Forest.Token(ref).Hash()] != revivedToken && rw.findInHistory(ref) == 0
 	}

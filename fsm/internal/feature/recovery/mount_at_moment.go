@@ -7,6 +7,7 @@ import (
 	"github.com/tokengrove/grove/fsm/internal/core"
 	"github.com/tokengrove/grove/fsm/internal/restore"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/ordered"
 	"github.com/tokengrove/grove/fsm/quota"
 	"github.com/tokengrove/grove/fsm/storage"
@@ -57,7 +58,7 @@ type MountPlan struct {
 	SkippedQuotas []string
 	// Refusal tells why the mount must not return yet, or is "".
 	Refusal string
-	// Replaced reports that another mount has had its path since the moment.
+	// Replaced reports that another mount or namespace has had its path since the moment.
 	Replaced bool
 
 	present *core.Machine
@@ -75,7 +76,8 @@ func PlanMount(rw *restore.Rewind, mt mount.Mount) *MountPlan {
 	for i := range p.GroupAliases {
 		p.GroupAliases[i].Key = identity.ID{}
 	}
-	p.Replaced = notes.isReplaced(last.Mount) || notes.isReplaced(rw.Past.Mounts.MountByUUID(mt.UUID))
+	p.Replaced = notes.isReplaced(last.Mount) || notes.isReplaced(rw.Past.Mounts.MountByUUID(mt.UUID)) ||
+		rw.IsReplaced(namespace.Of(last.Mount.Path))
 	p.takeData(rw.Past)
 	p.listReverted(last, core.LayoutOf(rw.Past.Mounts.Layouts, &mt))
 	p.dropQuotas(func(kind *namedKind, name string) bool {

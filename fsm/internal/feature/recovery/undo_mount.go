@@ -81,13 +81,31 @@ func (l *mountLoss) followMiss(u *undoNotes, miss *RecordMiss) {
 
 func (l *mountLoss) isReplacedLogin() bool { return l.replaced && l.content.Mount.Auth() }
 
-// IsLoginReplaced reports whether the request of a rewind has disabled a login method whose path another one
-// has had since. Accounts have other entities there, so the method and its tokens would escape later restrictions.
-func IsLoginReplaced(rw *restore.Rewind) bool {
-	return slices.ContainsFunc(restore.PartOf[undoNotes](rw).losses, func(l loss) bool {
-		disabled, ok := l.(*mountLoss)
-		return ok && disabled.isReplacedLogin()
-	})
+// ReplacedLogins returns the paths of the login methods that the request of a rewind has ended, and whose path
+// another method or namespace has had since. Accounts have other entities there, so the methods and their tokens
+// would escape later restrictions.
+func ReplacedLogins(rw *restore.Rewind) (paths []string) {
+	u := restore.PartOf[undoNotes](rw)
+	for _, l := range u.losses {
+		switch l := l.(type) {
+		case *mountLoss:
+			if l.isReplacedLogin() {
+				paths = append(paths, l.content.Mount.Path)
+			}
+		case *namespaceLoss:
+			for _, lost := range l.replacedLogins(u) {
+				paths = append(paths, lost.content.Mount.Path)
+			}
+		}
+	}
+	return paths
+}
+
+// replacedLoginDetail explains why a login method stays away. arguments name it for a recovery.
+func (u *undoNotes) replacedLoginDetail(arguments string) string {
+	return "Another login method has had its path, and the restrictions made there " +
+		"would not apply to this one. Keep the new method, or move it away and try: " +
+		"grove operator archive recover mount -dry-run -before=" + u.Config.Before + " " + arguments
 }
 
 func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
@@ -97,9 +115,7 @@ func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
 	case isEnabled(u.History, mt.UUID):
 		p.verdict = alreadyBack
 	case l.isReplacedLogin():
-		p.verdict = verdict{restore.AwayTaken, "Another login method has had its path, and the restrictions made there " +
-			"would not apply to this one. Keep the new method, or move it away and try: " +
-			"grove operator archive recover mount -dry-run -before=" + u.Config.Before + " " + mt.Path}
+		p.verdict = verdict{restore.AwayTaken, u.replacedLoginDetail(mt.Path)}
 	case l.ended[mountName(mt.Path)]:
 		p.verdict = verdict{restore.AwayEnded, "A later request has disabled this path too. Recover the mount instead."}
 	case mount.CheckPath(mt.Path, "", u.History.Mounts.Enabled) != nil:

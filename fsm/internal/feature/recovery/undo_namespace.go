@@ -15,7 +15,7 @@ import (
 )
 
 // namespaceLoss is a deleted namespace. No request reaches its content meanwhile, so that returns as a whole.
-// Only the credentials that have expired, or that an incident has ended, stay away.
+// Only the credentials that have expired, or that an incident has ended, stay away; see also ReplacedLogins.
 type namespaceLoss struct {
 	first    ReturnNamespace
 	stored   storage.Store // of the token store, such as the password policies
@@ -25,7 +25,6 @@ type namespaceLoss struct {
 	entities []lostEntity
 
 	wasWhole bool // an undo has returned it, so this content is outdated
-	replaced bool // another namespace has had its path
 }
 
 func newNamespaceLoss(u *undoNotes, id namespace.ID) loss {
@@ -79,11 +78,26 @@ func (l *namespaceLoss) addIdentities(m *core.Machine, home namespace.ID) {
 func (*namespaceLoss) settle(*undoNotes) {}
 
 func (l *namespaceLoss) follow(u *undoNotes, _ core.Command) {
-	n, table := &l.first.Namespace, u.History.Namespaces.Table
-	if other := table.Child(n.Parent, n.Name()); other != nil && other.ID != n.ID {
-		l.replaced = true
+	l.wasWhole = l.wasWhole || u.History.Namespaces.Table.IsWhole(l.first.Namespace.ID)
+}
+
+// replacedLogins returns all login methods if another namespace has had the path.
+func (l *namespaceLoss) replacedLogins(u *undoNotes) []*mountLoss {
+	if !u.IsReplaced(l.first.Namespace.ID) {
+		return nil
 	}
-	l.wasWhole = l.wasWhole || table.IsWhole(n.ID)
+	return slices.DeleteFunc(slices.Clone(l.mounts), func(lost *mountLoss) bool { return !lost.content.Mount.Auth() })
+}
+
+// listReplacedLogins makes the undo incomplete until a recovery has returned those methods.
+func (l *namespaceLoss) listReplacedLogins(u *undoNotes) (things []restore.Thing) {
+	for _, lost := range l.replacedLogins(u) {
+		if mt := &lost.content.Mount; !isEnabled(u.History, mt.UUID) {
+			detail := u.replacedLoginDetail("-namespace=" + l.first.Namespace.Path + " " + namespace.NameOf(mt.Path))
+			things = append(things, verdict{restore.AwayRefused, detail}.on("mount", mt.Path))
+		}
+	}
+	return things
 }
 
 func (l *namespaceLoss) verdict(u *undoNotes) verdict {
@@ -108,6 +122,9 @@ func (l *namespaceLoss) verdict(u *undoNotes) verdict {
 func (l *namespaceLoss) plan(u *undoNotes) []restore.Thing {
 	n, v := &l.first.Namespace, l.verdict(u)
 	things := []restore.Thing{v.on(restore.NamespaceKind, n.Path)}
+	if v == returns || v == alreadyBack {
+		things = append(things, l.listReplacedLogins(u)...)
+	}
 	if v != returns {
 		return things
 	}
@@ -125,14 +142,21 @@ func (l *namespaceLoss) plan(u *undoNotes) []restore.Thing {
 			p.add(!rule.kind.exists(u.History, rule.name), rule.before)
 		}
 	}
+	replaced := u.IsReplaced(n.ID)
 	for _, lost := range l.mounts {
-		things = append(things, p.addMount(lost)...)
+		if !replaced || !lost.content.Mount.Auth() {
+			things = append(things, p.addMount(lost)...)
+		}
 	}
 	for _, g := range l.groups {
-		p.add(u.History.Identities().Group(g.ID) == nil, &entity.ReturnGroup{Deleted: identity.DeletedGroup{Group: *g}})
+		group := identity.DeletedGroup{Group: *g}
+		if replaced { // as after the disabling of its login method, because no login could end a membership
+			group.Group.Alias = nil
+		}
+		p.add(u.History.Identities().Group(g.ID) == nil, &entity.ReturnGroup{Deleted: group})
 	}
 	p.addEntities(l.entities)
-	if l.replaced {
+	if replaced {
 		v := verdict{restore.Outside, "Another namespace has had this path. Repeat the edits that have restricted access there."}
 		things = append(things, v.on("replacement", n.Path))
 	}

@@ -2,6 +2,7 @@ package undo
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tokengrove/grove/fsm/forest"
 	"github.com/tokengrove/grove/fsm/internal/core"
@@ -179,12 +180,22 @@ func (l *losses) followLimits(c core.Command) {
 
 // followReplacement keeps the tokens of a replaced login method away, even if a recovery returns the method.
 func (l *losses) followReplacement() {
-	if l.replaced || !recovery.IsLoginReplaced(l.Rewind) {
+	if l.replaced {
 		return
 	}
-	l.replaced = true
+	logins := recovery.ReplacedLogins(l.Rewind)
+	if l.replaced = len(logins) > 0; !l.replaced {
+		return
+	}
+	f := l.Past.Tokens.Forest
 	for _, t := range l.tokens {
-		if t.verdict.isOpen() {
+		ref := f.Find(t.hash)
+		if ref == 0 || !t.verdict.isOpen() {
+			continue
+		}
+		rec := f.Record(ref)
+		ofLogin := slices.ContainsFunc(logins, func(path string) bool { return strings.HasPrefix(rec.Path+"/", path) })
+		if parent := l.byHash[rec.Parent]; ofLogin || (parent != nil && parent.verdict == loginReplaced) {
 			t.verdict = loginReplaced
 		}
 	}
