@@ -73,18 +73,31 @@ func (e constraints) exactNames() []string {
 	return nil
 }
 
-// allows reports whether c, which has the names, matches at least one pattern of each non-empty
-// allowed_* field and has all required extensions.
-func (e constraints) allows(c *x509.Certificate, names clientNames) bool {
+// allows reports whether a certificate matches at least one pattern of each non-empty allowed_* field
+// and has all required extensions.
+func (e constraints) allows(budget *engine.MatchBudget, names clientNames, extensions clientExtensions) (bool, error) {
 	for i, patterns := range e.patterns {
-		if len(patterns) > 0 && !matchesAny(patterns, names[i]) {
-			return false
+		err := budget.Spend(nameFields[i], patterns, names[i])
+		if err != nil || (len(patterns) > 0 && !matchesAny(patterns, names[i])) {
+			return false, err
 		}
 	}
-	return !slices.ContainsFunc(e.required, func(text string) bool {
-		r, ok := parseRequiredExtension(text)
-		return !ok || !r.satisfiedBy(c)
-	})
+	for _, text := range e.required {
+		r, valid := parseRequiredExtension(text)
+		x, present := extensions[r.oid]
+		if !valid || !present {
+			return false, nil
+		}
+		pattern, value := r.pattern, x.text
+		if r.hex {
+			pattern, value = strings.ToLower(r.pattern), x.hex
+		}
+		err := budget.Spend("required_extensions", []string{pattern}, []string{value})
+		if err != nil || !engine.Glob(pattern, value) {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 func matchesAny(patterns, in []string) bool {
@@ -106,16 +119,17 @@ func parseRequiredExtension(text string) (r requiredExtension, ok bool) {
 	return r, ok && r.oid != ""
 }
 
-func (r requiredExtension) satisfiedBy(c *x509.Certificate) bool {
-	return slices.ContainsFunc(c.Extensions, func(x pkix.Extension) bool {
-		if x.Id.String() != r.oid {
-			return false
-		}
-		if r.hex {
-			return engine.Glob(strings.ToLower(r.pattern), hex.EncodeToString(x.Value))
-		}
-		return engine.Glob(r.pattern, extensionText(x))
-	})
+// clientExtensions holds the values of a certificate's extensions by their OIDs, which are unique.
+type clientExtensions map[string]extensionValue
+
+type extensionValue struct{ text, hex string }
+
+func extensionsOf(c *x509.Certificate) clientExtensions {
+	all := clientExtensions{}
+	for _, x := range c.Extensions {
+		all[x.Id.String()] = extensionValue{extensionText(x), hex.EncodeToString(x.Value)}
+	}
+	return all
 }
 
 // extensionText returns the value of an extension, or "" if it is not an ASN.1 string.
@@ -133,8 +147,10 @@ func (e *entry) metadata(c *x509.Certificate) map[string]string {
 		"cert_name": e.name, "common_name": c.Subject.CommonName, "serial_number": c.SerialNumber.String(),
 		"subject_key_id": colonHex(c.SubjectKeyId), "authority_key_id": colonHex(c.AuthorityKeyId),
 	}
+	listed := slices.Sorted(slices.Values(e.Metadata))
 	for _, x := range c.Extensions {
-		if oid := x.Id.String(); slices.Contains(e.Metadata, oid) {
+		oid := x.Id.String()
+		if _, found := slices.BinarySearch(listed, oid); found {
 			// Policy templates do not allow dots.
 			m[strings.ReplaceAll(oid, ".", "-")] = extensionText(x)
 		}

@@ -123,10 +123,12 @@ func (m method) matchEntry(rq *engine.Request, name string) (*authResult, [][]*x
 		digests = append(digests, digestsOf(chain))
 	}
 	client := rq.Client.TLS.PeerCertificates[0]
-	names := namesOf(client)
+	names, extensions, budget := namesOf(client), extensionsOf(client), rq.MatchBudget()
 	err = errNoMatch
 	for _, t := range all.candidates(name, names, digests) {
-		if !t.constraints.allows(client, names) {
+		if allowed, err := t.constraints.allows(budget, names, extensions); err != nil {
+			return nil, nil, err
+		} else if !allowed {
 			continue
 		}
 		for i, chain := range chains {

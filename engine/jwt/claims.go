@@ -106,6 +106,31 @@ func asStrings(v any) (texts []string, ok bool) {
 	return texts, ok
 }
 
+// spendOnGlobs precedes checkBound with globs. Patterns without a star are looked up, and cost nothing.
+func (c claims) spendOnGlobs(budget *engine.MatchBudget, bound claims) error {
+	for _, name := range sortedNames(bound) {
+		globs, _ := asList(bound[name])
+		starred := slices.DeleteFunc(textsOf(globs), func(glob string) bool { return !strings.Contains(glob, "*") })
+		if len(starred) == 0 {
+			continue
+		}
+		got, _ := asList(c.lookup(name))
+		if err := budget.Spend("the bound claim "+name, starred, textsOf(got)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// textsOf returns the strings of a list, and "" for each other value.
+func textsOf(list []any) []string {
+	texts := make([]string, len(list))
+	for i, v := range list {
+		texts[i], _ = v.(string)
+	}
+	return texts
+}
+
 // checkBound verifies that each claim named in bound has one of the values listed there.
 func (c claims) checkBound(bound claims, globs bool) error {
 	indexes := map[*any]valueIndex{} // by the first element, because many pointers can name one list

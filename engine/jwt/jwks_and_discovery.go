@@ -1,13 +1,16 @@
 package jwt
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -49,6 +52,9 @@ type keySource struct {
 	client   *http.Client
 	keys     *cachedFetch[[]jose.JSONWebKey]
 	provider *cachedFetch[*provider] // nil for a JWKS URL
+
+	keysBytes, providerBytes atomic.Int64 // of the latest documents
+	resized                  func()       // follows a change of these
 }
 
 // provider holds the discovery document of an OpenID provider.
@@ -74,7 +80,7 @@ func (m *method) keySource(outside *remote.Outside, c *config) (*keySource, erro
 	if err != nil {
 		return nil, err
 	}
-	s := &keySource{client: client}
+	s := &keySource{client: client, resized: func() { m.trimSources(key.team()) }}
 	if c.Keys.DiscoveryURL == "" {
 		s.keys = newCachedFetch(endpoint, keysTTL, m.clock, func(ctx context.Context) ([]jose.JSONWebKey, error) {
 			return s.fetchKeys(ctx, endpoint)
@@ -94,12 +100,32 @@ func (m *method) keySource(outside *remote.Outside, c *config) (*keySource, erro
 	return m.sources.add(key, s), nil
 }
 
+// trimSources evicts the least recently used sources of a team beyond maxTeamDocuments.
+func (m *method) trimSources(team namespace.ID) {
+	if team == namespace.Root {
+		return
+	}
+	var size int64
+	for _, key := range slices.Backward(m.sources.entries.Keys()) {
+		if s, ok := m.sources.entries.Peek(key); ok && key.team() == team {
+			if size += s.keysBytes.Load() + s.providerBytes.Load(); size > maxTeamDocuments {
+				m.sources.entries.Remove(key)
+			}
+		}
+	}
+}
+
 func (s *keySource) fetchKeys(ctx context.Context, from string) ([]jose.JSONWebKey, error) {
 	body, err := fetch(ctx, s.client, from)
 	if err != nil {
 		return nil, err
 	}
-	return parseKeySet(body)
+	keys, err := parseKeySet(body)
+	if err == nil {
+		s.keysBytes.Store(int64(len(body)))
+		s.resized()
+	}
+	return keys, err
 }
 
 func (s *keySource) discover(ctx context.Context, issuer string) (*provider, error) {
@@ -111,7 +137,8 @@ func (s *keySource) discover(ctx context.Context, issuer string) (*provider, err
 		Keys    string   `json:"jwks_uri"`
 		Methods []string `json:"token_endpoint_auth_methods_supported"`
 	}
-	if err := p.Claims(&doc); err != nil {
+	var text json.RawMessage
+	if err := cmp.Or(p.Claims(&doc), p.Claims(&text)); err != nil {
 		return nil, err
 	}
 	if doc.Keys == "" {
@@ -122,6 +149,8 @@ func (s *keySource) discover(ctx context.Context, issuer string) (*provider, err
 			return nil, err
 		}
 	}
+	s.providerBytes.Store(int64(len(text)))
+	s.resized()
 	return &provider{
 		Provider: p, keysURL: doc.Keys, issuer: issuer,
 		secretInBody: len(doc.Methods) > 0 && !slices.Contains(doc.Methods, "client_secret_basic") &&

@@ -46,6 +46,8 @@ const (
 	maxSources     = 256 // providers and JWKS URLs, across all mounts
 	maxTeamSources = 128 // those of one team
 	maxExchanges   = 128 // recent code exchanges
+	// maxTeamDocuments bounds the bytes of the documents behind the sources of one team. It holds the largest source.
+	maxTeamDocuments = 2 * maxResponseSize
 )
 
 // method implements engine.Method.

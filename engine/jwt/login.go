@@ -137,6 +137,11 @@ func (r *role) loginResponse(ctx context.Context, rq *engine.Request, name strin
 	if err != nil {
 		return nil, engine.Invalid("%v", err)
 	}
+	if budget := rq.MatchBudget(); r.Bounds.Type == boundGlob && !budget.Unlimited {
+		if err := c.spendOnGlobs(budget, r.Bounds.Claims); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.checkBound(r.Bounds.Claims, r.Bounds.Type == boundGlob); err != nil {
 		return nil, engine.Invalid("error validating claims: %v", err)
 	}

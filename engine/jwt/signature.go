@@ -132,6 +132,7 @@ func parseKeySet(body []byte) ([]jose.JSONWebKey, error) {
 	for _, raw := range set.Keys {
 		var k jose.JSONWebKey
 		if json.Unmarshal(raw, &k) == nil && isPublicKey(k.Key) && k.Valid() && (k.Use == "" || k.Use == "sig") {
+			k.Certificates = nil // unused, and far larger than their text
 			keys = append(keys, k)
 		}
 	}

@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -66,6 +70,52 @@ func TestTeamCachesTheKeysOfManyProviders(t *testing.T) {
 	}
 	if got := m.sources.entries.Len(); got != 100 {
 		t.Errorf("got %d sources, want 100", got)
+	}
+}
+
+func TestCachedDocumentsOfATeamAreBounded(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, strings.Repeat(" ", 1_000_000), `{"keys":[]}`)
+	}))
+	defer server.Close()
+	node := &remote.Outside{
+		DialFunc: func(context.Context, *net.Dialer, string, string) (net.Conn, error) {
+			return net.Dial("tcp", server.Listener.Addr().String())
+		},
+		InterfacesFunc: func() ([]netip.Addr, error) { return nil, nil },
+	}
+	m, team := newMethod(time.Now), node.For("0000000000000064", namespace.Table{}, func() []string { return nil })
+	for n := range 10 {
+		s := must(m.keySource(team, &config{Keys: keyConfig{JWKSURL: fmt.Sprint("http://192.0.2.1/", n)}}))
+		if _, _, err := s.keys.get(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := m.sources.entries.Len(); got != 4 {
+		t.Errorf("got %d sources of 1 MB, want 4", got)
+	}
+}
+
+func TestGlobClaimsOfATeamAreBounded(t *testing.T) {
+	t.Parallel()
+	list := func(n int, text string) []any { return slices.Repeat([]any{text}, n) }
+	for _, c := range []struct {
+		outside *remote.Outside
+		bound   []any
+		fits    bool
+	}{
+		{new(remote.Outside), list(300, "team-*"), true},
+		{new(remote.Outside), list(10_000, "team-a"), true},
+		{new(remote.Outside), list(10_000, "team-*"), false},
+		{nil, list(10_000, "team-*"), true},
+	} {
+		var r role
+		r.Identity.User, r.Bounds.Type, r.Bounds.Claims = "sub", boundGlob, claims{"groups": c.bound}
+		presented := claims{"sub": "amy", "groups": list(5000, "team-a")}
+		if _, err := r.loginResponse(t.Context(), &engine.Request{Outside: c.outside}, "r", presented); (err == nil) != c.fits {
+			t.Errorf("%d times %s: got %v, want success: %v", len(c.bound), c.bound[0], err, c.fits)
+		}
 	}
 }
 

@@ -57,6 +57,9 @@ func (m *method) loginWithRole(
 	}
 	r = cmp.Or(r, dummyRole)
 	sa, err := m.authenticate(ctx, rq, c, r, text, tokenClaims)
+	if err == nil && sa != nil {
+		err = r.spendOnNames(rq.MatchBudget(), sa)
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -128,4 +131,10 @@ func (m *method) Renew(_ context.Context, rq *engine.Request, rec *token.Record)
 // StoredTTLs returns the TTLs that a renewal would have, without asking another system.
 func (m *method) StoredTTLs(ctx context.Context, rq *engine.Request, rec *token.Record) (engine.RenewalTTLs, error) {
 	return m.Renew(ctx, rq, rec)
+}
+
+// spendOnNames precedes the matching of an account. A team's server may report names of any length.
+func (r *role) spendOnNames(budget *engine.MatchBudget, sa *account) error {
+	return cmp.Or(budget.Spend("bound_service_account_names", r.Names, []string{sa.Name}),
+		budget.Spend("bound_service_account_namespaces", r.Namespaces, []string{sa.Namespace}))
 }

@@ -2,6 +2,7 @@ package tokenapi
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/engine"
@@ -51,6 +52,9 @@ type keyImport struct {
 	rows    []int             // the index in results of each of them
 
 	customers map[token.BudgetID]string // the names that the keys have used so far
+
+	aliasGlobs []string // the allowed_entity_aliases with a star
+	matching   engine.MatchBudget
 }
 
 func importKeys(rq *request.Context) (*wire.Response, error) {
@@ -136,6 +140,10 @@ func (im *keyImport) readKeys() error {
 		return apierror.BadRequest("field keys: want a list of at most %d objects", fsm.MaxImportedKeys)
 	}
 	im.results, im.customers = make([]wire.ImportResult, len(list)), map[token.BudgetID]string{}
+	im.matching.Unlimited = im.rq.InRoot()
+	im.aliasGlobs = slices.DeleteFunc(slices.Clone(im.template.role.AllowedEntityAliases), func(alias string) bool {
+		return !strings.Contains(alias, "*")
+	})
 	size, seen := 0, make(map[token.Hash]bool, len(list))
 	for i, item := range list {
 		key, err := im.readKey(item)

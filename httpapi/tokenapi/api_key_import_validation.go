@@ -201,13 +201,19 @@ func (im *keyImport) entityOf(owner string) (string, error) {
 	var e identity.Entity
 	var found bool
 	im.rq.Scope().View(func(v fsm.ScopeView) { e, found = v.Identities().Find(owner) })
-	switch allowed := im.template.role.AllowedEntityAliases; {
+	switch {
 	case !found:
 		return "", errors.New("the owner is not the name or ID of an entity: create the entity, " +
 			"or import the column as metadata")
 	case e.Disabled:
 		return "", errors.New("the owner is disabled")
-	case im.template.role.allowsAlias(tokenAliasOf(im.rq, e.ID.String())):
+	}
+	alias := tokenAliasOf(im.rq, e.ID.String())
+	if err := im.matching.Spend("allowed_entity_aliases", im.aliasGlobs, []string{alias, e.Name}); err != nil {
+		return "", err
+	}
+	switch allowed := im.template.role.AllowedEntityAliases; {
+	case im.template.role.allowsAlias(alias):
 	case im.strict:
 		return "", errors.New("the owner has no alias at auth/token that matches the role's allowed_entity_aliases")
 	case !matchesAny(strings.ToLower(e.Name), allowed, allowed):

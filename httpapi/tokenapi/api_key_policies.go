@@ -84,7 +84,7 @@ func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 	state.CustomerKeys(rq.State.Now, func(rec *token.Record, stored role.Role, hasIssuersEntity bool) bool {
 		kept := "keeps the entity"
 		if ro := (&tokenRole{stored}); !hasIssuersEntity {
-			if !ro.inheritsPolicies() && ro.allows(rec.Policies, rec.Policies) {
+			if !ro.inheritsPolicies() && ro.allows(rq, rec.Policies, rec.Policies) {
 				return rq.Ctx.Err() == nil
 			}
 			kept = fmt.Sprintf("keeps the policies %s, which may be those", request.ListNames(rec.Policies))

@@ -106,11 +106,11 @@ func (t *takeover) obstacleOfRole() string {
 		alias = tokenAliasOf(rq, target.Login.Entity)
 		fields["entity_alias"] = alias
 	}
-	usual, _ := ro.policies(nil, rq.Caller.Policies, !ro.TokenNoDefaultPolicy)
+	usual, _ := ro.policies(rq, nil, rq.Caller.Policies, !ro.TokenNoDefaultPolicy)
 	switch decision := t.decide(path, fields, usual); {
 	case !decision.Allowed:
 		return notAllowedAt + path
-	case ro.restricts() && !ro.allows(target.Policies, rq.Caller.Policies),
+	case ro.restricts() && !ro.allows(rq, target.Policies, rq.Caller.Policies),
 		!ro.restricts() && !decision.Sudo && !t.callerHasPolicies():
 		return fmt.Sprintf("the role %q does not give you its policies", ro.Name)
 	case inherited && target.Login.Entity != "" && ro.IssuesCustomerKeys() && rq.Node.Enforces(fsm.SwitchAPIKeys):
@@ -154,8 +154,8 @@ func (t *takeover) outlives(ro *tokenRole) bool {
 }
 
 // allows reports whether a creator with the policies parent can get exactly the given ones.
-func (ro *tokenRole) allows(policies, parent []string) bool {
-	_, err := ro.policies(policies, parent, !ro.TokenNoDefaultPolicy)
+func (ro *tokenRole) allows(rq *request.Context, policies, parent []string) bool {
+	_, err := ro.policies(rq, policies, parent, !ro.TokenNoDefaultPolicy)
 	return err == nil
 }
 

@@ -220,7 +220,12 @@ func (d *tokenDraft) checkKind() error {
 		return nil
 	case d.role == nil:
 		return apierror.BadRequest("'entity_alias' is only allowed in combination with token role")
-	case !matchesAny(alias, d.role.AllowedEntityAliases, d.role.AllowedEntityAliases):
+	}
+	budget, allowed := engine.MatchBudget{Unlimited: rq.InRoot()}, d.role.AllowedEntityAliases
+	if err := budget.Spend("allowed_entity_aliases", allowed, []string{alias}); err != nil {
+		return err
+	}
+	if !matchesAny(alias, allowed, allowed) {
 		return apierror.BadRequest("invalid 'entity_alias' value")
 	}
 	return nil

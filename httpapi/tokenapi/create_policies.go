@@ -32,7 +32,7 @@ func (d *tokenDraft) choosePolicies() error {
 	switch {
 	case d.role != nil && d.role.restricts():
 		var err error
-		if asked, err = d.role.policies(asked, inherited,
+		if asked, err = d.role.policies(rq, asked, inherited,
 			wantDefault && !d.role.TokenNoDefaultPolicy); err != nil {
 			return err
 		}
@@ -42,8 +42,12 @@ func (d *tokenDraft) choosePolicies() error {
 	case rq.Auth.Decision.Sudo:
 		addDefault = wantDefault
 	default:
+		held := caller.Policies
+		if !slices.IsSorted(held) {
+			held = slices.Sorted(slices.Values(held))
+		}
 		for _, p := range request.SanitizePolicies(asked, false) {
-			if !caller.HasPolicy(p) {
+			if _, found := slices.BinarySearch(held, p); !found {
 				return apierror.BadRequest("child policies must be subset of parent")
 			}
 		}
@@ -68,7 +72,8 @@ func (ro *tokenRole) restricts() bool {
 
 // policies applies the role's lists, which replace the rule that a child has a subset of
 // its parent's policies.
-func (ro *tokenRole) policies(asked, parent []string, wantDefault bool) ([]string, error) {
+func (ro *tokenRole) policies(rq *request.Context, asked, parent []string, wantDefault bool) ([]string, error) {
+	budget := engine.MatchBudget{Unlimited: rq.InRoot()}
 	addDefault := wantDefault && !matchesAny(policy.Default, ro.DisallowedPolicies, ro.DisallowedPoliciesGlob)
 	var final []string
 	if len(asked) > 0 {
@@ -84,12 +89,18 @@ func (ro *tokenRole) policies(asked, parent []string, wantDefault bool) ([]strin
 	default:
 		allowed, globs := request.SanitizePolicies(ro.AllowedPolicies, addDefault),
 			request.SanitizePolicies(ro.AllowedPoliciesGlob, false)
+		if err := budget.Spend("allowed_policies_glob", globs, final); err != nil {
+			return nil, err
+		}
 		for _, p := range final {
 			if _, listed := slices.BinarySearch(allowed, p); !listed && !matchesAny(p, nil, globs) {
 				return nil, apierror.BadRequest("token policies (%q) must be subset of the role's allowed policies "+
 					"(%q) or glob policies (%q)", final, allowed, globs)
 			}
 		}
+	}
+	if err := budget.Spend("disallowed_policies_glob", ro.DisallowedPoliciesGlob, final); err != nil {
+		return nil, err
 	}
 	disallowed := slices.Sorted(slices.Values(ro.DisallowedPolicies))
 	for _, p := range final {

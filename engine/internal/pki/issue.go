@@ -51,6 +51,9 @@ func (e *Engine) checkedLeaf(rq *engine.Request, r *role, csr *x509.CertificateR
 	if l.names, err = requestedNames(rq, csr, r.nameSources); err != nil {
 		return nil, err
 	}
+	if err := r.spendOnNames(rq.MatchBudget(), l.names); err != nil {
+		return nil, err
+	}
 	if err := r.allow(&rq.Client, l.names); err != nil {
 		return nil, err
 	}

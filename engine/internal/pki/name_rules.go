@@ -189,6 +189,21 @@ func (r *nameRules) checkMatchingWork(n *names) error {
 	return nil
 }
 
+// spendOnNames precedes allow. Unlike checkMatchingWork, it counts wildcards and the lengths of the names.
+func (r *nameRules) spendOnNames(budget *engine.MatchBudget, n *names) error {
+	var others []string
+	for _, o := range n.others {
+		others = append(others, o.value)
+	}
+	return cmp.Or(
+		budget.Spend("allowed_domains", r.Domains, slices.Concat([]string{n.common}, n.dns, n.emails)),
+		budget.Spend("allowed_uri_sans", r.URIs, n.uris),
+		budget.Spend("allowed_other_sans", r.OtherNames, others),
+		budget.Spend("allowed_user_ids", r.UserIDs, n.userIDs),
+		budget.Spend("allowed_serial_numbers", r.Serials, []string{n.serial}),
+	)
+}
+
 func notAllowed(kind, name string) error {
 	return engine.Invalid("%s %s not allowed by this role", kind, name)
 }

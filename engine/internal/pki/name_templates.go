@@ -43,8 +43,9 @@ func (l patternList) expand(c *engine.Client) (patterns []pattern, nestedValue s
 			expanded, nested = append(expanded, e), append(nested, l.nestedValues(e)...)
 		}
 	}
+	isNested := setOf(nested)
 	isUnsafe := func(p engine.TemplatePart) bool {
-		return p.IsValue && (strings.Contains(p.Text, "*") || slices.Contains(nested, p.Text))
+		return p.IsValue && (strings.Contains(p.Text, "*") || isNested[p.Text])
 	}
 	for _, parts := range expanded {
 		if !slices.ContainsFunc(parts, isUnsafe) {
