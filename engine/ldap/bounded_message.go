@@ -16,6 +16,12 @@ const (
 	maxControlsSize = 4 << 10 // bytes; go-ldap decodes the strings in a control as BER again
 )
 
+// The memory of a decoded message.
+const (
+	elementBytes  = 400
+	contentCopies = maxDepth + 2 // one for each level, and that of boundedConn
+)
+
 // Parts of the encoding (X.690, RFC 4511).
 const (
 	constructedBit = 0x20
@@ -46,7 +52,12 @@ func (b *limitedConn) checked(c net.Conn) net.Conn {
 // Read implements io.Reader.
 func (c *boundedConn) Read(p []byte) (int, error) {
 	if c.message.Len() == 0 {
-		if err := readElement(io.TeeReader(c.input, &c.message), 0, &c.elementsLeft); err != nil {
+		before := c.elementsLeft
+		err := readElement(io.TeeReader(c.input, &c.message), 0, &c.elementsLeft)
+		if err == nil {
+			err = c.raw.memory.Grow((before - c.elementsLeft) * elementBytes)
+		}
+		if err != nil {
 			c.message.Reset()
 			c.raw.misshapen.Store(errors.Is(err, errMessageShape))
 			return 0, err

@@ -229,10 +229,10 @@ func (c *config) validate() error {
 	if c.Groups.PageSize < -1 || c.Groups.PageSize > maxPage { // -1 is the default of Terraform's provider
 		return engine.Invalid("max_page_size must be at most %d, or 0 or -1 for no paging", maxPage)
 	}
-	if _, err := c.userFilter("x"); err != nil {
+	if err := checkFilter(c.userFilter("x")); err != nil {
 		return engine.Invalid("invalid userfilter: %v", err)
 	}
-	if _, err := c.groupFilter("cn=x", "x"); err != nil {
+	if err := checkFilter(c.groupFilter("cn=x", "x")); err != nil {
 		return engine.Invalid("invalid groupfilter: %v", err)
 	}
 	return nil

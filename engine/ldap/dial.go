@@ -24,6 +24,7 @@ type limitedConn struct {
 	left      atomic.Int64
 	confined  bool        // the connection belongs to a namespace
 	misshapen atomic.Bool // a boundedConn has refused a message
+	memory    *remote.AnswerMemory
 }
 
 var errResponseTooLarge = errors.New("response size limit exceeded")
@@ -35,15 +36,18 @@ func (b *limitedConn) Read(p []byte) (int, error) {
 	}
 	n, err := b.Conn.Read(p)
 	b.left.Add(-int64(n))
+	if ended := b.memory.Grow(n * contentCopies); ended != nil {
+		return 0, ended
+	}
 	return n, err
 }
 
-// connect returns a session with a server that has shown that it answers.
+// connect returns a session with a server that has shown that it answers. Its memory counts until ctx ends.
 func (s *server) connect(ctx context.Context, d *directory, c *connecting) (*session, error) {
 	limited, cancel := c.timeout.Start(ctx)
 	defer cancel()
 	defer func() { c.timedOut = hasPassed(deadlineOf(limited)) }()
-	session, err := s.dial(limited, d)
+	session, err := s.dial(limited, d, d.outside.NewAnswerMemory(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -55,12 +59,12 @@ func (s *server) connect(ctx context.Context, d *directory, c *connecting) (*ses
 	return session, nil
 }
 
-func (s *server) dial(ctx context.Context, d *directory) (*session, error) {
+func (s *server) dial(ctx context.Context, d *directory, memory *remote.AnswerMemory) (*session, error) {
 	plain, err := d.outside.Dialer(remote.DialOptions{})(ctx, "tcp", s.hostPort())
 	if err != nil {
 		return nil, remote.Failure(serverName, err)
 	}
-	b := &limitedConn{Conn: plain, confined: !d.outside.AllowsAmbient()}
+	b := &limitedConn{Conn: plain, confined: !d.outside.AllowsAmbient(), memory: memory}
 	b.left.Store(maxResponseSize)
 	conn, err := s.upgradeTLS(ctx, b, d)
 	if err == nil {

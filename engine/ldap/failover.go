@@ -162,6 +162,8 @@ type connecting struct {
 // withSession passes the gate of the server, connects, and runs f.
 func (s *server) withSession(ctx context.Context, d *directory, c *connecting, f func(*session) error) error {
 	err := d.outside.Call(ctx, remote.Target{Key: "ldap://" + s.hostPort(), Name: serverName}, func() error {
+		ctx, freeMemory := context.WithCancel(ctx)
+		defer freeMemory()
 		session, err := s.connect(ctx, d, c)
 		if err != nil {
 			return err

@@ -64,7 +64,7 @@ const (
 
 var placeholder = regexp.MustCompile(`\{\{.*?\}\}`)
 
-// renderFilter replaces the {{.Name}} placeholders of a template and checks the resulting filter.
+// renderFilter replaces the {{.Name}} placeholders of a template and checks the size of the result.
 // No other template syntax is supported. The caller must escape the values.
 func renderFilter(template string, values map[string]string) (string, error) {
 	tooLong := fmt.Errorf("the filter has more than %d bytes with its values", maxFilter)
@@ -97,8 +97,22 @@ func renderFilter(template string, values map[string]string) (string, error) {
 	if operators > maxOperators {
 		return "", fmt.Errorf("the filter has %d terms and operators, at most %d are allowed", operators, maxOperators)
 	}
-	_, err := ldap.CompileFilter(text)
-	return text, err
+	return text, nil
+}
+
+// checkFilter takes the results of renderFilter, and checks the syntax.
+func checkFilter(text string, err error) error {
+	if err == nil {
+		_, err = ldap.CompileFilter(text)
+	}
+	return err
+}
+
+// filterMemory estimates the memory of a compiled filter. Each operator may add a level with a copy of the content.
+func filterMemory(text string) int {
+	levels := strings.Count(text, "!") + strings.Count(text, "&") + strings.Count(text, "|")
+	elements := 3*strings.Count(text, "(") + strings.Count(text, "*")
+	return len(text)*(contentCopies+levels) + elements*elementBytes
 }
 
 // userFilter returns the search filter for a login name.

@@ -137,6 +137,12 @@ func (s *session) bindAccount() error {
 // search returns the matching entries below base. If limit is positive and more entries match, it
 // returns none.
 func (s *session) search(base, filter, attr string, limit int) ([]*ldap.Entry, error) {
+	if err := s.raw.memory.Grow(filterMemory(filter)); err != nil {
+		return nil, s.classifyError(err)
+	}
+	if _, err := ldap.CompileFilter(filter); err != nil {
+		return nil, fmt.Errorf("parsing a stored filter: %w", err)
+	}
 	rq := &ldap.SearchRequest{
 		BaseDN: base, Scope: ldap.ScopeWholeSubtree, DerefAliases: derefModes[s.Server.Aliases], SizeLimit: limit,
 		Filter: filter, Attributes: []string{attr},

@@ -50,14 +50,18 @@ func (o *Outside) NewClient(ca string, b Bounds) (*http.Client, error) {
 		t.Proxy = nil
 	}
 	t.TLSClientConfig, t.TLSHandshakeTimeout = conf, Connect.Duration()
-	t.HTTP2 = checkedHTTP2()
+	t.HTTP2 = o.checkedHTTP2()
 	t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxResponseHeaderBytes = maxIdleConnections, maxIdleConnections, 64<<10
 	return &http.Client{Transport: gatedTransport{t, o, Timeout(b.Timeout), b.MaxBody, b.Silence}, CheckRedirect: b.Redirect}, nil
 }
 
 // checkedHTTP2 replaces a connection that is lost without a sign. All calls to a server share it.
-func checkedHTTP2() *http.HTTP2Config {
-	return &http.HTTP2Config{SendPingTimeout: Connect.Duration(), PingTimeout: Connect.Duration()}
+func (o *Outside) checkedHTTP2() *http.HTTP2Config {
+	c := &http.HTTP2Config{SendPingTimeout: Connect.Duration(), PingTimeout: Connect.Duration()}
+	if !o.AllowsAmbient() {
+		c.MaxReceiveBufferPerStream = 64 << 10 // by default, 4 MiB arrive while a call waits for its AnswerMemory
+	}
+	return c
 }
 
 // maxIdleConnections is the number of connections that a client keeps after a burst.
@@ -74,7 +78,7 @@ func (o *Outside) NewDirectClient(ca string, dial DialOptions) *http.Client {
 	}
 	t := &http.Transport{
 		DialContext: o.Dialer(dial), TLSClientConfig: conf, TLSHandshakeTimeout: dial.Timeout,
-		ForceAttemptHTTP2: true, HTTP2: checkedHTTP2(),
+		ForceAttemptHTTP2: true, HTTP2: o.checkedHTTP2(),
 		MaxIdleConnsPerHost: 4, MaxIdleConns: 64, IdleConnTimeout: 30 * time.Second,
 		MaxResponseHeaderBytes: 64 << 10,
 	}

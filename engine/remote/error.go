@@ -86,6 +86,8 @@ func Reason(err error) string {
 		return "was not called, because " + errTeamConnections.Error()
 	case errors.Is(err, errTeamDials):
 		return "was not called, because " + errTeamDials.Error()
+	case errors.Is(err, errTeamAnswers):
+		return "sends a large answer while " + errTeamAnswers.Error()
 	case IsTimeout(err):
 		return "did not answer in time"
 	case errors.Is(err, errRedirect):

@@ -48,7 +48,7 @@ func (t gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		cancel()
 		p.release(answered)
 	})
-	rs.Body = http.MaxBytesReader(nil, gatedBody{rs.Body, phase.Of(ctx), end}, t.maxBody)
+	rs.Body = http.MaxBytesReader(nil, gatedBody{rs.Body, phase.Of(ctx), t.outside.NewAnswerMemory(calling), end}, t.maxBody)
 	return rs, nil
 }
 
@@ -79,17 +79,26 @@ func (t gatedTransport) send(ctx context.Context, r *http.Request) (*http.Respon
 	return rs, err
 }
 
-// gatedBody marks the waits for the body of a response, and ends the call when it is closed.
+// bodyCopies is the memory for one byte of a body, with the growth of its buffer and with its decoded form.
+const bodyCopies = 4
+
+// gatedBody marks the waits for the body of a response, counts its memory, and ends the call when it
+// is closed.
 type gatedBody struct {
 	io.ReadCloser
 	timeline *phase.Timeline // may be nil
+	memory   *AnswerMemory
 	end      func()
 }
 
 // Read implements io.Reader.
 func (b gatedBody) Read(p []byte) (int, error) {
 	defer b.timeline.Begin(phase.Outside).End()
-	return b.ReadCloser.Read(p)
+	n, err := b.ReadCloser.Read(p[:min(len(p), maxRead)])
+	if ended := b.memory.Grow(n * bodyCopies); ended != nil {
+		return 0, ended
+	}
+	return n, err
 }
 
 // Close implements io.Closer.

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
@@ -38,7 +39,10 @@ type meteredConn struct {
 	team     *teamTraffic
 	open     context.Context // ends with Close
 	closed   func()
+	answer   *AnswerMemory // nil without DialOptions.CountAnswers
 }
+
+func (c *meteredConn) countAnswers() { c.answer = c.team.answers.open(c.open) }
 
 func (c *meteredConn) Close() error {
 	defer c.closed()
@@ -53,11 +57,17 @@ func (c *meteredConn) Read(p []byte) (int, error) {
 	if c.received.Add(int64(n)); n > 0 && !c.awaitRate(n) {
 		return 0, net.ErrClosed
 	}
+	if n > 0 && c.answer != nil && !c.answer.tryGrow(n) {
+		return 0, cmp.Or(c.open.Err(), errTeamAnswers)
+	}
 	return n, err
 }
 
 func (c *meteredConn) Write(p []byte) (int, error) {
 	c.received.Store(0)
+	if c.answer != nil {
+		c.answer.release()
+	}
 	if !c.awaitRate(len(p)) {
 		return 0, net.ErrClosed
 	}

@@ -70,5 +70,5 @@ func (o *Outside) confined(allowed []string, g *guard) *Outside {
 			g.allowed = append(g.allowed, d)
 		}
 	}
-	return &Outside{DialFunc: g.dial, LookupHostFunc: o.LookupHostFunc}
+	return &Outside{DialFunc: g.dial, LookupHostFunc: o.LookupHostFunc, answers: g.team.answers}
 }

@@ -34,7 +34,8 @@ type Outside struct {
 	// uses the proxy variables, and DialFunc sees only the address of the proxy.
 	Ambient bool
 
-	team         namespace.ID // set by For
+	team         namespace.ID  // set by For
+	answers      *answerBudget // set by For
 	confinements confinements
 	gates        gates
 	memberHosts  sync.Map // a resolvedHost for each host of a member
@@ -65,6 +66,9 @@ type DialOptions struct {
 	Timeout, KeepAlive time.Duration
 	// Control sees each resolved address, and refuses it by returning an error.
 	Control func(network, address string, c syscall.RawConn) error
+	// CountAnswers is for a driver that cannot use an AnswerMemory. The bytes that a team's server sends then count
+	// until the next write. A read fails if the team has no memory for them, because a wait would miss its deadline.
+	CountAnswers bool
 }
 
 // Dialer returns a function that opens connections, in the form that client libraries accept.
@@ -75,7 +79,11 @@ func (o *Outside) Dialer(with DialOptions) func(ctx context.Context, network, ad
 		if dial == nil {
 			return nil, errNoNetwork
 		}
-		return dial(ctx, d, network, address)
+		conn, err := dial(ctx, d, network, address)
+		if ofTeam, ok := conn.(interface{ countAnswers() }); ok && with.CountAnswers {
+			ofTeam.countAnswers()
+		}
+		return conn, err
 	}
 }
 

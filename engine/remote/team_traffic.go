@@ -28,18 +28,22 @@ var (
 		maxTeamConnections)
 	errTeamDials = fmt.Errorf("the team opens %d connections a second at this node, which is its limit",
 		teamDialsPerSecond)
+	errTeamAnswers = fmt.Errorf("the answers of the team's servers take %d MiB at this node, which is its limit",
+		teamAnswerMemory>>20)
 )
 
 // teamTraffic limits all connections of one team.
 type teamTraffic struct {
 	open         atomic.Int32
 	dials, bytes *rate.Limiter
+	answers      *answerBudget
 }
 
 func newTeamTraffic() *teamTraffic {
 	return &teamTraffic{
-		dials: rate.NewLimiter(teamDialsPerSecond, burstSeconds*teamDialsPerSecond),
-		bytes: rate.NewLimiter(teamBytesPerSecond, burstSeconds*teamBytesPerSecond),
+		dials:   rate.NewLimiter(teamDialsPerSecond, burstSeconds*teamDialsPerSecond),
+		bytes:   rate.NewLimiter(teamBytesPerSecond, burstSeconds*teamBytesPerSecond),
+		answers: newAnswerBudget(),
 	}
 }
 

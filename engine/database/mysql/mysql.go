@@ -121,7 +121,7 @@ func configure(c *database.Connection) (*driver.Config, error) {
 	}
 	conf.User = strings.Replace(conf.User, "{{username}}", c.Username, 1)
 	conf.Passwd = strings.Replace(conf.Passwd, "{{password}}", c.Password, 1)
-	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{})
+	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{CountAnswers: true})
 	conf.AllowAllFiles, conf.MultiStatements = false, false
 	conf.Logger = &driver.NopLogger{} // the returned errors have the same information
 	if err := conf.Apply(driver.AddParam("lock_wait_timeout", lockWait), driver.AddParam("wait_timeout", idleWait)); err != nil {

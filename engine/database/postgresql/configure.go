@@ -57,7 +57,7 @@ func readSettings(c *database.Connection) (*pgxpool.Config, error) {
 	}
 	conn := conf.ConnConfig
 	conn.ConnectTimeout = connectTimeout(conn).Duration()
-	conn.DialFunc = c.Outside.Dialer(remote.DialOptions{})
+	conn.DialFunc = c.Outside.Dialer(remote.DialOptions{CountAnswers: true})
 	conn.LookupFunc = c.Outside.LookupHost
 	if conn.User == usernameMarker {
 		conn.User = c.Username

@@ -105,7 +105,7 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 
 func dialerOf(c *database.Connection, host string) (dialFunc, error) {
 	if !c.Boolean("tls") {
-		return c.Outside.Dialer(remote.DialOptions{KeepAlive: plainKeepAlive}), nil
+		return c.Outside.Dialer(remote.DialOptions{KeepAlive: plainKeepAlive, CountAnswers: true}), nil
 	}
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, InsecureSkipVerify: c.Boolean("insecure_tls")}
 	if ca := c.Text("ca_cert"); ca != "" {
@@ -114,7 +114,7 @@ func dialerOf(c *database.Connection, host string) (dialFunc, error) {
 			return nil, engine.Invalid("ca_cert has no certificate: want PEM format")
 		}
 	}
-	return withTLS(c.Outside.Dialer(remote.DialOptions{}), conf), nil
+	return withTLS(c.Outside.Dialer(remote.DialOptions{CountAnswers: true}), conf), nil
 }
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
