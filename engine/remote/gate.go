@@ -13,8 +13,6 @@ import (
 const (
 	// MaxCalls is the number of calls in flight from one node to one target.
 	MaxCalls = 256
-	// maxTeamCalls is lower, because a team chooses its servers, and with them the cost of their answers.
-	maxTeamCalls = 32
 	// minFailures keeps the reset of a small pool from silencing its target. A Target with Prompt starts
 	// with as many places.
 	minFailures = 8
@@ -121,12 +119,8 @@ type place struct {
 
 // enter waits for a place. Unless it fails, the caller must call leave.
 func (o *Outside) enter(ctx context.Context, to Target) (*place, error) {
-	most := MaxCalls
-	if !o.AllowsAmbient() {
-		most = maxTeamCalls
-	}
-	if to.Places <= 0 || to.Places > most {
-		to.Places = most
+	if to.Places <= 0 || to.Places > MaxCalls {
+		to.Places = MaxCalls
 	}
 	caller := callerOf(ctx)
 	p := &place{gates: &o.orNode().gates, target: to, arrived: time.Now()}
