@@ -9,15 +9,17 @@ type Work int
 const (
 	// ShortWork takes a fraction of a second, such as a password hash or a signature.
 	ShortWork Work = iota
-	// LongWork can take seconds, and gets at most half of the processors.
+	// LongWork can take seconds, and has a queue of its own, so that short work never waits behind it.
 	LongWork
-	// PublicList signs a revocation list for a caller without a token. Each of the three public kinds gets
-	// a third of one processor, so none delays another.
+	// PublicList signs a revocation list for a caller without a token. Each of the three public kinds has a
+	// queue of its own, so none delays another.
 	PublicList
 	// PublicStatus signs a statement about a stored object for a caller without a token.
 	PublicStatus
 	// PublicGuess is PublicStatus for a name that the caller may have invented.
 	PublicGuess
+	// BriefWork takes a few milliseconds, such as the evaluation of a request. Its turn ends at the next wait.
+	BriefWork
 )
 
 // AwaitCPU waits until the request may do a piece of work. On success, the caller must call leave before
@@ -38,7 +40,7 @@ func (rq *Request) AwaitTeamCPU(ctx context.Context) (leave func(), err error) {
 	if rq.Outside.AllowsAmbient() {
 		return func() {}, nil
 	}
-	return rq.AwaitCPU(ctx, ShortWork)
+	return rq.AwaitCPU(ctx, BriefWork)
 }
 
 // KeyWork returns the kind of work that generates an RSA key of the given size.

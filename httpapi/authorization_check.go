@@ -72,7 +72,7 @@ func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
 	if err := p.acquireSlot(p.router.limits.requestSlots); err != nil {
 		return nil, err
 	}
-	defer p.releaseSlot()
+	defer p.LeaveSlot()
 	if check.HasMistypedKey() && p.router.isRecent() {
 		return p.audit.recordResponse(nil, check.RefuseMistypedKey(p))
 	}

@@ -3,15 +3,13 @@ package httpapi
 import (
 	"cmp"
 	"errors"
-	"sync"
 
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
 // The waits of this file begin only when a request is admitted, and hold no request slot. The caller
-// may lose its rights meanwhile, so each ends the attempt. One write can end many waits for an index or a
-// version, so a team's next attempt needs a new turn.
+// may lose its rights meanwhile, so each ends the attempt.
 
 // errReadmit starts the next attempt without a read barrier.
 var errReadmit = errors.New("the request has waited, and must be admitted again")
@@ -23,7 +21,6 @@ func (p *pipeline) awaitIndex() error {
 	if p.minIndex = 0; index <= rq.State.Index {
 		return nil
 	}
-	rq.Pacer().EndTeamWork()
 	return p.withoutSlot(errReadmit, func() error {
 		return apierror.AsUnavailable(rq.Node.WaitIndex(rq.Ctx, index))
 	})
@@ -35,19 +32,9 @@ func (p *pipeline) awaitListSlot() error {
 	if p.listSlot != nil || !p.route.Has(request.LargeList) {
 		return nil
 	}
-	return p.withoutSlot(errReadmit, func() error {
-		endTurn, err := p.rq.Pacer().AwaitTeamTurn(p.rq.ClientCtx())
-		if err != nil {
-			return err
-		}
-		release, err := p.rq.Pacer().AcquireSlot(p.router.limits.listSlots)
-		if err != nil {
-			endTurn()
-			return err
-		}
-		p.endListTurn = sync.OnceFunc(endTurn)
-		p.listSlot = func() { release(); p.endListTurn() }
-		return nil
+	return p.withoutSlot(errReadmit, func() (err error) {
+		p.listSlot, err = p.rq.Pacer().AcquireSlot(p.router.limits.listSlots)
+		return err
 	})
 }
 
@@ -86,14 +73,15 @@ func (p *pipeline) awaitExistence(rt *request.Route, refusal error) error {
 // leaveSlotFor gives up the request's slot if the route has places of its own.
 func (p *pipeline) leaveSlotFor(rt *request.Route) {
 	if rt.CallsPlugin {
-		p.releaseSlot()
+		p.LeaveSlot()
 	}
 }
 
 // withoutSlot gives up the request's slot while wait runs. It returns next if all goes well.
 func (p *pipeline) withoutSlot(next error, wait func() error) error {
 	slots := p.slot
-	p.releaseSlot()
+	p.LeaveSlot()
+	p.rq.Pacer().EndTurn()
 	waitErr := wait()
 	if slots == nil { // an earlier attempt has left its slot for good
 		return cmp.Or(waitErr, next)

@@ -5,8 +5,41 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
+
+// deliverAndCount is deliver, and counts the bytes of a request that has needed a turn.
+func (p *pipeline) deliverAndCount(w http.ResponseWriter, rs *wire.Response, err error) int {
+	pacer := p.rq.Pacer()
+	if rs != nil && rs.Stream != nil {
+		pacer.Finish()
+	}
+	if !pacer.HasHadTurn() {
+		return p.deliver(w, rs, err)
+	}
+	counted := &countingWriter{ResponseWriter: w, pacer: pacer}
+	status := p.deliver(counted, rs, err)
+	pacer.CountTransfer(counted.bytes)
+	return status
+}
+
+// countingWriter counts the bytes of a response, and keeps a slow client from holding a turn.
+type countingWriter struct {
+	http.ResponseWriter
+	pacer request.Pacer
+	bytes int64
+}
+
+// Write implements http.ResponseWriter.
+func (w *countingWriter) Write(b []byte) (int, error) {
+	w.pacer.EndTurn()
+	w.bytes += int64(len(b))
+	return w.ResponseWriter.Write(b)
+}
+
+// Unwrap serves http.ResponseController.
+func (w *countingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // deliver is respond, followed by the work that a handler has put off until the client has the response.
 func (p *pipeline) deliver(w http.ResponseWriter, rs *wire.Response, err error) int {

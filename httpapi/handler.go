@@ -75,23 +75,32 @@ func (h Handler) OffersUndo() bool { return h.router.node.OffersUndo() }
 // ScheduleBackground waits until the node's scheduler admits costly work that belongs to no request. Unless it
 // fails, the caller must call release.
 func (h Handler) ScheduleBackground(ctx context.Context, work engine.Work) (release func(), err error) {
-	return h.router.limits.scheduler.AcquireBackground(ctx, work)
+	turn := h.router.limits.scheduler.Take(limit.Job{Work: work, Traffic: limit.BackgroundTraffic})
+	return awaitBackgroundTurn(ctx, turn)
 }
 
-// BeginBackgroundWork waits for a turn of the team that has a namespace, for work that belongs to no request. All time
-// outside of the waits of the returned context counts for that team, until end is called. It fails only if ctx ends.
+// BeginBackgroundWork waits for a turn of the team that has a namespace, for work that belongs to no request. The
+// turn lasts until the first wait of the returned context, or until end is called. It fails only if ctx ends.
 func (h Handler) BeginBackgroundWork(ctx context.Context, in namespace.ID) (_ context.Context, end func(), err error) {
-	team, ok := limit.RateOfTeam(h.router.namespaces(), in)
-	if !ok {
+	scheduler, team := h.router.limits.scheduler, limit.TeamOf(h.router.namespaces(), in)
+	if !scheduler.NeedsTurns(team) {
 		return ctx, func() {}, nil
 	}
-	meter, err := h.router.limits.teams.TakeBackgroundTurn(ctx, team)
-	if err != nil {
+	turn := scheduler.Take(limit.Job{Work: engine.BriefWork, Team: team, Traffic: limit.BackgroundTraffic})
+	if end, err = awaitBackgroundTurn(ctx, turn); err != nil {
 		return nil, nil, err
 	}
 	timeline := phase.NewTimeline(ctx)
-	timeline.SetMeter(meter)
-	return timeline.ClientContext(), meter.Stop, nil
+	timeline.EndAtNextWait(turn)
+	return timeline.ClientContext(), end, nil
+}
+
+func awaitBackgroundTurn(ctx context.Context, turn *limit.Turn) (end func(), err error) {
+	if turn.WasQueued() && !turn.Wait(ctx) {
+		turn.End()
+		return nil, limit.ErrOverloaded
+	}
+	return turn.End, nil
 }
 
 // SampleActivity adds a sample to the history that sys/grove/stats returns. The owner of the handler

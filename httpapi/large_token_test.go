@@ -7,18 +7,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// takenSlot returns slots that refuse every holder at once.
-func takenSlot(t *testing.T) *limit.SharedSlots {
-	slots := limit.NewSharedSlots(1, 1, 0, time.Minute)
-	if _, err := slots.Acquire(t.Context(), "", limit.Share{}); err != nil {
-		t.Fatal(err)
-	}
-	return slots
+// occupyProcessor gives a server a scheduler with one processor, and takes that for one kind of the work of root's holders.
+func occupyProcessor(s *apitest.Server, work engine.Work) *limit.Turn {
+	scheduler := limit.NewScheduler(1, limit.NewSystemClock())
+	httpapi.NodeOf(s.Handler).Engines.Scheduler = scheduler
+	return scheduler.Take(limit.Job{Work: work})
 }
 
 func manyKeys() apitest.Obj {
@@ -30,6 +29,10 @@ func manyKeys() apitest.Obj {
 }
 
 func TestEveryEntrancePacesLargeTokens(t *testing.T) {
+	synctest.Test(t, testEveryEntrancePacesLargeTokens)
+}
+
+func testEveryEntrancePacesLargeTokens(t *testing.T) {
 	s := apitest.NewServer(t)
 	s.RaiseClusterVersion()
 	const rules = `path "app/a" { capabilities = ["read"] }
@@ -38,32 +41,29 @@ func TestEveryEntrancePacesLargeTokens(t *testing.T) {
 	small, large := s.TokenWithPolicy(rules, apitest.Obj{}), s.TokenWithPolicy(rules, apitest.Obj{"meta": manyKeys()})
 	question := apitest.Obj{"path": "app/a", "capability": "read"}
 	query := "sys/grove/authorize?" + url.Values{"path": {"app/a"}, "capability": {"read"}}.Encode()
-	asCaller := map[string]func(id string) *apitest.Response{
+	requests := map[string]func(id string) *apitest.Response{
 		"lookup-self":   func(id string) *apitest.Response { return s.Get(id, "auth/token/lookup-self") },
 		"check by POST": func(id string) *apitest.Response { return s.Post(id, "sys/grove/authorize", question) },
 		"check by GET":  func(id string) *apitest.Response { return s.Get(id, query) },
 	}
-	asField := map[string]func(id string) *apitest.Response{}
 	for _, path := range []string{"auth/token/lookup", "sys/grove/oauth2/introspect"} {
-		asField[path] = func(id string) *apitest.Response { return s.Post(small, path, apitest.Obj{"token": id}) }
+		requests[path] = func(id string) *apitest.Response { return s.Post(small, path, apitest.Obj{"token": id}) }
 	}
-	wantPaced := func(slot string, requests map[string]func(string) *apitest.Response) {
-		for name, send := range requests {
-			if got := [2]int{send(small).Status, send(large).Status}; got != [2]int{200, 503} {
-				t.Errorf("%s while %s is taken: got the statuses %v for a small and a large token, want 200 and 503", name, slot, got)
-			}
+	waits := func(send func(id string) *apitest.Response, id string, status int) bool {
+		defer occupyProcessor(s, engine.BriefWork).End()
+		start := time.Now()
+		send(id).Want(status)
+		return time.Since(start) > 0
+	}
+	for name, send := range requests {
+		if got := [2]bool{waits(send, small, 200), waits(send, large, 200)}; got != [2]bool{false, true} {
+			t.Errorf("%s: got the waits %v for a small and a large token, want only the second", name, got)
 		}
 	}
-
-	node := httpapi.NodeOf(s.Handler)
-	free := node.LargeLookups
-	node.LargeLookups = takenSlot(t)
-	wantPaced("the slot for lookups", asCaller)
-
-	node.LargeLookups, node.Engines.Scheduler.Turns = free, takenSlot(t)
-	wantPaced("the turn", asCaller)
-	wantPaced("the turn", asField)
-	s.Post(small, "auth/token/revoke", apitest.Obj{"token": large}).Want(204)
+	revoke := func(id string) *apitest.Response { return s.Post(small, "auth/token/revoke", apitest.Obj{"token": id}) }
+	if waits(revoke, large, 204) {
+		t.Error("the revocation of a large token has waited")
+	}
 }
 
 func TestRequestIsAdmittedAgainAfterItsTurn(t *testing.T) {
@@ -72,20 +72,20 @@ func TestRequestIsAdmittedAgainAfterItsTurn(t *testing.T) {
 		const policy = "sys/policies/acl/reader"
 		s.Put(apitest.RootID, policy, apitest.Obj{"policy": `path "*" { capabilities = ["read"] }`})
 		large := s.Token(apitest.Obj{"policies": "reader", "no_default_policy": true, "meta": manyKeys()})
-		turns := limit.NewSharedSlots(1, 1, 4, time.Minute)
-		httpapi.NodeOf(s.Handler).Engines.Scheduler.Turns = turns
-		release, err := turns.Acquire(t.Context(), "", limit.Share{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		paths, responses := []string{"sys/grove/authorize?path=app/a&capability=read", "auth/token/lookup-self"}, make(chan *apitest.Response)
-		for _, path := range paths {
-			go func() { responses <- s.Get(large, path) }()
-			time.Sleep(time.Second) // on the simulated clock, until the request waits for the turn
+		small := s.Token(apitest.Obj{"policies": "reader", "no_default_policy": true})
+		turn := occupyProcessor(s, engine.BriefWork)
+		requests, responses := []func() *apitest.Response{
+			func() *apitest.Response { return s.Get(large, "sys/grove/authorize?path=app/a&capability=read") },
+			func() *apitest.Response { return s.Get(large, "auth/token/lookup-self") },
+			func() *apitest.Response { return s.Get(small, "auth/token/lookup?token="+large) },
+		}, make(chan *apitest.Response)
+		for _, send := range requests {
+			go func() { responses <- send() }()
+			synctest.Wait()
 		}
 		s.Call("DELETE", apitest.RootID, policy, nil).Want(204)
-		release()
-		for range paths {
+		turn.End()
+		for range requests {
 			(<-responses).Want(403)
 		}
 	})

@@ -35,8 +35,7 @@ func TestKeysOfATeamAreBounded(t *testing.T) {
 	} {
 		team.post(path, body).Refused(400, "at most 8192 bits")
 	}
-	team.post("auth/jwt/config", obj{"jwt_validation_pubkeys": slices.Repeat([]string{largest}, 33)}).Refused(400, "at most 32")
-	team.set("auth/jwt/config", obj{"jwt_validation_pubkeys": []string{largest}})
+	team.set("auth/jwt/config", obj{"jwt_validation_pubkeys": slices.Repeat([]string{largest}, 33)})
 	root.set("sys/auth/jwt", obj{"type": "jwt"})
 	root.set("auth/jwt/config", obj{"jwt_validation_pubkeys": []string{oversized}})
 }

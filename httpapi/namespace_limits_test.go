@@ -186,14 +186,16 @@ func TestRateOfANamespace(t *testing.T) {
 	dev.get("auth/token/lookup-self").Want(200)
 }
 
-func TestWriteCountsThreeTimesAgainstTheRate(t *testing.T) {
+func TestRateCountsWritesAndLargeRequestsOnce(t *testing.T) {
 	t.Parallel()
 	root := newRootTenant(t)
 	team := root.child("team").admin()
-	root.set(limitsOf+"team", obj{"rate": 3})
+	root.set(limitsOf+"team", obj{"rate": 2})
+	team.set("cubbyhole/a", obj{"a": strings.Repeat("a", 300_000)})
+	team.get("cubbyhole/a").Want(200)
 	team.set("cubbyhole/a", obj{"a": "b"})
-	team.set("cubbyhole/a", obj{"a": "c"})
-	wantFull(t, team.get("cubbyhole/a"), "team/", "3 requests per second")
+	team.post("auth/token/renew-self", nil).Want(200)
+	wantFull(t, team.get("cubbyhole/a"), "team/", "2 requests per second")
 }
 
 func TestTemplatesOfANamespaceAreBounded(t *testing.T) {

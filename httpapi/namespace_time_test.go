@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"context"
 	"crypto/rand"
 	"io"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine/audit"
+	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/apitest"
@@ -30,11 +32,64 @@ func (costlyRandom) Read(b []byte) (int, error) {
 	return rand.Read(b)
 }
 
-// useUpShare has a team compute after each wait for an audit device, until it is beyond its share.
-func useUpShare(team tenant) {
+// useUpShare has a team compute beside the administrator, until it is beyond its share.
+func useUpShare(root, team tenant) {
 	for range 10 {
+		root.get("auth/token/lookup-self").Want(200)
 		team.set("sys/tools/random/1000", nil)
 	}
+	root.get("auth/token/lookup-self").Want(200)
+}
+
+func TestTeamAloneGetsTheWholeNode(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		root.s.Configure(func(c *httpapi.Config) { c.Rand = costlyRandom{} })
+		team := root.child("team").admin()
+		clients := []tenant{team, team.admin()}
+		<-time.After(time.Second) // the administrator leaves
+		start := time.Now()
+		var burst sync.WaitGroup
+		for i := range 200 {
+			burst.Go(func() { clients[i%2].set("sys/tools/random/1000", nil) })
+		}
+		burst.Wait()
+		if got, want := time.Since(start), 100*90*time.Millisecond; got != want {
+			t.Errorf("200 requests of 90ms have taken %v on two processors, want %v", got, want)
+		}
+	})
+}
+
+// The writes wait for the log, as they do when a link is cut.
+func TestWaitingRequestsOfATeamLeaveRoomForItsReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t)
+		team, store := root.child("team").admin(), &cutOffStore{Store: root.s.Store, mended: make(chan struct{})}
+		root.s.Configure(func(c *httpapi.Config) { c.Store = store })
+		var writes sync.WaitGroup
+		for range 300 {
+			writes.Go(func() { team.post("auth/token/renew-self", nil).Want(200) })
+		}
+		synctest.Wait()
+		start := time.Now()
+		if team.get("auth/token/lookup-self").Want(200); time.Since(start) > 0 {
+			t.Errorf("the read has waited for %v", time.Since(start))
+		}
+		close(store.mended)
+		writes.Wait()
+	})
+}
+
+// cutOffStore commits nothing until mended is closed.
+type cutOffStore struct {
+	*apitest.Store
+	mended chan struct{}
+}
+
+func (s *cutOffStore) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
+	<-s.mended
+	return s.Store.Propose(ctx, c)
 }
 
 func TestTeamBeyondItsShareWaitsAtEveryEntrance(t *testing.T) {
@@ -66,7 +121,7 @@ func TestTeamBeyondItsShareWaitsAtEveryEntrance(t *testing.T) {
 			{"another team", func() *apitest.Response { return other.get("auth/token/lookup-self") }, 200, false},
 			{"root in the team", func() *apitest.Response { return root.at(team).get("sys/mounts") }, 200, false},
 		} {
-			useUpShare(team)
+			useUpShare(root, team)
 			start := time.Now()
 			if c.send().Want(c.status); (time.Since(start) > 0) != c.waits {
 				t.Errorf("%s has taken %v, want a wait: %v", c.name, time.Since(start), c.waits)
@@ -76,8 +131,9 @@ func TestTeamBeyondItsShareWaitsAtEveryEntrance(t *testing.T) {
 		lookups := func(n int, of tenant) []obj {
 			return slices.Repeat([]obj{{"path": "auth/token/lookup-self", "token": of.token}}, n)
 		}
-		for refused, want := range map[int]time.Duration{1: 0, 5: limit.RefusalPause} {
-			useUpShare(team)
+		const partWait = 100 * time.Millisecond
+		for refused, want := range map[int]time.Duration{1: partWait, 5: partWait + limit.RefusalPause} {
+			useUpShare(root, team)
 			start := time.Now()
 			rs := root.post("sys/grove/requests", obj{"requests": append(lookups(refused, team), lookups(2, other)...)})
 			if got := strings.Count(rs.Raw, "a busy namespace"); got != refused || time.Since(start) != want {
@@ -103,7 +159,7 @@ func TestReadThatHasWaitedNeedsANewTurn(t *testing.T) {
 			team.get("kv/data/app?after_version=1&wait=1m").Want(200)
 		}()
 		synctest.Wait()
-		useUpShare(team)
+		useUpShare(root, team)
 		written := time.Now()
 		if write(); !(<-answered).After(written) {
 			t.Error("the read has gone on at once, although its team has had its share")
@@ -153,6 +209,7 @@ func TestBackgroundWorkOfATeamHasAShareOfItsOwn(t *testing.T) {
 		for in, want := range map[namespace.ID]bool{namespace.Root: false, id: true} {
 			start := time.Now()
 			for range 20 {
+				root.get("auth/token/lookup-self").Want(200)
 				ctx, end, err := root.s.Handler.(httpapi.Handler).BeginBackgroundWork(t.Context(), in)
 				if err != nil {
 					t.Fatal(err)

@@ -38,7 +38,7 @@ func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
 	if rs != nil || err != nil {
 		return p.audit.recordResponse(rs, err)
 	}
-	p.releaseSlot()
+	p.LeaveSlot()
 	return p.serveCaller()
 }
 
@@ -61,7 +61,7 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 	inner := pipeline{router: p.router, rq: &rq, begin: p.begin}
 	inner.audit = auditTrail{rq: &rq, store: p.router.store, unaudited: &p.router.unaudited}
 	rs, err := inner.audit.recordResponse(inner.login())
-	*p.rq.Pacer().TeamPass() = *rq.Pacer().TeamPass()
+	p.rq.Pacer().ContinueFrom(rq.Pacer())
 	if !rq.State.Local || rq.Outcome.Decided {
 		p.clientInput = nil // the login has had the current state, and may have spent a use of its secret ID
 	}

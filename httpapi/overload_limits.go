@@ -49,8 +49,6 @@ const (
 
 	// waitMemoryShare is the part of the memory for requests that wait for another system.
 	waitMemoryShare = 2
-	// maxCPUWait is the queue timeout for costly work, such as the hash of a password.
-	maxCPUWait = 20 * time.Second
 
 	// maxConcurrentPages limits pages, which hold the responses of several calls and their HTML.
 	maxConcurrentPages = 64
@@ -86,8 +84,7 @@ type limits struct {
 	loginSlots      *limit.Concurrency // separate, so that slow logins block no other request
 	quickLoginSlots *limit.Concurrency // logins that check a generated secret; slow ones must not block them
 	publicPathSlots *limit.Concurrency // paths of engines that need no token
-	scheduler       *limit.Scheduler   // CPU-intensive work of engines
-	teams           *limit.Teams
+	scheduler       *limit.Scheduler
 	listSlots       *limit.SharedSlots // responses that grow with the number of tokens
 	dryRunSlots     *limit.SharedSlots
 	pageSlots       *limit.Concurrency // pages of the web interface with a valid token
@@ -105,8 +102,7 @@ func newLimits(l Limits) limits {
 		loginSlots:      limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		quickLoginSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
 		publicPathSlots: limit.NewConcurrency(l.Requests, l.Waiting, l.Wait),
-		scheduler:       limit.NewScheduler(runtime.GOMAXPROCS(0), l.Requests, maxCPUWait),
-		teams:           limit.NewTeams(runtime.GOMAXPROCS(0), maxCPUWait),
+		scheduler:       limit.NewScheduler(runtime.GOMAXPROCS(0), limit.NewSystemClock()),
 		listSlots:       limit.NewSharedSlots(maxConcurrentLists, 2*maxConcurrentLists, l.Waiting, maxListWait),
 		dryRunSlots:     limit.NewSharedSlots(1, 2, maxWaitingDryRuns, maxListWait),
 		pageSlots:       limit.NewConcurrency(pages, l.Waiting, l.Wait),
@@ -127,12 +123,6 @@ func (p *pipeline) acquireSlot(slots *limit.Concurrency) error {
 		p.slot = slots
 	}
 	return err
-}
-
-// releaseSlot also ends the running of the request for its team, because all that follows has places of its own.
-func (p *pipeline) releaseSlot() {
-	p.rq.Pacer().TeamPass().Leave()
-	p.LeaveSlot()
 }
 
 // LeaveSlot implements request.Runner.

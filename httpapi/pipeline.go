@@ -35,7 +35,6 @@ type pipeline struct {
 
 	slot         *limit.Concurrency // nil while the request holds none
 	listSlot     func()             // releases the slot for a large list; nil without one
-	endListTurn  func()             // ends the costly work of a team's list; nil without one
 	minIndex     uint64             // that the client has asked for; 0 once the replica has applied it
 	admitted     bool               // the last attempt has passed all gates
 	dryRunInBody bool               // the text of the body asks for one, whatever Input.Data holds
@@ -83,7 +82,7 @@ func (p *pipeline) recycle() {
 
 // serve decodes a request, and leads it through the entrance of its route.
 func (p *pipeline) serve() (*wire.Response, error) {
-	defer p.releaseSlot()
+	defer p.LeaveSlot()
 	if err := p.admitAtNode(asksForStaleRead(p.rq) || p.rq.AcceptsLocalAnswer()); err != nil {
 		return nil, err
 	}
@@ -162,7 +161,6 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 				return p.audit.recordResponse(rs, err)
 			}
 		}
-		rq.Pacer().EndTeamWork() // one write can outdate all running requests of a team
 		if err := p.barrier(); err != nil {
 			rq.Auth.RefusedBy = request.NoGate
 			return p.audit.recordResponse(nil, err)
@@ -254,6 +252,7 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 		return nil, err
 	}
 	p.leaveSlotFor(rt)
+	rq.Pacer().ResumeTurn()
 	rs, err := chargeAndRun(rq, op)
 	if err == nil && rq.State.Staleness >= 0 && rs != nil && rs.Status >= http.StatusBadRequest {
 		return nil, apierror.ErrStale // a refusal with data, such as that of a deleted secret
@@ -312,7 +311,7 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	if err := p.countLogin(); err != nil {
 		return nil, err
 	}
-	if err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
+	if err := rq.Pacer().AwaitStrangerTurn(); err != nil {
 		return nil, err
 	}
 	p.audit.route = rt
@@ -331,6 +330,7 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 		return nil, err
 	}
 	p.leaveSlotFor(rt)
+	rq.Pacer().ResumeTurn()
 	return rq.Wrapper().WrapIfRequested(op.Run(rq))
 }
 

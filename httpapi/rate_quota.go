@@ -9,6 +9,9 @@ import (
 // CountRate implements request.RateCounter.
 func (p *pipeline) CountRate(party request.Party, refused bool) (err error) {
 	rq := p.rq
+	if rq.HasToken() || (!refused && !p.route.Enters(request.Status)) {
+		rq.Pacer().NoteRequest()
+	}
 	if rq.State.Namespaces.Len() > 0 {
 		if err := p.countForTeam(party, refused); err != nil {
 			return err

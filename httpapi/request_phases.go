@@ -30,7 +30,7 @@ func (p *pipeline) startTiming(begin time.Time) {
 func (p *pipeline) deliverAndObserve(w http.ResponseWriter, rs *wire.Response, err error, timer *metric.RouteTimer) {
 	p.delayTeamRefusal(err)
 	ro, ready := p.router, time.Since(p.begin)
-	status := p.deliverToTeam(w, rs, err)
+	status := p.deliverAndCount(w, rs, err)
 	took := time.Since(p.begin)
 	open := p.rq.Outcome.Waited || rs != nil && rs.Stream != nil
 	if open {

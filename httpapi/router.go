@@ -98,8 +98,7 @@ func New(cfg Config) (http.Handler, error) {
 	_, node.StoreHasClock = cfg.Store.(interface{ Now() time.Time })
 	node.MemoryLimit = cfg.Limits.Memory
 	node.WaitMemory = limit.NewBodyMemory(cfg.Limits.Memory / waitMemoryShare)
-	node.BodyMemory, node.LargeLookups = ro.limits.bodyMemory, request.NewLargeLookups()
-	node.Teams = ro.limits.teams
+	node.BodyMemory = ro.limits.bodyMemory
 	node.LimitACLCache(int(min(cfg.Limits.Memory/aclCacheShare, maxACLCache)))
 	cluster := &clusterapi.API{
 		Cluster: cfg.Cluster, Trust: cfg.Trust, Autopilot: cfg.Autopilot, Snapshots: cfg.Snapshots,

@@ -42,9 +42,6 @@ func (p *pipeline) admitDecoded() error {
 
 // readmitAtNode follows a wait, in which the cluster may have stopped serving.
 func (p *pipeline) readmitAtNode() error {
-	meter := p.rq.Pacer().TeamMeter()
-	meter.Pause() // it may wait for the archive
-	defer meter.Resume()
 	return p.checkServing(asksForStaleRead(p.rq) || p.rq.State.Local)
 }
 

@@ -26,14 +26,14 @@ func (p *pipeline) serveExchange() (*wire.Response, error) {
 
 // serveSubrequest implements oauthapi.Subrequest with a pipeline of its own.
 func (p *pipeline) serveSubrequest(rt *request.Route, in request.Input) (*wire.Response, *request.Context, error) {
-	p.releaseSlot() // no request waits for a slot while it holds one
+	p.LeaveSlot() // no request waits for a slot while it holds one
 	outer := p.rq
 	in.HTTP, in.Writer = outer.Input.HTTP, outer.Input.Writer
 	inner := p.router.newPipeline(in.Writer, in.HTTP, cmp.Or(rt, p.router.static["/v1/"+in.Path].route))
 	rq := inner.rq
 	inner.begin, rq.State.BarrierPassed = p.begin, outer.State.BarrierPassed
 	rq.Ctx, rq.Input, rq.Op, rq.Path = outer.Ctx, in, acl.Update, in.Path
-	defer inner.releaseSlot()
+	defer inner.LeaveSlot()
 	defer rq.Pacer().Finish()
 	defer rq.Responder().Release()
 	rs, err := inner.enter()

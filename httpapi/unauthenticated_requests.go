@@ -119,7 +119,7 @@ func (p *pipeline) admitStranger() error {
 		rq.State.AuditTable = v.Audit()
 	})
 	if !p.route.Enters(request.Status) { // it reads nothing of a team
-		if err := rq.Pacer().BeginTeamWork(rq.Namespace.ID, limit.StrangerTraffic); err != nil {
+		if err := rq.Pacer().AwaitStrangerTurn(); err != nil {
 			return err
 		}
 	}

@@ -119,26 +119,26 @@ func TestValueBeyondAThirdOfTheNodesMemoryIsRefused(t *testing.T) {
 	s.Get(member, "auth/token/lookup-self").Refused(400, "more than a third of this node's memory of 4 MiB")
 }
 
-func TestABurstOfCostlyWorkWaitsBeyondItsShareOfTheSlots(t *testing.T) {
+func TestABurstOfCostlyWorkWaitsWithoutSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scheduler := limit.NewScheduler(1, 16, time.Minute)
-		s := apitest.NewServer(t, func(c *httpapi.Config) { c.Engines.Secrets, c.Engines.Leaseless = registry.SecretsEngines() })
+		s := apitest.NewServer(t, func(c *httpapi.Config) {
+			c.Engines.Secrets, c.Engines.Leaseless = registry.SecretsEngines()
+			c.Limits.Requests = 4
+		})
 		s.RaiseClusterVersion()
 		s.Post(apitest.RootID, "sys/mounts/transit", apitest.Obj{"type": "transit"}).Want(204)
 		s.Post(apitest.RootID, "transit/keys/k", apitest.Obj{"type": "ed25519"}).Want(200)
-		reader := s.TokenWithPolicy(`path "transit/*" { capabilities = ["read"] }`, apitest.Obj{})
-		httpapi.NodeOf(s.Handler).Engines.Scheduler = scheduler
-		release, err := scheduler.AcquireBackground(t.Context(), engine.ShortWork)
-		if err != nil {
-			t.Fatal(err)
-		}
+		reader := s.TokenWithPolicy(`path "*" { capabilities = ["read"] }`, apitest.Obj{})
+		turn := occupyProcessor(s, engine.ShortWork)
 		const burst = 24
 		status := make(chan int, burst)
 		for range burst {
 			go func() { status <- s.Get(reader, "transit/export/public-key/k").Status }()
 			synctest.Wait()
 		}
-		release()
+		s.Get(reader, "auth/token/lookup-self").Want(200)
+		<-time.After(time.Minute)
+		turn.End()
 		for range burst {
 			if got := <-status; got != 200 {
 				t.Errorf("got the status %d, want 200", got)

@@ -87,7 +87,7 @@ func await(ctx context.Context, caller Caller, to Target, done <-chan struct{}) 
 	if err != nil {
 		return notAsked(to.Name, err.Error())
 	}
-	defer phase.BeginBlocked(ctx, phase.Outside).End()
+	defer phase.Begin(ctx, phase.Outside).End()
 	select {
 	case <-done:
 		err = wait.End(true)

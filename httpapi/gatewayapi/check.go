@@ -99,9 +99,6 @@ func (c *Check) Decide(rate request.RateCounter) error {
 	case rq.Input.Token == "":
 		return rq.Gatekeeper().RefuseWithoutToken(rate, errMissingToken)
 	}
-	if err := rq.Pacer().BeginCheckWork(); err != nil {
-		return err
-	}
 	a, err := c.admission()
 	if err != nil {
 		return err

@@ -32,9 +32,7 @@ type api struct {
 type Describe func(*request.Engines) (*apidoc.Catalog, error)
 
 func (a *api) catalog(rq *request.Context) (*apidoc.Catalog, error) {
-	meter := rq.Pacer().TeamMeter()
-	meter.Pause() // the team that asks first does not pay for the node's catalog
-	defer meter.Resume()
+	rq.Pacer().EndTurn() // the team that asks first does not pay for the node's catalog
 	a.once.Do(func() { a.built, a.err = a.describe(&rq.Node.Engines) })
 	return a.built, a.err
 }

@@ -11,7 +11,7 @@ import (
 func TestWaitsOfOneHolderGrowWithTheMemory(t *testing.T) {
 	t.Parallel()
 	for memory, want := range map[int64]int{0: 2048, 1 << 30: 5000, 10 << 30: 50_000} {
-		places := limit.NewPlaces(waitPlaces(memory), waitPlaces(memory))
+		places := limit.NewPlaces(waitPlaces(memory))
 		for places.Enter(limit.Share{Tree: [16]byte{1}}, 1) == nil {
 		}
 		if got := places.Taken(); got < want {

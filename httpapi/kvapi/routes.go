@@ -37,7 +37,7 @@ func New(closing context.Context) *API {
 // Register adds both KV versions to the types of mount. If an embedding program has its own engine
 // of the type kv, its mounts keep that engine, and Register does nothing.
 func (a *API) Register(e *request.Engines, metrics *metric.Registry) {
-	a.places = limit.NewPlaces(waitPlaces(a.Memory), waitPlaces(a.Memory))
+	a.places = limit.NewPlaces(waitPlaces(a.Memory))
 	if e.Secrets[request.KVType] != nil {
 		return
 	}

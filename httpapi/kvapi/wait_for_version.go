@@ -140,10 +140,6 @@ func (a *API) awaitChange(ctx context.Context, rq *request.Context, w *watch) er
 
 // stillReads reports whether the path of a wait still leads to its mount, and the caller may read it.
 func (a *API) stillReads(rq *request.Context, mountUUID string) bool {
-	if !rq.Pacer().TryTeamWork() {
-		return true // the read is admitted again after the wait
-	}
-	defer rq.Pacer().EndTeamWork()
 	rt := mountview.FindRoute(rq)
 	return rt == a.dataRoute && rq.Mount.Entry.UUID == mountUUID && rq.Gatekeeper().Readmit(rt) == nil
 }

@@ -53,13 +53,13 @@ type BodyMemory struct {
 // behind one proxy thus have a share each.
 type Holder struct {
 	network netip.Addr
-	team    bucketKey
+	team    teamTraffic
 	target  string // see ReserveWaiting
 }
 
 // TeamHolder returns the Holder for the requests of a team.
 func TeamHolder(team namespace.ID, traffic Traffic) Holder {
-	return Holder{team: bucketKey{team, traffic}}
+	return Holder{team: teamTraffic{team, traffic}}
 }
 
 // ChargeTo makes the body of a request and its future response count for h. It fails if that share is exhausted.

@@ -9,15 +9,15 @@ import (
 // Share names the holder for which an authorized request counts.
 type Share struct {
 	// Tree is the same for a token and for all tokens that its holder makes.
-	Tree [16]byte
+	Tree ClientID
 	// Entity is the same for all logins of one user. It is zero without an entity.
-	Entity [16]byte
+	Entity ClientID
 	// Sudo gives access to the reserves.
 	Sudo bool
 }
 
-// owner returns the widest group of the share. Another login gets a new tree, but no new owner.
-func (s Share) owner() [16]byte { return cmp.Or(s.Entity, s.Tree) }
+// Owner returns the widest group of the share. Another login gets a new tree, but no new owner.
+func (s Share) Owner() ClientID { return cmp.Or(s.Entity, s.Tree) }
 
 // The refusals of Places.
 var (
@@ -28,29 +28,18 @@ var (
 // reserveFraction is the size of the reserve for callers with sudo, relative to the other places.
 const reserveFraction = 16
 
-// Places counts requests that stay for a long time, such as waits and streams. It never blocks. A
-// tree has a fixed maximum, and an owner takes at most half of the places that the others leave free.
+// Places counts requests that stay for a long time, such as waits and streams. It never blocks. An
+// owner takes at most half of the places that the others leave free.
 type Places struct {
-	capacity, perTree int
+	capacity int
 
-	mu            sync.Mutex
-	taken         int
-	trees, owners counts
-}
-
-// counts has no zero values.
-type counts map[[16]byte]int
-
-func (c counts) add(id [16]byte, n int) {
-	if c[id] += n; c[id] == 0 {
-		delete(c, id)
-	}
+	mu     sync.Mutex
+	taken  int
+	owners map[ClientID]int // has no zero values
 }
 
 // NewPlaces returns capacity places, and a reserve beyond them.
-func NewPlaces(capacity, perTree int) *Places {
-	return &Places{capacity: capacity, perTree: perTree, trees: counts{}, owners: counts{}}
-}
+func NewPlaces(capacity int) *Places { return &Places{capacity: capacity, owners: map[ClientID]int{}} }
 
 // Enter takes n places. If it returns nil, the caller must call Leave with the same arguments.
 func (p *Places) Enter(s Share, n int) error {
@@ -61,35 +50,24 @@ func (p *Places) Enter(s Share, n int) error {
 		free += p.capacity / reserveFraction
 	}
 	switch {
-	case p.trees[s.Tree]+n > p.perTree:
-		return ErrShareFull
 	case n > free:
 		return ErrPlacesFull
-	case p.owners[s.owner()] >= free:
+	case p.owners[s.Owner()] >= free:
 		return ErrShareFull
 	}
-	p.add(s, n)
+	p.taken += n
+	p.owners[s.Owner()] += n
 	return nil
-}
-
-// reenter takes one place whatever the limits are, for a request that has just left it.
-func (p *Places) reenter(s Share) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.add(s, 1)
 }
 
 // Leave frees n places.
 func (p *Places) Leave(s Share, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.add(s, -n)
-}
-
-func (p *Places) add(s Share, n int) {
-	p.taken += n
-	p.trees.add(s.Tree, n)
-	p.owners.add(s.owner(), n)
+	p.taken -= n
+	if p.owners[s.Owner()] -= n; p.owners[s.Owner()] == 0 {
+		delete(p.owners, s.Owner())
+	}
 }
 
 // Taken returns the number of places in use.

@@ -18,22 +18,18 @@ func fill(p *Places, s Share) (taken int, err error) {
 	}
 }
 
-func TestTreeHasAFixedShare(t *testing.T) {
-	p := NewPlaces(64, 8)
-	if n, err := fill(p, treeShare(1)); n != 8 || !errors.Is(err, ErrShareFull) {
-		t.Fatalf("one tree got %d places and %v, want 8 and %v", n, err, ErrShareFull)
+func TestTreeGetsHalfOfThePlaces(t *testing.T) {
+	p := NewPlaces(64)
+	if n, err := fill(p, treeShare(1)); n != 32 || !errors.Is(err, ErrShareFull) {
+		t.Fatalf("one tree got %d places and %v, want 32 and %v", n, err, ErrShareFull)
 	}
-	p.Leave(treeShare(1), 3)
-	if err := p.Enter(treeShare(1), 4); !errors.Is(err, ErrShareFull) {
-		t.Errorf("a request for 4 of 3 places: got %v, want %v", err, ErrShareFull)
-	}
-	if p.Leave(treeShare(1), 5); p.Taken() != 0 || len(p.trees)+len(p.owners) != 0 {
-		t.Errorf("without requests: %d places, trees %v, owners %v", p.Taken(), p.trees, p.owners)
+	if p.Leave(treeShare(1), 32); p.Taken() != 0 || len(p.owners) != 0 {
+		t.Errorf("without requests: %d places, owners %v", p.Taken(), p.owners)
 	}
 }
 
 func TestLoginsOfOneEntityLeaveHalf(t *testing.T) {
-	p := NewPlaces(64, 8)
+	p := NewPlaces(64)
 	for i := range 100 {
 		fill(p, Share{Tree: treeShare(i).Tree, Entity: [16]byte{2}})
 	}
@@ -43,7 +39,7 @@ func TestLoginsOfOneEntityLeaveHalf(t *testing.T) {
 }
 
 func TestSudoKeepsAReserveOfPlaces(t *testing.T) {
-	p := NewPlaces(64, 8)
+	p := NewPlaces(64)
 	for i := range 100 {
 		fill(p, treeShare(i))
 	}
@@ -80,8 +76,8 @@ func TestSharedSlots(t *testing.T) {
 		for _, release := range releases {
 			release()
 		}
-		if p := slots.holders; p.places.Taken()+len(p.owners)+p.slots.running != 0 {
-			t.Errorf("without requests: %d places, %d owners, %d running", p.places.Taken(), len(p.owners), p.slots.running)
+		if owners, running := len(slots.owners.slots), slots.holders.running; owners+running != 0 {
+			t.Errorf("without requests: %d owners, %d running", owners, running)
 		}
 	})
 }

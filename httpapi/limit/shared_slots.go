@@ -6,83 +6,80 @@ import (
 	"time"
 )
 
-// SharedSlots limits costly requests of known callers. An owner runs in at most half of the slots, and
-// its further requests wait behind its own. Callers with sudo have slots and a queue of their own.
-type SharedSlots struct{ holders, sudo *slotPool }
-
-type slotPool struct {
-	places *Places // of the running and the waiting requests
-	slots  *Concurrency
-
-	mu     sync.Mutex
-	owners map[[16]byte]*ownerSlots
-}
-
-// ownerSlots admits the requests of one owner to the common queue.
-type ownerSlots struct {
-	*Concurrency
-	users int
+// SharedSlots limits the requests of known callers that hold much memory, for as long as their clients choose. An
+// owner has at most half of the slots. Callers with sudo have slots of their own.
+type SharedSlots struct {
+	holders, sudo *Concurrency
+	owners        SlotsByKey[Share]
 }
 
 // NewSharedSlots is NewConcurrency for known callers, with sudoSlots for those with sudo.
 func NewSharedSlots(slots, sudoSlots, queue int, wait time.Duration) *SharedSlots {
-	pool := func(slots int) *slotPool {
-		return &slotPool{
-			places: NewPlaces(slots+queue, slots+queue), slots: NewConcurrency(slots, queue, wait),
-			owners: map[[16]byte]*ownerSlots{},
-		}
-	}
-	return &SharedSlots{pool(slots), pool(sudoSlots)}
+	return &SharedSlots{holders: NewConcurrency(slots, queue, wait), sudo: NewConcurrency(sudoSlots, queue, wait)}
 }
 
 // Acquire waits for a slot, like Concurrency.Acquire. Unless it fails, the caller must call release
 // exactly once.
 func (ss *SharedSlots) Acquire(ctx context.Context, remote string, s Share) (release func(), err error) {
-	p := ss.holders
+	pool := ss.holders
 	if s.Sudo {
-		p = ss.sudo
+		pool = ss.sudo
 	}
-	if p.places.Enter(s, 1) != nil {
-		return nil, ErrOverloaded
-	}
-	ctx, cancel := context.WithTimeout(ctx, p.slots.wait) // for both queues together
+	ctx, cancel := context.WithTimeout(ctx, pool.wait) // for both queues together
 	defer cancel()
-	own := p.join(s)
-	if err := own.Acquire(ctx, remote); err != nil {
-		p.leave(s, own)
+	owner, half := Share{Entity: s.Owner(), Sudo: s.Sudo}, max(1, pool.slots/2)
+	releaseOwn, err := ss.owners.Acquire(ctx, owner, remote, NewConcurrency(half, pool.maxWaiting, pool.wait))
+	if err != nil {
 		return nil, err
 	}
-	leave := func() {
-		own.Release()
-		p.leave(s, own)
-	}
-	if err := p.slots.Acquire(ctx, remote); err != nil {
-		leave()
+	if err := pool.Acquire(ctx, remote); err != nil {
+		releaseOwn()
 		return nil, err
 	}
 	return func() {
-		p.slots.Release()
-		leave()
+		pool.Release()
+		releaseOwn()
 	}, nil
 }
 
-func (p *slotPool) join(s Share) *ownerSlots {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	own := p.owners[s.owner()]
-	if own == nil {
-		own = &ownerSlots{Concurrency: NewConcurrency(max(1, p.slots.slots/2), p.slots.maxWaiting, p.slots.wait)}
-		p.owners[s.owner()] = own
-	}
-	own.users++
-	return own
+// SlotsByKey holds one Concurrency for each key that is in use. The zero value is ready.
+type SlotsByKey[K comparable] struct {
+	mu    sync.Mutex
+	slots map[K]*usedSlots
 }
 
-func (p *slotPool) leave(s Share, own *ownerSlots) {
-	p.places.Leave(s, 1)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if own.users--; own.users == 0 {
-		delete(p.owners, s.owner())
+type usedSlots struct {
+	*Concurrency
+	users int
+}
+
+// Acquire waits for one of the slots of a key. An unused key gets the slots fresh. Unless Acquire fails, the caller
+// must call release exactly once.
+func (s *SlotsByKey[K]) Acquire(ctx context.Context, key K, remote string, fresh *Concurrency) (release func(), err error) {
+	slots := s.countUser(key, 1, fresh)
+	if err := slots.Acquire(ctx, remote); err != nil {
+		s.countUser(key, -1, nil)
+		return nil, err
 	}
+	return func() {
+		slots.Release()
+		s.countUser(key, -1, nil)
+	}, nil
+}
+
+func (s *SlotsByKey[K]) countUser(key K, change int, fresh *Concurrency) *Concurrency {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	used := s.slots[key]
+	if used == nil {
+		if s.slots == nil {
+			s.slots = map[K]*usedSlots{}
+		}
+		used = &usedSlots{Concurrency: fresh}
+		s.slots[key] = used
+	}
+	if used.users += change; used.users == 0 {
+		delete(s.slots, key)
+	}
+	return used.Concurrency
 }

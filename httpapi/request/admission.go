@@ -138,6 +138,9 @@ func (g Gatekeeper) Readmit(rt *Route) error {
 			return err
 		}
 	}
+	if pacer := g.rq.Pacer(); pacer.lingers {
+		defer pacer.EndTurn()
+	}
 	a, err := g.identifyCaller(rt)
 	if err != nil {
 		return err
@@ -204,7 +207,7 @@ func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admissi
 		rq.Scope().View(rq.ReadClock)
 		return g.RefuseWithoutToken(rate, apierror.ErrMissingToken)
 	}
-	defer rq.Pacer().EndTeamWork()
+	defer rq.Pacer().EndTurn()
 	defer rq.ReleaseGroupMemory()
 	for {
 		a, err := g.identifyCaller(rt)

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
@@ -21,15 +20,13 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	}
 	g.openNamed(rt)
 	var caller struct { // one allocation
-		known     bool
-		unmetered namespace.ID
-		large     largeCaller
+		known bool
+		turn  callerTurn
 	}
 	lookUp := func(v fsm.ScopeView) {
 		rq.ReadClock(v)
 		hash := rq.CallerHash()
-		caller.unmetered = rq.Pacer().unmeteredHome(v, hash, rq.Auth.batch)
-		if caller.unmetered != "" || caller.large.postpones(rq, v, hash) {
+		if caller.turn.postpones(rq, v, hash, rq.Auth.batch) {
 			return
 		}
 		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = v.Index(), v.Epoch(),
@@ -45,14 +42,8 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		rq.Auth.rules = rq.Scope().lookUpACL(v, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		g.createOrUpdate(v, rt)
 	}
-	if err := caller.large.view(rq, lookUp); err != nil {
+	if err := caller.turn.view(rq, rt, lookUp); err != nil {
 		return Admission{}, err
-	}
-	if caller.unmetered != "" {
-		if err := rq.Pacer().beginCallerWork(caller.unmetered, rt); err != nil {
-			return Admission{}, err
-		}
-		return g.identifyCaller(rt)
 	}
 	if reserved, err := rq.awaitGroupMemory(); err != nil {
 		rq.Caller = token.Record{} // its audit record would unite the policies

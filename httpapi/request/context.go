@@ -255,9 +255,7 @@ func (rq *Context) ReadClock(v fsm.ScopeView) {
 // Barrier waits until the local replica has applied every write that was committed before the call.
 func (rq *Context) Barrier() error {
 	rq.State.BarrierPassed, rq.State.Staleness, rq.State.Local = true, -1, false
-	meter := rq.Pacer().TeamMeter()
-	meter.Pause() // a Store need not mark its waits
-	defer meter.Resume()
+	rq.Pacer().EndTurn()
 	if rq.Input.Part != nil {
 		wait := phase.Begin(rq.Ctx, phase.ReadIndex)
 		passed, err := rq.Input.Part.SharedBarrier()

@@ -22,9 +22,9 @@ func (oneShare) ShareOf(*Context) limit.Share { return limit.Share{} }
 // lastUse is a caller that Pace does not look up.
 var lastUse = token.Record{NumUses: 1}
 
-func newCostlyRequest(turns *limit.SharedSlots, caller token.Record, data map[string]any) *Context {
+func newCostlyRequest(caller token.Record, data map[string]any) *Context {
 	node := &Node{RateLimits: oneShare{}}
-	node.Engines.Scheduler = &limit.Scheduler{Turns: turns}
+	node.Engines.Scheduler = limit.NewScheduler(1, limit.NewSystemClock())
 	r := httptest.NewRequest("POST", "/", nil)
 	return &Context{
 		Ctx: r.Context(), Node: node, Namespace: namespace.RootNamespace(), Caller: caller, Input: Input{HTTP: r, Data: data},
@@ -37,52 +37,31 @@ func TestCostlyRequestsTakeTurns(t *testing.T) {
 	for i := range largeTokenKeys + 1 {
 		stored[fmt.Sprint(i)], sent[fmt.Sprint(i)] = "", ""
 	}
-	turns := limit.NewSharedSlots(1, 1, 0, time.Minute)
-	if _, err := turns.Acquire(t.Context(), "", limit.Share{}); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		name   string
 		caller token.Record
 		data   map[string]any
-		waits  bool
+		costly bool
 	}{
 		{"small", token.Record{Meta: map[string]string{"a": "b"}}, map[string]any{"meta": map[string]any{"c": "d"}}, false},
 		{"large caller", token.Record{Meta: stored}, nil, true},
 		{"large by inheritance", token.Record{Inherited: &token.Inherited{Meta: stored}}, nil, true},
 		{"long metadata", token.Record{Meta: map[string]string{"a": strings.Repeat("a", largeBytes+1)}}, nil, true},
 		{"large limits", token.Record{Limits: token.PackedLimits(strings.Repeat("a", largeBytes+1))}, nil, true},
-		{"long filter, which is never refused", token.Record{}, map[string]any{"filter": strings.Repeat(" ", longFilter+1)}, false},
+		{"long filter", token.Record{}, map[string]any{"filter": strings.Repeat(" ", longFilter+1)}, true},
 		{"large child", token.Record{}, map[string]any{"meta": sent}, true},
 	} {
-		if _, err := newCostlyRequest(turns, c.caller, c.data).Pacer().AwaitCostlyTurn(nil); (err != nil) != c.waits {
-			t.Errorf("%s: got the error %v while the slot is taken, want one: %t", c.name, err, c.waits)
+		pacer := newCostlyRequest(c.caller, c.data).Pacer()
+		if _, err := pacer.AwaitCostlyTurn(nil); err != nil || pacer.HasHadTurn() != c.costly {
+			t.Errorf("%s: got the error %v and a turn: %t, want a turn: %t", c.name, err, pacer.HasHadTurn(), c.costly)
 		}
+		pacer.EndTurn()
 	}
-	admin := newCostlyRequest(turns, token.Record{Meta: stored}, nil)
-	admin.Auth.Decision.Sudo = true
-	if _, err := admin.Pacer().AwaitCostlyTurn(nil); err != nil {
-		t.Errorf("with sudo: %v", err)
-	}
-	admin.Pacer().EndTurn()
 }
 
-func TestRequestThatNeverEndsLosesItsTurn(t *testing.T) {
+func TestPacedWorkAloneNeverRestsAndHasADeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := limit.NewSharedSlots(1, 1, 4, time.Minute)
-		for range 2 {
-			rq := newCostlyRequest(turns, lastUse, nil)
-			if err := rq.Pacer().takeTurn(false); err != nil {
-				t.Fatal(err)
-			}
-			defer rq.Pacer().EndTurn()
-		}
-	})
-}
-
-func TestPacedWorkRestsAndHasADeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		rq := newCostlyRequest(limit.NewSharedSlots(1, 1, 4, time.Minute), lastUse, nil)
+		rq := newCostlyRequest(lastUse, nil)
 		defer rq.Pacer().EndTurn()
 		var worked time.Duration
 		err := rq.Pacer().Pace()
@@ -90,8 +69,8 @@ func TestPacedWorkRestsAndHasADeadline(t *testing.T) {
 			time.Sleep(time.Millisecond) // a step on the simulated clock
 			worked += time.Millisecond
 		}
-		if want := maxPacedWork / (1 + limit.RestFactor); !errors.Is(err, errWorkTooLong) || (worked-want).Abs() > time.Second {
-			t.Errorf("got %v after %v of work, want the deadline after %v", err, worked, want)
+		if !errors.Is(err, errWorkTooLong) || (worked-maxPacedWork).Abs() > time.Second {
+			t.Errorf("got %v after %v of work, want the deadline after %v", err, worked, maxPacedWork)
 		}
 	})
 }

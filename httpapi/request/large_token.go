@@ -2,58 +2,14 @@ package request
 
 import (
 	"slices"
-	"time"
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/limit"
 )
 
 // isLarge reports whether a stored token is costly to decode, to describe and to audit.
 func isLarge(v fsm.ScopeView, t fsm.Target) bool {
 	return fsm.AcrossNamespaces(v).Tokens().Exceeds(t, largeBytes, largeTokenKeys)
-}
-
-// NewLargeLookups returns the slot for Node.LargeLookups.
-func NewLargeLookups() *limit.SharedSlots {
-	return limit.NewTurnSlots(1)
-}
-
-// largeCaller moves the lookup of a large caller into the one slot for that, which then rests. Decoding
-// a large token holds the lock of the state, and precedes every gate, so even refused requests could
-// delay all writes. Each tree has a share.
-type largeCaller struct {
-	found bool
-	tree  token.Hash
-}
-
-// postpones reports whether a lookup of the caller h must return at once, because it needs the slot.
-// A request in its turn does not, or the turn would pass while it waits.
-func (l *largeCaller) postpones(rq *Context, v fsm.ScopeView, h token.Hash) bool {
-	if l.found || rq.Node.LargeLookups == nil || !isLarge(v, fsm.Target{Token: h}) || rq.Pacer().hasTurn() {
-		return false
-	}
-	l.found, l.tree = true, fsm.AcrossNamespaces(v).Tokens().RootHash(h)
-	return true
-}
-
-// view runs lookUp inside a view, and again in the slot if postpones has stopped it.
-func (l *largeCaller) view(rq *Context, lookUp func(fsm.ScopeView)) error {
-	if rq.Scope().View(lookUp); !l.found {
-		return nil
-	}
-	if part := rq.Input.Part; part != nil {
-		return part.RefuseToWait()
-	}
-	r := rq.Input.HTTP
-	release, err := rq.Node.LargeLookups.Acquire(rq.ClientCtx(), r.RemoteAddr, limit.Share{Tree: [16]byte(l.tree[:16])})
-	if err != nil {
-		return err
-	}
-	began := time.Now()
-	rq.Scope().View(lookUp)
-	limit.ReleaseAfterRest(time.Since(began), release)
-	return nil
 }
 
 func metaKeys(rec *token.Record) int {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -29,16 +30,14 @@ func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	if rq.Pacer().TeamPass().Admitted() && fsm.PreselectionOf(c) != "" { // every node scans the tokens
-		endTurn, err := rq.Pacer().AwaitTeamTurn(rq.ClientCtx())
+	if rq.Pacer().countedForTeam && fsm.PreselectionOf(c) != "" { // every node scans the tokens
+		endTurn, err := rq.Pacer().AwaitCPU(rq.Ctx, engine.ShortWork)
 		if err != nil {
 			return fsm.Result{}, err
 		}
 		defer endTurn()
 	}
-	meter := rq.Pacer().TeamMeter()
-	meter.Pause() // a Store need not mark its waits
-	defer meter.Resume()
+	rq.Pacer().EndTurn()
 	r, err := rq.proposer().Propose(rq.writeCtx(), c)
 	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r) ||
 		rq.namespaceGainsRoom(&r)) {

@@ -78,7 +78,7 @@ type Engines struct {
 	Sealer           engine.Sealer
 	Outside          *remote.Outside
 	Plugins          PluginRunner
-	Scheduler        *limit.Scheduler // for expensive work such as password hashing
+	Scheduler        *limit.Scheduler // shares the processors
 	Version          string           // reported as the running plugin version
 	SampleMount      string           // see Engines.SampleMount in package httpapi
 

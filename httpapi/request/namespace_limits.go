@@ -17,7 +17,7 @@ import (
 // NamespaceLimit names one of the limits of namespaces.
 type NamespaceLimit uint8
 
-// The limits. RateLimit also stands for the running requests and the costly work of a team.
+// The limits.
 const (
 	MemoryLimit NamespaceLimit = iota
 	MountLimit
@@ -100,66 +100,33 @@ func (w Wrapper) checkNamespaceRoom() error {
 	return rq.Node.namespaceLimitError(&r)
 }
 
-// AdmitToTeam counts the request against the rates of a namespace and its ancestors, and among the running
-// requests of its team.
+// AdmitToTeam counts the request once against the rates of a namespace and its ancestors.
 func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
+	if p.countedForTeam {
+		return nil
+	}
 	rq, table := p.rq, p.rq.State.Namespaces
-	var rates []limit.NamespaceRate
+	rates := make([]limit.NamespaceRate, 0, namespace.MaxDepth)
 	for n := table.Get(id); n != nil && n.ID != namespace.Root; n = table.Get(n.Parent) {
 		if rate := n.OwnLimits(0).Rate; rate > 0 {
 			rates = append(rates, limit.NamespaceRate{ID: n.ID, Rate: rate})
 		}
 	}
-	if len(rates) == 0 {
-		return nil // it is gone, which NamespaceGate tells
-	}
-	pass, refused := rq.Node.Teams.Admit(rates, traffic, rq.Node.Now())
-	if p.team = pass; refused == nil {
-		if rq.Input.Part != nil {
-			p.team.Leave() // all parts wait for one log entry, and none for another system
-		}
+	exceeded, retryAfter := rq.Node.TeamRates.Admit(rates, traffic, rq.Node.SteadyNow())
+	if p.countedForTeam = retryAfter == 0; p.countedForTeam {
 		return nil
 	}
-	reached := fmt.Sprintf("%d requests per second", refused.Rate)
-	if refused.Running > 0 {
-		reached = fmt.Sprintf("%d requests at once", refused.Running)
-	}
-	return p.refuseForTeam(refused.RetryAfter, refused.ID, reached)
-}
-
-func (p Pacer) refuseForTeam(retryAfter time.Duration, id namespace.ID, reached string) error {
-	rq := p.rq
 	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed, p.overTeamRate = true, false, true
-	return rq.Node.overLimit(RateLimit, retryAfter, fmt.Sprintf("the namespace %q has reached its limit of %s "+
-		"at this node: send fewer, or ask the administrator of its parent for a higher rate", rq.PathOf(id), reached))
+	return rq.Node.overLimit(RateLimit, retryAfter, fmt.Sprintf("the namespace %q has reached its limit of %d requests "+
+		"per second at this node: send fewer, or ask the administrator of its parent for a higher rate",
+		rq.PathOf(exceeded.ID), exceeded.Rate))
 }
 
-// writeWeight is what a log entry adds to the count of its request, because every node stores and applies it.
-const writeWeight = 2
-
-func (p Pacer) chargeWrite() {
-	if p.team.Admitted() {
-		p.team.Charge(writeWeight, p.rq.Node.Now())
-	}
-}
-
-// TeamPass returns the result of AdmitToTeam, which is zero for a request that counts for no team.
-func (p Pacer) TeamPass() *limit.Pass { return &p.team }
-
-// IsOverTeamRate reports whether AdmitToTeam or BeginTeamWork has refused the request.
+// IsOverTeamRate reports whether the request was refused because its team has had its share.
 func (p Pacer) IsOverTeamRate() bool { return p.overTeamRate }
 
-// AwaitTeamTurn waits until the team of the request may do a piece of costly work.
-func (p Pacer) AwaitTeamTurn(ctx context.Context) (release func(), err error) {
-	if !p.team.Admitted() {
-		return func() {}, nil
-	}
-	end, err := p.team.AwaitCostly(ctx, p.rq.Input.HTTP.RemoteAddr)
-	if err != nil {
-		return nil, p.rq.Node.overLimit(RateLimit, 0, "the namespace has reached its limit of costly requests at this "+
-			"node, such as logins with passwords, new keys, policies and long lists, and nothing was done: send fewer at once")
-	}
-	meter := p.meter
-	meter.Pause() // the costly work counts instead
-	return func() { end(); meter.Resume() }, nil
+// ContinueFrom takes over the count of a request that has run as a step of this one.
+func (p Pacer) ContinueFrom(step Pacer) {
+	step.EndTurn()
+	p.countedForTeam, p.overTeamRate = step.countedForTeam, step.overTeamRate
 }

@@ -65,12 +65,11 @@ type Node struct {
 	Archive            Archive // nil if the node cannot write one
 	RateLimits         RateLimits
 	CanonicalPaths     []CanonicalPath
-	StoreHasClock      bool               // see SteadyNow
-	MemoryLimit        int64              // the memory of the node
-	WaitMemory         *limit.BodyMemory  // holds the requests that wait for another system
-	BodyMemory         *limit.BodyMemory  // also holds large responses
-	LargeLookups       *limit.SharedSlots // see NewLargeLookups
-	Teams              *limit.Teams
+	StoreHasClock      bool              // see SteadyNow
+	MemoryLimit        int64             // the memory of the node
+	WaitMemory         *limit.BodyMemory // holds the requests that wait for another system
+	BodyMemory         *limit.BodyMemory // also holds large responses
+	TeamRates          limit.TeamRates
 	LintRoutes         func() []acl.Route // the routes outside of mounts
 	KeyCounts          KeyCounts
 	SlowRequests       *slowlog.Log

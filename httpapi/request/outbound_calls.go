@@ -77,26 +77,24 @@ func (rq *Context) deadline() time.Time {
 // HasCalledOut reports whether the request has waited for another system. State.Now may then be long past.
 func (rq *Context) HasCalledOut() bool { return rq.Outcome.lastCall != "" }
 
-// waitWithoutSlot runs a wait for a resource of this node as one for another system. The context of wait ends when the
-// request must give up. The result is refusal if the request cannot wait, or wait returns false.
-func (rq *Context) waitWithoutSlot(resource string, refusal error, wait func(context.Context) bool) error {
+// waitWithoutSlot runs a wait for a resource of this node like one for another system. The context of wait ends with
+// ctx, and when the request must give up. The result is refusal if the request cannot wait, or wait returns false.
+func (rq *Context) waitWithoutSlot(ctx context.Context, resource string, refusal error, wait func(context.Context) bool) error {
 	caller := outboundCaller{rq: rq}
-	caller.BeginCall(resource)
+	rq.Runner.LeaveSlot()
+	caller.extendWriteDeadline()
 	waiting, end, err := caller.beginWait(resource)
 	if err != nil {
 		return refusal
 	}
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := context.WithDeadline(ctx, rq.deadline())
 	defer cancel()
 	defer context.AfterFunc(waiting, cancel)()
 	if !wait(ctx) {
 		_ = end(false) // refusal names the cause
 		return refusal
 	}
-	if err := end(true); err != nil || !rq.HasToken() {
-		return err
-	}
-	return rq.Pacer().checkCallerExists()
+	return end(true)
 }
 
 // outboundCaller implements remote.Caller.
@@ -108,7 +106,6 @@ type outboundCaller struct {
 func (c outboundCaller) BeginCall(key string) remote.Class {
 	rq := c.rq
 	rq.Runner.LeaveSlot()
-	rq.Pacer().TeamPass().Leave()
 	rq.Pacer().EndTurn()
 	if !rq.HasCalledOut() {
 		c.extendWriteDeadline()

@@ -1,9 +1,6 @@
 package request
 
-import (
-	"github.com/tokengrove/grove/fsm/token"
-	"github.com/tokengrove/grove/httpapi/limit"
-)
+import "github.com/tokengrove/grove/fsm/token"
 
 // Part is the http.ResponseWriter of a request that has arrived within a combined request.
 type Part interface {
@@ -19,9 +16,6 @@ type Part interface {
 	// RefuseToWait returns the error of a part that would have to take a turn, and has had no effect. Its
 	// client sends it alone instead, because the other parts would wait with it.
 	RefuseToWait() error
-	// AwaitTeam runs a short wait for a turn of a team, unless one has failed for another part. No further part starts
-	// meanwhile, because each would only join the wait, and take a request slot.
-	AwaitTeam(team limit.Holder, wait func() (ok bool))
 	// NoteTeamRefusal records that the team of the part has had its share.
 	NoteTeamRefusal()
 	// Reserve raises the memory of the part's response to n bytes, until all parts are sent.

@@ -2,7 +2,6 @@ package request
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/tokengrove/grove/httpapi/limit"
@@ -24,8 +23,7 @@ const maxPluginWait = 10 * time.Second
 // PluginQueues lets the calls of clients reach a plugin in turns by address, as the slots of a node do. A flood from one
 // address thus delays the others by one turn, and a slow plugin delays only its own mount. The zero value is ready.
 type PluginQueues struct {
-	mu     sync.Mutex
-	queues map[pluginQueueID]*pluginQueue // while they have calls
+	slots limit.SlotsByKey[pluginQueueID]
 }
 
 type pluginQueueID struct {
@@ -33,39 +31,7 @@ type pluginQueueID struct {
 	lane  PluginLane
 }
 
-type pluginQueue struct {
-	places *limit.Concurrency
-	calls  int
-}
-
 // Await waits for the turn of a client at the mount with that UUID.
 func (qs *PluginQueues) Await(ctx context.Context, mount string, lane PluginLane, address string) (leave func(), err error) {
-	id := pluginQueueID{mount, lane}
-	places := qs.count(id, 1)
-	if err := places.Acquire(ctx, address); err != nil {
-		qs.count(id, -1)
-		return nil, err
-	}
-	return func() {
-		places.Release()
-		qs.count(id, -1)
-	}, nil
-}
-
-// count changes the number of a queue's calls, and returns its places.
-func (qs *PluginQueues) count(id pluginQueueID, change int) *limit.Concurrency {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	q := qs.queues[id]
-	if q == nil {
-		if qs.queues == nil {
-			qs.queues = map[pluginQueueID]*pluginQueue{}
-		}
-		q = &pluginQueue{places: limit.NewConcurrency(id.lane.places, id.lane.waiting, maxPluginWait)}
-		qs.queues[id] = q
-	}
-	if q.calls += change; q.calls == 0 {
-		delete(qs.queues, id)
-	}
-	return q.places
+	return qs.slots.Acquire(ctx, pluginQueueID{mount, lane}, address, limit.NewConcurrency(lane.places, lane.waiting, maxPluginWait))
 }

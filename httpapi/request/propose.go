@@ -107,7 +107,6 @@ func (rq *Context) proposeWithAttachments(c fsm.Command) (fsm.Result, error) {
 	if c, err = rq.withRequestID(c, inner, ends); err != nil {
 		return fsm.Result{}, err
 	}
-	rq.Pacer().chargeWrite()
 	r, err := rq.proposeAsIs(c)
 	switch {
 	case err != nil:

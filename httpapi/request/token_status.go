@@ -21,7 +21,7 @@ type InspectedToken struct {
 	// BatchParent is the accessor of the parent of a batch token.
 	BatchParent token.Accessor
 	alive       bool
-	large       largeCaller
+	turn        callerTurn
 }
 
 // Inspect looks up a service or batch token by its ID, or by its accessor if id is empty. It
@@ -32,14 +32,15 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 	if err != nil {
 		return nil, err
 	}
-	t, now := new(InspectedToken), rq.State.Now
+	t := new(InspectedToken)
 	if id != "" {
 		t.Record.Hash = rq.KeyResolver().TokenHash(id)
 	}
 	isCaller := id != "" && id == rq.Input.Token
-	err = t.large.view(rq, func(v fsm.ScopeView) {
+	err = t.turn.view(rq, nil, func(v fsm.ScopeView) {
+		now := rq.State.Now
 		switch {
-		case isCaller && t.large.postpones(rq, v, t.Record.Hash):
+		case isCaller && t.turn.postpones(rq, v, t.Record.Hash, batch):
 			return
 		case batch != nil:
 			t.Record, t.alive = v.BatchRecord(batch, t.Record.Hash), rq.batchAlive(v, batch)

@@ -49,9 +49,18 @@ func (rq *Context) awaitMemory(reservation *limit.Response, n int64) error {
 	case rq.Input.Part != nil:
 		return rq.Input.Part.RefuseToWait()
 	}
-	return rq.waitWithoutSlot("memory", refusal, func(ctx context.Context) bool {
+	rq.Pacer().EndTurn()
+	err := rq.waitWithoutSlot(rq.Ctx, "memory", refusal, func(ctx context.Context) bool {
 		return budget.AwaitValue(ctx, reservation, n)
 	})
+	switch {
+	case err != nil:
+		return err
+	case rq.HasToken():
+		return rq.Pacer().checkCallerExists()
+	}
+	rq.Scope().View(rq.ReadClock)
+	return nil
 }
 
 // groupMemory is the memory for uniting the policies of groups.

@@ -49,7 +49,7 @@ type eventServer struct {
 func (a *API) eventRoutes() []request.Route {
 	capacity := streamPlaces(a.Memory)
 	s := &eventServer{
-		buffer: a.Events, places: limit.NewPlaces(capacity, capacity), capacity: capacity,
+		buffer: a.Events, places: limit.NewPlaces(capacity), capacity: capacity,
 		summaries: summaryFeed{buffer: a.Events},
 	}
 	s.route = request.Route{

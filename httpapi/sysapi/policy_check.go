@@ -1,8 +1,6 @@
 package sysapi
 
 import (
-	"net/http"
-
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
@@ -13,43 +11,25 @@ import (
 // maxCheckedText bounds the text that a token without rights on policies may have checked.
 const maxCheckedText = 128 << 10
 
-// policyCheckRoute locates the problems of a text without storing it. Tokens with a right on policies
-// share one processor for that, and all others another.
+// policyCheckRoute locates the problems of a text without storing it.
 func policyCheckRoute() request.Route {
-	authors, others := make(chan struct{}, 1), make(chan struct{}, 1)
 	check := func(rq *request.Context) (*wire.Response, error) {
-		text, api, turn := rq.Fields.Text("policy"), rq.Scope().LintAPI(), authors
+		text, api := rq.Fields.Text("policy"), rq.Scope().LintAPI()
 		if !rq.Scope().TokenACL(&rq.Caller, 0).GrantsBelow("sys/policies/acl/") {
-			if api, turn = rq.VisibleLintAPI(), others; len(text) > maxCheckedText {
+			if api = rq.VisibleLintAPI(); len(text) > maxCheckedText {
 				return nil, apierror.BadRequest(
 					"field policy: at most %d bytes are allowed without a right on policies", maxCheckedText)
 			}
 		}
-		endTurn, err := takeCheckTurn(rq, turn)
-		if err != nil {
+		if err := rq.Pacer().AwaitTurnToParse(len(text)); err != nil {
 			return nil, err
 		}
-		defer endTurn()
 		problems := append([]acl.Diagnostic{}, acl.Diagnose(api, text)...)
 		return wire.System(map[string]any{"problems": problems}), nil
 	}
 	return request.Route{Path: "sys/grove/policy-check", Entrance: request.ByToken, Ops: request.Ops{
 		acl.Update: request.Query(engine.Fields{"policy": engine.Text}, check),
 	}}
-}
-
-// takeCheckTurn takes the node's one turn for a check. A team has turns of its own instead, so that it
-// keeps nobody else from checking.
-func takeCheckTurn(rq *request.Context, turn chan struct{}) (end func(), err error) {
-	if rq.Pacer().TeamPass().Admitted() {
-		return rq.Pacer().AwaitTeamTurn(rq.ClientCtx())
-	}
-	select {
-	case turn <- struct{}{}:
-		return func() { <-turn }, nil
-	default:
-		return nil, apierror.New(http.StatusTooManyRequests, "this node is busy with another check: try again")
-	}
 }
 
 // adviseOfMissedSecrets warns of the policies whose denies miss the secrets of the KV mounts below a

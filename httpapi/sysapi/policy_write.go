@@ -52,11 +52,9 @@ func decodePolicy(rq *request.Context, text string) (*fsm.PutPolicy, error) {
 	if b, err := base64.StdEncoding.DecodeString(text); err == nil {
 		text = string(b)
 	}
-	endTurn, err := rq.Pacer().AwaitTeamTurn(rq.ClientCtx()) // a byte of a policy costs far more than other bytes
-	if err != nil {
+	if err := rq.Pacer().AwaitTurnToParse(len(text)); err != nil {
 		return nil, err
 	}
-	defer endTurn()
 	p, err := acl.Parse(name, text)
 	switch {
 	case err != nil:

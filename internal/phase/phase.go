@@ -7,8 +7,6 @@
 // the time outside of all waits is Work. Without a Timeline in the context, nothing is recorded. A wait of a request
 // that is not traced allocates nothing, unless it is long. No text that a client has sent may enter this package,
 // because logs and spans show all that it holds.
-//
-// Every wait needs its mark: the Work of a team's request counts against the team's share of the processors.
 package phase
 
 // Kind is a phase. Its name is a public interface, and its number is not.

@@ -27,7 +27,7 @@ type Timeline struct {
 	subjects *[Count]subject
 	mount    string
 	spans    int
-	meter    Meter // may be nil
+	turn     Turn // may be nil
 }
 
 // subject is the party of the longest wait in a phase.

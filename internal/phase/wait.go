@@ -17,27 +17,20 @@ type Wait struct {
 	start    time.Duration // since origin
 	before   time.Duration // Timeline.total at the start
 	span     Span          // nil unless it is traced
-	paused   Meter         // may be nil
-	endCount func()        // of Meter.CountThread; may be nil
 }
 
 // Begin starts a wait of the request that ctx belongs to.
 func Begin(ctx context.Context, kind Kind) Wait { return Of(ctx).Begin(kind) }
 
-// Meter measures the time of a request outside of its waits. Its methods neither wait nor use the Timeline.
-type Meter interface {
-	Pause()
-	Resume()
-	// CountThread measures the processor time of the calling goroutine, until that goroutine calls end.
-	CountThread() (end func())
-}
+// Turn is a request's use of a processor. End neither waits nor uses the Timeline.
+type Turn interface{ End() }
 
-// SetMeter makes each later wait pause m. t may be nil.
-func (t *Timeline) SetMeter(m Meter) {
+// EndAtNextWait makes the next wait end a turn. t may be nil.
+func (t *Timeline) EndAtNextWait(turn Turn) {
 	if t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.meter = m
+		t.turn = turn
 	}
 }
 
@@ -53,23 +46,16 @@ func Sleep(ctx context.Context, kind Kind, d time.Duration) bool {
 }
 
 // Begin starts a wait. t may be nil.
-func (t *Timeline) Begin(kind Kind) Wait { return t.begin(kind, kind == Outside) }
-
-// BeginBlocked is Begin for a wait in which no driver computes, so the goroutine need not keep its thread.
-func BeginBlocked(ctx context.Context, kind Kind) Wait { return Of(ctx).begin(kind, false) }
-
-func (t *Timeline) begin(kind Kind, computes bool) Wait {
+func (t *Timeline) Begin(kind Kind) Wait {
 	if t == nil {
 		return Wait{}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total, paused: t.meter}
-	if t.meter != nil {
-		if computes {
-			w.endCount = t.meter.CountThread()
-		}
-		t.meter.Pause()
+	w := Wait{timeline: t, kind: kind, start: time.Since(origin), before: t.total}
+	if t.turn != nil {
+		t.turn.End()
+		t.turn = nil
 	}
 	t.open[kind] = w.start
 	if kind == Outside {
@@ -104,17 +90,11 @@ func (w Wait) TraceParent() string {
 	return w.span.TraceParent()
 }
 
-// End ends the wait. The goroutine that has begun it must call End exactly once.
+// End ends the wait. It must be called exactly once.
 func (w Wait) End() {
 	t := w.timeline
 	if t == nil {
 		return
-	}
-	if w.endCount != nil {
-		w.endCount()
-	}
-	if w.paused != nil {
-		w.paused.Resume()
 	}
 	if w.span != nil {
 		w.span.End(time.Now(), w.subject)

@@ -9,7 +9,7 @@
 //     sign-intermediate and sign-self-issued copy bytes of the caller.
 //   - Each node signs CRLs and OCSP responses when it is asked, from the table. It keeps them only
 //     while the table says the same, so no node hides a revocation that it has applied.
-//   - Callers without a token get at most one processor for signatures; see engine.PublicList.
+//   - Callers without a token have queues of their own for signatures; see engine.PublicList.
 package pki
 
 import (

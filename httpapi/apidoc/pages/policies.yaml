@@ -100,8 +100,6 @@ routes:
     data:
       problems: (list of object) At most 50, with the errors first. Each has its `line`, `column` and
         `length`, a `message`, and `warning`, which is false if a write would be refused.
-    errors:
-      429: The node is busy with another check.
     example: {policy: 'path "app/*" { capabilities = ["read"] } path "app/+/admin/*" { capabilities = ["deny"] }'}
 
   - route: POST sys/grove/explain

@@ -81,10 +81,9 @@ type exchange struct {
 	// teamRefusals counts the parts whose team has had its share.
 	teamRefusals atomic.Int64
 
-	waitMu      sync.Mutex // held during the barrier, and while a part waits for the turn of its team
+	waitMu      sync.Mutex // held during the barrier
 	barrierDone bool
 	barrierErr  error
-	busyTeams   []limit.Holder // for which a wait has failed
 
 	mu       sync.Mutex
 	reserved int64

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/client"
-	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
@@ -109,15 +107,6 @@ func (p *part) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 func (p *part) RefuseToWait() error {
 	p.costly = true
 	return errCostlyPart
-}
-
-func (p *part) AwaitTeam(team limit.Holder, wait func() bool) {
-	ex := p.exchange
-	ex.waitMu.Lock()
-	defer ex.waitMu.Unlock()
-	if !slices.Contains(ex.busyTeams, team) && !wait() {
-		ex.busyTeams = append(ex.busyTeams, team)
-	}
 }
 
 func (p *part) NoteTeamRefusal() { p.exchange.teamRefusals.Add(1) }

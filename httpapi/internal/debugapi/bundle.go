@@ -64,7 +64,7 @@ func (a *API) bundle(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	rq.Outcome.Waited = true
-	rq.Pacer().EndTurn()
+	rq.Pacer().Finish()
 	ctx, release := a.untilClosing(rq.Input.HTTP.Context())
 	defer release()
 	index := diagnosis.BundleIndex{Start: time.Now().UTC(), Duration: o.Duration.String(), Targets: o.Targets}

@@ -1,0 +1,96 @@
+package request
+
+import (
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/fsm/token"
+	"github.com/tokengrove/grove/httpapi/limit"
+)
+
+// largeCallerCost spaces the lookups of large tokens, whose garbage costs more than their decoding.
+const largeCallerCost = time.Millisecond
+
+// callerTurn makes the lookup of a large token, or of a team's, wait for its turn. Decoding a token holds the lock
+// of the state, and precedes every gate, so even refused requests could delay all writes.
+type callerTurn struct {
+	home           namespace.ID // of a live token of a team
+	team           limit.NamespaceRate
+	caller, holder limit.ClientID
+	large, due     bool
+}
+
+// postpones reports whether the lookup of the caller h must return at once, because it needs a turn. batch may be nil.
+func (c *callerTurn) postpones(rq *Context, v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken) bool {
+	if c.due {
+		return false
+	}
+	v = fsm.AcrossNamespaces(v)
+	if rq.State.Namespaces.Len() > 0 {
+		c.findTeam(rq, v, h, batch)
+	}
+	if rq.Pacer().hasTurn() {
+		return false
+	}
+	c.caller, c.holder = limit.ClientID(h[:16]), limit.ClientID(h[:16])
+	if c.large = isLarge(v, fsm.Target{Token: h}); c.large {
+		tree := v.Tokens().RootHash(h)
+		c.holder = limit.ClientID(tree[:16])
+	}
+	c.due = c.large || rq.Node.Engines.Scheduler.NeedsTurns(c.team)
+	return c.due
+}
+
+func (c *callerTurn) findTeam(rq *Context, v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken) {
+	if batch != nil {
+		if home := v.HomeOfBatch(batch); home.Namespace() != namespace.Root && rq.batchAlive(home, batch) {
+			c.home = home.Namespace()
+		}
+	} else if home := v.NamespaceOfToken(fsm.Target{Token: h}); home != namespace.Root && v.Tokens().IsAlive(h, rq.State.Now) {
+		c.home = home
+	}
+	c.team = limit.TeamOf(rq.State.Namespaces, c.home)
+}
+
+// view runs lookUp inside a view, and again in a turn if postpones has stopped it. rt may be nil.
+func (c *callerTurn) view(rq *Context, rt *Route, lookUp func(fsm.ScopeView)) error {
+	if rq.Scope().View(lookUp); !c.due && c.team.ID == "" {
+		return nil
+	}
+	job := limit.Job{
+		Work: engine.BriefWork, Team: c.team, Traffic: rq.Pacer().trafficOf(c.home, rt), Holder: c.holder, Caller: c.caller,
+	}
+	if err := rq.chargeMemoryTo(job.Team, job.Traffic); err != nil || !c.due {
+		return err
+	}
+	if part := rq.Input.Part; part != nil && c.large {
+		return part.RefuseToWait()
+	}
+	turn, err := rq.Pacer().takeTurn(rq.Ctx, job)
+	if err != nil {
+		return err
+	}
+	if c.large {
+		turn.AddCost(largeCallerCost)
+	}
+	rq.Scope().View(lookUp)
+	return nil
+}
+
+// AwaitStrangerTurn is AwaitTeamTurn for the start of a request without a token.
+func (p Pacer) AwaitStrangerTurn() error {
+	if err := p.rq.chargeMemoryTo(p.team(), limit.StrangerTraffic); err != nil {
+		return err
+	}
+	return p.AwaitTeamTurn()
+}
+
+// chargeMemoryTo makes the body and the response count for a team instead of an address.
+func (rq *Context) chargeMemoryTo(team limit.NamespaceRate, traffic limit.Traffic) error {
+	if team.ID == "" {
+		return nil
+	}
+	return rq.Node.BodyMemory.ChargeTo(limit.TeamHolder(team.ID, traffic), rq.Input.HTTP.Body, &rq.Outcome.response.memory)
+}

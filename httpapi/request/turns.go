@@ -1,0 +1,196 @@
+package request
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/limit"
+	"github.com/tokengrove/grove/internal/phase"
+)
+
+// Pacer decides which work of a request needs a turn, and takes it from the node's limit.Scheduler. None of its
+// methods may be called inside a view.
+type Pacer struct {
+	rq *Context
+	*paceState
+}
+
+// Pacer returns the Pacer of the request.
+func (rq *Context) Pacer() Pacer { return Pacer{rq, &rq.Outcome.pacing} }
+
+// paceState is the part of Outcome that belongs to the Pacer.
+type paceState struct {
+	brief *limit.Turn // the last turn for brief work; nil before the first
+	loop  *pacedLoop  // nil before the first turn of Pace
+	steps int         // calls of Pace
+	// queuedAsLarge keeps AwaitCostlyTurn from sending the request back twice.
+	queuedAsLarge bool
+	// lingers marks a stream or a long wait, which has a place and a deadline of its own.
+	lingers bool
+	// countedForTeam and overTeamRate are the results of AdmitToTeam.
+	countedForTeam, overTeamRate bool
+}
+
+const (
+	// maxPartWait is short, because the parts of other teams in a combined request wait too.
+	maxPartWait = 100 * time.Millisecond
+	// costPerByte is about the time for moving and decoding a byte of a body or a response.
+	costPerByte = 40 * time.Nanosecond
+)
+
+var errNoProcessor = apierror.New(http.StatusServiceUnavailable,
+	"too many costly requests wait for a processor of this node, and nothing was done: send fewer at once")
+
+// NoteRequest tells the scheduler that the sender of the request is present.
+func (p Pacer) NoteRequest() {
+	p.rq.Node.Engines.Scheduler.NoteRequest(p.team().ID, p.callerID())
+}
+
+// team returns the team of the caller, or else the one that a stranger addresses.
+func (p Pacer) team() limit.NamespaceRate {
+	switch rq := p.rq; {
+	case rq.State.Namespaces.Len() == 0:
+		return limit.NamespaceRate{}
+	case rq.HasToken():
+		return limit.TeamOf(rq.State.Namespaces, rq.Caller.Namespace())
+	default:
+		return limit.TeamOf(rq.State.Namespaces, rq.Namespace.ID)
+	}
+}
+
+func (p Pacer) callerID() limit.ClientID {
+	if p.rq.HasToken() {
+		return limit.ClientID(p.rq.Caller.Hash[:16])
+	}
+	return limit.NetworkOf(p.rq.Input.HTTP.RemoteAddr).As16()
+}
+
+// job returns a job of a stranger or of a known caller.
+func (p Pacer) job(work engine.Work) limit.Job {
+	rq := p.rq
+	job := limit.Job{Work: work, Team: p.team(), Traffic: limit.StrangerTraffic, Caller: p.callerID()}
+	if !rq.HasToken() {
+		job.Holder = job.Caller
+		return job
+	}
+	job.Holder, job.Traffic = rq.Node.RateLimits.ShareOf(rq).Owner(), p.trafficOf(rq.Caller.Namespace(), rq.Auth.route)
+	if rq.Auth.Decision.Sudo && job.Team.ID == "" {
+		job.Traffic = limit.SudoTraffic
+	}
+	return job
+}
+
+// trafficOf returns the class of a request with a token of home. rt may be nil.
+func (p Pacer) trafficOf(home namespace.ID, rt *Route) limit.Traffic {
+	switch table := p.rq.State.Namespaces; {
+	case table.LockOver(table.Get(home)) != nil: // its clients go on retrying
+		return limit.StrangerTraffic
+	case p.rq.EndsCredentials(rt):
+		return limit.RevocationTraffic
+	}
+	return limit.TokenTraffic
+}
+
+// AwaitCPU waits until the request may do a piece of work. Unless it fails, the caller must call release.
+func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), err error) {
+	if work == engine.BriefWork {
+		return func() {}, p.AwaitTeamTurn()
+	}
+	turn, err := p.takeTurn(ctx, p.job(work))
+	if err != nil {
+		return nil, err
+	}
+	if turn.WasQueued() && p.rq.HasToken() {
+		if err := p.checkCallerExists(); err != nil {
+			turn.End()
+			return nil, err
+		}
+	}
+	p.rq.Outcome.UsedCPUSlot = true
+	return turn.End, nil
+}
+
+// takeTurn ends the brief turn of the request, and waits for a new turn. A brief one lasts until the next wait.
+func (p Pacer) takeTurn(ctx context.Context, job limit.Job) (*limit.Turn, error) {
+	rq := p.rq
+	p.EndTurn()
+	turn := rq.Node.Engines.Scheduler.Take(job)
+	if turn.WasQueued() {
+		if err := p.waitFor(ctx, turn); err != nil {
+			turn.End()
+			return nil, err
+		}
+		rq.Scope().View(rq.ReadClock)
+	}
+	if job.Work == engine.BriefWork {
+		p.brief = turn
+		phase.Of(rq.Ctx).EndAtNextWait(turn)
+	}
+	return turn, nil
+}
+
+// waitFor waits without the slot of the request, so that no queue keeps others from theirs.
+func (p Pacer) waitFor(ctx context.Context, turn *limit.Turn) error {
+	rq := p.rq
+	rq.Runner.LeaveSlot()
+	switch part := rq.Input.Part; {
+	case part != nil && turn.WasContended():
+		ctx, cancel := context.WithTimeout(ctx, maxPartWait)
+		defer cancel()
+		if p.overTeamRate = !turn.Wait(ctx); p.overTeamRate {
+			return part.RefuseToWait()
+		}
+	case part == nil && !p.lingers:
+		return rq.waitWithoutSlot(ctx, "processor", errNoProcessor, turn.Wait)
+	case !turn.Wait(rq.ClientCtx()):
+		return errNoProcessor
+	}
+	return nil
+}
+
+// AwaitTeamTurn waits for a brief turn if the request counts for a team that needs one.
+func (p Pacer) AwaitTeamTurn() error {
+	if p.hasTurn() || !p.rq.Node.Engines.Scheduler.NeedsTurns(p.team()) {
+		return nil
+	}
+	_, err := p.takeTurn(p.rq.Ctx, p.job(engine.BriefWork))
+	return err
+}
+
+func (p Pacer) hasTurn() bool { return p.brief != nil && !p.brief.IsOver() }
+
+// ResumeTurn continues a brief turn that a wait has ended. It does not wait, because the request is past its gates.
+func (p Pacer) ResumeTurn() {
+	if p.brief != nil && p.brief.IsOver() {
+		job := p.brief.Job
+		job.Resumes = true
+		_, _ = p.takeTurn(p.rq.Ctx, job) // only a wait can fail
+	}
+}
+
+// EndTurn ends the brief turn of the request, if it has one. It precedes a wait that is no phase.
+func (p Pacer) EndTurn() {
+	if p.brief != nil {
+		p.brief.End()
+	}
+}
+
+// HasHadTurn reports whether the request has taken a turn for brief work.
+func (p Pacer) HasHadTurn() bool { return p.brief != nil }
+
+// CountTransfer adds the body and the bytes of the response to the cost of the request. It needs HasHadTurn.
+func (p Pacer) CountTransfer(responseBytes int64) {
+	p.brief.AddCost(time.Duration(limit.BytesRead(p.rq.Input.HTTP.Body)+responseBytes) * costPerByte)
+}
+
+// Finish frees all that the request has taken for its work. Each pipeline defers it, and a long wait or a stream
+// follows it.
+func (p Pacer) Finish() {
+	p.rq.ReleaseGroupMemory()
+	p.EndTurn()
+	p.lingers = true
+}
