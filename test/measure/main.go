@@ -32,7 +32,7 @@ type experiment struct {
 var longExperiments = []string{
 	"leases", "sick-node", "slow-failover", "elections", "size", "identities", "customers", "idle-archive",
 	"undo", "costs", "estimates", "model", "soak", "aging", "full-memory", "distance", "local-listener",
-	"namespaces", "namespace-interference", "bursts", "silent",
+	"namespaces", "namespace-interference", "idle-node", "bursts", "silent",
 }
 
 const (
@@ -61,6 +61,7 @@ var experiments = []experiment{
 	{"silent", performancePage, measureSilent},
 	{"namespaces", performancePage, measureNamespaces},
 	{"namespace-interference", performancePage, measureNamespaceInterference},
+	{"idle-node", performancePage, measureIdleNode},
 	{"tracing", performancePage, measureTracing},
 	{"quotas", performancePage, measureQuotas},
 	{"locks", performancePage, measureLocks},
