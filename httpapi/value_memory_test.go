@@ -2,6 +2,10 @@ package httpapi_test
 
 import (
 	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -144,5 +148,33 @@ func TestABurstOfCostlyWorkWaitsWithoutSlots(t *testing.T) {
 				t.Errorf("got the status %d, want 200", got)
 			}
 		}
+	})
+}
+
+func TestWaitingLoginsLeaveMemoryToTheHoldersAtTheirAddress(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		root := newRootTenant(t).withLogins()
+		node := httpapi.NodeOf(root.s.Handler)
+		node.WaitMemory = limit.NewBodyMemory(1 << 20)
+		var turns []*limit.Turn
+		for _, job := range []limit.Job{{Traffic: limit.StrangerTraffic}, {Work: engine.BriefWork, Traffic: limit.SudoTraffic}} {
+			turns = append(turns, node.Engines.Scheduler.Take(job))
+		}
+		var logins sync.WaitGroup
+		var refused atomic.Int32
+		for i := range 100 {
+			logins.Go(func() {
+				if root.logIn(fmt.Sprint("user", i)).Status == 503 {
+					refused.Add(1)
+				}
+			})
+		}
+		if synctest.Wait(); refused.Load() == 0 {
+			t.Error("the logins have not used up their memory")
+		}
+		root.set("sys/policies/acl/long", apitest.Obj{"policy": everything + strings.Repeat("\n# a comment", 2000)})
+		turns[0].End()
+		logins.Wait()
 	})
 }

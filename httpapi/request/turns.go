@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -145,7 +146,9 @@ func (p Pacer) waitFor(ctx context.Context, turn *limit.Turn) error {
 			return part.RefuseToWait()
 		}
 	case part == nil && !p.lingers:
-		return rq.waitWithoutSlot(ctx, "processor", errNoProcessor, turn.Wait)
+		// Each account has its own share of the memory, also if one address sends the requests of all.
+		queue := fmt.Sprint("processor ", turn.Team.ID, " ", turn.Traffic)
+		return rq.waitWithoutSlot(ctx, queue, errNoProcessor, turn.Wait)
 	case !turn.Wait(rq.ClientCtx()):
 		return errNoProcessor
 	}
