@@ -88,30 +88,31 @@ func (m *Monitor) readOwn() token.Instant {
 	}
 }
 
-// stepped reports whether the local clock was set since s. It may err towards true.
-func (m *Monitor) stepped(s *state) bool {
-	return token.InstantOf(m.cfg.Now()).Sub(s.own.Add(time.Since(m.start))).Abs() > token.ClockTolerance
+// stepped reports whether the local clock was set since s. at is the present uptime. It may err
+// towards true.
+func (m *Monitor) stepped(s *state, at clustertime.Uptime) bool {
+	return token.InstantOf(m.cfg.Now()).Sub(s.own.Add(time.Duration(at))).Abs() > token.ClockTolerance
 }
 
-// current returns the state. After a step of the local clock, a sole voter decides at once, and any other
-// node starts a round.
-func (m *Monitor) current() *state {
-	s := m.state.Load()
-	if !s.Compared() || !m.stepped(s) {
-		return s
+// current returns the state and the uptime. After a step of the local clock, a sole voter decides at once, and
+// any other node starts a round.
+func (m *Monitor) current() (*state, clustertime.Uptime) {
+	s, at := m.state.Load(), m.uptime()
+	if !s.Compared() || !m.stepped(s, at) {
+		return s, at
 	}
 	if others, need := m.cfg.Raft.OtherVoters(); len(others) > 0 || need > 0 {
 		m.Wake()
-		return s
+		return s, m.uptime()
 	}
 	m.compare(m.uptime())
-	return m.state.Load()
+	return m.state.Load(), m.uptime()
 }
 
 // Now returns cluster time. Before the first Sync it is an estimate from the log and the local clock.
 func (m *Monitor) Now() time.Time {
-	s := m.current()
-	now := s.Now(m.uptime())
+	s, at := m.current()
+	now := s.Now(at)
 	if !s.Compared() {
 		now = s.Calendar().Resume(now, token.InstantOf(m.cfg.Now()))
 	}
@@ -120,8 +121,8 @@ func (m *Monitor) Now() time.Time {
 
 // RealNow returns real time. Before the first Sync it is the local clock.
 func (m *Monitor) RealNow() time.Time {
-	if s := m.current(); s.Compared() {
-		return s.RealNow(m.uptime()).Time()
+	if s, at := m.current(); s.Compared() {
+		return s.RealNow(at).Time()
 	}
 	return m.cfg.Now()
 }
@@ -140,8 +141,8 @@ func (m *Monitor) Calendar() token.Calendar {
 
 // Stamp returns the time for a new entry. There is none before the first Sync.
 func (m *Monitor) Stamp() (at token.Instant, ok bool) {
-	s := m.current()
-	return max(s.Now(m.uptime()), token.Instant(m.stamp.Load())), s.Compared()
+	s, uptime := m.current()
+	return max(s.Now(uptime), token.Instant(m.stamp.Load())), s.Compared()
 }
 
 // Clock returns the node's present knowledge of cluster time.
@@ -212,7 +213,7 @@ func (m *Monitor) Sync(ctx context.Context) error {
 
 func (m *Monitor) inSync() bool {
 	s := m.state.Load()
-	return s.Compared() && !s.stale && !m.stepped(s)
+	return s.Compared() && !s.stale && !m.stepped(s, m.uptime())
 }
 
 // Run compares the clocks until the node closes.

@@ -28,7 +28,7 @@ type sample struct {
 // reports whether it could. The caller holds m.round.
 func (m *Monitor) runRound(ctx context.Context, decide bool) bool {
 	begin, before := m.uptime(), m.state.Load()
-	announce := !before.Compared() || m.stepped(before)
+	announce := !before.Compared() || m.stepped(before, m.uptime())
 	others := m.otherMembers()
 	done := make(chan struct{}, len(others))
 	for _, s := range others {

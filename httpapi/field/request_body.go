@@ -73,11 +73,11 @@ func ReadBinaryBody(w http.ResponseWriter, r *http.Request, maxBytes int64) (map
 
 func readAll(w http.ResponseWriter, r *http.Request, maxBytes int64) ([]byte, error) {
 	b, err := readSized(http.MaxBytesReader(w, r.Body, maxBytes), r.ContentLength)
-	var large *http.MaxBytesError
+	large, isLarge := errors.AsType[*http.MaxBytesError](err)
 	switch {
 	case limit.ReadError(r.Body) != nil:
 		return nil, limit.ReadError(r.Body)
-	case errors.As(err, &large):
+	case isLarge:
 		return nil, apierror.New(http.StatusRequestEntityTooLarge,
 			fmt.Sprintf("http: request body too large: the limit is %d bytes", large.Limit))
 	case err != nil:

@@ -225,6 +225,10 @@ func toList(v any) ([]string, error) {
 	out := make([]string, len(in))
 	var bad []string
 	for i, e := range in {
+		if text, ok := e.(string); ok { // formatting the name would cost more than the rest
+			out[i] = text
+			continue
+		}
 		var err error
 		if out[i], err = toText(fmt.Sprintf("[%d]", i), e); err != nil {
 			bad = append(bad, "* "+err.Error())

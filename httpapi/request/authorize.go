@@ -68,7 +68,8 @@ type callerPermission Context
 
 func (p *callerPermission) Permitted() bool {
 	rq, rt, d := (*Context)(p), p.Auth.route, &p.Auth.Decision
-	rules, asked := rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity), rq.ACLRequest(rt)
+	rq.Auth.bound = *rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity)
+	rules, asked := &rq.Auth.bound, rq.ACLRequest(rt)
 	*d, rq.Auth.DecidedBy = rules.Allowed(asked), rules
 	d.Allowed = d.Allowed || rt.Enters(ByToken) && !rules.Forbids(asked)
 	if d.Allowed && !d.Root && rt != nil && rt.CallsPlugin {

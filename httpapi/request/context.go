@@ -121,6 +121,7 @@ type Authorization struct {
 
 	route   *Route     // of the last admission; may be nil
 	rules   pendingACL // of the caller
+	bound   acl.ACL    // holds DecidedBy, which then needs no allocation
 	adopted token.ID   // the last token that this request has adopted
 	// adoptionFailed reports that the last token that the cluster lacks may be one of the old server.
 	adoptionFailed bool

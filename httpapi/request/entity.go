@@ -139,10 +139,11 @@ func (es Entities) withinMetadataBounds(pairs map[string]string) map[string]stri
 }
 
 // IdentityPolicies returns the policies that a token has through its entity and its groups.
-func (n *Node) IdentityPolicies(rec *token.Record) (names []string) {
+func (n *Node) IdentityPolicies(rec *token.Record) []string {
 	if rec.Login.Entity == "" {
 		return nil
 	}
+	var names []string // the view moves it to the heap
 	n.homeOf(rec).View(func(v fsm.ScopeView) {
 		if e, ok := v.Identities().OfToken(rec.Login.Entity); ok {
 			names = WithinScope(n.provenPolicies(v, &e, rec.Login.Proof), rec.Constraints.Scope())

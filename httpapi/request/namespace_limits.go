@@ -82,10 +82,11 @@ func (rq *Context) namespaceGainsRoom(r *fsm.Result) bool {
 
 // checkNamespaceRoom refuses a request before its effect, if its namespace has no room for the wrapped response.
 func (w Wrapper) checkNamespaceRoom() error {
-	rq, r := w.rq, fsm.Result{}
+	rq := w.rq
 	if rq.InRoot() || rq.Input.WrapTTL == 0 {
 		return nil
 	}
+	var r fsm.Result // the view moves it to the heap
 	rq.Scope().View(func(v fsm.ScopeView) {
 		v = fsm.AcrossNamespaces(v)
 		table := v.Namespaces()

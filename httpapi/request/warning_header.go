@@ -84,7 +84,7 @@ func (rq *Context) AdviseOfGroupPolicies(names []string) {
 func (rq *Context) MissingPolicies(names []string) (missing []string) {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		for _, name := range names {
-			if _, ok := v.Rules().LivePolicy(name, rq.State.Now); !ok && name != policy.Root {
+			if name != policy.Root && !v.Rules().HasLivePolicy(name, rq.State.Now) {
 				missing = append(missing, name)
 			}
 		}

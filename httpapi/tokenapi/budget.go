@@ -239,8 +239,10 @@ func readNewLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 func (d *tokenDraft) chooseBudgets() error {
 	rq := d.rq
 	var asked budget.Limits
-	if err := readNewLimits(rq, createBudgetPrefix, &asked); err != nil {
-		return err
+	if mayAskForBudget(rq) {
+		if err := readNewLimits(rq, createBudgetPrefix, &asked); err != nil {
+			return err
+		}
 	}
 	if d.role != nil && !d.role.Budget.IsZero() {
 		d.budgets = append(d.budgets, d.role.Budget)
@@ -327,4 +329,15 @@ func (ro *tokenRole) showBudget(data map[string]any) {
 	if l := ro.Budget; l.HasHistory() {
 		data["token_budget_warn_percent"], data["token_budget_kept_periods"] = l.WarnPercent, l.KeptPeriods
 	}
+}
+
+// mayAskForBudget reports whether a creation has a field of a budget, or an unknown field, which may be meant as one.
+// Most have neither, and need not look up each field.
+func mayAskForBudget(rq *request.Context) bool {
+	for name := range rq.Input.Data { // order: any of them decides
+		if strings.HasPrefix(name, createBudgetPrefix) {
+			return true
+		}
+	}
+	return len(rq.Outcome.IgnoredFields) > 0
 }

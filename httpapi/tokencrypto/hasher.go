@@ -3,7 +3,6 @@ package tokencrypto
 import (
 	"crypto/sha256"
 	"hash"
-	"io"
 	"sync"
 
 	"github.com/tokengrove/grove/fsm/token"
@@ -16,17 +15,23 @@ type Hasher struct {
 	pool, digestPool sync.Pool
 }
 
+// hashState is an HMAC state with room for its input and output, which would otherwise move to the heap.
+type hashState struct {
+	mac    hash.Hash
+	buffer [128]byte
+}
+
 // Hash returns the same value as Salt.Hash.
 func (k *Hasher) Hash(id token.ID) token.Hash {
-	m, _ := k.pool.Get().(hash.Hash)
-	if m == nil {
-		m = k.Salt.Keyed()
+	s, _ := k.pool.Get().(*hashState)
+	if s == nil {
+		s = &hashState{mac: k.Salt.Keyed()}
 	}
-	io.WriteString(m, string(id))
-	var h token.Hash
-	m.Sum(h[:0])
-	m.Reset()
-	k.pool.Put(m)
+	s.mac.Write(append(s.buffer[:0], id...))
+	h := token.Hash(s.mac.Sum(s.buffer[:0]))
+	s.mac.Reset()
+	clear(s.buffer[:]) // the pool must keep no token
+	k.pool.Put(s)
 	return h
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -34,10 +35,18 @@ func (w *jsonWriter) any(v any) {
 	w.b, w.err = append(w.b, b...), cmp.Or(w.err, err)
 }
 
+// verbatim holds the bytes that encoding/json never escapes.
+var verbatim = func() (table [256]bool) {
+	for c := ' '; c < utf8.RuneSelf; c++ {
+		table[c] = !strings.ContainsRune(`"\<>&`, c)
+	}
+	return table
+}()
+
 // text writes a string. Strings that need escaping are passed to encoding/json.
 func (w *jsonWriter) text(s string) {
 	for i := range len(s) {
-		if c := s[i]; c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		if !verbatim[s[i]] {
 			w.any(s)
 			return
 		}

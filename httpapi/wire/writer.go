@@ -24,8 +24,8 @@ type Limit interface {
 	AdmitBody(size int) error
 }
 
-// bufferPool recycles encoding buffers of up to maxBuffer bytes.
-var bufferPool = sync.Pool{New: func() any { return new([]byte) }}
+// encoderPool recycles the encoders whose buffers have up to maxBuffer bytes.
+var encoderPool = sync.Pool{New: func() any { return new(jsonWriter) }}
 
 const maxBuffer = 16 << 10
 
@@ -43,12 +43,12 @@ func (w Writer) WriteEnvelope(rs *Response, requestID string, warnings []string)
 		w.writeJSON(status, e.flatten(m))
 		return
 	}
-	buf := bufferPool.Get().(*[]byte)
-	j := jsonWriter{b: (*buf)[:0]}
+	j := encoderPool.Get().(*jsonWriter)
+	*j = jsonWriter{b: j.b[:0]}
 	j.envelope(&e)
 	w.writeBody(status, append(j.b, '\n'), j.err)
-	if *buf = j.b; cap(j.b) <= maxBuffer {
-		bufferPool.Put(buf)
+	if cap(j.b) <= maxBuffer {
+		encoderPool.Put(j)
 	}
 }
 

@@ -34,6 +34,12 @@ func (v Rules) LivePolicy(name string, now token.Instant) (policy.Policy, bool) 
 	return policyIn(v.in, p), ok
 }
 
+// HasLivePolicy reports whether LivePolicy finds a policy. It does not copy the rules.
+func (v Rules) HasLivePolicy(name string, now token.Instant) bool {
+	_, ok := v.of.LivePolicy(v.in.Key(name), now)
+	return ok
+}
+
 // Policies returns the stored policies, sorted by name.
 func (v Rules) Policies() []policy.Policy {
 	all := v.PolicyTable().Values()
