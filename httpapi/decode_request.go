@@ -174,7 +174,7 @@ func adviseOfUnreadInput(rq *request.Context, rt *request.Route, fields engine.F
 }
 
 func readWrapTTL(rq *request.Context) error {
-	v := rq.Input.HTTP.Header.Get("X-Vault-Wrap-Ttl") // another spelling would be copied
+	v := rq.Input.Header("X-Vault-Wrap-Ttl")
 	if v == "" {
 		return nil
 	}

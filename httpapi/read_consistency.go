@@ -14,7 +14,7 @@ import (
 )
 
 func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
-	switch v := rq.Input.HTTP.Header.Get("X-Grove-Consistency"); v {
+	switch v := rq.Input.Header("X-Grove-Consistency"); v {
 	case "", "stale", "linearizable":
 		return nil
 	case "policy-options": // releases that would drop the expiry or check-and-set of a policy refuse this value
@@ -88,7 +88,7 @@ func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
 }
 
 func asksForStaleRead(rq *request.Context) bool {
-	return rq.Input.HTTP.Header.Get("X-Grove-Consistency") == "stale"
+	return rq.Input.Header("X-Grove-Consistency") == "stale"
 }
 
 // allowsStaleRead reports whether the client accepts a stale read and the replica is recent enough.

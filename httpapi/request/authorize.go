@@ -10,6 +10,12 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
+// callerLookup is the state of identifyCaller. As a local variable, its view would move it to the heap.
+type callerLookup struct {
+	known bool
+	turn  callerTurn
+}
+
 // identifyCaller looks up the caller on the local replica, and returns its admission. It leaves
 // rq.Caller zero if the token is unknown. The token of a team first waits for its turn.
 func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
@@ -19,10 +25,8 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		return Admission{}, err
 	}
 	g.openNamed(rt)
-	var caller struct { // one allocation
-		known bool
-		turn  callerTurn
-	}
+	rq.Auth.lookup = callerLookup{}
+	caller := &rq.Auth.lookup
 	lookUp := func(v fsm.ScopeView) {
 		rq.ReadClock(v)
 		hash := rq.CallerHash()

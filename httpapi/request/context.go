@@ -103,6 +103,15 @@ type Input struct {
 	StatedClient string
 }
 
+// Header returns the first value of a header, or "". name must be canonical. http.Header.Get would spend most of its
+// time on checking that.
+func (in *Input) Header(name string) string {
+	if values := in.HTTP.Header[name]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
 // Authorization holds the inputs and the result of the admission.
 type Authorization struct {
 	RefusedBy   Gate
@@ -132,6 +141,7 @@ type Authorization struct {
 	hash           token.Hash      // cached hash of Input.Token
 	hashSalt       token.Salt      // salt of hash; an empty replica has none yet
 
+	lookup       callerLookup
 	limitCounted bool // see CountLimitRefusal
 }
 

@@ -58,6 +58,6 @@ func (rq *Context) AcceptsLocalAnswer() bool {
 	if !ListenerOf(rq.Ctx).StaleReads {
 		return false
 	}
-	consistency := rq.Input.HTTP.Header.Get("X-Grove-Consistency")
+	consistency := rq.Input.Header("X-Grove-Consistency")
 	return consistency == "" || consistency == "stale"
 }

@@ -53,8 +53,14 @@ const RootTokenPath = "auth/token/root"
 
 // NewTokenData describes a token. id is "" if the request named the token by its accessor.
 func NewTokenData(calendar token.Calendar, rec *token.Record, id token.ID, now token.Instant) *TokenData {
-	d := &TokenData{
-		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: calendar.Time(rec.Created).Unix(),
+	var described struct { // one allocation
+		data            TokenData
+		issued, expires time.Time
+	}
+	described.issued = calendar.Time(rec.Created)
+	d := &described.data
+	*d = TokenData{
+		Accessor: rec.Accessor, BoundCIDRs: rec.BoundCIDRs, CreationTime: described.issued.Unix(),
 		CreationTTL: Seconds(rec.TTL),
 		DisplayName: rec.DisplayName, EntityID: rec.Login.Entity, ExplicitMaxTTL: Seconds(rec.ExplicitMax), ID: id,
 		KeyHint: rec.Hint, Meta: rec.Meta, NumUses: rec.UsesLeft,
@@ -66,9 +72,13 @@ func NewTokenData(calendar token.Calendar, rec *token.Record, id token.ID, now t
 	d.TrackUsage, d.FullName = rec.TrackUsage, rec.FullName
 	d.Creators, d.Issuers = entityIDs(rec.Login.Creators), entityIDs(rec.Login.Issuers)
 	if rec.Path != RootTokenPath {
-		d.IssueTime, d.Renewable = new(calendar.Time(rec.Created)), &rec.Renewable
+		d.IssueTime, d.Renewable = &described.issued, &rec.Renewable
 	}
-	d.ExpireTime, d.LastRenewal = TimeOrNull(calendar, rec.Deadline), TimeOrNull(calendar, rec.Renewed)
+	if rec.Deadline != 0 {
+		described.expires = calendar.Time(rec.Deadline)
+		d.ExpireTime = &described.expires
+	}
+	d.LastRenewal = TimeOrNull(calendar, rec.Renewed)
 	if d.LastRenewal != nil {
 		d.LastRenewalTime = d.LastRenewal.Unix()
 	}

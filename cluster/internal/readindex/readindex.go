@@ -61,6 +61,9 @@ type Service struct {
 	requests       *task.Coalescer               // of fetchReadIndex
 	confirmations  *task.Coalescer               // of confirmLeadership
 	preferredVoter atomic.Pointer[raft.ServerID] // the voter that confirmed the term last
+	// neededVoters reports that the last confirmation has needed other voters. It spares each read of a leader a
+	// copy of the configuration.
+	neededVoters atomic.Bool
 
 	// currentAt is the request time of the latest applied read index, or nil before the first.
 	currentAt              atomic.Pointer[time.Time]
@@ -107,6 +110,7 @@ func (s *Service) confirmLeadership(time.Time) (uint64, error) {
 	}
 	index := s.cfg.Raft.CommitIndex()
 	others, need := s.cfg.Raft.OtherVoters()
+	s.neededVoters.Store(need > 0)
 	if need > 0 {
 		ctx, cancel := context.WithTimeout(leaderCtx, rpc.RequestTimeout)
 		defer cancel()
@@ -124,7 +128,7 @@ func (s *Service) confirmLeadership(time.Time) (uint64, error) {
 // bypasses the coalescer: without an RPC to share, requests would only wait for each other and lose
 // their CPU caches.
 func (s *Service) soleVoterReadIndex() (uint64, error) {
-	if !s.cfg.Raft.LeadsInTerm(s.cfg.Raft.Get().CurrentTerm()) {
+	if s.neededVoters.Load() || !s.cfg.Raft.LeadsInTerm(s.cfg.Raft.Get().CurrentTerm()) {
 		return 0, rpc.ErrNotLeader
 	}
 	if _, need := s.cfg.Raft.OtherVoters(); need > 0 {
