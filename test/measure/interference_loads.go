@@ -97,13 +97,13 @@ func holderLoads(plain, large, narrowed string) []holderLoad {
 	always := func(c call) func(node, client, served int) call { return func(int, int, int) call { return c } }
 	return []holderLoad{
 		{"256 waits at each node", 256, wait(plain)},
-		{"all 4 waits of a token with 9,000 metadata keys", 4, wait(large)},
-		{"256 attempts at such waits, most of them refused", 256, wait(large)},
+		{"4 waits of a token with 9,000 metadata keys", 4, wait(large)},
+		{"256 such waits", 256, wait(large)},
 		{
 			"256 checks with that token", 256,
 			always(call{"POST", "sys/grove/authorize", large, fields{"path": "kv/data/a", "capability": "read"}}),
 		},
-		{"all 7 waits of a token with the costliest inline rules", 7, wait(narrowed)},
+		{"7 waits of a token with the costliest inline rules", 7, wait(narrowed)},
 		{"moves of 25,000 secrets", 1, func(node, _, served int) call {
 			from, to := fmt.Sprintf("kv/f%d-%d/", node, served%2), fmt.Sprintf("kv/f%d-%d/", node, 1-served%2)
 			return call{"POST", "sys/grove/kv/move", plain, fields{"from": from, "to": to}}
