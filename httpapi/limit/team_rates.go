@@ -65,7 +65,7 @@ func (r NamespaceRate) weight() int {
 type TeamRates struct {
 	mu      sync.Mutex
 	emptyAt map[rateBucket]time.Time // when the counted requests are within the rate; see Rate
-	sweepAt int                       // the number of buckets at which the empty ones are dropped
+	sweepAt int                      // the number of buckets at which the empty ones are dropped
 }
 
 // rateBucket includes the rate, so that a new one applies at once.
