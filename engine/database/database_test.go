@@ -288,25 +288,24 @@ func TestRootRotation(t *testing.T) {
 	}
 }
 
-// pauseCounter is a phase.Meter that counts the waits.
-type pauseCounter struct{ pauses int }
+// fakeTurn is a phase.Turn that notes its end.
+type fakeTurn struct{ ended bool }
 
-func (m *pauseCounter) Pause()            { m.pauses++ }
-func (*pauseCounter) Resume()             {}
-func (*pauseCounter) CountThread() func() { return func() {} }
+func (t *fakeTurn) End() { t.ended = true }
 
-// A step that waits for a silent database would otherwise keep the slot of its team.
+// A step that waits for a silent database would otherwise keep the turn of its team.
 func TestBackgroundWorkMarksItsWaits(t *testing.T) {
 	w := newTestMount(t)
 	db, err := w.d.loadForWorker(w.Request(engine.Write, "", engine.Values{}), "main")
 	if err != nil {
 		t.Fatal(err)
 	}
-	timeline, meter := phase.NewTimeline(t.Context()), new(pauseCounter)
-	timeline.SetMeter(meter)
+	timeline, login, call := phase.NewTimeline(t.Context()), new(fakeTurn), new(fakeTurn)
+	timeline.EndAtNextWait(login)
 	_, err = db.verifiedPassword(timeline)
-	if err := errors.Join(err, db.do(timeline, func(Database) error { return nil })); err != nil || meter.pauses != 2 {
-		t.Errorf("got %d waits and %v, want one for the login and one for the call", meter.pauses, err)
+	timeline.EndAtNextWait(call)
+	if err := errors.Join(err, db.do(timeline, func(Database) error { return nil })); err != nil || !login.ended || !call.ended {
+		t.Errorf("got %v, a wait for the login: %t, and one for the call: %t; want both", err, login.ended, call.ended)
 	}
 }
 

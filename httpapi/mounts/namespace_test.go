@@ -250,8 +250,9 @@ func TestNamespaceRunsOnlyAllowedPlugins(t *testing.T) {
 	s.Get(rootID, "p/echo").Want(200)
 	s.Post(rootID, redAllowance, obj{"plugins": "secret/example"}).Want(200)
 	s.Delete(rootID, "red/sys/namespaces/dev").Want(200)
-	for s.Store.Leader.ReclaimPending() {
+	for pending := true; pending; {
 		s.Apply(&fsm.Tick{})
+		s.Store.View(func(m *fsm.Machine) { pending = m.ReclaimPending() }) // the plugin's supervisor proposes too
 	}
 	s.revokeAll(0)
 }

@@ -29,7 +29,7 @@ func NewPluginInitCommand(env *process.Env) *cobra.Command {
 			"The command needs no running server, and registers nothing. " +
 			"Use it in place of plugin_auto_download where the server may not write to that directory. " +
 			`A failed download ends it with exit code 1, unless plugin_download_behavior is "continue".`,
-		Example: "  sudo grove plugin init -config=/etc/grove",
+		Example: "  grove plugin init -config=/etc/grove",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if paths := env.Setting("", "CONFIG_PATH"); len(configs) == 0 && paths != "" {
 				configs = strings.Split(paths, ",")
