@@ -85,7 +85,11 @@ func (t *TeamRates) Admit(rates []NamespaceRate, traffic Traffic, now time.Time)
 		t.emptyAt, t.sweepAt = buckets, max(minSweep, 2*len(buckets))
 	}
 	backlog := func(r NamespaceRate) time.Duration {
-		return max(0, t.emptyAt[rateBucket{r, traffic}].Sub(now)) + time.Second/time.Duration(r.Rate)
+		ahead := t.emptyAt[rateBucket{r, traffic}].Sub(now)
+		if ahead < 0 || ahead > burstSeconds*time.Second { // the latter follows a step back of the clock
+			ahead = 0
+		}
+		return ahead + time.Second/time.Duration(r.Rate)
 	}
 	for _, r := range rates {
 		if excess := backlog(r) - burstSeconds*time.Second; excess > 0 {

@@ -25,4 +25,6 @@ func TestTeamRates(t *testing.T) {
 	want("another team", 20, TokenTraffic, NamespaceRate{"other", 10})
 	now = now.Add(time.Second)
 	want("after a second", 10, TokenTraffic, team)
+	now = now.Add(-time.Hour)
+	want("after a step back of the clock", 20, TokenTraffic, team)
 }
