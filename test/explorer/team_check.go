@@ -137,7 +137,7 @@ func excerpt(body, other []byte) []byte {
 // address is.
 var findsItsNamespace = regexp.MustCompile(
 	` (auth/token/(lookup|renew|revoke)(-self|-accessor|-orphan)?|sys/wrapping/(unwrap|rewrap|lookup)|sys/grove/budgets/self)$` +
-		`| sys/grove/(usage$|own/)|^POST sys/(leases/)?(lookup|renew|revoke)($|/)`)
+		`| sys/grove/(usage$|why$|own/)|^POST sys/(leases/)?(lookup|renew|revoke)($|/)`)
 
 const (
 	rightsPath = "sys/internal/ui/resultant-acl"
