@@ -103,7 +103,7 @@ func TestLoginMethodsOfAReplacedNamespaceStayAway(t *testing.T) {
 
 	root.wantUndo(outer, "names:[red/]", "away[]")
 	for range 2 {
-		root.wantUndo(inner, "Another login method has had its path", "names:[red/dev/auth/userpass/] reason:refused",
+		root.wantUndo(inner, "Another namespace has had the path", "names:[red/dev/auth/userpass/] reason:refused",
 			"log in again")
 	}
 	dev.get("sys/auth/userpass").Want(400)

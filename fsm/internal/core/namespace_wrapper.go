@@ -21,7 +21,11 @@ type Namespaced interface {
 // command that lacks it.
 func Qualify(c Command, id namespace.ID) bool {
 	for c != nil {
-		if n, ok := c.(Namespaced); ok && !n.Qualify(id) || !ok && id != namespace.Root {
+		mayAct := id == namespace.Root
+		if n, ok := c.(Namespaced); ok {
+			mayAct = n.Qualify(id)
+		}
+		if !mayAct {
 			return false
 		}
 		w, ok := c.(Wrapper)

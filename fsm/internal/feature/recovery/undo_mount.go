@@ -101,11 +101,9 @@ func ReplacedLogins(rw *restore.Rewind) (paths []string) {
 	return paths
 }
 
-// replacedLoginDetail explains why a login method stays away. arguments name it for a recovery.
-func (u *undoNotes) replacedLoginDetail(arguments string) string {
-	return "Another login method has had its path, and the restrictions made there " +
-		"would not apply to this one. Keep the new method, or move it away and try: " +
-		"grove operator archive recover mount -dry-run -before=" + u.Config.Before + " " + arguments
+// recoveryCommand returns the command that previews the return of a mount. arguments name the mount.
+func (u *undoNotes) recoveryCommand(arguments string) string {
+	return "grove operator archive recover mount -dry-run -before=" + u.Config.Before + " " + arguments
 }
 
 func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
@@ -115,7 +113,8 @@ func (l *mountLoss) plan(u *undoNotes) []restore.Thing {
 	case isEnabled(u.History, mt.UUID):
 		p.verdict = alreadyBack
 	case l.isReplacedLogin():
-		p.verdict = verdict{restore.AwayTaken, u.replacedLoginDetail(mt.Path)}
+		p.verdict = verdict{restore.AwayTaken, "Another login method has had its path, and the restrictions made there " +
+			"would not apply to this one. Keep the new method, or move it away and try: " + u.recoveryCommand(mt.Path)}
 	case l.ended[mountName(mt.Path)]:
 		p.verdict = verdict{restore.AwayEnded, "A later request has disabled this path too. Recover the mount instead."}
 	case mount.CheckPath(mt.Path, "", u.History.Mounts.Enabled) != nil:

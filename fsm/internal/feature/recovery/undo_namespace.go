@@ -93,7 +93,9 @@ func (l *namespaceLoss) replacedLogins(u *undoNotes) []*mountLoss {
 func (l *namespaceLoss) listReplacedLogins(u *undoNotes) (things []restore.Thing) {
 	for _, lost := range l.replacedLogins(u) {
 		if mt := &lost.content.Mount; !isEnabled(u.History, mt.UUID) {
-			detail := u.replacedLoginDetail("-namespace=" + l.first.Namespace.Path + " " + namespace.NameOf(mt.Path))
+			detail := "Another namespace has had the path of its namespace, and the restrictions made there would not " +
+				"apply to this login method. Enable a new one, or try: " +
+				u.recoveryCommand("-namespace="+l.first.Namespace.Path+" "+namespace.NameOf(mt.Path))
 			things = append(things, verdict{restore.AwayRefused, detail}.on("mount", mt.Path))
 		}
 	}
