@@ -75,9 +75,10 @@ type rateBucket struct {
 }
 
 // Admit counts a request against all rates or none. If it refuses, it returns the exceeded rate and a positive wait.
-func (t *TeamRates) Admit(rates []NamespaceRate, traffic Traffic, now time.Time) (NamespaceRate, time.Duration) {
+func (t *TeamRates) Admit(rates []NamespaceRate, traffic Traffic, clock func() time.Time) (NamespaceRate, time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	now := clock() // inside the lock, or a request that another has overtaken would look like a step back
 	if len(t.emptyAt) >= t.sweepAt {
 		buckets := map[rateBucket]time.Time{}
 		maps.Copy(buckets, t.emptyAt)

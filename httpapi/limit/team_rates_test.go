@@ -11,7 +11,7 @@ func TestTeamRates(t *testing.T) {
 	want := func(what string, want int, traffic Traffic, rates ...NamespaceRate) {
 		t.Helper()
 		for got := 0; ; got++ {
-			if exceeded, wait := teams.Admit(rates, traffic, now); wait > 0 {
+			if exceeded, wait := teams.Admit(rates, traffic, func() time.Time { return now }); wait > 0 {
 				if got != want || exceeded != rates[0] {
 					t.Errorf("%s: got %d requests until %v, want %d until %v", what, got, exceeded, want, rates[0])
 				}
@@ -27,4 +27,15 @@ func TestTeamRates(t *testing.T) {
 	want("after a second", 10, TokenTraffic, team)
 	now = now.Add(-time.Hour)
 	want("after a step back of the clock", 20, TokenTraffic, team)
+}
+
+func TestRateReadsItsClockInTheOrderOfTheRequests(t *testing.T) {
+	var teams TeamRates
+	teams.Admit([]NamespaceRate{{"team", 10}}, TokenTraffic, func() time.Time {
+		if teams.mu.TryLock() {
+			teams.mu.Unlock()
+			t.Error("another request can overtake this one, which would then refill the bucket")
+		}
+		return time.Unix(1, 0)
+	})
 }

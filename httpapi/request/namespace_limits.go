@@ -113,7 +113,7 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 			rates = append(rates, limit.NamespaceRate{ID: n.ID, Rate: rate})
 		}
 	}
-	exceeded, retryAfter := rq.Node.TeamRates.Admit(rates, traffic, rq.Node.SteadyNow())
+	exceeded, retryAfter := rq.Node.TeamRates.Admit(rates, traffic, rq.Node.SteadyNow)
 	if p.countedForTeam = retryAfter == 0; p.countedForTeam {
 		return nil
 	}
