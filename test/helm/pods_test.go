@@ -106,6 +106,8 @@ func TestPodsFormAClusterAndSurviveARollingRestart(t *testing.T) {
 			k.stop(pods[i])
 			pods[i] = k.start(i)
 			k.awaitReady(pods[i])
+			// A stateful set waits that long too. The others may have the former address in a cache meanwhile.
+			<-time.After(time.Duration(k.set.Spec.MinReadySeconds) * time.Second)
 		}()
 	}
 	for _, p := range pods {
