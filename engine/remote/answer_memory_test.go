@@ -85,8 +85,16 @@ func TestAnswersOfDatabasesShareTheMemoryOfTheirTeam(t *testing.T) {
 	_, large := read(MaxAnswer)
 	_, small := read(smallAnswer)
 	last.Write([]byte("next query"))
-	if _, later := read(MaxAnswer); large != errTeamAnswers || small != nil || later != nil {
-		t.Errorf("got %v for a large answer, %v for a small one, and %v after a write", large, small, later)
+	_, afterWrite := read(MaxAnswer)
+	if large != errTeamAnswers || small != nil || afterWrite != errTeamAnswers {
+		t.Errorf("got %v for a large answer, %v for a small one, and %v after a write", large, small, afterWrite)
+	}
+	if _, err := io.CopyN(io.Discard, last, MaxAnswer); err != nil {
+		t.Errorf("got %v for a second answer of the same size", err)
+	}
+	last.Close()
+	if _, err := read(MaxAnswer); err != nil {
+		t.Errorf("got %v after a close", err)
 	}
 }
 

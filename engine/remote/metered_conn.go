@@ -40,13 +40,25 @@ type meteredConn struct {
 	open     context.Context // ends with Close
 	closed   func()
 	answer   *AnswerMemory // nil without DialOptions.CountAnswers
+	largest  int64         // the size of the largest answer, for which answer has grown
+	place    *AnswerPlace
 }
 
-func (c *meteredConn) countAnswers() { c.answer = c.team.answers.open(c.open) }
+func (c *meteredConn) countAnswers(place *AnswerPlace) {
+	c.answer = c.team.answers.open(c.open)
+	if c.place = place; place != nil {
+		place.places = c.team.answerPlaces
+	}
+}
 
 func (c *meteredConn) Close() error {
-	defer c.closed()
-	return c.Conn.Close()
+	err := c.Conn.Close()
+	c.closed()
+	c.place.Leave()
+	if c.answer != nil {
+		c.answer.release()
+	}
+	return err
 }
 
 func (c *meteredConn) Read(p []byte) (int, error) {
@@ -54,20 +66,25 @@ func (c *meteredConn) Read(p []byte) (int, error) {
 		return 0, TooLong(MaxAnswer)
 	}
 	n, err := c.Conn.Read(p[:min(len(p), maxRead)])
-	if c.received.Add(int64(n)); n > 0 && !c.awaitRate(n) {
+	if n == 0 {
+		return 0, err
+	}
+	size := c.received.Add(int64(n))
+	if !c.awaitRate(n) || !c.place.take(c.open) {
 		return 0, net.ErrClosed
 	}
-	if n > 0 && c.answer != nil && !c.answer.tryGrow(n) {
-		return 0, cmp.Or(c.open.Err(), errTeamAnswers)
+	if c.answer != nil && size > c.largest {
+		if !c.answer.tryGrow(int(size - c.largest)) {
+			return 0, cmp.Or(c.open.Err(), errTeamAnswers)
+		}
+		c.largest = size
 	}
 	return n, err
 }
 
 func (c *meteredConn) Write(p []byte) (int, error) {
 	c.received.Store(0)
-	if c.answer != nil {
-		c.answer.release()
-	}
+	c.place.Leave()
 	if !c.awaitRate(len(p)) {
 		return 0, net.ErrClosed
 	}

@@ -66,9 +66,12 @@ type DialOptions struct {
 	Timeout, KeepAlive time.Duration
 	// Control sees each resolved address, and refuses it by returning an error.
 	Control func(network, address string, c syscall.RawConn) error
-	// CountAnswers is for a driver that cannot use an AnswerMemory. The bytes that a team's server sends then count
-	// until the next write. A read fails if the team has no memory for them, because a wait would miss its deadline.
+	// CountAnswers is for a driver that cannot use an AnswerMemory. The largest answer of a team's server then counts
+	// until the connection is closed, because drivers keep their buffers. A read fails if the team has no memory for
+	// it, because a wait would miss its deadline.
 	CountAnswers bool
+	// Place needs CountAnswers, and serves only one connection.
+	Place *AnswerPlace
 }
 
 // Dialer returns a function that opens connections, in the form that client libraries accept.
@@ -80,8 +83,8 @@ func (o *Outside) Dialer(with DialOptions) func(ctx context.Context, network, ad
 			return nil, errNoNetwork
 		}
 		conn, err := dial(ctx, d, network, address)
-		if ofTeam, ok := conn.(interface{ countAnswers() }); ok && with.CountAnswers {
-			ofTeam.countAnswers()
+		if ofTeam, ok := conn.(interface{ countAnswers(*AnswerPlace) }); ok && with.CountAnswers {
+			ofTeam.countAnswers(with.Place)
 		}
 		return conn, err
 	}

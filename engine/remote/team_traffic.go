@@ -37,6 +37,7 @@ type teamTraffic struct {
 	open         atomic.Int32
 	dials, bytes *rate.Limiter
 	answers      *answerBudget
+	answerPlaces chan struct{}
 }
 
 func newTeamTraffic() *teamTraffic {
@@ -44,6 +45,8 @@ func newTeamTraffic() *teamTraffic {
 		dials:   rate.NewLimiter(teamDialsPerSecond, burstSeconds*teamDialsPerSecond),
 		bytes:   rate.NewLimiter(teamBytesPerSecond, burstSeconds*teamBytesPerSecond),
 		answers: newAnswerBudget(),
+
+		answerPlaces: make(chan struct{}, teamAnswerPlaces),
 	}
 }
 

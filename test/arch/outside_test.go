@@ -31,7 +31,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 	"path/filepath": oneOf(`Join`),
 	"syscall":       oneOf(`RawConn`),
 
-	"database/sql/driver": oneOf(`ErrBadConn|Conn|Connector`),
+	"database/sql/driver": oneOf(`ErrBadConn|Conn\w*|ExecerContext|NamedValue\w*|Pinger|Result|SessionResetter|Validator`),
 
 	"os": noName, "io/ioutil": noName, "log/syslog": noName, "plugin": noName, "golang.org/x/sys": noName,
 

@@ -87,6 +87,9 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	if err != nil {
 		return nil, errURL
 	}
+	if !c.Outside.AllowsAmbient() {
+		connector = teamConnector{connector, conf, c.Outside}
+	}
 	db := sql.OpenDB(timedConnector{connector, cmp.Or(remote.Configured(conf.Timeout), remote.Connect)})
 	db.SetMaxOpenConns(open) // a negative number means no limit
 	db.SetMaxIdleConns(idle)
@@ -121,7 +124,7 @@ func configure(c *database.Connection) (*driver.Config, error) {
 	}
 	conf.User = strings.Replace(conf.User, "{{username}}", c.Username, 1)
 	conf.Passwd = strings.Replace(conf.Passwd, "{{password}}", c.Password, 1)
-	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{CountAnswers: true})
+	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{})
 	conf.AllowAllFiles, conf.MultiStatements = false, false
 	conf.Logger = &driver.NopLogger{} // the returned errors have the same information
 	if err := conf.Apply(driver.AddParam("lock_wait_timeout", lockWait), driver.AddParam("wait_timeout", idleWait)); err != nil {

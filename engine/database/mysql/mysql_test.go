@@ -123,22 +123,19 @@ func testColumn(t *testing.T, confined *server, root session) {
 
 // A server that announces 2^40 columns must not make the driver allocate them.
 func TestAnnouncedColumnsAreNotAllocated(t *testing.T) {
-	const ok = "\x00\x00\x00\x02\x00\x00\x00"
 	serve := func(conn net.Conn) {
 		defer conn.Close()
-		send := func(sequence byte, body string) { conn.Write(append([]byte{byte(len(body)), 0, 0, sequence}, body...)) }
-		send(0, "\x0a8.0\x00\x01\x00\x00\x0012345678\x00\x01\x82\x21\x02\x00\x08\x00\x15"+
-			strings.Repeat("\x00", 10)+"123456789012\x00mysql_native_password\x00")
+		sendGreeting(conn)
 		for request := make([]byte, 4096); ; {
 			n, err := conn.Read(request)
 			if err != nil {
 				return
 			}
 			if strings.Contains(string(request[:n]), "CURRENT_USER") {
-				send(request[3]+1, "\xfe\x00\x00\x00\x00\x00\x01\x00\x00")
+				sendPacket(conn, request[3]+1, "\xfe\x00\x00\x00\x00\x00\x01\x00\x00")
 				return
 			}
-			send(request[3]+1, ok)
+			sendPacket(conn, request[3]+1, okPacket)
 		}
 	}
 	outside := &remote.Outside{DialFunc: func(context.Context, *net.Dialer, string, string) (net.Conn, error) {

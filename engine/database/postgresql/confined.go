@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"bufio"
 	"io"
 	"maps"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/tokengrove/grove/engine"
-	"github.com/tokengrove/grove/engine/remote"
 )
 
 // neutralSettings has a value for each setting that the driver would otherwise take from a variable PG* or from
@@ -46,9 +46,8 @@ func parseConfined(text string) (*pgxpool.Config, error) {
 	}
 	conn := conf.ConnConfig
 	conn.Password, conn.KerberosSpn, conn.KerberosSrvName = own["password"], "", ""
-	conn.MaxProtocolMessageBodyLen = remote.MaxAnswer
 	conn.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		return pgproto3.NewFrontend(&boundedLogin{server: r}, w)
+		return pgproto3.NewFrontend(&boundedMessages{server: bufio.NewReader(r)}, w)
 	}
 	maps.DeleteFunc(conn.RuntimeParams, func(name, _ string) bool { _, sent := own[name]; return !sent })
 	return conf, nil

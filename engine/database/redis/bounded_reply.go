@@ -1,8 +1,12 @@
 package redis
 
 import (
+	"bufio"
+	"bytes"
 	"context"
+	"io"
 	"net"
+	"strconv"
 
 	"github.com/tokengrove/grove/engine/remote"
 )
@@ -18,18 +22,20 @@ func withBoundedReplies(dial dialFunc) dialFunc {
 		if err != nil {
 			return nil, err
 		}
-		return &boundedConn{Conn: conn}, nil
+		return newBoundedConn(conn), nil
 	}
 }
 
-// boundedConn follows the framing of replies, and enforces maxReply between two writes.
+// boundedConn passes a reply on only when all of it has arrived, and enforces maxReply between two writes.
 type boundedConn struct {
 	net.Conn
+	server    *bufio.Reader
 	announced int
-	kind      byte // the first byte of the current line, 0 before it
-	length    int  // that the current line has announced so far
-	negative  bool // the line announces a missing value
-	payload   int  // bytes that remain of a string, with its line end
+	reply     *bytes.Buffer // the unread rest of a whole reply
+}
+
+func newBoundedConn(conn net.Conn) *boundedConn {
+	return &boundedConn{Conn: conn, server: bufio.NewReader(conn), reply: new(bytes.Buffer)}
 }
 
 func (c *boundedConn) Write(p []byte) (int, error) {
@@ -37,32 +43,47 @@ func (c *boundedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
+// Read loses an unfinished reply at an error, after which redigo closes the connection.
 func (c *boundedConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	for _, b := range p[:n] {
-		if c.follow(b); c.announced+c.length > maxReply {
-			return 0, remote.TooLong(maxReply)
+	if c.reply.Len() == 0 {
+		reply := new(bytes.Buffer)
+		if err := c.receive(reply); err != nil {
+			return 0, err
 		}
+		c.reply = reply
 	}
-	return n, err
+	return c.reply.Read(p)
 }
 
-func (c *boundedConn) follow(b byte) {
-	switch {
-	case c.payload > 0:
-		c.payload--
-	case c.kind == 0:
-		c.kind = b
-	case b == '\n':
-		if c.kind == '$' && !c.negative {
-			c.payload = c.length + len("\r\n")
+func (c *boundedConn) receive(reply *bytes.Buffer) error {
+	for missing := 1; missing > 0; missing-- {
+		line, err := c.server.ReadBytes('\n')
+		if err != nil {
+			return err
 		}
-		c.announced += 1 + c.length
-		c.kind, c.length, c.negative = 0, 0, false
-	case c.kind != '$' && c.kind != '*':
-	case b == '-':
-		c.negative = true
-	case '0' <= b && b <= '9':
-		c.length = 10*c.length + int(b-'0')
+		reply.Write(line)
+		length, hasLength := announcedLength(line)
+		if c.announced += 1 + length; c.announced > maxReply {
+			return remote.TooLong(maxReply)
+		}
+		if line[0] == '*' {
+			missing += length
+		} else if hasLength {
+			if _, err := io.CopyN(reply, c.server, int64(length+len("\r\n"))); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
+}
+
+// announcedLength returns the length of the array or string that a line begins. It is not ok for a missing value, or
+// for a malformed length, which redigo refuses.
+func announcedLength(line []byte) (length int, ok bool) {
+	if line[0] != '*' && line[0] != '$' {
+		return 0, false
+	}
+	// Beyond its range, ParseUint returns its largest number.
+	n, err := strconv.ParseUint(string(bytes.TrimSuffix(line[1:], []byte("\r\n"))), 10, 24)
+	return int(n), err == nil
 }

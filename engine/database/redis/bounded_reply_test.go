@@ -23,7 +23,7 @@ func (cannedConn) SetReadDeadline(time.Time) error { return nil }
 func (cannedConn) Close() error                    { return nil }
 
 func receive(reply []byte) error {
-	_, err := client.NewConn(&boundedConn{Conn: cannedConn{text: bytes.NewReader(reply)}}, 0, 0).Receive()
+	_, err := client.NewConn(newBoundedConn(cannedConn{text: bytes.NewReader(reply)}), 0, 0).Receive()
 	return err
 }
 
@@ -48,4 +48,16 @@ func FuzzReplyCannotAnnounceMuch(f *testing.F) {
 			t.Errorf("%.40q has allocated %d bytes", reply, used)
 		}
 	})
+}
+
+func TestUnfinishedReplyTakesNoMemory(t *testing.T) {
+	for _, reply := range []string{"*250000\r\n+OK\r\n", "*2\r\n+OK\r\n$250000\r\nab"} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := receive([]byte(reply))
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; err == nil || used > 128<<10 {
+			t.Errorf("%q: got %v and %d allocated bytes, want an error and only the buffers", reply, err, used)
+		}
+	}
 }

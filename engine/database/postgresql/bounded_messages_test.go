@@ -3,6 +3,7 @@ package postgresql
 import (
 	"bytes"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -41,10 +42,28 @@ func TestLoginAtATeamsServerIsBounded(t *testing.T) {
 	}
 }
 
-func FuzzBoundedLogin(f *testing.F) {
+func TestUnfinishedMessageTakesNoMemory(t *testing.T) {
+	conf, err := parseConfined("postgresql://u@db.test/d")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream := append(encoded(&pgproto3.ReadyForQuery{TxStatus: 'I'}), "D\x00\x7f\x00\x00ab"...)
+	frontend := conf.ConnConfig.BuildFrontend(bytes.NewReader(stream), io.Discard)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for err == nil {
+		_, err = frontend.Receive()
+	}
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; used > 1<<20 {
+		t.Errorf("two bytes of a message of 8 MiB have allocated %d bytes", used)
+	}
+}
+
+func FuzzBoundedMessages(f *testing.F) {
 	f.Add(encoded(challenge("4096"), &pgproto3.ReadyForQuery{TxStatus: 'I'}, &pgproto3.NoData{}))
 	f.Fuzz(func(t *testing.T, stream []byte) {
-		if got, _ := io.ReadAll(&boundedLogin{server: bytes.NewReader(stream)}); !bytes.HasPrefix(stream, got) {
+		if got, _ := io.ReadAll(&boundedMessages{server: bytes.NewReader(stream)}); !bytes.HasPrefix(stream, got) {
 			t.Errorf("got %q, want a start of %q", got, stream)
 		}
 	})
