@@ -29,13 +29,20 @@ func rejoinEmpty(t *testing.T, c *harness.Cluster, n *harness.Node) (former stri
 	return former
 }
 
+// awaitRejoined waits until the log of each running node has the promotion of n. A barrier does not show that,
+// because the leader lists a voter before it has committed the change.
 func awaitRejoined(t *testing.T, c *harness.Cluster, n *harness.Node) {
 	t.Helper()
 	awaitVoter(c, n)
 	for _, other := range c.Nodes {
-		if other.Up() {
-			waitForMembership(t, other.Node)
+		if !other.Up() {
+			continue
 		}
+		waitForMembership(t, other.Node)
+		harness.Await(t, other.Name+" knows the promotion", func() bool {
+			voters, _ := serverIDs(other)
+			return strings.Contains(voters, n.Name)
+		})
 	}
 }
 
