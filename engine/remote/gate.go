@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tokengrove/grove/internal/fairqueue"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
@@ -110,7 +111,7 @@ type place struct {
 	deadline time.Time // zero without one
 	// decided is closed when a waiting call is admitted or refused.
 	decided        chan struct{}
-	entry          *queueEntry // nil unless the call waits
+	entry          *fairqueue.Waiter[*place] // nil unless the call was queued
 	admitted       bool
 	tooLate        bool // its turn has come with too little time left
 	era            int
@@ -167,7 +168,7 @@ func (p *place) claim(caller Caller, class Class) {
 		g.admit(p)
 	case !g.isSilent():
 		p.decided = make(chan struct{})
-		g.waiting.of[class].push(p, caller.Network())
+		p.entry = g.waiting.of[class].Push(caller.Network().As16(), p)
 	case !p.arrived.Before(g.nextProbe):
 		g.nextProbe = p.arrived.Add(probeInterval)
 		g.admit(p)
@@ -186,7 +187,7 @@ func (g *gate) admitWaiting() {
 		if queue == nil {
 			return
 		}
-		p := queue.pop()
+		p := queue.Pop()
 		if g.running < g.places {
 			if p.tooLate = p.lacksTime(); !p.tooLate {
 				g.admit(p)
@@ -252,9 +253,7 @@ func (p *place) release(result outcome) {
 	p.gates.mu.Lock()
 	defer p.gates.mu.Unlock()
 	g := p.gate
-	if p.entry != nil {
-		p.dequeue()
-	}
+	p.entry.Remove()
 	if result == answered {
 		g.recordAnswer(p)
 	}

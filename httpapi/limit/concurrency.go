@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/internal/fairqueue"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
@@ -25,7 +26,7 @@ type Concurrency struct {
 
 	mu      sync.Mutex
 	running int
-	queue   rotation[chan bool] // each buffers one value: true for a slot, false for an eviction
+	queue   fairqueue.Queue[chan bool] // each buffers one value: true for a slot, false for an eviction
 }
 
 // NewConcurrency returns a limiter with the given slot count, queue capacity and maximum wait.
@@ -60,43 +61,42 @@ func (a *Concurrency) Acquire(ctx context.Context, remote string) error {
 
 // enqueue returns nil if there is no room. A client below its share of a full queue evicts a request of another
 // client. a.mu is held.
-func (a *Concurrency) enqueue(client ClientID) *waiter[chan bool] {
-	if a.queue.waiting >= a.maxWaiting {
-		evicted := a.queue.evictFor(client, a.maxWaiting)
+func (a *Concurrency) enqueue(client ClientID) *fairqueue.Waiter[chan bool] {
+	if a.queue.Len() >= a.maxWaiting {
+		evicted := a.queue.EvictFor(client, a.maxWaiting)
 		if evicted == nil {
 			return nil
 		}
-		evicted.value <- false
+		evicted.Value <- false
 	}
-	return a.queue.push(client, make(chan bool, 1))
+	return a.queue.Push(client, make(chan bool, 1))
 }
 
-func (a *Concurrency) await(ctx context.Context, w *waiter[chan bool]) (admitted bool) {
+func (a *Concurrency) await(ctx context.Context, w *fairqueue.Waiter[chan bool]) (admitted bool) {
 	defer phase.Begin(ctx, phase.Queue).End()
 	select {
-	case admitted = <-w.value:
+	case admitted = <-w.Value:
 		return admitted
 	case <-time.After(a.wait):
 	case <-ctx.Done():
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if w.elem == nil { // admitted or evicted concurrently
-		return <-w.value
+	if w.Remove() {
+		return false
 	}
-	a.queue.remove(w)
-	return false
+	return <-w.Value // admitted or evicted concurrently
 }
 
 // Release passes the slot to the next waiting request, or frees it.
 func (a *Concurrency) Release() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.queue.waiting == 0 {
+	if a.queue.Len() == 0 {
 		a.running--
 		return
 	}
-	a.queue.pop() <- true
+	a.queue.Pop() <- true
 }
 
 // NetworkOf returns the ClientNetwork of an address with a port.

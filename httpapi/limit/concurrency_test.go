@@ -19,7 +19,7 @@ func waitForQueued(t *testing.T, a *Concurrency, n int) {
 	deadline := time.Now().Add(time.Minute)
 	for tick := time.NewTicker(time.Millisecond); ; <-tick.C {
 		a.mu.Lock()
-		got := a.queue.waiting
+		got := a.queue.Len()
 		a.mu.Unlock()
 		if got == n {
 			tick.Stop()
@@ -37,7 +37,7 @@ func queueRequests(t *testing.T, ctx context.Context, a *Concurrency, remote, na
 	var es []chan error
 	for i := range n {
 		a.mu.Lock()
-		before := a.queue.waiting
+		before := a.queue.Len()
 		a.mu.Unlock()
 		e := make(chan error, 1)
 		es = append(es, e)
@@ -67,8 +67,8 @@ func checkEmpty(t *testing.T, a *Concurrency) {
 	t.Helper()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.running != 0 || a.queue.waiting != 0 || len(a.queue.queues) != 0 || a.queue.order.Len() != 0 {
-		t.Errorf("left behind: %d running, %d waiting, %d queues, %d in rotation", a.running, a.queue.waiting, len(a.queue.queues), a.queue.order.Len())
+	if a.running != 0 || a.queue.Len() != 0 {
+		t.Errorf("left behind: %d running, %d waiting", a.running, a.queue.Len())
 	}
 }
 

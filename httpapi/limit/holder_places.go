@@ -6,6 +6,9 @@ import (
 	"sync"
 )
 
+// ClientID names a network, a token, a tree of tokens or an entity.
+type ClientID = [16]byte
+
 // Share names the holder for which an authorized request counts.
 type Share struct {
 	// Tree is the same for a token and for all tokens that its holder makes.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm/namespace"
+	"github.com/tokengrove/grove/internal/fairqueue"
 )
 
 // Scheduler shares the processors of a node. Its accounts form a tree: the node has one account for each team, class
@@ -53,7 +54,7 @@ type account struct {
 	weight  int
 	running int
 	rested  time.Duration // the end of the rests that the account owes
-	queue   rotation[*Turn]
+	queue   fairqueue.Queue[*Turn]
 	elem    *list.Element // in Scheduler.waiting
 }
 
@@ -101,7 +102,7 @@ func (s *Scheduler) Take(job Job) *Turn {
 		return t
 	}
 	t.contended = now < s.aloneFrom(&job)
-	t.started, t.waiter = make(chan struct{}), a.queue.push(job.Holder, t)
+	t.started, t.waiter = make(chan struct{}), a.queue.Push(job.Holder, t)
 	if a.elem == nil {
 		a.elem = s.waiting.PushBack(a)
 		s.dispatch(now)
@@ -168,7 +169,7 @@ func (s *Scheduler) dispatch(now time.Duration) {
 			return
 		}
 		s.waiting.MoveToBack(a.elem)
-		t := a.queue.pop()
+		t := a.queue.Pop()
 		s.dropEmptyQueue(a)
 		t.start(now)
 		close(t.started)
@@ -180,7 +181,7 @@ func (s *Scheduler) nextAccount(now time.Duration) (next *account, wake time.Dur
 	wake = never
 	for e := s.waiting.Front(); e != nil; e = e.Next() {
 		a := e.Value.(*account)
-		if at := s.earliestStart(a.queue.next().value); at > now {
+		if at := s.earliestStart(a.queue.Next().Value); at > now {
 			wake = min(wake, at)
 		} else if next == nil || a.running*next.weight < next.running*a.weight {
 			next = a
@@ -196,7 +197,7 @@ func (s *Scheduler) wake() {
 }
 
 func (s *Scheduler) dropEmptyQueue(a *account) {
-	if a.queue.waiting == 0 {
+	if a.queue.Len() == 0 {
 		s.waiting.Remove(a.elem)
 		a.elem = nil
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/internal/fairqueue"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
@@ -22,7 +23,7 @@ type Turn struct {
 	ended     atomic.Bool
 
 	// These are guarded by scheduler.mu.
-	waiter     *waiter[*Turn] // nil once the job has started
+	waiter     *fairqueue.Waiter[*Turn] // nil once the job has started
 	began      time.Duration
 	stopExpiry func() bool // nil unless the work is brief
 }
@@ -73,8 +74,7 @@ func (t *Turn) End() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.clock.Now()
-	if t.waiter != nil {
-		a.queue.remove(t.waiter)
+	if t.waiter.Remove() {
 		s.dropEmptyQueue(a)
 	} else {
 		s.running--

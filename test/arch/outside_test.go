@@ -40,6 +40,7 @@ var harmlessNames = map[string]*regexp.Regexp{
 
 	module + "/internal":            noName,
 	module + "/internal/detach":     oneOf(`.*`),
+	module + "/internal/fairqueue":  oneOf(`.*`),
 	module + "/internal/lazyregexp": oneOf(`.*`),
 	module + "/internal/pemfile":    oneOf(`.*`),
 	module + "/internal/phase":      oneOf(`.*`),
