@@ -84,13 +84,17 @@ func TestAnswersOfDatabasesShareTheMemoryOfTheirTeam(t *testing.T) {
 	}
 	_, large := read(MaxAnswer)
 	_, small := read(smallAnswer)
-	last.Write([]byte("next query"))
-	_, afterWrite := read(MaxAnswer)
-	if large != errTeamAnswers || small != nil || afterWrite != errTeamAnswers {
-		t.Errorf("got %v for a large answer, %v for a small one, and %v after a write", large, small, afterWrite)
+	BeginAnswer(last)
+	_, afterRequest := read(MaxAnswer)
+	if large != errTeamAnswers || small != nil || afterRequest != errTeamAnswers {
+		t.Errorf("got %v for a large answer, %v for a small one, and %v after the next request", large, small, afterRequest)
 	}
 	if _, err := io.CopyN(io.Discard, last, MaxAnswer); err != nil {
 		t.Errorf("got %v for a second answer of the same size", err)
+	}
+	last.Write([]byte("the reply of TLS to a key update"))
+	if _, err := io.CopyN(io.Discard, last, MaxAnswer); err == nil {
+		t.Error("a write without a request has begun a new answer")
 	}
 	last.Close()
 	if _, err := read(MaxAnswer); err != nil {

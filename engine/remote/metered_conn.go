@@ -3,6 +3,8 @@ package remote
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -41,20 +43,26 @@ type meteredConn struct {
 	closed   func()
 	answer   *AnswerMemory // nil without DialOptions.CountAnswers
 	largest  int64         // the size of the largest answer, for which answer has grown
-	place    *AnswerPlace
 }
 
-func (c *meteredConn) countAnswers(place *AnswerPlace) {
-	c.answer = c.team.answers.open(c.open)
-	if c.place = place; place != nil {
-		place.places = c.team.answerPlaces
+func (c *meteredConn) countAnswers() { c.answer = c.team.answers.open(c.open) }
+
+func (c *meteredConn) beginAnswer() { c.received.Store(0) }
+
+// BeginAnswer must precede each request on a connection with DialOptions.CountAnswers, or on the TLS above one. A write
+// to the socket is no sign of a request, because a server can make TLS write.
+func BeginAnswer(conn io.Writer) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	if ofTeam, ok := conn.(interface{ beginAnswer() }); ok {
+		ofTeam.beginAnswer()
 	}
 }
 
 func (c *meteredConn) Close() error {
 	err := c.Conn.Close()
 	c.closed()
-	c.place.Leave()
 	if c.answer != nil {
 		c.answer.release()
 	}
@@ -70,7 +78,7 @@ func (c *meteredConn) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	size := c.received.Add(int64(n))
-	if !c.awaitRate(n) || !c.place.take(c.open) {
+	if !c.awaitRate(n) {
 		return 0, net.ErrClosed
 	}
 	if c.answer != nil && size > c.largest {
@@ -83,8 +91,9 @@ func (c *meteredConn) Read(p []byte) (int, error) {
 }
 
 func (c *meteredConn) Write(p []byte) (int, error) {
-	c.received.Store(0)
-	c.place.Leave()
+	if c.answer == nil {
+		c.beginAnswer()
+	}
 	if !c.awaitRate(len(p)) {
 		return 0, net.ErrClosed
 	}

@@ -68,10 +68,8 @@ type DialOptions struct {
 	Control func(network, address string, c syscall.RawConn) error
 	// CountAnswers is for a driver that cannot use an AnswerMemory. The largest answer of a team's server then counts
 	// until the connection is closed, because drivers keep their buffers. A read fails if the team has no memory for
-	// it, because a wait would miss its deadline.
+	// it, because a wait would miss its deadline. The user of the connection must call BeginAnswer.
 	CountAnswers bool
-	// Place needs CountAnswers, and serves only one connection.
-	Place *AnswerPlace
 }
 
 // Dialer returns a function that opens connections, in the form that client libraries accept.
@@ -83,8 +81,8 @@ func (o *Outside) Dialer(with DialOptions) func(ctx context.Context, network, ad
 			return nil, errNoNetwork
 		}
 		conn, err := dial(ctx, d, network, address)
-		if ofTeam, ok := conn.(interface{ countAnswers(*AnswerPlace) }); ok && with.CountAnswers {
-			ofTeam.countAnswers(with.Place)
+		if ofTeam, ok := conn.(interface{ countAnswers() }); ok && with.CountAnswers {
+			ofTeam.countAnswers()
 		}
 		return conn, err
 	}

@@ -37,7 +37,6 @@ type teamTraffic struct {
 	open         atomic.Int32
 	dials, bytes *rate.Limiter
 	answers      *answerBudget
-	answerPlaces chan struct{}
 }
 
 func newTeamTraffic() *teamTraffic {
@@ -45,8 +44,6 @@ func newTeamTraffic() *teamTraffic {
 		dials:   rate.NewLimiter(teamDialsPerSecond, burstSeconds*teamDialsPerSecond),
 		bytes:   rate.NewLimiter(teamBytesPerSecond, burstSeconds*teamBytesPerSecond),
 		answers: newAnswerBudget(),
-
-		answerPlaces: make(chan struct{}, teamAnswerPlaces),
 	}
 }
 

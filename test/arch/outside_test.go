@@ -21,17 +21,17 @@ var withNodeRights = []string{
 // harmlessNames lists the packages that can reach the outside, with the names in them that do not. Any other
 // name is refused until it is added here. An entry also covers the packages below it.
 var harmlessNames = map[string]*regexp.Regexp{
-	"net":           oneOf(`Conn|Error|IP|IPNet|ParseIP|ParseCIDR|JoinHostPort|SplitHostPort`),
+	"net":           oneOf(`Conn|Error|Pipe|IP|IPNet|ParseIP|ParseCIDR|JoinHostPort|SplitHostPort`),
 	"net/http":      oneOf(`\*Client|Request|Response|Header|NewRequestWithContext|ParseTime|TimeFormat|(Method|Status|Err)\w+`),
 	"net/netip":     oneOf(`.*`),
 	"net/textproto": oneOf(`CanonicalMIMEHeaderKey`),
 	"net/url":       oneOf(`.*`),
-	"crypto/tls":    oneOf(`Client|Config|Certificate(VerificationError)?|ConnectionState|X509KeyPair|VersionTLS\d+`),
+	"crypto/tls":    oneOf(`Client|Server|Config|Certificate(VerificationError)?|ConnectionState|X509KeyPair|VersionTLS\d+`),
 	"database/sql":  oneOf(`\*DB|\*Conn|OpenDB`),
 	"path/filepath": oneOf(`Join`),
 	"syscall":       oneOf(`RawConn`),
 
-	"database/sql/driver": oneOf(`ErrBadConn|Conn\w*|ExecerContext|NamedValue\w*|Pinger|Result|SessionResetter|Validator`),
+	"database/sql/driver": oneOf(`ErrBadConn|Conn|Connector`),
 
 	"os": noName, "io/ioutil": noName, "log/syslog": noName, "plugin": noName, "golang.org/x/sys": noName,
 

@@ -47,7 +47,10 @@ func (s *server) withConn(ctx context.Context, work func(context.Context, *sql.C
 // isWritable is false for a broken connection too. A server that does not tell counts as writable.
 func (s *server) isWritable(ctx context.Context, c *sql.Conn) bool {
 	off, err := s.column(ctx, c, "CONCAT(@@read_only, @@innodb_read_only) IN ('00', 'OFF0', 'OFFOFF')", "", "")
-	return slices.Contains(off, "1") || isRefusal(err) || errors.Is(err, errColumn)
+	if isRefusal(err) || errors.Is(err, errColumn) {
+		return c.PingContext(ctx) == nil // the refusal may be the last word of a server that has closed the connection
+	}
+	return slices.Contains(off, "1")
 }
 
 // discard closes a connection instead of returning it to the pool.

@@ -87,9 +87,6 @@ func (plugin) Open(c *database.Connection) (database.Database, error) {
 	if err != nil {
 		return nil, errURL
 	}
-	if !c.Outside.AllowsAmbient() {
-		connector = teamConnector{connector, conf, c.Outside}
-	}
 	db := sql.OpenDB(timedConnector{connector, cmp.Or(remote.Configured(conf.Timeout), remote.Connect)})
 	db.SetMaxOpenConns(open) // a negative number means no limit
 	db.SetMaxIdleConns(idle)
@@ -118,13 +115,13 @@ func configure(c *database.Connection) (*driver.Config, error) {
 		return nil, engine.Invalid("connection_url needs tcp(host:port), and cannot have allowAllFiles: " +
 			"a namespace may not use the Unix sockets or the files of the node")
 	}
-	// Compression would evade remote.MaxAnswer. Without a packet size the driver sends a query; see signaledColumn.
+	// Compression would evade the relay. Without a packet size the driver sends a query; see signaledColumn.
 	if !c.Outside.AllowsAmbient() && (conf.MaxAllowedPacket <= 0 || strings.Contains(conf.FormatDSN(), "compress=true")) {
 		return nil, engine.Invalid("connection_url cannot have compress or maxAllowedPacket=0 in a namespace")
 	}
 	conf.User = strings.Replace(conf.User, "{{username}}", c.Username, 1)
 	conf.Passwd = strings.Replace(conf.Passwd, "{{password}}", c.Password, 1)
-	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{})
+	conf.DialFunc = c.Outside.Dialer(remote.DialOptions{CountAnswers: true})
 	conf.AllowAllFiles, conf.MultiStatements = false, false
 	conf.Logger = &driver.NopLogger{} // the returned errors have the same information
 	if err := conf.Apply(driver.AddParam("lock_wait_timeout", lockWait), driver.AddParam("wait_timeout", idleWait)); err != nil {
@@ -133,6 +130,9 @@ func configure(c *database.Connection) (*driver.Config, error) {
 	if c.Text("tls_ca") != "" || c.Text("tls_certificate_key") != "" || c.Text("tls_server_name") != "" ||
 		c.Boolean("tls_skip_verify") {
 		conf.TLS, err = configureTLS(c.Values)
+	}
+	if err == nil && !c.Outside.AllowsAmbient() {
+		err = useRelay(conf)
 	}
 	return conf, err
 }

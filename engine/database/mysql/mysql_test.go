@@ -98,7 +98,8 @@ func TestMariaDB(t *testing.T) {
 	t.Run("evidence", func(t *testing.T) { testEvidence(t, k, root) })
 	t.Run("order", func(t *testing.T) { testDropWaitsForCreation(t, db, root) })
 	t.Run("connections", func(t *testing.T) { testConnections(t, k, root) })
-	t.Run("TLS", func(t *testing.T) { testTLS(t, at) })
+	t.Run("TLS", func(t *testing.T) { testTLS(t, at, nil) })
+	t.Run("TLS in a namespace", func(t *testing.T) { testTLS(t, at, &remote.Outside{DialFunc: remote.Node().DialFunc}) })
 	t.Run("locked", func(t *testing.T) { testLocked(t, at, k.Open(t, at.Host, at.Port, at.Password), root) })
 	k.Test(t)
 }
@@ -241,7 +242,7 @@ func testMinimalPrivileges(t *testing.T, k *databasetest.Kind, root session) {
 	}
 }
 
-func testTLS(t *testing.T, at *testservices.Database) {
+func testTLS(t *testing.T, at *testservices.Database, outside *remote.Outside) {
 	for name, c := range map[string]struct {
 		values engine.Values
 		fails  string
@@ -256,7 +257,7 @@ func testTLS(t *testing.T, at *testservices.Database) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			maps.Copy(c.values, values(at.Host, at.Port))
-			db, err := New().Open(&database.Connection{Username: at.Username, Password: at.Password, Values: c.values})
+			db, err := New().Open(&database.Connection{Username: at.Username, Password: at.Password, Values: c.values, Outside: outside})
 			if err != nil {
 				databasetest.Refused(t, err, fsm.Invalid, c.fails)
 				return

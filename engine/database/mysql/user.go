@@ -98,20 +98,27 @@ func execStatements(
 	if err := database.CheckFill(statements, values); err != nil {
 		return err
 	}
-	tx, err := c.BeginTx(ctx, nil)
-	if err != nil {
+	// The commit and the rollback of a sql.Tx would wait for a silent server without a deadline.
+	if _, err := c.ExecContext(ctx, "START TRANSACTION"); err != nil {
 		return connectionError(ctx, err)
 	}
-	defer tx.Rollback() // does nothing after Commit
 	for i, text := range database.Fill(statements, values) {
-		if _, err := tx.ExecContext(ctx, text); err != nil && (ignore == nil || !ignore(err)) {
+		if _, err := c.ExecContext(ctx, text); err != nil && (ignore == nil || !ignore(err)) {
+			rollBack(ctx, c)
 			return statementError(ctx, err, i+1, values["password"])
 		}
 	}
-	if err := tx.Commit(); err != nil {
+	if _, err := c.ExecContext(ctx, "COMMIT"); err != nil {
+		rollBack(ctx, c)
 		return connectionError(ctx, err)
 	}
 	return nil
+}
+
+func rollBack(ctx context.Context, c *sql.Conn) {
+	if _, err := c.ExecContext(ctx, "ROLLBACK"); err != nil {
+		discard(c)
+	}
 }
 
 // hosts returns the host parts of all accounts with the given username. known is false if the

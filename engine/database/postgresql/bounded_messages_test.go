@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"bytes"
+	"encoding/binary"
 	"io"
 	"runtime"
 	"strings"
@@ -29,6 +30,7 @@ func TestLoginAtATeamsServerIsBounded(t *testing.T) {
 	for refusal, stream := range map[string][]byte{
 		"at most 16384":    encoded(&pgproto3.NoticeResponse{}, challenge("10000000")),
 		"second SCRAM":     encoded(challenge("4096"), &pgproto3.AuthenticationOk{}, challenge("4096")),
+		"too large":        append(encoded(&pgproto3.ReadyForQuery{TxStatus: 'I'}), "v\x00\x7f\x00\x00"...),
 		"during the login": []byte("R\x7f\x00\x00\x00"),
 		io.EOF.Error():     encoded(challenge("4096"), &pgproto3.ReadyForQuery{TxStatus: 'I'}, &pgproto3.DataRow{Values: [][]byte{make([]byte, 2*maxLoginMessage)}}),
 	} {
@@ -60,11 +62,24 @@ func TestUnfinishedMessageTakesNoMemory(t *testing.T) {
 	}
 }
 
+func TestDriverGetsNoMessageThatItWouldOnlyKeep(t *testing.T) {
+	used := []pgproto3.BackendMessage{&pgproto3.ParameterStatus{Name: "client_encoding", Value: "UTF8"}, &pgproto3.NoData{}}
+	stream := encoded(&pgproto3.ParameterStatus{Name: "other"}, used[0], &pgproto3.NotificationResponse{}, used[1])
+	if got, _ := io.ReadAll(&boundedMessages{server: bytes.NewReader(stream)}); !bytes.Equal(got, encoded(used...)) {
+		t.Errorf("got %q, want %q", got, encoded(used...))
+	}
+}
+
 func FuzzBoundedMessages(f *testing.F) {
 	f.Add(encoded(challenge("4096"), &pgproto3.ReadyForQuery{TxStatus: 'I'}, &pgproto3.NoData{}))
 	f.Fuzz(func(t *testing.T, stream []byte) {
-		if got, _ := io.ReadAll(&boundedMessages{server: bytes.NewReader(stream)}); !bytes.HasPrefix(stream, got) {
-			t.Errorf("got %q, want a start of %q", got, stream)
+		got, _ := io.ReadAll(&boundedMessages{server: bytes.NewReader(stream)})
+		for len(got) > 0 {
+			size := max(headerBytes, 1+int(binary.BigEndian.Uint32(got[1:])))
+			if size > len(got) || !bytes.Contains(stream, got[:size]) {
+				t.Fatalf("got %q, want whole messages of %q", got, stream)
+			}
+			got = got[size:]
 		}
 	})
 }

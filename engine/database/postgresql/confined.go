@@ -1,13 +1,10 @@
 package postgresql
 
 import (
-	"bufio"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/tokengrove/grove/engine"
@@ -46,9 +43,7 @@ func parseConfined(text string) (*pgxpool.Config, error) {
 	}
 	conn := conf.ConnConfig
 	conn.Password, conn.KerberosSpn, conn.KerberosSrvName = own["password"], "", ""
-	conn.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		return pgproto3.NewFrontend(&boundedMessages{server: bufio.NewReader(r)}, w)
-	}
+	conn.BuildFrontend = newBoundedFrontend
 	maps.DeleteFunc(conn.RuntimeParams, func(name, _ string) bool { _, sent := own[name]; return !sent })
 	return conf, nil
 }

@@ -40,6 +40,7 @@ func newBoundedConn(conn net.Conn) *boundedConn {
 
 func (c *boundedConn) Write(p []byte) (int, error) {
 	c.announced = 0
+	remote.BeginAnswer(c.Conn)
 	return c.Conn.Write(p)
 }
 

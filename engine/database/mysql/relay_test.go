@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"database/sql"
 	"io"
 	"net"
 	"runtime"
@@ -62,42 +63,54 @@ func TestAnnouncedPacketsOfATeamTakeLittleMemory(t *testing.T) {
 		synctest.Wait()
 		runtime.ReadMemStats(&after)
 		calls.Wait()
-		if got := (after.TotalAlloc - before.TotalAlloc) >> 20; got < 16 || got > 80 {
-			t.Errorf("%d connections have allocated %d MiB, want that of one to four", teamConnects, got)
+		if got := (after.TotalAlloc - before.TotalAlloc) >> 20; got > 8 {
+			t.Errorf("%d connections have allocated %d MiB, want less than one packet", teamConnects, got)
 		}
 	})
 }
 
-func TestSlowAnswersOfATeamDoNotWaitForEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		db := openAsTeam(t, func(conn net.Conn) {
-			sendGreeting(conn)
-			for request := make([]byte, 4096); ; {
-				if n, err := conn.Read(request); err != nil || string(request[:n]) == quitRequest {
-					return
-				}
-				time.Sleep(100 * time.Millisecond)
-				sendPacket(conn, request[3]+1, okPacket)
+// serveUntil answers OK to all requests, and stops answering at the one that contains last. It reports that request.
+func serveUntil(last string, arrived chan<- bool) func(net.Conn) {
+	return func(conn net.Conn) {
+		sendGreeting(conn)
+		for {
+			request, err := readPacket(conn)
+			if err != nil {
+				return
 			}
-		})
-		timeOf := func(n int) time.Duration {
-			start := time.Now()
-			var calls sync.WaitGroup
-			for range n {
-				calls.Go(func() {
-					if err := db.Ping(t.Context()); err != nil {
-						t.Error(err)
-					}
-				})
+			if strings.Contains(string(request), last) {
+				arrived <- true
+				io.Copy(io.Discard, conn)
+				return
 			}
-			calls.Wait()
-			return time.Since(start)
+			sendPacket(conn, request[3]+1, okPacket)
 		}
-		alone := timeOf(1)
-		for range 2 { // with new connections, and with pooled ones
-			if got := timeOf(teamConnects); got > 2*alone {
-				t.Errorf("%d calls took %v, want about the %v of one", teamConnects, got, alone)
-			}
+	}
+}
+
+func TestServerGetsTheGoodbyeOfARelayedConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		arrived := make(chan bool, 1)
+		db := openAsTeam(t, serveUntil(quitRequest, arrived))
+		must(t, db.Ping(t.Context()))
+		must(t, db.Close())
+		if synctest.Wait(); len(arrived) != 1 {
+			t.Error("the connection was closed without a goodbye")
+		}
+	})
+}
+
+func TestUnansweredCommitEndsAtTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		arrived := make(chan bool, 1)
+		s := openAsTeam(t, serveUntil("COMMIT", arrived)).(*server)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := s.withConn(ctx, func(ctx context.Context, c *sql.Conn) error {
+			return execStatements(ctx, c, nil, nil, nil)
+		})
+		if err == nil || len(arrived) != 1 {
+			t.Errorf("got %v after %d commits, want an error after one", err, len(arrived))
 		}
 	})
 }
