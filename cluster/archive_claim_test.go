@@ -185,8 +185,14 @@ func TestOfTwoForcedPromotionsTheEarlierOneIsRefused(t *testing.T) {
 		store.ServeHTTP(w, r)
 	})
 	standby := c.startStandbyOfBucket()
-	onClaim.Store(new(prepareClaim(t, c.Leader(), "other")))
-	_, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
+	primary := c.Leader()
+	claim := prepareClaim(t, primary, "other")
+	primary.Kill() // it may not have stored its own claim yet
+	onClaim.Store(&claim)
+	report, err := standby.PromoteStandby(ctx, fsm.PromotionRequest{Force: true})
+	if err == nil {
+		t.Fatalf("the standby was promoted, with the warnings %q", report.Warnings)
+	}
 	checkError(t, err, "not promoted", "cluster other")
 	checkError(t, standby.CheckServing(ctx), "standby")
 }

@@ -248,7 +248,7 @@ func (p *promotion) stopPrimary(ctx context.Context) (t archive.Tenure, claimed 
 
 // checkStillLatest refuses, also with force, if another standby has been promoted at the same time.
 func (p *promotion) checkStillLatest(ctx context.Context, t archive.Tenure) error {
-	ctx, cancel := context.WithTimeout(ctx, claimWait)
+	ctx, cancel := context.WithTimeout(ctx, forcedReadTimeout)
 	defer cancel()
 	if _, err := archive.CheckClaims(ctx, p.archive.Store(), t); isReplaced(err) {
 		return rpc.RefusedError(fmt.Sprintf("not promoted: meanwhile %v", err))
