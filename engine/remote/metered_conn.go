@@ -8,7 +8,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 )
 
 // MaxAnswer is the number of bytes that a namespace's server may send before Grove writes to it again. The
@@ -18,21 +17,13 @@ const MaxAnswer = 8 << 20
 // maxRead is the most bytes of one read, and so the most by which an answer passes MaxAnswer.
 const maxRead = 32 << 10
 
-// metered enforces MaxAnswer and the rate of the team on an admitted connection. The result keeps the socket, by
-// which the driver of MySQL notices that the server has closed an idle connection.
+// metered enforces MaxAnswer and the rate of the team on an admitted connection.
 func metered(conn net.Conn, team *teamTraffic) net.Conn {
 	open, cancel := context.WithCancel(context.Background())
-	m := &meteredConn{Conn: conn, team: team, open: open, closed: sync.OnceFunc(func() {
+	return &meteredConn{Conn: conn, team: team, open: open, closed: sync.OnceFunc(func() {
 		cancel()
 		team.endConnection()
 	})}
-	if socket, ok := conn.(syscall.Conn); ok {
-		return struct {
-			*meteredConn
-			syscall.Conn
-		}{m, socket}
-	}
-	return m
 }
 
 type meteredConn struct {

@@ -4,8 +4,8 @@
 // keep the sessions open with all privileges granted on *.*. A user has one account for each host,
 // and the server answers "no such user" for a wrong host; see DropAt for what counts as success.
 //
-// The server cannot request local files. Each call ends within ten seconds, and its statements do
-// not wait much longer for locks. Errors never contain passwords. Values with quotes or backslashes
+// The server cannot request local files. Each call ends at its deadline, and its statements wait
+// only seconds for locks. Errors never contain passwords. Values with quotes or backslashes
 // are refused, because escaping depends on the server's sql_mode.
 package mysql
 
