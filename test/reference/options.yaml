@@ -205,7 +205,8 @@ sections:
       retry_join_as_non_voter: Another name of `non_voter`.
       autopilot_redundancy_zone: The [redundancy zone](../cluster.md#redundancy-zones) of this node.
         The autopilot spreads the voters over the zones, and keeps further nodes as spares.
-        The name has at most 128 bytes, no invisible or control characters, and no white space at its start or end.
+        Grove removes invisible characters and surrounding white space from the name, and ignores a name of more than
+        128 bytes. It warns of both.
       performance_multiplier: (default 1) A factor of up to 100 for all timeouts of Raft. Raise it
         for a slow network or busy machines, at the price of slower failovers.
       snapshot_threshold: (default 65536) The number of log entries after which the node writes its

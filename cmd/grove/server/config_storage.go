@@ -52,12 +52,36 @@ func (c *config) decodeStorage(it item, warnings *[]string) error {
 	}
 	c.Storage = s
 	switch {
-	case s.Type == raftStorage:
-		return s.decoder(warnings).decodeBlock(it)
 	case s.Type.standalone(): // Vault passes over all options that these types do not know
-		return s.decoder(warnings).decodeBlock(it.tolerant())
+		it = it.tolerant()
+	case s.Type != raftStorage:
+		return nil // check reports the type, unless a later file or -dev replaces the block
 	}
-	return nil // check reports the type, unless a later file or -dev replaces the block
+	if err := s.decoder(warnings).decodeBlock(it); err != nil {
+		return err
+	}
+	if warning := s.cleanZone(); warning != "" {
+		*warnings = append(*warnings, it.errorf("%s", warning).Error())
+	}
+	return nil
+}
+
+// cleanZone removes the characters by which two zones could look alike, and drops a name that is too
+// long. It returns a warning if it has changed the name. No name stops a node, because files from
+// before zones took effect may have any.
+func (s *storageBlock) cleanZone() (warning string) {
+	written := s.Zone
+	s.Zone = strings.TrimSpace(strings.Join(strings.FieldsFunc(written, isInvisible), ""))
+	switch size := len(s.Zone); {
+	case size > maxZoneBytes:
+		s.Zone = ""
+		return fmt.Sprintf("autopilot_redundancy_zone has %d bytes, so this node has no zone: "+
+			"use a name of at most %d", size, maxZoneBytes)
+	case s.Zone != written:
+		return fmt.Sprintf("autopilot_redundancy_zone = %q is read as %q, without invisible characters and "+
+			"surrounding white space", written, s.Zone)
+	}
+	return ""
 }
 
 // check refuses a type that Grove lacks, and a missing path.
@@ -67,11 +91,6 @@ func (s *storageBlock) check() error {
 		return &unsupportedStorageError{s}
 	case s.Path == "" && s.Type != inmemStorage:
 		return fmt.Errorf("storage %q needs a path", s.Type)
-	case len(s.Zone) > maxZoneBytes:
-		return fmt.Errorf("autopilot_redundancy_zone has %d bytes: want at most %d", len(s.Zone), maxZoneBytes)
-	case s.Zone != strings.TrimSpace(s.Zone) || strings.ContainsFunc(s.Zone, isInvisible):
-		return fmt.Errorf("autopilot_redundancy_zone = %q: want a name without invisible or control characters, "+
-			"and without white space at its start or end", s.Zone)
 	}
 	return nil
 }
@@ -192,5 +211,5 @@ func withoutOverriddenBackend(items []item) (kept []item, warnings []string) {
 	return kept, warnings
 }
 
-// isInvisible reports whether a terminal hides r or obeys it. Two zones could otherwise look alike.
+// isInvisible reports whether a terminal hides r or obeys it.
 func isInvisible(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Cf) }
