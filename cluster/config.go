@@ -116,6 +116,7 @@ type Tuning struct {
 	// NoGossip disables memberlist.
 	NoGossip bool
 	// CertificateLife has no effect: the certificate of a node lasts as long as its authority.
+	// Open logs a warning if it is set.
 	CertificateLife time.Duration
 	// CheckInterval is how often the leader compares the replicas if the state has changed.
 	// Default: 1 minute.

@@ -101,6 +101,10 @@ func Open(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	if cfg.Tune.CertificateLife != 0 {
+		cfg.Logger.Warn("Tuning.CertificateLife has no effect, because the certificate of a node lasts as long as " +
+			"its authority. To replace the certificates, rotate the authority")
+	}
 	if err := cfg.lockDataDir(); err != nil {
 		return nil, err
 	}

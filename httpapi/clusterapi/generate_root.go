@@ -325,7 +325,8 @@ func (a *API) submitRootKey(
 			filepath.Base(a.RootGeneration.KeyFile))
 	case at.Local:
 		return false, apierror.BadRequest("the key is wrong: this attempt is local, and takes only the key in the file "+
-			"%s in the data directory of this node. For unseal keys, start an attempt of the cluster",
+			"%s in the data directory of this node. For unseal keys, start an attempt of the cluster, "+
+			"at sys/generate-root-token if this listener has disable_unauthed_generate_root_endpoints",
 			filepath.Base(a.RootGeneration.KeyFile))
 	}
 	err = at.Proof.add(share, keys)

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -26,5 +27,15 @@ func TestRootKeepsTheFilesThatItCouldNotOpenAgain(t *testing.T) {
 	}()
 	if err := <-done; err != nil {
 		t.Errorf("writing a file twice with only CAP_CHOWN: %v", err)
+	}
+}
+
+func TestRefusalOfAnotherUsersLinkNamesTheRemedy(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "link")
+	if os.Symlink("target", link) != nil || os.Lchown(link, 1000, 1000) != nil || os.Geteuid() != 0 {
+		t.Skip("NOT ROOT: the owners of links are not tested")
+	}
+	if err := CheckLink(link); err == nil || !strings.Contains(err.Error(), "chown -h") {
+		t.Errorf("got %v, want a refusal that names chown -h", err)
 	}
 }

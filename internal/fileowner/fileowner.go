@@ -47,7 +47,8 @@ func mayFollow(name string) (bool, error) {
 		return false, nil // another user may still put a link there
 	}
 	if uid, _ := Of(info); uid != 0 {
-		return false, fmt.Errorf("%s is a symbolic link of another user, which root does not follow", name)
+		return false, fmt.Errorf("%s is a symbolic link of another user, which root does not follow: "+
+			"run as that user, or check the target and give the link to root with `chown -h`", name)
 	}
 	return true, nil
 }

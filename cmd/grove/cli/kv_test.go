@@ -162,6 +162,7 @@ func TestKVCommands(t *testing.T) {
 			{"kv delete team/old/y", "", 0, "at: team/old/y"},
 			{"kv list -mount=team/old", "", 0, "=Keys\n----\nx\n"},
 			{"kv patch team/old/x a=2", "", 2, "must be version 2"},
+			{"kv put -cas=0 team/old/x a=9", "", 1, "omit -cas"},
 			{"kv undelete -versions=1 team/old/x", "", 1, "Undelete not supported on KV Version 1"},
 			{"kv metadata get team/old/x", "", 1, "Metadata not supported on KV Version 1"},
 			{"kv enable-versioning team/old", "", 0, "Tuned the secrets engine at: team/old/"},

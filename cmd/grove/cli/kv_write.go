@@ -33,7 +33,8 @@ func newKVPut(env *process.Env) *cobra.Command {
 			if p.versioned {
 				body = versionBody(body, cas)
 			} else if cas >= 0 {
-				return fmt.Errorf("nothing was written: -cas needs KV version 2, and %s/ is a mount of version 1", p.mount)
+				return fmt.Errorf("nothing was written: -cas needs KV version 2, and %s/ is a mount of version 1: "+
+					"omit -cas to overwrite the secret", p.mount)
 			}
 			a, err := s.write(http.MethodPut, p.route("data"), body)
 			if err != nil {

@@ -77,7 +77,7 @@ func checkBackups(f *facts) []diagnosis.Finding {
 				Problem:     "The snapshot schedule " + s.Name + " misses its earlier backups: " + problem + ".",
 				Consequence: "New snapshots may go to the node's own disk, and be lost with it.",
 				Advice: "Mount the folder, or bring its files back. To accept the new folder instead, " +
-					"write the schedule again with its present settings.",
+					"write the schedule again with its present settings. A job that moves snapshots away must leave the newest one.",
 				Commands: []string{"grove read " + diagnosis.ShellWord("sys/storage/raft/snapshot-auto/config/"+s.Name)},
 			})
 		}

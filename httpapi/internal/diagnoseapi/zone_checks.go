@@ -25,7 +25,7 @@ func checkZones(nodes []diagnosis.Node) []diagnosis.Finding {
 		Problem:     fmt.Sprintf("The quorum does not survive the loss of the zone %s.", strings.Join(critical, " or ")),
 		Consequence: "The cluster then serves no client. Spares do not help, because their promotion needs a quorum.",
 		Advice: "Start or repair the voters that are down. Run nodes that may vote in at least three zones, " +
-			"and enough of them that no zone has half of the voters.",
+			"and enough of them that no zone has half of the voters. To accept the risk, run diagnose with -skip=zones.",
 		Commands: []string{"grove operator raft autopilot state"},
 	}}
 }
