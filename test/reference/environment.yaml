@@ -12,6 +12,7 @@ sections:
         The default is `https://127.0.0.1:8200`.
       TOKEN: The token to send. It takes precedence over the one that `grove login` has stored.
       TOKEN_PATH: The file in which `grove login` stores the token. The default is `~/.vault-token`.
+        If it is set, no token helper runs.
       MFA: The passcode of a login as `METHOD:PASSCODE`, like `-mfa`. Commas separate several.
       CACERT: A PEM file with the authorities that the server's certificate is verified against. By
         default, those of the system are trusted.
@@ -26,7 +27,8 @@ sections:
       SKIP_VERIFY: With `true`, the server's certificate is not verified, which exposes the token to
         attackers.
       AGENT_ADDR: The address of an agent or proxy, which is used instead of `GROVE_ADDR`.
-      CONFIG_PATH: The files and folders that `grove plugin init` reads without `-config`, separated by commas.
+      CONFIG_PATH: The file that names a `token_helper`, in place of `~/.vault` and `~/.bao`. For `grove plugin init`,
+        the files and folders that it reads without `-config`, separated by commas.
       AGENT_CONFIG_PATH: The configuration of `grove agent`, if it has no `-config`.
       PROXY_CONFIG_PATH: The configuration of `grove proxy`, if it has no `-config`.
       AGENT_DISABLE_KEEP_ALIVES: With any value, each request of `grove agent` has its own connection.
@@ -131,7 +133,8 @@ sections:
 
   - title: Variables of the system
     entries:
-      HOME: The folder of `.vault-token`.
+      HOME: The folder of `.vault-token`, `.vault` and `.bao`.
+      SHELL: The shell that runs a token helper whose script names no interpreter. The default is `/bin/sh`.
       LOGNAME: The default user name for `grove login -method=ldap`.
       USER: The same, if `LOGNAME` is not set.
       NO_COLOR: With any value, the output has no colors.

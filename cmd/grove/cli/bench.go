@@ -128,7 +128,7 @@ func (f *benchFlags) run(ctx context.Context, env *process.Env, args []string) e
 	if f.baseline != (baselineFlags{}) {
 		return errors.New("-null-cert and -null-key require -null")
 	}
-	if err := f.configure(env, args); err != nil {
+	if err := f.configure(ctx, env, args); err != nil {
 		return err
 	}
 	emit, err := f.resultWriter(env)
@@ -148,7 +148,7 @@ func (f *benchFlags) run(ctx context.Context, env *process.Env, args []string) e
 }
 
 // configure completes the configuration from arguments and environment.
-func (f *benchFlags) configure(env *process.Env, args []string) error {
+func (f *benchFlags) configure(ctx context.Context, env *process.Env, args []string) error {
 	for _, a := range args {
 		f.cfg.Workloads = append(f.cfg.Workloads, strings.FieldsFunc(a, isComma)...)
 	}
@@ -160,6 +160,11 @@ func (f *benchFlags) configure(env *process.Env, args []string) error {
 	var err error
 	if f.cfg.TLS, err = f.connection.TLSConfig(env); err != nil {
 		return err
+	}
+	if f.cfg.Token == "" {
+		if f.cfg.Token, err = client.AskTokenHelper(ctx, env, f.cfg.Addresses[0]); err != nil {
+			return err
+		}
 	}
 	if f.cfg.Token == "" {
 		if f.cfg.Token, err = client.FindToken(env); err != nil {

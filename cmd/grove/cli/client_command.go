@@ -48,6 +48,7 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 		if err != nil {
 			return err
 		}
+		cl.UseTokenHelper(cmd.Context(), env)
 		p, err := output.NewPrinter(env, *format, *field)
 		if err != nil {
 			return err

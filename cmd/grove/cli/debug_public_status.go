@@ -75,7 +75,7 @@ func readPublicStatus(ctx context.Context, n failedNode) publicStatus {
 	ctx, cancel := context.WithTimeout(ctx, publicStatusTimeout)
 	defer cancel()
 	anonymous := n.client.Preparatory()
-	anonymous.Token = ""
+	anonymous.SetToken("")
 	st := publicStatus{id: hostOf(anonymous.Addr), files: map[string][]byte{}}
 	for _, route := range publicRoutes {
 		a, err := anonymous.Call(ctx, http.MethodGet, route.path, nil, nil)

@@ -315,8 +315,8 @@ var descriptions = map[string]string{
 
 	"delete": "Send a DELETE to any path of the API. KEY=VALUE become its query.",
 	"list":   "Send a LIST to any path of the API, and print the names below it. KEY=VALUE become its query.",
-	"login": "Log in, and store the token in ~/.vault-token for later commands. Without -method, " +
-		"the argument is a token, or the command asks for one. " +
+	"login": "Log in, and store the token for later commands: with the token_helper of ~/.vault, or else in " +
+		"~/.vault-token. Without -method, the argument is a token, or the command asks for one. " +
 		"The methods take these arguments, and ask for a missing password:\n\n" +
 		"  userpass, ldap   username=NAME [password=PASSWORD]\n" +
 		"  radius           the same, at a mount of that plugin\n" +

@@ -45,12 +45,17 @@ func (f *loginFlags) run(s *session, args []string) error {
 	case s.client.WrapTTL != "" && f.tokenOnly:
 		s.print.Field = "wrapping_token"
 	}
+	place, store, err := f.tokenStore(s) // before the login, which may spend a passcode
+	if err != nil {
+		return err
+	}
+	s.client.SetToken("")
 	t, auth, err := f.authenticate(s, args)
 	if err != nil {
 		return err
 	}
 	if !f.noStore {
-		if err := client.StoreToken(s.ctx, s.env, t); err != nil {
+		if err := store(t); err != nil {
 			return err
 		}
 		s.warnOfTokenVariable()
@@ -59,11 +64,27 @@ func (f *loginFlags) run(s *session, args []string) error {
 		return nil
 	}
 	if s.print.ForHumans() {
-		if err := s.printLine("%s", f.successMessage(s.env)); err != nil {
+		if err := s.printLine("%s", f.successMessage(place)); err != nil {
 			return err
 		}
 	}
 	return s.print.Response(auth)
+}
+
+// tokenStore returns the name of the place that keeps the token, and a function that stores it there.
+func (f *loginFlags) tokenStore(s *session) (place string, store func(token string) error, err error) {
+	if f.noStore {
+		return "", nil, nil
+	}
+	helper, err := s.client.TokenHelper(s.env)
+	if err != nil {
+		return "", nil, fmt.Errorf("%w\nTo store the token in a file instead, set GROVE_TOKEN_PATH=%s",
+			err, cmp.Or(client.TokenFile(s.env), "FILE"))
+	}
+	if helper != nil {
+		return "the token helper " + helper.Path, func(t string) error { return helper.Store(s.ctx, t) }, nil
+	}
+	return client.TokenFile(s.env), func(t string) error { return client.StoreToken(s.ctx, s.env, t) }, nil
 }
 
 // loginMethod logs in at the mount path at and returns the response that contains the token.
@@ -147,7 +168,6 @@ func (f *loginFlags) loginWithMethod(s *session, args []string) (string, *client
 		delete(fields, "mount")
 	}
 	at = cmp.Or(strings.Trim(at, "/"), f.method)
-	s.client.Token = ""
 	a, err := login(s, "auth/"+at, fields)
 	if err == nil {
 		a, err = s.completeMFA(a)
@@ -217,13 +237,13 @@ func loginGitHub(s *session, at string, fields map[string]any) (*client.Response
 	return s.put("authenticating", at+"/login", fields)
 }
 
-func (f *loginFlags) successMessage(env *process.Env) string {
+func (f *loginFlags) successMessage(place string) string {
 	if f.noStore {
 		return "Success! You are now authenticated. The token was not stored: " +
 			"set GROVE_TOKEN or\nrun \"grove login\" without -no-store.\n"
 	}
 	return "Success! You are now authenticated. The token information displayed below\nis already stored in " +
-		client.TokenFile(env) +
+		place +
 		". You do NOT need to run \"grove login\"\nagain. Future requests of this user use this token.\n"
 }
 

@@ -10,6 +10,9 @@ import (
 
 func newPrintToken(env *process.Env) *cobra.Command {
 	return clientCommand(env, "token", "Print the token in use", cobra.NoArgs, func(s *session, _ []string) error {
+		if err := s.client.LoadToken(); err != nil {
+			return err
+		}
 		if s.client.Token == "" {
 			return errors.New("there is no token: run `grove login`, or set GROVE_TOKEN or VAULT_TOKEN")
 		}

@@ -201,6 +201,9 @@ func newUnwrap(env *process.Env) *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("reading the wrapping token: %w", withoutPath(err))
 				}
+				if err := s.client.LoadToken(); err != nil {
+					return err
+				}
 				if t = strings.TrimSpace(t); s.client.Token == "" {
 					s.client.Token = t
 				} else if t != s.client.Token {

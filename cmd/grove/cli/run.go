@@ -75,6 +75,11 @@ func (f *runFlags) run(s *session, args []string) (err error) {
 	if err := f.validate(s); err != nil {
 		return err
 	}
+	if f.login.Method != "" {
+		s.client.SetToken(s.client.Token) // a login needs no token helper
+	} else if err := s.client.LoadToken(); err != nil {
+		return err
+	}
 	job := run.Job{
 		Args: args, Settings: s.connectionSettings(), Caller: s.client.ForPreparation(), Role: f.role,
 		Policies: f.policies, UpperCase: f.upperCase, DemandsTTL: s.flags.Changed("ttl"),

@@ -142,12 +142,16 @@ func (f *siteSwitchover) connect(s *session, address string) (*session, error) {
 func (s *session) atSite(address, token string) *session {
 	standby := *s
 	standby.client = s.client.Preparatory()
-	standby.client.Addr, standby.client.Token = address, token
+	standby.client.Addr = address
+	standby.client.SetToken(token)
 	standby.allowReadBack()
 	return &standby
 }
 
 func (f *siteSwitchover) readToken(s *session) (token string, err error) {
+	if err := s.client.LoadToken(); err != nil {
+		return "", err
+	}
 	switch {
 	case !s.flags.Changed("standby-token-file"):
 		return s.client.Token, nil

@@ -71,6 +71,9 @@ func mayHaveHappened(a *client.Response, err error) bool {
 
 // target returns the accessor of the token to rotate, "" for the current token.
 func (f *tokenRotateFlags) target(s *session, args []string) (accessor string, err error) {
+	if err := s.client.LoadToken(); err != nil {
+		return "", err
+	}
 	switch id := tokenArg(args); {
 	case id == "" && (f.accessor || len(args) > 0):
 		return "", errors.New("want a token, or an accessor with -accessor; without an argument, " +
@@ -124,7 +127,7 @@ func newTokenReportLeak(env *process.Env) *cobra.Command {
 			if err := s.promptIfMissing(body, "token", "Key (will be hidden)"); err != nil {
 				return err
 			}
-			s.client.Token = "" // the server may belong to somebody else
+			s.client.SetToken("") // the server may belong to somebody else
 			if _, err := s.put("reporting a leaked key", keysPath+"report-leak", body); err != nil {
 				return err
 			}

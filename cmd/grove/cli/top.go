@@ -13,6 +13,9 @@ func newTop(env *process.Env) *cobra.Command {
 	var cfg top.Config
 	c := clientCommand(env, "top", "Watch nodes, rates, queues and events",
 		cobra.NoArgs, func(s *session, _ []string) (err error) {
+			if err := s.client.LoadToken(); err != nil { // a token helper may need the terminal
+				return err
+			}
 			if cfg.Filter, err = s.withoutTokens(cfg.Filter); err != nil {
 				return err
 			}

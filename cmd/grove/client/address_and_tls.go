@@ -54,6 +54,7 @@ func (f *ConnectionFlags) Register(c *cobra.Command) {
 // within each group, an agent address overrides a server address.
 func (f *ConnectionFlags) setAddress(env *process.Env, c *Client) error {
 	c.Addr = cmp.Or(f.agent, f.Address, env.Setting("", "AGENT_ADDR"), env.Setting("", "ADDR"), DefaultAddress)
+	c.serverAddress = cmp.Or(env.Setting(f.Address, "ADDR"), c.Addr)
 	transport := c.http.Transport.(*http.Transport)
 	if socket, ok := strings.CutPrefix(c.Addr, "unix://"); ok {
 		c.Addr = "http://localhost"

@@ -41,6 +41,10 @@ type Client struct {
 	timeoutIsSet   bool // by the user
 	maxAttempts    int  // 0: DefaultRetries+1
 	offers         *undoOffers
+
+	// helperToken, if set, overrides Token. Call LoadToken before reading Token, and write it with SetToken.
+	helperToken   func() (string, error)
+	serverAddress string // as the user wrote it, for the token helper
 }
 
 // New returns a client with default settings for the server at the URL addr.
@@ -174,7 +178,9 @@ func (c *Client) callOnce(ctx context.Context, method, target string, payload []
 	if err != nil {
 		return nil, fmt.Errorf("request: %w", err)
 	}
-	c.setAuthHeaders(req)
+	if err := c.setAuthHeaders(req); err != nil {
+		return nil, err
+	}
 	if c.sendsKey(method) {
 		req.Header.Set("Idempotency-Key", c.idempotencyKey)
 	}
@@ -220,11 +226,4 @@ func (c *Client) wrapTTLFor(method, path string) string {
 		return defaultWrapTTL
 	}
 	return c.WrapTTL
-}
-
-func (c *Client) setAuthHeaders(req *http.Request) {
-	req.Header.Set("X-Vault-Request", "true")
-	if c.Token != "" {
-		req.Header.Set("X-Vault-Token", c.Token)
-	}
 }

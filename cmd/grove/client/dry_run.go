@@ -74,7 +74,7 @@ func (c *Client) checkIsGrove(ctx context.Context, done string) error {
 		return nil
 	}
 	anonymous := *c
-	anonymous.Token = "" // a limited token must not lose a use
+	anonymous.SetToken("") // a limited token must not lose a use
 	_, err := anonymous.Call(ctx, http.MethodGet, "sys/grove/cluster", nil, nil)
 	if isRefusal(err) {
 		return fmt.Errorf("a dry run needs a Grove server; nothing was %s: %w", done, err)

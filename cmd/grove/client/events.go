@@ -44,6 +44,9 @@ type Subscription struct {
 // the last event. It fails if the first connection fails or the server refuses a later one, as with
 // status 410 if events were missed.
 func (c *Client) Subscribe(ctx context.Context, s Subscription) error {
+	if _, err := c.currentToken(); err != nil { // the wait for a token helper is no silence of the server
+		return err
+	}
 	r := &eventReader{client: c, to: s, query: url.Values{}}
 	maps.Copy(r.query, s.Query)
 	for delay := time.Duration(0); ; delay = min(2*delay, maxReconnectDelay) {

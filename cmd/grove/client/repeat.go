@@ -39,7 +39,11 @@ func (c *Client) Repeat(ctx context.Context, n int, path string, body map[string
 }
 
 func (c *Client) repeatCombined(ctx context.Context, n int, path string, body map[string]any) ([]*Response, error) {
-	part, err := json.Marshal(map[string]any{"path": path, "token": c.Token, "body": body})
+	token, err := c.currentToken()
+	if err != nil {
+		return nil, err
+	}
+	part, err := json.Marshal(map[string]any{"path": path, "token": token, "body": body})
 	if err != nil {
 		return nil, fmt.Errorf("encoding the request: %w", err)
 	}

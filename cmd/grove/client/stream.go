@@ -44,7 +44,9 @@ func (c *Client) streamURL(
 	if err != nil {
 		return nil, fmt.Errorf("request: %w", err)
 	}
-	c.setAuthHeaders(req)
+	if err := c.setAuthHeaders(req); err != nil {
+		return nil, err
+	}
 	if body != nil {
 		if req.Body, err = body(); err != nil {
 			return nil, err
