@@ -36,6 +36,9 @@ func NewCommand(env *process.Env) *cobra.Command {
 		Use: "server", Short: "Run a node", Args: cobra.NoArgs,
 		Long: "Run a node of a cluster from configuration files, or, with -dev, a whole cluster in this process.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := refuseUnsupportedDevFlags(cmd.Flags()); err != nil {
+				return err
+			}
 			return runWithStopDeadline(cmd.Context(), func() error { return serve(cmd.Context(), &f, env) })
 		},
 	}
@@ -59,7 +62,7 @@ func serve(ctx context.Context, f *serverFlags, env *process.Env) error {
 		hangup = env.NotifyHangup()
 	}
 	switch {
-	case f.wantDev():
+	case f.wantDev(env):
 		return serveDev(ctx, f, env, hangup)
 	case len(f.config) == 0:
 		return errors.New("a node needs -config=FILE, or -dev for a development cluster")
