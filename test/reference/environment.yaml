@@ -186,7 +186,8 @@ sections:
       OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: A PEM file with the certificate that the node shows to the collector.
       OTEL_EXPORTER_OTLP_CLIENT_KEY: A PEM file with the key of that certificate.
       OTEL_SDK_DISABLED: With `true`, tracing is off despite an endpoint.
-      OTEL_TRACES_EXPORTER: It is `otlp`, which is the default, or `none`, which turns tracing off.
+      OTEL_TRACES_EXPORTER: It is `otlp`, which is the default, or `none`, which turns tracing off. In a list with
+        `otlp`, the other exporters are ignored.
       OTEL_TRACES_SAMPLER: It is `always_on`, which is the default, `always_off` or `traceidratio`. The prefix
         `parentbased_` is accepted and changes nothing, because no client decides whether it is traced.
       OTEL_TRACES_SAMPLER_ARG: The share of the requests that `traceidratio` traces, such as `0.01`.

@@ -6,40 +6,25 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"math"
 	"net/url"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 )
-
-// maxQueuedSpans bounds the sizes for which the SDK allocates memory at the start.
-const maxQueuedSpans = 1 << 20
 
 var (
 	headerName  = regexp.MustCompile(`^[A-Za-z0-9._-]+$`) // valid in HTTP and in gRPC
 	headerValue = regexp.MustCompile(`^[ -~]*$`)
 )
 
-// sdkVariables are the variables that the SDK reads. It would silently ignore most invalid values, and panic at a
-// negative size. No error quotes a value, because it may be a secret.
+// sdkVariables are the credentials that the SDK reads. It would silently ignore an invalid value, and connect
+// without it. No error quotes a value, because it may be a secret.
 var sdkVariables = []struct {
 	names []string
 	check func(value string) error
 }{
 	{exporterNames("HEADERS"), checkHeaders},
 	{exporterNames("CERTIFICATE"), checkAuthorities},
-	{exporterNames("COMPRESSION"), checkCompression},
-	{append(exporterNames("TIMEOUT"), "OTEL_BSP_EXPORT_TIMEOUT"), numberOf("milliseconds", 0, math.MaxInt32)},
-	{[]string{"OTEL_BSP_SCHEDULE_DELAY"}, numberOf("milliseconds", 1, math.MaxInt32)},
-	{[]string{"OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"}, numberOf("spans", 1, maxQueuedSpans)},
-	{[]string{"OTEL_ATTRIBUTE_COUNT_LIMIT", "OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT"}, numberOf("attributes", -1, math.MaxInt32)},
-	{
-		[]string{"OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT", "OTEL_SPAN_ATTRIBUTE_VALUE_LENGTH_LIMIT"},
-		numberOf("characters", -1, math.MaxInt32),
-	},
-	{[]string{"OTEL_RESOURCE_ATTRIBUTES"}, checkAttributes},
 }
 
 // exporterNames returns both names of an option of the exporter. The first one takes precedence.
@@ -58,7 +43,8 @@ func checkSDKVariables(getenv func(string) string) error {
 		}
 	}
 	for _, name := range exporterNames("CLIENT_") {
-		if err := checkClientCertificate(getenv(name+"CERTIFICATE"), getenv(name+"KEY")); err != nil {
+		certificate, key := strings.TrimSpace(getenv(name+"CERTIFICATE")), strings.TrimSpace(getenv(name+"KEY"))
+		if err := checkClientCertificate(certificate, key); err != nil {
 			return fmt.Errorf("%[1]sCERTIFICATE and %[1]sKEY: %w", name, err)
 		}
 	}
@@ -73,12 +59,12 @@ func checkHeaders(list string) error {
 	return nil
 }
 
-func checkAttributes(list string) error {
-	return checkPairs(list, func(name, _ string) bool { return name != "" })
-}
-
+// checkPairs skips empty entries, as the SDK does. A script leaves one when it appends to an empty variable.
 func checkPairs(list string, valid func(name, value string) bool) error {
 	for i, pair := range strings.Split(list, ",") {
+		if strings.TrimSpace(pair) == "" {
+			continue
+		}
 		name, encoded, found := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(encoded)
 		if !found || err != nil || !valid(strings.TrimSpace(name), strings.TrimSpace(value)) {
@@ -87,22 +73,6 @@ func checkPairs(list string, valid func(name, value string) bool) error {
 		}
 	}
 	return nil
-}
-
-func checkCompression(value string) error {
-	if value = strings.TrimSpace(value); value != "gzip" && value != "none" {
-		return errors.New("want gzip or none")
-	}
-	return nil
-}
-
-func numberOf(unit string, least, most int) func(string) error {
-	return func(value string) error {
-		if n, err := strconv.Atoi(value); err != nil || n < least || n > most {
-			return fmt.Errorf("want a number of %s from %d to %d, without a unit or spaces", unit, least, most)
-		}
-		return nil
-	}
 }
 
 func checkAuthorities(file string) error {

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
-// settings are the variables that Grove reads itself. The SDK reads those of sdkVariables.
+// settings are the variables that decide where spans go, and how many. An invalid one turns tracing off.
 type settings struct {
 	endpoint string // a complete URL
 	grpc     bool
@@ -20,31 +22,30 @@ type settings struct {
 // readSettings returns nil if tracing is off. The SDK would replace an invalid value with its default, and
 // then trace every request, or send the spans to localhost.
 func readSettings(getenv func(string) string) (*settings, error) {
-	value := func(name string) string { return strings.TrimSpace(getenv(name)) }
+	value := func(name string) string { return trimValue(getenv(name)) }
 	word := func(name string) string { return strings.ToLower(value(name)) }
-	nameOf := func(option string) string { // the variable that counts for an option of the exporter
-		if names := exporterNames(option); value(names[0]) != "" {
-			return names[0]
-		}
-		return exporterNames(option)[1]
-	}
-	endpoint, protocol, insecure := nameOf("ENDPOINT"), nameOf("PROTOCOL"), nameOf("INSECURE")
-	if value(endpoint) == "" || word("OTEL_SDK_DISABLED") == "true" || word("OTEL_TRACES_EXPORTER") == "none" {
+	endpoint, protocol := exporterName(getenv, "ENDPOINT"), exporterName(getenv, "PROTOCOL")
+	disabled, disabledErr := readBool(getenv, "OTEL_SDK_DISABLED")
+	if value(endpoint) == "" || disabled || word("OTEL_TRACES_EXPORTER") == "none" {
 		return nil, nil
 	}
 	oneOf := func(name, a, b string) error {
 		if w := word(name); w != "" && w != a && w != b {
-			return fmt.Errorf("the value %.64q in %s is unknown: %s and %s are allowed", w, name, a, b)
+			return unknownValue(name, w, a, b)
 		}
 		return nil
 	}
-	err := cmp.Or(oneOf("OTEL_SDK_DISABLED", "true", "false"), oneOf("OTEL_TRACES_EXPORTER", "otlp", "none"),
-		oneOf(protocol, "http/protobuf", "grpc"), oneOf(insecure, "true", "false"), checkSDKVariables(getenv))
+	exporterErr := oneOf("OTEL_TRACES_EXPORTER", "otlp", "none")
+	if slices.Contains(strings.FieldsFunc(word("OTEL_TRACES_EXPORTER"), isSeparator), "otlp") {
+		exporterErr = nil // the other exporters of a list are for other programs
+	}
+	insecure, insecureErr := readBool(getenv, exporterName(getenv, "INSECURE"))
+	err := cmp.Or(disabledErr, exporterErr, oneOf(protocol, "http/protobuf", "grpc"), insecureErr, checkSDKVariables(getenv))
 	if err != nil {
 		return nil, err
 	}
 	s := &settings{grpc: word(protocol) == "grpc"}
-	u, err := parseEndpoint(value(endpoint), s.grpc, word(insecure) == "true")
+	u, err := parseEndpoint(value(endpoint), s.grpc, insecure)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", endpoint, err)
 	}
@@ -55,6 +56,35 @@ func readSettings(getenv func(string) string) (*settings, error) {
 	s.endpoint = u.String()
 	s.ratio, err = readRatio(word(samplerVariable), value("OTEL_TRACES_SAMPLER_ARG"))
 	return s, err
+}
+
+func isSeparator(r rune) bool { return r == ',' || unicode.IsSpace(r) }
+
+// trimValue removes the white space and the stray commas around a value.
+func trimValue(value string) string { return strings.TrimFunc(value, isSeparator) }
+
+// exporterName returns the variable that counts for an option of the exporter.
+func exporterName(getenv func(string) string, option string) string {
+	names := exporterNames(option)
+	if trimValue(getenv(names[0])) != "" {
+		return names[0]
+	}
+	return names[1]
+}
+
+func readBool(getenv func(string) string, name string) (bool, error) {
+	switch word := strings.ToLower(trimValue(getenv(name))); word {
+	case "true", "1":
+		return true, nil
+	case "", "false", "0":
+		return false, nil
+	default:
+		return false, unknownValue(name, word, "true", "false")
+	}
+}
+
+func unknownValue(name, value, a, b string) error {
+	return fmt.Errorf("the value %.64q in %s is unknown: %s and %s are allowed", value, name, a, b)
 }
 
 const samplerVariable = "OTEL_TRACES_SAMPLER"

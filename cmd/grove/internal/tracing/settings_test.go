@@ -49,6 +49,13 @@ func TestSettings(t *testing.T) {
 		grpc + "EXPORTER_OTLP_TRACES_ENDPOINT=u:MARKED@c":                          "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT must be",
 		grpc + "EXPORTER_OTLP_ENDPOINT=c":                                          "OTEL_EXPORTER_OTLP_ENDPOINT must be",
 
+		on + "SDK_DISABLED=1":                                       "off",
+		on + "SDK_DISABLED=0":                                       "false 1}",
+		on + "TRACES_EXPORTER=otlp,":                                "false 1}",
+		on + "TRACES_EXPORTER=console,otlp":                         "false 1}",
+		on + "TRACES_SAMPLER=traceidratio, TRACES_SAMPLER_ARG=0.5,": "false 0.5}",
+
+		headers + ",a=b,,c=d,":             "false 1}",
 		headers + "a=Bearer%20x==,b=":      "false 1}",
 		headers + "a=b,MARKED":             "OTEL_EXPORTER_OTLP_HEADERS: entry 2 is malformed",
 		headers + "Authorization:MARKED==": "entry 1 is malformed",
@@ -56,12 +63,8 @@ func TestSettings(t *testing.T) {
 		headers + "a=MARKED%0Ab":           "entry 1 is malformed",
 
 		on + "EXPORTER_OTLP_TRACES_HEADERS=MARKED":   "OTEL_EXPORTER_OTLP_TRACES_HEADERS: entry 1",
-		on + "RESOURCE_ATTRIBUTES=MARKED":            "OTEL_RESOURCE_ATTRIBUTES: entry 1",
-		on + "SDK_DISABLED=1":                        "OTEL_SDK_DISABLED is unknown: true and false",
+		on + "SDK_DISABLED=maybe":                    "OTEL_SDK_DISABLED is unknown: true and false",
 		on + "EXPORTER_OTLP_INSECURE=yes":            "OTEL_EXPORTER_OTLP_INSECURE is unknown",
-		on + "EXPORTER_OTLP_COMPRESSION=zstd":        "COMPRESSION: want gzip or none",
-		on + "EXPORTER_OTLP_TIMEOUT=10s":             "TIMEOUT: want a number of milliseconds",
-		on + "BSP_MAX_QUEUE_SIZE=-1":                 "SIZE: want a number of spans",
 		on + "EXPORTER_OTLP_CERTIFICATE=MARKED":      "CERTIFICATE: want the name of a readable PEM file",
 		on + "EXPORTER_OTLP_CERTIFICATE=settings.go": "has no certificate",
 		on + "EXPORTER_OTLP_CLIENT_KEY=MARKED":       "OTEL_EXPORTER_OTLP_CLIENT_KEY: set both",

@@ -8,9 +8,9 @@ package tracing
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -49,33 +49,56 @@ func Start(cfg Config) (*Tracer, error) {
 	if s == nil || err != nil {
 		return nil, err
 	}
-	redirectErrors(cfg.Logger)
+	tuned, warnings := readTuning(cfg.Getenv)
+	for _, warning := range warnings {
+		cfg.Logger.Warn("tracing ignores a mistake in a variable", "error", warning)
+	}
+	// The SDK reads the variables too. Its complaints repeat those above, and quote values that may be secrets.
+	otel.SetLogger(logr.Discard())
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
+	defer logLostSpans(cfg.Logger)
 	ctx := context.Background()
 	node, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithAttributes(
 		attribute.String("service.name", "grove"), attribute.String("service.version", cfg.Version),
 		attribute.String("service.instance.id", cfg.Node),
 	), resource.WithFromEnv())
-	if err != nil {
+	if err != nil && !errors.Is(err, resource.ErrPartialResource) {
 		return nil, fmt.Errorf("reading OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
-	var exporter sdk.SpanExporter
-	if s.grpc {
-		exporter, err = otlptracegrpc.New(ctx, otlptracegrpc.WithEndpointURL(s.endpoint))
-	} else {
-		exporter, err = otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(s.endpoint))
-	}
+	exporter, err := newExporter(ctx, s, tuned)
 	if err != nil {
 		return nil, fmt.Errorf("creating the OTLP exporter: %w", err)
 	}
 	// Samples has decided before a span is started.
-	provider := sdk.NewTracerProvider(sdk.WithBatcher(exporter), sdk.WithResource(node), sdk.WithSampler(sdk.AlwaysSample()))
-	cfg.Logger.Info("tracing requests", "endpoint", s.endpoint, "grpc", s.grpc, "ratio", s.ratio)
-	lacksSampler := strings.TrimSpace(cfg.Getenv(samplerVariable)) == ""
+	provider := sdk.NewTracerProvider(sdk.WithBatcher(exporter, tuned.batchOptions()...), sdk.WithResource(node),
+		sdk.WithRawSpanLimits(tuned.spanLimits()), sdk.WithSampler(sdk.AlwaysSample()))
+	cfg.Logger.Info("tracing requests", "endpoint", s.endpoint, "grpc", s.grpc, "ratio", s.ratio,
+		"turn_off_with", "OTEL_SDK_DISABLED=true")
+	lacksSampler := trimValue(cfg.Getenv(samplerVariable)) == ""
+	if lacksSampler {
+		cfg.Logger.Warn("the environment names an OpenTelemetry collector but no sampler, so every request is traced: " +
+			"set OTEL_SDK_DISABLED=true to trace none, or set " + samplerVariable)
+	}
 	return &Tracer{provider, provider.Tracer("github.com/tokengrove/grove"), s.ratio, lacksSampler}, nil
 }
 
-// redirectErrors replaces the two global handlers with which the SDK would write to standard error.
-func redirectErrors(log hclog.Logger) {
+func newExporter(ctx context.Context, s *settings, t tuning) (sdk.SpanExporter, error) {
+	if s.grpc {
+		options := []otlptracegrpc.Option{otlptracegrpc.WithEndpointURL(s.endpoint), otlptracegrpc.WithTimeout(t.timeout)}
+		if t.gzip {
+			options = append(options, otlptracegrpc.WithCompressor("gzip"))
+		}
+		return otlptracegrpc.New(ctx, options...)
+	}
+	options := []otlptracehttp.Option{otlptracehttp.WithEndpointURL(s.endpoint), otlptracehttp.WithTimeout(t.timeout)}
+	if t.gzip {
+		options = append(options, otlptracehttp.WithCompression(otlptracehttp.GzipCompression))
+	}
+	return otlptracehttp.New(ctx, options...)
+}
+
+// logLostSpans replaces the global handler with which the SDK would write to standard error.
+func logLostSpans(log hclog.Logger) {
 	once := &rate.Sometimes{Interval: time.Minute}
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		once.Do(func() {
@@ -83,8 +106,6 @@ func redirectErrors(log hclog.Logger) {
 				"fits its port, usually grpc for 4317 and http/protobuf for 4318", "error", err)
 		})
 	}))
-	// Its own messages quote the variables, which may be secrets. readSettings has checked them.
-	otel.SetLogger(logr.Discard())
 }
 
 // Samples implements phase.Tracer.
