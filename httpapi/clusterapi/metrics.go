@@ -62,6 +62,7 @@ func (a *API) CollectMetrics(n request.Cluster, yield func(metric.Metric)) {
 		yield(metric.Metric{ID: metric.Revocations, LabelValue: state, Value: float64(n)})
 	}
 	st := a.Cluster.Status()
+	yield(metric.Metric{ID: metric.NodeInfo, LabelValue: strings.ToValidUTF8(st.NodeID, "?"), Value: 1})
 	collectHealth(st.Health(time.Now()), yield)
 	if disk, ok := a.Cluster.(diskReporter); ok {
 		gauge(metric.DiskSync, disk.SyncLatency().Seconds())

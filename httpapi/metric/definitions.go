@@ -125,6 +125,7 @@ const (
 	SwitchEnforced
 	RequestPhase
 	SlowRequests
+	NodeInfo
 	numberOfIDs
 )
 
@@ -639,6 +640,10 @@ var definitions = [numberOfIDs]Definition{
 	ClusterInfo: {
 		Name: "grove_cluster_info", Type: Gauge, Labels: []string{"name"},
 		Help: "1, with the name of the cluster.",
+	},
+	NodeInfo: {
+		Name: "grove_node_info", Type: Gauge, Labels: []string{"node_id"},
+		Help: "1, with the ID of this node.",
 	},
 	RunningRequests: {
 		Name: "grove_running_requests", Type: Gauge,

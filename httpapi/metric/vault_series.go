@@ -21,6 +21,7 @@ type VaultSeries struct {
 
 	gauge       bool   // although the source is a counter
 	withCluster bool   // it has the label cluster
+	withPeer    bool   // it has the label peer_id
 	only        string // selects the series of the source whose label has this value, and drops the label
 	label       string // replaces the name of the source's label
 	fixed       [2]string
@@ -37,6 +38,8 @@ func names(ids ...ID) (all []string) {
 	return all
 }
 
+const peerDetails = "The label `peer_id` has the ID of the node."
+
 var vaultSeries = []VaultSeries{
 	{
 		Name: "vault_core_unsealed", Sources: names(Sealed), withCluster: true,
@@ -52,9 +55,18 @@ var vaultSeries = []VaultSeries{
 	{Name: "vault_autopilot_failure_tolerance", Sources: names(FailureTolerance)},
 	{Name: "vault_autopilot_node_healthy", Sources: names(AutopilotNodeHealthy), label: "node_id"},
 	{Name: "vault_raft_peers", Sources: names(RaftPeers)},
-	{Name: "vault_raft_storage_stats_applied_index", Sources: names(RaftAppliedIndex)},
-	{Name: "vault_raft_storage_stats_commit_index", Sources: names(RaftCommitIndex)},
-	{Name: "vault_raft_storage_stats_term", Sources: names(RaftTerm)},
+	{
+		Name: "vault_raft_storage_stats_applied_index", Sources: names(RaftAppliedIndex), withCluster: true,
+		withPeer: true, Details: peerDetails,
+	},
+	{
+		Name: "vault_raft_storage_stats_commit_index", Sources: names(RaftCommitIndex), withCluster: true,
+		withPeer: true, Details: peerDetails,
+	},
+	{
+		Name: "vault_raft_storage_stats_term", Sources: names(RaftTerm), withCluster: true,
+		withPeer: true, Details: peerDetails,
+	},
 
 	{
 		Name: "vault_expire_num_leases", Sources: names(Tokens, Leases), LeaderOnly: true,
@@ -119,10 +131,10 @@ func valueOf(m *dto.Metric) float64 {
 
 func label(name, value string) *dto.LabelPair { return &dto.LabelPair{Name: &name, Value: &value} }
 
-// clusterLabel returns the label with the cluster's name, if the node knows it.
-func (s scrape) clusterLabel() (labels []*dto.LabelPair) {
-	for _, l := range s.first(definitions[ClusterInfo].Name).GetLabel() {
-		labels = append(labels, label("cluster", l.GetValue()))
+// infoLabel returns the label of an info metric under another name, if the node reports that metric.
+func (s scrape) infoLabel(info ID, name string) (labels []*dto.LabelPair) {
+	for _, l := range s.first(definitions[info].Name).GetLabel() {
+		labels = append(labels, label(name, l.GetValue()))
 	}
 	return labels
 }
@@ -175,7 +187,10 @@ func (v VaultSeries) derive(s scrape) *dto.MetricFamily {
 
 func (v VaultSeries) labels(s scrape, source *dto.Metric) (labels []*dto.LabelPair) {
 	if v.withCluster {
-		labels = s.clusterLabel()
+		labels = s.infoLabel(ClusterInfo, "cluster")
+	}
+	if v.withPeer {
+		labels = append(labels, s.infoLabel(NodeInfo, "peer_id")...)
 	}
 	if v.fixed[0] != "" {
 		labels = append(labels, label(v.fixed[0], v.fixed[1]))
@@ -204,7 +219,7 @@ func statusCodes(s scrape) *dto.MetricFamily {
 		if totals[code] == nil {
 			totals[code] = new(0.0)
 			f.Metric = append(f.Metric, &dto.Metric{
-				Label:   append(s.clusterLabel(), label("code", code), label("type", code[:1]+"xx")),
+				Label:   append(s.infoLabel(ClusterInfo, "cluster"), label("code", code), label("type", code[:1]+"xx")),
 				Counter: &dto.Counter{Value: totals[code]},
 			})
 		}

@@ -12,6 +12,8 @@ func TestVaultSeries(t *testing.T) {
 		{ID: Sealed}, {ID: ClusterInfo, LabelValue: "c", Value: 1}, {ID: Tokens, Value: 5}, {ID: Leases, Value: 2},
 		{ID: Revocations, LabelValue: "parked", Value: 3}, {ID: Revocations, LabelValue: "pending", Value: 9},
 		{ID: TokensWithoutExpiry, Value: 1}, {ID: RateQuotaRefusals, LabelValue: "q", Value: 4},
+		{ID: NodeInfo, LabelValue: "n", Value: 1}, {ID: RaftTerm, Value: 2}, {ID: RaftCommitIndex, Value: 8},
+		{ID: RaftAppliedIndex, Value: 7},
 	}
 	for name, c := range map[string]struct {
 		metrics       []Metric
@@ -23,6 +25,9 @@ func TestVaultSeries(t *testing.T) {
 			[]string{
 				`vault_core_unsealed{cluster="c"} 1`, `vault_core_active{cluster="c"} 0`,
 				"# TYPE vault_quota_rate_limit_violation counter", `vault_quota_rate_limit_violation{name="q"} 4`,
+				`vault_raft_storage_stats_term{cluster="c",peer_id="n"} 2`,
+				`vault_raft_storage_stats_commit_index{cluster="c",peer_id="n"} 8`,
+				`vault_raft_storage_stats_applied_index{cluster="c",peer_id="n"} 7`,
 			},
 			[]string{"vault_token_count", "vault_expire"},
 		},
