@@ -18,12 +18,6 @@ import (
 // no policy, consumes a use only on request, and gateways call it with any method.
 var checkRoute = request.Route{Path: policycheck.Route, Entrance: request.Check, Scoped: true}
 
-// isCheckPath reports whether a URL path is sys/grove/authorize or below it.
-func isCheckPath(path string) bool {
-	rest, ok := strings.CutPrefix(path, "/v1/"+policycheck.Route)
-	return ok && (rest == "" || rest[0] == '/')
-}
-
 // isGatewayPath reports whether a URL path is that of a gateway's check.
 func isGatewayPath(path string) bool { return strings.HasPrefix(path, "/v1/"+policycheck.Route+"/") }
 
@@ -32,8 +26,6 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 	timer, gateways := metrics.RouteTimer(policycheck.Route), new(gatewayapi.Cache)
 	return func(w http.ResponseWriter, r *http.Request) {
 		begin := time.Now()
-		// Gateways pass the headers of a denial to browsers, under the domain of the application.
-		delete(w.Header(), "Strict-Transport-Security")
 		p := ro.newPipeline(w, r, nil)
 		rq := p.rq
 		defer p.recycle()

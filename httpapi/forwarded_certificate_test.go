@@ -89,6 +89,48 @@ func TestProxyWithoutACertificateHeaderLogsInForNoClient(t *testing.T) {
 	}
 }
 
+func TestRefusalOfADirectClientNamesTheCause(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewAuditedServer(t)
+	s.Configure(apitest.AllEngines)
+	s.RaiseClusterVersion()
+	ca := testservices.NewAuthority(t, "ca", s.Clock)
+	s.Post(rootID, "sys/auth/cert", obj{"type": "cert"}).Want(204)
+	s.Post(rootID, "auth/cert/certs/machines", obj{"certificate": ca.PEM(), "token_bind_certificate": true})
+	s.Post(rootID, "auth/cert/certs/unbound", obj{"certificate": ca.PEM()})
+	s.TLS = testservices.State(t, ca.Issue("client"))
+	logIn := func(name string) string {
+		return s.Post("", "auth/cert/login", obj{"name": name}).Want(200).Text("auth.client_token")
+	}
+	api, bound, unbound := s.Handler, logIn("machines"), logIn("unbound")
+	own, other := []string{"192.0.2.1"}, []string{"192.0.2.9"}
+	for name, c := range map[string]struct {
+		listed  []string
+		logsIn  bool
+		headers []string
+		advice  string // "": the certificate counts
+	}{
+		"another address is listed":   {listed: other},
+		"no address is listed":        {advice: "remove x_forwarded_for_client_cert_header"},
+		"its address is listed":       {listed: own, advice: "remove its address"},
+		"and the header logs in":      {listed: own, logsIn: true, advice: "remove its address"},
+		"it sends X-Forwarded-For":    {other, false, []string{"X-Forwarded-For", "203.0.113.7"}, "send neither"},
+		"it sends a certificate, too": {other, false, []string{certificateHeader, "x"}, "send neither"},
+	} {
+		proxies := httpapi.Proxies{Addresses: c.listed, CertificateHeader: certificateHeader, CertificateLogin: c.logsIn}
+		s.Handler = proxies.Handler(api)
+		for _, got := range []*apitest.Response{
+			s.Call("POST", "", "auth/cert/login", nil, c.headers...),
+			s.Call("POST", unbound, "auth/token/renew-self", nil, c.headers...),
+			s.Call("GET", bound, "auth/token/lookup-self", nil, c.headers...),
+		} {
+			if (got.Status == 200) != (c.advice == "") || !strings.Contains(got.Raw, c.advice) {
+				t.Errorf("%s: %s: got %d %s, want the advice %q", name, got.What, got.Status, got.Raw, c.advice)
+			}
+		}
+	}
+}
+
 func TestFormsOfAForwardedCertificate(t *testing.T) {
 	t.Parallel()
 	s := apitest.NewLockServer(t)

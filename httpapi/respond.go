@@ -33,6 +33,7 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 		return statusCode(rs, rq)
 	}
 	p.releaseListSlot() // a refused client must not hold the slot while it reads the error
+	err = explainIgnoredCertificate(rq.Input.HTTP, err)
 	e := apierror.From(err)
 	if e.Status == http.StatusInternalServerError {
 		rq.Node.Log.Error("request failed", "path", recordedPath(rq), "error", err)

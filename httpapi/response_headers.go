@@ -8,13 +8,6 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// Header values of every response. They are shared and must not be modified.
-var (
-	noStore         = []string{"no-store"}
-	jsonContentType = []string{"application/json"}
-	hstsHeader      = []string{"max-age=31536000; includeSubDomains"}
-)
-
 // writeHeaders sets the headers that describe the outcome, for errors too.
 func writeHeaders(w http.ResponseWriter, rq *request.Context) {
 	if rq.Outcome.Index > 0 {

@@ -38,6 +38,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/searchapi"
 	"github.com/tokengrove/grove/httpapi/usageapi"
+	"github.com/tokengrove/grove/httpapi/wire"
 	"github.com/tokengrove/grove/internal/phase"
 )
 
@@ -238,14 +239,13 @@ func patternMatcher(path string) mux.MatcherFunc {
 
 // ServeHTTP sets the common headers, validates the path and dispatches the request.
 func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
-	h["Cache-Control"], h["Content-Type"], h["Strict-Transport-Security"] = noStore, jsonContentType, hstsHeader
+	wire.SetCommonHeaders(w.Header(), r.URL.Path)
 	defer ro.recoverPanic(w, r)
 	if !printable(r.URL.Path) {
 		ro.writeError(w, errUnprintable)
 		return
 	}
-	if isCheckPath(r.URL.Path) {
+	if wire.IsCheckPath(r.URL.Path) {
 		ro.checks.ServeHTTP(w, r)
 		return
 	}

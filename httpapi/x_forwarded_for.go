@@ -13,6 +13,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/gatewayapi"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const forwardedFor = "X-Forwarded-For"
@@ -78,8 +79,7 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		h := w.Header()
-		h["Cache-Control"], h["Content-Type"] = noStore, jsonContentType
+		wire.SetCommonHeaders(w.Header(), r.URL.Path)
 		w.WriteHeader(f.Status)
 		// A write error only means that the client has disconnected.
 		json.NewEncoder(w).Encode(map[string][]string{"errors": f.Messages})
@@ -97,12 +97,20 @@ func isStatusProbe(r *http.Request) bool {
 // forwardCertificate decides which client certificate a request has. The certificate of a connection
 // that a proxy may have made counts for nothing, because all clients of the proxy share it.
 func (p *Proxies) forwardCertificate(r *http.Request) *http.Request {
+	hasOption, listed := p.CertificateHeader != "", p.Include(r.RemoteAddr)
+	values := r.Header.Values(p.CertificateHeader)
+	forwards := forwardedNames(r) != "" || strings.Join(values, "") != ""
 	switch {
-	case p.CertificateHeader != "" && p.Include(r.RemoteAddr):
-		values := r.Header.Values(p.CertificateHeader)
+	case hasOption && len(p.Addresses) == 0:
+		return withoutCertificate(r, false, noProxyListed)
+	case hasOption && listed && !forwards:
+		return withoutCertificate(r, p.CertificateLogin, peerIsListed)
+	case hasOption && listed:
 		return r.WithContext(request.WithForwardedCertificate(r.Context(), values, p.CertificateLogin))
-	case forwardedNames(r) != "", p.CertificateHeader != "" && p.mayHaveEndedTLS(r):
+	case (listed && forwards) || (hasOption && p.includeSocketPeer(r)):
 		return r.WithContext(request.WithForwardedCertificate(r.Context(), nil, false))
+	case forwards: // the client may have written the header, so neither the header nor the connection counts
+		return withoutCertificate(r, false, unlistedPeerForwards)
 	}
 	return r
 }
@@ -117,12 +125,11 @@ func WithSocketPeer(ctx context.Context, peer net.Addr) context.Context {
 	return context.WithValue(ctx, socketPeerKey{}, peer.String())
 }
 
-// mayHaveEndedTLS reports whether a request from an untrusted address may yet have the TLS connection of a
-// proxy. No proxy is listed, the request has the header for certificates, or a listed proxy has named its client
-// in the PROXY protocol. The client may have written the header, so neither the header nor the connection counts.
-func (p *Proxies) mayHaveEndedTLS(r *http.Request) bool {
+// includeSocketPeer reports whether the connection is that of a listed proxy, which may have ended TLS and
+// named its client in the PROXY protocol.
+func (p *Proxies) includeSocketPeer(r *http.Request) bool {
 	peer, ok := r.Context().Value(socketPeerKey{}).(string)
-	return len(p.Addresses) == 0 || ok && p.Include(peer) || strings.Join(r.Header.Values(p.CertificateHeader), "") != ""
+	return ok && p.Include(peer)
 }
 
 // identify sets r.RemoteAddr to the client's address, or returns the reason to refuse r.

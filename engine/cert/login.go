@@ -16,13 +16,16 @@ import (
 
 // Login errors, with Vault's texts. None reveals whether the entry that the client names exists.
 var (
-	errNoTLS         = engine.Invalid("tls connection required")
-	errNoCertificate = engine.Invalid("client certificate must be supplied")
-	errUntrusted     = engine.Invalid("invalid certificate or no client certificate supplied")
-	errNoMatch       = engine.Invalid("no chain matching all constraints could be found for this login certificate")
+	errNoTLS     = engine.Invalid("tls connection required")
+	errUntrusted = engine.Invalid("invalid certificate or no client certificate supplied")
+	errNoMatch   = engine.Invalid("no chain matching all constraints could be found for this login certificate")
 )
 
-var errForwarded = engine.Invalid("a request through a proxy cannot log in with a certificate at this listener: " +
+// ErrNoCertificate refuses a TLS connection without a client certificate, with Vault's text.
+var ErrNoCertificate = engine.Invalid("client certificate must be supplied")
+
+// ErrForwarded refuses a request whose connection may be that of a proxy.
+var ErrForwarded = engine.Invalid("a request through a proxy cannot log in with a certificate at this listener: " +
 	"use a listener without proxies. Only if the proxy ends TLS and replaces the header for certificates in every " +
 	"request, set x_forwarded_for_client_cert_header and x_forwarded_for_client_cert_login, and list the proxy, " +
 	"without the PROXY protocol, in x_forwarded_for_authorized_addrs")
@@ -100,11 +103,11 @@ func (m method) ResolveRole(rq *engine.Request) string {
 func (m method) matchEntry(rq *engine.Request, name string) (*authResult, [][]*x509.Certificate, error) {
 	switch {
 	case rq.Client.TLS == nil && rq.Client.Forwarded:
-		return nil, nil, errForwarded
+		return nil, nil, ErrForwarded
 	case rq.Client.TLS == nil:
 		return nil, nil, errNoTLS
 	case len(rq.Client.TLS.PeerCertificates) == 0:
-		return nil, nil, errNoCertificate
+		return nil, nil, ErrNoCertificate
 	}
 	all, err := m.loadTrustStore(rq)
 	if err != nil {

@@ -37,7 +37,7 @@ type Handler struct {
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Cache-Control", "no-store")
+	wire.SetCommonHeaders(w.Header(), r.URL.Path)
 	if h.Keys == nil {
 		w.Header().Set("Connection", "close") // the server of the unsealed node replaces this one
 	}
@@ -134,6 +134,8 @@ var page = template.Must(template.New("sealed").Parse(pageSource))
 func (h *Handler) servePage(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Referrer-Policy", "same-origin")
 	w.WriteHeader(http.StatusServiceUnavailable)
 	var content struct {
 		Reason string

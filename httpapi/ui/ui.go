@@ -39,6 +39,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/ui/settings"
 	"github.com/tokengrove/grove/httpapi/ui/signin"
 	"github.com/tokengrove/grove/httpapi/ui/tokenui"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // families returns all pages, in the order of their links within a group of the menu.
@@ -84,6 +85,7 @@ The web interface is turned off (ui = false).
 // Disabled returns a handler that names the product and its API in place of the interface.
 func Disabled(api http.Handler) http.Handler {
 	return dispatch(api, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		wire.SetCommonHeaders(w.Header(), r.URL.Path)
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		if r.URL.Path != "/" {
 			w.WriteHeader(http.StatusNotFound)

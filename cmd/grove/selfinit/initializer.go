@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Config configures New.
@@ -90,8 +91,7 @@ func (si *Initializer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		si.api.ServeHTTP(w, r)
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
+	wire.SetCommonHeaders(w.Header(), r.URL.Path)
 	w.Header().Set("Retry-After", "1")
 	w.WriteHeader(foundingStatus(r))
 	io.WriteString(w, `{"errors":["this node is running its initialize blocks; nothing was done; try again"]}`+"\n")

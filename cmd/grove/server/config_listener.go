@@ -159,7 +159,8 @@ func (c *config) reviewListeners() (warnings []string) {
 		switch p := l.Proxies; {
 		case p.CertificateHeader != "" && len(p.Addresses) == 0:
 			warn("x_forwarded_for_client_cert_header without x_forwarded_for_authorized_addrs cannot tell a proxy " +
-				"from a client, so no client certificate counts")
+				"from a client, so no client certificate counts: remove the option if clients connect directly, " +
+				"or else list the proxies that end TLS")
 		case p.CertificateLogin && p.CertificateHeader == "":
 			warn("x_forwarded_for_client_cert_login has no effect without x_forwarded_for_client_cert_header")
 		}

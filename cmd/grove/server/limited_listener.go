@@ -44,9 +44,10 @@ func limitListener(l net.Listener, c connectionLimits, plain bool, log hclog.Log
 	}
 }
 
-// refusedConnection is the response to an excess connection without TLS.
+// refusedConnection is the response to an excess connection without TLS. Clients recognize by its headers
+// that they may repeat the request.
 const refusedConnection = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: " +
-	"1\r\nConnection: close\r\nContent-Length: 79\r\n\r\n" +
+	"1\r\nCache-Control: no-store\r\nConnection: close\r\nContent-Length: 79\r\n\r\n" +
 	`{"errors":["this node is overloaded: too many connections; nothing was done"]}` + "\n"
 
 // Accept implements net.Listener.

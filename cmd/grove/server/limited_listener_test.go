@@ -17,6 +17,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/httpapi"
+	"github.com/tokengrove/grove/httpapi/client"
 	testpoll "github.com/tokengrove/grove/test/poll"
 )
 
@@ -58,7 +59,7 @@ func TestConnectionLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 		b, err := io.ReadAll(r.Body)
-		if err != nil || r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || !strings.Contains(string(b), "too many connections") {
+		if err != nil || r.StatusCode != 503 || !client.IsGroveUnavailable(r, b) || !strings.Contains(string(b), "too many connections") {
 			t.Errorf("refusal: %v %d %v %q", err, r.StatusCode, r.Header, b)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 const metricsRoute = "/v1/sys/metrics"
@@ -23,7 +25,7 @@ func (m metricsOnly) wrap(api http.Handler) http.Handler {
 	path := "/" + strings.TrimPrefix(cmp.Or(m.Path, metricsRoute), "/")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != path {
-			w.Header().Set("Content-Type", "application/json")
+			wire.SetCommonHeaders(w.Header(), r.URL.Path)
 			w.WriteHeader(http.StatusNotFound)
 			io.WriteString(w, `{"errors":["this listener serves only the metrics"]}`+"\n")
 			return

@@ -17,10 +17,11 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/internal/mountview"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // Route is the path of checks in the API. A gateway appends a slash and its name.
-const Route = "sys/grove/authorize"
+const Route = wire.CheckRoute
 
 // MaxPath is the length of the longest path of a question, in bytes.
 const MaxPath = 8 << 10
