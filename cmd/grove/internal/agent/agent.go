@@ -159,6 +159,9 @@ func (a *agent) startListeners(ctx context.Context, p *proxy.Proxy) error {
 				"or the block vault, of which the first that is set counts", a.address)
 		}
 		a.log.Info("listening", "address", l.Addr().String())
+		if advice := ipv6Advice(c); advice != "" {
+			a.log.Info(advice)
+		}
 		a.start(func() error { return p.Serve(ctx, l, c) })
 	}
 	return nil

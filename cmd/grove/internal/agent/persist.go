@@ -19,7 +19,7 @@ func (a *agent) openPersistentCache() error {
 	})
 	switch {
 	case err != nil && p.ExitOnError:
-		return fmt.Errorf("persistent cache, with exit_on_err: %w", err)
+		return fmt.Errorf("persistent cache, with exit_on_err: %w; to start without it, write exit_on_err = false in persist", err)
 	case err != nil:
 		a.log.Warn("cannot use the persistent cache; starting with a new login and new credentials", "error", err)
 	}

@@ -50,9 +50,13 @@ func (a *agent) runCommand(ctx context.Context, c *config.Command) {
 	case a.awaitCommand(limited, p, c):
 	case ctx.Err() != nil:
 		p.Stop(cmp.Or(c.KillSignal, os.Interrupt), c.KillTimeout)
+	case c.KillSignal == nil:
+		a.log.Error("stopping the command of a template after its timeout, with SIGKILL: "+
+			`to let it clean up, write kill_signal = "SIGINT" in the template's block exec`, "command", c.Args)
+		p.Stop(os.Kill, c.KillTimeout)
 	default:
 		a.log.Error("stopping the command of a template after its timeout", "command", c.Args)
-		p.Stop(cmp.Or(c.KillSignal, os.Kill), c.KillTimeout)
+		p.Stop(c.KillSignal, c.KillTimeout)
 	}
 }
 

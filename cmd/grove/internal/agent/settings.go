@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -67,6 +69,10 @@ func loadSettings(env *process.Env, o Options) (*settings, error) {
 	s.applyTransportVariables()
 	s.address = cmp.Or(s.env.Setting(o.Address, "ADDR"), o.DefaultAddress)
 	s.ExitAfterAuth = *cmp.Or(o.ExitAfterAuth, &c.ExitAfterAuth)
+	if c.ExitIsDisputed && o.ExitAfterAuth == nil {
+		s.Warnings = append(s.Warnings, "exit_after_auth: a later file's false does not undo an earlier true: "+
+			"to keep the agent running, start it with -exit-after-auth=false")
+	}
 	if text := env.Setting("", "MAX_RETRIES"); text != "" {
 		if s.Retries, err = strconv.Atoi(text); err != nil {
 			return nil, fmt.Errorf("MAX_RETRIES=%q: want a number", text)
@@ -159,13 +165,28 @@ func (s *settings) connect(o Options, log hclog.Logger) (*upstream.Server, error
 	}
 	c.LoadTLS = func() (*tls.Config, error) { return o.LoadTLS(s.env) }
 	if s.Method.KeepsCertificate {
-		first := sync.OnceValues(c.LoadTLS)
-		c.LoadTLS = func() (*tls.Config, error) {
-			t, err := first()
-			return t.Clone(), err
-		}
+		c.LoadTLS = keepFirstTLS(c.LoadTLS, log)
 	}
 	return upstream.New(c)
+}
+
+// keepFirstTLS returns a function that repeats the first result of load. It warns once of a new certificate.
+func keepFirstTLS(load func() (*tls.Config, error), log hclog.Logger) func() (*tls.Config, error) {
+	first := sync.OnceValues(load)
+	warn := sync.OnceFunc(func() {
+		log.Warn("the agent does not use its new client certificate: for that, write reload = true in the method's config")
+	})
+	isSame := func(a, b tls.Certificate) bool { return slices.EqualFunc(a.Certificate, b.Certificate, bytes.Equal) }
+	return func() (*tls.Config, error) {
+		kept, err := first()
+		if err != nil {
+			return nil, err
+		}
+		if now, err := load(); err == nil && !slices.EqualFunc(kept.Certificates, now.Certificates, isSame) {
+			warn()
+		}
+		return kept.Clone(), nil
+	}
 }
 
 // connectionVariables tell templates and their commands how to reach the server.
@@ -182,6 +203,15 @@ func (s *settings) connectionVariables() []string {
 		}
 	}
 	return variables
+}
+
+// ipv6Advice returns a sentence for a listener on all IPv4 addresses, and otherwise "".
+func ipv6Advice(c config.Listener) string {
+	port, isWildcard := strings.CutPrefix(c.Address, "0.0.0.0:")
+	if !isWildcard || c.Network != "tcp" {
+		return ""
+	}
+	return fmt.Sprintf(`%s takes only IPv4: for IPv6 too, write address = "[::]:%s"`, c.Address, port)
 }
 
 // isAddressOf reports whether the URL of a server leads to a listener. It resolves no names.

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/render"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
 	"github.com/tokengrove/grove/cmd/grove/internal/keepalive"
+	"github.com/tokengrove/grove/internal/fileowner"
 )
 
 // maxSinkBackoff keeps the wait short for an application that has yet to write its public key.
@@ -29,14 +31,11 @@ func (a *agent) fillSink(ctx context.Context, sink config.Sink, delivered func()
 				longestPause = maxSinkBackoff
 			}
 			if err == nil {
-				if err = render.CreateFile(sink.File, []byte(content)); err != nil && !hasWorked {
+				if err = a.writeSink(sink, content, !hasWorked); err != nil && !hasWorked {
 					return fmt.Errorf("sink %w", err)
 				}
 			}
 			if err == nil {
-				if !hasWorked {
-					a.warnOfUmask(sink)
-				}
 				hasWorked = true
 				a.log.Info("token written", "path", sink.Path)
 				delivered()
@@ -64,12 +63,61 @@ func (a *agent) newSinkCipher(sink config.Sink) *sinkCipher {
 	return c
 }
 
-// warnOfUmask explains why an application cannot read a sink whose mode allows it.
-func (a *agent) warnOfUmask(sink config.Sink) {
-	info, err := os.Lstat(sink.Path)
-	if err == nil && info.Mode().IsRegular() && sink.Mode != config.DefaultSinkMode && sink.Mode&^info.Mode()&0o044 != 0 {
-		a.log.Warn("the umask narrows the mode of a sink", "path", sink.Path, "mode", fmt.Sprintf("%#o", info.Mode().Perm()))
+// writeSink replaces the file, and warns if an application may have lost its access to it.
+func (a *agent) writeSink(sink config.Sink, content string, isFirst bool) error {
+	before, hadFile := regularFile(sink.Path)
+	if err := render.CreateFile(sink.File, []byte(content)); err != nil {
+		return err
 	}
+	after, isFile := regularFile(sink.Path)
+	if !isFile {
+		return nil
+	}
+	var earlierMode fs.FileMode
+	if hadFile {
+		earlierMode = before.Mode()
+		a.warnOfNewOwner(sink, before, after)
+	}
+	if isFirst {
+		a.warnOfUmask(sink, earlierMode, after.Mode())
+	}
+	return nil
+}
+
+func regularFile(path string) (fs.FileInfo, bool) {
+	info, err := os.Stat(path)
+	return info, err == nil && info.Mode().IsRegular()
+}
+
+func (a *agent) warnOfNewOwner(sink config.Sink, before, after fs.FileInfo) {
+	const groupRead = 0o040
+	oldUser, oldGroup := fileowner.Of(before)
+	newUser, newGroup := fileowner.Of(after)
+	if sink.User == "" && oldUser != newUser {
+		a.log.Warn(fmt.Sprintf("a sink has replaced another user's file: to keep that user, write owner = %d in its config",
+			oldUser), "path", sink.Path)
+	}
+	if sink.Group == "" && oldGroup != newGroup && sink.Mode&groupRead != 0 {
+		a.log.Warn(fmt.Sprintf("a sink has replaced another group's file: to keep that group, write group = %d in its config",
+			oldGroup), "path", sink.Path)
+	}
+}
+
+// warnOfUmask names a umask that allows the sink's mode. The default mode counts only if a group is meant
+// to read the file, or could read the earlier one.
+func (a *agent) warnOfUmask(sink config.Sink, earlierMode, mode fs.FileMode) {
+	wanted := sink.Mode.Perm()
+	lost := wanted &^ mode
+	if !sink.SetsMode && sink.Group == "" {
+		lost &= earlierMode
+	}
+	if lost == 0 {
+		return
+	}
+	searchable := (wanted & 0o444) >> 2 // the readers must be able to enter new folders
+	umask := 0o077 &^ (wanted | searchable)
+	a.log.Warn(fmt.Sprintf("the umask narrows the mode of a sink: to get %04o, start the agent with umask %04o "+
+		"(UMask=%04[2]o in systemd)", wanted, umask), "path", sink.Path, "mode", fmt.Sprintf("%#o", mode.Perm()))
 }
 
 func (a *agent) sinkContent(ctx context.Context, sink config.Sink, token string) (string, error) {

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"io/fs"
+	"strconv"
 	"strings"
 	"time"
 
@@ -71,6 +72,7 @@ type File struct {
 // Sink is a file that gets each new token.
 type Sink struct {
 	File
+	SetsMode   bool // Mode is not merely the default
 	WrapTTL    time.Duration
 	Encryption *Encryption // nil for a readable token
 }
@@ -178,24 +180,27 @@ func decodeSink(b *block) Sink {
 		b.fail("type", "got %q, want file", b.label)
 	}
 	c := b.merged("config")
-	return Sink{WrapTTL: b.duration("wrap_ttl", 0), Encryption: decodeEncryption(b), File: File{
-		Path: c.required("path"), Mode: cmp.Or(c.mode("mode"), DefaultSinkMode), CreateDirs: true,
+	mode := c.exactMode("mode")
+	return Sink{SetsMode: mode != 0, WrapTTL: b.duration("wrap_ttl", 0), Encryption: decodeEncryption(b), File: File{
+		Path: c.required("path"), Mode: cmp.Or(mode, DefaultSinkMode), CreateDirs: true,
 		User: c.text("owner", "uid"), Group: c.text("group", "gid"),
 	}}
 }
 
 func decodeEncryption(b *block) *Encryption {
-	kind, e := b.text("dh_type"), Encryption{
-		PublicKeyFile: b.text("dh_path"), DerivesKey: b.boolean("derive_key", false),
-		AAD: b.text("aad"), AADVariable: b.text("aad_env_var"),
-	}
+	kind := b.text("dh_type")
+	e := Encryption{PublicKeyFile: b.text("dh_path"), AAD: b.text("aad"), AADVariable: b.text("aad_env_var")}
 	switch {
 	case kind == "" && e == Encryption{}:
+		if derives, err := strconv.ParseBool(cmp.Or(b.text("derive_key"), "false")); derives || err != nil {
+			b.warn("derive_key", `ignored, and the token is written in clear: encryption needs dh_type = "curve25519" and dh_path`)
+		}
 		return nil
 	case kind != "curve25519":
 		b.fail("dh_type", "got %q, but an encrypted sink needs curve25519", kind)
 	case e.PublicKeyFile == "":
 		b.fail("dh_path", "dh_type needs this option")
 	}
+	e.DerivesKey = b.boolean("derive_key", false)
 	return &e
 }

@@ -125,7 +125,7 @@ func (b *block) last(key string) *block {
 		return b.merged(key)
 	}
 	for _, part := range parts[:len(parts)-1] {
-		b.warn(key, "the block is repeated, and only the last one counts")
+		b.warn(key, "the block is repeated, and only the last one counts: move the options that you need into it")
 		part.items = nil
 	}
 	return parts[len(parts)-1]
@@ -169,10 +169,35 @@ func (b *block) list(keys ...string) (texts []string) {
 	return texts
 }
 
+// values is like list, for an option whose values all count. It warns of those that a repetition replaces.
+func (b *block) values(key string) []string {
+	written := 0
+	for _, it := range b.items {
+		if strings.EqualFold(it.key, key) {
+			written++
+		}
+	}
+	texts := b.list(key)
+	if len(texts) < written {
+		b.warn(key, fmt.Sprintf(`a repetition replaces the earlier values: to keep all, write %s = ["…", "…"]`, key))
+	}
+	return texts
+}
+
+// allNames is like names, but no repetition replaces a value. A list of denials must not lose an entry.
+func (b *block) allNames(keys ...string) []string {
+	for i, it := range b.items {
+		if slices.Contains(keys, strings.ToLower(it.key)) {
+			b.items[i].inList = true
+		}
+	}
+	return b.names(keys...)
+}
+
 // names joins the lists of an option's spellings. A text with commas is a list too.
 func (b *block) names(keys ...string) (names []string) {
 	for _, key := range keys {
-		for name := range strings.SplitSeq(strings.Join(b.list(key), ","), ",") {
+		for name := range strings.SplitSeq(strings.Join(b.values(key), ","), ",") {
 			if name = strings.TrimSpace(name); name != "" {
 				names = append(names, name)
 			}
@@ -259,7 +284,8 @@ func (b *block) mode(key string) (mode fs.FileMode) {
 		case !it.isNumber:
 			n, err = strconv.ParseUint(it.text, 8, 12) // as in Vault, bits such as setuid have no effect
 		case !it.isOctal && slices.Contains(octalLookalikes, it.text):
-			b.warn(key, fmt.Sprintf(`%s is read as "0%[1]s", while Vault reads it as "%#o": write it in quotes`, it.text, n))
+			b.warn(key, fmt.Sprintf(`%[2]s is read as octal: write %[1]s = "0%[2]s" to confirm that, `+
+				`or %[1]s = "%#[3]o" for the decimal number, as Vault reads it`, key, it.text, n))
 			fallthrough
 		case err != nil && !it.isOctal:
 			n, err = strconv.ParseUint(it.text, 8, 9)
@@ -268,6 +294,15 @@ func (b *block) mode(key string) (mode fs.FileMode) {
 			b.fail(key, `got %q, want permissions such as "0640"`, it.text)
 		}
 		mode = cmp.Or(fs.FileMode(n).Perm(), NoPermissions)
+	}
+	return mode
+}
+
+// exactMode is like mode, for an option whose zero does not mean the default.
+func (b *block) exactMode(key string) fs.FileMode {
+	mode := b.mode(key)
+	if mode == NoPermissions {
+		b.warn(key, "zero gives nobody but root access: remove the option to get the default")
 	}
 	return mode
 }

@@ -30,13 +30,14 @@ const (
 // Config is the content of all files, with the defaults filled in.
 type Config struct {
 	// Variables holds the options that an environment variable overrides, by its name without VAULT_.
-	Variables     map[string]string
-	Namespace     string // of the templates and the sinks; see SetNamespace
-	Retries       int
-	NoKeepAlives  bool
-	ExitAfterAuth bool
-	PIDFile       string
-	LogFile       logfile.Config
+	Variables      map[string]string
+	Namespace      string // of the templates and the sinks; see SetNamespace
+	Retries        int
+	NoKeepAlives   bool
+	ExitAfterAuth  bool
+	ExitIsDisputed bool // ExitAfterAuth holds although a later file says false
+	PIDFile        string
+	LogFile        logfile.Config
 
 	Method    *Method // nil without auto_auth
 	Sinks     []Sink
@@ -52,7 +53,7 @@ const defaultRetries = 12
 const noEffectInVault = "it has no effect in Vault's agent either"
 
 // Load reads files, and the .hcl and .json files of folders. Templates and listeners add up. Any other
-// block or option of a later file replaces that of an earlier one.
+// block or option of a later file replaces that of an earlier one, except for connectionOptions.
 func Load(program Program, paths []string) (*Config, error) {
 	var files []file
 	for _, path := range paths {
@@ -86,6 +87,7 @@ func filesAt(path string) (files []string) {
 
 func decode(program Program, files []file) (*Config, error) {
 	var found findings
+	writtenToken, writtenExit := writtenTokenOption(program, files), lastValueInFiles(files, "exit_after_auth")
 	root := found.mergeFiles(program, files)
 	if program == ProxyProgram {
 		root.ignore("only `grove agent` renders templates and starts programs",
@@ -95,7 +97,7 @@ func decode(program Program, files []file) (*Config, error) {
 		Variables: map[string]string{
 			"LOG_LEVEL": root.text("log_level"), "LOG_FORMAT": root.text("log_format"),
 		},
-		NoKeepAlives:  len(root.names("disable_keep_alives", "disable_idle_connections")) > 0,
+		NoKeepAlives:  len(root.allNames("disable_keep_alives", "disable_idle_connections")) > 0,
 		ExitAfterAuth: root.boolean("exit_after_auth", false),
 		PIDFile:       root.text("pid_file"),
 		LogFile: logfile.Config{
@@ -116,6 +118,10 @@ func decode(program Program, files []file) (*Config, error) {
 	if err := errors.Join(found.errors...); err != nil {
 		return nil, err
 	}
+	if exits, _ := strconv.ParseBool(writtenExit); !exits {
+		c.ExitIsDisputed = c.ExitAfterAuth
+	}
+	c.settleTokenOption(root, writtenToken)
 	found.warnOfUnread()
 	c.Warnings = found.warnings
 	if err := c.validate(); err != nil { // a warning may name the cause
@@ -144,8 +150,13 @@ func (c *Config) SetNamespace(override string) {
 	c.Namespace, login.Namespace = process.NamespacePath(own), process.NamespacePath(ofLogin)
 }
 
+// needsToken reports whether the agent itself uses its token.
+func (c *Config) needsToken() bool {
+	return len(c.Rendering.Templates) > 0 || c.Exec != nil || c.Proxy.AddsToken
+}
+
 func (c *Config) validate() error {
-	needsToken := len(c.Rendering.Templates) > 0 || c.Exec != nil || c.Proxy.AddsToken
+	needsToken := c.needsToken()
 	wraps := c.Method != nil && c.Method.WrapTTL > 0
 	switch {
 	case c.Method == nil && needsToken:

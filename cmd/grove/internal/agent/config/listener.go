@@ -55,13 +55,9 @@ var serverOptions = []string{
 func decodeProxy(root *block, program Program) Proxy {
 	p := Proxy{Program: program, Caches: root.has("cache")}
 	cache, api := root.merged("cache"), root.merged("api_proxy")
-	p.AddsToken = convert(api, "use_auto_auth_token", false, `true, false or "force"`, func(text string) (bool, error) {
-		if p.ForcesToken = strings.EqualFold(text, "force"); p.ForcesToken {
-			return true, nil
-		}
-		return strconv.ParseBool(text)
-	})
-	cache.ignore("it belongs in the block api_proxy", "use_auto_auth_token")
+	use := convert(api, tokenOption, tokenUse{}, `true, false or "force"`, parseTokenUse)
+	p.AddsToken, p.ForcesToken = use.adds, use.forces
+	cache.ignore("it belongs in the block api_proxy", tokenOption)
 	if program == ProxyProgram && cache.boolean("disable_caching_dynamic_secrets", false) {
 		p.Caches = false
 	}
@@ -91,7 +87,7 @@ func decodeListener(b *block, program Program) Listener {
 	case "tcp":
 		l.Address = convert(b, "address", "127.0.0.1:8200", "an address, or a template that gives one", expandAddress)
 	case "unix":
-		l.Address, l.SocketMode = b.required("address"), b.mode("socket_mode")
+		l.Address, l.SocketMode = b.required("address"), b.exactMode("socket_mode")
 		l.SocketUser, l.SocketGroup = b.text("socket_user"), b.text("socket_group")
 	default:
 		b.fail("type", "got %q, want tcp or unix", b.label)
@@ -100,7 +96,8 @@ func decodeListener(b *block, program Program) Listener {
 		l.TLS = decodeListenerTLS(b)
 	}
 	if b.boolean("stale_reads", false) {
-		b.fail("stale_reads", "only a server has a state to read: set it in the server's listener that vault.address names")
+		b.warn("stale_reads", "ignored, because only a server has a state to read: "+
+			"set it in the server's listener that vault.address names")
 	}
 	for _, it := range slices.Clone(b.items) {
 		if slices.ContainsFunc(serverOptions, func(start string) bool { return strings.HasPrefix(it.key, start) }) {

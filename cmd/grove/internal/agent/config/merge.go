@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,11 +21,22 @@ var singleBlocks = []struct{ key, required string }{
 	{"exec", "command"},
 }
 
+// connectionOptions say where the server is, and how TLS reaches it. They belong together, so a block vault
+// takes them from an earlier one only if it has none of them.
+var connectionOptions = []string{
+	"address", "ca_cert", "ca_path", "client_cert", "client_key", "tls_server_name", "tls_skip_verify",
+}
+
 // mergeFiles returns a root block that has each of singleBlocks at most once.
 func (f *findings) mergeFiles(program Program, files []file) *block {
 	root := f.newBlock("", nil)
 	for _, next := range files {
 		b := &block{found: f, path: next.name + ": ", items: slices.DeleteFunc(slices.Clone(next.items), isUnset)}
+		for _, it := range next.items {
+			if isUnset(it) && root.has(it.key) && !b.has(it.key) {
+				b.warn(it.key, "an empty text does not undo the value of an earlier file: remove the option there")
+			}
+		}
 		if program == AgentProgram {
 			b.moveTokenOption()
 		}
@@ -43,26 +55,26 @@ func (f *findings) mergeFiles(program Program, files []file) *block {
 
 func isUnset(it item) bool { return !it.isBlock && it.text == "" }
 
-// moveTokenOption turns the older use_auto_auth_token of cache into a block api_proxy, unless the file
-// has one.
-func (b *block) moveTokenOption() {
-	if b.has("api_proxy") {
-		return
-	}
-	var option []item
-	for i, it := range b.items {
-		if strings.EqualFold(it.key, "cache") {
-			cache := block{items: slices.Clone(it.items)}
-			option = append(option, cache.remove("use_auto_auth_token")...)
-			b.items[i].items = cache.items
+// lastValue returns the last value of an option at the top level, or in the blocks of a name. It removes nothing.
+func lastValue(items []item, path ...string) (text string) {
+	for _, it := range items {
+		switch {
+		case !strings.EqualFold(it.key, path[0]):
+		case len(path) > 1:
+			text = cmp.Or(lastValue(it.items, path[1:]...), text)
+		default:
+			text = cmp.Or(it.text, text)
 		}
 	}
-	if len(option) == 0 {
-		return
+	return text
+}
+
+// lastValueInFiles is like lastValue, as if no block replaced another one.
+func lastValueInFiles(files []file, path ...string) (text string) {
+	for _, f := range files {
+		text = cmp.Or(lastValue(f.items, path...), text)
 	}
-	if uses, err := strconv.ParseBool(option[len(option)-1].text); uses || err != nil {
-		b.items = append(b.items, item{key: "api_proxy", isBlock: true, items: option})
-	}
+	return text
 }
 
 // joinRepeated removes the blocks of a name, and returns them as one. Vault refuses such a repetition.
@@ -90,11 +102,39 @@ func (b *block) replaceBlock(next item, required, fileName string) {
 			next.items = slices.Concat(earlier.items, next.items)
 			continue
 		}
+		keepsConnection := next.key == "vault" && !slices.ContainsFunc(connectionOptions, after.has)
 		for _, it := range earlier.items {
-			if !after.has(it.key) {
-				b.warn(next.key+"."+it.key, fmt.Sprintf("ignored, because %s replaces the whole block", fileName))
+			switch key := strings.ToLower(it.key); {
+			case after.has(key), isUnset(it):
+			case key == tokenOption: // settleTokenOption names it
+			case keepsConnection && slices.Contains(connectionOptions, key) && !skipsVerification(it):
+				next.items = append(next.items, it)
+			default:
+				b.warn(next.key+"."+it.key, fmt.Sprintf("ignored, because %s replaces the whole block: to keep it, %s",
+					fileName, howToRepeat(it)))
 			}
 		}
 	}
 	b.items = append(b.items, next)
+}
+
+// skipsVerification holds for the one connection option that a later block must ask for itself.
+func skipsVerification(it item) bool {
+	skips, err := strconv.ParseBool(it.text)
+	return strings.EqualFold(it.key, "tls_skip_verify") && (skips || err != nil)
+}
+
+func howToRepeat(it item) string {
+	if it.isBlock || it.inList {
+		return "repeat it in that file's block"
+	}
+	return fmt.Sprintf("add %s = %s to that file's block", it.key, literal(it.text))
+}
+
+// literal returns a value as a file has it.
+func literal(text string) string {
+	if text == "true" || text == "false" {
+		return text
+	}
+	return strconv.Quote(text)
 }

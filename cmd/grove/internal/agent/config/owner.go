@@ -25,3 +25,10 @@ func LookupOwner(userName, groupName string) (uid, gid int, err error) {
 	}
 	return uid, gid, nil
 }
+
+// isSameOwner reports whether two pairs of names or numbers have the same IDs.
+func isSameOwner(user1, group1, user2, group2 string) bool {
+	uid1, gid1, err1 := LookupOwner(user1, group1)
+	uid2, gid2, err2 := LookupOwner(user2, group2)
+	return err1 == nil && err2 == nil && uid1 == uid2 && gid1 == gid2
+}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -96,7 +97,7 @@ func decodeTemplate(b *block) Template {
 		Source: b.text("source"), Contents: b.text("contents"),
 		LeftDelimiter: b.text("left_delimiter"), RightDelimiter: b.text("right_delimiter"),
 		ErrorOnMissingKey: b.boolean("error_on_missing_key", false), ToleratesErrors: !b.boolean("error_fatal", true),
-		DeniedFunctions: b.names("function_denylist", "function_blacklist"), Sandbox: b.text("sandbox_path"),
+		DeniedFunctions: b.allNames("function_denylist", "function_blacklist"), Sandbox: b.text("sandbox_path"),
 	}
 	if (t.Source == "") == (t.Contents == "") {
 		b.fail("source", "want either source or contents")
@@ -108,15 +109,28 @@ func decodeFileTemplate(b *block) Template {
 	t := decodeTemplate(b)
 	t.Destination = File{
 		Path: b.required("destination"), Mode: b.mode("perms"),
-		User: cmp.Or(b.text("user"), b.text("uid")), Group: cmp.Or(b.text("group"), b.text("gid")),
 		CreateDirs: b.boolean("create_dest_dirs", true), Backup: b.boolean("backup", false),
 	}
+	t.Destination.User, t.Destination.Group = decodeOwner(b)
 	if t.Destination.Mode == NoPermissions { // for perms, Vault takes zero for the default
 		t.Destination.Mode = 0
 	}
 	t.Command, t.Wait = decodeCommand(b), decodeWait(b)
 	b.refuseUnread("") // a misspelled perms would expose the file
 	return t
+}
+
+// decodeOwner prefers user to uid, and group to gid.
+func decodeOwner(template *block) (user, group string) {
+	user, group = template.text("user"), template.text("group")
+	uid, gid := template.text("uid"), template.text("gid")
+	if user != "" && uid != "" && !isSameOwner(user, "", uid, "") {
+		template.warn("uid", "ignored, because user names another owner: remove user to apply it")
+	}
+	if group != "" && gid != "" && !isSameOwner("", group, "", gid) {
+		template.warn("gid", "ignored, because group names another group: remove group to apply it")
+	}
+	return cmp.Or(user, uid), cmp.Or(group, gid)
 }
 
 // decodeWait reads a block, or the texts "MIN" and "MIN:MAX".
@@ -138,27 +152,61 @@ func decodeWait(template *block) Wait {
 	return w
 }
 
+// commandBlock joins a template's blocks exec if they describe one command. Otherwise the last one counts.
+func commandBlock(template *block) *block {
+	commands := 0
+	for _, it := range template.items {
+		if strings.EqualFold(it.key, "exec") && (&block{items: it.items}).has("command") {
+			commands++
+		}
+	}
+	if template.has("command") {
+		commands++
+	}
+	if commands > 1 {
+		return template.last("exec")
+	}
+	return template.merged("exec")
+}
+
+const (
+	defaultCommandTimeout = 30 * time.Second
+	defaultKillTimeout    = 5 * time.Second
+)
+
 func decodeCommand(template *block) Command {
-	b := template.last("exec")
+	b := commandBlock(template)
 	env := b.merged("env")
+	outerTimeout, setsTimeout := template.durationOrZero("command_timeout", defaultCommandTimeout), b.has("timeout")
 	c := Command{
-		Args:    template.list("command"),
-		Timeout: b.durationOrZero("timeout", template.durationOrZero("command_timeout", 30*time.Second)),
+		Args:    template.values("command"),
+		Timeout: b.durationOrZero("timeout", outerTimeout),
 		Env: ctconfig.EnvConfig{
-			Pristine: new(env.boolean("pristine", false)), Custom: env.list("custom"),
-			Allowlist: env.names("allowlist", "whitelist"), Denylist: env.names("denylist", "blacklist"),
+			Pristine: new(env.boolean("pristine", false)), Custom: env.values("custom"),
+			Allowlist: env.names("allowlist", "whitelist"), Denylist: env.allNames("denylist", "blacklist"),
 		},
 	}
 	if b.has("kill_signal") || b.has("kill_timeout") {
 		c.KillSignal = b.signal("kill_signal", os.Interrupt)
 	}
-	c.KillTimeout = b.durationOrZero("kill_timeout", 5*time.Second)
+	c.KillTimeout = b.durationOrZero("kill_timeout", defaultKillTimeout)
 	b.ignore(noEffectInVault, "enabled", "reload_signal", "splay")
 	if b.has("command") {
-		c.Args = b.list("command")
+		c.Args = b.values("command")
 	}
 	if len(c.Args) > 0 && strings.TrimSpace(c.Args[0]) == "" {
 		c.Args = nil
+	}
+	const waitAdvice = "with zero, the agent neither waits for the command nor stops it: for that, write %s = %q"
+	switch {
+	case c.Args == nil:
+	case c.Timeout == 0 && setsTimeout:
+		b.warn("timeout", fmt.Sprintf(waitAdvice, "timeout", cmp.Or(outerTimeout, defaultCommandTimeout)))
+	case c.Timeout == 0:
+		template.warn("command_timeout", fmt.Sprintf(waitAdvice, "command_timeout", defaultCommandTimeout))
+	case c.KillTimeout == 0:
+		b.warn("kill_timeout", fmt.Sprintf("with zero, the command has no time to stop by itself: for that, write kill_timeout = %q",
+			defaultKillTimeout))
 	}
 	return c
 }
@@ -169,7 +217,7 @@ func decodeExec(root *block) *Exec {
 	}
 	b := root.merged("exec")
 	e := &Exec{
-		Args: b.list("command"), Restarts: b.choice("restart_on_secret_changes", "always", "never") == "always",
+		Args: b.values("command"), Restarts: b.choice("restart_on_secret_changes", "always", "never") == "always",
 		StopSignal: b.signal("restart_stop_signal", syscall.SIGTERM),
 	}
 	if len(e.Args) == 0 {

@@ -14,8 +14,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/vault/api"
 
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
@@ -34,8 +36,10 @@ const (
 // of its own credentials.
 type leaseCache struct {
 	store *credential.Store
+	log   hclog.Logger
 
-	inFlight sync.Map // for each key, a channel that closes when its first request is done
+	hasWarned atomic.Bool // of a foreign token
+	inFlight  sync.Map    // for each key, a channel that closes when its first request is done
 }
 
 // keyOf covers the credentials and every header that changes the meaning of a request.
@@ -73,8 +77,8 @@ func createsToken(route string) bool {
 	return strings.HasPrefix(route, "auth/token/create")
 }
 
-// accepts reports whether the response to a request may be held.
-func (c *leaseCache) accepts(r *http.Request, body []byte) bool {
+// isCacheable reports whether the response to a request may be held, if its token is in the store.
+func isCacheable(r *http.Request, body []byte) bool {
 	route := routeOf(r)
 	var fields struct {
 		DisplayName string `json:"display_name"`
@@ -86,14 +90,15 @@ func (c *leaseCache) accepts(r *http.Request, body []byte) bool {
 	case createsToken(route) && json.Unmarshal(body, &fields) == nil && fields.DisplayName == runDisplayName:
 		return false
 	}
-	return isLogin(route) || c.store.Holds(tokenOf(r))
+	return true
 }
 
 // roundTrip answers from the cache, or with send. Without its whole body, a request equals no other one.
 // Its credential is renewed all the same.
 func (c *leaseCache) roundTrip(r *http.Request, body []byte, whole bool, send func() (*http.Response, error),
 ) (*http.Response, error) {
-	key, accepted := keyOf(r, body), c.accepts(r, body)
+	key, cacheable := keyOf(r, body), isCacheable(r, body)
+	accepted := cacheable && (isLogin(routeOf(r)) || c.store.Holds(tokenOf(r)))
 	if !whole {
 		key.Name = rand.Text()
 	}
@@ -109,8 +114,29 @@ func (c *leaseCache) roundTrip(r *http.Request, body []byte, whole bool, send fu
 	}
 	if response.Header.Set("X-Cache", "MISS"); accepted {
 		c.add(r, key, response)
+	} else if cacheable {
+		c.warnOfForeignToken(r, response)
 	}
 	return response, nil
+}
+
+// warnOfForeignToken warns at the first lease or token that the cache leaves to its client.
+func (c *leaseCache) warnOfForeignToken(r *http.Request, response *http.Response) {
+	_, route := credential.SplitRoute(routeOf(r))
+	mayIssue := !strings.HasPrefix(route, "auth/") || createsToken(route)
+	if c.hasWarned.Load() || !mayIssue || !isJSONSuccess(response) {
+		return
+	}
+	body, whole := peek(&response.Body, maxBuffered)
+	if whole && isRenewable(body) && !credential.IsMetered(body) && !c.hasWarned.Swap(true) {
+		c.log.Warn("the cache does not renew what a client requests with a token from elsewhere: the client must renew it, "+
+			`or log in through the listener, or get the agent's token by use_auto_auth_token = "force" in api_proxy`,
+			"path", r.URL.Path)
+	}
+}
+
+func isJSONSuccess(response *http.Response) bool {
+	return response.StatusCode == http.StatusOK && strings.HasPrefix(response.Header.Get("Content-Type"), "application/json")
 }
 
 // awaitFirst lets equal requests at the same time share a credential. The caller must call done.
@@ -152,7 +178,7 @@ func (c *leaseCache) find(r *http.Request, key credential.Key) *http.Response {
 // add stores a response if it has issued something renewable. It leaves out renewals and rotations,
 // which issue nothing that a second request should get, and tokens whose uses the renewals would spend.
 func (c *leaseCache) add(r *http.Request, key credential.Key, response *http.Response) {
-	if response.StatusCode != http.StatusOK || !strings.HasPrefix(response.Header.Get("Content-Type"), "application/json") {
+	if !isJSONSuccess(response) {
 		return
 	}
 	body, whole := peek(&response.Body, anySize)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/vault/api"
 
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/config"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/credential"
 	"github.com/tokengrove/grove/cmd/grove/internal/agent/upstream"
@@ -91,6 +92,39 @@ func TestCacheHoldsEachLoginUntilItsEnd(t *testing.T) {
 		post(t, p, step.path, step.token, step.body)
 		if got := len(p.cfg.Store.Select(isCached)); got != step.want {
 			t.Errorf("%s %s: got %d entries, want %d", step.path, step.body, got, step.want)
+		}
+	}
+}
+
+func TestCacheWarnsOnceOfWhatItDoesNotRenew(t *testing.T) {
+	var log cmdtest.Buffer
+	p := newProxy(t, issuer(""))
+	p.cache.log = hclog.New(&hclog.LoggerOptions{Output: &log})
+	for _, step := range []struct {
+		path, token, body string
+		want              int
+	}{
+		{"/v1/auth/approle/login", "", "", 0},
+		{"/v1/auth/token/create", "t1", "", 0},
+		{"/v1/secret/shop", "foreign", "", 0},
+		{"/v1/auth/token/create", "foreign", `{"display_name":"run"}`, 0},
+		{"/v1/auth/token/create", "foreign", "", 1},
+		{"/v1/auth/token/create", "foreign", "", 1},
+	} {
+		post(t, p, step.path, step.token, step.body)
+		if got := strings.Count(log.String(), "does not renew"); got != step.want {
+			t.Errorf("%+v: got %d warnings", step, got)
+		}
+	}
+}
+
+func TestClearingTheCacheNeedsNoRequestHeader(t *testing.T) {
+	p := newProxy(t, issuer(""))
+	for path, wantsHeader := range map[string]bool{"/agent/v1/cache-clear": false, "/v1/secret/shop": true} {
+		w := httptest.NewRecorder()
+		p.handle(w, httptest.NewRequest("POST", path, strings.NewReader(`{"type":"all"}`)), &config.Listener{RequiresHeader: true})
+		if got := w.Code == http.StatusPreconditionFailed; got != wantsHeader {
+			t.Errorf("%s: got %d, want a refusal: %t", path, w.Code, wantsHeader)
 		}
 	}
 }

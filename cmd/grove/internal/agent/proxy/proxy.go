@@ -59,7 +59,7 @@ type Proxy struct {
 
 // New returns a Proxy.
 func New(c Config) *Proxy {
-	p := &Proxy{cfg: c, cache: leaseCache{store: c.Store}}
+	p := &Proxy{cfg: c, cache: leaseCache{store: c.Store, log: c.Log}}
 	p.reverse = httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(c.Server.URL)

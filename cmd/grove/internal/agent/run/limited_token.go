@@ -34,13 +34,16 @@ func (h *holder) commandToken(ctx context.Context) (string, error) {
 	response, err := h.createLimited(ctx, choice.policies, choice.scope)
 	created, err := parseToken(response, err)
 	if err != nil {
+		if choice.scope != nil && statusOf(err) == http.StatusForbidden {
+			err = fmt.Errorf(`%w; if your policy lists allowed_parameters for %s, add "scope" = [] to them`, err, createPath)
+		}
 		return "", fmt.Errorf("error creating the limited token below the run token: %w", err)
 	}
 	for _, warning := range slices.Concat(created.Warnings, response.Advice) {
 		switch {
 		case strings.Contains(warning, "unrecognized parameters") && strings.Contains(warning, "scope"):
 			return "", errors.New("the server cannot apply -policy to the policies of your entity and groups: " +
-				"upgrade it, or limit the command with -allow")
+				"upgrade it, or limit the command with -allow" + adviceToKeep(choice.cut))
 		case choice.scope != nil && strings.Contains(warning, outsideScope): // the purpose of -policy
 		case !strings.Contains(warning, cappedTTL):
 			h.job.Warn("%s", warning)
@@ -67,6 +70,23 @@ type policyChoice struct {
 	// scope is nil unless there is something to cut now, because it also cuts the policies that token roles
 	// give to the command's tokens.
 	scope []string
+	cut   []string // the policies of the entity and its groups that the scope takes away
+}
+
+// adviceToKeep returns the end of a message with the flags for some policies, or "" without any.
+func adviceToKeep(cut []string) string {
+	if len(cut) == 0 {
+		return ""
+	}
+	return "; to keep those policies, add -policy=" + strings.Join(cut, " -policy=")
+}
+
+// explainFailure names the policies that a failed command may have missed.
+func (h *holder) explainFailure() {
+	if cut := choosePolicies(h.job.Policies, h.auth).cut; len(cut) > 0 {
+		h.job.Warn("the failed command had only the named policies of your entity and groups, and not the others%s",
+			adviceToKeep(cut))
+	}
 }
 
 func choosePolicies(asked []string, parent *api.SecretAuth) (c policyChoice) {
@@ -89,9 +109,10 @@ func choosePolicies(asked []string, parent *api.SecretAuth) (c policyChoice) {
 	if len(c.policies) == 0 && slices.Contains(parent.TokenPolicies, defaultPolicy) {
 		c.policies = []string{defaultPolicy}
 	}
-	isCut := func(name string) bool { return !slices.Contains(c.scope, name) }
+	isKept := func(name string) bool { return slices.Contains(c.scope, name) }
+	c.cut = slices.DeleteFunc(slices.Clone(parent.IdentityPolicies), isKept)
 	// A child that names no policies gets all of its parent's.
-	if len(c.policies) > 0 && !slices.ContainsFunc(parent.IdentityPolicies, isCut) {
+	if len(c.policies) > 0 && len(c.cut) == 0 {
 		c.scope = nil
 	}
 	return c

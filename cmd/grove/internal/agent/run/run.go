@@ -140,7 +140,11 @@ func (j *Job) runBelow(ctx context.Context, env *process.Env, runToken *holder, 
 	if err != nil {
 		return nil, err
 	}
-	return j.runCommand(ctx, env, runToken, j.environment(env, token, w))
+	p, err := j.runCommand(ctx, env, runToken, j.environment(env, token, w))
+	if err == nil && p.ExitCode() != 0 && !p.Interrupted() {
+		runToken.explainFailure()
+	}
+	return p, err
 }
 
 func (j *Job) runCommand(ctx context.Context, env *process.Env, reader *holder, variables []string) (*child.Process, error) {
