@@ -96,6 +96,8 @@ var roleSchema = &engine.Schema{
 				Help: "Claim that must contain a list of groups."},
 			{Name: "claim_mappings", Kind: engine.Pairs,
 				Help: "Claims to copy into the metadata of a token, each with its key there."},
+			{Name: unverifiedCNFField, Kind: engine.Boolean,
+				Help: "A JWT whose cnf claim Grove cannot verify logs in without proof of its key. x5t#S256 always binds."},
 		}},
 		{Title: "Time limits", Advanced: true, Fields: []engine.Field{
 			{Name: "max_age", Kind: engine.Seconds,

@@ -56,17 +56,25 @@ func (m *method) login(ctx context.Context, rq *engine.Request) (*engine.Respons
 		return nil, err
 	}
 	rs.Login.SharedAlias, rs.Login.JWT = t.text("sub") != rs.Login.Alias, text
-	return rs, bindToConfirmation(rs.Login, t.claims)
+	return rs, r.bindToConfirmation(rs.Login, t.claims)
 }
 
 // bindToConfirmation gives a login the binding in the claim "cnf" (RFC 8705, 3.1), if there is one.
-func bindToConfirmation(l *engine.Login, c claims) error {
+func (r *role) bindToConfirmation(l *engine.Login, c claims) error {
 	if c["cnf"] == nil {
 		return nil
 	}
 	methods, _ := c["cnf"].(map[string]any)
-	if l.Thumbprint, _ = methods["x5t#S256"].(string); l.Thumbprint == "" {
-		return engine.Invalid("the JWT has the claim cnf, and Grove can verify only the method x5t#S256")
+	thumbprint, namesCertificate := methods["x5t#S256"]
+	if !namesCertificate {
+		if r.UnverifiedCNF {
+			return nil
+		}
+		return engine.Invalid("the JWT has the claim cnf, and Grove can verify only the method x5t#S256: "+
+			"set %s=true on the role to admit the JWT without proof of its key", unverifiedCNFField)
+	}
+	if l.Thumbprint, _ = thumbprint.(string); l.Thumbprint == "" {
+		return engine.Invalid("the x5t#S256 in the JWT's claim cnf is not the thumbprint of a certificate")
 	}
 	l.BindCertificate = true
 	return nil

@@ -159,3 +159,33 @@ func TestUnreachable(t *testing.T) {
 	w.issuer.advance(failureBackoff)
 	w.mustLogin(w.jwt(nil))
 }
+
+func TestRoleAdmitsUnverifiedConfirmation(t *testing.T) {
+	w := newTestMount(t).withJWKS(nil).withRole(nil)
+	unverifiable := []any{claims{"jkt": "key"}, claims{"jwk": claims{"kty": "EC"}}, claims{}, "text"}
+	for _, cnf := range unverifiable {
+		w.loginFails(fsm.Invalid, "set allow_unverified_cnf=true", w.jwt(claims{"cnf": cnf}))
+	}
+
+	allow := values{"role_type": "jwt", unverifiedCNFField: true}
+	rq := w.Request(engine.Write, "role/r", values{"name": "r", "role_type": "jwt", unverifiedCNFField: true})
+	rq.SupportsVersion = func(version uint32) bool { return version < unverifiedCNFVersion }
+	_, err := writeRole(t.Context(), rq)
+	w.Fails(fsm.Invalid, "needs cluster version 10", err)
+
+	w.Write("role/r", allow)
+	w.Write("role/r", values{"role_type": "jwt"})
+	w.Is(w.Must(engine.Read, "role/r", nil), unverifiedCNFField, true)
+	for _, cnf := range unverifiable {
+		if l := w.mustLogin(w.jwt(claims{"cnf": cnf})); l.BindCertificate {
+			t.Errorf("cnf %v: got a bound login, want an unbound one", cnf)
+		}
+	}
+	l := w.mustLogin(w.jwt(claims{"cnf": claims{"jkt": "key", "x5t#S256": "print"}}))
+	if !l.BindCertificate || l.Thumbprint != "print" {
+		t.Errorf("got %+v, want a login that is bound to the thumbprint", l)
+	}
+	for _, malformed := range []any{"", 7, nil} {
+		w.loginFails(fsm.Invalid, "not the thumbprint", w.jwt(claims{"cnf": claims{"x5t#S256": malformed}}))
+	}
+}

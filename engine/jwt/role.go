@@ -20,7 +20,18 @@ type role struct {
 	Leeways    leeways                 `json:"leeways,omitzero"`
 	Identity   identity                `json:"identity"`
 	Browser    browserConfig           `json:"browser"`
+	// UnverifiedCNF admits a JWT whose claim cnf has only methods that Grove cannot verify.
+	UnverifiedCNF bool `json:"allow_unverified_cnf,omitempty"`
 }
+
+const (
+	// unverifiedCNFField is the request field of role.UnverifiedCNF. Vault lacks it, so a read shows it
+	// only if it is set.
+	unverifiedCNFField = "allow_unverified_cnf"
+	// unverifiedCNFVersion is the cluster version from which all nodes know that field. An earlier node
+	// would refuse the logins, and drop the field when it changes the role.
+	unverifiedCNFVersion = 10
+)
 
 // Values of role_type.
 const (
@@ -82,6 +93,9 @@ func readRole(_ context.Context, rq *engine.Request) (*engine.Response, error) {
 		"oidc_scopes":           r.Browser.Scopes, "verbose_oidc_logging": r.Browser.Verbose,
 		"max_age": engine.Whole(r.Browser.MaxAge),
 	}
+	if r.UnverifiedCNF {
+		data[unverifiedCNFField] = true
+	}
 	r.Show(data)
 	r.Deprecated.Show(data)
 	return &engine.Response{Data: data}, nil
@@ -104,6 +118,11 @@ func writeRole(_ context.Context, rq *engine.Request) (*engine.Response, error) 
 		if err := applyFields(rq.Values); err != nil {
 			return nil, err
 		}
+	}
+	engine.Set(rq.Values, unverifiedCNFField, &r.UnverifiedCNF)
+	if rq.Boolean(unverifiedCNFField) && rq.SupportsVersion != nil && !rq.SupportsVersion(unverifiedCNFVersion) {
+		return nil, engine.Invalid("%s needs cluster version %d: finish the upgrade of all servers first",
+			unverifiedCNFField, unverifiedCNFVersion)
 	}
 	if err := r.CheckTTLs("ttl should not be greater than max ttl"); err != nil {
 		return nil, err

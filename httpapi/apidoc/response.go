@@ -148,7 +148,7 @@ func (b *builder) addEcho(op *Operation, r *Response) {
 		default:
 			r.Fields = append(r.Fields, Field{
 				Name: p.Name, Type: parseType(echoedTypes[p.Type]), Text: p.Meaning(), Echoed: true,
-				Optional: p.Compat || p.Name == engine.BindCertificateField,
+				Optional: p.Compat || p.Name == engine.BindCertificateField || p.Name == "allow_unverified_cnf",
 			})
 		}
 	}

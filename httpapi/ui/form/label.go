@@ -38,6 +38,7 @@ var (
 // fieldTitles has words for the fields whose names do not explain themselves.
 var fieldTitles = map[string]string{
 	"allow_token_displayname":                  "Allow the token's display name",
+	"allow_unverified_cnf":                     "Admit a JWT without proof of its key",
 	"allowed_entity_aliases":                   "Allowed owners, by alias",
 	"allowed_ip_sans_cidr":                     "Allowed networks of IP addresses",
 	"allowed_policies_glob":                    "Allowed policies, by pattern",
