@@ -320,8 +320,8 @@ func TestRefusalsAgree(t *testing.T) {
 			body["pkcs7"] = base64.StdEncoding.EncodeToString([]byte("document"))
 			m.login(body).want(400)
 		},
-		"GET request": func(m *mount) {
-			m.send(m.signed(func(l *request) { l.Method, l.URL, l.Body = "GET", l.URL+"?"+l.Body, "" })).want(400, "iam_http_request_method")
+		"PUT request": func(m *mount) {
+			m.send(m.signed(func(l *request) { l.Method = "PUT" })).want(400, "iam_http_request_method")
 			m.wantUnsent()
 		},
 		"action in the query": func(m *mount) {

@@ -23,13 +23,19 @@ var awsAuthorization = regexp.MustCompile(
 
 // verify checks a signature of version 4. It shares no code with the SDK, which signs.
 func (a *AWS) verify(r *http.Request, body []byte) (s awsSigner, service string, err error) {
-	m := awsAuthorization.FindStringSubmatch(r.Header.Get("Authorization"))
+	authorization, value := r.Header.Get("Authorization"), r.Header.Get
+	if query := r.URL.Query(); query.Has("X-Amz-Signature") { // presigned
+		value = query.Get
+		authorization = fmt.Sprintf("%s Credential=%s,SignedHeaders=%s,Signature=%s", value("X-Amz-Algorithm"),
+			value("X-Amz-Credential"), value("X-Amz-SignedHeaders"), value("X-Amz-Signature"))
+	}
+	m := awsAuthorization.FindStringSubmatch(authorization)
 	if m == nil {
 		return s, "", &awsError{403, "MissingAuthenticationToken", "The request has no signature."}
 	}
-	scope, service, signed, date := m[2], m[3], strings.Split(m[4], ";"), r.Header.Get("X-Amz-Date")
+	scope, service, signed, date := m[2], m[3], strings.Split(m[4], ";"), value("X-Amz-Date")
 	s, known := a.signers[m[1]]
-	if !known || s.Token != r.Header.Get("X-Amz-Security-Token") {
+	if !known || s.Token != value("X-Amz-Security-Token") {
 		return s, "", &awsError{403, "InvalidClientTokenId", "The access key or its session token is unknown."}
 	}
 	if at, err := time.Parse("20060102T150405Z", date); err != nil || time.Since(at).Abs() > 15*time.Minute {
@@ -50,7 +56,9 @@ func (a *AWS) verify(r *http.Request, body []byte) (s awsSigner, service string,
 }
 
 func canonicalRequest(r *http.Request, signed []string, body []byte) string {
-	lines := []string{r.Method, path.Clean("/" + r.URL.Path), strings.ReplaceAll(r.URL.Query().Encode(), "+", "%20")}
+	query := r.URL.Query()
+	query.Del("X-Amz-Signature")
+	lines := []string{r.Method, path.Clean("/" + r.URL.Path), strings.ReplaceAll(query.Encode(), "+", "%20")}
 	for _, name := range signed {
 		value := strings.Join(r.Header.Values(name), ",")
 		if name == "host" {

@@ -56,7 +56,7 @@ type endpoint struct {
 	client *http.Client
 }
 
-// send posts a request to an endpoint, and returns the body of a successful answer.
+// send sends a request to an endpoint, and returns the body of a successful answer.
 func (m *method) send(ctx context.Context, to endpointKey, r *signedRequest, retries int64) ([]byte, error) {
 	e, ok := m.endpoints.Get(to)
 	if !ok {
@@ -73,12 +73,12 @@ func (m *method) send(ctx context.Context, to endpointKey, r *signedRequest, ret
 	if retries < 0 {
 		retries = defaultRetries
 	}
-	return e.postWithRetries(ctx, r, retries)
+	return e.askWithRetries(ctx, r, retries)
 }
 
-func (e *endpoint) postWithRetries(ctx context.Context, r *signedRequest, retries int64) ([]byte, error) {
+func (e *endpoint) askWithRetries(ctx context.Context, r *signedRequest, retries int64) ([]byte, error) {
 	for backoff := firstBackoff; ; backoff, retries = 2*backoff, retries-1 {
-		body, transient, err := e.post(ctx, r)
+		body, transient, err := e.ask(ctx, r)
 		if !transient || retries == 0 {
 			return body, err
 		}
@@ -88,12 +88,17 @@ func (e *endpoint) postWithRetries(ctx context.Context, r *signedRequest, retrie
 	}
 }
 
-// post sends a request once. transient reports that a repetition may succeed.
-func (e *endpoint) post(ctx context.Context, r *signedRequest) (body []byte, transient bool, err error) {
-	rq, err := http.NewRequestWithContext(ctx, http.MethodPost, e.base+"/", strings.NewReader(r.body))
+// ask sends a request once. transient reports that a repetition may succeed.
+func (e *endpoint) ask(ctx context.Context, r *signedRequest) (body []byte, transient bool, err error) {
+	method := http.MethodPost
+	if r.query != "" {
+		method = http.MethodGet
+	}
+	rq, err := http.NewRequestWithContext(ctx, method, e.base+"/", strings.NewReader(r.body))
 	if err != nil {
 		return nil, false, fmt.Errorf("creating a request to %s: %w", e.service, err)
 	}
+	rq.URL.RawQuery = r.query
 	rq.Host, rq.Header = r.host, r.header.Clone()
 	rq.Header["Idempotency-Key"] = nil // is not sent, but lets net/http replace a closed idle connection
 	rs, err := e.client.Do(rq)

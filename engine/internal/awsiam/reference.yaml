@@ -120,10 +120,11 @@ routes:
       metadata has `role_id` and the values that `config/identity` selects."
     parameters:
       role: The name of the role. It defaults to the name of the caller's IAM role or user.
-      iam_http_request_method: (required) `POST`.
+      iam_http_request_method: (required) `POST`, or `GET` for a presigned URL.
       iam_request_url: (required) The signed URL in base64. Its host is that of STS or of `sts_endpoint`.
-      iam_request_body: (required) `Action=GetCallerIdentity&Version=2011-06-15` in base64.
-      iam_request_headers: (required) The headers with the signature, as a JSON object in base64. The object
+        Only a `GET` has a query, with the action, the version and the parameters of a signature.
+      iam_request_body: A `POST` needs `Action=GetCallerIdentity&Version=2011-06-15` in base64.
+      iam_request_headers: (required) The headers of the signed request, as a JSON object in base64. The object
         itself is accepted too.
       pkcs7: (compat) It belongs to a login by EC2 document, so any value is refused.
       identity: (compat) The same.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/textproto"
@@ -30,6 +31,15 @@ var listedHeaders = []string{
 	"X-Vault-Aws-Iam-Server-Id",
 }
 
+// The query of a GET can have only these parameters.
+var (
+	signatureParameters = []string{"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-SignedHeaders", "X-Amz-Signature"}
+	otherParameters     = []string{
+		"Action", "Version", "X-Amz-Content-Sha256", "X-Amz-Date", "X-Amz-Expires", "X-Amz-Security-Token",
+		"X-Amz-User-Agent", "x-amz-user-agent",
+	}
+)
+
 var (
 	headerName = lazyregexp.New(`^[\w.-]{1,128}$`)
 	regionName = lazyregexp.New(`^[a-z][a-z0-9-]{0,39}$`)
@@ -39,29 +49,42 @@ var (
 		` *, *SignedHeaders=([a-z0-9_.;-]+) *, *Signature=[0-9a-f]{64}$`)
 )
 
-// signedRequest is a request to STS or IAM.
+// signedRequest is a request to STS or IAM. It is a GET if it has a query, and otherwise a POST.
 type signedRequest struct {
 	host   string // as it was signed
 	header http.Header
+	query  string
 	body   string
 	region string // of the signature
 }
 
 // parseSignedRequest returns the request of a login, if it can only be a GetCallerIdentity that was
-// meant for this mount. Errors quote no values of headers, which include a session token.
+// meant for this mount. Errors quote no values of headers or of the query, which include a session token.
 func parseSignedRequest(v engine.Values, c *clientConfig) (*signedRequest, error) {
-	switch v.Text("iam_http_request_method") {
-	case http.MethodPost:
+	method := v.Text("iam_http_request_method")
+	switch method {
+	case http.MethodPost, http.MethodGet:
 	case "":
 		return nil, engine.Invalid("missing iam_http_request_method")
 	default:
-		return nil, engine.Invalid("invalid iam_http_request_method: only POST is allowed, and no presigned URL")
+		return nil, engine.Invalid("invalid iam_http_request_method: only POST and GET are allowed")
 	}
-	host, err := parseHost(v)
+	u, err := parseURL(v)
 	if err != nil {
 		return nil, err
 	}
-	body, err := parseBody(v)
+	r := &signedRequest{host: u.Host}
+	var query url.Values
+	switch {
+	case method == http.MethodGet:
+		query, err = parseQuery(v, u.RawQuery)
+		// STS gets the parameters that were checked, in the encoding that a signature covers.
+		r.query = strings.ReplaceAll(query.Encode(), "+", "%20")
+	case u.RawQuery != "":
+		err = engine.Invalid("iam_request_url: a POST cannot have a query, which could select another action")
+	default:
+		r.body, err = parseBody(v)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -69,17 +92,36 @@ func parseSignedRequest(v engine.Values, c *clientConfig) (*signedRequest, error
 	if err != nil {
 		return nil, err
 	}
-	m := authorization.FindStringSubmatch(sent.Get("Authorization"))
-	if m == nil {
-		return nil, engine.Invalid("iam_request_headers needs an Authorization header " +
-			"with a signature of version 4 for the service sts")
+	region, signed, err := parseSignature(sent, query)
+	if err != nil {
+		return nil, err
 	}
-	signed := strings.Split(m[2], ";")
 	if err := c.checkServerID(sent, signed); err != nil {
 		return nil, err
 	}
-	header, err := c.forwardedHeaders(sent, signed)
-	return &signedRequest{host: host, header: header, body: body, region: m[1]}, err
+	r.region = region
+	r.header, err = c.forwardedHeaders(sent, signed)
+	return r, err
+}
+
+// parseSignature returns the region and the signed headers of a request's only signature. That is in
+// the query of a presigned request, and otherwise in the header Authorization.
+func parseSignature(sent http.Header, query url.Values) (region string, signed []string, err error) {
+	text := sent.Get("Authorization")
+	if slices.ContainsFunc(signatureParameters, query.Has) {
+		isSent := func(name string) bool { return sent.Values(name) != nil }
+		if isSent("Authorization") || slices.ContainsFunc(signatureParameters, isSent) {
+			return "", nil, engine.Invalid("iam_request_headers cannot have a signature beside that of iam_request_url")
+		}
+		text = fmt.Sprintf("%s Credential=%s,SignedHeaders=%s,Signature=%s", query.Get("X-Amz-Algorithm"),
+			query.Get("X-Amz-Credential"), query.Get("X-Amz-SignedHeaders"), query.Get("X-Amz-Signature"))
+	}
+	m := authorization.FindStringSubmatch(text)
+	if m == nil {
+		return "", nil, engine.Invalid("the request needs a signature of version 4 for the service sts: " +
+			"an Authorization header in iam_request_headers, or for a GET a presigned iam_request_url")
+	}
+	return m[1], strings.Split(m[2], ";"), nil
 }
 
 func decodeField(v engine.Values, name string) (string, error) {
@@ -97,17 +139,36 @@ func decodeField(v engine.Values, name string) (string, error) {
 	return string(decoded), nil
 }
 
-// parseHost returns the host of the URL. A query or a path could select another action.
-func parseHost(v engine.Values) (string, error) {
+// parseURL refuses a path, which could select another action.
+func parseURL(v engine.Values) (*url.URL, error) {
 	text, err := decodeField(v, "iam_request_url")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Path != "" && u.Path != "/" {
-		return "", engine.Invalid("iam_request_url: want a URL such as %s/, without a path or a query", globalSTS)
+	if err != nil || u.Host == "" || u.User != nil || (u.Path != "" && u.Path != "/") {
+		return nil, engine.Invalid("iam_request_url: want a URL such as %s/, without a path", globalSTS)
 	}
-	return u.Host, nil
+	return u, nil
+}
+
+// parseQuery returns the parameters of a GET. Each has one value, so Grove and STS cannot read different ones.
+func parseQuery(v engine.Values, text string) (url.Values, error) {
+	query, err := url.ParseQuery(text)
+	if err != nil || query.Get("Action") != "GetCallerIdentity" {
+		return nil, engine.Invalid("iam_request_url: a GET needs a well-formed query with Action=GetCallerIdentity")
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		listed := slices.Contains(signatureParameters, name) || slices.Contains(otherParameters, name)
+		if !listed || len(query[name]) != 1 {
+			return nil, engine.Invalid("iam_request_url: the parameter %.40q is repeated, or is not one of "+
+				"GetCallerIdentity or of its signature", name)
+		}
+	}
+	if v.Text("iam_request_body") != "" { // it is not sent, and may only repeat the action
+		_, err = parseBody(v)
+	}
+	return query, err
 }
 
 func parseBody(v engine.Values) (string, error) {
@@ -197,7 +258,10 @@ func (c *clientConfig) forwardedHeaders(sent http.Header, signed []string) (http
 			needed = append(needed, name)
 		}
 	}
-	header := http.Header{"Authorization": sent["Authorization"]}
+	header := http.Header{}
+	if values := sent["Authorization"]; values != nil {
+		header["Authorization"] = values
+	}
 	for _, name := range needed {
 		name = textproto.CanonicalMIMEHeaderKey(name)
 		if !slices.Contains(listedHeaders, name) && !slices.Contains(c.AllowedHeaders, name) {
