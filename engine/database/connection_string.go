@@ -9,13 +9,15 @@ import (
 )
 
 // passwordPatterns match a password in a connection string, as their second group: in a URL, in a
-// MySQL DSN, in a query, and in a list of keywords. url.Parse would reject {{username}}.
+// MySQL DSN without and with an address, in a query, and in a list of keywords. url.Parse would reject
+// {{username}}. A DSN escapes nothing, so its password reaches from the first colon to the last @.
 var passwordPatterns = []struct {
 	*lazyregexp.Regexp
 	decode func(string) (string, error)
 }{
 	{lazyregexp.New(`(^[\w+]+://[^:/?#]*:)([^/?#]+)(@)`), url.PathUnescape},
-	{lazyregexp.New(`(^[^:/\s]*:)(/?[^/].*)(@(?:tcp[46]?|unix)\(|@/\w*$)`), verbatim},
+	{lazyregexp.New(`(?s)(^[^:]*:)(/|/?[^/].*)(@(?:tcp|unix)?/[^/]*$)`), verbatim},
+	{lazyregexp.New(`(?s)(^[^:]*:)(.+)(@(?:tcp[46]?|unix)\(|@[^@(]*\([^@]*\)/[^/]*$)`), verbatim},
 	{lazyregexp.New(`(?i)([?&]\w*password=)([^&]+)()`), url.QueryUnescape},
 	{lazyregexp.New(`(?i)((?:^|\s)\w*password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)()`), unquoteKeyword},
 }
@@ -25,7 +27,7 @@ func maskPasswords(text string) string {
 	for _, pattern := range passwordPatterns {
 		text = pattern.ReplaceAllStringFunc(text, func(match string) string {
 			parts := pattern.FindStringSubmatch(match)
-			if strings.Trim(parts[2], "'") == "{{password}}" {
+			if password := strings.Trim(parts[2], "'"); password == "{{password}}" || password == "//{{username}}:{{password}}" {
 				return match
 			}
 			return parts[1] + engine.Mask + parts[3]

@@ -33,6 +33,15 @@ func (a *account) updateValues(rq *engine.Request, fields engine.Fields) error {
 		if !ok {
 			continue
 		}
+		if text, _ := x.(string); strings.Contains(text, engine.Mask) {
+			if a.readsAs(name, text) {
+				continue // the client writes back what it has read
+			}
+			if _, password := cutPassword(text); password == engine.Mask {
+				return engine.Invalid("%s has %s in place of its password: write the password, or {{password}}",
+					name, engine.Mask)
+			}
+		}
 		if err := putJSON(&a.Values, name, x); err != nil {
 			return err
 		}
@@ -44,6 +53,12 @@ func (a *account) updateValues(rq *engine.Request, fields engine.Fields) error {
 		}
 	}
 	return nil
+}
+
+// readsAs reports whether a read shows the stored field as text.
+func (a *account) readsAs(name, text string) bool {
+	var stored string
+	return json.Unmarshal(a.Values[name], &stored) == nil && maskPasswords(stored) == text
 }
 
 func putJSON(into *map[string]json.RawMessage, name string, x any) error {

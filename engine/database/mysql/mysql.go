@@ -106,10 +106,12 @@ func configure(c *database.Connection) (*driver.Config, error) {
 	if err != nil || url == "" {
 		return nil, errURL
 	}
-	// Any client that can read the configuration can see the URL.
-	if conf.Passwd != "" && conf.Passwd != "{{password}}" {
-		return nil, engine.Invalid("connection_url has a password in it: " +
-			"replace it with {{password}} and set the password field")
+	// A rotation would lock Grove out of an account whose password only contains the placeholder. A read
+	// would take user://password@/ for a URL without a password, and show it.
+	partlyLiteral := conf.Passwd != "{{password}}" && strings.Contains(conf.Passwd, "{{password}}")
+	hasAddress := strings.HasSuffix(url[:strings.LastIndex(url, "/")], ")")
+	if partlyLiteral || (strings.HasPrefix(conf.Passwd, "//") && !hasAddress) {
+		return nil, errURL
 	}
 	if !c.Outside.AllowsFiles() && (conf.AllowAllFiles || !strings.HasPrefix(conf.Net, "tcp")) {
 		return nil, engine.Invalid("connection_url needs tcp(host:port), and cannot have allowAllFiles: " +

@@ -309,7 +309,8 @@ func TestConfiguration(t *testing.T) {
 		"":                                   "connection_url is invalid",
 		"{{username}}:s3cret":                "connection_url is invalid",
 		"{{username}}:s3cret@tcp(h)/?tls=no": "connection_url is invalid",
-		"{{username}}:s3cret@tcp(h)/":        "replace it with {{password}}",
+		"u:s3cret{{password}}@tcp(h)/":       "connection_url is invalid",
+		"u://s3cret@/":                       "connection_url is invalid",
 		"{{username}}:{{password}}@tcp(h)/":  "",
 	} {
 		_, err := New().Open(&database.Connection{Username: "u", Password: "p", Values: engine.Values{"connection_url": url}})
@@ -329,5 +330,17 @@ func TestConfiguration(t *testing.T) {
 	}
 	if conf.AllowAllFiles || conf.MultiStatements {
 		t.Error("allowAllFiles or multiStatements is enabled")
+	}
+}
+
+func TestPasswordInTheURL(t *testing.T) {
+	for _, password := range []string{"s3cret", "p@:/?w", "//w"} {
+		conf, err := configure(&database.Connection{
+			Password: "other", Outside: remote.Node(), Values: engine.Values{"connection_url": "u:" + password + "@tcp(h)/db"},
+		})
+		must(t, err)
+		if conf.Passwd != password {
+			t.Errorf("got the password %q, want %q", conf.Passwd, password)
+		}
 	}
 }
