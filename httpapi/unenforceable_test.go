@@ -26,6 +26,10 @@ func TestRestrictionThatGroveLacksIsRefused(t *testing.T) {
 		}},
 		{"token_policies_template_claims", arr{true}, []string{"auth/jwt/role/r"}},
 		{"override_allowed_server_names", arr{"a.example", arr{"a.example"}}, []string{"auth/jwt/config"}},
+		{"callback_mode", arr{"device", "direct"}, []string{"auth/jwt/role/r"}},
+		{"oauth2_metadata", arr{"id_token"}, []string{"auth/jwt/role/r"}},
+		{"enable_samaccountname_login", arr{true}, []string{"auth/ldap/config"}},
+		{"allowed_organizations", arr{"acme"}, []string{"auth/cert/certs/r"}},
 		{"credential_config", arr{obj{"password_policy": "p"}, "password_policy=p"}, []string{"database/roles/r", "database/static-roles/r"}},
 	} {
 		for _, path := range c.paths {

@@ -7,11 +7,14 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// restriction is a field by which a request restricts something in OpenBao, and which no route of Grove has.
+// restriction is a field by which a request restricts something or changes a login in Vault or OpenBao,
+// and which no route of Grove has.
 type restriction struct {
 	kind engine.Kind
 	// key, if it is set, is the only one of the field's pairs that restricts.
-	key     string
+	key string
+	// usual is the value of a Text field that asks for what Grove does anyway.
+	usual   string
 	instead string
 }
 
@@ -26,6 +29,18 @@ var unenforceable = map[string]restriction{
 	"override_allowed_server_names": {
 		kind: engine.Strings, instead: "the provider's certificate must name the host of its URL",
 	},
+	"callback_mode": {
+		kind: engine.Text, usual: "client", instead: "only the mode client exists, in which the browser returns to the client",
+	},
+	"oauth2_metadata": {
+		kind: engine.Strings, instead: "a login never returns the provider's tokens, but claim_mappings copies their claims",
+	},
+	"enable_samaccountname_login": {
+		kind: engine.Boolean, instead: "set userattr=sAMAccountName and a binddn, without upndomain",
+	},
+	"allowed_organizations": {
+		kind: engine.Strings, instead: "use allowed_organizational_units, or an authority for each organization",
+	},
 	"credential_config": {
 		kind: engine.Pairs, key: "password_policy", instead: "set password_policy on the connection",
 	},
@@ -39,6 +54,8 @@ func (r restriction) restricts(raw any) bool {
 	switch converted, err := convert(r.kind, raw); v := converted.(type) {
 	case bool:
 		return err != nil || v
+	case string:
+		return err != nil || v != r.usual
 	case []string:
 		return err != nil || slices.ContainsFunc(v, func(text string) bool { return text != "" })
 	case map[string]string:

@@ -41,6 +41,11 @@ grove secrets enable pki; cat ca.key ca.crt | grove write pki/config/ca pem_bund
 grove patch pki/issuer/default usage=issuing-certificates,ocsp-signing`)
 	o.mend("signs no revocation list", "")
 
+	o.run(`grove auth enable oidc
+grove write auth/oidc/role/direct user_claim=sub allowed_redirect_uris=https://grove.example/v1/auth/oidc/oidc/callback`)
+	o.mend("returns browsers only to the API",
+		"grove write auth/oidc/role/direct allowed_redirect_uris=http://localhost:8250/oidc/callback")
+
 	o.run(`grove auth enable userpass; grove write auth/userpass/users/bob password=a-long-password
 grove login -no-store -method=userpass username=bob password=a-long-password
 grove incident contain theft -owner=userpass:bob`)

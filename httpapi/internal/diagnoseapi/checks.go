@@ -48,6 +48,7 @@ var checks = []check{
 	{name: "emergency-rights", state: checkEmergencyRights, primaryOnly: true},
 	{name: "gateways", state: checkGateways, primaryOnly: true},
 	{name: "unbound-tokens", state: checkUnboundTokens, obstacle: func(f *facts) error { return f.unboundErr }, primaryOnly: true},
+	{name: "login-roles", state: checkLoginRoles, obstacle: func(f *facts) error { return f.loginRoleErr }, primaryOnly: true},
 	{name: "filters", state: checkFilters, primaryOnly: true},
 	{name: "origins", state: checkOrigins, obstacle: func(f *facts) error { return f.originErr }, primaryOnly: true},
 	{name: "incidents", state: checkIncidents, primaryOnly: true},

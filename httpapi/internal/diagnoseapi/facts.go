@@ -73,6 +73,9 @@ type facts struct {
 	unbound                           []string // token roles
 	originErr, unboundErr             error
 
+	directCallbackRoles []string
+	loginRoleErr        error
+
 	missingRights      []missingRight
 	intents            intentFacts
 	rootTokens         int
@@ -120,7 +123,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	state, err := n.Freeze()
 	if err != nil {
 		f.rootErr, f.issuerErr, f.unboundErr = err, err, err
-		f.traceErr = err
+		f.traceErr, f.loginRoleErr = err, err
 		return f
 	}
 	f.rootTokens, f.rootErr = countRootTokens(state, f.now)
@@ -130,6 +133,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	f.restoreTraces = findRestoreTraces(namespaces, state.Root())
 	f.readIssuers(n, state)
 	f.readMissingRights(n, state)
+	f.directCallbackRoles = directCallbackRoles(n, state.Root())
 	return f
 }
 
