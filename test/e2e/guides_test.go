@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
@@ -9,7 +11,7 @@ import (
 // TestGuides runs the guides that need nothing but a server.
 func TestGuides(t *testing.T) {
 	t.Parallel()
-	for name, programs := range map[string][]string{
+	programs := map[string][]string{
 		"docs/tokens.md":            nil,
 		"docs/api-keys.md":          nil,
 		"docs/agent.md":             nil,
@@ -44,10 +46,11 @@ func TestGuides(t *testing.T) {
 		"docs/usage.md":             nil,
 		"docs/why.md":               nil,
 		"docs/key-import.md":        nil,
-	} {
+	}
+	for _, name := range e2etest.SampleGuides(slices.Sorted(maps.Keys(programs))) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e2etest.NeedPrograms(t, programs...)
+			e2etest.NeedPrograms(t, programs[name]...)
 			files := t.TempDir()
 			start(t, 1).OpenPage(name, "/var/log/grove", files, "/var/backups/grove", files).Follow()
 		})

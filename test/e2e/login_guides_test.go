@@ -14,7 +14,6 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/oidctest"
 	"github.com/tokengrove/grove/test/testservices"
@@ -146,7 +145,7 @@ func TestLeasesGuide(t *testing.T) {
 	e2etest.NeedPrograms(t, "jq", "psql")
 	db := testservices.NewPostgreSQL(t)
 	// The test server's superuser has the name of the guide's account, which must not be a superuser.
-	setup := sqlBlock.FindStringSubmatch(cmdtest.ReadFile(t, "../../docs/leases.md"))[1]
+	setup := sqlBlock.FindStringSubmatch(e2etest.ReadManual(t, "docs/leases.md"))[1]
 	db.Exec(strings.ReplaceAll(setup, "grove", "engine") + "ALTER ROLE engine PASSWORD 'first'")
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(hook.Close)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 // TestRegionsGuide follows docs/regions.md with one node of the home region and the distant one, which get the options
@@ -15,7 +16,7 @@ func TestRegionsGuide(t *testing.T) {
 	t.Parallel()
 	const page = "docs/regions.md"
 	blocks := regexp.MustCompile("(?s)```hcl\nstorage \"raft\" \\{\n(.*?)\\}\n(.*?)```").
-		FindAllStringSubmatch(cmdtest.ReadFile(t, "../../"+page), -1)
+		FindAllStringSubmatch(e2etest.ReadManual(t, page), -1)
 	if len(blocks) != 3 {
 		t.Fatalf("got %d configurations, want one for each of 3 layouts", len(blocks))
 	}

@@ -245,7 +245,7 @@ func (s *boundShop) startTLSGateway(t *testing.T, name, line string) (address st
 		":8080", fmt.Sprint(":", port), "127.0.0.1:3000", application.Listener.Addr().String(), "/etc/shop", s.dir,
 		":8200", node, ":8210", node, ":8220", node,
 	}
-	row := regexp.MustCompile(`\| ` + name + " \\|.*`(.*/etc/shop[^`]*)`").FindStringSubmatch(cmdtest.ReadFile(t, "../../../docs/gateways.md"))
+	row := regexp.MustCompile(`\| ` + name + " \\|.*`(.*/etc/shop[^`]*)`").FindStringSubmatch(e2etest.ReadManual(t, "docs/gateways.md"))
 	if row == nil {
 		t.Fatal("the manual has no row for TLS")
 	}

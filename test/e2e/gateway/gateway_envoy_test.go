@@ -15,6 +15,7 @@ import (
 	health "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/freeport"
 	"github.com/tokengrove/grove/test/testservices"
 )
@@ -70,7 +71,7 @@ func startWithEnvoyListener(t *testing.T) (*cluster, *grpc.ClientConn) {
 	authority := testservices.NewAuthority(t, "envoy", time.Now())
 	cmdtest.WriteFile(t, filepath.Join(dir, "envoy-ca.pem"), authority.PEM())
 	local := strings.NewReplacer("127.0.0.1:9191", address, "/etc/grove/grove.pem", cert, "/etc/grove/grove-key.pem", key, "/etc/grove", dir)
-	c := start(t, 1, local.Replace(cmdtest.ReadFile(t, "../../../docs/gateways/envoy.hcl")))
+	c := start(t, 1, local.Replace(e2etest.ReadManual(t, "docs/gateways/envoy.hcl")))
 
 	config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{*authority.Issue("envoy")}}
 	config.RootCAs.AppendCertsFromPEM([]byte(cmdtest.ReadFile(t, cert)))

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
@@ -38,7 +37,7 @@ func TestKeyChecksOfTheRecipes(t *testing.T) {
 		t.Run(language.name, func(t *testing.T) {
 			e2etest.NeedPrograms(t, language.program)
 			block := regexp.MustCompile("(?s)```" + language.name + "\n(.*?)```")
-			script, want := block.FindStringSubmatch(cmdtest.ReadFile(t, "../../../docs/recipes.md"))[1], ""
+			script, want := block.FindStringSubmatch(e2etest.ReadManual(t, "docs/recipes.md"))[1], ""
 			budgeted, once := c.shopToken("budget_requests", 1), c.shopToken("num_uses", 1)
 			for _, row := range [][4]string{
 				{grove, key, "read", "200 1"}, {grove, key, "delete", "403 0"},

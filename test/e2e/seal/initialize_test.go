@@ -11,13 +11,14 @@ import (
 	"testing"
 
 	"github.com/tokengrove/grove/cmd/grove/cmdtest"
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
 const adminPassword = "a password from the environment"
 
 // initializeExample returns the blocks of docs/initialize.md.
 func initializeExample(t *testing.T) string {
-	return regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(cmdtest.ReadFile(t, "../../../docs/initialize.md"))[1]
+	return regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(e2etest.ReadManual(t, "docs/initialize.md"))[1]
 }
 
 // logInAsAdmin waits for the cluster, and checks that the administrator's token is the only one.

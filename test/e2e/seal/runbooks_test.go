@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 	"github.com/tokengrove/grove/test/s3test"
 )
 
@@ -42,6 +43,9 @@ func TestRunbooks(t *testing.T) {
 		"https://grove.a.example.com:8200", survivor.URL, "https://grove.b.example.com:8200", b.Nodes[0].URL,
 		"https://grove.new.example.com:8200", fresh.Nodes[0].URL)
 	p.Env = append(append(p.Env, store.Environment()...), "admin_of_a="+a.Root, "root_of_b="+b.Root, "an_old_token="+service)
+	if e2etest.ReleaseFolder() != "" {
+		p.Env = append(p.Env, "root_of_a="+a.Root) // the name of admin_of_a in release 0.7.0
+	}
 	for _, file := range []string{"keys-of-b.txt", "old-keys.txt"} {
 		p.WriteFile(file, strings.Join(keysOfB[:3], "\n"))
 	}
@@ -69,9 +73,10 @@ func TestRunbooks(t *testing.T) {
 	a.Restart(survivor)
 	p.Run("until grove token lookup")
 	wantService(200, a)
-	// The survivor alone is a healthy cluster, but the loop for a lost node must wait for that node.
+	// The survivor alone is a healthy cluster, but the loop for a lost node must wait for that node. The loop
+	// of release 0.7.0 does not.
 	once := strings.Replace(p.Example("autopilot state"), "sleep 1", "echo waiting; break", 1)
-	if out := p.RunScript(once); !strings.Contains(out, "waiting") {
+	if out := p.RunScript(once); !strings.Contains(out, "waiting") && e2etest.ReleaseFolder() == "" {
 		t.Errorf("the loop has ended before the node has joined: %s", out)
 	}
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 	"github.com/tokengrove/grove/test/e2e/internal/e2etest"
 )
 
@@ -17,7 +16,7 @@ func TestTransitGuide(t *testing.T) {
 	service := start(t, 1)
 	p := service.OpenPage("docs/transit.md")
 	p.Follow()
-	block := regexp.MustCompile(`(?ms)^seal "transit" \{.*?^\}\n`).FindString(cmdtest.ReadFile(t, "../../../docs/transit.md"))
+	block := regexp.MustCompile(`(?ms)^seal "transit" \{.*?^\}\n`).FindString(e2etest.ReadManual(t, "docs/transit.md"))
 	c := start(t, 1, strings.NewReplacer(
 		"https://keys.example:8200", service.Nodes[0].URL, "/etc/grove/seal.token", filepath.Join(p.Dir, "seal.token"),
 	).Replace(block))

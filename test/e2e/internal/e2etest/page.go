@@ -73,16 +73,21 @@ func OpenPage(t *testing.T, name string, replacements ...string) *Page {
 
 func (p *Page) readExamples(name string, replacements []string) {
 	p.T.Helper()
-	text := strings.NewReplacer(replacements...).Replace(cmdtest.ReadFile(p.T, filepath.Join(repositoryRoot(), name)))
-	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
-		p.Examples = append(p.Examples, shellExample.FindAllString(block[1], -1)...)
-	}
+	text := applyDifferences(name, ReadManual(p.T, name))
+	p.Examples = splitExamples(strings.NewReplacer(replacements...).Replace(text))
 	p.T.Cleanup(func() {
 		unused := slices.DeleteFunc(p.Examples, func(e string) bool { return p.used[e] })
 		if len(unused) > 0 && !p.T.Failed() && !p.T.Skipped() {
 			p.T.Errorf("%s has examples that the test did not run:\n%s", name, strings.Join(unused, ""))
 		}
 	})
+}
+
+func splitExamples(page string) (examples []string) {
+	for _, block := range shellBlock.FindAllStringSubmatch(page, -1) {
+		examples = append(examples, shellExample.FindAllString(block[1], -1)...)
+	}
+	return examples
 }
 
 // Example returns the only example that contains words, and marks it as used. Calling it directly
@@ -121,7 +126,7 @@ func (p *Page) WriteFile(name, text string) {
 func (p *Page) CopyFiles(folder string, replacements ...string) {
 	p.T.Helper()
 	target := filepath.Join(p.Dir, folder)
-	if err := os.CopyFS(target, os.DirFS(filepath.Join(repositoryRoot(), folder))); err != nil {
+	if err := os.CopyFS(target, os.DirFS(filepath.Join(manualRoot(), folder))); err != nil {
 		p.T.Fatal(err)
 	}
 	files, _ := filepath.Glob(filepath.Join(target, "*")) // the pattern is valid
