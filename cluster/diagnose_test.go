@@ -280,6 +280,8 @@ func TestDiagnoseNamesStoredRestrictionsWithoutEffect(t *testing.T) {
 	o.wantFinding("has a restriction without effect", "write the policy again")
 	store(`path "a/{{identity.entity.id}}" { capabilities = ["deny"] }`, 0)
 	o.wantFinding("has a deny with an inactive template", "write it again")
+	store("# note\rpath \"a\" { capabilities = [\"read\"] }\r", 0)
+	o.wantFinding("an old Mac line end (CR) hides", "write it again")
 
 	store(`path "a" { capabilities = ["read"] mfa_methods = ["m"] }`, time.Millisecond)
 	harness.Await(t, "the leader's deletion of the expired policy", func() (deleted bool) {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/token"
+
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // Limits of a policy. The length limits are the same as in Vault.
@@ -47,7 +49,15 @@ func (k unknownKeys) check(allowed string) error {
 	return fmt.Errorf("unknown key %q: want one of %s", slices.Sorted(maps.Keys(k))[0], allowed)
 }
 
-// Parse parses a policy. It rejects a policy that no password can satisfy.
+// ParseDraft parses a text that is about to be written, with any line ends. Parse accepts the result's Text.
+func ParseDraft(text string) (*Policy, error) {
+	if len(text) > maxText {
+		return Parse(text) // refuses it unread
+	}
+	return configtext.Parse(text, Parse)
+}
+
+// Parse parses a stored policy. It rejects a policy that no password can satisfy.
 func Parse(text string) (p *Policy, err error) {
 	// The HCL 1 parser panics on some inputs.
 	defer func() {

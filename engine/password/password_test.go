@@ -119,3 +119,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestADraftMayHaveAnyLineEnds(t *testing.T) {
+	const text = "length = 8\n# note\rrule \"charset\" { charset = \"abcdef\" }\r\n"
+	if p, err := ParseDraft(text); err != nil || p.Text != strings.Replace(text, "\r", "\n", 1) {
+		t.Errorf("got %+v, %v, want the policy with LF after its comment", p, err)
+	}
+}

@@ -12,11 +12,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/hcl/ast"
+	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
 	jsonscanner "github.com/hashicorp/hcl/json/scanner"
 	jsontoken "github.com/hashicorp/hcl/json/token"
 
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // Diagnostic is an error or warning about a part of a policy's text.
@@ -32,9 +34,27 @@ type Diagnostic struct {
 const maxDiagnostics = 50
 
 // Diagnose locates the problems of a policy: first errors, then warnings, each in the order of the
-// text. The result has an error exactly if Parse or CheckRestrictions refuses the text, except that
-// a text above maxDecodeCost only gets a warning. api may be nil.
+// text. The result has an error exactly if ParseDraft or CheckRestrictions refuses the text, except
+// that a text above maxDecodeCost only gets a warning. api may be nil.
 func Diagnose(api API, text string) []Diagnostic {
+	if len(text) > MaxText {
+		return diagnoseVerbatim(api, text) // refuses it unread
+	}
+	all, err := configtext.Parse(text, func(text string) ([]Diagnostic, error) {
+		all := diagnoseVerbatim(api, text)
+		if len(all) > 0 && !all[0].Warning {
+			return all, errors.New(all[0].Message)
+		}
+		return all, nil
+	})
+	if err != nil && len(all) == 0 { // the encoding is wrong
+		return []Diagnostic{errorAt(token.Token{Pos: positionIn(err.Error())}, err.Error())}
+	}
+	return all
+}
+
+// diagnoseVerbatim is Diagnose for a text as Parse takes it.
+func diagnoseVerbatim(api API, text string) []Diagnostic {
 	errs, warnings, tooCostly := diagnoseItems(text)
 	if tooCostly {
 		return []Diagnostic{warningAt(token.Token{}, "this policy is too complex to check before it is saved")}
@@ -44,6 +64,9 @@ func Diagnose(api API, text string) []Diagnostic {
 			errs = append(errs, syntaxDiagnostic(text, err))
 		} else {
 			warnings = append(warnings, diagnoseEffects(api, &p)...)
+			for _, message := range configtext.Warnings(text) {
+				warnings = append(warnings, warningAt(token.Token{Pos: positionIn(message)}, message))
+			}
 		}
 	}
 	byLine := func(a, b Diagnostic) int { return cmp.Compare(a.Line, b.Line) }
@@ -192,19 +215,26 @@ var tokenNames = strings.NewReplacer(
 )
 
 func syntaxDiagnostic(text string, err error) Diagnostic {
-	var at token.Token
+	err = configtext.Explain(text, err)
+	_, isLocated := errors.AsType[*parser.PosError](err)
 	var syntax *json.SyntaxError
-	if isJSON(text) && errors.As(json.Unmarshal([]byte(text), new(json.RawMessage)), &syntax) {
+	if !isLocated && isJSON(text) && errors.As(json.Unmarshal([]byte(text), new(json.RawMessage)), &syntax) {
 		return errorAt(token.Token{Pos: lastPosition(text[:syntax.Offset])}, syntax.Error())
 	}
-	if m := errorPosition.FindStringSubmatch(err.Error()); m != nil {
-		at.Pos.Line, _ = strconv.Atoi(m[1] + m[3] + m[5])
-		at.Pos.Column, _ = strconv.Atoi(m[2] + m[4] + m[6])
-	}
+	at := token.Token{Pos: positionIn(err.Error())}
 	if end := lastPosition(strings.TrimRight(text, " \t\r\n")); at.Pos.Line > end.Line {
 		at.Pos = end
 	}
 	return errorAt(at, tokenNames.Replace(err.Error()))
+}
+
+// positionIn returns the position that a message names, if any.
+func positionIn(message string) (at token.Pos) {
+	if m := errorPosition.FindStringSubmatch(message); m != nil {
+		at.Line, _ = strconv.Atoi(m[1] + m[3] + m[5])
+		at.Column, _ = strconv.Atoi(m[2] + m[4] + m[6])
+	}
+	return at
 }
 
 // lastPosition returns the position of the last character of text.

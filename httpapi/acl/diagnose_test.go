@@ -28,6 +28,10 @@ var diagnosed = []struct {
 	{"two expirations", "path \"a\" {\n expiration = \"1\"\n expiration = \"2\"\n}", []string{"3:2+1 The argument"}},
 	{"warning", `path "v1/a" {}`, []string{`1:6+6 path "v1/a" never matches`}},
 	{"JSON", "{\"path\": {\n\"a\": {\"capabilities\": [\"read\"]},\n\"b\": {\"capabilities\": [\"a\"]}}}", []string{`3:24+3 path "b"`}},
+	{"CR", "# c\rpaht \"a\" {}\r", []string{`2:1+4 invalid key "paht"`}},
+	{"typographic quote in JSON", "{\r“path”: {}}", []string{"2:1+1 the typographic quote"}},
+	{"joined strings", "path \"a\" {\n required_parameters = [\"a”, “b\"]\n}", []string{"2:27+1 the typographic quote"}},
+	{"Latin-1", "\n# \xe9", []string{"2:3+1 this is not UTF-8"}},
 	{"JSON syntax", "{\"path\": {\n\"a\": x}}", []string{"2:6+1 invalid character 'x'"}},
 }
 
@@ -92,7 +96,7 @@ func FuzzDiagnose(f *testing.F) {
 		f.Add(tc.text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		p, err := Parse("", text)
+		p, err := ParseDraft("", text)
 		if err == nil {
 			Activate(&p, false)
 			if _, err = Review(nil, &p); err == nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tokengrove/grove/engine/selector"
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // ignoredStanzaKeys are the valid keys of a stanza that have no effect in Grove.
@@ -40,6 +41,7 @@ func Review(api API, p *policy.Policy) (warnings []string, err error) {
 	if warning := controlCharacterWarning(p.Text); warning != "" {
 		warnings = append(warnings, warning)
 	}
+	warnings = append(warnings, configtext.Warnings(p.Text)...)
 	l := &linter{api: api, policies: []policy.Policy{*p}}
 	for i := range p.Rules {
 		r := &p.Rules[i]

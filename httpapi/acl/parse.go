@@ -15,6 +15,7 @@ import (
 	jsontoken "github.com/hashicorp/hcl/json/token"
 
 	"github.com/tokengrove/grove/fsm/policy"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // MaxText is the maximum size of a policy's text in bytes.
@@ -22,8 +23,8 @@ const MaxText = 1 << 20
 
 var topLevelKeys = []string{"name", "path"}
 
-// Parse parses the text of a policy. Errors have Vault's wording, without its prefix "failed to
-// parse policy: ".
+// Parse parses the text of a stored policy, in which a lone CR ends no line. ParseDraft parses a new text.
+// Errors have Vault's wording, without its prefix "failed to parse policy: ".
 func Parse(name, text string) (p policy.Policy, err error) {
 	// The HCL 1 parser panics on some invalid texts. Such a panic becomes an error.
 	defer func() {
@@ -100,7 +101,10 @@ func parseObjects(text string) (*ast.ObjectList, error) {
 	}
 	f, err := hcl.Parse(markFlags(text))
 	if err != nil {
-		return nil, ExplainParseError(text, err)
+		if configtext.IsJSON(text) && !isJSON(text) {
+			return nil, errors.New("a policy in JSON cannot have a comment: remove it")
+		}
+		return nil, err
 	}
 	list, ok := f.Node.(*ast.ObjectList)
 	if !ok {
@@ -198,36 +202,25 @@ func Format(text string) (out string, err error) {
 			out, err = "", fmt.Errorf("not a policy: %v", r)
 		}
 	}()
-	if _, err := Parse("", text); err != nil {
+	p, err := parseMended("", text)
+	if err != nil {
 		return "", fmt.Errorf("failed to parse policy: %w", err)
 	}
-	b, err := printer.Format([]byte(text))
+	b, err := printer.Format([]byte(p.Text))
 	if err != nil {
 		return "", fmt.Errorf("failed to format policy: %w", err)
 	}
 	return string(b), nil
 }
 
-// ExplainParseError adds the likely cause to a syntax error of the HCL library. Word processors
-// replace quotes and spaces by similar characters, which are hard to see.
+// ExplainParseError adds the likely cause to an error of the HCL library.
 func ExplainParseError(text string, err error) error {
-	var at *parser.PosError
-	if !errors.As(err, &at) {
+	at, ok := errors.AsType[*parser.PosError](err)
+	if ok && strings.HasPrefix(at.Err.Error(), "unknown slice type") {
+		at.Err = errors.New(`this has to be a list, such as ["a", "b"]`)
 		return err
 	}
-	text = strings.ReplaceAll(text, "\r\n", "\n") // the parser normalizes line ends too
-	switch why := at.Err.Error(); {
-	case why == "illegal char" && at.Pos.Offset < len(text):
-		r, _ := utf8.DecodeRuneInString(text[at.Pos.Offset:])
-		hint := ""
-		if strings.ContainsRune("“”„‟«»‘’‚‛′″", r) {
-			hint = `: write "`
-		}
-		at.Err = fmt.Errorf("%q (%U) is not allowed here%s", r, r, hint)
-	case strings.HasPrefix(why, "unknown slice type"):
-		at.Err = errors.New(`this has to be a list, such as ["a", "b"]`)
-	}
-	return err
+	return configtext.Explain(text, err)
 }
 
 // flagMark starts a string that stands for true or false.

@@ -83,8 +83,6 @@ func TestParseRefuses(t *testing.T) {
 		{"open string", `path "x`, `At 1:8: literal not terminated`},
 		{"not JSON", `{"path":{]`, ``},
 		{"one text for the capabilities", `path "x" { capabilities = "read" }`, `path "x": At 1:27: this has to be a list, such as ["a", "b"]`},
-		{"quotes of a word processor", "path “x” {}", `At 1:6: '“' (U+201C) is not allowed here: write "`},
-		{"a space that does not break", "path \"x\" {}\r\n\u00a0", `At 2:1: '\u00a0' (U+00A0) is not allowed here`},
 		{"one text for the values", `path "x" { allowed_parameters = { "a" = "b" } }`, ``},
 		{"unknown key at the top", `other = 1`, "1 error occurred:\n\t* invalid key \"other\" on line 1\n\n"},
 		{"unknown keys at the top", "other = 1\nmore = 2", "2 errors occurred:\n\t* invalid key \"other\" on line 1\n\t* invalid key \"more\" on line 2\n\n"},

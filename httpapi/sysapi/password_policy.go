@@ -51,11 +51,12 @@ func writePasswordPolicy(rq *request.Context) (*wire.Response, error) {
 	if b, err := base64.StdEncoding.DecodeString(text); err == nil {
 		text = string(b)
 	}
-	if _, err := password.Parse(text); err != nil {
+	p, err := password.ParseDraft(text)
+	if err != nil {
 		return nil, apierror.New(http.StatusBadRequest, apierror.Multi("invalid password policy: "+err.Error()))
 	}
 	return nil, changePasswordPolicies(rq, fsm.Write{
-		Kind: fsm.WritePut, Key: password.Key(rq.Fields.Text("name")), Value: []byte(text),
+		Kind: fsm.WritePut, Key: password.Key(rq.Fields.Text("name")), Value: []byte(p.Text),
 	})
 }
 

@@ -55,7 +55,7 @@ func decodePolicy(rq *request.Context, text string) (*fsm.PutPolicy, error) {
 	if err := rq.Pacer().AwaitTurnToParse(len(text)); err != nil {
 		return nil, err
 	}
-	p, err := acl.Parse(name, text)
+	p, err := acl.ParseDraft(name, text)
 	switch {
 	case err != nil:
 		return nil, apierror.BadRequest("failed to parse policy: %v", err)

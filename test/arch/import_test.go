@@ -100,7 +100,7 @@ var libraries = map[string][]string{
 	// The logger of raft.
 	"github.com/hashicorp/go-hclog": {"cmd", "cluster", "httpapi", "engine/plugin", "engine/pluginhost"},
 	// Policies and configurations are written in it.
-	"github.com/hashicorp/hcl": {"httpapi/acl", "engine/password", "cmd"},
+	"github.com/hashicorp/hcl": {"httpapi/acl", "engine/password", "cmd", "internal/configtext"},
 	// Address templates.
 	"github.com/hashicorp/go-sockaddr": {"cmd"},
 	// Shamir's secret sharing, for unseal keys.
@@ -148,7 +148,7 @@ var libraries = map[string][]string{
 	// Trees of text.
 	"github.com/xlab/treeprint": {"cmd"},
 	// Positions in JSON configurations.
-	"github.com/tailscale/hujson": {"cmd"},
+	"github.com/tailscale/hujson": {"cmd", "internal/configtext"},
 	// The source of encoding/json/v2, which reads the parts of a combined request in one pass.
 	"github.com/go-json-experiment/json": {"httpapi/internal/combinedapi"},
 	// Quantiles in bounded memory.
@@ -178,7 +178,9 @@ var libraries = map[string][]string{
 	// StartTLS before go-ldap has the connection.
 	"github.com/go-asn1-ber/asn1-ber": {"engine/ldap"},
 	// File encodings; names as directories fold them; decomposed accents in policies; similar names.
-	"golang.org/x/text": {"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername"},
+	"golang.org/x/text": {
+		"cmd", "engine/ldap", "httpapi/acl", "httpapi/keyimport", "httpapi/internal/customername", "internal/configtext",
+	},
 	// International domain names.
 	"golang.org/x/net/idna": {"engine"},
 	// The timer slack; the foreground of a terminal; statx; faccessat; processor times;

@@ -58,7 +58,7 @@ func readDraftPolicy(name, file string) (*policy.Policy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the draft: %w", err)
 	}
-	p, err := acl.Parse(name, text)
+	p, err := acl.ParseDraft(name, text)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the draft %s: %w", file, err)
 	}

@@ -123,6 +123,9 @@ func checkPolicy(old object, text string) error {
 	case old.flag("inactive_templates"):
 		return conflict("the templates of the policy match nothing at the old server, but would apply in Grove: " +
 			"review it, and write it again there")
+	case acl.HasHiddenRules(text):
+		return conflict("a comment with an old Mac line end (CR) hides rules at the old server, which would apply in " +
+			"Grove: review the policy, and write it again there with LF")
 	}
 	return nil
 }

@@ -119,7 +119,8 @@ func (m *migration) withholdText(path, text string, present object) string {
 		return present.text("policy")
 	}
 	text = present.text("policy") + "\n" + withheldMark + denyRules(tightened)
-	if _, err := acl.Parse("", text); err != nil || strings.HasPrefix(strings.TrimSpace(text), "{") { // JSON takes no more
+	isJSON := strings.HasPrefix(strings.TrimSpace(text), "{") // takes no more
+	if _, err := acl.Parse("", text); err != nil || isJSON || acl.HasHiddenRules(text) {
 		text = withheldMark + denyRules(slices.Concat(before, tightened))
 	}
 	return text

@@ -20,6 +20,7 @@ import (
 	table "github.com/tokengrove/grove/fsm/audit"
 	"github.com/tokengrove/grove/httpapi"
 	"github.com/tokengrove/grove/httpapi/request"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // config is the content of the configuration files, with overrides from the environment.
@@ -165,6 +166,11 @@ func loadConfig(paths []string, env *process.Env) (*config, []string, error) {
 		warnings = append(warnings, c.relaxStandaloneAddresses()...)
 	}
 	if err := c.validate(); err != nil {
+		for _, w := range warnings {
+			if strings.HasSuffix(w, configtext.IgnoredText) { // that text may have what is missing
+				err = fmt.Errorf("%w; %s", err, w)
+			}
+		}
 		return nil, nil, fmt.Errorf("configuration: %w", err)
 	}
 	if err := c.Storage.locateDataDir(); err != nil {
@@ -253,7 +259,7 @@ func sameFile(a, b string) bool {
 
 // parse merges one file into c. Errors and warnings start with line:column.
 func (c *config) parse(text string) ([]string, error) {
-	items, err := parseItems(text)
+	items, textWarnings, err := parseItems(text)
 	if err != nil {
 		return nil, err
 	}
@@ -262,7 +268,7 @@ func (c *config) parse(text string) ([]string, error) {
 	}
 	items, warnings := withoutOverriddenBackend(items)
 	err = c.topLevelDecoder(&warnings).decode(items)
-	return warnings, err
+	return append(textWarnings, warnings...), err
 }
 
 // applyEnvironment overrides options with environment variables, as Vault does.

@@ -41,7 +41,7 @@ func (e *unsupportedStorageError) replacement() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	items, err := parseItems(text)
+	items, _, err := parseItems(text)
 	if err != nil {
 		return "", err
 	}

@@ -13,9 +13,8 @@ import (
 	"github.com/hashicorp/hcl/hcl/ast"
 	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
-	"github.com/tailscale/hujson"
 
-	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // position is a location in a configuration file. Lines and columns start at 1.
@@ -43,15 +42,17 @@ type item struct {
 	mayBeUnknown bool
 }
 
-// jsonStart matches a file whose first token, after any comments, is an opening brace.
-var jsonStart = regexp.MustCompile(`^(\s|//.*\n|/\*([^*]|\*+[^*/])*\*+/)*\{`)
+// parseItems parses a configuration file. Its warnings start with line:column.
+func parseItems(text string) (items []item, warnings []string, err error) {
+	if items, warnings, err = configtext.ParseConfig(text, parseSyntax); err != nil {
+		return nil, nil, withPosition(err)
+	}
+	return items, warnings, nil
+}
 
-// parseItems parses a configuration file. As in Vault, a file that starts with a brace is JSON, and
-// any other file is HCL.
-func parseItems(text string) ([]item, error) {
-	// The parsers end a line only at \n. With \r alone, a comment would hide the rest of the file.
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
-	if jsonStart.MatchString(text) {
+// parseSyntax reads JSON if the text starts with a brace, and otherwise HCL, as Vault does.
+func parseSyntax(text string) ([]item, error) {
+	if configtext.IsJSON(text) {
 		return parseJSON(text)
 	}
 	return parseHCL(text)
@@ -65,7 +66,7 @@ func parseHCL(text string) (items []item, err error) {
 	}()
 	f, err := parser.ParseDontErrorOnDuplicateKeys([]byte(text)) // the decoder warns of them
 	if err != nil {
-		return nil, withPosition(acl.ExplainParseError(text, err))
+		return nil, err
 	}
 	list, ok := f.Node.(*ast.ObjectList)
 	if !ok {
@@ -78,6 +79,9 @@ func parseHCL(text string) (items []item, err error) {
 var anyPosition = regexp.MustCompile(`\bat (\d+):(\d+)\b`)
 
 func withPosition(err error) error {
+	if at, ok := errors.AsType[*positionError](err); ok {
+		return at
+	}
 	if at, ok := errors.AsType[*parser.PosError](err); ok {
 		return positionOf(at.Pos).errorf("%v", at.Err)
 	}
@@ -152,10 +156,8 @@ func blocksOf(it item, list []any) ([]item, bool) {
 // parseJSON parses a JSON configuration. It replaces the HCL library's JSON parser, which drops
 // positions. Like that parser, it accepts trailing commas.
 func parseJSON(text string) ([]item, error) {
-	if standard, err := hujson.Standardize([]byte(text)); err == nil { // preserves byte offsets
-		text = string(standard)
-	} else if !strings.HasPrefix(strings.TrimSpace(text), "{") {
-		// encoding/json would blame the leading comment; this error names the real position.
+	text, err := configtext.StandardJSON(text)
+	if err != nil {
 		return nil, position{1, 1}.errorf("%v", err)
 	}
 	r := &jsonReader{d: json.NewDecoder(strings.NewReader(text)), text: []byte(text)}

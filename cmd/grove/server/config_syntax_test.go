@@ -3,6 +3,7 @@ package server
 import (
 	"encoding/json"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -12,11 +13,11 @@ func TestJSONIsReadAsHCL(t *testing.T) {
 		"storage \"raft\" {\n path = \"p\"\n retry_join { leader_api_addr = \"u\" }\n retry_join { leader_api_addr = \"v\" }\n}\n"
 	js := `{"cluster_name": "a", "listen": 3, "list": ["x", "y"], "flag": true,
 		"storage": {"raft": {"path": "p", "retry_join": [{"leader_api_addr": "u"}, {"leader_api_addr": "v"}]}}}`
-	a, err := parseItems(hcl)
+	a, _, err := parseItems(hcl)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := parseItems(js)
+	b, _, err := parseItems(js)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +45,7 @@ func TestPositions(t *testing.T) {
 		"hcl":  "\na = 1\n  b \"c\" {\n    d = 2\n  }\n",
 		"json": "{\n\"a\": 1,\n  \"b\": {\"x\": 1,\n    \"d\": 2}\n}",
 	} {
-		items, err := parseItems(text)
+		items, _, err := parseItems(text)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -69,7 +70,7 @@ func FuzzParseItems(f *testing.F) {
 	f.Add(`{"a": [{"b": {}}]}`)
 	f.Add("listener \"tcp\" {")
 	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := parseItems(text); err != nil {
+		if _, _, err := parseItems(text); err != nil {
 			if _, ok := err.(*positionError); !ok {
 				t.Errorf("error without a position: %v", err)
 			}
@@ -87,8 +88,25 @@ func TestLeadingComments(t *testing.T) {
 		"JSON with a line comment":      "// note\n{\"a\": \"b\"}",
 		"JSON with a block comment":     "/** note */\n{\"a\": \"b\"}",
 	} {
-		if got, err := parseItems(text); err != nil || !reflect.DeepEqual(got, want) {
+		if got, _, err := parseItems(text); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %v, %v, want %v", name, got, err, want)
 		}
+	}
+}
+
+func TestMistakesOfEditorsAreNamed(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"# c\rui = “true”":      "2:6: the typographic quote",
+		"{\n\"ui\":\u00a0true}": "2:6: the no-break space",
+	} {
+		if _, err := defaultConfig().parse(text); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+	c := defaultConfig()
+	warnings, err := c.parse("{\"ui\": false}\nEOF\n")
+	if err != nil || c.UI || len(warnings) != 1 || !strings.HasPrefix(warnings[0], "2:1: the text after") {
+		t.Errorf("got ui = %t, %q, %v, want false and a warning about the text after the end", c.UI, warnings, err)
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // DecodeJSONObject adds the fields of a JSON object to a map, with numbers as json.Number. An error
@@ -14,10 +15,7 @@ import (
 func DecodeJSONObject(text string, into *map[string]any) error {
 	const space = " \t\r\n"
 	failAt := func(offset int, reason string) error {
-		before := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text[:max(0, offset)])
-		line := before[strings.LastIndexByte(before, '\n')+1:]
-		return fmt.Errorf("%d:%d: not a JSON object: %s",
-			1+strings.Count(before, "\n"), 1+utf8.RuneCountInString(line), reason)
+		return fmt.Errorf("%v: not a JSON object: %s", configtext.Position(text, max(0, offset)), reason)
 	}
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()

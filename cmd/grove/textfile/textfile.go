@@ -3,7 +3,6 @@
 package textfile
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -11,10 +10,7 @@ import (
 	"os"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"github.com/tokengrove/grove/internal/configtext"
 	"github.com/tokengrove/grove/internal/pemfile"
 )
 
@@ -31,9 +27,7 @@ func Read(file string) (string, error) {
 	return text, nil
 }
 
-// Decode converts text to UTF-8. It accepts UTF-8, or UTF-16 with a byte order mark as Windows
-// editors write it. Other encodings are errors; otherwise a policy for "café/*" would silently
-// never match.
+// Decode converts text in UTF-8, or in UTF-16 with a byte order mark, to UTF-8. Other encodings are errors.
 func Decode(b []byte) (string, error) {
 	if !utf8.Valid(b) && pemfile.IsDER(b) {
 		blocks, err := pemfile.Decode(string(b))
@@ -42,20 +36,7 @@ func Decode(b []byte) (string, error) {
 		}
 		return "", derError{pemfile.Encode(blocks)}
 	}
-	out, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), b)
-	if err != nil {
-		return "", err
-	}
-	for i := 0; i < len(out); {
-		r, n := utf8.DecodeRune(out[i:])
-		if r == utf8.RuneError && n == 1 {
-			line := out[bytes.LastIndexByte(out[:i], '\n')+1 : i]
-			return "", fmt.Errorf("%d:%d: this is not UTF-8: save the file as UTF-8",
-				1+bytes.Count(out[:i], []byte("\n")), 1+utf8.RuneCount(line))
-		}
-		i += n
-	}
-	return string(out), nil
+	return configtext.Decode(b)
 }
 
 // derError is the error of Decode for a binary certificate, request, list or key.

@@ -52,6 +52,7 @@ type facts struct {
 	archive      fsm.ArchiveConfig
 	switchesOff  []fsm.Switch
 	policies     []policy.Policy
+	hiddenRules  []policyLocation
 	memory       fsm.MemoryStatus
 	metrics      fsm.Metrics
 	plugins      catalog.Table
@@ -115,6 +116,7 @@ func gather(ctx context.Context, n request.Cluster, c Cluster, origins *originCo
 	f.stale = f.removed || f.duplicate || st.StateAge > maxStateAge || st.LacksLeader(time.Now())
 	n.View(f.readSettings)
 	f.policies = n.Policies()
+	f.hiddenRules = findHiddenRules(n)
 	f.missingSecrets = acl.PoliciesMissingSecrets(n.Root().LintAPI(), f.policies, "")
 	f.withoutOrigin, f.originErr = origins.get(n)
 	f.plugins, f.pluginUses = pluginuse.Read(n.View)

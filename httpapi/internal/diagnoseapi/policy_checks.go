@@ -40,7 +40,7 @@ func checkPolicies(f *facts) (found []diagnosis.Finding) {
 				"Review the policy, and write it again.")
 		}
 	}
-	return found
+	return append(found, checkHiddenRules(f)...)
 }
 
 func deniesByTemplate(r policy.Rule) bool { return r.IsTemplate() && r.Capabilities == policy.Deny }

@@ -12,6 +12,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/ui/catalog"
 	"github.com/tokengrove/grove/httpapi/ui/page"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 const example = `# Each block grants capabilities on the paths that match its pattern.
@@ -56,13 +57,16 @@ func postedPolicy(c *page.Context) storedPolicy {
 	}
 }
 
-// version returns a digest of p. Saving inactive templates unchanged activates them, so that counts
-// as a change.
+// version returns a digest of p. Saving inactive templates or hidden rules unchanged activates them,
+// so that counts as a change.
 func (p storedPolicy) version() string {
 	content := fmt.Appendf(nil, "%t %t %t %q %s",
-		p.AllowSlashes, p.Inactive, p.CASRequired, p.Expiration, lineEnds.Replace(p.Text))
+		p.AllowSlashes, p.Inactive || p.HidesRules(), p.CASRequired, p.Expiration, lineEnds.Replace(p.Text))
 	return fmt.Sprintf("%x", sha256.Sum256(content))
 }
+
+// HidesRules reports whether the editor shows rules that a lone CR has made a part of a comment.
+func (p storedPolicy) HidesRules() bool { return configtext.HidesSyntax(p.Text) }
 
 func showNew(c *page.Context) error {
 	return (&editor{storedPolicy: storedPolicy{Text: example}}).render(c)

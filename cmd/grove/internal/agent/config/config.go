@@ -16,6 +16,7 @@ import (
 	"github.com/tokengrove/grove/cmd/grove/logfile"
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // Program names the command that reads the files.
@@ -56,20 +57,29 @@ const noEffectInVault = "it has no effect in Vault's agent either"
 // block or option of a later file replaces that of an earlier one, except for connectionOptions.
 func Load(program Program, paths []string) (*Config, error) {
 	var files []file
+	var warnings []string
 	for _, path := range paths {
 		for _, name := range filesAt(path) {
 			text, err := textfile.Read(name)
 			if err != nil {
 				return nil, err
 			}
-			items, err := parse(text)
+			items, textWarnings, err := configtext.ParseConfig(text, parse)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			for _, w := range textWarnings {
+				warnings = append(warnings, name+":"+w)
 			}
 			files = append(files, file{name, items})
 		}
 	}
-	return decode(program, files)
+	c, err := decode(program, files)
+	if err != nil { // a warning may name the cause
+		return nil, errors.New(strings.Join(append([]string{err.Error()}, warnings...), "\n"))
+	}
+	c.Warnings = append(warnings, c.Warnings...)
+	return c, nil
 }
 
 func filesAt(path string) (files []string) {

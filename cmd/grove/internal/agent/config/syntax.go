@@ -7,9 +7,9 @@ import (
 
 	"github.com/hashicorp/hcl/hcl/ast"
 	"github.com/hashicorp/hcl/hcl/parser"
-	"github.com/tailscale/hujson"
 
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 // item is an option or a block, in one form for all spellings of HCL and JSON. A list is a repeated
@@ -24,23 +24,11 @@ type item struct {
 	items    []item
 }
 
-// parse reads a file with any line ends. The parsers do not end a comment at a lone CR, but allow one
-// inside of quotes.
-func parse(text string) ([]item, error) {
-	items, err := parseSyntax(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text))
-	if err != nil && strings.Contains(text, "\r") && strings.Contains(strings.TrimSpace(text), "\n") {
-		if items, err := parseSyntax(text); err == nil {
-			return items, nil
-		}
-	}
-	return items, err
-}
-
-// parseSyntax reads JSON if the text starts with a brace, and otherwise HCL.
-func parseSyntax(text string) (items []item, err error) {
-	if strings.HasPrefix(strings.TrimSpace(text), "{") {
-		if standard, err := hujson.Standardize([]byte(text)); err == nil { // Vault allows trailing commas
-			text = string(standard)
+// parse reads JSON if the text starts with a brace, and otherwise HCL.
+func parse(text string) (items []item, err error) {
+	if configtext.IsJSON(text) {
+		if text, err = configtext.StandardJSON(text); err != nil {
+			return nil, err
 		}
 		object := map[string]any{}
 		if err := textfile.DecodeJSONObject(text, &object); err != nil {
