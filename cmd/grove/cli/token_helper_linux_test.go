@@ -75,17 +75,18 @@ func TestTokenHelperConfiguration(t *testing.T) {
 		want       string // the token in use
 		problem    string // a warning of other commands, and an error of login
 	}{
-		"JSON":             {file: ".vault", text: `{"token_helper": "HELPER"}`, want: "kept"},
-		"other keys":       {file: ".vault", text: "\ufeffa = 1\r\ntoken_helper = \"HELPER\"\r\n", want: "kept"},
-		"OpenBao's file":   {file: ".bao", text: `token_helper = "HELPER"`, want: "kept"},
-		"an empty file":    {file: ".vault", want: "old"},
-		"a folder":         {file: ".vault/config", text: `token_helper = "HELPER"`, want: "old"},
-		"a password":       {file: ".vault", text: "p@ss\"\xff", want: "old"},
-		"a comment":        {file: ".vault", text: `# token_helper = "HELPER"`, want: "old"},
-		"malformed":        {file: ".vault", text: `token_helper = HELPER`, want: "old", problem: "want token_helper ="},
-		"a relative path":  {file: ".vault", text: `token_helper = "true"`, want: "old", problem: "not an absolute path"},
-		"a missing helper": {file: ".vault", text: `token_helper = "HELPER.gone"`, want: "old", problem: "no such file"},
-		"another owner":    {file: ".vault", text: `token_helper = "HELPER"`, foreign: true, want: "old", problem: "belongs to"},
+		"JSON":              {file: ".vault", text: `{"token_helper": "HELPER"}`, want: "kept"},
+		"other keys":        {file: ".vault", text: "\ufeffa = 1\r\ntoken_helper = \"HELPER\"\r\n", want: "kept"},
+		"old Mac line ends": {file: ".vault", text: "# mine\rtoken_helper = \"HELPER\"\r", want: "kept"},
+		"OpenBao's file":    {file: ".bao", text: `token_helper = "HELPER"`, want: "kept"},
+		"an empty file":     {file: ".vault", want: "old"},
+		"a folder":          {file: ".vault/config", text: `token_helper = "HELPER"`, want: "old"},
+		"a password":        {file: ".vault", text: "p@ss\"\xff", want: "old"},
+		"a comment":         {file: ".vault", text: `# token_helper = "HELPER"`, want: "old"},
+		"malformed":         {file: ".vault", text: `token_helper = HELPER`, want: "old", problem: "want token_helper ="},
+		"a relative path":   {file: ".vault", text: `token_helper = "true"`, want: "old", problem: "not an absolute path"},
+		"a missing helper":  {file: ".vault", text: `token_helper = "HELPER.gone"`, want: "old", problem: "no such file"},
+		"another owner":     {file: ".vault", text: `token_helper = "HELPER"`, foreign: true, want: "old", problem: "belongs to"},
 	} {
 		home, helper := homeWithHelper(t, keepingHelper)
 		file := filepath.Join(home, c.file)
@@ -117,10 +118,11 @@ func TestUnusualTokenHelpers(t *testing.T) {
 		code         int
 		want         string
 	}{
-		"no interpreter line": {script: "echo kept", args: "print token", want: "kept"},
-		"a failed get":        {script: failing, args: "print token", code: 1, want: "exit status 3: locked"},
-		"a failed store":      {script: failing, args: login, code: 1, want: "locked\n[token]"},
-		"several lines":       {script: "#!/bin/sh\necho hello; echo s3cret", args: "print token", code: 1, want: "more than a token"},
+		"no interpreter line":    {script: "echo kept", args: "print token", want: "kept"},
+		"a failed get":           {script: failing, args: "print token", want: "old\nWarning: the token helper failed"},
+		"a store with a message": {script: "#!/bin/sh\ncat >&2", args: login + " -no-print", want: "helper says: [token]"},
+		"a failed store":         {script: failing, args: login, code: 1, want: "locked\n[token]"},
+		"several lines":          {script: "#!/bin/sh\necho hello; echo s3cret", args: "print token", code: 1, want: "more than a token"},
 		"no answer": {
 			script: "#!/bin/sh\nexec sleep 600", args: "print token", vars: map[string]string{"VAULT_CLIENT_TIMEOUT": "10ms"},
 			code: 1, want: "no answer within 10ms",

@@ -19,6 +19,7 @@ import (
 
 	"github.com/tokengrove/grove/cmd/grove/process"
 	"github.com/tokengrove/grove/cmd/grove/textfile"
+	"github.com/tokengrove/grove/internal/configtext"
 	"github.com/tokengrove/grove/internal/fileowner"
 )
 
@@ -86,21 +87,27 @@ func readHelperPath(env *process.Env, file string) (string, error) {
 	if !strings.Contains(text, "token_helper") {
 		return "", nil
 	}
-	var config struct {
-		Path string `hcl:"token_helper"`
-	}
-	if err := hcl.Decode(&config, text); err != nil {
+	path, _, err := configtext.ParseConfig(text, parseHelperPath)
+	if err != nil {
 		return "", fmt.Errorf(`want token_helper = "/ABSOLUTE/PATH": %w`, err)
 	}
 	switch {
-	case config.Path == "":
+	case path == "":
 		return "", nil
 	case owner != 0 && owner != os.Geteuid():
 		return "", fmt.Errorf("the file belongs to user %d, and must belong to you or to root", owner)
-	case !filepath.IsAbs(config.Path):
-		return "", fmt.Errorf("%q is not an absolute path", config.Path)
+	case !filepath.IsAbs(path):
+		return "", fmt.Errorf("%q is not an absolute path", path)
 	}
-	_, err = exec.LookPath(config.Path)
+	_, err = exec.LookPath(path)
+	return path, err
+}
+
+func parseHelperPath(text string) (string, error) {
+	var config struct {
+		Path string `hcl:"token_helper"`
+	}
+	err := hcl.Decode(&config, text)
 	return config.Path, err
 }
 
@@ -121,8 +128,7 @@ func readWithOwner(file string) (content []byte, owner int, err error) {
 }
 
 // AskTokenHelper returns the helper's token for the server at address. With "", the result of
-// FindToken applies. A helper that fails is an error, because the token file may hold the token of
-// another identity.
+// FindToken applies. Some helpers exit with an error when they have no token, so that is only a warning.
 func AskTokenHelper(ctx context.Context, env *process.Env, address string) (string, error) {
 	if env.Setting("", "TOKEN") != "" {
 		return "", nil
@@ -135,6 +141,10 @@ func AskTokenHelper(ctx context.Context, env *process.Env, address string) (stri
 		return "", nil
 	}
 	out, err := h.run(ctx, "get", "")
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
+		fmt.Fprintln(env.Stderr, "Warning:", err)
+		return "", nil
+	}
 	if err != nil {
 		return "", err
 	}
@@ -183,17 +193,20 @@ func (h *TokenHelper) run(ctx context.Context, operation, token string) (string,
 	if errors.Is(err, syscall.ENOEXEC) { // Vault starts helpers through the shell, so scripts may lack "#!"
 		err = execute(cmp.Or(h.env.Getenv("SHELL"), "/bin/sh"), "-c", shellQuote(h.Path)+" "+operation)
 	}
-	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
-		return stdout.String(), nil
-	}
 	reason := strings.TrimSpace(messages.String())
 	if token != "" { // the output of get may be a token, and that of store is a message
 		reason = strings.ReplaceAll(strings.TrimSpace(reason+"\n"+stdout.String()), token, "[token]")
 	}
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		if token != "" && reason != "" {
+			fmt.Fprintln(h.env.Stderr, "The token helper says:", reason)
+		}
+		return stdout.String(), nil
+	}
 	if reason != "" {
 		reason = ": " + reason
 	}
-	return "", fmt.Errorf("the token helper failed: %s %s: %v%s\nTo use a token file instead, set GROVE_TOKEN_PATH=%s",
+	return "", fmt.Errorf("the token helper failed: %s %s: %w%s\nTo use a token file instead, set GROVE_TOKEN_PATH=%s",
 		h.Path, operation, cmp.Or(context.Cause(ctx), err), reason, cmp.Or(TokenFile(h.env), "FILE"))
 }
 

@@ -57,7 +57,7 @@ func loadSettings(env *process.Env, o Options) (*settings, error) {
 	if o.IsProxy {
 		program = config.ProxyProgram
 	}
-	c, err := config.Load(program, o.ConfigPaths)
+	c, err := config.Load(program, o.ConfigPaths, env.Setting(o.Address, "ADDR"))
 	if err != nil {
 		return nil, err
 	}

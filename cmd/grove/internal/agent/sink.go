@@ -93,13 +93,17 @@ func (a *agent) warnOfNewOwner(sink config.Sink, before, after fs.FileInfo) {
 	const groupRead = 0o040
 	oldUser, oldGroup := fileowner.Of(before)
 	newUser, newGroup := fileowner.Of(after)
+	var needsRoot string
+	if newUser != 0 {
+		needsRoot = ", and run the agent as root or with CAP_CHOWN"
+	}
 	if sink.User == "" && oldUser != newUser {
-		a.log.Warn(fmt.Sprintf("a sink has replaced another user's file: to keep that user, write owner = %d in its config",
-			oldUser), "path", sink.Path)
+		a.log.Warn(fmt.Sprintf("a sink has replaced another user's file: to keep that user, write owner = %d in its config%s",
+			oldUser, needsRoot), "path", sink.Path)
 	}
 	if sink.Group == "" && oldGroup != newGroup && sink.Mode&groupRead != 0 {
-		a.log.Warn(fmt.Sprintf("a sink has replaced another group's file: to keep that group, write group = %d in its config",
-			oldGroup), "path", sink.Path)
+		a.log.Warn(fmt.Sprintf("a sink has replaced another group's file: to keep that group, write group = %d in its config, "+
+			"which the agent can apply as root or as a member", oldGroup), "path", sink.Path)
 	}
 }
 
@@ -117,7 +121,7 @@ func (a *agent) warnOfUmask(sink config.Sink, earlierMode, mode fs.FileMode) {
 	searchable := (wanted & 0o444) >> 2 // the readers must be able to enter new folders
 	umask := 0o077 &^ (wanted | searchable)
 	a.log.Warn(fmt.Sprintf("the umask narrows the mode of a sink: to get %04o, start the agent with umask %04o "+
-		"(UMask=%04[2]o in systemd)", wanted, umask), "path", sink.Path, "mode", fmt.Sprintf("%#o", mode.Perm()))
+		"(UMask=%04[2]o in systemd), which its commands inherit", wanted, umask), "path", sink.Path, "mode", fmt.Sprintf("%#o", mode.Perm()))
 }
 
 func (a *agent) sinkContent(ctx context.Context, sink config.Sink, token string) (string, error) {

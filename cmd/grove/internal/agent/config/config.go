@@ -54,8 +54,9 @@ const defaultRetries = 12
 const noEffectInVault = "it has no effect in Vault's agent either"
 
 // Load reads files, and the .hcl and .json files of folders. Templates and listeners add up. Any other
-// block or option of a later file replaces that of an earlier one, except for connectionOptions.
-func Load(program Program, paths []string) (*Config, error) {
+// block or option of a later file replaces that of an earlier one, except for connectionOptions. address is
+// the one that a flag or a variable names, or "".
+func Load(program Program, paths []string, address string) (*Config, error) {
 	var files []file
 	var warnings []string
 	for _, path := range paths {
@@ -74,7 +75,7 @@ func Load(program Program, paths []string) (*Config, error) {
 			files = append(files, file{name, items})
 		}
 	}
-	c, err := decode(program, files)
+	c, err := decode(program, files, address)
 	if err != nil { // a warning may name the cause
 		return nil, errors.New(strings.Join(append([]string{err.Error()}, warnings...), "\n"))
 	}
@@ -95,10 +96,10 @@ func filesAt(path string) (files []string) {
 	return files
 }
 
-func decode(program Program, files []file) (*Config, error) {
+func decode(program Program, files []file, address string) (*Config, error) {
 	var found findings
 	writtenToken, writtenExit := writtenTokenOption(program, files), lastValueInFiles(files, "exit_after_auth")
-	root := found.mergeFiles(program, files)
+	root := found.mergeFiles(program, files, address)
 	if program == ProxyProgram {
 		root.ignore("only `grove agent` renders templates and starts programs",
 			"template", "templates", "template_config", "env_template", "exec")

@@ -28,7 +28,7 @@ var spellings = []string{
 }
 
 func load(t *testing.T, text string) (*Config, error) {
-	return Load(AgentProgram, []string{filepath.Join(cmdtest.WriteFiles(t, map[string]string{"agent": text}), "agent")})
+	return Load(AgentProgram, []string{filepath.Join(cmdtest.WriteFiles(t, map[string]string{"agent": text}), "agent")}, "")
 }
 
 func TestSpellingsMeanTheSame(t *testing.T) {
@@ -49,7 +49,7 @@ func TestFilesOfAFolderAddUp(t *testing.T) {
 	c, err := Load(AgentProgram, []string{cmdtest.WriteFiles(t, map[string]string{
 		"a.hcl":  login + `pid_file = "a", template { contents = "a", destination = "a" }`,
 		"b.json": `{"pid_file": "b", "template": {"contents": "b", "destination": "b"}}`, "c.ctmpl": "{{",
-	})})
+	})}, "")
 	if err != nil || c.PIDFile != "b" || len(c.Rendering.Templates) != 2 {
 		t.Errorf("got %+v, %v, want the last pid_file and two templates", c, err)
 	}
@@ -113,7 +113,7 @@ func FuzzDecode(f *testing.F) {
 			if err != nil {
 				return
 			}
-			c, err := decode(program, []file{{"a", items}, {"b", items}})
+			c, err := decode(program, []file{{"a", items}, {"b", items}}, "")
 			if err == nil && c.Method == nil && len(c.Proxy.Listeners) == 0 {
 				t.Error("accepted a configuration without any work")
 			}

@@ -28,7 +28,7 @@ var connectionOptions = []string{
 }
 
 // mergeFiles returns a root block that has each of singleBlocks at most once.
-func (f *findings) mergeFiles(program Program, files []file) *block {
+func (f *findings) mergeFiles(program Program, files []file, address string) *block {
 	root := f.newBlock("", nil)
 	for _, next := range files {
 		b := &block{found: f, path: next.name + ": ", items: slices.DeleteFunc(slices.Clone(next.items), isUnset)}
@@ -45,7 +45,7 @@ func (f *findings) mergeFiles(program Program, files []file) *block {
 		}
 		for _, single := range singleBlocks {
 			if b.has(single.key) {
-				root.replaceBlock(b.joinRepeated(single.key), single.required, next.name)
+				root.replaceBlock(b.joinRepeated(single.key), single.required, next.name, address)
 			}
 		}
 		root.items = append(root.items, b.items...)
@@ -95,14 +95,15 @@ func (b *block) joinRepeated(key string) item {
 	return joined
 }
 
-func (b *block) replaceBlock(next item, required, fileName string) {
+func (b *block) replaceBlock(next item, required, fileName, address string) {
 	for _, earlier := range b.remove(next.key) {
 		before, after := block{items: earlier.items}, block{items: next.items}
 		if required != "" && (!before.has(required) || !after.has(required)) {
 			next.items = slices.Concat(earlier.items, next.items)
 			continue
 		}
-		keepsConnection := next.key == "vault" && !slices.ContainsFunc(connectionOptions, after.has)
+		keepsConnection := next.key == "vault" && !slices.ContainsFunc(connectionOptions, after.has) &&
+			!namesAnotherServer(earlier, address)
 		for _, it := range earlier.items {
 			switch key := strings.ToLower(it.key); {
 			case after.has(key), isUnset(it):
@@ -116,6 +117,12 @@ func (b *block) replaceBlock(next item, required, fileName string) {
 		}
 	}
 	b.items = append(b.items, next)
+}
+
+// namesAnotherServer reports whether a block vault has an address that differs from a given one.
+func namesAnotherServer(vault item, address string) bool {
+	own := lastValue(vault.items, "address")
+	return address != "" && own != "" && strings.TrimSuffix(own, "/") != strings.TrimSuffix(address, "/")
 }
 
 // skipsVerification holds for the one connection option that a later block must ask for itself.

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/tokengrove/grove/cmd/grove/cmdtest"
 )
 
 // wantWarning checks that there is exactly one warning and that it has a text, or none if want is empty.
@@ -52,6 +53,22 @@ func TestLaterVaultBlock(t *testing.T) {
 			}
 			wantWarning(t, c, test.warning)
 		})
+	}
+}
+
+func TestConnectionIsNotKeptForAnotherAddress(t *testing.T) {
+	folder := cmdtest.WriteFiles(t, map[string]string{
+		"1.hcl": login + `vault { address = "https://a", ca_cert = "ca" }`, "2.hcl": `vault { retry { num_retries = 3 } }`,
+	})
+	for address, want := range map[string]string{"https://a/": "ca", "https://b": ""} {
+		c, err := Load(AgentProgram, []string{folder}, address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		named := strings.Contains(strings.Join(c.Warnings, ""), `add ca_cert = "ca"`)
+		if got := c.Variables["CACERT"]; got != want || named != (want == "") {
+			t.Errorf("%s: got the CA %q and the warnings %q, want %q", address, got, c.Warnings, want)
+		}
 	}
 }
 
@@ -104,7 +121,7 @@ func TestWarningsNameTheLineToWrite(t *testing.T) {
 		template(`exec { command = "a", kill_timeout = 0 }`):        `kill_timeout = "5s"`,
 		template(`exec { command = "a", timeout = "9s" }`):          "",
 		template(`exec { command = "a" }, exec { command = "b" }`):  "move the options",
-		template(`exec { command = "a" }, exec { timeout = "9s" }`): "",
+		template(`exec { command = "a" }, exec { timeout = "9s" }`): "move the options",
 		template(`exec { env { custom = "A=1", custom = "B=2" } }`): "write custom = [",
 		template(`user = "1", uid = 2`):                             "remove user",
 		template(`group = "1", gid = 2`):                            "remove group",
@@ -123,13 +140,6 @@ func TestWarningsNameTheLineToWrite(t *testing.T) {
 			first := login + `pid_file = "a", template_config { exit_on_retry_failure = true }`
 			wantWarning(t, loadFiles(t, AgentProgram, first, text), want)
 		})
-	}
-}
-
-func TestExecBlocksOfOneCommandAreJoined(t *testing.T) {
-	c := loadTemplate(t, `exec { command = ["a"] }, exec { timeout = "9s" }`).Command
-	if !slices.Equal(c.Args, []string{"a"}) || c.Timeout != 9*time.Second {
-		t.Errorf("got %+v, want the command a with 9s", c)
 	}
 }
 

@@ -17,7 +17,7 @@ func loadFiles(t *testing.T, program Program, texts ...string) *Config {
 	for i, text := range texts {
 		files[fmt.Sprint(i, ".hcl")] = text
 	}
-	c, err := Load(program, []string{cmdtest.WriteFiles(t, files)})
+	c, err := Load(program, []string{cmdtest.WriteFiles(t, files)}, "")
 	if err != nil {
 		t.Fatalf("%q: %v", texts, err)
 	}

@@ -152,30 +152,13 @@ func decodeWait(template *block) Wait {
 	return w
 }
 
-// commandBlock joins a template's blocks exec if they describe one command. Otherwise the last one counts.
-func commandBlock(template *block) *block {
-	commands := 0
-	for _, it := range template.items {
-		if strings.EqualFold(it.key, "exec") && (&block{items: it.items}).has("command") {
-			commands++
-		}
-	}
-	if template.has("command") {
-		commands++
-	}
-	if commands > 1 {
-		return template.last("exec")
-	}
-	return template.merged("exec")
-}
-
 const (
 	defaultCommandTimeout = 30 * time.Second
 	defaultKillTimeout    = 5 * time.Second
 )
 
 func decodeCommand(template *block) Command {
-	b := commandBlock(template)
+	b := template.last("exec")
 	env := b.merged("env")
 	outerTimeout, setsTimeout := template.durationOrZero("command_timeout", defaultCommandTimeout), b.has("timeout")
 	c := Command{
@@ -197,7 +180,7 @@ func decodeCommand(template *block) Command {
 	if len(c.Args) > 0 && strings.TrimSpace(c.Args[0]) == "" {
 		c.Args = nil
 	}
-	const waitAdvice = "with zero, the agent neither waits for the command nor stops it: for that, write %s = %q"
+	const waitAdvice = "with zero, the agent neither waits for the command nor stops it: to make it wait, write %s = %q"
 	switch {
 	case c.Args == nil:
 	case c.Timeout == 0 && setsTimeout:
@@ -205,7 +188,7 @@ func decodeCommand(template *block) Command {
 	case c.Timeout == 0:
 		template.warn("command_timeout", fmt.Sprintf(waitAdvice, "command_timeout", defaultCommandTimeout))
 	case c.KillTimeout == 0:
-		b.warn("kill_timeout", fmt.Sprintf("with zero, the command has no time to stop by itself: for that, write kill_timeout = %q",
+		b.warn("kill_timeout", fmt.Sprintf("with zero, the command has no time to stop by itself: to give it some, write kill_timeout = %q",
 			defaultKillTimeout))
 	}
 	return c

@@ -130,8 +130,7 @@ func (c *leaseCache) warnOfForeignToken(r *http.Request, response *http.Response
 	body, whole := peek(&response.Body, maxBuffered)
 	if whole && isRenewable(body) && !credential.IsMetered(body) && !c.hasWarned.Swap(true) {
 		c.log.Warn("the cache does not renew what a client requests with a token from elsewhere: the client must renew it, "+
-			`or log in through the listener, or get the agent's token by use_auto_auth_token = "force" in api_proxy`,
-			"path", r.URL.Path)
+			"or log in through the listener", "path", r.URL.Path)
 	}
 }
 
