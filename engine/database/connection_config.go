@@ -243,7 +243,7 @@ func (d *backend) updateConfig(ctx context.Context, rq *engine.Request, c *confi
 	if err != nil {
 		return nil, err
 	}
-	if err := a.updateValues(rq, p.Fields().Kinds()); err != nil {
+	if err := cmp.Or(checkDSNPassword(rq), a.updateValues(rq, p.Fields().Kinds())); err != nil {
 		return nil, err
 	}
 	return append(warnings, d.ignoredFieldWarnings(rq, c.Plugin)...), nil

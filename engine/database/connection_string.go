@@ -67,3 +67,20 @@ func unquoteKeyword(text string) (string, error) {
 	}
 	return escapedByte.ReplaceAllString(text, "$1"), nil
 }
+
+// dsnPasswordVersion is the cluster version from which all nodes accept and mask a password in a MySQL DSN.
+const dsnPasswordVersion = 10
+
+// checkDSNPassword refuses such a password while an earlier node would show it, and could revoke none of its users.
+func checkDSNPassword(rq *engine.Request) error {
+	if rq.SupportsVersion == nil || rq.SupportsVersion(dsnPasswordVersion) {
+		return nil
+	}
+	for _, dsn := range passwordPatterns[1:3] {
+		if parts := dsn.FindStringSubmatch(rq.Text("connection_url")); parts != nil && parts[2] != "{{password}}" {
+			return engine.Invalid("a password in connection_url needs cluster version %d: replace it with {{password}} "+
+				"and set the password field, or finish the upgrade of all servers first", dsnPasswordVersion)
+		}
+	}
+	return nil
+}

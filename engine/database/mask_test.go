@@ -60,3 +60,16 @@ func TestWritingBackAReadKeepsThePassword(t *testing.T) {
 		}
 	}
 }
+
+func TestPasswordInADSNWaitsForTheUpgrade(t *testing.T) {
+	for url, wantRefusal := range map[string]bool{
+		"u:secret@(db:3306)/": true, "u:secret@tcp/app": true,
+		"{{username}}:{{password}}@tcp(db:3306)/": false, "postgres://u:secret@db/app": false, "postgres://u:secret@/app": false,
+	} {
+		rq := &engine.Request{Values: engine.Values{"connection_url": url}}
+		rq.SupportsVersion = func(version uint32) bool { return version < dsnPasswordVersion }
+		if err := checkDSNPassword(rq); (err != nil) != wantRefusal {
+			t.Errorf("%s: got %v, want a refusal: %t", url, err, wantRefusal)
+		}
+	}
+}

@@ -63,7 +63,8 @@ func (db *database) checkRootRotation(now token.Instant) error {
 	}
 	switch {
 	case db.Username == "" || db.Password == "":
-		return engine.Invalid("connection %q has no username and password that could be changed", db.name)
+		return engine.Invalid("connection %q has no username and password that could be changed: "+
+			"write these fields, and {{username}} and {{password}} in its connection_url", db.name)
 	case url != "" && !strings.Contains(url, "{{password}}"):
 		return engine.Invalid("connection_url has a password in it: " +
 			"replace it with {{password}} and set the password field")

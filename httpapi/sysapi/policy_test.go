@@ -2,9 +2,12 @@ package sysapi_test
 
 import (
 	"encoding/base64"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/tokengrove/grove/httpapi/apitest"
+	"github.com/tokengrove/grove/internal/configtext"
 )
 
 func TestPolicies(t *testing.T) {
@@ -37,6 +40,20 @@ func TestPolicies(t *testing.T) {
 		s.Delete(rootID, "sys/policies/acl/"+name).Refused(400, `cannot delete "`+name+`" policy`)
 	}
 	s.Delete(rootID, "sys/policies/acl/default").Refused(400, "cannot delete default policy")
+}
+
+func TestPolicyThatIsNotStoredOrAppliedAsSentGetsAWarning(t *testing.T) {
+	t.Parallel()
+	s := apitest.NewServer(t)
+	for text, want := range map[string]string{
+		"# old:\rpath \"cubbyhole/a\" { policy = \"read\" }":        "mended line ends",
+		`{"path": {"cubbyhole/a": {"policy": "read"}}}{"path": {}}`: "1:46: " + configtext.IgnoredText,
+	} {
+		got := fmt.Sprint(s.Put(rootID, "sys/policies/acl/p", obj{"policy": text}).Want(200).At("warnings"))
+		if !strings.Contains(got, want) {
+			t.Errorf("%q: got the warnings %s, want %q", text, got, want)
+		}
+	}
 }
 
 func TestCapabilities(t *testing.T) {

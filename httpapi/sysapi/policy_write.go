@@ -64,6 +64,10 @@ func decodePolicy(rq *request.Context, text string) (*fsm.PutPolicy, error) {
 	case len(name) > request.MaxNameBytes:
 		return nil, apierror.BadRequest("field name: at most %d bytes are allowed", request.MaxNameBytes)
 	}
+	if p.Text != text {
+		rq.Warn("the policy is stored with mended line ends or without its byte order mark, and all its rules apply, " +
+			"also those after a comment: save the file with LF, so that it equals the stored text")
+	}
 	if err := activateTemplates(rq, &p); err != nil {
 		return nil, err
 	}

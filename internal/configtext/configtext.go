@@ -63,14 +63,21 @@ func Parse[T any](text string, parse func(text string) (T, error)) (result T, er
 }
 
 // ParseConfig is Parse for a configuration. It ignores text after the end of JSON, as Vault does, and
-// returns a warning about that text and those of Warnings.
+// returns the Warnings.
 func ParseConfig[T any](text string, parse func(text string) (T, error)) (result T, warnings []string, err error) {
 	result, err = Parse(text, func(text string) (T, error) {
-		object, ignored := cutAfterJSON(text)
-		warnings = append(Warnings(object), ignored...)
+		warnings = Warnings(text)
+		object, _ := cutAfterJSON(text)
 		return parse(object)
 	})
 	return result, warnings, err
+}
+
+// Warnings names the parts of a valid text that probably mean something else than its author wants: a stray character,
+// and text after the end of JSON.
+func Warnings(text string) []string {
+	object, ignored := cutAfterJSON(text)
+	return append(strayWarnings(object), ignored...)
 }
 
 // Position returns the line and the column of an offset in text.

@@ -42,8 +42,8 @@ func Explain(text string, err error) error {
 	return err
 }
 
-// Warnings names the first stray character of a valid text that joins two strings or two heredocs.
-func Warnings(text string) []string {
+// strayWarnings names the first stray character of a valid text that joins two strings or two heredocs.
+func strayWarnings(text string) []string {
 	for s := range strays(text, false) {
 		if !s.illegal {
 			return []string{fmt.Sprintf("%v: %s", Position(text, s.offset), s.message)}

@@ -16,6 +16,7 @@ type devFlags struct {
 	devNodes                      int
 	devRoot, devListen, devData   string
 	devKVv1, devNoKV              bool
+	devLeasedKV, devConsul        bool
 	devNoStoreToken               bool
 	devTLS                        bool
 	devCertDir                    string
@@ -44,6 +45,8 @@ func (f *devFlags) register(c *cobra.Command) {
 	fl.BoolVar(&f.devThreeNodes, "dev-three-node", false, "the same as -dev -dev-nodes=3")
 	fl.BoolVar(&f.devHA, "dev-ha", false, "the same as -dev: every node can be part of a cluster")
 	fl.BoolVar(&f.devTransactional, "dev-transactional", false, "the same as -dev: every write is atomic")
+	fl.BoolVar(&f.devLeasedKV, "dev-leased-kv", false, "the same as -dev -dev-kv-v1: KV secrets have no leases")
+	fl.BoolVar(&f.devConsul, "dev-consul", false, "the same as -dev: Grove stores nothing in Consul")
 	fl.BoolVar(&f.devAutoSeal, "dev-auto-seal", false,
 		"the same as -dev, which unseals itself; it has an unseal key in place of a recovery key")
 	fl.StringVar(&f.devPlugins, "dev-plugin-dir", "", "plugin directory of a development cluster, whose files are registered")
@@ -61,8 +64,6 @@ func (f *devFlags) register(c *cobra.Command) {
 // unsupportedDevFlags are the flags of Vault and OpenBao that a development cluster cannot honor. off
 // is the value that asks for nothing.
 var unsupportedDevFlags = []struct{ name, off, advice string }{
-	{"dev-leased-kv", "false", "KV secrets have no leases; -dev-kv-v1 mounts version 1 without them"},
-	{"dev-consul", "false", "Grove stores nothing in Consul; use -dev"},
 	{"dev-four-cluster", "false", "a development server runs one cluster; -dev-nodes=3 gives it several nodes"},
 	{"dev-skip-init", "false", `a development cluster is always initialized; use -config with storage "inmem"`},
 	{"dev-latency", "0", "Grove cannot delay its storage; omit the flag"},
@@ -81,7 +82,10 @@ func refuseUnsupportedDevFlags(fl *pflag.FlagSet) error {
 
 // wantDev reports whether the flags ask for a development cluster. As in Vault, some imply -dev.
 func (f *serverFlags) wantDev(env *process.Env) bool {
-	if f.dev || f.devTLS || f.devThreeNodes || f.devHA || f.devAutoSeal {
+	if f.devLeasedKV {
+		fmt.Fprintln(env.Stderr, "Warning: -dev-leased-kv mounts KV version 1, whose secrets have no leases in Grove")
+	}
+	if f.dev || f.devTLS || f.devThreeNodes || f.devHA || f.devAutoSeal || f.devLeasedKV || f.devConsul {
 		return true
 	}
 	if !f.devKVv1 && !f.devNoKV && !f.devTransactional {

@@ -30,7 +30,9 @@ func TestDevFlags(t *testing.T) {
 		{flags: "--dev-kv-v1 --dev", config: []string{node}, dev: true},
 		{flags: "--dev-root-token-id=root --dev-kv-v1=false"},
 		{flags: "--dev --dev-consul=false --dev-latency=0", dev: true},
-		{flags: "--dev-leased-kv", refused: true},
+		{flags: "--dev-leased-kv", dev: true},
+		{flags: "--dev-consul", dev: true},
+		{flags: "--dev-four-cluster", refused: true},
 		{flags: "--dev-latency=5", refused: true},
 		{flags: "--dev-cluster-json=file", refused: true},
 	} {

@@ -16,7 +16,7 @@ func (d *devCluster) mountSecrets(ctx context.Context) error {
 	switch {
 	case d.flags.devNoKV:
 		return nil
-	case d.flags.devKVv1:
+	case d.flags.devKVv1, d.flags.devLeasedKV:
 		kind = "kv-v1"
 	}
 	body := map[string]any{"type": kind, "description": "key/value secret storage"}
