@@ -121,6 +121,7 @@ func TestUnusualTokenHelpers(t *testing.T) {
 		"no interpreter line":    {script: "echo kept", args: "print token", want: "kept"},
 		"a failed get":           {script: failing, args: "print token", want: "old\nWarning: the token helper failed"},
 		"a store with a message": {script: "#!/bin/sh\ncat >&2", args: login + " -no-print", want: "helper says: [token]"},
+		"a lost interpreter":     {script: "#!/nonexistent/python", args: "print token", want: "old\nWarning"},
 		"a failed store":         {script: failing, args: login, code: 1, want: "locked\n[token]"},
 		"several lines":          {script: "#!/bin/sh\necho hello; echo s3cret", args: "print token", code: 1, want: "more than a token"},
 		"no answer": {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -141,7 +142,8 @@ func AskTokenHelper(ctx context.Context, env *process.Env, address string) (stri
 		return "", nil
 	}
 	out, err := h.run(ctx, "get", "")
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
+	_, cannotStart := errors.AsType[*fs.PathError](err)
+	if exit, ok := errors.AsType[*exec.ExitError](err); cannotStart || (ok && exit.Exited()) {
 		fmt.Fprintln(env.Stderr, "Warning:", err)
 		return "", nil
 	}
@@ -150,7 +152,8 @@ func AskTokenHelper(ctx context.Context, env *process.Env, address string) (stri
 	}
 	token := strings.TrimSpace(out)
 	if strings.ContainsFunc(token, unicode.IsControl) {
-		return "", fmt.Errorf("the token helper %s has printed more than a token", h.Path)
+		return "", fmt.Errorf("the token helper %s has printed more than a token: "+
+			"to use a token file instead, set GROVE_TOKEN_PATH", h.Path)
 	}
 	return token, nil
 }

@@ -110,6 +110,10 @@ func (b *block) replaceBlock(next item, required, fileName, address string) {
 			case key == tokenOption: // settleTokenOption names it
 			case keepsConnection && slices.Contains(connectionOptions, key) && !skipsVerification(it):
 				next.items = append(next.items, it)
+				if address != "" && key != "address" { // the block may be meant to work without the earlier one
+					b.warn(next.key+"."+it.key, fmt.Sprintf("kept from an earlier file, because %s names no connection: "+
+						"remove the option if it does not suit %s", fileName, address))
+				}
 			default:
 				b.warn(next.key+"."+it.key, fmt.Sprintf("ignored, because %s replaces the whole block: to keep it, %s",
 					fileName, howToRepeat(it)))

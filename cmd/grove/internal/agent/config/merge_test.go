@@ -65,8 +65,8 @@ func TestConnectionIsNotKeptForAnotherAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		named := strings.Contains(strings.Join(c.Warnings, ""), `add ca_cert = "ca"`)
-		if got := c.Variables["CACERT"]; got != want || named != (want == "") {
+		named := strings.Contains(strings.Join(c.Warnings, ""), "vault.ca_cert")
+		if got := c.Variables["CACERT"]; got != want || !named {
 			t.Errorf("%s: got the CA %q and the warnings %q, want %q", address, got, c.Warnings, want)
 		}
 	}
