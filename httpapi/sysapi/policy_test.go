@@ -3,6 +3,7 @@ package sysapi_test
 import (
 	"encoding/base64"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -52,6 +53,21 @@ func TestPolicyThatIsNotStoredOrAppliedAsSentGetsAWarning(t *testing.T) {
 		got := fmt.Sprint(s.Put(rootID, "sys/policies/acl/p", obj{"policy": text}).Want(200).At("warnings"))
 		if !strings.Contains(got, want) {
 			t.Errorf("%q: got the warnings %s, want %q", text, got, want)
+		}
+	}
+}
+
+func TestManualListsTheFieldsOfAPolicyThatVaultLacks(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/api-differences.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, item, _ := strings.Cut(string(page), "The answer for a policy")
+	item, _, _ = strings.Cut(item, "\n- ")
+	for name := range apitest.NewServer(t).Get(rootID, "sys/policies/acl/default").At("data").(map[string]any) {
+		if name != "name" && name != "policy" && !strings.Contains(item, "`"+name+"`") {
+			t.Errorf("the list of differences does not name the field %s", name)
 		}
 	}
 }
