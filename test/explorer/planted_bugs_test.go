@@ -73,7 +73,7 @@ var plantedBugs = []plantedBug{
 		{"httpapi/tokenapi/api_key_rotate_rights.go", "if !t.descendant && !anyTree {", "if !PLANTED && !t.descendant && !anyTree {"},
 	}},
 	{"leak-report-after-self-rotation", "a key that has replaced itself can no longer be reported", "as leaked", []edit{
-		{"fsm/internal/core/key_revocation.go", "overlapEnd != 0 || !alive &&", "overlapEnd != 0 || !PLANTED && !alive &&"},
+		{"fsm/internal/core/key_revocation.go", "overlapEnd != 0 || (!alive &&", "overlapEnd != 0 || (!PLANTED && !alive &&"},
 	}},
 	{"key-has-issuers-rights", "a customer's key has the policies of its issuer's groups", "role-child-key", []edit{
 		{"httpapi/tokenapi/api_key_policies.go", "d.role == nil || !d.role.IssuesCustomerKeys()", "PLANTED || d.role == nil || !d.role.IssuesCustomerKeys()"},

@@ -103,7 +103,7 @@ func (t Rotations) Replaced(key token.Hash, now token.Instant) *Rotation {
 	if r == nil || key != r.Previous {
 		r = t.ofOrigin(key)
 	}
-	if r == nil || !r.BySelf && !r.Overlaps(now) {
+	if r == nil || (!r.BySelf && !r.Overlaps(now)) {
 		return nil
 	}
 	return r
@@ -242,7 +242,7 @@ func (a *rotationArea) Check(m *Machine) error {
 		case (f.Find(r.Token) == 0) != (r.KeptUntil != 0):
 			return fmt.Errorf("the rotation of token %s is kept until %d, which contradicts the forest",
 				r.Token, r.KeptUntil)
-		case f.Find(r.Key) != 0 || r.Previous != r.Token && f.Find(r.Previous) != 0:
+		case f.Find(r.Key) != 0 || (r.Previous != r.Token && f.Find(r.Previous) != 0):
 			return fmt.Errorf("another token has a key of token %s", r.Token)
 		case r.Epoch > m.Rules.Epoch:
 			return fmt.Errorf("token %s was rotated at epoch %d, the epoch is %d", r.Token, r.Epoch, m.Rules.Epoch)

@@ -58,8 +58,8 @@ func (i BatchIssuer) SealContext() []byte {
 // Only a later entry proves that a token is older, and releases before batchIssuerVersion write none.
 // The time is needed too, because the issuer may have started again from an earlier state.
 func (i BatchIssuer) Covers(b *BatchToken) bool {
-	precedes := b.Issued.Before(i.Last) || i.Cluster == "" && b.Issued == i.Last
-	return b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || precedes && b.Created <= i.Replaced)
+	precedes := b.Issued.Before(i.Last) || (i.Cluster == "" && b.Issued == i.Last)
+	return b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || (precedes && b.Created <= i.Replaced))
 }
 
 // BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The first one issues new

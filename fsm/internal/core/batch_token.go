@@ -173,7 +173,7 @@ func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor,
 	locks := m.Tokens.FilterLocks.Matching(now, func(l *CompiledLock) bool {
 		return l.Created >= at || l.Selector.Filter.ReadsOwners() && l.Selector.Filter.Match(ofEntity, now)
 	})
-	if first, ok := ring.Key(ring.FirstCredentialTerm); ok && first.Installed >= at || len(locks) > 0 {
+	if first, ok := ring.Key(ring.FirstCredentialTerm); (ok && first.Installed >= at) || len(locks) > 0 {
 		return true
 	}
 	base := "auth/"

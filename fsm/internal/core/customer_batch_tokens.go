@@ -68,7 +68,7 @@ func (m *Machine) batchEndedByJoin(b *BatchToken, parent token.BudgetID) bool {
 		!m.RevokedPaths.Revokes(joinOfAny, b.Issued) {
 		return false
 	}
-	if b.Meta[budget.CustomerKey] != "" || b.Inherited != nil && b.Inherited.Meta[budget.CustomerKey] != "" ||
+	if b.Meta[budget.CustomerKey] != "" || (b.Inherited != nil && b.Inherited.Meta[budget.CustomerKey] != "") ||
 		b.Login.Account.Apply(nil)[budget.CustomerKey] != "" { // that of its creator
 		return true
 	}

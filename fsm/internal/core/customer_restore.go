@@ -113,5 +113,7 @@ func NamesAnotherCustomer(rec *token.Record, name string) bool {
 		return has && other != name
 	}
 	ofCreator := rec.Login.Account.Apply(nil)[budget.CustomerKey]
-	return differs(rec.Meta) || rec.Inherited != nil && differs(rec.Inherited.Meta) || ofCreator != "" && ofCreator != name
+	inheritsAnother := rec.Inherited != nil && differs(rec.Inherited.Meta)
+	creatorHasAnother := ofCreator != "" && ofCreator != name
+	return differs(rec.Meta) || inheritsAnother || creatorHasAnother
 }

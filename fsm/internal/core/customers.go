@@ -49,7 +49,7 @@ func (b *TokenBudgets) Event(typ EventType, id token.BudgetID) Event {
 // CheckName returns a refusal and false if no customer can have that name with the budget id.
 func (b *TokenBudgets) CheckName(id token.BudgetID, name string) (r Result, ok bool) {
 	switch c := b.Table.Customer(id); {
-	case id == 0 || name == "" || len(name) > budget.MaxCustomerName || c == nil && b.Table.Has(id):
+	case id == 0 || name == "" || len(name) > budget.MaxCustomerName || (c == nil && b.Table.Has(id)):
 		return Refuse(Invalid, refusal.InvalidCustomer, budget.MaxCustomerName), false
 	case c != nil && c.Name != name:
 		return Refuse(Invalid, refusal.SimilarCustomer, name, c.Name), false

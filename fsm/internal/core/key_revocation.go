@@ -30,7 +30,7 @@ func (c *RevokeKey) Apply(m *Machine, x *ApplyContext) Result {
 		cause = causeLeaked
 	}
 	switch ref, replaced := x.ResolveKey(m, c.Key); {
-	case ref == 0 || c.Leaked && !m.AcceptsLeakReport(ts.Forest.Token(ref).Hash(), x.At):
+	case ref == 0 || (c.Leaked && !m.AcceptsLeakReport(ts.Forest.Token(ref).Hash(), x.At)):
 	case !replaced.OutlivesKey(c.Caller.Token):
 		m.RevokeTree(ref, cause)
 		return Result{Count: 1}
@@ -54,7 +54,7 @@ func (c *RevokeKey) GoingBack(*Machine) Outcome {
 func (m *Machine) TokenOfRevokedKey(key token.Hash, now token.Instant) (h token.Hash, replaced *Rotation) {
 	h, overlapEnd := m.Tokens.Rotations.Resolve(key, now)
 	_, alive := m.Lookup(h, now)
-	if overlapEnd != 0 || !alive && m.Meta.Supports(LineageVersion) {
+	if overlapEnd != 0 || (!alive && m.Meta.Supports(LineageVersion)) {
 		if r := m.Tokens.Rotations.Replaced(key, now); r != nil {
 			return r.Token, r
 		}

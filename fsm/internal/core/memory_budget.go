@@ -46,13 +46,13 @@ func (b MemoryBudget) Limit() int64 { return cmp.Or(b.Configured, b.Automatic) }
 // EvictingLimit returns the bytes of a table that evicts, 0 if there is no budget.
 func (b MemoryBudget) EvictingLimit() int { return int(min(b.Limit()/evictingShare, 1<<30)) }
 
-func validBudget(n int64) bool { return n == 0 || MinMemoryBudget <= n && n <= MaxMemoryBudget }
+func validBudget(n int64) bool { return n == 0 || (MinMemoryBudget <= n && n <= MaxMemoryBudget) }
 
 // admit reports whether a full budget has a reserve left for growth of that kind.
 func (b *MemoryBudget) admit(g Growth, used int64) bool {
 	b.ReserveStart = min(cmp.Or(b.ReserveStart, used), used)
 	steps := int64(g) - int64(OrdinaryGrowth)
-	return g == NoGrowth || steps > 0 && used < b.ReserveStart+steps*b.Limit()/reserveShare
+	return g == NoGrowth || (steps > 0 && used < b.ReserveStart+steps*b.Limit()/reserveShare)
 }
 
 // refuseGrowth returns the result of a command that a full budget does not admit. forKey is true if
@@ -138,7 +138,7 @@ func (b MemoryBudget) Check(m *Machine) error {
 	if b != (MemoryBudget{}) && !m.Meta.Supports(MemoryBudgetVersion) {
 		return fmt.Errorf("a memory budget at cluster version %d", m.Meta.Version)
 	}
-	if !validBudget(b.Automatic) || !validBudget(b.Configured) || b.ReserveStart != 0 && b.ReserveStart < b.Limit() {
+	if !validBudget(b.Automatic) || !validBudget(b.Configured) || (b.ReserveStart != 0 && b.ReserveStart < b.Limit()) {
 		return fmt.Errorf("the memory budget %+v is invalid", b)
 	}
 	return nil

@@ -44,7 +44,7 @@ func (c *PutRole) Qualify(id namespace.ID) bool {
 
 // Qualify only verifies, because the source path of a token is a key in every layer.
 func (c *CreateToken) Qualify(id namespace.ID) bool {
-	return id.Owns(c.Token.Path) && (id == namespace.Root || c.Customer == 0 && c.Token.Hint == "")
+	return id.Owns(c.Token.Path) && (id == namespace.Root || (c.Customer == 0 && c.Token.Hint == ""))
 }
 
 // Qualify leaves the path of a login's token alone. Apply requires it to be below the mount.

@@ -109,7 +109,7 @@ func (rs RecentRevocations) Revokes(t *detachedToken, usedUp token.Instant) bool
 		if r.Team != "" && r.Prefix == "" && r.Bounded == nil {
 			home := namespace.Of(t.Record.Path)
 			team := t.Namespaces.TeamOf(home)
-			return team == r.Team || team == "" && home != namespace.Root // a deleted namespace has no team
+			return team == r.Team || (team == "" && home != namespace.Root) // a deleted namespace has no team
 		}
 		if r.Bounded == nil {
 			return IsAtOrBelow(t.Record.Path, r.Prefix)

@@ -153,7 +153,7 @@ func (p *ceilingPlan) add(child, parent forest.Ref) (CeilingToken, bool) {
 	t, creator := CeilingToken{Record: p.view.Record(child)}, p.view.Record(parent)
 	creator.Limits = inherited
 	limits, derives, err := limitsBelow(creator.Holder(), &t.Record)
-	if !derives || err == nil && limits == t.Record.Limits || !stored && p.elevated(&creator, &t.Record) {
+	if !derives || (err == nil && limits == t.Record.Limits) || (!stored && p.elevated(&creator, &t.Record)) {
 		return t, stored
 	}
 	if t.Missing, t.Err = true, err; err == nil {

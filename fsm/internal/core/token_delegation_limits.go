@@ -37,7 +37,7 @@ func (d Delegation) Limits(rec *token.Record) (token.PackedLimits, error) {
 	}
 	l := inherited.Narrow(rec.Limits.Unpack())
 	switch {
-	case l.Generations > token.MaxGenerations || l.Addresses && len(rec.BoundCIDRs) == 0:
+	case l.Generations > token.MaxGenerations || (l.Addresses && len(rec.BoundCIDRs) == 0):
 		return "", refusal.New(refusal.InvalidLimits)
 	case len(l.Rules) > token.MaxRuleSets || l.CountRules() > token.MaxRules:
 		return "", refusal.New(refusal.TooManyInlineRules, token.MaxRules, token.MaxRuleSets)
@@ -119,7 +119,7 @@ func (ts *Tokens) batchLimits(b *BatchToken) token.PackedLimits {
 		return b.Limits
 	}
 	creator := parent.Holder()
-	if !isSubset(b.Policies, creator.Policies) || b.Login.Entity != "" && b.Login.Entity != creator.Entity {
+	if !isSubset(b.Policies, creator.Policies) || (b.Login.Entity != "" && b.Login.Entity != creator.Entity) {
 		return b.Limits // an earlier release has issued the token with sudo or a role
 	}
 	return b.Limits.Unpack().Below(creator, b.Policies, creator.Entity).Pack()

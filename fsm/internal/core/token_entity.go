@@ -117,7 +117,7 @@ func (m *Machine) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok
 	}
 	rec.Login = parent.ForChild(asked.Entity)
 	switch {
-	case asked.Mount != "" || asked.Data != "" || rec.Login.Entity != parent.Entity && rec.Role == "":
+	case asked.Mount != "" || asked.Data != "" || (rec.Login.Entity != parent.Entity && rec.Role == ""):
 		return Refuse(Invalid, refusal.LoginTokenWithoutLogin), false
 	case rec.Login.CountEntities() > token.MaxEntities:
 		return Refuse(Invalid, refusal.TooManyTokenEntities, token.MaxEntities), false

@@ -154,5 +154,5 @@ func (t *detachedToken) Matches(f *filter.Filter) bool {
 }
 
 func (t *detachedToken) lockedBy(l *CompiledLock) bool {
-	return t.Matches(l.Selector.Filter) || l.Descendants && t.parent != nil && t.parent.LockedBy(&l.Selector)
+	return t.Matches(l.Selector.Filter) || (l.Descendants && t.parent != nil && t.parent.LockedBy(&l.Selector))
 }

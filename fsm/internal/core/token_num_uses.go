@@ -86,7 +86,7 @@ func (ts *Tokens) HasReceipt(k receipt.Key, now token.Instant) bool {
 // returns nil if the token would be expired, revoked or locked by now.
 func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
 	u, now := ts.Receipts.UsedUp(h), ts.Meta.Now(now)
-	if u == nil || u.Record.Deadline != 0 && u.Record.Deadline <= now {
+	if u == nil || (u.Record.Deadline != 0 && u.Record.Deadline <= now) {
 		return nil
 	}
 	if parent := ts.Forest.FindAccessor(u.Parent); u.Parent != "" && (parent == 0 || !ts.Forest.Alive(parent, now)) {
