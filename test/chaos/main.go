@@ -1,15 +1,3 @@
-// Command chaos sends requests to a cluster while it injects faults, and checks that the answers
-// keep the promises of the product.
-//
-//	go run ./test/chaos -target=process -duration=1m -seed=7
-//	go run ./test/chaos -planted                 checks that every planted bug is found
-//	go run ./test/chaos -planted -only=A,B       the same for the bugs A and B
-//	go run ./test/chaos -regions                 loses nodes, zones and the link to a distant region
-//	go run ./test/chaos -sites                   loses a site, and promotes its standby
-//	go run ./test/chaos -judge=FILE              checks a recorded history again
-//
-// The exit code is 0 if every promise was kept, 1 if one was broken, and 2 if the run itself
-// failed.
 package main
 
 import (

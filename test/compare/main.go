@@ -1,9 +1,3 @@
-// Command compare sends the same generated roles and requests for PKI, SSH and transit to Grove and
-// to a peer, such as OpenBao, and reports how the answers differ. It works in mounts of its own,
-// which it removes at its end. A seed repeats the cases; the keys are new in each run.
-//
-// The exit code is 0 if docs/api-differences.md explains every difference. It is 1 for an unknown
-// kind of difference or a scenario with few accepted cases, and 2 if the run itself fails.
 package main
 
 import (

@@ -3,6 +3,17 @@
 // By default a small server keeps the objects in memory. If GROVE_S3_SERVER has the URL of a real store
 // that knows the credentials below, the requests go there. Each test then has a new bucket, and deletes
 // it at its end.
+//
+// # A real server
+//
+// scripts/radosgw starts Ceph's S3 gateway on loopback, runs a command against it, and stops it
+// again. It needs Debian's packages "radosgw", "ceph-mon" and "ceph-osd", and the ports 7480 and
+// 7481. CI does not run it.
+//
+//	scripts/radosgw go test ./cluster/s3 ./test/e2e/seal -count=1 -run 'Upload|Region|S3'
+//
+// For another store, set GROVE_S3_SERVER to its URL. The store must know the credentials of this
+// package, let them create buckets, and have a KMS key alias/backups.
 package s3test
 
 import (
