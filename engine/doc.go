@@ -104,4 +104,10 @@
 //     wrong password costs one hash on a lagging replica, too.
 //   - Stored entries have no deadline: a method checks times when it reads, and deletes
 //     expired entries.
+//
+// # Certificates that must not log in
+//
+// Such a certificate has a marked serial number (LoginBar). The mark works without state, even in
+// other clusters. An extension would need a registered OID, and inherited limits would have to
+// outlive their token.
 package engine

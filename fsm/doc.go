@@ -25,4 +25,10 @@
 // is one feature. Package internal/view has the read-only views that request handlers get. Many names here
 // are aliases. Their methods and fields that take or hold internal types are for those packages only, and
 // no release keeps them. CONTRIBUTING.md explains how to add a feature.
+//
+// # Decisions
+//
+// The core contains the state that every request reads, so lookups need no hooks. Commands that
+// only change that state are features. Machine wraps the core, because embedding would export the
+// core's mutators.
 package fsm

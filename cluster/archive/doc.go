@@ -55,4 +55,13 @@
 //     also has the end of the log, by which a node tells that its cluster has started from an earlier state.
 //   - No object is ever changed, so there is no index to corrupt. The end of the chain takes two listings.
 //   - Entries are not compressed. Sizes would otherwise tell whether a guessed name is in an object.
+//
+// # Fencing
+//
+// Every object, a promotion included, is created only if its number is free. The store thus fences
+// old writers without a second consensus. A lock or a manifest would not do, because a paused
+// writer could overwrite it.
+//
+// Each object has the tenure of its writer (claim.go). Any object therefore orders two sites, and
+// the loss of a timeline marker causes no split brain.
 package archive

@@ -1,27 +1,3 @@
-// Package archiver connects a cluster to its archive. On a primary, the leader ships the log. On any other
-// cluster, the leader follows the archive into an inert machine, which a promotion installs.
-//
-// # Contract
-//
-//   - The shipper only reads the log after it is applied. No request waits for it, or for the store.
-//   - A cluster that has seen a claim against it never serves again by itself: its role is replicated.
-//   - A node that starts or was cut off looks for claims before it serves. See CheckServing for what
-//     happens if the store does not answer.
-//
-// # Decisions
-//
-// The progress of the shipper is not replicated, because recording it would be a write to ship. Each
-// leader finds the end in the archive.
-//
-// The tenure is replicated. A primary that finds an earlier one at the end of the archive therefore knows
-// that the store has missed its promotion, and claims the archive without an operator.
-//
-// A standby is an ordinary cluster with its own members, keys and log. The state of the primary is a machine
-// in its leader's memory, so nothing can act on it, and a promotion is a restore. A new leader reads
-// the newest base again.
-//
-// Each node of a standby copies the end of the archive to its disk, without a replay. An election does not
-// consider those copies, so a leader without the store reads the newest one of any member.
 package archiver
 
 import (

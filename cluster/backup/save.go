@@ -10,6 +10,14 @@
 // The restored snapshot is uncommitted until a later entry is committed. Until then the leader
 // serves no read index and every replica shows the previous state, so no client sees a state that
 // could still vanish.
+//
+// # Retention
+//
+// Retention orders snapshots by log index, and counts at most one interval between two bases of the
+// archive, so that a leap of time does not age the backups.
+//
+// A cluster that has lost writes uses their indexes again. A marker beside a snapshot, and not the
+// replicated state, therefore records that the snapshot has such writes (lost_history.go).
 package backup
 
 import (

@@ -10,6 +10,17 @@
 //     switched off; see token.Calendar.Resume. Until a majority agrees, it adds only as much as the
 //     clocks of a majority have all reached.
 //   - The promotion of a standby begins an epoch. Each node forgets its time, and runs on from the log.
+//
+// # Decisions
+//
+// Each node runs cluster time by itself, and compares it with the clocks of the voters and the
+// reports of all members. So no log entry is needed while the clocks are right, and any node can
+// lead.
+//
+// Time leaps to a reading, and never by the size of a step. Otherwise clocks that fall back to 1970
+// and return would end every token.
+//
+// docs/architecture.md explains how restores, promotions and pauses affect cluster time.
 package clustertime
 
 import (

@@ -5,6 +5,12 @@
 // raft-autopilot decides about promotions and dead servers, by the rules that operators know from
 // Consul and Vault, and by those of package zone. An address belongs to the member that answers there
 // with its certificate. A restart is not a membership change.
+//
+// # Full disks
+//
+// The leader refuses writes while the logs of a quorum still have a reserve (full_disks.go).
+// Elections and reads therefore work as always on full disks. Reads without a leader are no
+// alternative: they could not tell whether the last entries of the logs were acknowledged.
 package membership
 
 import (

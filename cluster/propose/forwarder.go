@@ -6,6 +6,20 @@
 // batch also waits briefly for those that were just answered, but a few clients never wait for a
 // batch to fill. A session numbers the commands, so each is applied at most once despite
 // retries.
+//
+// # Decisions
+//
+// Between nearby nodes, at most one small entry is in flight, because each entry costs a sync on
+// every node.
+//
+// With six or more callers, a batch waits up to 1 ms for those that were just answered, and a write
+// waits up to 2 ms more at the leader (task.Window). This halves the messages and syncs. A fixed
+// delay would slow a single client. Waiting twice as long would gain 4 % of lookups and 7 % of
+// creates, but at a fixed rate the median create would take a quarter to a half longer.
+//
+// The leader tells a follower how long the commit and its disk took, in a call of its own kind
+// (commit_times.go). A follower falls back to the plain call for a term whose leader refuses that
+// kind, so it needs no cluster version.
 package propose
 
 import (

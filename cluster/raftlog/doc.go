@@ -17,4 +17,15 @@
 //
 // Segments are filled with zeros before use, so that an append needs one fdatasync and changes no
 // metadata of the file system.
+//
+// # Decisions
+//
+// The log is raft-wal, because appending 3 kB takes one sync and 91–97 µs. With raft-boltdb it
+// takes two syncs and 300 µs (ext4 without a journal).
+//
+// Term and vote are one transaction of raft.db, with two syncs instead of six (votes.go). A
+// rollback to an earlier release would forget a vote in a separate file.
+//
+// A write to the log fails at its deadline only if a quorum can do without that disk (store.go).
+// Otherwise the leader would step down for a successor that stalls too.
 package raftlog

@@ -1,20 +1,3 @@
-// Package rafttransport wraps the network transport of hashicorp/raft. The wrapper:
-//   - sends entries to the followers while the leader writes them (parallel_send.go);
-//   - checks incoming requests against rules that the library lacks (receiver.go);
-//   - sends fewer messages while the leader is idle (idle.go, quiesce.go);
-//   - resumes the replication as soon as a follower returns (reconnect.go);
-//   - sends larger appends to a follower that is behind (catch_up.go), and fewer to a slow one
-//     (slow_follower.go);
-//   - spaces the many appends that are on their way to a distant follower (distant_follower.go);
-//   - records which committed entries the other members have stored (acknowledgements.go);
-//   - keeps a leader whose followers answer slowly (slow_heartbeats.go);
-//   - adapts elections to slow disks and links (election.go);
-//   - repeats a request that has met a closed connection (stale_connections.go);
-//   - lets a request take any time while it makes progress (silence.go);
-//   - gives up a snapshot whose leader has vanished (snapshot_stream.go);
-//   - sends requests and gives votes to a member by its ID, not by its address;
-//   - disables the unsafe heartbeat fast path;
-//   - holds back vote requests while the node must not lead.
 package rafttransport
 
 import (

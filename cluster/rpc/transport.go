@@ -5,6 +5,13 @@
 // cost one frame in each direction. Other calls use a yamux stream each, which costs six frames and
 // a dozen system calls. gRPC would be a large dependency for a few calls, and net/rpc has no
 // deadlines.
+//
+// # Distance
+//
+// The distance to a member is the fastest of three pings that agree, and is measured only while it
+// is used (distance.go). The time of a commit or a heartbeat cannot tell distance from a slow disk,
+// where overlapping entries would only queue. The distance is subtracted before a follower or a
+// leader counts as slow, and from the work for which reclaiming rests.
 package rpc
 
 import (

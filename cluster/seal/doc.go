@@ -33,4 +33,16 @@
 //
 // The service wraps an envelope key and not the credentials themselves, because a serving node
 // rewrites them for each new certificate and must not depend on the service.
+//
+// The envelope key also encrypts the seal key in snapshots, so nodes rewrite both without the
+// service, and the migration to another seal replaces one file. If the seal encrypted replicated
+// entries, all members would have to migrate together.
+//
+// The seal key is escrowed under a public key that derives from the unseal keys, so a rotation
+// renews the escrow without them (escrow.go). With a shared secret, an old disk would reveal all
+// later keys.
+//
+// That public key also wraps the envelope key of the seal "shamir", so a rekey sends no secret to
+// the members (keys/shamir_seal.go). An authenticator in the envelope keeps outsiders from forging
+// a data directory that operators would unseal (recipient.go).
 package seal

@@ -1,6 +1,7 @@
 // Package snapshotstore keeps Raft's snapshots in files. It has the format of the file store of
 // hashicorp/raft, and adds a checksum of the metadata, the repair of a damaged folder, and a record of
-// the snapshots that may never be committed. Unlike that store, it ignores foreign files and folders.
+// the snapshots that may never be committed. That store takes any folder for a snapshot, whereas
+// this one ignores foreign files and folders.
 package snapshotstore
 
 import (

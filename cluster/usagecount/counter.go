@@ -4,6 +4,11 @@
 // the state at most once, so the counts are never too high. They are too low by the requests that a
 // node held when it crashed, and by those that Lost reports. Without requests, no timer runs and no
 // log entry is written.
+//
+// # Decisions
+//
+// A node drops a batch whose outcome is unknown. Gathering the counts at the leader, as package
+// lastuse does with last uses, could count a request twice.
 package usagecount
 
 import (

@@ -26,4 +26,9 @@
 //	process                  one run: handshake, health checks, release of its resources
 //	command                  the child process, as go-plugin sees it
 //	program, socketDir       the verified file, and the folder of the sockets
+//
+// # Decisions
+//
+// Grove imports only the wire types of OpenBao's SDK. Vault's SDK speaks the same protocol, and the
+// two do not compile in one module.
 package plugin

@@ -28,6 +28,9 @@
 //
 // An engine has no timeout of its own. See Timeout for the steps that are shorter than a request.
 //
+// All calls to one server share one gate, because a limit in each engine would refuse bursts at
+// healthy servers. Without any limit, a silent server could take the whole node.
+//
 // # Calls of a Server
 //
 // The size of a response is limited. Redirects are followed only within the same server, because requests carry

@@ -4,6 +4,18 @@
 // Contract: a Table has no clock, lock or goroutine. A budget may lie inside another one, and
 // everything that it counts also counts there. A budget exists as long as it has tokens, unless it
 // is that of a customer. Periods follow the calendar, so all times are real time.
+//
+// # Decisions
+//
+// A token names its nearest budget, and budgets nest at most eight deep (core/token_budgets.go).
+// Counters in the tokens would need a walk to the root, which orphans escape.
+//
+// A customer's budget reads its limits from the plan, and its first write of a month closes the
+// previous month (customer.go). So neither a change of the plan nor midnight causes work for each
+// customer.
+//
+// A budget's history is optional, so an upgrade cannot fill the memory. Its full size counts from
+// the start, because the end of a period cannot be refused (history.go).
 package budget
 
 import (

@@ -8,6 +8,14 @@
 // filters as text, so a change of their meaning needs a new Dialect, and a new field needs a new
 // cluster version, below which Apply treats it as invalid. The fields of budgets and usage never
 // reach the log: only ParseForList accepts them.
+//
+// # Decisions
+//
+// Patterns run as automata of this package, at one step a character (automaton.go). Package regexp
+// can take 500 steps a character, which a client could exploit with long metadata.
+//
+// The search for plain text is not part of the replicated language, so a typo cannot revoke tokens
+// by a loose match (plain_text.go).
 package filter
 
 import (

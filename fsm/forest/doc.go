@@ -29,6 +29,11 @@
 // forest no longer shares with it. Long lists of policies and metadata have a sparse index, so a
 // condition does not read all their entries.
 //
+// # Origins
+//
+// A child derives its origin from at most 32 ancestors, and an orphan refers to a shared origin
+// with 4 bytes (origin_table.go). Storing the origin with the metadata would copy it for each key.
+//
 // # Memory
 //
 // A token has 144 bytes and no pointers; links are 32-bit Refs. Its node holds the 32 bytes that a

@@ -2,6 +2,11 @@
 //
 // Contract: a Set is immutable, so a request can read it without the lock of the state. A change
 // copies one path of a trie, whose depth is logarithmic because HMACs are uniformly distributed.
+//
+// # Decisions
+//
+// An imported key is stored under an HMAC of its SHA-256. Otherwise every reader of the old
+// database would have the keys. The Set keeps a repeated import from reviving keys that have ended.
 package imported
 
 import (

@@ -29,4 +29,10 @@
 //   - The most specific rule that grants list wins among those that no deny outranks.
 //   - Values of "policies" are compared in their stored form: lower case, without surrounding
 //     space.
+//
+// # Decisions
+//
+// A policy must spell out sys/grove/undo (named_grant.go). Otherwise an upgrade would give the
+// rights of root to every policy that grants sys/grove/*. A switch for the route would be off when
+// it is first needed.
 package acl

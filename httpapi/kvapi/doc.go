@@ -32,4 +32,11 @@
 // KV does not use the transactions of package engine: they retry on each conflict, and their storage
 // takes several heap objects for each entry. A patch must be merged outside Apply, which has no key.
 // Patches of one secret therefore take turns on each node, and repeat if another node was faster.
+//
+// The binding is a separate MAC, because Apply assigns versions without a key. Naming the place in
+// the associated data of the ciphertext would force retries, and would send moved values through
+// the log.
+//
+// One of the waiting reads compares all watched secrets, and then pauses ten times as long as that
+// took (watch_list.go). Otherwise the number of waiting reads would set the cost of every write.
 package kvapi

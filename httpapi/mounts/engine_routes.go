@@ -1,6 +1,14 @@
 // Package mounts serves the paths of mounted auth methods and secrets engines. It routes a request
 // to its engine, runs the engine on a snapshot of the mount's storage, and proposes the resulting
 // writes, login or lease. Package sysapi manages the mount table.
+//
+// # Decisions
+//
+// A login checks its client certificate again after it has stored the token (login_token.go). This
+// closes the race with a revocation, without parsing certificates in Apply.
+//
+// A login that waits for MFA is encrypted into its mfa_request_id (pending_login.go). Any node can
+// therefore complete it, and no client can fill a table.
 package mounts
 
 import (

@@ -7,6 +7,11 @@
 // the time outside of all waits is Work. Without a Timeline in the context, nothing is recorded. A wait of a request
 // that is not traced allocates nothing, unless it is long. No text that a client has sent may enter this package,
 // because logs and spans show all that it holds.
+//
+// # Decisions
+//
+// A request's Timeline is also its context, so timing adds no allocation. Spans go through an
+// interface, so only cmd links the SDK of OpenTelemetry.
 package phase
 
 // Kind is a phase. Its name is a public interface, and its number is not.

@@ -6,6 +6,12 @@
 // restarts have left fewer copies, all attempts end, because the remaining copies may predate a
 // cancellation. They also end if the configuration has changed since the newest copy, because a majority
 // of other voters may have acknowledged the cancellation.
+//
+// # Decisions
+//
+// Any node changes an attempt by a compare-and-swap at the leader. If attempts were in the log,
+// their one-time passwords would reach disks and backups, and unauthenticated clients could write
+// entries.
 package ceremony
 
 import (

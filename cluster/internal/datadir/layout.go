@@ -3,6 +3,15 @@
 // Contract: a node uses a directory only through its Lock. A file that the layout does not list belongs to
 // somebody else, wherever it lies, and no function of this package reads, changes or deletes it. Names are
 // relative to the data directory, with slashes.
+//
+// # Decisions
+//
+// The lock is that of the directory itself. On Linux, all paths begin with /proc/self/fd/N, so that
+// raft-wal and bbolt cannot follow a changed path either. The server translates these paths in its
+// messages.
+//
+// test/arch/destructive_places_test.go lists every place in Grove that can destroy data, with the
+// reason why it is safe.
 package datadir
 
 import (

@@ -10,6 +10,11 @@
 // activates it. A rekey ends the old unseal keys only after the operator has the new ones. Each step on
 // disk replaces the credentials atomically, so a node starts after a crash at any moment. The exported
 // types are safe for concurrent use.
+//
+// # Decisions
+//
+// A rekey ends the old unseal keys only after its response, so that a crash never leaves keys that
+// nobody has (rekey.go).
 package keys
 
 import (

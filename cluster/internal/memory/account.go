@@ -4,6 +4,11 @@
 // Contract: one piece of work holds the account at a time, and asks before each large allocation. The balance
 // is the node's memory less its heap, so it includes the replica, the requests, and all that the work has built.
 // Only a snapshot that Raft installs is never refused. It interrupts the holder if both do not fit.
+//
+// # Decisions
+//
+// Unlike the memory budget of the state, the account measures the heap. Its refusals are local, so
+// replicas need not agree on them, and an estimate would miss what the work and the requests hold.
 package memory
 
 import (

@@ -10,6 +10,11 @@
 //   - Each node signs CRLs and OCSP responses when it is asked, from the table. It keeps them only
 //     while the table says the same, so no node hides a revocation that it has applied.
 //   - Callers without a token have queues of their own for signatures; see engine.PublicList.
+//
+// # Decisions
+//
+// Each node signs its own CRL from a persistent map, without a lock or a log entry. The number of a
+// CRL is a time, because a restore would reset a counter.
 package pki
 
 import (

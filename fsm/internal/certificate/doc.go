@@ -23,6 +23,12 @@
 // Certificates, their indexes and the revocation lists lie in pages without pointers, so that they add
 // little work for the garbage collector. A Record never changes: a revocation adds an entry to a list.
 //
+// # Decisions
+//
+// All certificates share one table, and read their status from the forest. So a revocation stays
+// one mark, OCSP is right at once, and issuing never conflicts. Leases would cost memory and calls
+// of the engine, and the storage of a mount has no deadlines.
+//
 // # Invariants
 //
 // Check verifies them:

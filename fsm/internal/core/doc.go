@@ -35,6 +35,15 @@
 // every token once. Their writes are bounded like all others. Raising the cluster version to
 // IdentityVersion reads every token, too, and rewrites the children of logins.
 //
+// # Areas
+//
+// One table of areas drives snapshots, checks, restores and the memory budget, so none of them can
+// forget new state (area.go).
+//
+// The usage of a namespace is derived, and not stored (namespace_accounting.go). A persistent table
+// is compared with its version at the last entry, and a mutable table reports its changes, so no
+// command can forget to count. Check counts anew.
+//
 // # Memory budget
 //
 // One budget bounds the memory of the whole state. Each area counts its part, and applyEffect
@@ -81,4 +90,28 @@
 // matters: under the salt alone, PRK is the caller's stored hash. So does the nonce: without it,
 // the same key would produce the same token ID again after 24 h and revive a dead token. A key of
 // the cluster instead would have to survive rotations and restores on other clusters.
+//
+// # Locks and filters
+//
+// A lock of descendants selects its trees once, by immutable fields. A request then tests one bit
+// instead of any number of ancestors.
+//
+// The filter fields "owner" and "group" read the current entities, so locks follow merges and
+// memberships without rewriting tokens. Such a change voids a preselection, so that all replicas
+// agree (token_filters.go).
+//
+// # Entities
+//
+// A child stores its entity. Cluster version 5 adds the entity to all children in one pass, because
+// between steps a disabled entity would keep some of its tokens.
+//
+// Offboarding records the entity like a revoked path, so enabling the entity again revives no batch
+// token (offboardings.go).
+//
+// # Batch tokens of other clusters
+//
+// Encryption binds a batch token to its cluster at no cost in size, and a state lists its
+// predecessors (batch_issuers.go). Clones therefore cannot issue tokens for each other. If a clone
+// took a new data key instead, the next snapshot of the original cluster would lack the key of the
+// leases that are still open.
 package core

@@ -8,6 +8,11 @@
 // New keys need a recount, which takes many entries in a large state. Meanwhile the former keys
 // stay in force. Replicas count in different orders, so no result may depend on a partial count;
 // only the number of remaining steps is replicated.
+//
+// # Decisions
+//
+// The replicated number of steps makes a new quota start at the same index on every replica.
+// Permanent counters would cost memory, and a single scan would block requests.
 package quotacount
 
 import (

@@ -10,4 +10,14 @@
 //
 // The versions of stored entries are log indexes. If a snapshot comes from a longer log, they are lowered
 // to the present index; raising the index instead would make replicas skip the entries in between.
+//
+// # Decisions
+//
+// A restore to a moment replays the later log on a second machine, and applies its revocations to
+// both machines (rewind.go). A comparison of states could not tell the mistake from a later
+// revocation.
+//
+// A restore keeps the keys of transit and PKI, which are stored below "kept/"
+// (core/restore_kept_storage.go). The loss of a key version would lose data outside of Grove and
+// reuse the version's number. Refusing such a restore would fail in an emergency.
 package restore

@@ -6,6 +6,9 @@
 // charge and audit records. The parts run concurrently. Their first commands are proposed together, and
 // each has its own outcome. They also share their first read barrier, which starts after the whole body has
 // arrived.
+//
+// The parts pass the router so that their gates, charges and records cannot differ from those of a
+// single request. command_batch.go gathers their commands.
 package combinedapi
 
 import (

@@ -3,6 +3,11 @@
 // Contract: a name is never rewritten, so policies, filters and the metadata of keys all see one
 // spelling. Names that differ only in letter case or in compatible characters have the same ID, and
 // the state refuses all but the first of them.
+//
+// # Decisions
+//
+// The ID is the digest of the folded name, so a restore recognizes a customer that was created
+// again. A second spelling is refused, so that no two IDs share an invoice.
 package customername
 
 import (

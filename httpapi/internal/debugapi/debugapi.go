@@ -4,6 +4,9 @@
 // Contract: all routes need the sudo capability, and work without a quorum, as sys/grove/diagnose does. The local
 // replica then judges the caller, but only if it has caught up since the node's start. No route changes the
 // replicated state or shows a stored secret.
+//
+// The node that is asked for a bundle gathers it over the cluster port. Only that node checks the
+// token.
 package debugapi
 
 import (

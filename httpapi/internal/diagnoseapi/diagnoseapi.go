@@ -3,6 +3,9 @@
 // Contract: a diagnosis changes nothing, needs no quorum, and waits at most memberTimeout for other nodes. It
 // first gathers facts, and then judges them without I/O. A new check needs a line in checks and in
 // docs/monitoring.md. A new finding needs a test on real nodes: see TestEachFindingIsProvoked.
+//
+// `grove operator diagnose` and the page Home show the same checks. Package internal/diagnosis
+// defines the report.
 package diagnoseapi
 
 import (

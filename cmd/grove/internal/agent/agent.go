@@ -4,6 +4,9 @@
 // the listeners (proxy) each take up a new token on their own, so that none waits for another. All
 // hold their credentials in one store (credential), and reach the server through upstream. No package
 // of the agent imports the server, or the reverse.
+//
+// Only the store renews, checks and persists credentials. A login, a revocation and a restart
+// therefore mean the same for a template and for the cache.
 package agent
 
 import (

@@ -1,5 +1,10 @@
 // Package entity has the commands that change entities and groups, logins included. The core has their
 // store, because every request consults it.
+//
+// # Decisions
+//
+// EntityLogin verifies the expected policies, and writes the entity, its groups, the token and the
+// wrapping in one log entry. A failed login therefore leaves no entity.
 package entity
 
 import (

@@ -1,5 +1,11 @@
 // Package holder lets the holder of a token revoke and lock its own tokens, at a bounded cost (P13).
 // The core has the locks, because every request consults them.
+//
+// # Decisions
+//
+// A holder's filter runs on a bounded copy of its trees, and Apply verifies the ownership
+// (core/own_tokens.go). The locks of holders have their own table. A holder therefore cannot cause
+// scans, slow other requests, or exhaust the locks of the administrators.
 package holder
 
 import (

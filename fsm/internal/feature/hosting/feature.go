@@ -7,6 +7,15 @@
 // an incident can name the mounts that its source has used.
 //
 // The storage of such a mount is opaque: all values are encrypted, and no restore picks among them.
+//
+// # Decisions
+//
+// The storage calls of a plugin name no request, so they cannot join the transaction of one. Each
+// write is therefore a log entry of its own, and a request that was dispatched is never repeated.
+//
+// A disabled mount leaves the mount table at once, so that its tokens end in the same log entry.
+// Its owner keeps the epoch until the running calls have finished, because a fence in the middle of
+// a rotation would lose the new password.
 package hosting
 
 import (

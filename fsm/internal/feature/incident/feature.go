@@ -7,6 +7,16 @@
 //
 // Origins name paths and entities, which administrators change. An open incident follows such a change, and
 // the History tells a new incident about the earlier ones.
+//
+// # Decisions
+//
+// Requests evaluate the rule, so an incident needs no scan in Apply. The rule also refuses the
+// credentials during an ending, so any leader can continue the ending, and tokens need no index by
+// origin.
+//
+// The History is bounded. It resolves a source to all its former names when the incident opens.
+// Recording accounts in the origins would enlarge every token, and could not link a renamed
+// account.
 package incident
 
 import (

@@ -1,5 +1,10 @@
 // Package leases keeps leases, certificates, and the quotas that count them together with tokens. What
 // a token has obtained ends with it (P3, P18), and the counts are exact (P15).
+//
+// # Decisions
+//
+// A restore keeps the current certificates and their revocations, because the certificates are
+// still in circulation (certificate_restore.go).
 package leases
 
 import (

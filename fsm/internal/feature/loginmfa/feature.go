@@ -1,5 +1,11 @@
 // Package loginmfa keeps the second factors of logins: methods, enforcements and the secrets of
 // entities. No restore brings back a destroyed secret or a used passcode.
+//
+// # Decisions
+//
+// The proof of a login is stored in its token, because several logins share one entity. Memberships
+// stay in the entity, so a removal from a group reaches every token. The policies of unproven
+// groups act as a ceiling, because a narrow grant restricts as a deny does (proven_groups.go).
 package loginmfa
 
 import (

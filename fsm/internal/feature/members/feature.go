@@ -1,5 +1,9 @@
 // Package members keeps what the nodes know about each other, and describes their status. A restore
 // takes none of this from the snapshot.
+//
+// # Decisions
+//
+// One function defines the health of a node, so all views of it agree (node_health.go).
 package members
 
 import "github.com/tokengrove/grove/fsm/internal/core"

@@ -8,6 +8,11 @@
 // replaces what its proposer has not seen.
 //
 // The files undo*.go only plan. They run on the private machines of a Rewind, except for EndedNames.
+//
+// # Decisions
+//
+// A large mount is staged in steps that digests chain together (stages.go). Logins therefore never
+// see a part of the mount, and any node can continue the steps.
 package recovery
 
 import (

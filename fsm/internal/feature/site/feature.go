@@ -1,5 +1,11 @@
 // Package site keeps what operates a cluster: its archive and role, its backups, the keys that open its
 // state, and the checkpoints of its replicas. A restore takes none of this from the snapshot.
+//
+// # Decisions
+//
+// After a demotion, Apply refuses the commands of clients, so a switchover loses nothing
+// (archive.go). A cluster that drained its requests instead could acknowledge a delayed write after
+// the end of the archive.
 package site
 
 import "github.com/tokengrove/grove/fsm/internal/core"

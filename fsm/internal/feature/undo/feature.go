@@ -1,18 +1,3 @@
-// Package undo copies what one request has ended from the log into the present state (P21).
-//
-// Contract: a thing returns as it was just before the request, and is subject to everything present. It
-// stays away if it has expired, if a later command would have ended it too, or if its name is taken.
-//
-// An Undo runs on one node, beside its replica. Its restore.Rewind keeps the lost things in a copy of the
-// earlier state, and repeats the later commands there. That copy alone decides what may return. The log
-// grows meanwhile, so the Undo works in rounds:
-//
-//	BeginUndo       opens the Watch, in which every replica notes the names that commands end
-//	catch up, plan  the rewind reaches an index after that entry
-//	steps           Apply puts off each thing that the Watch has seen since that index
-//
-// The next round judges the things that were put off. The Watch may therefore suspect too much, but
-// never too little. An abandoned undo leaves only a Watch, which expires.
 package undo
 
 import (
