@@ -36,12 +36,19 @@ func TestRunbooks(t *testing.T) {
 		c.Expect(status, c.Nodes[0], "GET", "auth/token/lookup-self", service, nil)
 	}
 
-	p := a.OpenPage("docs/runbooks.md", "sudo systemctl", ":", "sudo -u grove ", "", "sudo ", "",
+	replacements := []string{
+		"sudo systemctl", ":", "sudo -u grove ", "", "sudo ", "",
 		"/var/lib/grove", "$data", "grove1", survivor.Name, "grove3", a.Nodes[2].Name,
 		"10.0.0.1:8201", fmt.Sprint("127.0.0.1:", survivor.Port()+1),
 		"example-archive/production", store.Bucket+"/site", "eu-central-1", "us-east-1",
 		"https://grove.a.example.com:8200", survivor.URL, "https://grove.b.example.com:8200", b.Nodes[0].URL,
-		"https://grove.new.example.com:8200", fresh.Nodes[0].URL)
+		"https://grove.new.example.com:8200", fresh.Nodes[0].URL,
+	}
+	p := a.OpenPage("docs/runbooks.md", replacements...)
+	lostNode := p // earlier releases have this runbook on the same page
+	if !strings.Contains(e2etest.ReadManual(t, "docs/runbooks.md"), "On the new machine") {
+		lostNode = a.OpenPage("docs/replace-a-machine.md", replacements...)
+	}
 	p.Env = append(append(p.Env, store.Environment()...), "admin_of_a="+a.Root, "root_of_b="+b.Root, "an_old_token="+service)
 	if e2etest.ReleaseFolder() != "" {
 		p.Env = append(p.Env, "root_of_a="+a.Root) // the name of admin_of_a in release 0.7.0
@@ -59,10 +66,10 @@ func TestRunbooks(t *testing.T) {
 
 	// A lost node.
 	a.Nodes[2].Kill()
-	p.Env = append(p.Env, "data="+filepath.Clean(a.Nodes[2].Data()))
-	p.Run("On the new machine")
+	lostNode.Env = append(lostNode.Env, "data="+filepath.Clean(a.Nodes[2].Data()))
+	lostNode.Run("On the new machine")
 	a.Restart(a.Nodes[2])
-	p.Run("autopilot state")
+	lostNode.Run("autopilot state")
 	a.AwaitVoters(3)
 
 	// A lost quorum. The lookup lets the survivor catch up.
@@ -75,7 +82,7 @@ func TestRunbooks(t *testing.T) {
 	wantService(200, a)
 	// The survivor alone is a healthy cluster, but the loop for a lost node must wait for that node. The loop
 	// of release 0.7.0 does not.
-	once := strings.Replace(p.Example("autopilot state"), "sleep 1", "echo waiting; break", 1)
+	once := strings.Replace(lostNode.Example("autopilot state"), "sleep 1", "echo waiting; break", 1)
 	if out := p.RunScript(once); !strings.Contains(out, "waiting") && e2etest.ReleaseFolder() == "" {
 		t.Errorf("the loop has ended before the node has joined: %s", out)
 	}
