@@ -2,7 +2,7 @@
 // peer connections, group commit, linearizable reads and membership.
 //
 // docs/architecture.md has the path of a write and of a read, and the hazards of hashicorp/raft
-// that this package handles. docs/cluster.md has the threat model of the peer connections.
+// that this package handles. docs/cluster-links.md has the threat model of the peer connections.
 //
 // # Contract
 //

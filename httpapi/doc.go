@@ -111,7 +111,7 @@
 // refused clients retry at once. A request holds no slot while its body is read or its response is
 // written, so a slow client occupies only its connection.
 //
-// docs/configuration.md lists the configurable limits. These are fixed:
+// docs/overload.md lists the configurable limits. These are fixed:
 //
 //	resource                              bound                                  beyond it
 //	body before the admission             64 KiB                                 the refusal

@@ -1,7 +1,7 @@
 // Package peertls secures the connections between nodes. One TCP port serves Raft, RPC and
 // enrollment. Every connection uses TLS 1.3, which is mutual except for the public offer of
 // admission. ALPN selects the protocol. Store holds the credentials, and Port accepts and dials.
-// docs/cluster.md has the threat model.
+// docs/cluster-links.md has the threat model.
 package peertls
 
 import (

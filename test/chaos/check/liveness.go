@@ -14,7 +14,7 @@ const (
 	// recoveryTime is the time after a fault in which a healthy majority is back at its own speed.
 	recoveryTime = 5 * time.Second
 	// A median is at that speed if it is under slowFactor times the normal one, or if it exceeds the normal
-	// one by less than toleratedDelay. A leader that costs less does not count as slow; see docs/cluster.md.
+	// one by less than toleratedDelay. A leader that costs less does not count as slow; see docs/leader.md.
 	slowFactor     = 3
 	toleratedDelay = 40 * time.Millisecond
 )

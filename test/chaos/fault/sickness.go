@@ -24,9 +24,9 @@ const (
 )
 
 const (
-	// SlowFailover is the time that docs/cluster.md allows for a failover with syncs of 500 ms.
+	// SlowFailover is the time that docs/leader.md allows for a failover with syncs of 500 ms.
 	SlowFailover = 15 * second
-	// failoverSyncs is the number of syncs that docs/cluster.md allows for a failover with a slower disk. Each
+	// failoverSyncs is the number of syncs that docs/leader.md allows for a failover with a slower disk. Each
 	// restore adds restoreSyncs, up to maxSyncs in all.
 	failoverSyncs = 15
 	restoreSyncs  = 12

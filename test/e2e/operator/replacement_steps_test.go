@@ -114,7 +114,7 @@ const (
 	sheddingTime = 5 * time.Second
 )
 
-// replaceAll follows "Replacing all machines" in docs/cluster.md. In half of the cases in which the new machines have
+// replaceAll follows "Replacing all machines" in docs/replace-a-machine.md. In half of the cases in which the new machines have
 // at least half of the votes, the operator forgets remove-peer until all old ones are stopped. The new machines must
 // serve in both cases, and survive a failure in the end.
 func (r *run) replaceAll() {
