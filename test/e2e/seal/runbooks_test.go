@@ -40,7 +40,7 @@ func TestRunbooks(t *testing.T) {
 		"sudo systemctl", ":", "sudo -u grove ", "", "sudo ", "",
 		"/var/lib/grove", "$data", "grove1", survivor.Name, "grove3", a.Nodes[2].Name,
 		"10.0.0.1:8201", fmt.Sprint("127.0.0.1:", survivor.Port()+1),
-		"example-archive/production", store.Bucket+"/site", "eu-central-1", "us-east-1",
+		"example-archive/production", store.Bucket + "/site", "eu-central-1", "us-east-1",
 		"https://grove.a.example.com:8200", survivor.URL, "https://grove.b.example.com:8200", b.Nodes[0].URL,
 		"https://grove.new.example.com:8200", fresh.Nodes[0].URL,
 	}
