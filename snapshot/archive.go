@@ -155,7 +155,8 @@ func (u *unpacker) detectArchive() error {
 	if string(head) != "\x1f\x8b" {
 		return nil
 	}
-	if u.gzip, err = gzip.NewReader(u.in); err != nil {
+	u.gzip, err = gzip.NewReader(u.in)
+	if err != nil {
 		return u.archiveError(err)
 	}
 	u.gzip.Multistream(false)

@@ -58,7 +58,8 @@ func (p *blockPool) put(b *block) {
 // decode overwrites b with the rows of a compressed block. It keeps the tokens only for a restore.
 func (b *block) decode(z *zstd.Decoder, compressed []byte, restore bool) {
 	var err error
-	if b.plain, err = z.DecodeAll(compressed, b.plain[:0]); err != nil {
+	b.plain, err = z.DecodeAll(compressed, b.plain[:0])
+	if err != nil {
 		*b = block{err: fmt.Errorf("%w: block: %w", ErrCorrupt, err)}
 		return
 	}
@@ -80,11 +81,12 @@ func (b *block) splitRows() error {
 	text := unsafe.String(unsafe.SliceData(b.plain), len(b.plain))
 	for at := 0; at < len(text); {
 		size, n := binary.Uvarint(b.plain[at+1:])
-		if n <= 0 || size > uint64(len(text)-at-1-n) {
+		start := at + 1 + n // the body follows the kind and the length
+		if n <= 0 || size > uint64(len(text)-start) {
 			return fmt.Errorf("%w: row longer than its block", ErrCorrupt)
 		}
-		end := at + 1 + n + int(size)
-		b.rows = append(b.rows, row{kind: fsm.RowKind(text[at]), body: text[at+1+n : end]})
+		end := start + int(size)
+		b.rows = append(b.rows, row{kind: fsm.RowKind(text[at]), body: text[start:end]})
 		at = end
 	}
 	return nil

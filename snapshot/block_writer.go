@@ -50,7 +50,9 @@ func newBlockWriter(out io.Writer, workers int) (*blockWriter, error) {
 
 // add appends a row to the current block.
 func (w *blockWriter) add(head, body []byte) error {
-	if w.filling.rows = append(append(w.filling.rows, head...), body...); len(w.filling.rows) < blockSize {
+	w.filling.rows = append(w.filling.rows, head...)
+	w.filling.rows = append(w.filling.rows, body...)
+	if len(w.filling.rows) < blockSize {
 		return nil
 	}
 	return w.endBlock()
@@ -75,13 +77,15 @@ func (w *blockWriter) endBlock() error {
 // compressInBackground hands the current block to a worker, and continues with next.
 func (w *blockWriter) compressInBackground(next *outgoingBlock) {
 	b := w.filling
-	w.filling, w.busy = next, append(w.busy, b)
+	w.filling = next
+	w.busy = append(w.busy, b)
 	go func() { b.done <- w.compress(b) }()
 }
 
 // compress sets the frame of b, and verifies that a reader gets the rows back.
 func (w *blockWriter) compress(b *outgoingBlock) error {
-	b.frame = w.encoder.EncodeAll(b.rows, append(b.frame[:0], 0, 0, 0, 0))
+	b.frame = append(b.frame[:0], 0, 0, 0, 0) // room for the length
+	b.frame = w.encoder.EncodeAll(b.rows, b.frame)
 	binary.BigEndian.PutUint32(b.frame, uint32(len(b.frame)-4))
 
 	decoded := w.pool.get()

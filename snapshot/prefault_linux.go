@@ -16,8 +16,9 @@ func prefault(areas [][]byte) {
 	for len(areas) > 0 {
 		end := address(areas[0])
 		start := end - end%uintptr(os.Getpagesize())
-		for ; len(areas) > 0 && address(areas[0]) == end; areas = areas[1:] {
+		for len(areas) > 0 && address(areas[0]) == end {
 			end += uintptr(len(areas[0]))
+			areas = areas[1:]
 		}
 		syscall.Syscall(syscall.SYS_MADVISE, start, end-start, madvisePopulateWrite)
 	}

@@ -82,7 +82,11 @@ func runConcurrently(checks []func() error) error {
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(checks)); i = next.Add(1) - 1 {
+			for {
+				i := next.Add(1) - 1
+				if i >= int64(len(checks)) {
+					return
+				}
 				errs[i] = checks[i]()
 			}
 		})
@@ -147,13 +151,12 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 	out := make(chan chan *block, 2*runtime.GOMAXPROCS(0)) // the buffer bounds the read-ahead
 	wg.Go(func() {
 		defer close(out)
-		for more := true; more; {
+		for {
 			next := s.pool.get()
 			found, err := s.block(&next.compressed)
 			if !found && err == nil {
 				return
 			}
-			more = err == nil
 			b := make(chan *block, 1)
 			select {
 			case out <- b:
@@ -162,7 +165,7 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 			}
 			if err != nil {
 				b <- &block{err: err}
-				continue
+				return
 			}
 			wg.Go(func() {
 				next.decode(z, next.compressed.Bytes(), s.restorer != nil)
@@ -177,7 +180,8 @@ func (s *scanner) blocks(z *zstd.Decoder, wg *sync.WaitGroup, stop <-chan struct
 // only counted.
 func (s *scanner) useRows(b *block) error {
 	for rows := b.rows; len(rows) > 0; {
-		kind, n := rows[0].kind, 1
+		kind := rows[0].kind
+		n := 1 // the rows of this step: one, or a run of token rows
 		for kind == fsm.RowToken && n < len(rows) && rows[n].kind == kind {
 			n++
 		}
@@ -189,7 +193,7 @@ func (s *scanner) useRows(b *block) error {
 		case err != nil || s.info.newer():
 		case kind == fsm.RowToken && b.tokenErr != nil:
 			err = b.tokenErr
-		case s.restorer == nil:
+		case s.restorer == nil: // the rows are only counted
 		case kind == fsm.RowToken:
 			// The batch has all tokens of the block. If other rows lie between them, the restorer
 			// refuses one of the following rows.
@@ -282,7 +286,8 @@ func (s *scanner) trailer() error {
 	if !bytes.Equal(s.info.SHA256[:], want) {
 		return fmt.Errorf("%w: the SHA-256 does not match", ErrCorrupt)
 	}
-	switch _, err := io.ReadFull(s.file, make([]byte, 1)); {
+	_, err = io.ReadFull(s.file, make([]byte, 1)) // the file must end here
+	switch {
 	case errors.Is(err, ErrCorrupt):
 		return err
 	case err == nil:

@@ -29,7 +29,8 @@ func Write(w io.Writer, f *fsm.Frozen) error {
 		return err
 	}
 	defer blocks.close()
-	if err := emit(out, binary.BigEndian.AppendUint16([]byte(magic), Version)); err != nil {
+	header := binary.BigEndian.AppendUint16([]byte(magic), Version)
+	if err := emit(out, header); err != nil {
 		return err
 	}
 	var rows uint64
@@ -46,7 +47,8 @@ func Write(w io.Writer, f *fsm.Frozen) error {
 	if err := blocks.flush(); err != nil {
 		return err
 	}
-	if err := emit(out, binary.BigEndian.AppendUint64(make([]byte, 4), rows)); err != nil {
+	endMark := make([]byte, 4) // a block length of 0
+	if err := emit(out, binary.BigEndian.AppendUint64(endMark, rows)); err != nil {
 		return err
 	}
 	return emit(w, sum.Sum(nil))
@@ -84,7 +86,8 @@ func WriteRows(w io.Writer, f *fsm.Frozen) error {
 func encodeRows(f *fsm.Frozen, yield func(head, body []byte) error) error {
 	var head []byte
 	return f.Encoded(func(kind fsm.RowKind, body []byte) error {
-		head = binary.AppendUvarint(append(head[:0], byte(kind)), uint64(len(body)))
+		head = append(head[:0], byte(kind))
+		head = binary.AppendUvarint(head, uint64(len(body)))
 		return yield(head, body)
 	})
 }

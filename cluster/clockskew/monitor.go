@@ -82,16 +82,19 @@ func (m *Monitor) readOwn() token.Instant {
 	for tries := 1; ; tries++ { // the thread can lose its processor between the two readings
 		before := m.uptime()
 		wall := token.InstantOf(m.cfg.Now())
-		if time.Duration(m.uptime()-before) < time.Millisecond || tries == 5 {
+		took := time.Duration(m.uptime() - before)
+		if took < time.Millisecond || tries == 5 {
 			return wall.Add(-time.Duration(before))
 		}
 	}
 }
 
-// stepped reports whether the local clock was set since s. at is the present uptime. It may err
-// towards true.
+// stepped reports whether the local clock was set since s. at is the present uptime. A delay
+// between the reading of at and this call can look like a step.
 func (m *Monitor) stepped(s *state, at clustertime.Uptime) bool {
-	return token.InstantOf(m.cfg.Now()).Sub(s.own.Add(time.Duration(at))).Abs() > token.ClockTolerance
+	wall := token.InstantOf(m.cfg.Now())
+	expected := s.own.Add(time.Duration(at))
+	return wall.Sub(expected).Abs() > token.ClockTolerance
 }
 
 // current returns the state and the uptime. After a step of the local clock, a sole voter decides at once, and
@@ -204,7 +207,8 @@ func (m *Monitor) Sync(ctx context.Context) error {
 		return nil
 	}
 	for !m.runRound(ctx, true) {
-		if task.Sleep(ctx, retryInterval); ctx.Err() != nil {
+		task.Sleep(ctx, retryInterval)
+		if ctx.Err() != nil {
 			return errTooFewClocks
 		}
 	}
@@ -216,18 +220,25 @@ func (m *Monitor) inSync() bool {
 	return s.Compared() && !s.stale && !m.stepped(s, m.uptime())
 }
 
+// roundIsDue reports whether Run must compare the clocks, if its last round began at last.
+func (m *Monitor) roundIsDue(last time.Time) bool {
+	return time.Since(last) >= agreedInterval || !m.inSync() || !m.allRight()
+}
+
 // Run compares the clocks until the node closes.
 func (m *Monitor) Run() {
 	var last time.Time
-	for woken := true; ; {
-		if woken || time.Since(last) >= agreedInterval || !m.inSync() || !m.allRight() {
+	woken := true
+	for {
+		if woken || m.roundIsDue(last) {
 			select {
 			case m.round <- struct{}{}:
 			case <-m.cfg.Tasks.Done():
 				return
 			}
 			last = time.Now()
-			m.runRound(m.cfg.Tasks.Context(), m.state.Load().Compared())
+			decide := m.state.Load().Compared() // the first decision is left to Sync
+			m.runRound(m.cfg.Tasks.Context(), decide)
 			m.round.Release()
 		}
 		m.logWarning()

@@ -27,12 +27,17 @@ type sample struct {
 // runRound asks the other members for their time. If decide is set, it then updates cluster time and
 // reports whether it could. The caller holds m.round.
 func (m *Monitor) runRound(ctx context.Context, decide bool) bool {
-	begin, before := m.uptime(), m.state.Load()
+	begin := m.uptime()
+	before := m.state.Load()
 	announce := !before.Compared() || m.stepped(before, m.uptime())
 	others := m.otherMembers()
 	done := make(chan struct{}, len(others))
 	for _, s := range others {
-		if !m.cfg.Tasks.Go(func() { m.sample(s); done <- struct{}{} }) {
+		started := m.cfg.Tasks.Go(func() {
+			m.sample(s)
+			done <- struct{}{}
+		})
+		if !started {
 			return false
 		}
 	}
@@ -56,15 +61,20 @@ func (m *Monitor) runRound(ctx context.Context, decide bool) bool {
 }
 
 func (m *Monitor) otherMembers() []raft.Server {
-	return slices.DeleteFunc(slices.Clone(m.cfg.Raft.Servers()), func(s raft.Server) bool { return string(s.ID) == m.cfg.Raft.ID() })
+	servers := slices.Clone(m.cfg.Raft.Servers())
+	return slices.DeleteFunc(servers, func(s raft.Server) bool { return string(s.ID) == m.cfg.Raft.ID() })
 }
 
 // sample asks one member. A voter's answer that arrives after its round only shows the voter's skew.
 func (m *Monitor) sample(member raft.Server) {
 	s := sample{asked: m.uptime()}
 	in, err := m.cfg.Info.Fetch(m.cfg.Tasks.Context(), string(member.ID), string(member.Address))
-	if received := time.Duration(m.uptime()); err == nil && in.Clock != 0 {
-		s.answered, s.leads, s.old = true, in.Leads(), in.Time == nil
+	received := time.Duration(m.uptime())
+	if err == nil && in.Clock != 0 {
+		s.answered = true
+		s.leads = in.Leads()
+		s.old = in.Time == nil
+		// The member is taken to have read its clock in the middle of the round trip.
 		s.Error = (received - time.Duration(s.asked)) / 2
 		s.Wall = token.Instant(in.Clock).Add(s.Error - received)
 		if in.Time != nil && in.Time.Now != 0 {
@@ -88,12 +98,16 @@ type answers struct {
 
 // answersSince brings the samples forward to the present. The caller holds m.mu.
 func (m *Monitor) answersSince(begin clustertime.Uptime) answers {
-	own, a := m.readOwn(), answers{at: m.uptime()}
-	elapsed, voters := time.Duration(a.at), 0
-	a.Limit, a.Own = m.cfg.Limit, own.Add(elapsed)
+	own := m.readOwn()
+	a := answers{at: m.uptime()}
+	elapsed := time.Duration(a.at)
+	a.Limit = m.cfg.Limit
+	a.Own = own.Add(elapsed)
+	voters := 0
 	for _, server := range m.cfg.Raft.Servers() {
 		s := m.samples[server.ID]
-		if s.Wall = s.Wall.Add(elapsed); s.Report != (clustertime.Report{}) {
+		s.Wall = s.Wall.Add(elapsed)
+		if s.Report != (clustertime.Report{}) {
 			s.Report.Now = s.Report.Now.Add(elapsed)
 		}
 		if server.Suffrage != raft.Voter {
@@ -105,7 +119,8 @@ func (m *Monitor) answersSince(begin clustertime.Uptime) answers {
 		case string(server.ID) == m.cfg.Raft.ID():
 			a.Readings = append(a.Readings, clustertime.Reading{Wall: a.Own})
 		case s.answered && s.asked >= begin:
-			a.Readings, a.hasLeader = append(a.Readings, s.Reading), a.hasLeader || s.leads
+			a.Readings = append(a.Readings, s.Reading)
+			a.hasLeader = a.hasLeader || s.leads
 			if s.leads && s.old {
 				a.OldLeaderStamp = token.Instant(m.stamp.Load())
 			}
@@ -126,8 +141,11 @@ func (m *Monitor) suffices(begin clustertime.Uptime) bool {
 			return false
 		}
 	}
-	return a.Agrees() && (m.Report().Known ||
-		slices.ContainsFunc(a.Readings, func(r clustertime.Reading) bool { return r.Report.Known }))
+	if !a.Agrees() {
+		return false
+	}
+	knowsTime := func(r clustertime.Reading) bool { return r.Report.Known }
+	return m.Report().Known || slices.ContainsFunc(a.Readings, knowsTime)
 }
 
 // compare updates cluster time with the answers since begin. The first comparison needs the answer of
@@ -135,7 +153,8 @@ func (m *Monitor) suffices(begin clustertime.Uptime) bool {
 func (m *Monitor) compare(begin clustertime.Uptime) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	a, before := m.answersSince(begin), m.state.Load()
+	a := m.answersSince(begin)
+	before := m.state.Load()
 	if !before.Compared() && !a.hasLeader && len(a.Readings) < a.Quorum {
 		return false
 	}
@@ -157,7 +176,7 @@ func (m *Monitor) compare(begin clustertime.Uptime) bool {
 func (m *Monitor) wakePeers() {
 	for _, s := range m.otherMembers() {
 		m.cfg.Tasks.Go(func() {
-			_, _ = m.cfg.RPC.Call(m.cfg.Tasks.Context(), s, rpc.CallCompareClocks, nil) // their next round makes up for it
+			_, _ = m.cfg.RPC.Call(m.cfg.Tasks.Context(), s, rpc.CallCompareClocks, nil) // if lost, the next round follows anyway
 		})
 	}
 }

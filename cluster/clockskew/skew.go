@@ -28,10 +28,12 @@ func (m *Monitor) Skews() Skews {
 	defer m.mu.Unlock()
 	a := m.answersSince(0)
 	realNow := m.reference(a)
-	skews := Skews{ByNode: map[string]time.Duration{m.cfg.Raft.ID(): a.Own.Sub(realNow).Truncate(time.Millisecond)}}
+	ownSkew := a.Own.Sub(realNow).Truncate(time.Millisecond)
+	skews := Skews{ByNode: map[string]time.Duration{m.cfg.Raft.ID(): ownSkew}}
 	for _, server := range m.cfg.Raft.Servers() {
 		if s := m.samples[server.ID]; s.answered && server.Suffrage == raft.Voter {
-			skews.ByNode[string(server.ID)] = beyond(s.Wall.Add(time.Duration(a.at)).Sub(realNow), s.Error)
+			wall := s.Wall.Add(time.Duration(a.at))
+			skews.ByNode[string(server.ID)] = beyond(wall.Sub(realNow), s.Error)
 		}
 	}
 	skews.Warning = warning(skews.ByNode, m.cfg.Limit, m.Clock())
@@ -43,7 +45,8 @@ func (m *Monitor) SkewOf(wall token.Instant, asked time.Time) time.Duration {
 	half := time.Since(asked) / 2
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return beyond(wall.Add(half).Sub(m.reference(m.answersSince(0))), half)
+	realNow := m.reference(m.answersSince(0))
+	return beyond(wall.Add(half).Sub(realNow), half)
 }
 
 // reference returns real time. A node that has not caught up with a leader yet has only the samples.
@@ -80,7 +83,8 @@ func warning(skews map[string]time.Duration, limit time.Duration, c clustertime.
 	return strings.Join(parts, "; ")
 }
 
-// allRight reports whether the next round can wait. Every voter must have been asked.
+// allRight reports whether the next round can wait: all clocks are within half of the limit, a
+// majority agrees, and every voter has been asked.
 func (m *Monitor) allRight() bool {
 	for _, skew := range m.Skews().ByNode {
 		if skew.Abs() > m.cfg.Limit/2 {
@@ -90,7 +94,8 @@ func (m *Monitor) allRight() bool {
 	others, _ := m.cfg.Raft.OtherVoters()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.Clock().Agreed() && !slices.ContainsFunc(others, func(s raft.Server) bool { return m.samples[s.ID].asked == 0 })
+	neverAsked := func(s raft.Server) bool { return m.samples[s.ID].asked == 0 }
+	return m.Clock().Agreed() && !slices.ContainsFunc(others, neverAsked)
 }
 
 // logWarning logs when the set of wrong clocks changes.

@@ -73,7 +73,7 @@ func (c Clock) RealNow(at Uptime) token.Instant { return c.Now(at).Add(-c.era.Of
 // Calendar returns the calendar of the log, with the present era.
 func (c Clock) Calendar() token.Calendar { return c.logged.With(c.era) }
 
-// Epoch returns that of the last Log.
+// Epoch returns the epoch of the last Log that Follow has seen.
 func (c Clock) Epoch() uint64 { return c.epoch }
 
 // Compared reports whether Compare has run. Before, the Clock knows only the log.
@@ -82,7 +82,7 @@ func (c Clock) Compared() bool { return c.compared }
 // Agreed reports whether the clocks of a majority of the voters agreed in the last comparison.
 func (c Clock) Agreed() bool { return c.agreed }
 
-// Doubt returns the time that may have passed besides Now.
+// Doubt returns the time that may have passed while all voters were off, and that Now does not include.
 func (c Clock) Doubt() Doubt { return c.doubt }
 
 // Report returns the zero Report before the first comparison.
@@ -112,28 +112,39 @@ func (c Clock) StampInterval() time.Duration {
 func (c Clock) Follow(at Uptime, log Log) (next Clock, changed bool) {
 	stamp, logged := log.Stamp, log.Calendar
 	if log.Epoch != c.epoch {
-		c.epoch, c.base, c.floor = log.Epoch, stamp.Add(-time.Duration(at)), 0
-		c.logged, c.era = logged, token.Era{From: stamp, Offset: logged.Offset()}
+		c.epoch = log.Epoch
+		c.base = stamp.Add(-time.Duration(at))
+		c.floor = 0
+		c.logged = logged
+		c.era = token.Era{From: stamp, Offset: logged.Offset()}
 		c.doubt.Since = min(c.doubt.Since, stamp)
 		return c, true
 	}
-	if ahead := stamp.Sub(c.Now(at)); ahead > token.ClockTolerance || ahead > 0 && !c.compared {
+	tolerance := token.ClockTolerance
+	if !c.compared {
+		tolerance = 0 // the log is the only source of time so far
+	}
+	if ahead := stamp.Sub(c.Now(at)); ahead > tolerance {
 		c.set(at, stamp)
 		changed = true
 	}
 	if logged != c.logged {
-		c.logged, c.era = logged, token.Era{From: stamp, Offset: logged.Offset()}
+		c.logged = logged
+		c.era = token.Era{From: stamp, Offset: logged.Offset()}
 		changed = true
 	}
 	return c, changed
 }
 
-// set makes time run on from now. If now is in the past, time waits for it.
+// set makes cluster time run on from now. Cluster time never goes back: if now is in the past, it
+// stands still until the difference has elapsed.
 func (c *Clock) set(at Uptime, now token.Instant) {
-	c.floor, c.base = c.Now(at), now.Add(-time.Duration(at))
+	c.floor = c.Now(at)
+	c.base = now.Add(-time.Duration(at))
 }
 
-// setOffset begins an era at now, unless the offset is that of the present era or of the log.
+// setOffset begins an era at now if the offset differs from that of the present era. An offset
+// within the tolerance of the log's, of 0 or of the present one is first rounded to that value.
 func (c *Clock) setOffset(now token.Instant, offset time.Duration) {
 	for _, usual := range []time.Duration{c.logged.Offset(), 0, c.era.Offset} {
 		if (offset - usual).Abs() <= token.ClockTolerance {

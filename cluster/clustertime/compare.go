@@ -62,7 +62,8 @@ func (r Round) sorted(sign time.Duration) []token.Instant {
 // majority returns the time nearest to expected that no majority of the voters contradicts. If all
 // voters of an odd number answer, that is their median. r must agree.
 func (r Round) majority(expected token.Instant) token.Instant {
-	earliest, latest := r.sorted(-1)[len(r.Readings)-r.Quorum], r.sorted(1)[r.Quorum-1]
+	earliest := r.sorted(-1)[len(r.Readings)-r.Quorum] // the clocks of a majority have reached it
+	latest := r.sorted(1)[r.Quorum-1]                  // the clocks of a majority have not passed it
 	reading := min(max(expected, earliest), latest)
 	if r.Own.Sub(reading).Abs() <= ownClockTolerance {
 		return r.Own
@@ -73,14 +74,17 @@ func (r Round) majority(expected token.Instant) token.Instant {
 // Compare returns the Clock after a round. The node must have applied the committed log.
 func (c Clock) Compare(at Uptime, r Round) Clock {
 	if !c.compared {
-		c.compared, c.doubt.Since = true, c.Now(at)
+		c.compared = true
+		c.doubt.Since = c.Now(at)
 	}
 	c.agreed = r.Agrees()
 	if r.OldLeaderStamp != 0 && c.agreed {
-		// Running on would end the tokens that such a leader issues as soon as they arrive.
+		// The time of such a leader can stand still, so this node's must too. If it ran on, the
+		// tokens that the leader issues could be expired here as soon as they arrive.
 		reading := r.majority(c.RealNow(at))
 		c.followMajority(at, r.OldLeaderStamp, reading)
-		c.floor, c.base = r.OldLeaderStamp, reading.Add(-time.Duration(at))
+		c.floor = r.OldLeaderStamp
+		c.base = reading.Add(-time.Duration(at))
 		return c
 	}
 	for _, v := range r.Readings {
@@ -109,12 +113,13 @@ func (c *Clock) learn(at Uptime, peer Report) {
 	if peer == (Report{}) || peer.Epoch != c.epoch {
 		return
 	}
-	later := peer.Now.Sub(c.Now(at)) > token.ClockTolerance
-	if later || !c.known && peer.Now > c.Now(at) {
+	ahead := peer.Now > c.Now(at)
+	farAhead := peer.Now.Sub(c.Now(at)) > token.ClockTolerance
+	if farAhead || (ahead && !c.known) {
 		c.set(at, peer.Now)
 	}
 	switch {
-	case peer.Known && (later || !c.known):
+	case peer.Known && (farAhead || !c.known):
 		c.known = true
 		c.setOffset(c.Now(at), peer.Offset)
 	case !peer.Known && !c.known:
@@ -128,7 +133,8 @@ func (c *Clock) followMajority(at Uptime, now, reading token.Instant) {
 	now = max(now, reading)
 	c.setOffset(now, now.Sub(reading))
 	c.set(at, reading.Add(c.era.Offset))
-	c.known, c.doubt = true, Doubt{}
+	c.known = true
+	c.doubt = Doubt{}
 }
 
 // countCertainPause handles a round without agreement after all voters were off. It advances cluster time to
@@ -153,16 +159,20 @@ func (c *Clock) countCertainPause(at Uptime, r Round) {
 	}
 }
 
-// estimatePause puts the rest of the pause in doubt. Real time, which ends nothing, is taken from the slowest
-// clock that is not behind cluster time, or else from the fastest.
+// estimatePause records in Doubt the longest pause that any clock suggests. It also estimates real
+// time, which decides no deadline: from the slowest clock that is not behind cluster time, or else
+// from the fastest.
 func (c *Clock) estimatePause(now token.Instant, r Round) {
 	walls := r.sorted(0)
 	c.doubt.Pause = 0
 	for _, wall := range walls {
-		c.doubt.Pause = max(c.doubt.Pause, c.logged.Resume(now, wall).Sub(now))
+		pause := c.logged.Resume(now, wall).Sub(now)
+		c.doubt.Pause = max(c.doubt.Pause, pause)
 	}
 	if len(walls) >= r.Quorum {
-		i, _ := slices.BinarySearch(walls, now.Add(-c.logged.Offset()-token.ClockTolerance))
-		c.setOffset(now, now.Sub(walls[min(i, len(walls)-1)]))
+		notBehind := now.Add(-c.logged.Offset() - token.ClockTolerance)
+		i, _ := slices.BinarySearch(walls, notBehind)
+		realNow := walls[min(i, len(walls)-1)]
+		c.setOffset(now, now.Sub(realNow))
 	}
 }

@@ -266,8 +266,10 @@ func (gp *Pool) Addresses() []string {
 	var addrs []string
 	for _, meta := range gp.members.meta.Range {
 		var m gossipMeta
-		if json.Unmarshal(meta.([]byte), &m) == nil && m.ClusterID == gp.clusterID && m.ClusterAddr != "" &&
-			m.ID != gp.cfg.Raft.ID() {
+		if err := json.Unmarshal(meta.([]byte), &m); err != nil {
+			continue
+		}
+		if m.ClusterID == gp.clusterID && m.ClusterAddr != "" && m.ID != gp.cfg.Raft.ID() {
 			addrs = append(addrs, m.ClusterAddr)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 // quorumProbe is the result of ProbeQuorum.
 type quorumProbe struct{ responding, voters int }
 
+func (p quorumProbe) hasMajority() bool { return p.responding > p.voters/2 }
+
 // quorumReachable reports whether enough voters answer to elect a leader. Concurrent callers share
 // one probe.
 func (l *Tracker) quorumReachable(ctx context.Context) bool {
@@ -37,18 +39,18 @@ func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
 		}
 		l.cfg.Tasks.Go(func() { l.probeVoter(ctx, s, answers) })
 	}
-	for asked := seen.responding; asked < seen.voters && seen.responding <= seen.voters/2; asked++ {
+	for pending := seen.voters - seen.responding; pending > 0 && !seen.hasMajority(); pending-- {
 		select {
 		case up := <-answers:
 			if up {
 				seen.responding++
 			}
 		case <-ctx.Done():
-			asked = seen.voters
+			pending = 0
 		}
 	}
 	l.setProbe(seen)
-	if seen.responding > seen.voters/2 {
+	if seen.hasMajority() {
 		return 1, nil
 	}
 	return 0, nil
@@ -92,7 +94,7 @@ func (l *Tracker) noLeaderReason() string {
 		}
 	}
 	switch s := l.latestProbe(); {
-	case s.responding > s.voters/2:
+	case s.hasMajority():
 		return fmt.Sprintf("%d of %d voters answer, but they have elected no leader: "+
 			"start the other voters and check their logs", s.responding, s.voters)
 	case s.voters > 0:

@@ -70,7 +70,10 @@ func (l *Tracker) Update(r *raft.Raft, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	addr, id := l.cfg.Raft.Leader() // read under the lock, so an old value never replaces a newer one
-	known := id != "" && (string(id) != l.cfg.Raft.ID() || l.readyTerm == r.CurrentTerm())
+	known := id != ""
+	if known && string(id) == l.cfg.Raft.ID() { // this node counts as the leader only once it is ready
+		known = l.readyTerm == r.CurrentTerm()
+	}
 	if id == l.leader.ID && addr == l.leader.Address && known == l.hasLeader {
 		return
 	}
@@ -83,7 +86,8 @@ func (l *Tracker) Update(r *raft.Raft, now time.Time) {
 	if known {
 		l.removed = false
 	}
-	l.leader, l.hasLeader = raft.Server{ID: id, Address: addr}, known
+	l.leader = raft.Server{ID: id, Address: addr}
+	l.hasLeader = known
 	l.cancelLeaderCtx()
 	l.leaderCtx, l.cancelLeaderCtx = context.WithCancel(context.Background())
 }
@@ -101,8 +105,8 @@ func (l *Tracker) SetReady(term uint64) {
 func (l *Tracker) Current() (Target, bool, context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Target{Local: string(l.leader.ID) == l.cfg.Raft.ID(), Server: l.leader, Term: l.readyTerm},
-		l.hasLeader, l.leaderCtx
+	t := Target{Local: string(l.leader.ID) == l.cfg.Raft.ID(), Server: l.leader, Term: l.readyTerm}
+	return t, l.hasLeader, l.leaderCtx
 }
 
 // LostSince returns when a leader was last lost, or the start time if there has been none.
@@ -119,8 +123,9 @@ func (l *Tracker) LeaderSince() time.Time {
 	return l.since
 }
 
-// Latest returns Raft's present leader, and when the leader last changed. The Tracker can lag behind Raft, and
-// the time of the change before would make a leader that was just lost look lost for long.
+// Latest returns Raft's present leader, and when the leader last changed. It updates the Tracker
+// first, which can lag behind Raft. Otherwise the loss of a leader would get the time of the
+// previous change, and the node would seem to have been without a leader for long.
 func (l *Tracker) Latest(r *raft.Raft) (leader raft.Server, since time.Time) {
 	l.Update(r, time.Now())
 	l.mu.Lock()

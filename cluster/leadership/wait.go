@@ -60,8 +60,7 @@ func (l *Tracker) waitForElection(ctx, leaderCtx context.Context, start time.Tim
 	waited := time.Since(l.WaitStart(start))
 	left := l.cfg.Raft.Scale(WaitTimeout) - waited
 	if left <= 0 {
-		limit := l.cfg.Raft.Scale(electionWaitTimeout)
-		if !l.quorumReachable(ctx) || waited > limit && !l.cfg.DisksStalledWithin(limit) {
+		if !l.quorumReachable(ctx) || l.electionIsOverdue(waited) {
 			return fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())
 		}
 		left = l.cfg.Raft.Scale(localraft.ElectionTimeout)
@@ -82,6 +81,18 @@ func (l *Tracker) waitForElection(ctx, leaderCtx context.Context, start time.Tim
 	return nil
 }
 
+// electionIsOverdue reports whether a request has waited longer than an election may take. An
+// election is not overdue while stalled disks explain the delay.
+func (l *Tracker) electionIsOverdue(waited time.Duration) bool {
+	limit := l.cfg.Raft.Scale(electionWaitTimeout)
+	return waited > limit && !l.cfg.DisksStalledWithin(limit)
+}
+
+// waitTimedOut reports whether a request that began at start has waited for WaitTimeout.
+func (l *Tracker) waitTimedOut(start time.Time) bool {
+	return time.Since(l.WaitStart(start)) >= l.cfg.Raft.Scale(WaitTimeout)
+}
+
 // WaitStart returns the later of a request's start and the loss of the last leader.
 func (l *Tracker) WaitStart(start time.Time) time.Time {
 	if lost := l.LostSince(); lost.After(start) {
@@ -92,7 +103,7 @@ func (l *Tracker) WaitStart(start time.Time) time.Time {
 
 // strandedError returns an error if the node is stranded, and a request has waited for WaitTimeout.
 func (l *Tracker) strandedError(start time.Time) error {
-	if err := l.cfg.CheckStranded(); err != nil && time.Since(l.WaitStart(start)) >= l.cfg.Raft.Scale(WaitTimeout) {
+	if err := l.cfg.CheckStranded(); err != nil && l.waitTimedOut(start) {
 		return err
 	}
 	return nil
@@ -103,8 +114,10 @@ func (l *Tracker) NoLeaderError(start time.Time) error {
 	if err := l.strandedError(start); err != nil {
 		return err
 	}
-	if _, known, _ := l.Current(); known || time.Since(l.WaitStart(start)) < l.cfg.Raft.Scale(WaitTimeout) ||
-		l.quorumReachable(l.cfg.Tasks.Context()) {
+	if _, known, _ := l.Current(); known {
+		return nil
+	}
+	if !l.waitTimedOut(start) || l.quorumReachable(l.cfg.Tasks.Context()) {
 		return nil
 	}
 	return fsm.Errorf(fsm.Unavailable, "no leader: %s", l.noLeaderReason())

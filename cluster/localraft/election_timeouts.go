@@ -50,8 +50,8 @@ func (h *Handle) SuspendElections(suspend bool) {
 	h.reloadTimeouts(0)
 }
 
-// GrowTimeouts gives elections at least the time d, unless a leader is known. The timeouts return
-// after three such periods without a slow vote.
+// GrowTimeouts raises the election timeout to at least d, unless a leader is known. The usual
+// timeouts apply again after three such periods without a slow vote.
 func (h *Handle) GrowTimeouts(d time.Duration) {
 	t := &h.timeouts
 	t.mu.Lock()
@@ -81,7 +81,8 @@ func (h *Handle) GrowTimeouts(d time.Duration) {
 func (h *Handle) TriggerHeartbeats() {
 	h.timeouts.mu.Lock()
 	defer h.timeouts.mu.Unlock()
-	h.timeouts.suspended, h.timeouts.grown = false, 0
+	h.timeouts.suspended = false
+	h.timeouts.grown = 0
 	h.restartTimers()
 }
 
@@ -102,7 +103,8 @@ func (h *Handle) reloadTimeouts(extra time.Duration) {
 		extra += time.Minute
 	}
 	c := r.ReloadableConfig()
-	c.HeartbeatTimeout = max(h.Scale(HeartbeatTimeout), min(h.timeouts.grown, h.Scale(SlowHeartbeatTimeout))) + extra
+	grownHeartbeat := min(h.timeouts.grown, h.Scale(SlowHeartbeatTimeout))
+	c.HeartbeatTimeout = max(h.Scale(HeartbeatTimeout), grownHeartbeat) + extra
 	c.ElectionTimeout = max(h.Scale(ElectionTimeout), h.timeouts.grown) + extra
 	r.ReloadConfig(c) // cannot fail: Raft has accepted the shorter timeouts at its start
 }

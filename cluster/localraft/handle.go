@@ -102,7 +102,10 @@ func (h *Handle) Leading() (*raft.Raft, error) {
 // LeadsInTerm reports whether this node leads in term.
 func (h *Handle) LeadsInTerm(term uint64) bool {
 	r := h.Get()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && term > h.succession.Load().Ended
+	if r == nil || r.State() != raft.Leader {
+		return false
+	}
+	return r.CurrentTerm() == term && term > h.succession.Load().Ended
 }
 
 // Succession describes the end of this node's leadership.
@@ -126,11 +129,19 @@ func (h *Handle) LeaderTerm() uint64 { return max(h.CurrentTerm(), h.succession.
 func (h *Handle) Leader() (raft.ServerAddress, raft.ServerID) {
 	r := h.Get()
 	addr, id := r.LeaderWithID()
-	if s := h.succession.Load(); id != "" && r.CurrentTerm() <= s.Ended ||
-		id == "" && r.CurrentTerm() <= s.Term && time.Now().Before(s.ExpectedUntil) {
+	if s := h.succession.Load(); s.overrides(r, id) {
 		return s.Leader.Address, s.Leader.ID
 	}
 	return addr, id
+}
+
+// overrides reports whether s.Leader is more recent than the leader that r reports, which may be "".
+func (s *Succession) overrides(r *raft.Raft, reported raft.ServerID) bool {
+	if reported != "" {
+		return r.CurrentTerm() <= s.Ended // Raft has not noticed the end of the term
+	}
+	// Raft knows no leader, and the successor's first message may still be on its way.
+	return r.CurrentTerm() <= s.Term && time.Now().Before(s.ExpectedUntil)
 }
 
 // CurrentTerm returns Raft's current term, or 0 before Raft runs.

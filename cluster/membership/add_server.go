@@ -42,7 +42,7 @@ func (svc *Service) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
 	if err := svc.addServer(ctx, r, in); err != nil {
 		return nil, err
 	}
-	if in.Member.Sealed { // a rekey must know that even if the node never answers a poll
+	if in.Member.Sealed { // a rekey must know of a sealed node, even if that never answers a poll
 		if err := svc.announce(ctx, in.Member); err != nil {
 			return nil, err
 		}
@@ -84,33 +84,37 @@ func (svc *Service) addServer(ctx context.Context, r *raft.Raft, in nodeinfo.Inf
 
 // setAddress changes a server's address and keeps its vote. An unknown server becomes a non-voter.
 func (svc *Service) setAddress(r *raft.Raft, id raft.ServerID, addr raft.ServerAddress) error {
-	return membershipError(svc.cfg.Raft.WaitForFuture(r.AddNonvoter(id, addr, 0, ChangeTimeout)))
+	future := r.AddNonvoter(id, addr, 0, ChangeTimeout)
+	return membershipError(svc.cfg.Raft.WaitForFuture(future))
 }
 
 // checkJoin refuses a node that was replaced or removed, has outdated credentials, or already runs
 // elsewhere. s is its entry in the configuration if known is true. A new incarnation without a log
-// succeeds a silent member. A node that was cleaned up returns.
+// may take the place of a silent member. A node that the cleanup of dead servers has removed may
+// return with its data.
 func (svc *Service) checkJoin(ctx context.Context, r *raft.Raft, in nodeinfo.Info, s raft.Server, known bool) error {
 	id := in.Member.ID
 	var trust fsm.Trust
 	var replaced bool
 	svc.cfg.Replica.View(func(m *fsm.Machine) {
-		trust, replaced = m.Membership().Trust(), m.Membership().IncarnationReplaced(id, in.Incarnation)
+		trust = m.Membership().Trust()
+		replaced = m.Membership().IncarnationReplaced(id, in.Incarnation)
 	})
-	succeeds := known && svc.IncarnationOf(id) != "" && in.Incarnation != svc.IncarnationOf(id)
+	newIncarnation := known && svc.IncarnationOf(id) != "" && in.Incarnation != svc.IncarnationOf(id)
 	returns := in.Returning && svc.MayReturn(id, in.Incarnation)
+	missedRotation := in.Trust.Version < trust.Version
 	switch {
-	case succeeds && (replaced || !in.Empty):
+	case newIncarnation && (replaced || !in.Empty):
 		return rpc.RefusedError(
 			fmt.Sprintf("node %s was replaced by another with the same ID", id))
-	case returns && in.Trust.Version < trust.Version: // no refusal: it enrolls again after the rotation
+	case returns && missedRotation: // no refusal: it enrolls again after the rotation
 		return fmt.Errorf("node %s has missed a step of the rotation of the cluster's CA, and must wait for its end", id)
 	case in.Returning && !known && !returns:
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster, or was removed", id))
-	case (!known || succeeds) && in.Trust.Version < trust.Version:
+	case (!known || newIncarnation) && missedRotation:
 		return rpc.RefusedError(fmt.Sprintf("the credentials of node %s predate a rotation of the cluster's CA: "+
 			"join with a new join token", id))
-	case succeeds:
+	case newIncarnation:
 		return svc.checkSuccession(ctx, r, in)
 	case known:
 		return svc.checkProcess(ctx, in, s)
@@ -135,7 +139,8 @@ func (svc *Service) reclaimAddress(
 		return nil
 	}
 	old := servers[i].ID
-	switch there, err := svc.cfg.Info.FetchAt(ctx, string(addr)); {
+	there, err := svc.cfg.Info.FetchAt(ctx, string(addr))
+	switch {
 	case err != nil:
 		return fmt.Errorf("address %s belongs to node %s, and no other node answers there: %v", addr, old, err)
 	case there.Member.ID != string(claimant):

@@ -107,7 +107,8 @@ func (p *Autopilot) FetchServerStats(
 			stats[id] = &autopilot.ServerStats{LastContact: p.timeSinceContact(string(id))}
 			continue
 		}
-		st := &autopilot.ServerStats{LastTerm: reported.info.LastTerm, LastIndex: last - min(last, reported.lag)}
+		lag := min(last, reported.lag)
+		st := &autopilot.ServerStats{LastTerm: reported.info.LastTerm, LastIndex: last - lag}
 		if !s.IsLeader {
 			st.LastContact = p.timeSinceContact(string(id)) + reported.info.LastContact
 		}
@@ -140,8 +141,11 @@ func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[ra
 func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	var promotions, spares []raft.ServerID
 	for _, id := range p.StablePromoter.CalculatePromotionsAndDemotions(c, s).Promotions {
-		switch reported, ok := p.service.reports.get(string(id)); {
-		case !ok || p.service.staysNonVoter(&reported.info) || reported.info.MayNotVote:
+		reported, ok := p.service.reports.get(string(id))
+		if !ok || p.service.staysNonVoter(&reported.info) || reported.info.MayNotVote {
+			continue
+		}
+		switch {
 		case !p.service.followsZones(&reported.info):
 			promotions = append(promotions, id)
 		case checkCanVote(&reported.info) == nil:
@@ -154,7 +158,7 @@ func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *auto
 	return autopilot.RaftChanges{Promotions: promotions, Demotions: p.votersToShed(c, s)}
 }
 
-// votersToShed returns at most one voter.
+// votersToShed returns one silent voter if the cluster can spare its vote, and otherwise none.
 func (p *Autopilot) votersToShed(c *autopilot.Config, s *autopilot.State) []raft.ServerID {
 	i := slices.IndexFunc(s.Voters, func(id raft.ServerID) bool {
 		return id != s.Leader && p.timeSinceContact(string(id)) > c.LastContactThreshold
@@ -199,24 +203,33 @@ func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
 			contact = 0
 		}
 		st.Servers = append(st.Servers, fsm.AutopilotServer{
-			ID: string(id), Address: string(sv.Server.Address), NodeStatus: string(sv.Server.NodeStatus),
-			Status:   string(sv.State),
-			NodeType: string(sv.Server.NodeType), Version: sv.Server.Version, LastContact: contact,
-			LastTerm:  sv.Stats.LastTerm,
-			LastIndex: sv.Stats.LastIndex, Healthy: !problem.Exists(), Problem: problem,
+			ID:                string(id),
+			Address:           string(sv.Server.Address),
+			NodeStatus:        string(sv.Server.NodeStatus),
+			Status:            string(sv.State),
+			NodeType:          string(sv.Server.NodeType),
+			Version:           sv.Server.Version,
+			LastContact:       contact,
+			LastTerm:          sv.Stats.LastTerm,
+			LastIndex:         sv.Stats.LastIndex,
+			Healthy:           !problem.Exists(),
+			Problem:           problem,
 			StableSince:       sv.Health.StableSince,
 			MaxClusterVersion: p.service.maxClusterVersion(string(id)),
-			Zone:              p.service.zoneOf(id), RoundTrip: p.service.cfg.Info.RoundTrip(string(sv.Server.Address)),
+			Zone:              p.service.zoneOf(id),
+			RoundTrip:         p.service.cfg.Info.RoundTrip(string(sv.Server.Address)),
 		})
 	}
-	st.FailureTolerance = max(0, healthyVoters-(len(st.Voters)/2+1))
+	quorum := len(st.Voters)/2 + 1
+	st.FailureTolerance = max(0, healthyVoters-quorum)
 	slices.Sort(st.Voters)
 	slices.Sort(st.NonVoters)
 	slices.SortFunc(st.Servers, func(a, b fsm.AutopilotServer) int { return strings.Compare(a.ID, b.ID) })
 	return st
 }
 
-// problemOf returns why a server cannot serve: in its own words, unless its report is out of date.
+// problemOf returns why a server cannot serve. That is the problem in the server's own report,
+// unless the library finds the server unhealthy and the report is out of date or names none.
 func (p *Autopilot) problemOf(sv *autopilot.ServerState) fsm.HealthProblem {
 	reported, ok := p.service.reports.get(string(sv.Server.ID))
 	silent := !ok || time.Since(reported.receivedAt) > p.service.settings().LastContactThreshold

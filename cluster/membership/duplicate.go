@@ -37,19 +37,29 @@ func DuplicateAddress(err error) (addr string, found bool) {
 func (svc *Service) checkProcess(ctx context.Context, in nodeinfo.Info, s raft.Server) error {
 	self := svc.cfg.Info.Local()
 	moves := in.Member.ClusterAddr != string(s.Address) // false if it repeats a request whose response was lost
-	if in.OnlyIfVacant && moves || in.Member.ID == self.Member.ID && !in.SameProcess(self) {
+	if in.OnlyIfVacant && moves {
+		return duplicateError(s)
+	}
+	fromLeader := in.SameProcess(self)
+	if in.Member.ID == self.Member.ID && !fromLeader {
 		return duplicateError(s)
 	}
 	there, err := svc.cfg.Info.FetchAt(ctx, string(s.Address))
-	switch {
-	case err != nil || there.Member.ID != in.Member.ID:
+	if err != nil || there.Member.ID != in.Member.ID {
 		return nil // the node has moved
-	case !there.SameProcess(in) && !in.SameProcess(self): // a leader keeps its place
+	}
+	if !there.SameProcess(in) {
+		if fromLeader {
+			return nil // a leader keeps its place
+		}
 		return duplicateError(s)
-	case !there.SameProcess(in) || !moves:
+	}
+	if !moves {
 		return nil
 	}
-	if there, err = svc.cfg.Info.FetchAt(ctx, in.Member.ClusterAddr); err == nil && !there.SameProcess(in) {
+	// The process answers at its old address, so it gets the new one only if that works too.
+	there, err = svc.cfg.Info.FetchAt(ctx, in.Member.ClusterAddr)
+	if err == nil && !there.SameProcess(in) {
 		err = fmt.Errorf("another process answers there, as node %s", there.Member.ID)
 	}
 	if err != nil {

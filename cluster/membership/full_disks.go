@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// bytesBetweenPolls makes the leader learn of full disks before it has used up their reserves.
+	// bytesBetweenPolls is the amount of proposed data after which the leader polls the members
+	// early. It thus learns of full disks before it has used up their reserves.
 	bytesBetweenPolls = raftlog.DefaultSegmentBytes / 4
 	// maxMissedPolls is the number of polls in a row after which a silent voter no longer counts as having room.
 	maxMissedPolls = 3
@@ -37,7 +38,8 @@ func (svc *Service) CheckRoom(size int) error {
 	if err := g.refusal.Load(); err != nil {
 		return *err
 	}
-	// Replicas fill their disks at about the same time, so the entry waits for the reports of the others.
+	// If this node's disk has filled up since the last poll, those of the others are probably full
+	// too. The entry is then refused as busy until a new poll has their reports.
 	unreported := !g.ownIsFull.Load() && svc.cfg.Raft.Store().Full()
 	if unreported || g.proposed.Add(int64(size)) >= bytesBetweenPolls {
 		g.proposed.Store(0)
@@ -75,8 +77,10 @@ func (missed missedPolls) judgeRoom(servers []raft.Server, reported map[raft.Ser
 		}
 		voters++
 		in, answered := reported[s.ID]
-		if missed[s.ID]++; answered {
+		if answered {
 			delete(missed, s.ID)
+		} else {
+			missed[s.ID]++
 		}
 		if in.DiskFull {
 			full = append(full, string(s.ID))

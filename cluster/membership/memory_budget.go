@@ -15,8 +15,10 @@ const maxWorkingMemory = 256 << 20
 // maxWorkingMemory, is for work. The state gets a third of the rest: a node holds two states while
 // it installs a snapshot, and the last third is for the replayed log, garbage and the reserves.
 func budgetFor(memory int64) int64 {
-	budget := (memory - min(memory/4, maxWorkingMemory)) / 3
-	return min(max(budget>>20<<20, fsm.MinMemoryBudget), fsm.MaxMemoryBudget)
+	working := min(memory/4, maxWorkingMemory)
+	budget := (memory - working) / 3
+	budget = budget >> 20 << 20 // whole MiB
+	return min(max(budget, fsm.MinMemoryBudget), fsm.MaxMemoryBudget)
 }
 
 // deriveBudget returns the command that adapts the automatic budget to the voters, nil if it is
@@ -29,19 +31,27 @@ func deriveBudget(
 	complete := true
 	for _, s := range servers {
 		id := string(s.ID)
-		switch memory := memoryOf(id); {
-		case s.Suffrage != raft.Voter:
-		case memory <= 0:
+		memory := memoryOf(id)
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		if memory <= 0 {
 			complete = false
-		case smallest == nil || budgetFor(memory) < smallest.Bytes ||
-			budgetFor(memory) == smallest.Bytes && id == current.Node:
-			smallest = &fsm.DeriveMemoryBudget{Bytes: budgetFor(memory), Node: id}
+			continue
+		}
+		budget := budgetFor(memory)
+		isSmaller := smallest == nil || budget < smallest.Bytes
+		// Among equal voters, the one that the current budget names stays.
+		if isSmaller || (budget == smallest.Bytes && id == current.Node) {
+			smallest = &fsm.DeriveMemoryBudget{Bytes: budget, Node: id}
 		}
 	}
-	switch {
-	case smallest == nil || smallest.Bytes == current.Automatic && smallest.Node == current.Node:
+	if smallest == nil {
 		return nil
-	case !complete && current.Automatic != 0 && smallest.Bytes >= current.Automatic:
+	}
+	unchanged := smallest.Bytes == current.Automatic && smallest.Node == current.Node
+	lowers := current.Automatic == 0 || smallest.Bytes < current.Automatic // 0 is no budget yet
+	if unchanged || (!complete && !lowers) {
 		return nil
 	}
 	return smallest

@@ -28,7 +28,8 @@ func (svc *Service) Monitor(
 ) {
 	svc.reports.reset()
 	defer svc.room.update(nil, false)
-	memoryLevel, missed := fsm.MemoryOK, missedPolls{}
+	memoryLevel := fsm.MemoryOK
+	missed := missedPolls{}
 	for first := true; ctx.Err() == nil; first = false {
 		servers := r.GetConfiguration().Configuration().Servers
 		reported := map[raft.ServerID]nodeinfo.Info{}
@@ -40,7 +41,9 @@ func (svc *Service) Monitor(
 				reported[s.ID] = in
 			}
 		}
-		svc.room.update(missed.judgeRoom(servers, reported), reported[raft.ServerID(svc.cfg.Raft.ID())].DiskFull)
+		refusal := missed.judgeRoom(servers, reported)
+		own := reported[raft.ServerID(svc.cfg.Raft.ID())]
+		svc.room.update(refusal, own.DiskFull)
 		svc.forgetRemoved(ctx, servers)
 		svc.updateMemoryBudget(ctx, servers)
 		memoryLevel = svc.logMemoryLevel(memoryLevel)
@@ -58,18 +61,17 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 	var a fsm.Autopilot
 	var rotating bool
 	svc.cfg.Replica.View(func(m *fsm.Machine) {
-		a, rotating = m.Membership().Autopilot(), len(m.Membership().Trust().Authorities) > 1
+		a = m.Membership().Autopilot()
+		rotating = len(m.Membership().Trust().Authorities) > 1
 		// Followers of the first release cannot quiesce, and a strict autopilot would take quiesced
 		// ones for unhealthy.
 		svc.cfg.Raft.AllowQuiescing(m.ClusterVersion() >= quiesceVersion && a.LastContactThreshold >= idlePollInterval)
 	})
 	longest := min(idlePollInterval, a.LastContactThreshold/2, a.DeadServerLastContactThreshold/3)
 	end := time.Now().Add(task.UntilTick(max(longest, memberPollInterval)))
-	behind := func(s raft.Server) bool {
+	unsettled := func(s raft.Server) bool {
 		in, ok := reported[s.ID]
-		return !ok || in.MayNotVote || in.Problem.Exists() || in.DiskFull || in.LastIndex != r.LastIndex() ||
-			svc.recordFor(in.Member) != svc.recordOf(in.Member.ID) ||
-			s.Suffrage != raft.Voter && !svc.staysNonVoter(&in) && !svc.followsZones(&in)
+		return !ok || !svc.isSettled(r, s, &in)
 	}
 	for ctx.Err() == nil {
 		select {
@@ -78,10 +80,25 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 			return
 		case <-ctx.Done():
 		}
-		if rotating || !time.Now().Before(end) || slices.ContainsFunc(svc.cfg.Raft.Servers(), behind) {
+		if rotating || !time.Now().Before(end) || slices.ContainsFunc(svc.cfg.Raft.Servers(), unsettled) {
 			return
 		}
 	}
+}
+
+// isSettled reports whether the last report of s leaves the leader nothing to watch or to do.
+func (svc *Service) isSettled(r *raft.Raft, s raft.Server, in *nodeinfo.Info) bool {
+	if in.MayNotVote || in.Problem.Exists() || in.DiskFull {
+		return false
+	}
+	if in.LastIndex != r.LastIndex() {
+		return false
+	}
+	if svc.recordFor(in.Member) != svc.recordOf(in.Member.ID) {
+		return false // the member list is out of date
+	}
+	awaitsPromotion := s.Suffrage != raft.Voter && !svc.staysNonVoter(in) && !svc.followsZones(in)
+	return !awaitsPromotion
 }
 
 // pollMember fetches and records the report of one server. It returns false if the server does not
@@ -92,7 +109,8 @@ func (svc *Service) pollMember(ctx context.Context, r *raft.Raft, s raft.Server)
 	if err != nil {
 		return in, false
 	}
-	svc.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: last - min(last, in.Applied)})
+	lag := last - min(last, in.Applied)
+	svc.reports.add(in.Member.ID, memberReport{info: in, receivedAt: time.Now(), lag: lag})
 	if err := svc.announcePolled(ctx, in.Member); err != nil {
 		svc.cfg.Logger.Debug("failed to update the member list", "id", s.ID, "error", err)
 	}
@@ -116,14 +134,17 @@ func (svc *Service) storable(member fsm.Member) fsm.Member {
 	version := svc.clusterVersion()
 	member.Sealed = member.Sealed && version >= fsm.EscrowVersion
 	if version < fsm.ZonesVersion {
-		member.Zone, member.CleanedUp, member.WantedVoters = "", false, 0
+		member.Zone = ""
+		member.CleanedUp = false
+		member.WantedVoters = 0
 	}
 	return member
 }
 
 // announce updates the record of a member, if it has changed. The caller holds changeMu.
 func (svc *Service) announce(ctx context.Context, member fsm.Member) error {
-	if member = svc.storable(member); member == svc.recordOf(member.ID) {
+	member = svc.storable(member)
+	if member == svc.recordOf(member.ID) {
 		return nil
 	}
 	_, err := svc.cfg.Proposer.Apply(ctx, &fsm.AnnounceMember{Member: member})
@@ -133,7 +154,10 @@ func (svc *Service) announce(ctx context.Context, member fsm.Member) error {
 // announcePolled is announce for the result of a poll, which must not overwrite the mark of a cleanup.
 // During a change of the configuration it leaves the update to a later poll.
 func (svc *Service) announcePolled(ctx context.Context, member fsm.Member) error {
-	if svc.recordFor(member) == svc.recordOf(member.ID) || !svc.changeMu.TryLock() {
+	if svc.recordFor(member) == svc.recordOf(member.ID) {
+		return nil
+	}
+	if !svc.changeMu.TryLock() {
 		return nil
 	}
 	defer svc.changeMu.Unlock()
@@ -146,7 +170,9 @@ func (svc *Service) announcePolled(ctx context.Context, member fsm.Member) error
 // recordFor returns the record that follows from a member's report. It keeps the wanted number of voters
 // until the cluster has reached it.
 func (svc *Service) recordFor(reported fsm.Member) fsm.Member {
-	if wanted := svc.recordOf(reported.ID).WantedVoters; wanted > uint64(localraft.CountVoters(svc.cfg.Raft.Get())) {
+	wanted := svc.recordOf(reported.ID).WantedVoters
+	voters := uint64(localraft.CountVoters(svc.cfg.Raft.Get()))
+	if wanted > voters {
 		reported.WantedVoters = wanted
 	}
 	return svc.storable(reported)

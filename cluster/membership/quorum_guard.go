@@ -19,7 +19,8 @@ import (
 // the cluster stops and cannot take the change back. Every change of the voters therefore asks them
 // first. The reports of Monitor are no evidence, because they can be seconds old.
 
-// voterChange is a way to change the set of voters. Its value says what a refused node stays.
+// voterChange is a way to change the set of voters. Its value completes the text of a refusal:
+// "node X stays a member".
 type voterChange string
 
 const (
@@ -37,8 +38,8 @@ func (svc *Service) changeVoters(ctx context.Context, r *raft.Raft, change voter
 	return svc.applyChange(r, change, id)
 }
 
-// takeVote is changeVoters for a removal or demotion that no operator has asked for, and that passes no
-// vote on. The caller holds changeMu.
+// takeVote removes or demotes a node on the leader's own initiative, without giving its vote to
+// another node. Unlike changeVoters, it first calls rememberVoters. The caller holds changeMu.
 func (svc *Service) takeVote(ctx context.Context, r *raft.Raft, change voterChange, id raft.ServerID) error {
 	if err := svc.rememberVoters(ctx, r, id); err != nil {
 		return err
@@ -65,12 +66,16 @@ func (svc *Service) applyChange(r *raft.Raft, change voterChange, id raft.Server
 // checkQuorum returns an rpc.RefusedError unless a majority of the voters that result from a change
 // answers now. It accepts a change that leaves the voters as they are.
 func (svc *Service) checkQuorum(ctx context.Context, r *raft.Raft, change voterChange, id raft.ServerID) error {
-	if s, known := localraft.FindServer(r, id); !known || (s.Suffrage == raft.Voter) == (change == promotion) {
+	server, known := localraft.FindServer(r, id)
+	votesNow := server.Suffrage == raft.Voter
+	votesAfterwards := change == promotion
+	if !known || votesNow == votesAfterwards {
 		return nil
 	}
-	voters := slices.DeleteFunc(slices.Clone(r.GetConfiguration().Configuration().Servers), func(s raft.Server) bool {
+	servers := slices.Clone(r.GetConfiguration().Configuration().Servers)
+	voters := slices.DeleteFunc(servers, func(s raft.Server) bool {
 		if s.ID == id {
-			return change != promotion
+			return !votesAfterwards
 		}
 		return s.Suffrage != raft.Voter
 	})
@@ -86,7 +91,10 @@ func (svc *Service) checkQuorum(ctx context.Context, r *raft.Raft, change voterC
 		}
 		if p.err != nil {
 			missing = append(missing, p)
-		} else if answering++; answering > len(voters)/2 {
+			continue
+		}
+		answering++
+		if answering > len(voters)/2 {
 			return nil
 		}
 	}

@@ -35,8 +35,8 @@ func (svc *Service) ServeRemove(ctx context.Context, arg []byte) ([]byte, error)
 	if id == svc.cfg.Raft.ID() {
 		return nil, nil // the next leader updates the member list
 	}
-	if _, err := svc.cfg.Proposer.Apply(ctx,
-		&fsm.AnnounceMember{Member: fsm.Member{ID: id}, Removed: true}); err != nil {
+	forget := &fsm.AnnounceMember{Member: fsm.Member{ID: id}, Removed: true}
+	if _, err := svc.cfg.Proposer.Apply(ctx, forget); err != nil {
 		svc.cfg.Logger.Debug("failed to remove a node from the member list, will retry", "id", id, "error", err)
 	}
 	return nil, nil
@@ -59,7 +59,9 @@ func (svc *Service) ServeLeave(ctx context.Context, arg []byte) ([]byte, error) 
 	defer svc.changeMu.Unlock()
 	least := max(minVotersAfterLeave, int(svc.settings().MinQuorum))
 	s, ok := localraft.FindServer(r, raft.ServerID(id))
-	if voters := localraft.CountVoters(r); ok && s.Suffrage == raft.Voter && voters <= least {
+	isVoter := ok && s.Suffrage == raft.Voter
+	voters := localraft.CountVoters(r)
+	if isVoter && voters <= least {
 		return nil, rpc.RefusedError(
 			fmt.Sprintf("node %s stays a member: the cluster has %d voters, and needs at least %d", id, voters, least))
 	}
@@ -85,7 +87,8 @@ func (svc *Service) removeForGood(ctx context.Context, r *raft.Raft, id string) 
 // MayReturn reports whether the cleanup of dead servers has removed the node with this data directory.
 func (svc *Service) MayReturn(id, incarnation string) bool {
 	known := svc.IncarnationOf(id)
-	return svc.recordOf(id).CleanedUp && !svc.cfg.Raft.HasServer(id) && (known == incarnation || known == "")
+	sameData := known == incarnation || known == ""
+	return svc.recordOf(id).CleanedUp && !svc.cfg.Raft.HasServer(id) && sameData
 }
 
 // RemoveDeadServer removes a server that p considers dead, if enough voters remain and the server
@@ -118,7 +121,8 @@ func (svc *Service) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 		return err
 	}
 	record := svc.recordOf(string(id))
-	record.ID, record.CleanedUp = string(id), true
+	record.ID = string(id) // the node may have had no record
+	record.CleanedUp = true
 	if err := svc.announce(ctx, record); err != nil {
 		return err
 	}

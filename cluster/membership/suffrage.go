@@ -14,8 +14,13 @@ import (
 
 // staysNonVoter reports whether the autopilot must not promote the node that sent a report.
 func (svc *Service) staysNonVoter(in *nodeinfo.Info) bool {
-	chosen := svc.suffrageOf(in.Member.ID)
-	return chosen == fsm.NonVoter || chosen != fsm.Voter && in.NonVoter
+	switch svc.suffrageOf(in.Member.ID) { // an operator's decision overrides the node's configuration
+	case fsm.NonVoter:
+		return true
+	case fsm.Voter:
+		return false
+	}
+	return in.NonVoter
 }
 
 // suffrageOf returns an operator's decision about a node, or 0.
@@ -34,7 +39,8 @@ func (svc *Service) ServeDemote(ctx context.Context, arg []byte) ([]byte, error)
 	return nil, svc.changeSuffrage(ctx, raft.ServerID(arg), fsm.NonVoter)
 }
 
-// changeSuffrage replicates the decision before a demotion, which the next leader would otherwise undo.
+// changeSuffrage records an operator's decision about a node's vote, and demotes the node if
+// necessary. The decision is replicated first, or the next leader would promote the node again.
 func (svc *Service) changeSuffrage(ctx context.Context, id raft.ServerID, to fsm.Suffrage) error {
 	if _, err := svc.cfg.Leader.WaitUntilReady(ctx); err != nil {
 		return err
@@ -80,7 +86,9 @@ func (svc *Service) changeSuffrage(ctx context.Context, id raft.ServerID, to fsm
 // nothing. A repeated decision is accepted.
 func (svc *Service) checkPromotion(ctx context.Context, r *raft.Raft, id raft.ServerID) error {
 	reported, _ := svc.reports.get(string(id))
-	if in := &reported.info; svc.followsZones(in) && !in.NonVoter && svc.suffrageOf(string(id)) == 0 {
+	in := &reported.info
+	isSpare := svc.followsZones(in) && !in.NonVoter
+	if isSpare && svc.suffrageOf(string(id)) == 0 {
 		return rpc.RefusedError(fmt.Sprintf("node %s is a spare of the redundancy zone %q, and the autopilot decides "+
 			"when it votes. For more voters, raise min_quorum", id, in.Member.Zone))
 	}
@@ -92,7 +100,8 @@ func (svc *Service) checkDemotion(ctx context.Context, r *raft.Raft, id raft.Ser
 	if err := svc.checkQuorum(ctx, r, demotion, id); err != nil {
 		return err
 	}
-	remaining, minQuorum := uint64(localraft.CountVoters(r)-1), svc.settings().MinQuorum
+	remaining := uint64(localraft.CountVoters(r) - 1)
+	minQuorum := svc.settings().MinQuorum
 	switch {
 	case string(id) == svc.cfg.Raft.ID():
 		return rpc.RefusedError(fmt.Sprintf("node %s is the leader: run `grove operator step-down` first", id))

@@ -36,7 +36,8 @@ func (svc *Service) giveVote(ctx context.Context, r *raft.Raft, id raft.ServerID
 	// interrupted after it. It comes first if min_quorum allows that, and always with an odd number of
 	// voters: the promotion would enlarge their quorum, which would then depend on the new voter.
 	voters := uint64(localraft.CountVoters(r))
-	return svc.replaceSilent(ctx, r, silent, id, voters%2 == 1 || voters > settings.MinQuorum)
+	demoteFirst := voters%2 == 1 || voters > settings.MinQuorum
+	return svc.replaceSilent(ctx, r, silent, id, demoteFirst)
 }
 
 // replaceSilent gives the vote of a silent voter to the node id. The caller holds changeMu.
@@ -103,6 +104,6 @@ func (svc *Service) longestSilentVoter(ctx context.Context, r *raft.Raft) (id ra
 
 // votersOf returns the voters of Raft's latest configuration.
 func votersOf(r *raft.Raft) []raft.Server {
-	return slices.DeleteFunc(slices.Clone(r.GetConfiguration().Configuration().Servers),
-		func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	servers := slices.Clone(r.GetConfiguration().Configuration().Servers)
+	return slices.DeleteFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }

@@ -29,7 +29,7 @@ const (
 // errSpare means that the zones need no vote of a node.
 var errSpare = errors.New("it stays a spare of its redundancy zone")
 
-// zoneOf returns the zone of a member. The replicated one serves for a member that has not reported.
+// zoneOf returns the zone in a member's last report or, without a report, in its replicated record.
 func (svc *Service) zoneOf(id raft.ServerID) string {
 	if reported, ok := svc.reports.get(string(id)); ok {
 		return reported.info.Member.Zone
@@ -48,7 +48,8 @@ func (svc *Service) wantedVoters() uint64 {
 	return max(svc.settings().MinQuorum, svc.rememberedVoters())
 }
 
-// rememberedVoters returns the largest number of rememberVoters that the cluster has not reached again.
+// rememberedVoters returns the largest number that rememberVoters has recorded, or 0. recordFor
+// drops such a number when the cluster has that many voters again.
 func (svc *Service) rememberedVoters() (voters uint64) {
 	svc.cfg.Replica.View(func(m *fsm.Machine) {
 		for _, member := range m.Membership().All() {
@@ -59,14 +60,16 @@ func (svc *Service) rememberedVoters() (voters uint64) {
 }
 
 // rememberVoters records the number of voters before the leader takes the vote of a dead or empty node
-// without passing it on. Without a zone, that node or its successor would vote again. With one, it would
-// stay a spare, and the zones would have lowered the number. The caller holds changeMu.
+// without passing it on. Only a node with a zone needs this: it or its successor returns as a
+// spare, and spares get votes only up to wantedVoters. The cluster could otherwise keep one voter
+// fewer for good. The caller holds changeMu.
 func (svc *Service) rememberVoters(ctx context.Context, r *raft.Raft, id raft.ServerID) error {
 	if s, known := localraft.FindServer(r, id); !known || s.Suffrage != raft.Voter || svc.zoneOf(id) == "" {
 		return nil
 	}
 	own := svc.recordOf(svc.cfg.Raft.ID())
-	own.ID, own.WantedVoters = svc.cfg.Raft.ID(), max(svc.rememberedVoters(), uint64(localraft.CountVoters(r)))
+	own.ID = svc.cfg.Raft.ID() // the leader may have no record yet
+	own.WantedVoters = max(svc.rememberedVoters(), uint64(localraft.CountVoters(r)))
 	return svc.announce(ctx, own)
 }
 
@@ -79,27 +82,37 @@ func (p *Autopilot) nextSpare(s *autopilot.State, ready []raft.ServerID) raft.Se
 	var members []zone.Member
 	for id, sv := range s.Servers { // order: NextStep sorts them
 		members = append(members, zone.Member{
-			ID: string(id), Zone: p.service.zoneOf(id), Voter: sv.HasVotingRights(), Leader: id == s.Leader,
-			Healthy: !p.problemOf(sv).Exists(), Dead: p.timeSinceContact(string(id)) > settings.LastContactThreshold,
-			Ready: slices.Contains(ready, id),
+			ID:      string(id),
+			Zone:    p.service.zoneOf(id),
+			Voter:   sv.HasVotingRights(),
+			Leader:  id == s.Leader,
+			Healthy: !p.problemOf(sv).Exists(),
+			Dead:    p.timeSinceContact(string(id)) > settings.LastContactThreshold,
+			Ready:   slices.Contains(ready, id),
 		})
 	}
-	return raft.ServerID(zone.NextStep(members, p.service.wantedVoters()).Promote)
+	step := zone.NextStep(members, p.service.wantedVoters())
+	return raft.ServerID(step.Promote)
 }
 
 // promoteSpare gives a vote to the spare that sent a report. It asks the voters and decides again, because
 // the autopilot's state can be seconds old. The caller holds changeMu.
 func (svc *Service) promoteSpare(ctx context.Context, r *raft.Raft, in *nodeinfo.Info) error {
-	id, settings := raft.ServerID(in.Member.ID), svc.settings()
+	id := raft.ServerID(in.Member.ID)
+	settings := svc.settings()
 	members := []zone.Member{{ID: in.Member.ID, Zone: in.Member.Zone, Healthy: !in.Problem.Exists(), Ready: true}}
 	dead := map[string]bool{}
 	for p := range svc.probeAll(ctx, votersOf(r)) {
 		m := zone.Member{
-			ID: string(p.id), Zone: svc.zoneOf(p.id), Voter: true, Leader: string(p.id) == svc.cfg.Raft.ID(),
+			ID:      string(p.id),
+			Zone:    svc.zoneOf(p.id),
+			Voter:   true,
+			Leader:  string(p.id) == svc.cfg.Raft.ID(),
 			Healthy: p.err == nil && !p.info.Problem.Exists() && checkCanVote(&p.info) == nil,
 			Dead:    p.err != nil && svc.timeSinceContact(string(p.id)) > settings.LastContactThreshold,
 		}
-		members, dead[m.ID] = append(members, m), m.Dead
+		members = append(members, m)
+		dead[m.ID] = m.Dead
 	}
 	switch step := zone.NextStep(members, svc.wantedVoters()); {
 	case step.Promote == "":
@@ -110,7 +123,8 @@ func (svc *Service) promoteSpare(ctx context.Context, r *raft.Raft, in *nodeinfo
 		// With an odd number, a promotion that came first would enlarge the quorum. A demotion that comes
 		// first and stays alone leaves an even number, which NextStep fills up again.
 		voters := len(members) - 1
-		return svc.replaceSilent(ctx, r, raft.ServerID(step.Demote), id, voters%2 == 1)
+		demoteFirst := voters%2 == 1
+		return svc.replaceSilent(ctx, r, raft.ServerID(step.Demote), id, demoteFirst)
 	default:
 		return svc.moveVote(ctx, r, raft.ServerID(step.Demote), id)
 	}
@@ -134,8 +148,11 @@ func (svc *Service) moveVote(ctx context.Context, r *raft.Raft, from, to raft.Se
 // the zone's voter.
 func (p *Autopilot) nodeTypeOf(s *autopilot.State, id raft.ServerID) autopilot.NodeType {
 	reported, _ := p.service.reports.get(string(id))
-	in, votes := reported.info, s.Servers[id].HasVotingRights()
-	in.Member.ID, in.Member.Zone = string(id), p.service.zoneOf(id)
+	votes := s.Servers[id].HasVotingRights()
+	in := reported.info // empty if the server has not reported
+	in.Member.ID = string(id)
+	in.Member.Zone = p.service.zoneOf(id)
+	precedesInZone := func(v raft.ServerID) bool { return v < id && p.service.zoneOf(v) == in.Member.Zone }
 	switch {
 	case !votes && p.service.staysNonVoter(&in):
 		return nodeNonVoter
@@ -143,7 +160,7 @@ func (p *Autopilot) nodeTypeOf(s *autopilot.State, id raft.ServerID) autopilot.N
 		return autopilot.NodeVoter
 	case !votes:
 		return nodeZoneStandby
-	case slices.ContainsFunc(s.Voters, func(v raft.ServerID) bool { return v < id && p.service.zoneOf(v) == in.Member.Zone }):
+	case slices.ContainsFunc(s.Voters, precedesInZone):
 		return nodeZoneExtraVoter
 	}
 	return nodeZoneVoter

@@ -24,7 +24,8 @@ type batchSlots struct {
 
 func newBatchSlots() *batchSlots { return &batchSlots{released: make(chan struct{}, 1)} }
 
-// acquire waits for a slot, and returns false if closed is closed first. It is for one goroutine.
+// acquire waits for a slot, and returns false if closed is closed first. Only one goroutine may
+// call it.
 func (s *batchSlots) acquire(closed <-chan struct{}) bool {
 	for {
 		ok, due := s.tryAcquire()
@@ -40,7 +41,8 @@ func (s *batchSlots) acquire(closed <-chan struct{}) bool {
 	}
 }
 
-// tryAcquire takes a slot. Otherwise it returns the time for another try, or nil if that needs a release.
+// tryAcquire takes a slot if one is free. Otherwise due fires at the time for another try, or is
+// nil if the caller must wait for a release.
 func (s *batchSlots) tryAcquire() (ok bool, due <-chan time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -32,12 +32,14 @@ func (f *Forwarder) SetTracer(t phase.Tracer) { f.tracer.Store(&t) }
 
 // commit replicates a group on the leader. traces are the traceparents of its traced commands.
 func (f *Forwarder) commit(ctx context.Context, g fsm.Group, traces []string) ([]fsm.Result, commitTimes, error) {
-	log, start := f.cfg.Raft.Store(), time.Now()
-	written := log.WriteTime(start)
+	log := f.cfg.Raft.Store()
+	start := time.Now()
+	writeTimeBefore := log.WriteTime(start)
 	rs, err := f.cfg.Proposer.submit(ctx, g)
 	end := time.Now()
 	times := commitTimes{leader: f.cfg.Raft.ID(), commit: end.Sub(start)}
-	times.disk = min(max(0, log.WriteTime(end)-written), times.commit)
+	writeTime := log.WriteTime(end) - writeTimeBefore
+	times.disk = min(max(0, writeTime), times.commit)
 	if tracer := f.tracer.Load(); tracer != nil {
 		for _, parent := range traces {
 			span := (*tracer).Continue(parent, phase.Commit, start)
@@ -58,7 +60,8 @@ func (f *Forwarder) callLeader(
 	}
 	arg := appendTraces(make([]byte, 0, size), traces)
 	plainFrom := len(arg)
-	arg = fsm.AppendGroup(binary.BigEndian.AppendUint64(arg, t.Term), g)
+	arg = binary.BigEndian.AppendUint64(arg, t.Term)
+	arg = fsm.AppendGroup(arg, g)
 	return f.timedCalls.call(t, arg, arg[plainFrom:], func(kind byte, arg []byte) ([]byte, error) {
 		return f.cfg.RPC.Call(ctx, t.Server, kind, arg)
 	})
@@ -74,7 +77,8 @@ func (c *timedCalls) call(
 ) (results []byte, times commitTimes, err error) {
 	times.leader = string(t.Server.ID)
 	if c.plainTerm.Load() != t.Term {
-		switch out, err := send(rpc.CallProposeTimed, timed); {
+		out, err := send(rpc.CallProposeTimed, timed)
+		switch {
 		case err != nil && errors.Is(err, rpc.UnknownCall(rpc.CallProposeTimed)):
 			c.plainTerm.Store(t.Term)
 		case err != nil:
@@ -124,7 +128,8 @@ func tracesOf(batch []*proposal) (traces []string) {
 func appendTraces(b []byte, traces []string) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(len(traces)))
 	for _, parent := range traces {
-		b = append(append(b, byte(len(parent))), parent...)
+		b = append(b, byte(len(parent)))
+		b = append(b, parent...)
 	}
 	return b
 }
@@ -140,7 +145,8 @@ func cutTraces(b []byte) (traces []string, rest []byte, ok bool) {
 			return nil, nil, false
 		}
 		end := 1 + int(rest[0])
-		traces, rest = append(traces, string(rest[1:end])), rest[end:]
+		traces = append(traces, string(rest[1:end]))
+		rest = rest[end:]
 	}
 	return traces, rest, true
 }

@@ -25,10 +25,13 @@ func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 			continue
 		}
 		batch, numbered, err = f.trySendBatch(leaderCtx, t, batch, numbered)
+		if err == nil {
+			continue
+		}
+		lost.add(t.Term, err)
 		var refused rpc.RefusedError
 		switch {
-		case err == nil:
-		case lost.add(t.Term, err) >= maxLostTerms && f.cfg.Raft.Store().Backoff(time.Now()) > 0:
+		case lost.terms >= maxLostTerms && f.ownDiskFailedRecently():
 			for _, p := range batch {
 				f.session.fail(p, fsm.Errorf(fsm.Unavailable, "several leaders have failed to store the write, and "+
 					"this node could not write its log: check the disks"))
@@ -47,8 +50,12 @@ func (f *Forwarder) sendBatch(batch []*proposal, numbered fsm.SessionID) {
 	}
 }
 
-// maxLostTerms is the number of leaders that a node whose own disk has just failed tries with one batch.
-// Full disks can still have room for an election. A larger batch then deposes one leader after another.
+// ownDiskFailedRecently reports whether this node is still backing off after a failed write of its log.
+func (f *Forwarder) ownDiskFailedRecently() bool { return f.cfg.Raft.Store().Backoff(time.Now()) > 0 }
+
+// maxLostTerms is the number of leaders to which a node sends one batch if its own disk has just
+// failed. Full disks can have room for an election but not for the batch. Without the limit, that
+// batch would make one leader after another fail its write and step down.
 const maxLostTerms = 2
 
 // lostAttempts counts the terms whose leaders may have taken a batch, and have returned no results.
@@ -57,12 +64,12 @@ type lostAttempts struct {
 	lastTerm uint64
 }
 
-// add records a failed attempt, and returns the count.
-func (l *lostAttempts) add(term uint64, err error) int {
+// add records a failed attempt. Each term counts once.
+func (l *lostAttempts) add(term uint64, err error) {
 	if term != l.lastTerm && !rpc.NotApplied(err) {
-		l.terms, l.lastTerm = l.terms+1, term
+		l.terms++
+		l.lastTerm = term
 	}
-	return l.terms
 }
 
 // trySendBatch sends the batch once and returns the proposals to resend. ctx ends when the leader
@@ -77,7 +84,8 @@ func (f *Forwarder) trySendBatch(
 	if err := f.session.open(ctx, f.cfg.Raft.ID(), toLeader); err != nil {
 		return batch, numbered, err
 	}
-	batch, g := f.session.prepareBatch(f.failExpired(batch), numbered)
+	batch = f.failExpired(batch)
+	batch, g := f.session.prepareBatch(batch, numbered)
 	if len(batch) == 0 {
 		return nil, numbered, nil
 	}
@@ -86,7 +94,8 @@ func (f *Forwarder) trySendBatch(
 		f.session.endAttempt(batch, rpc.NotApplied(err))
 		return batch, g.Session, err
 	}
-	if again := f.deliverResults(batch, rs, times, g.Session); len(again) > 0 {
+	again := f.deliverResults(batch, rs, times, g.Session)
+	if len(again) > 0 {
 		return again, fsm.SessionID{}, nil
 	}
 	return nil, g.Session, nil
@@ -143,8 +152,9 @@ func (f *Forwarder) deliverResults(
 // node while this one was paused, and only a receipt that is still valid prevents a second charge.
 const maxSendDelay = receipt.Lifetime - 5*time.Second
 
-// withdrawalAge is the age from which a proposal is not sent for a client that has closed its connection. That alone
-// proves nothing, because some clients half-close it.
+// withdrawalAge is the age from which a proposal is dropped if its client has closed the
+// connection. A younger one is still sent, because some clients half-close the connection and then
+// wait for the response.
 const withdrawalAge = time.Second
 
 // failExpired fails the proposals that are older than maxSendDelay, or that their clients have given up. It returns
@@ -155,7 +165,7 @@ func (f *Forwarder) failExpired(batch []*proposal) []*proposal {
 		switch age := now.Sub(p.start); {
 		case age > maxSendDelay:
 			f.session.fail(p, fsm.Errorf(fsm.Unavailable, "not done within %s", maxSendDelay))
-		case age >= withdrawalAge && p.withdrawer != nil && p.withdrawer.Err() != nil:
+		case age >= withdrawalAge && p.clientHasLeft():
 			f.session.fail(p, fsm.Errorf(fsm.Unavailable, "the client has closed its connection while the write waited for a leader"))
 		default:
 			return false
@@ -169,13 +179,19 @@ func (f *Forwarder) failOverdue(batch []*proposal, why error) []*proposal {
 	var keep []*proposal
 	stopped := f.cfg.Tasks.Context().Err() != nil || f.cfg.Replica.Err() != nil || f.cfg.Leader.IsRemoved()
 	for _, p := range batch {
-		if !stopped && time.Since(f.cfg.Leader.WaitStart(p.start)) < f.cfg.Raft.Scale(leadership.WaitTimeout) {
+		if !stopped && f.mayWaitForLeader(p) {
 			keep = append(keep, p)
 			continue
 		}
 		f.session.fail(p, why)
 	}
 	return keep
+}
+
+// mayWaitForLeader reports whether p has been without a leader for less than leadership.WaitTimeout.
+func (f *Forwarder) mayWaitForLeader(p *proposal) bool {
+	waited := time.Since(f.cfg.Leader.WaitStart(p.start))
+	return waited < f.cfg.Raft.Scale(leadership.WaitTimeout)
 }
 
 var errMalformedBatch = rpc.RefusedError("malformed batch")
@@ -226,14 +242,16 @@ func (f *Forwarder) TickFromReserve(ctx context.Context) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	rs, _, err := f.submitToLeader(ctx, t, fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}}, nil)
+	g := fsm.Group{Items: []fsm.Item{{Kind: k, Body: body}}}
+	rs, _, err := f.submitToLeader(ctx, t, g, nil)
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	return rs[0], rs[0].Err()
 }
 
-// isBareTick recognizes the group of TickFromReserve. It has no session, because opening one needs room.
+// isBareTick recognizes the group of TickFromReserve. That group has no session, because opening
+// one needs room on the disks.
 func isBareTick(g fsm.Group) bool {
 	return g.Session == fsm.SessionID{} && len(g.Items) == 1 && g.Items[0].Kind == fsm.KindTick
 }

@@ -59,6 +59,8 @@ type proposal struct {
 	abandoned    bool // the caller has stopped waiting
 }
 
+func (p *proposal) clientHasLeft() bool { return p.withdrawer != nil && p.withdrawer.Err() != nil }
+
 // proposalResult is the outcome of a proposal.
 type proposalResult struct {
 	result fsm.Result
@@ -117,7 +119,8 @@ func (f *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, err
 	}
 	timeline := phase.Of(ctx)
 	wait := timeline.Begin(phase.Forward)
-	p.trace, p.withdrawer = wait.TraceParent(), phase.Withdrawer(ctx)
+	p.trace = wait.TraceParent()
+	p.withdrawer = phase.Withdrawer(ctx)
 	a := proposalResult{err: f.enqueue(p)}
 	if a.err == nil {
 		a = f.waitForResult(ctx, p)
@@ -130,16 +133,18 @@ func (f *Forwarder) Propose(ctx context.Context, c fsm.Command) (fsm.Result, err
 // queues the first, so that they usually share a batch.
 func (f *Forwarder) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, []error) {
 	results, errs := make([]fsm.Result, len(commands)), make([]error, len(commands))
-	proposals, start := make([]*proposal, len(commands)), time.Now()
+	proposals := make([]*proposal, len(commands))
+	start := time.Now()
 	for i, c := range commands {
 		proposals[i], errs[i] = newProposal(c, start)
 	}
 	timeline := phase.Of(ctx)
 	wait := timeline.Begin(phase.Forward)
-	trace := wait.TraceParent() // one command stands for all
+	trace := wait.TraceParent() // only the first command carries it
 	for i, p := range proposals {
 		if errs[i] == nil {
-			p.trace, trace = trace, ""
+			p.trace = trace
+			trace = ""
 			errs[i] = f.enqueue(p)
 		}
 	}
@@ -282,10 +287,16 @@ func (f *Forwarder) sendBatches(batch []*proposal) {
 
 // collectBatch takes proposals up to the limits of a batch.
 func (f *Forwarder) collectBatch(first *proposal) []*proposal {
-	f.window.Open(min(int(f.answered.Swap(0)), minPipelinedItems), batchWindow)
+	answered := int(f.answered.Swap(0)) // these callers are likely to return with their next command
+	f.window.Open(min(answered, minPipelinedItems), batchWindow)
 	defer f.window.Close()
-	batch, size := []*proposal{first}, len(first.item.Body)
-	for len(batch) < batchItems && size < batchBytes && (len(f.queue) > 0 || f.window.Missing(len(batch)) > 0) {
+	batch := []*proposal{first}
+	size := len(first.item.Body)
+	for len(batch) < batchItems && size < batchBytes {
+		moreExpected := len(f.queue) > 0 || f.window.Missing(len(batch)) > 0
+		if !moreExpected {
+			break
+		}
 		select {
 		case p := <-f.queue:
 			batch = append(batch, p)

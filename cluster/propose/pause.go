@@ -20,10 +20,12 @@ func (p *Proposer) Pause(ctx context.Context) context.CancelFunc {
 // PauseWithin is like Pause, but stops waiting for the entries in flight when giveUp receives.
 func (p *Proposer) PauseWithin(ctx context.Context, giveUp <-chan time.Time) context.CancelFunc {
 	until, resume := context.WithCancel(ctx)
-	w := pauseRequest{make(chan struct{}), until}
-	for requests := p.pauseRequests; ; requests = nil {
+	w := pauseRequest{idle: make(chan struct{}), until: until}
+	requests := p.pauseRequests
+	for {
 		select {
 		case requests <- w:
+			requests = nil // the request is sent only once
 			continue
 		case <-w.idle:
 		case <-giveUp:

@@ -99,7 +99,8 @@ func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error
 
 // await queues s and waits for its results.
 func (p *Proposer) await(ctx context.Context, s *submission) ([]fsm.Result, error) {
-	s.size, s.done = groupOverhead, make(chan replica.ApplyResult, 1)
+	s.done = make(chan replica.ApplyResult, 1)
+	s.size = groupOverhead
 	for _, it := range s.group.Items {
 		s.size += len(it.Body) + itemOverhead
 	}
@@ -124,14 +125,14 @@ func (p *Proposer) proposeEntries(propose func([]*submission) bool) {
 	var window task.Window
 	var spacing <-chan time.Time // runs after an entry to distant voters
 	spaced := false              // spacing has ended
-	for inflight, lastItems := 0, 0; ; {
+	inflight := 0                // entries that Raft has not finished
+	lastItems := 0               // commands in the previous entry
+	for {
 		in := p.queue
 		if next.full() {
 			in = nil
 		}
-		gathered := len(next.batch) > 0 && (next.full() || window.Missing(next.items) == 0)
-		if inflight == 0 && gathered || inflight < entriesInFlight && next.items >= minPipelinedItems ||
-			inflight < task.MaxOverlapping && spaced && len(next.batch) > 0 {
+		if next.isDue(inflight, &window, spaced) {
 			window.Close()
 			runtime.Gosched() // let runnable submitters join this entry
 			next.addQueued(in)
@@ -142,7 +143,8 @@ func (p *Proposer) proposeEntries(propose func([]*submission) bool) {
 			if distance := p.cfg.Distance(); distance > 0 {
 				spacing = time.After(task.Spacing(distance))
 			}
-			lastItems, next = next.items, entryBatch{}
+			lastItems = next.items
+			next = entryBatch{}
 			continue
 		}
 		select {
@@ -170,6 +172,23 @@ type entryBatch struct {
 }
 
 func (g *entryBatch) full() bool { return g.items >= entryItems || g.size >= entryBytes }
+
+// isDue reports whether to propose the entry now, while inflight entries are unfinished. spaced
+// means that the interval after an entry to distant voters has passed. See entriesInFlight.
+func (g *entryBatch) isDue(inflight int, window *task.Window, spaced bool) bool {
+	if len(g.batch) == 0 {
+		return false
+	}
+	gathered := g.full() || window.Missing(g.items) == 0
+	if inflight == 0 && gathered {
+		return true
+	}
+	large := g.items >= minPipelinedItems
+	if inflight < entriesInFlight && large {
+		return true
+	}
+	return inflight < task.MaxOverlapping && spaced
+}
 
 func (g *entryBatch) add(s *submission) {
 	g.batch = append(g.batch, s)
@@ -212,7 +231,8 @@ func (p *Proposer) propose(batch []*submission) bool {
 		respondAll(batch, replica.ApplyResult{Err: rpc.ErrNotLeader})
 		return false
 	}
-	if batch = p.admit(batch); len(batch) == 0 {
+	batch = p.admit(batch)
+	if len(batch) == 0 {
 		return false
 	}
 	e := fsm.Entry{At: at, Groups: make([]fsm.Group, len(batch))}
@@ -221,8 +241,9 @@ func (p *Proposer) propose(batch []*submission) bool {
 		e.Groups[i] = s.group
 		size += s.size
 	}
+	encoded := fsm.AppendEntry(make([]byte, 0, size), e)
 	// The send never blocks: the capacity is task.MaxOverlapping.
-	p.inflight <- inflightEntry{batch, r.Apply(fsm.AppendEntry(make([]byte, 0, size), e), enqueueTimeout)}
+	p.inflight <- inflightEntry{batch, r.Apply(encoded, enqueueTimeout)}
 	return true
 }
 

@@ -26,7 +26,10 @@ type Position struct {
 // Behind reports whether a log that ends at p is less up-to-date than one that ends at q. Terms are
 // compared first, as in a Raft election.
 func (p Position) Behind(q Position) bool {
-	return p.Term < q.Term || p.Term == q.Term && p.Index < q.Index
+	if p.Term != q.Term {
+		return p.Term < q.Term
+	}
+	return p.Index < q.Index
 }
 
 // ackFileName is the name of the ackFile in the data directory.

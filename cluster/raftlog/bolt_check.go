@@ -46,11 +46,14 @@ type boltChecker struct {
 // empty file is a new database.
 func checkBolt(name string) error {
 	b, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) == 0 {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
+	}
+	if len(b) == 0 {
+		return nil
 	}
 	if err := newBoltChecker(b).check(); err != nil {
 		return fmt.Errorf("%s: %w: %v", name, ErrDamaged, err)
@@ -135,26 +138,35 @@ func (c *boltChecker) checkTree(id uint64, least, limit []byte) error {
 }
 
 func (c *boltChecker) checkElements(p, least, limit []byte) error {
-	flags, count := binary.LittleEndian.Uint16(p[8:]), int(binary.LittleEndian.Uint16(p[10:]))
-	if flags != branchFlag && flags != leafFlag || flags == branchFlag && count == 0 ||
-		boltHeader+count*boltElement > len(p) {
+	flags := binary.LittleEndian.Uint16(p[8:])
+	count := int(binary.LittleEndian.Uint16(p[10:]))
+	knownKind := flags == branchFlag || flags == leafFlag
+	emptyBranch := flags == branchFlag && count == 0
+	fitsPage := boltHeader+count*boltElement <= len(p)
+	if !knownKind || emptyBranch || !fitsPage {
 		return errors.New("damaged header")
 	}
 	var last []byte
 	for i := range count {
 		e := p[boltHeader+i*boltElement:]
-		position, keySize, valueSize := binary.LittleEndian.Uint32(e), binary.LittleEndian.Uint32(e[4:]), uint32(0)
+		var position, keySize, valueSize uint32
 		if flags == leafFlag {
-			position, keySize, valueSize = binary.LittleEndian.Uint32(e[4:]), binary.LittleEndian.Uint32(e[8:]),
-				binary.LittleEndian.Uint32(e[12:])
+			position = binary.LittleEndian.Uint32(e[4:])
+			keySize = binary.LittleEndian.Uint32(e[8:])
+			valueSize = binary.LittleEndian.Uint32(e[12:])
+		} else {
+			position = binary.LittleEndian.Uint32(e)
+			keySize = binary.LittleEndian.Uint32(e[4:])
 		}
 		end := uint64(position) + uint64(keySize) + uint64(valueSize)
 		if end > uint64(len(e)) {
 			return errors.New("an element extends beyond the page")
 		}
 		key, value := e[position:][:keySize], e[position+keySize:end]
-		if bytes.Compare(key, least) < 0 || limit != nil && bytes.Compare(key, limit) >= 0 ||
-			i > 0 && bytes.Compare(key, last) <= 0 {
+		belowRange := bytes.Compare(key, least) < 0
+		aboveRange := limit != nil && bytes.Compare(key, limit) >= 0
+		ascends := i == 0 || bytes.Compare(key, last) > 0
+		if belowRange || aboveRange || !ascends {
 			return errors.New("its keys are out of order")
 		}
 		last = key

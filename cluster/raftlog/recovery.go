@@ -178,10 +178,13 @@ func (r *Recovery) saveAffectedFiles() error {
 	unknown := false // a segment is newer than the list
 	for _, name := range slices.Sorted(maps.Keys(r.segmentIDs)) {
 		if !slices.ContainsFunc(r.Segments, func(s types.SegmentInfo) bool { return walsegment.FileName(s) == name }) {
-			doomed, unknown = append(doomed, inLogFolder(name)), unknown || r.segmentIDs[name] >= r.NextSegmentID
+			doomed = append(doomed, inLogFolder(name))
+			unknown = unknown || r.segmentIDs[name] >= r.NextSegmentID
 		}
 	}
-	if len(r.Damage) == 0 && !unknown || !r.changed && len(doomed) == 0 {
+	damaged := len(r.Damage) > 0 || unknown
+	affectsFiles := r.changed || len(doomed) > 0
+	if !damaged || !affectsFiles {
 		return nil
 	}
 	changing := []string{inLogFolder(metadb.FileName)}

@@ -47,20 +47,31 @@ func (r entryRange) end() (last uint64, configuration *raft.Log) {
 
 func sealed(s types.SegmentInfo) bool { return !s.SealTime.IsZero() }
 
+// contradicts reports whether the readable parts of the file f differ from its entry in the list.
+func (f segment) contradicts(listed types.SegmentInfo) bool {
+	headerDiffers := f.BaseIndex != listed.BaseIndex || f.Codec != listed.Codec
+	if !f.badHeader && headerDiffers {
+		return true
+	}
+	return sealed(listed) && f.indexStart != 0 && f.indexStart != listed.IndexStart
+}
+
 // matchesFiles reports whether the list is consistent with the files, has no gap, and has only its
 // last segment open. Damaged or missing files do not invalidate the list.
 func (l *segmentList) matchesFiles(files map[uint64]segment) bool {
 	for i, s := range l.Segments {
 		f, found := files[s.ID]
 		isLast := i == len(l.Segments)-1
-		switch {
-		case s.ID >= l.NextSegmentID, s.MinIndex < s.BaseIndex, sealed(s) == isLast:
+		if s.ID >= l.NextSegmentID || s.MinIndex < s.BaseIndex || sealed(s) == isLast {
 			return false
-		case !isLast && (s.MaxIndex < s.MinIndex || l.Segments[i+1].BaseIndex != s.MaxIndex+1):
-			return false
-		case found && !f.badHeader && (f.BaseIndex != s.BaseIndex || f.Codec != s.Codec):
-			return false
-		case found && sealed(s) && f.indexStart != 0 && f.indexStart != s.IndexStart:
+		}
+		if !isLast {
+			leavesGap := l.Segments[i+1].BaseIndex != s.MaxIndex+1
+			if s.MaxIndex < s.MinIndex || leavesGap {
+				return false
+			}
+		}
+		if found && f.contradicts(s) {
 			return false
 		}
 	}
@@ -133,7 +144,8 @@ func (r *Recovery) selectRange(runs []entryRange, snapshot uint64) entryRange {
 			chosen = run
 		}
 	}
-	r.changed = r.changed || len(runs) != 1 || chosen.damaged || len(chosen.segments) == 0
+	keepsWholeLog := len(runs) == 1 && !chosen.damaged && len(chosen.segments) > 0
+	r.changed = r.changed || !keepsWholeLog
 	r.Segments = nil
 	for _, s := range chosen.segments {
 		r.Segments = append(r.Segments, s.SegmentInfo)

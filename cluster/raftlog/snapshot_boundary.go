@@ -66,12 +66,15 @@ func (s *BoundaryLog) SetBoundary(end Position) error {
 // GetLog implements raft.LogStore.
 func (s *BoundaryLog) GetLog(index uint64, l *raft.Log) error {
 	err := s.Store.GetLog(index, l)
-	if end := s.boundary.Load(); end != nil && end.Index == index && (err != nil || l.Term != end.Term) {
+	end := s.boundary.Load()
+	atBoundary := end != nil && end.Index == index
+	if atBoundary && (err != nil || l.Term != end.Term) {
 		// Raft only uses the term of this entry.
 		*l = raft.Log{Index: index, Term: end.Term, Type: raft.LogNoop}
 		return nil
 	}
-	if err != nil && s.disk != nil && s.disk.Damaged(index) && s.hooks.OnDamaged != nil && s.hooks.OnDamaged(index) {
+	damaged := err != nil && s.disk != nil && s.disk.Damaged(index)
+	if damaged && s.hooks.OnDamaged != nil && s.hooks.OnDamaged(index) {
 		runtime.Goexit() // Raft would panic. End its goroutine, as a shutdown does.
 	}
 	return err

@@ -50,7 +50,8 @@ func (a *Acknowledgements) onAccepted(follower raft.ServerID, term, index uint64
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if old := a.matches[follower]; term > old.term || term == old.term && index > old.index {
+	old := a.matches[follower]
+	if term > old.term || (term == old.term && index > old.index) {
 		a.matches[follower] = match{term, index}
 	}
 	a.advance()

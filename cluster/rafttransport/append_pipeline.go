@@ -69,11 +69,18 @@ func (in *inflightAppends) rejected() bool {
 	return in.rejection != nil
 }
 
+// hasRoom reports whether a parallel request with size bytes of entries may be sent now.
 func (in *inflightAppends) hasRoom(size int) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.rejection == nil && len(in.requests) < maxParallelRequests && in.bytes+size <= maxParallelBytes &&
-		(size == 0 || !in.followerIsBusy() && in.pace.untilNext() <= 0)
+	withinLimits := len(in.requests) < maxParallelRequests && in.bytes+size <= maxParallelBytes
+	if in.rejection != nil || !withinLimits {
+		return false
+	}
+	if size == 0 {
+		return true // only entries wait for a busy follower and for the pace
+	}
+	return !in.followerIsBusy() && in.pace.untilNext() <= 0
 }
 
 // hasRoomForCommitIndex is like hasRoom(0), but disregards the requests that are on their way. Reads at the
@@ -84,8 +91,11 @@ func (in *inflightAppends) hasRoomForCommitIndex() bool {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.rejection == nil && in.pace.distance > 0 && len(in.requests) < maxRequestsInFlight/2 &&
-		in.atFollower() < maxParallelRequests
+	isDistant := in.pace.distance > 0
+	if in.rejection != nil || !isDistant {
+		return false
+	}
+	return len(in.requests) < maxRequestsInFlight/2 && in.atFollower() < maxParallelRequests
 }
 
 // appendRequest is a request in flight.
@@ -180,8 +190,12 @@ func (p *appendPipeline) appendEntries(
 func (p *appendPipeline) isRedundant(args *raft.AppendEntriesRequest) bool {
 	p.sent.mu.Lock()
 	defer p.sent.mu.Unlock()
-	return len(args.Entries) == 0 && args.LeaderCommitIndex <= p.sent.lastCommitIndex &&
-		time.Since(p.sent.lastAppend) < idleAppendInterval && p.pacer.idle() && !p.inflight.rejected()
+	hasNews := len(args.Entries) > 0 || args.LeaderCommitIndex > p.sent.lastCommitIndex
+	if hasNews {
+		return false
+	}
+	sentRecently := time.Since(p.sent.lastAppend) < idleAppendInterval
+	return sentRecently && p.pacer.idle() && !p.inflight.rejected()
 }
 
 // sendParallel sends logs if they directly follow the last sent entry and little is in flight.
@@ -190,15 +204,16 @@ func (p *appendPipeline) sendParallel(logs []*raft.Log, size int, committed uint
 		return
 	}
 	defer p.sent.mu.Unlock()
-	if p.sent.term == 0 || logs[0].Term != p.sent.term || logs[0].Index != p.sent.last.Index+1 ||
-		!p.inflight.hasRoom(size) {
+	followsLastSent := p.sent.term != 0 && logs[0].Term == p.sent.term && logs[0].Index == p.sent.last.Index+1
+	if !followsLastSent || !p.inflight.hasRoom(size) {
 		return
 	}
 	args := &raft.AppendEntriesRequest{
 		RPCHeader: p.sent.header, Term: p.sent.term, PrevLogEntry: p.sent.last.Index, PrevLogTerm: p.sent.last.Term,
 		Entries: logs, LeaderCommitIndex: committed,
 	}
-	if _, err := p.sendRequest(args, new(raft.AppendEntriesResponse), appendRequest{parallel: true, size: size}); err == nil {
+	request := appendRequest{parallel: true, size: size}
+	if _, err := p.sendRequest(args, new(raft.AppendEntriesResponse), request); err == nil {
 		last := logs[len(logs)-1]
 		p.sent.last = raftlog.Position{Index: last.Index, Term: last.Term}
 	}

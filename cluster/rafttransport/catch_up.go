@@ -26,7 +26,10 @@ func (c *catchUp) extend(id raft.ServerID, args *raft.AppendEntriesRequest) {
 // a later leader may have replaced any other. The library reads the follower's progress from the same request.
 // A removed member gets nothing more.
 func (c *catchUp) extendUpTo(id raft.ServerID, args *raft.AppendEntriesRequest, last uint64) {
-	if c == nil || len(args.Entries) == 0 || endOf(args) >= last || !c.replicating(id, args.Term) {
+	if c == nil || len(args.Entries) == 0 {
+		return
+	}
+	if endOf(args) >= last || !c.replicating(id, args.Term) {
 		return
 	}
 	size := entriesSize(args.Entries)

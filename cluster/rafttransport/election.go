@@ -123,10 +123,12 @@ func (e *election) onRival(q *raft.RequestPreVoteRequest) {
 	defer e.mu.Unlock()
 	own := raftlog.Position{Term: e.own.LastLogTerm, Index: e.own.LastLogIndex}
 	theirs := raftlog.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}
-	if q.Term != e.own.Term || theirs.Behind(own) || theirs == own && string(q.ID) > string(e.own.ID) {
+	losesTie := theirs == own && string(q.ID) > string(e.own.ID)
+	if q.Term != e.own.Term || theirs.Behind(own) || losesTie {
 		return
 	}
-	if e.lastRival = time.Now(); e.firstRival.IsZero() {
+	e.lastRival = time.Now()
+	if e.firstRival.IsZero() {
 		e.firstRival = e.lastRival
 	}
 }

@@ -191,7 +191,8 @@ func (r *raftReceiver) refusesCandidate(id []byte, end raftlog.Position) bool {
 // one entry agree in all before it, so only the last committed entry of the append is compared.
 func (r *raftReceiver) checkCommitted(q *raft.AppendEntriesRequest) error {
 	committed := r.commitIndex()
-	if r.getLog == nil || len(q.Entries) == 0 || q.Entries[0].Index > committed || q.Term < r.currentTerm() {
+	overlapsCommitted := len(q.Entries) > 0 && q.Entries[0].Index <= committed
+	if r.getLog == nil || !overlapsCommitted || q.Term < r.currentTerm() {
 		return nil
 	}
 	theirs := q.Entries[min(committed-q.Entries[0].Index, uint64(len(q.Entries)-1))]

@@ -20,12 +20,22 @@ func (in *inflightAppends) followerIsBusy() bool {
 	appends, oldest := 0, time.Duration(0)
 	for _, r := range in.requests {
 		if r.size > 0 {
-			appends, oldest = appends+1, max(oldest, in.pace.timeAtFollower(r.sent))
+			appends++
+			oldest = max(oldest, in.pace.timeAtFollower(r.sent))
 		}
 	}
+	if in.rejection != nil {
+		return false
+	}
+	if in.atFollower() >= maxRequestsAtFollower {
+		return true
+	}
 	slow := max(in.lastAppend, oldest) >= slowAppend
-	return in.rejection == nil && (in.atFollower() >= maxRequestsAtFollower ||
-		slow && (appends > 1 || appends == 1 && oldest < in.lastAppend*3/4))
+	if !slow || appends == 0 {
+		return false
+	}
+	nearlyDone := appends == 1 && oldest >= in.lastAppend*3/4
+	return !nearlyDone
 }
 
 // atFollower counts the requests that the distance does not explain. The caller holds in.mu.
@@ -70,8 +80,10 @@ func (p *appendPipeline) holdBack(args *raft.AppendEntriesRequest) {
 	if !unsent {
 		return
 	}
-	waited, paced := p.waitForFollower(), p.waitForPace()
-	if (waited || paced || endOf(args) < args.LeaderCommitIndex) && p.extend != nil {
+	waited := p.waitForFollower()
+	paced := p.waitForPace()
+	worthExtending := waited || paced || endOf(args) < args.LeaderCommitIndex
+	if worthExtending && p.extend != nil {
 		p.extend(args)
 	}
 }

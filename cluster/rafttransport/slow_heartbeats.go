@@ -67,7 +67,10 @@ func (s *heartbeatSender) send(
 	if !patient {
 		return l.measure(call, args, resp)
 	}
-	request, answer, done := *args, new(raft.AppendEntriesResponse), make(chan error, 1) // Raft reuses its own
+	// The call can outlive this function, and Raft reuses args and resp.
+	request := *args
+	answer := new(raft.AppendEntriesResponse)
+	done := make(chan error, 1)
 	if due {
 		go func() { done <- l.measure(call, &request, answer) }() // ends within raftTimeout
 	}
@@ -86,16 +89,22 @@ func (s *heartbeatSender) send(
 func (l *link) onSend() (patient, due bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, isSlow := time.Now(), l.delay > l.slow
+	now := time.Now()
 	if l.waiting.IsZero() {
 		l.waiting = now
 	}
 	silence := now.Sub(l.waiting)
-	patient = isSlow && silence < min(patienceFactor*l.delay, maxPatience) ||
-		now.Sub(l.lateAt) < lateMemory && silence < latePatience
-	due = !patient || l.inFlight == 0 || isSlow && l.inFlight < maxHeartbeatsInFlight && now.Sub(l.sentAt) >= l.slow
+	isSlow := l.delay > l.slow
+	wasLate := now.Sub(l.lateAt) < lateMemory
+	excusedAsSlow := isSlow && silence < min(patienceFactor*l.delay, maxPatience)
+	excusedAsLate := wasLate && silence < latePatience
+	patient = excusedAsSlow || excusedAsLate
+
+	mayOverlap := isSlow && l.inFlight < maxHeartbeatsInFlight && now.Sub(l.sentAt) >= l.slow
+	due = !patient || l.inFlight == 0 || mayOverlap
 	if due {
-		l.inFlight, l.sentAt = l.inFlight+1, now
+		l.inFlight++
+		l.sentAt = now
 	}
 	return patient, due
 }

@@ -37,7 +37,8 @@ func (r *raftReceiver) streamSnapshot(ctx context.Context, rpc raft.RPC) raft.RP
 	s := &snapshotStream{pieces: make(chan []byte, piecesAhead), silence: r.silence, heartbeats: r.answered.Load}
 	response := make(chan raft.RPCResponse, 1)
 	go func() { // ends with the connection
-		for pieces := s.pieces; ; {
+		pieces := s.pieces // nil after the end, when only the response is awaited
+		for {
 			piece := make([]byte, pieceBytes)
 			n, err := io.ReadAtLeast(rpc.Reader, piece, 1)
 			if err != nil {
@@ -60,7 +61,8 @@ func (r *raftReceiver) streamSnapshot(ctx context.Context, rpc raft.RPC) raft.RP
 
 // Read implements io.Reader. It waits up to raftTimeout for a leader that still sends heartbeats.
 func (s *snapshotStream) Read(b []byte) (int, error) {
-	for start := time.Now(); len(s.unread) == 0 && s.err == nil; {
+	start := time.Now()
+	for len(s.unread) == 0 && s.err == nil {
 		heartbeats := s.heartbeats()
 		select {
 		case s.unread = <-s.pieces:

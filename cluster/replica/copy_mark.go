@@ -31,7 +31,8 @@ func (c *copyMark) load(file string) {
 func (c *copyMark) set(end uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.end.Store(end); c.file == "" {
+	c.end.Store(end)
+	if c.file == "" {
 		return nil
 	}
 	err := os.WriteFile(c.file, nil, 0o600)
@@ -50,7 +51,8 @@ func (c *copyMark) removeFile() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.end.Load() == 0 && c.file != "" {
-		_ = os.Remove(c.file) // a file that stays marks the state from the next start to the next comparison
+		// If the file stays, the next start only treats the state as a copy until its next comparison.
+		_ = os.Remove(c.file)
 	}
 }
 

@@ -32,7 +32,8 @@ func (r *Replica) verifyCopy(ctx context.Context) error {
 		return err
 	}
 	r.mu.Lock()
-	frozen, counted := r.visibleMachine().Freeze(), r.visibleMachine().MemoryByArea()
+	frozen := r.visibleMachine().Freeze()
+	counted := r.visibleMachine().MemoryByArea()
 	r.mu.Unlock()
 
 	restorer := fsm.NewRestorer()

@@ -97,10 +97,10 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	r.CommitRestore() // Raft applies only committed entries
 	r.applied.reportProgress()
 	out := make([]any, len(logs))
-	for len(logs) > 0 {
-		n, index := r.applySome(logs, out[len(out)-len(logs):])
+	for done := 0; done < len(logs); {
+		n, index := r.applySome(logs[done:], out[done:])
 		r.applied.advance(index)
-		logs = logs[n:]
+		done += n
 	}
 	return out
 }

@@ -44,7 +44,8 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	if r.cfg.MakeRoom != nil {
 		var present fsm.MemoryStatus
 		r.View(func(m *fsm.Machine) { present = m.Memory() })
-		defer r.cfg.MakeRoom(max(present.Limit(), present.Used))()
+		done := r.cfg.MakeRoom(max(present.Limit(), present.Used))
+		defer done()
 	}
 	m, err := snapshot.Read(rc)
 	if errors.Is(err, fsm.ErrClusterVersion) {
@@ -63,10 +64,12 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	switch {
 	case m.Index() >= at:
 		r.configurationIndex.Store(m.Index())
-		if r.replaceMachine(m, end) {
+		committed := r.replaceMachine(m, end)
+		if committed {
 			r.applied.advance(m.Index())
 		}
-	// Package backup prevents this case. Ignoring it would make the replica diverge.
+	// An operator's restore is older than the state, which package backup prevents. Ignoring the
+	// restore would make the replica diverge.
 	case r.ReadsBlocked() && !r.WasReplaced():
 		return fmt.Errorf("the state to restore is of index %d, this replica is at %d", m.Index(), at)
 	default:

@@ -65,7 +65,9 @@ func (h *stateHasher) startHash(m *fsm.Machine) {
 func (h *stateHasher) hashState(f *fsm.Frozen) {
 	begin := time.Now()
 	sum := sha256.New()
-	w := bufio.NewWriterSize(snapshotstore.NewWriter(&throttledWriter{sum, begin}, h.closing), 256<<10)
+	throttled := &throttledWriter{dst: sum, resumed: begin}
+	abortable := snapshotstore.NewWriter(throttled, h.closing)
+	w := bufio.NewWriterSize(abortable, 256<<10)
 	err := snapshot.WriteRows(w, f)
 	if err == nil {
 		err = w.Flush()
@@ -76,12 +78,18 @@ func (h *stateHasher) hashState(f *fsm.Frozen) {
 	defer h.mu.Unlock()
 	delete(h.running, v.Index)
 	if err == nil {
-		h.hashes = append(h.hashes[max(0, len(h.hashes)-keptHashes+1):], v)
+		h.hashes = appendHash(h.hashes, v)
 		h.lastDuration.Store(int64(time.Since(begin)))
 		h.checkDivergence()
 	}
 	close(h.hashDone)
 	h.hashDone = make(chan struct{})
+}
+
+// appendHash appends v, and drops the oldest hashes beyond keptHashes.
+func appendHash(hashes []fsm.StateHash, v fsm.StateHash) []fsm.StateHash {
+	excess := max(0, len(hashes)+1-keptHashes)
+	return append(hashes[excess:], v)
 }
 
 // throttledWriter sleeps after each write for as long as its bytes took to make. Nobody waits for a
@@ -106,7 +114,7 @@ func (h *stateHasher) addVerdict(v fsm.StateHash) {
 		return
 	}
 	h.lastVerdict = v.Index
-	h.verdicts = append(h.verdicts[max(0, len(h.verdicts)-keptHashes+1):], v)
+	h.verdicts = appendHash(h.verdicts, v)
 	h.checkDivergence()
 }
 

@@ -62,7 +62,8 @@ func (r *Replica) MarkUncommitted(index uint64) error {
 func (r *Replica) PinView() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.restore.pinned, r.restore.replaced = r.machine, false
+	r.restore.pinned = r.machine
+	r.restore.replaced = false
 	r.restore.blocked.Store(true)
 }
 
@@ -93,7 +94,8 @@ func (r *Replica) replaceMachine(m *fsm.Machine, end raftlog.Position) (committe
 			r.restore.pinned = r.machine
 		}
 	}
-	r.machine, r.restore.replaced = m, true
+	r.machine = m
+	r.restore.replaced = true
 	r.restore.base.Store(&end)
 	r.restore.time.Store(new(timeOf(m)))
 	if committed {

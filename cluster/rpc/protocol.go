@@ -141,10 +141,12 @@ func (e NotSentError) Unwrap() error { return e.Err }
 
 // NotApplied reports whether err guarantees that the call had no effect.
 func NotApplied(err error) bool {
+	if errors.Is(err, ErrNotLeader) || errors.Is(err, ErrBusy) {
+		return true
+	}
 	var refused RefusedError
 	var unsent NotSentError
-	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrBusy) || errors.As(err, &refused) ||
-		errors.As(err, &unsent)
+	return errors.As(err, &refused) || errors.As(err, &unsent)
 }
 
 // encodeOutcome converts a handler's result to a status and a payload.

@@ -32,7 +32,8 @@ func readMeta(dir string) (meta libraryMeta, err error) {
 	if err := json.Unmarshal(b, &meta); err != nil {
 		return meta, fmt.Errorf("%s: %w", name, err)
 	}
-	if meta.ID != filepath.Base(dir) || meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax {
+	knownVersion := raft.SnapshotVersionMin <= meta.Version && meta.Version <= raft.SnapshotVersionMax
+	if meta.ID != filepath.Base(dir) || !knownVersion {
 		return meta, fmt.Errorf("%s describes the snapshot %q of version %d", name, meta.ID, meta.Version)
 	}
 	return meta, nil
@@ -83,18 +84,21 @@ func concurrentCRC(file io.ReaderAt, size, parts int64) (crc uint64, err error) 
 // shiftCRC returns the share of a part in the CRC of a file, if n bytes follow the part. A CRC is
 // linear, so that share is the part's own CRC times x^(8n).
 func shiftCRC(crc uint64, n int64) uint64 {
-	for power := uint64(1) << (63 - 8); n > 0; n, power = n/2, multiplyCRC(power, power) {
+	power := uint64(1) << (63 - 8) // x^8, squared for each bit of n
+	for ; n > 0; n /= 2 {
 		if n%2 == 1 {
 			crc = multiplyCRC(crc, power)
 		}
+		power = multiplyCRC(power, power)
 	}
 	return crc
 }
 
 // multiplyCRC multiplies two polynomials modulo that of the CRC. The highest bit stands for x^0.
 func multiplyCRC(a, b uint64) (product uint64) {
-	for ; a != 0; a, b = a<<1, (b>>1)^((b&1)*crc64.ECMA) {
-		product ^= (a >> 63) * b
+	for ; a != 0; a <<= 1 {
+		product ^= (a >> 63) * b              // adds b if a has the term x^0
+		b = (b >> 1) ^ ((b & 1) * crc64.ECMA) // multiplies b by x
 	}
 	return product
 }

@@ -59,8 +59,8 @@ func FinishRewrite(dataDir string) error {
 	return disk.FinishReplacements(folder(dataDir), datadir.OwnsBelow(snapshotsFolder))
 }
 
-// Rewrite replaces the readable snapshots with copies that the key to encrypts. from decrypts the present
-// ones. Either key may be zero, and otherwise they are the same.
+// Rewrite encrypts or decrypts the readable snapshots. from is the key of the present files, and to
+// is the key of their copies. A zero key means no encryption. If neither is zero, they are the same.
 //
 // A copy keeps its ID, which the library cannot do. After a recovery with peers.json, two snapshots end
 // at the same entry, and only their IDs say which has the present members.
@@ -71,12 +71,14 @@ func (s *Inspection) Rewrite(from, to seal.DiskKey) error {
 		if err != nil {
 			return err
 		}
-		if state.encrypted == to.IsZero() {
+		wantEncrypted := !to.IsZero()
+		if state.encrypted != wantEncrypted {
 			err = disk.ReplaceDir(dir, datadir.OwnsBelow(snapshotsFolder), func(next string) error {
 				return writeSnapshot(next, *meta, state, to)
 			})
 		}
-		if err = errors.Join(err, state.Close()); err != nil {
+		err = errors.Join(err, state.Close())
+		if err != nil {
 			return fmt.Errorf("%s: %w", dir, err)
 		}
 	}
@@ -89,7 +91,8 @@ func writeSnapshot(dir string, meta raft.SnapshotMeta, state io.Reader, key seal
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(d, state); err == nil {
+	_, err = io.Copy(d, state)
+	if err == nil {
 		err = d.finish(nil)
 	}
 	return errors.Join(err, d.state.Close())

@@ -26,8 +26,8 @@ type Inspection struct {
 	damaged  []string             // IDs
 }
 
-// PutBack completes each snapshot with its files in batches. One damaged file takes the intact ones of its
-// snapshot aside with it, and an operator returns only that file.
+// PutBack completes each snapshot with its files from batches that were set aside. A damaged
+// snapshot is set aside as a whole, but an operator may return only the file that was damaged.
 func PutBack(dataDir string, batches []string) error {
 	ids, _ := storedIDs(dataDir) // Inspect reports it
 	for _, id := range ids {
@@ -45,7 +45,8 @@ func Inspect(dataDir string, key seal.DiskKey, log hclog.Logger) (*Inspection, e
 	found := &Inspection{dataDir: dataDir}
 	ids, faults := storedIDs(dataDir) // a crash can leave more snapshots than Raft keeps
 	for _, id := range ids {
-		switch meta, err := store.check(id); {
+		meta, err := store.check(id)
+		switch {
 		case err == nil:
 			found.readable = append(found.readable, meta)
 		case disk.IsFault(err):

@@ -18,8 +18,8 @@ import (
 // folderName returns the name of the folder of a snapshot within the data directory.
 func folderName(id string) string { return path.Join(snapshotsFolder, id) }
 
-// storedIDs returns the IDs of the complete snapshots, damaged or not. A folder without any file of a
-// snapshot is none, whatever its name. After an error, the IDs are those that could be listed.
+// storedIDs returns the IDs of the complete snapshots, damaged or not. A folder counts only if it
+// has a file of a snapshot, whatever its name. After an error, the IDs are those that could be listed.
 func storedIDs(dataDir string) (ids []string, err error) {
 	names, err := datadir.Files(dataDir, snapshotsFolder)
 	for _, name := range names {
@@ -50,7 +50,8 @@ func (s *Store) listAll() (all []*raft.SnapshotMeta, err error) {
 	}
 	for _, id := range ids {
 		meta, failure := readMeta(filepath.Join(s.dir, id))
-		if err = errors.Join(err, failure); failure == nil {
+		err = errors.Join(err, failure)
+		if failure == nil {
 			all = append(all, &meta.SnapshotMeta)
 		}
 	}

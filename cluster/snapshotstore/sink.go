@@ -73,7 +73,8 @@ func (s *sink) Close() error {
 	}
 	s.closed = true
 	err = s.store.Watch.run(func() error { return disk.SyncDir(s.store.dir) })
-	if err = errors.Join(err, s.state.Close()); err != nil {
+	err = errors.Join(err, s.state.Close())
+	if err != nil {
 		return err
 	}
 	return s.store.deleteOld()
@@ -108,7 +109,8 @@ func (d *draft) finish(watch Watch) (err error) {
 	if err := errors.Join(d.stream.Close(), d.buffered.Flush()); err != nil {
 		return err
 	}
-	if d.meta.Size, err = d.state.Seek(0, io.SeekCurrent); err != nil {
+	d.meta.Size, err = d.state.Seek(0, io.SeekCurrent)
+	if err != nil {
 		return err
 	}
 	if d.meta.Size > syncEvery { // this sync takes long on a healthy disk too, so it is not watched

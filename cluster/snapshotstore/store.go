@@ -108,9 +108,11 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 			return nil, nil, errors.Join(fmt.Errorf("snapshot %s is not encrypted, so this node has not written it", id),
 				state.Close())
 		}
-		content, meta.Size = state, state.Size() // a follower receives that many bytes
+		content = state
+		meta.Size = state.Size() // a follower receives that many bytes
 	}
-	return meta, positionedContent{content, raftlog.Position{Index: meta.Index, Term: meta.Term}}, nil
+	end := raftlog.Position{Index: meta.Index, Term: meta.Term}
+	return meta, positionedContent{content, end}, nil
 }
 
 // verify returns an error if meta has changed since the snapshot was written.

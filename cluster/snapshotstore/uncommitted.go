@@ -66,13 +66,15 @@ func (u *Uncommitted) Add(index uint64) error {
 func (u *Uncommitted) Remove(index uint64) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.set(slices.DeleteFunc(slices.Clone(u.ends), func(end uint64) bool { return end <= index }))
+	committed := func(end uint64) bool { return end <= index }
+	return u.set(slices.DeleteFunc(slices.Clone(u.ends), committed))
 }
 
 // set stores ends, and updates the file if their minimum changed. u.mu is held.
 func (u *Uncommitted) set(ends []uint64) (err error) {
 	switch {
-	case u.file == "" || len(ends) == 0 && len(u.ends) == 0:
+	case u.file == "": // the record is only in memory
+	case len(ends) == 0 && len(u.ends) == 0: // there is no file to remove
 	case len(ends) == 0:
 		err = u.Watch.run(func() error { return errors.Join(os.Remove(u.file), disk.SyncDir(filepath.Dir(u.file))) })
 	case len(u.ends) == 0 || slices.Min(ends) != slices.Min(u.ends):
@@ -88,9 +90,9 @@ func (u *Uncommitted) set(ends []uint64) (err error) {
 func EndingAt(dataDir string, end raftlog.Position) []string {
 	var found []string
 	entries, _ := os.ReadDir(folder(dataDir)) // a missing folder has no snapshots
+	prefix := fmt.Sprintf("%d-%d-", end.Term, end.Index)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), fmt.Sprintf("%d-%d-", end.Term, end.Index)) &&
-			!strings.HasSuffix(e.Name(), unfinished) {
+		if strings.HasPrefix(e.Name(), prefix) && !strings.HasSuffix(e.Name(), unfinished) {
 			found = append(found, filepath.Join(folder(dataDir), e.Name()))
 		}
 	}

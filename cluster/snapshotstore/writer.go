@@ -49,7 +49,9 @@ func (w *Writer) Write(b []byte) (int, error) {
 	default:
 	}
 	n, err := w.dst.Write(b)
-	if w.unsynced += n; err == nil && w.sync != nil && w.unsynced >= syncEvery {
+	w.unsynced += n
+	syncIsDue := w.sync != nil && w.unsynced >= syncEvery
+	if err == nil && syncIsDue {
 		w.unsynced = 0
 		err = w.sync()
 	}

@@ -6,11 +6,11 @@ import "github.com/tokengrove/grove/engine"
 // batch would escape all constraints on the fields of its items.
 func (p *permission) allowsData(r *Request) bool {
 	if r.Opaque {
-		return len(p.required)+len(p.denied)+len(p.allowed) == 0
+		return !p.constrainsParameters()
 	}
-	items, isBatch := r.Data[engine.BatchField].([]any)
-	if !isBatch || r.Decoder == nil || len(p.required)+len(p.denied)+len(p.allowed) == 0 ||
-		r.Decoder.Decoding().Fields[engine.BatchField] != engine.Batch {
+	items, hasItems := r.Data[engine.BatchField].([]any)
+	mayJudgeItems := hasItems && r.Decoder != nil && p.constrainsParameters()
+	if !mayJudgeItems || r.Decoder.Decoding().Fields[engine.BatchField] != engine.Batch {
 		return p.allowsParameters(r) && p.allowsUsedValues(r)
 	}
 	outer, inner := p.splitRequired(r)
@@ -39,7 +39,10 @@ func (p *permission) splitRequired(r *Request) (outer, inner permission) {
 	outer, inner = *p, *p
 	outer.required, inner.required = nil, nil
 	for _, name := range p.required {
-		if _, sent := r.Data[name]; engine.ItemFields[name] == 0 || name == engine.InheritedField && sent {
+		_, sent := r.Data[name]
+		isItemField := engine.ItemFields[name] != 0
+		inherited := name == engine.InheritedField && sent
+		if !isItemField || inherited {
 			outer.required = append(outer.required, name)
 		} else {
 			inner.required = append(inner.required, name)

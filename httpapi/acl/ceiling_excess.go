@@ -95,20 +95,25 @@ func (a *ACL) patterns() (all []pattern) {
 // that are free. ok is false if there is none.
 func commonPath(p, q *pattern) (path string, ok bool) {
 	ps, qs := strings.Split(p.text, "/"), strings.Split(q.text, "/")
-	if len(ps) < len(qs) && !p.glob || len(qs) < len(ps) && !q.glob {
+	pTooShort := len(ps) < len(qs) && !p.glob
+	qTooShort := len(qs) < len(ps) && !q.glob
+	if pTooShort || qTooShort {
 		return "", false
 	}
 	common := make([]string, max(len(ps), len(qs)))
 	for i := range common {
 		a, aOpen := segmentAt(ps, p.glob, i)
 		b, bOpen := segmentAt(qs, q.glob, i)
-		if len(a) < len(b) || len(a) == len(b) && aOpen {
+		bIsStricter := len(a) < len(b) || (len(a) == len(b) && aOpen)
+		if bIsStricter {
 			a, aOpen, b, bOpen = b, bOpen, a, aOpen
 		}
-		if a != b && !(bOpen && strings.HasPrefix(a, b)) {
+		bMatchesA := a == b || (bOpen && strings.HasPrefix(a, b))
+		if !bMatchesA {
 			return "", false
 		}
-		if common[i] = a; aOpen && bOpen {
+		common[i] = a
+		if aOpen && bOpen {
 			common[i] += unlikelyText
 		}
 	}

@@ -18,7 +18,7 @@ const (
 
 // affords counts the comparisons of p for r, and reports whether r is still within MaxComparisons.
 func (r *Request) affords(p *permission) bool {
-	if !r.Bounded || len(p.required)+len(p.allowed)+len(p.denied) == 0 {
+	if !r.Bounded || !p.constrainsParameters() {
 		return true
 	}
 	listed, sent := len(p.required)+p.allowed.countValues()+p.denied.countValues(), countValues(r.Data)

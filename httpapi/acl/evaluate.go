@@ -71,8 +71,13 @@ type Request struct {
 
 // leavesOpen reports whether Data lacks a parameter because its value is unknown.
 func (r *Request) leavesOpen(name string) bool {
-	_, sent := r.Data[name]
-	return !sent && (r.Named != "" && name == r.Named || r.Unknown != nil && r.Unknown(name))
+	if _, sent := r.Data[name]; sent {
+		return false
+	}
+	if r.Named != "" && name == r.Named {
+		return true
+	}
+	return r.Unknown != nil && r.Unknown(name)
 }
 
 // Decision is the result of an authorization.
@@ -110,8 +115,20 @@ func (a *ACL) ownDecision(r *Request) Decision {
 	if p == nil || p.bits&policy.Deny != 0 {
 		return Decision{}
 	}
-	allowed := p.bits&r.Op.bit() != 0 && p.allowsWrapTTL(r) && r.affords(p) && p.allowsData(r) && p.allowsIndirect(r)
-	return Decision{Allowed: allowed, Sudo: p.bits&policy.Sudo != 0 || r.Op == Read && p.bits&policy.SudoRead != 0}
+	allowed := p.bits&r.Op.bit() != 0 && p.conditionsHold(r)
+	sudoForRead := r.Op == Read && p.bits&policy.SudoRead != 0
+	return Decision{Allowed: allowed, Sudo: p.bits&policy.Sudo != 0 || sudoForRead}
+}
+
+// conditionsHold reports whether r meets the conditions of p on wrapping and on parameters.
+func (p *permission) conditionsHold(r *Request) bool {
+	if !p.allowsWrapTTL(r) {
+		return false
+	}
+	if !r.affords(p) { // bounds the cost of the comparisons below
+		return false
+	}
+	return p.allowsData(r) && p.allowsIndirect(r)
 }
 
 // Capabilities returns the sorted capabilities on path, or ["deny"] if there are none.

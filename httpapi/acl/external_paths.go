@@ -16,7 +16,8 @@ const ExternalPrefix = "app/"
 // therefore always wins. If one glob covers both spellings, a narrower rule for the other one must
 // grant c as well.
 func (a *ACL) Grants(c policy.Capability, path string) bool {
-	if path = a.ruled(path); a.limits != nil && !a.limitsGrant(c, path) {
+	path = a.ruled(path)
+	if a.limits != nil && !a.limitsGrant(c, path) {
 		return false
 	}
 	if a.root {
@@ -41,8 +42,11 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 		return false
 	}
 	segments := p.globSegments()
-	if segments == 0 || hasSlash && segments > strings.Count(path, "/") {
-		return true // the pattern matches only this spelling
+	if segments == 0 {
+		return true // without a glob, the pattern matches only this spelling
+	}
+	if hasSlash && segments > strings.Count(path, "/") {
+		return true // the glob follows the slash, so the pattern needs that slash
 	}
 	return otherRule.grantsAlways(c)
 }
@@ -53,14 +57,21 @@ func (p *pattern) deniesExplicitly(path string) bool {
 	if p.permission == nil || p.bits&policy.Deny == 0 {
 		return false
 	}
+	if !p.glob {
+		return true
+	}
 	lastSegment := func(s string) string { return s[strings.LastIndexByte(s, '/')+1:] }
-	return !p.glob || strings.Count(p.text, "/") == strings.Count(path, "/") && lastSegment(p.text) == lastSegment(path)
+	sameDepth := strings.Count(p.text, "/") == strings.Count(path, "/")
+	return sameDepth && lastSegment(p.text) == lastSegment(path)
 }
 
 // HasUpperCase reports whether a rule that may match an external path has an upper-case letter. It
 // may also be true for other rules.
 func (a *ACL) HasUpperCase() bool {
-	if a.upperCase || a.limits != nil && a.anyCeiling((*ACL).HasUpperCase) {
+	if a.upperCase {
+		return true
+	}
+	if a.limits != nil && a.anyCeiling((*ACL).HasUpperCase) {
 		return true
 	}
 	var buffer [expansionBytes]byte
@@ -79,11 +90,14 @@ func (a *ACL) HasUpperCase() bool {
 }
 
 func (p *permission) grantsAlways(c policy.Capability) bool {
-	return p != nil && p.bits&c != 0 && p.bits&policy.Deny == 0 && !p.conditional()
+	if p == nil || p.bits&policy.Deny != 0 {
+		return false
+	}
+	return p.bits&c != 0 && !p.conditional()
 }
 
 func (p *permission) conditional() bool {
-	return p.minWrapTTL > 0 || p.maxWrapTTL > 0 || len(p.allowed)+len(p.denied)+len(p.required) > 0
+	return p.minWrapTTL > 0 || p.maxWrapTTL > 0 || p.constrainsParameters()
 }
 
 // globSegments returns the number of segments of a pattern that ends with "*", and 0 for others.

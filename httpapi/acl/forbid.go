@@ -28,20 +28,33 @@ func (a *ACL) ownForbids(r *Request) bool {
 		return false
 	}
 	p := a.permissionFor(r.Path, r.Op == List)
-	return p != nil && (p.bits&policy.Deny != 0 || p.bits&r.Op.bit() != 0 && !a.ownDecision(r).Allowed)
+	if p == nil {
+		return false
+	}
+	if p.bits&policy.Deny != 0 {
+		return true
+	}
+	hasCapability := p.bits&r.Op.bit() != 0
+	return hasCapability && !a.ownDecision(r).Allowed // a condition of the rule refuses r
 }
 
 // Covers reports whether a rule of a policy or of a ceiling matches the path of r, whatever it grants.
 func (a *ACL) Covers(r Request) bool {
 	r.Path = a.ruled(r.Path)
 	covers := func(one *ACL) bool { return one.permissionFor(r.Path, r.Op == List) != nil }
-	return covers(a) || a.limits != nil && a.anyCeiling(covers)
+	if covers(a) {
+		return true
+	}
+	return a.limits != nil && a.anyCeiling(covers)
 }
 
 // Withholds reports whether the rules keep a compound request from doing what r does. Rules that do not
 // mention the path of r withhold nothing. Without strict, only those that forbid r do.
 func (a *ACL) Withholds(r Request, strict bool) bool {
-	return !a.Allowed(r).Allowed && (a.Forbids(r) || strict && a.Covers(r))
+	if a.Allowed(r).Allowed {
+		return false
+	}
+	return a.Forbids(r) || (strict && a.Covers(r))
 }
 
 // MayDenyBelow reports whether an inline rule may deny a path that starts with prefix.
@@ -49,7 +62,10 @@ func (a *ACL) MayDenyBelow(prefix string) bool {
 	prefix = a.ruled(prefix)
 	return a.limits != nil && slices.ContainsFunc(a.limits.rules, func(rules *inlineRules) bool {
 		return slices.ContainsFunc(rules.deny, func(r inlineRule) bool {
-			return strings.HasPrefix(r.head, prefix) || !r.exact && strings.HasPrefix(prefix, r.head)
+			if strings.HasPrefix(r.head, prefix) {
+				return true
+			}
+			return !r.exact && strings.HasPrefix(prefix, r.head) // a wildcard may reach below prefix
 		})
 	})
 }

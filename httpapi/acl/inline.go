@@ -219,8 +219,10 @@ func (s *inlineRules) grantsBelow(prefix string) bool {
 		return false
 	}
 	return s.allowsAll || slices.ContainsFunc(s.allow, func(r inlineRule) bool {
-		return strings.HasPrefix(r.head, prefix) ||
-			!r.exact && (r.covers(prefix, false) || r.matchesBelow(r.head, prefix))
+		if strings.HasPrefix(r.head, prefix) {
+			return true
+		}
+		return !r.exact && (r.covers(prefix, false) || r.matchesBelow(r.head, prefix))
 	})
 }
 

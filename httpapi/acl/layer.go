@@ -125,15 +125,20 @@ func (a *ACL) wildcardMatches(path string, templates []match, yield func(match) 
 		c.current = c.nextMatch()
 		cursors = append(cursors, c)
 	}
-	for plain := false; ; {
+	seenPrefixOnly := false // only the first pattern of the form "prefix*" is yielded
+	for {
 		var best match
 		for i := range cursors {
 			best = best.orHigher(cursors[i].current)
 		}
-		if best.permission == nil || !(plain && best.prefixOnly) && !yield(best) {
+		if best.permission == nil {
 			return
 		}
-		plain = plain || best.prefixOnly
+		overridden := seenPrefixOnly && best.prefixOnly
+		if !overridden && !yield(best) {
+			return
+		}
+		seenPrefixOnly = seenPrefixOnly || best.prefixOnly
 		for i := range cursors {
 			if c := &cursors[i]; c.current.permission != nil && !c.current.ranksBelow(best) {
 				c.current = c.nextMatch()
@@ -160,9 +165,13 @@ func (a *ACL) wildcardPermission(head string, of *pattern) (p *permission) {
 // may be nil, and neither is modified.
 func (p *permission) merge(q *permission) *permission {
 	switch {
-	case q == nil || p != nil && p.bits&policy.Deny != 0:
+	case q == nil:
 		return p
-	case p == nil || q.bits&policy.Deny != 0:
+	case p == nil:
+		return q
+	case p.bits&policy.Deny != 0:
+		return p
+	case q.bits&policy.Deny != 0:
 		return q
 	case !q.conditional() && q.bits&^p.bits == 0:
 		return p

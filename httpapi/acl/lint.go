@@ -72,7 +72,10 @@ func Review(api API, p *policy.Policy) (warnings []string, err error) {
 func controlCharacterWarning(text string) string {
 	text = strings.ReplaceAll(text, "\r\n", "\n")
 	i := strings.IndexFunc(text, func(r rune) bool {
-		return r != '\n' && r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
+		if r == '\n' || r == '\t' {
+			return false
+		}
+		return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
 	})
 	if i < 0 {
 		return ""
@@ -114,7 +117,8 @@ func templateProblem(r *policy.Rule, texts, names []string) string {
 				"and for an alias also custom_metadata.KEY", effect, shorten(name))
 		}
 	}
-	if len(names) > 0 && r.Glob && texts[len(names)] == "" && r.Capabilities != policy.Deny {
+	globFollowsValue := len(names) > 0 && r.Glob && texts[len(names)] == ""
+	if globFollowsValue && r.Capabilities != policy.Deny {
 		return "also matches the paths of longer values, such as those of bobby for bob: put a slash before the *"
 	}
 	return ""

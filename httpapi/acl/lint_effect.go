@@ -126,11 +126,15 @@ func (l *linter) priorityProblem(r *lintedRule) string {
 		if !l.spend(1 + min(len(r.Path), len(other.Path))/8) {
 			break
 		}
-		if other.denies() || !other.Glob && !other.Segments {
+		hasWildcard := other.Glob || other.Segments
+		if other.denies() || !hasWildcard {
 			continue
 		}
 		common, overlaps := r.intersect(other.shape)
-		if !overlaps || other.within(r.shape) || !r.denies() && !r.isNarrowerGrantThan(other) {
+		if !overlaps || other.within(r.shape) {
+			continue
+		}
+		if !r.denies() && !r.isNarrowerGrantThan(other) {
 			continue
 		}
 		if m := l.decidingRule(common.example()); !m.grants() || m.text != other.Path || m.glob != other.Glob {
@@ -153,8 +157,11 @@ func (l *linter) priorityProblem(r *lintedRule) string {
 // isNarrowerGrantThan reports whether r is meant to treat a part of the paths of other differently.
 // A list is granted by a rule of any priority.
 func (r *lintedRule) isNarrowerGrantThan(other *lintedRule) bool {
-	return r.within(other.shape) && r.Capabilities != policy.List &&
-		(r.Capabilities&^policy.List != other.Capabilities&^policy.List || r.restrictsParameters())
+	if !r.within(other.shape) || r.Capabilities == policy.List {
+		return false
+	}
+	capabilitiesDiffer := r.Capabilities&^policy.List != other.Capabilities&^policy.List
+	return capabilitiesDiffer || r.restrictsParameters()
 }
 
 // openRouteProblem reports a deny of a route that asks no policy.

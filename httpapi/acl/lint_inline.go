@@ -44,7 +44,10 @@ func ReviewInline(api API, set token.RuleSet, paths ...string) (warnings []strin
 	for i := first; i < len(p.Rules); i++ {
 		r := newLintedRule("", &p.Rules[i])
 		matches := func(path string) bool { return parseShape(path).within(r.shape) }
-		if len(paths) > 0 && !slices.ContainsFunc(paths, matches) || r.denies() && deniesSecrets(api, r, p.Rules) {
+		if len(paths) > 0 && !slices.ContainsFunc(paths, matches) {
+			continue
+		}
+		if r.denies() && deniesSecrets(api, r, p.Rules) {
 			continue
 		}
 		if why := cmp.Or(l.kvProblem(r), l.openRouteProblem(r), l.routeProblem(r)); why != "" {

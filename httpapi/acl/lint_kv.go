@@ -53,8 +53,10 @@ func (l *linter) mountRootProblem(root string) string {
 // lacksSection reports whether s names something in a mount of KV version 2, but none of its routes.
 func (l *linter) lacksSection(s shape, mount *Mount) bool {
 	isSection := func(rt Route) bool { return mount.Path+rt.Pattern == s.String()+"/*" }
-	return s.String() != mount.Path && !slices.ContainsFunc(mount.Routes, isSection) &&
-		len(l.matchingRoutes(s, mount.Path, mount.Routes)) == 0 && !l.exhausted()
+	if s.String() == mount.Path || slices.ContainsFunc(mount.Routes, isSection) {
+		return false
+	}
+	return len(l.matchingRoutes(s, mount.Path, mount.Routes)) == 0 && !l.exhausted()
 }
 
 // missingSectionProblem reports a rule for the name that `grove kv` uses, unless another rule does
@@ -76,11 +78,12 @@ func (l *linter) missingSectionProblem(r *lintedRule, mount *Mount, name string)
 // dataSectionProblem reports a rule that takes data/ for a folder that can be listed.
 func dataSectionProblem(r *lintedRule, mountPath, name string) string {
 	rest, ok := strings.CutPrefix(name, KVData)
+	namesFolder := (ok && strings.HasSuffix(name, "/")) || name+"/" == KVData
 	switch {
 	case ok && r.Capabilities == policy.List:
 		return fmt.Sprintf("grants nothing, because %s has KV version 2: lists need %q",
 			shorten(mountPath), shorten(mountPath+KVMetadata+rest))
-	case r.denies() && (ok && strings.HasSuffix(name, "/") || name+"/" == KVData):
+	case r.denies() && namesFolder:
 		return fmt.Sprintf("denies no secret: write %q for those in the folder",
 			shorten(strings.TrimSuffix(r.String(), "/")+"/*"))
 	}
@@ -110,9 +113,11 @@ func (l *linter) anyMountProblem(r *lintedRule) (problem string) {
 		case !ok:
 		case mount.KVVersion == 0 && hasOwnRoutes(mount.Path, mount.Routes):
 			return ""
-		case problem == "" && mount.KVVersion == 2 && l.lacksSection(part, mount) &&
-			l.decidingRule(parseShape(mount.Path+KVData+name).example()).grants():
-			problem = l.missingSectionProblem(r, mount, name)
+		case problem == "" && mount.KVVersion == 2 && l.lacksSection(part, mount):
+			secret := parseShape(mount.Path + KVData + name).example()
+			if l.decidingRule(secret).grants() {
+				problem = l.missingSectionProblem(r, mount, name)
+			}
 		}
 	}
 	if problem == "" || hasOwnRoutes("", l.api.Routes()) {

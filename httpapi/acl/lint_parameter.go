@@ -31,8 +31,9 @@ func (r *lintedRule) refusesParameter(name string) bool {
 func (l *linter) parameterProblems(r *lintedRule) (problems []string) {
 	external := strings.HasPrefix(r.Path, ExternalPrefix) &&
 		(l.api == nil || l.api.MountOf(r.literalStart()).Path == "")
+	restrictsWrapping := r.MinWrappingTTL > 0 || r.MaxWrappingTTL > 0
 	switch {
-	case external && (r.restrictsParameters() || r.MinWrappingTTL > 0 || r.MaxWrappingTTL > 0):
+	case external && (r.restrictsParameters() || restrictsWrapping):
 		return []string{"grants nothing at a gateway, which cannot check parameters or wrapping"}
 	case !r.restrictsParameters():
 		return nil
@@ -84,16 +85,20 @@ func (l *linter) fieldProblems(r *lintedRule) (problems []string) {
 				fmt.Sprintf("allows values for %q, and so refuses it as an object, which is how clients send it", name))
 		}
 	}
-	if hint != "" && known["data"] != 0 && r.refusesParameter("data") && problems == nil {
-		problems = append(problems, `refuses each write, because allowed_parameters lacks "data"`+hint)
+	if problems != nil {
+		return problems
+	}
+	if hint != "" && known["data"] != 0 && r.refusesParameter("data") {
+		return []string{`refuses each write, because allowed_parameters lacks "data"` + hint}
 	}
 	reads, _ := knownFields(routes, policy.Read)
-	if r.Capabilities&policy.Read != 0 && r.Capabilities&(policy.Create|policy.Update) != 0 &&
-		len(r.RequiredParameters) > 0 && reads != nil && problems == nil {
-		problems = append(problems,
-			fmt.Sprintf("also refuses each read without the required parameter %q", shorten(r.RequiredParameters[0])))
+	readsAndWrites := r.Capabilities&policy.Read != 0 && r.Capabilities&(policy.Create|policy.Update) != 0
+	if readsAndWrites && len(r.RequiredParameters) > 0 && reads != nil {
+		return []string{
+			fmt.Sprintf("also refuses each read without the required parameter %q", shorten(r.RequiredParameters[0])),
+		}
 	}
-	return problems
+	return nil
 }
 
 // constrainedNames returns the names that r restricts. Allowing any value restricts nothing: clients
@@ -123,7 +128,7 @@ func knownFields(routes []reachedRoute, capabilities policy.Capability) (known e
 			if known == nil {
 				known = engine.Fields{}
 			}
-			anyData = anyData || op == Update && rt.takesAnyData()
+			anyData = anyData || (op == Update && rt.takesAnyData())
 			for name, kind := range fields { // order: fills a map
 				if known[name] == 0 || kind != engine.Object {
 					known[name] = kind

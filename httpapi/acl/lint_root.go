@@ -62,8 +62,9 @@ func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 		return "", false
 	}
 	for _, g := range rootGrants {
-		if g.sudo && r.Capabilities&policy.Sudo == 0 || g.assigns && r.mayLimitPolicies() ||
-			!strings.HasPrefix(r.Path, g.start) {
+		lacksSudo := g.sudo && r.Capabilities&policy.Sudo == 0
+		limitsPolicies := g.assigns && r.mayLimitPolicies()
+		if lacksSudo || limitsPolicies || !strings.HasPrefix(r.Path, g.start) {
 			continue
 		}
 		for _, pattern := range g.patterns {
@@ -71,7 +72,8 @@ func (l *linter) rootReason(r *lintedRule) (reason string, partial bool) {
 			if common, ok := r.intersect(route); ok && l.decidingRule(common.example()).grants() {
 				last := len(route.segments) - 1
 				namesObject := route.segments[last] == "+" || route.segments[last] == ""
-				return g.reason, namesObject && r.glob && len(r.segments) > last && r.segments[last] != ""
+				selectsByPrefix := r.glob && len(r.segments) > last && r.segments[last] != ""
+				return g.reason, namesObject && selectsByPrefix
 			}
 		}
 	}
@@ -103,10 +105,15 @@ func RootAdvice(p *policy.Policy) string {
 	l := &linter{policies: []policy.Policy{*p}}
 	var advice []string
 	for _, r := range l.allRules() {
-		if reason, partial := l.rootReason(r); reason != "" && !partial && (advice == nil || reason == undoReason) {
-			if advice = append(advice, rootAdvice(r.written, reason)); reason == undoReason {
-				break
-			}
+		reason, partial := l.rootReason(r)
+		if reason == "" || partial {
+			continue
+		}
+		if advice == nil || reason == undoReason {
+			advice = append(advice, rootAdvice(r.written, reason))
+		}
+		if reason == undoReason {
+			break
 		}
 	}
 	return strings.Join(advice, ". ")

@@ -136,8 +136,9 @@ func (l *linter) issuerProblem(r *lintedRule) string {
 	mount := l.api.MountOf(r.literalStart())
 	rest, isBelow := strings.CutPrefix(r.Path, mount.Path+issuerFolder)
 	ref, _, _ := strings.Cut(rest, "/")
-	if !isBelow || ref == "" || ref == "+" ||
-		!slices.ContainsFunc(mount.Routes, func(rt Route) bool { return strings.HasPrefix(rt.Pattern, issuerFolder) }) {
+	namesOneIssuer := isBelow && ref != "" && ref != "+"
+	isIssuerRoute := func(rt Route) bool { return strings.HasPrefix(rt.Pattern, issuerFolder) }
+	if !namesOneIssuer || !slices.ContainsFunc(mount.Routes, isIssuerRoute) {
 		return ""
 	}
 	return `does not protect the issuer, because its name, its ID and "default" all reach it: ` +

@@ -26,7 +26,8 @@ func NamedStart(path string) string {
 // ifNamed drops a grant of one of namedPaths whose pattern does not spell it out.
 func (m match) ifNamed(path string) match {
 	for _, start := range &namedPaths {
-		if m.head < len(start) && strings.HasPrefix(path, start) && m.permission != nil && m.bits&policy.Deny == 0 {
+		onlyByWildcard := m.head < len(start) && strings.HasPrefix(path, start)
+		if onlyByWildcard && m.permission != nil && m.bits&policy.Deny == 0 {
 			return match{}
 		}
 	}

@@ -32,7 +32,9 @@ func newConstraints(in map[string][]string) constraints {
 
 // decodeJSON returns the value of JSON text. Invalid JSON yields a value that equals no other.
 func decodeJSON(text string) any {
-	if n := len(text); n > 1 && text[0] == '"' && text[n-1] == '"' && strings.IndexByte(text, '\\') < 0 {
+	n := len(text)
+	quoted := n > 1 && text[0] == '"' && text[n-1] == '"'
+	if quoted && strings.IndexByte(text, '\\') < 0 {
 		return text[1 : n-1]
 	}
 	d := json.NewDecoder(strings.NewReader(text))
@@ -44,6 +46,11 @@ func decodeJSON(text string) any {
 	return v
 }
 
+// constrainsParameters reports whether p has required, denied or allowed parameters.
+func (p *permission) constrainsParameters() bool {
+	return len(p.required)+len(p.denied)+len(p.allowed) > 0
+}
+
 // allowsParameters checks the data of r, as it is written, against the required, denied and allowed
 // parameters.
 func (p *permission) allowsParameters(r *Request) bool {
@@ -51,7 +58,11 @@ func (p *permission) allowsParameters(r *Request) bool {
 		return true
 	}
 	for _, k := range p.required {
-		if v, ok := r.Data[k]; ok && p.allowed.evadedBy(k, v) || !ok && !r.leavesOpen(k) {
+		v, sent := r.Data[k]
+		if sent && p.allowed.evadedBy(k, v) {
+			return false
+		}
+		if !sent && !r.leavesOpen(k) {
 			return false
 		}
 	}
@@ -67,7 +78,9 @@ func (p *permission) forbids(name string) bool {
 	_, allDenied := p.denied["*"]
 	_, isAllowed := p.allowed[name]
 	_, allAllowed := p.allowed["*"]
-	return allDenied || isDenied && len(denied) == 0 || len(p.allowed) > 0 && !isAllowed && !allAllowed
+	everyValueDenied := isDenied && len(denied) == 0
+	notAllowed := len(p.allowed) > 0 && !isAllowed && !allAllowed
+	return allDenied || everyValueDenied || notAllowed
 }
 
 // evadedBy reports whether v is an empty string or list that the values of a required key do not
@@ -93,8 +106,11 @@ func (c constraints) deny(data map[string]any) bool {
 		if !ok {
 			continue
 		}
-		if v = normalizePolicyNames(key, v); len(list) == 0 || denied(v, list) ||
-			slices.ContainsFunc(elements(v), func(e any) bool { return denied(e, list) }) {
+		v = normalizePolicyNames(key, v)
+		if len(list) == 0 || denied(v, list) {
+			return true
+		}
+		if slices.ContainsFunc(elements(v), func(e any) bool { return denied(e, list) }) {
 			return true
 		}
 	}

@@ -46,13 +46,17 @@ type parameter struct {
 // allowsUsedValues judges the values that the handler of r uses. It only adds refusals to those of
 // allowsParameters.
 func (p *permission) allowsUsedValues(r *Request) bool {
-	if r.Decoder == nil || len(p.required)+len(p.denied)+len(p.allowed) == 0 {
+	if r.Decoder == nil || !p.constrainsParameters() {
 		return true
 	}
 	d := r.Decoder.Decoding()
+	requiredApply := r.Op != Delete && r.Op != List
 	for _, name := range p.required {
-		if f := d.parameter(name, r.Data); r.Op != Delete && r.Op != List && !r.leavesOpen(name) && f.isBlank() &&
-			!f.listsBlank(p.allowed[name]) {
+		f := d.parameter(name, r.Data)
+		if !requiredApply || r.leavesOpen(name) {
+			continue
+		}
+		if f.isBlank() && !f.listsBlank(p.allowed[name]) {
 			return false
 		}
 	}
@@ -65,7 +69,8 @@ func (p *permission) allowsUsedValues(r *Request) bool {
 		if len(list) == 0 {
 			continue
 		}
-		f, list := d.parameter(name, r.Data), p.allowed.withSynonyms(d.Fields, name)
+		f := d.parameter(name, r.Data)
+		list := p.allowed.withSynonyms(d.Fields, name)
 		if len(list) > 0 && !f.allowedBy(list, d.Overwrites && !field.IsPolicyList(name)) {
 			return false
 		}
@@ -130,7 +135,10 @@ func (f *parameter) add(v *field.Value, inData bool) {
 		f.values = nil
 	}
 	f.values = append(f.values, *v)
-	f.inData = f.inData || inData && !(v.Blank && f.kind == engine.Text)
+	blankText := v.Blank && f.kind == engine.Text
+	if inData && !blankText {
+		f.inData = true
+	}
 }
 
 func (f *parameter) isBlank() bool { return len(f.values) > 0 && f.values[0].Blank }
@@ -151,8 +159,10 @@ func (f *parameter) deniedBy(list []any) bool {
 		}
 	}
 	return slices.ContainsFunc(f.decodeListed(list), func(l listedValue) bool {
-		return slices.ContainsFunc(values, l.isPartOf) ||
-			field.IsHostName(f.name) && slices.ContainsFunc(values, l.isBelowWildcard)
+		if slices.ContainsFunc(values, l.isPartOf) {
+			return true
+		}
+		return field.IsHostName(f.name) && slices.ContainsFunc(values, l.isBelowWildcard)
 	})
 }
 
@@ -203,7 +213,7 @@ func (f *parameter) decodeGlob(text string) listedValue {
 // matches reports whether l is a single value or a glob that stands for e.
 func (l listedValue) matches(e field.Element) bool {
 	if l.glob != "" {
-		return matchEndGlob(l.glob, e.Text) || l.textual && matchEndGlob(l.glob, e.Canonical)
+		return matchEndGlob(l.glob, e.Text) || (l.textual && matchEndGlob(l.glob, e.Canonical))
 	}
 	return len(l.Elements) == 1 && l.Elements[0].Canonical == e.Canonical
 }
@@ -227,9 +237,12 @@ func (l listedValue) isBelowWildcard(v field.Value) bool {
 	label, _, _ := strings.Cut(example, ".")
 	return slices.ContainsFunc(v.Elements, func(e field.Element) bool {
 		wildcard, _, _ := strings.Cut(e.Canonical, ".")
+		if !strings.Contains(wildcard, "*") {
+			return false
+		}
+		coversLabel := l.glob != "" || engine.Glob(wildcard, label)
 		host := label + e.Canonical[len(wildcard):]
-		return strings.Contains(wildcard, "*") && (l.glob != "" || engine.Glob(wildcard, label)) &&
-			l.matches(field.Element{Text: host, Canonical: host})
+		return coversLabel && l.matches(field.Element{Text: host, Canonical: host})
 	})
 }
 

@@ -52,8 +52,9 @@ func (r *Recorded) capability() policy.Capability { return r.Question | r.Op.bit
 
 // paths returns the spellings whose rules decide; see ACL.Grants.
 func (r *Recorded) paths() []string {
-	if bare := strings.TrimSuffix(r.Path, "/"); r.Question == policy.List ||
-		r.Question != 0 && strings.HasPrefix(r.Path, ExternalPrefix) {
+	externalQuestion := r.Question != 0 && strings.HasPrefix(r.Path, ExternalPrefix)
+	if r.Question == policy.List || externalQuestion {
+		bare := strings.TrimSuffix(r.Path, "/")
 		return []string{bare, bare + "/"}
 	}
 	return []string{r.Path}
@@ -66,7 +67,8 @@ func (p *Replay) Grants(id Identity, r *Recorded) bool {
 		return a.Grants(r.Question, r.Path)
 	}
 	rule := a.permissionFor(r.Path, r.Op == List)
-	return a.root || r.NeedsNoGrant || rule != nil && rule.bits&r.Op.bit() != 0
+	hasCapability := rule != nil && rule.bits&r.Op.bit() != 0
+	return a.root || r.NeedsNoGrant || hasCapability
 }
 
 // Uses yields the index of each reviewed rule that decides about r, with the capabilities that r takes from it.
@@ -91,8 +93,12 @@ func (p *Replay) Uses(id Identity, r *Recorded, yield func(rule int, used policy
 
 // partOf reports whether the match of a single rule has been merged into the deciding one.
 func (p *match) partOf(deciding *match) bool {
-	return p.permission != nil && deciding.permission != nil && p.text == deciding.text && p.glob == deciding.glob &&
-		p.incomplete == deciding.incomplete && p.bits&policy.Deny == deciding.bits&policy.Deny
+	if p.permission == nil || deciding.permission == nil {
+		return false
+	}
+	samePattern := p.text == deciding.text && p.glob == deciding.glob && p.incomplete == deciding.incomplete
+	sameEffect := p.bits&policy.Deny == deciding.bits&policy.Deny
+	return samePattern && sameEffect
 }
 
 // Templates yields the reviewed templates that would grant r with other values.
@@ -142,8 +148,12 @@ func (p *permission) judgeParameters(old *permission, r *Request) (Verdict, stri
 	if old == nil {
 		old = &permission{}
 	}
-	if r.Op == Delete || r.Op == List || reflect.DeepEqual(p.allowed, old.allowed) &&
-		reflect.DeepEqual(p.denied, old.denied) && slices.Equal(p.required, old.required) {
+	if r.Op == Delete || r.Op == List {
+		return Allows, ""
+	}
+	unchanged := reflect.DeepEqual(p.allowed, old.allowed) && reflect.DeepEqual(p.denied, old.denied) &&
+		slices.Equal(p.required, old.required)
+	if unchanged {
 		return Allows, ""
 	}
 	for name := range r.Data { // order: the result does not depend on it

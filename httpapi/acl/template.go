@@ -125,7 +125,10 @@ func (t *template) value(i int, id Identity) string {
 		return ""
 	}
 	value := id.Text(&t.selectors[i])
-	if strings.ContainsAny(value, "*+") || !t.allowSlashes && strings.Contains(value, "/") {
+	if strings.ContainsAny(value, "*+") {
+		return ""
+	}
+	if !t.allowSlashes && strings.Contains(value, "/") {
 		return ""
 	}
 	for segment := range strings.SplitSeq(value, "/") {
@@ -154,7 +157,7 @@ func (t *template) expand(buffer []byte, id Identity) (text []byte, complete boo
 }
 
 func mayHaveUpperCase(text []byte) bool {
-	return slices.ContainsFunc(text, func(c byte) bool { return 'A' <= c && c <= 'Z' || c >= utf8.RuneSelf })
+	return slices.ContainsFunc(text, func(c byte) bool { return ('A' <= c && c <= 'Z') || c >= utf8.RuneSelf })
 }
 
 // expansionBytes is the length up to which a pattern is expanded without an allocation.
@@ -228,7 +231,10 @@ func matchesIncomplete(text string, glob bool, path string) bool {
 
 // isPlusSegment reports whether a segment "+" starts at position i of a pattern.
 func isPlusSegment(text string, i int) bool {
-	return (text[i:] == "+" || strings.HasPrefix(text[i:], "+/")) && (i == 0 || text[i-1] == '/')
+	if text[i:] != "+" && !strings.HasPrefix(text[i:], "+/") {
+		return false
+	}
+	return i == 0 || text[i-1] == '/'
 }
 
 // expansion is an ACL whose templates are expanded, for questions about all of its rules.

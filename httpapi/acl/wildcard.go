@@ -101,7 +101,8 @@ func (p *pattern) matches(path string) bool {
 		return true
 	}
 	// The text between two wildcards is compared at once, so the cost grows only with their number.
-	done, path := p.tailStart, path[p.tailStart:]
+	done := p.tailStart // the length of p.text that has matched
+	path = path[p.tailStart:]
 	for _, plus := range p.plusSegments {
 		if p.glob && plus == len(p.text)-1 {
 			break // a "+" before the final "*" is text
@@ -109,14 +110,18 @@ func (p *pattern) matches(path string) bool {
 		if !strings.HasPrefix(path, p.text[done:plus]) {
 			return false
 		}
-		done, path = plus+1, path[plus-done:]
+		path = path[plus-done:]
+		done = plus + 1
 		if end := strings.IndexByte(path, '/'); end >= 0 {
 			path = path[end:]
 		} else {
 			path = ""
 		}
 	}
-	return path == p.text[done:] || p.glob && strings.HasPrefix(path, p.text[done:])
+	if p.glob {
+		return strings.HasPrefix(path, p.text[done:])
+	}
+	return path == p.text[done:]
 }
 
 // matchIterator yields the patterns that match a path, highest priority first. Of the patterns

@@ -16,6 +16,14 @@ import (
 	"github.com/tokengrove/grove/internal/fileowner"
 )
 
+// isWrittenInPlace reports whether the node opens the existing file for writing.
+func isWrittenInPlace(name string) bool {
+	if name == "raft.db" || name == "acknowledged" {
+		return true
+	}
+	return path.Dir(name) == "wal" && ownFile.MatchString(name)
+}
+
 // CheckAccess returns an error that names every own file and folder that this process cannot use. Such
 // a file is not damaged, so the node must neither repair it nor go on without it.
 func CheckAccess(dir string) error {
@@ -29,7 +37,7 @@ func CheckAccess(dir string) error {
 			errs = append(errs, checkFolder(file, unix.R_OK|unix.X_OK))
 		case ownFolder.MatchString(name):
 			errs = append(errs, checkFolder(file, unix.R_OK|unix.W_OK|unix.X_OK))
-		case name == "raft.db" || name == "acknowledged" || path.Dir(name) == "wal" && ownFile.MatchString(name):
+		case isWrittenInPlace(name):
 			errs = append(errs, checkFile(file, os.O_RDWR))
 		case ownFile.MatchString(name): // it is replaced, but never written
 			errs = append(errs, checkFile(file, os.O_RDONLY))

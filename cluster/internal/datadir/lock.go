@@ -152,7 +152,9 @@ func (l *Lock) watch() {
 // An error that leaves this open, such as a denied permission, is no reason to stop.
 func (l *Lock) Check() error {
 	info, err := os.Stat(l.absolute)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !os.SameFile(info, l.info) {
+	gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	replaced := err == nil && !os.SameFile(info, l.info)
+	if gone || replaced {
 		return l.Abandon("no longer is the directory that this node has locked: " +
 			"it was moved or deleted, or a volume was mounted late")
 	}

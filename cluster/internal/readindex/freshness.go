@@ -65,7 +65,8 @@ func (s *Service) RecoveredAt() time.Time { return timeOf(&s.recoveredAt) }
 // ResumedAt returns the time of the latest confirmation that ended a Config.LongInterruption.
 func (s *Service) ResumedAt() time.Time { return timeOf(&s.resumedAt) }
 
-// StateAge returns fsm.ClusterStatus.StateAge.
+// StateAge returns the time since the replica was last known to be current. It returns
+// fsm.UnknownAge before the first confirmation, and after the replica has stopped.
 func (s *Service) StateAge() time.Duration {
 	if s.cfg.Replica.Err() != nil {
 		return fsm.UnknownAge
@@ -80,7 +81,9 @@ func (s *Service) age(now time.Time) time.Duration {
 	if at == nil {
 		return fsm.UnknownAge
 	}
-	return max(0, now.Sub(*at), now.Round(0).Sub(*at))
+	monotonic := now.Sub(*at)
+	wall := now.Round(0).Sub(*at)
+	return max(0, monotonic, wall)
 }
 
 // KeepFresh confirms the state at regular intervals and at every change of the leader, until the
@@ -88,11 +91,13 @@ func (s *Service) age(now time.Time) time.Duration {
 func (s *Service) KeepFresh() {
 	interval := refreshInterval
 	if s.cfg.StaleAge > 0 {
-		interval = min(interval, max(s.cfg.StaleAge/refreshesPerStaleAge, minRefreshInterval))
+		needed := max(s.cfg.StaleAge/refreshesPerStaleAge, minRefreshInterval)
+		interval = min(interval, needed)
 	}
+	recent := interval / 4 // a state that was confirmed within this time needs no refresh
 	for s.cfg.Tasks.Context().Err() == nil {
 		_, known, leaderCtx := s.cfg.Leader.Current()
-		if known && s.StateAge() > interval/4 {
+		if known && s.StateAge() > recent {
 			if err := s.refresh(leaderCtx); err != nil {
 				s.cfg.Logger.Trace("failed to confirm that the state is current", "error", err)
 			}

@@ -61,8 +61,8 @@ type Service struct {
 	requests       *task.Coalescer               // of fetchReadIndex
 	confirmations  *task.Coalescer               // of confirmLeadership
 	preferredVoter atomic.Pointer[raft.ServerID] // the voter that confirmed the term last
-	// neededVoters reports that the last confirmation has needed other voters. It spares each read of a leader a
-	// copy of the configuration.
+	// neededVoters is true if the last confirmation had to ask other voters. soleVoterReadIndex then
+	// returns early, and does not copy the configuration for each read.
 	neededVoters atomic.Bool
 
 	// currentAt is the request time of the latest applied read index, or nil before the first.
@@ -141,27 +141,21 @@ func (s *Service) soleVoterReadIndex() (uint64, error) {
 const hedgeDelay = 5 * time.Millisecond
 
 // majorityInTerm reports whether at least need of the voters are in term. If one is enough, as with
-// three nodes, it first asks the voter that answered last, unless that one is too far away to answer in time.
+// three nodes, it first asks only the preferred voter.
 func (s *Service) majorityInTerm(ctx context.Context, term uint64, voters []raft.Server, need int) bool {
-	preferred := s.preferredVoter.Load()
-	i := slices.IndexFunc(voters, func(v raft.Server) bool { return preferred != nil && v.ID == *preferred })
-	if need == 1 && i >= 0 && s.cfg.RPC.Distance(voters[i]) == 0 {
-		soon, cancel := context.WithTimeout(ctx, hedgeDelay)
-		same := s.voterInTerm(soon, term, voters[i])
-		cancel()
-		if same {
-			return true
-		}
+	if need == 1 && s.preferredVoterInTerm(ctx, term, voters) {
+		return true
 	}
 	answers := make(chan bool, len(voters))
 	for _, v := range voters {
-		if !s.cfg.Tasks.Go(func() {
+		started := s.cfg.Tasks.Go(func() {
 			same := s.voterInTerm(ctx, term, v)
 			if same {
 				s.preferredVoter.Store(&v.ID)
 			}
 			answers <- same
-		}) {
+		})
+		if !started {
 			return false
 		}
 	}
@@ -174,6 +168,22 @@ func (s *Service) majorityInTerm(ctx context.Context, term uint64, voters []raft
 		}
 	}
 	return true
+}
+
+// preferredVoterInTerm asks the voter that answered last, and waits for at most hedgeDelay. It does
+// not ask a distant voter, which could not answer in that time.
+func (s *Service) preferredVoterInTerm(ctx context.Context, term uint64, voters []raft.Server) bool {
+	preferred := s.preferredVoter.Load()
+	if preferred == nil {
+		return false
+	}
+	i := slices.IndexFunc(voters, func(v raft.Server) bool { return v.ID == *preferred })
+	if i < 0 || s.cfg.RPC.Distance(voters[i]) != 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, hedgeDelay)
+	defer cancel()
+	return s.voterInTerm(ctx, term, voters[i])
 }
 
 // voterInTerm asks one voter, and reports whether it is in term.
@@ -236,7 +246,8 @@ func (s *Service) readIndexForVoter(caller string, term uint64) (uint64, bool) {
 		return 0, false
 	}
 	others, need := s.cfg.Raft.OtherVoters()
-	if need > 1 || !slices.ContainsFunc(others, func(v raft.Server) bool { return string(v.ID) == caller }) {
+	isCaller := func(v raft.Server) bool { return string(v.ID) == caller }
+	if need > 1 || !slices.ContainsFunc(others, isCaller) {
 		return 0, false
 	}
 	index := s.cfg.Raft.CommitIndex()
@@ -295,8 +306,8 @@ func (s *Service) readIndexFrom(ctx context.Context, t leadership.Target, mark u
 	if t.Local {
 		return s.confirmations.Get(ctx)
 	}
-	b, err := s.cfg.RPC.Call(ctx, t.Server, rpc.CallReadIndex,
-		binary.BigEndian.AppendUint64(nil, s.cfg.Raft.CurrentTerm()|mark))
+	arg := binary.BigEndian.AppendUint64(nil, s.cfg.Raft.CurrentTerm()|mark)
+	b, err := s.cfg.RPC.Call(ctx, t.Server, rpc.CallReadIndex, arg)
 	if err != nil {
 		return 0, err
 	}

@@ -25,14 +25,18 @@ func confirm(
 		decisive bool
 		verdict  chan verdict
 	}
-	var open []openSurvey // the oldest is the first
-	var overdue <-chan time.Time
-	start, judged, missed := time.Now(), 0, false
+	var open []openSurvey        // the oldest is the first
+	var overdue <-chan time.Time // nil after the newest survey has had half a period
+	start := time.Now()
+	first := true   // no verdict has arrived yet
+	missed := false // a survey has narrowly missed the limits
 	for {
-		if len(open) == 0 || overdue == nil && len(open) < maxOpenSurveys {
-			s := openSurvey{time.Since(start) >= period, make(chan verdict, 1)}
+		mayOverlap := overdue == nil && len(open) < maxOpenSurveys
+		if len(open) == 0 || mayOverlap {
+			s := openSurvey{decisive: time.Since(start) >= period, verdict: make(chan verdict, 1)}
 			surveying.Go(func() { s.verdict <- survey(ctx) })
-			open, overdue = append(open, s), time.After(period/2)
+			open = append(open, s)
+			overdue = time.After(period / 2)
 		}
 		select {
 		case <-overdue:
@@ -42,10 +46,15 @@ func confirm(
 			if slow && open[0].decisive {
 				return v, true
 			}
-			if !slow && (judged == 0 || missed || v.own < least/2) {
-				return v, false
+			if !slow {
+				clearlyFast := v.own < least/2
+				if first || missed || clearlyFast {
+					return v, false
+				}
+				missed = true
 			}
-			open, judged, missed = open[1:], judged+1, missed || !slow
+			first = false
+			open = open[1:]
 		}
 	}
 }

@@ -19,7 +19,8 @@ func (m *Monitor) silentVoters() (silent []raft.Server, shortest time.Duration) 
 	others, _ := m.cfg.Raft.OtherVoters()
 	for _, s := range others {
 		if d := m.cfg.HeartbeatDelay(s.ID); d >= m.cfg.Raft.Scale(persistence) {
-			if silent = append(silent, s); len(silent) == 1 || d < shortest {
+			silent = append(silent, s)
+			if len(silent) == 1 || d < shortest {
 				shortest = d
 			}
 		}
@@ -77,7 +78,8 @@ func (m *Monitor) surveyLinks(ctx context.Context, silent []raft.Server) linkSur
 		if failures[i] != nil {
 			s.unreached = append(s.unreached, server.ID)
 		} else {
-			s.reached, s.reports[server.ID] = append(s.reached, server.ID), reports[i]
+			s.reached = append(s.reached, server.ID)
+			s.reports[server.ID] = reports[i]
 		}
 	}
 	return s
@@ -85,19 +87,25 @@ func (m *Monitor) surveyLinks(ctx context.Context, silent []raft.Server) linkSur
 
 // betterConnected returns a voter that reaches all that the leader reaches and at least one more, or "". Its
 // disk and its links must not be much slower than the leader's disk and its link to the leader. A voter that
-// loses packets on all its links thus moves nothing.
+// loses packets on all its links thus causes no hand-over.
 func (s linkSurvey) betterConnected(scale func(time.Duration) time.Duration) raft.ServerID {
 	for _, id := range s.reached {
 		r := s.reports[id]
-		// A ping without an answer counts as a whole window.
-		limit := min(max(scale(minCost), slowFactor*r.RoundTrips[s.reached[0]]), scale(window/2))
+		mayLead := r.Eligible && !r.Resting && r.LastIndex >= s.committed
+		if !mayLead {
+			continue
+		}
+		tripToLeader := r.RoundTrips[s.reached[0]]
+		limit := max(scale(minCost), slowFactor*tripToLeader)
+		limit = min(limit, scale(window/2)) // a ping without an answer counts as a whole window
 		reaches := func(other raft.ServerID) bool {
 			trip, ok := r.RoundTrips[other]
-			return other == id || ok && trip < limit
+			return other == id || (ok && trip < limit)
 		}
 		misses := func(other raft.ServerID) bool { return !reaches(other) }
-		if r.Eligible && !r.Resting && r.LastIndex >= s.committed && r.Sync < max(scale(minCost), slowFactor*s.sync) &&
-			slices.ContainsFunc(s.unreached, reaches) && !slices.ContainsFunc(s.reached, misses) {
+		fastDisk := r.Sync < max(scale(minCost), slowFactor*s.sync)
+		reachesMore := slices.ContainsFunc(s.unreached, reaches) && !slices.ContainsFunc(s.reached, misses)
+		if fastDisk && reachesMore {
 			return id
 		}
 	}

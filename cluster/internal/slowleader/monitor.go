@@ -80,7 +80,10 @@ func (m *Monitor) Lead(ctx context.Context) {
 	var searching, surveying atomic.Bool
 	startOnce := func(running *atomic.Bool, check func(context.Context)) {
 		if !running.Swap(true) {
-			checks.Go(func() { check(ctx); running.Store(false) })
+			checks.Go(func() {
+				check(ctx)
+				running.Store(false)
+			})
 		}
 	}
 	for symptom := range m.symptoms(ctx) {
@@ -121,32 +124,45 @@ func (m *Monitor) handOver(ctx context.Context, to raft.ServerID, reason string,
 		m.cfg.Logger.Warn("failed to hand over", "error", err)
 		return
 	}
-	m.rest.Store(new(m.rest.Load().next(time.Now())))
+	next := m.rest.Load().next(time.Now())
+	m.rest.Store(&next)
 }
 
 // symptoms yields the longest delay of the disk or of a timer at each check, while this leader has requests
 // or its followers cannot send it any.
 func (m *Monitor) symptoms(ctx context.Context) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
-		active, index := time.Now(), m.cfg.Raft.LastIndex()
-		for requested := false; ; {
+		active := time.Now() // when the last request was noticed
+		index := m.cfg.Raft.LastIndex()
+		requested := false // a request was noticed within activeFor
+		for {
+			start := time.Now()
 			// A fixed interval could keep step with a processor quota, and never meet its pauses.
-			start, pause := time.Now(), checkInterval/2+rand.N(checkInterval)
+			pause := checkInterval/2 + rand.N(checkInterval)
 			if time.Since(active) > activeFor {
-				requested, pause = false, task.UntilTick(idleCheckInterval)
+				requested = false
+				pause = task.UntilTick(idleCheckInterval)
 			}
-			if task.Sleep(ctx, pause); ctx.Err() != nil {
+			task.Sleep(ctx, pause)
+			if ctx.Err() != nil {
 				return
 			}
-			slept, disk, last := time.Since(start), m.cfg.Raft.Store().Latency(time.Now()), m.cfg.Raft.LastIndex()
+			slept := time.Since(start)
+			disk := m.cfg.Raft.Store().Latency(time.Now())
+			last := m.cfg.Raft.LastIndex()
 			symptom := max(disk.Pending, 2*(slept-pause)) // on average, a timer meets half of a pause
 			if disk.Age < slept {
 				symptom = max(symptom, disk.Last)
 			}
 			if m.cfg.Raft.TakeReadMark() || last != index || disk.Pending > 0 {
-				requested, active, index = true, time.Now(), last
+				requested = true
+				active = time.Now()
+				index = last
 			}
-			if (requested || m.isUnreachable()) && !yield(symptom) {
+			if !requested && !m.isUnreachable() {
+				continue
+			}
+			if !yield(symptom) {
 				return
 			}
 		}
@@ -176,5 +192,6 @@ func (m *Monitor) worthASurvey(symptom time.Duration) bool {
 	for i, s := range others {
 		delays[i] = m.cfg.HeartbeatDelay(s.ID) - m.distance(s)
 	}
-	return max(symptom, slowestOfMajority(delays, need)) >= m.cfg.Raft.Scale(minCost) || m.isUnreachable()
+	delay := max(symptom, slowestOfMajority(delays, need))
+	return delay >= m.cfg.Raft.Scale(minCost) || m.isUnreachable()
 }

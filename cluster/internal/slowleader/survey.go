@@ -44,7 +44,8 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 		leader: raft.ServerID(m.cfg.Raft.ID()), committed: m.cfg.Raft.CommitIndex(), need: need,
 		reports: map[raft.ServerID]report{}, distances: map[raft.ServerID]time.Duration{},
 	}
-	reports, answered := make([]report, len(others)), make(chan int, len(others))
+	reports := make([]report, len(others))
+	answered := make(chan int, len(others))
 	for i, server := range others {
 		asking.Go(func() {
 			reports[i] = m.fetchReport(ctx, server)
@@ -57,7 +58,8 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 	for range others {
 		i := <-answered
 		s.distances[others[i].ID] = m.distance(others[i])
-		if s.reports[others[i].ID] = reports[i]; s.judge().leaderIsSlow(m.cfg.Raft.Scale(minCost)) {
+		s.reports[others[i].ID] = reports[i]
+		if s.judge().leaderIsSlow(m.cfg.Raft.Scale(minCost)) {
 			break
 		}
 	}
@@ -114,10 +116,13 @@ func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
 		})
 	}
 	took, err := m.measureDisk(ctx)
-	if pinging.Wait(); err != nil {
+	pinging.Wait()
+	if err != nil {
 		return nil, err
 	}
-	r.Sync, r.LastIndex, r.Eligible = took, m.cfg.Raft.LastIndex(), m.cfg.Eligible()
+	r.Sync = took
+	r.LastIndex = m.cfg.Raft.LastIndex()
+	r.Eligible = m.cfg.Eligible()
 	r.Resting = time.Now().Before(m.rest.Load().until)
 	return json.Marshal(r)
 }
@@ -125,11 +130,12 @@ func (m *Monitor) ServeSurvey(ctx context.Context, _ []byte) ([]byte, error) {
 // measureDisk returns the duration of a sync during one window. It makes a sync of its own, because
 // a follower of a stalled leader has nothing to write.
 func (m *Monitor) measureDisk(ctx context.Context) (time.Duration, error) {
-	start, store := time.Now(), m.cfg.Raft.Store()
+	start := time.Now()
+	store := m.cfg.Raft.Store()
 	took, err := store.ProbeSync(ctx)
 	task.Sleep(ctx, m.cfg.Raft.Scale(window)-time.Since(start))
 	l := store.Latency(time.Now())
-	if l.Age+l.Last < time.Since(start) {
+	if l.Age+l.Last < time.Since(start) { // the last write of the log began within the window
 		took = max(took, l.Last)
 	}
 	return max(took, l.Pending), err
@@ -143,7 +149,8 @@ func measureRoundTrip(
 ) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, period)
 	defer cancel()
-	start, squares := time.Now(), 0.0
+	start := time.Now()
+	squares := 0.0
 	for {
 		sent := time.Now()
 		if err := ping(ctx); err != nil && ctx.Err() == nil {
@@ -151,8 +158,10 @@ func measureRoundTrip(
 		}
 		took := float64(time.Since(sent))
 		squares += took * took
-		if task.Sleep(ctx, pingPause); ctx.Err() != nil {
-			return time.Duration(squares / float64(max(period, time.Since(start)))), nil
+		task.Sleep(ctx, pingPause)
+		if ctx.Err() != nil {
+			elapsed := max(period, time.Since(start))
+			return time.Duration(squares / float64(elapsed)), nil
 		}
 	}
 }

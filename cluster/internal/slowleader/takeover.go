@@ -43,15 +43,17 @@ func (m *Monitor) ServeTakeOver(ctx context.Context, arg []byte) ([]byte, error)
 	defer cancel()
 	m.takeover.Lock()
 	defer m.takeover.Unlock()
-	for ; ctx.Err() == nil; task.Sleep(ctx, catchUpPause) {
+	for ctx.Err() == nil {
 		if r.CurrentTerm() > term {
 			return nil, nil
 		}
+		canWin := m.cfg.Eligible() && m.logCanWin(ctx, r)
 		// Raft ignores the request while it asks for pre-votes.
-		if m.cfg.Eligible() && m.logCanWin(ctx, r) && r.State() == raft.Follower && r.CurrentTerm() == term {
+		if canWin && r.State() == raft.Follower && r.CurrentTerm() == term {
 			m.cfg.Campaign(ctx, term)
 			return nil, ctx.Err()
 		}
+		task.Sleep(ctx, catchUpPause)
 	}
 	return nil, rpc.RefusedError("the node may not lead, or its log is behind those of the other voters")
 }
@@ -71,7 +73,8 @@ func (m *Monitor) logCanWin(ctx context.Context, r *raft.Raft) bool {
 			if in.Disk.Pending > 0 && m.cfg.Raft.Store().Latency(time.Now()).Pending == 0 {
 				in.LastIndex++ // the voter finishes its append before it votes
 			}
-			votes <- err == nil && !in.MayNotVote && !own.Behind(raftlog.Position{Term: in.LastTerm, Index: in.LastIndex})
+			theirs := raftlog.Position{Term: in.LastTerm, Index: in.LastIndex}
+			votes <- err == nil && !in.MayNotVote && !own.Behind(theirs)
 		})
 	}
 	for left := len(others); need > 0 && left >= need; left-- {

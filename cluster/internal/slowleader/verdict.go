@@ -27,7 +27,7 @@ type survey struct {
 	committed uint64        // when the survey began
 	need      int           // the number of followers that a leader needs for a majority
 	reports   map[raft.ServerID]report
-	// distances holds the part of each round trip to the leader that is no sickness.
+	// distances holds the part of each round trip to the leader that is due to distance, and no fault.
 	distances map[raft.ServerID]time.Duration
 }
 
@@ -70,7 +70,9 @@ func (s survey) judge() verdict {
 		return v
 	}
 	for id, r := range s.reports {
-		if !r.Eligible || r.LastIndex < s.committed || r.Resting && v.own < graveCost {
+		mayLead := r.Eligible && r.LastIndex >= s.committed
+		keepsResting := r.Resting && v.own < graveCost
+		if !mayLead || keepsResting {
 			continue
 		}
 		cost := s.cost(id, r.Sync)
@@ -91,7 +93,8 @@ func (s survey) compare(a, b raft.ServerID) int {
 	return cmp.Or(cmp.Compare(costA/step, costB/step), cmp.Compare(rb.LastIndex, ra.LastIndex), cmp.Compare(costA, costB))
 }
 
-// leaderIsSlow takes minCost, scaled by the performance multiplier.
+// leaderIsSlow reports whether the leader should hand over. least is minCost, scaled by the
+// performance multiplier.
 func (v verdict) leaderIsSlow(least time.Duration) bool {
 	return v.own >= least && v.own/slowFactor >= v.their
 }
