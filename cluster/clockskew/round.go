@@ -176,7 +176,8 @@ func (m *Monitor) compare(begin clustertime.Uptime) bool {
 func (m *Monitor) wakePeers() {
 	for _, s := range m.otherMembers() {
 		m.cfg.Tasks.Go(func() {
-			_, _ = m.cfg.RPC.Call(m.cfg.Tasks.Context(), s, rpc.CallCompareClocks, nil) // if lost, the next round follows anyway
+			// A member that misses the call compares the clocks in its next regular round.
+			_, _ = m.cfg.RPC.Call(m.cfg.Tasks.Context(), s, rpc.CallCompareClocks, nil)
 		})
 	}
 }

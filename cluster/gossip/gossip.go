@@ -198,7 +198,9 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 	}
 	c.AdvertiseAddr, c.AdvertisePort = advertisedAddr(gp.cfg.Raft.Addr())
 	// Raft detects failures, and joinMembers contacts new members directly, so gossip can be slow.
-	c.GossipInterval, c.ProbeInterval, c.PushPullInterval = 5*time.Second, 15*time.Second, time.Minute
+	c.GossipInterval = 5 * time.Second
+	c.ProbeInterval = 15 * time.Second
+	c.PushPullInterval = time.Minute
 	c.EnableCompression = false // the messages are small
 	c.Label = clusterID
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true

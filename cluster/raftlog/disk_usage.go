@@ -49,7 +49,8 @@ func (s *Store) Compact(size int64, snapshot uint64) error {
 	if err != nil {
 		return err
 	}
-	if keep = min(keep, snapshot); keep <= first {
+	keep = min(keep, snapshot)
+	if keep <= first {
 		return nil
 	}
 	return s.DeleteRange(first, keep-1)

@@ -126,7 +126,8 @@ func (l *Log) copyTo(target *Log) error {
 		if err := decryptEntry(l.key, e); err != nil { // it is handled like any damage when Raft reads it
 			l.log.Warn("copying a damaged log entry as it is", "error", err)
 		}
-		batch, size = append(batch, e), size+entrySize(e)
+		batch = append(batch, e)
+		size += entrySize(e)
 		if size < min(rewriteBatchBytes, target.segmentSize) && index < last {
 			continue
 		}

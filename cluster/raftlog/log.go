@@ -186,7 +186,8 @@ func (l *Log) newestSegments(bytes int64) (first uint64, size int64, err error) 
 		if err != nil {
 			return 0, 0, err
 		}
-		if size += info.Size(); size > bytes && first > 0 {
+		size += info.Size()
+		if size > bytes && first > 0 {
 			break
 		}
 		if _, err := fmt.Sscanf(name, "%d-", &first); err != nil {

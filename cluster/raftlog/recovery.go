@@ -52,7 +52,8 @@ func (s *Stable) Inspect(snapshot uint64) (*Recovery, error) {
 	chosen := r.selectRange(runs, snapshot)
 	r.Last, r.configuration = chosen.end()
 	acknowledged := s.ackFile.get().last
-	if end = max(end, acknowledged.Index); end <= max(r.Last, snapshot) {
+	end = max(end, acknowledged.Index)
+	if end <= max(r.Last, snapshot) {
 		return r, nil
 	}
 	r.Missing.Index = end
@@ -101,7 +102,9 @@ func (r *Recovery) readFiles() (map[uint64]segment, error) {
 		if err == nil {
 			_, err = fmt.Sscanf(name, "%020d-%016x.wal", &s.BaseIndex, &s.ID)
 		}
-		files[s.ID], r.segmentIDs[name], faults = s, s.ID, append(faults, err)
+		files[s.ID] = s
+		r.segmentIDs[name] = s.ID
+		faults = append(faults, err)
 	}
 	return files, errors.Join(faults...)
 }
@@ -122,7 +125,8 @@ func (r *Recovery) readMetadata(files map[uint64]segment) error {
 	if disk.IsFault(err) {
 		return err
 	}
-	if r.metaLost = err != nil; !r.metaLost && r.matchesFiles(files) {
+	r.metaLost = err != nil
+	if !r.metaLost && r.matchesFiles(files) {
 		return nil
 	}
 	r.addDamage(metadb.FileName, "it does not match the segment files and is rebuilt from them")

@@ -96,9 +96,11 @@ func (s *segment) readBatches(b []byte) {
 			whole := crc32.Checksum(b[start:at], castagnoli) == uint32(size)
 			start, size = at+frameBytes, 0
 			next.end = int64(start)
-			switch damaged = damaged || !whole; {
+			damaged = damaged || !whole
+			switch {
 			case !damaged:
-				s.batches, s.indexStart = append(s.batches, next), indexStart
+				s.batches = append(s.batches, next)
+				s.indexStart = indexStart
 			case whole:
 				s.lastAfterDamage = next.last
 			}

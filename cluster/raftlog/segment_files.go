@@ -175,7 +175,8 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 		if err := s.checkFolder(); err != nil {
 			return err
 		}
-		if f, err = s.useSpare(path); f == nil && err == nil {
+		f, err = s.useSpare(path)
+		if f == nil && err == nil {
 			f, err = s.fill(path, size)
 		}
 		if isDiskFull(err) {

@@ -81,7 +81,8 @@ func (l *segmentList) matchesFiles(files map[uint64]segment) bool {
 // rebuild derives the list from the files. If two segments overlap, the newer one wins, because it
 // replaced the end of the log.
 func (l *segmentList) rebuild(files map[uint64]segment) {
-	l.PersistentState, l.changed = types.PersistentState{}, true
+	l.PersistentState = types.PersistentState{}
+	l.changed = true
 	for _, id := range slices.Sorted(maps.Keys(files)) {
 		l.NextSegmentID = id + 1
 		if files[id].badHeader {
@@ -97,7 +98,9 @@ func (l *segmentList) rebuild(files map[uint64]segment) {
 	for i := range l.Segments[:max(len(l.Segments), 1)-1] {
 		s := &l.Segments[i]
 		f := files[s.ID]
-		s.SealTime, s.IndexStart, s.MaxIndex = time.Now(), f.indexStart, min(f.last(), l.Segments[i+1].BaseIndex-1)
+		s.SealTime = time.Now()
+		s.IndexStart = f.indexStart
+		s.MaxIndex = min(f.last(), l.Segments[i+1].BaseIndex-1)
 	}
 }
 
@@ -111,7 +114,8 @@ func (r *Recovery) findRanges(files map[uint64]segment) (runs []entryRange, end 
 		last, whole := s.last(), s.lastAfterDamage == 0 && !(s.badHeader && s.trailingData)
 		if sealed(info) {
 			whole = found && last >= info.MaxIndex && s.indexStart != 0
-			if last = info.MaxIndex; !whole {
+			last = info.MaxIndex
+			if !whole {
 				last, _ = s.lastBatchUpTo(info.MaxIndex)
 			}
 		}
@@ -120,10 +124,12 @@ func (r *Recovery) findRanges(files map[uint64]segment) (runs []entryRange, end 
 			runs = append(runs, entryRange{first: info.MinIndex, last: info.MinIndex - 1})
 		}
 		if current := &runs[len(runs)-1]; last >= info.MinIndex || whole {
-			current.last, current.segments, current.damaged = max(current.last, last),
-				append(current.segments, s), !whole
+			current.last = max(current.last, last)
+			current.segments = append(current.segments, s)
+			current.damaged = !whole
 		}
-		if broken = !whole; broken {
+		broken = !whole
+		if broken {
 			r.addDamage(walsegment.FileName(info), fmt.Sprintf("entries after %d cannot be read", last))
 		}
 	}

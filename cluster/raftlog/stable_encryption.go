@@ -67,7 +67,8 @@ func encodeUint64(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v
 // getStored returns a value as it is on the disk.
 func (s *Stable) getStored(name []byte) (v []byte, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		if v = bytes.Clone(tx.Bucket([]byte(boltBucket)).Get(name)); v == nil {
+		v = bytes.Clone(tx.Bucket([]byte(boltBucket)).Get(name))
+		if v == nil {
 			return raftboltdb.ErrKeyNotFound
 		}
 		return nil

@@ -104,7 +104,8 @@ func (s *Stable) CheckVotes() error {
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		err = nil
 	}
-	if err = cmp.Or(termErr, voteErr, err); errors.Is(err, ErrDamaged) {
+	err = cmp.Or(termErr, voteErr, err)
+	if errors.Is(err, ErrDamaged) {
 		return votesLostError(s.dir, err)
 	} else if err != nil {
 		return err

@@ -226,8 +226,8 @@ func (p *appendPipeline) sendCommitIndex(committed uint64) bool {
 		return false
 	}
 	defer p.sent.mu.Unlock()
-	if committed = min(committed, p.sent.last.Index); p.sent.term == 0 || committed <= p.sent.lastCommitIndex ||
-		p.inflight.rejected() {
+	committed = min(committed, p.sent.last.Index)
+	if p.sent.term == 0 || committed <= p.sent.lastCommitIndex || p.inflight.rejected() {
 		return true
 	}
 	if !p.inflight.hasRoomForCommitIndex() {

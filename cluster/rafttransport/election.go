@@ -175,11 +175,13 @@ func (r *raftReceiver) requestVote(ctx context.Context, rpc raft.RPC, term uint6
 	if ctx.Err() != nil {
 		return
 	}
-	release, answered := r.disk.HoldTerm(term), make(chan raft.RPCResponse, 1)
+	release := r.disk.HoldTerm(term)
+	answered := make(chan raft.RPCResponse, 1)
 	r.forwardToRaft(ctx, raft.RPC{Command: rpc.Command, RespChan: answered})
 	select {
 	case a := <-answered:
-		if release(); ctx.Err() == nil {
+		release()
+		if ctx.Err() == nil {
 			rpc.RespChan <- a // buffered
 		}
 	case <-ctx.Done():

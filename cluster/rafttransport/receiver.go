@@ -247,7 +247,8 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 	select {
 	case a := <-answered:
 		r.transport.SetHeartbeatHandler(r.heartbeatHandler(ctx))
-		if a = r.checkInstalled(end, before, a); isInstalled(a) {
+		a = r.checkInstalled(end, before, a)
+		if isInstalled(a) {
 			r.installed = sent
 		}
 		rpc.RespChan <- a // buffered

@@ -59,13 +59,14 @@ func (c *Transport) CallTwice(ctx context.Context, to raft.Server, kind byte, ar
 	defer cancel()
 	replies, failures := make(chan reply, 2), make(chan error, 2)
 	for _, send := range []func(context.Context, raft.Server, byte, []byte) (reply, error){c.callOnMux, c.callOnStream} {
-		if !c.cfg.Tasks.Go(func() {
+		started := c.cfg.Tasks.Go(func() {
 			if r, err := send(ctx, to, kind, arg); err != nil {
 				failures <- err
 			} else {
 				replies <- r
 			}
-		}) {
+		})
+		if !started {
 			failures <- net.ErrClosed
 		}
 	}
@@ -157,7 +158,9 @@ func (p *peer) close() {
 
 func (p *peer) resetIfStalled() (reset bool) {
 	for _, conn := range p.conns {
-		reset = peertls.ResetIfStalled(conn) || reset
+		if peertls.ResetIfStalled(conn) {
+			reset = true
+		}
 	}
 	if reset {
 		p.close()
@@ -266,8 +269,10 @@ func (c *Transport) connect(to raft.Server) (*peer, error) {
 		s.Close()
 		return nil, err
 	}
-	p := &peer{session: s, mux: newMuxClient(writeDeadlineConn{stream}, c.cfg.Tasks.Go), conns: [2]net.Conn{conn, stream}}
-	if !c.cfg.Tasks.Go(p.closeTogether) || !c.cfg.Tasks.Go(func() { p.keepAlive(clientKeepAlive) }) {
+	mux := newMuxClient(writeDeadlineConn{stream}, c.cfg.Tasks.Go)
+	p := &peer{session: s, mux: mux, conns: [2]net.Conn{conn, stream}}
+	keepAlive := func() { p.keepAlive(clientKeepAlive) }
+	if !c.cfg.Tasks.Go(p.closeTogether) || !c.cfg.Tasks.Go(keepAlive) {
 		p.close()
 		return nil, net.ErrClosed
 	}

@@ -61,7 +61,8 @@ func (d *distance) get() time.Duration {
 // claimMeasurement reports whether the caller must call measure.
 func (d *distance) claimMeasurement() bool {
 	at := d.measuredAt.Load()
-	return (at == nil || time.Since(*at) >= distanceLifetime) && d.measuring.CompareAndSwap(false, true)
+	due := at == nil || time.Since(*at) >= distanceLifetime
+	return due && d.measuring.CompareAndSwap(false, true)
 }
 
 // measure takes the fastest of some pings. Distance delays all of them alike, whereas lost packets and a busy

@@ -86,7 +86,9 @@ func (f *frameWriter) send(call uint32, tag byte, payload []byte) bool {
 // flush writes the pending frames. The caller holds f.mu, which is released during the write.
 func (f *frameWriter) flush() {
 	out := f.pending
-	f.pending, f.spare, f.writing = f.spare[:0], nil, true
+	f.pending = f.spare[:0]
+	f.spare = nil
+	f.writing = true
 	f.drained.Broadcast()
 	f.mu.Unlock()
 	_, err := f.w.Write(out)
@@ -163,7 +165,11 @@ func newMuxClient(stream io.ReadWriteCloser, spawn func(func()) bool) *muxClient
 	p := &muxClient{
 		stream: stream, writer: newFrameWriter(stream), done: make(chan struct{}), pending: map[uint32]chan reply{},
 	}
-	if !spawn(func() { p.writer.writeLoop(p.done); p.close() }) || !spawn(p.readLoop) {
+	write := func() {
+		p.writer.writeLoop(p.done)
+		p.close()
+	}
+	if !spawn(write) || !spawn(p.readLoop) {
 		p.close()
 	}
 	return p

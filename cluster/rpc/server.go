@@ -74,7 +74,11 @@ func (c *Transport) ServeConn(conn net.Conn, peer string) {
 		}
 		slots <- struct{}{} // cannot block forever: calls have deadlines
 		release := sync.OnceFunc(func() { <-slots })
-		if !c.cfg.Tasks.Go(func() { c.serveStream(ctx, st, release); release() }) {
+		started := c.cfg.Tasks.Go(func() {
+			c.serveStream(ctx, st, release)
+			release()
+		})
+		if !started {
 			return
 		}
 	}
@@ -101,7 +105,10 @@ func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream, releaseSl
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		var watcher sync.WaitGroup
-		watcher.Go(func() { in.ReadByte(); cancel() })
+		watcher.Go(func() {
+			in.ReadByte()
+			cancel()
+		})
 		defer watcher.Wait()
 		defer st.SetReadDeadline(time.Unix(1, 0))
 	}
@@ -133,10 +140,16 @@ func (c *Transport) ServeMux(conn net.Conn, from string) {
 		kind byte
 		arg  []byte
 	}
-	out, done, jobs := newFrameWriter(stream), make(chan struct{}), make(chan job)
+	out := newFrameWriter(stream)
+	done := make(chan struct{})
+	jobs := make(chan job)
 	defer close(done)
 	defer close(jobs)
-	if !c.cfg.Tasks.Go(func() { out.writeLoop(done); stream.Close() }) {
+	started := c.cfg.Tasks.Go(func() {
+		out.writeLoop(done)
+		stream.Close()
+	})
+	if !started {
 		return
 	}
 	work := func(j job) {
@@ -145,7 +158,8 @@ func (c *Transport) ServeMux(conn net.Conn, from string) {
 			out.send(j.call, status, payload)
 		}
 	}
-	head, workers := make([]byte, muxHeaderSize), 0
+	head := make([]byte, muxHeaderSize)
+	workers := 0
 	for {
 		call, kind, arg, err := readMuxFrame(r, head)
 		if err != nil {

@@ -106,10 +106,11 @@ type coalescingConn struct {
 // Write implements net.Conn.
 func (m *coalescingConn) Write(b []byte) (int, error) {
 	if len(m.buf) == 0 {
-		if len(b) != yamuxHeaderSize || b[1] != yamuxTypeData || binary.BigEndian.Uint32(b[8:]) == 0 {
+		bodyFollows := len(b) == yamuxHeaderSize && b[1] == yamuxTypeData && binary.BigEndian.Uint32(b[8:]) != 0
+		if !bodyFollows {
 			return m.Conn.Write(b)
 		}
-		m.buf = append(m.buf, b...) // the body comes next
+		m.buf = append(m.buf, b...)
 		return len(b), nil
 	}
 	m.buf = append(m.buf, b...)

@@ -58,7 +58,8 @@ func (a *ACL) excessOver(ceiling *ACL, granting []pattern) *Excess {
 func (a *ACL) lostBits(ceiling *ACL, path string) policy.Capability {
 	own, theirs := a.ownPermission(path, false), ceiling.ownPermission(path, false)
 	lost := own.bits &^ theirs.bits
-	if theirs.bits = own.bits; theirs.conditional() && !reflect.DeepEqual(own, theirs) {
+	theirs.bits = own.bits
+	if theirs.conditional() && !reflect.DeepEqual(own, theirs) {
 		lost = own.bits
 	}
 	folder := strings.TrimSuffix(path, "/") + "/"

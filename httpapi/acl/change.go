@@ -196,7 +196,8 @@ func differenceOn(before, after *ACL, path string) difference {
 	on := func(a *ACL) (policy.Capability, *permission) {
 		p, list := a.permissionWithinLimits(path, false), a.permissionWithinLimits(strings.TrimSuffix(path, "/")+"/", true)
 		bits := p.bits&^(policy.List|policy.SudoRead) | list.bits&policy.List
-		if p.bits = 0; !p.conditional() {
+		p.bits = 0
+		if !p.conditional() {
 			return bits, nil
 		}
 		return bits, p
@@ -241,7 +242,8 @@ func withLiteralTemplates(p policy.Policy) policy.Policy {
 			matches = matches && (s.IsText() || r.Capabilities == policy.Deny)
 			texts[i] += hideSelector.Replace("{{" + strings.TrimSpace(name) + "}}")
 		}
-		if r.Path = strings.Join(texts, ""); matches {
+		r.Path = strings.Join(texts, "")
+		if matches {
 			r.Segments = hasSegments(r.Path)
 			rules = append(rules, r)
 		}

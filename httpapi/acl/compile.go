@@ -56,7 +56,8 @@ func CompileCaseInsensitive(ps []policy.Policy, anyCase int) *ACL {
 			if r.IsTemplate() {
 				if ps[i].TemplatesActive() {
 					t := newTemplate(&ps[i], r, anyCase)
-					l.templates, a.readsGroups = append(l.templates, t), a.readsGroups || t.readsGroups()
+					l.templates = append(l.templates, t)
+					a.readsGroups = a.readsGroups || t.readsGroups()
 				}
 				continue
 			}

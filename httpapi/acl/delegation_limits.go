@@ -29,7 +29,8 @@ func Limit(own *ACL, rules []token.RuleSet, ceilings []Ceiling, anyCase int) *AC
 	a.limits = &limits{ceilings: ceilings}
 	for _, set := range rules {
 		compiled := compileInline(set, anyCase)
-		a.limits.rules, a.upperCase = append(a.limits.rules, compiled), a.upperCase || compiled.hasUpperCase()
+		a.limits.rules = append(a.limits.rules, compiled)
+		a.upperCase = a.upperCase || compiled.hasUpperCase()
 	}
 	for _, c := range ceilings {
 		a.readsGroups = a.readsGroups || c.ACL.readsGroups
@@ -56,7 +57,8 @@ func (a *ACL) ForCreator(id Identity) *ACL {
 func (a *ACL) ceiling(i int) ACL {
 	c := a.limits.ceilings[i]
 	bound := *c.ACL
-	if bound.identity = a.identity; c.OfCreator {
+	bound.identity = a.identity
+	if c.OfCreator {
 		bound.identity = a.creator
 	}
 	return bound

@@ -161,7 +161,8 @@ func locateError(stanza *ast.ObjectItem, body *ast.ObjectType, err error) token.
 	const maxTrials = 200
 	path, trials := pathOf(stanza), 0
 	causes := func(items ...*ast.ObjectItem) bool {
-		if trials++; trials > maxTrials {
+		trials++
+		if trials > maxTrials {
 			return false
 		}
 		_, got := parseRule(path, &ast.ObjectType{List: &ast.ObjectList{Items: items}})

@@ -133,7 +133,8 @@ func (p *permission) conditionsHold(r *Request) bool {
 
 // Capabilities returns the sorted capabilities on path, or ["deny"] if there are none.
 func (a *ACL) Capabilities(path string) []string {
-	if path = a.ruled(path); a.limits != nil {
+	path = a.ruled(path)
+	if a.limits != nil {
 		return a.permissionWithinLimits(path, true).capabilities()
 	}
 	if a.root {
@@ -251,7 +252,8 @@ func (p *permission) resultant() map[string]any {
 // GrantsBelow reports whether the rules grant any capability on a path that starts with prefix.
 // prefix ends in a slash.
 func (a *ACL) GrantsBelow(prefix string) bool {
-	if prefix = a.ruled(prefix); a.limits != nil && !a.limitsGrantBelow(prefix) {
+	prefix = a.ruled(prefix)
+	if a.limits != nil && !a.limitsGrantBelow(prefix) {
 		return false
 	}
 	if a.root {

@@ -10,7 +10,8 @@ import (
 // Forbids reports whether a rule speaks against r, which is more than the lack of a grant: a policy,
 // an inline rule or a ceiling denies the path, or grants the operation under conditions that r misses.
 func (a *ACL) Forbids(r Request) bool {
-	if r.Path = a.ruled(r.Path); a.ownForbids(&r) {
+	r.Path = a.ruled(r.Path)
+	if a.ownForbids(&r) {
 		return true
 	}
 	if a.limits == nil {

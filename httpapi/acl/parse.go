@@ -80,7 +80,8 @@ func parseRules(list *ast.ObjectList) (rules []policy.Rule, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if pathBytes += len(r.Path); pathBytes > maxPathBytes {
+		pathBytes += len(r.Path)
+		if pathBytes > maxPathBytes {
 			return nil, fmt.Errorf("the paths of all rules have more than %d bytes", maxPathBytes)
 		}
 		rules = append(rules, r)

@@ -28,7 +28,8 @@ func checkDepth(text string) error {
 		if !more {
 			return nil
 		}
-		if depth = max(depth+step, 0); depth > maxDepth {
+		depth = max(depth+step, 0)
+		if depth > maxDepth {
 			return fmt.Errorf("blocks and lists nest deeper than %d", maxDepth)
 		}
 	}

@@ -45,7 +45,8 @@ func (t *template) mayMatchBelow(prefix string) bool {
 				}
 			}
 		}
-		if ends = next; slices.Contains(ends, len(prefix)) {
+		ends = next
+		if slices.Contains(ends, len(prefix)) {
 			return true
 		}
 	}

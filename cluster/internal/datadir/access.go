@@ -77,8 +77,10 @@ func checkFolder(name string, mode uint32) error {
 	if err != nil {
 		return err // also for a link whose target is missing
 	}
-	if err = unix.ENOTDIR; info.IsDir() {
+	if info.IsDir() {
 		err = unix.Faccessat(unix.AT_FDCWD, name, mode, unix.AT_EACCESS)
+	} else {
+		err = unix.ENOTDIR
 	}
 	if err != nil {
 		return &fs.PathError{Op: "access", Path: name, Err: err}

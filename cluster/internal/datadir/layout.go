@@ -97,7 +97,8 @@ func walk(dir, folder string, visit func(name string)) error {
 		if !Owns(name) {
 			continue
 		}
-		if visit(name); ownFolder.MatchString(name) {
+		visit(name)
+		if ownFolder.MatchString(name) {
 			err = errors.Join(err, walk(dir, name, visit))
 		}
 	}

@@ -55,7 +55,8 @@ func Acquire(dir string) (*Lock, error) {
 }
 
 func (l *Lock) open() (err error) {
-	if l.absolute = l.configured; !filepath.IsAbs(l.configured) {
+	l.absolute = l.configured
+	if !filepath.IsAbs(l.configured) {
 		wd, err := syscall.Getwd() // os.Getwd may name a link, whose ".." is another folder
 		if err != nil {
 			return fmt.Errorf("finding the working directory: %w", err)
@@ -198,7 +199,8 @@ func (l *Lock) Share() error {
 func (l *Lock) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.users--; l.users != 0 {
+	l.users--
+	if l.users != 0 {
 		return nil
 	}
 	close(l.closed)

@@ -86,7 +86,8 @@ func Complete(dir, folder string, batches []string) error {
 			return err
 		}
 		for _, name := range names {
-			if _, err = os.Lstat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
+			_, err = os.Lstat(filepath.Join(dir, name))
+			if errors.Is(err, fs.ErrNotExist) {
 				err = PutBack(dir, batch, name)
 			}
 			if err != nil {
@@ -118,7 +119,8 @@ func copyFile(from, to string) error {
 		return err
 	}
 	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Sync(), out.Close()); err != nil {
+	err = errors.Join(err, out.Sync(), out.Close())
+	if err != nil {
 		return errors.Join(err, os.Remove(to))
 	}
 	return nil
