@@ -52,7 +52,8 @@ func (s *Stable) Inspect(snapshot uint64) (*Recovery, error) {
 	chosen := r.selectRange(runs, snapshot)
 	r.Last, r.configuration = chosen.end()
 	acknowledged := s.ackFile.get().last
-	if end = max(end, acknowledged.Index); end <= max(r.Last, snapshot) {
+	end = max(end, acknowledged.Index)
+	if end <= max(r.Last, snapshot) {
 		return r, nil
 	}
 	r.Missing.Index = end
@@ -101,7 +102,9 @@ func (r *Recovery) readFiles() (map[uint64]segment, error) {
 		if err == nil {
 			_, err = fmt.Sscanf(name, "%020d-%016x.wal", &s.BaseIndex, &s.ID)
 		}
-		files[s.ID], r.segmentIDs[name], faults = s, s.ID, append(faults, err)
+		files[s.ID] = s
+		r.segmentIDs[name] = s.ID
+		faults = append(faults, err)
 	}
 	return files, errors.Join(faults...)
 }
@@ -122,7 +125,8 @@ func (r *Recovery) readMetadata(files map[uint64]segment) error {
 	if disk.IsFault(err) {
 		return err
 	}
-	if r.metaLost = err != nil; !r.metaLost && r.matchesFiles(files) {
+	r.metaLost = err != nil
+	if !r.metaLost && r.matchesFiles(files) {
 		return nil
 	}
 	r.addDamage(metadb.FileName, "it does not match the segment files and is rebuilt from them")
@@ -178,10 +182,13 @@ func (r *Recovery) saveAffectedFiles() error {
 	unknown := false // a segment is newer than the list
 	for _, name := range slices.Sorted(maps.Keys(r.segmentIDs)) {
 		if !slices.ContainsFunc(r.Segments, func(s types.SegmentInfo) bool { return walsegment.FileName(s) == name }) {
-			doomed, unknown = append(doomed, inLogFolder(name)), unknown || r.segmentIDs[name] >= r.NextSegmentID
+			doomed = append(doomed, inLogFolder(name))
+			unknown = unknown || r.segmentIDs[name] >= r.NextSegmentID
 		}
 	}
-	if len(r.Damage) == 0 && !unknown || !r.changed && len(doomed) == 0 {
+	damaged := len(r.Damage) > 0 || unknown
+	affectsFiles := r.changed || len(doomed) > 0
+	if !damaged || !affectsFiles {
 		return nil
 	}
 	changing := []string{inLogFolder(metadb.FileName)}

@@ -47,20 +47,31 @@ func (r entryRange) end() (last uint64, configuration *raft.Log) {
 
 func sealed(s types.SegmentInfo) bool { return !s.SealTime.IsZero() }
 
+// contradicts reports whether the readable parts of the file f differ from its entry in the list.
+func (f segment) contradicts(listed types.SegmentInfo) bool {
+	headerDiffers := f.BaseIndex != listed.BaseIndex || f.Codec != listed.Codec
+	if !f.badHeader && headerDiffers {
+		return true
+	}
+	return sealed(listed) && f.indexStart != 0 && f.indexStart != listed.IndexStart
+}
+
 // matchesFiles reports whether the list is consistent with the files, has no gap, and has only its
 // last segment open. Damaged or missing files do not invalidate the list.
 func (l *segmentList) matchesFiles(files map[uint64]segment) bool {
 	for i, s := range l.Segments {
 		f, found := files[s.ID]
 		isLast := i == len(l.Segments)-1
-		switch {
-		case s.ID >= l.NextSegmentID, s.MinIndex < s.BaseIndex, sealed(s) == isLast:
+		if s.ID >= l.NextSegmentID || s.MinIndex < s.BaseIndex || sealed(s) == isLast {
 			return false
-		case !isLast && (s.MaxIndex < s.MinIndex || l.Segments[i+1].BaseIndex != s.MaxIndex+1):
-			return false
-		case found && !f.badHeader && (f.BaseIndex != s.BaseIndex || f.Codec != s.Codec):
-			return false
-		case found && sealed(s) && f.indexStart != 0 && f.indexStart != s.IndexStart:
+		}
+		if !isLast {
+			leavesGap := l.Segments[i+1].BaseIndex != s.MaxIndex+1
+			if s.MaxIndex < s.MinIndex || leavesGap {
+				return false
+			}
+		}
+		if found && f.contradicts(s) {
 			return false
 		}
 	}
@@ -70,7 +81,8 @@ func (l *segmentList) matchesFiles(files map[uint64]segment) bool {
 // rebuild derives the list from the files. If two segments overlap, the newer one wins, because it
 // replaced the end of the log.
 func (l *segmentList) rebuild(files map[uint64]segment) {
-	l.PersistentState, l.changed = types.PersistentState{}, true
+	l.PersistentState = types.PersistentState{}
+	l.changed = true
 	for _, id := range slices.Sorted(maps.Keys(files)) {
 		l.NextSegmentID = id + 1
 		if files[id].badHeader {
@@ -86,7 +98,9 @@ func (l *segmentList) rebuild(files map[uint64]segment) {
 	for i := range l.Segments[:max(len(l.Segments), 1)-1] {
 		s := &l.Segments[i]
 		f := files[s.ID]
-		s.SealTime, s.IndexStart, s.MaxIndex = time.Now(), f.indexStart, min(f.last(), l.Segments[i+1].BaseIndex-1)
+		s.SealTime = time.Now()
+		s.IndexStart = f.indexStart
+		s.MaxIndex = min(f.last(), l.Segments[i+1].BaseIndex-1)
 	}
 }
 
@@ -100,7 +114,8 @@ func (r *Recovery) findRanges(files map[uint64]segment) (runs []entryRange, end 
 		last, whole := s.last(), s.lastAfterDamage == 0 && !(s.badHeader && s.trailingData)
 		if sealed(info) {
 			whole = found && last >= info.MaxIndex && s.indexStart != 0
-			if last = info.MaxIndex; !whole {
+			last = info.MaxIndex
+			if !whole {
 				last, _ = s.lastBatchUpTo(info.MaxIndex)
 			}
 		}
@@ -109,10 +124,12 @@ func (r *Recovery) findRanges(files map[uint64]segment) (runs []entryRange, end 
 			runs = append(runs, entryRange{first: info.MinIndex, last: info.MinIndex - 1})
 		}
 		if current := &runs[len(runs)-1]; last >= info.MinIndex || whole {
-			current.last, current.segments, current.damaged = max(current.last, last),
-				append(current.segments, s), !whole
+			current.last = max(current.last, last)
+			current.segments = append(current.segments, s)
+			current.damaged = !whole
 		}
-		if broken = !whole; broken {
+		broken = !whole
+		if broken {
 			r.addDamage(walsegment.FileName(info), fmt.Sprintf("entries after %d cannot be read", last))
 		}
 	}
@@ -133,7 +150,8 @@ func (r *Recovery) selectRange(runs []entryRange, snapshot uint64) entryRange {
 			chosen = run
 		}
 	}
-	r.changed = r.changed || len(runs) != 1 || chosen.damaged || len(chosen.segments) == 0
+	keepsWholeLog := len(runs) == 1 && !chosen.damaged && len(chosen.segments) > 0
+	r.changed = r.changed || !keepsWholeLog
 	r.Segments = nil
 	for _, s := range chosen.segments {
 		r.Segments = append(r.Segments, s.SegmentInfo)

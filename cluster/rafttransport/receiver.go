@@ -191,7 +191,8 @@ func (r *raftReceiver) refusesCandidate(id []byte, end raftlog.Position) bool {
 // one entry agree in all before it, so only the last committed entry of the append is compared.
 func (r *raftReceiver) checkCommitted(q *raft.AppendEntriesRequest) error {
 	committed := r.commitIndex()
-	if r.getLog == nil || len(q.Entries) == 0 || q.Entries[0].Index > committed || q.Term < r.currentTerm() {
+	overlapsCommitted := len(q.Entries) > 0 && q.Entries[0].Index <= committed
+	if r.getLog == nil || !overlapsCommitted || q.Term < r.currentTerm() {
 		return nil
 	}
 	theirs := q.Entries[min(committed-q.Entries[0].Index, uint64(len(q.Entries)-1))]
@@ -246,7 +247,8 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 	select {
 	case a := <-answered:
 		r.transport.SetHeartbeatHandler(r.heartbeatHandler(ctx))
-		if a = r.checkInstalled(end, before, a); isInstalled(a) {
+		a = r.checkInstalled(end, before, a)
+		if isInstalled(a) {
 			r.installed = sent
 		}
 		rpc.RespChan <- a // buffered

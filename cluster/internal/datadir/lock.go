@@ -55,7 +55,8 @@ func Acquire(dir string) (*Lock, error) {
 }
 
 func (l *Lock) open() (err error) {
-	if l.absolute = l.configured; !filepath.IsAbs(l.configured) {
+	l.absolute = l.configured
+	if !filepath.IsAbs(l.configured) {
 		wd, err := syscall.Getwd() // os.Getwd may name a link, whose ".." is another folder
 		if err != nil {
 			return fmt.Errorf("finding the working directory: %w", err)
@@ -152,7 +153,9 @@ func (l *Lock) watch() {
 // An error that leaves this open, such as a denied permission, is no reason to stop.
 func (l *Lock) Check() error {
 	info, err := os.Stat(l.absolute)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !os.SameFile(info, l.info) {
+	gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	replaced := err == nil && !os.SameFile(info, l.info)
+	if gone || replaced {
 		return l.Abandon("no longer is the directory that this node has locked: " +
 			"it was moved or deleted, or a volume was mounted late")
 	}
@@ -196,7 +199,8 @@ func (l *Lock) Share() error {
 func (l *Lock) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.users--; l.users != 0 {
+	l.users--
+	if l.users != 0 {
 		return nil
 	}
 	close(l.closed)
