@@ -406,10 +406,10 @@ var workCases = append(mfaWorkCases(), []workCase{
 	{notice.KindDeleteNotice, func(c *largeState) core.Command { return &notice.DeleteNotice{Caller: c.As(c.Root), Name: "n"} }},
 	// The recount goes on during the following commands.
 	{leases.KindPutLeaseQuota, func(c *largeState) core.Command {
-		return c.LeaseQuota("all", quota.Scope{}, 2*fsmtest.Million, fsmtest.Million)
+		return c.LeaseQuota("all", quota.Selector{}, 2*fsmtest.Million, fsmtest.Million)
 	}},
 	{leases.KindDeleteLeaseQuota, func(c *largeState) core.Command {
-		c.ApplyEntry(c.LeaseQuota("few", quota.Scope{Mount: c.auth.Path}, 2*fsmtest.Million, 0))
+		c.ApplyEntry(c.LeaseQuota("few", quota.Selector{Mount: c.auth.Path}, 2*fsmtest.Million, 0))
 		return &leases.DeleteLeaseQuota{Caller: c.As(c.Root), Name: "few"}
 	}},
 	{incident.KindPutIncident, func(c *largeState) core.Command {

@@ -64,7 +64,7 @@ type (
 	MoveMount            = core.MoveMount
 	Once                 = core.Once
 	OpenSession          = core.OpenSession
-	OwnScope             = core.OwnScope
+	OwnTrees             = core.OwnTrees
 	Owner                = core.Owner
 	PendingDeaths        = core.PendingDeaths
 	Prepare              = core.Prepare

@@ -12,10 +12,20 @@ type Identity = ClusterIdentity
 // Deprecated: Use ClusterIdentity.
 func (m *Machine) Identity() ClusterIdentity { return m.ClusterIdentity() }
 
-// Holder is the former name of OwnScope.
+// Holder is the former name of OwnTrees.
 //
-// Deprecated: Use OwnScope.
-type Holder = OwnScope
+// Deprecated: Use OwnTrees.
+type Holder = OwnTrees
+
+// OwnScope is the former name of OwnTrees.
+//
+// Deprecated: Use OwnTrees.
+type OwnScope = OwnTrees
+
+// Scope is the former name of RevocationTargets.
+//
+// Deprecated: Use RevocationTargets. ScopeView reads the part of the state that a namespace administers.
+type Scope = RevocationTargets
 
 // These bounds hold below cluster version 10. MaxBatchContent, MaxTransactionBytes and MaxTransactionItems are the
 // present ones, and docs/limits.md has that of a cubbyhole.

@@ -520,8 +520,8 @@ type (
 	Holdings          = search.Holdings
 	ListedCertificate = search.ListedCertificate
 	Outline           = search.Outline
+	RevocationTargets = search.RevocationTargets
 	RevokeByFilter    = search.RevokeByFilter
-	Scope             = search.Scope
 	Search            = search.Search
 	TokenPage         = search.TokenPage
 )

@@ -124,10 +124,10 @@ func (ro *router) dryRunHandler(op request.Operation) request.Handler {
 		if op.Preview != nil {
 			return inSlot(rq, op.Preview)
 		}
-		scope, err := op.DryRun(rq)
+		targets, err := op.DryRun(rq)
 		if err != nil {
 			return nil, err
 		}
-		return inSlot(rq, func(rq *request.Context) (*wire.Response, error) { return revocation.DryRun(rq, scope) })
+		return inSlot(rq, func(rq *request.Context) (*wire.Response, error) { return revocation.DryRun(rq, targets) })
 	}
 }

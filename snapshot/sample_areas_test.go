@@ -233,11 +233,11 @@ func sampleOperations(t testing.TB) *builder {
 	run := fsm.SnapshotRun{Start: sampleTime, End: sampleTime, Index: 3, File: "a.snap", Node: "n1"}
 	b.applyEach(
 		&fsm.PutRateQuota{Quota: quota.Rate{
-			Name: "staff", Scope: quota.Scope{Mount: "auth/staff/"}, Rate: "10", Interval: time.Second,
+			Name: "staff", Scope: quota.Selector{Mount: "auth/staff/"}, Rate: "10", Interval: time.Second,
 			Block: time.Minute, GroupBy: quota.ByAddress, ID: 1,
 		}},
 		&fsm.ConfigureQuotas{Config: quota.Config{Audit: true, Headers: true, Exempt: []string{"sys/health"}}},
-		&fsm.PutLeaseQuota{Name: "all", Scope: &quota.Scope{}, Max: new(1000), MaxPerEntity: new(10)},
+		&fsm.PutLeaseQuota{Name: "all", Scope: &quota.Selector{}, Max: new(1000), MaxPerEntity: new(10)},
 		&fsm.PutSetting{Entry: setting.Entry{Key: "gateway/a", Value: []byte("{}")}},
 		&fsm.DeriveMemoryBudget{Bytes: 1 << 30, Node: "n1"},
 		&fsm.PutMemoryBudget{Bytes: 1 << 29},
@@ -308,7 +308,7 @@ func sampleUnfinishedWork(t testing.TB) *fsm.Machine {
 	rows := []row{
 		encode(fsm.RowPathPrefixRevocation, forest.PrefixRevocation{Prefix: "auth/ci/", Seq: 5, After: "auth/ci/a", Request: "r1"}),
 		encode(fsm.RowRevokedToken, forest.RevokedTokenRow{Token: token.Hash{2, 4}, Request: "r2"}),
-		encode(fsm.RowLeaseQuotaRecount, map[int]any{1: 2, 2: []leasecount.Key{{Scope: quota.Scope{Mount: "kv/"}}}}),
+		encode(fsm.RowLeaseQuotaRecount, map[int]any{1: 2, 2: []leasecount.Key{{Scope: quota.Selector{Mount: "kv/"}}}}),
 	}
 	err := sampleOperations(t).machine.Freeze().Encoded(func(kind fsm.RowKind, body []byte) error {
 		rows = append(rows, row{kind, slices.Clone(body)})

@@ -18,10 +18,10 @@ const MaxLimit = 1<<31 - 1
 
 // Quota limits the number of tokens and leases. The CBOR keys are on disk: never reuse one.
 type Quota struct {
-	Name         string      `cbor:"1,keyasint"`
-	Scope        quota.Scope `cbor:"2,keyasint,omitzero"`
-	Max          int         `cbor:"3,keyasint,omitempty"` // 0: only MaxPerEntity applies
-	MaxPerEntity int         `cbor:"4,keyasint,omitempty"` // 0: only Max applies
+	Name         string         `cbor:"1,keyasint"`
+	Scope        quota.Selector `cbor:"2,keyasint,omitzero"`
+	Max          int            `cbor:"3,keyasint,omitempty"` // 0: only MaxPerEntity applies
+	MaxPerEntity int            `cbor:"4,keyasint,omitempty"` // 0: only Max applies
 }
 
 // Valid reports whether the fields are within their bounds, without regard to the state.
@@ -51,18 +51,18 @@ func (q Quota) Footprint() int {
 	return footprint.TreeEntry + counters + footprint.Texts(q.Name, q.Scope.Mount, q.Scope.Suffix, q.Scope.Role)
 }
 
-// Folded returns the form in which scopes are compared. Engines ignore the case of the names of
+// Folded returns the form in which selectors are compared. Engines ignore the case of the names of
 // users and roles, so another spelling must not escape a quota.
-func Folded(s quota.Scope) quota.Scope {
-	return quota.Scope{Mount: s.Mount, Suffix: foldCase(s.Suffix), Role: foldCase(s.Role)}
+func Folded(s quota.Selector) quota.Selector {
+	return quota.Selector{Mount: s.Mount, Suffix: foldCase(s.Suffix), Role: foldCase(s.Role)}
 }
 
 func foldCase(text string) string { return strings.ToLower(strings.ToUpper(text)) }
 
 // Key names the counter of one limit. The CBOR keys are on disk: never reuse one.
 type Key struct {
-	Scope     quota.Scope `cbor:"1,keyasint,omitzero"` // folded
-	PerEntity bool        `cbor:"2,keyasint,omitempty"`
+	Scope     quota.Selector `cbor:"1,keyasint,omitzero"` // folded
+	PerEntity bool           `cbor:"2,keyasint,omitempty"`
 }
 
 // Keys returns the keys of the quota's limits. That of Max is the first.

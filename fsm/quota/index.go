@@ -20,8 +20,8 @@ type mountIndex[Q any] struct {
 	prefixLengths            []int // of the keys of byPrefix, ascending
 }
 
-// Add enters a quota under its scope.
-func (x *Index[Q]) Add(s Scope, q *Q) {
+// Add enters a quota under its selector.
+func (x *Index[Q]) Add(s Selector, q *Q) {
 	if s = s.normalized(); s.Global() {
 		x.global = q
 		return
@@ -70,7 +70,7 @@ func (x *Index[Q]) FindInMount(path, role string) *Q {
 			continue
 		}
 		if m := x.byMount[path[:end]]; m != nil {
-			if q := m.find(Scope{path[:end], path[end:], role}.normalized()); q != nil {
+			if q := m.find(Selector{path[:end], path[end:], role}.normalized()); q != nil {
 				return q
 			}
 		}
@@ -78,7 +78,7 @@ func (x *Index[Q]) FindInMount(path, role string) *Q {
 	return nil
 }
 
-func (m *mountIndex[Q]) find(request Scope) *Q {
+func (m *mountIndex[Q]) find(request Selector) *Q {
 	if q := m.byRole[request.Role]; q != nil {
 		return q
 	}

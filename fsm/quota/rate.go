@@ -17,7 +17,7 @@ const (
 // Rate defines a rate limit quota. The CBOR keys are on disk: never reuse one.
 type Rate struct {
 	Name     string        `cbor:"1,keyasint"`
-	Scope    Scope         `cbor:"2,keyasint,omitzero"`
+	Scope    Selector      `cbor:"2,keyasint,omitzero"`
 	Rate     Requests      `cbor:"3,keyasint"`
 	Interval time.Duration `cbor:"4,keyasint"`
 	// Block is how long a group is refused after it has exceeded the rate.

@@ -38,14 +38,14 @@ func (s RateSet) Table() *RateTable { return s.table }
 // RebuildTable derives the table after the last row of a snapshot.
 func (s *RateSet) RebuildTable() { s.table = NewRateTable(s.All(), s.Config()) }
 
-// Put writes a valid quota, unless another one has its scope or there are too many.
+// Put writes a valid quota, unless another one has its selector or there are too many.
 func (s *RateSet) Put(q Rate) error {
 	if _, exists := ordered.Get(s.byName, q.Name); !exists && ordered.Len(s.byName) >= MaxQuotas {
 		return refusal.New(refusal.TooManyQuotas, MaxQuotas)
 	}
 	for name, other := range ordered.All(s.byName) {
 		if name != q.Name && other.Scope.Same(q.Scope) {
-			return refusal.New(refusal.QuotaScopeTaken, name)
+			return refusal.New(refusal.QuotaSelectorTaken, name)
 		}
 	}
 	s.put(q)
@@ -53,7 +53,7 @@ func (s *RateSet) Put(q Rate) error {
 	return nil
 }
 
-// AddAll adds quotas whose names and scopes are free.
+// AddAll adds quotas whose names and selectors are free.
 func (s *RateSet) AddAll(all []Rate) {
 	for _, q := range all {
 		s.put(q)
@@ -125,10 +125,10 @@ func (s *RateSet) RestoreConfig(c Config) error {
 }
 
 // Check verifies the quotas, the table and the count of memory.
-func (s RateSet) Check(validScope func(Scope) bool) error {
+func (s RateSet) Check(validSelector func(Selector) bool) error {
 	bytes := 0
 	for name, q := range ordered.All(s.byName) {
-		if bytes += q.footprint(); name != q.Name || !q.Valid() || !validScope(q.Scope) || !s.table.Has(q.ID) {
+		if bytes += q.footprint(); name != q.Name || !q.Valid() || !validSelector(q.Scope) || !s.table.Has(q.ID) {
 			return fmt.Errorf("rate limit quota %q is invalid or has no mount: %+v", name, q)
 		}
 	}

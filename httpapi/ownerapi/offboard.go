@@ -15,16 +15,16 @@ import (
 var offboardFields = engine.Fields{"disable": engine.Boolean, "expect": engine.Integer, "dry_run": engine.Boolean}
 
 // decodeOffboard validates a request or its dry run.
-func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err error) {
+func decodeOffboard(rq *request.Context) (c *fsm.Offboard, targets fsm.RevocationTargets, err error) {
 	if err := request.CheckParameters(rq, offboardFields); err != nil {
-		return nil, scope, err
+		return nil, targets, err
 	}
 	c = &fsm.Offboard{Caller: rq.CommandCaller(), Disable: rq.Fields.Boolean("disable")}
-	if c.Entity, scope.Filter, err = ownerOfPath(rq); err != nil {
-		return nil, scope, err
+	if c.Entity, targets.Filter, err = ownerOfPath(rq); err != nil {
+		return nil, targets, err
 	}
 	if c.Expect, err = revocation.ExpectedTokens(rq); err != nil {
-		return nil, scope, err
+		return nil, targets, err
 	}
 	var e identity.Entity
 	var stored bool
@@ -45,7 +45,7 @@ func decodeOffboard(rq *request.Context) (c *fsm.Offboard, scope fsm.Scope, err 
 	if err == nil {
 		err = warnOfEarlierTokens(rq, &e)
 	}
-	return c, scope, err
+	return c, targets, err
 }
 
 // warnOfEarlierTokens names the owners of tokens from before fsm.IdentityVersion that belong to an
@@ -82,16 +82,16 @@ func warnOfEarlierTokens(rq *request.Context, e *identity.Entity) error {
 	return nil
 }
 
-func offboardScope(rq *request.Context) (fsm.Scope, error) {
-	c, scope, err := decodeOffboard(rq)
+func offboardTargets(rq *request.Context) (fsm.RevocationTargets, error) {
+	c, targets, err := decodeOffboard(rq)
 	if err == nil {
-		scope.Detached, err = filter.Parse(fsm.DetachedFilter(c.Entity))
+		targets.Detached, err = filter.Parse(fsm.DetachedFilter(c.Entity))
 	}
-	return scope, err
+	return targets, err
 }
 
 func offboard(rq *request.Context) (*wire.Response, error) {
-	c, scope, err := decodeOffboard(rq)
+	c, targets, err := decodeOffboard(rq)
 	if err != nil {
 		if c != nil && c.Disable {
 			rq.MissIdentities(c.Entity)
@@ -101,5 +101,5 @@ func offboard(rq *request.Context) (*wire.Response, error) {
 	if err := rq.Wrapper().CheckAfterRevocation(); err != nil {
 		return nil, err
 	}
-	return revocation.Propose(rq, scope, c)
+	return revocation.Propose(rq, targets, c)
 }

@@ -33,7 +33,7 @@ func Routes() []request.Route {
 			Ops: request.Ops{acl.Read: request.Read(readHoldings)},
 		},
 		{Path: entity + "/offboard", Entrance: request.BySudo, Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(offboardFields, offboard, revocation.Replay).WithDryRun(offboardScope),
+			acl.Update: request.WriteWithReplay(offboardFields, offboard, revocation.Replay).WithDryRun(offboardTargets),
 		}},
 	}
 }

@@ -20,7 +20,7 @@ import (
 const recountWait = 10 * time.Second
 
 func countRoutes() []request.Route {
-	fields := scopeFields.With(engine.Fields{"max_leases": engine.Integer, "max_leases_per_entity": engine.Integer})
+	fields := selectorFields.With(engine.Fields{"max_leases": engine.Integer, "max_leases_per_entity": engine.Integer})
 	return []request.Route{
 		{
 			Path: basePath + quota.LeaseCount + request.OptionalSlash,
@@ -35,7 +35,7 @@ func countRoutes() []request.Route {
 }
 
 type countData struct {
-	scopeData
+	selectorData
 	Max           int  `json:"max_leases"`
 	Counter       int  `json:"counter"`
 	MaxPerEntity  int  `json:"max_leases_per_entity,omitempty"`
@@ -45,8 +45,8 @@ type countData struct {
 
 func describeCount(q fsm.LeaseQuotaStatus) countData {
 	return countData{
-		scopeData: describeScope(quota.LeaseCount, q.Name, q.Scope),
-		Max:       q.Max, Counter: q.Counter, MaxPerEntity: q.MaxPerEntity, Counting: q.Counting,
+		selectorData: describeSelector(quota.LeaseCount, q.Name, q.Scope),
+		Max:          q.Max, Counter: q.Counter, MaxPerEntity: q.MaxPerEntity, Counting: q.Counting,
 	}
 }
 
@@ -124,18 +124,18 @@ func countCommand(rq *request.Context) (c *fsm.PutLeaseQuota, err error) {
 	if c.MaxPerEntity, err = readLimit(rq.Fields, "max_leases_per_entity"); err != nil {
 		return nil, err
 	}
-	scope, err := readScope(rq, old.Scope)
+	selector, err := readSelector(rq, old.Scope)
 	if rq.Fields.Has("path") || rq.Fields.Has("role") {
-		c.Scope = &scope
+		c.Scope = &selector
 	}
 	switch q := c.Merged(old.Quota); {
 	case q.Max == 0 && q.MaxPerEntity == 0:
 		return nil, apierror.BadRequest("'max_leases' is invalid: it must be at least 1, " +
 			"unless 'max_leases_per_entity' is set")
-	case scope.Mount == quota.Applications:
-		return nil, apierror.BadRequest("invalid mount path %q: no tokens or leases are made there", scope.Path())
+	case selector.Mount == quota.Applications:
+		return nil, apierror.BadRequest("invalid mount path %q: no tokens or leases are made there", selector.Path())
 	case q.Max > 0:
-		warnIfShared(rq, quota.LeaseCount, c.Name, scope)
+		warnIfShared(rq, quota.LeaseCount, c.Name, selector)
 	}
 	return c, err
 }

@@ -21,7 +21,7 @@ import (
 )
 
 func rateRoutes() []request.Route {
-	fields := scopeFields.With(engine.Fields{
+	fields := selectorFields.With(engine.Fields{
 		"rate": engine.Text, "interval": engine.Seconds, "block_interval": engine.Seconds,
 		"group_by": engine.Text, "secondary_rate": engine.Text, "meta_key": engine.Text,
 	})
@@ -36,7 +36,7 @@ func rateRoutes() []request.Route {
 }
 
 type rateData struct {
-	scopeData
+	selectorData
 	Rate          json.Number    `json:"rate"`
 	Interval      int64          `json:"interval"`
 	BlockInterval int64          `json:"block_interval"`
@@ -47,7 +47,7 @@ type rateData struct {
 
 func describeRate(q *quota.Rate) rateData {
 	return rateData{
-		scopeData: describeScope(quota.RateLimit, q.Name, q.Scope), Rate: json.Number(q.Rate),
+		selectorData: describeSelector(quota.RateLimit, q.Name, q.Scope), Rate: json.Number(q.Rate),
 		Interval: wire.Seconds(q.Interval), BlockInterval: wire.Seconds(q.Block),
 		GroupBy: q.GroupBy, SecondaryRate: json.Number(cmp.Or(q.Secondary, "0")), MetaKey: q.MetaKey,
 	}
@@ -128,7 +128,7 @@ func updatedRate(rq *request.Context, old quota.Rate) (q quota.Rate, err error) 
 	if err := updateGrouping(f, &q); err != nil {
 		return q, err
 	}
-	q.Scope, err = readScope(rq, old.Scope)
+	q.Scope, err = readSelector(rq, old.Scope)
 	return q, err
 }
 

@@ -43,7 +43,7 @@ type Operation struct {
 	Replay Renderer
 	// DryRun returns the targets of a revocation. With dry_run, the pipeline reports the effect on
 	// them and does not call Run. It is nil for other operations.
-	DryRun func(rq *Context) (fsm.Scope, error)
+	DryRun func(rq *Context) (fsm.RevocationTargets, error)
 	// Preview takes the place of Run in the dry run of another write. It may be nil.
 	Preview Handler
 	// Defaults and Implied tell constraints on parameters which values Run uses; see acl.Decoding. They
@@ -132,10 +132,10 @@ func (op Operation) Guarded(check func(rq *Context) error) Operation {
 }
 
 // WithDryRun adds the field dry_run to a revocation.
-func (op Operation) WithDryRun(scope func(rq *Context) (fsm.Scope, error)) Operation {
+func (op Operation) WithDryRun(targets func(rq *Context) (fsm.RevocationTargets, error)) Operation {
 	fields := engine.Fields{"dry_run": engine.Boolean}
 	maps.Copy(fields, op.Fields)
-	op.Fields, op.DryRun = fields, scope
+	op.Fields, op.DryRun = fields, targets
 	return op
 }
 

@@ -21,8 +21,8 @@ const ownEntityPath = OwnPrefix + "entity"
 
 // Holder returns the caller as the holder of its own tokens. It must not be called inside
 // a view.
-func (rq *Context) Holder() fsm.OwnScope {
-	h := fsm.OwnScope{Token: rq.Caller.Hash}
+func (rq *Context) Holder() fsm.OwnTrees {
+	h := fsm.OwnTrees{Token: rq.Caller.Hash}
 	if rq.Caller.FromLogin() && rq.Caller.Login.Entity != "" && isOnlyBoundLogin(&rq.Caller) {
 		rules := rq.Scope().TokenACL(&rq.Caller, 0)
 		h.Entity = rules.Allowed(acl.Request{Op: acl.Read, Path: ownEntityPath}).Allowed &&

@@ -40,8 +40,8 @@ func checkEmptyMetadata(f *filter.Filter) error {
 
 // checkRootIsMeant refuses a revocation that has an empty value and would end a root token. A namespace has
 // none, so the caller's token stands in there.
-func checkRootIsMeant(rq *request.Context, scope fsm.Scope) error {
-	c := findEmptyValue(scope.Filter)
+func checkRootIsMeant(rq *request.Context, targets fsm.RevocationTargets) error {
+	c := findEmptyValue(targets.Filter)
 	switch {
 	case c == nil:
 		return nil
@@ -52,7 +52,7 @@ func checkRootIsMeant(rq *request.Context, scope fsm.Scope) error {
 	if err != nil {
 		return err
 	}
-	report, err := s.Preview(scope, rq.Caller.Hash)
+	report, err := s.Preview(targets, rq.Caller.Hash)
 	if err == nil && (report.RootTokens > 0 || !rq.InRoot() && report.IncludesCaller) {
 		victim := "a root token"
 		if report.RootTokens == 0 {

@@ -67,7 +67,7 @@ func selectionForArchive(rq *request.Context) *fsm.OwnSelection {
 }
 
 // filterForUnadopted returns the value of fsm.RevokeOwn.Unadopted, and warns a dry run of its effect.
-func filterForUnadopted(rq *request.Context, holder fsm.OwnScope) string {
+func filterForUnadopted(rq *request.Context, holder fsm.OwnTrees) string {
 	if !rq.Fields.Has("filter") || rq.Fields.Has("below") || !rq.InRoot() || !rq.Tokens().InMigration() {
 		return ""
 	}
@@ -91,7 +91,7 @@ func filterForUnadopted(rq *request.Context, holder fsm.OwnScope) string {
 
 // selectOwnUsedUp returns the used-up tokens whose remembered answers the revocation ends. It holds the
 // lock of the state only for short steps.
-func selectOwnUsedUp(rq *request.Context, holder fsm.OwnScope) (selected []token.Accessor, _ error) {
+func selectOwnUsedUp(rq *request.Context, holder fsm.OwnTrees) (selected []token.Accessor, _ error) {
 	if !rq.Fields.Has("filter") {
 		target := fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
 		if id := token.ID(rq.Fields.Text("token")); id != "" {

@@ -17,7 +17,7 @@ import (
 // and they see no token outside of it: the parent of the caller has no accessor here.
 type ownSet struct {
 	rq           *request.Context
-	holder       fsm.OwnScope
+	holder       fsm.OwnTrees
 	tokens       []*ownToken // oldest first, so a token follows its parent
 	byAccessor   map[token.Accessor]*ownToken
 	complete     bool // false if the holder has more than one request reads

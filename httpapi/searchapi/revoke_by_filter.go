@@ -16,45 +16,45 @@ var revokeFeature = request.Feature{Name: "a revocation by filter", Since: fsm.F
 
 var revokeFields = engine.Fields{"filter": engine.Text, "expect": engine.Integer, "dry_run": engine.Boolean}
 
-// filterScope validates a revocation by filter.
-func filterScope(rq *request.Context) (scope fsm.Scope, err error) {
+// filterTargets validates a revocation by filter.
+func filterTargets(rq *request.Context) (targets fsm.RevocationTargets, err error) {
 	if err := request.CheckParameters(rq, revokeFields); err != nil {
-		return scope, err
+		return targets, err
 	}
-	switch scope.Filter, err = rq.Selection().Filter(); {
+	switch targets.Filter, err = rq.Selection().Filter(); {
 	case err != nil:
-		return scope, err
-	case scope.Filter.Empty():
-		return scope, apierror.BadRequest(`a filter is needed, such as meta.owner == "team-a"; ` +
+		return targets, err
+	case targets.Filter.Empty():
+		return targets, apierror.BadRequest(`a filter is needed, such as meta.owner == "team-a"; ` +
 			`the empty one would revoke every token`)
 	}
 	if _, err := revocation.ExpectedTokens(rq); err != nil {
-		return scope, err
+		return targets, err
 	}
-	if err := checkEmptyMetadata(scope.Filter); err != nil {
-		return scope, err
+	if err := checkEmptyMetadata(targets.Filter); err != nil {
+		return targets, err
 	}
-	if slices.ContainsFunc(scope.Filter.Conditions(),
+	if slices.ContainsFunc(targets.Filter.Conditions(),
 		func(c *filter.Condition) bool { return c.Field == filter.Type && c.Value == "batch" }) {
 		rq.Warn("batch tokens are not stored, so no filter revokes them: lock them, or revoke their parent or path")
 	}
-	return scope, nil
+	return targets, nil
 }
 
 func revokeByFilter(rq *request.Context) (*wire.Response, error) {
-	scope, err := filterScope(rq)
+	targets, err := filterTargets(rq)
 	if err != nil {
 		return nil, err
 	}
 	if err := rq.Wrapper().CheckAfterRevocation(); err != nil {
 		return nil, err
 	}
-	if err := checkRootIsMeant(rq, scope); err != nil {
+	if err := checkRootIsMeant(rq, targets); err != nil {
 		return nil, err
 	}
-	c := &fsm.RevokeByFilter{Caller: rq.CommandCaller(), Filter: scope.Filter.String(), Dialect: scope.Filter.Dialect()}
+	c := &fsm.RevokeByFilter{Caller: rq.CommandCaller(), Filter: targets.Filter.String(), Dialect: targets.Filter.Dialect()}
 	if c.Expect, err = revocation.ExpectedTokens(rq); err != nil {
 		return nil, err
 	}
-	return revocation.Propose(rq, scope, c)
+	return revocation.Propose(rq, targets, c)
 }

@@ -44,7 +44,7 @@ func tokenRoutes() []request.Route {
 		},
 		{Path: "sys/grove/tokens/revoke", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(revokeFields, revokeByFilter, revocation.Replay).
-				WithDryRun(filterScope).Needs(revokeFeature),
+				WithDryRun(filterTargets).Needs(revokeFeature),
 		}},
 		{Path: one, Entrance: request.BySudo, Workload: request.LargeList, Ops: read(nil, readToken)},
 		{

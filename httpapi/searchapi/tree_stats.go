@@ -71,11 +71,11 @@ func tokenTreeStats(rq *request.Context, path string, limit int) (stats forest.T
 	if depth < 0 {
 		return stats, apierror.BadRequest("depth %d: want the number of levels below the top, 0 or more", depth)
 	}
-	scope := fsm.Scope{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
+	targets := fsm.RevocationTargets{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
 	if path != "" {
-		scope.Prefixes = []string{path}
-	} else if scope.Accessor == "" {
-		if scope.Filter, err = rq.Selection().ListFilter(); err != nil {
+		targets.Prefixes = []string{path}
+	} else if targets.Accessor == "" {
+		if targets.Filter, err = rq.Selection().ListFilter(); err != nil {
 			return stats, err
 		}
 	}
@@ -83,8 +83,8 @@ func tokenTreeStats(rq *request.Context, path string, limit int) (stats forest.T
 	if err != nil {
 		return stats, err
 	}
-	stats, err = search.TreeStats(scope, limit, int(depth))
-	if scope.Accessor != "" && stats.Trees == 0 {
+	stats, err = search.TreeStats(targets, limit, int(depth))
+	if targets.Accessor != "" && stats.Trees == 0 {
 		return stats, apierror.ErrInvalidAccessor
 	}
 	return stats, err

@@ -96,29 +96,29 @@ func revokeForce(rq *request.Context, prefix string) (*wire.Response, error) {
 	return showRevokedPrefix(rq, &r, err)
 }
 
-// leaseScope is the dry run of revokeLease.
-func leaseScope(rq *request.Context) (fsm.Scope, error) {
+// leaseTargets is the dry run of revokeLease.
+func leaseTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 	id, err := leaseID(rq)
 	if rec, ok := findLeaseToken(rq, id); ok {
-		return fsm.Scope{Accessor: rec.Accessor}, nil
+		return fsm.RevocationTargets{Accessor: rec.Accessor}, nil
 	}
-	return fsm.Scope{Lease: id}, err
+	return fsm.RevocationTargets{Lease: id}, err
 }
 
-// prefixScope is the dry run of revokePrefix.
-func prefixScope(rq *request.Context) (fsm.Scope, error) {
+// prefixTargets is the dry run of revokePrefix.
+func prefixTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 	prefix, err := revocationPrefix(rq)
 	if err != nil {
-		return fsm.Scope{}, err
+		return fsm.RevocationTargets{}, err
 	}
 	canonical, _ := canonicalPrefix(rq, prefix)
-	return fsm.Scope{Prefixes: slices.Compact([]string{prefix, strings.TrimRight(canonical, "/")})}, nil
+	return fsm.RevocationTargets{Prefixes: slices.Compact([]string{prefix, strings.TrimRight(canonical, "/")})}, nil
 }
 
-// forceScope is the dry run of revokeForce.
-func forceScope(rq *request.Context) (fsm.Scope, error) {
+// forceTargets is the dry run of revokeForce.
+func forceTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 	prefix, err := revocationPrefix(rq)
-	return fsm.Scope{Prefixes: []string{prefix}}, err
+	return fsm.RevocationTargets{Prefixes: []string{prefix}}, err
 }
 
 // revocationPrefix returns the prefix from the path. It refuses a prefix that covers the initial

@@ -246,12 +246,12 @@ var (
 		acl.Update: request.WriteWithReplay(renewLeaseFields, request.With(leaseID, renewLease), replayLeaseRenewal).AsFrequent(),
 	}
 	revokeOps = request.Ops{
-		acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).AsFrequent().WithDryRun(leaseScope),
+		acl.Update: request.Write(revokeLeaseFields, request.With(leaseID, revokeLease)).AsFrequent().WithDryRun(leaseTargets),
 	}
 	revokePrefixOp = request.WriteWithReplay(syncField, request.With(revocationPrefix, revokePrefix), showRevokedPrefix).
-			WithDryRun(prefixScope)
+			WithDryRun(prefixTargets)
 	revokeForceOp = request.WriteWithReplay(syncField, request.With(revocationPrefix, revokeForce), showRevokedPrefix).
-			WithDryRun(forceScope)
+			WithDryRun(forceTargets)
 )
 
 // prefixRoute returns a route that revokes all leases below a prefix.

@@ -117,46 +117,46 @@ func showRevokedOrphan(rq *request.Context, r *fsm.Result, err error) (*wire.Res
 	return showRevoked(rq, r, asInvalid(err))
 }
 
-// tokenScope is the dry run of revokeToken.
-func tokenScope(rq *request.Context) (fsm.Scope, error) {
+// tokenTargets is the dry run of revokeToken.
+func tokenTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 	id, err := tokenID(rq)
 	if err != nil {
-		return fsm.Scope{}, err
+		return fsm.RevocationTargets{}, err
 	}
 	if rq.KeyResolver().WarnIfTokenSurvives(id) {
-		return fsm.Scope{}, nil
+		return fsm.RevocationTargets{}, nil
 	}
 	rec, _ := rq.Tokens().Find(fsm.Target{Token: rq.KeyResolver().FindRevoked(id).Token})
-	return fsm.Scope{Accessor: rec.Accessor}, refuseLiveBatchToken(rq, id)
+	return fsm.RevocationTargets{Accessor: rec.Accessor}, refuseLiveBatchToken(rq, id)
 }
 
-// selfScope is the dry run of revokeSelf.
-func selfScope(rq *request.Context) (fsm.Scope, error) {
+// selfTargets is the dry run of revokeSelf.
+func selfTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 	if rq.Caller.Type == token.Batch {
-		return fsm.Scope{}, errBatchRevoked
+		return fsm.RevocationTargets{}, errBatchRevoked
 	}
 	if rq.KeyResolver().WarnIfTokenSurvives(rq.Input.Token) {
-		return fsm.Scope{}, nil
+		return fsm.RevocationTargets{}, nil
 	}
-	return fsm.Scope{Accessor: rq.Caller.Accessor}, nil
+	return fsm.RevocationTargets{Accessor: rq.Caller.Accessor}, nil
 }
 
-// accessorScope is the dry run of revokeAccessor.
-func accessorScope(rq *request.Context) (fsm.Scope, error) {
+// accessorTargets is the dry run of revokeAccessor.
+func accessorTargets(rq *request.Context) (fsm.RevocationTargets, error) {
 	rec, err := rq.Tokens().FindAccessor()
 	if err == apierror.ErrInvalidAccessor {
 		rq.Warn("No token found with this accessor")
-		return fsm.Scope{}, nil
+		return fsm.RevocationTargets{}, nil
 	}
-	return fsm.Scope{Accessor: rec.Accessor}, err
+	return fsm.RevocationTargets{Accessor: rec.Accessor}, err
 }
 
-// orphanScope is the dry run of revokeOrphan.
-func orphanScope(rq *request.Context) (fsm.Scope, error) {
-	scope, err := tokenScope(rq)
-	if err == nil && scope.Accessor == "" {
-		return scope, apierror.BadRequest("token to revoke not found")
+// orphanTargets is the dry run of revokeOrphan.
+func orphanTargets(rq *request.Context) (fsm.RevocationTargets, error) {
+	targets, err := tokenTargets(rq)
+	if err == nil && targets.Accessor == "" {
+		return targets, apierror.BadRequest("token to revoke not found")
 	}
-	scope.KeepChildren = true
-	return scope, err
+	targets.KeepChildren = true
+	return targets, err
 }

@@ -26,7 +26,7 @@ func Routes() []request.Route {
 		},
 		{Path: "auth/token/revoke", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeToken), showRevoked).AsFrequent().
-				WithDryRun(tokenScope),
+				WithDryRun(tokenTargets),
 		}},
 		{Path: "auth/token/lookup", Ops: request.Ops{
 			acl.Read:   request.Query(tokenField, lookupToken).AlsoLocally(),
@@ -41,7 +41,7 @@ func Routes() []request.Route {
 			Ops:  request.Ops{acl.Update: request.WriteWithReplay(renewFields, renewToken, showRenewed).AsFrequent()},
 		},
 		{Path: "auth/token/revoke-self", Ops: request.Ops{
-			acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked).AsFrequent().WithDryRun(selfScope),
+			acl.Update: request.WriteWithReplay(nil, revokeSelf, showRevoked).AsFrequent().WithDryRun(selfTargets),
 		}},
 		{
 			Path: "auth/token/lookup-accessor",
@@ -52,11 +52,11 @@ func Routes() []request.Route {
 		}},
 		{Path: "auth/token/revoke-accessor", Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(accessorField, withSurvivors(revokeAccessor), showRevokedAccessor).
-				AsFrequent().WithDryRun(accessorScope),
+				AsFrequent().WithDryRun(accessorTargets),
 		}},
 		{Path: "auth/token/revoke-orphan", Entrance: request.BySudo, Ops: request.Ops{
 			acl.Update: request.WriteWithReplay(tokenField, withSurvivors(revokeOrphan), showRevokedOrphan).AsFrequent().
-				WithDryRun(orphanScope),
+				WithDryRun(orphanTargets),
 		}},
 		{Path: "auth/token/accessors" + request.OptionalSlash, Entrance: request.BySudo, Workload: request.LargeList,
 			Ops: request.Ops{

@@ -311,7 +311,7 @@ func mayImport(from, to string) bool {
 		return from == "cmd/grove/cli" || strings.HasPrefix(from+"/", agentFolder+"/")
 	case from == "fsm/role" && to == "fsm/budget": // a role holds the limits of its tokens' budgets
 		return true
-	case from == "fsm/leasecount" && (to == "fsm/quota" || to == "fsm/identity"): // it counts by scope and by entity ID
+	case from == "fsm/leasecount" && (to == "fsm/quota" || to == "fsm/identity"): // it counts by selector and by entity ID
 		return true
 	case from == "fsm/catalog" && to == "fsm/mount": // a mount names its registration
 		return true

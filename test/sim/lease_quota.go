@@ -57,7 +57,7 @@ func ownerOf(rec *token.Record) string {
 	return entity
 }
 
-var quotaScopes = []quota.Scope{
+var quotaSelectors = []quota.Selector{
 	{}, {Mount: "auth/token/"}, {Mount: "auth/token/", Suffix: "create"}, {Mount: "auth/token/", Suffix: "create*"},
 	{Mount: "auth/ci/", Role: "d"},
 	{Mount: "auth/ci/"}, {Mount: "auth/ci/", Suffix: "login/*"}, {Mount: "auth/k8s/"}, {Mount: hookMount},
@@ -73,7 +73,7 @@ func (g *generator) leaseQuotaCommand() fsm.Command {
 		Caller: g.caller(), Name: name, Update: (g.m.quotas.find(name) != nil) == (g.r.IntN(10) > 0),
 	}
 	if g.r.IntN(5) > 0 {
-		c.Scope = &quotaScopes[g.r.IntN(len(quotaScopes))]
+		c.Scope = &quotaSelectors[g.r.IntN(len(quotaSelectors))]
 	}
 	if g.r.IntN(4) > 0 {
 		c.Max = new(g.r.IntN(12))
@@ -132,8 +132,8 @@ func (m *model) applyLeaseQuota(c fsm.Command) fsm.Code {
 	return 0
 }
 
-// specificity ranks a scope for c. It is 0 if the scope does not select c.
-func specificity(s quota.Scope, c counted) int {
+// specificity ranks a selector for c. It is 0 if the selector does not select c.
+func specificity(s quota.Selector, c counted) int {
 	prefix, isPrefix := strings.CutSuffix(s.Path(), "*")
 	switch {
 	case !strings.HasPrefix(c.path, s.Mount):

@@ -179,7 +179,7 @@ func (m *model) compareOwnTokens(machine *fsm.Machine, index uint64) error {
 	if m.stage != raised || !n.alive(m.at) {
 		return nil
 	}
-	members, _ := machine.Tokens().OwnTokens(fsm.OwnScope{Token: n.rec.Hash, Entity: true}, "", m.at)
+	members, _ := machine.Tokens().OwnTokens(fsm.OwnTrees{Token: n.rec.Hash, Entity: true}, "", m.at)
 	listed := map[*modelToken]bool{}
 	for _, t := range members {
 		listed[m.tokens[t.Hash]] = true

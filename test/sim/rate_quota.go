@@ -14,7 +14,7 @@ import (
 // rateQuotaModel holds the rate limit quotas, sorted by name.
 type rateQuotaModel []quota.Rate
 
-// rateQuotaCommand writes or deletes one of a few quotas, so that names and scopes collide.
+// rateQuotaCommand writes or deletes one of a few quotas, so that names and selectors collide.
 func (g *generator) rateQuotaCommand() fsm.Command {
 	name := oneOf(g, []string{"a", "b", "c", "d"})
 	if g.r.IntN(5) == 0 {
@@ -22,7 +22,7 @@ func (g *generator) rateQuotaCommand() fsm.Command {
 	}
 	mounts := append(slices.Sorted(maps.Keys(g.m.mounts.uuid)), "", "sys/", "nowhere/")
 	c := &fsm.PutRateQuota{Caller: g.caller(), Replaces: g.m.rates.id(name), Quota: quota.Rate{
-		Name: name, Scope: quota.Scope{Mount: oneOf(g, mounts)}, Rate: "2.5", Interval: time.Minute,
+		Name: name, Scope: quota.Selector{Mount: oneOf(g, mounts)}, Rate: "2.5", Interval: time.Minute,
 		GroupBy: quota.ByAddress, ID: g.r.Uint64() | 1,
 	}}
 	if c.Quota.Scope.Mount != "" {

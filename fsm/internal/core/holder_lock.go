@@ -222,9 +222,9 @@ func (ts *Tokens) HolderLocksOf(a token.Accessor, now token.Instant) []AttachedL
 }
 
 // OwnLocks returns the locks in force that belong to a holder.
-func (ts *Tokens) OwnLocks(scope OwnScope, now token.Instant) []AttachedLock {
+func (ts *Tokens) OwnLocks(own OwnTrees, now token.Instant) []AttachedLock {
 	now = ts.Meta.Now(now)
-	locks := ts.HolderLocks.Of(ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity))
+	locks := ts.HolderLocks.Of(ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity))
 	alive := ts.Forest.NewLiveness(now, maxOwnSteps)
 	return ts.attached(slices.DeleteFunc(locks, func(l *HolderLock) bool {
 		return l.Expired(now) || !alive.Holds(l.Ref)

@@ -42,10 +42,10 @@ func (d *Deduplication) DropUsedUp(f *filter.Filter) {
 // selects, only in the tree of below if that is not empty. It visits one page, which starts at from.
 // next is the argument for the following call, "" after the last page.
 func (d *Deduplication) OwnUsedUp(
-	scope OwnScope, below token.Accessor, f *filter.Filter, from string, now token.Instant,
+	own OwnTrees, below token.Accessor, f *filter.Filter, from string, now token.Instant,
 ) (selected []token.Accessor, next string) {
 	ts, visited := d.tokens, 0
-	owned := ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity)
+	owned := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity)
 	tree := owned
 	if below != "" {
 		tree = ts.OwnershipOf(ts.Forest.FindAccessor(below), false)

@@ -20,15 +20,15 @@ const (
 	maxOwnSteps = 1 << 16
 )
 
-// OwnScope names the tokens on which a holder acts: its own token and the descendants of that.
-type OwnScope struct {
+// OwnTrees names the tokens on which a holder acts: its own token with its descendants.
+type OwnTrees struct {
 	Token token.Hash
 	// Entity asks for the other tokens of its entity, too. Only the token of a login gets them. A
 	// child has the entity of its parent, and would otherwise reach that parent and its siblings.
 	Entity bool
 }
 
-// OwnershipOf returns the tokens of a holder, which may be 0. entity is as in OwnScope.
+// OwnershipOf returns the tokens of a holder, which may be 0. entity is as in OwnTrees.
 func (ts *Tokens) OwnershipOf(holder forest.Ref, entity bool) *forest.Ownership {
 	var entities []string
 	if holder != 0 && entity && ts.Forest.Parent(holder) == 0 {
@@ -40,23 +40,23 @@ func (ts *Tokens) OwnershipOf(holder forest.Ref, entity bool) *forest.Ownership 
 }
 
 // Holds reports whether the accessor belongs to the holder or to one of its live tokens.
-func (ts *Tokens) Holds(scope OwnScope, a token.Accessor, now token.Instant) bool {
+func (ts *Tokens) Holds(own OwnTrees, a token.Accessor, now token.Instant) bool {
 	r := ts.Forest.FindAccessor(a)
-	return ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity).Includes(r) && ts.Forest.Alive(r, ts.Meta.Now(now))
+	return ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity).Includes(r) && ts.Forest.Alive(r, ts.Meta.Now(now))
 }
 
-// HoldsEntity reports whether the scope includes the tokens of the holder's entity.
-func (ts *Tokens) HoldsEntity(scope OwnScope) bool {
-	return len(ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity).Entities) > 0
+// HoldsEntity reports whether own includes the tokens of the holder's entity.
+func (ts *Tokens) HoldsEntity(own OwnTrees) bool {
+	return len(ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity).Entities) > 0
 }
 
 // OwnTokens copies the live tokens of a holder, or those in the tree of below if it is not empty.
 // The result is empty if below is not one of them. If there are too many, it has the upper levels,
 // and complete is false.
 func (ts *Tokens) OwnTokens(
-	scope OwnScope, below token.Accessor, now token.Instant,
+	own OwnTrees, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {
-	return ts.WalkOwn(ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity), below, ts.Meta.Now(now))
+	return ts.WalkOwn(ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity), below, ts.Meta.Now(now))
 }
 
 // WalkOwn implements OwnTokens.

@@ -5,7 +5,7 @@ import (
 	"github.com/tokengrove/grove/fsm/quota"
 )
 
-func (b *Fixture) LeaseQuota(name string, scope quota.Scope, most, perEntity int) *leases.PutLeaseQuota {
+func (b *Fixture) LeaseQuota(name string, selector quota.Selector, most, perEntity int) *leases.PutLeaseQuota {
 	_, exists := leases.QuotasOf(b.M).Get(name)
-	return &leases.PutLeaseQuota{Caller: b.As(b.Root), Name: name, Scope: &scope, Max: &most, MaxPerEntity: &perEntity, Update: exists}
+	return &leases.PutLeaseQuota{Caller: b.As(b.Root), Name: name, Scope: &selector, Max: &most, MaxPerEntity: &perEntity, Update: exists}
 }

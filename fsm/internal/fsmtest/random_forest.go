@@ -266,7 +266,7 @@ func (c *RandomForest) liveLeases() (n uint64) {
 
 // WantRevocation revokes by a filter, and compares the effect with the dry run and with matches.
 func (c *RandomForest) WantRevocation(f *filter.Filter, matches, live []*filter.Token) {
-	preview, err := search.New(c.M.Freeze(), c.At).Preview(search.Scope{Filter: f}, token.Hash{})
+	preview, err := search.New(c.M.Freeze(), c.At).Preview(search.RevocationTargets{Filter: f}, token.Hash{})
 	if err != nil {
 		c.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func (v Cluster) RevocableAtSite(t *token.Record) bool { return site.RevocableAt
 // RateQuotas returns the rate limit quotas.
 func (v Cluster) RateQuotas() ratequota.RateQuotas { return *ratequota.Of(v.m) }
 
-// QuotaMount returns the value of quota.Scope.Mount for a path that ends with a slash, or "" if no mount
+// QuotaMount returns the value of quota.Selector.Mount for a path that ends with a slash, or "" if no mount
 // serves the path.
 func (v Cluster) QuotaMount(path string) string { return v.m.QuotaMount(path) }
 

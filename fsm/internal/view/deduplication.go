@@ -27,9 +27,9 @@ func (v Deduplication) Answer(caller token.Hash, k idempotency.Key, now token.In
 // OwnUsedUp returns the used-up tokens of a holder that still have answers and that a bounded filter
 // selects, only in the tree of below if that is not empty.
 func (v Deduplication) OwnUsedUp(
-	scope core.OwnScope, below token.Accessor, f *filter.Filter, from string, now token.Instant,
+	own core.OwnTrees, below token.Accessor, f *filter.Filter, from string, now token.Instant,
 ) (selected []token.Accessor, next string) {
-	return v.of.OwnUsedUp(v.holder(scope), below, f, from, now)
+	return v.of.OwnUsedUp(v.holder(own), below, f, from, now)
 }
 
 // UsedUpAccessor returns the accessor of a used-up token for RevokeOwn.UsedUp, "" if it has no answers.

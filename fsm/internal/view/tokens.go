@@ -83,12 +83,12 @@ func (v Tokens) HolderLocksOf(a token.Accessor, now token.Instant) []core.Attach
 }
 
 // Holds reports whether the accessor belongs to the holder or to one of its live tokens.
-func (v Tokens) Holds(scope core.OwnScope, a token.Accessor, now token.Instant) bool {
-	return v.of.Holds(v.holder(scope), v.accessor(a), now)
+func (v Tokens) Holds(own core.OwnTrees, a token.Accessor, now token.Instant) bool {
+	return v.of.Holds(v.holder(own), v.accessor(a), now)
 }
 
-// HoldsEntity reports whether the scope includes the tokens of the holder's entity.
-func (v Tokens) HoldsEntity(scope core.OwnScope) bool { return v.of.HoldsEntity(v.holder(scope)) }
+// HoldsEntity reports whether own includes the tokens of the holder's entity.
+func (v Tokens) HoldsEntity(own core.OwnTrees) bool { return v.of.HoldsEntity(v.holder(own)) }
 
 // IsAlive reports whether the token h is alive, without decoding it.
 func (v Tokens) IsAlive(h token.Hash, now token.Instant) bool { return v.of.IsAlive(v.hash(h), now) }
@@ -138,15 +138,15 @@ func (v Tokens) MayCreate(creator token.Login) bool {
 }
 
 // OwnLocks returns the locks in force that belong to a holder.
-func (v Tokens) OwnLocks(scope core.OwnScope, now token.Instant) []core.AttachedLock {
-	return v.of.OwnLocks(v.holder(scope), now)
+func (v Tokens) OwnLocks(own core.OwnTrees, now token.Instant) []core.AttachedLock {
+	return v.of.OwnLocks(v.holder(own), now)
 }
 
 // OwnTokens copies the live tokens of a holder, or those in the tree of below if it is not empty.
 func (v Tokens) OwnTokens(
-	scope core.OwnScope, below token.Accessor, now token.Instant,
+	own core.OwnTrees, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {
-	members, complete = v.of.OwnTokens(v.holder(scope), below, now)
+	members, complete = v.of.OwnTokens(v.holder(own), below, now)
 	return slices.DeleteFunc(members, func(m forest.Member) bool { return v.hash(m.Hash).IsZero() }), complete
 }
 

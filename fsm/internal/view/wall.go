@@ -83,9 +83,9 @@ func (w wall) accessor(a token.Accessor) token.Accessor {
 	return w.target(core.Target{Accessor: a}).Accessor
 }
 
-func (w wall) holder(scope core.OwnScope) core.OwnScope {
-	scope.Token = w.hash(scope.Token)
-	return scope
+func (w wall) holder(own core.OwnTrees) core.OwnTrees {
+	own.Token = w.hash(own.Token)
+	return own
 }
 
 func (w wall) mountUUID(uuid string) string {

@@ -87,7 +87,7 @@ func populate(f *fsmtest.Fixture, n int) (arguments []any) {
 		home.Key(draft.ID), person.String(), home, &namespace.Namespace{ID: home}, person, group, []identity.ID{person},
 		&storedEntity, &storedGroup, top.Hash, child.Hash, wrap.Hash, top.Accessor, child.Accessor, child.Budget, top.Login,
 		&top, &child, core.Target{Token: child.Hash}, core.Target{Accessor: child.Accessor},
-		core.OwnScope{Token: top.Hash, Entity: true}, &method, []mount.Mount{method},
+		core.OwnTrees{Token: top.Hash, Entity: true}, &method, []mount.Mount{method},
 		&lease.Lease{ID: home.Key(draft.ID), Mount: engine.UUID},
 		&core.BatchToken{Parent: top.Accessor, Path: top.Path, Login: top.Login, Budget: child.Budget, Created: f.At, TTL: time.Hour},
 		10, f.At,

@@ -31,8 +31,8 @@ func ExpectedTokens(rq *request.Context) (*uint64, error) {
 	}
 }
 
-// Propose proposes a command that revokes scope, and renders its report.
-func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Response, error) {
+// Propose proposes a command that revokes targets, and renders its report.
+func Propose(rq *request.Context, targets fsm.RevocationTargets, c fsm.Command) (*wire.Response, error) {
 	before, err := stateBefore(rq)
 	if err != nil {
 		return nil, err
@@ -42,10 +42,10 @@ func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Respons
 	if err != nil {
 		return nil, err
 	}
-	tell(rq.Advise, survivorsOf(rq, scope).notice(rq, before)) // in a header, so that a repeat has the same body
-	tell(rq.Advise, identityPolicyNotice(rq, scope.Filter))
+	tell(rq.Advise, survivorsOf(rq, targets).notice(rq, before)) // in a header, so that a repeat has the same body
+	tell(rq.Advise, identityPolicyNotice(rq, targets.Filter))
 	if report.LeasesUncounted && rq.State.BarrierPassed {
-		if preview, err := before.Search(rq.State.Now).Preview(scope, rq.Caller.Hash); err == nil {
+		if preview, err := before.Search(rq.State.Now).Preview(targets, rq.Caller.Hash); err == nil {
 			report.Leases, report.Certificates, report.LeasesUncounted = preview.Leases, preview.Certificates, false
 		}
 	}
@@ -79,14 +79,14 @@ func decodeReport(rq *request.Context, r *fsm.Result, err error) (fsm.Revocation
 	return r.RevocationReport()
 }
 
-// DryRun reports the effect that revoking the scope would have.
-func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
+// DryRun reports the effect that revoking the targets would have.
+func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response, error) {
 	state, err := rq.Scope().Freeze()
 	if err != nil {
 		return nil, err
 	}
 	s := state.Search(rq.State.Now)
-	report, err := s.Preview(scope, rq.Caller.Hash)
+	report, err := s.Preview(targets, rq.Caller.Hash)
 	if err != nil {
 		return nil, err
 	}
@@ -98,20 +98,20 @@ func DryRun(rq *request.Context, scope fsm.Scope) (*wire.Response, error) {
 		report.Sample = nil // the right to revoke a token does not include reading its tree
 	}
 	ofLogins := func(prefix string) bool { return strings.HasPrefix(prefix+"/", "auth/") }
-	if scope.Filter != nil || slices.ContainsFunc(scope.Prefixes, ofLogins) {
+	if targets.Filter != nil || slices.ContainsFunc(targets.Prefixes, ofLogins) {
 		WarnOfUnadoptedTokens(rq)
 	}
 	data := reportData(rq, &report, s.Index(), true)
-	tell(rq.Warn, survivorsOf(rq, scope).notice(rq, state))
-	WarnOfIdentityPolicies(rq, scope.Filter)
-	if scope.Detached != nil {
-		detached, err := s.Preview(fsm.Scope{Filter: scope.Detached, KeepChildren: true}, rq.Caller.Hash)
+	tell(rq.Warn, survivorsOf(rq, targets).notice(rq, state))
+	WarnOfIdentityPolicies(rq, targets.Filter)
+	if targets.Detached != nil {
+		detached, err := s.Preview(fsm.RevocationTargets{Filter: targets.Detached, KeepChildren: true}, rq.Caller.Hash)
 		if err != nil {
 			return nil, err
 		}
 		if detached.Tokens > 0 {
 			data["detached"] = detachedTokens{
-				detached.Tokens, tokenrow.List(rq, detached.Sample), scope.Detached.String(),
+				detached.Tokens, tokenrow.List(rq, detached.Sample), targets.Detached.String(),
 			}
 		}
 	}
@@ -131,7 +131,7 @@ func WarnOfUnadoptedTokens(rq *request.Context) {
 	}
 }
 
-// detachedTokens describes fsm.Scope.Detached.
+// detachedTokens describes fsm.RevocationTargets.Detached.
 type detachedTokens struct {
 	Tokens uint64         `json:"tokens"`
 	Sample []tokenrow.Row `json:"sample"`

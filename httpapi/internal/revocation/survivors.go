@@ -22,22 +22,22 @@ const maxDeadToScan = 1000
 
 // survivors are the credentials that descend from the targets of a request, and that it leaves alive.
 type survivors struct {
-	scope    fsm.Scope    // the targets, if the state still has them
-	source   token.Source // names targets that have ended, too
-	suspends bool         // the leases and tied certificates of the targets stay
-	flag     string       // of `grove incident show`; "" if no single source has all targets
+	targets  fsm.RevocationTargets // if the state still has them
+	source   token.Source          // names targets that have ended, too
+	suspends bool                  // the leases and tied certificates of the targets stay
+	flag     string                // of `grove incident show`; "" if no single source has all targets
 }
 
-// survivorsOf derives the source from the scope. It is empty for a scope without tokens.
-func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
-	s := survivors{scope: scope}
-	switch only := scope.Filter.Required(); {
-	case scope.Accessor != "":
-		s.source.Tokens, s.flag = []token.StepID{token.StepIDOf(scope.Accessor)}, sourceFlag("accessor", string(scope.Accessor))
-	case len(scope.Prefixes) > 0 && strings.HasPrefix(scope.Prefixes[0], "auth/"):
-		s.source.Method = scope.Prefixes[len(scope.Prefixes)-1] // unlike Path, it names only tokens
+// survivorsOf derives the source from the targets. It is empty if they name no tokens.
+func survivorsOf(rq *request.Context, targets fsm.RevocationTargets) survivors {
+	s := survivors{targets: targets}
+	switch only := targets.Filter.Required(); {
+	case targets.Accessor != "":
+		s.source.Tokens, s.flag = []token.StepID{token.StepIDOf(targets.Accessor)}, sourceFlag("accessor", string(targets.Accessor))
+	case len(targets.Prefixes) > 0 && strings.HasPrefix(targets.Prefixes[0], "auth/"):
+		s.source.Method = targets.Prefixes[len(targets.Prefixes)-1] // unlike Path, it names only tokens
 		s.flag = sourceFlag("path", s.source.Method)
-	case len(scope.Filter.Conditions()) != 1 || len(only) != 1 || only[0].Operator != filter.Equal:
+	case len(targets.Filter.Conditions()) != 1 || len(only) != 1 || only[0].Operator != filter.Equal:
 	case only[0].Field == filter.Path && strings.HasSuffix(only[0].Value, "/login"):
 		s.source.Method, s.flag = only[0].Value, sourceFlag("path", only[0].Value)
 	case only[0].Field == filter.Owner && only[0].Value != "":
@@ -62,7 +62,7 @@ func sourceFlag(name, value string) string {
 }
 
 func (s survivors) isEmpty() bool {
-	return s.scope.Filter == nil && len(s.source.Tokens) == 0 && s.source.Method == ""
+	return s.targets.Filter == nil && len(s.source.Tokens) == 0 && s.source.Method == ""
 }
 
 func (s survivors) command() string { return "`grove incident show" + s.flag + "`" }
@@ -73,18 +73,18 @@ func (s survivors) notice(rq *request.Context, state fsm.FrozenScope) string {
 		return ""
 	}
 	search := state.Search(rq.State.Now)
-	targets, err := search.Targets(s.scope)
+	ended, err := search.Targets(s.targets)
 	if err != nil { // the request reports a filter that is too costly
 		return ""
 	}
-	if s.scope.Filter != nil {
-		for ref := range targets.All {
+	if s.targets.Filter != nil {
+		for ref := range ended.All {
 			s.source.Tokens = append(s.source.Tokens, token.StepIDOf(search.View.Accessor(ref)))
 		}
 		slices.Sort(s.source.Tokens)
 	}
 	found := state.Descendants(fsm.DescendantQuery{
-		Source: s.source, Now: rq.State.Now, Layouts: rq.Node.Engines.Layouts, Except: targets, ExceptHeld: !s.suspends,
+		Source: s.source, Now: rq.State.Now, Layouts: rq.Node.Engines.Layouts, Except: ended, ExceptHeld: !s.suspends,
 	})
 	if found.Total() == 0 {
 		return ""
@@ -121,7 +121,7 @@ func tell(channel func(format string, args ...any), notice string) bool {
 
 // AdviseOfPrefixSurvivors says what the revocation of a prefix has left alive.
 func AdviseOfPrefixSurvivors(rq *request.Context, prefix string) {
-	survivorsOf(rq, fsm.Scope{Prefixes: []string{prefix}}).advise(rq)
+	survivorsOf(rq, fsm.RevocationTargets{Prefixes: []string{prefix}}).advise(rq)
 }
 
 // WantsSurvivors reports whether the revocation of one token must say what it leaves alive. That is a routine
@@ -132,7 +132,7 @@ func WantsSurvivors(rq *request.Context) bool {
 
 // AdviseOfTokenSurvivors says what the revocation of a token has left alive.
 func AdviseOfTokenSurvivors(rq *request.Context, a token.Accessor) {
-	survivorsOf(rq, fsm.Scope{Accessor: a}).advise(rq)
+	survivorsOf(rq, fsm.RevocationTargets{Accessor: a}).advise(rq)
 }
 
 // AdviseOfMethodSurvivors says what the disabling or the move of a login method has left alive.
@@ -146,7 +146,7 @@ func AdviseOfMethodSurvivors(rq *request.Context, method token.Source) {
 // AdviseOfOwnerSurvivors says what the disabling or the deletion of an entity has left alive.
 func AdviseOfOwnerSurvivors(rq *request.Context, id identity.ID) {
 	if f, err := filter.Parse(fsm.OwnerFilter(id)); err == nil {
-		s := survivorsOf(rq, fsm.Scope{Filter: f})
+		s := survivorsOf(rq, fsm.RevocationTargets{Filter: f})
 		s.suspends = true
 		s.advise(rq)
 	}
@@ -155,7 +155,7 @@ func AdviseOfOwnerSurvivors(rq *request.Context, id identity.ID) {
 // WarnOfLockSurvivors says what a lock leaves alive outside of the trees of its matches.
 func WarnOfLockSurvivors(rq *request.Context, f *filter.Filter) {
 	if state, err := rq.Scope().Freeze(); err == nil {
-		s := survivorsOf(rq, fsm.Scope{Filter: f})
+		s := survivorsOf(rq, fsm.RevocationTargets{Filter: f})
 		s.suspends = true
 		tell(rq.Warn, s.notice(rq, state))
 	}

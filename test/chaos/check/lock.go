@@ -55,7 +55,7 @@ func (l *lock) mayHold(from, to time.Duration) bool {
 // lockTable holds the locks of a run.
 type lockTable struct {
 	byID    map[uint64]*lock
-	byToken map[history.Token][]*lock // by the token that their scope refers to
+	byToken map[history.Token][]*lock // by the token that their coverage refers to
 }
 
 func newLockTable(h *history.History, restores []*restore) lockTable {
@@ -92,12 +92,12 @@ func mayHaveApplied(o *history.Operation) bool {
 	return o.Outcome == history.Applied || o.Outcome == history.Unknown
 }
 
-// locksOn yields the locks whose scope includes a token.
+// locksOn yields the locks whose coverage includes a token.
 func (x *index) locksOn(id history.Token) iter.Seq[*lock] {
 	return func(yield func(*lock) bool) {
 		for t, other := id, history.DescendantsOnly; t != 0; t, other = x.parents[t], history.TokenOnly {
 			for _, l := range x.locks.byToken[t] {
-				if l.create.Request.Scope != other && !yield(l) {
+				if l.create.Request.Coverage != other && !yield(l) {
 					return
 				}
 			}
@@ -179,7 +179,7 @@ func (x *index) countLockCases(o *history.Operation, l *lock, put *lockChange) {
 		return
 	}
 	x.judged.add(caseUnderLock, o.Number)
-	if l.create.Request.Scope == history.WholeTree && l.create.Token != o.By {
+	if l.create.Request.Coverage == history.WholeTree && l.create.Token != o.By {
 		x.judged.add(caseUnderTreeLock, o.Number)
 	}
 	if put.by != l.create {

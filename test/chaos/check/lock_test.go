@@ -12,8 +12,8 @@ func family() *historyBuilder {
 }
 
 // lock adds the creation of the only lock of a history.
-func (s *historyBuilder) lock(t history.Token, scope history.Scope, out history.Outcome, from, to int) *historyBuilder {
-	return s.add(history.Operation{Kind: history.Lock, Token: t, Outcome: out, Request: history.Request{ID: 1, Scope: scope}}, from, to)
+func (s *historyBuilder) lock(t history.Token, coverage history.Coverage, out history.Outcome, from, to int) *historyBuilder {
+	return s.add(history.Operation{Kind: history.Lock, Token: t, Outcome: out, Request: history.Request{ID: 1, Coverage: coverage}}, from, to)
 }
 
 // unlock adds the deletion of that lock. A refusal is a 404.

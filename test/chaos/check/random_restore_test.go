@@ -28,7 +28,7 @@ func (s *restorableState) alive(t history.Token) bool {
 func (s *restorableState) locked(t history.Token) bool {
 	for _, l := range s.locks {
 		for a := t; a != 0; a = s.tokens[a].parent {
-			if a == l.Token && (l.Request.Scope == history.WholeTree || (a == t) == (l.Request.Scope == history.TokenOnly)) {
+			if a == l.Token && (l.Request.Coverage == history.WholeTree || (a == t) == (l.Request.Coverage == history.TokenOnly)) {
 				return true
 			}
 		}
@@ -126,8 +126,8 @@ func (c *restoringCluster) request(o *history.Operation) {
 	case n < 37:
 		o.Kind, t.dead, t.revoked = history.Revoke, true, true
 	case len(lockIDs) < 8:
-		scopes := []history.Scope{history.TokenOnly, history.DescendantsOnly, history.WholeTree}
-		o.Kind, o.Request = history.Lock, history.Request{ID: c.lastID, Scope: scopes[c.rand.IntN(len(scopes))]}
+		coverages := []history.Coverage{history.TokenOnly, history.DescendantsOnly, history.WholeTree}
+		o.Kind, o.Request = history.Lock, history.Request{ID: c.lastID, Coverage: coverages[c.rand.IntN(len(coverages))]}
 		c.state.locks[c.lastID] = *o
 	default:
 		o.Kind, o.Token, o.Request.ID = history.Unlock, 0, lockIDs[4+c.rand.IntN(len(lockIDs)-4)] // the first locks stay

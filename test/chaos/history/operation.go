@@ -36,7 +36,7 @@ const (
 	// Authorize is a check of Token by a gateway or a service. It consumes one use of a limited
 	// token, unless it repeats a recent check with the same Request.ID.
 	Authorize Kind = 10
-	// Lock creates the lock Request.ID, which suspends the tokens in Request.Scope of Token.
+	// Lock creates the lock Request.ID, which suspends the tokens in Request.Coverage of Token.
 	Lock Kind = 11
 	// Unlock deletes the lock Request.ID. The status is 404 if it does not exist.
 	Unlock Kind = 12
@@ -147,17 +147,17 @@ var kinds = []string{
 	"write-counter", "read-counter",
 }
 
-// Scope selects the tokens that a lock covers, relative to one token.
-type Scope string
+// Coverage selects the tokens that a lock covers, relative to one token.
+type Coverage string
 
-// The scopes.
+// The values of Coverage.
 const (
 	// TokenOnly covers the token.
-	TokenOnly Scope = "token"
+	TokenOnly Coverage = "token"
 	// DescendantsOnly covers the descendants of the token, by a filter on their ancestors.
-	DescendantsOnly Scope = "descendants"
+	DescendantsOnly Coverage = "descendants"
 	// WholeTree covers the token, and its descendants by the lock's option.
-	WholeTree Scope = "tree"
+	WholeTree Coverage = "tree"
 )
 
 // String returns the name of k.
@@ -246,9 +246,9 @@ type Request struct {
 	// Sent is the number of requests, if more than one.
 	Sent int32 `json:"sent,omitempty"`
 	// ID numbers a lock, a backup, a person, or a request that a gateway checks, from 1.
-	ID    uint64 `json:"id,omitempty"`
-	Scope Scope  `json:"scope,omitempty"` // of a lock
-	Cost  int32  `json:"cost,omitempty"`  // of a SpendBudget
+	ID       uint64   `json:"id,omitempty"`
+	Coverage Coverage `json:"scope,omitempty"` // of a lock
+	Cost     int32    `json:"cost,omitempty"`  // of a SpendBudget
 	// Customer is set if the budget of a SpendBudget is that of a customer.
 	Customer bool  `json:"customer,omitempty"`
 	Topic    Topic `json:"topic,omitempty"` // of an item

@@ -13,17 +13,17 @@ import (
 // locksPath is the path of the locks. The name of a lock is its ID.
 const locksPath = "sys/grove/locks/"
 
-var scopes = []history.Scope{history.TokenOnly, history.DescendantsOnly, history.WholeTree}
+var coverages = []history.Coverage{history.TokenOnly, history.DescendantsOnly, history.WholeTree}
 
 // lock locks s, its descendants, or both. The caller must call unlock, whatever the outcome was.
 func (c *client) lock(s *poolToken) (unlock func()) {
 	id := c.lastID.Add(1)
 	o := history.Operation{
 		Client: c.index, Kind: history.Lock, Token: s.number,
-		Request: history.Request{ID: id, Scope: scopes[c.rand.IntN(len(scopes))]},
+		Request: history.Request{ID: id, Coverage: coverages[c.rand.IntN(len(coverages))]},
 	}
 	body := map[string]any{"filter": fmt.Sprintf(`meta.token == "%d"`, s.number), "reason": "chaos"}
-	switch o.Request.Scope {
+	switch o.Request.Coverage {
 	case history.DescendantsOnly:
 		body["filter"] = fmt.Sprintf("ancestor == %q", s.accessor)
 	case history.WholeTree:

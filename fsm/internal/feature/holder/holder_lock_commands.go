@@ -23,7 +23,7 @@ func liftableBy(l *core.HolderLock, o *forest.Ownership, now token.Instant) bool
 // of that name. It skips the same accessors as RevokeOwn; Result.Count is the number of the others.
 type LockOwn struct {
 	Caller  core.Caller      `cbor:"1,keyasint"`
-	Entity  bool             `cbor:"2,keyasint,omitempty"` // see OwnScope
+	Entity  bool             `cbor:"2,keyasint,omitempty"` // see OwnTrees
 	Targets []token.Accessor `cbor:"3,keyasint"`
 	Name    string           `cbor:"4,keyasint"`
 	Reason  string           `cbor:"5,keyasint,omitempty"`
@@ -111,7 +111,7 @@ func roomForLock(
 // that the caller or its tokens have attached to that token. Result.Count is their number.
 type UnlockOwn struct {
 	Caller core.Caller    `cbor:"1,keyasint"`
-	Entity bool           `cbor:"2,keyasint,omitempty"` // see OwnScope
+	Entity bool           `cbor:"2,keyasint,omitempty"` // see OwnTrees
 	Name   string         `cbor:"3,keyasint,omitempty"`
 	Target token.Accessor `cbor:"4,keyasint,omitempty"`
 }

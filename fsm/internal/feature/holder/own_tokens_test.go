@@ -42,7 +42,7 @@ func TestLargeTreeDoesNotProtectAChild(t *testing.T) {
 	for range core.MaxOwnTokens {
 		f.Insert(f.Sibling.Hash, f.Sibling.Login)
 	}
-	members, complete := f.M.Tokens.OwnTokens(core.OwnScope{Token: f.Login.Hash, Entity: true}, "", f.At)
+	members, complete := f.M.Tokens.OwnTokens(core.OwnTrees{Token: f.Login.Hash, Entity: true}, "", f.At)
 	if len(members) != core.MaxOwnTokens || complete || members[1].Hash != f.OtherLogin.Hash || members[3].Hash != f.Child.Hash {
 		t.Errorf("got %d tokens, complete %v; want %d, starting with the logins and their children", len(members), complete, core.MaxOwnTokens)
 	}
@@ -63,7 +63,7 @@ func TestRestoreKeepsTheLocksOfHolders(t *testing.T) {
 	f.MustApply(&holder.LockOwn{Caller: f.As(f.Login.Hash), Targets: []token.Accessor{f.Child.Accessor}, Name: "after"})
 	restore.Merge(restored, f.M, core.Way{})
 	if !f.Locked(restored, grandchild) || !f.Locked(restored, f.Sibling) || f.Locked(restored, f.Login) {
-		t.Errorf("the restored state has the locks %+v, want both", restored.Tokens.OwnLocks(core.OwnScope{Token: f.Login.Hash}, f.At))
+		t.Errorf("the restored state has the locks %+v, want both", restored.Tokens.OwnLocks(core.OwnTrees{Token: f.Login.Hash}, f.At))
 	}
 	if err := restored.Check(); err != nil {
 		t.Error(err)

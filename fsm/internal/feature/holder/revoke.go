@@ -14,10 +14,10 @@ const causeHolder = "holder"
 // accessors that are unknown or foreign; Result.Count is the number of the others.
 type RevokeOwn struct {
 	Caller  core.Caller      `cbor:"1,keyasint"`
-	Entity  bool             `cbor:"2,keyasint,omitempty"` // see OwnScope
+	Entity  bool             `cbor:"2,keyasint,omitempty"` // see OwnTrees
 	Targets []token.Accessor `cbor:"3,keyasint"`
 	// Unadopted is the filter of the request. It also bars its matches among the tokens that the old server
-	// of a migration has issued to the caller's entity, if the scope includes that. Since MigrationVersion.
+	// of a migration has issued to the caller's entity, if the field Entity is set. Since MigrationVersion.
 	Unadopted string `cbor:"4,keyasint,omitempty"`
 	// UsedUp names used-up tokens, which lose their remembered answers. Since ProofVersion.
 	UsedUp []token.Accessor `cbor:"5,keyasint,omitempty"`

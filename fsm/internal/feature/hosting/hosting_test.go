@@ -200,7 +200,7 @@ func TestUnansweredIntentsStayUntilTheyAreDismissed(t *testing.T) {
 
 func TestFullQuotaRefusesOnlyThePathsThatLend(t *testing.T) {
 	f := newFixture(t)
-	f.MustApply(f.LeaseQuota("q", quota.Scope{Mount: ldap.Path}, 1, 0))
+	f.MustApply(f.LeaseQuota("q", quota.Selector{Mount: ldap.Path}, 1, 0))
 	f.caller = f.Root
 	f.MustApply(f.begin("ldap/creds/r/1"))
 	f.MustApply(f.lend("ldap/creds/r/1"))

@@ -158,7 +158,7 @@ func TestRevokingALeaseRevokesItsCertificate(t *testing.T) {
 	a.SnapshotAndRestore()
 	a.MustApply(&leases.RevokeLease{Caller: a.As(a.Root), ID: "pki/issue/web/a"})
 	a.WantListed("a")
-	if r, _ := search.New(a.M.Freeze(), a.At).Preview(search.Scope{Prefixes: []string{"pki/issue"}}, a.Root); r.Certificates != 2 {
+	if r, _ := search.New(a.M.Freeze(), a.At).Preview(search.RevocationTargets{Prefixes: []string{"pki/issue"}}, a.Root); r.Certificates != 2 {
 		t.Errorf("the preview counts %d certificates, want 2", r.Certificates)
 	}
 	a.MustApply(&core.RevokePrefix{Caller: a.As(a.Root), Prefix: "pki/issue"})
@@ -313,7 +313,7 @@ func TestTiedCertificatesCountForQuotas(t *testing.T) {
 	a.IssueMany(holder, n)
 	// The recount takes two entries, and ties begin and end before and behind its cursor.
 	a.MustApplyAll([]core.Command{
-		a.LeaseQuota("q", quota.Scope{Mount: "pki/"}, n+1, 0), a.Revoke("00000"), a.Revoke(fmt.Sprintf("%05d", n-1)),
+		a.LeaseQuota("q", quota.Selector{Mount: "pki/"}, n+1, 0), a.Revoke("00000"), a.Revoke(fmt.Sprintf("%05d", n-1)),
 		a.IssueTied(holder, "0"), a.IssueTied(holder, "z"), a.IssueLeased(holder, "leased"),
 	})
 	a.MustApply(a.Issue(holder, "free"))
@@ -410,7 +410,7 @@ func TestRevocationReportCountsCertificates(t *testing.T) {
 	})
 	const text = `path == "auth/token/create"`
 	f, _ := filter.Parse(text)
-	preview, _ := search.New(a.M.Freeze(), a.At).Preview(search.Scope{Filter: f}, a.Root)
+	preview, _ := search.New(a.M.Freeze(), a.At).Preview(search.RevocationTargets{Filter: f}, a.Root)
 	r := a.MustApply(&search.RevokeByFilter{Caller: a.As(a.Root), Filter: text, Dialect: a.M.FilterDialect()})
 	if report, _ := r.RevocationReport(); preview.Certificates != 2 || report.Certificates != 2 {
 		t.Errorf("the preview counts %d certificates and the report %d, want 2", preview.Certificates, report.Certificates)

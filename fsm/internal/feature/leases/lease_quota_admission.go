@@ -83,7 +83,7 @@ func (qs *LeaseQuotas) Excess(subjects ...leasecount.Subject) *QuotaExcess {
 // excessOf returns nil if a counter has the needed room. The limit of a quota that was deleted or
 // moved is zero during the recount, and refuses nothing.
 func (qs *LeaseQuotas) excessOf(c *leasecount.Counter, s leasecount.Subject, needed int) *QuotaExcess {
-	q := qs.byScope[c.Key.Scope]
+	q := qs.bySelector[c.Key.Scope]
 	switch {
 	case !c.Key.PerEntity && q.Max > 0 && c.Total() > q.Max-needed:
 		return &QuotaExcess{Quota: q.Name, Limit: q.Max, Path: s.Path, cause: limitOfAll}

@@ -11,11 +11,11 @@ import (
 // PutLeaseQuota creates a lease count quota, or replaces the fields that are not nil. Apply merges
 // them, so that concurrent writes of different fields lose nothing.
 type PutLeaseQuota struct {
-	Caller       core.Caller  `cbor:"1,keyasint"`
-	Name         string       `cbor:"2,keyasint"`
-	Scope        *quota.Scope `cbor:"3,keyasint,omitzero"`
-	Max          *int         `cbor:"4,keyasint,omitzero"`
-	MaxPerEntity *int         `cbor:"5,keyasint,omitzero"`
+	Caller       core.Caller     `cbor:"1,keyasint"`
+	Name         string          `cbor:"2,keyasint"`
+	Scope        *quota.Selector `cbor:"3,keyasint,omitzero"`
+	Max          *int            `cbor:"4,keyasint,omitzero"`
+	MaxPerEntity *int            `cbor:"5,keyasint,omitzero"`
 	// Update tells that the proposer found the quota. If it was deleted since, a write without Scope
 	// would otherwise create a global one.
 	Update bool `cbor:"6,keyasint,omitempty"`
@@ -40,11 +40,11 @@ func (*PutLeaseQuota) Growth(*core.Machine) core.Growth { return core.UpkeepGrow
 func (c *PutLeaseQuota) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 	qs := QuotasOf(m)
 	q := c.Merged(ordered.At(qs.byName, c.Name))
-	switch other, taken := qs.byScope[leasecount.Folded(q.Scope)]; {
-	case !q.Valid() || !m.ValidQuotaScope(q.Scope):
+	switch other, taken := qs.bySelector[leasecount.Folded(q.Scope)]; {
+	case !q.Valid() || !m.ValidQuotaSelector(q.Scope):
 		return core.Refuse(core.Invalid, refusal.InvalidQuota)
 	case taken && other.Name != q.Name:
-		return core.Refuse(core.Invalid, refusal.QuotaScopeTaken, other.Name)
+		return core.Refuse(core.Invalid, refusal.QuotaSelectorTaken, other.Name)
 	case !c.Update && ordered.Len(qs.byName) >= quota.MaxQuotas:
 		return core.Refuse(core.Invalid, refusal.TooManyQuotas, quota.MaxQuotas)
 	}

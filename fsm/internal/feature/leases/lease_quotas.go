@@ -14,9 +14,9 @@ import (
 
 // LeaseQuotas holds the quotas that limit the number of service tokens and leases (P15).
 type LeaseQuotas struct {
-	byName  ordered.Tree[leasecount.Quota]
-	byScope map[quota.Scope]leasecount.Quota // by folded scope
-	counts  quotacount.Counts
+	byName     ordered.Tree[leasecount.Quota]
+	bySelector map[quota.Selector]leasecount.Quota // by folded selector
+	counts     quotacount.Counts
 	// violations counts the refusals of each quota, for monitoring only: no snapshot contains it.
 	violations map[string]uint64
 	restored   recountRow // from its row until link
@@ -90,15 +90,15 @@ func (qs *LeaseQuotas) Sweep(*core.Machine) { qs.counts.Advance() }
 
 // changed follows a change of byName.
 func (qs *LeaseQuotas) changed() {
-	qs.indexScopes()
+	qs.indexSelectors()
 	maps.DeleteFunc(qs.violations, func(name string, _ uint64) bool { return ordered.At(qs.byName, name).Name == "" })
 	qs.counts.SetKeys(qs.keys())
 }
 
-func (qs *LeaseQuotas) indexScopes() {
-	qs.byScope = make(map[quota.Scope]leasecount.Quota, ordered.Len(qs.byName))
+func (qs *LeaseQuotas) indexSelectors() {
+	qs.bySelector = make(map[quota.Selector]leasecount.Quota, ordered.Len(qs.byName))
 	for _, q := range ordered.All(qs.byName) {
-		qs.byScope[leasecount.Folded(q.Scope)] = q
+		qs.bySelector[leasecount.Folded(q.Scope)] = q
 	}
 }
 
@@ -112,13 +112,13 @@ func (qs *LeaseQuotas) keys() (keys []leasecount.Key) {
 
 // Check verifies the quotas, and counts all tokens and leases again.
 func (qs *LeaseQuotas) Check(m *core.Machine) error {
-	if n := ordered.Len(qs.byName); n != len(qs.byScope) || n > quota.MaxQuotas ||
+	if n := ordered.Len(qs.byName); n != len(qs.bySelector) || n > quota.MaxQuotas ||
 		n > 0 && !m.Meta.Supports(core.QuotaVersion) {
 		return fmt.Errorf("%d lease count quotas with %d scopes at cluster version %d",
-			n, len(qs.byScope), m.Meta.Version)
+			n, len(qs.bySelector), m.Meta.Version)
 	}
 	for name, q := range ordered.All(qs.byName) {
-		if q.Name != name || !q.Valid() || !m.ValidQuotaScope(q.Scope) {
+		if q.Name != name || !q.Valid() || !m.ValidQuotaSelector(q.Scope) {
 			return fmt.Errorf("lease count quota %q is invalid, or its mount is gone: %+v", name, q)
 		}
 	}
@@ -168,7 +168,7 @@ func (qs *LeaseQuotas) RowTypes(*core.Restorer) []core.RowType {
 
 func (qs *LeaseQuotas) Link(r *core.Restorer) error {
 	qs.counts = quotacount.New(qs.tokens.Forest, &Of(r.Machine).Table, &CertificatesOf(r.Machine).Table)
-	qs.indexScopes()
+	qs.indexSelectors()
 	if qs.restored.Steps == 0 {
 		qs.restored.Enforced = qs.keys()
 	}

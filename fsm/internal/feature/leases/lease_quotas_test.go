@@ -52,7 +52,7 @@ func TestLeaseQuotaFreesEveryEndedToken(t *testing.T) {
 			b.UpgradeCluster()
 			parent := b.CreateToken(b.Root, nil)
 			b.IssueLease(b.EnableLeaseMount("db/"), parent, "creds/a/1", "")
-			b.MustApply(b.LeaseQuota("q", quota.Scope{}, 3, 0))
+			b.MustApply(b.LeaseQuota("q", quota.Selector{}, 3, 0))
 			b.CreateToken(parent, nil)
 			b.WantRefused(core.TooMany, quotaExceeded, b.CreateCommand(parent, nil))
 			b.CreateToken(b.Root, func(r *token.Record) { r.Policies, r.Path = []string{policy.Root}, "auth/token/root" })
@@ -69,7 +69,7 @@ func TestLeaseQuotaWithAuditDevices(t *testing.T) {
 	t.Parallel()
 	b := fsmtest.NewAuditedFixture(t)
 	b.UpgradeCluster()
-	b.MustApply(b.LeaseQuota("q", quota.Scope{}, 2, 0))
+	b.MustApply(b.LeaseQuota("q", quota.Selector{}, 2, 0))
 	parent := b.CreateToken(b.Root, nil)
 	b.CreateToken(parent, nil)
 	b.MustApply(&core.RevokeToken{Caller: b.As(b.Root), Target: core.Target{Token: parent}})
@@ -84,7 +84,7 @@ func TestLeaseQuotaCountsIntents(t *testing.T) {
 	b := fsmtest.NewFixture(t)
 	b.UpgradeCluster()
 	mt := b.EnableLeaseMount("db/")
-	b.MustApply(b.LeaseQuota("q", quota.Scope{Mount: mt.Path}, 2, 0))
+	b.MustApply(b.LeaseQuota("q", quota.Selector{Mount: mt.Path}, 2, 0))
 	committed, abandoned := b.BeginLease(mt, b.Root, "creds/a/1"), b.BeginLease(mt, b.Root, "creds/a/2")
 	step, d := b.Draft(mt, b.Root, "creds/a/3", "")
 	b.WantRefused(core.TooMany, quotaExceeded, &leases.BeginLease{Step: step, Draft: d})
@@ -109,14 +109,14 @@ func TestMostSpecificLeaseQuotaCounts(t *testing.T) {
 	b.CreateToken(b.Root, nil)
 	b.IssueLeases(mt, b.Root, "creds/app/1", "creds/APP/2", "creds/apple/3", "creds/b/4", "other/5")
 	for name, suffix := range map[string]string{"mount": "", "exact": "creds/App", "long": "creds/a*", "short": "creds/*"} {
-		b.MustApply(b.LeaseQuota(name, quota.Scope{Mount: mt.Path, Suffix: suffix}, 9, 0))
+		b.MustApply(b.LeaseQuota(name, quota.Selector{Mount: mt.Path, Suffix: suffix}, 9, 0))
 	}
-	b.MustApply(b.LeaseQuota("global", quota.Scope{}, 1, 0))
+	b.MustApply(b.LeaseQuota("global", quota.Selector{}, 1, 0))
 	for name, want := range map[string]int{"global": 1, "mount": 1, "exact": 2, "long": 1, "short": 1} {
 		wantCounter(b, name, want)
 	}
 	b.IssueLease(mt, b.Root, "other/6", "")
-	b.WantRefused(core.Invalid, `"exact"`, b.LeaseQuota("twin", quota.Scope{Mount: mt.Path, Suffix: "creds/app"}, 1, 0))
+	b.WantRefused(core.Invalid, `"exact"`, b.LeaseQuota("twin", quota.Selector{Mount: mt.Path, Suffix: "creds/app"}, 1, 0))
 	b.MustApply(&leases.DeleteLeaseQuota{Caller: b.As(b.Root), Name: "exact"})
 	wantCounter(b, "long", 3)
 }
@@ -125,7 +125,7 @@ func TestLeaseQuotaFollowsMergedEntities(t *testing.T) {
 	t.Parallel()
 	b := fsmtest.NewFixture(t)
 	b.UpgradeCluster()
-	b.MustApply(b.LeaseQuota("each", quota.Scope{}, 0, 2))
+	b.MustApply(b.LeaseQuota("each", quota.Selector{}, 0, 2))
 	amyAt, bobAt := b.EnableAuthMount("a"), b.EnableAuthMount("b")
 	amy, bob := b.EntityLogin(amyAt, "amy"), b.EntityLogin(bobAt, "bob")
 	amyToken, bobToken := b.MustApply(amy).Token.Hash, b.MustApply(bob).Token.Hash
@@ -142,12 +142,12 @@ func TestLeaseQuotaFollowsMergedEntities(t *testing.T) {
 func TestLeaseQuotaWrites(t *testing.T) {
 	t.Parallel()
 	b := fsmtest.NewFixture(t)
-	b.WantRefused(core.Invalid, "cluster version 6", b.LeaseQuota("q", quota.Scope{}, 1, 0))
+	b.WantRefused(core.Invalid, "cluster version 6", b.LeaseQuota("q", quota.Selector{}, 1, 0))
 	b.UpgradeCluster()
 	mt := b.EnableLeaseMount("db/")
-	b.WantRefused(core.Invalid, "invalid", b.LeaseQuota("q", quota.Scope{}, 0, 0))
-	b.WantRefused(core.Invalid, "invalid", b.LeaseQuota("q", quota.Scope{Mount: "none/"}, 1, 0))
-	b.MustApply(b.LeaseQuota("q", quota.Scope{Mount: mt.Path}, 1, 0))
+	b.WantRefused(core.Invalid, "invalid", b.LeaseQuota("q", quota.Selector{}, 0, 0))
+	b.WantRefused(core.Invalid, "invalid", b.LeaseQuota("q", quota.Selector{Mount: "none/"}, 1, 0))
+	b.MustApply(b.LeaseQuota("q", quota.Selector{Mount: mt.Path}, 1, 0))
 	update := &leases.PutLeaseQuota{Caller: b.As(b.Root), Name: "q", Max: new(5), Update: true}
 	b.MustApply(update)
 	b.MustApply(&core.MoveMount{Caller: b.As(b.Root), From: mt.Path, To: "moved/"})
@@ -166,7 +166,7 @@ func TestRestoreBringsBackLeaseQuotas(t *testing.T) {
 	b := fsmtest.NewFixture(t)
 	b.UpgradeCluster()
 	mt := b.EnableLeaseMount("db/")
-	b.MustApply(b.LeaseQuota("q", quota.Scope{}, 3, 0))
+	b.MustApply(b.LeaseQuota("q", quota.Selector{}, 3, 0))
 	b.CreateToken(b.Root, nil)
 	backup := b.Clone()
 	b.IssueLease(mt, b.Root, "creds/a/1", "")
@@ -185,7 +185,7 @@ func TestRecountTakesTheSameStepsOnEveryReplica(t *testing.T) {
 	b := fsmtest.NewFixture(t)
 	b.UpgradeCluster()
 	mt := b.EnableLeaseMount("db/")
-	b.MustApply(b.LeaseQuota("old", quota.Scope{Mount: "sys/"}, 1, 0))
+	b.MustApply(b.LeaseQuota("old", quota.Selector{Mount: "sys/"}, 1, 0))
 	b.CreateToken(b.Root, func(r *token.Record) { r.Path = "sys/wrapping/wrap" })
 	for i := range tokens {
 		rec := token.Record{Hash: fsmtest.NthHash(i), Accessor: token.Accessor(fmt.Sprint("n", i)), Type: token.Service, Path: "auth/token/create"}
@@ -195,7 +195,7 @@ func TestRecountTakesTheSameStepsOnEveryReplica(t *testing.T) {
 	}
 	ids := b.IssueLeases(mt, b.Root, fsmtest.Numbered("creds/a/", count)...)
 	slices.Sort(ids)
-	b.ApplyEntry(b.LeaseQuota("new", quota.Scope{}, 1, 0))
+	b.ApplyEntry(b.LeaseQuota("new", quota.Selector{}, 1, 0))
 	replica := *b
 	replica.M = b.Clone()
 
@@ -225,7 +225,7 @@ func TestMovedLeaseQuotaAdmitsNothingDuringItsRecount(t *testing.T) {
 	t.Parallel()
 	b := fsmtest.NewFixture(t)
 	b.UpgradeCluster()
-	b.MustApply(b.LeaseQuota("q", quota.Scope{Mount: "auth/token/", Suffix: "create"}, 1, 0))
+	b.MustApply(b.LeaseQuota("q", quota.Selector{Mount: "auth/token/", Suffix: "create"}, 1, 0))
 	for i := range 3 * quotacount.TokenStep {
 		rec := token.Record{Hash: fsmtest.NthHash(i), Accessor: token.Accessor(fmt.Sprint("n", i)), Type: token.Service, Path: "auth/token/create-orphan"}
 		if _, r := b.M.InsertToken(&rec, 0, 0); r.Code != 0 {
@@ -233,7 +233,7 @@ func TestMovedLeaseQuotaAdmitsNothingDuringItsRecount(t *testing.T) {
 		}
 	}
 	results := b.ApplyEntry(
-		b.LeaseQuota("q", quota.Scope{Mount: "auth/token/"}, 1, 0),
+		b.LeaseQuota("q", quota.Selector{Mount: "auth/token/"}, 1, 0),
 		b.CreateCommand(b.Root, nil), b.CreateCommand(b.Root, func(r *token.Record) { r.Path = "sys/wrapping/wrap" }),
 	)
 	if results[1].Code != core.Unavailable || results[2].Code != 0 {

@@ -54,7 +54,7 @@ func (c *PutRateQuota) Conflicts(m *core.Machine) bool {
 func (*PutRateQuota) Growth(*core.Machine) core.Growth { return core.UpkeepGrowth }
 
 func (c *PutRateQuota) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
-	if !c.Quota.Valid() || !m.ValidQuotaScope(c.Quota.Scope) {
+	if !c.Quota.Valid() || !m.ValidQuotaSelector(c.Quota.Scope) {
 		return core.Refuse(core.Invalid, refusal.InvalidQuota)
 	}
 	if err := Of(m).set.Put(c.Quota); err != nil {
@@ -125,7 +125,7 @@ func moveQuotas(m *core.Machine, from, to string) {
 	}
 }
 
-func (qs *RateQuotas) Check(m *core.Machine) error { return qs.set.Check(m.ValidQuotaScope) }
+func (qs *RateQuotas) Check(m *core.Machine) error { return qs.set.Check(m.ValidQuotaSelector) }
 
 // BelongsTo lets a restore take the quotas of the snapshot, which belong to its mounts.
 func (*RateQuotas) BelongsTo() core.Side { return core.Data }

@@ -250,7 +250,7 @@ func TestALoginMethodReturnsWithItsLimits(t *testing.T) {
 	_, amy := b.LogIn(mt, "amy", "contractors")
 	_, bob := b.LogIn(mt, "bob", "contractors")
 	_, eve := b.LogIn(mt, "eve", "contractors")
-	b.MustApply(b.LeaseQuota("logins", quota.Scope{Mount: mt.Path}, 5, 0))
+	b.MustApply(b.LeaseQuota("logins", quota.Selector{Mount: mt.Path}, 5, 0))
 	l := afterMistake(b, &core.DisableMount{Path: mt.Path})
 
 	// This write drops the key of the unlinked group from the entity.

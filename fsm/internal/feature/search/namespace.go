@@ -29,11 +29,11 @@ func (c *confinement) admits(sourcePath string) bool {
 	return c == nil || c.namespaces.Reaches(c.home, namespace.Of(sourcePath))
 }
 
-// qualify turns the paths of a scope into keys.
-func (c *confinement) qualify(scope *Scope) {
+// qualify turns the paths of the targets into keys.
+func (c *confinement) qualify(targets *RevocationTargets) {
 	if c != nil {
-		scope.Prefixes = c.home.Keys(scope.Prefixes)
-		c.home.Qualify(&scope.Lease)
+		targets.Prefixes = c.home.Keys(targets.Prefixes)
+		c.home.Qualify(&targets.Lease)
 	}
 }
 

@@ -17,28 +17,28 @@ const (
 	MaxReportText  = 16 << 10 // bytes of all paths, of all policies, and of the sample
 )
 
-// Preview returns the effect that revoking the scope would have. caller is the requesting token.
-func (s *Search) Preview(scope Scope, caller token.Hash) (core.RevocationReport, error) {
-	revoked, err := s.revocationOf(&scope)
+// Preview returns the effect that revoking the targets would have. caller is the requesting token.
+func (s *Search) Preview(targets RevocationTargets, caller token.Hash) (core.RevocationReport, error) {
+	revoked, err := s.revocationOf(&targets)
 	if err != nil {
 		return core.RevocationReport{}, err
 	}
 	report := s.reportTokens(revoked)
-	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &scope)
-	report.Certificates = s.countCertificates(revoked, &scope)
+	report.IncludesCaller, report.Leases = revoked.HasHash(caller), s.countLeases(revoked, &targets)
+	report.Certificates = s.countCertificates(revoked, &targets)
 	return report, nil
 }
 
-// Targets returns the tokens that the revocation of a scope would end.
-func (s *Search) Targets(scope Scope) (*forest.Selection, error) {
-	revoked, err := s.revocationOf(&scope)
+// Targets returns the tokens that the revocation of the targets would end.
+func (s *Search) Targets(targets RevocationTargets) (*forest.Selection, error) {
+	revoked, err := s.revocationOf(&targets)
 	return revoked.Selection, err
 }
 
-func (s *Search) revocationOf(scope *Scope) (*forest.Revocation, error) {
+func (s *Search) revocationOf(targets *RevocationTargets) (*forest.Revocation, error) {
 	revoked := s.View.NewRevocation(core.MaxReportSample)
-	err := s.addScope(revoked.Selection, scope)
-	if err == nil && !scope.KeepChildren {
+	err := s.addTargets(revoked.Selection, targets)
+	if err == nil && !targets.KeepChildren {
 		revoked.AddDescendants()
 	}
 	return revoked, err
@@ -94,13 +94,13 @@ func boundedCounts(names []forest.NameCount) map[string]uint64 {
 	return counts
 }
 
-// countLeases counts the live leases that are in scope or belong to a revoked token.
-func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[string]uint64 {
+// countLeases counts the live leases that are targets or belong to a revoked token.
+func (s *Search) countLeases(revoked *forest.Revocation, targets *RevocationTargets) map[string]uint64 {
 	counts, paths, byOwner := map[string]uint64{}, map[string]string{}, map[token.Hash][]*lease.Lease{}
-	inScope := func(l *lease.Lease) bool { return l.ID == scope.Lease || scope.coversPath(l.ID) }
-	anyInScope := false
+	isTarget := func(l *lease.Lease) bool { return l.ID == targets.Lease || targets.coversPath(l.ID) }
+	anyTarget := false
 	s.leases.Walk("", "", func(l *lease.Lease) bool {
-		byOwner[l.Owner], anyInScope = append(byOwner[l.Owner], l), anyInScope || inScope(l)
+		byOwner[l.Owner], anyTarget = append(byOwner[l.Owner], l), anyTarget || isTarget(l)
 		return true
 	})
 	if len(byOwner) == 0 {
@@ -110,7 +110,7 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 		paths[mt.UUID] = mt.Path
 	}
 	candidates := revoked.All
-	if anyInScope {
+	if anyTarget {
 		candidates = s.View.Tokens
 	} else if s.find != nil {
 		candidates = func(yield func(forest.Ref) bool) {
@@ -123,7 +123,7 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 	}
 	for ref := range candidates {
 		for _, l := range byOwner[s.View.Hash(ref)] {
-			if (revoked.Has(ref) || inScope(l)) && s.leases.Holds(l, s.Env.Now) {
+			if (revoked.Has(ref) || isTarget(l)) && s.leases.Holds(l, s.Env.Now) {
 				counts[paths[l.Mount]]++
 			}
 		}
@@ -132,8 +132,8 @@ func (s *Search) countLeases(revoked *forest.Revocation, scope *Scope) map[strin
 }
 
 // countCertificates counts the good certificates that are tied to a revoked token, or whose lease is in
-// scope.
-func (s *Search) countCertificates(revoked *forest.Revocation, scope *Scope) (n uint64) {
+// targets.
+func (s *Search) countCertificates(revoked *forest.Revocation, targets *RevocationTargets) (n uint64) {
 	ties := map[token.Hash]uint64{}
 	for h := range s.certificates.Holders {
 		if h.Ended == 0 {
@@ -149,19 +149,19 @@ func (s *Search) countCertificates(revoked *forest.Revocation, scope *Scope) (n 
 				n += count
 			}
 		}
-		return n // the scope of a command has no leases
+		return n // the targets of a command have no leases
 	}
 	for ref := range revoked.All {
 		h := s.View.Hash(ref)
 		n += ties[h]
 		delete(ties, h)
 	}
-	if len(scope.Prefixes) == 0 && scope.Lease == "" {
+	if len(targets.Prefixes) == 0 && targets.Lease == "" {
 		return n
 	}
 	for c := range s.certificates.Tied {
-		ofLease := c.Lease() != "" && (c.Lease() == scope.Lease || scope.coversPath(c.Lease()))
-		if (ofLease || scope.coversPath(c.Path())) && ties[s.certificates.Holder(c.Holder()).Token] > 0 {
+		ofLease := c.Lease() != "" && (c.Lease() == targets.Lease || targets.coversPath(c.Lease()))
+		if (ofLease || targets.coversPath(c.Path())) && ties[s.certificates.Holder(c.Holder()).Token] > 0 {
 			n++
 		}
 	}

@@ -58,7 +58,8 @@ func (c *RevokeByFilter) Apply(m *core.Machine, x *core.ApplyContext) core.Resul
 	report := s.reportTokens(revoked)
 	report.IncludesCaller, report.LeasesUncounted = revoked.Has(x.Caller), leases.Of(m).TooManyToReport()
 	if !report.LeasesUncounted {
-		report.Leases, report.Certificates = s.countLeases(revoked, &Scope{}), s.countCertificates(revoked, &Scope{})
+		report.Leases = s.countLeases(revoked, &RevocationTargets{})
+		report.Certificates = s.countCertificates(revoked, &RevocationTargets{})
 	}
 	m.Tokens.Forest.SetRevocations().Add(revoked)
 	recent := core.RecentRevocation{Filter: c.Filter, Dialect: c.Dialect, Bounded: f.Bounded()}

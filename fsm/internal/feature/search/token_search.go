@@ -177,8 +177,8 @@ func (s *Search) Lineage(a token.Accessor, limit int) (tokens []core.ListedToken
 	return tokens
 }
 
-// Scope names the direct targets of a revocation. The targets of its fields add up.
-type Scope struct {
+// RevocationTargets names the direct targets of a revocation. The selections of its fields add up.
+type RevocationTargets struct {
 	Filter   *filter.Filter // nil selects nothing
 	Accessor token.Accessor
 	Prefixes []string // as in RevokePrefix, without trailing slashes
@@ -190,28 +190,28 @@ type Scope struct {
 }
 
 // coversPath reports whether a source path or lease ID is at or below one of the prefixes.
-func (sc *Scope) coversPath(path string) bool {
-	return slices.ContainsFunc(sc.Prefixes, func(prefix string) bool { return core.IsAtOrBelow(path, prefix) })
+func (t *RevocationTargets) coversPath(path string) bool {
+	return slices.ContainsFunc(t.Prefixes, func(prefix string) bool { return core.IsAtOrBelow(path, prefix) })
 }
 
-// addScope also turns the paths of the scope into keys.
-func (s *Search) addScope(targets *forest.Selection, scope *Scope) error {
-	s.within.qualify(scope)
-	if scope.Filter != nil {
-		if err := s.addMatches(targets, scope.Filter); err != nil {
+// addTargets also turns the paths of the targets into keys.
+func (s *Search) addTargets(selected *forest.Selection, targets *RevocationTargets) error {
+	s.within.qualify(targets)
+	if targets.Filter != nil {
+		if err := s.addMatches(selected, targets.Filter); err != nil {
 			return err
 		}
 	}
-	if scope.Accessor != "" {
-		if ref := s.View.FindAccessor(scope.Accessor); ref != 0 {
-			targets.Add(ref)
+	if targets.Accessor != "" {
+		if ref := s.View.FindAccessor(targets.Accessor); ref != 0 {
+			selected.Add(ref)
 		}
 	}
-	for _, prefix := range scope.Prefixes {
+	for _, prefix := range targets.Prefixes {
 		for path, refs := range s.View.Paths(prefix) {
-			if scope.coversPath(path) {
+			if targets.coversPath(path) {
 				for ref := range refs {
-					targets.Add(ref)
+					selected.Add(ref)
 				}
 			}
 		}
@@ -222,11 +222,11 @@ func (s *Search) addScope(targets *forest.Selection, scope *Scope) error {
 // MaxBranches is the largest number of branches in a TreeStats.
 const MaxBranches = 10_000
 
-// TreeStats measures the trees of the tokens in scope. It describes at most limit branches, down to
+// TreeStats measures the trees of the targets. It describes at most limit branches, down to
 // depth levels below their tops.
-func (s *Search) TreeStats(scope Scope, limit, depth int) (forest.TreeStats, error) {
+func (s *Search) TreeStats(targets RevocationTargets, limit, depth int) (forest.TreeStats, error) {
 	tops := s.View.NewSelection()
-	if err := s.addScope(tops, &scope); err != nil {
+	if err := s.addTargets(tops, &targets); err != nil {
 		return forest.TreeStats{}, err
 	}
 	return s.View.TreeStatsToDepth(slices.Collect(tops.All), limit, depth), nil

@@ -95,7 +95,7 @@ func BenchmarkSearch(b *testing.B) {
 	}
 	b.Run("tree", func(b *testing.B) {
 		for b.Loop() {
-			if _, err := search.New(m.Freeze(), 0).TreeStats(search.Scope{Accessor: "root"}, 100, 1); err != nil {
+			if _, err := search.New(m.Freeze(), 0).TreeStats(search.RevocationTargets{Accessor: "root"}, 100, 1); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -49,7 +49,7 @@ func (w *Watch) hasOvertaken(m *core.Machine, c core.Command) bool {
 		_, h, ok := core.ParseLeaseID(c.ID)
 		return ok && returned(h)
 	case *holder.RevokeOwn:
-		own, complete := ts.OwnTokens(core.OwnScope{Token: c.Caller.Token, Entity: c.Entity}, "", m.Meta.At)
+		own, complete := ts.OwnTokens(core.OwnTrees{Token: c.Caller.Token, Entity: c.Entity}, "", m.Meta.At)
 		return !complete || slices.ContainsFunc(own, func(t forest.Member) bool { return returned(t.Hash) })
 	}
 	return false

@@ -13,13 +13,13 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// scopeFields are the fields of every type of quotas. type has no effect, as in Vault.
-var scopeFields = engine.Fields{
+// selectorFields are the fields of every type of quotas. type has no effect, as in Vault.
+var selectorFields = engine.Fields{
 	"type": engine.Text, "path": engine.Text, "role": engine.Text, "inheritable": engine.Boolean,
 }
 
-// scopeData is the part of a response that every type of quotas has.
-type scopeData struct {
+// selectorData is the part of a response that every type of quotas has.
+type selectorData struct {
 	Type        string `json:"type"`
 	Name        string `json:"name"`
 	Path        string `json:"path"`
@@ -27,8 +27,8 @@ type scopeData struct {
 	Inheritable bool   `json:"inheritable"`
 }
 
-func describeScope(kind, name string, s quota.Scope) scopeData {
-	return scopeData{Type: kind, Name: name, Path: s.Path(), Role: s.Role, Inheritable: s.Global()}
+func describeSelector(kind, name string, s quota.Selector) selectorData {
+	return selectorData{Type: kind, Name: name, Path: s.Path(), Role: s.Role, Inheritable: s.Global()}
 }
 
 var namePattern = regexp.MustCompile(`^\w([\w.-]*\w)?$`)
@@ -43,11 +43,11 @@ func readName(rq *request.Context) (string, error) {
 	return name, nil
 }
 
-// readScope returns the scope of a write. old is that of the stored quota. It stays without the
+// readSelector returns the selector of a write. old is that of the stored quota. It stays without the
 // field path, and its role stays without the field role unless the path changes.
-func readScope(rq *request.Context, old quota.Scope) (s quota.Scope, err error) {
+func readSelector(rq *request.Context, old quota.Selector) (s quota.Selector, err error) {
 	if s = old; rq.Fields.Has("path") {
-		if s, err = scopeOfPath(rq, rq.Fields.Text("path")); err != nil {
+		if s, err = selectorOfPath(rq, rq.Fields.Text("path")); err != nil {
 			return s, err
 		}
 	}
@@ -66,8 +66,8 @@ func readScope(rq *request.Context, old quota.Scope) (s quota.Scope, err error) 
 	return s, nil
 }
 
-// scopeOfPath splits a path into its mount and the rest.
-func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
+// selectorOfPath splits a path into its mount and the rest.
+func selectorOfPath(rq *request.Context, path string) (s quota.Selector, err error) {
 	if path = strings.Trim(path, "/"); path == "" {
 		return s, nil
 	}
@@ -88,7 +88,7 @@ func scopeOfPath(rq *request.Context, path string) (s quota.Scope, err error) {
 	return s, nil
 }
 
-func checkRole(rq *request.Context, s quota.Scope) error {
+func checkRole(rq *request.Context, s quota.Selector) error {
 	mt := rq.Scope().MountOf(s.Mount)
 	switch {
 	case s.Suffix != "":
@@ -107,7 +107,7 @@ func checkRole(rq *request.Context, s quota.Scope) error {
 }
 
 // warnIfShared warns of a quota that counts the requests of existing teams together.
-func warnIfShared(rq *request.Context, kind, name string, s quota.Scope) {
+func warnIfShared(rq *request.Context, kind, name string, s quota.Selector) {
 	if s.Global() && rq.State.Namespaces.HasChildren(namespace.Root) {
 		rq.Advise("%s", request.DescribeSharedQuotas(kind+"/"+name))
 	}

@@ -39,7 +39,7 @@ func MovingQuotas(move func(m *Machine, from, to string)) func(*Machine, mount.M
 	}
 }
 
-// QuotaMount returns the value of quota.Scope.Mount for a path that ends with a slash, or "" if no
+// QuotaMount returns the value of quota.Selector.Mount for a path that ends with a slash, or "" if no
 // mount serves the path.
 func (m *Machine) QuotaMount(path string) string {
 	if mt, ok := m.Mounts.Containing(path); ok {
@@ -53,7 +53,7 @@ func (m *Machine) QuotaMount(path string) string {
 	return ""
 }
 
-// ValidQuotaScope reports whether a scope is valid and its mount exists.
-func (m *Machine) ValidQuotaScope(s quota.Scope) bool {
+// ValidQuotaSelector reports whether a selector is valid and its mount exists.
+func (m *Machine) ValidQuotaSelector(s quota.Selector) bool {
 	return s.Valid() && m.QuotaMount(s.Mount) == s.Mount
 }
