@@ -20,16 +20,25 @@ func (f *Forest) Alive(r Ref, now token.Instant) bool {
 	if n.state != Active || n.expired(now) {
 		return false
 	}
-	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 && !f.deadlines.anyDue(now) {
+	if f.noneRevoked() && !f.deadlines.anyDue(now) {
 		return true
 	}
 	return f.ancestorsAlive(r, now)
 }
 
+// noneRevoked reports whether all revocations are complete: nothing waits to be marked or reclaimed.
+func (f *Forest) noneRevoked() bool {
+	return f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0
+}
+
 // ancestorsAlive checks every token from r up to its root. If now is 0, it ignores deadlines.
 func (f *Forest) ancestorsAlive(r Ref, now token.Instant) bool {
-	for n := f.nodes.get(r); ; {
-		if n.state != Active || n.expired(now) || f.paths.isDead(n.path) || f.revoked.has(r) {
+	n := f.nodes.get(r)
+	for {
+		if n.state != Active || n.expired(now) {
+			return false
+		}
+		if f.paths.isDead(n.path) || f.revoked.has(r) { // revoked by prefix, or as a member of a set
 			return false
 		}
 		if n.parent == 0 {
@@ -76,12 +85,17 @@ func (f *Forest) CountAliveWithin(now token.Instant, most int) (uint64, bool) {
 // the trees.
 func (f *Forest) WalkAlive(now token.Instant, yield func(Ref) bool) {
 	dead, n := f.deadTokens(now, f.Len())
-	f.Walk(func(r Ref) bool { return n > 0 && dead.has(r) || yield(r) })
+	f.Walk(func(r Ref) bool {
+		if n > 0 && dead.has(r) {
+			return true
+		}
+		return yield(r)
+	})
 }
 
 // deadTokens returns the set of dead tokens and its size. It stops when the size exceeds most.
 func (f *Forest) deadTokens(now token.Instant, most int) (refSet, int) {
-	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 && !f.deadlines.anyDue(now) {
+	if f.noneRevoked() && !f.deadlines.anyDue(now) {
 		return nil, 0
 	}
 	set := make(refSet, arenaSize(&f.nodes.arena)/64)
@@ -96,7 +110,8 @@ func (f *Forest) deadTokens(now token.Instant, most int) (refSet, int) {
 		}
 	}
 	for i := range f.paths.revocations {
-		f.paths.order.walkFrom(f.paths.revocations[i].Prefix, f.paths.revocations[i].After, func(path uint32) bool {
+		pending := &f.paths.revocations[i]
+		f.paths.order.walkFrom(pending.Prefix, pending.After, func(path uint32) bool {
 			if f.paths.isDead(path) {
 				for r := f.paths.at(path).first; r != 0 && n <= most; r = f.nodes.detail(r).source.older {
 					n += set.addTree(&f.nodes, r, most-n)
@@ -140,7 +155,8 @@ func (s refSet) batches(yield func([]uint32) bool) {
 		for ; word != 0; word &= word - 1 {
 			batch = append(batch, uint32(i*64+bits.TrailingZeros64(word)))
 		}
-		if len(batch) >= size || i == len(s)-1 && len(batch) > 0 {
+		isLast := i == len(s)-1
+		if len(batch) >= size || (isLast && len(batch) > 0) {
 			if !yield(batch) {
 				return
 			}
@@ -186,7 +202,8 @@ func (s refSet) addTree(nodes *nodeTable, root Ref, most int) int {
 	for r := root; ; {
 		if !s.has(r) {
 			s.add(r)
-			if added++; added > most {
+			added++
+			if added > most {
 				return added
 			}
 			if child := nodes.detail(r).links.child; child != 0 && nodes.get(r).state != Orphaning {

@@ -3,17 +3,21 @@ package forest
 import "slices"
 
 // Attach makes an orphan the newest child of parent. Both must be alive, and tree is the result of
-// SubtreesWithin for the orphan. Its tokens keep their Refs and their order, but get new creation
-// numbers, because children must follow their parents. The covered sets of locks are updated in place.
-// inherits tells which of them lock the parent.
+// SubtreesWithin for the orphan. The tokens of the tree keep their Refs and their order, but get new
+// creation numbers, because children must follow their parents. Attach updates the covered sets of
+// the locks in place. inherits reports whether a lock suspends the parent.
 //
 // Attach returns false and changes nothing if parent is in the tree, or while a revocation still
 // depends on the old links or numbers.
 func (f *Forest) Attach(tree []Ref, parent Ref, locks []*Lock, inherits func(*Lock) bool) bool {
 	top := tree[0]
-	if f.nodes.get(top).parent != 0 || slices.ContainsFunc(tree, func(r Ref) bool {
+	if f.nodes.get(top).parent != 0 { // still linked to the revoked parent that has orphaned it
+		return false
+	}
+	preventsMove := func(r Ref) bool {
 		return r == parent || f.revoked.has(r) || f.paths.isDead(f.nodes.get(r).path)
-	}) {
+	}
+	if slices.ContainsFunc(tree, preventsMove) {
 		return false
 	}
 	new(f.unfrozen()).SortByCreation(tree)
@@ -21,10 +25,14 @@ func (f *Forest) Attach(tree []Ref, parent Ref, locks []*Lock, inherits func(*Lo
 	f.owners.remove(top)
 	f.owners.update(top, f.owners.entityOf(top))
 	for _, r := range tree {
-		before, above := *f.nodes.get(r), f.Parent(r)
+		before := *f.nodes.get(r)
+		above := f.Parent(r)
 		f.renumber(r)
 		for _, l := range locks {
-			if l.Covered.has(r, &before) || r == top && inherits(l) || above != 0 && l.Covered.has(above, f.nodes.get(above)) {
+			switch {
+			case l.Covered.has(r, &before), // under its former number
+				r == top && inherits(l),
+				above != 0 && l.Covered.has(above, f.nodes.get(above)):
 				*l = l.Covering(f.Token(r))
 			}
 		}

@@ -63,7 +63,7 @@ func (b *Batch) Append(row *TokenRow, repeated bool) error {
 	}
 	rec := &row.Record
 	long := len(rec.Accessor) > token.AccessorLength // then it is part of the properties
-	if n := len(b.properties); !repeated || long || n == 0 || b.properties[n-1].longAccessor {
+	if !repeated || long || !b.canShareLastProperties() {
 		p := batchProperties{
 			start: len(b.encodings), labels: labelsOf(rec), entity: firstEntity(rec.Login), longAccessor: long,
 		}
@@ -76,15 +76,27 @@ func (b *Batch) Append(row *TokenRow, repeated bool) error {
 	r := &b.rows[len(b.rows)-1]
 	r.node.copyFrom(rec, &r.detail, row.Seq, row.State)
 	r.node.properties = uint32(len(b.properties) - 1)
-	if r.node.flags.ttlOmitted = b.properties[r.node.properties].ttlOmitted; r.node.flags.ttlOmitted {
+	r.node.flags.ttlOmitted = b.properties[r.node.properties].ttlOmitted
+	if r.node.flags.ttlOmitted {
 		r.ttlOffset = rec.TTL - rec.LeaseTTL
 	}
-	r.accessor, r.path, r.parent, r.origin = rec.Accessor, rec.Path, rec.Parent, rec.Login.Origin
-	if r.orphan = !row.FormerParent.IsZero(); r.orphan {
+	r.accessor = rec.Accessor
+	r.path = rec.Path
+	r.origin = rec.Login.Origin
+	r.parent = rec.Parent
+	r.orphan = !row.FormerParent.IsZero()
+	if r.orphan {
 		r.parent = row.FormerParent
 	}
-	r.lastUsed, r.queuePosition, r.pathQueuePosition = row.LastUsed, row.QueuePosition, row.PathQueuePosition
+	r.lastUsed = row.LastUsed
+	r.queuePosition, r.pathQueuePosition = row.QueuePosition, row.PathQueuePosition
 	return nil
+}
+
+// canShareLastProperties reports whether there is a previous row whose properties hold no accessor.
+func (b *Batch) canShareLastProperties() bool {
+	n := len(b.properties)
+	return n > 0 && !b.properties[n-1].longAccessor
 }
 
 // check returns an error if the row is invalid in any forest.

@@ -93,12 +93,15 @@ func (w *BoundedWalk) add(r Ref, end token.Instant) {
 	if w.seen[r] {
 		return
 	}
-	if w.bounds.Tokens--; w.exhausted() {
+	w.bounds.Tokens--
+	if w.exhausted() {
 		return
 	}
 	t := w.forest.Token(r)
 	m := Member{
 		Token: t.Copy(), Hash: t.Hash(), Seq: w.forest.nodes.get(r).seq, End: end, LastUsed: t.LastUsed(), ref: r,
 	}
-	w.seen[r], w.members, w.bounds.Bytes = true, append(w.members, m), w.bounds.Bytes-m.Token.Size()
+	w.seen[r] = true
+	w.members = append(w.members, m)
+	w.bounds.Bytes -= m.Token.Size()
 }

@@ -60,7 +60,8 @@ func (d *deadlines) set(r Ref, deadline token.Instant) {
 		d.heap.grow(d.heap.len + 1)
 		*place = uint32(d.heap.len)
 	}
-	d.place(int(*place)-1, deadlineEntry{deadline, binary.BigEndian.Uint32(d.hashOf(r)[:]), r})
+	prefix := binary.BigEndian.Uint32(d.hashOf(r)[:])
+	d.place(int(*place)-1, deadlineEntry{deadline, prefix, r})
 }
 
 // remove deletes the entry of r, if there is one.
@@ -150,5 +151,8 @@ func (d *deadlines) has(r Ref, deadline token.Instant) bool {
 		return false
 	}
 	e := d.heap.at(i)
-	return e.ref == r && e.deadline == deadline && (i == 0 || d.less(d.heap.at((i-1)/4), e))
+	if e.ref != r || e.deadline != deadline {
+		return false
+	}
+	return i == 0 || d.less(d.heap.at((i-1)/4), e)
 }

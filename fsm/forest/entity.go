@@ -20,16 +20,18 @@ func (f *Forest) InheritEntities() (changed int) {
 		if inherited.IsZero() {
 			continue
 		}
-		for pending = append(pending, root); len(pending) > 0; {
+		pending = append(pending, root)
+		for len(pending) > 0 {
 			r := pending[len(pending)-1]
 			pending = pending[:len(pending)-1]
 			if f.Token(r).Login().IsZero() {
 				f.setLogin(r, inherited)
 				changed++
 			}
-			for child := f.nodes.detail(r).links.child; child != 0 &&
-				f.Parent(child) != 0; child = f.nodes.detail(child).links.older {
+			child := f.nodes.detail(r).links.child
+			for child != 0 && f.Parent(child) != 0 { // the children of an orphaning token are roots
 				pending = append(pending, child)
+				child = f.nodes.detail(child).links.older
 			}
 		}
 	}

@@ -73,7 +73,8 @@ func (x *entityIndex) remove(r Ref) {
 	} else {
 		hash := x.hash(x.entityOf(r))
 		x.heads.remove(hash, uint32(r))
-		if k.newer = k.older; k.older != 0 {
+		k.newer = k.older // the next token becomes the head, which is its own newer token
+		if k.older != 0 {
 			x.heads.add(hash, uint32(k.older))
 		}
 	}

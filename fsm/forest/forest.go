@@ -112,7 +112,8 @@ func (f *Forest) full() bool {
 // setProperties interns the properties of rec for r. The caller releases the former ones.
 func (f *Forest) setProperties(r Ref, rec *token.Record) {
 	n := f.nodes.mutable(r)
-	if n.properties, n.flags.ttlOmitted = f.properties.acquire(rec); n.flags.ttlOmitted {
+	n.properties, n.flags.ttlOmitted = f.properties.acquire(rec)
+	if n.flags.ttlOmitted {
 		setSparse(&f.ttlOffsets, r, rec.TTL-rec.LeaseTTL)
 	}
 }
@@ -140,7 +141,9 @@ func (f *Forest) remove(r Ref) {
 		f.queue.remove(tokenItem(r))
 	}
 	f.nodes.detach(r)
-	if path := n.path; f.paths.removeToken(r) {
+	path := n.path
+	wasLastOfPath := f.paths.removeToken(r)
+	if wasLastOfPath {
 		if f.paths.at(path).dead {
 			f.queue.remove(pathItem(path))
 		}
@@ -171,7 +174,9 @@ func (f *Forest) ReleaseHash(r Ref) {
 	}
 	f.index.byHash.remove(f.index.tokenHash(r), uint32(r))
 	f.deadlines.remove(r)
-	d.hash = sha256.Sum256(binary.BigEndian.AppendUint64(append([]byte("dead"), d.hash[:]...), n.seq))
+	input := append([]byte("dead"), d.hash[:]...)
+	input = binary.BigEndian.AppendUint64(input, n.seq)
+	d.hash = sha256.Sum256(input)
 	f.index.byHash.add(f.index.tokenHash(r), uint32(r))
 	if n.state == Active {
 		f.deadlines.set(r, n.deadline)
@@ -189,9 +194,11 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	}
 	n, d := f.nodes.mutable(r), f.nodes.mutableDetail(r)
 	if n.flags.ttlOmitted {
-		setSparse(&f.ttlOffsets, r, sparseAt(f.ttlOffsets.pages, r)+d.terms.leaseTTL-leaseTTL)
+		initialTTL := sparseAt(f.ttlOffsets.pages, r) + d.terms.leaseTTL
+		setSparse(&f.ttlOffsets, r, initialTTL-leaseTTL)
 	}
-	n.deadline, d.terms.renewed, d.terms.leaseTTL = deadline, renewed, leaseTTL
+	n.deadline = deadline
+	d.terms.renewed, d.terms.leaseTTL = renewed, leaseTTL
 	f.deadlines.set(r, deadline)
 }
 
@@ -224,7 +231,8 @@ type tokenIndex struct {
 }
 
 func (x *tokenIndex) init(nodes *nodeTable, properties *propertyTable) {
-	x.nodes, x.properties, x.seed = nodes, properties, maphash.MakeSeed()
+	x.nodes, x.properties = nodes, properties
+	x.seed = maphash.MakeSeed()
 	x.byHash = newIndex(func(i uint32) uint64 { return x.tokenHash(Ref(i)) })
 	x.byAccessor = newIndex(func(i uint32) uint64 { return x.accessorHash(Ref(i)) })
 }

@@ -130,7 +130,8 @@ func (z *Frozen) oldestFirst() []numbered {
 func (z *rowBuilder) row(ref uint32) TokenRow {
 	n := z.nodes.at(ref)
 	if n.properties != z.properties {
-		z.properties, z.common = n.properties, token.Record{}
+		z.properties = n.properties
+		z.common = token.Record{}
 		z.Frozen.properties.at(n.properties).copyTo(&z.common)
 	}
 	row := TokenRow{Seq: n.seq, State: n.state, Record: z.common, LastUsed: sparseAt(z.lastUses.pages, Ref(ref))}

@@ -99,7 +99,9 @@ func (x *index) firstMissing(items iter.Seq[uint32], sameKey func(a, b uint32) b
 		return 0
 	}
 	for item := range items {
-		if group, hashes = append(group, item), append(hashes, x.hash(item)); len(group) < prefetchGroup {
+		group = append(group, item)
+		hashes = append(hashes, x.hash(item))
+		if len(group) < prefetchGroup {
 			continue
 		}
 		if missing := search(); missing != 0 {
@@ -204,7 +206,9 @@ func (x *index) reserve(n int) {
 		return
 	}
 	former := slices.Compact(x.dir)
-	x.dir, x.depth, x.count = make([]*shard, 1<<depth), depth, 0
+	x.dir = make([]*shard, 1<<depth)
+	x.depth = depth
+	x.count = 0
 	for i := range x.dir {
 		x.dir[i] = &shard{depth: uint16(depth)}
 		// If the first access to new memory is a read, the first write causes a second page fault.

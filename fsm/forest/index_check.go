@@ -18,7 +18,8 @@ func (f *Forest) CheckIndexes(from Ref) (next Ref, err error) {
 			return 0, fmt.Errorf("token %s is not found by its %s", f.nodes.detail(r).hash, index)
 		}
 	}
-	if next = from + checkedSlots; uint32(next) >= arenaSize(&f.nodes.arena) {
+	next = from + checkedSlots
+	if uint32(next) >= arenaSize(&f.nodes.arena) {
 		return 0, nil
 	}
 	return next, nil

@@ -23,18 +23,24 @@ func (t Token) Lineage() (line []TokenCopy) {
 	var previous *node
 	for range maxLineageSteps {
 		n := t.forest.nodes.get(t.ref)
-		if repeats++; previous == nil || n.properties != previous.properties || n.path != previous.path {
+		equalsPrevious := previous != nil && n.properties == previous.properties && n.path == previous.path
+		if equalsPrevious {
+			repeats++
+		} else {
 			repeats = 0
 		}
-		if c := t.Copy(); repeats > 1 {
+		c := t.Copy()
+		if repeats > 1 {
 			line[len(line)-1] = c
 		} else {
-			line, size = append(line, c), size+c.Size()
+			line = append(line, c)
+			size += c.Size()
 		}
 		if !t.dependsOnParent() || len(line) == maxLineageTokens || size > maxLineageBytes {
 			break
 		}
-		previous, t = n, t.forest.Token(n.parent)
+		previous = n
+		t = t.forest.Token(n.parent)
 	}
 	return line
 }
@@ -50,7 +56,12 @@ func (t Token) UnsettledChildren(after Ref, limit int, visit func(Token) bool) (
 	}
 	for ; r != 0; r = nodes.detail(r).links.older {
 		child := t.forest.Token(r)
-		if limit--; child.dependsOnParent() && !child.RevokedWithin(0) && !visit(child) || limit == 0 {
+		unsettled := child.dependsOnParent() && !child.RevokedWithin(0)
+		if unsettled && !visit(child) {
+			return r
+		}
+		limit--
+		if limit == 0 {
 			return r
 		}
 	}

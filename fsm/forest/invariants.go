@@ -98,7 +98,9 @@ func (f *Forest) checkNumbers() error {
 		if n.seq == 0 || n.seq >= f.nextSeq {
 			return fmt.Errorf("token %s has number %d, the next is %d", f.nodes.detail(r).hash, n.seq, f.nextSeq)
 		}
-		count, last, ascending = count+1, n.seq, ascending && n.seq > last
+		count++
+		ascending = ascending && n.seq > last
+		last = n.seq
 	}
 	if count != f.Len() {
 		return fmt.Errorf("%d tokens, %d in memory", f.Len(), count)
@@ -136,7 +138,9 @@ func (f *Forest) checkTrees() error {
 				return fmt.Errorf("token %s has a child that does not exist", d.hash)
 			}
 			k := f.nodes.get(c)
-			if k.parent != r || f.nodes.detail(c).links.newer != newer || k.seq >= bound || k.seq <= n.seq {
+			linked := k.parent == r && f.nodes.detail(c).links.newer == newer
+			inOrder := n.seq < k.seq && k.seq < bound
+			if !linked || !inOrder {
 				return fmt.Errorf("token %s: child %s is out of place", d.hash, f.nodes.detail(c).hash)
 			}
 			bound = k.seq
@@ -158,7 +162,8 @@ func (t *pathTable) checkLists(nextSeq uint64) error {
 		newer, bound := Ref(0), nextSeq
 		for r := p.first; r != 0; newer, r = r, t.nodes.detail(r).source.older {
 			n, d := t.nodes.get(r), t.nodes.detail(r)
-			if !hasItem(&t.nodes.arena, uint32(r)) || n.path != i || d.source.newer != newer || n.seq >= bound {
+			linked := hasItem(&t.nodes.arena, uint32(r)) && n.path == i && d.source.newer == newer
+			if !linked || n.seq >= bound {
 				return fmt.Errorf("path %q: token %s is out of place", p.name, d.hash)
 			}
 			bound = n.seq
@@ -197,7 +202,8 @@ func (t *pathTable) checkOrder() error {
 			return fmt.Errorf("a chunk of %d paths", len(chunk))
 		}
 		for _, i := range chunk {
-			if !hasItem(&t.arena, i) || t.at(i).dead || (last != 0 && t.at(last).name >= t.at(i).name) {
+			isLive := hasItem(&t.arena, i) && !t.at(i).dead
+			if !isLive || (last != 0 && t.at(last).name >= t.at(i).name) {
 				return fmt.Errorf("path %q is out of place", t.at(i).name)
 			}
 			last = i
@@ -286,7 +292,7 @@ func (q *reclaimQueue) check() error {
 		if q.links(l).prev != prev || got > want {
 			return fmt.Errorf("element %d is out of place", got)
 		}
-		if l.isPath() && !q.paths.at(l.path()).dead || !l.isPath() && q.nodes.get(l.ref()).state == Active {
+		if !q.isMarked(l) {
 			return fmt.Errorf("element %d was not revoked", got)
 		}
 		got++
@@ -295,6 +301,14 @@ func (q *reclaimQueue) check() error {
 		return fmt.Errorf("%d elements, of %d that were revoked", got, want)
 	}
 	return nil
+}
+
+// isMarked reports whether the path or token l is marked as revoked.
+func (q *reclaimQueue) isMarked(l queueItem) bool {
+	if l.isPath() {
+		return q.paths.at(l.path()).dead
+	}
+	return q.nodes.get(l.ref()).state != Active
 }
 
 // checkMemory verifies the counters and free lists of the arenas.
@@ -330,7 +344,8 @@ func checkArena[T any](a *arena[T]) error {
 	for p := range a.meta {
 		m := &a.meta[p]
 		counted += int(m.count)
-		if m.count < pageSize && !spare[uint32(p)] || m.count > 0 && a.pages[p] == nil {
+		hasUnlistedRoom := m.count < pageSize && !spare[uint32(p)]
+		if hasUnlistedRoom || (m.count > 0 && a.pages[p] == nil) {
 			return fmt.Errorf("page %d has %d items but is unallocated or missing from the free list", p, m.count)
 		}
 	}

@@ -15,7 +15,7 @@ type lineage struct {
 
 // earlier returns the earlier of two deadlines, of which 0 means none.
 func earlier(a, b token.Instant) token.Instant {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
 	return a

@@ -21,7 +21,8 @@ func keepIfSmall[T any](s *smallest[T], item T) {
 	if s.cutoff != nil && s.compare(item, *s.cutoff) >= 0 {
 		return
 	}
-	if s.items = append(s.items, item); len(s.items) == 2*s.limit {
+	s.items = append(s.items, item)
+	if len(s.items) == 2*s.limit {
 		s.cutoff = &sortSmallest(s)[s.limit-1]
 	}
 }
@@ -85,7 +86,8 @@ func (c *LiveView) List(q Query, env Environment) (page []ListEntry, count int, 
 	}
 	add := p.addByNumber
 	if q.Sort == filter.DisplayName || q.Sort == filter.Path {
-		add, p.texts = p.addByText, make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
+		add = p.addByText
+		p.texts = make([]textRank, max(len(c.properties.pages), len(c.paths.pages))*pageSize)
 	}
 	m := newMatcher(c, q.Filter, env)
 	err = m.scan(sampleFirst, m.compileQuery(&q, env), func(b block, matches uint64) {
@@ -147,7 +149,8 @@ func (p *pageBuilder) add(r Ref, at Position) {
 }
 
 func (p *pageBuilder) addByNumber(r Ref, n *node) {
-	q, at := p.query, Position{Seq: n.seq}
+	q := p.query
+	at := Position{Seq: n.seq}
 	switch q.Sort {
 	case filter.Expires:
 		at.Number = filter.Expiry(p.view.end(n))
@@ -166,9 +169,11 @@ func (p *pageBuilder) addByNumber(r Ref, n *node) {
 			at.Number = int64(p.view.detail(r).terms.created)
 		}
 	}
-	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) ||
-		q.After != nil && q.precedes(at.Number, q.After.Number) {
-		return
+	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) {
+		return // behind the cut-off
+	}
+	if q.After != nil && q.precedes(at.Number, q.After.Number) {
+		return // before the cursor
 	}
 	if q.Sort == filter.Accessor {
 		at.Text = string(p.view.Accessor(r))
@@ -188,12 +193,19 @@ func (p *pageBuilder) prefetchNames(b block, matches uint64) {
 }
 
 func (p *pageBuilder) addByText(r Ref, n *node) {
-	q, cutoff, rank := p.query, p.best.cutoff, &p.texts[n.properties]
+	q, cutoff := p.query, p.best.cutoff
+	rank := &p.texts[n.properties]
 	if q.Sort == filter.Path {
 		rank = &p.texts[n.path]
 	}
-	if *rank&outsidePage != 0 || *rank&atCursor != 0 && q.precedes(int64(n.seq), int64(q.After.Seq)) ||
-		*rank&atCutoff != 0 && q.precedes(int64(cutoff.Position.Seq), int64(n.seq)) {
+	if *rank&outsidePage != 0 {
+		return
+	}
+	// Among equal texts, the creation number decides.
+	if *rank&atCursor != 0 && q.precedes(int64(n.seq), int64(q.After.Seq)) {
+		return
+	}
+	if *rank&atCutoff != 0 && q.precedes(int64(cutoff.Position.Seq), int64(n.seq)) {
 		return
 	}
 	text := p.view.paths.at(n.path).name

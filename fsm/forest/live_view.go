@@ -31,8 +31,12 @@ func (f *Forest) LiveView(now token.Instant) *LiveView { return new(f.unfrozen()
 // unfrozen returns a Frozen that is valid until f changes.
 func (f *Forest) unfrozen() Frozen {
 	z := Frozen{first: f.queue.first, prefixRevocations: f.paths.revocations, revoked: f.revoked, origins: f.origins.view()}
-	z.nodes.pages, z.nodes.details.pages, z.properties.pages = f.nodes.pages, f.nodes.details.pages, f.properties.pages
-	z.paths.pages, z.lastUses.pages, z.ttlOffsets.pages = f.paths.pages, f.lastUses.pages, f.ttlOffsets.pages
+	z.nodes.pages = f.nodes.pages
+	z.nodes.details.pages = f.nodes.details.pages
+	z.properties.pages = f.properties.pages
+	z.paths.pages = f.paths.pages
+	z.lastUses.pages = f.lastUses.pages
+	z.ttlOffsets.pages = f.ttlOffsets.pages
 	return z
 }
 
@@ -57,13 +61,16 @@ func (c *LiveView) Alive(r Ref) bool {
 // aliveItself reports whether the token is alive, ignoring its ancestors.
 func (c *LiveView) aliveItself(r Ref) bool {
 	n := c.nodes.at(uint32(r))
-	return n.state == Active && !n.expired(c.now) && !c.revoked.has(r) && !c.isDead(c.paths.at(n.path))
+	if n.state != Active || n.expired(c.now) {
+		return false
+	}
+	return !c.revoked.has(r) && !c.isDead(c.paths.at(n.path))
 }
 
-// isDead reports whether a path was revoked.
+// isDead reports whether a path was revoked: it is marked, or a pending revocation covers it.
 func (z *Frozen) isDead(p *path) bool {
 	return p.dead ||
-		len(z.prefixRevocations) > 0 && anyCovers(z.prefixRevocations, p.name, z.nodes.at(uint32(p.first)).seq)
+		(len(z.prefixRevocations) > 0 && anyCovers(z.prefixRevocations, p.name, z.nodes.at(uint32(p.first)).seq))
 }
 
 // Parent returns the parent of r, 0 for an orphan.
@@ -99,8 +106,10 @@ func (c *LiveView) Paths(prefix string) iter.Seq2[string, iter.Seq[Ref]] {
 			}
 			for i := range page {
 				p := &page[i]
-				if p.tokens > 0 && !c.isDead(p) && strings.HasPrefix(p.name, prefix) &&
-					!yield(p.name, c.liveTokensFrom(p.first)) {
+				if p.tokens == 0 || c.isDead(p) || !strings.HasPrefix(p.name, prefix) {
+					continue
+				}
+				if !yield(p.name, c.liveTokensFrom(p.first)) {
 					return
 				}
 			}
@@ -163,13 +172,14 @@ type Counts struct {
 // the given time. It decodes each interned value once.
 func (c *LiveView) Count(trackedSince token.Instant, idleFor, within time.Duration) Counts {
 	sum := Counts{ByPolicy: map[string]int{}, ByRole: map[string]int{}, ByPath: map[string]int{}}
-	byProperties, byPath := make([]int32, len(c.properties.pages)*pageSize), make([]int32, len(c.paths.pages)*pageSize)
+	byProperties := make([]int32, len(c.properties.pages)*pageSize)
+	byPath := make([]int32, len(c.paths.pages)*pageSize)
 	for r := range c.Tokens {
 		n := c.nodes.at(uint32(r))
 		byProperties[n.properties]++
 		byPath[n.path]++
-		if filter.IdleSince(c.LastUsed(r), c.detail(r).terms.created, trackedSince,
-			c.now) < int64(c.now.Add(-idleFor)) {
+		idleSince := filter.IdleSince(c.LastUsed(r), c.detail(r).terms.created, trackedSince, c.now)
+		if idleSince < int64(c.now.Add(-idleFor)) {
 			sum.Idle++
 		}
 		if end := c.end(n); end != 0 && end <= c.now.Add(within) {

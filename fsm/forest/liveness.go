@@ -21,12 +21,14 @@ func (f *Forest) NewLiveness(now token.Instant, steps int) *Liveness {
 func (l *Liveness) Holds(r Ref) bool {
 	top := r
 	alive, known := l.known[top]
-	for ; !known; alive, known = l.known[top] {
-		if alive = l.forest.aliveItself(top, l.now); !alive || l.steps <= 0 {
+	for !known {
+		alive = l.forest.aliveItself(top, l.now)
+		if !alive || l.steps <= 0 {
 			break
 		}
 		l.steps--
 		top = l.forest.Parent(top)
+		alive, known = l.known[top]
 	}
 	for below := r; below != top; below = l.forest.Parent(below) {
 		l.known[below] = alive
@@ -37,5 +39,8 @@ func (l *Liveness) Holds(r Ref) bool {
 // aliveItself reports whether r is alive, ignoring its ancestors.
 func (f *Forest) aliveItself(r Ref, now token.Instant) bool {
 	n := f.nodes.get(r)
-	return n.state == Active && !n.expired(now) && !f.paths.isDead(n.path) && !f.revoked.has(r)
+	if n.state != Active || n.expired(now) {
+		return false
+	}
+	return !f.paths.isDead(n.path) && !f.revoked.has(r)
 }

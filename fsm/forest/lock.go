@@ -19,7 +19,7 @@ const setPageWords = 64
 // The zero value is empty.
 type TokenSet struct {
 	pages []refSet // nil if a page has no member
-	// nextSeq tells the members from later tokens that reuse their slots.
+	// nextSeq distinguishes the members from later tokens that reuse their slots.
 	nextSeq uint64
 	late    []uint64 // the ascending creation numbers of members that were added later; only appended to
 }

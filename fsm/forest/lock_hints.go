@@ -29,7 +29,8 @@ func (f *Forest) SubtreesWithin(tops []Ref, most int) ([]Ref, bool) {
 	var found []Ref
 	add := func(r Ref) {
 		if !seen[r] {
-			seen[r], found = true, append(found, r)
+			seen[r] = true
+			found = append(found, r)
 		}
 	}
 	for _, r := range tops {

@@ -69,10 +69,12 @@ func (s *Subject) Depth(most int) int {
 		r = s.ancestors[len(s.ancestors)-1]
 	}
 	for len(s.ancestors) < most {
-		if r = s.forest.Parent(r); r == 0 {
+		r = s.forest.Parent(r)
+		if r == 0 {
 			break
 		}
-		s.ancestors, s.inherited = append(s.ancestors, r), earlier(s.inherited, s.forest.nodes.get(r).deadline)
+		s.ancestors = append(s.ancestors, r)
+		s.inherited = earlier(s.inherited, s.forest.nodes.get(r).deadline)
 	}
 	return min(most, len(s.ancestors))
 }
@@ -173,7 +175,7 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 			return c.MatchesMissingKey(match)
 		}
 		value, _ := textAt(p.text, offset)
-		return match(value) || c.MatchesIfLogin(value) && p.hasLogin()
+		return match(value) || (c.MatchesIfLogin(value) && p.hasLogin())
 	case filter.Entity:
 		d := p.login()
 		if d.done() {
@@ -187,7 +189,7 @@ func (p *properties) satisfies(c *filter.Condition, match func(string) bool) boo
 	if c.Field == filter.Role {
 		return match(d.text())
 	}
-	return match(name) || c.MatchesIfLogin(name) && p.hasLogin()
+	return match(name) || (c.MatchesIfLogin(name) && p.hasLogin())
 }
 
 func (l textList) satisfies(c *filter.Condition, match func(string) bool) bool {
@@ -195,11 +197,19 @@ func (l textList) satisfies(c *filter.Condition, match func(string) bool) bool {
 		_, found := l.find(c.Element())
 		return found
 	}
-	if size := 0; c.LimitsLists() &&
-		l.any(func(s string) bool { size += filter.ElementSize(s); return size > filter.ReadLimit }) {
+	if c.LimitsLists() && l.exceedsReadLimit() {
 		return c.Undecided()
 	}
 	return l.any(match)
+}
+
+// exceedsReadLimit reports whether the texts together are larger than filter.ReadLimit.
+func (l textList) exceedsReadLimit() bool {
+	size := 0
+	return l.any(func(s string) bool {
+		size += filter.ElementSize(s)
+		return size > filter.ReadLimit
+	})
 }
 
 // bloomFilter summarizes the labels of a token: its policies, metadata and display name. A scan
@@ -213,7 +223,8 @@ func (b bloomFilter) mayContain(want bloomFilter) bool { return b&want == want }
 // has it, so its bits would only make false positives more likely. Letter case does not count,
 // because some conditions ignore it.
 func labelBits(text string) bloomFilter {
-	if text = strings.ToLower(text); text == "default" {
+	text = strings.ToLower(text)
+	if text == "default" {
 		return 0
 	}
 	hash := fnv.New64a()

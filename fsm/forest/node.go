@@ -111,13 +111,16 @@ func (t *nodeTable) add() (Ref, *node, *detail) {
 
 // copyFrom stores the fields of rec in a zero node and detail. It sets no links, path or properties.
 func (n *node) copyFrom(rec *token.Record, d *detail, seq uint64, state State) {
-	n.seq, n.state, n.deadline = seq, state, rec.Deadline
+	n.seq = seq
+	n.state = state
+	n.deadline = rec.Deadline
 	n.flags.limited = rec.NumUses > 0
 	n.accessLen = longAccessor
 	if len(rec.Accessor) <= len(d.accessor) {
 		n.accessLen = uint8(copy(d.accessor[:], rec.Accessor))
 	}
-	d.hash, d.usesLeft = rec.Hash, rec.UsesLeft
+	d.hash = rec.Hash
+	d.usesLeft = rec.UsesLeft
 	d.terms = terms{created: rec.Created, renewed: rec.Renewed, leaseTTL: rec.LeaseTTL}
 }
 

@@ -53,13 +53,15 @@ func (f *Forest) SetOrigin(r Ref, o token.Origin) {
 // storeOrigin is SetOrigin for a token that is being added or removed.
 func (f *Forest) storeOrigin(r Ref, o token.Origin) {
 	t := &f.origins
-	former, next := sparseAt(t.ofToken.pages, r), uint32(0)
+	former := sparseAt(t.ofToken.pages, r)
+	var next uint32
 	if o != "" {
 		t.texts.scratch = append(t.texts.scratch[:0], o...)
 		next = t.texts.intern(t.texts.scratch, nil)
 		t.texts.edit(next).tokens++
 	}
-	if setSparse(&t.ofToken, r, next); former != 0 {
+	setSparse(&t.ofToken, r, next)
+	if former != 0 {
 		t.texts.release(former)
 	}
 }
@@ -90,11 +92,14 @@ func (f *Forest) checkOrigins() error {
 	t := &f.origins.texts
 	refs, bytes := make([]uint32, arenaSize(&t.arena)), 0
 	for r := range f.Walk {
-		if i := sparseAt(f.origins.ofToken.pages, r); i != 0 && !hasItem(&t.arena, i) {
-			return fmt.Errorf("token %s has lost its origin", f.nodes.detail(r).hash)
-		} else if i != 0 {
-			refs[i]++
+		i := sparseAt(f.origins.ofToken.pages, r)
+		if i == 0 {
+			continue
 		}
+		if !hasItem(&t.arena, i) {
+			return fmt.Errorf("token %s has lost its origin", f.nodes.detail(r).hash)
+		}
+		refs[i]++
 	}
 	for i := range allItems(&t.arena) {
 		if o := t.at(i); refs[i] == 0 || refs[i] != o.tokens {

@@ -98,7 +98,8 @@ func (m *treeCounter) outline(level []Ref, depth int) (branches []SizedRef) {
 			for child := m.next(m.links(r).child); child != 0; child = m.next(m.links(child).older) {
 				keepIfSmall(&children, child)
 			}
-			if next = append(next, sortSmallest(&children)...); len(branches)+len(next) > maxOutline {
+			next = append(next, sortSmallest(&children)...)
+			if len(branches)+len(next) > maxOutline {
 				return branches
 			}
 		}

@@ -30,7 +30,8 @@ func (c *LiveView) LoginsAt(mount string) iter.Seq2[token.Login, map[string]stri
 				continue
 			}
 			var rec token.Record
-			if p.copyTo(&rec); !yield(rec.Login, rec.Meta) {
+			p.copyTo(&rec)
+			if !yield(rec.Login, rec.Meta) {
 				return
 			}
 		}
@@ -45,7 +46,8 @@ func (c *LiveView) liveProperties(yield func(*properties) bool) {
 		if seen.has(Ref(i)) {
 			continue
 		}
-		if seen.add(Ref(i)); !yield(c.properties.at(i)) {
+		seen.add(Ref(i))
+		if !yield(c.properties.at(i)) {
 			return
 		}
 	}

@@ -38,11 +38,13 @@ func (o *Ownership) Includes(r Ref) bool {
 	}
 	top := r
 	own, known := o.known[top]
-	for ; !known; own, known = o.known[top] {
-		if o.steps--; o.steps < 0 {
+	for !known {
+		o.steps--
+		if o.steps < 0 {
 			return false
 		}
 		top = o.forest.Parent(top)
+		own, known = o.known[top]
 	}
 	for ; r != top; r = o.forest.Parent(r) {
 		o.known[r] = own
@@ -54,8 +56,11 @@ func (o *Ownership) Includes(r Ref) bool {
 func (o *Ownership) Targets(accessors []token.Accessor, now token.Instant) (refs []Ref) {
 	alive := o.forest.NewLiveness(now, o.maxSteps)
 	for _, a := range accessors {
-		if r := o.forest.FindAccessor(a); r != o.Holder && o.Includes(r) && alive.Holds(r) &&
-			!slices.Contains(refs, r) {
+		r := o.forest.FindAccessor(a)
+		if r == o.Holder || !o.Includes(r) {
+			continue
+		}
+		if alive.Holds(r) && !slices.Contains(refs, r) {
 			refs = append(refs, r)
 		}
 	}

@@ -30,16 +30,17 @@ func anyCovers(pending []PrefixRevocation, name string, seq uint64) bool {
 	return false
 }
 
-// isDead reports whether path i was revoked.
+// isDead reports whether path i was revoked: it is marked, or a pending revocation covers it.
 func (t *pathTable) isDead(i uint32) bool {
 	p := t.at(i)
-	return p.dead || len(t.revocations) > 0 && anyCovers(t.revocations, p.name, t.nodes.get(p.first).seq)
+	return p.dead || (len(t.revocations) > 0 && anyCovers(t.revocations, p.name, t.nodes.get(p.first).seq))
 }
 
 // RevokeBelowWithin is RevokeBelow with a bounded cost. It marks at most limit paths and leaves the
 // others to a PrefixRevocation. The result counts only the tokens of marked paths.
 func (f *Forest) RevokeBelowWithin(path string, limit int) (count uint64) {
-	prefix, paths := path+"/", 0
+	prefix := path + "/"
+	paths := 0
 	f.paths.order.walk(prefix, func(uint32) bool {
 		paths++
 		return paths <= limit
@@ -67,10 +68,12 @@ func (f *Forest) RevokeBelowWithin(path string, limit int) (count uint64) {
 // paths. It returns the number of active tokens of the paths that it marks.
 func (f *Forest) ApplyPrefixRevocations(limit int) (count uint64) {
 	for limit > 0 && len(f.paths.revocations) > 0 {
-		c, more := f.paths.revocations[0], false
+		c := f.paths.revocations[0]
+		more := false // the limit has ended the walk before the last path
 		var found []uint32
 		f.paths.order.walkFrom(c.Prefix, c.After, func(i uint32) bool {
-			if more = limit == 0; more {
+			if limit == 0 {
+				more = true
 				return false
 			}
 			limit--

@@ -60,7 +60,8 @@ func (p *Preselection) Scan(yield func()) error {
 	m := newMatcher(s.view, p.filter, p.env)
 	m.drift = &p.drift
 	err := m.scan(memoryOrder, m.compile(p.filter, p.env), func(b block, matches uint64) {
-		if s.addBlock(b, matches); b.first%tokensPerStep == 0 {
+		s.addBlock(b, matches)
+		if b.first%tokensPerStep == 0 {
 			yield()
 		}
 	})
@@ -82,8 +83,9 @@ func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revoc
 	if f != p.origin || !p.holdsIn(env) || pathsRevoked(p.revoked.view.Frozen, view.Frozen) {
 		return nil
 	}
-	m, pages := newMatcher(view, p.filter, env), len(view.nodes.pages)
+	m := newMatcher(view, p.filter, env)
 	m.cost = p.cost
+	pages := len(view.nodes.pages)
 	u := update{
 		forest: f, before: p.revoked, view: view, test: m.compile(p.filter, env), readsEnd: p.reads(filter.Expires),
 		matches: newRefSet(pages), changed: newRefSet(pages),
@@ -99,19 +101,31 @@ func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revoc
 }
 
 // holdsIn reports whether the result for an unchanged token is the same in env, apart from drift.
-// Before uses are tracked, the last use of every token changes with the time.
 func (p *Preselection) holdsIn(env Environment) bool {
-	return p.env.Now <= env.Now && !p.Expired(env.Now) && p.env.TrackedSince == env.TrackedSince &&
-		env.TrackedSince != 0 && p.env.Calendar == env.Calendar &&
-		(!p.filter.Uses(filter.Locked) ||
-			slices.Equal(p.env.Locks, env.Locks) && p.env.LockedTrees == nil && env.LockedTrees == nil)
+	if env.Now < p.env.Now || p.Expired(env.Now) {
+		return false
+	}
+	// Before uses are tracked, the last use of every token changes with the time.
+	if p.env.TrackedSince != env.TrackedSince || env.TrackedSince == 0 {
+		return false
+	}
+	if p.env.Calendar != env.Calendar {
+		return false
+	}
+	if !p.filter.Uses(filter.Locked) {
+		return true
+	}
+	// The locks of holders cannot be compared, so there must be none.
+	return slices.Equal(p.env.Locks, env.Locks) && p.env.LockedTrees == nil && env.LockedTrees == nil
 }
 
 // reads reports whether the filter depends on a field, directly or through a lock.
 func (p *Preselection) reads(field filter.Field) bool {
-	return p.filter.Uses(field) ||
-		p.filter.Uses(filter.Locked) &&
-			slices.ContainsFunc(p.env.Locks, func(lock *Lock) bool { return lock.Filter.Uses(field) })
+	if p.filter.Uses(field) {
+		return true
+	}
+	return p.filter.Uses(filter.Locked) &&
+		slices.ContainsFunc(p.env.Locks, func(lock *Lock) bool { return lock.Filter.Uses(field) })
 }
 
 // pathsRevoked reports whether a source path may have been revoked between two states. That kills
@@ -124,7 +138,8 @@ func pathsRevoked(before, after *Frozen) bool {
 
 // suspects returns the slots whose own result may have changed since the freeze.
 func (p *Preselection) suspects(f *Forest, after *LiveView) refSet {
-	before, set := p.revoked.view, newRefSet(len(after.nodes.pages))
+	before := p.revoked.view
+	set := newRefSet(len(after.nodes.pages))
 	for i := range set {
 		set[i] = p.drift.tokens.word(i) | (before.revoked.members.word(i) ^ after.revoked.members.word(i))
 	}
@@ -133,9 +148,11 @@ func (p *Preselection) suspects(f *Forest, after *LiveView) refSet {
 		return true
 	})
 	addDifferences(set, before.nodes.pages, after.nodes.pages, func(a, b *node) bool {
+		if *a != *b {
+			return true
+		}
 		// Properties that were replaced twice may have returned to their first slot.
-		return *a != *b ||
-			a.properties != 0 && before.properties.at(a.properties).text != after.properties.at(b.properties).text
+		return a.properties != 0 && before.properties.at(a.properties).text != after.properties.at(b.properties).text
 	})
 	if p.reads(filter.NumUses) {
 		addDifferences(set, before.nodes.details.pages, after.nodes.details.pages, func(a, b *detail) bool {
@@ -195,7 +212,8 @@ func (u *update) evaluate(tokens refSet) {
 	for i, word := range tokens {
 		if word != 0 && u.view.nodes.pages[i*64/pageSize] != nil {
 			b := u.view.blockOf(Ref(i * 64))
-			u.matches[i] |= u.test(b, b.where(word, func(r Ref, _ *node) bool { return u.view.Alive(r) }))
+			alive := b.where(word, func(r Ref, _ *node) bool { return u.view.Alive(r) })
+			u.matches[i] |= u.test(b, alive)
 		}
 	}
 }
@@ -205,23 +223,28 @@ func (u *update) evaluate(tokens refSet) {
 func (u *update) findChanges(suspects refSet) bool {
 	u.evaluate(suspects)
 	old, nodes := u.before.view, &u.forest.nodes
-	descendants, budget := newRefSet(len(nodes.pages)), 1024+nodes.count/32
+	descendants := newRefSet(len(nodes.pages))
+	budget := 1024 + nodes.count/32
 	for r := range suspects.all {
 		was, is := old.nodeOrZero(r), u.view.nodeOrZero(r)
 		wasAlive, isAlive := old.alive.holds.contains(r), u.view.alive.holds.has(r)
-		if was.seq == is.seq && was.parent == is.parent && was.state == is.state &&
-			(was.deadline == is.deadline || !u.readsEnd) &&
-			wasAlive == isAlive && u.before.targets.contains(r) == u.matches.has(r) {
+		sameToken := was.seq == is.seq
+		samePlace := sameToken && was.parent == is.parent && was.state == is.state
+		sameEnd := was.deadline == is.deadline || !u.readsEnd
+		unchanged := samePlace && sameEnd && wasAlive == isAlive
+		if unchanged && u.before.targets.contains(r) == u.matches.has(r) {
 			continue
 		}
 		u.changed.add(r)
 		budget--
 		// All children of a new token are new, and those of a removed token have lost their parent:
 		// both are suspects themselves. The tree of a dead token stays dead, unless it has orphans.
-		if was.seq == is.seq && (wasAlive || isAlive || is.state == Orphaning) {
-			for child := nodes.detail(r).links.child; child != 0 &&
-				budget >= 0; child = nodes.detail(child).links.older {
+		affectsTree := wasAlive || isAlive || is.state == Orphaning
+		if sameToken && affectsTree {
+			child := nodes.detail(r).links.child
+			for child != 0 && budget >= 0 {
 				budget -= descendants.addTree(nodes, child, budget)
+				child = nodes.detail(child).links.older
 			}
 		}
 		if budget < 0 {
@@ -238,7 +261,8 @@ func (u *update) findChanges(suspects refSet) bool {
 // withoutChanged moves the earlier revocation to the new view, without the changed tokens.
 func (u *update) withoutChanged() *Revocation {
 	before, old := u.before, u.before.view
-	after, removed := u.view.NewRevocation(before.oldest.limit), newPolicyCounter(&old.properties)
+	after := u.view.NewRevocation(before.oldest.limit)
+	removed := newPolicyCounter(&old.properties)
 	u.view.children = make(counters, len(u.view.nodes.pages))
 	copy(u.view.children, old.children)
 	copy(after.byPath, before.byPath)
@@ -260,7 +284,8 @@ func (u *update) withoutChanged() *Revocation {
 
 	after.targets = newRefSet(len(u.view.nodes.pages))
 	for i, word := range u.changed {
-		after.members[i], after.targets[i] = before.members.word(i)&^word, before.targets.word(i)&^word
+		after.members[i] = before.members.word(i) &^ word
+		after.targets[i] = before.targets.word(i) &^ word
 	}
 	after.order = slices.DeleteFunc(before.order, func(r uint32) bool { return u.changed.has(Ref(r)) })
 	u.keepOldest(after)
@@ -313,7 +338,8 @@ func (nodes *frozenNodes) mergeByCreation(list, few []uint32) []uint32 {
 			return nodes.at(list[j]).seq > nodes.at(r).seq
 		})
 		copy(list[at+i+1:], list[at:end])
-		list[at+i], end = r, at
+		list[at+i] = r
+		end = at
 	}
 	return list
 }

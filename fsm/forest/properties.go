@@ -83,7 +83,8 @@ func (t *propertyTable) intern(text []byte, labels func() bloomFilter) uint32 {
 	if i == 0 {
 		i = allocItem(&t.arena)
 		p := t.edit(i)
-		if *p = (properties{text: string(text)}); labels != nil {
+		*p = properties{text: string(text)}
+		if labels != nil {
 			p.labels = labels()
 			p.index = newPropertyIndex(p)
 		}
@@ -171,7 +172,8 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	return appendLogin(b, &rec.Login)
 }
 
-// appendLogin omits the empty texts at the end, but for the first three.
+// appendLogin appends the texts of a login. It always writes the first three, and omits the other
+// empty texts at the end.
 func appendLogin(b []byte, l *token.Login) []byte {
 	const boundMark = "b"
 	texts := [...]string{

@@ -29,7 +29,8 @@ func (f *Forest) reclaimStep(siblings *siblingOrigin) (removed int) {
 	if child := f.nodes.detail(r).links.child; child != 0 {
 		if f.nodes.get(r).state != Orphaning {
 			f.nodes.detach(child)
-			removed += f.removeOrRequeueFirst(child, f.queue.requestOf(r, f.queue.requests.of[l]))
+			request := f.queue.requestOf(r, f.queue.requests.of[l])
+			removed += f.removeOrRequeueFirst(child, request)
 		} else {
 			f.keepOrigin(child, siblings)
 			f.nodes.detach(child)
@@ -103,14 +104,16 @@ func (d *reclaimPreview) previewTree(r Ref, l queueItem) {
 	if d.gone[r] {
 		return
 	}
-	for stack := []openToken{d.open(r, d.forest.queue.requestOf(r, d.forest.queue.requests.of[l]))}; len(stack) > 0 &&
-		d.left > 0; d.left-- {
+	request := d.forest.queue.requestOf(r, d.forest.queue.requests.of[l])
+	stack := []openToken{d.open(r, request)}
+	for len(stack) > 0 && d.left > 0 {
+		d.left--
 		top := &stack[len(stack)-1]
 		next := Ref(0) // a child that has children itself
 		if child := top.child; child != 0 {
 			top.child = d.nextRemaining(d.forest.nodes.detail(child).links.older)
 			switch {
-			case d.forest.nodes.get(top.Ref).state == Orphaning:
+			case d.forest.nodes.get(top.Ref).state == Orphaning: // the child stays, as an orphan
 			case d.nextRemaining(d.forest.nodes.detail(child).links.child) != 0:
 				next = child
 			default:

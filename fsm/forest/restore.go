@@ -110,7 +110,8 @@ func (b *Builder) add(batch *Batch, row *batchRow, byHash, byAccessor uint64) er
 
 // store copies a row and its properties into the forest.
 func (b *Builder) store(batch *Batch, row *batchRow) Ref {
-	f, p := b.forest, &batch.properties[row.node.properties]
+	f := b.forest
+	p := &batch.properties[row.node.properties]
 	if p.interned == 0 {
 		p.interned = f.properties.intern(batch.encodings[p.start:p.end], func() bloomFilter { return p.labels })
 	}

@@ -110,7 +110,8 @@ func (c *LiveView) findLiving(b block) {
 	for open := alive; open != 0; {
 		first := bits.TrailingZeros64(open)
 		parent, siblings := b.nodes[first].parent, open&b.siblingsFrom(first)
-		switch open &^= siblings; {
+		open &^= siblings
+		switch {
 		case parent == 0:
 		case c.alive.holds.has(parent) || c.Alive(b.first+Ref(first)):
 			c.children.add(uint32(parent), bits.OnesCount64(siblings))
@@ -118,7 +119,8 @@ func (c *LiveView) findLiving(b block) {
 			alive &^= siblings
 		}
 	}
-	c.alive.known[b.first/64], c.alive.holds[b.first/64] = ^uint64(0), alive
+	c.alive.known[b.first/64] = ^uint64(0)
+	c.alive.holds[b.first/64] = alive
 }
 
 // counters holds a number for each item of an arena. Pages of zeros are not allocated.
@@ -189,14 +191,15 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 	for _, c := range f.Conditions() {
 		test := m.compileCondition(c, env)
 		if m.drift != nil && env.rangeOf(c) != c.RangeIn(env.Calendar, m.drift.until) {
-			test = m.drift.watch(test,
-				m.compileCondition(c, Environment{Now: m.drift.until, Calendar: env.Calendar, TrackedSince: env.TrackedSince}))
+			later := Environment{Now: m.drift.until, Calendar: env.Calendar, TrackedSince: env.TrackedSince}
+			test = m.drift.watch(test, m.compileCondition(c, later))
 		}
 		tests = append(tests, test)
 	}
 	return func(b block, candidates uint64) uint64 {
 		return f.Select(candidates, func(c *filter.Condition, open uint64) uint64 {
-			if m.cost += int64(bits.OnesCount64(open)); m.cost > m.limit {
+			m.cost += int64(bits.OnesCount64(open))
+			if m.cost > m.limit {
 				return 0
 			}
 			return tests[c.Index](b, open)
@@ -206,7 +209,7 @@ func (m *matcher) compile(f *filter.Filter, env Environment) blockTest {
 
 // compileCondition is Subject.satisfies for blocks.
 func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTest {
-	if c.ReadsNamespace() || c.DependsOnNamespace() && env.Namespaces.Len() > 0 {
+	if c.ReadsNamespace() || (c.DependsOnNamespace() && env.Namespaces.Len() > 0) {
 		return m.compileByNamespace(c, env)
 	}
 	test := m.compileField(c, env)
@@ -231,14 +234,16 @@ func (m *matcher) compileByNamespace(c *filter.Condition, env Environment) block
 		settled := b.where(open, func(_ Ref, n *node) bool {
 			if i := Ref(n.path); !decided.known.has(i) {
 				result, ok := c.ByNamespace(env.Namespaces, m.view.paths.at(n.path).name)
-				if decided.set(i, ok); result {
+				decided.set(i, ok)
+				if result {
 					holds.add(i)
 				}
 			}
 			return decided.holds.has(Ref(n.path))
 		})
 		matches := b.where(settled, func(_ Ref, n *node) bool { return holds.has(Ref(n.path)) })
-		if open &^= settled; open != 0 {
+		open &^= settled
+		if open != 0 {
 			matches |= test(b, open)
 		}
 		return matches
@@ -369,9 +374,12 @@ func (b block) withoutProperties(candidates uint64, set refSet) uint64 {
 func (m *matcher) compileProperties(c *filter.Condition, satisfies func(*properties) bool) blockTest {
 	table, label := &m.view.properties, requiredLabel(c)
 	rejected, tested := newRefSet(len(table.pages)), newRefSet(len(table.pages))
-	untested, read, screened := make([]uint32, 0, 64), 0, label == 0
+	untested := make([]uint32, 0, 64)
+	read := 0
+	screened := label == 0 // without a label, screening rejects nothing
 	return func(b block, open uint64) uint64 {
-		open, untested = b.withoutProperties(open, rejected), untested[:0]
+		open = b.withoutProperties(open, rejected)
+		untested = untested[:0]
 		for rest := open; rest != 0; rest &= rest - 1 {
 			if i := b.nodes[bits.TrailingZeros64(rest)].properties; !tested.has(Ref(i)) {
 				tested.add(Ref(i))
@@ -387,7 +395,8 @@ func (m *matcher) compileProperties(c *filter.Condition, satisfies func(*propert
 				rejected.add(Ref(i))
 			}
 		}
-		if read += len(untested); !screened && read > len(table.pages) {
+		read += len(untested)
+		if !screened && read > len(table.pages) {
 			screened = true
 			screenLabels(table, label, rejected)
 		}

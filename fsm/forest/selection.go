@@ -79,7 +79,8 @@ func (c *LiveView) NewRevocation(sample int) *Revocation {
 		byPolicy: newPolicyCounter(&c.properties),
 		oldest:   smallest[numbered]{limit: sample, compare: compareNumbers},
 	}
-	s.targets, s.onAdd = s.members, s.count
+	s.targets = s.members
+	s.onAdd = s.count
 	return s
 }
 
@@ -184,7 +185,8 @@ func newPolicyCounter(table *frozenArena[properties]) *policyCounter {
 	}
 }
 
-// add counts one token with the properties i and a source path. Outside of the root namespace, it counts keys.
+// add counts one token with the properties i and a source path. Outside of the root namespace, it
+// counts each policy under the key of its name, because namespaces may use the same names.
 func (c *policyCounter) add(i uint32, source string) {
 	if home := namespace.Of(source); home != namespace.Root {
 		d := decoder{data: c.table.at(i).encodedPolicies()}
@@ -194,7 +196,8 @@ func (c *policyCounter) add(i uint32, source string) {
 		return
 	}
 	c.seen.add(Ref(i))
-	if c.low[i]++; c.low[i] == 0 {
+	c.low[i]++
+	if c.low[i] == 0 { // the byte has overflowed
 		c.high.add(i, 1<<8)
 	}
 }

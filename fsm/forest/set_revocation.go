@@ -24,8 +24,8 @@ type revokedSets struct {
 
 type revokedSet struct {
 	tokens []uint32 // Refs, oldest first; never changed in place
-	// nextSeq tells the tokens from later ones that reuse their slots: it exceeds their creation
-	// numbers, and no later token has a lower one.
+	// nextSeq distinguishes the tokens from later ones that reuse their slots. The creation numbers of
+	// the tokens are below nextSeq, and those of all later tokens are not.
 	nextSeq uint64
 	request string
 }
@@ -54,7 +54,8 @@ func (s *revokedSets) remove(r Ref) {
 		return
 	}
 	s.members[r/64] &^= 1 << (r % 64)
-	if s.count--; s.count == 0 {
+	s.count--
+	if s.count == 0 {
 		*s = revokedSets{}
 	}
 }
@@ -76,7 +77,8 @@ func (s SetRevocations) Add(revocation *Revocation) {
 // bound.
 func (s *Revocation) targetsOldestFirst(bound uint64) []uint32 {
 	if s.order == nil {
-		if s.order = s.targets.list(); s.unsorted { // slots were reused
+		s.order = s.targets.list()
+		if s.unsorted { // slots were reused
 			s.order = s.view.nodes.sortByCreation(s.order, bound)
 		}
 	}
@@ -98,7 +100,8 @@ func (nodes *frozenNodes) sortByCreation(tokens []uint32, bound uint64) []uint32
 		}
 		start := uint32(0)
 		for digit, n := range next {
-			next[digit], start = start, start+n
+			next[digit] = start
+			start += n
 		}
 		for i, digit := range digits {
 			sorted[next[digit]] = tokens[i]
@@ -118,12 +121,14 @@ func (s SetRevocations) Pending() bool { return s.forest.revoked.count > 0 }
 // Apply marks at most limit tokens. Removed tokens do not count, because snapshots omit them.
 func (s SetRevocations) Apply(limit int) {
 	f := s.forest
-	defer f.AttributeTo(f.queue.requests.current)
+	before := f.queue.requests.current
+	defer f.AttributeTo(before)
 	for limit > 0 && s.Pending() {
 		set := &f.revoked.queue[0]
 		r := Ref(set.tokens[0])
 		f.AttributeTo(set.request)
-		if set.tokens = set.tokens[1:]; len(set.tokens) == 0 {
+		set.tokens = set.tokens[1:]
+		if len(set.tokens) == 0 {
 			f.revoked.queue = f.revoked.queue[1:]
 		}
 		if f.revoked.has(r) && f.nodes.get(r).seq < set.nextSeq {
@@ -157,8 +162,9 @@ type RevokedTokenRow struct {
 func (z *Frozen) RevokedTokens(yield func(RevokedTokenRow) bool) {
 	for _, set := range z.revoked.queue {
 		for _, i := range set.tokens {
-			if r := Ref(i); z.revoked.has(r) && z.nodes.at(i).seq < set.nextSeq &&
-				!yield(RevokedTokenRow{z.Hash(r), set.request}) {
+			r := Ref(i)
+			waits := z.revoked.has(r) && z.nodes.at(i).seq < set.nextSeq
+			if waits && !yield(RevokedTokenRow{z.Hash(r), set.request}) {
 				return
 			}
 		}

@@ -48,7 +48,10 @@ func (t Token) AnyPolicy(match func(name string) bool) bool {
 // than keys keys of own and inherited metadata.
 func (t Token) Exceeds(size, keys int) bool {
 	p := t.forest.properties.at(t.forest.nodes.get(t.ref).properties)
-	return len(p.text) > LargeProperties && (len(p.text) > size || p.meta().count+p.inheritedMeta().count > uint64(keys))
+	if len(p.text) <= LargeProperties {
+		return false
+	}
+	return len(p.text) > size || p.meta().count+p.inheritedMeta().count > uint64(keys)
 }
 
 // Charge consumes one use of a use-limited token and returns the remaining uses. The caller must revoke
@@ -68,7 +71,7 @@ func (t Token) Refund() { t.forest.nodes.mutableDetail(t.ref).usesLeft++ }
 // directly, by a filter or with its source path.
 func (t Token) RevokedWithin(depth int) bool {
 	f := t.forest
-	if f.queue.first == 0 && len(f.paths.revocations) == 0 && f.revoked.count == 0 {
+	if f.noneRevoked() {
 		return false
 	}
 	for r := t.ref; r != 0 && depth >= 0; r, depth = f.Parent(r), depth-1 {

@@ -32,9 +32,11 @@ func (t Token) TellsOrigin() bool {
 	f, r := t.forest, t.ref
 	for range maxTrailWalk {
 		if origin := f.origins.of(r); origin != "" {
-			return len(origin) <= maxToldOrigin && (r != t.ref || origin.HasOneLine())
+			ofAncestor := r != t.ref
+			return len(origin) <= maxToldOrigin && (ofAncestor || origin.HasOneLine())
 		}
-		if r = f.nodes.get(r).parent; r == 0 {
+		r = f.nodes.get(r).parent
+		if r == 0 {
 			return true
 		}
 	}
@@ -67,7 +69,8 @@ func (z *Frozen) DisplayName(r Ref) string {
 
 // trailWith returns the makers of r, followed by own.
 func (z *Frozen) trailWith(r Ref, own ...token.Step) token.Trail {
-	steps, top := append(make([]token.Step, 0, 4), own...), r
+	steps := append(make([]token.Step, 0, 4), own...)
+	top := r
 	for z.derivesOrigin(top) && len(steps) < len(own)+maxTrailWalk {
 		top = z.nodes.at(uint32(top)).parent
 		steps = append(steps, z.step(top))
@@ -83,7 +86,8 @@ func (z *Frozen) trailWith(r Ref, own ...token.Step) token.Trail {
 	return makers.Then(steps...)
 }
 
-// derivesOrigin reports whether the parent of r, which may be orphaning, tells its origin.
+// derivesOrigin reports whether r stores no origin, and derives it from its parent. That parent may
+// be orphaning.
 func (z *Frozen) derivesOrigin(r Ref) bool {
 	return z.nodes.at(uint32(r)).parent != 0 && sparseAt(z.origins.ofToken.pages, r) == 0
 }

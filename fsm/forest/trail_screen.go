@@ -53,14 +53,16 @@ func (z *Frozen) NewTrailScreen(s *token.Source) *TrailScreen {
 func (s *TrailScreen) Screen(r Ref) Screening {
 	s.unknown = s.unknown[:0]
 	for top := r; !s.tokens[top].known; top = s.frozen.nodes.at(uint32(top)).parent {
-		if s.unknown = append(s.unknown, top); !s.frozen.derivesOrigin(top) {
+		s.unknown = append(s.unknown, top)
+		if !s.frozen.derivesOrigin(top) {
 			break
 		}
 	}
 	for _, next := range slices.Backward(s.unknown) {
 		s.readStep(next)
 		result := s.screenMakers(next)
-		result.Suspect, result.Wrapping = result.Suspect || s.source.Names(&s.step), s.step.Kind == token.WrappingStep
+		result.Suspect = result.Suspect || s.source.Names(&s.step)
+		result.Wrapping = s.step.Kind == token.WrappingStep
 		s.tokens[next] = result
 	}
 	return s.tokens[r]
@@ -98,8 +100,10 @@ func (s *TrailScreen) screenMakers(r Ref) Screening {
 		return s.origins[origin]
 	}
 	makers := z.storedMakers(r, s.step.Kind)
-	result := Screening{known: true, Incomplete: makers.Last().Kind != "" && !makers.IsComplete()}
-	if result.StartsAtMethod = s.Methods[s.step.Mount]; makers.Last().Kind != "" {
+	hasMakers := makers.Last().Kind != ""
+	result := Screening{known: true, Incomplete: hasMakers && !makers.IsComplete()}
+	result.StartsAtMethod = s.Methods[s.step.Mount]
+	if hasMakers {
 		result.StartsAtMethod = s.Methods[makers[0][0].Mount]
 	}
 	for _, line := range makers {

@@ -39,7 +39,8 @@ func (c *LiveView) TreeStatsToDepth(tops []Ref, limit, depth int) TreeStats {
 	for len(s.Branches) < limit && len(m.open) > 0 {
 		r := heap.Pop(m).(Ref)
 		children := limit
-		if levels[r] = levels[c.Parent(r)] + 1; levels[r] > depth {
+		levels[r] = levels[c.Parent(r)] + 1
+		if levels[r] > depth {
 			children = 0
 		}
 		s.Branches = append(s.Branches, m.branch(r, children))
@@ -100,7 +101,8 @@ func (m *treeCounter) tree(root Ref) {
 			}
 			parent := m.view.nodes.at(uint32(r)).parent
 			m.tokens[parent] += m.tokens[r]
-			if r = m.next(m.links(r).older); r != 0 {
+			r = m.next(m.links(r).older)
+			if r != 0 {
 				break
 			}
 			r = parent
