@@ -167,7 +167,8 @@ func (t *Table) MergeLargestMount() {
 	counts, most := map[string]int{}, ""
 	ordered.From(t.byPrefix, "", func(prefix, _ string) bool {
 		m := mountOf(prefix)
-		if counts[m]++; counts[m] > counts[most] {
+		counts[m]++
+		if counts[m] > counts[most] {
 			most = m
 		}
 		return true
@@ -196,7 +197,8 @@ func (t *Table) MakeRoom(namespaces namespace.Table) {
 	groupOf := func(mount string) string { return cmp.Or(string(namespaces.TeamOf(namespace.Of(mount+"/"))), mount) }
 	for prefix := range ordered.All(t.byPrefix) {
 		m := mountOf(prefix + "/")
-		if counts[m]++; counts[m] == 1 {
+		counts[m]++
+		if counts[m] == 1 {
 			mounts = append(mounts, m)
 		}
 	}
@@ -282,8 +284,13 @@ func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Befor
 // LostAtStart reports whether LostRange.Since revokes a token that was issued at version p and that time.
 func (t *Table) LostAtStart(p Version, issued token.Instant) bool {
 	return slices.ContainsFunc(t.lostRanges, func(g LostRange) bool {
-		return g.Since != 0 && p.Restores == g.From.Restores &&
-			(p == g.From && issued >= g.Since || p.Before(g.From) && issued > g.Since)
+		if g.Since == 0 || p.Restores != g.From.Restores {
+			return false
+		}
+		if p == g.From {
+			return issued >= g.Since
+		}
+		return p.Before(g.From) && issued > g.Since
 	})
 }
 
@@ -355,7 +362,10 @@ func (t *Table) checkLostRanges(last Version) error {
 		return fmt.Errorf("%d lost ranges, at most %d", len(t.lostRanges), MaxLostRanges)
 	}
 	for i, g := range t.lostRanges {
-		if !g.From.Before(g.To) || last.Before(g.To) || i > 0 && g.From.Before(t.lostRanges[i-1].To) {
+		isEmpty := !g.From.Before(g.To)
+		endsInFuture := last.Before(g.To)
+		overlapsPrevious := i > 0 && g.From.Before(t.lostRanges[i-1].To)
+		if isEmpty || endsInFuture || overlapsPrevious {
 			return fmt.Errorf("lost range from %v to %v, number %d; the state is at %v", g.From, g.To, i+1, last)
 		}
 	}

@@ -32,13 +32,20 @@ type KeyPrefix string
 // Valid reports whether p consists of lower-case letters, digits and underscores, starts with a
 // letter and ends with an underscore. Without a dot, no key can be taken for another type of token.
 func (p KeyPrefix) Valid() bool {
-	if len(p) < MinKeyPrefix || len(p) > MaxKeyPrefix || p[0] < 'a' || p[0] > 'z' || p[len(p)-1] != '_' {
+	if len(p) < MinKeyPrefix || len(p) > MaxKeyPrefix {
+		return false
+	}
+	if !isLowerLetter(rune(p[0])) || p[len(p)-1] != '_' {
 		return false
 	}
 	return !strings.ContainsFunc(string(p), func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '_'
+		return !isLowerLetter(r) && !isDigit(r) && r != '_'
 	})
 }
+
+func isLowerLetter(r rune) bool { return 'a' <= r && r <= 'z' }
+
+func isDigit(r rune) bool { return '0' <= r && r <= '9' }
 
 // NewID mints a key from r, which must be cryptographically random. For the empty prefix it mints
 // an ordinary ID.

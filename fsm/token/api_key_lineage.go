@@ -45,7 +45,8 @@ func (p KeyPrefix) NewSuccessor(r io.Reader, l Lineage, salt Salt) (ID, error) {
 	for i, mask := range salt.lineageMask(text) {
 		l[i] = base62[(l[i]+mask)%62]
 	}
-	if text += string(l[:]); p == "" {
+	text += string(l[:])
+	if p == "" {
 		return ID(text), nil
 	}
 	sum := keyChecksum(text)

@@ -34,7 +34,8 @@ func CalendarOf(eras []Era) (Calendar, error) {
 		return Calendar{}, errors.New("a calendar has no eras, or too many")
 	}
 	for i, e := range eras {
-		if e.Offset < 0 || i > 0 && e.From <= eras[i-1].From {
+		outOfOrder := i > 0 && e.From <= eras[i-1].From
+		if e.Offset < 0 || outOfOrder {
 			return Calendar{}, errors.New("the eras of a calendar are out of order, or have a negative offset")
 		}
 	}

@@ -138,8 +138,8 @@ func (p PackedConstraints) Validate() error {
 		return nil
 	}
 	c := p.Unpack()
-	if c.Pack() != p || !c.Binding.IsZero() && !(isDigest(c.Binding.Key) && isDigest(c.Binding.Thumbprint)) ||
-		!areNames(c.Audience, MaxAudience) || !areNames(c.Actors, MaxActors) {
+	wellFormed := c.Pack() == p && c.Binding.isZeroOrValid()
+	if !wellFormed || !areNames(c.Audience, MaxAudience) || !areNames(c.Actors, MaxActors) {
 		return refusal.New(refusal.InvalidConstraints, MaxAudience, MaxActors, MaxConstraintText)
 	}
 	for i, scope := range p.Scopes() {
@@ -150,6 +150,10 @@ func (p PackedConstraints) Validate() error {
 	return nil
 }
 
+func (b Binding) isZeroOrValid() bool {
+	return b.IsZero() || (isDigest(b.Key) && isDigest(b.Thumbprint))
+}
+
 func isDigest(text string) bool {
 	digest, err := base64.RawURLEncoding.DecodeString(text)
 	return err == nil && len(text) == digestLength && len(digest) == sha256.Size
@@ -157,7 +161,10 @@ func isDigest(text string) bool {
 
 func areNames(names []string, most int) bool {
 	return len(names) <= most && !slices.ContainsFunc(names, func(s string) bool {
-		return s == "" || len(s) > MaxConstraintText || !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl)
+		if s == "" || len(s) > MaxConstraintText {
+			return true
+		}
+		return !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl)
 	})
 }
 

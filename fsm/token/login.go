@@ -113,12 +113,15 @@ func (l Login) ForWrapping() Login {
 	return Login{Creators: creators, Bound: creators != "", Proof: l.Proof.onlyPin()}
 }
 
-// BindTo completes the Login of a token that a token with the Login creator makes. The token counts
-// for the entities of its creator, unless it is detached. It then only records them.
+// BindTo completes the Login of a new token, given the Login of its creator. The token counts for the
+// entities of its creator. An orphan that sudo or a role has made is detached instead: it only
+// records those entities in Issuers.
 func (r *Record) BindTo(creator Login, elevated bool) {
 	l := &r.Login
-	switch l.Issuers = creator.Issuers; {
-	case !r.Orphan() || creator.Entity == "" && creator.Creators == "":
+	l.Issuers = creator.Issuers
+	switch {
+	case !r.Orphan(): // a child has the entities of its parent already
+	case creator.Entity == "" && creator.Creators == "": // the creator counts for no entity
 	case elevated || r.Role != "": // sudo, or a role that makes orphans
 		l.Issuers = Login{Issuers: creator.Issuers}.IssuersWith(creator)
 	default:

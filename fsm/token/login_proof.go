@@ -51,7 +51,8 @@ func (p Proof) Pack() PackedProof {
 	for _, s := range texts {
 		w.text(s)
 	}
-	if w.flag(p.InMeta); p.Pinned {
+	w.flag(p.InMeta)
+	if p.Pinned {
 		w.text(string(p.Groups))
 	}
 	return PackedProof(w.String())
@@ -64,7 +65,8 @@ func (p PackedProof) Unpack() Proof {
 		Mount: r.text(), GroupSource: r.text(), Methods: Texts(r.text()),
 		Metadata: Pairs(r.text()), Custom: Pairs(r.text()), InMeta: r.number() != 0,
 	}
-	if proof.Pinned = r.rest != ""; proof.Pinned {
+	proof.Pinned = r.rest != ""
+	if proof.Pinned {
 		proof.Groups = Texts(r.text())
 	}
 	return proof

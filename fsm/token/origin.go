@@ -64,15 +64,18 @@ func (l Line) usedAt(i int) Instant {
 	return l[i+1].At
 }
 
-// inHands returns the position of the last step that the holder of step i is taken to hold as well. Those are
-// the login with that credential, and the children and orphans that count for the same owner.
+// inHands returns the position of the last step whose credential the holder of step i is assumed to
+// have too. Such steps are the login with the credential of step i, and the children and orphans
+// that follow it and count for the same owner.
 func (l Line) inHands(i int) int {
 	if !l[i].isToken() && i+1 < len(l) && l[i+1].Kind == LoginStep {
 		i++
 	}
 	owner := l[i].Owner
 	for _, next := range l[i+1:] {
-		if next.Kind != HopStep && (next.Kind != TokenStep && next.Kind != BatchStep || next.Owner != owner) {
+		isChildOrOrphan := next.Kind == TokenStep || next.Kind == BatchStep
+		ofSameOwner := isChildOrOrphan && next.Owner == owner
+		if next.Kind != HopStep && !ofSameOwner {
 			break
 		}
 		i++

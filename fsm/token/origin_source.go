@@ -59,7 +59,13 @@ type Move struct {
 const anyTime Instant = math.MaxInt64
 
 func (m *Move) holdsAt(at Instant) bool {
-	return at == anyTime || m.At <= at && (m.Until == 0 || at < m.Until)
+	return at == anyTime || isBetween(at, m.At, m.Until)
+}
+
+// isBetween reports whether at is in the period that begins at since and ends before until. The
+// period has no end if until is 0.
+func isBetween(at, since, until Instant) bool {
+	return since <= at && (until == 0 || at < until)
 }
 
 // Timeless returns the source without Since and Until.
@@ -137,7 +143,11 @@ func (s *Source) inTime(l Line, i int) bool {
 	if s.Until != 0 && l[i].At >= s.Until {
 		return false
 	}
-	if l[i].At >= s.Since || len(s.Owners)+len(s.Tokens) > 0 && l.usedAt(i) >= s.Since {
+	if l[i].At >= s.Since {
+		return true
+	}
+	selectsAnyAge := len(s.Owners)+len(s.Tokens) > 0
+	if selectsAnyAge && l.usedAt(i) >= s.Since {
 		return true
 	}
 	if !s.CoversUse {
@@ -145,7 +155,7 @@ func (s *Source) inTime(l Line, i int) bool {
 	}
 	// The older credentials themselves keep working, also after Until.
 	made := l[i+1 : min(len(l), l.inHands(i)+2)]
-	return slices.ContainsFunc(made, func(next Step) bool { return next.At >= s.Since && (s.Until == 0 || next.At < s.Until) })
+	return slices.ContainsFunc(made, func(next Step) bool { return isBetween(next.At, s.Since, s.Until) })
 }
 
 // Names reports whether a step belongs to the source, whatever its time. No source covers a trail without
@@ -154,24 +164,39 @@ func (s *Source) Names(step *Step) bool { return s.namesAt(step, anyTime) }
 
 // namesAt is Names with only the moves that hold at a time.
 func (s *Source) namesAt(step *Step, at Instant) bool {
-	_, named := slices.BinarySearch(s.Tokens, step.ID)
-	return named || step.Owner != "" && slices.Contains(s.Owners, step.Owner) ||
-		step.Mount != "" && (s.Mount == step.Mount || s.hasLogin(step, at)) ||
-		s.Method != "" && step.isToken() && s.isAt(step, s.Method, at) ||
-		s.Method == "" && step.Kind != RootStep && s.isAt(step, s.Path, at)
+	if _, named := slices.BinarySearch(s.Tokens, step.ID); named {
+		return true
+	}
+	if step.Owner != "" && slices.Contains(s.Owners, step.Owner) {
+		return true
+	}
+	if step.Mount != "" && (s.Mount == step.Mount || s.hasLogin(step, at)) {
+		return true
+	}
+	if s.Method != "" {
+		return step.isToken() && s.isAt(step, s.Method, at)
+	}
+	return step.Kind != RootStep && s.isAt(step, s.Path, at)
 }
 
 func (s *Source) hasLogin(step *Step, at Instant) bool {
 	return slices.ContainsFunc(s.Logins, func(l LoginSet) bool {
-		return l.Mount == step.Mount && (l.Owner == "" || l.Owner == step.Owner) &&
-			(l.Until == 0 || at == anyTime || at < l.Until)
+		if l.Mount != step.Mount {
+			return false
+		}
+		ofOwner := l.Owner == "" || l.Owner == step.Owner
+		inTime := l.Until == 0 || at == anyTime || at < l.Until
+		return ofOwner && inTime
 	})
 }
 
-// isAt reports whether a step is below the path of the source, or below one at which that was at a time.
+// isAt reports whether a step is below prefix, the path of the source, or below the path of one of
+// the moves that hold at the given time.
 func (s *Source) isAt(step *Step, prefix string, at Instant) bool {
-	return prefix != "" && step.isBelow(prefix) ||
-		slices.ContainsFunc(s.Moves, func(m Move) bool { return m.holdsAt(at) && step.isBelow(m.Path) })
+	if prefix != "" && step.isBelow(prefix) {
+		return true
+	}
+	return slices.ContainsFunc(s.Moves, func(m Move) bool { return m.holdsAt(at) && step.isBelow(m.Path) })
 }
 
 // SplitUserPath returns the two parts of a path such as auth/ldap/login/amy: the path of the mount with

@@ -12,18 +12,24 @@ const (
 )
 
 // Resume returns the cluster time after a pause of unknown length. last is the time before the pause,
-// and reading is what the clocks read now. The result is before neither.
+// and reading is what the clocks read now. The result is at least last and at least reading.
 //
-// The pause counts in full, unless the clocks have just taken back a step. That is so if an earlier, smaller
-// offset leads to last, give or take a tenth of the step and the time of a restart. Without this rule, clocks that
-// fall back to 1970 and are corrected during a restart would end every token.
+// The pause counts in full, unless the clocks were corrected during it. Resume assumes a correction if
+// the smaller offset of an earlier era turns reading into about last. The tolerance is a tenth of the
+// step between the offsets, plus the time of a restart. Without this rule, clocks that fall back to
+// 1970 and are corrected during a restart would end every token.
 func (c Calendar) Resume(last, reading Instant) Instant {
 	present := c.Offset()
 	pause := reading.Add(present).Sub(last)
 	for _, e := range append([]Era{{}}, c.Eras()...) {
-		step, p := present-e.Offset, reading.Add(e.Offset).Sub(last)
-		if step > SmallestCorrection && -step/10 <= p && p <= step/10+2*SmallestCorrection && p.Abs() < pause.Abs() {
-			pause = p
+		step := present - e.Offset
+		if step <= SmallestCorrection {
+			continue
+		}
+		corrected := reading.Add(e.Offset).Sub(last) // the pause, if the clocks have taken back that step
+		withinTolerance := -step/10 <= corrected && corrected <= step/10+2*SmallestCorrection
+		if withinTolerance && corrected.Abs() < pause.Abs() {
+			pause = corrected
 		}
 	}
 	return max(last, reading, last.Add(min(pause, maxPause)))

@@ -41,8 +41,9 @@ func (p PackedAccount) Holders() (token, tree Accessor) {
 // Apply returns meta with the replacements of Account.Meta. It does not modify meta.
 func (p PackedAccount) Apply(meta map[string]string) map[string]string {
 	r := unpacker{rest: string(p)}
-	r.text()
-	if r.text(); r.rest == "" {
+	r.text() // token
+	r.text() // tree
+	if r.rest == "" {
 		return meta
 	}
 	replaced := map[string]string{}

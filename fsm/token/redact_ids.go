@@ -73,14 +73,22 @@ func findID(text []byte, i int) (start, end int) {
 
 // isInEscape reports whether text[i] may be a part of an escape sequence of JSON.
 func isInEscape(text []byte, i int) bool {
-	return i > 0 && text[i-1] == '\\' || bytes.Contains(text[max(0, i-len(`\u000`)):i], []byte(`\u`))
+	if i > 0 && text[i-1] == '\\' {
+		return true
+	}
+	return bytes.Contains(text[max(0, i-len(`\u000`)):i], []byte(`\u`))
 }
 
 // countWordBytes returns the number of letters and digits at the start of text, with base64 also of
 // hyphens and underscores.
 func countWordBytes(text []byte, base64 bool) int {
 	for i, c := range text {
-		if !('0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' || base64 && (c == '-' || c == '_')) {
+		lower := c | 0x20
+		switch {
+		case '0' <= c && c <= '9':
+		case 'a' <= lower && lower <= 'z':
+		case base64 && (c == '-' || c == '_'):
+		default:
 			return i
 		}
 	}

@@ -193,10 +193,12 @@ type SealStatus struct {
 // members are about to leave.
 func (st *SealStatus) ServiceChanging() bool {
 	return st.WrapFailed || slices.ContainsFunc(st.Members, func(m MemberSeal) bool {
-		s := m.Seal
-		return s.Configured != "" && s.Configured != ShamirSeal && (s.Pending != "" || !st.OpensSnapshots(m))
+		return m.Seal.hasService() && (m.Seal.Pending != "" || !st.OpensSnapshots(m))
 	})
 }
+
+// hasService reports whether the node is configured with a key service.
+func (s NodeSeal) hasService() bool { return s.Configured != "" && s.Configured != ShamirSeal }
 
 // OpensSnapshots reports whether new snapshots carry the seal key under the key service of a member. For a
 // member without a service, they must carry it under none.
@@ -207,8 +209,8 @@ func (st *SealStatus) OpensSnapshots(m MemberSeal) bool {
 	return m.Seal.Configured == st.WrappedBy && !m.OtherKey
 }
 
-// Differing returns the members whose seal differs from the most common one. In a tie, the seal of the
-// snapshots counts as that one. lockedOut reports that the common seal does not open new snapshots.
+// Differing returns the members whose seal differs from the most common one. In a tie, the seal that
+// opens the snapshots wins. lockedOut reports that the common seal does not open new snapshots.
 func (st *SealStatus) Differing() (ids []string, lockedOut bool) {
 	answering := slices.DeleteFunc(slices.Clone(st.Members), func(m MemberSeal) bool { return !m.Reachable })
 	others := func(m MemberSeal) (ids []string) {
@@ -220,9 +222,12 @@ func (st *SealStatus) Differing() (ids []string, lockedOut bool) {
 		return ids
 	}
 	for i, m := range answering {
-		if o := others(m); i == 0 || len(o) < len(ids) || len(o) == len(ids) && st.OpensSnapshots(m) {
-			hasService := m.Seal.Configured != "" && m.Seal.Configured != ShamirSeal
-			ids, lockedOut = o, len(o) > 0 && hasService && !st.OpensSnapshots(m)
+		differing := others(m)
+		isMoreCommon := i == 0 || len(differing) < len(ids)
+		isTie := len(differing) == len(ids)
+		if isMoreCommon || (isTie && st.OpensSnapshots(m)) {
+			ids = differing
+			lockedOut = len(differing) > 0 && m.Seal.hasService() && !st.OpensSnapshots(m)
 		}
 	}
 	return ids, lockedOut

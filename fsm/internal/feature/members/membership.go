@@ -103,11 +103,13 @@ func (c *AnnounceMember) Apply(m *core.Machine, _ *core.ApplyContext) core.Resul
 
 func (ms *Membership) Check(*core.Machine) error {
 	for node, l := range ms.incarnations { // order: any failure will do
-		if node == "" || l.current == "" && len(l.former) == 0 || len(l.former) > maxFormerIncarnations ||
-			slices.Contains(l.former, l.current) {
+		isEmpty := l.current == "" && len(l.former) == 0
+		formerInvalid := len(l.former) > maxFormerIncarnations || slices.Contains(l.former, l.current)
+		if node == "" || isEmpty || formerInvalid {
 			return fmt.Errorf("node %q has incarnation %q and former ones %q", node, l.current, l.former)
 		}
-		if l.suffrage > NonVoter || l.suffrage != 0 && l.current == "" {
+		lacksIncarnation := l.suffrage != 0 && l.current == ""
+		if l.suffrage > NonVoter || lacksIncarnation {
 			return fmt.Errorf("node %q has incarnation %q and suffrage %d", node, l.current, l.suffrage)
 		}
 	}

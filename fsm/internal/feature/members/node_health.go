@@ -65,8 +65,11 @@ func (st *ClusterStatus) Health(now time.Time) HealthProblem {
 
 // LacksLeader reports whether the node has been without a leader for too long to expect one soon.
 func (st *ClusterStatus) LacksLeader(now time.Time) bool {
-	return st.Leader.ID == "" && (now.Sub(st.LeaderSince) > maxElectionTime ||
-		st.Fault.Cause == CauseNoQuorum || st.Fault.Cause == CauseCutOff)
+	if st.Leader.ID != "" {
+		return false
+	}
+	electionOverdue := now.Sub(st.LeaderSince) > maxElectionTime
+	return electionOverdue || st.Fault.Cause == CauseNoQuorum || st.Fault.Cause == CauseCutOff
 }
 
 // IsRemoved reports whether the node was taken out of its cluster's configuration.

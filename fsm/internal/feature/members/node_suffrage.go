@@ -34,7 +34,8 @@ func (*PutSuffrage) Needs() core.Requirement {
 
 func (c *PutSuffrage) Apply(m *core.Machine, _ *core.ApplyContext) core.Result {
 	l := Of(m).incarnations[c.Node]
-	if l.current == "" || c.Suffrage != Voter && c.Suffrage != NonVoter {
+	knownSuffrage := c.Suffrage == Voter || c.Suffrage == NonVoter
+	if l.current == "" || !knownSuffrage {
 		return core.Refuse(core.Invalid, refusal.InvalidSuffrage, c.Node)
 	}
 	l.suffrage = c.Suffrage
