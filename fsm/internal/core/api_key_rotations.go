@@ -207,7 +207,8 @@ func (a *rotationArea) Sweep(*Machine) {
 	}
 	left := sweepStep
 	for _, r := range ordered.All(a.kept) {
-		if left--; left < 0 || r.KeptUntil > a.meta.At {
+		left--
+		if left < 0 || r.KeptUntil > a.meta.At {
 			return
 		}
 		a.drop(r)
@@ -267,7 +268,8 @@ func (m *Machine) CompareKeys(c *RestoreComparison) {
 			continue
 		}
 		restored := m.Tokens.Rotations.Of(present.Token)
-		if restored == nil || restored.Key != present.Key || restored.Overlaps(c.Now) && !present.Overlaps(c.Now) {
+		undoesRotation := restored == nil || restored.Key != present.Key
+		if undoesRotation || (restored.Overlaps(c.Now) && !present.Overlaps(c.Now)) {
 			c.Changes.Add(changeOfTokenKey, RestoreReverts, string(rec.Accessor))
 		}
 	}
@@ -285,8 +287,9 @@ func (a *rotationArea) RowTypes(*Restorer) []RowType {
 }
 
 func (a *rotationArea) restore(r Rotation) error {
-	if r.Key == r.Token || r.Key == r.Previous || a.Of(r.Token) != nil || a.Of(r.Key) != nil ||
-		a.Of(r.Previous) != nil || a.LineageTaken(&r) {
+	repeatsKey := r.Key == r.Token || r.Key == r.Previous
+	hashTaken := a.Of(r.Token) != nil || a.Of(r.Key) != nil || a.Of(r.Previous) != nil
+	if repeatsKey || hashTaken || a.LineageTaken(&r) {
 		return fmt.Errorf("a key of the rotated token %s occurs twice", r.Token)
 	}
 	a.Put(r)

@@ -50,7 +50,9 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
 	m.Meta.Events.Reset()
-	m.Meta.Index, m.Meta.PreviousAt, m.Meta.At = index, m.Meta.At, max(m.Meta.At, e.At)
+	m.Meta.Index = index
+	m.Meta.PreviousAt = m.Meta.At
+	m.Meta.At = max(m.Meta.At, e.At)
 	for _, s := range m.Areas.sweepers {
 		s.Sweep(m)
 	}
@@ -62,7 +64,8 @@ func (m *Machine) Apply(index uint64, entry []byte) ([]Result, error) {
 		commands = commands[len(g.Items):]
 	}
 	m.Tokens.Forest.ApplyPrefixRevocations(ReclaimStep)
-	sets.Apply(m.Meta.markLimit(sets.Len() - unmarked))
+	revokedByEntry := sets.Len() - unmarked
+	sets.Apply(m.Meta.markLimit(revokedByEntry))
 	if !m.audit.DefersPurge() {
 		m.reclaimTokens()
 	}
@@ -85,7 +88,8 @@ func (m *Machine) reclaimTokens() {
 		}
 		return n
 	}
-	f, floor := m.Tokens.Forest, costly()-costlyStep
+	f := m.Tokens.Forest
+	floor := costly() - costlyStep
 	for left := ReclaimStep; left > 0 && f.Pending() && costly() > floor; left -= costlyStep {
 		f.Reclaim(costlyStep)
 	}
@@ -149,9 +153,12 @@ func (m *Machine) ApplyCommand(c Command) Result {
 	}
 	r.Index, r.At = m.Meta.Index, m.Meta.At
 	m.Meta.explain(&r)
-	if charged != nil && !m.Tokens.refund(c, x.Caller, &r) {
-		r.Caller = charged
-		m.revokeIfUsedUp(x.Caller, charged)
+	if charged != nil {
+		refunded := m.Tokens.refund(c, x.Caller, &r)
+		if !refunded {
+			r.Caller = charged
+			m.revokeIfUsedUp(x.Caller, charged)
+		}
 	}
 	return r
 }
@@ -162,7 +169,8 @@ func (m *Machine) ApplyCommand(c Command) Result {
 func (m *Machine) applyEffect(c Command, x *ApplyContext) Result {
 	g, grows := c.(Grower)
 	if grows && m.Budget.Limit() > 0 {
-		if used := m.MemoryUsed(); used < m.Budget.Limit() {
+		used := m.MemoryUsed()
+		if used < m.Budget.Limit() {
 			m.Budget.ReserveStart = 0
 		} else if !m.Budget.admit(m.growthInCluster(g), used) {
 			return m.Budget.refuseGrowth(c.Kind() == KindOnce)
@@ -204,37 +212,50 @@ func (m *Machine) authorizeCaller(c Command, x *ApplyContext) (*token.Record, *R
 	if ref == 0 || !m.Tokens.Forest.Alive(ref, m.Meta.At) {
 		return nil, new(Refuse(Forbidden, refusal.PermissionDenied))
 	}
-	source := m.Tokens.Forest.Token(ref).Path()
+	stored := m.Tokens.Forest.Token(ref)
+	source := stored.Path()
 	if !m.Namespaces.admits(source) {
 		return nil, new(Refuse(Forbidden, refusal.PermissionDenied))
 	}
-	login, home := m.Tokens.Forest.Token(ref).Login(), namespace.Of(source)
-	if m.decisionStale(c, caller.Epoch, home, login, func(changed func(string) bool) bool {
-		return m.Tokens.Forest.Token(ref).AnyPolicy(changed)
-	}) && !TraitsOf(c).AnyEpoch {
+
+	// The proposer has authorized the request at caller.Epoch. It must do so again if an input of
+	// that decision has changed since.
+	login := stored.Login()
+	home := namespace.Of(source)
+	anyPolicy := func(changed func(string) bool) bool { return stored.AnyPolicy(changed) }
+	if m.decisionStale(c, caller.Epoch, home, login, anyPolicy) && !TraitsOf(c).AnyEpoch {
 		return nil, &Result{Stale: true}
 	}
-	if m.ceilingsChanged(m.Tokens.Forest.Token(ref).Limits(), home, login, caller.Epoch) && !TraitsOf(c).AnyEpoch {
+	if m.ceilingsChanged(stored.Limits(), home, login, caller.Epoch) && !TraitsOf(c).AnyEpoch {
 		return nil, &Result{Stale: true}
 	}
-	if caller.Epoch != m.Rules.Epoch && m.Tokens.Rotations.changedSince(caller.Token, caller.Epoch) &&
-		!TraitsOf(c).AnyEpoch {
-		return nil, &Result{Stale: true} // the caller's key may have ended
-	}
-	if m.readsChanged(c) || isSuspended(c, m.Tokens.LocksOf(ref, m.Meta.At), m.Entities.Standing(login)) ||
-		m.Tokens.withHolds(nil, ref, m.Meta.At) != nil && !TraitsOf(c).RevokesOthers {
+	keyMayHaveEnded := caller.Epoch != m.Rules.Epoch && m.Tokens.Rotations.changedSince(caller.Token, caller.Epoch)
+	if keyMayHaveEnded && !TraitsOf(c).AnyEpoch {
 		return nil, &Result{Stale: true}
 	}
-	x.Caller, x.Budget = ref, PayingBudget(m.Tokens.Forest.Token(ref))
-	if !m.Tokens.Forest.Token(ref).UseLimited() || TraitsOf(c).Uncharged {
+	if m.readsChanged(c) {
+		return nil, &Result{Stale: true}
+	}
+	locks := m.Tokens.LocksOf(ref, m.Meta.At)
+	if isSuspended(c, locks, m.Entities.Standing(login)) {
+		return nil, &Result{Stale: true}
+	}
+	isHeld := m.Tokens.withHolds(nil, ref, m.Meta.At) != nil
+	if isHeld && !TraitsOf(c).RevokesOthers {
+		return nil, &Result{Stale: true}
+	}
+
+	x.Caller = ref
+	x.Budget = PayingBudget(stored)
+	if !stored.UseLimited() || TraitsOf(c).Uncharged {
 		return nil, nil
 	}
 	extra := uint32(TraitsOf(c).Extra)
-	if extra > 0 && m.Tokens.Forest.Token(ref).UsesLeft() <= extra {
+	if extra > 0 && stored.UsesLeft() <= extra {
 		return nil, &Result{Stale: true}
 	}
 	for range extra {
-		m.Tokens.Forest.Token(ref).Charge()
+		stored.Charge()
 		m.Tokens.Charges++
 	}
 	return m.Tokens.chargeUse(ref), nil
@@ -247,8 +268,8 @@ func (ts *Tokens) chargeUse(ref forest.Ref) *token.Record {
 	return new(ts.Forest.Record(ref))
 }
 
-// refund returns the uses to the caller of an unavailable command: it was not applied, and will be
-// sent again. At cluster version 0 the use is lost.
+// refund returns the uses to the caller of an unavailable command, because that command was not
+// applied and will be sent again. It reports whether it did so. At cluster version 0 the use is lost.
 func (ts *Tokens) refund(c Command, caller forest.Ref, r *Result) bool {
 	if !ts.Meta.Supports(refundVersion) || !r.retryable() {
 		return false
@@ -287,9 +308,14 @@ func (md *Metadata) markLimit(revoked int) int {
 // idempotency records, or that of a feature. Tokens whose deaths are not audited
 // wait for PurgeDead and do not count.
 func (m *Machine) ReclaimPending() bool {
-	return m.Tokens.Forest.Pending() && !m.audit.DefersPurge() || m.Tokens.Forest.PrefixRevocationPending() ||
-		m.Tokens.Forest.SetRevocations().Pending() || m.Dedup.Answers.Pending() ||
-		slices.ContainsFunc(m.Areas.reclaimers, Reclaimer.ReclaimPending)
+	f := m.Tokens.Forest
+	if f.Pending() && !m.audit.DefersPurge() {
+		return true
+	}
+	if f.PrefixRevocationPending() || f.SetRevocations().Pending() {
+		return true
+	}
+	return m.Dedup.Answers.Pending() || slices.ContainsFunc(m.Areas.reclaimers, Reclaimer.ReclaimPending)
 }
 
 // Tick advances the machine's time and reclaims dead tokens, as every entry does. A new leader

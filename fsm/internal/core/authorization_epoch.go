@@ -62,9 +62,8 @@ func (m *Machine) decisionStale(
 		return true
 	}
 	policies := policyKeys(home, names)
-	if policies(func(p string) bool {
-		return m.Rules.policyChanged(p, epoch)
-	}) {
+	changed := func(p string) bool { return m.Rules.policyChanged(p, epoch) }
+	if policies(changed) {
 		return true
 	}
 	if m.Entities.callerChanged(login, epoch, policies) {
@@ -85,9 +84,13 @@ func (r *Rules) PoliciesChanged(names []string, epoch uint64) bool {
 
 // creationChanged reports whether the token store or the role, which may be "", has changed after epoch.
 func (r *Rules) creationChanged(in namespace.ID, role string, epoch uint64) bool {
-	return r.Changes.Since(MountKey(in.Key(TokenMount)), epoch) ||
-		in != namespace.Root && r.Changes.Since(MountKey(TokenMount), epoch) ||
-		role != "" && r.Changes.Since(RoleKey(in.Key(role)), epoch)
+	if r.Changes.Since(MountKey(in.Key(TokenMount)), epoch) {
+		return true
+	}
+	if in != namespace.Root && r.Changes.Since(MountKey(TokenMount), epoch) {
+		return true // the token store of the root namespace counts in every namespace
+	}
+	return role != "" && r.Changes.Since(RoleKey(in.Key(role)), epoch)
 }
 
 // readsChanged reports whether state that c depends on has changed since the proposer read it.

@@ -58,8 +58,14 @@ func (i BatchIssuer) SealContext() []byte {
 // Only a later entry proves that a token is older, and releases before batchIssuerVersion write none.
 // The time is needed too, because the issuer may have started again from an earlier state.
 func (i BatchIssuer) Covers(b *BatchToken) bool {
+	if b.Issued.Restores < i.FirstEpoch {
+		return false
+	}
+	if i.Replaced == 0 {
+		return true
+	}
 	precedes := b.Issued.Before(i.Last) || (i.Cluster == "" && b.Issued == i.Last)
-	return b.Issued.Restores >= i.FirstEpoch && (i.Replaced == 0 || (precedes && b.Created <= i.Replaced))
+	return precedes && b.Created <= i.Replaced
 }
 
 // BatchIssuers returns the issuers whose tokens the cluster accepts, newest first. The first one issues new
@@ -94,8 +100,11 @@ func (m *Machine) HasOrigin(origin string, at token.Instant) bool {
 		if i.Cluster != named.Cluster || i.FirstEpoch != named.FirstEpoch || !i.Covers(&b) {
 			return false
 		}
-		// A restore of another cluster's moment leaves out the states after it as a lost range.
-		return origin == "" || i.Replaced == 0 || !m.RevokedPaths.Revokes("", b.Issued) && !m.RevokedPaths.LostAtStart(b.Issued, at)
+		if origin == "" || i.Replaced == 0 {
+			return true
+		}
+		// A restore to a moment of another cluster records the states after that moment as a lost range.
+		return !m.RevokedPaths.Revokes("", b.Issued) && !m.RevokedPaths.LostAtStart(b.Issued, at)
 	})
 }
 

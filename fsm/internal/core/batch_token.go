@@ -141,8 +141,13 @@ func (b *BatchToken) Record(h token.Hash) token.Record {
 // alive, neither its path nor its entity was revoked after it was issued, and no JoinCustomer has ended it.
 func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 	now = m.Meta.Now(now)
-	if b.deadline() <= now || m.RevokedPaths.Revokes(b.Path, b.Issued) || m.RevokedPaths.LostAtStart(b.Issued, b.Created) ||
-		m.batchOwnerRevoked(b) {
+	if b.deadline() <= now {
+		return false
+	}
+	if m.RevokedPaths.Revokes(b.Path, b.Issued) || m.RevokedPaths.LostAtStart(b.Issued, b.Created) {
+		return false
+	}
+	if m.batchOwnerRevoked(b) {
 		return false
 	}
 	if b.Budget != 0 && !m.Tokens.Budgets.Table.Has(b.Budget) {
@@ -152,7 +157,10 @@ func (m *Machine) BatchAlive(b *BatchToken, now token.Instant) bool {
 		return !m.batchEndedByJoin(b, 0)
 	}
 	ref := m.Tokens.Forest.FindAccessor(b.Parent)
-	return ref != 0 && m.Tokens.Forest.Alive(ref, now) && !m.batchEndedByJoin(b, m.Tokens.Forest.Token(ref).Budget())
+	if ref == 0 || !m.Tokens.Forest.Alive(ref, now) {
+		return false
+	}
+	return !m.batchEndedByJoin(b, m.Tokens.Forest.Token(ref).Budget())
 }
 
 // childPathPrefix begins the source path of each token that has a parent.
@@ -162,7 +170,9 @@ const childPathPrefix = "auth/token/create"
 // batch token of an entity. So may an earlier lock, after a change of the entity or its groups.
 // parent is "" for an orphan.
 func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor, at token.Instant) bool {
-	ring, now, login := m.Keyring(), m.Meta.At, token.Login{Entity: entity}
+	ring := m.Keyring()
+	now := m.Meta.At
+	login := token.Login{Entity: entity}
 	if ref := m.Tokens.Forest.FindAccessor(parent); ref != 0 {
 		login = m.Tokens.Forest.Token(ref).Login().ForChild(entity)
 	}
@@ -171,9 +181,14 @@ func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor,
 		Unknown: func(c *filter.Condition) bool { return !c.ReadsOwners() },
 	}
 	locks := m.Tokens.FilterLocks.Matching(now, func(l *CompiledLock) bool {
-		return l.Created >= at || l.Selector.Filter.ReadsOwners() && l.Selector.Filter.Match(ofEntity, now)
+		if l.Created >= at {
+			return true
+		}
+		return l.Selector.Filter.ReadsOwners() && l.Selector.Filter.Match(ofEntity, now)
 	})
-	if first, ok := ring.Key(ring.FirstCredentialTerm); (ok && first.Installed >= at) || len(locks) > 0 {
+	first, ok := ring.Key(ring.FirstCredentialTerm)
+	keysReplaced := ok && first.Installed >= at
+	if keysReplaced || len(locks) > 0 {
 		return true
 	}
 	base := "auth/"
@@ -181,8 +196,13 @@ func (m *Machine) MayHaveStoppedBatchToken(entity string, parent token.Accessor,
 		base = childPathPrefix + "/"
 	}
 	return slices.ContainsFunc(m.RevokedPaths.All(), func(e revokedpath.Entry) bool {
-		return e.At >= at && (e.Prefix == "" || e.Prefix == ownerPrefix+entity ||
-			strings.HasPrefix(base, e.Prefix+"/") || strings.HasPrefix(e.Prefix, base))
+		if e.At < at {
+			return false
+		}
+		if e.Prefix == "" || e.Prefix == ownerPrefix+entity { // all tokens, or those of the entity
+			return true
+		}
+		return strings.HasPrefix(base, e.Prefix+"/") || strings.HasPrefix(e.Prefix, base)
 	})
 }
 

@@ -53,7 +53,8 @@ func (*calendarArea) BelongsTo() Side { return Site }
 // cluster time, which resumes as if that cluster had been switched off since. Real time stays.
 func (a *calendarArea) Merge(mg *RestoreMerge) {
 	present, md := mg.Present.Calendar(), &mg.Restored.Meta
-	if !md.Supports(CalendarVersion) || (mg.SameCluster && mg.Snapshot.At <= mg.Present.Meta.At) {
+	isOwnPast := mg.SameCluster && mg.Snapshot.At <= mg.Present.Meta.At
+	if !md.Supports(CalendarVersion) || isOwnPast {
 		a.Calendar = present
 		return
 	}

@@ -40,7 +40,8 @@ func (m *Machine) RecordJoin(joining []token.Record) {
 	}
 	slices.Sort(policies)
 	prefixes := []string{joinPrefix}
-	if policies = slices.Compact(policies); len(policies) <= maxJoinPolicies {
+	policies = slices.Compact(policies)
+	if len(policies) <= maxJoinPolicies {
 		prefixes = []string{joinOfAny}
 		for _, name := range policies {
 			prefixes = append(prefixes, joinOfPolicy(name))
@@ -63,19 +64,33 @@ func (m *Machine) batchEndedByJoin(b *BatchToken, parent token.BudgetID) bool {
 			return b.Parent == "" || b.Meta[budget.CustomerKey] != table.Customer(c.ID).Name
 		}
 	}
-	// A budget shows that the creator has not joined, and a login is no key.
-	if b.Parent != "" || b.Budget != 0 || !strings.HasPrefix(b.Path, TokenMount) ||
-		!m.RevokedPaths.Revokes(joinOfAny, b.Issued) {
+	// Only an orphan of the token store without a budget can be affected. A budget shows that the creator
+	// has not joined, and the token of a login was not made by a customer's key.
+	if b.Parent != "" || b.Budget != 0 || !strings.HasPrefix(b.Path, TokenMount) {
 		return false
 	}
-	if b.Meta[budget.CustomerKey] != "" || (b.Inherited != nil && b.Inherited.Meta[budget.CustomerKey] != "") ||
-		b.Login.Account.Apply(nil)[budget.CustomerKey] != "" { // that of its creator
+	if !m.RevokedPaths.Revokes(joinOfAny, b.Issued) {
+		return false
+	}
+	if b.namesCustomer() {
 		return true
 	}
 	return slices.ContainsFunc(b.Policies, func(name string) bool {
 		// Nearly all tokens have the default policy, so it only counts alone.
-		return (name != policy.Default || len(b.Policies) == 1) && m.RevokedPaths.Revokes(joinOfPolicy(name), b.Issued)
+		counts := name != policy.Default || len(b.Policies) == 1
+		return counts && m.RevokedPaths.Revokes(joinOfPolicy(name), b.Issued)
 	})
+}
+
+// namesCustomer reports whether the metadata of the token or of its creator name a customer.
+func (b *BatchToken) namesCustomer() bool {
+	if b.Meta[budget.CustomerKey] != "" {
+		return true
+	}
+	if b.Inherited != nil && b.Inherited.Meta[budget.CustomerKey] != "" {
+		return true
+	}
+	return b.Login.Account.Apply(nil)[budget.CustomerKey] != ""
 }
 
 // OnlyJoins returns a table with the joins of p.

@@ -48,8 +48,10 @@ func (b *TokenBudgets) Event(typ EventType, id token.BudgetID) Event {
 
 // CheckName returns a refusal and false if no customer can have that name with the budget id.
 func (b *TokenBudgets) CheckName(id token.BudgetID, name string) (r Result, ok bool) {
-	switch c := b.Table.Customer(id); {
-	case id == 0 || name == "" || len(name) > budget.MaxCustomerName || (c == nil && b.Table.Has(id)):
+	c := b.Table.Customer(id)
+	malformed := id == 0 || name == "" || len(name) > budget.MaxCustomerName
+	switch {
+	case malformed || (c == nil && b.Table.Has(id)): // another kind of budget has the ID
 		return Refuse(Invalid, refusal.InvalidCustomer, budget.MaxCustomerName), false
 	case c != nil && c.Name != name:
 		return Refuse(Invalid, refusal.SimilarCustomer, name, c.Name), false
@@ -68,7 +70,8 @@ func (b *TokenBudgets) CheckCustomerKey(
 	if own := b.Chain(creator, 0).Customer(); creator != 0 && (own == nil || own.ID != id) {
 		return Refuse(Invalid, refusal.KeyLeavesBudget, ro.Name), false
 	}
-	switch r, ok = b.CheckName(id, name); {
+	r, ok = b.CheckName(id, name)
+	switch {
 	case !ok || b.Table.Has(id):
 		return r, ok
 	case ro.KeyKnownCustomersOnly:

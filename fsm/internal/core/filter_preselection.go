@@ -102,7 +102,8 @@ func (p *Preselection) Scan(yield func()) error {
 // Offer passes p to m after a successful Scan. It needs the writer's lock.
 func (p *Preselection) Offer(m *Machine) {
 	c := &m.Tokens.Preselections
-	if c.waiting = append(c.waiting, p); len(c.waiting) > maxPreselections {
+	c.waiting = append(c.waiting, p)
+	if len(c.waiting) > maxPreselections {
 		c.waiting = slices.Delete(c.waiting, 0, 1)
 	}
 }

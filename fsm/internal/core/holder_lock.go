@@ -265,8 +265,8 @@ func (t *HolderLocks) Check(m *Machine) error {
 	}
 	f, expiring := m.Tokens.Forest, 0
 	for _, l := range ordered.All(t.ByToken) {
-		if l.Ref == 0 || f.Find(l.Token) != l.Ref || len(t.On(l.Token)) > MaxLocksOfToken ||
-			ordered.At(t.byHolder, l.holderKey()) != l {
+		onItsToken := l.Ref != 0 && f.Find(l.Token) == l.Ref
+		if !onItsToken || len(t.On(l.Token)) > MaxLocksOfToken || ordered.At(t.byHolder, l.holderKey()) != l {
 			return fmt.Errorf("the holder's lock %q on token %s is misplaced", l.Name, l.Token)
 		}
 		if ordered.At(t.byDeadline, l.deadlineKey()) == l {
@@ -295,8 +295,11 @@ func (t *HolderLocks) Merge(mg *RestoreMerge) {
 	for _, l := range slices.Concat(ordered.Values(mg.Present.Tokens.HolderLocks.ByToken), ordered.Values(restored.ByToken)) {
 		kept := *l
 		kept.Ref = ts.Forest.Find(l.Token)
-		if kept.Ref != 0 && !l.Expired(ts.Meta.At) && ordered.At(t.ByToken, l.TokenKey()) == nil &&
-			len(t.On(l.Token)) < MaxLocksOfToken {
+		if kept.Ref == 0 || l.Expired(ts.Meta.At) {
+			continue
+		}
+		isNew := ordered.At(t.ByToken, l.TokenKey()) == nil
+		if isNew && len(t.On(l.Token)) < MaxLocksOfToken {
 			t.Put(&kept)
 		}
 	}
@@ -329,7 +332,8 @@ func (t *HolderLocks) RowTypes(*Restorer) []RowType {
 func (t *HolderLocks) Link(r *Restorer) error {
 	f := r.Machine.Tokens.Forest
 	for _, l := range ordered.All(t.ByToken) {
-		if l.Ref = f.Find(l.Token); l.Ref == 0 {
+		l.Ref = f.Find(l.Token)
+		if l.Ref == 0 {
 			return fmt.Errorf("the holder's lock %q is attached to the unknown token %s", l.Name, l.Token)
 		}
 	}

@@ -44,14 +44,16 @@ func (d *Deduplication) DropUsedUp(f *filter.Filter) {
 func (d *Deduplication) OwnUsedUp(
 	own OwnTrees, below token.Accessor, f *filter.Filter, from string, now token.Instant,
 ) (selected []token.Accessor, next string) {
-	ts, visited := d.tokens, 0
+	ts := d.tokens
+	visited := 0
 	owned := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity)
 	tree := owned
 	if below != "" {
 		tree = ts.OwnershipOf(ts.Forest.FindAccessor(below), false)
 	}
 	for position, u := range d.Answers.UsedUpFrom(from) {
-		if visited++; visited > usedUpPage {
+		visited++
+		if visited > usedUpPage {
 			return selected, position
 		}
 		if ownsUsedUp(owned, u) && ownsUsedUp(tree, u) && ts.Detach(u.Token, u.Parent, d.meta.Now(now)).Matches(f) {

@@ -34,10 +34,13 @@ func (c *Initialize) Apply(m *Machine, x *ApplyContext) Result {
 		return Refuse(Invalid, refusal.ClusterWithoutDefaultPolicy, policy.Default)
 	}
 	root := c.Root
-	if !root.HasPolicy(policy.Root) || root.TTL != 0 || root.NumUses != 0 || !root.Orphan() {
+	isUnlimited := root.TTL == 0 && root.NumUses == 0
+	if !root.HasPolicy(policy.Root) || !isUnlimited || !root.Orphan() {
 		return Refuse(Invalid, refusal.InvalidFirstToken)
 	}
-	root.Created, root.Deadline, root.UsesLeft = x.At, 0, 0
+	root.Created = x.At
+	root.Deadline = 0
+	root.UsesLeft = 0
 	if _, err := m.Tokens.Forest.Insert(&root, 0); err != nil {
 		return refuseBecause(Invalid, refusal.FirstTokenNotCreated, err)
 	}

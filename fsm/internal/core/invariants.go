@@ -36,9 +36,11 @@ func (m *Machine) checksWith(ofForest []func() error) []func() error {
 
 // checkAreas verifies everything except the forest, whose checks take much longer.
 func (m *Machine) checkAreas() error {
-	if !m.Initialized() && (m.Tokens.Forest.Len() > 0 ||
-		ordered.Len(m.Rules.policies) > 0 || ordered.Len(m.Rules.roles) > 0) {
-		return fmt.Errorf("state before the cluster was initialized")
+	if !m.Initialized() {
+		hasRules := ordered.Len(m.Rules.policies) > 0 || ordered.Len(m.Rules.roles) > 0
+		if m.Tokens.Forest.Len() > 0 || hasRules {
+			return fmt.Errorf("state before the cluster was initialized")
+		}
 	}
 	for _, a := range m.Areas.All {
 		if err := a.Check(m); err != nil {

@@ -5,9 +5,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// RevokeKey revokes the token that a key stands for; Result.Count is then 1. For a replaced key it
-// only ends the overlap, unless the present key descends from it through rotations of the token itself
-// and another caller revokes it: a thief may then hold the present key. An unknown key is no error.
+// RevokeKey revokes the token that a key stands for; Result.Count is then 1. An unknown key is no error.
+//
+// For a key that a rotation has replaced, it only ends the overlap. There is one exception: the token
+// has rotated itself since, and another caller revokes the old key. A thief of the old key may then hold
+// the present one, so the token is revoked.
 type RevokeKey struct {
 	Caller Caller     `cbor:"1,keyasint,omitzero"`
 	Key    token.Hash `cbor:"2,keyasint"`
@@ -25,7 +27,8 @@ func (*RevokeKey) Traits() Traits   { return Traits{RevokesOthers: true} }
 func (*RevokeKey) Needs() Requirement { return Since(KeyVersion, refusal.KeysUnsupported) }
 
 func (c *RevokeKey) Apply(m *Machine, x *ApplyContext) Result {
-	ts, cause := &m.Tokens, CauseRequest
+	ts := &m.Tokens
+	cause := CauseRequest
 	if c.Leaked {
 		cause = causeLeaked
 	}
@@ -73,7 +76,8 @@ func (r *Rotation) OutlivesKey(caller token.Hash) bool {
 func (m *Machine) AcceptsLeakReport(h token.Hash, now token.Instant) bool {
 	rec, alive := m.Lookup(h, now)
 	ro, _ := m.Rules.Role(rec.Role)
-	return alive && rec.Hint != "" && !ro.KeyDisableLeakReports && rec.Constraints.Binding().IsZero()
+	isLiveKey := alive && rec.Hint != ""
+	return isLiveKey && !ro.KeyDisableLeakReports && rec.Constraints.Binding().IsZero()
 }
 
 // OutlivesKey reports whether the token stays alive if caller revokes its key; see RevokeKey.

@@ -138,7 +138,8 @@ func (b MemoryBudget) Check(m *Machine) error {
 	if b != (MemoryBudget{}) && !m.Meta.Supports(MemoryBudgetVersion) {
 		return fmt.Errorf("a memory budget at cluster version %d", m.Meta.Version)
 	}
-	if !validBudget(b.Automatic) || !validBudget(b.Configured) || (b.ReserveStart != 0 && b.ReserveStart < b.Limit()) {
+	reserveTooLow := b.ReserveStart != 0 && b.ReserveStart < b.Limit()
+	if !validBudget(b.Automatic) || !validBudget(b.Configured) || reserveTooLow {
 		return fmt.Errorf("the memory budget %+v is invalid", b)
 	}
 	return nil

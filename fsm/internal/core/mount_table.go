@@ -147,16 +147,21 @@ func (t *MountTable) MountAt(path, uuid string) (mount.Mount, bool) {
 // the MFA enforcements have changed after epoch.
 func (t *MountTable) Unchanged(path, uuid string, epoch uint64) bool {
 	changes := &t.rules.Changes
-	return t.SameMount(path, uuid, epoch) && !changes.Since(auditKey, epoch) &&
-		!(strings.HasPrefix(namespace.NameOf(path), "auth/") && changes.Since(EnforcementsKeyOf(namespace.Of(path)), epoch))
+	if !t.SameMount(path, uuid, epoch) || changes.Since(auditKey, epoch) {
+		return false
+	}
+	isLoginMethod := strings.HasPrefix(namespace.NameOf(path), "auth/")
+	return !isLoginMethod || !changes.Since(EnforcementsKeyOf(namespace.Of(path)), epoch)
 }
 
 // SameMount reports whether the mount with that UUID is still at path, and has not changed after
 // epoch.
 func (t *MountTable) SameMount(path, uuid string, epoch uint64) bool {
-	_, ok := t.MountAt(path, uuid)
-	return ok && epoch >= t.rules.Changes.Floor && epoch <= t.rules.Epoch &&
-		!t.rules.Changes.Since(MountKey(path), epoch)
+	if _, ok := t.MountAt(path, uuid); !ok {
+		return false
+	}
+	changesKnown := t.rules.Changes.Floor <= epoch && epoch <= t.rules.Epoch
+	return changesKnown && !t.rules.Changes.Since(MountKey(path), epoch)
 }
 
 // Storage returns the storage of a mount. It may be read without the machine's lock.

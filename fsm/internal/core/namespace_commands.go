@@ -47,6 +47,13 @@ func (c *CreateNamespace) Conflicts(m *Machine) bool {
 	return m.Namespaces.Table.Child(m.Namespaces.Acting(), c.Name) != nil
 }
 
+// hasBuiltIns reports whether c brings the default policy and a complete token store.
+func (c *CreateNamespace) hasBuiltIns() bool {
+	store := &c.TokenStore
+	storeComplete := store.Path == TokenMount && store.UUID != "" && store.Accessor != ""
+	return c.Default.Name == policy.Default && storeComplete
+}
+
 // Apply adds the row with its policy and its mount.
 //
 // scope: the IDs are new.
@@ -56,8 +63,7 @@ func (c *CreateNamespace) Apply(m *Machine, _ *ApplyContext) Result {
 	switch {
 	case !namespace.ValidName(c.Name):
 		return Refuse(Invalid, refusal.InvalidNamespaceName, namespace.MaxName, strings.Join(namespace.Reserved, ", "))
-	case !c.ID.IsGenerated() || table.Used(c.ID) || c.Default.Name != policy.Default ||
-		c.TokenStore.Path != TokenMount || c.TokenStore.UUID == "" || c.TokenStore.Accessor == "":
+	case !c.ID.IsGenerated() || table.Used(c.ID) || !c.hasBuiltIns():
 		return Refuse(Invalid, refusal.IncompleteNamespace)
 	case metadataSize(c.Metadata) > namespace.MaxMetadataBytes:
 		return Refuse(Invalid, refusal.NamespaceMetadataTooLarge, namespace.MaxMetadataBytes)

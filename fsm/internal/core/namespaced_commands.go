@@ -42,9 +42,11 @@ func (c *PutRole) Qualify(id namespace.ID) bool {
 	return (id == namespace.Root || !c.Role.HasKeyFields()) && id.Qualify(&c.Role.Name)
 }
 
-// Qualify only verifies, because the source path of a token is a key in every layer.
+// Qualify changes nothing, because the proposer has already made the source path a key. It verifies
+// that path, and that only the root namespace issues API keys and the tokens of customers.
 func (c *CreateToken) Qualify(id namespace.ID) bool {
-	return id.Owns(c.Token.Path) && (id == namespace.Root || (c.Customer == 0 && c.Token.Hint == ""))
+	needsRoot := c.Customer != 0 || c.Token.Hint != ""
+	return id.Owns(c.Token.Path) && (id == namespace.Root || !needsRoot)
 }
 
 // Qualify leaves the path of a login's token alone. Apply requires it to be below the mount.

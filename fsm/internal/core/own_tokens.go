@@ -42,7 +42,8 @@ func (ts *Tokens) OwnershipOf(holder forest.Ref, entity bool) *forest.Ownership 
 // Holds reports whether the accessor belongs to the holder or to one of its live tokens.
 func (ts *Tokens) Holds(own OwnTrees, a token.Accessor, now token.Instant) bool {
 	r := ts.Forest.FindAccessor(a)
-	return ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity).Includes(r) && ts.Forest.Alive(r, ts.Meta.Now(now))
+	owned := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity)
+	return owned.Includes(r) && ts.Forest.Alive(r, ts.Meta.Now(now))
 }
 
 // HoldsEntity reports whether own includes the tokens of the holder's entity.
@@ -56,7 +57,8 @@ func (ts *Tokens) HoldsEntity(own OwnTrees) bool {
 func (ts *Tokens) OwnTokens(
 	own OwnTrees, below token.Accessor, now token.Instant,
 ) (members []forest.Member, complete bool) {
-	return ts.WalkOwn(ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity), below, ts.Meta.Now(now))
+	owned := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity)
+	return ts.WalkOwn(owned, below, ts.Meta.Now(now))
 }
 
 // WalkOwn implements OwnTokens.

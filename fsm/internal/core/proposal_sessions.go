@@ -104,7 +104,8 @@ func (s *session) applyDeduplicated(seq uint64, m *Machine, c Command) Result {
 		m.Meta.explain(&r)
 		return r
 	}
-	if len(s.results) >= MaxWindow || m.Meta.Supports(sessionBoundsVersion) && s.bytes >= MaxWindowBytes {
+	tooManyBytes := m.Meta.Supports(sessionBoundsVersion) && s.bytes >= MaxWindowBytes
+	if len(s.results) >= MaxWindow || tooManyBytes {
 		return m.Meta.RefuseProposal(Unavailable, refusal.SessionWindowFull)
 	}
 	r := m.applyProposal(c)

@@ -57,8 +57,10 @@ func (ts *Tokens) RevokeUsedUp(r RecentRevocation) {
 		return
 	}
 	namespaces := &ts.machine.Namespaces
-	r.At, r.Team = ts.Meta.At, namespaces.Table.TeamOf(namespaces.Acting())
-	if ts.Recent = ts.Recent.with(r); !ts.Meta.Supports(recentRevocationVersion) || ts.Recent.TooMany() {
+	r.At = ts.Meta.At
+	r.Team = namespaces.Table.TeamOf(namespaces.Acting())
+	ts.Recent = ts.Recent.with(r)
+	if !ts.Meta.Supports(recentRevocationVersion) || ts.Recent.TooMany() {
 		ts.Receipts.RevokeAll()
 		ts.Recent = nil
 	}
@@ -91,13 +93,15 @@ func (rs RecentRevocations) exceed(divisor int) bool {
 	for _, r := range rs {
 		bytes += len(r.Prefix) + len(r.Filter)
 		for _, c := range r.Bounded.Conditions() {
-			if conditions++; c.Searches() {
+			conditions++
+			if c.Searches() {
 				searches++
 			}
 		}
 	}
-	return len(rs) > maxRecentRevocations/divisor || conditions > maxRecentConditions/divisor ||
-		searches > maxRecentSearches/divisor || bytes > maxRecentBytes/divisor
+	tooLarge := len(rs) > maxRecentRevocations/divisor || bytes > maxRecentBytes/divisor
+	tooCostly := conditions > maxRecentConditions/divisor || searches > maxRecentSearches/divisor
+	return tooLarge || tooCostly
 }
 
 // Revokes reports whether a revocation since the last use of t has selected it.
@@ -153,7 +157,8 @@ func (rs *RecentRevocations) Restore(r RecentRevocation) error {
 		}
 		r.Bounded = f.Bounded()
 	}
-	if *rs = append(*rs, r); rs.TooMany() {
+	*rs = append(*rs, r)
+	if rs.TooMany() {
 		return fmt.Errorf("%d recent revocations exceed their bounds", len(*rs))
 	}
 	return nil

@@ -74,7 +74,8 @@ func (r *Restorer) addTokens(add func() error) error {
 
 // checkOrder returns an error if a row of that kind may not follow the last one.
 func (r *Restorer) checkOrder(kind RowKind) error {
-	if kind < r.last || (kind == RowHeader) != (r.last == 0) {
+	isHeader, isFirst := kind == RowHeader, r.last == 0
+	if kind < r.last || isHeader != isFirst {
 		return fmt.Errorf("snapshot row of kind %d after one of kind %d", kind, r.last)
 	}
 	r.last = kind
@@ -86,7 +87,8 @@ func (r *Restorer) addHeader(h HeaderRow) error {
 		return err
 	}
 	m := r.Machine
-	m.Meta.Index, m.Meta.At, m.Meta.Version = h.Index, h.At, h.Version
+	m.Meta.Index, m.Meta.At = h.Index, h.At
+	m.Meta.Version = h.Version
 	m.Rules.Epoch, m.Rules.Changes.Floor = h.Epoch, h.Floor
 	m.Meta.Cluster = ClusterIdentity{ClusterID: h.ClusterID, ClusterName: h.ClusterName, Salt: h.Salt}
 	return r.forest.Header(h.Forest)

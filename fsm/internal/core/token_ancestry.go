@@ -9,7 +9,8 @@ import (
 // that is not stored.
 func (ts *Tokens) Depth(h token.Hash, most int) (depth int) {
 	for r := ts.Forest.Find(h); r != 0 && depth < most; depth++ {
-		if r = ts.Forest.Parent(r); r == 0 {
+		r = ts.Forest.Parent(r)
+		if r == 0 {
 			break
 		}
 	}

@@ -24,17 +24,19 @@ func CostOf(c Command) uint64 {
 }
 
 // applyAndSpend applies the command of a caller with a budget, if all its budgets can pay. As with
-// uses, a refused command is paid for, and the first of two commands is not.
+// uses, a refused command is paid for. If a request has two commands, only the second one is.
 func (m *Machine) applyAndSpend(c Command, x *ApplyContext) Result {
 	b := &m.Tokens.Budgets
 	var buffer [budget.MaxDepth]budget.Budget
-	chain, cost := b.Table.AppendChain(buffer[:0], x.Budget, b.date(x.At)), CostOf(c)
+	chain := b.Table.AppendChain(buffer[:0], x.Budget, b.date(x.At))
+	cost := CostOf(c)
 	if short := chain.Short(cost); short != nil {
 		return RefuseSpending(short, cost, b.date(x.At))
 	}
 	x.paying = true
 	r := m.applyIfSupported(c, x)
-	if cost == 0 || r.Stale || r.retryable() || TraitsOf(c).Uncharged {
+	willBeSentAgain := r.Stale || r.retryable()
+	if cost == 0 || willBeSentAgain || TraitsOf(c).Uncharged {
 		return r
 	}
 	if p, ok := c.(ResultPricer); ok {
@@ -125,7 +127,8 @@ func (*SpendBudget) Price() uint64              { return 0 } // it pays its own 
 func (*SpendBudget) Traits() Traits             { return Traits{CopiesTexts: true, Uncharged: true} }
 
 func (c *SpendBudget) Apply(m *Machine, x *ApplyContext) Result {
-	ts, hasKey := &m.Tokens, c.Key != receipt.Key{}
+	ts := &m.Tokens
+	hasKey := c.Key != receipt.Key{}
 	var buffer [budget.MaxDepth]budget.Budget
 	chain := ts.Budgets.Table.AppendChain(buffer[:0], x.Budget, m.Date())
 	switch short := chain.Short(c.Cost); {
@@ -148,7 +151,8 @@ func (c *SpendBudget) Apply(m *Machine, x *ApplyContext) Result {
 	}
 	var usedUp *receipt.UsedUp
 	if c.Use && x.Caller != 0 && ts.Forest.Token(x.Caller).UseLimited() {
-		if r.Caller = ts.chargeUse(x.Caller); r.Caller.UsesLeft == 0 {
+		r.Caller = ts.chargeUse(x.Caller)
+		if r.Caller.UsesLeft == 0 {
 			usedUp = &receipt.UsedUp{
 				Record: ts.Forest.Record(x.Caller), Parent: m.Dedup.afterDeathOf(x.Caller, r.Caller).Parent,
 			}

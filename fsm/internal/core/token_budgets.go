@@ -94,7 +94,8 @@ func (ts *Tokens) LimitsRequestsOf(h token.Hash) bool {
 // not reclaimed yet.
 func (ts *Tokens) HasDead(now token.Instant) bool {
 	f := ts.Forest
-	return f.Pending() || f.PrefixRevocationPending() || f.SetRevocations().Pending() || f.NextDue(now) != 0
+	anyRevoked := f.Pending() || f.PrefixRevocationPending() || f.SetRevocations().Pending()
+	return anyRevoked || f.NextDue(now) != 0
 }
 
 // Create calls insert to add the token rec inside the budget of its creator, which may be 0. Before,
@@ -105,7 +106,8 @@ func (ts *Tokens) HasDead(now token.Instant) bool {
 func (b *TokenBudgets) Create(
 	rec *token.Record, creator token.BudgetID, limits []budget.Limits, insert func() Result,
 ) Result {
-	if rec.Budget = creator; creator == 0 && len(limits) == 0 {
+	rec.Budget = creator
+	if creator == 0 && len(limits) == 0 {
 		return insert()
 	}
 	limits = slices.DeleteFunc(slices.Clone(limits), budget.Limits.IsZero)

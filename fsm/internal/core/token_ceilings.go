@@ -65,12 +65,14 @@ func (c *AddCeilings) Apply(m *Machine, _ *ApplyContext) (r Result) {
 		if ref == 0 || f.Parent(ref) == 0 {
 			continue
 		}
-		rec, parent := f.Record(ref), f.Token(f.Parent(ref))
+		rec := f.Record(ref)
+		parent := f.Token(f.Parent(ref))
 		limits, derives, err := limitsBelow(parent.Holder(), &rec)
 		if err != nil {
 			return RefuseFor(Invalid, err)
 		}
-		if size += rec.Size() + new(parent.Copy()).Size(); !derives {
+		size += rec.Size() + new(parent.Copy()).Size()
+		if !derives {
 			continue
 		}
 		rec.Limits = limits
@@ -83,7 +85,7 @@ func (c *AddCeilings) Apply(m *Machine, _ *ApplyContext) (r Result) {
 }
 
 func (c *AddCeilings) GoingBack(*Machine) Outcome {
-	// No name undoes it, because the switch that needs the ceilings stays on.
+	// A restore always repeats this command, because the switch that needs the ceilings stays on.
 	return Repeated.By(func(p Past) { p.Repeat(c) })
 }
 
@@ -146,21 +148,37 @@ func (p *ceilingPlan) add(child, parent forest.Ref) (CeilingToken, bool) {
 		inherited = p.view.Limits(parent)
 	}
 	stored := p.view.Limits(child).Summary().Ceilings > 0
-	if !stored && (p.view.HasPolicy(parent, policy.Root) ||
-		inherited.Summary().Ceilings == 0 && p.view.SamePolicies(parent, child)) {
+	if !stored && p.needsNoCeiling(child, parent, inherited) {
 		return CeilingToken{}, false
 	}
-	t, creator := CeilingToken{Record: p.view.Record(child)}, p.view.Record(parent)
+	t := CeilingToken{Record: p.view.Record(child)}
+	creator := p.view.Record(parent)
 	creator.Limits = inherited
 	limits, derives, err := limitsBelow(creator.Holder(), &t.Record)
-	if !derives || (err == nil && limits == t.Record.Limits) || (!stored && p.elevated(&creator, &t.Record)) {
+	upToDate := err == nil && limits == t.Record.Limits
+	if !derives || upToDate {
 		return t, stored
 	}
-	if t.Missing, t.Err = true, err; err == nil {
+	if !stored && p.elevated(&creator, &t.Record) {
+		return t, false
+	}
+	t.Missing = true
+	t.Err = err
+	if err == nil {
 		if p.texts[limits] == "" {
 			p.texts[limits] = limits
 		}
-		t.Record.Limits, p.planned[child] = limits, p.texts[limits]
+		t.Record.Limits = limits
+		p.planned[child] = p.texts[limits]
 	}
 	return t, true
+}
+
+// needsNoCeiling reports whether the parent is a root token, or has the same policies as the child
+// and no ceilings among its limits.
+func (p *ceilingPlan) needsNoCeiling(child, parent forest.Ref, ofParent token.PackedLimits) bool {
+	if p.view.HasPolicy(parent, policy.Root) {
+		return true
+	}
+	return ofParent.Summary().Ceilings == 0 && p.view.SamePolicies(parent, child)
 }

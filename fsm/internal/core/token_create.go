@@ -87,7 +87,7 @@ func (c *CreateToken) Apply(m *Machine, x *ApplyContext) Result {
 	return m.createInBudgets(&create, x)
 }
 
-// Insert adds the token. Unlike apply, it accepts the token of a login.
+// Insert adds the token. Unlike Apply, it accepts the token of a login.
 func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 	rec := c.Token
 	if r, ok := CheckRecord(&rec); !ok {
@@ -124,18 +124,23 @@ func (c *CreateToken) Insert(m *Machine, x *ApplyContext) Result {
 		return r
 	}
 	if m.Meta.Supports(MaxLifeVersion) {
-		rec.TTL, rec.Period, rec.ExplicitMax = min(rec.TTL, MaxLife), min(rec.Period, MaxLife),
-			min(rec.ExplicitMax, MaxLife)
+		rec.TTL = min(rec.TTL, MaxLife)
+		rec.Period = min(rec.Period, MaxLife)
+		rec.ExplicitMax = min(rec.ExplicitMax, MaxLife)
 	}
 	var parent, holder forest.Ref
 	if !rec.Orphan() {
 		parent = x.Caller
 	}
-	if !c.Elevated || rec.Role != "" { // a role elevates without sudo
+	bySudo := c.Elevated && rec.Role == "" // a role elevates without sudo
+	if !bySudo {
 		holder = x.Caller
 	}
-	rec.Created, rec.UsesLeft, rec.LeaseTTL, rec.Renewed, rec.Deadline = x.At, rec.NumUses, rec.TTL, 0,
-		deadlineOf(&rec, x.At)
+	rec.Created = x.At
+	rec.UsesLeft = rec.NumUses
+	rec.LeaseTTL = rec.TTL
+	rec.Renewed = 0
+	rec.Deadline = deadlineOf(&rec, x.At)
 	// scope: a new hash and a new accessor must be unique in the cluster.
 	ref, r := m.InsertToken(&rec, parent, holder)
 	if r.Code != 0 {
@@ -223,8 +228,11 @@ func (ts *Tokens) CheckRoom(rec *token.Record) (r Result, ok bool) {
 // isOperatorRoot reports whether a root token without a caller is one that an operator has generated.
 // It must expire, unless it comes from the routes that take unseal keys.
 func (ts *Tokens) isOperatorRoot(c *CreateToken) bool {
+	if !ts.Meta.Supports(operatorRootVersion) || !c.Elevated {
+		return false
+	}
 	byKeys := ts.Meta.Supports(EscrowVersion) && strings.HasPrefix(c.Token.Path, "sys/generate-root")
-	return ts.Meta.Supports(operatorRootVersion) && c.Elevated && (c.Token.TTL > 0 || byKeys)
+	return c.Token.TTL > 0 || byKeys
 }
 
 // checkPrivileges returns a refusal and false if the token would have more privileges than its
@@ -243,7 +251,9 @@ func (ts *Tokens) checkPrivileges(c *CreateToken, x *ApplyContext) (r Result, ok
 	case ts.Forest.Token(x.Caller).UseLimited():
 		r = Refuse(Invalid, refusal.LimitedParent)
 	case ts.Forest.Token(x.Caller).HasPolicy(policy.Root):
-		if !root || c.Token.TTL > 0 || ts.Forest.Record(x.Caller).TTL == 0 {
+		// A root token that never expires needs a creator that never expires.
+		isPermanentRoot := root && c.Token.TTL <= 0
+		if !isPermanentRoot || ts.Forest.Record(x.Caller).TTL == 0 {
 			return r, true
 		}
 		r = Refuse(Invalid, refusal.ExpiringRootParent)
@@ -285,7 +295,7 @@ func (ts *Tokens) releaseDeadHash(h token.Hash, a token.Accessor) {
 }
 
 // InsertToken adds a token to the forest, or returns a refusal. Every token but the first root token
-// enters here, so no command can escape Hooks.AdmitToken, which describes holder.
+// enters here, so no command can escape Hooks.AdmitToken. That hook explains the argument holder.
 func (m *Machine) InsertToken(rec *token.Record, parent, holder forest.Ref) (forest.Ref, Result) {
 	for _, admit := range m.Hooks.AdmitToken {
 		if r, ok := admit(m, rec, holder); !ok {

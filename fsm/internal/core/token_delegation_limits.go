@@ -46,7 +46,9 @@ func (d Delegation) Limits(rec *token.Record) (token.PackedLimits, error) {
 	}
 	packed, err := l.Below(d.Creator, rec.Policies, rec.Login.Entity).PackWithinBounds()
 	if err != nil && !d.Enforced {
-		return l.PackWithinBounds() // an upgrade refuses no token; the switch reports this one
+		// An upgrade must not refuse a creation that worked before, so the token gets no ceiling.
+		// CeilingTokens reports it before the ceilings are enforced.
+		return l.PackWithinBounds()
 	}
 	return packed, err
 }
@@ -61,7 +63,10 @@ func (d Delegation) derives(rec *token.Record) bool {
 // BindsOrphan reports whether rec is an orphan that gets the entities of its creator below
 // CreatorVersion. From then on, token.Record.BindTo decides that.
 func (d Delegation) BindsOrphan(rec *token.Record) bool {
-	return d.Enforced && !d.Elevated && rec.Orphan() && rec.Role == ""
+	if !d.Enforced || d.Elevated {
+		return false
+	}
+	return rec.Orphan() && rec.Role == ""
 }
 
 // assignLimits completes the limits of a token that its caller creates. It returns a refusal and
@@ -73,17 +78,24 @@ func (m *Machine) assignLimits(c *CreateToken, x *ApplyContext) (r Result, ok bo
 	}
 	caller := m.Tokens.Forest.Token(x.Caller)
 	login := caller.Login()
-	isPlain := rec.Limits == "" && caller.Limits() == ""
-	if isPlain && (c.Elevated ||
-		login.Entity == rec.Login.Entity && login.Creators == rec.Login.Creators && caller.HasExactly(rec.Policies)) {
-		return r, true
+	if rec.Limits == "" && caller.Limits() == "" {
+		// Without limits, only a ceiling could be added. An elevated token gets none, and a token
+		// with the rights of its caller needs none.
+		if c.Elevated {
+			return r, true
+		}
+		sameEntities := login.Entity == rec.Login.Entity && login.Creators == rec.Login.Creators
+		if sameEntities && caller.HasExactly(rec.Policies) {
+			return r, true
+		}
 	}
 	d := Delegation{Creator: caller.Holder(), Elevated: c.Elevated, Enforced: m.EnforcesCeilings()}
 	limits, err := d.Limits(rec)
 	if err != nil {
 		return RefuseFor(Invalid, err), false
 	}
-	if rec.Limits = limits; d.BindsOrphan(rec) {
+	rec.Limits = limits
+	if d.BindsOrphan(rec) {
 		rec.Login = login.ForOrphan()
 	}
 	return r, true
@@ -115,8 +127,11 @@ func (ts *Tokens) batchLimits(b *BatchToken) token.PackedLimits {
 	if namespace.Of(parent.Path()) != namespace.Of(b.Path) {
 		return b.Limits // only sudo creates such a token
 	}
-	if parent.HasPolicy(policy.Root) || parent.Limits().Summary().Ceilings == 0 && parent.HasExactly(b.Policies) {
-		return b.Limits
+	if parent.HasPolicy(policy.Root) {
+		return b.Limits // the root policy needs no ceiling
+	}
+	if parent.Limits().Summary().Ceilings == 0 && parent.HasExactly(b.Policies) {
+		return b.Limits // the token has the rights of its parent
 	}
 	creator := parent.Holder()
 	if !isSubset(b.Policies, creator.Policies) || (b.Login.Entity != "" && b.Login.Entity != creator.Entity) {
@@ -165,15 +180,18 @@ type LimitSources struct {
 func (ts *Tokens) LimitSources(rec *token.Record, start Target) LimitSources {
 	l := rec.Limits.Unpack()
 	rules, ceilings := make([]forest.Ref, len(l.Rules)), make([]forest.Ref, len(l.Ceilings))
-	ref, pending := ts.FindLive(start), len(l.Ceilings)
+	ref := ts.FindLive(start)
+	pending := len(l.Ceilings)
 	for steps := 0; ref != 0 && steps < token.MaxGenerations; ref, steps = ts.Forest.Parent(ref), steps+1 {
 		t := ts.Forest.Token(ref)
 		has := t.Limits().Summary()
 		for i := range min(has.RuleSets, len(rules)) {
 			rules[i] = ref
 		}
-		if has.Ceilings < pending { // the nearest token without a ceiling is the creator that it describes
-			if pending = has.Ceilings; t.HasExactly(l.Ceilings[pending].Policies) {
+		// A ceiling describes a creator, which is the nearest ancestor that lacks this ceiling.
+		if has.Ceilings < pending {
+			pending = has.Ceilings
+			if t.HasExactly(l.Ceilings[pending].Policies) {
 				ceilings[pending] = ref
 			}
 		}

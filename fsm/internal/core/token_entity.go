@@ -19,7 +19,7 @@ func (a *IdentityArea) Standing(l token.Login) identity.Standing {
 	return a.standingOfAll(l)
 }
 
-// standingOfAll is standing with SwitchCreators on.
+// standingOfAll is Standing with SwitchCreators on.
 func (a *IdentityArea) standingOfAll(l token.Login) identity.Standing {
 	for id := range l.Entities {
 		if s := a.Store.Standing(id); s != identity.Active {
@@ -76,7 +76,8 @@ func (ts *Tokens) batchLogin(b *BatchToken) token.Login {
 
 func (ts *Tokens) batchRecord(b *BatchToken, h token.Hash) token.Record {
 	rec := b.Record(h)
-	rec.Login, rec.Limits = ts.batchLogin(b), ts.batchLimits(b)
+	rec.Login = ts.batchLogin(b)
+	rec.Limits = ts.batchLimits(b)
 	rec.Login.Origin = b.Login.Origin
 	ts.inheritBatchProof(&rec, b.Parent)
 	return rec
@@ -104,7 +105,8 @@ func (ts *Tokens) BatchStatus(b *BatchToken, now token.Instant) TokenStatus {
 // parent, unless its role lets it have that of an alias. It returns a refusal and false if the
 // record claims anything else.
 func (m *Machine) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok bool) {
-	ts, asked := &m.Tokens, rec.Login
+	ts := &m.Tokens
+	asked := rec.Login
 	if !ts.Meta.Supports(IdentityVersion) {
 		if !asked.IsZero() {
 			return Refuse(Invalid, refusal.LoginTokenWithoutLogin), false
@@ -116,12 +118,14 @@ func (m *Machine) assignEntity(rec *token.Record, x *ApplyContext) (r Result, ok
 		parent = ts.Forest.Token(x.Caller).Login()
 	}
 	rec.Login = parent.ForChild(asked.Entity)
+	claimsLogin := asked.Mount != "" || asked.Data != ""
+	hasOwnEntity := rec.Login.Entity != parent.Entity
 	switch {
-	case asked.Mount != "" || asked.Data != "" || (rec.Login.Entity != parent.Entity && rec.Role == ""):
+	case claimsLogin || (hasOwnEntity && rec.Role == ""):
 		return Refuse(Invalid, refusal.LoginTokenWithoutLogin), false
 	case rec.Login.CountEntities() > token.MaxEntities:
 		return Refuse(Invalid, refusal.TooManyTokenEntities, token.MaxEntities), false
-	case rec.Login.Entity != parent.Entity && x.Identities(m).Standing(rec.Login.Entity) != identity.Active:
+	case hasOwnEntity && x.Identities(m).Standing(rec.Login.Entity) != identity.Active:
 		return Refuse(Forbidden, refusal.PermissionDenied), false
 	}
 	return r, true
@@ -149,8 +153,8 @@ func (ts *Tokens) bindToCreator(c *CreateToken, account token.PackedAccount, x *
 	return r, true
 }
 
-// MayCreate reports whether an admitted token may make others. Only a token that works because
-// SwitchCreators is off may not.
+// MayCreate reports whether an admitted token may make others. While SwitchCreators is off, an orphan of
+// an earlier release keeps working although its creator's entity is not active. It may create nothing.
 func (ts *Tokens) MayCreate(creator token.Login) bool {
 	return !creator.AwaitsSwitch() || ts.Identities.standingOfAll(creator) == identity.Active
 }

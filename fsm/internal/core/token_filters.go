@@ -100,7 +100,13 @@ func (md *Metadata) KnowsFields(f *filter.Filter) bool {
 	if f.ReadsNamespace() {
 		return md.Supports(NamespaceVersion)
 	}
-	return md.Supports(CreatorVersion) || !f.Uses(filter.Issuer) && (md.Supports(IdentityVersion) || !f.ReadsOwners())
+	if md.Supports(CreatorVersion) {
+		return true
+	}
+	if f.Uses(filter.Issuer) {
+		return false
+	}
+	return md.Supports(IdentityVersion) || !f.ReadsOwners()
 }
 
 // LockFilter returns the filter of the lock with that name, or nil.
@@ -146,7 +152,8 @@ func (ts *Tokens) Detach(rec *token.Record, parent token.Accessor, now token.Ins
 // Matches evaluates a bounded filter.
 func (t *detachedToken) Matches(f *filter.Filter) bool {
 	if t.parent != nil && (f.Uses(filter.Ancestor) || f.Uses(filter.Expires)) {
-		if t.TooDeep = t.parent.Depth(filter.DepthLimit) == filter.DepthLimit; !t.TooDeep {
+		t.TooDeep = t.parent.Depth(filter.DepthLimit) == filter.DepthLimit
+		if !t.TooDeep {
 			t.InheritedDeadline = t.parent.End()
 		}
 	}
@@ -154,5 +161,8 @@ func (t *detachedToken) Matches(f *filter.Filter) bool {
 }
 
 func (t *detachedToken) lockedBy(l *CompiledLock) bool {
-	return t.Matches(l.Selector.Filter) || (l.Descendants && t.parent != nil && t.parent.LockedBy(&l.Selector))
+	if t.Matches(l.Selector.Filter) {
+		return true
+	}
+	return l.Descendants && t.parent != nil && t.parent.LockedBy(&l.Selector)
 }

@@ -29,7 +29,8 @@ func (ts *Tokens) UnsettledChildren(
 	size, added := 0, inherited.Size()
 	last := ts.Forest.Token(ref).UnsettledChildren(ts.Forest.Find(after), maxChildrenVisits, func(t forest.Token) bool {
 		c := t.Copy()
-		children, size = append(children, c), size+c.Size()+added
+		children = append(children, c)
+		size += c.Size() + added
 		return len(children) < maxSettledTokens && size < maxSettledBytes
 	})
 	if last != 0 {

@@ -278,7 +278,13 @@ func (ts *Tokens) WouldLock(f *filter.Filter, h token.Hash, batch *BatchToken, n
 // know them, so the result must be Stale: nothing is charged or remembered, and the proposer refuses
 // the request after a read barrier.
 func isSuspended(c Command, locks []Lock, entity identity.Standing) bool {
-	return entity != identity.Active || len(locks) > 0 && !TraitsOf(c).AllowsLocked || isContained(locks)
+	if entity != identity.Active {
+		return true
+	}
+	if len(locks) > 0 && !TraitsOf(c).AllowsLocked {
+		return true
+	}
+	return isContained(locks) // a containment has no exemptions
 }
 
 // PutLock creates or replaces a lock.

@@ -85,14 +85,17 @@ func (ts *Tokens) HasReceipt(k receipt.Key, now token.Instant) bool {
 // UsedUp returns the read-only record of a token whose last use was a recent ChargeToken. It
 // returns nil if the token would be expired, revoked or locked by now.
 func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
-	u, now := ts.Receipts.UsedUp(h), ts.Meta.Now(now)
-	if u == nil || (u.Record.Deadline != 0 && u.Record.Deadline <= now) {
+	u := ts.Receipts.UsedUp(h)
+	now = ts.Meta.Now(now)
+	if u == nil || IsPast(u.Record.Deadline, now) {
 		return nil
 	}
-	if parent := ts.Forest.FindAccessor(u.Parent); u.Parent != "" && (parent == 0 || !ts.Forest.Alive(parent, now)) {
+	parent := ts.Forest.FindAccessor(u.Parent)
+	parentEnded := u.Parent != "" && (parent == 0 || !ts.Forest.Alive(parent, now))
+	if parentEnded || ts.wouldBeSuspended(&u.Record, u.Parent, now) {
 		return nil
 	}
-	if ts.wouldBeSuspended(&u.Record, u.Parent, now) || ts.Recent.Revokes(ts.Detach(&u.Record, u.Parent, now), u.At()) {
+	if ts.Recent.Revokes(ts.Detach(&u.Record, u.Parent, now), u.At()) {
 		return nil
 	}
 	return &u.Record
@@ -100,9 +103,21 @@ func (ts *Tokens) UsedUp(h token.Hash, now token.Instant) *token.Record {
 
 // wouldBeSuspended reports whether a lock or the state of an entity would stop a used-up token.
 func (ts *Tokens) wouldBeSuspended(rec *token.Record, parent token.Accessor, now token.Instant) bool {
-	return ts.Identities.Standing(rec.Login) != identity.Active || len(ts.inheritedHolderLocks(parent, now)) > 0 ||
-		len(ts.FilterLocks.Matching(now, ts.Detach(rec, parent, now).lockedBy)) > 0 ||
-		len(ts.Containments.All) > 0 && len(ts.ContainmentsOf(ts.TrailOf(rec, parent))) > 0
+	if ts.Identities.Standing(rec.Login) != identity.Active {
+		return true
+	}
+	if len(ts.inheritedHolderLocks(parent, now)) > 0 {
+		return true
+	}
+	detached := ts.Detach(rec, parent, now)
+	if len(ts.FilterLocks.Matching(now, detached.lockedBy)) > 0 {
+		return true
+	}
+	if len(ts.Containments.All) == 0 {
+		return false
+	}
+	trail := ts.TrailOf(rec, parent)
+	return len(ts.ContainmentsOf(trail)) > 0
 }
 
 // receiptTable holds the receipts of recent charges.

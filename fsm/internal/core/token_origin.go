@@ -9,13 +9,14 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// assignOrigin records the makers of a token that its caller creates, unless its parent tells them. clients
-// is the trail of those who have requested the token in an exchange.
+// assignOrigin records the makers of a token that its caller creates, unless they can be derived from its
+// parent. clients is the trail of the clients that have requested the token in an exchange.
 func (ts *Tokens) assignOrigin(rec *token.Record, clients token.Origin, x *ApplyContext) {
 	switch maker := ts.Forest.Token(x.Caller); {
 	case x.Caller == 0 || !ts.Meta.Supports(OriginVersion):
 	case clients != "" && ts.Meta.Supports(WholeIncidentVersion):
-		rec.Login.Origin = ts.Shorten(maker.Trail().RotatedBy(clients.Unpack(), token.StepIDOf(rec.Accessor), x.At)).Pack()
+		trail := maker.Trail().RotatedBy(clients.Unpack(), token.StepIDOf(rec.Accessor), x.At)
+		rec.Login.Origin = ts.Shorten(trail).Pack()
 	case rec.Orphan() || !maker.TellsOrigin():
 		rec.Login.Origin = ts.Shorten(maker.Trail()).Pack()
 	}
@@ -30,7 +31,8 @@ func (ts *Tokens) TrailOf(rec *token.Record, parent token.Accessor) token.Trail 
 	if ref := ts.FindLive(Target{Accessor: rec.Accessor}); ref != 0 {
 		return ts.Forest.Token(ref).Trail()
 	}
-	own, maker := rec.Step(), Target{Accessor: parent}
+	own := rec.Step()
+	maker := Target{Accessor: parent}
 	if rec.Orphan() || rec.Login.Origin != "" {
 		return rec.Login.Makers(own.Kind).Then(own)
 	}

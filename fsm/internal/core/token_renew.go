@@ -38,7 +38,8 @@ func (c *RenewToken) Price() uint64 {
 // Stale reports a change of the role or of the mount's TTLs, which determine the new deadline.
 func (c *RenewToken) Stale(m *Machine, epoch uint64) bool {
 	in := m.Namespaces.Acting()
-	if m.Rules.Changes.Since(MountKey(in.Key(TokenMount)), epoch) || m.Tokens.Rotations.changedSince(c.Target.Token, epoch) {
+	mountChanged := m.Rules.Changes.Since(MountKey(in.Key(TokenMount)), epoch)
+	if mountChanged || m.Tokens.Rotations.changedSince(c.Target.Token, epoch) {
 		return true
 	}
 	ref := m.Tokens.FindLive(c.Target)
@@ -62,7 +63,8 @@ func (c *RenewToken) Apply(m *Machine, x *ApplyContext) Result {
 		Default: c.DefaultTTL, Max: c.MaxTTL, Created: rec.Created,
 	}
 	if rec.Role != "" {
-		t.Period, t.ExplicitMax = c.Period, MinNonZero(rec.ExplicitMax, c.ExplicitMax)
+		t.Period = c.Period
+		t.ExplicitMax = MinNonZero(rec.ExplicitMax, c.ExplicitMax)
 	}
 	for _, limit := range m.Hooks.LimitRenewal {
 		t = limit(m, rec, t)
@@ -91,6 +93,8 @@ func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, loginData
 	}
 	ts.Forest.Renew(ref, g.Until, x.At, g.TTL)
 	ts.Meta.Events.AddToken(EventTokenRenewed, "", ts.Forest.Token(ref))
-	rec.Deadline, rec.Renewed, rec.LeaseTTL = g.Until, x.At, g.TTL
+	rec.Deadline = g.Until
+	rec.Renewed = x.At
+	rec.LeaseTTL = g.TTL
 	return Result{Token: rec, Granted: g.TTL, Asked: g.Asked, Max: g.Max}
 }

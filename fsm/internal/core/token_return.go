@@ -14,7 +14,13 @@ func (ts *Tokens) ReleaseKeys(h token.Hash, keys *Rotation) bool {
 		ts.releaseDeadHash(h, "")
 		return ts.Forest.Find(h) == 0 && ts.releaseKey(h)
 	}
-	return release(h) && (keys == nil || release(keys.Key) && release(keys.Previous) && !ts.Rotations.LineageTaken(keys))
+	if !release(h) {
+		return false
+	}
+	if keys == nil {
+		return true
+	}
+	return release(keys.Key) && release(keys.Previous) && !ts.Rotations.LineageTaken(keys)
 }
 
 // ReturnToken is InsertToken for a token that has lived before, after ReleaseKeys. Unlike a new token, it
@@ -40,7 +46,8 @@ func (m *Machine) ReturnToken(rec *token.Record, parent forest.Ref, keys *Rotati
 		l.Ref = ref
 		ts.HolderLocks.Put(&l)
 	}
-	if refs := []forest.Ref{ref}; len(own) > 0 || ts.Forest.MayBeCovered(parent) {
+	if len(own) > 0 || ts.Forest.MayBeCovered(parent) {
+		refs := []forest.Ref{ref}
 		ts.Forest.HintLock(refs, refs)
 	}
 	for i, l := range ts.FilterLocks {

@@ -184,7 +184,7 @@ func (c *RevokeToken) Stale(m *Machine, epoch uint64) bool {
 	return m.Tokens.Rotations.changedSince(c.Target.Token, epoch)
 }
 
-// Stale is that of RevokeToken.
+// Stale works like RevokeToken.Stale.
 func (c *RevokeOrphan) Stale(m *Machine, epoch uint64) bool {
 	return m.Tokens.Rotations.changedSince(c.Target.Token, epoch)
 }

@@ -17,7 +17,7 @@ import (
 // forest, which stores them.
 type Tokens struct {
 	Forest *forest.Forest
-	// TrackedSince is the time from which uses are recorded, 0 before FilterVersion.
+	// trackedSince is the time from which uses are recorded, 0 before FilterVersion.
 	trackedSince  token.Instant
 	FilterLocks   LockTable
 	HolderLocks   HolderLocks
@@ -38,7 +38,10 @@ type Tokens struct {
 }
 
 func (ts *Tokens) Init(m *Machine) {
-	ts.Meta, ts.Audit, ts.Identities, ts.machine = &m.Meta, &m.audit, &m.Entities, m
+	ts.Meta = &m.Meta
+	ts.Audit = &m.audit
+	ts.Identities = &m.Entities
+	ts.machine = m
 	ts.setForest(m, forest.New())
 }
 
@@ -248,10 +251,10 @@ func (f *Frozen) AccessorsIn(in namespace.ID, now token.Instant) []token.Accesso
 	c := f.Forest().LiveView(max(f.header.At, now))
 	n := int(f.header.Forest.Tokens)
 	if in.Prefix() != "" {
-		n = 0 // it may have few of them
+		n = 0 // reserve nothing: the namespace may have only a few of the tokens
 	}
 	as := make([]token.Accessor, 0, n)
-	// one string for all: a million small ones would burden the garbage collector
+	// All accessors share one string, because a million small ones would burden the garbage collector.
 	var all strings.Builder
 	all.Grow(n * token.AccessorLength)
 	for ref := range c.Tokens {

@@ -131,8 +131,8 @@ func (s *Search) countLeases(revoked *forest.Revocation, targets *RevocationTarg
 	return counts
 }
 
-// countCertificates counts the good certificates that are tied to a revoked token, or whose lease is in
-// targets.
+// countCertificates counts the good certificates that are tied to a revoked token, or whose lease is one
+// of the targets.
 func (s *Search) countCertificates(revoked *forest.Revocation, targets *RevocationTargets) (n uint64) {
 	ties := map[token.Hash]uint64{}
 	for h := range s.certificates.Holders {
