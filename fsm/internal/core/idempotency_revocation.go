@@ -42,16 +42,18 @@ func (d *Deduplication) DropUsedUp(f *filter.Filter) {
 // selects, only in the tree of below if that is not empty. It visits one page, which starts at from.
 // next is the argument for the following call, "" after the last page.
 func (d *Deduplication) OwnUsedUp(
-	scope OwnScope, below token.Accessor, f *filter.Filter, from string, now token.Instant,
+	own OwnTrees, below token.Accessor, f *filter.Filter, from string, now token.Instant,
 ) (selected []token.Accessor, next string) {
-	ts, visited := d.tokens, 0
-	owned := ts.OwnershipOf(ts.Forest.Find(scope.Token), scope.Entity)
+	ts := d.tokens
+	visited := 0
+	owned := ts.OwnershipOf(ts.Forest.Find(own.Token), own.Entity)
 	tree := owned
 	if below != "" {
 		tree = ts.OwnershipOf(ts.Forest.FindAccessor(below), false)
 	}
 	for position, u := range d.Answers.UsedUpFrom(from) {
-		if visited++; visited > usedUpPage {
+		visited++
+		if visited > usedUpPage {
 			return selected, position
 		}
 		if ownsUsedUp(owned, u) && ownsUsedUp(tree, u) && ts.Detach(u.Token, u.Parent, d.meta.Now(now)).Matches(f) {
