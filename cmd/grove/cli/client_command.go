@@ -22,7 +22,7 @@ type session struct {
 	env    *process.Env
 	client *client.Client
 	print  *output.Printer
-	scope  tokenScope
+	reach  tokenReach
 	flags  *pflag.FlagSet
 	undo   *undoNotices
 
@@ -54,7 +54,7 @@ func clientCommand(env *process.Env, use, short string, args cobra.PositionalArg
 			return err
 		}
 		s := &session{
-			ctx: cmd.Context(), env: env, client: cl, print: p, scope: tokenScopeOf(cmd),
+			ctx: cmd.Context(), env: env, client: cl, print: p, reach: tokenReachOf(cmd),
 			flags: cmd.Flags(), nonInteractive: *nonInteractive, undo: &undoNotices{offers: cl.CollectUndoOffers()},
 		}
 		defer s.printUndoNotices()

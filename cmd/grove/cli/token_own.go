@@ -15,11 +15,11 @@ import (
 
 const ownPath = "sys/grove/own/"
 
-// tokenScope says which tokens a command may reach.
-type tokenScope int
+// tokenReach says which tokens a command may reach.
+type tokenReach int
 
 const (
-	allTokens       tokenScope = iota // the command has no flag -own
+	allTokens       tokenReach = iota // the command has no flag -own
 	allOrOwnTokens                    // all, or the caller's if it may not reach all
 	ownTokens                         // -own
 	ownAfterRefusal                   // the request for all tokens was refused
@@ -33,7 +33,7 @@ func withOwnFlag(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-func tokenScopeOf(c *cobra.Command) tokenScope {
+func tokenReachOf(c *cobra.Command) tokenReach {
 	switch own, err := c.Flags().GetBool("own"); {
 	case err != nil:
 		return allTokens
@@ -68,11 +68,11 @@ func (r request) forOwnTokens() (own request, ok bool) {
 func (s *session) sendInScope(r request, send func(request) (*client.Response, error)) (*client.Response, error) {
 	own, hasOwn := r.forOwnTokens()
 	switch {
-	case s.scope == ownTokens && !hasOwn && r.path != "auth/token/lookup" && !strings.HasSuffix(r.path, "-self"):
+	case s.reach == ownTokens && !hasOwn && r.path != "auth/token/lookup" && !strings.HasSuffix(r.path, "-self"):
 		return nil, errors.New("-own needs an accessor or a filter, and cannot be combined with -mode")
-	case s.scope == allTokens || !hasOwn:
+	case s.reach == allTokens || !hasOwn:
 		return send(r)
-	case s.scope != allOrOwnTokens:
+	case s.reach != allOrOwnTokens:
 		return send(own)
 	}
 	refusal, refused := send(r)
@@ -88,7 +88,7 @@ func (s *session) sendInScope(r request, send func(request) (*client.Response, e
 	if isForbidden(err) || err == nil && revokedNothing(a) {
 		return refusal, refused
 	}
-	s.scope = ownAfterRefusal
+	s.reach = ownAfterRefusal
 	s.warn("Your token may not reach all tokens, so this covers only your own.")
 	return a, err
 }
