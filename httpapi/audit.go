@@ -126,7 +126,7 @@ func (t *auditTrail) refuseUnrecorded(refusal error) error {
 // It returns an error instead if no device accepts a record.
 func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Response, error) {
 	rq := t.rq
-	if rq.Node.Audit == nil || rq.Outcome.RateLimited && !rq.RateConfig().Audit {
+	if rq.Node.Audit == nil || rq.Outcome.RateLimited && !rq.Meter().RateConfig().Audit {
 		return rs, err
 	}
 	if e := t.enableDeclaredDevices(); e != nil {
@@ -278,7 +278,7 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 	if out.EntityID, out.IdentityPolicies = c.Login.Entity, rq.Node.IdentityPolicies(c); len(out.IdentityPolicies) > 0 {
 		out.Policies = rq.Node.PolicyUnion(c.Policies, out.IdentityPolicies)
 	}
-	out.TokenIssueTime, out.TokenTTL, out.TokenType = rq.Time(c.Created).Format(time.RFC3339), wire.Seconds(c.TTL),
+	out.TokenIssueTime, out.TokenTTL, out.TokenType = rq.Clock().Time(c.Created).Format(time.RFC3339), wire.Seconds(c.TTL),
 		c.Type.String()
 	out.Origin, out.Creators = rq.Origins().CallerInRealTime(), strings.Fields(c.Login.Creators)
 	out.SetConstraints(c.Constraints)
@@ -390,7 +390,7 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 	out := &audit.Response{Served: audit.Served(*mt), MFA: rq.Outcome.MFA}
 	if rs == nil || err != nil {
 		_, out.Data = auditError(err)
-		out.Warnings = rq.Outcome.Warnings
+		out.Warnings = rq.Warnings
 		return out
 	}
 	if w := rs.Wrap; w != nil {
@@ -401,12 +401,12 @@ func auditResponse(rq *request.Context, rs *wire.Response, err error, mt *audit.
 		}
 		return out
 	}
-	out.Warnings = rq.Responder().AllWarnings(rs)
+	out.Warnings = rq.AllWarnings(rs)
 	if rs.Lease.ID != "" {
 		out.Secret = &audit.Secret{LeaseID: rs.Lease.ID}
 	}
 	if rs.Auth != nil && rs.Auth.MFARequirement == nil {
-		out.Auth = auditIssuedToken(rq.Calendar(), rs.Auth)
+		out.Auth = auditIssuedToken(rq.Clock().Calendar(), rs.Auth)
 		out.Auth.Limits = auditedLimits(rq.Node, rs.Auth.Limits)
 		out.Auth.SetConstraints(rs.Auth.Constraints)
 		out.Auth.SetOwner(rq.Scope().Owner(rs.Auth.EntityID).Brief())

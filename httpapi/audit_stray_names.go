@@ -30,7 +30,7 @@ func strayNames(rq *request.Context, known func(string) bool) (names []string) {
 
 // hideStrayNames removes such names from the warning that quotes the unknown fields.
 func hideStrayNames(rq *request.Context, warning string) string {
-	ignored := rq.Outcome.IgnoredFields
+	ignored := rq.IgnoredFields
 	if len(ignored) == 0 || warning != field.IgnoredWarning(ignored) {
 		return warning
 	}

@@ -32,7 +32,7 @@ func (ro *router) checkHandler(metrics *metric.Registry) http.HandlerFunc {
 		ro.running.enter(&p.running, rq, &checkRoute, begin)
 		defer ro.running.leave(&p.running)
 		defer rq.Pacer().Finish()
-		defer rq.Responder().Release()
+		defer rq.Memory().Release()
 		check := gatewayapi.NewCheck(rq, gateways)
 		p.audit.check = check
 		p.startTiming(begin)

@@ -4,7 +4,10 @@
 // # Layout
 //
 // This package routes requests and runs the checks around every handler. Start reading at
-// pipeline.serve. Each family of routes is a sub-package, and no family imports another:
+// pipeline.serve, and go on to pipeline.admitAndHandle, which makes one attempt. A pipeline holds the
+// state that handlers do not see, and a request.Context the rest.
+//
+// Each family of routes is a sub-package, and no family imports another:
 //
 //	tokenapi      auth/token/, cubbyhole/, API keys and token budgets
 //	sysapi        policies, leases, wrapping, audit devices, the mount table and the keyring
@@ -36,7 +39,7 @@
 //
 // The families share these packages, the last eight of which lie below internal:
 //
-//	request       Route, the gates, and the Context that handlers receive
+//	request       Route, the gates, and the Context that handlers receive; its comment lists the parts of a request
 //	field, wire   request decoding and response encoding
 //	apierror      error responses
 //	apidoc        the description of all routes, from which help and docs/reference are generated

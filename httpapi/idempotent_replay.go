@@ -52,7 +52,7 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	if err := k.DeriveKeys(rq.Input.Token, rq.State.Cluster.Salt, in); err != nil {
 		return nil, true, err
 	}
-	caller := rq.CallerHash()
+	caller := rq.KeyResolver().CallerHash()
 	rq.Scope().View(func(v fsm.ScopeView) {
 		if old, known = fsm.AcrossNamespaces(v).Deduplication().Answer(caller, k.Key, rq.State.Now); known {
 			sender = &request.InspectedToken{
@@ -62,7 +62,7 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 		}
 	})
 	if known {
-		sender.InDoubt = rq.CheckDeadline(max(old.Caller.Created, old.Caller.Renewed), old.Caller.Deadline) != nil
+		sender.InDoubt = rq.Clock().CheckDeadline(max(old.Caller.Created, old.Caller.Renewed), old.Caller.Deadline) != nil
 	}
 	switch {
 	case !known || !rq.Gatekeeper().AdmitRepeat(rt, sender):
@@ -78,13 +78,13 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 		return nil, true, err
 	}
 	k.Replayed, rq.Outcome.Decided, rq.Outcome.Index = true, true, old.Result.Index
-	rq.Outcome.Warnings, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = k.Memo.Warnings, k.Memo.Ignored,
+	rq.Warnings, rq.IgnoredFields, rq.OverriddenFields = k.Memo.Warnings, k.Memo.Ignored,
 		k.Memo.Replaced
 	rq.Caller = old.Caller
 	if old.Result.Caller != nil {
 		rq.Caller = *old.Result.Caller
 	}
-	rq.OfferUndoAgain()
+	rq.Undo().OfferAgain()
 	rs, err = showReplay(rq, rt, &old.Result)
 	return rs, true, err
 }
@@ -118,7 +118,7 @@ func showReplay(rq *request.Context, rt *request.Route, r *fsm.Result) (*wire.Re
 	case m.Refused:
 		return nil, apierror.New(m.Status, m.Messages...)
 	case m.Wrap != nil && r.Code == 0:
-		m.Wrap.CreationTime = rq.Time(r.At)
+		m.Wrap.CreationTime = rq.Clock().Time(r.At)
 		return &wire.Response{Wrap: m.Wrap}, nil
 	case m.Status != 0 && r.Code == 0:
 		return &wire.Response{Status: m.Status, RenderedBody: append([]byte{}, m.Body...)}, nil
@@ -126,9 +126,9 @@ func showReplay(rq *request.Context, rt *request.Route, r *fsm.Result) (*wire.Re
 	if rt == nil {
 		return nil, mountview.NoRouteError(rq)
 	}
-	ignored, replaced := rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields
+	ignored, replaced := rq.IgnoredFields, rq.OverriddenFields
 	op, err := rt.Resolve(rq)
-	rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = ignored, replaced
+	rq.IgnoredFields, rq.OverriddenFields = ignored, replaced
 	switch {
 	case err != nil:
 		return nil, err
@@ -170,7 +170,7 @@ func readIdempotently(rq *request.Context, op request.Operation) (*wire.Response
 	}
 	m.ShowsCaller = m.ShowsCaller && rq.Input.WrapTTL == 0
 	if !m.ShowsCaller {
-		if rs, err = rq.Prerender(rs); err != nil {
+		if rs, err = rq.Responder().Prerender(rs); err != nil {
 			return nil, err
 		}
 		if len(m.Body) > idempotency.MaxBody {

@@ -148,7 +148,7 @@ func checkReach(rq *request.Context, rt *request.Route) error {
 	case rt == nil || rt.Reach != request.RootOnly:
 		return nil
 	case rt.Enters(request.Check): // see checkNamedNamespace
-	case rq.HasUnknownAddress() && rq.Node.IsPrimary():
+	case rq.Input.HasUnknownAddress() && rq.Node.IsPrimary():
 		return request.ErrNoNamespace
 	case !rq.InRoot():
 		return rq.RequireRoot("the path " + rq.Path[:min(len(rq.Path), 200)])

@@ -127,7 +127,7 @@ func (p *pipeline) acquireSlot(slots *limit.Concurrency) error {
 
 // LeaveSlot implements request.Runner.
 func (p *pipeline) LeaveSlot() {
-	p.rq.ReleaseGroupMemory()
+	p.rq.Memory().ReleaseGroups()
 	if p.slot != nil {
 		p.slot.Release()
 		p.slot = nil

@@ -165,17 +165,17 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 			rq.Auth.RefusedBy = request.NoGate
 			return p.audit.recordResponse(nil, err)
 		}
-		rq.Outcome.Warnings = nil
+		rq.Warnings = nil
 	}
 	return p.audit.recordResponse(nil, errTooManyAttempts)
 }
 
-// recordMiss returns the error for the client; see request.Context.RecordMiss.
+// recordMiss returns the error for the client; see request.UndoRecorder.RecordMiss.
 func (p *pipeline) recordMiss(err error) error {
 	if err == nil || !p.admitted {
 		return err
 	}
-	return p.rq.RecordMiss(err)
+	return p.rq.Undo().RecordMiss(err)
 }
 
 // prepare parses the Idempotency-Key and passes the read barrier that a linearizable read needs.
@@ -193,10 +193,18 @@ func (p *pipeline) prepare() error {
 	return p.router.passBarrier(rq, rt)
 }
 
+// forgetAttempt drops the verdicts of the last attempt, before the next one.
+func (p *pipeline) forgetAttempt() {
+	p.rq.Auth.RefusedBy = request.NoGate
+	p.rq.Undo().NoteMiss(nil)
+	p.admitted = false
+	p.audit.changesNothing = false
+}
+
 // admitAndHandle makes one attempt at a request with a token: gates, waits, audit, charge, handler.
 func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	rq, rt := p.rq, p.route
-	rq.Auth.RefusedBy, rq.Outcome.Miss, p.admitted, p.audit.changesNothing = request.NoGate, nil, false, false
+	p.forgetAttempt()
 	if rt == nil {
 		// The replica may not have had the mount when the request arrived.
 		if rt = mountview.FindRoute(rq); rt.Enters(request.Login) {

@@ -118,7 +118,7 @@ func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		rq.ReadClock(v)
 		tokens := fsm.AcrossNamespaces(v).Tokens()
-		limited = tokens.UseLimited(rq.CallerHash()) || tokens.LimitsRequestsOf(rq.CallerHash())
+		limited = tokens.UseLimited(rq.KeyResolver().CallerHash()) || tokens.LimitsRequestsOf(rq.KeyResolver().CallerHash())
 	})
 	return limited
 }

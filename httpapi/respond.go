@@ -42,7 +42,7 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 	if p.route.Enters(request.ByOAuthClient) {
 		return oauthapi.WriteError(w, rq, err)
 	}
-	p.router.writeError(w, rq.ShownError(e))
+	p.router.writeError(w, rq.Names().ShownError(e))
 	return e.Status
 }
 

@@ -15,8 +15,8 @@ func writeHeaders(w http.ResponseWriter, rq *request.Context) {
 		h := w.Header()
 		h["X-Vault-Index"], h["X-Grove-Index"] = i, i
 	}
-	if len(rq.Outcome.Advice) > 0 {
-		w.Header()[wire.WarningHeader] = rq.Outcome.Advice
+	if len(rq.Advice) > 0 {
+		w.Header()[wire.WarningHeader] = rq.Advice
 	}
 	if rq.Outcome.RevokedTokens > 0 {
 		w.Header().Set("X-Grove-Revoked", strconv.FormatUint(rq.Outcome.RevokedTokens, 10))
@@ -33,14 +33,14 @@ func writeHeaders(w http.ResponseWriter, rq *request.Context) {
 // writeUndoHeaders tells how a destructive request can be undone. A dry run tells only that there is no archive,
 // so that a client can say so before it asks for a confirmation.
 func writeUndoHeaders(w http.ResponseWriter, rq *request.Context) {
-	state := rq.Outcome.Undo
+	state := rq.Undo().Offer()
 	if rq.Input.Data["dry_run"] == true && rq.Auth.Decision.Allowed && !rq.Node.Archives() {
 		state = wire.UndoNoArchive
 	}
 	if state != "" {
 		w.Header().Set(wire.UndoHeader, string(state))
 	}
-	if state != "" && state != wire.UndoNoArchive || rq.Outcome.ArchivedRevocation {
+	if state != "" && state != wire.UndoNoArchive || rq.Undo().IsArchivedRevocation() {
 		w.Header().Set(wire.RequestIDHeader, rq.ID())
 	}
 }

@@ -311,7 +311,7 @@ func (ro *router) routeHandler(rt *request.Route, metrics *metric.Registry) http
 		defer ro.running.leave(&p.running)
 		defer p.releaseListSlot()
 		defer rq.Pacer().Finish()
-		defer rq.Responder().Release()
+		defer rq.Memory().Release()
 		if mountview.HasDotDot(rq.Path) {
 			p.route = nil
 		}

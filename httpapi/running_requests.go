@@ -97,7 +97,10 @@ func (ro *router) describeRunning() map[string]debugapi.RunningRequest {
 		if r.route != nil && credentialVariable.MatchString(r.route.Path) {
 			path = withoutExpressions(r.route.Path)
 		} else if len(r.path) <= maxListedPath {
-			rq := &request.Context{Node: ro.node, Namespace: r.namespace, Path: r.path, Input: request.Input{Path: r.path}}
+			rq := &request.Context{
+				Node: ro.node, Namespace: r.namespace,
+				Input: request.Input{Path: r.path}, Action: request.Action{Path: r.path},
+			}
 			path = accessorPath.ReplaceAllString(maskTokens(rq, recordedPath(rq)), "${1}{accessor}")
 		}
 		described[strconv.FormatUint(r.id, 10)] = debugapi.RunningRequest{

@@ -93,7 +93,7 @@ func TestRequestGetsWhatItsRouteDeclares(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := apitest.NewServer(t)
-			rq := &request.Context{Ctx: t.Context(), Node: httpapi.NodeOf(s.Handler), Op: acl.Read}
+			rq := &request.Context{Ctx: t.Context(), Node: httpapi.NodeOf(s.Handler), Action: request.Action{Op: acl.Read}}
 			rq.Namespace = namespace.RootNamespace()
 			rq.Input.HTTP = httptest.NewRequest(http.MethodGet, "/", nil)
 			if c.route != nil {

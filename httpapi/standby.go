@@ -64,7 +64,7 @@ func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 	switch stopped := checkPrimary(rq, mayBeStale(rq, rt)); {
 	case stopped == nil || !rq.Node.Archives():
 		return stopped
-	case rq.Node.IsPrimary() && !rq.CallerIsEmergencyRoot():
+	case rq.Node.IsPrimary() && !rq.Gatekeeper().CallerIsEmergencyRoot():
 		return stopped
 	case !rq.CallerIsRoot():
 		return errStandbyNeedsRoot
@@ -73,5 +73,5 @@ func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 	case rt.Path == request.FollowPath:
 		return nil // the confirmation can need the keys in this request
 	}
-	return rq.ConfirmRoot()
+	return rq.Gatekeeper().ConfirmRoot()
 }

@@ -35,7 +35,7 @@ func (p *pipeline) serveSubrequest(rt *request.Route, in request.Input) (*wire.R
 	rq.Ctx, rq.Input, rq.Op, rq.Path = outer.Ctx, in, acl.Update, in.Path
 	defer inner.LeaveSlot()
 	defer rq.Pacer().Finish()
-	defer rq.Responder().Release()
+	defer rq.Memory().Release()
 	rs, err := inner.enter()
 	if rq.Caller.TrackUsage {
 		inner.countUsage(err)

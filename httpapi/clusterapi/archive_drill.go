@@ -82,7 +82,7 @@ func runDrill(rq *request.Context) (*wire.Response, error) {
 	if run.Error != "" {
 		rq.Warn("THE DRILL FAILED: %s", run.Error)
 	}
-	return wire.System(showDrill(rq.Calendar(), &run)), nil
+	return wire.System(showDrill(rq.Clock().Calendar(), &run)), nil
 }
 
 // drillStatus is the schedule with the results.
@@ -99,10 +99,10 @@ func readDrills(rq *request.Context) (*wire.Response, error) {
 	d := archiveConfig(rq.Cluster()).Drills
 	s := &drillStatus{
 		Interval: wire.Seconds(d.Interval), AllObjects: d.AllObjects, Failures: d.Failures,
-		Last: showDrill(rq.Calendar(), &d.Last), Good: showDrill(rq.Calendar(), &d.Good),
+		Last: showDrill(rq.Clock().Calendar(), &d.Last), Good: showDrill(rq.Clock().Calendar(), &d.Good),
 	}
 	if d.Interval != 0 {
-		s.Next = formatInstant(rq.Calendar(), max(d.Next(), rq.State.Now))
+		s.Next = formatInstant(rq.Clock().Calendar(), max(d.Next(), rq.State.Now))
 	}
 	return wire.System(s), nil
 }

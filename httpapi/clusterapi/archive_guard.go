@@ -61,7 +61,7 @@ func flushArchive(rq *request.Context, timeout time.Duration) error {
 
 func verifyArchive(rq *request.Context) error {
 	return callArchive(rq, fsm.VerifyTimeout, func(archive request.Archive, ctx context.Context) error {
-		err := cmp.Or(rq.AllowTime(fsm.VerifyTimeout+effectWait+activationTimeout), archive.VerifyArchive(ctx))
+		err := cmp.Or(rq.Input.AllowTime(fsm.VerifyTimeout+effectWait+activationTimeout), archive.VerifyArchive(ctx))
 		if err == nil && rq.Input.HTTP.Context().Err() != nil {
 			return errClientGone
 		}

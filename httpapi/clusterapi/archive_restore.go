@@ -150,7 +150,7 @@ func addLaterChanges(rq *request.Context, data map[string]any, l *fsm.LaterChang
 	}
 	rows := make([]laterChange, len(l.Listed))
 	for i, c := range l.Listed {
-		at := moment.Format(rq.Calendar(), c.At)
+		at := moment.Format(rq.Clock().Calendar(), c.At)
 		rows[i] = laterChange{c.Name, at, c.Kind, c.Target, c.Tokens, c.Request, string(c.Caller), c.Undone}
 	}
 	data["later_changes"], data["later_kept"], data["later_undone"], data["later_uses"] = rows, l.Kept, l.Undone, l.Uses

@@ -32,12 +32,12 @@ func (a *API) readArchiveStatus(rq *request.Context) (*wire.Response, error) {
 	return wire.System(wire.ArchiveStatus{
 		ClusterID: rq.Node.ClusterIdentity().ClusterID,
 		Enabled:   c.Enabled(), Location: locationURL(c.Location),
-		Role: c.Role.String(), RoleSince: formatInstant(rq.Calendar(), c.RoleSince), Successor: c.Successor,
-		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(rq.Calendar(), st.Last.At),
+		Role: c.Role.String(), RoleSince: formatInstant(rq.Clock().Calendar(), c.RoleSince), Successor: c.Successor,
+		Node: st.Node, Timeline: st.Last.Timeline, LastIndex: st.Last.Index, LastTime: formatInstant(rq.Clock().Calendar(), st.Last.At),
 		LagSeconds: st.Lag.Round(time.Millisecond).Seconds(), LagEntries: st.LagEntries, Error: st.Error,
-		LastBase: formatInstant(rq.Calendar(), st.LastBase), LastGap: formatInstant(rq.Calendar(), st.LastGap),
+		LastBase: formatInstant(rq.Clock().Calendar(), st.LastBase), LastGap: formatInstant(rq.Clock().Calendar(), st.LastGap),
 		Primary: st.Primary, VerifiedIndex: st.Verified, Demoted: st.Demoted,
-		NeedsRotation: site.NeedsRotation, Copies: describeCopies(rq.Calendar(), site.Copies),
+		NeedsRotation: site.NeedsRotation, Copies: describeCopies(rq.Clock().Calendar(), site.Copies),
 		Lacks: describeSettings(site.Lacks),
 	}), nil
 }

@@ -32,13 +32,13 @@ func (a *API) makeJoinToken(rq *request.Context) (*wire.Response, error) {
 	}
 	r, err := rq.Propose(&fsm.PutJoinToken{Caller: rq.CommandCaller(), Hash: hash, TTL: ttl})
 	if err == nil {
-		rq.NoteDeadline(r.At.Add(ttl))
+		rq.Clock().NoteDeadline(r.At.Add(ttl))
 	}
-	return showJoinTokenText(rq.Calendar(), text, ttl, &r, err)
+	return showJoinTokenText(rq.Clock().Calendar(), text, ttl, &r, err)
 }
 
 func showJoinToken(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
-	return showJoinTokenText(rq.Calendar(), rq.Idempotency.Memo.JoinToken, rq.Idempotency.Memo.TTL, r, err)
+	return showJoinTokenText(rq.Clock().Calendar(), rq.Idempotency.Memo.JoinToken, rq.Idempotency.Memo.TTL, r, err)
 }
 
 func showJoinTokenText(

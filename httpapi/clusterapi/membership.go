@@ -19,7 +19,7 @@ import (
 // it returns the local view with a warning.
 func (a *API) raftConfiguration(rq *request.Context) (*wire.Response, error) {
 	if err := rq.Node.Barrier(rq.Ctx); err != nil {
-		rq.Outcome.Warnings = append(rq.Outcome.Warnings,
+		rq.Warnings = append(rq.Warnings,
 			fmt.Sprintf("this is the local view of this node and may be out of date: %v", err))
 	}
 	st := a.Cluster.Status()

@@ -122,7 +122,7 @@ const maxDeadToScan = 10_000
 
 // CountLiveTokens counts the tokens that are alive at now. If more than maxDead tokens await
 // cleanup, as after revoking a large tree, it counts in a frozen copy without holding the lock.
-func CountLiveTokens(s request.Scope, now token.Instant, maxDead int) (n uint64, err error) {
+func CountLiveTokens(s request.ScopeReader, now token.Instant, maxDead int) (n uint64, err error) {
 	var known bool
 	s.View(func(v fsm.ScopeView) { n, known = v.Tokens().CountWithin(now, maxDead) })
 	if known {

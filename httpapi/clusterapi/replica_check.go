@@ -11,7 +11,7 @@ import (
 // checkReplicas compares and verifies the states of all nodes.
 func (a *API) checkReplicas(rq *request.Context) (*wire.Response, error) {
 	const checkTime = 6 * time.Minute // exceeds the timeout of the leader, which may wait for busy nodes
-	if err := rq.AllowTime(checkTime); err != nil {
+	if err := rq.Input.AllowTime(checkTime); err != nil {
 		return nil, err
 	}
 	report, err := a.Snapshots.CheckReplicas(rq.Ctx)

@@ -97,12 +97,12 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 		"used up or never created in this cluster and WORK AGAIN; "+
 		"%d tokens created since the %s are gone. Revoke the tokens that must not work. "+
 		"Check the clock of every node: tokens that have expired since stay invalid.",
-		rq.Time(c.At).Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
+		rq.Clock().Time(c.At).Format(time.RFC3339), c.Tokens, c.Returned, c.Lost, source)
 	warnOfAging(rq, c, source)
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
 	if c.Effects != nil && len(c.Effects.CutCalls) > 0 {
-		rq.Warn("%s", rq.DescribeCutCalls(c.Effects.CutCalls))
+		rq.Warn("%s", rq.Names().DescribeCutCalls(c.Effects.CutCalls))
 	}
 	if keys := rq.Node.Keys; keys != nil && c.Keys.SealKey.IsZero() {
 		c.Unreadable = keys.Check() != nil // a leader of an earlier release does not report it
@@ -112,7 +112,7 @@ func showRestore(rq *request.Context, c *fsm.RestoreReport, source string, rehea
 		rq.Warn("the archive of this cluster still opens with the unseal keys that it had before the restore: " +
 			"keep them until `grove operator rekey` has replaced them")
 	}
-	data := restoreData(rq.Calendar(), c, rehearsal)
+	data := restoreData(rq.Clock().Calendar(), c, rehearsal)
 	data["store_epoch"], data["state_hash"], data["index"] = c.StoreEpoch, c.Hash, c.Applied
 	// An error would withhold the report, which names the tokens that work again.
 	if err := awaitArchive(rq, riskOfRestore); err != nil {
@@ -134,12 +134,12 @@ func (a *API) previewRestore(rq *request.Context, o fsm.RestoreOptions) (*wire.R
 func showPreview(rq *request.Context, c *fsm.RestoreReport, source string, rehearsal bool) map[string]any {
 	rq.Warn("this was a dry run, and nothing was changed. After a restore to the state of %s, "+
 		"%d revoked or used-up tokens would work again, and %d tokens would be gone.",
-		rq.Time(c.At).Format(time.RFC3339), c.Returned, c.Lost)
+		rq.Clock().Time(c.At).Format(time.RFC3339), c.Returned, c.Lost)
 	warnOfAging(rq, c, source)
 	warnOfOtherSystems(rq, c, rehearsal)
 	warnOfEffects(rq, c, source)
 	warnOfKeys(rq, c, "WOULD BE UNREADABLE")
-	data := restoreData(rq.Calendar(), c, rehearsal)
+	data := restoreData(rq.Clock().Calendar(), c, rehearsal)
 	data["dry_run"] = true
 	return data
 }

@@ -131,7 +131,7 @@ func readSchedule(rq *request.Context, s fsm.Schedule) (*wire.Response, error) {
 // readScheduleStatus reports the last successful snapshot (last_*) and the last attempt
 // (snapshot_*).
 func readScheduleStatus(rq *request.Context, s fsm.Schedule) (*wire.Response, error) {
-	next, calendar := s.Next(), rq.Calendar()
+	next, calendar := s.Next(), rq.Clock().Calendar()
 	if next == 0 {
 		next = rq.Node.LocalInstant() // at once
 	}

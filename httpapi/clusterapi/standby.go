@@ -32,7 +32,7 @@ func (a *API) follow(rq *request.Context) (*wire.Response, error) {
 	}
 	// The token could otherwise confirm itself with an earlier copy of the archive.
 	if !c.Location.SamePlace(archiveConfig(rq.Cluster()).Location) {
-		if err := rq.ConfirmRoot(); err != nil {
+		if err := rq.Gatekeeper().ConfirmRoot(); err != nil {
 			return nil, err
 		}
 	}
@@ -159,7 +159,7 @@ func (a *API) demote(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		reopen()
 	} else if len(cut) > 0 {
-		rq.Advise("%s", rq.DescribeCutCalls(cut))
+		rq.Advise("%s", rq.Names().DescribeCutCalls(cut))
 	}
 	return rs, err
 }
@@ -175,7 +175,7 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	}
 	// Mark the request as charged: the caller's token may not exist in the promoted state.
 	rq.Outcome.Decided, rq.Outcome.Index = true, p.Restore.Applied
-	rq.Outcome.Warnings = append(rq.Outcome.Warnings, p.Warnings...)
+	rq.Warnings = append(rq.Warnings, p.Warnings...)
 	if !isAlive(rq, rq.Caller.Hash) {
 		rq.Warn("the tokens that only this standby had have ended, also yours: use those of the primary")
 	}
@@ -185,7 +185,7 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	} else if !p.Complete {
 		rq.Warn("writes that the old primary has acknowledged after %s are lost, also revocations: "+
 			"repeat them from its audit trail. If it still runs and cannot reach the archive, it goes on serving "+
-			"until its stop_after, if it has one", formatInstant(rq.Calendar(), p.Last.At))
+			"until its stop_after, if it has one", formatInstant(rq.Clock().Calendar(), p.Last.At))
 	}
 	// The old site can follow only when the archive has the new timeline. A forced promotion does not wait for a store.
 	if !ask.Force && flushArchive(rq, flushWait) != nil {
@@ -199,7 +199,7 @@ func (a *API) promote(rq *request.Context) (*wire.Response, error) {
 	warnOfAging(rq, &p.Restore, "primary")
 	warnOfLacks(rq.Warn, p.Lacks)
 	return wire.System(wire.Promotion{
-		Replaced: p.Primary, Last: describeMoment(rq.Calendar(), p.Last), Complete: p.Complete,
+		Replaced: p.Primary, Last: describeMoment(rq.Clock().Calendar(), p.Last), Complete: p.Complete,
 		MissingSeconds: p.Missing.Round(time.Millisecond).Seconds(), VerifiedIndex: p.Verified,
 		Tokens: p.Restore.Tokens, Index: p.Restore.Applied, Lacks: describeSettings(p.Lacks),
 	}), nil

@@ -127,7 +127,7 @@ func (a *API) readStats(rq *request.Context) (*wire.Response, error) {
 	var f fsm.Metrics
 	var tokens uint64
 	var counted bool
-	data := map[string]any{"node_id": a.Cluster.Status().NodeID, "time": rq.RealNow()}
+	data := map[string]any{"node_id": a.Cluster.Status().NodeID, "time": rq.Clock().RealNow()}
 	rq.Cluster().View(func(v fsm.ClusterView) {
 		f, data["index"], data["locks"] = v.Metrics(), v.Index(), len(v.Tokens().Locks(rq.State.Now))
 		tokens, counted = v.Tokens().CountWithin(rq.State.Now, maxDeadToScan)

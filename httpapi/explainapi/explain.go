@@ -90,7 +90,7 @@ func Routes(table func() []request.Route) []request.Route {
 }
 
 func (e *explainer) explain(rq *request.Context) (*wire.Response, error) {
-	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
+	if unknown := rq.IgnoredFields; len(unknown) > 0 {
 		return nil, apierror.BadRequest("unknown field %.64q: want path, capability, parameters, wrap_ttl, "+
 			"entity_id, and policies, accessor or token", unknown[0])
 	}
@@ -127,7 +127,7 @@ func (q *question) judgePolicies() *Answer {
 	x := s.policies.Explain(q.anyCase(), q.aclRequest())
 	a := &Answer{Allowed: x.Allowed, Reason: x.Reason, Path: asked.Path, Policies: s.policies.Names, Rules: x.Rules}
 	if !s.forHolder { // these warnings quote policies
-		rq.Outcome.Warnings = slices.Concat(rq.Outcome.Warnings, x.Warnings,
+		rq.Warnings = slices.Concat(rq.Warnings, x.Warnings,
 			s.policies.Review(rq.Scope().LintAPI(), spellings(asked)...))
 		if text := a.namedGrantSentence(); text != "" {
 			rq.Warn("%s", text)
@@ -187,10 +187,14 @@ func (e *explainer) route(rq *request.Context, s *subject, capability string) (*
 	if !hidden {
 		path = secretPath(rq, op, path)
 	}
-	asked := &request.Context{Ctx: rq.Ctx, Node: rq.Node, Namespace: rq.Namespace, State: rq.State, Op: op, Path: path, Input: request.Input{
-		HTTP: rq.Input.HTTP, Path: path, Data: rq.Fields.Object("parameters"),
-		WrapTTL: min(rq.Fields.Seconds("wrap_ttl"), rq.Node.MaxTTL),
-	}}
+	asked := &request.Context{
+		Ctx: rq.Ctx, Node: rq.Node, Namespace: rq.Namespace, State: rq.State,
+		Action: request.Action{Op: op, Path: path},
+		Input: request.Input{
+			HTTP: rq.Input.HTTP, Path: path, Data: rq.Fields.Object("parameters"),
+			WrapTTL: min(rq.Fields.Seconds("wrap_ttl"), rq.Node.MaxTTL),
+		},
+	}
 	rt, variables := e.staticRoute(path)
 	asked.Input.HTTP = mux.SetURLVars(rq.Input.HTTP, variables)
 	switch {

@@ -28,7 +28,7 @@ func requireOwnNamespace(rq *request.Context, t *request.InspectedToken) error {
 		return nil
 	}
 	return apierror.BadRequest("the token belongs to a namespace above %q: ask in its namespace, and put %s before "+
-		"the path", rq.Namespace.Path, strings.TrimPrefix(rq.Namespace.Path, rq.PathOf(home)))
+		"the path", rq.Namespace.Path, strings.TrimPrefix(rq.Namespace.Path, rq.Names().PathOf(home)))
 }
 
 // warnOfNamespaceBelow says that the answer for a path in another namespace knows neither its mounts nor its routes.

@@ -44,7 +44,7 @@ var whyFields = engine.Fields{
 var errNoDescendant = fsm.Errorf(fsm.NotFound, "no live descendant of your token has this accessor")
 
 func (e *explainer) why(rq *request.Context) (*wire.Response, error) {
-	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
+	if unknown := rq.IgnoredFields; len(unknown) > 0 {
 		return nil, apierror.BadRequest("unknown field %.64q: want path, capability, parameters, wrap_ttl "+
 			"or accessor", unknown[0])
 	}
@@ -63,7 +63,7 @@ func (e *explainer) why(rq *request.Context) (*wire.Response, error) {
 	if !rq.Namespace.Contains(n) {
 		return wire.System(answerOutside(rq, n, capability)), nil
 	}
-	if err := rq.RequireUnlocked(n); err != nil {
+	if err := rq.State.RequireUnlocked(n); err != nil {
 		return nil, err
 	}
 	s, err := findHeldIn(rq, n)
@@ -92,9 +92,9 @@ func (e *explainer) decideWrite(update *question) *question {
 		return update
 	}
 	rq := update.rq
-	warnings := rq.Outcome.Warnings
+	warnings := rq.Warnings
 	create := e.decide(rq, update.subject, "create")
-	rq.Outcome.Warnings = warnings // the second question repeats them
+	rq.Warnings = warnings // the second question repeats them
 	switch {
 	case update.answer.Allowed && !create.answer.Allowed:
 		rq.Warn("the token may change an existing object at this path, but not create one")

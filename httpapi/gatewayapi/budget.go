@@ -80,7 +80,7 @@ func (c *Check) setBudgetHeaders(h http.Header) {
 	h["X-Budget-Limit"] = []string{strconv.FormatUint(tightest.Limits.Requests, 10)}
 	h["X-Budget-Remaining"] = []string{strconv.FormatUint(tightest.RequestsLeft(), 10)}
 	if tightest.RefillAt != 0 {
-		wait := max(0, tightest.RefillAt.Sub(c.rq.NowDate()))
+		wait := max(0, tightest.RefillAt.Sub(c.rq.Clock().NowDate()))
 		h["X-Budget-Reset"] = []string{strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)}
 	}
 }

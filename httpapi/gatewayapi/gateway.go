@@ -212,7 +212,7 @@ type Cache struct {
 }
 
 // get returns the current configuration of a gateway, nil if there is none. It is read-only.
-func (c *Cache) get(scope request.Scope, name string) (*gateway, error) {
+func (c *Cache) get(scope request.ScopeReader, name string) (*gateway, error) {
 	stored, version := scope.Settings().Get(settingPrefix + name)
 	if stored == nil {
 		return nil, nil

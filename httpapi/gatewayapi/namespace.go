@@ -26,7 +26,7 @@ func (g *gateway) updateNamespace(rq *request.Context) error {
 	if !rq.Fields.Has(namespaceField) {
 		return nil
 	}
-	switch n := rq.FindNamespace(rq.Fields.Text(namespaceField)); {
+	switch n := rq.Names().FindNamespace(rq.Fields.Text(namespaceField)); {
 	case n == nil:
 		return apierror.BadRequest("namespace %.128q: want the path of a namespace, such as red/dev", rq.Fields.Text(namespaceField))
 	case n.ID == namespace.Root:
@@ -43,7 +43,7 @@ func (c *Check) NamedNamespace() string { return c.namespace }
 // enterNamespace moves the check to the namespace whose tokens it accepts.
 func (c *Check) enterNamespace() error {
 	rq := c.rq
-	named := rq.FindNamespace(c.namespace)
+	named := rq.Names().FindNamespace(c.namespace)
 	if named == nil {
 		return request.ErrNoNamespace
 	}

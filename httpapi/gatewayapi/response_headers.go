@@ -78,7 +78,7 @@ func (c *Check) Response() *wire.Response {
 			Owner: c.rq.Node.VouchedOwner(&rec), Limits: c.rq.Node.ShownLimits(&rec),
 			Budget: wire.NewBudget(c.rq.Auth.Status.Budgets), Constraints: wire.NewConstraints(rec.Constraints),
 		}
-		d.Token.ExpireTime = wire.TimeOrNull(c.rq.Calendar(), rec.Deadline)
+		d.Token.ExpireTime = wire.TimeOrNull(c.rq.Clock().Calendar(), rec.Deadline)
 	}
 	return wire.System(d)
 }

@@ -121,7 +121,7 @@ func (g *gateway) warnOfClientValues(rq *request.Context) {
 
 // refuseUnknownFields keeps a misspelled restriction from being stored as no restriction.
 func refuseUnknownFields(rq *request.Context) error {
-	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
+	if unknown := rq.IgnoredFields; len(unknown) > 0 {
 		return apierror.BadRequest("unknown field %.64q: want %s",
 			unknown[0], strings.Join(slices.Sorted(maps.Keys(gatewayFields)), ", "))
 	}

@@ -32,7 +32,7 @@ func putAlias(rq *request.Context) (*wire.Response, error) {
 	var changes bool
 	rq.Scope().View(func(v fsm.ScopeView) { c, changes, err = aliasChange(rq, v) })
 	if err == nil && !c.Create {
-		err = rq.RequireBarrier()
+		err = rq.State.RequireBarrier()
 	}
 	if err != nil {
 		return nil, err

@@ -72,7 +72,7 @@ func putEntity(rq *request.Context) (*wire.Response, error) {
 	if t.created {
 		data = map[string]any{"id": t.id.String(), "name": *t.name, "aliases": nil}
 	} else if rq.Fields.Boolean("disabled") || c.Policies != nil || c.Metadata != nil || c.Name != nil {
-		rq.MissIdentities(t.id)
+		rq.Undo().MissIdentities(t.id)
 	}
 	rs, err := propose(rq, &fsm.PutEntity{Caller: rq.CommandCaller(), Change: c}, data)
 	if err == nil {
@@ -92,7 +92,7 @@ func deleteEntity(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteEntityByName(rq *request.Context) (*wire.Response, error) {
-	if err := rq.RequireBarrier(); err != nil {
+	if err := rq.State.RequireBarrier(); err != nil {
 		return nil, err
 	}
 	id, _ := entities.find(rq)
@@ -150,6 +150,6 @@ func mergeEntities(rq *request.Context) (*wire.Response, error) {
 	if err := guardEntities(rq, ids...); err != nil {
 		return nil, err
 	}
-	rq.MissIdentities(ids...)
+	rq.Undo().MissIdentities(ids...)
 	return propose(rq, &fsm.MergeEntities{Caller: rq.CommandCaller(), Merge: c, Force: rq.Fields.Boolean("force")}, nil)
 }

@@ -61,7 +61,7 @@ func putGroup(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	rq.MissIdentities(namedIDs(&c)...)
+	rq.Undo().MissIdentities(namedIDs(&c)...)
 	joining := joiningEntities(rq, &c)
 	var data map[string]any
 	if t.created {
@@ -93,7 +93,7 @@ func expectedVersion(rq *request.Context, id identity.ID) (uint64, error) {
 	if !rq.Fields.Has("cas") {
 		return 0, nil
 	}
-	if err := rq.RequireBarrier(); err != nil {
+	if err := rq.State.RequireBarrier(); err != nil {
 		return 0, err
 	}
 	var g *identity.Group
@@ -139,7 +139,7 @@ func deleteGroup(rq *request.Context) (*wire.Response, error) {
 }
 
 func deleteGroupByName(rq *request.Context) (*wire.Response, error) {
-	if err := rq.RequireBarrier(); err != nil {
+	if err := rq.State.RequireBarrier(); err != nil {
 		return nil, err
 	}
 	id, _ := groups.find(rq)

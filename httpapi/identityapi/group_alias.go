@@ -34,7 +34,7 @@ func putGroupAlias(rq *request.Context) (*wire.Response, error) {
 	var changes bool
 	rq.Scope().View(func(v fsm.ScopeView) { c, changes, err = groupAliasChange(rq, v) })
 	if err == nil && !c.Create {
-		err = rq.RequireBarrier()
+		err = rq.State.RequireBarrier()
 	}
 	switch {
 	case err != nil || !changes && !rq.Node.Archives():

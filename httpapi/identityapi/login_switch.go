@@ -94,7 +94,7 @@ func visitKeysOfEarlierJWTs(rq *request.Context, visit func(wire.SwitchEffect)) 
 		return
 	}
 	effect := fmt.Sprintf("If it has signed JWTs under an earlier release, before %s, those are inactive.",
-		rq.Time(earlier.Replaced).Format(time.RFC3339))
+		rq.Clock().Time(earlier.Replaced).Format(time.RFC3339))
 	for name := range rq.Scope().Settings().Below(setting.SigningKeyPrefix) {
 		visit(wire.SwitchEffect{Kind: "key", ID: "identity/oidc/key/" + name, Name: name, Effect: effect})
 	}

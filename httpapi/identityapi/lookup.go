@@ -55,7 +55,7 @@ func commitMiss(rq *request.Context) error {
 	if !f.Boolean("for_change") {
 		return nil
 	}
-	return rq.CommitMiss(&fsm.RecordMiss{
+	return rq.Undo().CommitMiss(&fsm.RecordMiss{
 		Target: fsm.MissedIdentity, Accessor: f.Text("alias_mount_accessor"),
 		Path: cmp.Or(f.Text("id"), f.Text("name"), f.Text("alias_id"), f.Text("alias_name")),
 	})

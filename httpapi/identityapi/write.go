@@ -17,14 +17,14 @@ import (
 // write declares an operation that proposes a command of fsm.IdentityVersion.
 func write(fields engine.Fields, h request.Handler) request.Operation {
 	return request.Write(fields, h).Guarded(func(rq *request.Context) error {
-		return rq.GuardCredentials(nil) // see guardEntities for the writes that name one
+		return rq.Origins().GuardCredentials(nil) // see guardEntities for the writes that name one
 	}).Needs(request.Feature{Name: "entities and groups", Plural: true, Since: fsm.IdentityVersion})
 }
 
 // guardEntities keeps a confined token from changing its own entity, or giving it another account.
 func guardEntities(rq *request.Context, ids ...identity.ID) error {
 	for _, id := range ids {
-		if err := rq.GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) {
+		if err := rq.Origins().GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) {
 			return s.Entity(id)
 		}); err != nil {
 			return err
@@ -106,7 +106,7 @@ func policiesField(rq *request.Context) (*[]string, error) {
 
 func adviseOfMissingPolicies(rq *request.Context, names *[]string) {
 	if names != nil {
-		rq.AdviseOfMissingPolicies(*names)
+		rq.Responder().AdviseOfMissingPolicies(*names)
 	}
 }
 
@@ -164,7 +164,7 @@ func (n *namespace) findTarget(rq *request.Context) (t target, err error) {
 		return t, nil
 	}
 	if id, exists := n.find(rq); exists {
-		return target{id: id}, rq.RequireBarrier()
+		return target{id: id}, rq.State.RequireBarrier()
 	}
 	t.created = true
 	if t.id, err = identity.NewID(rq.Node.Rand); t.name == nil {

@@ -86,7 +86,7 @@ func open(n *request.Node, p *fsm.SecretPath, v *kv.Version) (value []byte, key 
 
 // openForResponse is open within the memory for responses.
 func openForResponse(rq *request.Context, p *fsm.SecretPath, v *kv.Version) ([]byte, error) {
-	if err := rq.Responder().Reserve(int64(len(v.Sealed))); err != nil {
+	if err := rq.Memory().Reserve(int64(len(v.Sealed))); err != nil {
 		return nil, err
 	}
 	value, _, err := open(rq.Node, p, v)
@@ -95,7 +95,7 @@ func openForResponse(rq *request.Context, p *fsm.SecretPath, v *kv.Version) ([]b
 
 // decode decodes an opened value within the memory for responses. Numbers become json.Number.
 func decode(rq *request.Context, value []byte) (map[string]any, error) {
-	if err := rq.Responder().Reserve(limit.DecodedSize(value)); err != nil {
+	if err := rq.Memory().Reserve(limit.DecodedSize(value)); err != nil {
 		return nil, err
 	}
 	return field.ReadJSON(value)

@@ -39,7 +39,7 @@ func beginFolder(rq *request.Context) (*singleRequests, error) {
 	if err := rq.Meter().CheckBudget(1); err != nil {
 		return nil, err
 	}
-	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
+	if unknown := rq.IgnoredFields; len(unknown) > 0 {
 		return nil, apierror.BadRequest("unknown parameters %v, and nothing was done", unknown)
 	}
 	for name := range rq.Input.HTTP.URL.Query() {
@@ -70,7 +70,7 @@ func deleteFolder(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		if apierror.From(err).Status == http.StatusNotFound && !rq.Fields.Boolean("dry_run") &&
 			r.allows(acl.Delete, s.apiPath(metadataSection, s.Name), nil) {
-			rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedSecrets, Path: s.Mount + s.Name}
+			rq.Undo().NoteMiss(&fsm.RecordMiss{Target: fsm.MissedSecrets, Path: s.Mount + s.Name})
 		}
 		return nil, err
 	}
@@ -101,9 +101,9 @@ func finishFolder(r *singleRequests, s *selection, sum *kv.Summary, c fsm.Comman
 	if err := r.checkFunds(sum); err != nil {
 		return nil, err
 	}
-	countRates := rq.CountRates
+	countRates := rq.Meter().CountRates
 	if data.DryRun {
-		countRates = rq.CheckRates
+		countRates = rq.Meter().CheckRates
 		folder := s.Name[:strings.LastIndexByte(s.Name, '/')+1]
 		s.table.Names(s.selected(), func(name string) bool {
 			data.Keys = append(data.Keys, name[len(folder):])
@@ -113,7 +113,7 @@ func finishFolder(r *singleRequests, s *selection, sum *kv.Summary, c fsm.Comman
 	if err := countRates(&r.rates); err != nil {
 		return nil, err
 	}
-	rs, err := rq.Prerender(wire.System(data))
+	rs, err := rq.Responder().Prerender(wire.System(data))
 	if err == nil && !data.DryRun {
 		_, err = rq.Propose(c)
 	}

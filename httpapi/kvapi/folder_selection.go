@@ -97,7 +97,7 @@ func (s *selection) apiPath(section, name string) string {
 func (s *selection) summarize(r *singleRequests, check func(name string)) (kv.Summary, error) {
 	// A caller beyond its rate limit learns nothing, and a refused request counts too.
 	r.rates.Include(s.apiPath(metadataSection, s.Name))
-	r.fail(r.rq.CountRates(&r.rates))
+	r.fail(r.rq.Meter().CountRates(&r.rates))
 	if s.selected().IsFolder() {
 		r.require(acl.List, s.apiPath(metadataSection, s.Name), nil)
 	} else {

@@ -107,7 +107,7 @@ func parseTime(rq *request.Context, name string, to *token.Instant) error {
 	}
 	t, err := time.Parse(time.RFC3339Nano, rq.Fields.Text(name))
 	date := token.DateOf(t)
-	if *to = rq.Calendar().InstantOfDate(date); err != nil || date <= 0 || !date.Time().Equal(t) {
+	if *to = rq.Clock().Calendar().InstantOfDate(date); err != nil || date <= 0 || !date.Time().Equal(t) {
 		return apierror.BadRequest("%s: want a time in RFC 3339 between 1970 and 2262, such as 2040-01-01T00:00:00Z",
 			name)
 	}

@@ -61,7 +61,7 @@ func listWithMetadata(rq *request.Context) (*wire.Response, error) {
 			continue
 		}
 		l.reserved += metadataBytes(&s)
-		err := rq.Responder().Reserve(l.reserved)
+		err := rq.Memory().Reserve(l.reserved)
 		if err == nil {
 			info[name], err = showMetadata(rq, l.table, &p, &s)
 		}
@@ -100,7 +100,7 @@ func (l *lister) collect() (err error) {
 	limit, _ := paging.Vault.Read(rq.Fields)
 	list(l.folder.Name, rq.Fields.Text("after"), func(name string) bool {
 		if seen++; seen%rowsPerStep == 0 {
-			err = cmp.Or(rq.Pacer().Pace(), rq.Responder().Reserve(l.reserved))
+			err = cmp.Or(rq.Pacer().Pace(), rq.Memory().Reserve(l.reserved))
 		}
 		if recursive && walk.firstDenied(name) != "" {
 			omitted = true
@@ -121,7 +121,7 @@ func (l *lister) finish() error {
 		if r.err != nil {
 			return r.err
 		}
-		if err := l.rq.CountRates(&r.rates); err != nil {
+		if err := l.rq.Meter().CountRates(&r.rates); err != nil {
 			return err
 		}
 	}

@@ -80,7 +80,7 @@ func readMetadata(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		return nil, apierror.ErrNotFound
 	}
-	if err := rq.Responder().Reserve(metadataBytes(&s)); err != nil {
+	if err := rq.Memory().Reserve(metadataBytes(&s)); err != nil {
 		return nil, err
 	}
 	data, err := showMetadata(rq, t, &p, &s)
@@ -126,7 +126,7 @@ func newMetadataWrite(rq *request.Context) (*fsm.PutSecretMetadata, error) {
 		return nil, err
 	}
 	if change == (kv.SettingsChange{}) && !rq.Fields.Has("custom_metadata") {
-		return nil, rq.RequireBarrier() // only a read barrier shows that the caller is alive
+		return nil, rq.State.RequireBarrier() // only a read barrier shows that the caller is alive
 	}
 	t, err := tableOf(rq)
 	if err != nil {

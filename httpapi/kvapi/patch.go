@@ -186,7 +186,7 @@ func refuseDeleted(
 	if err != nil {
 		return nil, err
 	}
-	rs := dataResponse(wire.Encoded(appendVersionInfo(rq.Calendar(), nil, v, custom)))
+	rs := dataResponse(wire.Encoded(appendVersionInfo(rq.Clock().Calendar(), nil, v, custom)))
 	rs.Status = http.StatusNotFound
-	return rq.Prerender(rs)
+	return rq.Responder().Prerender(rs)
 }

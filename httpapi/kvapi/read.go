@@ -69,7 +69,7 @@ func readVersion(rq *request.Context, field string, show func(value []byte) ([]b
 		return nil, err
 	}
 	if !v.Readable(rq.State.Now) {
-		rs := versionResponse(rq.Calendar(), field, null, &v, custom)
+		rs := versionResponse(rq.Clock().Calendar(), field, null, &v, custom)
 		rs.Status = http.StatusNotFound
 		return rs, nil
 	}
@@ -81,5 +81,5 @@ func readVersion(rq *request.Context, field string, show func(value []byte) ([]b
 		return nil, err
 	}
 	rq.Outcome.Secret = request.AuditedSecret{Version: number, Old: number != s.Current, Value: value}
-	return versionResponse(rq.Calendar(), field, value, &v, custom), nil
+	return versionResponse(rq.Clock().Calendar(), field, value, &v, custom), nil
 }

@@ -26,7 +26,7 @@ func appendTime(calendar token.Calendar, b []byte, t token.Instant) []byte {
 }
 
 func formatTime(rq *request.Context, t token.Instant) string {
-	return string(appendTime(rq.Calendar(), nil, t))
+	return string(appendTime(rq.Clock().Calendar(), nil, t))
 }
 
 // appendVersionInfo appends the object that describes a version in reads and writes. custom is JSON.

@@ -133,7 +133,7 @@ func invalidPathRoute() *request.Route {
 	rt := &request.Route{Path: nameVariable, Scoped: true, Ops: request.Ops{}}
 	for op, command := range commands {
 		rt.Ops[op] = request.Read(func(rq *request.Context) (*wire.Response, error) {
-			rq.Outcome.IgnoredFields = nil
+			rq.IgnoredFields = nil
 			rq.Warn("Invalid path for a versioned K/V secrets engine. "+
 				"See the API docs for the appropriate API endpoints to use. "+
 				"If using the CLI, use 'grove kv %s' for this operation.", command)

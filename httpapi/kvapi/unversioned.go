@@ -55,7 +55,7 @@ func refreshHint(rq *request.Context, value []byte) (time.Duration, error) {
 
 // writeUnversioned replaces a secret of KV version 1. Every field of the body is data.
 func writeUnversioned(rq *request.Context) (*wire.Response, error) {
-	rq.Outcome.IgnoredFields = nil
+	rq.IgnoredFields = nil
 	if len(rq.Input.Data) == 0 {
 		return nil, apierror.BadRequest("missing data fields")
 	}

@@ -102,13 +102,13 @@ func (a *API) waitForVersion(rq *request.Context, seen watchedVersion) error {
 		return nil
 	}
 	timeout := cmp.Or(rq.Fields.Seconds("wait"), defaultWait)
-	_ = rq.AllowTime(timeout + answerTime) // a failure leaves the usual deadlines
+	_ = rq.Input.AllowTime(timeout + answerTime) // a failure leaves the usual deadlines
 	ctx, cancel := context.WithTimeout(rq.Input.HTTP.Context(), timeout)
 	defer cancel()
 	defer context.AfterFunc(a.closing, cancel)()
 	ctx, displace := context.WithCancelCause(ctx)
 	defer displace(nil)
-	keepConnection := rq.OfferConnection(func() { displace(errDisplaced) })
+	keepConnection := rq.Input.OfferConnection(func() { displace(errDisplaced) })
 	err = a.awaitChange(ctx, rq, w)
 	keepConnection()
 	if context.Cause(ctx) == errDisplaced { // the present version would make the client return at once

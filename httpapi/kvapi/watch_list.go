@@ -35,7 +35,7 @@ func currentVersion(t kv.Table, mountUUID, name string) watchedVersion {
 	return v
 }
 
-func (v watchedVersion) isCurrent(scope request.Scope) bool {
+func (v watchedVersion) isCurrent(scope request.ScopeReader) bool {
 	var t kv.Table
 	scope.View(func(view fsm.ScopeView) { t = view.Secrets().Table(v.mountUUID) })
 	return currentVersion(t, v.mountUUID, v.name) == v
@@ -95,7 +95,7 @@ func (l *watchList) countWaits() int {
 }
 
 // awaitReplacement returns true when the watched version is no longer current, and false when ctx ends.
-func (l *watchList) awaitReplacement(ctx context.Context, scope request.Scope, w *watch) bool {
+func (l *watchList) awaitReplacement(ctx context.Context, scope request.ScopeReader, w *watch) bool {
 	select {
 	case <-w.replaced:
 		return true
@@ -130,7 +130,7 @@ func (w *watch) isReplaced() bool {
 }
 
 // scan closes the watches whose versions are no longer current.
-func (l *watchList) scan(scope request.Scope) {
+func (l *watchList) scan(scope request.ScopeReader) {
 	scope.View(func(view fsm.ScopeView) { l.scanned = view.Index() })
 	l.mu.Lock()
 	defer l.mu.Unlock()

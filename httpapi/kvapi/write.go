@@ -121,5 +121,5 @@ func showWritten(rq *request.Context, r *fsm.Result, err error) (*wire.Response,
 		}
 	}
 	b := make([]byte, 0, versionInfoBytes+len(custom))
-	return dataResponse(wire.Encoded(appendVersionInfo(rq.Calendar(), b, &v, custom))), nil
+	return dataResponse(wire.Encoded(appendVersionInfo(rq.Clock().Calendar(), b, &v, custom))), nil
 }

@@ -57,7 +57,7 @@ func writeEnforcement(rq *request.Context) (*wire.Response, error) {
 	}
 	e.Methods = mfa.SortedSet(rq.Fields.Strings("mfa_method_ids"))
 	if err := updateTargets(rq, &e); err != nil {
-		rq.MissIdentities(targetIDs(rq)...)
+		rq.Undo().MissIdentities(targetIDs(rq)...)
 		return nil, err
 	}
 	if err := e.Check(); err != nil {

@@ -67,7 +67,7 @@ func createMethod(rq *request.Context) (*wire.Response, error) {
 	if !exists {
 		old.ID = random.UUID()
 	}
-	rs, err := rq.Prerender(respond(object{"method_id": old.ID}))
+	rs, err := rq.Responder().Prerender(respond(object{"method_id": old.ID}))
 	if err = cmp.Or(random.Err, err); err != nil {
 		return nil, err
 	}

@@ -80,7 +80,7 @@ func generateSecret(rq *request.Context) (*wire.Response, error) {
 
 // guardSecret keeps a confined token from obtaining or removing the second factor of its owner.
 func guardSecret(rq *request.Context, entity string) error {
-	return rq.GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) { return s.OfToken(entity) })
+	return rq.Origins().GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) { return s.OfToken(entity) })
 }
 
 // addSecret only warns if the entity has a secret.
@@ -93,7 +93,7 @@ func addSecret(rq *request.Context, m *mfa.Method, entity string) (*wire.Respons
 			return nil, apierror.ErrStale // the replica may not know that it was destroyed
 		}
 		rq.Warn("Entity already has a secret for MFA method %q: an administrator must destroy it first", m.Label())
-		return rq.Prerender(nil)
+		return rq.Responder().Prerender(nil)
 	}
 	key, err := passcode.NewKey(rq, m)
 	if err != nil {
@@ -158,9 +158,9 @@ func changeSecret(rq *request.Context, command func(method, entity string) fsm.C
 
 // secretData describes a secret without its key.
 func secretData(rq *request.Context, s *mfa.Secret) object {
-	data := object{"creation_time": rq.Time(s.Created), "locked_until": nil}
+	data := object{"creation_time": rq.Clock().Time(s.Created), "locked_until": nil}
 	if s.Lockout.Active(rq.State.Now) {
-		data["locked_until"] = rq.Time(s.Lockout.Until)
+		data["locked_until"] = rq.Clock().Time(s.Lockout.Until)
 	}
 	return data
 }

@@ -96,7 +96,7 @@ func (a *API) Adopt(rq *request.Context, id token.ID) (bool, error) {
 	}
 	var c *fsm.AdoptToken
 	var refusal, held error
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.Outbound().Context()
 	defer cancel()
 	known, err := a.askToAdopt(ctx, rq, func(old *adoption.OldServer) (_ bool, err error) {
 		var t *adoption.Token
@@ -221,7 +221,7 @@ func (a *API) store(rq *request.Context, c *fsm.AdoptToken) (bool, error) {
 func recordAdoption(rq *request.Context, rec *token.Record) {
 	if n := rq.Node; n.Audit != nil {
 		n.SyncAudit(n.AuditTable())
-		_ = n.Audit.Write(audit.AdoptionRecord(rq.Calendar(), rq.ID(), rec))
+		_ = n.Audit.Write(audit.AdoptionRecord(rq.Clock().Calendar(), rq.ID(), rec))
 	}
 }
 
@@ -249,7 +249,7 @@ func (a *API) Renew(rq *request.Context, accessor token.Accessor, increment time
 func (a *API) renewAtOldServer(
 	rq *request.Context, accessor token.Accessor, increment time.Duration,
 ) (deadline token.Instant, err error) {
-	ctx, cancel := rq.OutboundForRenewal()
+	ctx, cancel := rq.Outbound().RenewalContext()
 	defer cancel()
 	err = a.call(ctx, rq, func(old *adoption.OldServer) error {
 		renewing, cancel := remote.Aside.Start(ctx)
@@ -387,7 +387,7 @@ func (a *API) report(problem error) {
 	a.lastProblem = problem.Error()
 }
 
-func readState(s request.Scope) (state fsm.Adoptions, now token.Instant) {
+func readState(s request.ScopeReader) (state fsm.Adoptions, now token.Instant) {
 	s.View(func(v fsm.ScopeView) { state, now = v.Adoptions(), v.Now(s.LocalInstant()) })
 	return state, now
 }

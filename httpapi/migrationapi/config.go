@@ -127,7 +127,7 @@ func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoptio
 		return err
 	}
 	defer old.Close()
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.Outbound().Context()
 	defer cancel()
 	self, err := old.LookupSelf(ctx)
 	if err != nil {
@@ -141,7 +141,7 @@ func tryOldServer(rq *request.Context, c fsm.AdoptionConfig, credentials adoptio
 	case isOwn && !state.Has(self.Accessor):
 		return errors.New("address: it leads to this cluster, not to the old server")
 	case self.Deadline != 0 && self.Deadline < c.Until:
-		return errors.New("token: it expires at " + rq.Time(self.Deadline).Format(time.RFC3339) +
+		return errors.New("token: it expires at " + rq.Clock().Time(self.Deadline).Format(time.RFC3339) +
 			", before the adoption ends: use a longer TTL or a shorter duration")
 	}
 	if err := checkSource(ctx, rq.Cluster(), old); err != nil {
@@ -197,11 +197,11 @@ func (a *API) readAdoption(rq *request.Context) (*wire.Response, error) {
 	var version uint32
 	rq.Cluster().View(func(v fsm.ClusterView) { version = v.ClusterVersion() })
 	return wire.System(&statusData{
-		Active: s.Active(now), Address: s.Config.Address, Until: wire.TimeOrNull(rq.Calendar(), s.Config.Until),
+		Active: s.Active(now), Address: s.Config.Address, Until: wire.TimeOrNull(rq.Clock().Calendar(), s.Config.Until),
 		CheckInterval: wire.Seconds(s.Config.CheckInterval),
-		Adopted:       s.Adopted, Revoked: s.Revoked, LastCheck: wire.TimeOrNull(rq.Calendar(), s.Checked),
+		Adopted:       s.Adopted, Revoked: s.Revoked, LastCheck: wire.TimeOrNull(rq.Clock().Calendar(), s.Checked),
 		CheckError:  s.LastError,
-		IssuedAfter: wire.TimeOrNull(rq.Calendar(), s.Floor), Hold: isHeld(s, now),
+		IssuedAfter: wire.TimeOrNull(rq.Clock().Calendar(), s.Floor), Hold: isHeld(s, now),
 		ClusterVersion: version, nodeStatus: a.nodeStatus(),
 	}), nil
 }

@@ -81,7 +81,7 @@ func (d *dependentsData) addAdoptedTokens(rq *request.Context, state fsm.Adoptio
 	for e := range state.All {
 		rec, alive := rq.Tokens().Find(fsm.Target{Accessor: e.Accessor})
 		describe := func() string {
-			return describeToken(rq.Calendar(), rec.Accessor, rec.DisplayName, rec.Path, e.Deadline)
+			return describeToken(rq.Clock().Calendar(), rec.Accessor, rec.DisplayName, rec.Path, e.Deadline)
 		}
 		if !alive {
 			continue

@@ -36,7 +36,7 @@ func limitPolicies(
 	if err != nil {
 		return nil, err
 	}
-	missing := rq.MissingPolicies(own)
+	missing := rq.Scope().MissingPolicies(own, rq.State.Now)
 	onlyHere := func(name string) bool {
 		_, there := texts[name]
 		return !there && name != policy.Default && !slices.Contains(missing, name)

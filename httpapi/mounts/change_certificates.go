@@ -56,7 +56,7 @@ func checkCertificatesStay(rq *request.Context) error {
 	var byState token.Date
 	rq.Scope().View(func(v fsm.ScopeView) { byState = v.Calendar().Date(rq.State.Now) })
 	for _, c := range rq.Mount.Request.Certificates.Changes.Added {
-		if rq.NowDate() < c.NotAfter && c.NotAfter <= byState {
+		if rq.Clock().NowDate() < c.NotAfter && c.NotAfter <= byState {
 			return fsm.Errorf(fsm.Unavailable, "the clocks were set back, and the cluster cannot store certificates "+
 				"until it has recorded that: try again, and finish the upgrade of all servers if one is running")
 		}
@@ -70,7 +70,7 @@ func certificateLease(rq *request.Context) (wire.Lease, error) {
 		if c.Leased {
 			random := tokencrypto.Random{Source: rq.Node.Rand}
 			id := rq.NewLeaseID(string(random.Accessor()))
-			return wire.Lease{ID: id, TTL: min(c.NotAfter.Sub(rq.NowDate()), fsm.MaxLife).Round(time.Second)}, random.Err
+			return wire.Lease{ID: id, TTL: min(c.NotAfter.Sub(rq.Clock().NowDate()), fsm.MaxLife).Round(time.Second)}, random.Err
 		}
 	}
 	return wire.Lease{}, nil

@@ -51,7 +51,7 @@ func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error
 	if rs.Data != nil {
 		out.Data = rs.Data
 	}
-	rendered, err := rq.Prerender(out)
+	rendered, err := rq.Responder().Prerender(out)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error
 			if err := amendLease(ctx, rq, d.ID, s); err != nil {
 				return err
 			}
-			rendered, err = rq.Prerender(out)
+			rendered, err = rq.Responder().Prerender(out)
 			return err
 		}
 	}
@@ -75,9 +75,9 @@ func issueLease(rq *request.Context, rs *engine.Response) (*wire.Response, error
 		return nil, err
 	}
 	// The TTL of a wrapped secret is past anyway when somebody unwraps it.
-	if rq.Input.WrapTTL == 0 && rq.HasLostMuchOf(d.TTL, issued) {
+	if rq.Input.WrapTTL == 0 && rq.Outbound().HasLostMuchOf(d.TTL, issued) {
 		out.Lease.TTL = max(0, issued.Add(d.TTL).Sub(rq.State.Now))
-		rendered, _ = rq.Prerender(out) // only wrapping fails
+		rendered, _ = rq.Responder().Prerender(out) // only wrapping fails
 	}
 	if err := commitLease(rq, d.ID); err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func abandonLease(rq *request.Context, id string) {
 // createResource replicates an intent, and then creates the external resource. Package engine explains this order.
 func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) (issued token.Instant, err error) {
 	if rq.Input.WrapTTL > 0 { // the wrapping token is stored only after the resource was made
-		if err := rq.CheckLeaseQuotas(leasecount.OfLease(rq.Path, rq.Caller.Login)); err != nil {
+		if err := rq.Meter().CheckLeaseQuotas(leasecount.OfLease(rq.Path, rq.Caller.Login)); err != nil {
 			return 0, err
 		}
 	}
@@ -169,11 +169,11 @@ func createResource(rq *request.Context, s *engine.Secret, d fsm.LeaseDraft) (is
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.Outbound().Context()
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, maxMakeTime)
 	defer cancel()
-	if err := s.Make(ctx, rq.Time(r.At.Add(d.TTL))); err != nil {
+	if err := s.Make(ctx, rq.Clock().Time(r.At.Add(d.TTL))); err != nil {
 		abandonLease(rq, d.ID)
 		return 0, enginecall.FinalError(rq, err)
 	}

@@ -48,7 +48,7 @@ func Login(rq *request.Context, attempt func() (*wire.Response, error)) (*wire.R
 			}
 			return nil, countFailure(rq, err)
 		}
-		rq.Outcome.Warnings = nil
+		rq.Warnings = nil
 	}
 	return nil, apierror.New(http.StatusServiceUnavailable,
 		"the login conflicted with too many concurrent changes: try again")

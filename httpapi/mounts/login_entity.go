@@ -25,7 +25,7 @@ func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
 	if err := checkOwnJWT(rq, l); err != nil {
 		return nil, err
 	}
-	warnings := rq.Outcome.Warnings
+	warnings := rq.Warnings
 	for range maxClaimAttempts {
 		rs, err := claimAndIssue(rq, l)
 		if !errors.Is(err, errClaimOutdated) {
@@ -37,7 +37,7 @@ func finishLogin(rq *request.Context, l *engine.Login) (*wire.Response, error) {
 		if !readsStillValid(rq) {
 			break
 		}
-		rq.Outcome.Warnings = warnings
+		rq.Warnings = warnings
 	}
 	return nil, apierror.ErrStale
 }

@@ -20,7 +20,7 @@ func applyExchange(rq *request.Context, claim *request.EntityClaim, rec *token.R
 	}
 	rec.Login.Origin = rq.Origins().WithClients(rec.Login.Origin.Unpack())
 	if !x.End.IsZero() {
-		left := x.End.Sub(rq.RealNow()).Truncate(time.Second)
+		left := x.End.Sub(rq.Clock().RealNow()).Truncate(time.Second)
 		if left <= 0 { // the role's leeway has admitted it
 			return apierror.BadRequest("the JWT has expired")
 		}

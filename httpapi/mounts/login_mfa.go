@@ -235,7 +235,7 @@ func (p *pendingLogin) checkDirectory(rq *request.Context) error {
 	if err := p.resume(rq); err != nil {
 		return err
 	}
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.Outbound().Context()
 	defer cancel()
 	rec := token.Record{
 		Policies: request.SanitizePolicies(p.Login.Policies, !p.Login.NoDefault),

@@ -16,7 +16,7 @@ func checkLoginQuotas(rq *request.Context, l *engine.Login, claim *request.Entit
 	if rq.Input.EphemeralLogin {
 		return nil
 	}
-	err := rq.CheckLeaseQuotas(leasecount.OfToken(rq.Path, "", token.Login{
+	err := rq.Meter().CheckLeaseQuotas(leasecount.OfToken(rq.Path, "", token.Login{
 		Entity: entityID(rq, l, claim), Data: l.Data,
 	}))
 	if err != nil && l.CountedAs != "" && enginecall.LockedOut(rq, l.CountedAs) {

@@ -13,7 +13,7 @@ func RateKey(rq *request.Context) (key string, recognized bool) {
 	s := rq.Mount
 	if r, ok := s.Engine.Method.(engine.Recognizer); ok {
 		call := &engine.Request{
-			Storage: engine.NewTx(s.Storage), Values: rq.Input.Data, Now: rq.State.Now, Calendar: rq.Calendar(),
+			Storage: engine.NewTx(s.Storage), Values: rq.Input.Data, Now: rq.State.Now, Calendar: rq.Clock().Calendar(),
 		}
 		if name := r.Recognize(call); name != "" {
 			return s.Entry.Path + "\x00" + name, true

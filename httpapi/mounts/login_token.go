@@ -79,7 +79,7 @@ func finishServiceLogin(
 		rec.Meta = nil
 	}
 	rq.Origins().NoteLogin(&rec)
-	rs, err := rq.Prerender(&wire.Response{
+	rs, err := rq.Responder().Prerender(&wire.Response{
 		Data: loginResponseData(l),
 		Auth: wire.NewAuth(id, &rec, rec.TTL).WithIdentityPolicies(identityPolicies(rq, claim, &rec)),
 	})
@@ -153,7 +153,7 @@ func loginTokenRecord(rq *request.Context, l *engine.Login) (rec token.Record, e
 	if !ok {
 		return rec, apierror.BadRequest("the TTL settings of this login result in a token that has already expired")
 	}
-	rq.WarnCapped(g.Asked, g.Max, g.PeriodCapped)
+	rq.Responder().WarnCapped(g.Asked, g.Max, g.PeriodCapped)
 	rec.TTL = g.TTL
 	return rec, nil
 }
@@ -234,7 +234,7 @@ func finishBatchLogin(
 	if err != nil {
 		return nil, err
 	}
-	rs, err := rq.Prerender(&wire.Response{
+	rs, err := rq.Responder().Prerender(&wire.Response{
 		Data: loginResponseData(l),
 		Auth: wire.NewAuth(id, rec, rec.TTL).WithIdentityPolicies(identityPolicies(rq, claim, rec)),
 	})

@@ -61,7 +61,7 @@ func commitNextHandler(rq *request.Context, rs *engine.Response) (fsm.Result, *w
 	}
 	out, err := engineResponse(rq, rs)
 	if err == nil {
-		out, err = rq.Prerender(out)
+		out, err = rq.Responder().Prerender(out)
 	}
 	if err != nil {
 		return fsm.Result{}, nil, enginecall.FinalError(rq, err)

@@ -11,16 +11,16 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// guardCredentials applies request.Context.GuardCredentials to the paths of login methods.
+// guardCredentials applies request.Origins.GuardCredentials to the paths of login methods.
 func guardCredentials(rq *request.Context, p *engine.Path, op engine.Operation) error {
 	switch {
 	case rq.Mount.Engine.Method == nil || !p.GivesCredentials(op):
 		return nil
 	case p.Alias == nil:
-		return rq.GuardCredentials(nil)
+		return rq.Origins().GuardCredentials(nil)
 	}
 	alias := p.Alias(enginecall.Request(rq))
-	return rq.GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) {
+	return rq.Origins().GuardCredentials(func(s fsm.IdentityView) (identity.Entity, bool) {
 		return s.EntityByAlias(rq.Mount.Entry.Accessor, alias)
 	})
 }

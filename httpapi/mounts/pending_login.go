@@ -31,7 +31,7 @@ const (
 // number of them occupies no memory.
 type pendingLogin struct {
 	Request fsm.MFARequest
-	Resumed token.Instant `json:",omitempty"` // see request.Context.NoteDeadline
+	Resumed token.Instant `json:",omitempty"` // see request.Clock.NoteDeadline
 	Seed    []byte        // see passcode.Challenge
 	Entity  string
 	Login   engine.Login
@@ -63,7 +63,7 @@ func newPendingLogin(rq *request.Context, l *engine.Login, entity string) (*pend
 		Path: rq.Path, MountPath: s.Entry.Path, MountUUID: s.Entry.UUID, Epoch: s.Epoch,
 	}
 	rq.Scope().View(func(v fsm.ScopeView) { p.StoreEpoch = v.StateVersion().Restores })
-	p.Resumed = rq.NoteDeadline(p.Request.Deadline)
+	p.Resumed = rq.Clock().NoteDeadline(p.Request.Deadline)
 	p.rememberReads(enginecall.Transaction(rq))
 	random := tokencrypto.Random{Source: rq.Node.Rand}
 	random.Fill(p.Request.Nonce[:])
@@ -178,7 +178,7 @@ func openPendingLogin(rq *request.Context, id string) (*pendingLogin, error) {
 	if !rq.Scope().MFA().Awaits(p.Request, rq.State.Now) {
 		return nil, errInvalidRequestID
 	}
-	if err := rq.CheckDeadline(p.Resumed, p.Request.Deadline); err != nil {
+	if err := rq.Clock().CheckDeadline(p.Resumed, p.Request.Deadline); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -32,7 +32,7 @@ func chargeAndAskPlugin(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := rq.CallPlugin(c)
+	a, err := rq.Outbound().CallPlugin(c)
 	if err != nil {
 		if !errors.As(err, new(*engine.Unanswered)) && rq.Idempotency != nil {
 			amendAnswer(rq, nil)
@@ -52,7 +52,7 @@ func chargeAndAskPlugin(rq *request.Context) (*wire.Response, error) {
 // preparePluginCall finds the reasons to refuse a request while that is still free.
 func preparePluginCall(rq *request.Context) (*pluginhost.Call, error) {
 	if rq.Mount.Entry.Auth() && rq.Op != acl.Read {
-		if err := rq.GuardCredentials(nil); err != nil {
+		if err := rq.Origins().GuardCredentials(nil); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +61,7 @@ func preparePluginCall(rq *request.Context) (*pluginhost.Call, error) {
 	}
 	if rq.Meter().IsCharged() && rq.Outcome.Existence.Mount == "" { // a plugin that is down must not cost uses
 		start := &pluginhost.Call{Purpose: pluginhost.AwaitStart, Mount: rq.Mount.Entry.UUID}
-		if _, err := rq.CallPlugin(start); err != nil {
+		if _, err := rq.Outbound().CallPlugin(start); err != nil {
 			return nil, err
 		}
 	}
@@ -135,7 +135,7 @@ func explainMissingPlace(rq *request.Context, r *fsm.Result) error {
 	if r.Caller != nil && r.Caller.UsesLeft == 0 {
 		return apierror.BadRequest("%v", refusal.New(refusal.LeaseOfLastUse))
 	}
-	return rq.CheckLeaseQuotas(leasecount.OfLease(rq.Path, rq.Caller.Login))
+	return rq.Meter().CheckLeaseQuotas(leasecount.OfLease(rq.Path, rq.Caller.Login))
 }
 
 // storeResponse wraps the result of a call if the client wants that, and keeps it for its Idempotency-Key.
@@ -148,7 +148,7 @@ func storeResponse(rq *request.Context, rs *wire.Response, err error) (*wire.Res
 		return nil, err
 	}
 	if err == nil {
-		rs, err = rq.Prerender(rs)
+		rs, err = rq.Responder().Prerender(rs)
 	}
 	if rs, err = rq.Wrapper().WrapIfRequested(rs, err); err != nil {
 		e := apierror.From(err)

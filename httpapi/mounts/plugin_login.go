@@ -24,7 +24,7 @@ type pluginLogin struct {
 // loginAtPlugin serves an unauthenticated path of a login method. The plugin is asked once, however often the token
 // must be proposed, because it may have spent a one-time secret.
 func loginAtPlugin(rq *request.Context) (*wire.Response, error) {
-	rq.Outcome.IgnoredFields = nil
+	rq.IgnoredFields = nil
 	call := enginecall.Request(rq)
 	v, err := engine.Once(call, "login at "+call.Mount.UUID, func() (pluginLogin, error) { return askForLogin(rq) })
 	if err != nil {
@@ -72,7 +72,7 @@ func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if rq.Op == acl.Update && !rq.Mount.Entry.Tuning.Lockout.Disabled {
 		lookahead := *c
 		lookahead.Request.Operation = plugin.AliasLookahead
-		a, err := rq.CallPlugin(&lookahead)
+		a, err := rq.Outbound().CallPlugin(&lookahead)
 		if err != nil {
 			return v, err
 		}
@@ -86,7 +86,7 @@ func askForLogin(rq *request.Context) (v pluginLogin, err error) {
 	if err := chooseCreation(rq, c); err != nil {
 		return v, err
 	}
-	v.Answer, err = rq.CallPlugin(c)
+	v.Answer, err = rq.Outbound().CallPlugin(c)
 	return v, err
 }
 

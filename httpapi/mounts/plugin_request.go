@@ -20,7 +20,7 @@ import (
 // inTurn runs h in a place of the mount's lane, which the request takes instead of a slot of the node.
 func inTurn(lane request.PluginLane, h request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
-		rq.Outcome.IgnoredFields = nil // the plugin warns of the fields that it does not know
+		rq.IgnoredFields = nil // the plugin warns of the fields that it does not know
 		leave, err := enginecall.AwaitPluginTurn(rq, &rq.Mount.Entry, lane)
 		if err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func askPlugin(rq *request.Context) (*wire.Response, error) {
 	if err := chooseCreation(rq, c); err != nil {
 		return nil, err
 	}
-	a, err := rq.CallPlugin(c)
+	a, err := rq.Outbound().CallPlugin(c)
 	if rq.State.BarrierPassed = true; err != nil { // the pipeline must not repeat the call
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func chooseCreation(rq *request.Context, c *pluginhost.Call) error {
 	}
 	check := *c
 	check.Purpose = pluginhost.CheckExistence
-	switch a, err := rq.CallPlugin(&check); {
+	switch a, err := rq.Outbound().CallPlugin(&check); {
 	case err != nil:
 		return err
 	case a.Refusal != nil:

@@ -75,7 +75,7 @@ func applyPluginResponse(rq *request.Context, rs *plugin.Response) {
 	if rs == nil {
 		return
 	}
-	rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
+	rq.Warnings = append(rq.Warnings, rs.Warnings...)
 	if rs.WrapTTL > 0 {
 		rq.Input.WrapTTL = request.MinNonZero(rq.Input.WrapTTL, rs.WrapTTL, rq.Node.MaxTTL)
 	}

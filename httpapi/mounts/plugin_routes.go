@@ -113,7 +113,7 @@ func checkExistence(rq *request.Context) (ask func() error) {
 			return err
 		}
 		c.Purpose, c.Sudo = pluginhost.CheckExistence, true // the gates decide afterwards
-		a, err := rq.CallPlugin(c)
+		a, err := rq.Outbound().CallPlugin(c)
 		if err != nil {
 			return err
 		} else if a.Refusal != nil {

@@ -26,11 +26,11 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 			return nil, enginecall.Error(err)
 		}
 	}
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.Outbound().Context()
 	defer cancel()
 	call := enginecall.Request(rq)
 	call.Client.DisplayName = rq.Tokens().Profile(&rq.Caller, rq.Input.Token).DisplayName
-	call.Client.Identity, call.Client.LoginBar = enginecall.Identity(rq), rq.LoginBar
+	call.Client.Identity, call.Client.LoginBar = enginecall.Identity(rq), rq.Origins().LoginBar
 	enginecall.AddCertificates(rq)
 	rs, err := h(ctx, call)
 	if err != nil {
@@ -39,11 +39,11 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	if rs == nil {
 		rs = &engine.Response{}
 	}
-	if rs.Login != nil && rq.HasCalledOut() {
+	if rs.Login != nil && rq.Outbound().HasCalledOut() {
 		rq.Scope().View(rq.ReadClock) // the life of a batch token begins now
 	}
 	if rs.UsedAllFields {
-		rq.Outcome.IgnoredFields = nil
+		rq.IgnoredFields = nil
 	}
 	addWarnings(rq, rs)
 	written := call.Storage.Written()
@@ -66,7 +66,7 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 	}
 	out, err := engineResponse(rq, rs)
 	if err == nil && writes {
-		out, err = rq.Prerender(out) // stored by the command, or else by the charge
+		out, err = rq.Responder().Prerender(out) // stored by the command, or else by the charge
 	}
 	if err == nil && written {
 		c := enginecall.Transaction(rq)
@@ -79,15 +79,15 @@ func runEngine(rq *request.Context, p *engine.Path, h engine.Handler) (*wire.Res
 		return nil, err
 	}
 	if written {
-		rq.AdviseOfMissingPolicies(assignedPolicies(rq))
-		rq.AdviseOfGroupPolicies(assignedPolicies(rq))
+		rq.Responder().AdviseOfMissingPolicies(assignedPolicies(rq))
+		rq.Responder().AdviseOfGroupPolicies(assignedPolicies(rq))
 	}
 	return out, nil
 }
 
 // runPublic runs the handler of a path that needs no token. Such a handler must have no effect.
 func runPublic(rq *request.Context, h engine.Handler) (*wire.Response, error) {
-	ctx, cancel := rq.Outbound()
+	ctx, cancel := rq.Outbound().Context()
 	defer cancel()
 	call := enginecall.Request(rq)
 	enginecall.AddCertificates(rq)
@@ -108,7 +108,7 @@ func runPublic(rq *request.Context, h engine.Handler) (*wire.Response, error) {
 
 // addWarnings passes the warnings and the advice of an engine on to the client.
 func addWarnings(rq *request.Context, rs *engine.Response) {
-	rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
+	rq.Warnings = append(rq.Warnings, rs.Warnings...)
 	for _, text := range rs.Advice {
 		rq.Advise("%s", text)
 	}

@@ -55,7 +55,7 @@ func (x *exchange) inheritFromJWT() error {
 		return apierror.BadRequest("subject_token is no JWT: a Grove token has the subject_token_type %s", accessTokenType)
 	}
 	if claims.Expiry != 0 {
-		latest := x.rq.RealNow().Add(maxJWTLifetime).Unix()
+		latest := x.rq.Clock().RealNow().Add(maxJWTLifetime).Unix()
 		x.terms.End = time.Unix(int64(min(max(claims.Expiry, 0), float64(latest))), 0)
 	}
 	if claims.Confirmation == nil {

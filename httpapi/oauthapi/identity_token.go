@@ -62,7 +62,7 @@ func (a *api) issueIdentityToken(rq *request.Context) (*wire.Response, error) {
 	if rq.Caller.UsesLeft == 1 {
 		rq.Warn("this was the token's last use: introspection reports the identity token as inactive")
 	}
-	data := map[string]any{"client_id": role.ClientID, "ttl": rq.Time(expiry).Unix() - rq.Time(now).Unix()}
+	data := map[string]any{"client_id": role.ClientID, "ttl": rq.Clock().Time(expiry).Unix() - rq.Clock().Time(now).Unix()}
 	err = withPrivateKeys(rq, func(sealer engine.Sealer) (err error) {
 		data["token"], err = key.Sign(sealer, claims)
 		return err
@@ -119,7 +119,7 @@ func (a *api) verifyIdentityToken(rq *request.Context, text string, server *reso
 	if err != nil {
 		return nil, err
 	}
-	claims, err := keys.Verify(rq.Calendar(), text, base+issuerPath, server.named, rq.State.Now)
+	claims, err := keys.Verify(rq.Clock().Calendar(), text, base+issuerPath, server.named, rq.State.Now)
 	if err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}

@@ -116,7 +116,7 @@ func acceptedNamespace(rq *request.Context) (*namespace.Namespace, error) {
 			return nil, apierror.BadRequest("the request names different namespaces: send one")
 		}
 	}
-	n := rq.FindNamespace(path)
+	n := rq.Names().FindNamespace(path)
 	if n == nil {
 		return nil, apierror.BadRequest("namespace %.128q: want the path of a namespace, such as red/dev", path)
 	}
@@ -150,7 +150,7 @@ func (s *resourceServer) isActive(rq *request.Context, t *request.InspectedToken
 
 // describe returns the members of the introspection response for an active token.
 func describe(rq *request.Context, rec *token.Record, subjects string) map[string]any {
-	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rq.Time(rec.Created).Unix()}
+	claims := map[string]any{"token_type": "Bearer", "username": rec.DisplayName, "iat": rq.Clock().Time(rec.Created).Unix()}
 	setScope(claims, rec.Policies)
 	if !rq.InRoot() {
 		claims["namespace_path"] = rq.Namespace.Path
@@ -159,7 +159,7 @@ func describe(rq *request.Context, rec *token.Record, subjects string) map[strin
 		claims["sub"] = subject
 	}
 	if deadline := earliestDeadline(rq, rec); deadline != 0 {
-		claims["exp"] = rq.Time(deadline).Unix()
+		claims["exp"] = rq.Clock().Time(deadline).Unix()
 	}
 	if len(rec.Meta) > 0 {
 		claims["meta"] = rec.Meta

@@ -48,7 +48,7 @@ func callerClaims(
 		entity.HideGroups()
 	}
 	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)
-	claims, err := role.ClaimsWithEntity(rq.Calendar(), new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
+	claims, err := role.ClaimsWithEntity(rq.Clock().Calendar(), new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
 		rq.State.Now, expiry)
 	if err != nil {
 		return nil, err
@@ -56,13 +56,13 @@ func callerClaims(
 	if err := inheritConstraints(rq, claims, role.ClientID); err != nil {
 		return nil, err
 	}
-	if rq.LoginBar(true) == engine.BarAll {
+	if rq.Origins().LoginBar(true) == engine.BarAll {
 		rq.Warn("This identity token cannot log in at Grove, because the login would escape the limits of your token. " +
 			"Other systems accept it.")
 		claims[idtoken.NoLoginClaim] = true
 	}
 	rq.Scope().View(func(v fsm.ScopeView) { claims[idtoken.OriginClaim] = v.Origin() })
-	if err := rq.AdmitUnloggedToken(); err != nil || !ofEntity {
+	if err := rq.Node.AdmitUnloggedToken(rq.Ctx); err != nil || !ofEntity {
 		return claims, err
 	}
 	claims["sub"] = entity.ID()
@@ -117,7 +117,7 @@ func (s *resourceServer) checkBatchToken(rq *request.Context, claims map[string]
 	parent, _ := claims[idtoken.AccessorClaim].(string)
 	var revoked bool
 	rq.Scope().View(func(v fsm.ScopeView) {
-		revoked = fsm.AcrossNamespaces(v).MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Calendar(), claims))
+		revoked = fsm.AcrossNamespaces(v).MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Clock().Calendar(), claims))
 	})
 	if revoked {
 		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")
@@ -138,7 +138,7 @@ func checkOrigin(rq *request.Context, claims map[string]any) error {
 		return apierror.BadRequest("the token is from before release 0.6.0, and names no cluster: fetch a new JWT")
 	}
 	var known bool
-	rq.Scope().View(func(v fsm.ScopeView) { known = v.HasOrigin(origin, issuedAt(rq.Calendar(), claims)) })
+	rq.Scope().View(func(v fsm.ScopeView) { known = v.HasOrigin(origin, issuedAt(rq.Clock().Calendar(), claims)) })
 	if !known {
 		return apierror.BadRequest("the token comes from another cluster, or from a state that this one lacks")
 	}

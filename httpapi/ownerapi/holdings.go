@@ -67,7 +67,7 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, stored := newHoldingsData(rq.Calendar(), &held), false
+	d, stored := newHoldingsData(rq.Clock().Calendar(), &held), false
 	rq.Scope().View(func(v fsm.ScopeView) {
 		var e identity.Entity
 		if e, stored = v.Identities().OfToken(id.String()); !stored {
@@ -78,7 +78,7 @@ func readHoldings(rq *request.Context) (*wire.Response, error) {
 	if !stored && (d.Tokens == 0 || !rq.InRoot()) {
 		return nil, errNoEntity
 	}
-	return wire.System(rq.Shown(d)), nil
+	return wire.System(rq.Names().Shown(d)), nil
 }
 
 func newHoldingsData(calendar token.Calendar, h *fsm.Holdings) *holdingsData {

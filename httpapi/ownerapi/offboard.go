@@ -94,7 +94,7 @@ func offboard(rq *request.Context) (*wire.Response, error) {
 	c, scope, err := decodeOffboard(rq)
 	if err != nil {
 		if c != nil && c.Disable {
-			rq.MissIdentities(c.Entity)
+			rq.Undo().MissIdentities(c.Entity)
 		}
 		return nil, err
 	}

@@ -219,6 +219,6 @@ func (c *Challenge) compare(rq *request.Context, m *mfa.Method, code string) (a 
 		return a, err
 	}
 	a.Method = m.ID
-	a.Step, err = key.Match(code, rq.RealNow())
+	a.Step, err = key.Match(code, rq.Clock().RealNow())
 	return a, err
 }

@@ -13,7 +13,7 @@ import (
 // Vault's clients sleep for the whole Retry-After and then report only their own timeout. So they
 // get that header only where Vault sends it too. They identify themselves with X-Vault-Request.
 func setHeaders(rq *request.Context, requests uint64, v limit.Verdict) {
-	enabled := rq.RateConfig().Headers
+	enabled := rq.Meter().RateConfig().Headers
 	if v.Allowed && !enabled {
 		return
 	}

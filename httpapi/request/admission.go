@@ -17,17 +17,17 @@ func (rq *Context) Gatekeeper() Gatekeeper { return Gatekeeper{rq} }
 
 // StrangerAdmission returns the admission of a request that needs no token.
 func (g Gatekeeper) StrangerAdmission(rate RateCounter) Admission {
-	return Admission{Rate: rate, NamespaceRefusal: g.rq.namespaceRefusal(nil, nil), Waived: ^SetOf(NamespaceGate, RateGate)}
+	return Admission{Rate: rate, NamespaceRefusal: g.namespaceRefusal(nil, nil), Waived: ^SetOf(NamespaceGate, RateGate)}
 }
 
 // Admission returns the admission of a token that a request names. It is not counted and costs
 // nothing. t is nil if the token is not alive.
 func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
 	a := Admission{Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr, Waived: SetOf(waived...)}
-	a.Calendar, a.Certificate = rq.Calendar(), (*requestCertificate)(rq.Input.HTTP)
+	a.Calendar, a.Certificate = rq.Clock().Calendar(), (*requestCertificate)(rq.Input.HTTP)
 	if t != nil {
 		a.Token, a.Status, a.InDoubt = &t.Record, &t.Status, t.InDoubt
-		a.NamespaceRefusal = rq.homeRefusal(&t.Record)
+		a.NamespaceRefusal = rq.State.homeRefusal(&t.Record)
 	}
 	return a
 }
@@ -38,8 +38,8 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 	rq := g.rq
 	a := Admission{
 		Token: &rq.Caller, Status: &rq.Auth.Status, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr,
-		Certificate: (*requestCertificate)(rq.Input.HTTP), Calendar: rq.Calendar(),
-		NamespaceRefusal: rq.namespaceRefusal(rt, &rq.Caller),
+		Certificate: (*requestCertificate)(rq.Input.HTTP), Calendar: rq.Clock().Calendar(),
+		NamespaceRefusal: g.namespaceRefusal(rt, &rq.Caller),
 		Waived:           SetOf(WrappingGate), // its policy confines a wrapping token
 	}
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
@@ -208,7 +208,7 @@ func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admissi
 		return g.RefuseWithoutToken(rate, apierror.ErrMissingToken)
 	}
 	defer rq.Pacer().EndTurn()
-	defer rq.ReleaseGroupMemory()
+	defer rq.Memory().ReleaseGroups()
 	for {
 		a, err := g.identifyCaller(rt)
 		if err != nil {
@@ -237,3 +237,26 @@ func (g Gatekeeper) CountRefusal() {
 
 // GateRefusals returns the number of requests to this node that a gate has refused.
 func (n *Node) GateRefusals(g Gate) uint64 { return n.gateRefusals[g].Load() }
+
+// isFree reports whether the request passes with an empty budget. For writes it anticipates
+// fsm.CostOf, which decides.
+func (g Gatekeeper) isFree(rt *Route) bool {
+	rq := g.rq
+	if rt == nil || rq.Wrapper().WrapsResponse() && !rq.wrapping.paid {
+		return false
+	}
+	op := rt.Ops[rq.Op]
+	return op.Free || op.Write && (rq.revokes(rt) || g.renewsCaller(rt))
+}
+
+// renewsCaller reports whether the request renews its own token.
+func (g Gatekeeper) renewsCaller(rt *Route) bool {
+	rq := g.rq
+	switch data := rq.Input.Data; rt.Path {
+	case "auth/token/renew":
+		return data["token"] == string(rq.Input.Token)
+	case "auth/token/renew-accessor":
+		return data["accessor"] == string(rq.Caller.Accessor)
+	}
+	return rt.Path == "auth/token/renew-self"
+}

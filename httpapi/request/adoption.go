@@ -49,11 +49,6 @@ func (ts Tokens) RevokesUnadoptedCaller(rt *Route) bool {
 	return ts.rq.Auth.adoptionFailed && ts.rq.RevokesCaller(rt)
 }
 
-// RevokesCaller reports whether the request is a revoke-self. rt may be nil.
-func (rq *Context) RevokesCaller(rt *Route) bool {
-	return rt != nil && !rt.Reads(rq.Op) && rt.Path == TokenMount+"revoke-self"
-}
-
 // BarAdoption comes before the revocation of id. If the cluster lacks that token, it prevents its
 // adoption, and reports whether the token could have been adopted now.
 func (ts Tokens) BarAdoption(id token.ID) (barred bool, err error) {

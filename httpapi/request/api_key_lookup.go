@@ -69,10 +69,10 @@ func (k KeyResolver) LimitToKey(rec *token.Record, id token.ID, status *fsm.Toke
 // ShowRotation adds the times of a token's last rotation to its description. r may be nil.
 func (k KeyResolver) ShowRotation(d *wire.TokenData, r *fsm.Rotation) {
 	if r != nil {
-		d.RotationTime = k.rq.Time(r.At)
+		d.RotationTime = k.rq.Clock().Time(r.At)
 	}
 	if r.Overlaps(k.rq.State.Now) {
-		d.PreviousKeyEnd = k.rq.Time(r.PreviousEnd)
+		d.PreviousKeyEnd = k.rq.Clock().Time(r.PreviousEnd)
 	}
 }
 

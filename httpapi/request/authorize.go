@@ -29,27 +29,27 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	caller := &rq.Auth.lookup
 	lookUp := func(v fsm.ScopeView) {
 		rq.ReadClock(v)
-		hash := rq.CallerHash()
+		hash := rq.KeyResolver().CallerHash()
 		if caller.turn.postpones(rq, v, hash, rq.Auth.batch) {
 			return
 		}
 		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = v.Index(), v.Epoch(),
 			v.StateVersion(), v.Audit()
-		if rq.Caller, caller.known = rq.findCaller(v); !caller.known || rq.lacksMemoryForToken(v, &rq.Caller) {
+		if rq.Caller, caller.known = g.findCaller(v); !caller.known || rq.Memory().lacksMemoryForToken(v, &rq.Caller) {
 			return
 		}
 		g.enterNamespace(v, rt)
 		rq.Auth.Status = statusOf(v, rq.Caller.Hash, rq.Auth.batch, rq.State.Now)
 		rq.Origins().noteCaller(v, &rq.Caller, rq.BatchTokens().ParentOfCaller())
 		rq.KeyResolver().LimitToKey(&rq.Caller, rq.Input.Token, &rq.Auth.Status)
-		rq.Auth.InDoubt = rq.inDoubt(v, &rq.Caller, rq.Auth.batch)
+		rq.Auth.InDoubt = rq.Clock().inDoubt(v, &rq.Caller, rq.Auth.batch)
 		rq.Auth.rules = rq.Scope().lookUpACL(v, &rq.Caller, rq.Auth.CaseInsensitiveFrom, &rq.Auth.entity)
 		g.createOrUpdate(v, rt)
 	}
 	if err := caller.turn.view(rq, rt, lookUp); err != nil {
 		return Admission{}, err
 	}
-	if reserved, err := rq.awaitGroupMemory(); err != nil {
+	if reserved, err := rq.Memory().awaitGroupMemory(); err != nil {
 		rq.Caller = token.Record{} // its audit record would unite the policies
 		return Admission{}, err
 	} else if reserved {
@@ -77,7 +77,7 @@ func (p *callerPermission) Permitted() bool {
 	*d, rq.Auth.DecidedBy = rules.Allowed(asked), rules
 	d.Allowed = d.Allowed || rt.Enters(ByToken) && !rules.Forbids(asked)
 	if d.Allowed && !d.Root && rt != nil && rt.CallsPlugin {
-		folded := rq.decideInLowerCase(asked)
+		folded := rq.Gatekeeper().decideInLowerCase(asked)
 		d.Allowed, d.Sudo = folded.Allowed, d.Sudo && folded.Sudo
 	}
 	rq.Auth.Evaluations++
@@ -90,7 +90,8 @@ func (p *callerPermission) Permitted() bool {
 
 // decideInLowerCase judges a request as if letter case did not matter below its mount. Many plugins take Admin for
 // admin, and none says where it does, so their requests must be allowed in both readings.
-func (rq *Context) decideInLowerCase(asked acl.Request) acl.Decision {
+func (g Gatekeeper) decideInLowerCase(asked acl.Request) acl.Decision {
+	rq := g.rq
 	mount := rq.Mount.Entry.Path
 	asked.Path = mount + strings.ToLower(asked.Path[len(mount):])
 	return rq.Scope().TokenACL(&rq.Caller, strings.Count(mount, "/")).Allowed(asked)
@@ -116,10 +117,15 @@ func (p *pathPermission) Permitted() bool {
 
 // ACLRequest returns the input of the ACL check for the route that serves rq. rt may be nil.
 func (rq *Context) ACLRequest(rt *Route) acl.Request {
-	return acl.Request{
-		Op: rq.Op, Path: rq.Path, Data: rq.Input.Data, Decoder: rq.decoderFor(rt),
+	r := acl.Request{
+		Op: rq.Op, Path: rq.Path, Data: rq.Input.Data,
 		Wrapped: rq.Input.WrapTTL > 0, WrapTTL: rq.Input.WrapTTL, Bounded: !rq.InRoot(),
 	}
+	if rt != nil {
+		rq.decoder = decoder{rq: rq, route: rt}
+		r.Decoder = &rq.decoder
+	}
+	return r
 }
 
 // createOrUpdate sets rq.Op by the route's existence check, if it has one.
@@ -134,20 +140,22 @@ func (g Gatekeeper) createOrUpdate(v fsm.ScopeView, rt *Route) {
 	}
 }
 
-func (rq *Context) findCaller(v fsm.ScopeView) (token.Record, bool) {
+func (g Gatekeeper) findCaller(v fsm.ScopeView) (token.Record, bool) {
+	rq := g.rq
 	if rq.Auth.batch == nil {
-		return fsm.AcrossNamespaces(v).LookupCaller(rq.CallerHash(), rq.State.Now)
+		return fsm.AcrossNamespaces(v).LookupCaller(rq.KeyResolver().CallerHash(), rq.State.Now)
 	}
-	if !rq.batchAlive(fsm.AcrossNamespaces(v).HomeOfBatch(rq.Auth.batch), rq.Auth.batch) {
+	if !rq.Clock().batchAlive(fsm.AcrossNamespaces(v).HomeOfBatch(rq.Auth.batch), rq.Auth.batch) {
 		return token.Record{}, false
 	}
-	return fsm.AcrossNamespaces(v).BatchRecord(rq.Auth.batch, rq.CallerHash()), true
+	return fsm.AcrossNamespaces(v).BatchRecord(rq.Auth.batch, rq.KeyResolver().CallerHash()), true
 }
 
 // CallerHash returns the hash of the token that the client sent.
-func (rq *Context) CallerHash() token.Hash {
+func (k KeyResolver) CallerHash() token.Hash {
+	rq := k.rq
 	if rq.Auth.hash.IsZero() || rq.Auth.hashSalt != rq.State.Cluster.Salt {
-		rq.Auth.hash, rq.Auth.hashSalt = rq.KeyResolver().KeyHash(rq.Input.Token), rq.State.Cluster.Salt
+		rq.Auth.hash, rq.Auth.hashSalt = k.KeyHash(rq.Input.Token), rq.State.Cluster.Salt
 	}
-	return rq.KeyResolver().resolve(rq.Auth.hash)
+	return k.resolve(rq.Auth.hash)
 }

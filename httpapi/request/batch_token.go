@@ -93,7 +93,7 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	}
 	var issuer fsm.BatchIssuer
 	var version uint32
-	resumed := rq.NoteDeadline(rec.Created.Add(rec.TTL))
+	resumed := rq.Clock().NoteDeadline(rec.Created.Add(rec.TTL))
 	rq.Scope().View(func(v fsm.ScopeView) { issuer, version = v.BatchIssuer(), v.ClusterVersion() })
 	if version < fsm.CalendarVersion {
 		resumed = 0 // earlier releases refuse the field
@@ -117,7 +117,7 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 	if err != nil {
 		return "", err
 	}
-	if err := rq.AdmitUnloggedToken(); err != nil {
+	if err := rq.Node.AdmitUnloggedToken(rq.Ctx); err != nil {
 		return "", err
 	}
 	return token.ID(token.BatchPrefix + batchEncoding.EncodeToString(sealed)), nil
@@ -126,7 +126,7 @@ func (bt BatchTokens) Seal(rec *token.Record, parent token.Accessor, at revokedp
 // CapTTL limits the TTL of rec to the maximum for batch tokens.
 func (bt BatchTokens) CapTTL(rec *token.Record) {
 	if rec.TTL > fsm.MaxBatchTTL {
-		bt.rq.WarnCapped(rec.TTL, fsm.MaxBatchTTL, false)
+		bt.rq.Responder().WarnCapped(rec.TTL, fsm.MaxBatchTTL, false)
 		rec.TTL = fsm.MaxBatchTTL
 	}
 }

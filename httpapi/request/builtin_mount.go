@@ -32,7 +32,7 @@ type auditKeys struct {
 func auditKeysSetting(mt *mount.Mount) string { return "audit-keys/" + mt.Type }
 
 // BuiltinMounts returns the mounts that always exist outside of the mount table, with their tuning.
-func (s Scope) BuiltinMounts() (all []mount.Mount) {
+func (s ScopeReader) BuiltinMounts() (all []mount.Mount) {
 	settings := s.Settings()
 	for _, mt := range builtinMounts {
 		all = append(all, withAuditKeys(mt, settings))

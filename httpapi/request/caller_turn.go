@@ -45,7 +45,7 @@ func (c *callerTurn) postpones(rq *Context, v fsm.ScopeView, h token.Hash, batch
 
 func (c *callerTurn) findTeam(rq *Context, v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken) {
 	if batch != nil {
-		if home := v.HomeOfBatch(batch); home.Namespace() != namespace.Root && rq.batchAlive(home, batch) {
+		if home := v.HomeOfBatch(batch); home.Namespace() != namespace.Root && rq.Clock().batchAlive(home, batch) {
 			c.home = home.Namespace()
 		}
 	} else if home := v.NamespaceOfToken(fsm.Target{Token: h}); home != namespace.Root && v.Tokens().IsAlive(h, rq.State.Now) {
@@ -62,7 +62,7 @@ func (c *callerTurn) view(rq *Context, rt *Route, lookUp func(fsm.ScopeView)) er
 	job := limit.Job{
 		Work: engine.BriefWork, Team: c.team, Traffic: rq.Pacer().trafficOf(c.home, rt), Holder: c.holder, Caller: c.caller,
 	}
-	if err := rq.chargeMemoryTo(job.Team, job.Traffic); err != nil || !c.due {
+	if err := rq.Memory().chargeTo(job.Team, job.Traffic); err != nil || !c.due {
 		return err
 	}
 	if part := rq.Input.Part; part != nil && c.large {
@@ -81,16 +81,8 @@ func (c *callerTurn) view(rq *Context, rt *Route, lookUp func(fsm.ScopeView)) er
 
 // AwaitStrangerTurn is AwaitTeamTurn for the start of a request without a token.
 func (p Pacer) AwaitStrangerTurn() error {
-	if err := p.rq.chargeMemoryTo(p.team(), limit.StrangerTraffic); err != nil {
+	if err := p.rq.Memory().chargeTo(p.team(), limit.StrangerTraffic); err != nil {
 		return err
 	}
 	return p.AwaitTeamTurn()
-}
-
-// chargeMemoryTo makes the body and the response count for a team instead of an address.
-func (rq *Context) chargeMemoryTo(team limit.NamespaceRate, traffic limit.Traffic) error {
-	if team.ID == "" {
-		return nil
-	}
-	return rq.Node.BodyMemory.ChargeTo(limit.TeamHolder(team.ID, traffic), rq.Input.HTTP.Body, &rq.Outcome.response.memory)
 }

@@ -17,7 +17,7 @@ type Cluster struct {
 	state *replica
 }
 
-type rootScope = Scope
+type rootScope = ScopeReader
 
 // NewCluster returns the Cluster of a new Node, whose exported fields the caller sets before its first use.
 // history may be nil.
@@ -36,13 +36,13 @@ func (rq *Context) Cluster() Cluster {
 }
 
 // Root returns the root scope.
-func (c Cluster) Root() Scope { return c.rootScope }
+func (c Cluster) Root() ScopeReader { return c.rootScope }
 
 // In returns the scope of a namespace.
-func (c Cluster) In(id namespace.ID) Scope { return Scope{c.Node, id} }
+func (c Cluster) In(id namespace.ID) ScopeReader { return ScopeReader{c.Node, id} }
 
 // All returns a scope of the whole cluster, whose names are keys.
-func (c Cluster) All() Scope { return c.In(namespace.All) }
+func (c Cluster) All() ScopeReader { return c.In(namespace.All) }
 
 // NamespacePath returns the path of a namespace, or "". It must not be called inside a view.
 func (c Cluster) NamespacePath(id namespace.ID) (path string) {

@@ -17,10 +17,10 @@ func WithConnection(ctx context.Context, c Connection) context.Context {
 
 // OfferConnection keeps requests that wait from taking all connections of a listener. A full one calls displace,
 // which must end the wait. A connection of HTTP/2, or of a combined request, serves other requests too.
-func (rq *Context) OfferConnection(displace func()) (end func()) {
-	r := rq.Input.HTTP
+func (in *Input) OfferConnection(displace func()) (end func()) {
+	r := in.HTTP
 	conn, ok := r.Context().Value(countedConnectionKey{}).(Connection)
-	if !ok || r.ProtoMajor != 1 || rq.Input.Part != nil {
+	if !ok || r.ProtoMajor != 1 || in.Part != nil {
 		return func() {}
 	}
 	return conn.BeginWait(displace)

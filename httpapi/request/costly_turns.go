@@ -116,7 +116,7 @@ func (p Pacer) checkCallerExists() error {
 	var known bool
 	rq.Scope().View(func(v fsm.ScopeView) {
 		rq.ReadClock(v)
-		_, known = rq.findCaller(v)
+		_, known = rq.Gatekeeper().findCaller(v)
 	})
 	if !known {
 		return apierror.ErrPermissionDenied

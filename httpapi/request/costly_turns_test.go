@@ -27,7 +27,8 @@ func newCostlyRequest(caller token.Record, data map[string]any) *Context {
 	node.Engines.Scheduler = limit.NewScheduler(1, limit.NewSystemClock())
 	r := httptest.NewRequest("POST", "/", nil)
 	return &Context{
-		Ctx: r.Context(), Node: node, Namespace: namespace.RootNamespace(), Caller: caller, Input: Input{HTTP: r, Data: data},
+		Ctx: r.Context(), Node: node, Namespace: namespace.RootNamespace(), Input: Input{HTTP: r, Data: data},
+		CallerState: CallerState{Caller: caller},
 	}
 }
 

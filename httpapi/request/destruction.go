@@ -1,8 +1,6 @@
 package request
 
 import (
-	"cmp"
-	"encoding/binary"
 	"path"
 	"reflect"
 	"slices"
@@ -21,15 +19,16 @@ type destruction struct {
 }
 
 // destructionOf is the list of the destructive commands.
-func (rq *Context) destructionOf(c fsm.Command) destruction {
-	d := rq.endedBy(c)
-	if d.subject != 0 && !rq.InRoot() { // the team chooses the rest of the text
-		d.verb = "in " + rq.Namespace.Path + ": " + d.verb
+func (u UndoRecorder) destructionOf(c fsm.Command) destruction {
+	d := u.endedBy(c)
+	if d.subject != 0 && !u.rq.InRoot() { // the team chooses the rest of the text
+		d.verb = "in " + u.rq.Namespace.Path + ": " + d.verb
 	}
 	return d
 }
 
-func (rq *Context) endedBy(c fsm.Command) destruction {
+func (u UndoRecorder) endedBy(c fsm.Command) destruction {
+	rq := u.rq
 	switch c := c.(type) {
 	case *fsm.DeleteNamespace:
 		return destruction{fsm.EndsMount, "delete", rq.Path}
@@ -57,7 +56,7 @@ func (rq *Context) endedBy(c fsm.Command) destruction {
 	case *fsm.DeleteRateQuota, *fsm.DeleteLeaseQuota, *fsm.DeleteCustomer:
 		return destruction{fsm.EndsRule, "delete", rq.Path}
 	case *fsm.PutPolicy, *fsm.PutRole:
-		return rq.ruleDestruction(c)
+		return u.ruleDestruction(c)
 	case *fsm.DisableMount:
 		return destruction{fsm.EndsMount, "disable mount", c.Path}
 	case *fsm.DeleteSecret:
@@ -72,16 +71,16 @@ func (rq *Context) endedBy(c fsm.Command) destruction {
 			return destruction{fsm.EndsSecrets, "destroy versions of", c.Path.Mount + c.Path.Name}
 		}
 	case *fsm.Transact:
-		return rq.engineDestruction(c)
+		return u.engineDestruction(c)
 	case *fsm.Prepare:
-		return rq.engineDestruction(&c.Step)
+		return u.engineDestruction(&c.Step)
 	case *fsm.ChangeCertificates:
-		return rq.engineDestruction(&c.Step)
+		return u.engineDestruction(&c.Step)
 	case *fsm.MoveMount:
 		return destruction{fsm.EndsOther, "move mount", c.From}
 	case *fsm.DeleteEntities, *fsm.PruneEntities, *fsm.DeleteGroup:
 		if rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
-			return destruction{fsm.EndsObject, "delete", rq.Path + rq.deletedName(c)}
+			return destruction{fsm.EndsObject, "delete", rq.Path + u.deletedName(c)}
 		}
 		return destruction{fsm.EndsOther, "delete", rq.Path}
 	case *fsm.DeleteEntityAlias, *fsm.DeleteGroupAlias, *fsm.DeletePlan, *fsm.DeleteMFAMethod, *fsm.DeleteMFAEnforcement,
@@ -96,7 +95,8 @@ func (rq *Context) endedBy(c fsm.Command) destruction {
 }
 
 // deletedName returns the name of a group or an entity that is deleted by its ID, so that the list finds it.
-func (rq *Context) deletedName(c fsm.Command) (suffix string) {
+func (u UndoRecorder) deletedName(c fsm.Command) (suffix string) {
+	rq := u.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
 		switch c := c.(type) {
 		case *fsm.DeleteGroup:
@@ -115,7 +115,8 @@ func (rq *Context) deletedName(c fsm.Command) (suffix string) {
 }
 
 // ruleDestruction counts a write only if it changes a rule, because tools write all of theirs on each run.
-func (rq *Context) ruleDestruction(c fsm.Command) (d destruction) {
+func (u UndoRecorder) ruleDestruction(c fsm.Command) (d destruction) {
+	rq := u.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
 		switch c := c.(type) {
 		case *fsm.PutPolicy:
@@ -133,7 +134,8 @@ func (rq *Context) ruleDestruction(c fsm.Command) (d destruction) {
 }
 
 // engineDestruction goes by the request, because engines also delete what a login uses up or what has expired.
-func (rq *Context) engineDestruction(c *fsm.Transact) destruction {
+func (u UndoRecorder) engineDestruction(c *fsm.Transact) destruction {
+	rq := u.rq
 	switch folder, verb := path.Split(rq.Path); {
 	case !slices.ContainsFunc(c.Writes, func(w fsm.Write) bool { return w.Kind != fsm.WritePut }):
 	case rq.Op == acl.Delete:
@@ -153,59 +155,4 @@ func UndoStateOf(s fsm.RequestSubject) wire.UndoState {
 		return wire.UndoRestoreOnly
 	}
 	return wire.UndoAvailable
-}
-
-// maxNotedText bounds the work of masking. The journal keeps so much less that it never shows a token which
-// this bound has cut.
-const maxNotedText = 4 << 10
-
-// withRequestID attaches the ID of the request to c if the log must tell it. The audit records of dead tokens
-// name the ID, and an undo or a restore finds the request by it. inner is c without its attachments.
-func (rq *Context) withRequestID(c, inner fsm.Command, d destruction) (fsm.Command, error) {
-	noted := d.subject != 0 && rq.Node.OffersUndo()
-	if !noted && !(rq.IsAudited() && (fsm.RevokesOtherTokens(inner) || rq.Node.Archives())) {
-		return c, nil
-	}
-	named, err := fsm.NewForRequest(rq.ID(), c)
-	if err != nil || !noted {
-		return named, err
-	}
-	mask := func(text string) string {
-		return strings.ToValidUTF8(rq.Node.MaskTokens(rq, text[:min(len(text), maxNotedText)]), "")
-	}
-	named.Note = &fsm.RequestNote{
-		Subject: d.subject, Action: strings.TrimSpace(d.verb + " " + mask(d.target)),
-		Caller: rq.Caller.Accessor, CallerName: mask(rq.Caller.DisplayName),
-	}
-	if rq.HasToken() {
-		share := rq.Pacer().Share()
-		holder := cmp.Or(share.Entity, share.Tree)
-		named.Note.Holder, named.Note.Sudo = binary.BigEndian.Uint64(holder[:]), share.Sudo
-	}
-	return named, nil
-}
-
-// offerUndo sets Outcome.Undo after the proposed command c has succeeded.
-func (rq *Context) offerUndo(c fsm.Command, d destruction, r *fsm.Result) {
-	named, _ := c.(*fsm.ForRequest)
-	if d.subject == fsm.EndsTokens && r.Code == 0 && rq.HasToken() && named != nil && named.Note != nil {
-		rq.Outcome.ArchivedRevocation = true
-	}
-	switch {
-	case d.subject == 0, r.Code != 0, d.subject == fsm.EndsTokens && r.Count == 0:
-	case !rq.HasToken(): // a stranger must not learn whether a reported key was alive
-	case named != nil && named.Note != nil:
-		rq.Outcome.Undo = UndoStateOf(d.subject)
-	case d.subject != fsm.EndsCaller && d.subject != fsm.EndsRuleVersion && !rq.Node.Archives():
-		rq.Outcome.Undo = wire.UndoNoArchive
-	}
-}
-
-// OfferUndoAgain sets Outcome.Undo for the repeat of a request with an idempotency key.
-func (rq *Context) OfferUndoAgain() {
-	var journal fsm.Journal
-	rq.Node.cluster().View(func(v fsm.ClusterView) { journal = v.Journal() })
-	if e, ok := journal.Find(rq.ID()); ok {
-		rq.Outcome.Undo = UndoStateOf(e.Note.Subject)
-	}
 }

@@ -176,7 +176,7 @@ type pendingACL struct {
 
 // lookUpACL is the part of TokenACL that needs the state machine's lock. identifyCaller calls it in
 // the same view in which it finds the token. It stores the values for the ACL's templates in values.
-func (s Scope) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
+func (s ScopeReader) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
 	prefix := ""
 	all := fsm.AcrossNamespaces(v)
 	if v = all.HomeOf(rec); v.Namespace() != s.in {
@@ -218,7 +218,7 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 
 // TokenACL returns the ACL of a token for the paths of the scope. It allows nothing unless the scope is the
 // token's namespace or lies below it. For anyCase, see acl.CompileCaseInsensitive.
-func (s Scope) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
+func (s ScopeReader) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
 	l := aclLookups.Get().(*aclLookup)
 	defer func() { *l = aclLookup{}; aclLookups.Put(l) }()
 	s.View(func(v fsm.ScopeView) { l.pending = s.lookUpACL(v, rec, anyCase, &l.values) })
@@ -237,7 +237,7 @@ type aclLookup struct {
 var aclLookups = sync.Pool{New: func() any { return new(aclLookup) }}
 
 // HasSudo reports whether a token has sudo on path.
-func (s Scope) HasSudo(rec *token.Record, path string) bool {
+func (s ScopeReader) HasSudo(rec *token.Record, path string) bool {
 	return s.TokenACL(rec, 0).Allowed(acl.Request{Op: acl.Update, Path: path}).Sudo
 }
 

@@ -69,7 +69,7 @@ func (es Entities) Claim(c identity.Claim) (claim *EntityClaim, err error) {
 			claim, err = es.previewClaim(v.Identities(), c, v.ClusterVersion() >= fsm.ProofVersion)
 		}
 	})
-	if reserved, err := es.rq.awaitGroupMemory(); err != nil {
+	if reserved, err := es.rq.Memory().awaitGroupMemory(); err != nil {
 		return nil, err
 	} else if reserved {
 		return es.Claim(c)
@@ -96,7 +96,7 @@ func (es Entities) previewClaim(s fsm.IdentityView, c identity.Claim, storesProo
 	if e.Disabled {
 		return nil, ErrEntityDisabled
 	}
-	if es.rq.lacksMemoryFor(s, e) {
+	if es.rq.Memory().lacksMemoryFor(s, e) {
 		return nil, nil
 	}
 	c.Policies = s.Policies(e)
@@ -153,7 +153,7 @@ func (n *Node) IdentityPolicies(rec *token.Record) []string {
 }
 
 // ProvenPolicies is IdentityPolicies for an entity that need not be stored yet.
-func (s Scope) ProvenPolicies(e identity.Entity, proof token.PackedProof) (names []string) {
+func (s ScopeReader) ProvenPolicies(e identity.Entity, proof token.PackedProof) (names []string) {
 	s.View(func(v fsm.ScopeView) { names = s.provenPolicies(v, &e, proof) })
 	return names
 }
@@ -184,6 +184,6 @@ func (es Entities) ShownPolicies(rec *token.Record) []string {
 }
 
 // NewAuth is wire.NewAuth with ShownPolicies.
-func (rq *Context) NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *wire.Auth {
-	return wire.NewAuth(id, rec, ttl).WithIdentityPolicies(rq.Entities().ShownPolicies(rec))
+func (es Entities) NewAuth(id token.ID, rec *token.Record, ttl time.Duration) *wire.Auth {
+	return wire.NewAuth(id, rec, ttl).WithIdentityPolicies(es.ShownPolicies(rec))
 }

@@ -1,9 +1,13 @@
 package request
 
 import (
+	"cmp"
+
 	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
+	"github.com/tokengrove/grove/httpapi/tokencrypto"
 )
 
 // Tokens finds the tokens that a request names on the local replica, and describes them to other
@@ -76,7 +80,7 @@ func (ts Tokens) FindByID(id token.ID) (rec token.Record, ok bool, err error) {
 		return rec, false, err
 	}
 	hash := rq.KeyResolver().TokenHash(id)
-	rq.Scope().View(func(v fsm.ScopeView) { rec, ok = v.BatchRecord(b, hash), rq.batchAlive(v, b) })
+	rq.Scope().View(func(v fsm.ScopeView) { rec, ok = v.BatchRecord(b, hash), rq.Clock().batchAlive(v, b) })
 	return rec, ok, nil
 }
 
@@ -107,4 +111,22 @@ func (ts Tokens) ParentAccessor(rec *token.Record, id token.ID) (parent token.Ac
 		}
 	})
 	return parent
+}
+
+// CubbyholeBox returns the cipher for the cubbyhole of a token.
+func (ts Tokens) CubbyholeBox(id token.ID) (*tokencrypto.Box, error) {
+	return tokencrypto.NewBox(id, ts.rq.State.Cluster.Salt, "cubbyhole", ts.rq.Node.Rand)
+}
+
+// NamespaceOfToken returns the namespace of a token, or that of the request if the token is unknown.
+func (ts Tokens) NamespaceOfToken(id token.ID) *namespace.Namespace {
+	rq := ts.rq
+	var home namespace.ID
+	if b, _ := rq.Node.openBatch(id); b != nil {
+		home = namespace.Of(b.Path)
+	} else {
+		hash := rq.KeyResolver().TokenHash(id)
+		rq.Scope().View(func(v fsm.ScopeView) { home = fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Token: hash}) })
+	}
+	return cmp.Or(rq.State.Namespaces.Get(home), rq.Namespace)
 }

@@ -13,15 +13,12 @@ func FromConfiguration(ctx context.Context) context.Context {
 // RefuseUnlessConfigured returns the refusal of a restriction, which may be nil. For a request of an
 // initialize block it only warns, because a refusal would stop a node that earlier releases started.
 func (rq *Context) RefuseUnlessConfigured(refusal error) error {
-	if refusal == nil || !rq.IsFromConfiguration() {
+	if refusal == nil || !IsFromConfiguration(rq.Ctx) {
 		return refusal
 	}
 	rq.Warn("A restriction has no effect, and only an initialize block may ask for it. Other requests get: %v", refusal)
 	return nil
 }
-
-// IsFromConfiguration reports whether an initialize block has made the request.
-func (rq *Context) IsFromConfiguration() bool { return IsFromConfiguration(rq.Ctx) }
 
 // IsFromConfiguration reports whether a context has the mark of FromConfiguration.
 func IsFromConfiguration(ctx context.Context) bool { return ctx.Value(fromConfigurationKey{}) != nil }

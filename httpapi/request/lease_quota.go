@@ -12,7 +12,8 @@ import (
 //
 // This check is for batch tokens, and for steps that a later refusal by Apply
 // could not undo.
-func (rq *Context) CheckLeaseQuotas(subjects ...leasecount.Subject) error {
+func (mt Meter) CheckLeaseQuotas(subjects ...leasecount.Subject) error {
+	rq := mt.rq
 	if rq.Input.WrapTTL > 0 {
 		if full := rq.Auth.Status.Budgets.Full(); full != nil && rq.Node.SupportsVersion(fsm.CreatorVersion) {
 			return &fsm.Error{

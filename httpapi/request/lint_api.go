@@ -9,24 +9,27 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
 // lintAPI describes the routes and mounts of a scope to the linter, for one request.
 type lintAPI struct {
-	scope   Scope
+	scope   ScopeReader
 	visible func(mountPath string) bool
 	routes  map[*EngineType][]acl.Route
 }
 
 // LintAPI returns the routes and mounts of the scope, for a caller that may work with policies.
-func (s Scope) LintAPI() acl.API { return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}} }
+func (s ScopeReader) LintAPI() acl.API {
+	return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}}
+}
 
 // VisibleLintAPI is LintAPI without the mounts in which the caller has no right, so that no warning
 // reveals them.
-func (rq *Context) VisibleLintAPI() acl.API {
-	rights, seen := rq.Scope().TokenACL(&rq.Caller, 0), map[string]bool{}
-	return &lintAPI{scope: rq.Scope(), routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
+func (s ScopeReader) VisibleLintAPI(caller *token.Record) acl.API {
+	rights, seen := s.TokenACL(caller, 0), map[string]bool{}
+	return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
 		if _, ok := seen[path]; !ok {
 			seen[path] = rights.GrantsBelow(path)
 		}

@@ -16,7 +16,7 @@ const anyLogin = "*"
 
 // AssumedProof returns the proof for a question about an entity without a token. It has passed every
 // MFA method, and has the metadata of the last login of each alias. No real token may get it.
-func (s Scope) AssumedProof() token.PackedProof {
+func (s ScopeReader) AssumedProof() token.PackedProof {
 	var ids []string
 	for _, method := range s.MFA().Methods() {
 		ids = append(ids, method.ID)

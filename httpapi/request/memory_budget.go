@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -21,46 +20,6 @@ func (n *Node) Memory() (s fsm.MemoryStatus) {
 
 // MemoryRefusals returns the number of requests to this node that the memory budget has refused.
 func (n *Node) MemoryRefusals() uint64 { return n.memoryRefusals.Load() }
-
-// proposeWithinBudget replicates c. Revoked tokens occupy the budget until they are audited and
-// reclaimed, so a refused command waits for that and is proposed once more. A client that has just
-// revoked tokens can thus create new ones.
-func (rq *Context) proposeWithinBudget(c fsm.Command) (fsm.Result, error) {
-	c, err := rq.confine(c)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	if rq.Pacer().countedForTeam && fsm.PreselectionOf(c) != "" { // every node scans the tokens
-		endTurn, err := rq.Pacer().AwaitCPU(rq.Ctx, engine.ShortWork)
-		if err != nil {
-			return fsm.Result{}, err
-		}
-		defer endTurn()
-	}
-	rq.Pacer().EndTurn()
-	r, err := rq.proposer().Propose(rq.writeCtx(), c)
-	if err == nil && (r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) || rq.Meter().budgetGainsRoom(&r) ||
-		rq.namespaceGainsRoom(&r)) {
-		r, err = rq.Node.store.Propose(rq.writeCtx(), c)
-	}
-	rq.noteOwnWrite(r.Index)
-	if err == nil && r.OverBudget() {
-		rq.Node.memoryRefusals.Add(1)
-	}
-	return r, err
-}
-
-// requireRoom refuses a request before its effect, if a later command of it would meet a full budget.
-func (rq *Context) requireRoom() error {
-	if rq.Node.Memory().Level() != fsm.MemoryFull {
-		return nil
-	}
-	if err := rq.Barrier(); err != nil || rq.Node.waitForRoom(rq.Ctx, 0) {
-		return err
-	}
-	rq.Node.memoryRefusals.Add(1)
-	return fsm.Errorf(fsm.Unavailable, "%s", rq.Node.Memory().Refusal())
-}
 
 // waitForRoom reports whether the budget has room again after the log entry at index. It waits only
 // while memory is about to be freed.
@@ -84,6 +43,6 @@ func (r Responder) WarnOfLowMemory(rs *wire.Response) {
 		return
 	}
 	if warning := rq.Node.Memory().Warning(); warning != "" {
-		rq.Outcome.Warnings = append(rq.Outcome.Warnings, warning)
+		rq.Warnings = append(rq.Warnings, warning)
 	}
 }

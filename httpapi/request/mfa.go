@@ -32,7 +32,7 @@ func (r MFAResult) String() string {
 type mfaCounts [numberOfMFAResults]atomic.Uint64
 
 // MFA returns the state of multi-factor authentication on the local replica.
-func (s Scope) MFA() (t fsm.MFA) {
+func (s ScopeReader) MFA() (t fsm.MFA) {
 	s.View(func(v fsm.ScopeView) { t = v.MFA() })
 	return t
 }

@@ -14,13 +14,14 @@ import (
 
 // RecordMiss logs an admitted request whose refusal says that there is nothing to end, and then returns that
 // refusal. The client takes the target for ended, so an undo must not bring it back.
-func (rq *Context) RecordMiss(refusal error) error {
-	miss := cmp.Or(rq.Outcome.Miss, rq.missedPath(apierror.From(refusal).Status))
-	return cmp.Or(rq.CommitMiss(miss), refusal)
+func (u UndoRecorder) RecordMiss(refusal error) error {
+	miss := cmp.Or(u.miss, u.missedPath(apierror.From(refusal).Status))
+	return cmp.Or(u.CommitMiss(miss), refusal)
 }
 
 // CommitMiss logs a miss, which may be nil, if an undo could need it.
-func (rq *Context) CommitMiss(miss *fsm.RecordMiss) error {
+func (u UndoRecorder) CommitMiss(miss *fsm.RecordMiss) error {
+	rq := u.rq
 	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() ||
 		miss.Target == fsm.MissedIdentity && !rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
 		return nil
@@ -49,7 +50,8 @@ func (rq *Context) CommitMiss(miss *fsm.RecordMiss) error {
 const maxMissedIDs = 100
 
 // MissIdentities notes that the request changes entities or groups, in case it is refused because some are deleted.
-func (rq *Context) MissIdentities(ids ...identity.ID) {
+func (u UndoRecorder) MissIdentities(ids ...identity.ID) {
+	rq := u.rq
 	var missing []string
 	rq.Scope().View(func(v fsm.ScopeView) {
 		for _, id := range ids {
@@ -58,28 +60,30 @@ func (rq *Context) MissIdentities(ids ...identity.ID) {
 			}
 		}
 	})
-	if rq.Outcome.Miss = nil; len(missing) > 0 {
-		rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: strings.Join(missing[:min(len(missing), maxMissedIDs)], " ")}
+	if u.miss = nil; len(missing) > 0 {
+		u.miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: strings.Join(missing[:min(len(missing), maxMissedIDs)], " ")}
 	}
 }
 
 // MissOwner is MissIdentities for a text that FindEntity takes.
-func (rq *Context) MissOwner(text string) {
+func (u UndoRecorder) MissOwner(text string) {
+	rq := u.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
 		if _, found := FindEntity(v, text); found || text == "" {
 			return
 		}
-		rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: text}
+		u.miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: text}
 		accessor, name := parseAlias(v, text)
 		if _, isAlias := v.MountTable().ByAccessor(accessor); isAlias {
-			rq.Outcome.Miss.Accessor, rq.Outcome.Miss.Path = accessor, name
+			u.miss.Accessor, u.miss.Path = accessor, name
 		}
 	})
 }
 
 // missedPath recognizes a miss at any engine, and at a path without a mount. The built-in routes and KV
-// propose their commands for missing targets too, or set Outcome.Miss.
-func (rq *Context) missedPath(status int) *fsm.RecordMiss {
+// propose their commands for missing targets too, or call NoteMiss.
+func (u UndoRecorder) missedPath(status int) *fsm.RecordMiss {
+	rq := u.rq
 	for _, builtin := range []string{"sys/", "identity/", "cubbyhole/", TokenMount} {
 		if strings.HasPrefix(rq.Path, builtin) {
 			return nil

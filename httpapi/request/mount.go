@@ -12,7 +12,6 @@ import (
 	"github.com/tokengrove/grove/fsm/storage"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/metric"
-	"github.com/tokengrove/grove/internal/phase"
 )
 
 // Paths of mounts that always exist.
@@ -22,7 +21,7 @@ const (
 )
 
 // MountOf returns the mount that serves a path, the zero Mount if none does.
-func (s Scope) MountOf(path string) mount.Mount {
+func (s ScopeReader) MountOf(path string) mount.Mount {
 	for _, mt := range builtinMounts {
 		if strings.HasPrefix(path, mt.Path) {
 			return withAuditKeys(mt, s.Settings())
@@ -34,17 +33,9 @@ func (s Scope) MountOf(path string) mount.Mount {
 }
 
 // Mounts returns the stored mounts of the local replica, without the built-in ones.
-func (s Scope) Mounts() (all []mount.Mount) {
+func (s ScopeReader) Mounts() (all []mount.Mount) {
 	s.View(func(v fsm.ScopeView) { all = v.MountTable().All() })
 	return all
-}
-
-// Outside returns what the engines of the request's namespace may reach. It takes no lock.
-func (rq *Context) Outside() *remote.Outside {
-	if rq.InRoot() {
-		return rq.Node.Engines.Outside
-	}
-	return rq.Node.Engines.Outside.For(rq.Namespace.ID, rq.State.Namespaces, rq.Node.memberAddresses)
 }
 
 func (n *Node) memberAddresses() (addresses []string) {
@@ -67,9 +58,6 @@ type Mount struct {
 	PluginPaths *fsm.PluginPaths
 	LockedOut   bool // the engine was told that a user is locked out
 }
-
-// CallsMount names the mount whose outside system the request may wait for next.
-func (rq *Context) CallsMount(path string) { phase.Of(rq.Ctx).SetMount(rq.Namespace.Path + path) }
 
 // Engines holds the mountable engine types by name, and the resources that they share.
 type Engines struct {

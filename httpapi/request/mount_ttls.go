@@ -6,34 +6,36 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/namespace"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
 // MountTTLs returns the effective default and maximum TTL of the mount at path.
-func (rq *Context) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
-	rq.Scope().View(func(v fsm.ScopeView) {
+func (s ScopeReader) MountTTLs(path string) (defaultTTL, maxTTL time.Duration) {
+	s.View(func(v fsm.ScopeView) {
 		mt, _ := v.MountTable().Get(path)
-		defaultTTL, maxTTL = rq.boundedTTLs(&mt, v.InheritedMaxTTL())
+		defaultTTL, maxTTL = s.boundedTTLs(&mt, v.InheritedMaxTTL())
 	})
 	return defaultTTL, maxTTL
 }
 
-// TTLsOf returns the effective TTLs of a mount of the request's namespace. It must not be called inside a view.
-func (rq *Context) TTLsOf(mt *mount.Mount) (defaultTTL, maxTTL time.Duration) {
+// TTLsOf returns the effective TTLs of a mount of the scope. It must not be called inside a view.
+func (s ScopeReader) TTLsOf(mt *mount.Mount) (defaultTTL, maxTTL time.Duration) {
 	var inherited time.Duration
-	if mt.Auth() && !rq.InRoot() {
-		rq.Scope().View(func(v fsm.ScopeView) { inherited = v.InheritedMaxTTL() })
+	if mt.Auth() && s.in != namespace.Root {
+		s.View(func(v fsm.ScopeView) { inherited = v.InheritedMaxTTL() })
 	}
-	return rq.boundedTTLs(mt, inherited)
+	return s.boundedTTLs(mt, inherited)
 }
 
-// ServingTTLs is TTLsOf for Context.Mount. It takes no lock, because the admission calls engines inside a view.
-func (rq *Context) ServingTTLs() (defaultTTL, maxTTL time.Duration) {
-	return rq.boundedTTLs(&rq.Mount.Entry, rq.Mount.InheritedMaxTTL)
+// ServingTTLs is TTLsOf for the mount that serves a request. It takes no lock, because the admission calls
+// engines inside a view.
+func (s ScopeReader) ServingTTLs(m *Mount) (defaultTTL, maxTTL time.Duration) {
+	return s.boundedTTLs(&m.Entry, m.InheritedMaxTTL)
 }
 
-func (rq *Context) boundedTTLs(mt *mount.Mount, inherited time.Duration) (defaultTTL, maxTTL time.Duration) {
-	defaultTTL, maxTTL = EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
+func (s ScopeReader) boundedTTLs(mt *mount.Mount, inherited time.Duration) (defaultTTL, maxTTL time.Duration) {
+	defaultTTL, maxTTL = EffectiveTTLs(mt, s.DefaultTTL, s.MaxTTL)
 	if mt.Auth() {
 		maxTTL = MinNonZero(maxTTL, inherited)
 	}
@@ -58,14 +60,14 @@ func MinNonZero(maxima ...time.Duration) time.Duration {
 }
 
 // WarnCapped warns that a TTL or period was reduced to limit. It does nothing if asked is 0.
-func (rq *Context) WarnCapped(asked, limit time.Duration, period bool) {
+func (r Responder) WarnCapped(asked, limit time.Duration, period bool) {
 	switch {
 	case asked == 0:
 	case period:
-		rq.Warn("period of %q exceeded the effective max_ttl of %q; period value is capped accordingly",
+		r.rq.Warn("period of %q exceeded the effective max_ttl of %q; period value is capped accordingly",
 			wire.FormatDuration(asked), wire.FormatDuration(limit))
 	default:
-		rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly",
+		r.rq.Warn("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly",
 			wire.FormatDuration(asked), wire.FormatDuration(limit))
 	}
 }

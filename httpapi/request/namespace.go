@@ -44,15 +44,8 @@ const (
 const MountLookupPath = "sys/internal/ui/mounts/"
 
 // NewLeaseID returns the ID of a lease of this request.
-func (rq *Context) NewLeaseID(name string) string { return rq.Path + "/" + name + rq.LeaseSuffix() }
-
-// LeaseSuffix ends the IDs of the leases in the namespace of the request. As in Vault, it names that namespace, so
-// a client can renew and revoke a lease without doing so. Engines do not know it.
-func (rq *Context) LeaseSuffix() string {
-	if rq.InRoot() {
-		return ""
-	}
-	return "." + string(rq.Namespace.ID)
+func (rq *Context) NewLeaseID(name string) string {
+	return rq.Path + "/" + name + rq.Names().LeaseSuffix()
 }
 
 // namespaceOfLease returns the namespace of the lease ID in the body, or else of the one that ends the path.
@@ -95,35 +88,6 @@ func (rq *Context) Inside(n *namespace.Namespace, read func()) {
 	read()
 }
 
-// FindNamespace returns the namespace with a path that starts at the root namespace, or nil. "" and "root" name that.
-func (rq *Context) FindNamespace(path string) *namespace.Namespace {
-	if strings.Trim(path, "/") == string(namespace.Root) {
-		path = ""
-	}
-	return rq.State.Namespaces.Find(namespace.RootNamespace(), path)
-}
-
-// NamespaceOfToken returns the namespace of a token, or that of the request if the token is unknown.
-func (rq *Context) NamespaceOfToken(id token.ID) *namespace.Namespace {
-	var home namespace.ID
-	if b, _ := rq.Node.openBatch(id); b != nil {
-		home = namespace.Of(b.Path)
-	} else {
-		hash := rq.KeyResolver().TokenHash(id)
-		rq.Scope().View(func(v fsm.ScopeView) { home = fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Token: hash}) })
-	}
-	return cmp.Or(rq.State.Namespaces.Get(home), rq.Namespace)
-}
-
-// ShownIndex returns a log index for a response. It is 0 outside of the root namespace, because the index counts
-// the writes of all namespaces.
-func (rq *Context) ShownIndex(index uint64) uint64 {
-	if !rq.InRoot() {
-		return 0
-	}
-	return index
-}
-
 // RequireRoot refuses a feature outside of the root namespace.
 func (rq *Context) RequireRoot(feature string) error {
 	if rq.InRoot() {
@@ -142,7 +106,7 @@ var errNamespaceIsNew = apierror.New(http.StatusServiceUnavailable,
 // enterNamespace sets the namespace of an attempt whose caller is known.
 func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 	rq, table := g.rq, g.rq.State.Namespaces
-	if rq.Input.Namespace == nil || (table.Len() == 0 && !rq.HasUnknownAddress()) {
+	if rq.Input.Namespace == nil || (table.Len() == 0 && !rq.Input.HasUnknownAddress()) {
 		return // the request is derived from another one, or there is nothing to enter
 	}
 	within, home := rq.Caller.Namespace(), namespace.ID("")
@@ -168,9 +132,9 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 		home = fsm.AcrossNamespaces(v).NamespaceOfToken(fsm.Target{Accessor: token.Accessor(accessor)})
 	}
 	switch {
-	case rq.HasUnknownAddress() && rq.revokesWithoutAddress(rt, home):
+	case rq.Input.HasUnknownAddress() && g.revokesWithoutAddress(rt, home):
 		home = within
-	case rq.HasUnknownAddress(), rt.reach() == OfNamedAccessor && !table.Reaches(rq.Input.Namespace.ID, home):
+	case rq.Input.HasUnknownAddress(), rt.reach() == OfNamedAccessor && !table.Reaches(rq.Input.Namespace.ID, home):
 		home = ""
 	}
 	if rq.Namespace = rq.Input.Namespace; table.Reaches(within, home) {
@@ -187,12 +151,13 @@ func (g Gatekeeper) openNamed(rt *Route) {
 }
 
 // namespaceRefusal returns the verdict of NamespaceGate on a request to rt, whose caller may be nil.
-func (rq *Context) namespaceRefusal(rt *Route, caller *token.Record) error {
+func (g Gatekeeper) namespaceRefusal(rt *Route, caller *token.Record) error {
+	rq := g.rq
 	table := rq.State.Namespaces
 	if table.Len() == 0 && rq.InRoot() && (caller == nil || caller.Namespace() == namespace.Root) {
 		return nil
 	}
-	if err := rq.addressRefusal(); err != nil {
+	if err := g.addressRefusal(); err != nil {
 		return err
 	}
 	n := table.Get(rq.Namespace.ID)
@@ -207,24 +172,18 @@ func (rq *Context) namespaceRefusal(rt *Route, caller *token.Record) error {
 	return lockedError(locked)
 }
 
-// removesAccess reports whether the request ends credentials or locks a namespace. A caller from above a lock may
-// send it, because unlocking first would let a thief back in. rt may be nil.
-func (rq *Context) removesAccess(rt *Route) bool {
-	return rq.EndsCredentials(rt) || rt != nil && strings.HasPrefix(rt.Path, "sys/namespaces/api-lock/lock")
-}
-
 // homeRefusal returns the verdict of NamespaceGate on a token that a request names.
-func (rq *Context) homeRefusal(rec *token.Record) error {
-	home := rq.State.Namespaces.Get(rec.Namespace())
+func (s *State) homeRefusal(rec *token.Record) error {
+	home := s.Namespaces.Get(rec.Namespace())
 	if home == nil {
 		return apierror.ErrInvalidToken
 	}
-	return rq.RequireUnlocked(home)
+	return s.RequireUnlocked(home)
 }
 
 // RequireUnlocked refuses work in a namespace that has a lock, or lies below one.
-func (rq *Context) RequireUnlocked(n *namespace.Namespace) error {
-	if locked := rq.State.Namespaces.LockOver(n); locked != nil {
+func (s *State) RequireUnlocked(n *namespace.Namespace) error {
+	if locked := s.Namespaces.LockOver(n); locked != nil {
 		return lockedError(locked)
 	}
 	return nil
@@ -233,43 +192,4 @@ func (rq *Context) RequireUnlocked(n *namespace.Namespace) error {
 func lockedError(n *namespace.Namespace) error {
 	return apierror.New(http.StatusLocked, fmt.Sprintf("API access to the namespace %q has been locked by an "+
 		"administrator: unlock it at sys/namespaces/api-lock/unlock", strings.TrimSuffix(n.Path, "/")))
-}
-
-var errReservedName = apierror.BadRequest("names and paths that start with %q are reserved for namespaces", namespace.Mark)
-
-// confine returns the command that applies c in the namespace of the request. Every command of a request passes
-// through here.
-func (rq *Context) confine(c fsm.Command) (fsm.Command, error) {
-	if rq.InRoot() {
-		if !rq.ofCluster && !fsm.NamesOnlyRoot(c) {
-			return nil, errReservedName
-		}
-		return c, nil
-	}
-	if named, ok := c.(*fsm.ForRequest); ok { // it must stay outermost
-		confined, err := rq.confine(named.Wrapped())
-		if err != nil {
-			return nil, err
-		}
-		outer, err := fsm.NewForRequest(named.Request, confined)
-		outer.Note = named.Note
-		return outer, err
-	}
-	confined, err := fsm.NewInNamespace(rq.Namespace.ID, c)
-	if err != nil {
-		rq.Node.Log.Debug("refused a command outside of the root namespace", "error", err)
-		return nil, rq.RequireRoot("this change")
-	}
-	if rt := rq.Auth.route; rq.removesAccess(rt) && rt.Entrance.HasCaller() {
-		confined.Guardian = rq.Caller.Namespace()
-	}
-	return confined, nil
-}
-
-// PathOf returns the path of a namespace, which is "" for the root namespace and for one that is gone.
-func (rq *Context) PathOf(id namespace.ID) string {
-	if n := rq.State.Namespaces.Get(id); n != nil {
-		return n.Path
-	}
-	return ""
 }

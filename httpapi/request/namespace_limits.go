@@ -59,7 +59,8 @@ func (n *Node) namespaceLimitError(r *fsm.Result) error {
 
 // namespaceGainsRoom reports whether r is a refusal by the limit of a namespace, and that namespace has room
 // now. Dead tokens and deleted children count until they are reclaimed, so it waits for that.
-func (rq *Context) namespaceGainsRoom(r *fsm.Result) bool {
+func (mt Meter) namespaceGainsRoom(r *fsm.Result) bool {
+	rq := mt.rq
 	if r.FullNamespace() == "" { // before the variables that the view moves to the heap
 		return false
 	}
@@ -120,7 +121,7 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed, p.overTeamRate = true, false, true
 	return rq.Node.overLimit(RateLimit, retryAfter, fmt.Sprintf("the namespace %q has reached its limit of %d requests "+
 		"per second at this node: send fewer, or ask the administrator of its parent for a higher rate",
-		rq.PathOf(exceeded.ID), exceeded.Rate))
+		rq.Names().PathOf(exceeded.ID), exceeded.Rate))
 }
 
 // IsOverTeamRate reports whether the request was refused because its team has had its share.

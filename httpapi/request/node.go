@@ -181,3 +181,13 @@ func (n *Node) tokenHasher(s token.Salt) *tokencrypto.Hasher {
 	}
 	return h
 }
+
+// randomRequestID generates a request ID. The ID is not secret, so an error of the random source
+// does not fail the request.
+func (n *Node) randomRequestID() string {
+	var b [16]byte
+	if _, err := io.ReadFull(n.Rand, b[:]); err != nil {
+		n.Log.Error("failed to generate a request ID", "error", err)
+	}
+	return tokencrypto.FormatUUID(b)
+}

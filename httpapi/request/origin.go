@@ -9,7 +9,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Origins tells where the caller came from, and passes that on to the credentials that it obtains.
+// Origins tells where the caller came from, and passes that on to the credentials that it obtains. It
+// also keeps a token from obtaining a credential that would escape its limits.
 type Origins struct{ rq *Context }
 
 // Origins returns the Origins of the request.
@@ -44,7 +45,9 @@ func (o Origins) Caller() token.Trail {
 }
 
 // CallerInRealTime is Caller for an audit record.
-func (o Origins) CallerInRealTime() token.Trail { return o.Caller().InRealTime(o.rq.Calendar()) }
+func (o Origins) CallerInRealTime() token.Trail {
+	return o.Caller().InRealTime(o.rq.Clock().Calendar())
+}
 
 // Makers returns the makers of a credential of that kind which this request issues, nil below
 // fsm.OriginVersion. It refuses a credential that an incident would contain.

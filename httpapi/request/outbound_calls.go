@@ -13,7 +13,23 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/wire"
+	"github.com/tokengrove/grove/internal/phase"
 )
+
+// Outbound serves the calls of a request to other systems and to plugins. A call ends at the deadline
+// of the request, and the request holds neither its slot nor its turn meanwhile.
+type Outbound struct {
+	rq *Context
+	*outboundState
+}
+
+// outboundState remembers the calls of a request.
+type outboundState struct {
+	lastCall string // the key of the latest call; "" before the first
+}
+
+// Outbound returns the Outbound of the request.
+func (rq *Context) Outbound() Outbound { return Outbound{rq, &rq.outbound} }
 
 // DefaultMaxDuration is Vault's default of max_request_duration.
 const DefaultMaxDuration = 90 * time.Second
@@ -44,24 +60,25 @@ var (
 	errLeftTheQueue   = errors.New("the client has closed its connection")
 )
 
-// Outbound returns the context for the work of an engine, and for any other call to another system. It ends at the
+// Context returns the context for the work of an engine, and for any other call to another system. It ends at the
 // deadline of the request, and not when the client leaves.
-func (rq *Context) Outbound() (context.Context, context.CancelFunc) {
-	return rq.outbound(remote.Ordinary)
+func (o Outbound) Context() (context.Context, context.CancelFunc) {
+	return o.contextFor(remote.Ordinary)
 }
 
-// OutboundForRenewal is Outbound for the renewal of a token or a lease.
-func (rq *Context) OutboundForRenewal() (context.Context, context.CancelFunc) {
-	return rq.outbound(remote.Renewal)
+// RenewalContext is Context for the renewal of a token or a lease.
+func (o Outbound) RenewalContext() (context.Context, context.CancelFunc) {
+	return o.contextFor(remote.Renewal)
 }
 
-func (rq *Context) outbound(class remote.Class) (context.Context, context.CancelFunc) {
-	return context.WithDeadline(remote.WithCaller(rq.Ctx, outboundCaller{rq, class}), rq.deadline())
+func (o Outbound) contextFor(class remote.Class) (context.Context, context.CancelFunc) {
+	return context.WithDeadline(remote.WithCaller(o.rq.Ctx, outboundCaller{o.rq, class}), o.deadline())
 }
 
 // HasLostMuchOf reports whether a tenth of a TTL that began at start has passed, and at least a second. The TTL
 // would then mislead a client, which renews after two thirds of it. If so, HasLostMuchOf updates State.Now.
-func (rq *Context) HasLostMuchOf(ttl time.Duration, start token.Instant) (lost bool) {
+func (o Outbound) HasLostMuchOf(ttl time.Duration, start token.Instant) (lost bool) {
+	rq := o.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
 		if lost = v.Now(rq.Node.LocalInstant()).Sub(start) > max(ttl/10, time.Second); lost {
 			rq.ReadClock(v)
@@ -70,32 +87,12 @@ func (rq *Context) HasLostMuchOf(ttl time.Duration, start token.Instant) (lost b
 	return lost
 }
 
-func (rq *Context) deadline() time.Time {
-	return rq.Runner.Began().Add(ListenerOf(rq.Ctx).RequestDuration())
+func (o Outbound) deadline() time.Time {
+	return o.rq.Runner.Began().Add(ListenerOf(o.rq.Ctx).RequestDuration())
 }
 
 // HasCalledOut reports whether the request has waited for another system. State.Now may then be long past.
-func (rq *Context) HasCalledOut() bool { return rq.Outcome.lastCall != "" }
-
-// waitWithoutSlot runs a wait for a resource of this node like one for another system. The context of wait ends with
-// ctx, and when the request must give up. The result is refusal if the request cannot wait, or wait returns false.
-func (rq *Context) waitWithoutSlot(ctx context.Context, resource string, refusal error, wait func(context.Context) bool) error {
-	caller := outboundCaller{rq: rq}
-	rq.Runner.LeaveSlot()
-	caller.extendWriteDeadline()
-	waiting, end, err := caller.beginWait(resource)
-	if err != nil {
-		return refusal
-	}
-	ctx, cancel := context.WithDeadline(ctx, rq.deadline())
-	defer cancel()
-	defer context.AfterFunc(waiting, cancel)()
-	if !wait(ctx) {
-		_ = end(false) // refusal names the cause
-		return refusal
-	}
-	return end(true)
-}
+func (o Outbound) HasCalledOut() bool { return o.lastCall != "" }
 
 // outboundCaller implements remote.Caller.
 type outboundCaller struct {
@@ -107,11 +104,11 @@ func (c outboundCaller) BeginCall(key string) remote.Class {
 	rq := c.rq
 	rq.Runner.LeaveSlot()
 	rq.Pacer().EndTurn()
-	if !rq.HasCalledOut() {
+	if !rq.Outbound().HasCalledOut() {
 		c.extendWriteDeadline()
 	}
-	previous := rq.Outcome.lastCall
-	rq.Outcome.lastCall = key
+	previous := rq.outbound.lastCall
+	rq.outbound.lastCall = key
 	if previous == key {
 		return remote.Continued
 	}
@@ -120,7 +117,7 @@ func (c outboundCaller) BeginCall(key string) remote.Class {
 
 // extendWriteDeadline keeps the wait from using up the time in which the client must read its response.
 func (c outboundCaller) extendWriteDeadline() {
-	d := time.Until(c.rq.deadline()) + cmp.Or(ListenerOf(c.rq.Ctx).WriteTimeout, wire.StreamIdleTimeout)
+	d := time.Until(c.rq.Outbound().deadline()) + cmp.Or(ListenerOf(c.rq.Ctx).WriteTimeout, wire.StreamIdleTimeout)
 	switch w := c.rq.Input.Writer.(type) {
 	case nil:
 	case PageWriter:
@@ -149,7 +146,7 @@ func (c outboundCaller) beginWait(key string) (_ context.Context, end func(admit
 	resumeLogin := rq.Runner.SuspendLogin()
 	waiting, stop := context.WithCancelCause(context.Background())
 	stopWatching := rq.Runner.AfterAbandoned(func() { stop(errLeftTheQueue) })
-	keepConnection := rq.OfferConnection(func() { stop(errDisplaced) })
+	keepConnection := rq.Input.OfferConnection(func() { stop(errDisplaced) })
 	return waiting, func(admitted bool) error {
 		defer stop(nil)
 		stopWatching()
@@ -172,3 +169,15 @@ func (c outboundCaller) beginWait(key string) (_ context.Context, end func(admit
 }
 
 func (c outboundCaller) Network() netip.Addr { return limit.NetworkOf(c.rq.Input.HTTP.RemoteAddr) }
+
+// Outside returns what the engines of the request's namespace may reach. It takes no lock.
+func (o Outbound) Outside() *remote.Outside {
+	rq := o.rq
+	if rq.InRoot() {
+		return rq.Node.Engines.Outside
+	}
+	return rq.Node.Engines.Outside.For(rq.Namespace.ID, rq.State.Namespaces, rq.Node.memberAddresses)
+}
+
+// CallsMount names the mount whose outside system the request may wait for next.
+func (o Outbound) CallsMount(path string) { phase.Of(o.rq.Ctx).SetMount(o.rq.Namespace.Path + path) }

@@ -23,14 +23,14 @@ var errOwnCredentials = apierror.New(http.StatusForbidden,
 // A request concerns the owner if only a template grants it, or if target returns an entity of the
 // caller. The second case spares a plain child, with which tools such as Terraform manage the role of
 // their own login. target runs under the lock of the state, and may be nil.
-func (rq *Context) GuardCredentials(target func(fsm.IdentityView) (identity.Entity, bool)) error {
-	c := &rq.Caller
+func (o Origins) GuardCredentials(target func(fsm.IdentityView) (identity.Entity, bool)) error {
+	c := &o.rq.Caller
 	switch {
 	case isOnlyBoundLogin(c), !hasOwner(c):
-	case rq.Auth.Decision.Sudo && !isConfined(c):
-	case rq.callerIsLimited() && target != nil && rq.callerComesFrom(target):
+	case o.rq.Auth.Decision.Sudo && !isConfined(c):
+	case o.callerIsLimited() && target != nil && o.callerComesFrom(target):
 		return errOwnCredentials
-	case rq.isGrantedByTemplate():
+	case o.isGrantedByTemplate():
 		return errOwnCredentials
 	}
 	return nil
@@ -42,14 +42,15 @@ func (rq *Context) GuardCredentials(target func(fsm.IdentityView) (identity.Enti
 // can give its owner's policies to any name. asOwner says that the credential names the caller's entity.
 //
 // Without fsm.SwitchSignedLogins, only the first rule holds, and only for narrowed tokens.
-func (rq *Context) LoginBar(asOwner bool) engine.LoginBar {
+func (o Origins) LoginBar(asOwner bool) engine.LoginBar {
+	rq := o.rq
 	c, enforced := &rq.Caller, rq.Node.Enforces(fsm.SwitchSignedLogins)
 	switch {
 	case c.Constraints != "" && (asOwner || !isOnlyBoundLogin(c)): // a login would shed them
 		return engine.BarAll
 	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c), !enforced && !c.Limits.Narrowed():
 		return engine.NoBar
-	case enforced && rq.callerIsLimited(), hasOwner(c) && (asOwner || rq.isGrantedByTemplate()):
+	case enforced && o.callerIsLimited(), hasOwner(c) && (asOwner || o.isGrantedByTemplate()):
 		return engine.BarAll
 	}
 	owner, _, _ := strings.Cut(cmp.Or(c.Login.Entity, c.Login.Creators, c.Login.Issuers), " ")
@@ -76,10 +77,10 @@ func isConfined(c *token.Record) bool {
 
 // callerIsLimited also counts the rights of creators, and the addresses of a role, which children inherit.
 // The addresses of a login are no limit of its children.
-func (rq *Context) callerIsLimited() bool {
-	c := &rq.Caller
+func (o Origins) callerIsLimited() bool {
+	c := &o.rq.Caller
 	return isConfined(c) || c.Limits != "" ||
-		len(c.BoundCIDRs) > 0 && (c.Role != "" || mayComeFromRole(rq.Origins().Caller()))
+		len(c.BoundCIDRs) > 0 && (c.Role != "" || mayComeFromRole(o.Caller()))
 }
 
 // mayComeFromRole reports whether a token role may have issued a token of a trail since its last login.
@@ -98,12 +99,14 @@ func mayComeFromRole(t token.Trail) bool {
 	return false
 }
 
-func (rq *Context) isGrantedByTemplate() bool {
+func (o Origins) isGrantedByTemplate() bool {
+	rq := o.rq
 	return !rq.Scope().TokenACL(&rq.Caller, rq.Auth.CaseInsensitiveFrom).AllowsWithoutTemplates(rq.ACLRequest(rq.Auth.route))
 }
 
 // callerComesFrom includes the issuers of a detached token, because it has their limits too.
-func (rq *Context) callerComesFrom(target func(fsm.IdentityView) (identity.Entity, bool)) (found bool) {
+func (o Origins) callerComesFrom(target func(fsm.IdentityView) (identity.Entity, bool)) (found bool) {
+	rq := o.rq
 	l := &rq.Caller.Login
 	rq.Scope().View(func(v fsm.ScopeView) {
 		owner, exists := target(v.Identities())

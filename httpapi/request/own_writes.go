@@ -31,11 +31,11 @@ type ownWrite struct {
 	answered time.Time
 }
 
-// noteOwnWrite records that a command of the request is in the log at index.
-func (rq *Context) noteOwnWrite(index uint64) {
-	raiseTo(&rq.Node.ownWrites.all, index)
-	if rq.rareWrite {
-		raiseTo(&rq.Node.ownWrites.rare, index)
+// note records that a command is in the log at index. rare is false for a frequent write.
+func (w *ownWrites) note(index uint64, rare bool) {
+	raiseTo(&w.all, index)
+	if rare {
+		raiseTo(&w.rare, index)
 	}
 }
 

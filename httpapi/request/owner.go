@@ -16,7 +16,7 @@ var ownerFilterFeature = Feature{Name: "a filter on owner or group", Since: fsm.
 
 // Owner returns the present owner of the tokens that store an entity ID. It must not be called
 // inside a view.
-func (s Scope) Owner(entity string) (o fsm.Owner) {
+func (s ScopeReader) Owner(entity string) (o fsm.Owner) {
 	if entity != "" {
 		s.View(func(v fsm.ScopeView) { o = v.Owner(entity) })
 	}
@@ -42,7 +42,7 @@ func parseAlias(v fsm.ScopeView, text string) (accessor, name string) {
 }
 
 // UnknownOwners returns the conditions of a filter that name no entity or group.
-func (s Scope) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
+func (s ScopeReader) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) {
 	if f.ReadsOwners() {
 		s.View(func(v fsm.ScopeView) { unknown = v.UnknownOwners(f) })
 	}

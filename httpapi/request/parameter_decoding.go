@@ -14,15 +14,6 @@ type decoder struct {
 	result *acl.Decoding
 }
 
-// decoderFor returns the decoder of rq for a route, or nil without a route.
-func (rq *Context) decoderFor(rt *Route) acl.Decoder {
-	if rt == nil {
-		return nil
-	}
-	rq.decoder = decoder{rq: rq, route: rt}
-	return &rq.decoder
-}
-
 func (d *decoder) Decoding() *acl.Decoding {
 	if d.result != nil {
 		return d.result

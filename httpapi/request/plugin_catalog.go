@@ -14,7 +14,7 @@ import (
 )
 
 // PluginCatalog returns the registrations of external plugins on the local replica.
-func (s Scope) PluginCatalog() (t catalog.Table) {
+func (s ScopeReader) PluginCatalog() (t catalog.Table) {
 	s.View(func(v fsm.ScopeView) { t = v.Plugins() })
 	return t
 }
@@ -47,7 +47,8 @@ func (e *Engines) Builtins(typ catalog.Type) []string {
 }
 
 // AwaitPluginBlocks is plugin.Runner.AwaitBlocks. A namespace learns nothing of the node's configuration.
-func (rq *Context) AwaitPluginBlocks(want catalog.Ref) error {
+func (o Outbound) AwaitPluginBlocks(want catalog.Ref) error {
+	rq := o.rq
 	if rq.Namespace.ID != namespace.Root {
 		return nil
 	}
@@ -56,7 +57,8 @@ func (rq *Context) AwaitPluginBlocks(want catalog.Ref) error {
 
 // CheckPluginFile precedes a change that starts a plugin. It refuses a file with another hash, which suggests a
 // forgotten registration. It only warns of other problems, because another node may have the binary.
-func (rq *Context) CheckPluginFile(p catalog.Plugin) error {
+func (o Outbound) CheckPluginFile(p catalog.Plugin) error {
+	rq := o.rq
 	err := rq.Node.Engines.Plugins.CheckRegistrations(rq.Ctx, []catalog.Plugin{p})[0]
 	if plugin.HasReason(err, plugin.Altered) {
 		return apierror.BadRequest("%v", err)

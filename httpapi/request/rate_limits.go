@@ -17,7 +17,7 @@ type RateLimits interface {
 	Exhausted(asked *Context, rt *Route) (name string, isPlan bool, retryAfter time.Duration)
 	// AccountOf returns the account for which the requests of the caller count with fsm.SwitchCreators on.
 	AccountOf(rq *Context) RateAccount
-	// CountTally serves Context.CountRates and Context.CheckRates.
+	// CountTally serves Meter.CountRates and Meter.CheckRates.
 	CountTally(rq *Context, t *RateTally, dryRun bool) error
 	// ShareOf serves Pacer.Share.
 	ShareOf(rq *Context) limit.Share
@@ -31,7 +31,8 @@ type RateAccount struct {
 }
 
 // RateConfig returns the settings of all rate limits. The rates of plans need them without any quota.
-func (rq *Context) RateConfig() quota.Config {
+func (mt Meter) RateConfig() quota.Config {
+	rq := mt.rq
 	if t := rq.State.Rates; t.Exist() {
 		return t.Config()
 	}

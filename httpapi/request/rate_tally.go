@@ -61,7 +61,11 @@ func (t *RateTally) find(path string) (i int, ok bool) {
 }
 
 // CountRates raises what the request has counted in each quota to its cost in t, or refuses it.
-func (rq *Context) CountRates(t *RateTally) error { return rq.Node.RateLimits.CountTally(rq, t, false) }
+func (mt Meter) CountRates(t *RateTally) error {
+	return mt.rq.Node.RateLimits.CountTally(mt.rq, t, false)
+}
 
 // CheckRates is CountRates for a dry run, and counts nothing.
-func (rq *Context) CheckRates(t *RateTally) error { return rq.Node.RateLimits.CountTally(rq, t, true) }
+func (mt Meter) CheckRates(t *RateTally) error {
+	return mt.rq.Node.RateLimits.CountTally(mt.rq, t, true)
+}

@@ -12,8 +12,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Meter decides what a request costs its caller: one of its uses, and units of its token budgets.
-// Apply takes the payment.
+// Meter decides what a request costs its caller: one of its uses, units of its token budgets, and room
+// in quotas. It only refuses early: Apply takes the payment.
 type Meter struct{ rq *Context }
 
 // Meter returns the Meter of the request.
@@ -45,7 +45,7 @@ func (mt Meter) CheckBudget(cost uint64) error {
 	case !rq.State.BarrierPassed || mt.isAnswered():
 		return apierror.ErrStale
 	}
-	return mt.budgetError(new(fsm.RefuseSpending(short, cost, rq.NowDate())))
+	return mt.budgetError(new(fsm.RefuseSpending(short, cost, rq.Clock().NowDate())))
 }
 
 // checkCommandCost is CheckBudget for the cost of a command.

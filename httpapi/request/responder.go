@@ -7,23 +7,16 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/tokengrove/grove/httpapi/field"
-	"github.com/tokengrove/grove/httpapi/limit"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// Responder writes the response of a request with its warnings, and accounts for its memory.
+// Responder writes the response of a request with its warnings.
 type Responder struct{ rq *Context }
 
 // Responder returns the Responder of the request.
 func (rq *Context) Responder() Responder { return Responder{rq} }
-
-// responseState is the part of Outcome that belongs to the Responder.
-type responseState struct {
-	memory  limit.Response
-	refused bool // for lack of memory
-}
 
 // Write sends rs with the warnings of the request.
 func (r Responder) Write(w http.ResponseWriter, rs *wire.Response) {
@@ -42,7 +35,7 @@ func (r Responder) write(out wire.Writer, rs *wire.Response) {
 		out.HTTP.Header().Set("Cache-Control", fmt.Sprintf("max-age=%d", wire.Seconds(rs.MaxAge)))
 	}
 	if rs.HasEnvelope() {
-		out.WriteEnvelope(rs, r.rq.ID(), r.AllWarnings(rs))
+		out.WriteEnvelope(rs, r.rq.ID(), r.rq.AllWarnings(rs))
 	} else {
 		out.WritePlain(rs, r.rq.Path)
 	}
@@ -71,7 +64,7 @@ func (r Responder) mountType() string {
 // fields are only reported in responses that have a body anyway.
 func (r Responder) HasNoWarnings() bool {
 	rq := r.rq
-	return len(rq.Outcome.Warnings) == 0 && !slices.ContainsFunc(rq.Outcome.IgnoredFields, func(name string) bool {
+	return len(rq.Warnings) == 0 && !slices.ContainsFunc(rq.IgnoredFields, func(name string) bool {
 		switch v := rq.Input.Data[name].(type) {
 		case nil:
 			return false
@@ -86,22 +79,10 @@ func (r Responder) HasNoWarnings() bool {
 	})
 }
 
-// AllWarnings returns the warnings of rs and of the request, then those about unused fields.
-func (r Responder) AllWarnings(rs *wire.Response) []string {
-	rq := r.rq
-	all := append(rs.Warnings, rq.Outcome.Warnings...)
-	if len(rq.Outcome.IgnoredFields) > 0 {
-		all = append(all, field.IgnoredWarning(rq.Outcome.IgnoredFields))
-	}
-	if len(rq.Outcome.OverriddenFields) > 0 {
-		all = append(all, field.ReplacedWarning(rq.Outcome.OverriddenFields))
-	}
-	return all
-}
-
 // Prerender renders rs now if it must be wrapped or stored for replay, so that the next command
 // stores it atomically with its effect. It returns the response to send.
-func (rq *Context) Prerender(rs *wire.Response) (*wire.Response, error) {
+func (r Responder) Prerender(rs *wire.Response) (*wire.Response, error) {
+	rq := r.rq
 	if rq.Input.WrapTTL > 0 && rs.HasContent() {
 		if rq.Wrapper().WrapsResponse() {
 			return rq.Wrapper().wrapResponse(rs)
@@ -112,7 +93,7 @@ func (rq *Context) Prerender(rs *wire.Response) (*wire.Response, error) {
 		return rs, nil
 	}
 	var c responseRecorder
-	rq.Responder().Write(&c, rs)
+	r.Write(&c, rs)
 	m := &rq.Idempotency.Memo
 	m.Status, m.Body = c.status, c.body.Bytes()
 	out := wire.Response{}
@@ -140,3 +121,28 @@ func (c *responseRecorder) Header() http.Header {
 func (c *responseRecorder) WriteHeader(status int) { c.status = status }
 
 func (c *responseRecorder) Write(b []byte) (int, error) { return c.body.Write(b) }
+
+// unreservedWriteTimeout is the time for receiving a large response that has no memory reserved.
+const unreservedWriteTimeout = time.Second
+
+// Send is Write within the memory for large responses. It returns false if it has
+// sent a 503 instead.
+func (r Responder) Send(w http.ResponseWriter, rs *wire.Response) bool {
+	rq := r.rq
+	r.write(wire.Writer{HTTP: w, Log: rq.Node.Log, Limit: r}, rs)
+	return !rq.memory.refused
+}
+
+// AdmitBody implements wire.Limit. A request that has had an effect cannot be refused any more, so
+// it gets a short deadline instead.
+func (r Responder) AdmitBody(size int) error {
+	rq := r.rq
+	err := rq.Memory().Reserve(int64(size))
+	if err != nil && rq.Outcome.Decided {
+		// A writer without deadlines has no connection that could block it.
+		_ = http.NewResponseController(rq.Input.Writer).SetWriteDeadline(time.Now().Add(unreservedWriteTimeout))
+		return nil
+	}
+	rq.memory.refused = err != nil
+	return err
+}

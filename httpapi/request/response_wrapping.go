@@ -10,7 +10,6 @@ import (
 
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/policy"
-	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/tokencrypto"
 	"github.com/tokengrove/grove/httpapi/wire"
@@ -23,9 +22,9 @@ type Wrapper struct {
 }
 
 // Wrapper returns the Wrapper of the request.
-func (rq *Context) Wrapper() Wrapper { return Wrapper{rq, &rq.Outcome.wrapping} }
+func (rq *Context) Wrapper() Wrapper { return Wrapper{rq, &rq.wrapping} }
 
-// wrapState is the part of Outcome that belongs to the Wrapper.
+// wrapState is the part of Context that belongs to the Wrapper.
 type wrapState struct {
 	pending  *wrappedResponse // waits to be stored by the next command
 	withheld bool             // see decideWithholding
@@ -98,7 +97,7 @@ func (w Wrapper) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration) (
 	if err != nil {
 		return nil, fmt.Errorf("wrapping a response: %w", err)
 	}
-	b, err := rq.CubbyholeBox(info.Token)
+	b, err := rq.Tokens().CubbyholeBox(info.Token)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +140,7 @@ func (w Wrapper) attachTo(c fsm.Command) (fsm.Command, *wrappedResponse, error) 
 // full. A write that stores its wrapped response atomically can skip this call, because apply checks
 // before the effect.
 func (w Wrapper) CheckCapacity() error {
-	return cmp.Or(w.checkStorage(), w.rq.CheckLeaseQuotas(), w.checkNamespaceRoom())
+	return cmp.Or(w.checkStorage(), w.rq.Meter().CheckLeaseQuotas(), w.checkNamespaceRoom())
 }
 
 func (w Wrapper) checkStorage() error {
@@ -154,7 +153,7 @@ func (w Wrapper) checkStorage() error {
 	if full {
 		return errCubbyholesFull
 	}
-	return rq.requireRoom()
+	return w.requireRoom()
 }
 
 // WrapIfRequested completes the wrapping of a handler's result. The response to a read, or one that
@@ -180,7 +179,8 @@ func (w Wrapper) WrapIfRequested(rs *wire.Response, err error) (*wire.Response, 
 	p := w.pending
 	w.pending = nil
 	rq.Outcome.Free = false // a request without a command pays afterwards
-	r, err := rq.proposeAsIs(&p.command)
+	store := proposal{rq: rq, command: &p.command}
+	r, err := store.replicate()
 	if err == nil {
 		err = cmp.Or(rq.Node.namespaceLimitError(&r), r.Err())
 	}
@@ -190,7 +190,7 @@ func (w Wrapper) WrapIfRequested(rs *wire.Response, err error) (*wire.Response, 
 	if err != nil {
 		return nil, w.failure(err)
 	}
-	rq.Outcome.Index, p.info.CreationTime = r.Index, rq.Time(r.At)
+	rq.Outcome.Index, p.info.CreationTime = r.Index, rq.Clock().Time(r.At)
 	return rs, nil
 }
 
@@ -208,7 +208,7 @@ func (w Wrapper) failure(err error) error {
 // refuses wrapping if storage is full, or together with an Idempotency-Key: a retry could not tell
 // whether the response was already wrapped.
 func (w Wrapper) CheckAfterEffect() error {
-	return cmp.Or(w.CheckAfterRevocation(), w.rq.CheckLeaseQuotas(), w.checkNamespaceRoom())
+	return cmp.Or(w.CheckAfterRevocation(), w.rq.Meter().CheckLeaseQuotas(), w.checkNamespaceRoom())
 }
 
 // CheckAfterRevocation is CheckAfterEffect without quotas, which never block a revocation.
@@ -219,10 +219,18 @@ func (w Wrapper) CheckAfterRevocation() error {
 	return w.checkStorage()
 }
 
-// CubbyholeBox returns the cipher for the cubbyhole of a token.
-func (rq *Context) CubbyholeBox(id token.ID) (*tokencrypto.Box, error) {
-	return tokencrypto.NewBox(id, rq.State.Cluster.Salt, "cubbyhole", rq.Node.Rand)
-}
-
 // wrapCreatorVersion is the cluster version from which the command of a wrapped response names its creator.
 const wrapCreatorVersion = 1
+
+// requireRoom refuses a request before its effect, if a later command of it would meet a full budget.
+func (w Wrapper) requireRoom() error {
+	rq := w.rq
+	if rq.Node.Memory().Level() != fsm.MemoryFull {
+		return nil
+	}
+	if err := rq.Barrier(); err != nil || rq.Node.waitForRoom(rq.Ctx, 0) {
+		return err
+	}
+	rq.Node.memoryRefusals.Add(1)
+	return fsm.Errorf(fsm.Unavailable, "%s", rq.Node.Memory().Refusal())
+}

@@ -140,10 +140,10 @@ func (rt *Route) Resolve(rq *Context) (Operation, error) {
 		return op, apierror.ErrUnsupportedOperation
 	}
 	var err error
-	rq.Fields, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
+	rq.Fields, rq.IgnoredFields, rq.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
 		rq.pathVariables())
 	if err == nil && op.Write && !op.StoresBody {
-		err = rq.RefuseUnlessConfigured(field.CheckIgnored(rq.Input.Data, rq.Outcome.IgnoredFields))
+		err = rq.RefuseUnlessConfigured(field.CheckIgnored(rq.Input.Data, rq.IgnoredFields))
 	}
 	return op, err
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Settings returns the built-in configuration of the local replica.
-func (s Scope) Settings() (t setting.Table) {
+func (s ScopeReader) Settings() (t setting.Table) {
 	s.View(func(v fsm.ScopeView) { t = v.Settings() })
 	return t
 }

@@ -2,6 +2,7 @@ package request
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 
@@ -18,14 +19,15 @@ const FollowPath = "sys/storage/raft/standby/follow"
 func (n *Node) NoteEmergencyRoot(hash token.Hash) { n.emergencyRoot.Store(&hash) }
 
 // CallerIsEmergencyRoot reports whether the caller has the last token of NoteEmergencyRoot.
-func (rq *Context) CallerIsEmergencyRoot() bool {
-	hash := rq.Node.emergencyRoot.Load()
-	return hash != nil && *hash == rq.Caller.Hash
+func (g Gatekeeper) CallerIsEmergencyRoot() bool {
+	hash := g.rq.Node.emergencyRoot.Load()
+	return hash != nil && *hash == g.rq.Caller.Hash
 }
 
 // ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked or locked it.
-func (rq *Context) ConfirmRoot() error {
-	if rq.Node.IsPrimary() || rq.CallerIsEmergencyRoot() ||
+func (g Gatekeeper) ConfirmRoot() error {
+	rq := g.rq
+	if rq.Node.IsPrimary() || g.CallerIsEmergencyRoot() ||
 		rq.Caller.Path != fsm.EmergencyRootPath && rq.Node.IsSiteRoot(&rq.Caller) {
 		return nil
 	}
@@ -36,22 +38,23 @@ func (rq *Context) ConfirmRoot() error {
 	if err := rq.Barrier(); err != nil {
 		return err
 	}
-	return rq.Gatekeeper().Readmit(rq.Auth.route)
+	return g.Readmit(rq.Auth.route)
 }
 
 // CatchUpStandby is Archive.CatchUpStandby, and leaves the request time for its effect.
 func (rq *Context) CatchUpStandby(root token.Hash) error {
-	return cmp.Or(rq.AllowTime(2*fsm.VerifyTimeout), rq.Node.Archive.CatchUpStandby(rq.Ctx, root))
+	return cmp.Or(rq.Input.AllowTime(2*fsm.VerifyTimeout), rq.Node.Archive.CatchUpStandby(rq.Ctx, root))
 }
 
 // AdmitUnloggedToken must follow the making of a batch token or a JWT. A successor accepts such a
 // token only if the archive has a later entry, so it refuses one that a demotion has overtaken.
-func (rq *Context) AdmitUnloggedToken() error {
-	if rq.Node.Archive == nil {
+func (n *Node) AdmitUnloggedToken(ctx context.Context) error {
+	if n.Archive == nil {
 		return nil
-	} else if !rq.Node.IsPrimary() {
-		return rq.Node.CheckServing(rq.Ctx)
 	}
-	rq.Node.Archive.NoteUnloggedToken()
+	if !n.IsPrimary() {
+		return n.CheckServing(ctx)
+	}
+	n.Archive.NoteUnloggedToken()
 	return nil
 }

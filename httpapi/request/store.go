@@ -19,7 +19,7 @@ import (
 // *fsm.Error. They must time out on their own: the pipeline sets no deadline on ctx, because a
 // timer for each request would cost more than all its other bookkeeping.
 //
-// Handlers never get the Store, but a Scope or the Cluster. newReplica lists its optional methods.
+// Handlers never get the Store, but a ScopeReader or the Cluster. newReplica lists its optional methods.
 type Store interface {
 	// Propose replicates a command, applied at most once, and returns its result.
 	Propose(ctx context.Context, c fsm.Command) (fsm.Result, error)

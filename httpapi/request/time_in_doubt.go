@@ -25,22 +25,22 @@ var ErrInDoubt = apierror.New(http.StatusServiceUnavailable, "the credential or 
 
 // doubtfulUntil returns the latest time that it may be for a deadline that was set at an instant. It
 // returns 0 if Node.Now is certain for that deadline.
-func (rq *Context) doubtfulUntil(set token.Instant) token.Instant {
-	if clock := rq.Node.store.clock; clock != nil {
+func (c Clock) doubtfulUntil(set token.Instant) token.Instant {
+	if clock := c.node.store.clock; clock != nil {
 		if pause, since := clock.TimeInDoubt(); pause > 0 && set <= since {
-			return rq.State.Now.Add(pause)
+			return c.now.Add(pause)
 		}
 	}
 	return 0
 }
 
 // inDoubt reports whether a live token has expired by the clock of one voter. batch is nil for a service token.
-func (rq *Context) inDoubt(v fsm.ScopeView, rec *token.Record, batch *fsm.BatchToken) bool {
+func (c Clock) inDoubt(v fsm.ScopeView, rec *token.Record, batch *fsm.BatchToken) bool {
 	set := max(rec.Created, rec.Renewed)
 	if batch != nil {
 		set = batch.Resumed // no entry has recorded Created, which may be later than the last stamp
 	}
-	switch latest := rq.doubtfulUntil(set); {
+	switch latest := c.doubtfulUntil(set); {
 	case latest == 0:
 		return false
 	case batch != nil:
@@ -52,9 +52,9 @@ func (rq *Context) inDoubt(v fsm.ScopeView, rec *token.Record, batch *fsm.BatchT
 
 // CheckDoubt returns ErrInDoubt if ClockGate would refuse a live token. It must not be called inside a view.
 func (ts Tokens) CheckDoubt(rec *token.Record) error {
-	doubtful := ts.rq.CheckDeadline(max(rec.Created, rec.Renewed), rec.Deadline) != nil
-	if !doubtful && rec.Type != token.Batch && ts.rq.doubtfulUntil(rec.Created) != 0 {
-		ts.rq.Scope().View(func(v fsm.ScopeView) { doubtful = ts.rq.inDoubt(v, rec, nil) })
+	doubtful := ts.rq.Clock().CheckDeadline(max(rec.Created, rec.Renewed), rec.Deadline) != nil
+	if !doubtful && rec.Type != token.Batch && ts.rq.Clock().doubtfulUntil(rec.Created) != 0 {
+		ts.rq.Scope().View(func(v fsm.ScopeView) { doubtful = ts.rq.Clock().inDoubt(v, rec, nil) })
 	}
 	if doubtful {
 		return ErrInDoubt
@@ -63,8 +63,8 @@ func (ts Tokens) CheckDoubt(rec *token.Record) error {
 }
 
 // CheckDeadline returns ErrInDoubt if a deadline, which was set at an instant, has passed by the clock of one voter.
-func (rq *Context) CheckDeadline(set, deadline token.Instant) error {
-	if latest := rq.doubtfulUntil(set); latest != 0 && deadline != 0 && deadline <= latest {
+func (c Clock) CheckDeadline(set, deadline token.Instant) error {
+	if latest := c.doubtfulUntil(set); latest != 0 && deadline != 0 && deadline <= latest {
 		return ErrInDoubt
 	}
 	return nil
@@ -75,8 +75,8 @@ func (rq *Context) CheckDeadline(set, deadline token.Instant) error {
 //
 // A credential that is not stored must carry the result, and pass it to CheckDeadline as set. Its time
 // of issue does not tell on which side of a pause it was made, because time resumes at the last entry.
-func (rq *Context) NoteDeadline(deadline token.Instant) (resumed token.Instant) {
-	clock := rq.Node.store.clock
+func (c Clock) NoteDeadline(deadline token.Instant) (resumed token.Instant) {
+	clock := c.node.store.clock
 	if clock == nil {
 		return 0
 	}
@@ -89,9 +89,9 @@ func (rq *Context) NoteDeadline(deadline token.Instant) (resumed token.Instant) 
 
 // batchAlive is fsm.ScopeView.BatchAlive. It notes the deadline again, because the node that has issued
 // the token may have stopped since.
-func (rq *Context) batchAlive(v fsm.ScopeView, b *fsm.BatchToken) bool {
-	if clock := rq.Node.store.clock; clock != nil && b.Created.Add(b.TTL) > v.Now(0) {
+func (c Clock) batchAlive(v fsm.ScopeView, b *fsm.BatchToken) bool {
+	if clock := c.node.store.clock; clock != nil && b.Created.Add(b.TTL) > v.Now(0) {
 		clock.NoteDeadline(b.Created.Add(b.TTL))
 	}
-	return v.BatchAlive(b, rq.State.Now)
+	return v.BatchAlive(b, c.now)
 }

@@ -93,7 +93,7 @@ func (s Selection) CheckNamespaces(f *filter.Filter) error {
 			"to select its tokens", rq.Namespace.Path)
 	}
 	for _, c := range f.Conditions() {
-		if path, ok := c.NamespacePath(); ok && rq.FindNamespace(path) == nil {
+		if path, ok := c.NamespacePath(); ok && rq.Names().FindNamespace(path) == nil {
 			return apierror.BadRequest("invalid filter: there is no namespace %.128q; its path starts at the root namespace", c.Value)
 		}
 	}

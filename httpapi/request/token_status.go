@@ -43,7 +43,7 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		case isCaller && t.turn.postpones(rq, v, t.Record.Hash, batch):
 			return
 		case batch != nil:
-			t.Record, t.alive = v.BatchRecord(batch, t.Record.Hash), rq.batchAlive(v, batch)
+			t.Record, t.alive = v.BatchRecord(batch, t.Record.Hash), rq.Clock().batchAlive(v, batch)
 			t.BatchParent = batch.Parent
 		case id != "":
 			t.Record, t.alive = v.Lookup(t.Record.Hash, now)
@@ -51,18 +51,18 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 			t.Record, t.alive = v.LookupAccessor(accessor, now)
 		}
 		t.Status = statusOf(v, t.Record.Hash, batch, now)
-		t.InDoubt = t.alive && rq.inDoubt(v, &t.Record, batch)
+		t.InDoubt = t.alive && rq.Clock().inDoubt(v, &t.Record, batch)
 		if isCaller && t.alive {
 			rq.Origins().noteCaller(v, &t.Record, t.BatchParent)
 		}
 		if t.alive {
-			rq.lacksMemoryForToken(v, &t.Record)
+			rq.Memory().lacksMemoryForToken(v, &t.Record)
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	if reserved, err := rq.awaitGroupMemory(); err != nil {
+	if reserved, err := rq.Memory().awaitGroupMemory(); err != nil {
 		return nil, err
 	} else if reserved {
 		rq.Scope().View(rq.ReadClock)

@@ -31,7 +31,7 @@ func (u Usage) Count(rec *token.Record, allowed bool, from usage.Origin) {
 	if allowed {
 		counts = usage.Counts{Allowed: 1}
 	}
-	counter.CountUsage(usage.Report{Token: rec.Hash, Counts: counts, Last: u.rq.NowDate(), Origin: from})
+	counter.CountUsage(usage.Report{Token: rec.Hash, Counts: counts, Last: u.rq.Clock().NowDate(), Origin: from})
 }
 
 // DirectOrigin is the origin of a request that the token's holder has sent.

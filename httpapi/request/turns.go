@@ -21,9 +21,9 @@ type Pacer struct {
 }
 
 // Pacer returns the Pacer of the request.
-func (rq *Context) Pacer() Pacer { return Pacer{rq, &rq.Outcome.pacing} }
+func (rq *Context) Pacer() Pacer { return Pacer{rq, &rq.pacing} }
 
-// paceState is the part of Outcome that belongs to the Pacer.
+// paceState is the part of Context that belongs to the Pacer.
 type paceState struct {
 	brief *limit.Turn // the last turn for brief work; nil before the first
 	loop  *pacedLoop  // nil before the first turn of Pace
@@ -148,7 +148,7 @@ func (p Pacer) waitFor(ctx context.Context, turn *limit.Turn) error {
 	case part == nil && !p.lingers:
 		// Each account has its own share of the memory, also if one address sends the requests of all.
 		queue := fmt.Sprint("processor ", turn.Team.ID, " ", turn.Traffic)
-		return rq.waitWithoutSlot(ctx, queue, errNoProcessor, turn.Wait)
+		return p.waitWithoutSlot(ctx, queue, errNoProcessor, turn.Wait)
 	case !turn.Wait(rq.ClientCtx()):
 		return errNoProcessor
 	}
@@ -193,7 +193,28 @@ func (p Pacer) CountTransfer(responseBytes int64) {
 // Finish frees all that the request has taken for its work. Each pipeline defers it, and a long wait or a stream
 // follows it.
 func (p Pacer) Finish() {
-	p.rq.ReleaseGroupMemory()
+	p.rq.Memory().ReleaseGroups()
 	p.EndTurn()
 	p.lingers = true
+}
+
+// waitWithoutSlot runs a wait for a resource of this node like one for another system. The context of wait ends with
+// ctx, and when the request must give up. The result is refusal if the request cannot wait, or wait returns false.
+func (p Pacer) waitWithoutSlot(ctx context.Context, resource string, refusal error, wait func(context.Context) bool) error {
+	rq := p.rq
+	caller := outboundCaller{rq: rq}
+	rq.Runner.LeaveSlot()
+	caller.extendWriteDeadline()
+	waiting, end, err := caller.beginWait(resource)
+	if err != nil {
+		return refusal
+	}
+	ctx, cancel := context.WithDeadline(ctx, rq.Outbound().deadline())
+	defer cancel()
+	defer context.AfterFunc(waiting, cancel)()
+	if !wait(ctx) {
+		_ = end(false) // refusal names the cause
+		return refusal
+	}
+	return end(true)
 }

@@ -19,14 +19,14 @@ func UnknownNamespace(path string) *namespace.Namespace {
 }
 
 // HasUnknownAddress reports whether the request names an UnknownNamespace.
-func (rq *Context) HasUnknownAddress() bool {
-	return rq.Input.Namespace != nil && rq.Input.Namespace.ID == unknownID
+func (in *Input) HasUnknownAddress() bool {
+	return in.Namespace != nil && in.Namespace.ID == unknownID
 }
 
 // hasGuessedAddress reports whether the path misses a namespace or a mount below the address's Parent. A refusal must
 // be the one that an existing mount gives, or else a stranger could list the mounts.
-func (rq *Context) hasGuessedAddress() bool {
-	return rq.HasUnknownAddress() && rq.Input.Namespace.Parent != ""
+func (in *Input) hasGuessedAddress() bool {
+	return in.HasUnknownAddress() && in.Namespace.Parent != ""
 }
 
 // TokenRevocations are the routes that count while their namespace is deleted. Their clients take the token for
@@ -38,11 +38,12 @@ var TokenRevocations = []string{
 
 // revokesWithoutAddress reports whether a request to an unknown namespace runs in the namespace of its caller. It
 // must give up the caller's own tokens, or name a token whose home is gone. Any other token lies outside the address.
-func (rq *Context) revokesWithoutAddress(rt *Route, home namespace.ID) bool {
+func (g Gatekeeper) revokesWithoutAddress(rt *Route, home namespace.ID) bool {
+	rq := g.rq
 	if !slices.Contains(TokenRevocations, rq.Input.Path) {
 		return false
 	}
-	if rq.hasGuessedAddress() && !rq.State.Namespaces.Reaches(rq.Caller.Namespace(), rq.Input.Namespace.Parent) {
+	if rq.Input.hasGuessedAddress() && !rq.State.Namespaces.Reaches(rq.Caller.Namespace(), rq.Input.Namespace.Parent) {
 		return false
 	}
 	var named string
@@ -64,13 +65,14 @@ func (rq *Context) revokesWithoutAddress(rt *Route, home namespace.ID) bool {
 
 // addressRefusal returns an error if the namespace of the request does not exist, or if the router has resolved the
 // address on a state that lacked it.
-func (rq *Context) addressRefusal() error {
+func (g Gatekeeper) addressRefusal() error {
+	rq := g.rq
 	table := rq.State.Namespaces
 	if table.Get(rq.Namespace.ID) == nil {
 		if table.Find(namespace.RootNamespace(), rq.Namespace.Path) != nil {
 			return errNamespaceIsNew
 		}
-		if rq.hasGuessedAddress() && !rq.CallerHasAllRights() {
+		if rq.Input.hasGuessedAddress() && !rq.CallerHasAllRights() {
 			return apierror.ErrPermissionDenied
 		}
 		return ErrNoNamespace
@@ -86,8 +88,8 @@ func (rq *Context) addressRefusal() error {
 // withoutToken returns the admission of a request that has no live token. A wrong address explains its refusal
 // better than the token does, except that a revocation must learn that its token has ended.
 func (g Gatekeeper) withoutToken() Admission {
-	if g.rq.hasGuessedAddress() || slices.Contains(TokenRevocations, g.rq.Input.Path) {
+	if g.rq.Input.hasGuessedAddress() || slices.Contains(TokenRevocations, g.rq.Input.Path) {
 		return Admission{}
 	}
-	return Admission{NamespaceRefusal: g.rq.addressRefusal()}
+	return Admission{NamespaceRefusal: g.addressRefusal()}
 }

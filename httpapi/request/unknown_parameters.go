@@ -22,7 +22,7 @@ func (op Operation) Strict() Operation {
 func CheckParameters(rq *Context, allowed engine.Fields) error {
 	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
 	delete(query, "dry_run")
-	switch method, unknown := rq.Input.HTTP.Method, rq.Outcome.IgnoredFields; {
+	switch method, unknown := rq.Input.HTTP.Method, rq.IgnoredFields; {
 	case err != nil:
 		return apierror.BadRequest("the query is not URL-encoded: %v", err)
 	case (method == http.MethodPost || method == http.MethodPut) && len(query) > 0:

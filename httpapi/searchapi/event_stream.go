@@ -92,7 +92,7 @@ func (st *eventStream) write(w io.Writer) error {
 	ctx, cancel := context.WithCancel(st.rq.Input.HTTP.Context())
 	defer cancel()
 	defer context.AfterFunc(st.server.buffer.Context(), cancel)()
-	defer st.rq.OfferConnection(cancel)()
+	defer st.rq.Input.OfferConnection(cancel)()
 	st.out = bufio.NewWriterSize(w, streamBuffer)
 	end := apierror.From(st.run(ctx))
 	st.writeControl("", "error", map[string]any{"status": end.Status, "error": end.Error()})

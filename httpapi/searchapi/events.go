@@ -132,7 +132,7 @@ func eventsGone(err error) error {
 
 // eventQuery holds the parameters of a request for events.
 type eventQuery struct {
-	scope     request.Scope
+	scope     request.ScopeReader
 	filter    *filter.Filter
 	types     map[fsm.EventType]bool // empty: all
 	after     *event.Position        // may be nil
@@ -143,9 +143,9 @@ type eventQuery struct {
 
 func parseEventQuery(rq *request.Context) (q *eventQuery, err error) {
 	switch last := rq.Fields.Integer("last"); {
-	case len(rq.Outcome.IgnoredFields) > 0: // a stream has no place for warnings
+	case len(rq.IgnoredFields) > 0: // a stream has no place for warnings
 		return nil, apierror.BadRequest("unknown parameters %q: filter, types, after, last, heartbeat, "+
-			"summary and follow are allowed", rq.Outcome.IgnoredFields)
+			"summary and follow are allowed", rq.IgnoredFields)
 	case rq.Fields.Has("last") && (last < 1 || last > maxEventPage):
 		return nil, apierror.BadRequest("last %d: 1 to %d is allowed", last, maxEventPage)
 	case last != 0 && rq.Fields.Text("after") != "":

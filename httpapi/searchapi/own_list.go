@@ -140,7 +140,7 @@ func readOwnForest(rq *request.Context) (*wire.Response, error) {
 	for _, t := range all[:min(len(all), limit)] {
 		rec := t.record
 		rec.Deadline, listed[t] = t.End, rec.Accessor
-		d := wire.NewTokenData(rq.Calendar(), &rec, "", rq.State.Now)
+		d := wire.NewTokenData(rq.Clock().Calendar(), &rec, "", rq.State.Now)
 		branches = append(branches, wire.Subtree{
 			Accessor: d.Accessor, Children: t.children, CreationTime: d.CreationTime, DisplayName: d.DisplayName,
 			ExpireTime: d.ExpireTime, Parent: listed[t.parent], Path: d.Path, Policies: d.Policies,

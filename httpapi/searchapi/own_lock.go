@@ -49,7 +49,7 @@ func writeOwnLock(rq *request.Context) (*wire.Response, error) {
 		return nil, fsm.Errorf(fsm.NotFound, "none of your tokens was selected, so nothing was locked: "+
 			"a holder's lock does not cover tokens that are created later")
 	}
-	d := newOwnLockData(rq.Calendar(), &l, accessorsOf(sel.tops))
+	d := newOwnLockData(rq.Clock().Calendar(), &l, accessorsOf(sel.tops))
 	d.Tokens, d.DryRun = new(len(sel.all)), new(rq.Fields.Boolean("dry_run"))
 	rs, _, err := commitOwn(rq, wire.System(d), &fsm.LockOwn{
 		Caller: rq.CommandCaller(), Entity: sel.set.holder.Entity, Targets: d.Accessors, Name: l.Name, Reason: l.Reason,
@@ -63,7 +63,7 @@ func decodeOwnLock(rq *request.Context) (l fsm.HolderLock, err error) {
 	if err := l.Validate(); err != nil {
 		return l, apierror.BadRequest("%v", err)
 	}
-	l.Until, err = lockEnd(rq.Calendar(), rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
+	l.Until, err = lockEnd(rq.Clock().Calendar(), rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
 	return l, err
 }
 
@@ -77,7 +77,7 @@ func listOwnLocks(rq *request.Context) (*wire.Response, error) {
 	info := map[string]*ownLockData{}
 	for _, l := range locks {
 		if info[l.Name] == nil {
-			info[l.Name] = newOwnLockData(rq.Calendar(), &l.HolderLock, nil)
+			info[l.Name] = newOwnLockData(rq.Clock().Calendar(), &l.HolderLock, nil)
 		}
 		info[l.Name].Accessors = append(info[l.Name].Accessors, l.Accessor)
 	}
@@ -110,7 +110,7 @@ func readHolderLocks(rq *request.Context) (*wire.Response, error) {
 	})
 	rows := make([]*ownLockData, len(locks))
 	for i, l := range locks {
-		rows[i] = newOwnLockData(rq.Calendar(), &l.HolderLock, []token.Accessor{l.Accessor})
+		rows[i] = newOwnLockData(rq.Clock().Calendar(), &l.HolderLock, []token.Accessor{l.Accessor})
 		rows[i].Holder, rows[i].Entity = l.Holder, l.Entity
 	}
 	return wire.System(map[string]any{"locks": rows}), nil

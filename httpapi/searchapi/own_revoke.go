@@ -127,7 +127,7 @@ func selectOwnUsedUp(rq *request.Context, holder fsm.OwnScope) (selected []token
 func showOwnRevocation(rq *request.Context, sel *ownSelection) *wire.Response {
 	byPath, byPolicy := map[string]uint64{}, map[string]uint64{}
 	for _, t := range sel.all {
-		byPath[rq.Show(t.record.Path)]++
+		byPath[rq.Names().Show(t.record.Path)]++
 		for _, name := range t.record.Policies {
 			byPolicy[name]++
 		}
@@ -164,7 +164,7 @@ func countOwnLeases(rq *request.Context, tokens []*ownToken) (byEngine map[strin
 		}
 		rq.Scope().View(func(v fsm.ScopeView) {
 			for _, l := range v.Leases().OwnedBy(t.Hash, 0, maxOwnReportLeases-total, rq.State.Now) {
-				byEngine[rq.Show(v.MountKeyOf(l.ID))]++
+				byEngine[rq.Names().Show(v.MountKeyOf(l.ID))]++
 				total++
 			}
 		})

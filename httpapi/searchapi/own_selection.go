@@ -126,12 +126,12 @@ func commitOwn(rq *request.Context, rs *wire.Response, c fsm.Command) (*wire.Res
 		}
 		c = &fsm.UseToken{Caller: rq.CommandCaller()} // only stores the response for a retry
 	}
-	if rq.Idempotency == nil && rq.CheckLeaseQuotas() != nil {
+	if rq.Idempotency == nil && rq.Meter().CheckLeaseQuotas() != nil {
 		// A full quota has no room for a wrapping token. That may fail the response, but not the effect.
 		r, err := rq.Propose(c)
 		return rs, r, err
 	}
-	rs, err := rq.Prerender(rs)
+	rs, err := rq.Responder().Prerender(rs)
 	if err != nil {
 		return nil, fsm.Result{}, err
 	}

@@ -100,7 +100,7 @@ func (s *ownSet) matching(f *filter.Filter) (matches []*ownToken, err error) {
 		}
 		subject := filter.Token{
 			Record: &t.record, InheritedDeadline: t.End, LastUsed: t.LastUsed, TrackedSince: s.trackedSince,
-			Owners: owners, Calendar: s.rq.Calendar(), Namespaces: s.rq.State.Namespaces,
+			Owners: owners, Calendar: s.rq.Clock().Calendar(), Namespaces: s.rq.State.Namespaces,
 			HasAncestor: func(a token.Accessor) bool { return t.isBelow(s.byAccessor[a]) },
 			Count:       func(field filter.Field) int64 { return countOf(s.rq, &t.record, field) },
 			InBudget:    func(id token.BudgetID) bool { return inBudget(s.rq, &t.record, id) },
@@ -160,7 +160,7 @@ func (s *ownSet) rows(tokens []*ownToken) []tokenrow.Row {
 
 // cachedOwners implements filter.Owners outside of the replica's lock.
 type cachedOwners struct {
-	scope   request.Scope
+	scope   request.ScopeReader
 	results map[ownerQuestion]bool
 }
 

@@ -87,7 +87,7 @@ func listTokens(rq *request.Context) (*wire.Response, error) {
 		keys[i] = page.Tokens[i].Record.Accessor
 	}
 	data := map[string]any{
-		"tokens": listRows(rq, page.Tokens), "keys": keys, "count": page.Count, "index": rq.ShownIndex(s.Index()),
+		"tokens": listRows(rq, page.Tokens), "keys": keys, "count": page.Count, "index": rq.Names().ShownIndex(s.Index()),
 	}
 	if data["previous"], err = encodeCursor(rq, order, previous); err == nil {
 		data["next"], err = encodeCursor(rq, order, next)
@@ -201,10 +201,10 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 	rows := make([]leaseRow, len(leases))
 	for i, l := range leases {
 		rows[i] = leaseRow{
-			ID: rq.Show(l.ID), IssueTime: rq.Time(l.Issued), ExpireTime: rq.Time(l.Expires), Renewable: l.Renewable,
+			ID: rq.Names().Show(l.ID), IssueTime: rq.Clock().Time(l.Issued), ExpireTime: rq.Clock().Time(l.Expires), Renewable: l.Renewable,
 			TTL: wire.RemainingSeconds(l.Expires, now),
 		}
-		rows[i].LastRenewal = wire.TimeOrNull(rq.Calendar(), l.Renewed)
+		rows[i].LastRenewal = wire.TimeOrNull(rq.Clock().Calendar(), l.Renewed)
 	}
 	return wire.System(map[string]any{"leases": rows, "next": next}), nil
 }

@@ -71,7 +71,7 @@ func describeLock(rq *request.Context, l *fsm.Lock) (*lockData, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := newLockData(rq.Calendar(), l)
+	d := newLockData(rq.Clock().Calendar(), l)
 	report, unlocked, err := search.PreviewLock(f, l.Descendants, rq.Caller.Hash)
 	if d.IncludesCaller = report.IncludesCaller || rq.Selection().MatchesCaller(f); d.IncludesCaller {
 		rq.Warn("The filter matches your own token. A locked token can only list, read and delete locks.")
@@ -131,7 +131,7 @@ func listLocks(rq *request.Context) (*wire.Response, error) {
 	}
 	info := map[string]*lockData{}
 	for _, l := range locks {
-		info[l.Name] = newLockData(rq.Calendar(), &l)
+		info[l.Name] = newLockData(rq.Clock().Calendar(), &l)
 		warnOfOriginalDialect(rq, "lock", l.Name, l.Dialect)
 		warnOfUnknownOwners(rq, &l)
 	}
@@ -182,7 +182,7 @@ func writeLock(rq *request.Context) (*wire.Response, error) {
 
 // decodeLock refuses unknown fields, because a misspelled ttl or dry_run would lock for ever.
 func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
-	if unknown := rq.Outcome.IgnoredFields; len(unknown) > 0 {
+	if unknown := rq.IgnoredFields; len(unknown) > 0 {
 		return l, apierror.BadRequest("unknown field %.64q: a lock has filter, descendants, reason, ttl, until, "+
 			"expect, summary and dry_run", unknown[0])
 	}
@@ -198,7 +198,7 @@ func decodeLock(rq *request.Context) (l fsm.Lock, err error) {
 		Name: rq.Fields.Text("name"), Filter: f.String(), Dialect: f.Dialect(), Descendants: rq.Fields.Boolean("descendants") && !f.IsHereditary(),
 		Reason: rq.Fields.Text("reason"), Created: rq.State.Now,
 	}
-	l.Until, err = lockEnd(rq.Calendar(), rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
+	l.Until, err = lockEnd(rq.Clock().Calendar(), rq.Fields.Text("ttl"), rq.Fields.Text("until"), rq.State.Now)
 	return l, err
 }
 

@@ -69,7 +69,7 @@ func listTrees(rq *request.Context) (*wire.Response, error) {
 		rows[i].TreeSize, keys[i] = o.Sizes[i], rows[i].Accessor
 	}
 	return wire.System(map[string]any{
-		"tokens": rows, "keys": keys, "count": o.Matches, "index": rq.ShownIndex(s.Index()),
+		"tokens": rows, "keys": keys, "count": o.Matches, "index": rq.Names().ShownIndex(s.Index()),
 		"previous": "", "next": "", "trees": summarizeTrees(rq, &o, groupBy),
 	}), nil
 }
@@ -98,7 +98,7 @@ func decodeOutlineQuery(rq *request.Context) (q forest.OutlineQuery, groupBy fil
 func summarizeTrees(rq *request.Context, o *fsm.Outline, groupBy filter.Field) treeSummary {
 	summary := treeSummary{Count: o.Trees, Tokens: o.Tokens, Singles: o.Singles, Groups: []tokenGroup{}}
 	for _, g := range o.Groups {
-		group := tokenGroup{Name: rq.Show(g.Name), Tokens: g.Tokens}
+		group := tokenGroup{Name: rq.Names().Show(g.Name), Tokens: g.Tokens}
 		if groupBy == filter.Owner {
 			group.Name, group.EntityID = ownerName(rq, g.Name), g.Name
 		}

@@ -46,13 +46,13 @@ func readForest(rq *request.Context) (*wire.Response, error) {
 	for i := range s.Branches {
 		b := &s.Branches[i]
 		b.Record.Deadline = b.End
-		rec := wire.NewTokenData(rq.Calendar(), &b.Record, "", rq.State.Now)
+		rec := wire.NewTokenData(rq.Clock().Calendar(), &b.Record, "", rq.State.Now)
 		accessors[b.Record.Hash] = rec.Accessor
 		branches[i] = wire.Subtree{
 			Accessor: rec.Accessor, Children: b.Children, CreationTime: rec.CreationTime, DisplayName: rec.DisplayName,
 			ExpireTime: rec.ExpireTime, FullName: rec.FullName,
 			Parent: accessors[b.Record.Parent], Path: rec.Path, Policies: rec.Policies, Tokens: b.Tokens,
-			NamespacePath: rq.PathOf(b.Record.Namespace()),
+			NamespacePath: rq.Names().PathOf(b.Record.Namespace()),
 		}
 	}
 	data := map[string]any{"tokens": s.Tokens, "trees": s.Trees, "branches": branches}

@@ -68,7 +68,7 @@ func findPolicy(rq *request.Context) (policy.Policy, error) {
 func showPolicy(rq *request.Context, p *policy.Policy, textField string) map[string]any {
 	data := map[string]any{"name": p.Name, textField: p.Text, "version": p.Version(), "cas_required": p.CASRequired}
 	if p.Expiration != 0 {
-		data["expiration"] = rq.Time(p.Expiration)
+		data["expiration"] = rq.Clock().Time(p.Expiration)
 	}
 	if p.Templates != nil && p.Templates.AllowSlashes {
 		data[allowSlashesField] = true
@@ -93,7 +93,7 @@ func deletePolicy(rq *request.Context) (*wire.Response, error) {
 	if slices.Contains(request.UnassignablePolicies, name) {
 		return nil, apierror.BadRequest("cannot delete %q policy", name)
 	}
-	existed := len(rq.MissingPolicies([]string{name})) == 0
+	existed := len(rq.Scope().MissingPolicies([]string{name}, rq.State.Now)) == 0
 	if !existed && !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale
 	}

@@ -24,7 +24,7 @@ func capabilities(rq *request.Context) (*wire.Response, error) {
 	var rec token.Record
 	var ok bool
 	var err error
-	home := rq.NamespaceOfToken(id)
+	home := rq.Tokens().NamespaceOfToken(id)
 	if !rq.State.Namespaces.Reaches(rq.Caller.Namespace(), home.ID) {
 		home = rq.Namespace // in which the token is unknown
 	}
@@ -106,7 +106,7 @@ const maxLimitWarnings = 20
 
 // warnOfLimits warns if the limits of rec leave it fewer capabilities than its policies grant.
 func warnOfLimits(rq *request.Context, rec *token.Record, path string, anyCase int, left []string) {
-	if rec.Limits == "" || len(rq.Outcome.Warnings) >= maxLimitWarnings {
+	if rec.Limits == "" || len(rq.Warnings) >= maxLimitWarnings {
 		return
 	}
 	withoutLimits := *rec

@@ -30,7 +30,7 @@ func keyStatus(rq *request.Context) (*wire.Response, error) {
 		return nil, fsm.Errorf(fsm.Unavailable, "the keyring of this cluster is not initialized yet")
 	}
 	return wire.LegacySystem(map[string]any{
-		"term": k.Term, "install_time": rq.Time(k.Installed).Format(time.RFC3339Nano), "encryptions": 0,
+		"term": k.Term, "install_time": rq.Clock().Time(k.Installed).Format(time.RFC3339Nano), "encryptions": 0,
 	}), nil
 }
 

@@ -68,11 +68,11 @@ func lookupLease(rq *request.Context, id string) (*wire.Response, error) {
 		return nil, apierror.BadRequest("invalid lease")
 	}
 	data := map[string]any{
-		"id": id, "issue_time": rq.Time(l.Issued), "expire_time": rq.Time(l.Expires), "last_renewal": nil,
+		"id": id, "issue_time": rq.Clock().Time(l.Issued), "expire_time": rq.Clock().Time(l.Expires), "last_renewal": nil,
 		"renewable": l.Renewable, "ttl": wire.RemainingSeconds(l.Expires, rq.State.Now),
 	}
 	if l.Renewed != 0 {
-		data["last_renewal"] = rq.Time(l.Renewed)
+		data["last_renewal"] = rq.Clock().Time(l.Renewed)
 	}
 	return wire.System(data), nil
 }
@@ -133,7 +133,7 @@ func renewEngineLease(rq *request.Context, l *lease.Lease) (*wire.Response, erro
 	if k := rq.Idempotency; k != nil {
 		k.Memo.TTL = ttl
 		if len(data) > 0 || c.Last { // replayLeaseRenewal knows neither
-			if rs, err = rq.Prerender(rs); err != nil {
+			if rs, err = rq.Responder().Prerender(rs); err != nil {
 				return nil, err
 			}
 			k.Memo.RefuseIfLarge()
@@ -169,7 +169,7 @@ func countLeases(rq *request.Context) (*wire.Response, error) {
 		counts = countLiveLeases(rq)
 	case "irrevocable":
 		for _, r := range parkedRevocations(rq, math.MaxInt) {
-			counts[rq.Show(r.Mount.Path)]++
+			counts[rq.Names().Show(r.Mount.Path)]++
 		}
 	default:
 		return nil, apierror.BadRequest("type %q is unknown: irrevocable is allowed, or none for all live leases", kind)

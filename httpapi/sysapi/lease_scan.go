@@ -12,7 +12,7 @@ const leaseScanBatch = 1024
 // scanLeases visits the leases whose IDs start with prefix and are greater than after, until visit returns
 // false. ended tells whether a lease awaits its revocation. The state may change between batches.
 func scanLeases(
-	rq *request.Context, scope request.Scope, prefix, after string,
+	rq *request.Context, scope request.ScopeReader, prefix, after string,
 	visit func(v fsm.ScopeView, l *lease.Lease, ended bool) bool,
 ) {
 	for more := true; more; {

@@ -23,7 +23,7 @@ import (
 )
 
 // showMount renders a mount as the listings do.
-func showMount(n request.Scope, mt mount.Mount) map[string]any {
+func showMount(n request.ScopeReader, mt mount.Mount) map[string]any {
 	config := map[string]any{
 		"default_lease_ttl": wire.Seconds(mt.DefaultTTL), "max_lease_ttl": wire.Seconds(mt.MaxTTL),
 		"force_no_cache": mt.Tuning.ForceNoCache,
@@ -275,11 +275,11 @@ func configureMount(rq *request.Context, mt *mount.Mount) error {
 // disableAuth unmounts an auth method, which deletes its data and revokes its tokens.
 func disableAuth(rq *request.Context) (*wire.Response, error) {
 	path := mountPath(rq, &authMounts)
-	method, plugins := descendants.OfMethod(rq, path), rq.PluginMountAt(path)
+	method, plugins := descendants.OfMethod(rq, path), rq.Scope().PluginMountAt(path)
 	err := rq.Commit(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
 	if err == nil {
 		revocation.AdviseOfMethodSurvivors(rq, method)
-		rq.AwaitDrain(plugins)
+		rq.Outbound().AwaitDrain(plugins)
 	}
 	return nil, err
 }
@@ -297,10 +297,10 @@ func disableSecret(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	authority.AdviseOfDisabling(rq, path)
-	plugins := rq.PluginMountAt(path)
+	plugins := rq.Scope().PluginMountAt(path)
 	r, err := rq.Propose(&fsm.DisableMount{Caller: rq.CommandCaller(), Path: path})
 	if err == nil {
-		rq.AwaitDrain(plugins)
+		rq.Outbound().AwaitDrain(plugins)
 		retryFailedBelow(rq, strings.TrimSuffix(path, "/"), &r)
 	}
 	return nil, err

@@ -32,7 +32,7 @@ func (c *mountClass) selectPlugin(rq *request.Context, kind string) (mount.Plugi
 	builtin := engines.IsBuiltin(c.pluginType, kind) || c == &secretMounts && isKV(engines, kind)
 	var blockErr error
 	if !builtin || version != "" {
-		blockErr = rq.AwaitPluginBlocks(catalog.Ref{Type: c.pluginType, Name: kind, Version: version})
+		blockErr = rq.Outbound().AwaitPluginBlocks(catalog.Ref{Type: c.pluginType, Name: kind, Version: version})
 	}
 	table := rq.Scope().PluginCatalog()
 	p, external, err := table.Select(c.pluginType, kind, version, builtin)
@@ -48,7 +48,7 @@ func (c *mountClass) selectPlugin(rq *request.Context, kind string) (mount.Plugi
 	case !external:
 		return mount.Plugin{}, nil
 	}
-	return mount.Plugin{Name: p.Name, Version: p.Version}, rq.CheckPluginFile(p)
+	return mount.Plugin{Name: p.Name, Version: p.Version}, rq.Outbound().CheckPluginFile(p)
 }
 
 // lookaheadMethods are the login methods that Vault asks for the user's name before a login.
@@ -87,13 +87,13 @@ func tuneVersion(rq *request.Context, mt *mount.Mount) error {
 	if err := awaitCatalog(rq); err != nil {
 		return err
 	}
-	blockErr := rq.AwaitPluginBlocks(catalog.Ref{Type: r.Type, Name: r.Name, Version: version})
+	blockErr := rq.Outbound().AwaitPluginBlocks(catalog.Ref{Type: r.Type, Name: r.Name, Version: version})
 	p, _, err := rq.Scope().PluginCatalog().Select(r.Type, r.Name, version, false)
 	if err != nil {
 		return cmp.Or(blockErr, apierror.BadRequest("%v", err))
 	}
 	mt.Tuning.Plugin.Version = p.Version
-	return rq.CheckPluginFile(p)
+	return rq.Outbound().CheckPluginFile(p)
 }
 
 // checkVersion refuses the version of an external plugin for the mount of a built-in type. It accepts any built-in
@@ -110,7 +110,7 @@ func checkVersion(mt *mount.Mount, version string) error {
 
 // showPlugin replaces the fields of a listed mount that describe an external plugin. Those of what runs are empty
 // if the catalog lacks it.
-func showPlugin(s request.Scope, mt *mount.Mount, data map[string]any) {
+func showPlugin(s request.ScopeReader, mt *mount.Mount, data map[string]any) {
 	r, external := catalog.OfMount(mt)
 	if !external {
 		return

@@ -69,7 +69,7 @@ func (c *mountClass) showTune(rq *request.Context) (*wire.Response, error) {
 	}
 	// The default is shown without its cap, so that tuning one TTL does not appear to change the other.
 	defaultTTL := cmp.Or(mt.DefaultTTL, rq.Node.DefaultTTL)
-	_, maxTTL := rq.TTLsOf(&mt)
+	_, maxTTL := rq.Scope().TTLsOf(&mt)
 	data := map[string]any{
 		"default_lease_ttl": wire.Seconds(defaultTTL), "max_lease_ttl": wire.Seconds(maxTTL),
 		"description":    mt.Description,

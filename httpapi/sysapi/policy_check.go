@@ -16,7 +16,7 @@ func policyCheckRoute() request.Route {
 	check := func(rq *request.Context) (*wire.Response, error) {
 		text, api := rq.Fields.Text("policy"), rq.Scope().LintAPI()
 		if !rq.Scope().TokenACL(&rq.Caller, 0).GrantsBelow("sys/policies/acl/") {
-			if api = rq.VisibleLintAPI(); len(text) > maxCheckedText {
+			if api = rq.Scope().VisibleLintAPI(&rq.Caller); len(text) > maxCheckedText {
 				return nil, apierror.BadRequest(
 					"field policy: at most %d bytes are allowed without a right on policies", maxCheckedText)
 			}

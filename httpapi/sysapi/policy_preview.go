@@ -42,7 +42,7 @@ func previewPolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error
 	if old.Name = name; err == nil {
 		data.Version = old.Version()
 	}
-	data.Rules, data.Settings = acl.ChangedRules(rq.Calendar(), &old, &next), changedSettings(rq.Calendar(), &old, &next)
+	data.Rules, data.Settings = acl.ChangedRules(rq.Clock().Calendar(), &old, &next), changedSettings(rq.Clock().Calendar(), &old, &next)
 	effects := newPolicyEffects(rq.Scope(), acl.NewChange(old.InForce(now), next.InForce(now)))
 	holders, err := findPolicyHolders(rq, name, effects)
 	if err != nil {
@@ -82,7 +82,7 @@ func changedSettings(calendar token.Calendar, before, after *policy.Policy) []wi
 
 // policyEffects sorts the holders of a policy by what a change does to them. Its methods do nothing on nil.
 type policyEffects struct {
-	scope      request.Scope
+	scope      request.ScopeReader
 	change     *acl.Change
 	byRights   map[string]*sharedEffect // by Node.RightsKey; nil for rights that stay as they are
 	byEffect   map[string]*sharedEffect
@@ -96,7 +96,7 @@ type sharedEffect struct {
 	entities map[identity.ID]bool
 }
 
-func newPolicyEffects(s request.Scope, c *acl.Change) *policyEffects {
+func newPolicyEffects(s request.ScopeReader, c *acl.Change) *policyEffects {
 	return &policyEffects{scope: s, change: c, byRights: map[string]*sharedEffect{}, byEffect: map[string]*sharedEffect{}}
 }
 

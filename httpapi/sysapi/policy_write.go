@@ -75,8 +75,8 @@ func decodePolicy(rq *request.Context, text string) (*fsm.PutPolicy, error) {
 	if err := cmp.Or(rq.RefuseUnlessConfigured(acl.CheckRestrictions(&p)), err); err != nil {
 		return nil, apierror.BadRequest("%v", err)
 	}
-	rq.Outcome.Warnings = append(rq.Outcome.Warnings, warnings...)
-	acl.ToClusterTime(rq.Calendar(), &p)
+	rq.Warnings = append(rq.Warnings, warnings...)
+	acl.ToClusterTime(rq.Clock().Calendar(), &p)
 	grantSnapshotRead(rq, &p)
 	c := &fsm.PutPolicy{Caller: rq.CommandCaller(), Policy: p}
 	return c, decodePolicyOptions(rq, c)
@@ -98,7 +98,7 @@ func decodePolicyOptions(rq *request.Context, c *fsm.PutPolicy) error {
 		if date, err := acl.ParseExpiration(text); err != nil {
 			malformed = apierror.BadRequest("field expiration: %v", err)
 		} else {
-			c.Policy.Expiration = rq.Calendar().InstantOfDate(date)
+			c.Policy.Expiration = rq.Clock().Calendar().InstantOfDate(date)
 		}
 	}
 	if err := rq.RefuseUnlessConfigured(malformed); err != nil {
@@ -117,7 +117,7 @@ func checkPolicyOptions(rq *request.Context, c *fsm.PutPolicy) (err error) {
 }
 
 func writePolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error) {
-	if rq.IsFromConfiguration() { // an elapsed expiration or a check-and-set must not stop the node
+	if request.IsFromConfiguration(rq.Ctx) { // an elapsed expiration or a check-and-set must not stop the node
 		if err := checkPolicyOptions(rq, c); err != nil {
 			rq.Warn("Policy %s was not written: %v", request.QuoteName(c.Policy.Name), err)
 			return nil, nil

@@ -90,7 +90,7 @@ func awaitRevoked(rq *request.Context, path string, last *fsm.Result) error {
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, syncRevokeTimeout)
 	defer cancel()
-	rq.CallsMount(rq.Scope().MountOf(path + "/").Path)
+	rq.Outbound().CallsMount(rq.Scope().MountOf(path + "/").Path)
 	defer phase.Begin(rq.Ctx, phase.Outside).End()
 	tick := time.NewTicker(syncRevokePollInterval)
 	defer tick.Stop()

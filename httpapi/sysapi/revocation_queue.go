@@ -20,7 +20,7 @@ var (
 
 // queueScope returns the scope of the routes of the queue. That of the root namespace is the whole cluster, because
 // nobody else can finish the revocations of a deleted namespace.
-func queueScope(rq *request.Context) request.Scope {
+func queueScope(rq *request.Context) request.ScopeReader {
 	if rq.InRoot() {
 		return rq.Cluster().All()
 	}
@@ -36,14 +36,14 @@ func queueName(rq *request.Context, id string) string {
 }
 
 // findRevocation looks up a queued revocation on the local replica.
-func findRevocation(scope request.Scope, id string) (r fsm.LeaseRevocation, ok bool) {
+func findRevocation(scope request.ScopeReader, id string) (r fsm.LeaseRevocation, ok bool) {
 	scope.View(func(v fsm.ScopeView) { r, ok = v.Leases().Revocation(id) })
 	return r, ok
 }
 
 // findRevocations returns up to limit revocations in a state, or in any if state is "", sorted by namespace and ID.
 func findRevocations(
-	rq *request.Context, scope request.Scope, state, after string, limit int,
+	rq *request.Context, scope request.ScopeReader, state, after string, limit int,
 ) (rows []fsm.LeaseRevocation) {
 	scanLeases(rq, scope, "", after, func(v fsm.ScopeView, l *lease.Lease, ended bool) bool {
 		if ended && (state == "" || revocationState(l) == state) {
@@ -125,7 +125,7 @@ func revocationState(l *lease.Lease) string {
 }
 
 func showRevocation(rq *request.Context, r *fsm.LeaseRevocation) map[string]any {
-	v, calendar := &r.Revocation, rq.Calendar()
+	v, calendar := &r.Revocation, rq.Clock().Calendar()
 	home, id := namespace.Split(r.ID)
 	data := map[string]any{
 		"lease_id": id, "state": revocationState(&r.Lease), "mount": namespace.NameOf(r.Mount.Path),
@@ -134,7 +134,7 @@ func showRevocation(rq *request.Context, r *fsm.LeaseRevocation) map[string]any 
 		"next_attempt": nil,
 	}
 	if home != namespace.Root {
-		data["namespace"] = rq.Show(home.Prefix())
+		data["namespace"] = rq.Names().Show(home.Prefix())
 	}
 	if !v.Parked {
 		data["next_attempt"] = wire.TimeOrNull(calendar, v.Next)

@@ -14,7 +14,7 @@ func toolOps(fields engine.Fields, h engine.Handler) request.Ops {
 		if err != nil {
 			return nil, err
 		}
-		rq.Outcome.Warnings = append(rq.Outcome.Warnings, rs.Warnings...)
+		rq.Warnings = append(rq.Warnings, rs.Warnings...)
 		return wire.System(rs.Data), nil
 	})}
 }

@@ -101,7 +101,7 @@ func openWrapped(rq *request.Context) (*unwrappedResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := rq.CubbyholeBox(id)
+	b, err := rq.Tokens().CubbyholeBox(id)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func wrapData(rq *request.Context) (*wire.Response, error) {
 	if rq.Input.Data != nil {
 		data = rq.Input.Data
 	}
-	rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = nil, nil // all fields are data
+	rq.IgnoredFields, rq.OverriddenFields = nil, nil // all fields are data
 	return rq.CommitAndRespond(&fsm.UseToken{Caller: rq.CommandCaller()}, wire.System(data))
 }
 
@@ -146,7 +146,7 @@ func unwrap(rq *request.Context, w *unwrappedResponse) (*wire.Response, error) {
 			"Idempotency-Key: send no key", len(w.body), idempotency.MaxBody)
 	}
 	// Data is only for the audit record.
-	rs, err := rq.Prerender(&wire.Response{RenderedBody: []byte(w.body + "\n"), Data: map[string]any{
+	rs, err := rq.Responder().Prerender(&wire.Response{RenderedBody: []byte(w.body + "\n"), Data: map[string]any{
 		"http_content_type": "application/json", "http_raw_body": w.body, "http_status_code": http.StatusOK,
 	}})
 	if err != nil {
@@ -182,7 +182,7 @@ func lookupWrapping(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	return &wire.Response{Data: map[string]any{
-		"creation_path": namespace.NameOf(rec.Path), "creation_time": rq.Time(rec.Created),
+		"creation_path": namespace.NameOf(rec.Path), "creation_time": rq.Clock().Time(rec.Created),
 		"creation_ttl": wire.Seconds(rec.TTL),
 	}}, nil
 }

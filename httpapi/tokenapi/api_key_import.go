@@ -70,16 +70,16 @@ func importKeys(rq *request.Context) (*wire.Response, error) {
 	rec := &im.template.rec
 	return &wire.Response{Data: &wire.Import{
 		DryRun: rq.Fields.Boolean("dry_run"), Policies: wire.OrEmpty(rec.Policies), Results: im.results,
-		DefaultExpiry: rq.Time(rq.State.Now.Add(rec.TTL)).Truncate(time.Second),
+		DefaultExpiry: rq.Clock().Time(rq.State.Now.Add(rec.TTL)).Truncate(time.Second),
 	}}, nil
 }
 
 func checkImportRequest(rq *request.Context) error {
 	rq.Idempotency = nil // repeating an import is safe, and its response is too large to be stored
-	rq.Outcome.IgnoredFields = slices.DeleteFunc(rq.Outcome.IgnoredFields, func(name string) bool {
+	rq.IgnoredFields = slices.DeleteFunc(rq.IgnoredFields, func(name string) bool {
 		return name == "keys"
 	})
-	switch unknown := rq.Outcome.IgnoredFields; {
+	switch unknown := rq.IgnoredFields; {
 	case !rq.State.BarrierPassed:
 		return apierror.ErrStale // the local replica decides which keys exist
 	case rq.Input.WrapTTL > 0:

@@ -99,7 +99,7 @@ func (im *keyImport) countRates() error {
 	}
 	cost.Requests = min(uint64(len(im.keys)), max(1, min(cost.Rule.Limit, cost.Rule.OtherLimit)))
 	im.keys = im.keys[:cost.Requests]
-	err := rq.CountRates(&tally)
+	err := rq.Meter().CountRates(&tally)
 	if rq.Outcome.RateLimited {
 		return apierror.New(http.StatusTooManyRequests,
 			fmt.Sprintf("request path %q: rate limit quota exceeded: each new key counts as a request", cost.Path))

@@ -178,7 +178,7 @@ func (im *keyImport) expiryOf(text string) (token.Instant, error) {
 	if text == "" {
 		return 0, nil
 	}
-	now, calendar := im.rq.State.Now, im.rq.Calendar()
+	now, calendar := im.rq.State.Now, im.rq.Clock().Calendar()
 	switch at, err := time.Parse(time.RFC3339, text); {
 	case err != nil:
 		return 0, errors.New("the expiry is not a time in the format of RFC 3339")

@@ -15,7 +15,7 @@ func revokePrevious(rq *request.Context) (*wire.Response, error) {
 	}
 	rec, err := rq.Tokens().FindAccessor()
 	if err != nil {
-		rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedPreviousKey, Accessor: rq.Fields.Text("accessor")}
+		rq.Undo().NoteMiss(&fsm.RecordMiss{Target: fsm.MissedPreviousKey, Accessor: rq.Fields.Text("accessor")})
 		return nil, err
 	}
 	last := rq.State.Rotations.Of(rec.Hash)

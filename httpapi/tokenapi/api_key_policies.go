@@ -98,7 +98,7 @@ func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 }
 
 // mayImport reports whether a policy names the route of imports, or grants it for one of the roles.
-func mayImport(s request.Scope, p policy.Policy, roles iter.Seq2[string, role.Role]) bool {
+func mayImport(s request.ScopeReader, p policy.Policy, roles iter.Seq2[string, role.Role]) bool {
 	if strings.Contains(p.Text, importPath) {
 		return true
 	}

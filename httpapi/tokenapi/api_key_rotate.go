@@ -70,7 +70,7 @@ func rotateAccessor(rq *request.Context) (*wire.Response, error) {
 	rec, err := rq.Tokens().FindAccessor()
 	if err != nil {
 		if end, invalid := overlapEnd(rq); end == 0 && invalid == nil {
-			rq.Outcome.Miss = &fsm.RecordMiss{Target: fsm.MissedKeys, Accessor: rq.Fields.Text("accessor")}
+			rq.Undo().NoteMiss(&fsm.RecordMiss{Target: fsm.MissedKeys, Accessor: rq.Fields.Text("accessor")})
 		}
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func rotateOther(rq *request.Context, target *token.Record, anyTree bool) (*wire
 	}
 	creation := request.RateTally{Table: rq.State.Rates}
 	creation.Include(path.Join(createPath, target.Role))
-	if err := rq.CountRates(&creation); err != nil {
+	if err := rq.Meter().CountRates(&creation); err != nil {
 		return nil, err
 	}
 	return rotate(rq, target)
@@ -126,7 +126,7 @@ func rotate(rq *request.Context, target *token.Record) (*wire.Response, error) {
 		Caller: rq.CommandCaller(), Target: target.Accessor, Key: rq.KeyResolver().KeyHash(id), Hint: id.Hint(),
 		OverlapEnd: end, Reissue: rq.Fields.Boolean("reissue"),
 	}
-	rs, err := rq.Prerender(showRotation(rq, id, *target, c))
+	rs, err := rq.Responder().Prerender(showRotation(rq, id, *target, c))
 	if err != nil {
 		return nil, err
 	}
@@ -183,12 +183,12 @@ func showRotation(rq *request.Context, id token.ID, rec token.Record, c *fsm.Rot
 	})
 	if tokenEnd != 0 && tokenEnd < end {
 		rq.Warn("the token expires at %s, before the overlap ends: a rotation does not renew it",
-			rq.Time(tokenEnd).Format(time.RFC3339))
+			rq.Clock().Time(tokenEnd).Format(time.RFC3339))
 	}
-	data := map[string]any{"previous_key_expire_time": rq.Time(max(end, rq.State.Now)).Format(time.RFC3339Nano)}
+	data := map[string]any{"previous_key_expire_time": rq.Clock().Time(max(end, rq.State.Now)).Format(time.RFC3339Nano)}
 	if c.Hint != "" {
 		data["key_hint"] = string(c.Hint)
 	}
 	ttl := max(0, rec.Deadline.Sub(rq.State.Now))
-	return &wire.Response{Auth: rq.NewAuth(id, &rec, ttl), Data: data, MountType: "system"}
+	return &wire.Response{Auth: rq.Entities().NewAuth(id, &rec, ttl), Data: data, MountType: "system"}
 }

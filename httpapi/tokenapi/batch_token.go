@@ -67,7 +67,7 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 	if !rq.State.BarrierPassed {
 		return nil, apierror.ErrStale
 	}
-	if err := rq.CheckLeaseQuotas(leasecount.OfToken(rec.Path, rec.Role, rec.Login)); err != nil {
+	if err := rq.Meter().CheckLeaseQuotas(leasecount.OfToken(rec.Path, rec.Role, rec.Login)); err != nil {
 		return nil, err
 	}
 	rq.BatchTokens().CapTTL(rec)
@@ -88,7 +88,7 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 		return nil, err
 	}
 	d.addPolicyWarnings(d.missingPolicies())
-	rs := &wire.Response{Auth: rq.NewAuth(id, rec, rec.TTL), MountType: "token"}
+	rs := &wire.Response{Auth: rq.Entities().NewAuth(id, rec, rec.TTL), MountType: "token"}
 	if rq.Idempotency == nil {
 		return describeLimits(rq, rs, rec, 0), nil
 	}

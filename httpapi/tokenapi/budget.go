@@ -117,7 +117,7 @@ func resizeBudget(rq *request.Context) (*wire.Response, error) {
 		"refill", l.Refill)
 	c.WarnPercent, c.KeptPeriods = ifSent(rq, "warn_percent", l.WarnPercent), ifSent(rq, "kept_periods", l.KeptPeriods)
 	const fields = "requests, tokens, refill, warn_percent, kept_periods or reset"
-	switch unknown := rq.Outcome.IgnoredFields; {
+	switch unknown := rq.IgnoredFields; {
 	case len(unknown) > 0:
 		return nil, apierror.BadRequest("unknown field %.64q: want %s", unknown[0], fields)
 	case *c == fsm.ResizeBudget{Caller: c.Caller, ID: id}:
@@ -213,7 +213,7 @@ func readLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 
 // readNewLimits is readLimits for the budgets of future tokens.
 func readNewLimits(rq *request.Context, prefix string, l *budget.Limits) error {
-	for _, name := range rq.Outcome.IgnoredFields {
+	for _, name := range rq.IgnoredFields {
 		if strings.Contains(strings.ToLower(name), "budget") { // ignoring it would create a token without a limit
 			return apierror.BadRequest("unknown field %.64q: want %srequests, %[2]stokens, %[2]srefill, "+
 				"%[2]swarn_percent or %[2]skept_periods", name, prefix)
@@ -339,5 +339,5 @@ func mayAskForBudget(rq *request.Context) bool {
 			return true
 		}
 	}
-	return len(rq.Outcome.IgnoredFields) > 0
+	return len(rq.IgnoredFields) > 0
 }

@@ -141,7 +141,7 @@ func (d *tokenDraft) command() *fsm.CreateToken {
 // the rendered fields, and rejects the command as stale if a missing policy has been created.
 func (d *tokenDraft) createWrapped() (*wire.Response, error) {
 	d.addPolicyWarnings(d.missingPolicies())
-	rs := &wire.Response{Auth: d.rq.NewAuth(d.id, &d.rec, d.rec.TTL), MountType: "token"}
+	rs := &wire.Response{Auth: d.rq.Entities().NewAuth(d.id, &d.rec, d.rec.TTL), MountType: "token"}
 	return d.rq.CommitAndRespond(d.command(), rs)
 }
 
@@ -170,7 +170,7 @@ func showCreated(rq *request.Context, r *fsm.Result, err error) (*wire.Response,
 }
 
 func showToken(rq *request.Context, id token.ID, r *fsm.Result) *wire.Response {
-	return &wire.Response{Auth: rq.NewAuth(id, r.Token, r.Token.TTL), MountType: "token"}
+	return &wire.Response{Auth: rq.Entities().NewAuth(id, r.Token, r.Token.TTL), MountType: "token"}
 }
 
 // isBelowCreator reports whether the token belongs to a namespace below that of its creator.

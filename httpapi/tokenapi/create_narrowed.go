@@ -78,13 +78,13 @@ func (d *tokenDraft) parseRules(name string, parse func(string) (string, error))
 // reviewRules refuses a deny that leaves its secrets readable, and warns of other rules without
 // effect. A creator without rights in a mount does not learn that it exists.
 func (d *tokenDraft) reviewRules(rules token.RuleSet) error {
-	api := d.rq.VisibleLintAPI()
+	api := d.rq.Scope().VisibleLintAPI(&d.rq.Caller)
 	for _, pattern := range rules.Deny {
 		if err := acl.CheckInlineDeny(api, pattern); err != nil {
 			return apierror.BadRequest("field deny: rule %.100q: %v", pattern, err)
 		}
 	}
-	d.rq.Outcome.Warnings = append(d.rq.Outcome.Warnings, acl.ReviewInline(api, rules)...)
+	d.rq.Warnings = append(d.rq.Warnings, acl.ReviewInline(api, rules)...)
 	return nil
 }
 

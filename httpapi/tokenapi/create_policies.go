@@ -136,4 +136,6 @@ func (d *tokenDraft) addPolicyWarnings(missing []string) {
 	}
 }
 
-func (d *tokenDraft) missingPolicies() []string { return d.rq.MissingPolicies(d.rec.Policies) }
+func (d *tokenDraft) missingPolicies() []string {
+	return d.rq.Scope().MissingPolicies(d.rec.Policies, d.rq.State.Now)
+}

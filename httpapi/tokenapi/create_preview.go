@@ -56,7 +56,7 @@ func previewToken(rq *request.Context) (*wire.Response, error) {
 		return nil, err
 	}
 	d.addPolicyWarnings(d.missingPolicies())
-	rq.Outcome.Warnings = creation.Outcome.Warnings
+	rq.Warnings = creation.Warnings
 	return wire.System(d.preview()), nil
 }
 

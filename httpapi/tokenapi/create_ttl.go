@@ -76,7 +76,7 @@ func (d *tokenDraft) chooseTTL() error {
 		if !ok {
 			return apierror.BadRequest("past the max TTL, cannot renew")
 		}
-		d.rq.WarnCapped(g.Asked, g.Max, g.PeriodCapped)
+		d.rq.Responder().WarnCapped(g.Asked, g.Max, g.PeriodCapped)
 		rec.TTL = g.TTL
 	}
 	if rec.TTL == 0 {

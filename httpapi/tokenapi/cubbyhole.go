@@ -37,7 +37,7 @@ func cubbyholeEntries(rq *request.Context) (storage.Store, error) {
 // cubbyholeKey returns the entry name from the path. It also clears the field warnings, because
 // every field of the body is data here.
 func cubbyholeKey(rq *request.Context) string {
-	rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields = nil, nil
+	rq.IgnoredFields, rq.OverriddenFields = nil, nil
 	return strings.TrimPrefix(rq.Path, request.CubbyholeMount)
 }
 
@@ -61,7 +61,7 @@ func writeCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding an entry: %w", err)
 	}
-	b, err := rq.CubbyholeBox(rq.Input.Token)
+	b, err := rq.Tokens().CubbyholeBox(rq.Input.Token)
 	if err != nil {
 		return nil, err
 	}
@@ -84,10 +84,10 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if e.Version == 0 {
 		return nil, apierror.ErrNotFound
 	}
-	if err := rq.Responder().Reserve(int64(len(e.Value))); err != nil {
+	if err := rq.Memory().Reserve(int64(len(e.Value))); err != nil {
 		return nil, err
 	}
-	b, err := rq.CubbyholeBox(rq.Input.Token)
+	b, err := rq.Tokens().CubbyholeBox(rq.Input.Token)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func readCubbyhole(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("decoding a cubbyhole entry: %w", err)
 	}
-	if err := rq.Responder().Reserve(limit.DecodedSize(plain)); err != nil {
+	if err := rq.Memory().Reserve(limit.DecodedSize(plain)); err != nil {
 		return nil, err
 	}
 	data, err := field.ReadJSON(plain)

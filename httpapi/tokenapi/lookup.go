@@ -82,8 +82,8 @@ func showCaller(rq *request.Context, id token.ID) *wire.Response {
 
 func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.TokenStatus) *wire.Response {
 	rq.KeyResolver().LimitToKey(rec, id, &status) // the charge of a use has replaced the record
-	d := wire.NewTokenData(rq.Calendar(), rec, id, rq.State.Now)
-	d.NamespacePath = rq.PathOf(rec.Namespace())
+	d := wire.NewTokenData(rq.Clock().Calendar(), rec, id, rq.State.Now)
+	d.NamespacePath = rq.Names().PathOf(rec.Namespace())
 	rq.KeyResolver().ShowRotation(d, status.Rotation)
 	d.IdentityPolicies = rq.Entities().ShownPolicies(rec)
 	d.Limits = rq.Node.ShownLimits(rec)
@@ -92,7 +92,7 @@ func showLookup(rq *request.Context, rec *token.Record, id token.ID, status fsm.
 		rq.Warn("%s", status.Explain())
 	}
 	if status.LastUsed != 0 {
-		d.LastUsed = rq.Time(status.LastUsed)
+		d.LastUsed = rq.Clock().Time(status.LastUsed)
 	}
 	d.Locks = fsm.LockNames(status.Locks)
 	for _, l := range status.Locks {

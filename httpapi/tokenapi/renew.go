@@ -74,7 +74,7 @@ func renew(rq *request.Context, id token.ID, rec *token.Record) (*wire.Response,
 	c := &fsm.RenewToken{
 		Caller: rq.CommandCaller(), Target: fsm.Target{Token: rec.Hash}, Increment: rq.Fields.Seconds("increment"),
 	}
-	c.DefaultTTL, c.MaxTTL = rq.MountTTLs(request.TokenMount)
+	c.DefaultTTL, c.MaxTTL = rq.Scope().MountTTLs(request.TokenMount)
 	period := rec.Period
 	if rec.Role != "" {
 		if err := applyRoleTTLs(rq, c, rec); err != nil {
@@ -139,17 +139,17 @@ func showRenewal(
 		return nil, asInvalid(err)
 	}
 	if period > 0 && r.Asked != period {
-		rq.WarnCapped(period, r.Asked, true)
+		rq.Responder().WarnCapped(period, r.Asked, true)
 		period = 0
 	}
-	rq.WarnCapped(r.Asked, r.Max, period > 0)
+	rq.Responder().WarnCapped(r.Asked, r.Max, period > 0)
 	granted := r.Granted
 	if end := rq.KeyResolver().OverlapEnd(id); end != 0 && end.Sub(r.At) < granted {
 		granted = max(0, end.Sub(r.At))
 		rq.Warn("this key was replaced by a rotation and ends at %s: the renewal extends only the new key",
-			rq.Time(end).Format(time.RFC3339))
+			rq.Clock().Time(end).Format(time.RFC3339))
 	}
-	return &wire.Response{Auth: rq.NewAuth(id, r.Token, granted), MountType: "token"}, nil
+	return &wire.Response{Auth: rq.Entities().NewAuth(id, r.Token, granted), MountType: "token"}, nil
 }
 
 func showRenewed(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {

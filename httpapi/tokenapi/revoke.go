@@ -34,7 +34,7 @@ func withSurvivors(revoke request.Handler) request.Handler {
 		if !revocation.WantsSurvivors(rq) {
 			return revoke(rq)
 		}
-		if err := rq.RequireBarrier(); err != nil {
+		if err := rq.State.RequireBarrier(); err != nil {
 			return nil, err
 		}
 		target := fsm.Target{Accessor: token.Accessor(rq.Fields.Text("accessor"))}
@@ -112,7 +112,7 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 
 func showRevokedOrphan(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
 	if r.Code == fsm.NotFound && rq.Node.OffersUndo() { // the miss counts against the undo of an earlier request
-		rq.Outcome.ArchivedRevocation = true
+		rq.Undo().NoteArchivedRevocation()
 	}
 	return showRevoked(rq, r, asInvalid(err))
 }

@@ -159,8 +159,8 @@ func writeRole(rq *request.Context) (*wire.Response, error) {
 	_, err := rq.Propose(&fsm.PutRole{Caller: rq.CommandCaller(), Role: ro.Role})
 	if err == nil {
 		// A misspelled name among the disallowed policies leaves the intended one allowed.
-		rq.AdviseOfMissingPolicies(engine.ParsePolicies(slices.Concat(ro.AllowedPolicies, ro.DisallowedPolicies)))
-		rq.AdviseOfGroupPolicies(engine.ParsePolicies(ro.AllowedPolicies))
+		rq.Responder().AdviseOfMissingPolicies(engine.ParsePolicies(slices.Concat(ro.AllowedPolicies, ro.DisallowedPolicies)))
+		rq.Responder().AdviseOfGroupPolicies(engine.ParsePolicies(ro.AllowedPolicies))
 	}
 	return nil, err
 }

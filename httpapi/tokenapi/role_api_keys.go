@@ -96,7 +96,7 @@ func (ro *tokenRole) showKeyFields(data map[string]any) {
 
 // ttls returns the default and the maximum TTL of the role's tokens. ro may be nil.
 func (ro *tokenRole) ttls(rq *request.Context) (defaultTTL, maxTTL time.Duration) {
-	defaultTTL, maxTTL = rq.MountTTLs(request.TokenMount)
+	defaultTTL, maxTTL = rq.Scope().MountTTLs(request.TokenMount)
 	if ro == nil {
 		return defaultTTL, maxTTL
 	}

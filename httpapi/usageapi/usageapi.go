@@ -59,7 +59,7 @@ func show(rq *request.Context, rec *token.Record) *wire.Response {
 	var h usage.History
 	rq.Scope().View(func(v fsm.ScopeView) { h = v.UsageOf(rec.Hash) })
 	d.Allowed, d.Refused = h.Total.Allowed, h.Total.Refused
-	today := usage.DayOf(max(rq.NowDate(), h.Last))
+	today := usage.DayOf(max(rq.Clock().NowDate(), h.Last))
 	for day := today - usage.Days + 1; day <= today; day++ {
 		c := h.On(day)
 		d.Days = append(d.Days, wire.UsageDay{Date: day.String(), Allowed: c.Allowed, Refused: c.Refused})

@@ -54,7 +54,7 @@ func find(rq *request.Context, uuid, serial string) (c fsm.Certificate, found bo
 func RevokedAt(rq *request.Context, issuer *fsm.ListedCertificate) *time.Time {
 	for _, c := range Stored(rq, issuer.MountType, string(issuer.Serial)) {
 		if c.RevokedAt != 0 && bytes.Equal(c.Bytes, issuer.Bytes) {
-			return new(rq.Time(c.RevokedAt))
+			return new(rq.Clock().Time(c.RevokedAt))
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ func revoke(rq *request.Context) (*wire.Response, error) {
 	}
 	authority.WarnOfRevocation(rq, c.Bytes)
 	at := cmp.Or(c.RevokedAt, rq.State.Now)
-	rs, err := rq.Prerender(wire.System(map[string]any{"revocation_time": rq.Time(at)}))
+	rs, err := rq.Responder().Prerender(wire.System(map[string]any{"revocation_time": rq.Clock().Time(at)}))
 	if err != nil || c.Listed != 0 {
 		return rs, err
 	}

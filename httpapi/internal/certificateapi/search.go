@@ -109,7 +109,7 @@ func decodeQuery(rq *request.Context) (q fsm.CertificateQuery, err error) {
 		if err != nil {
 			return q, apierror.BadRequest("expires_within %.64q: %v", text, err)
 		}
-		q.ExpiresBy = rq.NowDate().Add(min(within, fsm.MaxLife))
+		q.ExpiresBy = rq.Clock().NowDate().Add(min(within, fsm.MaxLife))
 	}
 	if f.Has("owner") {
 		q.Owners, err = ownerIDs(rq, f.Text("owner"))

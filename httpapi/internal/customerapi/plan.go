@@ -27,7 +27,7 @@ func describePlan(v fsm.ScopeView, p *budget.Plan) wire.Plan {
 	}
 }
 
-func allPlans(s request.Scope) []wire.Plan {
+func allPlans(s request.ScopeReader) []wire.Plan {
 	plans := []wire.Plan{}
 	s.View(func(v fsm.ScopeView) {
 		for _, p := range v.TokenBudgets().Plans() {

@@ -64,7 +64,7 @@ func refuseEmpty(rq *request.Context, names ...string) error {
 }
 
 // CollectMetrics yields the number of customers on each plan.
-func CollectMetrics(s request.Scope, yield func(metric.Metric)) {
+func CollectMetrics(s request.ScopeReader, yield func(metric.Metric)) {
 	for _, p := range allPlans(s) {
 		yield(metric.Metric{ID: metric.Customers, LabelValue: p.Name, Value: float64(p.Customers)})
 	}

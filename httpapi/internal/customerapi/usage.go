@@ -32,7 +32,7 @@ func reportUsage(rq *request.Context) (*wire.Response, error) {
 	if format != "json" && format != "csv" {
 		return nil, apierror.BadRequest("format %.64q: want json or csv", format)
 	}
-	month, err := parseMonth(rq.Fields.Text("month"), budget.MonthOf(rq.RealNow()))
+	month, err := parseMonth(rq.Fields.Text("month"), budget.MonthOf(rq.Clock().RealNow()))
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func (a *API) bundle(rq *request.Context) (*wire.Response, error) {
 	if err := cmp.Or(err, a.checkStream(rq, o.LogLevel, o.LogFormat)); err != nil {
 		return nil, err
 	}
-	if err := rq.AllowTime(o.Duration + memberGrace + wire.StreamIdleTimeout); err != nil {
+	if err := rq.Input.AllowTime(o.Duration + memberGrace + wire.StreamIdleTimeout); err != nil {
 		return nil, err
 	}
 	rq.Outcome.Waited = true

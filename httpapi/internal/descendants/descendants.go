@@ -19,7 +19,7 @@ func Find(rq *request.Context, q fsm.DescendantQuery) (*fsm.Descendants, error) 
 }
 
 // FindAt is Find without a request.
-func FindAt(s request.Scope, q fsm.DescendantQuery) (*fsm.Descendants, error) {
+func FindAt(s request.ScopeReader, q fsm.DescendantQuery) (*fsm.Descendants, error) {
 	state, err := s.Freeze()
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func OfMethod(rq *request.Context, path string) token.Source {
 func OfOwner(rq *request.Context, id string) token.Source { return OfOwnerIn(rq.Scope(), id) }
 
 // OfOwnerIn is OfOwner for the entities of a scope.
-func OfOwnerIn(scope request.Scope, id string) token.Source {
+func OfOwnerIn(scope request.ScopeReader, id string) token.Source {
 	s := token.Source{Owners: []string{id}}
 	scope.View(func(v fsm.ScopeView) {
 		if e, stored := v.Identities().OfToken(id); stored {

@@ -25,7 +25,7 @@ func AliasOf(rq *request.Context, mt *mount.Mount, name string) (string, error) 
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, aliasTimeout)
 	defer cancel()
-	rq.CallsMount(mt.Path)
+	rq.Outbound().CallsMount(mt.Path)
 	call := ReadMount(rq, mt)
 	call.Sealer = rq.Node.Engines.Sealer
 	return directory.AliasOf(ctx, call, name)

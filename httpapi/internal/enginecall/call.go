@@ -15,6 +15,7 @@ import (
 	"github.com/tokengrove/grove/engine/password"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/catalog"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/apierror"
 	"github.com/tokengrove/grove/httpapi/request"
@@ -24,9 +25,9 @@ import (
 // was taken when the route was found.
 func Request(rq *request.Context) *engine.Request {
 	s := rq.Mount
-	if rq.CallsMount(s.Entry.Path); s.Request == nil {
+	if rq.Outbound().CallsMount(s.Entry.Path); s.Request == nil {
 		mt, h := &s.Entry, callbacks{rq}
-		def, most := rq.ServingTTLs()
+		def, most := rq.Scope().ServingTTLs(rq.Mount)
 		s.Request = &engine.Request{
 			Storage: engine.NewTx(s.Storage), Path: rq.Path[len(mt.Path):],
 			Mount: engine.Mount{
@@ -35,18 +36,18 @@ func Request(rq *request.Context) *engine.Request {
 			Client: engine.Client{
 				Address: rq.Input.HTTP.RemoteAddr, Header: rq.Input.HTTP.Header.Get,
 				Sent: rq.Input.Data, WaitForCPU: h.waitForCPU, Schedule: rq.Pacer().AwaitCPU,
-				Reserve: rq.Responder().AwaitMemory,
+				Reserve: rq.Memory().Await,
 			},
 			Locked: h.lockedOut, Sealer: rq.Node.Engines.Sealer, Rand: rq.Node.Rand, PasswordPolicy: h.passwordPolicy,
 			OldServer: rq.Node.Adopter.Logins(rq), Memo: &rq.Outcome.EngineMemo, LeaseAlive: h.leaseAlive,
-			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers, Deadlines: rq,
-			Outside: rq.Outside(),
+			ChainRevoked: h.chainRevoked, Makers: rq.Origins().Makers, Deadlines: h,
+			Outside: rq.Outbound().Outside(),
 			Plugins: h.plugins, SupportsVersion: rq.Node.SupportsVersion,
 		}
 		s.Request.Client.TLS, s.Request.Client.Forwarded = request.ClientTLS(rq.Input.HTTP)
 	}
 	s.Request.Op, s.Request.Values, s.Request.Now = engineOperations[rq.Op], rq.Fields, rq.State.Now
-	s.Request.Calendar = rq.Calendar()
+	s.Request.Calendar = rq.Clock().Calendar()
 	if s.Request.Values == nil { // before the fields are decoded
 		s.Request.Values = engine.Values{}
 		for name, v := range s.Vars {
@@ -93,6 +94,16 @@ func Error(err error) error {
 // callbacks are the services of the node that an engine may use during a request.
 type callbacks struct{ rq *request.Context }
 
+// NoteDeadline implements engine.Deadlines.
+func (c callbacks) NoteDeadline(deadline token.Instant) (resumed token.Instant) {
+	return c.rq.Clock().NoteDeadline(deadline)
+}
+
+// CheckDeadline implements engine.Deadlines. It takes a new Clock, because a wait advances the time of the request.
+func (c callbacks) CheckDeadline(set, deadline token.Instant) error {
+	return c.rq.Clock().CheckDeadline(set, deadline)
+}
+
 // waitForCPU waits for a slot for CPU-intensive work.
 func (c callbacks) waitForCPU(ctx context.Context) (release func(), err error) {
 	return c.rq.Pacer().AwaitCPU(ctx, engine.ShortWork)
@@ -134,7 +145,7 @@ func (c callbacks) leaseAlive(id string) (alive bool, err error) {
 		return false, apierror.ErrStale
 	}
 	c.rq.Scope().View(func(v fsm.ScopeView) {
-		if l, ok := v.Leases().Get(id+c.rq.LeaseSuffix(), c.rq.State.Now); ok {
+		if l, ok := v.Leases().Get(id+c.rq.Names().LeaseSuffix(), c.rq.State.Now); ok {
 			holder := fsm.AcrossNamespaces(v).Tokens().Status(l.Owner, c.rq.State.Now)
 			// The request comes from a host, so only the gates that suspend the holder apply.
 			a := request.Admission{Status: &holder, Waived: ^request.SetOf(request.EntityGate, request.LockGate)}

@@ -58,7 +58,7 @@ func latestEnd(rq *request.Context, rec *token.Record) token.Instant {
 }
 
 func tokenStoreTerms(rq *request.Context, rec *token.Record) (terms engine.RenewalTTLs, renewable bool) {
-	_, terms.MaxTTL = rq.MountTTLs(request.TokenMount)
+	_, terms.MaxTTL = rq.Scope().MountTTLs(request.TokenMount)
 	rq.Scope().View(func(v fsm.ScopeView) {
 		ro, found := v.Rules().Role(rec.Role)
 		renewable = found || rec.Role == ""

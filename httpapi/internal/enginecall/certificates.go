@@ -42,11 +42,11 @@ func (t certificateTable) view() (own fsm.MountCertificates) {
 }
 
 func (t certificateTable) Serials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().Serials(string(after), pageSize(limit), t.rq.NowDate()))
+	return serials(t.view().Serials(string(after), pageSize(limit), t.rq.Clock().NowDate()))
 }
 
 func (t certificateTable) RevokedSerials(after engine.Serial, limit int) []engine.Serial {
-	return serials(t.view().ListedSerials(string(after), pageSize(limit), t.rq.NowDate()))
+	return serials(t.view().ListedSerials(string(after), pageSize(limit), t.rq.Clock().NowDate()))
 }
 
 func pageSize(limit int) int {

@@ -12,8 +12,8 @@ import (
 func ReadMount(rq *request.Context, mt *mount.Mount) *engine.Request {
 	call := &engine.Request{
 		Op: engine.Read, Now: rq.State.Now, Mount: engine.Mount{Path: mt.Path, UUID: mt.UUID, Accessor: mt.Accessor},
-		Certificates: engine.NewCertificates(certificateTable{rq, mt}, rq.State.Now), Calendar: rq.Calendar(),
-		Outside: rq.Outside(),
+		Certificates: engine.NewCertificates(certificateTable{rq, mt}, rq.State.Now), Calendar: rq.Clock().Calendar(),
+		Outside: rq.Outbound().Outside(),
 	}
 	call.Mount.DefaultTTL, call.Mount.MaxTTL = request.EffectiveTTLs(mt, rq.Node.DefaultTTL, rq.Node.MaxTTL)
 	rq.Scope().View(func(v fsm.ScopeView) {

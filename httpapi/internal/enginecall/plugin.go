@@ -19,7 +19,7 @@ func AwaitPluginTurn(rq *request.Context, mt *mount.Mount, lane request.PluginLa
 	if e.PluginHost == nil {
 		return nil, engine.Unreachable("the mount %s is unavailable: this server hosts no plugins", mt.Path)
 	}
-	rq.CallsMount(mt.Path)
+	rq.Outbound().CallsMount(mt.Path)
 	return e.PluginQueues.Await(rq.ClientCtx(), mt.UUID, lane, r.RemoteAddr)
 }
 
@@ -41,7 +41,7 @@ func callPlugin(rq *request.Context, mt *mount.Mount, c pluginhost.Call) (*plugi
 	}
 	defer leave()
 	c.Mount = mt.UUID
-	return rq.CallPlugin(&c)
+	return rq.Outbound().CallPlugin(&c)
 }
 
 // AwaitPlugin follows the command that has enabled or tuned a mount. It returns when the plugin runs and all nodes can

@@ -44,7 +44,7 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 	path, fields := rq.Path, rq.Fields
 	rq.Mount, rq.Path, rq.Fields = s, source, engine.Values{"increment": fields.Seconds("increment")}
 	defer func() { rq.Path, rq.Fields = path, fields }()
-	ctx, cancel := rq.OutboundForRenewal()
+	ctx, cancel := rq.Outbound().RenewalContext()
 	defer cancel()
 	call := Request(rq)
 	terms, err := s.Engine.Method.Renew(ctx, call, rec)
@@ -71,7 +71,7 @@ func LoginRenewal(rq *request.Context, rec *token.Record) (fsm.Command, *fsm.Ren
 // LeaseRenewal asks the engine of a lease for its current TTLs, extends the external resource, and
 // returns the command that extends the lease. data is for the client, and may be empty.
 func LeaseRenewal(rq *request.Context, l *lease.Lease) (c *fsm.RenewLease, data wire.Encoded, err error) {
-	if err := rq.CheckDeadline(max(l.Issued, l.Renewed), l.Expires); err != nil {
+	if err := rq.Clock().CheckDeadline(max(l.Issued, l.Renewed), l.Expires); err != nil {
 		return nil, nil, err
 	}
 	var inherited bool
@@ -92,7 +92,7 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (c *fsm.RenewLease, data 
 		return nil, nil, err
 	}
 	opened.Increment = fields.Seconds("increment")
-	ctx, cancel := rq.OutboundForRenewal()
+	ctx, cancel := rq.Outbound().RenewalContext()
 	defer cancel()
 	terms, err := s.Engine.Secrets.Renew(ctx, call, opened)
 	if err != nil {
@@ -100,17 +100,17 @@ func LeaseRenewal(rq *request.Context, l *lease.Lease) (c *fsm.RenewLease, data 
 	}
 	c = &fsm.RenewLease{ID: l.ID, Last: terms.Last && rq.Node.SupportsVersion(fsm.AmendmentVersion)}
 	// After a wait at the gate, the resource is extended once more from the present. That call goes first.
-	warnings := slices.Concat(rq.Outcome.Warnings, terms.Warnings)
+	warnings := slices.Concat(rq.Warnings, terms.Warnings)
 	for range 2 {
-		rq.Outcome.Warnings = warnings
+		rq.Warnings = warnings
 		c.Expires, c.MaxTTL = leaseExpiry(rq, l, terms, opened.Increment)
 		if terms.Make == nil {
 			break
 		}
-		if err := terms.Make(ctx, rq.Time(c.Expires)); err != nil {
+		if err := terms.Make(ctx, rq.Clock().Time(c.Expires)); err != nil {
 			return nil, nil, FinalError(rq, err)
 		}
-		if !rq.HasLostMuchOf(c.Expires.Sub(rq.State.Now), rq.State.Now) {
+		if !rq.Outbound().HasLostMuchOf(c.Expires.Sub(rq.State.Now), rq.State.Now) {
 			break
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // CollectMetrics yields the unanswered intents, and the figures of this node's processes by the name of their plugin.
-func CollectMetrics(s request.Scope, processes []plugin.Status, yield func(metric.Metric)) {
+func CollectMetrics(s request.ScopeReader, processes []plugin.Status, yield func(metric.Metric)) {
 	var unanswered float64
 	for range s.UnansweredIntents() {
 		unanswered++

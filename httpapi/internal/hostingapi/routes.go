@@ -65,7 +65,7 @@ func listMounts(rq *request.Context) (*wire.Response, error) {
 		for i, mt := range append(enabled, v.MountTable().Disabled()...) {
 			if o := v.PluginOwner(mt.UUID); mt.Type == mount.PluginType {
 				shown = append(shown, shownMount{
-					rq.Show(mt.Path), mt.ShownType(), i >= len(enabled), o.Node, o.Epoch, unanswered[mt.UUID],
+					rq.Names().Show(mt.Path), mt.ShownType(), i >= len(enabled), o.Node, o.Epoch, unanswered[mt.UUID],
 				})
 			}
 		}
@@ -96,7 +96,7 @@ type shownCount struct {
 // selectsMount reports whether the field "mount" is empty, or has the key of a mount or its path from the root namespace.
 func selectsMount(rq *request.Context, key string) bool {
 	path := strings.Trim(rq.Fields.Text("mount"), "/")
-	return path == "" || path == strings.Trim(key, "/") || path+"/" == rq.Show(key)
+	return path == "" || path == strings.Trim(key, "/") || path+"/" == rq.Names().Show(key)
 }
 
 func selectUnlisted(rq *request.Context) []fsm.UnlistedIntents {
@@ -125,7 +125,7 @@ func listIntents(rq *request.Context) (*wire.Response, error) {
 	total, unlisted := uint64(len(all)), []shownCount{}
 	for _, u := range selectUnlisted(rq) {
 		total += u.Count
-		unlisted = append(unlisted, shownCount{rq.Show(u.MountPath), u.Count, rq.Time(u.First), rq.Time(u.Last)})
+		unlisted = append(unlisted, shownCount{rq.Names().Show(u.MountPath), u.Count, rq.Clock().Time(u.First), rq.Clock().Time(u.Last)})
 	}
 	slices.SortStableFunc(unlisted, func(a, b shownCount) int { return strings.Compare(a.Mount, b.Mount) })
 	data := map[string]any{"total": total, "unlisted": unlisted}
@@ -135,8 +135,8 @@ func listIntents(rq *request.Context) (*wire.Response, error) {
 			break
 		} else if in.ID > rq.Fields.Text("after") {
 			shown = append(shown, shownIntent{
-				in.ID, rq.Show(in.MountPath), in.Operation, in.Request, in.Accessor, in.DisplayName, rq.Time(in.At),
-				in.Origin.Unpack().InRealTime(rq.Calendar()),
+				in.ID, rq.Names().Show(in.MountPath), in.Operation, in.Request, in.Accessor, in.DisplayName, rq.Clock().Time(in.At),
+				in.Origin.Unpack().InRealTime(rq.Clock().Calendar()),
 			})
 		}
 	}
@@ -159,7 +159,7 @@ func dismissIntents(rq *request.Context) (*wire.Response, error) {
 	}
 	c := &fsm.DismissIntents{Caller: rq.CommandCaller()}
 	for _, in := range selectIntents(rq) {
-		named := len(ids) == 0 || has(in.ID) || has(rq.Show(in.ID)) // an incident shows the path of a namespace
+		named := len(ids) == 0 || has(in.ID) || has(rq.Names().Show(in.ID)) // an incident shows the path of a namespace
 		if named && len(c.Intents) < fsm.MaxPluginIntents {
 			c.Intents = append(c.Intents, fsm.IntentName{Mount: in.Mount, ID: in.ID})
 		}

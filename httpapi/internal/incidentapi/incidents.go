@@ -28,7 +28,7 @@ func incidentsOf(n request.Cluster) (all fsm.Incidents) {
 func sourceOf(in *fsm.Incident) source { return source{in.Source, in.SourceName} }
 
 func describe(rq *request.Context, in *fsm.Incident) wire.Incident {
-	calendar := rq.Calendar()
+	calendar := rq.Clock().Calendar()
 	return wire.Incident{
 		Name: in.Name, State: in.State(), Reason: in.Reason, Source: new(sourceOf(in)).describe(rq), Ended: in.Ended,
 		ContainedAt: timeOf(calendar, in.ContainedAt), EndedAt: timeOf(calendar, in.EndedAt),
@@ -128,7 +128,7 @@ func release(rq *request.Context) (*wire.Response, error) {
 func readCommand(rq *request.Context) (*fsm.PutIncident, fsm.Incident, error) {
 	name := rq.Fields.Text("name")
 	old, found := incidentsOf(rq.Cluster()).Get(name)
-	rq.MissOwner(strings.TrimSpace(rq.Fields.Text("owner")))
+	rq.Undo().MissOwner(strings.TrimSpace(rq.Fields.Text("owner")))
 	s, err := readSource(rq, &old)
 	switch {
 	case err == errOneSource && !found:

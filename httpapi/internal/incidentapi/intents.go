@@ -13,7 +13,7 @@ func unansweredIntents(rq *request.Context, s *token.Source) (ids []string) {
 	for in := range rq.Scope().UnansweredIntents() {
 		path := in.ID[:strings.LastIndexByte(in.ID, '/')]
 		if s.Covers(in.Origin.Unpack().Then(token.NewStep(token.LeaseStep, 0, in.At, path))) {
-			ids = append(ids, rq.Show(in.ID))
+			ids = append(ids, rq.Names().Show(in.ID))
 		}
 	}
 	return ids

@@ -93,7 +93,7 @@ func formerLogins(rq *request.Context, e *identity.Entity, owners []string) (all
 		}
 	})
 	for _, path := range paths {
-		path = recordedPath(rq, rq.Show(path))
+		path = recordedPath(rq, rq.Names().Show(path))
 		logins, err := loginsAt(rq, path)
 		if err != nil {
 			return nil, err

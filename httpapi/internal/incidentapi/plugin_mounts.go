@@ -38,8 +38,8 @@ func findUsedMounts(rq *request.Context, s *token.Source, own token.Step) (all u
 			path, enabled = "", false
 		}
 		all = append(all, usedMount{unlisted: u.Unlisted, UsedPluginMount: wire.UsedPluginMount{
-			Path: rq.Show(cmp.Or(path, u.Path)), Type: u.Type, Accessor: u.Accessor, Disabled: !enabled,
-			Certain: u.Certain, LastUse: timeOf(rq.Calendar(), u.Last),
+			Path: rq.Names().Show(cmp.Or(path, u.Path)), Type: u.Type, Accessor: u.Accessor, Disabled: !enabled,
+			Certain: u.Certain, LastUse: timeOf(rq.Clock().Calendar(), u.Last),
 		}})
 	}
 	slices.SortStableFunc(all, func(a, b usedMount) int { return strings.Compare(a.Path, b.Path) })

@@ -63,7 +63,7 @@ func readSource(rq *request.Context, in *fsm.Incident) (source, error) {
 			stored.kind(), stored.name)
 	}
 	if rq.Fields.Has("since") {
-		if s.Since, err = parseSince(rq.Calendar(), rq.Fields.Text("since"), rq.State.Now); err != nil {
+		if s.Since, err = parseSince(rq.Clock().Calendar(), rq.Fields.Text("since"), rq.State.Now); err != nil {
 			return s, err
 		}
 	}
@@ -99,7 +99,7 @@ func (s *source) sameAs(other *source) bool {
 
 func ofMethod(rq *request.Context, path string) (source, error) {
 	s := descendants.OfMethod(rq, path)
-	home, name := namespace.Split(rq.KeyOfPath(strings.Trim(path, "/")))
+	home, name := namespace.Split(rq.Names().KeyOfPath(strings.Trim(path, "/")))
 	// "red/userpass" is also the short form of root's "auth/red/userpass", which comes first.
 	if home != namespace.Root && name != "" && (s.Mount == "" || strings.HasPrefix(name, "auth/")) {
 		key := home.Key("auth/" + strings.TrimPrefix(name, "auth/"))
@@ -112,13 +112,13 @@ func ofMethod(rq *request.Context, path string) (source, error) {
 		rq.Warn("no login method is enabled at %.128q: only logins that were made at this path match", s.Method+"/")
 	}
 	s.Moves = historyOf(rq.Cluster()).FormerPaths(s.Method) // an earlier method may have moved here before it was disabled
-	return source{s, rq.Show(s.Method + "/")}, refusePattern("method", path)
+	return source{s, rq.Names().Show(s.Method + "/")}, refusePattern("method", path)
 }
 
 // recordedPath returns a path as origins record it. It may start with the path of a namespace.
 func recordedPath(rq *request.Context, path string) string {
 	path, _ = mountview.PolicyPath(rq, strings.Trim(path, "/"))
-	return rq.KeyOfPath(path)
+	return rq.Names().KeyOfPath(path)
 }
 
 func ofPath(rq *request.Context, path string) (source, error) {
@@ -131,7 +131,7 @@ func ofPath(rq *request.Context, path string) (source, error) {
 		rq.Warn("nothing is mounted at %.128q: only credentials that were issued there earlier match; "+
 			"most methods record the names of users and roles in lower case", path)
 	}
-	s, err := source{token.Source{Path: path}, rq.Show(path)}, refusePattern("path", path)
+	s, err := source{token.Source{Path: path}, rq.Names().Show(path)}, refusePattern("path", path)
 	if err == nil && rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 		if s.Logins, err = loginsAt(rq, path); err == nil {
 			addLineage(rq.Cluster(), &s.Source)
@@ -153,7 +153,7 @@ func ofOwner(rq *request.Context, name string) (source, error) {
 	var found bool
 	rq.Cluster().View(func(v fsm.ClusterView) { e, found = findOwner(v, name) })
 	if found {
-		s := source{descendants.OfOwnerIn(rq.Cluster().All(), e.ID.String()), rq.Show(e.Name)}
+		s := source{descendants.OfOwnerIn(rq.Cluster().All(), e.ID.String()), rq.Names().Show(e.Name)}
 		var err error
 		if rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 			s.Logins, err = formerLogins(rq, &e, s.Owners)
@@ -209,7 +209,7 @@ func ofToken(rq *request.Context, value string) (source, error) {
 	var rec token.Record
 	var alive bool
 	var err error
-	rq.Inside(rq.NamespaceOfToken(token.ID(value)), func() { rec, alive, err = rq.Tokens().FindByID(token.ID(value)) })
+	rq.Inside(rq.Tokens().NamespaceOfToken(token.ID(value)), func() { rec, alive, err = rq.Tokens().FindByID(token.ID(value)) })
 	if err != nil || !alive && rec.Type != token.Batch {
 		return source{}, cmp.Or(err, apierror.BadRequest("field token: no live token has this value; "+
 			"name one that has ended by its accessor, or by the last id of auth.origin in one of its audit records; %s",
@@ -282,8 +282,8 @@ func (s *source) kind() string {
 
 func (s *source) describe(rq *request.Context) wire.IncidentSource {
 	shown := wire.IncidentSource{
-		Kind: s.kind(), Name: s.name, Since: timeOf(rq.Calendar(), s.Since), Spare: append([]token.StepID{}, s.Spared...),
-		Selector: s.Source.InRealTime(rq.Calendar()),
+		Kind: s.kind(), Name: s.name, Since: timeOf(rq.Clock().Calendar(), s.Since), Spare: append([]token.StepID{}, s.Spared...),
+		Selector: s.Source.InRealTime(rq.Clock().Calendar()),
 	}
 	if shown.Kind == "owner" {
 		shown.Alias = ownerAlias(rq.Cluster(), s.Owners[0])

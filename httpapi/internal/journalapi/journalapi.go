@@ -45,7 +45,7 @@ func list(rq *request.Context) (*wire.Response, error) {
 	})
 	data := &wire.DestructiveRequests{Archive: archive.Enabled(), Requests: []wire.DestructiveRequest{}, Total: total}
 	for i := range entries {
-		data.Requests = append(data.Requests, describe(rq.Calendar(), &entries[i], restores))
+		data.Requests = append(data.Requests, describe(rq.Clock().Calendar(), &entries[i], restores))
 	}
 	return &wire.Response{Data: data}, nil
 }

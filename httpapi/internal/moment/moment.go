@@ -49,7 +49,7 @@ func Parse(rq *request.Context) (p fsm.RestorePoint, err error) {
 		p.Timeline, p.Index = uint32(timeline), uint64(index)
 	}
 	if f.Has("time") {
-		p.At, err = parseTime(rq.Calendar(), f.Text("time"), rq.State.Now)
+		p.At, err = parseTime(rq.Clock().Calendar(), f.Text("time"), rq.State.Now)
 	}
 	return p, err
 }
@@ -75,7 +75,7 @@ func AllowReplay(rq *request.Context) error {
 	if !rq.Cluster().HasHistory() {
 		return apierror.ErrUnsupportedPath
 	}
-	return rq.AllowTime(fsm.ReplayTimeout)
+	return rq.Input.AllowTime(fsm.ReplayTimeout)
 }
 
 // ErrNeedsRoot refuses to bring back an earlier state. The present policies cannot judge that state:
@@ -132,7 +132,7 @@ func Read(
 				"as it was at the moment")
 		}
 		index, at := past.Moment()
-		r = Recovery{DryRun: rq.Fields.Boolean("dry_run"), Time: Format(rq.Calendar(), at), Index: index}
+		r = Recovery{DryRun: rq.Fields.Boolean("dry_run"), Time: Format(rq.Clock().Calendar(), at), Index: index}
 		return read(past)
 	})
 	if err != nil {
@@ -143,7 +143,7 @@ func Read(
 
 // Finish answers a recovery with data, and proposes c unless it is nil or the request is a dry run.
 func Finish[T any](rq *request.Context, data *T, c fsm.Command) (*wire.Response, error) {
-	Show(rq, rq.Outcome.Warnings)
+	Show(rq, rq.Warnings)
 	rs := wire.System(data)
 	if c == nil || rq.Fields.Boolean("dry_run") {
 		return rs, nil

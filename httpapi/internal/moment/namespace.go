@@ -19,12 +19,12 @@ func Locate(rq *request.Context, path string) (home namespace.ID, rest string, e
 	if rq.Fields.Has("namespace") && strings.Trim(named, "/") == "" {
 		return "", "", apierror.BadRequest("namespace is empty: name one, or omit the field for the root namespace")
 	}
-	n := rq.FindNamespace(named)
+	n := rq.Names().FindNamespace(named)
 	if n == nil {
 		return "", "", request.ErrNoNamespace
 	}
 	n, rest = rq.State.Namespaces.Descend(n, path)
-	return n.ID, rest, rq.RequireUnlocked(n)
+	return n.ID, rest, rq.State.RequireUnlocked(n)
 }
 
 // LocateDestination is Locate for the field "to", which must stay in the namespace of its source.

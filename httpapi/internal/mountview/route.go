@@ -75,7 +75,7 @@ func matchPath(rq *request.Context) *request.Route {
 }
 
 // PublicVariable returns the last variable of a path that a mount serves without a token, or "".
-func PublicVariable(s request.Scope, path string) string {
+func PublicVariable(s request.ScopeReader, path string) string {
 	var entry mount.Mount
 	var found bool
 	s.View(func(v fsm.ScopeView) { entry, found = v.MountTable().Containing(path) })
@@ -124,7 +124,8 @@ func PolicyPath(rq *request.Context, path string) (canonical string, anyCase int
 	inner, path := rq.State.Namespaces.Descend(rq.Namespace, path)
 	prefix := inner.Path[len(rq.Namespace.Path):]
 	other := &request.Context{
-		Ctx: rq.Ctx, Node: rq.Node, Namespace: inner, Input: request.Input{HTTP: rq.Input.HTTP, Path: path}, Path: path,
+		Ctx: rq.Ctx, Node: rq.Node, Namespace: inner, Input: request.Input{HTTP: rq.Input.HTTP, Path: path},
+		Action: request.Action{Path: path},
 	}
 	if strings.HasPrefix(path, "sys/") || strings.HasPrefix(path, "identity/") {
 		other.CanonicalizeSystemPath()

@@ -41,7 +41,7 @@ func AllowanceRoutes() []request.Route {
 }
 
 func findDescendant(rq *request.Context) (*namespace.Namespace, error) {
-	if err := rq.RequireBarrier(); err != nil { // the path may name a newer namespace by now
+	if err := rq.State.RequireBarrier(); err != nil { // the path may name a newer namespace by now
 		return nil, err
 	}
 	switch n := rq.State.Namespaces.Find(rq.Namespace, rq.Fields.Text("path")); {

@@ -16,7 +16,7 @@ func findLockTarget(rq *request.Context) (namespace.ID, error) {
 	if path, sent := rq.Input.Data["path"]; sent && path != rq.Fields.Text("path") { // policies judge only the URL
 		return "", apierror.BadRequest("field path: name the namespace at the end of the URL, and not in the body")
 	}
-	if err := rq.RequireBarrier(); err != nil { // the path may name a newer namespace by now
+	if err := rq.State.RequireBarrier(); err != nil { // the path may name a newer namespace by now
 		return "", err
 	}
 	switch n := rq.State.Namespaces.Find(rq.Namespace, rq.Fields.Text("path")); {

@@ -182,7 +182,7 @@ func creation(rq *request.Context, name string, metadata map[string]string) (c *
 }
 
 func remove(rq *request.Context) (*wire.Response, error) {
-	if err := rq.RequireBarrier(); err != nil {
+	if err := rq.State.RequireBarrier(); err != nil {
 		return nil, err
 	}
 	_, n, err := findChild(rq)
@@ -195,10 +195,10 @@ func remove(rq *request.Context) (*wire.Response, error) {
 		return rq.CommitAndRespond(&fsm.UseToken{Caller: c.Caller}, wire.System(nil))
 	}
 	c.ID = n.ID
-	plugins := rq.PluginMountsIn(n.ID)
+	plugins := rq.Node.PluginMountsIn(n.ID)
 	rs, err := rq.CommitAndRespond(c, wire.System(map[string]any{"status": "deleted"}))
 	if err == nil {
-		rq.AwaitDrain(plugins)
+		rq.Outbound().AwaitDrain(plugins)
 	}
 	return rs, err
 }

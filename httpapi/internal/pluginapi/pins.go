@@ -34,9 +34,9 @@ func writePin(rq *request.Context, r catalog.Ref) (*wire.Response, error) {
 	if r.Version == "" {
 		return nil, apierror.BadRequest("missing plugin version: set version to a registered one")
 	}
-	blockErr := rq.AwaitPluginBlocks(r)
+	blockErr := rq.Outbound().AwaitPluginBlocks(r)
 	if p, registered := rq.Scope().PluginCatalog().Get(r); registered {
-		if err := rq.CheckPluginFile(p); err != nil {
+		if err := rq.Outbound().CheckPluginFile(p); err != nil {
 			return nil, err
 		}
 	} else if blockErr != nil {

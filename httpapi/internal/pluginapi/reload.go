@@ -76,7 +76,7 @@ func reload(rq *request.Context, c *fsm.ReloadPlugins) (*wire.Response, error) {
 		named := slices.Contains(c.Mounts, u.Mount) ||
 			slices.Contains(c.Plugins, catalog.Ref{Type: u.Plugin.Type, Name: u.Plugin.Name})
 		if p, registered := table.Get(u.Plugin); named && registered && !checked[p.Ref] {
-			if err := rq.CheckPluginFile(p); err != nil {
+			if err := rq.Outbound().CheckPluginFile(p); err != nil {
 				return nil, err
 			}
 			checked[p.Ref] = true

@@ -101,7 +101,7 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := &recoveredPolicy{recovered: recovered{Path: rq.PathOf(home) + "sys/policies/acl/" + name}}
+	data := &recoveredPolicy{recovered: recovered{Path: rq.Names().PathOf(home) + "sys/policies/acl/" + name}}
 	var old, present policy.Policy
 	var existed, exists bool
 	if data.Recovery, err = moment.Read(rq, fsm.RewindExactly, func(past fsm.PastView) error {
@@ -113,7 +113,7 @@ func recoverPolicy(rq *request.Context) (*wire.Response, error) {
 		return nil, errMissing("policy "+request.QuoteName(name), &data.Recovery)
 	} else if old.Expired(rq.State.Now) {
 		return nil, apierror.BadRequest("the policy %s of that moment has expired at %s: write it again instead",
-			request.QuoteName(name), moment.Format(rq.Calendar(), old.Expiration))
+			request.QuoteName(name), moment.Format(rq.Clock().Calendar(), old.Expiration))
 	}
 	rq.Cluster().View(func(v fsm.ClusterView) { present, exists = v.Rules().Policy(home.Key(name)) })
 	equal := old.Text == present.Text && reflect.DeepEqual(old.Templates, present.Templates) &&

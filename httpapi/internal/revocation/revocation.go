@@ -144,9 +144,9 @@ func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryR
 		leases += n
 	}
 	data := map[string]any{
-		"dry_run": dryRun, "index": rq.ShownIndex(index), "matched": r.Matched, "tokens": r.Tokens,
-		"by_path": rq.Shown(r.ByPath), "by_policy": rq.Shown(r.ByPolicy), "leases": leases,
-		"leases_by_engine": rq.Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
+		"dry_run": dryRun, "index": rq.Names().ShownIndex(index), "matched": r.Matched, "tokens": r.Tokens,
+		"by_path": rq.Names().Shown(r.ByPath), "by_policy": rq.Names().Shown(r.ByPolicy), "leases": leases,
+		"leases_by_engine": rq.Names().Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
 	}
 	if r.Certificates > 0 {
 		data["certificates"] = r.Certificates

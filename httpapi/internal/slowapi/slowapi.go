@@ -46,7 +46,7 @@ func NewLog(cluster Cluster, threshold time.Duration, running func() []phase.Rep
 func Routes(cluster Cluster) []request.Route {
 	m, _ := cluster.(members)
 	read := func(rq *request.Context) (*wire.Response, error) {
-		if err := rq.RequireReplayedLog(cluster.Status()); err != nil {
+		if err := rq.State.RequireReplayedLog(cluster.Status()); err != nil {
 			return nil, err
 		}
 		return list(rq, m)

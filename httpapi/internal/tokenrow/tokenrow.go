@@ -32,7 +32,7 @@ type Row struct {
 
 // List returns the rows of tokens.
 func List(rq *request.Context, tokens []fsm.ListedToken) []Row {
-	calendar, now := rq.Calendar(), rq.State.Now
+	calendar, now := rq.Clock().Calendar(), rq.State.Now
 	rows := make([]Row, len(tokens))
 	for i, t := range tokens {
 		own := t.Record.Deadline
@@ -41,7 +41,7 @@ func List(rq *request.Context, tokens []fsm.ListedToken) []Row {
 		if rows[i].EndsWithAncestor = t.EarlierEnd != 0; t.EarlierEnd != 0 && own != 0 {
 			rows[i].OwnExpireTime = new(calendar.Time(own))
 		}
-		rows[i].Locks, rows[i].NamespacePath = t.Locks, rq.PathOf(t.Record.Namespace())
+		rows[i].Locks, rows[i].NamespacePath = t.Locks, rq.Names().PathOf(t.Record.Namespace())
 		rows[i].BudgetID = t.Record.Budget.String()
 		rows[i].Limits = wire.NewLimits(t.Record.Limits, false)
 		if t.LastUsed != 0 {

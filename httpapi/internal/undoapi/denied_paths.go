@@ -18,7 +18,7 @@ func permitter(rq *request.Context) func(kind, name, id string) error {
 	rules := rq.Scope().TokenACL(&rq.Caller, 0)
 	return func(kind, key, id string) error {
 		home, name := namespace.Split(key)
-		above := rq.PathOf(home)
+		above := rq.Names().PathOf(home)
 		refuse := func(path string) error {
 			return apierror.New(http.StatusForbidden, fmt.Sprintf("permission denied: this undo writes to %.256q, which "+
 				"your token is denied: use a token without that restriction", path))
@@ -45,7 +45,7 @@ var folders = map[string][]string{
 }
 
 // pathsOf returns the paths of the API that stand for a thing in the report of an undo.
-func pathsOf(n request.Scope, kind, name, id string) (paths []string) {
+func pathsOf(n request.ScopeReader, kind, name, id string) (paths []string) {
 	switch kind {
 	case "mount":
 		if rest, isMethod := strings.CutPrefix(name, "auth/"); isMethod {

@@ -6,9 +6,30 @@ import (
 	"strings"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/fsm/policy"
 	"github.com/tokengrove/grove/httpapi/acl"
+	"github.com/tokengrove/grove/httpapi/field"
+	"github.com/tokengrove/grove/httpapi/wire"
 )
+
+// Notices collects the warnings of a response. Context.Warn adds to its body, and Advise to a header.
+type Notices struct {
+	Warnings         []string
+	Advice           []string // see Advise
+	IgnoredFields    []string // unknown to the operation
+	OverriddenFields []string // replaced by path variables
+}
+
+// AllWarnings returns the warnings of rs and of the request, then those about unused fields.
+func (n *Notices) AllWarnings(rs *wire.Response) []string {
+	all := append(rs.Warnings, n.Warnings...)
+	if len(n.IgnoredFields) > 0 {
+		all = append(all, field.IgnoredWarning(n.IgnoredFields))
+	}
+	if len(n.OverriddenFields) > 0 {
+		all = append(all, field.ReplacedWarning(n.OverriddenFields))
+	}
+	return all
+}
 
 // maxListedNames keeps a header within the buffers of proxies.
 const maxListedNames = 5
@@ -16,9 +37,9 @@ const maxListedNames = 5
 // Advise adds a warning to the header wire.WarningHeader. It is for requests that Vault answers
 // with 204: a warning in the body would turn that into a 200, which some clients take for an error.
 // Names must be formatted with QuoteName.
-func (rq *Context) Advise(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(rq.Outcome.Advice, text) {
-		rq.Outcome.Advice = append(rq.Outcome.Advice, text)
+func (n *Notices) Advise(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(n.Advice, text) {
+		n.Advice = append(n.Advice, text)
 	}
 }
 
@@ -48,13 +69,14 @@ func ListNames(items []string) string {
 }
 
 // AdviseOfMissingPolicies warns of the policies that do not exist, after a write that assigns them.
-func (rq *Context) AdviseOfMissingPolicies(names []string) {
+func (r Responder) AdviseOfMissingPolicies(names []string) {
+	rq := r.rq
 	names = names[:min(len(names), MaxPolicyNames)]
 	// A lagging replica must not cause a false warning.
-	if len(rq.MissingPolicies(names)) == 0 || rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
+	if len(rq.Scope().MissingPolicies(names, rq.State.Now)) == 0 || rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) != nil {
 		return
 	}
-	missing := rq.MissingPolicies(names)
+	missing := rq.Scope().MissingPolicies(names, rq.State.Now)
 	switch {
 	case len(missing) == 1:
 		rq.Advise("Policy %s does not exist, so it grants and denies nothing until it is written", QuoteNames(missing))
@@ -65,7 +87,8 @@ func (rq *Context) AdviseOfMissingPolicies(names []string) {
 
 // AdviseOfGroupPolicies warns of the policies that serve only the members of a group, after a write that assigns
 // them to something else, such as the role of a login method.
-func (rq *Context) AdviseOfGroupPolicies(names []string) {
+func (r Responder) AdviseOfGroupPolicies(names []string) {
+	rq := r.rq
 	var found []string
 	rq.Scope().View(func(v fsm.ScopeView) {
 		for _, name := range names[:min(len(names), MaxPolicyNames)] {
@@ -78,16 +101,4 @@ func (rq *Context) AdviseOfGroupPolicies(names []string) {
 		rq.Advise("Policy %s takes its paths from a group, and grants them only to the members of that group. "+
 			"Add the entity to the group, or give a machine a policy with fixed paths", QuoteName(name))
 	}
-}
-
-// MissingPolicies returns those of the names that are no policy on the local replica.
-func (rq *Context) MissingPolicies(names []string) (missing []string) {
-	rq.Scope().View(func(v fsm.ScopeView) {
-		for _, name := range names {
-			if name != policy.Root && !v.Rules().HasLivePolicy(name, rq.State.Now) {
-				missing = append(missing, name)
-			}
-		}
-	})
-	return missing
 }

@@ -1,0 +1,74 @@
+package request
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tokengrove/grove/engine"
+	"github.com/tokengrove/grove/httpapi/acl"
+)
+
+// Action is what a request asks for, as policies and handlers see it. The pipeline derives it from
+// Input. Its methods tell whether the request takes access away. No limit may keep a client from
+// doing that, so such a request is exempt from some gates. Wrapping its response is never exempt,
+// because a wrapping token is stored.
+type Action struct {
+	Op     acl.Operation
+	Path   string        // canonical form of Input.Path, used by policies and audit devices
+	Fields engine.Values // Input.Data and the path variables, decoded for the operation
+	Mount  *Mount        // nil unless the request uses a mounted engine
+}
+
+// An update revokes or locks credentials if the pattern of its route contains one of these texts. Unlike
+// the path, the pattern has no names that a client chooses.
+var (
+	revocations = []string{"/revoke", "/offboard", "/report-leak"}
+	lockings    = []string{"sys/grove/locks/", OwnPrefix + "locks/", "sys/grove/incidents/{name}"}
+)
+
+func (rt *Route) hasAnyOf(parts []string) bool {
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(rt.Path, part) })
+}
+
+// revokes reports whether the request revokes tokens or leases.
+func (a *Action) revokes(rt *Route) bool {
+	switch {
+	case rt == nil || a.Mount != nil:
+		return false
+	case a.Op == acl.Delete:
+		return strings.HasPrefix(rt.Path, "sys/auth/") || strings.HasPrefix(rt.Path, "sys/mounts/")
+	}
+	return a.Op == acl.Update && rt.hasAnyOf(revocations)
+}
+
+// EndsCredentials reports whether the request revokes, destroys or locks credentials. rt may be nil.
+func (a *Action) EndsCredentials(rt *Route) bool {
+	switch {
+	case rt == nil:
+		return false
+	case a.Mount != nil:
+		return rt.EndsCredentials
+	}
+	return a.revokes(rt) || a.Op == acl.Update && rt.hasAnyOf(lockings)
+}
+
+// OnlyRemovesAccess reports whether the request is harmless if it runs late. Disabling a mount also deletes data,
+// and releasing an incident returns access. rt may be nil.
+func (a *Action) OnlyRemovesAccess(rt *Route) bool {
+	if !a.removesAccess(rt) {
+		return false
+	}
+	disables := a.Mount == nil && a.Op == acl.Delete
+	return !disables && !strings.HasSuffix(rt.Path, "/release")
+}
+
+// removesAccess reports whether the request ends credentials or locks a namespace. A caller from above a lock may
+// send it, because unlocking first would let a thief back in. rt may be nil.
+func (a *Action) removesAccess(rt *Route) bool {
+	return a.EndsCredentials(rt) || rt != nil && strings.HasPrefix(rt.Path, "sys/namespaces/api-lock/lock")
+}
+
+// RevokesCaller reports whether the request is a revoke-self. rt may be nil.
+func (a *Action) RevokesCaller(rt *Route) bool {
+	return rt != nil && !rt.Reads(a.Op) && rt.Path == TokenMount+"revoke-self"
+}

@@ -1,0 +1,91 @@
+package request
+
+import (
+	"cmp"
+	"encoding/binary"
+	"strings"
+
+	"github.com/tokengrove/grove/fsm"
+	"github.com/tokengrove/grove/httpapi/wire"
+)
+
+// UndoRecorder keeps what an undo must know of a request: what the request has ended, and what it has
+// tried to end in vain. It also decides what the response says about undoing the request.
+type UndoRecorder struct {
+	rq *Context
+	*undoState
+}
+
+// undoState holds the findings of the UndoRecorder.
+type undoState struct {
+	miss               *fsm.RecordMiss // see NoteMiss
+	offer              wire.UndoState  // "" unless the request has ended something
+	archivedRevocation bool            // see NoteArchivedRevocation
+}
+
+// Undo returns the UndoRecorder of the request.
+func (rq *Context) Undo() UndoRecorder { return UndoRecorder{rq, &rq.undo} }
+
+// NoteMiss names the target that a handler has not found, if the path does not name it. RecordMiss
+// logs it. nil drops an earlier note.
+func (u UndoRecorder) NoteMiss(miss *fsm.RecordMiss) { u.miss = miss }
+
+// NoteArchivedRevocation marks a revocation that the archive has, even if no token has ended. The undo
+// of an earlier request does not bring its targets back.
+func (u UndoRecorder) NoteArchivedRevocation() { u.archivedRevocation = true }
+
+// IsArchivedRevocation reports whether the request has the mark of NoteArchivedRevocation.
+func (u UndoRecorder) IsArchivedRevocation() bool { return u.archivedRevocation }
+
+// Offer tells how the request can be undone. It is "" unless the request has ended something.
+func (u UndoRecorder) Offer() wire.UndoState { return u.offer }
+
+// decideOffer decides the Offer after the proposed command c has succeeded.
+func (u UndoRecorder) decideOffer(c fsm.Command, d destruction, r *fsm.Result) {
+	rq := u.rq
+	named, _ := c.(*fsm.ForRequest)
+	if d.subject == fsm.EndsTokens && r.Code == 0 && rq.HasToken() && named != nil && named.Note != nil {
+		u.archivedRevocation = true
+	}
+	switch {
+	case d.subject == 0, r.Code != 0, d.subject == fsm.EndsTokens && r.Count == 0:
+	case !rq.HasToken(): // a stranger must not learn whether a reported key was alive
+	case named != nil && named.Note != nil:
+		u.offer = UndoStateOf(d.subject)
+	case d.subject != fsm.EndsCaller && d.subject != fsm.EndsRuleVersion && !rq.Node.Archives():
+		u.offer = wire.UndoNoArchive
+	}
+}
+
+// OfferAgain decides the Offer for the repeat of a request with an idempotency key.
+func (u UndoRecorder) OfferAgain() {
+	rq := u.rq
+	var journal fsm.Journal
+	rq.Node.cluster().View(func(v fsm.ClusterView) { journal = v.Journal() })
+	if e, ok := journal.Find(rq.ID()); ok {
+		u.offer = UndoStateOf(e.Note.Subject)
+	}
+}
+
+// maxNotedText bounds the work of masking. The journal keeps so much less that it never shows a token which
+// this bound has cut.
+const maxNotedText = 4 << 10
+
+// journalNote describes a destructive request for the journal, without the tokens in its texts.
+func (u UndoRecorder) journalNote(d destruction) *fsm.RequestNote {
+	rq := u.rq
+	mask := func(text string) string {
+		return strings.ToValidUTF8(rq.Node.MaskTokens(rq, text[:min(len(text), maxNotedText)]), "")
+	}
+	note := &fsm.RequestNote{
+		Subject: d.subject, Action: strings.TrimSpace(d.verb + " " + mask(d.target)),
+		Caller: rq.Caller.Accessor, CallerName: mask(rq.Caller.DisplayName),
+	}
+	if rq.HasToken() {
+		share := rq.Pacer().Share()
+		holder := cmp.Or(share.Entity, share.Tree)
+		note.Holder = binary.BigEndian.Uint64(holder[:])
+		note.Sudo = share.Sudo
+	}
+	return note
+}
