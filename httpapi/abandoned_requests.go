@@ -16,8 +16,8 @@ import (
 
 // A client that gets no answer in time repeats its request at another node, and goes on. The first node must
 // not run its copy when it gets to it at last: that would charge twice, or overwrite later writes. The end of the
-// connection alone proves nothing, because some clients half-close it and still read the answer. It counts for a
-// late request.
+// connection alone proves nothing, because some clients half-close it and still read the answer. A request
+// counts as abandoned only if it is also late.
 const (
 	// backlogTime is the time after a pause in which a node reads the requests that arrived meanwhile.
 	backlogTime = 2 * time.Second
@@ -43,9 +43,13 @@ func (p *pipeline) checkAbandoned(rt *request.Route) error {
 			r.Body = &watchedUpload{r.Body, p}
 		}
 	}
-	costs := rq.Caller.UseLimited() || rq.Caller.Budget != 0 || rq.Caller.TrackUsage || rt.Enters(request.Login)
+	isCounted := rq.Caller.UseLimited() || rq.Caller.Budget != 0 || rq.Caller.TrackUsage
+	costs := isCounted || rt.Enters(request.Login)
 	hasEffect := p.mayWrite(rt) || (costs && !rq.Outcome.Waited)
-	if hasEffect && !rq.Outcome.Decided && p.isAbandoned() && !rq.OnlyRemovesAccess(rt) {
+	if !hasEffect || rq.Outcome.Decided {
+		return nil
+	}
+	if p.isAbandoned() && !rq.OnlyRemovesAccess(rt) {
 		return errAbandoned
 	}
 	return nil

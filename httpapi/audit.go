@@ -101,8 +101,12 @@ func (t *auditTrail) awaitRequestRecord(err error) error {
 
 // isFreeSelfLookup reports whether a request only reads its own token, and pays nothing.
 func isFreeSelfLookup(rq *request.Context, rt *request.Route) bool {
-	return rt != nil && rt.Path == "auth/token/lookup-self" && !rq.Caller.UseLimited() && rq.Caller.Budget == 0 &&
-		rq.Input.WrapTTL == 0 && rq.Idempotency == nil && !rq.Input.EphemeralLogin
+	if rt == nil || rt.Path != "auth/token/lookup-self" {
+		return false
+	}
+	pays := rq.Caller.UseLimited() || rq.Caller.Budget != 0
+	storesResponse := rq.Input.WrapTTL != 0 || rq.Idempotency != nil
+	return !pays && !storesResponse && !rq.Input.EphemeralLogin
 }
 
 // healthPaths are the routes with a token that tell an operator why nodes do not serve.
@@ -115,18 +119,29 @@ func (t *auditTrail) refuseUnrecorded(refusal error) error {
 	case refusal == errRequestNotAudited:
 	case rq.Outcome.Decided, refusal != nil && apierror.From(refusal).Status == http.StatusInternalServerError:
 		return errEffectNotAudited // the request may have run before the first device was enabled
-	case refusal == nil && t.route != nil && rq.Mount == nil && slices.Contains(healthPaths, t.route.Path) &&
-		rq.Op == acl.Read && rq.Input.WrapTTL == 0 && !rq.Meter().IsCharged():
+	case refusal == nil && t.isFreeHealthRead():
 		return nil
 	}
 	return errRequestNotAudited
+}
+
+// isFreeHealthRead reports whether the request reads one of healthPaths, and changes nothing.
+func (t *auditTrail) isFreeHealthRead() bool {
+	rq := t.rq
+	if t.route == nil || rq.Mount != nil || !slices.Contains(healthPaths, t.route.Path) {
+		return false
+	}
+	return rq.Op == acl.Read && rq.Input.WrapTTL == 0 && !rq.Meter().IsCharged()
 }
 
 // recordResponse writes the remaining records of a finished request and passes its result through.
 // It returns an error instead if no device accepts a record.
 func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Response, error) {
 	rq := t.rq
-	if rq.Node.Audit == nil || rq.Outcome.RateLimited && !rq.Meter().RateConfig().Audit {
+	if rq.Node.Audit == nil {
+		return rs, err
+	}
+	if rq.Outcome.RateLimited && !rq.Meter().RateConfig().Audit {
 		return rs, err
 	}
 	if e := t.enableDeclaredDevices(); e != nil {
@@ -153,7 +168,9 @@ func (t *auditTrail) recordResponse(rs *wire.Response, err error) (*wire.Respons
 	// For a login, the record shows the new token as the caller.
 	if in := r.Response.Auth; in != nil && rq.Caller.Hash.IsZero() {
 		known := *in
-		known.PolicyResults, known.Origin, r.Auth = r.Auth.PolicyResults, t.mask.origin(rq.Origins().CallerInRealTime()), &known
+		known.PolicyResults = r.Auth.PolicyResults
+		known.Origin = t.mask.origin(rq.Origins().CallerInRealTime())
+		r.Auth = &known
 	}
 	response := rq.Node.Audit.SubmitFor(phase.Of(rq.Ctx), r)
 	if e := t.awaitRequestRecord(err); e != nil {
@@ -229,7 +246,8 @@ func everyField(string) bool { return true }
 func (t *auditTrail) isPermittedWrite() bool {
 	rq := t.rq
 	writes := rq.Op == acl.Create || rq.Op == acl.Update || rq.Op == acl.Patch
-	return writes && t.route != nil && rq.HasToken() && rq.Auth.Decision.Allowed
+	permitted := rq.HasToken() && rq.Auth.Decision.Allowed
+	return writes && t.route != nil && permitted
 }
 
 // writtenFields returns the function that tells the own fields of a write at rt.
@@ -253,8 +271,13 @@ var clusterKeyPaths = []string{
 // carriesClusterKeys reports whether the tuning of sys/ must not apply to a request. The keys of the
 // cluster travel in fields such as "key" and "keys", which an operator may name for other routes.
 func carriesClusterKeys(path string, rt *request.Route) bool {
-	return strings.HasPrefix(path, "sys/") && (rt == nil || rt.Entrance.IsOpen() ||
-		slices.ContainsFunc(clusterKeyPaths, func(start string) bool { return strings.HasPrefix(path, start) }))
+	if !strings.HasPrefix(path, "sys/") {
+		return false
+	}
+	if rt == nil || rt.Entrance.IsOpen() {
+		return true
+	}
+	return slices.ContainsFunc(clusterKeyPaths, func(start string) bool { return strings.HasPrefix(path, start) })
 }
 
 // auditAuth describes the caller, which is anonymous without a valid token.
@@ -275,16 +298,20 @@ func (t *auditTrail) auditAuth(err error) *audit.Auth {
 		Metadata:    c.Meta, Policies: c.Policies, Locks: fsm.LockNames(rq.Auth.Status.Locks),
 		TokenPolicies: c.Policies, RemainingUses: t.usesLeft, PolicyResults: &audit.PolicyResults{Allowed: allowed},
 	}
-	if out.EntityID, out.IdentityPolicies = c.Login.Entity, rq.Node.IdentityPolicies(c); len(out.IdentityPolicies) > 0 {
+	out.EntityID = c.Login.Entity
+	out.IdentityPolicies = rq.Node.IdentityPolicies(c)
+	if len(out.IdentityPolicies) > 0 {
 		out.Policies = rq.Node.PolicyUnion(c.Policies, out.IdentityPolicies)
 	}
-	out.TokenIssueTime, out.TokenTTL, out.TokenType = rq.Clock().Time(c.Created).Format(time.RFC3339), wire.Seconds(c.TTL),
-		c.Type.String()
-	out.Origin, out.Creators = rq.Origins().CallerInRealTime(), strings.Fields(c.Login.Creators)
+	out.TokenIssueTime = rq.Clock().Time(c.Created).Format(time.RFC3339)
+	out.TokenTTL = wire.Seconds(c.TTL)
+	out.TokenType = c.Type.String()
+	out.Origin = rq.Origins().CallerInRealTime()
+	out.Creators = strings.Fields(c.Login.Creators)
 	out.SetConstraints(c.Constraints)
 	out.SetOwner(rq.Scope().Owner(c.Login.Owner()).Brief())
-	out.Limits, out.PolicyResults.RefusedByLimits = auditedLimits(rq.Node, c.Limits),
-		rq.Auth.Decision.RefusedByLimits && !allowed
+	out.Limits = auditedLimits(rq.Node, c.Limits)
+	out.PolicyResults.RefusedByLimits = rq.Auth.Decision.RefusedByLimits && !allowed
 	if allowed {
 		out.PolicyResults.GrantingPolicies = t.grantingPolicies()
 	}

@@ -28,10 +28,12 @@ func (t *auditTrail) outcome(rs *wire.Response, err error) *audit.Outcome {
 		Version: rq.Outcome.Secret.Version, OldVersion: rq.Outcome.Secret.Old,
 	}
 	if rq.Op != acl.Read {
-		o.Index, o.Object = cmp.Or(rq.Outcome.Index, o.Index), t.mask.text(namedIdentity(rq))
+		o.Index = cmp.Or(rq.Outcome.Index, o.Index)
+		o.Object = t.mask.text(namedIdentity(rq))
 	}
 	if rs != nil {
-		if o.Status = cmp.Or(rs.Status, http.StatusOK); rs.Wrap != nil {
+		o.Status = cmp.Or(rs.Status, http.StatusOK)
+		if rs.Wrap != nil {
 			o.WrappedValue = t.mask.memberNames(rq.Outcome.Secret.Value)
 		}
 	}

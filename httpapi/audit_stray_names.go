@@ -15,7 +15,7 @@ func isStrayName(rq *request.Context, name string) bool {
 	r := rq.Input.HTTP
 	isForm := r.Method == http.MethodGet || r.ContentLength == 0 ||
 		strings.Contains(strings.ToLower(r.Header.Get("Content-Type")), "form-urlencoded")
-	return audit.IsKeyText(name) || isForm && audit.IsStrayText(name, rq.Input.Data[name])
+	return audit.IsKeyText(name) || (isForm && audit.IsStrayText(name, rq.Input.Data[name]))
 }
 
 // strayNames lists the names in the request's data that devices must hash.

@@ -18,7 +18,8 @@ var errReadmit = errors.New("the request has waited, and must be admitted again"
 // client read its own writes.
 func (p *pipeline) awaitIndex() error {
 	rq, index := p.rq, p.minIndex
-	if p.minIndex = 0; index <= rq.State.Index {
+	p.minIndex = 0
+	if index <= rq.State.Index {
 		return nil
 	}
 	return p.withoutSlot(errReadmit, func() error {
@@ -58,8 +59,11 @@ func (p *pipeline) awaitOperation(op *request.Operation) error {
 // that. The result is nil if the verdict stands.
 func (p *pipeline) awaitExistence(rt *request.Route, refusal error) error {
 	rq := p.rq
-	if rt == nil || rt.CheckExistence == nil || !rq.HasToken() ||
-		refusal != nil && rq.Auth.RefusedBy != request.PolicyGate {
+	if rt == nil || rt.CheckExistence == nil || !rq.HasToken() {
+		return nil
+	}
+	// The answer can change only the verdict of the policies.
+	if refusal != nil && rq.Auth.RefusedBy != request.PolicyGate {
 		return nil
 	}
 	ask := rt.CheckExistence(rq)
@@ -90,7 +94,8 @@ func (p *pipeline) withoutSlot(next error, wait func() error) error {
 	if err := slots.Acquire(p.rq.Ctx, p.rq.Input.HTTP.RemoteAddr); err != nil {
 		return err
 	}
-	if p.slot = slots; waitErr != nil {
+	p.slot = slots
+	if waitErr != nil {
 		return waitErr
 	}
 	return next

@@ -46,9 +46,11 @@ func (p *pipeline) admitBody(body *limit.Body) error {
 		return nil
 	}
 	op := rq.Op
-	p.audit.route, p.retries = rt, rq.Input.Token != ""
+	p.audit.route = rt
+	p.retries = rq.Input.Token != ""
 	err = rq.Gatekeeper().AdmitLargeBody(rt, p, func() bool { return isRepeat(rq) })
-	rq.Op, p.retries = op, false
+	rq.Op = op // the admission may have turned an update into a create
+	p.retries = false
 	return err
 }
 

@@ -19,14 +19,14 @@ func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, er
 			return nil, err
 		}
 	}
-	if rq.Outcome.Free = op.Free && rq.Input.WrapTTL == 0; rq.Outcome.Free {
+	rq.Outcome.Free = op.Free && rq.Input.WrapTTL == 0
+	if rq.Outcome.Free {
 		return op.Run(rq)
 	}
 	switch {
-	case !op.Write && rq.Caller.Budget != 0 && !rq.Meter().IsCharged() &&
-		!rq.State.BarrierPassed && rq.State.Staleness < 0:
-		return nil, apierror.ErrStale // the limit was lifted after chargedByCommand, so no command orders the read
-	case !op.Write && rq.Idempotency != nil && (rq.Meter().IsCharged() || rq.Input.WrapTTL > 0):
+	case !op.Write && isUnorderedRead(rq):
+		return nil, apierror.ErrStale
+	case !op.Write && storesRead(rq):
 		return readIdempotently(rq, op)
 	case op.ChargeAfterRun && rq.Caller.UseLimited():
 		return readThenCharge(rq, op)
@@ -36,6 +36,21 @@ func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, er
 		}
 	}
 	return op.Run(rq)
+}
+
+// isUnorderedRead reports whether neither a read barrier nor a charge orders a linearizable read. That
+// happens if a budget loses its limit after chargedByCommand has let the read skip the barrier.
+func isUnorderedRead(rq *request.Context) bool {
+	if rq.Caller.Budget == 0 || rq.Meter().IsCharged() {
+		return false
+	}
+	return !rq.State.BarrierPassed && rq.State.Staleness < 0
+}
+
+// storesRead reports whether the response to a read must be stored for a retry, which would otherwise be
+// charged or wrapped again.
+func storesRead(rq *request.Context) bool {
+	return rq.Idempotency != nil && (rq.Meter().IsCharged() || rq.Input.WrapTTL > 0)
 }
 
 // chargeUse consumes one use of the caller for a read; the last use is still served. It waits for

@@ -154,9 +154,10 @@ func (c *Config) shareLayouts() storage.Layouts {
 			shared = true
 		}
 	}
+	restores := c.Snapshots != nil || c.History != nil
 	for _, layouts := range []map[string]storage.Layout{l.Methods, l.Secrets} {
 		for name, layout := range layouts {
-			if (c.Snapshots != nil || c.History != nil) && (!shared || layout.Objects == nil) {
+			if restores && (!shared || layout.Objects == nil) {
 				c.Logger.Warn("restores lack the layout of an engine, and keep only its deletions: "+
 					"forward MountType of a wrapped engine, and SetLayouts of a wrapped node", "type", name)
 			}

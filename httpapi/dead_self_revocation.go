@@ -16,8 +16,8 @@ import (
 var errTooManyDeadRevocations = apierror.New(http.StatusTooManyRequests,
 	"too many invalid tokens from this address have asked to revoke themselves: try again later")
 
-// errUnreadSelfRevocation replaces a 403 that could not hold, because the unread body may
-// ask for a dry run.
+// errUnreadSelfRevocation answers the revoke-self of a dead token whose body was too large to read. A 403
+// would promise that the revocation is recorded, but the body may ask for a dry run.
 var errUnreadSelfRevocation = apierror.New(http.StatusRequestEntityTooLarge,
 	"the token is not valid, and its revocation was not recorded: send the request again without a body")
 
@@ -25,8 +25,11 @@ var errUnreadSelfRevocation = apierror.New(http.StatusRequestEntityTooLarge,
 // token is dead.
 func (p *pipeline) revokesItselfInArchive() bool {
 	rq := p.rq
-	return rq.Op == acl.Update && rq.RevokesCaller(p.route) && rq.Input.Data["dry_run"] != true &&
-		!request.IsBatchToken(rq.Input.Token) && rq.Node.Archives()
+	if rq.Op != acl.Update || !rq.RevokesCaller(p.route) {
+		return false
+	}
+	dryRun := rq.Input.Data["dry_run"] == true
+	return !dryRun && !request.IsBatchToken(rq.Input.Token) && rq.Node.Archives()
 }
 
 // isDeadSelfRevocation reports whether err refuses such a request because its token is dead. A
@@ -36,7 +39,8 @@ func (p *pipeline) isDeadSelfRevocation(err error) bool {
 		return false
 	}
 	e, applied := errors.AsType[*fsm.Error](err)
-	return p.rq.Auth.RefusedBy == request.TokenGate || applied && e.Code == fsm.Forbidden || p.lacksOnlyItsEntity()
+	refusedByApply := applied && e.Code == fsm.Forbidden
+	return p.rq.Auth.RefusedBy == request.TokenGate || refusedByApply || p.lacksOnlyItsEntity()
 }
 
 // lacksOnlyItsEntity reports whether the caller is refused for a deleted entity, which an undo may bring back. A
@@ -60,8 +64,8 @@ func (p *pipeline) selfRevocation() fsm.Command {
 }
 
 // recordSelfRevocation logs a revoke-self, and then returns its refusal. Clients take that answer
-// for the end of their token, so a restore must not revive it. Any stranger gets here, and has the
-// rate of failed logins.
+// for the end of their token, so a restore must not revive it. The request needs no valid token, so it is
+// limited to the rate of failed logins.
 func (p *pipeline) recordSelfRevocation(refusal error) error {
 	rq := p.rq
 	if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.SteadyNow()) {

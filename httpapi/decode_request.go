@@ -26,7 +26,9 @@ import (
 // request always finishes: net/http also cancels when the client half-closes the connection, and
 // after http_read_timeout, which a restore may outlast.
 func initContext(rq *request.Context, node *request.Node, w http.ResponseWriter, r *http.Request) {
-	rq.Ctx, rq.Node, rq.Path = phase.NewTimeline(r.Context()), node, strings.TrimPrefix(r.URL.Path, "/v1/")
+	rq.Ctx = phase.NewTimeline(r.Context())
+	rq.Node = node
+	rq.Path = strings.TrimPrefix(r.URL.Path, "/v1/")
 	rq.Namespace = addressedNamespace(r)
 	rq.Input = request.Input{HTTP: r, Writer: w, Namespace: rq.Namespace, Path: rq.Path, Token: tokenFromHeader(r)}
 	if part, ok := w.(request.Part); ok {
@@ -54,7 +56,8 @@ func (p *pipeline) decodeRequest(rt *request.Route) error {
 	if err != nil {
 		return err
 	}
-	if rq.Op = op; op == acl.Update && rt != nil && rt.Ops[acl.Read].TakesPost {
+	rq.Op = op
+	if op == acl.Update && rt != nil && rt.Ops[acl.Read].TakesPost {
 		rq.Op = acl.Read
 	}
 	if err := cmp.Or(decodePath(rq, rt), checkReach(rq, rt)); err != nil {
@@ -90,15 +93,17 @@ func readStreamedFields(r *http.Request, fields engine.Fields) (map[string]any, 
 
 // decodePath validates the path, and sets the path that policies see.
 func decodePath(rq *request.Context, rt *request.Route) error {
+	writes := rq.Op == acl.Update || rq.Op == acl.Patch
 	switch {
 	case !utf8.ValidString(rq.Path):
 		return apierror.BadRequest("the path is not valid UTF-8")
-	case (rq.Op == acl.Update || rq.Op == acl.Patch) && strings.HasSuffix(rq.Path, "/") && !rt.TakesPrefix():
+	case writes && strings.HasSuffix(rq.Path, "/") && !rt.TakesPrefix():
 		return apierror.BadRequest("cannot write to a path ending in '/'")
-	case rq.Op == acl.Update, rq.Op == acl.Patch:
+	case writes:
 		rq.Path = strings.TrimRight(rq.Path, "/") // policies see the prefix without the slash
 	}
-	if rq.Input.Path = rq.Path; rt != nil && rt.Canonicalize != nil {
+	rq.Input.Path = rq.Path
+	if rt != nil && rt.Canonicalize != nil {
 		rq.CanonicalizeSystemPath()
 	}
 	return nil
@@ -166,7 +171,8 @@ func adviseOfUnreadInput(rq *request.Context, rt *request.Route, fields engine.F
 				unread = append(unread, name)
 			}
 		}
-		if slices.Sort(unread); len(unread) > 0 && !rt.Has(request.Streamed) {
+		slices.Sort(unread)
+		if len(unread) > 0 && !rt.Has(request.Streamed) {
 			rq.Advise("The query's %s had no effect: a write takes its parameters from the body",
 				request.ListNames(unread))
 		}
@@ -179,7 +185,8 @@ func readWrapTTL(rq *request.Context) error {
 		return nil
 	}
 	var err error
-	if rq.Input.WrapTTL, err = field.ParseDuration(v); err == nil && rq.Input.WrapTTL < 0 {
+	rq.Input.WrapTTL, err = field.ParseDuration(v)
+	if err == nil && rq.Input.WrapTTL < 0 {
 		err = errors.New("requested wrap ttl cannot be negative")
 	}
 	if err == nil && rq.Input.WrapTTL > fsm.MaxWrapTTL {

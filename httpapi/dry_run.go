@@ -26,7 +26,8 @@ func (p *pipeline) routeDryRun() error {
 		op = p.route.Ops[rq.Op]
 	}
 	p.scanUnreadBody()
-	if p.route == nil && rq.Op != acl.Delete || !mayWrite(rq, &op) {
+	leftToResolve := p.route == nil && rq.Op != acl.Delete
+	if leftToResolve || !mayWrite(rq, &op) {
 		return nil
 	}
 	values, err := p.dryRunValues(&op)
@@ -58,9 +59,12 @@ func (p *pipeline) routeDryRun() error {
 // from the body.
 func (p *pipeline) resolve(rt *request.Route) (request.Operation, error) {
 	op, err := rt.Resolve(p.rq)
-	mounted := p.rq.Mount != nil
-	if err != nil || !mounted || !mayWrite(p.rq, &op) && !rt.Enters(request.Login) || p.rq.Fields.Boolean("dry_run") {
+	if err != nil || p.rq.Mount == nil {
 		return op, err
+	}
+	hasEffect := mayWrite(p.rq, &op) || rt.Enters(request.Login)
+	if !hasEffect || p.rq.Fields.Boolean("dry_run") {
+		return op, nil
 	}
 	values, err := p.dryRunValues(&op)
 	if err != nil {
@@ -72,8 +76,12 @@ func (p *pipeline) resolve(rt *request.Route) (request.Operation, error) {
 // mayWrite goes by the method too, because a request can have an effect without a command. Reading a
 // wrapped response spends its token.
 func mayWrite(rq *request.Context, op *request.Operation) bool {
-	return op.Write || rq.Op != acl.Read && rq.Op != acl.List && rq.Op != request.Head ||
-		rq.Path == request.CubbyholeMount+fsm.WrappedResponseKey
+	return op.Write || !isReadMethod(rq.Op) || rq.Path == request.CubbyholeMount+fsm.WrappedResponseKey
+}
+
+// isReadMethod reports whether op is that of a GET, a LIST or a HEAD.
+func isReadMethod(op acl.Operation) bool {
+	return op == acl.Read || op == acl.List || op == request.Head
 }
 
 // dryRunValues returns all values that the request has for dry_run.
@@ -96,7 +104,8 @@ func (p *pipeline) dryRunValues(op *request.Operation) ([]any, error) {
 // more than a stranger may send, so a longer body may hide one.
 func (p *pipeline) scanUnreadBody() {
 	r := p.rq.Input.HTTP
-	if r.Method != http.MethodDelete && r.Method != http.MethodGet || r.ContentLength == 0 || r.Body == nil {
+	ignoresBody := r.Method == http.MethodDelete || r.Method == http.MethodGet
+	if !ignoresBody || r.ContentLength == 0 || r.Body == nil {
 		return
 	}
 	text, _ := io.ReadAll(io.LimitReader(r.Body, limit.SmallBody+1)) // the part that has arrived counts

@@ -54,12 +54,13 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	}
 	caller := rq.KeyResolver().CallerHash()
 	rq.Scope().View(func(v fsm.ScopeView) {
-		if old, known = fsm.AcrossNamespaces(v).Deduplication().Answer(caller, k.Key, rq.State.Now); known {
-			sender = &request.InspectedToken{
-				Record: old.Caller, Status: fsm.AcrossNamespaces(v).Tokens().Status(old.Caller.Hash, rq.State.Now),
-			}
-			sender.Status.Entity = fsm.AcrossNamespaces(v).Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
+		all := fsm.AcrossNamespaces(v)
+		old, known = all.Deduplication().Answer(caller, k.Key, rq.State.Now)
+		if !known {
+			return
 		}
+		sender = &request.InspectedToken{Record: old.Caller, Status: all.Tokens().Status(old.Caller.Hash, rq.State.Now)}
+		sender.Status.Entity = all.Tokens().Standing(&old.Caller) // a used-up caller is no longer stored
 	})
 	if known {
 		sender.InDoubt = rq.Clock().CheckDeadline(max(old.Caller.Created, old.Caller.Renewed), old.Caller.Deadline) != nil
@@ -77,9 +78,12 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	if err := k.OpenMemo(old.Memo); err != nil {
 		return nil, true, err
 	}
-	k.Replayed, rq.Outcome.Decided, rq.Outcome.Index = true, true, old.Result.Index
-	rq.Warnings, rq.IgnoredFields, rq.OverriddenFields = k.Memo.Warnings, k.Memo.Ignored,
-		k.Memo.Replaced
+	k.Replayed = true
+	rq.Outcome.Decided = true
+	rq.Outcome.Index = old.Result.Index
+	rq.Warnings = k.Memo.Warnings
+	rq.IgnoredFields = k.Memo.Ignored
+	rq.OverriddenFields = k.Memo.Replaced
 	rq.Caller = old.Caller
 	if old.Result.Caller != nil {
 		rq.Caller = *old.Result.Caller

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/httpapi/acl"
 	"github.com/tokengrove/grove/httpapi/request"
 	"github.com/tokengrove/grove/httpapi/wire"
 )
@@ -38,7 +37,11 @@ func (ro *router) hasApplied(index uint64) (applied bool) {
 func (p *pipeline) beginLocalAnswer() bool {
 	ro, st := p.router, p.router.cluster.Status()
 	index, err := requestedIndex(p.rq.Input.HTTP.Header)
-	if err != nil || index > 0 && !ro.hasApplied(index) || !ro.canAnswerLocally(st.StateAge) || st.IsRemoved() {
+	if err != nil {
+		return false
+	}
+	lagsBehindClient := index > 0 && !ro.hasApplied(index)
+	if lagsBehindClient || !ro.canAnswerLocally(st.StateAge) || st.IsRemoved() {
 		return false
 	}
 	p.rq.State.Local, p.rq.State.Staleness = true, st.StateAge
@@ -48,7 +51,11 @@ func (p *pipeline) beginLocalAnswer() bool {
 // mustLeaveLocal reports whether an admitted request turns out to need the current state. The caller may
 // have to pay for it, or another engine may have taken its path.
 func mustLeaveLocal(rq *request.Context, rt *request.Route) bool {
-	return rq.State.Local && (rq.Caller.UseLimited() || rq.Caller.Budget != 0 || !isLocalOperation(rq, rt))
+	if !rq.State.Local {
+		return false
+	}
+	mayPay := rq.Caller.UseLimited() || rq.Caller.Budget != 0
+	return mayPay || !isLocalOperation(rq, rt)
 }
 
 // barrier passes a read barrier before another attempt. A request that began with a local answer has skipped
@@ -74,8 +81,12 @@ const arrivalTime = time.Second
 // between, the write is not acknowledged, and the local answers go on without it.
 func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response, error) {
 	rq, ro := p.rq, p.router
-	reads := rq.State.Local || rq.Op == acl.Read || rq.Op == acl.List || rq.Op == request.Head
-	if !ro.local.offered || !rq.Outcome.Decided && (reads || err != nil) {
+	if !ro.local.offered {
+		return rs, err
+	}
+	reads := rq.State.Local || isReadMethod(rq.Op)
+	mayHaveWritten := rq.Outcome.Decided || (!reads && err == nil)
+	if !mayHaveWritten {
 		return rs, err
 	}
 	index := rq.Outcome.Index

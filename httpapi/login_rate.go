@@ -13,8 +13,11 @@ var errTooManyLogins = apierror.New(http.StatusTooManyRequests, "too many logins
 // countLogin counts a login once against its rate limit.
 func (p *pipeline) countLogin() error {
 	rq := p.rq
+	if p.loginRateKey != "" {
+		return nil
+	}
 	// A login that will be refunded needs no bucket of its own while the common one has room.
-	if p.loginRateKey != "" || !p.router.limits.countAllLogins && p.takeLoginAttempt(rq.Mount.Entry.Path) {
+	if !p.router.limits.countAllLogins && p.takeLoginAttempt(rq.Mount.Entry.Path) {
 		return nil
 	}
 	key, recognized := mounts.RateKey(rq)
@@ -58,8 +61,13 @@ func (p *pipeline) SuspendLogin() (resume func() error) {
 // of its requests, so its ephemeral logins are free with any setting.
 func (p *pipeline) refundLogin(rs *wire.Response) {
 	rq := p.rq
-	accepted := rs != nil && (rs.Wrap != nil || rs.Auth != nil && rs.Auth.MFARequirement == nil)
-	if accepted && (rq.Input.EphemeralLogin || !p.router.limits.countAllLogins && !rq.Outcome.UsedCPUSlot) {
+	if rs == nil {
+		return
+	}
+	issuesToken := rs.Auth != nil && rs.Auth.MFARequirement == nil
+	accepted := rs.Wrap != nil || issuesToken
+	counts := p.router.limits.countAllLogins || rq.Outcome.UsedCPUSlot
+	if accepted && (rq.Input.EphemeralLogin || !counts) {
 		p.router.limits.loginRates.Refund(p.loginRateKey, rq.Input.HTTP.RemoteAddr)
 	}
 }

@@ -33,9 +33,10 @@ func addressedNamespace(r *http.Request) *namespace.Namespace {
 // returns a request whose path is relative to the namespace that it carries.
 func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 	path, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
+	pathMayNameNamespace := isAPI && !strings.HasPrefix(path, "auth/") && !strings.HasPrefix(path, "sys/")
 	named, err := namespaceInHeader(r.Header)
 	switch {
-	case err == nil && named == "" && (!isAPI || strings.HasPrefix(path, "auth/") || strings.HasPrefix(path, "sys/")):
+	case err == nil && named == "" && !pathMayNameNamespace:
 		return r, nil
 	case path == combinedapi.Path, path == "sys/health", path == "sys/seal-status", path == "sys/leader",
 		path == "sys/grove/cluster":

@@ -48,7 +48,8 @@ func (p *pipeline) repeatClientLogin() error {
 	if p.clientInput == nil {
 		return nil
 	}
-	p.rq.Input, p.clientInput = *p.clientInput, nil
+	p.rq.Input = *p.clientInput
+	p.clientInput = nil
 	p.rq.ForgetCaller()
 	_, err := oauthapi.Authenticate(p.rq, p.loginOAuthClient)
 	return err
@@ -66,7 +67,8 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 		p.clientInput = nil // the login has had the current state, and may have spent a use of its secret ID
 	}
 	if err != nil {
-		p.rq.Auth.RefusedBy, p.rq.Outcome.RateCounted = rq.Auth.RefusedBy, rq.Outcome.RateCounted
+		p.rq.Auth.RefusedBy = rq.Auth.RefusedBy
+		p.rq.Outcome.RateCounted = rq.Outcome.RateCounted
 		return nil, err
 	}
 	p.rq.Outcome.Index = rq.Outcome.Index

@@ -36,8 +36,10 @@ func cleanRedirect(u *url.URL) string {
 // OCSP request in base64 is such a read, and a redirect would corrupt it.
 func (ro *router) hasSlashesInData(r *http.Request) bool {
 	asked, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
-	return isAPI && r.Method == http.MethodGet && !strings.Contains(asked, "/.") &&
-		strings.Contains(mountview.PublicVariable(ro.state.Root(), asked), "//")
+	if !isAPI || r.Method != http.MethodGet || strings.Contains(asked, "/.") {
+		return false
+	}
+	return strings.Contains(mountview.PublicVariable(ro.state.Root(), asked), "//")
 }
 
 // answerUncleanPath redirects a request to its clean path, or refuses it. Many clients follow a 301

@@ -58,7 +58,8 @@ func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *reques
 	p := recycledPipelines.Get().(*pipeline)
 	initContext(p.rq, ro.node, w, r)
 	p.rq.Runner = p
-	p.router, p.route, p.audit.rq, p.audit.route = ro, rt, p.rq, rt
+	p.router, p.route = ro, rt
+	p.audit.rq, p.audit.route = p.rq, rt
 	p.audit.store, p.audit.unaudited = ro.store, &ro.unaudited
 	p.proposedBefore = ro.proposedIndex()
 	return p
@@ -110,9 +111,10 @@ func (p *pipeline) enter() (*wire.Response, error) {
 		return p.serveOAuthClient()
 	case rt == nil:
 		// A lagging replica may not have the mount yet, so serveCaller looks again after a read barrier.
-		if rt = mountview.FindRoute(p.rq); rt.Enters(request.Login) {
+		switch mounted := mountview.FindRoute(p.rq); {
+		case mounted.Enters(request.Login):
 			return p.serveLogin()
-		} else if rt.Enters(request.Public) {
+		case mounted.Enters(request.Public):
 			return p.servePublicPath()
 		}
 	}
@@ -152,11 +154,7 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 			if err := p.audit.recordRequest(err); err != nil {
 				return nil, err
 			}
-			if p.isDeadSelfRevocation(err) {
-				err = p.recordSelfRevocation(err)
-			} else if err = p.recordMiss(err); !errors.Is(err, apierror.ErrStale) {
-				err = chargeIfUncharged(rq, err)
-			}
+			err = p.concludeAttempt(err)
 			if !errors.Is(err, apierror.ErrStale) {
 				return p.audit.recordResponse(rs, err)
 			}
@@ -168,6 +166,19 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 		rq.Warnings = nil
 	}
 	return p.audit.recordResponse(nil, errTooManyAttempts)
+}
+
+// concludeAttempt proposes the commands that a final result still needs: the record of a revocation that
+// has found nothing to end, and the charge. It returns the error for the client, or apierror.ErrStale.
+func (p *pipeline) concludeAttempt(err error) error {
+	if p.isDeadSelfRevocation(err) {
+		return p.recordSelfRevocation(err)
+	}
+	err = p.recordMiss(err)
+	if errors.Is(err, apierror.ErrStale) {
+		return err
+	}
+	return chargeIfUncharged(p.rq, err)
 }
 
 // recordMiss returns the error for the client; see request.UndoRecorder.RecordMiss.
@@ -207,9 +218,11 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	p.forgetAttempt()
 	if rt == nil {
 		// The replica may not have had the mount when the request arrived.
-		if rt = mountview.FindRoute(rq); rt.Enters(request.Login) {
+		rt = mountview.FindRoute(rq)
+		switch {
+		case rt.Enters(request.Login):
 			return p.login()
-		} else if rt.Enters(request.Public) {
+		case rt.Enters(request.Public):
 			return p.handlePublicPath()
 		}
 	}
@@ -245,7 +258,8 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	if err := p.checkAbandoned(rt); err != nil {
 		return nil, err
 	}
-	if p.admitted = true; rt == nil {
+	p.admitted = true
+	if rt == nil {
 		return nil, mountview.NoRouteError(rq)
 	}
 	op, err := p.resolve(rt)
@@ -262,8 +276,9 @@ func (p *pipeline) admitAndHandle() (*wire.Response, error) {
 	p.leaveSlotFor(rt)
 	rq.Pacer().ResumeTurn()
 	rs, err := chargeAndRun(rq, op)
-	if err == nil && rq.State.Staleness >= 0 && rs != nil && rs.Status >= http.StatusBadRequest {
-		return nil, apierror.ErrStale // a refusal with data, such as that of a deleted secret
+	refusesWithData := err == nil && rs != nil && rs.Status >= http.StatusBadRequest // as for a deleted secret
+	if refusesWithData && rq.State.Staleness >= 0 {
+		return nil, apierror.ErrStale // no refusal may rest on a stale read
 	}
 	return rq.Wrapper().WrapIfRequested(rs, err)
 }
@@ -275,9 +290,10 @@ func (p *pipeline) serveWithoutToken() (*wire.Response, error) {
 		if err := rq.Barrier(); err != nil {
 			return nil, err
 		}
-		if rt := mountview.FindRoute(rq); rt.Enters(request.Login) {
+		switch rt := mountview.FindRoute(rq); {
+		case rt.Enters(request.Login):
 			return p.login()
-		} else if rt.Enters(request.Public) {
+		case rt.Enters(request.Public):
 			return p.handlePublicPath()
 		}
 	}
@@ -349,7 +365,9 @@ func (p *pipeline) admitLogin(decoded bool) error {
 	if rq.Input.EphemeralLogin {
 		return nil
 	}
-	if t := rq.State.Rates; decoded && t.Exist() && !rq.Outcome.RateCounted && t.HasRoles(rq.Key(rq.Mount.Entry.Path)) {
+	rates := rq.State.Rates
+	awaitsCount := rates.Exist() && !rq.Outcome.RateCounted
+	if decoded && awaitsCount && rates.HasRoles(rq.Key(rq.Mount.Entry.Path)) {
 		p.loginRole = mounts.LoginRole(rq)
 	}
 	err := rq.Gatekeeper().AdmitRequest(rq.Gatekeeper().StrangerAdmission(p))

@@ -19,8 +19,10 @@ import (
 // parameters from the body, so it would grant or overwrite more than it has asked for.
 func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.Operation) error {
 	r := rq.Input.HTTP
-	if r.URL.RawQuery == "" || op.StoresBody || rt.Has(request.Streamed) ||
-		r.Method != http.MethodPost && r.Method != http.MethodPut && r.Method != http.MethodPatch {
+	if r.URL.RawQuery == "" || op.StoresBody || rt.Has(request.Streamed) {
+		return nil
+	}
+	if r.Method != http.MethodPost && r.Method != http.MethodPut && r.Method != http.MethodPatch {
 		return nil
 	}
 	query, _ := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "&")) // it would skip a pair with a semicolon
@@ -33,12 +35,14 @@ func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.
 		if options[name] != nil {
 			inBody = options[name]
 		}
-		declared := op.Fields[name] != 0 || name == "cas" && op.Fields["options"] != 0
+		isOption := name == "cas" && op.Fields["options"] != 0
+		declared := op.Fields[name] != 0 || isOption
 		for _, value := range query[name] {
 			if inBody != nil && isSameValue(name, op.Fields[name], value, inBody) {
 				continue
 			}
-			if declared && isRestriction(name, value) || len(field.Unenforceable(map[string]any{name: value})) > 0 {
+			restricts := declared && isRestriction(name, value)
+			if restricts || len(field.Unenforceable(map[string]any{name: value})) > 0 {
 				return apierror.BadRequest("the query's %s would have no effect, and nothing was done: "+
 					"a write takes its parameters from the body", request.QuoteName(name))
 			}
@@ -62,7 +66,8 @@ func isRestriction(name, value string) bool {
 	if allows, err := strconv.ParseBool(value); name == "renewable" {
 		return err == nil && !allows
 	}
-	if value == "" || value == "false" || value == "0" && name != "cas" {
+	unlimited := value == "0" && name != "cas" // cas=0 allows only a creation
+	if value == "" || value == "false" || unlimited {
 		return false
 	}
 	name = strings.TrimPrefix(strings.TrimPrefix(name, "token_"), "secret_id_")

@@ -20,8 +20,7 @@ func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
 	case "policy-options": // releases that would drop the expiry or check-and-set of a policy refuse this value
 		return nil
 	case "dry-run": // releases that would ignore dry_run and revoke refuse this value
-		if rt != nil && (rq.Input.Data["dry_run"] == true ||
-			rt.Has(request.Streamed) && slices.Equal(queryOf(rq.Input.HTTP)["dry_run"], []string{"true"})) {
+		if rt != nil && asksForDryRun(rq, rt) {
 			if _, declared := rt.Ops[rq.Op].Fields["dry_run"]; declared {
 				return nil
 			}
@@ -32,6 +31,14 @@ func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
 		return apierror.BadRequest("header X-Grove-Consistency: %.64q is unknown, "+
 			"want linearizable (the default) or stale", v)
 	}
+}
+
+// asksForDryRun reports whether the body has dry_run, or the query of an upload does.
+func asksForDryRun(rq *request.Context, rt *request.Route) bool {
+	if rq.Input.Data["dry_run"] == true {
+		return true
+	}
+	return rt.Has(request.Streamed) && slices.Equal(queryOf(rq.Input.HTTP)["dry_run"], []string{"true"})
 }
 
 // requestedIndex returns the log index that the response must reflect, or 0. Only requests with a
@@ -111,8 +118,8 @@ func (ro *router) withinStaleAge() bool {
 // chargedByCommand reports whether a read is preceded by a command that charges a use-limited token
 // or a budget. That command orders the read in the log, so no read barrier is needed.
 func chargedByCommand(rq *request.Context, rt *request.Route) (limited bool) {
-	if !rt.ChargesFirst(rq.Op) || rq.Idempotency != nil || rq.Input.WrapTTL > 0 ||
-		request.IsBatchToken(rq.Input.Token) {
+	storesResponse := rq.Idempotency != nil || rq.Input.WrapTTL > 0
+	if !rt.ChargesFirst(rq.Op) || storesResponse || request.IsBatchToken(rq.Input.Token) {
 		return false
 	}
 	rq.Scope().View(func(v fsm.ScopeView) {

@@ -32,7 +32,8 @@ func (p *pipeline) deliverAndObserve(w http.ResponseWriter, rs *wire.Response, e
 	ro, ready := p.router, time.Since(p.begin)
 	status := p.deliverAndCount(w, rs, err)
 	took := time.Since(p.begin)
-	open := p.rq.Outcome.Waited || rs != nil && rs.Stream != nil
+	streams := rs != nil && rs.Stream != nil
+	open := p.rq.Outcome.Waited || streams
 	if open {
 		timer.ObserveWait(status, took)
 	} else {
@@ -92,7 +93,7 @@ func (p *pipeline) routePattern() string {
 	switch rt := cmp.Or(p.route, p.audit.route); {
 	case p.audit.check != nil:
 		return checkRoute.Path
-	case p.route != nil || p.rq.Mount == nil && rt != nil:
+	case p.route != nil, p.rq.Mount == nil && rt != nil:
 		return withoutExpressions(rt.Path)
 	case p.rq.Mount == nil:
 		return "{path}"

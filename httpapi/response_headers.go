@@ -40,7 +40,8 @@ func writeUndoHeaders(w http.ResponseWriter, rq *request.Context) {
 	if state != "" {
 		w.Header().Set(wire.UndoHeader, string(state))
 	}
-	if state != "" && state != wire.UndoNoArchive || rq.Undo().IsArchivedRevocation() {
+	inArchive := state != "" && state != wire.UndoNoArchive
+	if inArchive || rq.Undo().IsArchivedRevocation() {
 		w.Header().Set(wire.RequestIDHeader, rq.ID())
 	}
 }

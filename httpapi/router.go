@@ -258,13 +258,15 @@ func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ro.writeError(w, apierror.From(err))
 		return
 	}
-	if r = inside; helpapi.Requested(r) {
+	r = inside
+	if helpapi.Requested(r) {
 		r = helpapi.Redirect(r)
 	}
 	// Lists are routed with a trailing slash. Unauthenticated routes have no lists.
 	next := ro.static[r.URL.Path]
-	if op, _, err := parseOperation(r); err == nil && op == acl.List && !next.unauthenticated &&
-		!strings.HasSuffix(r.URL.Path, "/") {
+	op, _, err := parseOperation(r)
+	isList := err == nil && op == acl.List
+	if isList && !next.unauthenticated && !strings.HasSuffix(r.URL.Path, "/") {
 		r.URL.Path += "/"
 		next = ro.static[r.URL.Path]
 	}

@@ -25,12 +25,15 @@ func (p *pipeline) admitAtNode(staleRead bool) error {
 func (p *pipeline) admitDecoded() error {
 	rq, rt := p.rq, p.route
 	local := rq.AcceptsLocalAnswer()
-	if !local && !asksForStaleRead(rq) || rt != nil && rt.InAnyRole {
+	acceptsOldState := local || asksForStaleRead(rq)
+	if !acceptsOldState || p.operatesCluster() {
 		return nil
-	} else if rt == nil {
+	}
+	if rt == nil {
 		rt = mountview.FindRoute(rq)
 	}
-	if local && isLocalOperation(rq, rt) && !chargedByCommand(rq, rt) && p.beginLocalAnswer() {
+	mayAnswerLocally := local && isLocalOperation(rq, rt) && !chargedByCommand(rq, rt)
+	if mayAnswerLocally && p.beginLocalAnswer() {
 		return nil
 	}
 	stale := mayBeStale(rq, rt)
@@ -39,6 +42,9 @@ func (p *pipeline) admitDecoded() error {
 	}
 	return checkPrimary(rq, stale)
 }
+
+// operatesCluster reports whether the route is one that a node serves in any role and in any health.
+func (p *pipeline) operatesCluster() bool { return p.route != nil && p.route.InAnyRole }
 
 // readmitAtNode follows a wait, in which the cluster may have stopped serving.
 func (p *pipeline) readmitAtNode() error {
@@ -52,7 +58,8 @@ var errTooManyComparisons = apierror.New(http.StatusForbidden, fmt.Sprintf("perm
 // admitCaller is the stage of the gates. If done is true, err is the answer, and nil is a success.
 func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {
 	rq := p.rq
-	switch err = rq.Gatekeeper().AdmitCaller(rt, p); {
+	err = rq.Gatekeeper().AdmitCaller(rt, p)
+	switch {
 	case err == nil:
 		err = checkStandbyOperator(rq, rt)
 		return err != nil, err
@@ -64,5 +71,6 @@ func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {
 	case rq.Auth.RefusedBy == request.PolicyGate && rq.Auth.Decision.TooManyComparisons:
 		err = errTooManyComparisons
 	}
-	return true, cmp.Or(p.checkAbandoned(rt), sysapi.WrappingTokenError(rq, rt, err)) // a denial costs, too
+	// A denial can cost the caller a use, so an abandoned request must not get one.
+	return true, cmp.Or(p.checkAbandoned(rt), sysapi.WrappingTokenError(rq, rt, err))
 }

@@ -12,7 +12,7 @@ import (
 
 // checkServing refuses the requests of clients unless the cluster is the primary.
 func (p *pipeline) checkServing(staleRead bool) error {
-	if p.route != nil && p.route.InAnyRole {
+	if p.operatesCluster() {
 		return nil
 	}
 	return checkPrimary(p.rq, staleRead && p.router.withinStaleAge())
@@ -24,7 +24,8 @@ const slowRequest = time.Second
 // confirmServing withholds the success of a slow request if the cluster has stopped serving meanwhile. Its write would
 // otherwise be acknowledged long after a promotion that lacks it. Streams check that by themselves.
 func (p *pipeline) confirmServing(rs *wire.Response, err error) (*wire.Response, error) {
-	if err != nil || rs != nil && rs.Stream != nil || time.Since(p.begin) < slowRequest {
+	streams := rs != nil && rs.Stream != nil
+	if err != nil || streams || time.Since(p.begin) < slowRequest {
 		return rs, err
 	}
 	switch err := p.readmitAtNode(); {
@@ -39,8 +40,13 @@ func (p *pipeline) confirmServing(rs *wire.Response, err error) (*wire.Response,
 
 // mayBeStale reports whether a decoded request is a read that the client accepts from an old replica. rt may be nil.
 func mayBeStale(rq *request.Context, rt *request.Route) bool {
-	return asksForStaleRead(rq) && rt.Reads(rq.Op) && rq.Input.WrapTTL == 0 && !rt.Enters(request.Login) &&
-		(rt == nil || !rt.Ops[rq.Op].IgnoresStale)
+	if !asksForStaleRead(rq) || !rt.Reads(rq.Op) {
+		return false
+	}
+	if rq.Input.WrapTTL != 0 || rt.Enters(request.Login) { // both make a token
+		return false
+	}
+	return rt == nil || !rt.Ops[rq.Op].IgnoresStale
 }
 
 // checkPrimary is Node.CheckServing. Only a stale read does not wait for a leader first.
@@ -57,8 +63,10 @@ var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied:
 // checkStandbyOperator guards the routes that operate a cluster that does not serve. Its tokens are out of date, so
 // any of them may only monitor it. The other routes need a root token that no successor has revoked.
 func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
-	if rt == nil || !rt.InAnyRole || rq.Node.Archive == nil ||
-		rt.Has(request.WithoutQuorum) && (rt.Enters(request.ByPolicy) || rq.Node.IsPrimary()) {
+	if rt == nil || !rt.InAnyRole || rq.Node.Archive == nil {
+		return nil
+	}
+	if rt.Has(request.WithoutQuorum) && (rt.Enters(request.ByPolicy) || rq.Node.IsPrimary()) {
 		return nil
 	}
 	switch stopped := checkPrimary(rq, mayBeStale(rq, rt)); {

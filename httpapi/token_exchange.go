@@ -31,8 +31,11 @@ func (p *pipeline) serveSubrequest(rt *request.Route, in request.Input) (*wire.R
 	in.HTTP, in.Writer = outer.Input.HTTP, outer.Input.Writer
 	inner := p.router.newPipeline(in.Writer, in.HTTP, cmp.Or(rt, p.router.static["/v1/"+in.Path].route))
 	rq := inner.rq
-	inner.begin, rq.State.BarrierPassed = p.begin, outer.State.BarrierPassed
-	rq.Ctx, rq.Input, rq.Op, rq.Path = outer.Ctx, in, acl.Update, in.Path
+	inner.begin = p.begin
+	rq.Ctx = outer.Ctx
+	rq.Input = in
+	rq.Op, rq.Path = acl.Update, in.Path
+	rq.State.BarrierPassed = outer.State.BarrierPassed
 	defer inner.LeaveSlot()
 	defer rq.Pacer().Finish()
 	defer rq.Memory().Release()
@@ -41,8 +44,10 @@ func (p *pipeline) serveSubrequest(rt *request.Route, in request.Input) (*wire.R
 		inner.countUsage(err)
 	}
 	o := &outer.Outcome
-	outer.Auth.RefusedBy, o.RateLimited = rq.Auth.RefusedBy, rq.Outcome.RateLimited
-	o.RateCounted, o.Decided = o.RateCounted || rq.Outcome.RateCounted, o.Decided || rq.Outcome.Decided
+	outer.Auth.RefusedBy = rq.Auth.RefusedBy
+	o.RateLimited = rq.Outcome.RateLimited
+	o.RateCounted = o.RateCounted || rq.Outcome.RateCounted
+	o.Decided = o.Decided || rq.Outcome.Decided
 	o.Index = max(o.Index, rq.Outcome.Index)
 	if rq.Idempotency != nil && rq.Idempotency.Replayed {
 		in.Writer.Header().Set("Idempotency-Replayed", "true")

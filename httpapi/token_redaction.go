@@ -77,7 +77,10 @@ func (m *tokenMask) words(text string, separators ...string) string {
 }
 
 func (m *tokenMask) isToken(word string) bool {
-	return mayBeToken(word) && isLiveToken(m.rq, word) || m.isFoldedToken(word)
+	if mayBeToken(word) && isLiveToken(m.rq, word) {
+		return true
+	}
+	return m.isFoldedToken(word)
 }
 
 // maxMountHyphens bounds the look-ups for one display name.
@@ -91,7 +94,7 @@ func (m *tokenMask) displayName(name string) string {
 		if _, rest, _ = strings.Cut(rest, "-"); len(rest) < request.MinKeyLength {
 			break
 		}
-		if m.isToken(rest) || strings.Contains(rest, "-") && m.isToken(strings.ReplaceAll(rest, "-", "_")) {
+		if m.isToken(rest) || (strings.Contains(rest, "-") && m.isToken(strings.ReplaceAll(rest, "-", "_"))) {
 			return strings.TrimSuffix(name, rest) + maskedToken
 		}
 	}
@@ -128,8 +131,10 @@ func (m *tokenMask) message(text string) string {
 // key that is sent as a form has lost its padding, and has spaces for its plus signs.
 func (m *tokenMask) isUnknownFieldToken(name string) bool {
 	key := strings.ReplaceAll(name, " ", "+")
-	found := name != "" && len(name) <= request.MaxNameBytes && isLiveToken(m.rq, key) ||
-		mayBeToken(key) && (isLiveToken(m.rq, key+"=") || isLiveToken(m.rq, key+"=="))
+	found := name != "" && len(name) <= request.MaxNameBytes && isLiveToken(m.rq, key)
+	if !found && mayBeToken(key) {
+		found = isLiveToken(m.rq, key+"=") || isLiveToken(m.rq, key+"==")
+	}
 	if found && len(m.names) < maxMaskedNames {
 		m.names = append(m.names, name)
 	}
@@ -282,9 +287,10 @@ func (m *tokenMask) memberNames(data []byte) []byte {
 		}
 		end += n
 		start := bytes.LastIndexByte(data[:end], '"') + 1
+		name := data[start:end]
+		startsMember := start > 1 && (data[start-2] == '{' || data[start-2] == ',')
 		// A backslash could belong to an escaped quote within a text.
-		if name := data[start:end]; len(name) >= request.MinKeyLength && start > 1 &&
-			bytes.IndexByte([]byte("{,"), data[start-2]) >= 0 && bytes.IndexByte(name, '\\') < 0 {
+		if len(name) >= request.MinKeyLength && startsMember && bytes.IndexByte(name, '\\') < 0 {
 			if masked := m.text(string(name)); masked != string(name) {
 				out, copied = append(append(out, data[copied:start]...), masked...), end
 			}

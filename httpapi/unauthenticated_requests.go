@@ -46,7 +46,8 @@ func (p *pipeline) serveOpen(e openEntrance) (*wire.Response, error) {
 		if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.SteadyNow()) {
 			return nil, e.tooMany
 		}
-		rq.Input.Token, rq.Auth.Decision.Allowed = "", true
+		rq.Input.Token = ""
+		rq.Auth.Decision.Allowed = true
 	}
 	op, err := p.route.Resolve(rq)
 	if err != nil {
@@ -146,7 +147,8 @@ func (p *pipeline) handlePublicPath() (*wire.Response, error) {
 	if !rt.Enters(request.Public) {
 		return nil, apierror.ErrMissingToken // the mount is gone
 	}
-	p.audit.route, rq.Auth.Decision.Allowed = rt, true
+	p.audit.route = rt
+	rq.Auth.Decision.Allowed = true
 	op, err := p.resolve(rt)
 	if err := cmp.Or(p.admitStranger(), err); err != nil {
 		return nil, err

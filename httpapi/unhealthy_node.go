@@ -20,7 +20,10 @@ type Health interface {
 // another node. The routes that operate the cluster still try, because they may show or mend the cause. A
 // stale read needs only a recent replica.
 func (p *pipeline) checkHealth(staleRead bool) error {
-	if p.router.health == nil || p.route != nil && p.route.InAnyRole || staleRead && p.router.withinStaleAge() {
+	if p.router.health == nil || p.operatesCluster() {
+		return nil
+	}
+	if staleRead && p.router.withinStaleAge() {
 		return nil
 	}
 	return p.router.health.CheckHealth(p.rq.Ctx)

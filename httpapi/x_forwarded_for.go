@@ -71,7 +71,8 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 		}
 		r = p.forwardCertificate(r)
 		f := p.identify(r)
-		if f != nil && (fromGateway || f == errNotForwarded && isStatusProbe(r)) {
+		isDirectProbe := f == errNotForwarded && isStatusProbe(r)
+		if f != nil && (fromGateway || isDirectProbe) {
 			r.Header.Del(forwardedFor)
 			f = nil
 		}
@@ -90,8 +91,10 @@ func (p *Proxies) Handler(next http.Handler) http.Handler {
 // reach the listener directly. Their answers depend on neither the client's address nor its certificate.
 func isStatusProbe(r *http.Request) bool {
 	path := r.URL.Path
-	return path == "/v1/sys/health" ||
-		r.Method == http.MethodGet && (path == "/v1/sys/grove/cluster" || path == "/v1/sys/init")
+	if path == "/v1/sys/health" {
+		return true
+	}
+	return r.Method == http.MethodGet && (path == "/v1/sys/grove/cluster" || path == "/v1/sys/init")
 }
 
 // forwardCertificate decides which client certificate a request has. The certificate of a connection
@@ -107,7 +110,7 @@ func (p *Proxies) forwardCertificate(r *http.Request) *http.Request {
 		return withoutCertificate(r, p.CertificateLogin, peerIsListed)
 	case hasOption && listed:
 		return r.WithContext(request.WithForwardedCertificate(r.Context(), values, p.CertificateLogin))
-	case (listed && forwards) || (hasOption && p.includeSocketPeer(r)):
+	case listed && forwards, hasOption && p.includeSocketPeer(r):
 		return r.WithContext(request.WithForwardedCertificate(r.Context(), nil, false))
 	case forwards: // the client may have written the header, so neither the header nor the connection counts
 		return withoutCertificate(r, false, unlistedPeerForwards)

@@ -87,7 +87,10 @@ func (c *aclCache) get(v fsm.ScopeView, r *rights, clock func() token.Instant) *
 		return nil
 	}
 	epoch := found.epoch.Load()
-	if v.Rules().PoliciesChanged(found.names, epoch) || found.until != 0 && found.until <= v.Now(clock()) {
+	if v.Rules().PoliciesChanged(found.names, epoch) {
+		return nil
+	}
+	if found.until != 0 && found.until <= v.Now(clock()) {
 		return nil
 	}
 	if epoch != v.Epoch() { // other policies have changed
@@ -149,18 +152,22 @@ func (c *aclCache) compileAndStore(r *rights, p *loadedRights) *acl.ACL {
 
 // compile compiles one list of policies, and adds its names and its memory to e.
 func (c *aclCache) compile(e *cachedACL, p policySet, anyCase int) *acl.ACL {
-	e.names, e.bytes = append(e.names, p.names...), e.bytes+footprint.Lists(p.names)
+	e.names = append(e.names, p.names...)
+	e.bytes += footprint.Lists(p.names)
 	var small []policy.Policy
 	var parts []*acl.ACL
 	for _, one := range p.list {
 		e.until = policy.Earlier(e.until, one.FirstExpiration())
 		size := acl.Footprint(&one)
 		if size < minSharedPolicy {
-			small, e.bytes = append(small, one), e.bytes+size
+			small = append(small, one)
+			e.bytes += size
 			continue
 		}
 		s := c.acquireShared(one, anyCase, size)
-		e.shared, parts, e.bytes = append(e.shared, s), append(parts, s.compiled()), e.bytes+sharedUseBytes
+		e.shared = append(e.shared, s)
+		e.bytes += sharedUseBytes
+		parts = append(parts, s.compiled())
 	}
 	return acl.Combine(append(parts, acl.CompileCaseInsensitive(small, anyCase))...)
 }
@@ -177,7 +184,8 @@ func (c *aclCache) acquireShared(p policy.Policy, anyCase, size int) *sharedPoli
 		if c.shared == nil {
 			c.shared = map[sharedKey]*sharedPolicy{}
 		}
-		c.shared[key], c.bytes = s, c.bytes+size
+		c.shared[key] = s
+		c.bytes += size
 	}
 	s.users++
 	return s
@@ -211,7 +219,8 @@ func (c *aclCache) remove(e *cachedACL) {
 	c.recency.Remove(e.place)
 	c.bytes -= e.bytes
 	for _, s := range e.shared {
-		if s.users--; s.users == 0 {
+		s.users--
+		if s.users == 0 {
 			delete(c.shared, s.key)
 			c.bytes -= s.bytes
 		}

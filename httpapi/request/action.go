@@ -49,8 +49,11 @@ func (a *Action) EndsCredentials(rt *Route) bool {
 	case a.Mount != nil:
 		return rt.EndsCredentials
 	}
-	return a.revokes(rt) || a.Op == acl.Update && rt.hasAnyOf(lockings)
+	return a.revokes(rt) || a.locks(rt)
 }
+
+// locks reports whether the request locks credentials at a route of the table.
+func (a *Action) locks(rt *Route) bool { return a.Op == acl.Update && rt.hasAnyOf(lockings) }
 
 // OnlyRemovesAccess reports whether the request is harmless if it runs late. Disabling a mount also deletes data,
 // and releasing an incident returns access. rt may be nil.
@@ -65,7 +68,10 @@ func (a *Action) OnlyRemovesAccess(rt *Route) bool {
 // removesAccess reports whether the request ends credentials or locks a namespace. A caller from above a lock may
 // send it, because unlocking first would let a thief back in. rt may be nil.
 func (a *Action) removesAccess(rt *Route) bool {
-	return a.EndsCredentials(rt) || rt != nil && strings.HasPrefix(rt.Path, "sys/namespaces/api-lock/lock")
+	if rt == nil {
+		return false
+	}
+	return a.EndsCredentials(rt) || strings.HasPrefix(rt.Path, "sys/namespaces/api-lock/lock")
 }
 
 // RevokesCaller reports whether the request is a revoke-self. rt may be nil.

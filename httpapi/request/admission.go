@@ -23,8 +23,11 @@ func (g Gatekeeper) StrangerAdmission(rate RateCounter) Admission {
 // Admission returns the admission of a token that a request names. It is not counted and costs
 // nothing. t is nil if the token is not alive.
 func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
-	a := Admission{Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr, Waived: SetOf(waived...)}
-	a.Calendar, a.Certificate = rq.Clock().Calendar(), (*requestCertificate)(rq.Input.HTTP)
+	a := Admission{
+		Now: rq.State.Now, Calendar: rq.Clock().Calendar(),
+		Address: rq.Input.HTTP.RemoteAddr, Certificate: (*requestCertificate)(rq.Input.HTTP),
+		Waived: SetOf(waived...),
+	}
 	if t != nil {
 		a.Token, a.Status, a.InDoubt = &t.Record, &t.Status, t.InDoubt
 		a.NamespaceRefusal = rq.State.homeRefusal(&t.Record)
@@ -40,14 +43,13 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 		Token: &rq.Caller, Status: &rq.Auth.Status, Now: rq.State.Now, Address: rq.Input.HTTP.RemoteAddr,
 		Certificate: (*requestCertificate)(rq.Input.HTTP), Calendar: rq.Clock().Calendar(),
 		NamespaceRefusal: g.namespaceRefusal(rt, &rq.Caller),
+		InDoubt:          rq.Auth.InDoubt,
 		Waived:           SetOf(WrappingGate), // its policy confines a wrapping token
 	}
-	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
-	if len(a.Status.Locks) > 0 && !a.Status.Contained() && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed ||
-		a.Status.OnlyHeld() && rq.RevokesCaller(rt) {
+	if g.passesLocks(rt) {
 		a.Waived |= SetOf(LockGate)
 	}
-	if a.InDoubt = rq.Auth.InDoubt; a.InDoubt && rq.RevokesCaller(rt) {
+	if a.InDoubt && rq.RevokesCaller(rt) {
 		a.Waived |= SetOf(ClockGate)
 	}
 	if rq.Input.WrapTTL > 0 {
@@ -57,6 +59,18 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 		a.Cost = 1
 	}
 	return a
+}
+
+// passesLocks reports whether the caller may make the request in spite of its locks. rt may be nil.
+func (g Gatekeeper) passesLocks(rt *Route) bool {
+	rq := g.rq
+	status := &rq.Auth.Status
+	lockedButNotContained := len(status.Locks) > 0 && !status.Contained()
+	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
+	if lockedButNotContained && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed {
+		return true
+	}
+	return status.OnlyHeld() && rq.RevokesCaller(rt)
 }
 
 // pass is Admission.Pass for a real use of the token. It must not be called inside a view.
@@ -77,8 +91,8 @@ func (g Gatekeeper) Admit(a Admission) (Gate, error) {
 	return gate, err
 }
 
-// AdmitRequest passes the gates for the request itself, and stores the verdict in Auth.RefusedBy. A
-// token counts as used if the request is its holder's, whatever it may do.
+// AdmitRequest passes the gates for the request itself, and stores the verdict in Auth.RefusedBy. The
+// token counts as used if it passes, and also if only its policies or its budget refuse the request.
 func (g Gatekeeper) AdmitRequest(a Admission) (err error) {
 	rq := g.rq
 	rq.Auth.RefusedBy, err = g.pass(a)
@@ -91,9 +105,13 @@ func (g Gatekeeper) AdmitRequest(a Admission) (err error) {
 	return err
 }
 
+// recordUse updates the last use of a stored token, at most once in fsm.UseResolution.
 func (g Gatekeeper) recordUse(a Admission) {
-	if a.Token == nil || a.Token.Type == token.Batch || a.Status.Locked() ||
-		a.Now.Sub(a.Status.LastUsed) < fsm.UseResolution {
+	isStored := a.Token != nil && a.Token.Type != token.Batch
+	if !isStored || a.Status.Locked() {
+		return
+	}
+	if a.Now.Sub(a.Status.LastUsed) < fsm.UseResolution {
 		return
 	}
 	if uses := g.rq.Node.store.uses; uses != nil {
@@ -106,7 +124,8 @@ func (g Gatekeeper) recordUse(a Admission) {
 func (g Gatekeeper) RefuseWithoutToken(rate RateCounter, reason error) error {
 	a := g.withoutToken()
 	a.Rate = rate
-	if err := g.AdmitRequest(a); g.rq.Auth.RefusedBy != TokenGate || a.NamespaceRefusal != nil {
+	err := g.AdmitRequest(a)
+	if g.rq.Auth.RefusedBy != TokenGate || a.NamespaceRefusal != nil {
 		return err
 	}
 	return reason
@@ -134,7 +153,8 @@ func (g Gatekeeper) Readmit(rt *Route) error {
 	if rt == nil || !rt.InAnyRole {
 		if !g.rq.Node.IsPrimary() {
 			return errNoLongerPrimary
-		} else if err := g.rq.Node.CheckServing(g.rq.Ctx); err != nil {
+		}
+		if err := g.rq.Node.CheckServing(g.rq.Ctx); err != nil {
 			return err
 		}
 	}
@@ -200,7 +220,8 @@ func (g Gatekeeper) AdmitPage() error {
 // pageRoute makes the gates judge a token in its own namespace.
 var pageRoute = Route{Reach: OfCaller}
 
-// admitEarly admits the caller outside of the pipeline's attempts, and so confirms a refusal itself.
+// admitEarly admits the caller before the pipeline's attempts begin. No later attempt would correct the
+// refusal of a lagging replica, so it passes a read barrier itself, and tries again.
 func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admission)) error {
 	rq := g.rq
 	if rq.Input.Token == "" {
@@ -216,7 +237,8 @@ func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admissi
 		}
 		a.Rate = rate
 		adjust(&a)
-		if rq.Auth.RefusedBy, err = g.pass(a); err == nil || rq.State.BarrierPassed {
+		rq.Auth.RefusedBy, err = g.pass(a)
+		if err == nil || rq.State.BarrierPassed {
 			return err
 		}
 		if err := rq.Barrier(); err != nil {
@@ -242,11 +264,17 @@ func (n *Node) GateRefusals(g Gate) uint64 { return n.gateRefusals[g].Load() }
 // fsm.CostOf, which decides.
 func (g Gatekeeper) isFree(rt *Route) bool {
 	rq := g.rq
-	if rt == nil || rq.Wrapper().WrapsResponse() && !rq.wrapping.paid {
+	if rt == nil {
+		return false
+	}
+	if w := rq.Wrapper(); w.WrapsResponse() && !w.paid {
 		return false
 	}
 	op := rt.Ops[rq.Op]
-	return op.Free || op.Write && (rq.revokes(rt) || g.renewsCaller(rt))
+	if op.Free {
+		return true
+	}
+	return op.Write && (rq.revokes(rt) || g.renewsCaller(rt))
 }
 
 // renewsCaller reports whether the request renews its own token.

@@ -33,11 +33,13 @@ type Adopter interface {
 // nothing, because the token may be a new one of this cluster.
 func (ts Tokens) adoptUnknown(id token.ID) (bool, error) {
 	rq := ts.rq
-	if rq.Node.Adopter == nil || !rq.InRoot() || !rq.State.BarrierPassed || id == "" || id == rq.Auth.adopted {
+	mayAdopt := rq.Node.Adopter != nil && rq.InRoot() && rq.State.BarrierPassed
+	if !mayAdopt || id == "" || id == rq.Auth.adopted {
 		return false, nil
 	}
 	adopted, err := rq.Node.Adopter.Adopt(rq, id)
-	if rq.Auth.adoptionFailed = err != nil; adopted {
+	rq.Auth.adoptionFailed = err != nil
+	if adopted {
 		rq.Auth.adopted = id
 	}
 	return adopted, err

@@ -60,7 +60,8 @@ func (k KeyResolver) LimitToKey(rec *token.Record, id token.ID, status *fsm.Toke
 		return
 	}
 	if end := k.OverlapEnd(id); end != 0 {
-		if rec.Hint = id.Hint(); rec.Deadline == 0 || end < rec.Deadline {
+		rec.Hint = id.Hint()
+		if rec.Deadline == 0 || end < rec.Deadline {
 			rec.Deadline = end
 		}
 	}
@@ -93,7 +94,8 @@ func (k RevokedKey) Target() fsm.Target { return fsm.Target{Token: k.Token, Line
 // key that has ended by rotating itself. It must not be called inside a view.
 func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
 	rq := k.rq
-	found, now := RevokedKey{Key: k.KeyHash(id)}, rq.State.Now
+	found := RevokedKey{Key: k.KeyHash(id)}
+	now := rq.State.Now
 	var needsLineage bool
 	rq.Node.cluster().View(func(v fsm.ClusterView) {
 		if v.Maintenance().Archive().Enabled() {
@@ -102,7 +104,8 @@ func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
 		}
 	})
 	rotations := rq.State.Rotations
-	if found.Token = found.Key; rotations == (fsm.Rotations{}) && !needsLineage {
+	found.Token = found.Key
+	if rotations == (fsm.Rotations{}) && !needsLineage {
 		return found
 	}
 	l, ok := id.Lineage(rq.State.Cluster.Salt)
@@ -114,7 +117,8 @@ func (k KeyResolver) FindRevoked(id token.ID) RevokedKey {
 	rq.Scope().View(func(v fsm.ScopeView) {
 		found.Token, found.Replaced = fsm.AcrossNamespaces(v).TokenOfRevokedKey(found.Key, now)
 	})
-	if needsLineage && found.Token == found.Key && found.Replaced == nil && rotations.Of(found.Key) == nil {
+	leadsToNoOtherToken := found.Token == found.Key && found.Replaced == nil
+	if needsLineage && leadsToNoOtherToken && rotations.Of(found.Key) == nil {
 		found.Lineage = l
 	}
 	return found

@@ -10,7 +10,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
-// callerLookup is the state of identifyCaller. As a local variable, its view would move it to the heap.
+// callerLookup holds the variables that identifyCaller changes inside its view. They are part of the
+// Context, because local variables would escape to the heap.
 type callerLookup struct {
 	known bool
 	turn  callerTurn
@@ -20,7 +21,9 @@ type callerLookup struct {
 // rq.Caller zero if the token is unknown. The token of a team first waits for its turn.
 func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	rq := g.rq
-	rq.Auth.RefusedBy, rq.Auth.route, rq.Auth.DecidedBy = NoGate, rt, nil
+	rq.Auth.route = rt
+	rq.Auth.RefusedBy = NoGate
+	rq.Auth.DecidedBy = nil
 	if err := rq.BatchTokens().openCaller(); err != nil {
 		return Admission{}, err
 	}
@@ -33,9 +36,12 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		if caller.turn.postpones(rq, v, hash, rq.Auth.batch) {
 			return
 		}
-		rq.State.Index, rq.State.Epoch, rq.State.Version, rq.State.AuditTable = v.Index(), v.Epoch(),
-			v.StateVersion(), v.Audit()
-		if rq.Caller, caller.known = g.findCaller(v); !caller.known || rq.Memory().lacksMemoryForToken(v, &rq.Caller) {
+		rq.State.Index = v.Index()
+		rq.State.Epoch = v.Epoch()
+		rq.State.Version = v.StateVersion()
+		rq.State.AuditTable = v.Audit()
+		rq.Caller, caller.known = g.findCaller(v)
+		if !caller.known || rq.Memory().lacksMemoryForToken(v, &rq.Caller) {
 			return
 		}
 		g.enterNamespace(v, rt)
@@ -49,10 +55,12 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	if err := caller.turn.view(rq, rt, lookUp); err != nil {
 		return Admission{}, err
 	}
-	if reserved, err := rq.Memory().awaitGroupMemory(); err != nil {
-		rq.Caller = token.Record{} // its audit record would unite the policies
+	reserved, err := rq.Memory().awaitGroupMemory()
+	if err != nil {
+		rq.Caller = token.Record{} // the audit record would list its policies, for which there is no memory
 		return Admission{}, err
-	} else if reserved {
+	}
+	if reserved { // the lookup has stopped early for lack of that memory
 		return g.identifyCaller(rt)
 	}
 	if caller.known {
@@ -61,7 +69,8 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		return a, nil
 	}
 	rq.Caller = token.Record{}
-	if adopted, err := rq.Tokens().adoptUnknown(rq.Input.Token); err != nil || !adopted {
+	adopted, err := rq.Tokens().adoptUnknown(rq.Input.Token)
+	if err != nil || !adopted {
 		return g.withoutToken(), err
 	}
 	return g.identifyCaller(rt)
@@ -71,14 +80,21 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 type callerPermission Context
 
 func (p *callerPermission) Permitted() bool {
-	rq, rt, d := (*Context)(p), p.Auth.route, &p.Auth.Decision
+	rq := (*Context)(p)
+	rt, d := rq.Auth.route, &rq.Auth.Decision
 	rq.Auth.bound = *rq.Node.compileACL(&rq.Auth.rules).For(&rq.Auth.entity)
-	rules, asked := &rq.Auth.bound, rq.ACLRequest(rt)
-	*d, rq.Auth.DecidedBy = rules.Allowed(asked), rules
-	d.Allowed = d.Allowed || rt.Enters(ByToken) && !rules.Forbids(asked)
-	if d.Allowed && !d.Root && rt != nil && rt.CallsPlugin {
+	rules := &rq.Auth.bound
+	asked := rq.ACLRequest(rt)
+	*d = rules.Allowed(asked)
+	rq.Auth.DecidedBy = rules
+	if !d.Allowed && rt.Enters(ByToken) { // such a route needs no grant, but a deny holds
+		d.Allowed = !rules.Forbids(asked)
+	}
+	callsPlugin := rt != nil && rt.CallsPlugin
+	if d.Allowed && !d.Root && callsPlugin {
 		folded := rq.Gatekeeper().decideInLowerCase(asked)
-		d.Allowed, d.Sudo = folded.Allowed, d.Sudo && folded.Sudo
+		d.Allowed = folded.Allowed
+		d.Sudo = d.Sudo && folded.Sudo
 	}
 	rq.Auth.Evaluations++
 	permitted := d.Allowed && (d.Sudo || !rt.Enters(BySudo))
@@ -88,8 +104,8 @@ func (p *callerPermission) Permitted() bool {
 	return permitted
 }
 
-// decideInLowerCase judges a request as if letter case did not matter below its mount. Many plugins take Admin for
-// admin, and none says where it does, so their requests must be allowed in both readings.
+// decideInLowerCase judges a request as if letter case did not matter below its mount. Many plugins treat the
+// names Admin and admin as equal, and do not declare that, so policies must allow both spellings.
 func (g Gatekeeper) decideInLowerCase(asked acl.Request) acl.Decision {
 	rq := g.rq
 	mount := rq.Mount.Entry.Path
@@ -112,7 +128,8 @@ func (p *pathPermission) Permitted() bool {
 	case rq.Op == acl.Patch:
 		return has("patch")
 	}
-	return (has("create") || has("update")) && (has("sudo") || !rt.Enters(BySudo))
+	mayWrite := has("create") || has("update")
+	return mayWrite && (has("sudo") || !rt.Enters(BySudo))
 }
 
 // ACLRequest returns the input of the ACL check for the route that serves rq. rt may be nil.
@@ -131,11 +148,13 @@ func (rq *Context) ACLRequest(rt *Route) acl.Request {
 // createOrUpdate sets rq.Op by the route's existence check, if it has one.
 func (g Gatekeeper) createOrUpdate(v fsm.ScopeView, rt *Route) {
 	rq := g.rq
-	if rt == nil || rt.Exists == nil || (rq.Op != acl.Update && rq.Op != acl.Create) {
+	writes := rq.Op == acl.Update || rq.Op == acl.Create
+	if rt == nil || rt.Exists == nil || !writes {
 		return
 	}
 	rq.Op = acl.Create
-	if rq.Auth.TargetExists = rt.Exists(rq, v); rq.Auth.TargetExists {
+	rq.Auth.TargetExists = rt.Exists(rq, v)
+	if rq.Auth.TargetExists {
 		rq.Op = acl.Update
 	}
 }

@@ -14,11 +14,14 @@ import (
 // ReadClock updates State.Now and the immutable tables of State from v.
 func (rq *Context) ReadClock(v fsm.ScopeView) {
 	v = fsm.AcrossNamespaces(v)
-	rq.State.Cluster, rq.State.Now = v.ClusterIdentity(), v.Now(rq.Node.LocalInstant())
-	rq.State.Rates, rq.State.Namespaces = v.Rates(), v.Namespaces()
+	rq.State.Cluster = v.ClusterIdentity()
+	rq.State.Now = v.Now(rq.Node.LocalInstant())
+	rq.State.Rates = v.Rates()
+	rq.State.Namespaces = v.Namespaces()
 	rq.State.Rotations = v.Rotations()
 	if keys := v.ImportedKeys(); keys != rq.State.ImportedKeys {
-		rq.State.ImportedKeys, rq.Auth.hash = keys, token.Hash{} // the caller may be among the new ones
+		rq.State.ImportedKeys = keys
+		rq.Auth.hash = token.Hash{} // the caller may be a newly imported key, which has another hash
 	}
 	if rq.State.ImportedKeys.Len() > 0 {
 		rq.KeyResolver().findIssued(v)
@@ -32,7 +35,8 @@ func (rq *Context) Barrier() error {
 	if rq.Input.Part != nil {
 		wait := phase.Begin(rq.Ctx, phase.ReadIndex)
 		passed, err := rq.Input.Part.SharedBarrier()
-		if wait.End(); passed {
+		wait.End()
+		if passed {
 			return apierror.AsUnavailable(err)
 		}
 	}
@@ -54,5 +58,8 @@ func (rq *Context) TryBarrier(timeout time.Duration) bool {
 // NeedsBarrier reports whether err is a refusal that a lagging replica may have caused. Such a
 // refusal is final only after a read barrier, or if it comes from apply.
 func (rq *Context) NeedsBarrier(err error) bool {
-	return !rq.State.BarrierPassed && !rq.Outcome.Decided && (apierror.IsRefusal(err) || errors.Is(err, ErrInDoubt))
+	if rq.State.BarrierPassed || rq.Outcome.Decided {
+		return false
+	}
+	return apierror.IsRefusal(err) || errors.Is(err, ErrInDoubt)
 }

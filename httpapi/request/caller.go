@@ -36,7 +36,7 @@ type Authorization struct {
 	rules   pendingACL // of the caller
 	bound   acl.ACL    // holds DecidedBy, which then needs no allocation
 	adopted token.ID   // the last token that this request has adopted
-	// adoptionFailed reports that the last token that the cluster lacks may be one of the old server.
+	// adoptionFailed reports that the last attempt at an adoption has failed, so the old server may have that token.
 	adoptionFailed bool
 	batch          *fsm.BatchToken // the caller's decrypted batch token
 	named          *fsm.BatchToken // see openNamed
@@ -54,14 +54,16 @@ func (c *CallerState) HasToken() bool { return !c.Caller.Hash.IsZero() }
 
 // ForgetCaller drops all that is known of the caller, before Input.Token changes.
 func (c *CallerState) ForgetCaller() {
-	c.Caller, c.Auth = token.Record{}, Authorization{Evaluations: c.Auth.Evaluations}
+	c.Caller = token.Record{}
+	c.Auth = Authorization{Evaluations: c.Auth.Evaluations}
 }
 
 // CallerIsRoot reports whether the caller is a root token without inline rules, uses or a budget. The routes
 // that ask for one give keys or states with which a caller could shed such limits.
 func (c *CallerState) CallerIsRoot() bool { return c.CallerHasAllRights() && !isConfined(&c.Caller) }
 
-// CallerHasAllRights is CallerIsRoot for a route whose result is no way around uses or a budget.
+// CallerHasAllRights reports whether the caller is a root token without inline rules or other token.Limits.
+// Unlike CallerIsRoot, it accepts one with uses or a budget, for routes that cannot help it escape them.
 func (c *CallerState) CallerHasAllRights() bool {
 	return c.Caller.HasPolicy(policy.Root) && c.Caller.Limits == ""
 }

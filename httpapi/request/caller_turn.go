@@ -35,7 +35,8 @@ func (c *callerTurn) postpones(rq *Context, v fsm.ScopeView, h token.Hash, batch
 		return false
 	}
 	c.caller, c.holder = limit.ClientID(h[:16]), limit.ClientID(h[:16])
-	if c.large = isLarge(v, fsm.Target{Token: h}); c.large {
+	c.large = isLarge(v, fsm.Target{Token: h})
+	if c.large {
 		tree := v.Tokens().RootHash(h)
 		c.holder = limit.ClientID(tree[:16])
 	}
@@ -56,7 +57,8 @@ func (c *callerTurn) findTeam(rq *Context, v fsm.ScopeView, h token.Hash, batch 
 
 // view runs lookUp inside a view, and again in a turn if postpones has stopped it. rt may be nil.
 func (c *callerTurn) view(rq *Context, rt *Route, lookUp func(fsm.ScopeView)) error {
-	if rq.Scope().View(lookUp); !c.due && c.team.ID == "" {
+	rq.Scope().View(lookUp)
+	if !c.due && c.team.ID == "" {
 		return nil
 	}
 	job := limit.Job{

@@ -79,7 +79,8 @@ func (p Pacer) takeCostlyTurn() error {
 // as an ACL check. Pace lets other requests have their turns, and fails if the client has left, the
 // caller has ended, or the time is up.
 func (p Pacer) Pace() error {
-	if p.steps++; p.steps <= freeSteps {
+	p.steps++
+	if p.steps <= freeSteps {
 		return nil
 	}
 	if p.loop == nil {

@@ -36,8 +36,9 @@ func (g Gatekeeper) CountLimitRefusal() {
 // LimitRefusals returns the number of requests to this node that the limits of a token have refused.
 func (n *Node) LimitRefusals() uint64 { return n.limitRefusals.Load() }
 
-// limitsFor returns the fields Limits and Elevated of the batch token for rec. A child leaves out
-// its ceilings. It says that it has none if it would otherwise get them from the caller, its parent.
+// limitsFor returns the fields Limits and Elevated of the batch token for rec. A child does not
+// carry its ceilings, because they follow from its parent, the caller. Elevated marks a child without
+// ceilings, for which none must be derived from the parent.
 func (bt BatchTokens) limitsFor(rec *token.Record) (limits token.PackedLimits, elevated bool) {
 	rq := bt.rq
 	if rec.Orphan() || !rq.Node.SupportsVersion(fsm.DelegationVersion) {
@@ -48,7 +49,10 @@ func (bt BatchTokens) limitsFor(rec *token.Record) (limits token.PackedLimits, e
 		l.Ceilings, l.Creator = nil, ""
 		return l.Pack(), false
 	}
-	return rec.Limits, !rq.Caller.HasPolicy(policy.Root) &&
-		(rq.Auth.Decision.Sudo || !slices.Equal(rec.Policies, rq.Caller.Policies) ||
-			rq.Caller.Limits.Summary().Ceilings > 0)
+	if rq.Caller.HasPolicy(policy.Root) {
+		return rec.Limits, false
+	}
+	elevated = rq.Auth.Decision.Sudo || !slices.Equal(rec.Policies, rq.Caller.Policies) ||
+		rq.Caller.Limits.Summary().Ceilings > 0
+	return rec.Limits, elevated
 }

@@ -84,11 +84,13 @@ func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) 
 	if r.scopes != nil {
 		r.unscoped, _ = n.unscopedPolicies(v, rec)
 	}
-	if r.names, r.withheld = n.effectivePolicies(v, rec); rec.Limits == "" {
+	r.names, r.withheld = n.effectivePolicies(v, rec)
+	if rec.Limits == "" {
 		return r
 	}
 	has := rec.Limits.Summary()
-	if r.ceilings = has.Ceilings > 0 && v.EnforcesCeilings(); r.ceilings || has.RuleSets > 0 {
+	r.ceilings = has.Ceilings > 0 && v.EnforcesCeilings()
+	if r.ceilings || has.RuleSets > 0 {
 		r.limits = rec.Limits
 	}
 	if r.ceilings && has.Creator != "" {
@@ -179,13 +181,15 @@ type pendingACL struct {
 func (s ScopeReader) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
 	prefix := ""
 	all := fsm.AcrossNamespaces(v)
-	if v = all.HomeOf(rec); v.Namespace() != s.in {
+	v = all.HomeOf(rec)
+	if v.Namespace() != s.in {
 		home, below := all.Namespaces().Get(v.Namespace()), all.Namespaces().Get(s.in)
 		if home == nil || below == nil || !home.Contains(below) {
 			*values = EntityValues{}
 			return pendingACL{cached: acl.Compile(nil)}
 		}
-		if prefix = below.Path[len(home.Path):]; anyCase > 0 {
+		prefix = below.Path[len(home.Path):]
+		if anyCase > 0 {
 			anyCase += strings.Count(prefix, "/")
 		}
 	}

@@ -115,7 +115,8 @@ func (es Entities) assignNewIDs(s fsm.IdentityView, c *identity.Claim) (err erro
 	if c.NewAlias, err = identity.NewID(es.rq.Node.Rand); err != nil {
 		return err
 	}
-	if c.Entity = es.UnusedDerivedID(s, c.Mount, c.Name); c.Entity.IsZero() {
+	c.Entity = es.UnusedDerivedID(s, c.Mount, c.Name)
+	if c.Entity.IsZero() {
 		c.Entity, err = identity.NewID(es.rq.Node.Rand)
 	}
 	return err

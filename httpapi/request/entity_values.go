@@ -27,7 +27,9 @@ func entityValues(view fsm.ScopeView, rec *token.Record, withGroups bool) Entity
 	}
 	v := EntityValues{id: rec.Login.Entity, mounts: view.MountTable().Paths()}
 	if e, ok := view.Identities().OfToken(v.id); ok {
-		if v.entity, v.login = e, loginValuesOf(view, rec); withGroups {
+		v.entity = e
+		v.login = loginValuesOf(view, rec)
+		if withGroups {
 			view.WithholdGroups(&e, rec.Login.Proof)
 			v.groups = view.Identities().Groups(&e)
 		}
@@ -122,7 +124,10 @@ func (v *EntityValues) alias(s *selector.Selector) (identity.Alias, bool) {
 func (v *EntityValues) group(s *selector.Selector) *identity.Group {
 	id, _ := identity.ParseID(s.Ref)
 	i := slices.IndexFunc(v.groups, func(g *identity.Group) bool {
-		return s.Object == selector.GroupByID && g.ID == id || s.Object == selector.GroupByName && g.Name == s.Ref
+		if s.Object == selector.GroupByID {
+			return g.ID == id
+		}
+		return s.Object == selector.GroupByName && g.Name == s.Ref
 	})
 	if i < 0 {
 		return nil

@@ -68,10 +68,12 @@ func (ts Tokens) FindByID(id token.ID) (rec token.Record, ok bool, err error) {
 	rq := ts.rq
 	if !IsBatchToken(id) {
 		target := fsm.Target{Token: rq.KeyResolver().TokenHash(id)}
-		if rec, ok = ts.Find(target); !ok {
-			if ok, err = ts.adoptUnknown(id); ok {
-				rec, ok = ts.Find(target)
-			}
+		if rec, ok = ts.Find(target); ok {
+			return rec, true, nil
+		}
+		adopted, err := ts.adoptUnknown(id)
+		if adopted {
+			rec, ok = ts.Find(target)
 		}
 		return rec, ok, err
 	}

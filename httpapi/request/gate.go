@@ -177,7 +177,10 @@ func checkWrapping(a Admission) error {
 
 func checkAddress(a Admission) error {
 	cidrs := a.Token.BoundCIDRs
-	if !engine.AddressAllowed(cidrs, a.Address) || a.Via != nil && !engine.AddressAllowed(cidrs, *a.Via) {
+	if !engine.AddressAllowed(cidrs, a.Address) {
+		return apierror.ErrPermissionDenied
+	}
+	if a.Via != nil && !engine.AddressAllowed(cidrs, *a.Via) {
 		return apierror.ErrPermissionDenied
 	}
 	return nil

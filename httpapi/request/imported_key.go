@@ -46,8 +46,12 @@ func (k KeyResolver) findIssued(v fsm.ScopeView) {
 	rq := k.rq
 	named, _ := rq.Input.Data["token"].(string)
 	for _, id := range [...]token.ID{rq.Input.Token, token.ID(named)} {
-		if id != "" && MayBeImported(id) && !slices.Contains(rq.State.issued, id) && k.isIssued(v, id) {
-			rq.State.issued, rq.Auth.hash = append(slices.Clip(rq.State.issued), id), token.Hash{}
+		if id == "" || !MayBeImported(id) || slices.Contains(rq.State.issued, id) {
+			continue
+		}
+		if k.isIssued(v, id) {
+			rq.State.issued = append(slices.Clip(rq.State.issued), id)
+			rq.Auth.hash = token.Hash{} // it may be that of an imported key
 		}
 	}
 }

@@ -53,7 +53,11 @@ func (p Pacer) readsLargeToken(rt *Route) bool {
 func (p Pacer) namedToken(rt *Route, field string) string {
 	rq := p.rq
 	text, _ := rq.Input.Data[field].(string)
-	if text == "" || rt == nil || rt.Ops[rq.Op].Fields[field] == 0 || rq.EndsCredentials(rt) {
+	if text == "" || rt == nil {
+		return ""
+	}
+	declared := rt.Ops[rq.Op].Fields[field] != 0
+	if !declared || rq.EndsCredentials(rt) {
 		return ""
 	}
 	return text

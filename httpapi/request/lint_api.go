@@ -67,7 +67,10 @@ func (a *lintAPI) Mounts(prefix string) (all []acl.Mount) {
 }
 
 func (a *lintAPI) describe(mt *mount.Mount) acl.Mount {
-	if mt.Path == "" || a.visible != nil && !a.visible(mt.Path) {
+	if mt.Path == "" {
+		return acl.Mount{}
+	}
+	if a.visible != nil && !a.visible(mt.Path) {
 		return acl.Mount{}
 	}
 	described, t := acl.Mount{Path: mt.Path}, a.scope.Engines.Of(mt)
@@ -101,6 +104,12 @@ func DescribeRoutes(routes []Route) func() []acl.Route {
 // patternVariable matches a variable of a static route, or of an engine's path.
 var patternVariable = regexp.MustCompile(`\{(\w+)((?:[^{}]|\{[^{}]*\})*)\}`)
 
+// matchesSlash reports whether a variable with that expression can span several segments.
+func matchesSlash(expression string) bool {
+	matchesAll := expression == "..." || strings.Contains(expression, ".+") || strings.Contains(expression, ".*")
+	return matchesAll || strings.Contains(strings.ReplaceAll(expression, "[^/]", ""), "/")
+}
+
 // appendLintRoutes describes rt, and for a list also its path with a final slash.
 func appendLintRoutes(all []acl.Route, rt *Route) []acl.Route {
 	described := acl.Route{
@@ -113,8 +122,7 @@ func appendLintRoutes(all []acl.Route, rt *Route) []acl.Route {
 		func(variable string) string {
 			m := patternVariable.FindStringSubmatch(variable)
 			described.Variables = append(described.Variables, m[1])
-			if m[2] == "..." || strings.Contains(m[2], ".+") || strings.Contains(m[2], ".*") ||
-				strings.Contains(strings.ReplaceAll(m[2], "[^/]", ""), "/") {
+			if matchesSlash(m[2]) {
 				return "*"
 			}
 			return "+"

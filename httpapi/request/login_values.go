@@ -109,7 +109,7 @@ func (v *EntityValues) aliasPairs(a *identity.Alias, custom bool) pairs {
 	own, metadata := v.ownAlias()
 	isOwn := own != "" && own == a.Mount
 	tooDeep := l.root != nil && l.root.IsZero()
-	followsLastLogin := own == anyLogin || !l.strict && !tooDeep
+	followsLastLogin := own == anyLogin || (!l.strict && !tooDeep)
 	switch {
 	case !custom && isOwn:
 		return metadata

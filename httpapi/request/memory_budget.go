@@ -26,12 +26,20 @@ func (n *Node) MemoryRefusals() uint64 { return n.memoryRefusals.Load() }
 func (n *Node) waitForRoom(ctx context.Context, index uint64) (room bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxReclaimWait)
 	defer cancel()
-	for pending := true; pending && !room && ctx.Err() == nil && n.WaitIndex(ctx, index) == nil; {
+	pending := true
+	for pending && !room && n.reachesIndex(ctx, index) {
 		n.cluster().View(func(v fsm.ClusterView) {
-			room, pending, index = v.Memory().Level() != fsm.MemoryFull, v.FreesMemorySoon(), v.Index()+1
+			room = v.Memory().Level() != fsm.MemoryFull
+			pending = v.FreesMemorySoon()
+			index = v.Index() + 1
 		})
 	}
 	return room
+}
+
+// reachesIndex waits for the replica to apply index, and reports whether it does so before ctx ends.
+func (n *Node) reachesIndex(ctx context.Context, index uint64) bool {
+	return ctx.Err() == nil && n.WaitIndex(ctx, index) == nil
 }
 
 // WarnOfLowMemory adds a warning to a response that issues or renews a token or lease, if the
@@ -39,7 +47,8 @@ func (n *Node) waitForRoom(ctx context.Context, index uint64) (room bool) {
 // request with an idempotency key must equal its replay.
 func (r Responder) WarnOfLowMemory(rs *wire.Response) {
 	rq := r.rq
-	if rs == nil || rs.Auth == nil && rs.Lease.ID == "" || rq.Idempotency != nil {
+	hasCredential := rs != nil && (rs.Auth != nil || rs.Lease.ID != "")
+	if !hasCredential || rq.Idempotency != nil {
 		return
 	}
 	if warning := rq.Node.Memory().Warning(); warning != "" {

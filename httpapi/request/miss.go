@@ -22,8 +22,10 @@ func (u UndoRecorder) RecordMiss(refusal error) error {
 // CommitMiss logs a miss, which may be nil, if an undo could need it.
 func (u UndoRecorder) CommitMiss(miss *fsm.RecordMiss) error {
 	rq := u.rq
-	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() ||
-		miss.Target == fsm.MissedIdentity && !rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
+	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() {
+		return nil
+	}
+	if miss.Target == fsm.MissedIdentity && !rq.Node.SupportsVersion(fsm.IdentityUndoVersion) {
 		return nil
 	}
 	miss.Seen = rq.State.Version.Index
@@ -60,7 +62,8 @@ func (u UndoRecorder) MissIdentities(ids ...identity.ID) {
 			}
 		}
 	})
-	if u.miss = nil; len(missing) > 0 {
+	u.miss = nil
+	if len(missing) > 0 {
 		u.miss = &fsm.RecordMiss{Target: fsm.MissedIdentity, Path: strings.Join(missing[:min(len(missing), maxMissedIDs)], " ")}
 	}
 }

@@ -186,5 +186,9 @@ func fillLockout(l, from mount.Lockout) mount.Lockout {
 // The catalog of a namespace has only the plugins that it may run.
 func (e *Engines) WorksInNamespaces(mt *mount.Mount) bool {
 	t := e.Of(mt)
-	return t != nil && (t.MountType.InNamespaces || mt.Type == mount.PluginType || mt.Type == KVType && t.Match != nil)
+	if t == nil {
+		return false
+	}
+	isBuiltinKV := mt.Type == KVType && t.Match != nil
+	return t.MountType.InNamespaces || mt.Type == mount.PluginType || isBuiltinKV
 }

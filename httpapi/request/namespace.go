@@ -103,7 +103,8 @@ var ErrNoNamespace = apierror.New(http.StatusNotFound, "namespace not found")
 var errNamespaceIsNew = apierror.New(http.StatusServiceUnavailable,
 	"the namespace of this request was created a moment ago, and nothing was done: send the request again")
 
-// enterNamespace sets the namespace of an attempt whose caller is known.
+// enterNamespace sets the namespace of an attempt whose caller is known. That is the home of the route's
+// subject if the caller reaches it, and otherwise the namespace that the request addresses.
 func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 	rq, table := g.rq, g.rq.State.Namespaces
 	if rq.Input.Namespace == nil || (table.Len() == 0 && !rq.Input.HasUnknownAddress()) {
@@ -137,7 +138,8 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 	case rq.Input.HasUnknownAddress(), rt.reach() == OfNamedAccessor && !table.Reaches(rq.Input.Namespace.ID, home):
 		home = ""
 	}
-	if rq.Namespace = rq.Input.Namespace; table.Reaches(within, home) {
+	rq.Namespace = rq.Input.Namespace
+	if table.Reaches(within, home) {
 		rq.Namespace = table.Get(home)
 	}
 }
@@ -154,7 +156,8 @@ func (g Gatekeeper) openNamed(rt *Route) {
 func (g Gatekeeper) namespaceRefusal(rt *Route, caller *token.Record) error {
 	rq := g.rq
 	table := rq.State.Namespaces
-	if table.Len() == 0 && rq.InRoot() && (caller == nil || caller.Namespace() == namespace.Root) {
+	hasOnlyRoot := table.Len() == 0 && rq.InRoot()
+	if hasOnlyRoot && (caller == nil || caller.Namespace() == namespace.Root) {
 		return nil
 	}
 	if err := g.addressRefusal(); err != nil {
@@ -165,8 +168,12 @@ func (g Gatekeeper) namespaceRefusal(rt *Route, caller *token.Record) error {
 		return apierror.ErrPermissionDenied
 	}
 	locked := table.LockOver(n)
-	if locked == nil || locked == n && rt.reach() == AddressedDespiteLock ||
-		caller != nil && rq.removesAccess(rt) && table.IsAboveLocks(caller.Namespace(), n) {
+	switch {
+	case locked == nil:
+		return nil
+	case locked == n && rt.reach() == AddressedDespiteLock:
+		return nil
+	case caller != nil && rq.removesAccess(rt) && table.IsAboveLocks(caller.Namespace(), n):
 		return nil
 	}
 	return lockedError(locked)

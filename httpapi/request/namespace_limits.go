@@ -64,10 +64,12 @@ func (mt Meter) namespaceGainsRoom(r *fsm.Result) bool {
 	if r.FullNamespace() == "" { // before the variables that the view moves to the heap
 		return false
 	}
-	path, full, at, room := r.FullNamespace(), limitOfReason[r.Refusal.Reason], r.At, false
+	path, full := r.FullNamespace(), limitOfReason[r.Refusal.Reason]
+	at, index := r.At, r.Index
+	room, pending := false, true
 	ctx, cancel := context.WithTimeout(rq.Ctx, maxReclaimWait)
 	defer cancel()
-	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil && rq.Node.WaitIndex(ctx, index) == nil; {
+	for pending && !room && rq.Node.reachesIndex(ctx, index) {
 		rq.Scope().View(func(v fsm.ScopeView) {
 			v = fsm.AcrossNamespaces(v) // the full namespace may be an ancestor
 			table := v.Namespaces()
@@ -75,7 +77,8 @@ func (mt Meter) namespaceGainsRoom(r *fsm.Result) bool {
 				l, u := v.LimitsOf(n)
 				room = [...]bool{u.Memory < l.Memory, u.Mounts < l.Mounts, u.Tokens < l.Tokens}[full]
 			}
-			pending, index = v.Tokens().HasDead(at) || table.NextDeleted() != nil, v.Index()+1
+			pending = v.Tokens().HasDead(at) || table.NextDeleted() != nil
+			index = v.Index() + 1
 		})
 	}
 	return room
@@ -115,10 +118,13 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 		}
 	}
 	exceeded, retryAfter := rq.Node.TeamRates.Admit(rates, traffic, rq.Node.SteadyNow)
-	if p.countedForTeam = retryAfter == 0; p.countedForTeam {
+	if retryAfter == 0 {
+		p.countedForTeam = true
 		return nil
 	}
-	rq.Outcome.RateLimited, rq.Auth.Decision.Allowed, p.overTeamRate = true, false, true
+	p.overTeamRate = true
+	rq.Outcome.RateLimited = true
+	rq.Auth.Decision.Allowed = false
 	return rq.Node.overLimit(RateLimit, retryAfter, fmt.Sprintf("the namespace %q has reached its limit of %d requests "+
 		"per second at this node: send fewer, or ask the administrator of its parent for a higher rate",
 		rq.Names().PathOf(exceeded.ID), exceeded.Rate))

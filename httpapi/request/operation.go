@@ -167,8 +167,8 @@ func SchemaDefaults(s *engine.Schema) func(rq *Context) map[string]any {
 		defaults := map[string]any{}
 		for _, g := range s.GroupsOf(rq.Fields.Text(s.Selector)) {
 			for _, f := range g.Fields {
-				if g.Parent == "" &&
-					(f.Kind == engine.Integer || f.Kind == engine.Boolean || f.Kind == engine.Seconds) {
+				isNumberOrFlag := f.Kind == engine.Integer || f.Kind == engine.Boolean || f.Kind == engine.Seconds
+				if g.Parent == "" && isNumberOrFlag {
 					defaults[f.Name] = cmp.Or(f.Default, "0")
 				}
 			}

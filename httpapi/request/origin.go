@@ -19,7 +19,8 @@ func (rq *Context) Origins() Origins { return Origins{rq} }
 // noteCaller reads the trail of a live caller if the request needs it after its effect, which may end that token.
 func (o Origins) noteCaller(v fsm.ScopeView, caller *token.Record, batchParent token.Accessor) {
 	rq := o.rq
-	if rq.Auth.trail = nil; rq.Input.WrapTTL > 0 || rq.IsAudited() {
+	rq.Auth.trail = nil
+	if rq.Input.WrapTTL > 0 || rq.IsAudited() {
 		rq.Auth.trail = v.Tokens().Shorten(fsm.AcrossNamespaces(v).Tokens().TrailOf(caller, batchParent))
 	}
 }
@@ -56,9 +57,12 @@ func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
 	if !rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return nil, nil
 	}
-	// The record of a token that has ended meanwhile need not tell its whole trail.
 	makers := o.Caller()
-	if makers == nil || !makers.IsComplete() && !o.callerLives() {
+	if makers == nil {
+		return nil, apierror.ErrPermissionDenied
+	}
+	// The record of a token that has ended meanwhile need not tell its whole trail.
+	if !makers.IsComplete() && !o.callerLives() {
 		return nil, apierror.ErrPermissionDenied
 	}
 	return makers, o.Admit(makers.Then(token.NewStep(kind, 0, rq.State.Now, rq.Key(rq.Path))))

@@ -80,7 +80,8 @@ func (o Outbound) contextFor(class remote.Class) (context.Context, context.Cance
 func (o Outbound) HasLostMuchOf(ttl time.Duration, start token.Instant) (lost bool) {
 	rq := o.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
-		if lost = v.Now(rq.Node.LocalInstant()).Sub(start) > max(ttl/10, time.Second); lost {
+		lost = v.Now(rq.Node.LocalInstant()).Sub(start) > max(ttl/10, time.Second)
+		if lost {
 			rq.ReadClock(v)
 		}
 	})

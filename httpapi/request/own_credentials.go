@@ -72,15 +72,18 @@ func hasOwner(c *token.Record) bool {
 
 // isConfined reports whether a token has a limit that sudo does not lift.
 func isConfined(c *token.Record) bool {
-	return c.Limits.Narrowed() || c.Budget != 0 || c.UseLimited() || c.Constraints != ""
+	isMetered := c.Budget != 0 || c.UseLimited()
+	return c.Limits.Narrowed() || isMetered || c.Constraints != ""
 }
 
 // callerIsLimited also counts the rights of creators, and the addresses of a role, which children inherit.
 // The addresses of a login are no limit of its children.
 func (o Origins) callerIsLimited() bool {
 	c := &o.rq.Caller
-	return isConfined(c) || c.Limits != "" ||
-		len(c.BoundCIDRs) > 0 && (c.Role != "" || mayComeFromRole(o.Caller()))
+	if isConfined(c) || c.Limits != "" {
+		return true
+	}
+	return len(c.BoundCIDRs) > 0 && (c.Role != "" || mayComeFromRole(o.Caller()))
 }
 
 // mayComeFromRole reports whether a token role may have issued a token of a trail since its last login.
@@ -112,7 +115,9 @@ func (o Origins) callerComesFrom(target func(fsm.IdentityView) (identity.Entity,
 		owner, exists := target(v.Identities())
 		for id := range strings.FieldsSeq(l.Entity + " " + l.Creators + " " + l.Issuers) {
 			e, _ := v.Identities().OfToken(id)
-			found = found || exists && e.ID == owner.ID
+			if exists && e.ID == owner.ID {
+				found = true
+			}
 		}
 	})
 	return found

@@ -25,8 +25,9 @@ func (rq *Context) Holder() fsm.OwnScope {
 	h := fsm.OwnScope{Token: rq.Caller.Hash}
 	if rq.Caller.FromLogin() && rq.Caller.Login.Entity != "" && isOnlyBoundLogin(&rq.Caller) {
 		rules := rq.Scope().TokenACL(&rq.Caller, 0)
-		h.Entity = rules.Allowed(acl.Request{Op: acl.Read, Path: ownEntityPath}).Allowed &&
-			(rules.Names(ownEntityPath) || rq.Node.isSignIn(&rq.Caller) || !rq.Node.Enforces(fsm.SwitchMachines))
+		if rules.Allowed(acl.Request{Op: acl.Read, Path: ownEntityPath}).Allowed {
+			h.Entity = rules.Names(ownEntityPath) || rq.Node.isSignIn(&rq.Caller) || !rq.Node.Enforces(fsm.SwitchMachines)
+		}
 	}
 	return h
 }

@@ -49,7 +49,8 @@ func raiseTo(latest *atomic.Pointer[ownWrite], index uint64) {
 // except for frequent ones before a frequent one. If the replica is stuck, the request continues without them.
 func (rq *Context) AwaitOwnWrites(frequent bool) {
 	w := rq.Node.ownWrites.rare.Load()
-	if rq.rareWrite = !frequent; rq.rareWrite {
+	rq.rareWrite = !frequent
+	if rq.rareWrite {
 		w = rq.Node.ownWrites.all.Load()
 	}
 	if w == nil || time.Since(w.answered) >= ownWritePatience {

@@ -22,9 +22,9 @@ func (d *decoder) Decoding() *acl.Decoding {
 	if !ok && d.rq.Op == acl.Create {
 		op = d.route.Ops[acl.Update]
 	}
+	updatesExisting := d.rq.Op == acl.Update && d.route.Exists != nil
 	d.result = &acl.Decoding{
-		Fields: op.Fields, Captured: d.rq.pathVariables(),
-		Overwrites: d.rq.Op == acl.Patch || d.rq.Op == acl.Update && d.route.Exists != nil,
+		Fields: op.Fields, Captured: d.rq.pathVariables(), Overwrites: d.rq.Op == acl.Patch || updatesExisting,
 	}
 	if op.Defaults == nil && op.Fields["dry_run"] != 0 {
 		op.Defaults = func(*Context) map[string]any { return map[string]any{"dry_run": false} }

@@ -112,8 +112,10 @@ func (mt Meter) budgetGainsRoom(r *fsm.Result) bool {
 	if r.Refusal == nil { // before the variables that the view moves to the heap
 		return false
 	}
-	rq, at, room := mt.rq, r.At, false
-	id, hasRoom := rq.Caller.Budget, func(c budget.Chain) bool { return c.Full() == nil }
+	rq, at := mt.rq, r.At
+	room := false
+	id := rq.Caller.Budget
+	hasRoom := func(c budget.Chain) bool { return c.Full() == nil }
 	switch {
 	case r.Refusal.Reason == refusal.CustomerHasKeys:
 		id = token.ParseBudgetID(r.Refusal.Args[1])
@@ -125,11 +127,12 @@ func (mt Meter) budgetGainsRoom(r *fsm.Result) bool {
 	}
 	ctx, cancel := context.WithTimeout(rq.Ctx, maxReclaimWait)
 	defer cancel()
-	for index, pending := r.Index, true; pending && !room && ctx.Err() == nil &&
-		rq.Node.WaitIndex(ctx, index) == nil; {
+	index, pending := r.Index, true
+	for pending && !room && rq.Node.reachesIndex(ctx, index) {
 		rq.Scope().View(func(v fsm.ScopeView) {
 			room = hasRoom(fsm.AcrossNamespaces(v).TokenBudgets().Chain(id, 0))
-			pending, index = v.Tokens().HasDead(at), v.Index()+1
+			pending = v.Tokens().HasDead(at)
+			index = v.Index() + 1
 		})
 	}
 	return room
@@ -139,7 +142,9 @@ func (mt Meter) budgetGainsRoom(r *fsm.Result) bool {
 func (mt Meter) OwesCharge(failed bool) bool {
 	rq := mt.rq
 	switch gate := rq.Auth.RefusedBy; {
-	case rq.Outcome.Decided || rq.Outcome.Free || rq.Outcome.OverTokenBudget || !mt.IsCharged():
+	case rq.Outcome.Decided: // its command has paid
+		return false
+	case rq.Outcome.Free, rq.Outcome.OverTokenBudget, !mt.IsCharged():
 		return false
 	case gate != NoGate && !gates[gate].charged:
 		return false

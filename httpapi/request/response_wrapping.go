@@ -130,7 +130,8 @@ func (w Wrapper) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration) (
 // attachTo attaches the pending wrapped response, if any, to c and returns both.
 func (w Wrapper) attachTo(c fsm.Command) (fsm.Command, *wrappedResponse, error) {
 	p := w.pending
-	if w.pending = nil; p == nil {
+	w.pending = nil
+	if p == nil {
 		return c, nil, nil
 	}
 	return &p.command, p, p.command.Around(c)
@@ -190,7 +191,8 @@ func (w Wrapper) WrapIfRequested(rs *wire.Response, err error) (*wire.Response, 
 	if err != nil {
 		return nil, w.failure(err)
 	}
-	rq.Outcome.Index, p.info.CreationTime = r.Index, rq.Clock().Time(r.At)
+	rq.Outcome.Index = r.Index
+	p.info.CreationTime = rq.Clock().Time(r.At)
 	return rs, nil
 }
 

@@ -119,7 +119,8 @@ func (rt *Route) ChargesFirst(op acl.Operation) bool {
 		return false
 	}
 	o, ok := rt.Ops[op]
-	return ok && !o.Write && !o.ChargeAfterRun && !o.Free
+	isRead := ok && !o.Write
+	return isRead && !o.ChargeAfterRun && !o.Free
 }
 
 // Resolve finds the operation for rq, decodes rq.Fields, and gives rq the scope that the route declares.

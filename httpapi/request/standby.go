@@ -27,8 +27,10 @@ func (g Gatekeeper) CallerIsEmergencyRoot() bool {
 // ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked or locked it.
 func (g Gatekeeper) ConfirmRoot() error {
 	rq := g.rq
-	if rq.Node.IsPrimary() || g.CallerIsEmergencyRoot() ||
-		rq.Caller.Path != fsm.EmergencyRootPath && rq.Node.IsSiteRoot(&rq.Caller) {
+	if rq.Node.IsPrimary() || g.CallerIsEmergencyRoot() {
+		return nil
+	}
+	if rq.Caller.Path != fsm.EmergencyRootPath && rq.Node.IsSiteRoot(&rq.Caller) {
 		return nil
 	}
 	if err := rq.CatchUpStandby(rq.Caller.Hash); err != nil {

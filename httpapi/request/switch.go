@@ -57,6 +57,10 @@ func (s Switch) Set(rq *Context) (*wire.Response, error) {
 
 // refusedAtOwnPath reports whether a rule of the caller covers OwnPath without admitting the request there.
 func (s Switch) refusedAtOwnPath(rq *Context) bool {
-	rules, r := rq.Scope().TokenACL(&rq.Caller, 0), acl.Request{Op: acl.Update, Path: s.OwnPath, Data: rq.Input.Data}
-	return rules.Withholds(r, true) || rules.Covers(r) && !rules.Allowed(r).Sudo
+	rules := rq.Scope().TokenACL(&rq.Caller, 0)
+	r := acl.Request{Op: acl.Update, Path: s.OwnPath, Data: rq.Input.Data}
+	if rules.Withholds(r, true) {
+		return true
+	}
+	return rules.Covers(r) && !rules.Allowed(r).Sudo
 }

@@ -81,7 +81,8 @@ var namespaceFilterFeature = Feature{Name: "a condition on the namespace", Since
 // A misspelled path would select nothing, and its negation everything.
 func (s Selection) CheckNamespaces(f *filter.Filter) error {
 	rq := s.rq
-	if f.SkipsNamespaces() && rq.Op == acl.Update && rq.InRoot() && rq.State.Namespaces.Len() > 0 {
+	writesInRoot := rq.Op == acl.Update && rq.InRoot()
+	if f.SkipsNamespaces() && writesInRoot && rq.State.Namespaces.Len() > 0 {
 		rq.Warn(`names in a filter are those of the root namespace; for others, add a condition such as: and within == "red"`)
 	}
 	if !f.ReadsNamespace() {

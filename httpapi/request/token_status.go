@@ -43,7 +43,8 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		case isCaller && t.turn.postpones(rq, v, t.Record.Hash, batch):
 			return
 		case batch != nil:
-			t.Record, t.alive = v.BatchRecord(batch, t.Record.Hash), rq.Clock().batchAlive(v, batch)
+			t.Record = v.BatchRecord(batch, t.Record.Hash)
+			t.alive = rq.Clock().batchAlive(v, batch)
 			t.BatchParent = batch.Parent
 		case id != "":
 			t.Record, t.alive = v.Lookup(t.Record.Hash, now)
@@ -56,15 +57,17 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 			rq.Origins().noteCaller(v, &t.Record, t.BatchParent)
 		}
 		if t.alive {
-			rq.Memory().lacksMemoryForToken(v, &t.Record)
+			rq.Memory().lacksMemoryForToken(v, &t.Record) // notes what awaitGroupMemory must reserve
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	if reserved, err := rq.Memory().awaitGroupMemory(); err != nil {
+	reserved, err := rq.Memory().awaitGroupMemory()
+	if err != nil {
 		return nil, err
-	} else if reserved {
+	}
+	if reserved {
 		rq.Scope().View(rq.ReadClock)
 		return ts.Inspect(id, accessor) // the token may have ended meanwhile
 	}

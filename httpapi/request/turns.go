@@ -142,7 +142,8 @@ func (p Pacer) waitFor(ctx context.Context, turn *limit.Turn) error {
 	case part != nil && turn.WasContended():
 		ctx, cancel := context.WithTimeout(ctx, maxPartWait)
 		defer cancel()
-		if p.overTeamRate = !turn.Wait(ctx); p.overTeamRate {
+		p.overTeamRate = !turn.Wait(ctx)
+		if p.overTeamRate {
 			return part.RefuseToWait()
 		}
 	case part == nil && !p.lingers:
@@ -175,7 +176,8 @@ func (p Pacer) ResumeTurn() {
 	}
 }
 
-// EndTurn ends the brief turn of the request, if it has one. It precedes a wait that is no phase.
+// EndTurn ends the brief turn of the request, if it has one. A wait that package phase measures ends
+// the turn by itself; any other wait must follow this call.
 func (p Pacer) EndTurn() {
 	if p.brief != nil {
 		p.brief.End()

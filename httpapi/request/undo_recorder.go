@@ -44,13 +44,20 @@ func (u UndoRecorder) Offer() wire.UndoState { return u.offer }
 func (u UndoRecorder) decideOffer(c fsm.Command, d destruction, r *fsm.Result) {
 	rq := u.rq
 	named, _ := c.(*fsm.ForRequest)
-	if d.subject == fsm.EndsTokens && r.Code == 0 && rq.HasToken() && named != nil && named.Note != nil {
+	inJournal := named != nil && named.Note != nil
+	revokes := d.subject == fsm.EndsTokens
+	switch {
+	case d.subject == 0, r.Code != 0:
+		return
+	case !rq.HasToken(): // a stranger must not learn whether a reported key was alive
+		return
+	}
+	if revokes && inJournal {
 		u.archivedRevocation = true
 	}
 	switch {
-	case d.subject == 0, r.Code != 0, d.subject == fsm.EndsTokens && r.Count == 0:
-	case !rq.HasToken(): // a stranger must not learn whether a reported key was alive
-	case named != nil && named.Note != nil:
+	case revokes && r.Count == 0:
+	case inJournal:
 		u.offer = UndoStateOf(d.subject)
 	case d.subject != fsm.EndsCaller && d.subject != fsm.EndsRuleVersion && !rq.Node.Archives():
 		u.offer = wire.UndoNoArchive
@@ -67,8 +74,8 @@ func (u UndoRecorder) OfferAgain() {
 	}
 }
 
-// maxNotedText bounds the work of masking. The journal keeps so much less that it never shows a token which
-// this bound has cut.
+// maxNotedText bounds the work of masking. A token that this bound cuts is not masked, but the journal
+// keeps only a much shorter start of the text.
 const maxNotedText = 4 << 10
 
 // journalNote describes a destructive request for the journal, without the tokens in its texts.

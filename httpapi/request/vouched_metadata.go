@@ -158,7 +158,12 @@ func (p Profile) Overrides(meta map[string]string) (keys []string) {
 	}
 	taken := sync.OnceValue(func() map[string]bool { return foldedKeys(p.Meta) })
 	for key, value := range meta {
-		if inherited, ok := p.Meta[key]; ok && inherited != value || !ok && taken()[foldKey(key)] {
+		inherited, sameSpelling := p.Meta[key]
+		overridden := inherited != value
+		if !sameSpelling {
+			overridden = taken()[foldKey(key)]
+		}
+		if overridden {
 			keys = append(keys, key)
 		}
 	}

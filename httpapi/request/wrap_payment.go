@@ -16,7 +16,8 @@ func (w Wrapper) WrapsResponse() bool { return w.rq.Input.WrapTTL > 0 && !w.with
 // for wrapping. Its response is then withheld, because it can neither be wrapped nor sent in clear.
 func (w Wrapper) decideWithholding(rt *Route) {
 	rq := w.rq
-	if w.withheld = false; !rq.EndsCredentials(rt) {
+	w.withheld = false
+	if !rq.EndsCredentials(rt) {
 		return
 	}
 	var quota string
@@ -25,7 +26,11 @@ func (w Wrapper) decideWithholding(rt *Route) {
 	}
 	budgets := rq.Auth.Status.Budgets
 	full := budgets.Full() != nil && rq.Node.SupportsVersion(fsm.CreatorVersion) // a wrapping token needs a place
-	w.withheld = quota != "" || full || !w.paid && budgets.Short(1) != nil
+	if quota != "" || full {
+		w.withheld = true
+		return
+	}
+	w.withheld = !w.paid && budgets.Short(1) != nil
 }
 
 // withheldResponse takes the place of a response that cannot be wrapped.
@@ -40,7 +45,8 @@ func withheldResponse() *wire.Response {
 // wrapped. Paying afterwards would fail if the command revokes the caller.
 func (w Wrapper) pay(c fsm.Command) error {
 	rq := w.rq
-	if !w.WrapsResponse() || w.paid || !rq.Meter().CountsRequests() || fsm.CostOf(c) > 0 {
+	owes := w.WrapsResponse() && !w.paid && rq.Meter().CountsRequests()
+	if !owes || fsm.CostOf(c) > 0 {
 		return nil
 	}
 	if _, pays := c.(*fsm.SpendBudget); pays {

@@ -126,7 +126,9 @@ func (im *keyImport) draftTemplate() error {
 	_, maxTTL := ro.ttls(rq)
 	longest, _ := fsm.TTLRules{TTL: fsm.MaxLife, Period: d.period, ExplicitMax: d.explicitMax, Max: maxTTL}.Bounded().
 		Resolve(rq.State.Now)
-	if im.template, im.longest = d, longest.TTL; rq.Fields.Text("ttl") == "" {
+	im.template = d
+	im.longest = longest.TTL
+	if rq.Fields.Text("ttl") == "" {
 		d.rec.TTL = longest.TTL
 	}
 	d.addPolicyWarnings(d.missingPolicies())
@@ -155,11 +157,13 @@ func (im *keyImport) readKeys() error {
 			continue
 		}
 		seen[key.Hash] = true
-		if size += len(key.DisplayName) + len(key.FullName) + pairsSize(key.Meta); size > maxImportBytes {
+		size += len(key.DisplayName) + len(key.FullName) + pairsSize(key.Meta)
+		if size > maxImportBytes {
 			return apierror.BadRequest("field keys: the names and metadata have more than %d bytes: "+
 				"send fewer keys at once", maxImportBytes)
 		}
-		if im.results[i] = im.preview(&key); im.results[i].Status == wire.ImportNew {
+		im.results[i] = im.preview(&key)
+		if im.results[i].Status == wire.ImportNew {
 			im.keys, im.rows = append(im.keys, key), append(im.rows, i)
 		}
 	}

@@ -45,7 +45,8 @@ func (im *keyImport) authorizeCreation() error {
 	r.Unknown = func(string) bool { return true } // each key has fields of its own
 	im.rules = rq.Scope().TokenACL(&rq.Caller, 0)
 	decision := im.rules.Allowed(r)
-	switch rq.Auth.Decision.Sudo = decision.Sudo && decision.Allowed; {
+	rq.Auth.Decision.Sudo = decision.Sudo && decision.Allowed
+	switch {
 	case decision.Allowed:
 	case !im.strict && rq.Caller.Limits.Summary().RuleSets == 0 &&
 		rq.Node.TokenPolicies(&rq.Caller).Explain(0, r).Reason == acl.NoRule:

@@ -159,7 +159,7 @@ func checkImportedValue(key string) error {
 	switch {
 	case len(key) < minImportedKey || len(key) > request.MaxNameBytes:
 		return fmt.Errorf("the key has %d characters: want %d to %d", len(key), minImportedKey, request.MaxNameBytes)
-	case alphabet < minKeyAlphabet || key[0] == '#' || strings.Contains(key, "***") || strings.Contains(key, "..."):
+	case alphabet < minKeyAlphabet, key[0] == '#', strings.Contains(key, "***"), strings.Contains(key, "..."):
 		return errors.New("the key looks like a placeholder, a comment or a masked key")
 	case wire.IsMangledNumber(key):
 		return errors.New("the key looks like a number that a spreadsheet has rounded: export it again, " +

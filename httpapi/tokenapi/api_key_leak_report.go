@@ -34,7 +34,8 @@ func reportLeak(rq *request.Context) (*wire.Response, error) {
 		}
 	}
 	_, err := rq.Propose(&fsm.RevokeKey{Key: found.Key, Leaked: true, Lineage: found.Lineage})
-	if rq.Outcome.Index = 0; err == nil && accepted { // the header with the index would reveal the write
+	rq.Outcome.Index = 0 // the header with the index would reveal the write
+	if err == nil && accepted {
 		rq.Node.KeyCounts.LeaksAccepted.Add(1)
 	}
 	return nil, err

@@ -58,8 +58,9 @@ var (
 // rotateSelf refuses to reissue the key that another caller has received. The successor would have
 // no lineage, because the previous key occupies it.
 func rotateSelf(rq *request.Context) (*wire.Response, error) {
-	if last := rq.Auth.Status.Rotation; rq.Fields.Boolean("reissue") && last.Overlaps(rq.State.Now) && !last.BySelf &&
-		!rq.KeyResolver().CallerUsesPrevious() {
+	last := rq.Auth.Status.Rotation
+	reissuesForeignRotation := rq.Fields.Boolean("reissue") && last.Overlaps(rq.State.Now) && !last.BySelf
+	if reissuesForeignRotation && !rq.KeyResolver().CallerUsesPrevious() {
 		return nil, apierror.BadRequest("this key is not lost: to replace it during the overlap, send the overlap 0, " +
 			"which ends both keys")
 	}
@@ -167,7 +168,8 @@ func overlapEnd(rq *request.Context) (token.Instant, error) {
 
 // showRotation describes the token as it is after c.
 func showRotation(rq *request.Context, id token.ID, rec token.Record, c *fsm.RotateToken) *wire.Response {
-	if rec.NumUses = rec.UsesLeft; rec.UseLimited() && rec.Hash == rq.Caller.Hash {
+	rec.NumUses = rec.UsesLeft
+	if rec.UseLimited() && rec.Hash == rq.Caller.Hash {
 		rec.NumUses--
 	}
 	end := c.OverlapEnd

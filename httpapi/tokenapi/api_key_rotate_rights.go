@@ -36,8 +36,8 @@ func checkTakeover(rq *request.Context, target *token.Record, anyTree bool) erro
 			request.RotatesSelf)
 	}
 	rq.Scope().View(func(v fsm.ScopeView) {
-		t.descendant, t.status = v.Tokens().HasAncestor(target.Hash, rq.Caller.Accessor), v.Tokens().Status(target.Hash,
-			rq.State.Now)
+		t.descendant = v.Tokens().HasAncestor(target.Hash, rq.Caller.Accessor)
+		t.status = v.Tokens().Status(target.Hash, rq.State.Now)
 	})
 	if !t.descendant && !anyTree {
 		return apierror.New(http.StatusForbidden,
@@ -107,13 +107,17 @@ func (t *takeover) obstacleOfRole() string {
 		fields["entity_alias"] = alias
 	}
 	usual, _ := ro.policies(rq, nil, rq.Caller.Policies, !ro.TokenNoDefaultPolicy)
-	switch decision := t.decide(path, fields, usual); {
+	decision := t.decide(path, fields, usual)
+	// Without lists in the role and without sudo, a new token derives its rights from the caller.
+	derivesRights := !ro.restricts() && !decision.Sudo
+	hasCallersEntity := inherited && target.Login.Entity != ""
+	switch {
 	case !decision.Allowed:
 		return notAllowedAt + path
 	case ro.restricts() && !ro.allows(rq, target.Policies, rq.Caller.Policies),
-		!ro.restricts() && !decision.Sudo && !t.callerHasPolicies():
+		derivesRights && !t.callerHasPolicies():
 		return fmt.Sprintf("the role %q does not give you its policies", ro.Name)
-	case inherited && target.Login.Entity != "" && ro.IssuesCustomerKeys() && rq.Node.Enforces(fsm.SwitchAPIKeys):
+	case hasCallersEntity && ro.IssuesCustomerKeys() && rq.Node.Enforces(fsm.SwitchAPIKeys):
 		return fmt.Sprintf("it has your entity, which the role %q now keeps from its keys: create a new one", ro.Name)
 	case t.exceeds(ro):
 		return fmt.Sprintf("the role %q now limits addresses, uses, renewals, the type or the budget, "+
@@ -124,7 +128,7 @@ func (t *takeover) obstacleOfRole() string {
 		return periodNeedsSudo
 	case !inherited && (!ro.allowsAlias(alias) || target.Login.Proof.Unpack().ProvesLogin()):
 		return ofAnotherEntity
-	case !ro.restricts() && !decision.Sudo && inherited && t.escapesCeilings():
+	case derivesRights && inherited && t.escapesCeilings():
 		return outsideOfCeilings
 	}
 	return ""
@@ -133,15 +137,27 @@ func (t *takeover) obstacleOfRole() string {
 // exceeds reports whether the target has more than the role now gives to a new token.
 func (t *takeover) exceeds(ro *tokenRole) bool {
 	target, budgets := t.target, t.status.Budgets
-	return len(ro.cidrs()) > 0 && !boundWithin(target.BoundCIDRs, ro.cidrs()) ||
-		ro.TokenNumUses > 0 && (!target.UseLimited() || target.UsesLeft > ro.TokenNumUses) ||
-		!budgets.Within(ro.Budget) || ro.KeyPlan != "" && budgets.Customer() == nil ||
-		target.Renewable && !ro.Renewable || ro.TokenType == "batch"
+	switch {
+	case len(ro.cidrs()) > 0 && !boundWithin(target.BoundCIDRs, ro.cidrs()):
+		return true
+	case ro.TokenNumUses > 0 && (!target.UseLimited() || target.UsesLeft > ro.TokenNumUses):
+		return true
+	case !budgets.Within(ro.Budget):
+		return true
+	case ro.KeyPlan != "" && budgets.Customer() == nil:
+		return true
+	case target.Renewable && !ro.Renewable:
+		return true
+	}
+	return ro.TokenType == "batch"
 }
 
 // boundWithin reports whether a token with the addresses inner works only at the addresses outer.
 func boundWithin(inner, outer []string) bool {
-	return len(outer) == 0 || len(inner) > 0 && engine.CIDRsWithin(inner, outer)
+	if len(outer) == 0 {
+		return true
+	}
+	return len(inner) > 0 && engine.CIDRsWithin(inner, outer)
 }
 
 // outlives reports whether the target ends later than a new token of the role can. ro may be nil.
@@ -209,8 +225,10 @@ func (t *takeover) hasIdentityOfCaller() bool {
 			return false
 		}
 	}
-	return known && own.DisplayName == its.DisplayName &&
-		(target.Orphan() || boundWithin(target.BoundCIDRs, caller.BoundCIDRs))
+	if !known || own.DisplayName != its.DisplayName {
+		return false
+	}
+	return target.Orphan() || boundWithin(target.BoundCIDRs, caller.BoundCIDRs)
 }
 
 // countsForCaller reports whether the target stops with each entity of the caller.
@@ -251,8 +269,8 @@ func (t *takeover) callerHasPolicies() bool {
 func (t *takeover) inheritsEntity(path string) bool {
 	caller := &t.rq.Caller
 	its := &t.target.Login
-	return its.Entity == caller.Login.Entity && its.Proof == caller.Login.Proof &&
-		(t.descendant || t.rq.Scope().HasSudo(caller, path))
+	sameLogin := its.Entity == caller.Login.Entity && its.Proof == caller.Login.Proof
+	return sameLogin && (t.descendant || t.rq.Scope().HasSudo(caller, path))
 }
 
 // tokenAliasOf returns the name of an entity at the token store, "" if it has none.
@@ -299,7 +317,7 @@ func (t *takeover) settings(policies any) map[string]any {
 	ro, _ := findRole(t.rq, target.Role)
 	judgesDefaults := t.rq.Node.Enforces(fsm.SwitchParameterDefaults)
 	set := func(name string, value any, chosen bool) {
-		if judgesDefaults || chosen && target.Role == "" {
+		if judgesDefaults || (chosen && target.Role == "") {
 			values[name] = value
 		}
 	}

@@ -27,7 +27,8 @@ func (d *tokenDraft) setBatchType() error {
 	}{
 		{"explicit_max_ttl", func() (bool, error) { return isNonZeroDuration(rq, "explicit_max_ttl") }},
 		{"num_uses", func() (bool, error) {
-			return rq.Fields.Integer("num_uses") != 0 || d.role != nil && d.role.TokenNumUses != 0, nil
+			byRole := d.role != nil && d.role.TokenNumUses != 0
+			return rq.Fields.Integer("num_uses") != 0 || byRole, nil
 		}},
 		{"period", func() (bool, error) { return isNonZeroDuration(rq, "period") }},
 		{"id", func() (bool, error) { return rq.Fields.Text("id") != "", nil }},
@@ -71,7 +72,9 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 		return nil, err
 	}
 	rq.BatchTokens().CapTTL(rec)
-	rec.Renewable, rec.Created, rec.ExplicitMax, rec.Period = false, rq.State.Now, 0, 0
+	rec.Created = rq.State.Now
+	rec.Renewable = false
+	rec.ExplicitMax, rec.Period = 0, 0
 	var parent token.Accessor
 	if !rec.Orphan() {
 		parent = rq.Caller.Accessor
@@ -80,7 +83,8 @@ func (d *tokenDraft) issueBatch() (*wire.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if rec.Orphan() || len(makers) > 1 || rq.Origins().Clients() != nil { // a parent tells only its first line
+	// A child's origin follows from its parent, unless it has several lines or the clients of an exchange.
+	if rec.Orphan() || len(makers) > 1 || rq.Origins().Clients() != nil {
 		rec.Login.Origin = rq.Origins().WithClients(makers)
 	}
 	id, err := rq.BatchTokens().Seal(rec, parent, rq.State.Version)

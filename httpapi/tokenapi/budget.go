@@ -257,7 +257,8 @@ func (d *tokenDraft) chooseBudgets() error {
 	if d.rec.Type != token.Batch {
 		return nil // Apply sets the budget
 	}
-	switch d.rec.Budget = rq.Caller.Budget; {
+	d.rec.Budget = rq.Caller.Budget
+	switch {
 	case len(d.budgets) > 0:
 		return apierror.BadRequest("batch tokens cannot have a budget of their own: create a service token, " +
 			"whose batch tokens share its budget")

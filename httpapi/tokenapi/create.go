@@ -105,7 +105,8 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	rs, err := d.store()
 	if e, refused := errors.AsType[*fsm.Error](err); refused && e.Code == fsm.Forbidden {
 		// The caller may work although an incident covers its new tokens, so "invalid token" would mislead.
-		err = cmp.Or(rq.Origins().Admit(rq.Origins().Caller().Then(token.NewStep(token.TokenStep, 0, rq.State.Now, d.rec.Path))), err)
+		trail := rq.Origins().Caller().Then(token.NewStep(token.TokenStep, 0, rq.State.Now, d.rec.Path))
+		err = cmp.Or(rq.Origins().Admit(trail), err)
 	}
 	return rs, err
 }
@@ -133,7 +134,8 @@ func (d *tokenDraft) command() *fsm.CreateToken {
 	c := &fsm.CreateToken{
 		Caller: d.rq.CommandCaller(), Token: d.rec, Elevated: d.elevated, Budgets: d.budgets, Customer: d.customer,
 	}
-	c.Token.Constraints, c.Token.Login.Origin = d.asked.Pack(), d.rq.Origins().Clients().Pack()
+	c.Token.Constraints = d.asked.Pack()
+	c.Token.Login.Origin = d.rq.Origins().Clients().Pack()
 	return c
 }
 
@@ -176,8 +178,8 @@ func showToken(rq *request.Context, id token.ID, r *fsm.Result) *wire.Response {
 // isBelowCreator reports whether the token belongs to a namespace below that of its creator.
 func (d *tokenDraft) isBelowCreator() bool { return d.rq.Caller.Namespace() != d.rq.Namespace.ID }
 
-// checkNamespace refuses what only the root namespace, or the creator's own, allows. A chosen ID would tell
-// whether another namespace has a token with it.
+// checkNamespace checks that the creator may make a token in a namespace below its own. It refuses a chosen
+// ID outside of the root namespace, because a conflict would reveal a token of another namespace.
 func (d *tokenDraft) checkNamespace() error {
 	rq := d.rq
 	if d.isBelowCreator() {
@@ -221,7 +223,8 @@ func (d *tokenDraft) checkKind() error {
 	case d.role == nil:
 		return apierror.BadRequest("'entity_alias' is only allowed in combination with token role")
 	}
-	budget, allowed := engine.MatchBudget{Unlimited: rq.InRoot()}, d.role.AllowedEntityAliases
+	allowed := d.role.AllowedEntityAliases
+	budget := engine.MatchBudget{Unlimited: rq.InRoot()}
 	if err := budget.Spend("allowed_entity_aliases", allowed, []string{alias}); err != nil {
 		return err
 	}
@@ -343,7 +346,8 @@ func (d *tokenDraft) applyNames() error {
 	}
 	name := withoutLiveToken(rq, rq.Fields.Text("display_name"))
 	rec.DisplayName, rec.FullName = displayNameOf(name), fullNameOf(rq, name)
-	if d.id = token.ID(rq.Fields.Text("id")); d.id != "" && !rq.Auth.Decision.Sudo {
+	d.id = token.ID(rq.Fields.Text("id"))
+	if d.id != "" && !rq.Auth.Decision.Sudo {
 		return apierror.BadRequest("root or sudo privileges required to specify token id")
 	}
 	return nil
@@ -356,7 +360,8 @@ func (d *tokenDraft) chooseParent() error {
 	orphan := d.orphan
 	switch {
 	case d.role != nil:
-		orphan, rec.BoundCIDRs = d.role.Orphan, d.role.cidrs()
+		orphan = d.role.Orphan
+		rec.BoundCIDRs = d.role.cidrs()
 	case rq.Fields.Boolean("no_parent"):
 		if !rq.Auth.Decision.Sudo {
 			return apierror.BadRequest("root or sudo privileges required to create orphan token")

@@ -24,8 +24,8 @@ func (d *tokenDraft) constrain() (err error) {
 		return err
 	}
 	if rq.Fields.Has("audience") {
-		if d.asked.Audience = rq.Fields.Strings("audience"); len(d.asked.Audience) == 0 ||
-			len(d.asked.Audience) > token.MaxAudience {
+		d.asked.Audience = rq.Fields.Strings("audience")
+		if len(d.asked.Audience) == 0 || len(d.asked.Audience) > token.MaxAudience {
 			return apierror.BadRequest("field audience: want 1 to %d names, or leave the field out", token.MaxAudience)
 		}
 	}

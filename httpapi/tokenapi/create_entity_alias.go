@@ -25,7 +25,8 @@ func (d *tokenDraft) chooseEntity() (err error) {
 			return err
 		}
 	}
-	if d.rec.Login = parent.ForChild(entity); d.rec.Login.CountEntities() > token.MaxEntities {
+	d.rec.Login = parent.ForChild(entity)
+	if d.rec.Login.CountEntities() > token.MaxEntities {
 		return apierror.BadRequest("a token and its ancestors have at most %d different entities: "+
 			"use a role that makes orphans", token.MaxEntities)
 	}

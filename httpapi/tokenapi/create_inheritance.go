@@ -39,10 +39,16 @@ func (d *tokenDraft) inherit() error {
 		rq.Warn("gateways, introspection and identity tokens show the creator's metadata instead of the key %.64q: "+
 			"another value needs sudo or a token role", overridden[0])
 	}
-	if !storable || !known || inherited != nil && rec.Type == token.Batch && !rec.Orphan() && !withheld {
+	if !storable || !known {
 		return nil
 	}
-	rec.Settled, rec.Inherited = !rec.Orphan(), inherited
+	// A batch child must stay small, so it depends on its parent, unless that would show a withheld customer.
+	isBatchChild := rec.Type == token.Batch && !rec.Orphan()
+	if inherited != nil && isBatchChild && !withheld {
+		return nil
+	}
+	rec.Settled = !rec.Orphan()
+	rec.Inherited = inherited
 	return checkInheritedSize(rec, creator)
 }
 
@@ -51,7 +57,8 @@ func checkInheritedSize(rec *token.Record, creator request.Profile) error {
 	size, grows := 0, false
 	for key, value := range rec.Meta {
 		if _, ok := creator.Meta[key]; !ok {
-			size, grows = size+len(key)+len(value), true
+			size += len(key) + len(value)
+			grows = true
 		}
 	}
 	for key, value := range creator.Meta {

@@ -52,7 +52,8 @@ func (d *tokenDraft) narrow() (err error) {
 	if asked.Addresses, err = d.bindAddresses(); err != nil {
 		return err
 	}
-	if d.rec.Limits = asked.Pack(); d.rec.Limits != "" && limitsFeature.Missing(d.rq.Node) {
+	d.rec.Limits = asked.Pack()
+	if d.rec.Limits != "" && limitsFeature.Missing(d.rq.Node) {
 		return limitsFeature.Refusal()
 	}
 	return nil
@@ -106,7 +107,8 @@ func (d *tokenDraft) parseDepth() (int, error) {
 func (d *tokenDraft) bindAddresses() (asked bool, err error) {
 	rq, rec := d.rq, &d.rec
 	if rq.Caller.Limits.Summary().Addresses {
-		if rec.BoundCIDRs = commonCIDRs(rq.Caller.BoundCIDRs, rec.BoundCIDRs); len(rec.BoundCIDRs) == 0 {
+		rec.BoundCIDRs = commonCIDRs(rq.Caller.BoundCIDRs, rec.BoundCIDRs)
+		if len(rec.BoundCIDRs) == 0 {
 			return false, apierror.BadRequest("the role's addresses are outside of those to which the "+
 				"creator is bound: %s", strings.Join(rq.Caller.BoundCIDRs, ", "))
 		}
@@ -141,7 +143,8 @@ func (d *tokenDraft) inheritLimits() (err error) {
 	delegation := fsm.Delegation{Creator: rq.Caller.Holder(), Elevated: d.elevated}
 	var supported bool
 	rq.Scope().View(func(v fsm.ScopeView) {
-		supported, delegation.Enforced = v.ClusterVersion() >= fsm.DelegationVersion, v.EnforcesCeilings()
+		supported = v.ClusterVersion() >= fsm.DelegationVersion
+		delegation.Enforced = v.EnforcesCeilings()
 	})
 	if !supported {
 		return nil

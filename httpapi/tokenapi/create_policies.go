@@ -25,7 +25,8 @@ func (d *tokenDraft) choosePolicies() error {
 		return apierror.BadRequest("field policies: at most %d are allowed", request.MaxPolicyNames)
 	}
 	wantDefault := !rq.Fields.Boolean("no_default_policy")
-	addDefault, inherited := false, caller.Policies
+	addDefault := false
+	inherited := caller.Policies
 	if d.isBelowCreator() {
 		inherited = nil // those names mean nothing here
 	}

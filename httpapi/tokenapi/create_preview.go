@@ -62,14 +62,16 @@ func previewToken(rq *request.Context) (*wire.Response, error) {
 
 // authorizeCreation returns the request that would create the token, if the caller may send it.
 func authorizeCreation(rq *request.Context) (*request.Context, *tokenRole, error) {
-	creation, name := *rq, rq.Fields.Text("role_name")
+	name := rq.Fields.Text("role_name")
+	creation := *rq
 	creation.Path, creation.Input.Data = createPath, maps.Clone(rq.Input.Data)
 	delete(creation.Input.Data, "role_name")
 	if name != "" {
 		creation.Path += "/" + name
 	}
-	if creation.Auth.Decision = rq.Scope().TokenACL(&rq.Caller, 0).
-		Allowed(creation.ACLRequest(creationRoute)); !creation.Auth.Decision.Allowed {
+	rules := rq.Scope().TokenACL(&rq.Caller, 0)
+	creation.Auth.Decision = rules.Allowed(creation.ACLRequest(creationRoute))
+	if !creation.Auth.Decision.Allowed {
 		return nil, nil, apierror.ErrPermissionDenied
 	}
 	if name == "" {
@@ -92,7 +94,8 @@ func (d *tokenDraft) preview() *tokenPreview {
 		p.RoleBudget = &budgetPreview{d.role.Budget.Requests, d.role.Budget.Tokens, d.role.Budget.Refill.String()}
 	}
 	rights := d.rq.Scope().TokenACL(rec, 0)
-	if p.Rights.Root = rights.Allowed(acl.Request{Op: acl.Read, Path: createPath}).Root; !p.Rights.Root {
+	p.Rights.Root = rights.Allowed(acl.Request{Op: acl.Read, Path: createPath}).Root
+	if !p.Rights.Root {
 		p.Rights.Exact, p.Rights.Prefixes = rights.Resultant()
 	}
 	return p

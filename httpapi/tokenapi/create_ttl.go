@@ -68,7 +68,8 @@ func (d *tokenDraft) minWithRole(what string, own, roles time.Duration) time.Dur
 // chooseTTL computes the initial TTL. Only root tokens that are not narrowed may have none.
 func (d *tokenDraft) chooseTTL() error {
 	rec := &d.rec
-	if d.period > 0 || rec.TTL > 0 || !rec.HasPolicy(policy.Root) || d.isNarrowed() {
+	asksForTTL := d.period > 0 || rec.TTL > 0
+	if asksForTTL || !rec.HasPolicy(policy.Root) || d.isNarrowed() {
 		defaultTTL, maxTTL := d.role.ttls(d.rq)
 		g, ok := fsm.TTLRules{
 			TTL: rec.TTL, Period: d.period, ExplicitMax: d.explicitMax, Default: defaultTTL, Max: maxTTL,
@@ -86,7 +87,8 @@ func (d *tokenDraft) chooseTTL() error {
 		if d.rq.Caller.TTL != 0 {
 			return apierror.BadRequest("expiring root tokens cannot create non-expiring root tokens")
 		}
-		rec.Renewable, rec.BoundCIDRs = false, nil
+		rec.Renewable = false
+		rec.BoundCIDRs = nil
 	}
 	return nil
 }

@@ -10,17 +10,19 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// bindToCreator makes the token count for the caller, as far as Apply cannot: it does not see batch
-// tokens, and the holder for rate limits depends on the policies of ancestors.
+// bindToCreator makes the token count for its creator, in the cases that Apply cannot handle. Apply never
+// sees a new batch token, and cannot find the holder for rate limits, which depends on the policies of ancestors.
 func (d *tokenDraft) bindToCreator() error {
 	rq, rec := d.rq, &d.rec
 	issued := (rec.Orphan() || d.role != nil) && !rq.Auth.Decision.Sudo
-	if !issued && (rec.Type != token.Batch || !rec.Orphan()) && !rq.Caller.Login.AwaitsSwitch() {
+	isBatchOrphan := rec.Type == token.Batch && rec.Orphan()
+	if !issued && !isBatchOrphan && !rq.Caller.Login.AwaitsSwitch() {
 		return nil
 	}
 	var supported, mayCreate bool
 	rq.Scope().View(func(v fsm.ScopeView) {
-		supported, mayCreate = v.ClusterVersion() >= fsm.CreatorVersion, rq.CallerMayCreate(v)
+		supported = v.ClusterVersion() >= fsm.CreatorVersion
+		mayCreate = rq.CallerMayCreate(v)
 	})
 	switch {
 	case !supported:
@@ -28,7 +30,8 @@ func (d *tokenDraft) bindToCreator() error {
 	case !mayCreate:
 		return apierror.New(http.StatusForbidden, refusal.New(refusal.CreatorNotActive).Error())
 	}
-	if rec.BindTo(rq.Caller.Login, d.elevated); issued {
+	rec.BindTo(rq.Caller.Login, d.elevated)
+	if issued {
 		rec.Login.Account = d.account().Pack()
 	}
 	return nil
@@ -59,7 +62,9 @@ func (d *tokenDraft) account() token.Account {
 func overrides(own map[string]string, holder request.RateAccount) map[string]string {
 	replaced := map[string]string{}
 	for key, value := range holder.Meta {
-		if value != "" && value != own[key] && (own[key] != "" || !holder.FromLogin) {
+		differs := value != "" && value != own[key]
+		passesOn := own[key] != "" || !holder.FromLogin
+		if differs && passesOn {
 			replaced[key] = value
 		}
 	}

@@ -50,18 +50,21 @@ func setKeyPlan(rq *request.Context, ro *tokenRole) error {
 // then find it in all tokens of that customer, also in orphans.
 func (d *tokenDraft) inheritCustomer() error {
 	rq := d.rq
-	if rq.Caller.Budget == 0 || d.role != nil && d.role.KeyPlan != "" {
+	roleHasPlan := d.role != nil && d.role.KeyPlan != ""
+	if rq.Caller.Budget == 0 || roleHasPlan {
 		return nil
 	}
 	var chain budget.Chain
 	read := func(v fsm.ScopeView) {
 		v = fsm.AcrossNamespaces(v)
-		if chain = v.TokenBudgets().Chain(rq.Caller.Budget, 0); chain.Customer() != nil {
+		chain = v.TokenBudgets().Chain(rq.Caller.Budget, 0)
+		if chain.Customer() != nil {
 			account, _ := v.TokenBudgets().Account(chain.Customer().ID, 0)
 			d.ownCustomer = account.Name
 		}
 	}
-	if rq.Scope().View(read); len(chain) == 0 { // the replica may lag behind a batch token
+	rq.Scope().View(read)
+	if len(chain) == 0 { // the replica may lag behind a batch token
 		if err := rq.Node.Barrier(rq.Ctx); err != nil {
 			return err
 		}
@@ -87,7 +90,9 @@ func (d *tokenDraft) chooseCustomer() (err error) {
 		return apierror.BadRequest("only a token role with key_plan issues the keys of customers: " +
 			"no plan would limit or count this one")
 	}
-	if d.rec.Type == token.Batch && d.rec.Parent.IsZero() && (d.customer != 0 || d.ownCustomer != "") {
+	isBatchOrphan := d.rec.Type == token.Batch && d.rec.Parent.IsZero()
+	hasCustomer := d.customer != 0 || d.ownCustomer != ""
+	if isBatchOrphan && hasCustomer {
 		return apierror.BadRequest("a customer has no orphan batch tokens, because no revocation would end them: " +
 			"create a child, or a service token")
 	}
@@ -95,8 +100,8 @@ func (d *tokenDraft) chooseCustomer() (err error) {
 }
 
 // customerOf returns the budget of the customer that the metadata of a key names, and 0 if the role
-// has no plan. Apply refuses a creator that is in another budget. One that is in none may still be the
-// key of a customer, from before its role had a plan.
+// has no plan. Apply refuses a creator that belongs to another budget. A creator without a budget is checked
+// here by its metadata, because it may be a customer's key from before its role had a plan.
 func (d *tokenDraft) customerOf(meta map[string]string) (token.BudgetID, error) {
 	name := meta[budget.CustomerKey]
 	if d.role == nil || d.role.KeyPlan == "" {

@@ -208,7 +208,8 @@ func (c *excessCache) of(rec *token.Record) *acl.Excess {
 	if ok {
 		return excess
 	}
-	if c.bytes += len(key); c.known == nil || c.bytes > maxExcessBytes {
+	c.bytes += len(key)
+	if c.known == nil || c.bytes > maxExcessBytes {
 		c.known, c.bytes = map[string]*acl.Excess{}, len(key)
 	}
 	c.known[key] = c.node.CeilingExcess(rec)

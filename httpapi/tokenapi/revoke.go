@@ -92,9 +92,11 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 	if err := rq.KeyResolver().RequireCurrentHash(id); err != nil {
 		return nil, err
 	}
-	if barred, err := rq.Tokens().BarAdoption(id); err != nil {
+	barred, err := rq.Tokens().BarAdoption(id)
+	if err != nil {
 		return nil, err
-	} else if barred { // a token of the old server has no children here
+	}
+	if barred { // a token of the old server has no children here
 		r, err := rq.Propose(rq.KeyResolver().RevocationOf(id))
 		return showRevoked(rq, &r, err)
 	}

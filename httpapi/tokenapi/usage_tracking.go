@@ -54,7 +54,10 @@ func (ro *tokenRole) showUsageTracking(data map[string]any) {
 }
 
 func (ro *tokenRole) tracksUsage() bool {
-	return ro.TrackUsage == role.UsageOn || ro.TrackUsage == role.UsageAuto && ro.KeyPrefix != ""
+	if ro.TrackUsage == role.UsageAuto {
+		return ro.KeyPrefix != ""
+	}
+	return ro.TrackUsage == role.UsageOn
 }
 
 // chooseUsageTracking turns tracking on if the request or the role asks for it. Without a role, the

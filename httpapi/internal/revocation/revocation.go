@@ -46,7 +46,9 @@ func Propose(rq *request.Context, scope fsm.Scope, c fsm.Command) (*wire.Respons
 	tell(rq.Advise, identityPolicyNotice(rq, scope.Filter))
 	if report.LeasesUncounted && rq.State.BarrierPassed {
 		if preview, err := before.Search(rq.State.Now).Preview(scope, rq.Caller.Hash); err == nil {
-			report.Leases, report.Certificates, report.LeasesUncounted = preview.Leases, preview.Certificates, false
+			report.Leases = preview.Leases
+			report.Certificates = preview.Certificates
+			report.LeasesUncounted = false
 		}
 	}
 	return wire.System(reportData(rq, &report, r.Index, false)), nil

@@ -33,13 +33,15 @@ func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
 	s := survivors{scope: scope}
 	switch only := scope.Filter.Required(); {
 	case scope.Accessor != "":
-		s.source.Tokens, s.flag = []token.StepID{token.StepIDOf(scope.Accessor)}, sourceFlag("accessor", string(scope.Accessor))
+		s.source.Tokens = []token.StepID{token.StepIDOf(scope.Accessor)}
+		s.flag = sourceFlag("accessor", string(scope.Accessor))
 	case len(scope.Prefixes) > 0 && strings.HasPrefix(scope.Prefixes[0], "auth/"):
 		s.source.Method = scope.Prefixes[len(scope.Prefixes)-1] // unlike Path, it names only tokens
 		s.flag = sourceFlag("path", s.source.Method)
 	case len(scope.Filter.Conditions()) != 1 || len(only) != 1 || only[0].Operator != filter.Equal:
 	case only[0].Field == filter.Path && strings.HasSuffix(only[0].Value, "/login"):
-		s.source.Method, s.flag = only[0].Value, sourceFlag("path", only[0].Value)
+		s.source.Method = only[0].Value
+		s.flag = sourceFlag("path", only[0].Value)
 	case only[0].Field == filter.Owner && only[0].Value != "":
 		id := only[0].Value
 		rq.Scope().View(func(v fsm.ScopeView) {
@@ -47,7 +49,8 @@ func survivorsOf(rq *request.Context, scope fsm.Scope) survivors {
 				id = e.ID.String()
 			}
 		})
-		s.source, s.flag = descendants.OfOwner(rq, id), sourceFlag("owner", id)
+		s.source = descendants.OfOwner(rq, id)
+		s.flag = sourceFlag("owner", id)
 	}
 	return s
 }
@@ -138,7 +141,10 @@ func AdviseOfTokenSurvivors(rq *request.Context, a token.Accessor) {
 // AdviseOfMethodSurvivors says what the disabling or the move of a login method has left alive.
 func AdviseOfMethodSurvivors(rq *request.Context, method token.Source) {
 	s := survivors{source: method, flag: sourceFlag("method", method.Method)}
-	if !s.advise(rq) && rq.InRoot() && method.Mount != "" && rq.Node.SupportsVersion(fsm.OriginVersion) {
+	if s.advise(rq) {
+		return
+	}
+	if rq.InRoot() && method.Mount != "" && rq.Node.SupportsVersion(fsm.OriginVersion) {
 		rq.Advise("Any orphan batch tokens and JWTs that its tokens have made keep working: see %s.", s.command())
 	}
 }
