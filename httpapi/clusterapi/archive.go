@@ -351,7 +351,8 @@ func (a *API) listTimelines(rq *request.Context) (*wire.Response, error) {
 	for _, t := range timelines {
 		for _, s := range t.Spans {
 			list.Spans = append(list.Spans, wire.ArchiveSpan{
-				ClusterID: t.ClusterID, From: describeMoment(rq.Clock().Calendar(), s.From), To: describeMoment(rq.Clock().Calendar(), s.To),
+				ClusterID: t.ClusterID, From: describeMoment(rq.Clock().Calendar(), s.From),
+				To: describeMoment(rq.Clock().Calendar(), s.To),
 			})
 		}
 	}

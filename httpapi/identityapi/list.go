@@ -89,7 +89,8 @@ func listEntities(rq *request.Context, l *listing) (*wire.Response, error) {
 	}
 	return showPage(rq, all, func(e identity.Entity) *entityInfo {
 		info := &entityInfo{
-			Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit, LastLogin: wire.TimeOrNull(rq.Clock().Calendar(), e.LastLogin),
+			Name: e.Name, Disabled: e.Disabled, Implicit: e.Implicit,
+			LastLogin: wire.TimeOrNull(rq.Clock().Calendar(), e.LastLogin),
 		}
 		for a := range e.Aliases.All {
 			info.Aliases = append(info.Aliases, l.summarize(&a))

@@ -70,7 +70,8 @@ func certificateLease(rq *request.Context) (wire.Lease, error) {
 		if c.Leased {
 			random := tokencrypto.Random{Source: rq.Node.Rand}
 			id := rq.NewLeaseID(string(random.Accessor()))
-			return wire.Lease{ID: id, TTL: min(c.NotAfter.Sub(rq.Clock().NowDate()), fsm.MaxLife).Round(time.Second)}, random.Err
+			ttl := min(c.NotAfter.Sub(rq.Clock().NowDate()), fsm.MaxLife).Round(time.Second)
+			return wire.Lease{ID: id, TTL: ttl}, random.Err
 		}
 	}
 	return wire.Lease{}, nil

@@ -48,7 +48,8 @@ func callerClaims(
 		entity.HideGroups()
 	}
 	role.EntitySelectors = role.EntitySelectors || rq.Node.Enforces(fsm.SwitchLoginProof)
-	claims, err := role.ClaimsWithEntity(rq.Clock().Calendar(), new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
+	claims, err := role.ClaimsWithEntity(rq.Clock().Calendar(),
+		new(rq.Tokens().Vouched(&rq.Caller, rq.Input.Token)), entity, issuer,
 		rq.State.Now, expiry)
 	if err != nil {
 		return nil, err
@@ -117,7 +118,8 @@ func (s *resourceServer) checkBatchToken(rq *request.Context, claims map[string]
 	parent, _ := claims[idtoken.AccessorClaim].(string)
 	var revoked bool
 	rq.Scope().View(func(v fsm.ScopeView) {
-		revoked = fsm.AcrossNamespaces(v).MayHaveStoppedBatchToken(entity, token.Accessor(parent), issuedAt(rq.Clock().Calendar(), claims))
+		revoked = fsm.AcrossNamespaces(v).MayHaveStoppedBatchToken(entity, token.Accessor(parent),
+			issuedAt(rq.Clock().Calendar(), claims))
 	})
 	if revoked {
 		return apierror.BadRequest("the subject's token may be revoked or locked: fetch a new JWT")

@@ -201,8 +201,9 @@ func readTokenLeases(rq *request.Context) (*wire.Response, error) {
 	rows := make([]leaseRow, len(leases))
 	for i, l := range leases {
 		rows[i] = leaseRow{
-			ID: rq.Names().Show(l.ID), IssueTime: rq.Clock().Time(l.Issued), ExpireTime: rq.Clock().Time(l.Expires), Renewable: l.Renewable,
-			TTL: wire.RemainingSeconds(l.Expires, now),
+			ID: rq.Names().Show(l.ID), IssueTime: rq.Clock().Time(l.Issued), ExpireTime: rq.Clock().Time(l.Expires),
+			Renewable: l.Renewable,
+			TTL:       wire.RemainingSeconds(l.Expires, now),
 		}
 		rows[i].LastRenewal = wire.TimeOrNull(rq.Clock().Calendar(), l.Renewed)
 	}

@@ -42,7 +42,8 @@ func previewPolicy(rq *request.Context, c *fsm.PutPolicy) (*wire.Response, error
 	if old.Name = name; err == nil {
 		data.Version = old.Version()
 	}
-	data.Rules, data.Settings = acl.ChangedRules(rq.Clock().Calendar(), &old, &next), changedSettings(rq.Clock().Calendar(), &old, &next)
+	data.Rules = acl.ChangedRules(rq.Clock().Calendar(), &old, &next)
+	data.Settings = changedSettings(rq.Clock().Calendar(), &old, &next)
 	effects := newPolicyEffects(rq.Scope(), acl.NewChange(old.InForce(now), next.InForce(now)))
 	holders, err := findPolicyHolders(rq, name, effects)
 	if err != nil {

@@ -95,7 +95,9 @@ func (a *API) Routes() []request.Route {
 		routes[i].Entrance, routes[i].Workload = request.BySudo, request.WithoutQuorum
 		guarded := request.Ops{}
 		for kind, op := range routes[i].Ops {
-			guarded[kind] = op.Guarded(func(rq *request.Context) error { return rq.State.RequireReplayedLog(a.Cluster.Status()) })
+			guarded[kind] = op.Guarded(func(rq *request.Context) error {
+				return rq.State.RequireReplayedLog(a.Cluster.Status())
+			})
 		}
 		routes[i].Ops = guarded
 	}

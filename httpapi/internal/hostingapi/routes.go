@@ -125,7 +125,9 @@ func listIntents(rq *request.Context) (*wire.Response, error) {
 	total, unlisted := uint64(len(all)), []shownCount{}
 	for _, u := range selectUnlisted(rq) {
 		total += u.Count
-		unlisted = append(unlisted, shownCount{rq.Names().Show(u.MountPath), u.Count, rq.Clock().Time(u.First), rq.Clock().Time(u.Last)})
+		unlisted = append(unlisted, shownCount{
+			rq.Names().Show(u.MountPath), u.Count, rq.Clock().Time(u.First), rq.Clock().Time(u.Last),
+		})
 	}
 	slices.SortStableFunc(unlisted, func(a, b shownCount) int { return strings.Compare(a.Mount, b.Mount) })
 	data := map[string]any{"total": total, "unlisted": unlisted}
@@ -135,7 +137,8 @@ func listIntents(rq *request.Context) (*wire.Response, error) {
 			break
 		} else if in.ID > rq.Fields.Text("after") {
 			shown = append(shown, shownIntent{
-				in.ID, rq.Names().Show(in.MountPath), in.Operation, in.Request, in.Accessor, in.DisplayName, rq.Clock().Time(in.At),
+				in.ID, rq.Names().Show(in.MountPath), in.Operation, in.Request, in.Accessor, in.DisplayName,
+				rq.Clock().Time(in.At),
 				in.Origin.Unpack().InRealTime(rq.Clock().Calendar()),
 			})
 		}

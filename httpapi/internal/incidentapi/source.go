@@ -282,7 +282,8 @@ func (s *source) kind() string {
 
 func (s *source) describe(rq *request.Context) wire.IncidentSource {
 	shown := wire.IncidentSource{
-		Kind: s.kind(), Name: s.name, Since: timeOf(rq.Clock().Calendar(), s.Since), Spare: append([]token.StepID{}, s.Spared...),
+		Kind: s.kind(), Name: s.name, Since: timeOf(rq.Clock().Calendar(), s.Since),
+		Spare:    append([]token.StepID{}, s.Spared...),
 		Selector: s.Source.InRealTime(rq.Clock().Calendar()),
 	}
 	if shown.Kind == "owner" {
