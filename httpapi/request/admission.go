@@ -67,7 +67,7 @@ func (g Gatekeeper) passesLocks(rt *Route) bool {
 	status := &rq.Auth.Status
 	lockedButNotContained := len(status.Locks) > 0 && !status.Contained()
 	// A locked token is not charged for a read, so only a barrier makes that read linearizable.
-	if lockedButNotContained && rt.IgnoresLocks(rq.Op) && rq.State.BarrierPassed {
+	if lockedButNotContained && rt.ignoresLocks(rq.Op) && rq.State.BarrierPassed {
 		return true
 	}
 	return status.OnlyHeld() && rq.RevokesCaller(rt)
@@ -193,7 +193,7 @@ func (g Gatekeeper) AdmitAsAt(path string) bool {
 // authorized, counted and paid for when it first ran.
 func (g Gatekeeper) AdmitRepeat(rt *Route, caller *InspectedToken) bool {
 	a := caller.Admission(g.rq, WrappingGate, PolicyGate)
-	if rt.IgnoresLocks(g.rq.Op) && (caller == nil || !caller.Status.Contained()) {
+	if rt.ignoresLocks(g.rq.Op) && (caller == nil || !caller.Status.Contained()) {
 		a.Waived |= SetOf(LockGate)
 	}
 	gate, _ := a.Pass()

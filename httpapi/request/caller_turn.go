@@ -81,10 +81,10 @@ func (c *callerTurn) view(rq *Context, rt *Route, lookUp func(fsm.ScopeView)) er
 	return nil
 }
 
-// AwaitStrangerTurn is AwaitTeamTurn for the start of a request without a token.
+// AwaitStrangerTurn starts a request without a token. It waits for a turn if the addressed team needs one.
 func (p Pacer) AwaitStrangerTurn() error {
 	if err := p.rq.Memory().chargeTo(p.team(), limit.StrangerTraffic); err != nil {
 		return err
 	}
-	return p.AwaitTeamTurn()
+	return p.awaitTeamTurn()
 }

@@ -40,9 +40,9 @@ func (r *requestCertificate) Presented() token.Binding { return ClientCertificat
 
 type certificateKey struct{}
 
-// WithCertificate returns a context whose requests have the certificate of source, and not that of
+// withCertificate returns a context whose requests have the certificate of source, and not that of
 // their connection.
-func WithCertificate(ctx context.Context, source CertificateSource) context.Context {
+func withCertificate(ctx context.Context, source CertificateSource) context.Context {
 	return context.WithValue(ctx, certificateKey{}, source)
 }
 
@@ -61,7 +61,7 @@ func ConnectionContext(ctx context.Context, c net.Conn) context.Context {
 	if !ok {
 		return ctx
 	}
-	return WithCertificate(ctx, CertificateFunc(sync.OnceValue(func() token.Binding {
+	return withCertificate(ctx, CertificateFunc(sync.OnceValue(func() token.Binding {
 		return leafBinding(secured.ConnectionState().PeerCertificates)
 	})))
 }

@@ -34,7 +34,7 @@ type Context struct {
 	Outcome Outcome
 	Notices // the warnings of the response
 
-	// Each of these belongs to one type, and other code leaves it alone.
+	// Each of these is the state of one of those types.
 	wrapping wrapState     // Wrapper
 	pacing   paceState     // Pacer
 	memory   memoryState   // Memory

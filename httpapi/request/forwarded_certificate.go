@@ -20,7 +20,7 @@ type forwardedCertificate struct {
 // proxy's header, or none. The certificate of the connection never counts for them, because all clients of
 // the proxy would share it. logsIn lets engines see the certificate.
 func WithForwardedCertificate(ctx context.Context, values []string, logsIn bool) context.Context {
-	return WithCertificate(ctx, &forwardedCertificate{logsIn: logsIn, chain: sync.OnceValue(func() []*x509.Certificate {
+	return withCertificate(ctx, &forwardedCertificate{logsIn: logsIn, chain: sync.OnceValue(func() []*x509.Certificate {
 		if len(values) != 1 { // the client may have sent one of several
 			return nil
 		}

@@ -89,5 +89,5 @@ func statusOf(v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken, now token.In
 	return fsm.AcrossNamespaces(v).Tokens().Status(h, now)
 }
 
-// IgnoresLocks reports whether a locked token may request op. rt may be nil.
-func (rt *Route) IgnoresLocks(op acl.Operation) bool { return rt != nil && rt.Ops[op].IgnoresLocks }
+// ignoresLocks reports whether a locked token may request op. rt may be nil.
+func (rt *Route) ignoresLocks(op acl.Operation) bool { return rt != nil && rt.Ops[op].IgnoresLocks }

@@ -99,7 +99,7 @@ func (p Pacer) trafficOf(home namespace.ID, rt *Route) limit.Traffic {
 // AwaitCPU waits until the request may do a piece of work. Unless it fails, the caller must call release.
 func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), err error) {
 	if work == engine.BriefWork {
-		return func() {}, p.AwaitTeamTurn()
+		return func() {}, p.awaitTeamTurn()
 	}
 	turn, err := p.takeTurn(ctx, p.job(work))
 	if err != nil {
@@ -156,8 +156,8 @@ func (p Pacer) waitFor(ctx context.Context, turn *limit.Turn) error {
 	return nil
 }
 
-// AwaitTeamTurn waits for a brief turn if the request counts for a team that needs one.
-func (p Pacer) AwaitTeamTurn() error {
+// awaitTeamTurn waits for a brief turn if the request counts for a team that needs one.
+func (p Pacer) awaitTeamTurn() error {
 	if p.hasTurn() || !p.rq.Node.Engines.Scheduler.NeedsTurns(p.team()) {
 		return nil
 	}
