@@ -15,7 +15,7 @@ func isStrayName(rq *request.Context, name string) bool {
 	r := rq.Input.HTTP
 	isForm := r.Method == http.MethodGet || r.ContentLength == 0 ||
 		strings.Contains(strings.ToLower(r.Header.Get("Content-Type")), "form-urlencoded")
-	return audit.IsKeyText(name) || isForm && audit.IsStrayText(name, rq.Input.Data[name])
+	return audit.IsKeyText(name) || (isForm && audit.IsStrayText(name, rq.Input.Data[name]))
 }
 
 // strayNames lists the names in the request's data that devices must hash.
@@ -30,7 +30,7 @@ func strayNames(rq *request.Context, known func(string) bool) (names []string) {
 
 // hideStrayNames removes such names from the warning that quotes the unknown fields.
 func hideStrayNames(rq *request.Context, warning string) string {
-	ignored := rq.Outcome.IgnoredFields
+	ignored := rq.IgnoredFields
 	if len(ignored) == 0 || warning != field.IgnoredWarning(ignored) {
 		return warning
 	}

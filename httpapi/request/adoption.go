@@ -33,11 +33,13 @@ type Adopter interface {
 // nothing, because the token may be a new one of this cluster.
 func (ts Tokens) adoptUnknown(id token.ID) (bool, error) {
 	rq := ts.rq
-	if rq.Node.Adopter == nil || !rq.InRoot() || !rq.State.BarrierPassed || id == "" || id == rq.Auth.adopted {
+	mayAdopt := rq.Node.Adopter != nil && rq.InRoot() && rq.State.BarrierPassed
+	if !mayAdopt || id == "" || id == rq.Auth.adopted {
 		return false, nil
 	}
 	adopted, err := rq.Node.Adopter.Adopt(rq, id)
-	if rq.Auth.adoptionFailed = err != nil; adopted {
+	rq.Auth.adoptionFailed = err != nil
+	if adopted {
 		rq.Auth.adopted = id
 	}
 	return adopted, err
@@ -47,11 +49,6 @@ func (ts Tokens) adoptUnknown(id token.ID) (bool, error) {
 // adoption has just failed.
 func (ts Tokens) RevokesUnadoptedCaller(rt *Route) bool {
 	return ts.rq.Auth.adoptionFailed && ts.rq.RevokesCaller(rt)
-}
-
-// RevokesCaller reports whether the request is a revoke-self. rt may be nil.
-func (rq *Context) RevokesCaller(rt *Route) bool {
-	return rt != nil && !rt.Reads(rq.Op) && rt.Path == TokenMount+"revoke-self"
 }
 
 // BarAdoption comes before the revocation of id. If the cluster lacks that token, it prevents its

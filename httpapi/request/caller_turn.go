@@ -35,7 +35,8 @@ func (c *callerTurn) postpones(rq *Context, v fsm.ScopeView, h token.Hash, batch
 		return false
 	}
 	c.caller, c.holder = limit.ClientID(h[:16]), limit.ClientID(h[:16])
-	if c.large = isLarge(v, fsm.Target{Token: h}); c.large {
+	c.large = isLarge(v, fsm.Target{Token: h})
+	if c.large {
 		tree := v.Tokens().RootHash(h)
 		c.holder = limit.ClientID(tree[:16])
 	}
@@ -45,7 +46,7 @@ func (c *callerTurn) postpones(rq *Context, v fsm.ScopeView, h token.Hash, batch
 
 func (c *callerTurn) findTeam(rq *Context, v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken) {
 	if batch != nil {
-		if home := v.HomeOfBatch(batch); home.Namespace() != namespace.Root && rq.batchAlive(home, batch) {
+		if home := v.HomeOfBatch(batch); home.Namespace() != namespace.Root && rq.Clock().batchAlive(home, batch) {
 			c.home = home.Namespace()
 		}
 	} else if home := v.NamespaceOfToken(fsm.Target{Token: h}); home != namespace.Root && v.Tokens().IsAlive(h, rq.State.Now) {
@@ -56,13 +57,14 @@ func (c *callerTurn) findTeam(rq *Context, v fsm.ScopeView, h token.Hash, batch 
 
 // view runs lookUp inside a view, and again in a turn if postpones has stopped it. rt may be nil.
 func (c *callerTurn) view(rq *Context, rt *Route, lookUp func(fsm.ScopeView)) error {
-	if rq.Scope().View(lookUp); !c.due && c.team.ID == "" {
+	rq.Scope().View(lookUp)
+	if !c.due && c.team.ID == "" {
 		return nil
 	}
 	job := limit.Job{
 		Work: engine.BriefWork, Team: c.team, Traffic: rq.Pacer().trafficOf(c.home, rt), Holder: c.holder, Caller: c.caller,
 	}
-	if err := rq.chargeMemoryTo(job.Team, job.Traffic); err != nil || !c.due {
+	if err := rq.Memory().chargeTo(job.Team, job.Traffic); err != nil || !c.due {
 		return err
 	}
 	if part := rq.Input.Part; part != nil && c.large {
@@ -79,18 +81,10 @@ func (c *callerTurn) view(rq *Context, rt *Route, lookUp func(fsm.ScopeView)) er
 	return nil
 }
 
-// AwaitStrangerTurn is AwaitTeamTurn for the start of a request without a token.
+// AwaitStrangerTurn starts a request without a token. It waits for a turn if the addressed team needs one.
 func (p Pacer) AwaitStrangerTurn() error {
-	if err := p.rq.chargeMemoryTo(p.team(), limit.StrangerTraffic); err != nil {
+	if err := p.rq.Memory().chargeTo(p.team(), limit.StrangerTraffic); err != nil {
 		return err
 	}
-	return p.AwaitTeamTurn()
-}
-
-// chargeMemoryTo makes the body and the response count for a team instead of an address.
-func (rq *Context) chargeMemoryTo(team limit.NamespaceRate, traffic limit.Traffic) error {
-	if team.ID == "" {
-		return nil
-	}
-	return rq.Node.BodyMemory.ChargeTo(limit.TeamHolder(team.ID, traffic), rq.Input.HTTP.Body, &rq.Outcome.response.memory)
+	return p.awaitTeamTurn()
 }

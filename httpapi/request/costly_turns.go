@@ -79,7 +79,8 @@ func (p Pacer) takeCostlyTurn() error {
 // as an ACL check. Pace lets other requests have their turns, and fails if the client has left, the
 // caller has ended, or the time is up.
 func (p Pacer) Pace() error {
-	if p.steps++; p.steps <= freeSteps {
+	p.steps++
+	if p.steps <= freeSteps {
 		return nil
 	}
 	if p.loop == nil {
@@ -116,7 +117,7 @@ func (p Pacer) checkCallerExists() error {
 	var known bool
 	rq.Scope().View(func(v fsm.ScopeView) {
 		rq.ReadClock(v)
-		_, known = rq.findCaller(v)
+		_, known = rq.Gatekeeper().findCaller(v)
 	})
 	if !known {
 		return apierror.ErrPermissionDenied

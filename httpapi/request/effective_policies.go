@@ -84,11 +84,13 @@ func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) 
 	if r.scopes != nil {
 		r.unscoped, _ = n.unscopedPolicies(v, rec)
 	}
-	if r.names, r.withheld = n.effectivePolicies(v, rec); rec.Limits == "" {
+	r.names, r.withheld = n.effectivePolicies(v, rec)
+	if rec.Limits == "" {
 		return r
 	}
 	has := rec.Limits.Summary()
-	if r.ceilings = has.Ceilings > 0 && v.EnforcesCeilings(); r.ceilings || has.RuleSets > 0 {
+	r.ceilings = has.Ceilings > 0 && v.EnforcesCeilings()
+	if r.ceilings || has.RuleSets > 0 {
 		r.limits = rec.Limits
 	}
 	if r.ceilings && has.Creator != "" {
@@ -176,16 +178,18 @@ type pendingACL struct {
 
 // lookUpACL is the part of TokenACL that needs the state machine's lock. identifyCaller calls it in
 // the same view in which it finds the token. It stores the values for the ACL's templates in values.
-func (s Scope) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
+func (s ScopeReader) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, values *EntityValues) pendingACL {
 	prefix := ""
 	all := fsm.AcrossNamespaces(v)
-	if v = all.HomeOf(rec); v.Namespace() != s.in {
+	v = all.HomeOf(rec)
+	if v.Namespace() != s.in {
 		home, below := all.Namespaces().Get(v.Namespace()), all.Namespaces().Get(s.in)
 		if home == nil || below == nil || !home.Contains(below) {
 			*values = EntityValues{}
 			return pendingACL{cached: acl.Compile(nil)}
 		}
-		if prefix = below.Path[len(home.Path):]; anyCase > 0 {
+		prefix = below.Path[len(home.Path):]
+		if anyCase > 0 {
 			anyCase += strings.Count(prefix, "/")
 		}
 	}
@@ -218,7 +222,7 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 
 // TokenACL returns the ACL of a token for the paths of the scope. It allows nothing unless the scope is the
 // token's namespace or lies below it. For anyCase, see acl.CompileCaseInsensitive.
-func (s Scope) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
+func (s ScopeReader) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
 	l := aclLookups.Get().(*aclLookup)
 	defer func() { *l = aclLookup{}; aclLookups.Put(l) }()
 	s.View(func(v fsm.ScopeView) { l.pending = s.lookUpACL(v, rec, anyCase, &l.values) })
@@ -237,7 +241,7 @@ type aclLookup struct {
 var aclLookups = sync.Pool{New: func() any { return new(aclLookup) }}
 
 // HasSudo reports whether a token has sudo on path.
-func (s Scope) HasSudo(rec *token.Record, path string) bool {
+func (s ScopeReader) HasSudo(rec *token.Record, path string) bool {
 	return s.TokenACL(rec, 0).Allowed(acl.Request{Op: acl.Update, Path: path}).Sudo
 }
 

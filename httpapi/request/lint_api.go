@@ -9,24 +9,27 @@ import (
 	"github.com/tokengrove/grove/engine"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/mount"
+	"github.com/tokengrove/grove/fsm/token"
 	"github.com/tokengrove/grove/httpapi/acl"
 )
 
 // lintAPI describes the routes and mounts of a scope to the linter, for one request.
 type lintAPI struct {
-	scope   Scope
+	scope   ScopeReader
 	visible func(mountPath string) bool
 	routes  map[*EngineType][]acl.Route
 }
 
 // LintAPI returns the routes and mounts of the scope, for a caller that may work with policies.
-func (s Scope) LintAPI() acl.API { return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}} }
+func (s ScopeReader) LintAPI() acl.API {
+	return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}}
+}
 
 // VisibleLintAPI is LintAPI without the mounts in which the caller has no right, so that no warning
 // reveals them.
-func (rq *Context) VisibleLintAPI() acl.API {
-	rights, seen := rq.Scope().TokenACL(&rq.Caller, 0), map[string]bool{}
-	return &lintAPI{scope: rq.Scope(), routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
+func (s ScopeReader) VisibleLintAPI(caller *token.Record) acl.API {
+	rights, seen := s.TokenACL(caller, 0), map[string]bool{}
+	return &lintAPI{scope: s, routes: map[*EngineType][]acl.Route{}, visible: func(path string) bool {
 		if _, ok := seen[path]; !ok {
 			seen[path] = rights.GrantsBelow(path)
 		}
@@ -64,7 +67,10 @@ func (a *lintAPI) Mounts(prefix string) (all []acl.Mount) {
 }
 
 func (a *lintAPI) describe(mt *mount.Mount) acl.Mount {
-	if mt.Path == "" || a.visible != nil && !a.visible(mt.Path) {
+	if mt.Path == "" {
+		return acl.Mount{}
+	}
+	if a.visible != nil && !a.visible(mt.Path) {
 		return acl.Mount{}
 	}
 	described, t := acl.Mount{Path: mt.Path}, a.scope.Engines.Of(mt)
@@ -98,6 +104,12 @@ func DescribeRoutes(routes []Route) func() []acl.Route {
 // patternVariable matches a variable of a static route, or of an engine's path.
 var patternVariable = regexp.MustCompile(`\{(\w+)((?:[^{}]|\{[^{}]*\})*)\}`)
 
+// matchesSlash reports whether a variable with that expression can span several segments.
+func matchesSlash(expression string) bool {
+	matchesAll := expression == "..." || strings.Contains(expression, ".+") || strings.Contains(expression, ".*")
+	return matchesAll || strings.Contains(strings.ReplaceAll(expression, "[^/]", ""), "/")
+}
+
 // appendLintRoutes describes rt, and for a list also its path with a final slash.
 func appendLintRoutes(all []acl.Route, rt *Route) []acl.Route {
 	described := acl.Route{
@@ -110,8 +122,7 @@ func appendLintRoutes(all []acl.Route, rt *Route) []acl.Route {
 		func(variable string) string {
 			m := patternVariable.FindStringSubmatch(variable)
 			described.Variables = append(described.Variables, m[1])
-			if m[2] == "..." || strings.Contains(m[2], ".+") || strings.Contains(m[2], ".*") ||
-				strings.Contains(strings.ReplaceAll(m[2], "[^/]", ""), "/") {
+			if matchesSlash(m[2]) {
 				return "*"
 			}
 			return "+"

@@ -16,7 +16,7 @@ const anyLogin = "*"
 
 // AssumedProof returns the proof for a question about an entity without a token. It has passed every
 // MFA method, and has the metadata of the last login of each alias. No real token may get it.
-func (s Scope) AssumedProof() token.PackedProof {
+func (s ScopeReader) AssumedProof() token.PackedProof {
 	var ids []string
 	for _, method := range s.MFA().Methods() {
 		ids = append(ids, method.ID)
@@ -109,7 +109,7 @@ func (v *EntityValues) aliasPairs(a *identity.Alias, custom bool) pairs {
 	own, metadata := v.ownAlias()
 	isOwn := own != "" && own == a.Mount
 	tooDeep := l.root != nil && l.root.IsZero()
-	followsLastLogin := own == anyLogin || !l.strict && !tooDeep
+	followsLastLogin := own == anyLogin || (!l.strict && !tooDeep)
 	switch {
 	case !custom && isOwn:
 		return metadata

@@ -9,7 +9,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Origins tells where the caller came from, and passes that on to the credentials that it obtains.
+// Origins tells where the caller came from, and passes that on to the credentials that it obtains. It
+// also keeps a token from obtaining a credential that would escape its limits.
 type Origins struct{ rq *Context }
 
 // Origins returns the Origins of the request.
@@ -18,7 +19,8 @@ func (rq *Context) Origins() Origins { return Origins{rq} }
 // noteCaller reads the trail of a live caller if the request needs it after its effect, which may end that token.
 func (o Origins) noteCaller(v fsm.ScopeView, caller *token.Record, batchParent token.Accessor) {
 	rq := o.rq
-	if rq.Auth.trail = nil; rq.Input.WrapTTL > 0 || rq.IsAudited() {
+	rq.Auth.trail = nil
+	if rq.Input.WrapTTL > 0 || rq.IsAudited() {
 		rq.Auth.trail = v.Tokens().Shorten(fsm.AcrossNamespaces(v).Tokens().TrailOf(caller, batchParent))
 	}
 }
@@ -44,7 +46,9 @@ func (o Origins) Caller() token.Trail {
 }
 
 // CallerInRealTime is Caller for an audit record.
-func (o Origins) CallerInRealTime() token.Trail { return o.Caller().InRealTime(o.rq.Calendar()) }
+func (o Origins) CallerInRealTime() token.Trail {
+	return o.Caller().InRealTime(o.rq.Clock().Calendar())
+}
 
 // Makers returns the makers of a credential of that kind which this request issues, nil below
 // fsm.OriginVersion. It refuses a credential that an incident would contain.
@@ -53,9 +57,12 @@ func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
 	if !rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return nil, nil
 	}
-	// The record of a token that has ended meanwhile need not tell its whole trail.
 	makers := o.Caller()
-	if makers == nil || !makers.IsComplete() && !o.callerLives() {
+	if makers == nil {
+		return nil, apierror.ErrPermissionDenied
+	}
+	// The record of a token that has ended meanwhile need not tell its whole trail.
+	if !makers.IsComplete() && !o.callerLives() {
 		return nil, apierror.ErrPermissionDenied
 	}
 	return makers, o.Admit(makers.Then(token.NewStep(kind, 0, rq.State.Now, rq.Key(rq.Path))))

@@ -31,11 +31,11 @@ type ownWrite struct {
 	answered time.Time
 }
 
-// noteOwnWrite records that a command of the request is in the log at index.
-func (rq *Context) noteOwnWrite(index uint64) {
-	raiseTo(&rq.Node.ownWrites.all, index)
-	if rq.rareWrite {
-		raiseTo(&rq.Node.ownWrites.rare, index)
+// note records that a command is in the log at index. rare is false for a frequent write.
+func (w *ownWrites) note(index uint64, rare bool) {
+	raiseTo(&w.all, index)
+	if rare {
+		raiseTo(&w.rare, index)
 	}
 }
 
@@ -49,7 +49,8 @@ func raiseTo(latest *atomic.Pointer[ownWrite], index uint64) {
 // except for frequent ones before a frequent one. If the replica is stuck, the request continues without them.
 func (rq *Context) AwaitOwnWrites(frequent bool) {
 	w := rq.Node.ownWrites.rare.Load()
-	if rq.rareWrite = !frequent; rq.rareWrite {
+	rq.rareWrite = !frequent
+	if rq.rareWrite {
 		w = rq.Node.ownWrites.all.Load()
 	}
 	if w == nil || time.Since(w.answered) >= ownWritePatience {

@@ -119,7 +119,8 @@ func (rt *Route) ChargesFirst(op acl.Operation) bool {
 		return false
 	}
 	o, ok := rt.Ops[op]
-	return ok && !o.Write && !o.ChargeAfterRun && !o.Free
+	isRead := ok && !o.Write
+	return isRead && !o.ChargeAfterRun && !o.Free
 }
 
 // Resolve finds the operation for rq, decodes rq.Fields, and gives rq the scope that the route declares.
@@ -140,10 +141,10 @@ func (rt *Route) Resolve(rq *Context) (Operation, error) {
 		return op, apierror.ErrUnsupportedOperation
 	}
 	var err error
-	rq.Fields, rq.Outcome.IgnoredFields, rq.Outcome.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
+	rq.Fields, rq.IgnoredFields, rq.OverriddenFields, err = field.Decode(op.Fields, rq.Input.Data,
 		rq.pathVariables())
 	if err == nil && op.Write && !op.StoresBody {
-		err = rq.RefuseUnlessConfigured(field.CheckIgnored(rq.Input.Data, rq.Outcome.IgnoredFields))
+		err = rq.RefuseUnlessConfigured(field.CheckIgnored(rq.Input.Data, rq.IgnoredFields))
 	}
 	return op, err
 }

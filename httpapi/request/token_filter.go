@@ -81,7 +81,8 @@ var namespaceFilterFeature = Feature{Name: "a condition on the namespace", Since
 // A misspelled path would select nothing, and its negation everything.
 func (s Selection) CheckNamespaces(f *filter.Filter) error {
 	rq := s.rq
-	if f.SkipsNamespaces() && rq.Op == acl.Update && rq.InRoot() && rq.State.Namespaces.Len() > 0 {
+	writesInRoot := rq.Op == acl.Update && rq.InRoot()
+	if f.SkipsNamespaces() && writesInRoot && rq.State.Namespaces.Len() > 0 {
 		rq.Warn(`names in a filter are those of the root namespace; for others, add a condition such as: and within == "red"`)
 	}
 	if !f.ReadsNamespace() {
@@ -93,7 +94,7 @@ func (s Selection) CheckNamespaces(f *filter.Filter) error {
 			"to select its tokens", rq.Namespace.Path)
 	}
 	for _, c := range f.Conditions() {
-		if path, ok := c.NamespacePath(); ok && rq.FindNamespace(path) == nil {
+		if path, ok := c.NamespacePath(); ok && rq.Names().FindNamespace(path) == nil {
 			return apierror.BadRequest("invalid filter: there is no namespace %.128q; its path starts at the root namespace", c.Value)
 		}
 	}

@@ -43,7 +43,8 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 		case isCaller && t.turn.postpones(rq, v, t.Record.Hash, batch):
 			return
 		case batch != nil:
-			t.Record, t.alive = v.BatchRecord(batch, t.Record.Hash), rq.batchAlive(v, batch)
+			t.Record = v.BatchRecord(batch, t.Record.Hash)
+			t.alive = rq.Clock().batchAlive(v, batch)
 			t.BatchParent = batch.Parent
 		case id != "":
 			t.Record, t.alive = v.Lookup(t.Record.Hash, now)
@@ -51,20 +52,22 @@ func (ts Tokens) Inspect(id token.ID, accessor token.Accessor) (*InspectedToken,
 			t.Record, t.alive = v.LookupAccessor(accessor, now)
 		}
 		t.Status = statusOf(v, t.Record.Hash, batch, now)
-		t.InDoubt = t.alive && rq.inDoubt(v, &t.Record, batch)
+		t.InDoubt = t.alive && rq.Clock().inDoubt(v, &t.Record, batch)
 		if isCaller && t.alive {
 			rq.Origins().noteCaller(v, &t.Record, t.BatchParent)
 		}
 		if t.alive {
-			rq.lacksMemoryForToken(v, &t.Record)
+			rq.Memory().lacksMemoryForToken(v, &t.Record) // notes what awaitGroupMemory must reserve
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	if reserved, err := rq.awaitGroupMemory(); err != nil {
+	reserved, err := rq.Memory().awaitGroupMemory()
+	if err != nil {
 		return nil, err
-	} else if reserved {
+	}
+	if reserved {
 		rq.Scope().View(rq.ReadClock)
 		return ts.Inspect(id, accessor) // the token may have ended meanwhile
 	}
@@ -86,5 +89,5 @@ func statusOf(v fsm.ScopeView, h token.Hash, batch *fsm.BatchToken, now token.In
 	return fsm.AcrossNamespaces(v).Tokens().Status(h, now)
 }
 
-// IgnoresLocks reports whether a locked token may request op. rt may be nil.
-func (rt *Route) IgnoresLocks(op acl.Operation) bool { return rt != nil && rt.Ops[op].IgnoresLocks }
+// ignoresLocks reports whether a locked token may request op. rt may be nil.
+func (rt *Route) ignoresLocks(op acl.Operation) bool { return rt != nil && rt.Ops[op].IgnoresLocks }

@@ -45,7 +45,8 @@ func (im *keyImport) authorizeCreation() error {
 	r.Unknown = func(string) bool { return true } // each key has fields of its own
 	im.rules = rq.Scope().TokenACL(&rq.Caller, 0)
 	decision := im.rules.Allowed(r)
-	switch rq.Auth.Decision.Sudo = decision.Sudo && decision.Allowed; {
+	rq.Auth.Decision.Sudo = decision.Sudo && decision.Allowed
+	switch {
 	case decision.Allowed:
 	case !im.strict && rq.Caller.Limits.Summary().RuleSets == 0 &&
 		rq.Node.TokenPolicies(&rq.Caller).Explain(0, r).Reason == acl.NoRule:
@@ -99,7 +100,7 @@ func (im *keyImport) countRates() error {
 	}
 	cost.Requests = min(uint64(len(im.keys)), max(1, min(cost.Rule.Limit, cost.Rule.OtherLimit)))
 	im.keys = im.keys[:cost.Requests]
-	err := rq.CountRates(&tally)
+	err := rq.Meter().CountRates(&tally)
 	if rq.Outcome.RateLimited {
 		return apierror.New(http.StatusTooManyRequests,
 			fmt.Sprintf("request path %q: rate limit quota exceeded: each new key counts as a request", cost.Path))

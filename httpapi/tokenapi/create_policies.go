@@ -25,7 +25,8 @@ func (d *tokenDraft) choosePolicies() error {
 		return apierror.BadRequest("field policies: at most %d are allowed", request.MaxPolicyNames)
 	}
 	wantDefault := !rq.Fields.Boolean("no_default_policy")
-	addDefault, inherited := false, caller.Policies
+	addDefault := false
+	inherited := caller.Policies
 	if d.isBelowCreator() {
 		inherited = nil // those names mean nothing here
 	}
@@ -136,4 +137,6 @@ func (d *tokenDraft) addPolicyWarnings(missing []string) {
 	}
 }
 
-func (d *tokenDraft) missingPolicies() []string { return d.rq.MissingPolicies(d.rec.Policies) }
+func (d *tokenDraft) missingPolicies() []string {
+	return d.rq.Scope().MissingPolicies(d.rec.Policies, d.rq.State.Now)
+}

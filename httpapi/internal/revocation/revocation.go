@@ -46,7 +46,9 @@ func Propose(rq *request.Context, targets fsm.RevocationTargets, c fsm.Command) 
 	tell(rq.Advise, identityPolicyNotice(rq, targets.Filter))
 	if report.LeasesUncounted && rq.State.BarrierPassed {
 		if preview, err := before.Search(rq.State.Now).Preview(targets, rq.Caller.Hash); err == nil {
-			report.Leases, report.Certificates, report.LeasesUncounted = preview.Leases, preview.Certificates, false
+			report.Leases = preview.Leases
+			report.Certificates = preview.Certificates
+			report.LeasesUncounted = false
 		}
 	}
 	return wire.System(reportData(rq, &report, r.Index, false)), nil
@@ -144,9 +146,9 @@ func reportData(rq *request.Context, r *fsm.RevocationReport, index uint64, dryR
 		leases += n
 	}
 	data := map[string]any{
-		"dry_run": dryRun, "index": rq.ShownIndex(index), "matched": r.Matched, "tokens": r.Tokens,
-		"by_path": rq.Shown(r.ByPath), "by_policy": rq.Shown(r.ByPolicy), "leases": leases,
-		"leases_by_engine": rq.Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
+		"dry_run": dryRun, "index": rq.Names().ShownIndex(index), "matched": r.Matched, "tokens": r.Tokens,
+		"by_path": rq.Names().Shown(r.ByPath), "by_policy": rq.Names().Shown(r.ByPolicy), "leases": leases,
+		"leases_by_engine": rq.Names().Shown(r.Leases), "sample": tokenrow.List(rq, r.Sample),
 	}
 	if r.Certificates > 0 {
 		data["certificates"] = r.Certificates
