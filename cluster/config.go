@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -196,15 +195,4 @@ func (t *Tuning) setDefaults() {
 	t.CheckInterval = cmp.Or(t.CheckInterval, time.Minute)
 	t.AddressTakeoverDelay = cmp.Or(t.AddressTakeoverDelay, time.Minute)
 	t.ClockSkew = cmp.Or(t.ClockSkew, clockskew.DefaultLimit)
-}
-
-// automatic reports whether the node can look for its cluster without an operator.
-func (j *Join) automatic() bool { return len(j.Addresses) > 0 || j.Discover != nil }
-
-// currentAddresses returns the configured addresses and the discovered ones.
-func (j *Join) currentAddresses(ctx context.Context) []string {
-	if j.Discover == nil {
-		return j.Addresses
-	}
-	return slices.Concat(j.Addresses, j.Discover(ctx))
 }

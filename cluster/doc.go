@@ -21,28 +21,27 @@
 //
 // # Structure
 //
-// This package has the life cycle of a node, joining and leadership. Read node.go first, and then
-// wiring.go, which creates the components and lists their background loops.
+// This package assembles a node. Read node.go first: it names the jobs of a Node, and the embedded type
+// that does each further one. write.go and read.go have the paths of a request. open.go starts a node:
+// wiring.go creates its components, and loops.go and rpc_handlers.go list what they run and answer.
 //
-//	life cycle
-//	  create a cluster       init.go, init_claim.go
-//	  start and stop         config.go, data_dir.go, node_identity.go, raft_runner.go
-//	  repair the files       startup_repair.go, set_aside.go, disk_encryption.go
-//	  lost majority          cluster_recovery.go, peers_file.go
-//	  data of another node   duplicate_guard.go, superseded.go, replaced_list.go, logged_directories.go
-//	  another cluster        foreign_cluster.go, membership_query.go, cluster_id.go, conflict.go
-//	joining
-//	  find a cluster         join.go, join_discovery.go, join_retry.go, candidates.go
-//	  prove a secret         join_admission.go, join_admission_client.go, join_seal_challenge.go
-//	  certificates           certificate_enrollment.go, ca_rotation.go
-//	  move and leave         address_change.go, member_search.go, membership_changes.go
-//	leadership
-//	  vote and campaign      vote_guard.go, log_comparison.go, leader_death.go
-//	  lead and hand over     leader_loop.go, leadership_transfer.go
+// The life cycle of a node is in packages below internal. None of them knows Node, and each imports only
+// those below it in this list:
 //
-// Most other files report on the node (status.go, node_health.go), or pass methods of Node on to a
-// sub-package (seals_and_keys.go, backup_and_restore.go, archive_and_standby.go). The sub-packages are,
-// from the top down:
+//	rejoin      a member's return: its restart, changed addresses, a superseded data directory
+//	join        the two ways into a cluster: founding one, and joining one
+//	raftrunner  starting and stopping Raft
+//	leader      becoming the leader, handing over, and the election after the leader's death
+//	guard       the table of the guards that decide whether a node may found, vote or serve
+//	repair      damaged files, disk encryption, and the recovery of a lost majority
+//	discovery   the clusters behind API addresses; concurrent inits; a second cluster
+//	enroll      the certificate of a new node, and the secrets that it proves for it
+//	carotation  replacing the cluster's CA
+//	expiry      the log entries that follow deadlines
+//	peernet     the links to the other members
+//	nodeid      grove.json, which names the node and the cluster of a data directory
+//
+// They build on the other sub-packages, which are, from the top down:
 //
 //	keys           rotation of the seal key and the data keys; seals and rekeys; below internal
 //	membership     adding, promoting and removing servers; autopilot
@@ -73,6 +72,7 @@
 //	snapshotstore  Raft's snapshots on disk
 //	seal           the seal key, its envelope, and the data keys
 //	shamir         the shares that operators know as unseal keys
+//	datadir        the files and the lock of a data directory; below internal
 //	task, disk     helpers for goroutines and files
 //
 // # Bounds

@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/backup"
+	"github.com/tokengrove/grove/cluster/internal/join"
+	"github.com/tokengrove/grove/cluster/internal/leader"
 	"github.com/tokengrove/grove/cluster/internal/memory"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
@@ -46,52 +48,54 @@ func Secrets(dir, joinToken string) ([][]byte, error) {
 
 // Rejoin joins with the data of a former member, which Join would refuse.
 func (n *Node) Rejoin(ctx context.Context, api string) error {
-	return n.joiner.join(ctx, joinRequest{api: api})
+	return n.admission.joiner.JoinThrough(ctx, api)
 }
 
 // Gossips returns how many nodes gossip knows, this one included.
-func (n *Node) Gossips() int { return len(n.peers.gossip.Addresses()) + 1 }
+func (n *Node) Gossips() int { return len(n.peers.Gossip.Addresses()) + 1 }
 
 // GossipPoolSize is like Gossips, but also counts nodes without valid metadata.
 func (n *Node) GossipPoolSize() int {
-	mu := privateField[sync.Mutex](n.peers.gossip, "mu")
+	mu := privateField[sync.Mutex](n.peers.Gossip, "mu")
 	mu.Lock()
 	defer mu.Unlock()
-	if list := *privateField[*memberlist.Memberlist](n.peers.gossip, "list"); list != nil {
+	if list := *privateField[*memberlist.Memberlist](n.peers.Gossip, "list"); list != nil {
 		return list.NumMembers()
 	}
 	return 0
 }
 
 // Signer is the fingerprint of the authority that has signed the node's certificate.
-func (n *Node) Signer() string { return n.peers.tls.Current().SignedBy }
+func (n *Node) Signer() string { return n.peers.TLS.Current().SignedBy }
 
 // Authorities returns the number of CAs that the node trusts.
-func (n *Node) Authorities() int { return len(n.peers.tls.Current().Bundle.Authorities) }
+func (n *Node) Authorities() int { return len(n.peers.TLS.Current().Bundle.Authorities) }
 
 // HasSealKey reports whether the node holds the seal key of the last rotation that it has applied.
 func (n *Node) HasSealKey() bool {
 	var ring *keyring.Ring
 	n.View(func(m *fsm.Machine) { ring = m.Keyring() })
-	return n.peers.tls.SealKeys().Following(ring).Generation >= ring.SealKey.Generation
+	return n.peers.TLS.SealKeys().Following(ring).Generation >= ring.SealKey.Generation
 }
 
 // LoseAuthority makes the cluster trust a CA, discards its key, and returns its fingerprint.
 func (n *Node) LoseAuthority() (string, error) {
-	s := n.peers.tls.Current()
+	s := n.peers.TLS.Current()
 	a, err := pki.NewAuthority(n.cfg.Rand, s.Name.Cluster, n.cfg.Now())
 	if err != nil {
 		return "", err
 	}
-	return a.Fingerprint().String(), n.ca.proposeTrust(n.tasks.Context(), fsm.Trust{Version: 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}})
+	trust := fsm.Trust{Version: 1, Authorities: [][]byte{s.Bundle.Issuing().Certificate.Raw, a.Certificate.Raw}}
+	_, err = n.transferConfig().Proposer.Apply(n.tasks.Context(), &fsm.PutTrust{Trust: trust})
+	return a.Fingerprint().String(), err
 }
 
 // CallEverything makes the calls that are reserved for members, and returns their errors.
 func (n *Node) CallEverything(addr string) []error {
-	f := n.peers.tls.Current().Bundle.Issuing().Fingerprint()
+	f := n.peers.TLS.Current().Bundle.Issuing().Fingerprint()
 	var errs []error
 	for _, kind := range []byte{rpc.CallPropose, rpc.CallReadIndex, rpc.CallRemove, rpc.CallStepDown, rpc.CallRotate, rpc.CallTrust, rpc.CallAuthority} {
-		_, err := n.peers.rpc.Call(n.tasks.Context(), anyoneAt(addr), kind, f[:])
+		_, err := n.peers.RPC.Call(n.tasks.Context(), anyoneAt(addr), kind, f[:])
 		errs = append(errs, err)
 	}
 	return errs
@@ -115,7 +119,7 @@ func (n *Node) DialAll(id, addr string) map[string]error {
 	errs := map[string]error{}
 	for _, proto := range []string{peertls.ProtoRaft, peertls.ProtoCalls, peertls.ProtoMux} {
 		conn, err := dialPatiently(func() (net.Conn, error) {
-			return n.peers.port.Dial(proto, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(addr)}, 5*time.Second)
+			return n.peers.Port.Dial(proto, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(addr)}, 5*time.Second)
 		})
 		if err == nil {
 			conn.Close()
@@ -127,11 +131,11 @@ func (n *Node) DialAll(id, addr string) map[string]error {
 
 // OldLinks counts the connections that were opened under an older CA bundle.
 func (n *Node) OldLinks() (old int) {
-	mu := privateField[sync.Mutex](n.peers.port, "mu")
+	mu := privateField[sync.Mutex](n.peers.Port, "mu")
 	mu.Lock()
 	defer mu.Unlock()
-	for _, c := range reflect.ValueOf(n.peers.port).Elem().FieldByName("open").MapKeys() {
-		if c.Elem().FieldByName("version").Uint() < n.peers.tls.Current().Bundle.Version {
+	for _, c := range reflect.ValueOf(n.peers.Port).Elem().FieldByName("open").MapKeys() {
+		if c.Elem().FieldByName("version").Uint() < n.peers.TLS.Current().Bundle.Version {
 			old++
 		}
 	}
@@ -142,15 +146,31 @@ func (n *Node) OldLinks() (old int) {
 func (n *Node) Enroll(ctx context.Context, api, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
-	by, err := n.joiner.findJoinSecret(joinRequest{token: token})
+	cfg := n.joinConfig()
+	by, err := cfg.Enroll.FindSecret(token)
 	if err != nil {
 		return err
 	}
-	p, err := n.joiner.locateCluster(ctx, api)
+	p, err := cfg.Discovery.Locate(ctx, api)
 	if err != nil {
 		return err
 	}
-	return n.joiner.requestCertificate(ctx, p, new(candidate), by)
+	if by.IsEmpty() {
+		offer, err := cfg.Enroll.FetchOffer(p.Leader)
+		if err != nil {
+			return err
+		}
+		if by, err = cfg.Enroll.AnswerOffer(ctx, offer); err != nil {
+			return err
+		}
+	}
+	return cfg.Enroll.RequestCertificate(ctx, p.Leader, p.ClusterID, by, func() bool { return n.duplicates.WaitsIn(p.ClusterID) })
+}
+
+func (n *Node) joinConfig() join.Config { return *privateField[join.Config](n.admission.joiner, "cfg") }
+
+func (n *Node) transferConfig() leader.TransferConfig {
+	return *privateField[leader.TransferConfig](n.transfer, "cfg")
 }
 
 // StallDisk blocks log writes until release is called. It returns the last index on disk, which can
@@ -182,24 +202,24 @@ func (n *Node) RaftLeads() bool { return n.raft.Get().State() == raft.Leader }
 func (n *Node) Committed() uint64 { return n.raft.CommitIndex() }
 
 // IneligibleReason returns why the node must not lead.
-func (n *Node) IneligibleReason() string { return n.runner.votes.ineligibleReason() }
+func (n *Node) IneligibleReason() string { return n.guards.IneligibleReason() }
 
 // Log puts an entry into the log as it is.
 func (n *Node) Log(entry []byte) { n.raft.Get().Apply(entry, time.Minute) }
 
 // RemoveDeadServer removes a node as the autopilot would.
 func (n *Node) RemoveDeadServer(id string) error {
-	p := n.members.Autopilot()
+	p := n.memberAdmin.members.Autopilot()
 	if p == nil {
 		return rpc.ErrNotLeader
 	}
-	return n.members.RemoveDeadServer(p, raft.ServerID(id))
+	return n.memberAdmin.members.RemoveDeadServer(p, raft.ServerID(id))
 }
 
 // Promote gives a node its vote.
 func (n *Node) Promote(id string) error {
 	s, _ := localraft.FindServer(n.raft.Get(), raft.ServerID(id))
-	return n.members.Promote(n.tasks.Context(), n.raft.Get(), s.ID, s.Address)
+	return n.memberAdmin.members.Promote(n.tasks.Context(), n.raft.Get(), s.ID, s.Address)
 }
 
 // RestoreLate hands Raft a snapshot as one that was frozen in the term before.
@@ -210,26 +230,26 @@ func (n *Node) RestoreLate(file []byte) error {
 
 // DemoteEmpty takes the votes of nodes at once, as if they had returned without their data.
 func (n *Node) DemoteEmpty(ids ...raft.ServerID) (err error) {
-	n.members.ChangeLock().Lock()
-	defer n.members.ChangeLock().Unlock()
+	n.memberAdmin.members.ChangeLock().Lock()
+	defer n.memberAdmin.members.ChangeLock().Unlock()
 	for _, id := range ids {
-		err = errors.Join(err, n.members.DemoteVoter(n.tasks.Context(), n.raft.Get(), id))
+		err = errors.Join(err, n.memberAdmin.members.DemoteVoter(n.tasks.Context(), n.raft.Get(), id))
 	}
 	return err
 }
 
 // AwaitChange waits for the end of the change of the members that is in progress.
 func (n *Node) AwaitChange() {
-	n.members.ChangeLock().Lock()
-	defer n.members.ChangeLock().Unlock()
+	n.memberAdmin.members.ChangeLock().Lock()
+	defer n.memberAdmin.members.ChangeLock().Unlock()
 }
 
 // DemoteAndPromote takes the vote of a node and gives it back: two changes of the configuration.
 func (n *Node) DemoteAndPromote(id string) error {
-	n.members.ChangeLock().Lock()
-	defer n.members.ChangeLock().Unlock()
+	n.memberAdmin.members.ChangeLock().Lock()
+	defer n.memberAdmin.members.ChangeLock().Unlock()
 	s, _ := localraft.FindServer(n.raft.Get(), raft.ServerID(id))
-	if err := n.members.DemoteVoter(n.tasks.Context(), n.raft.Get(), s.ID); err != nil {
+	if err := n.memberAdmin.members.DemoteVoter(n.tasks.Context(), n.raft.Get(), s.ID); err != nil {
 		return err
 	}
 	return n.raft.WaitForFuture(n.raft.Get().AddVoter(s.ID, s.Address, 0, membership.ChangeTimeout))
@@ -242,7 +262,7 @@ func (n *Node) RewriteConfiguration() error {
 
 // AutopilotAge returns how long the autopilot has been running, or 0.
 func (n *Node) AutopilotAge() time.Duration {
-	p := n.members.Autopilot()
+	p := n.memberAdmin.members.Autopilot()
 	if p == nil {
 		return 0
 	}
@@ -297,20 +317,21 @@ func (n *Node) Vote() error { return privateField[raftlog.Hooks](n.raft.Store(),
 
 // VoteAt returns nil if a node with the join index admitted may campaign or vote.
 func (n *Node) VoteAt(admitted uint64) error {
-	before := n.runner.votes.joinIndex.Swap(admitted)
-	defer n.runner.votes.joinIndex.Store(before)
-	if n.runner.votes.candidacyError() == nil {
+	joinIndex := privateField[atomic.Uint64](n.joinConfig().LogGuard, "joinIndex")
+	before := joinIndex.Swap(admitted)
+	defer joinIndex.Store(before)
+	if n.guards.CheckCampaign() == nil {
 		return nil
 	}
 	return n.Vote()
 }
 
 // Incarnation returns the incarnation of the data directory.
-func (n *Node) Incarnation() string { return n.identity.incarnation() }
+func (n *Node) Incarnation() string { return n.identity.Incarnation() }
 
 // KnownIndex returns the last index that an incarnation reported to this leader.
 func (n *Node) KnownIndex(incarnation string) uint64 {
-	return n.members.Reports().Positions()[incarnation].Index
+	return n.memberAdmin.members.Reports().Positions()[incarnation].Index
 }
 
 // TakeSnapshot makes the node take a snapshot of its state, and cut its log before it.
@@ -328,7 +349,10 @@ func privateField[T any](structPointer any, path ...string) *T {
 
 // InitAtOnce is Init without the wait for the first election timeout.
 func (n *Node) InitAtOnce(ctx context.Context, c fsm.Initialize) error {
-	if _, err := n.runner.bootstrap(c.ClusterID); err != nil {
+	if err := n.identity.CheckDataDir(); err != nil {
+		return err
+	}
+	if _, err := n.runner.Bootstrap(c.ClusterID); err != nil {
 		return err
 	}
 	return errors.Join(n.SkipTimeout(), n.Init(ctx, c))
@@ -352,25 +376,24 @@ func (n *Node) ElectionTimeout() time.Duration {
 // TransferThrough transfers the leadership. link stands for the network, and may call deliver to pass
 // the request to campaign to the successor.
 func (n *Node) TransferThrough(ctx context.Context, link func(deliver func()) error) error {
-	lt := &leaderTransfer{
-		cfg: n.cfg, peers: n.peers, raft: n.raft, leader: n.leader, proposer: n.proposer,
-		askToCampaign: func(_ context.Context, s raft.Server) error {
-			return link(func() { n.transfer.askToCampaign(ctx, s) })
-		},
+	cfg := n.transferConfig()
+	askToCampaign := cfg.AskToCampaign
+	cfg.AskToCampaign = func(_ context.Context, s raft.Server) error {
+		return link(func() { askToCampaign(ctx, s) })
 	}
-	return lt.transferLeadership(ctx)
+	return leader.NewTransfer(cfg).ToBest(ctx)
 }
 
 // AskToTakeOver sends the request of a slow leader of term to another node.
 func (n *Node) AskToTakeOver(ctx context.Context, id string, term uint64) error {
 	servers := n.raft.Servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == id })
-	return n.slowLeader.AskToTakeOver(ctx, servers[i], term)
+	return n.transferConfig().AskToTakeOver(ctx, servers[i], term)
 }
 
 // HandOverTo transfers the leadership as a slow leader does.
 func (n *Node) HandOverTo(ctx context.Context, id string) error {
-	return n.transfer.transferTo(ctx, raft.ServerID(id))
+	return n.transfer.To(ctx, raft.ServerID(id))
 }
 
 // RaftKnowsLeader reports whether Raft itself leads or follows a leader.
@@ -384,7 +407,7 @@ func (n *Node) FallBehind() { n.replica.NoteCommitted(1 << 40) }
 
 // AnswerSurvey returns the node's report to a leader that may be slow.
 func (n *Node) AnswerSurvey(ctx context.Context) ([]byte, error) {
-	return n.slowLeader.ServeSurvey(ctx, nil)
+	return n.peers.RPC.CallLocal(ctx, rpc.CallSurvey, nil)
 }
 
 // StallSnapshots blocks the first write of a restore until release is called.
@@ -418,27 +441,27 @@ func BackupsWithMemoryFor(n *Node, measurements int) *backup.Service {
 
 // StallFreeSpace blocks the queries of the disk's free space until release is called. No diagnosis may be running.
 func (n *Node) StallFreeSpace() (release func()) {
-	query, released := n.details.freeSpace, make(chan struct{})
-	n.details.freeSpace = func(dir string) (int64, error) { <-released; return query(dir) }
+	query, released := n.diagnostics.freeSpace, make(chan struct{})
+	n.diagnostics.freeSpace = func(dir string) (int64, error) { <-released; return query(dir) }
 	return sync.OnceFunc(func() { close(released) })
 }
 
 // ReportFreeSpace makes the node report the value of free as the room on its disk. No diagnosis may be running.
 func (n *Node) ReportFreeSpace(free *atomic.Int64) {
-	n.details.freeSpace = func(string) (int64, error) { return free.Load(), nil }
+	n.diagnostics.freeSpace = func(string) (int64, error) { return free.Load(), nil }
 	n.SetServerDetails(func() diagnosis.Details { return diagnosis.Details{} })
 }
 
 // HoldTransferLock makes the node look as if it were transferring its leadership, until release is called.
 func (n *Node) HoldTransferLock() (release func()) {
-	n.transfer.mu.Lock()
-	return n.transfer.mu.Unlock
+	n.transfer.RestoreLock().Lock()
+	return n.transfer.RestoreLock().Unlock
 }
 
 // AgeArchive moves the time at which this leader's archive was last complete into the past. Shifting the clock
 // cannot do that, because the lag is measured with the monotonic one.
 func (n *Node) AgeArchive(by time.Duration) {
-	field := reflect.ValueOf(n.archiver).Elem().FieldByName("term")
+	field := reflect.ValueOf(n.archiveAdmin.archiver).Elem().FieldByName("term")
 	term := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).MethodByName("Load").Call(nil)[0].Interface()
 	mu, caughtUp := privateField[sync.Mutex](term, "mu"), privateField[time.Time](term, "caughtUp")
 	mu.Lock()
@@ -455,10 +478,11 @@ func (n *Node) StallSchedules() (release func()) {
 
 // CheckJoinAddresses asks the retry_join addresses for other clusters now, and returns how many it found.
 func (n *Node) CheckJoinAddresses() int {
-	n.foreign.roundMu.Lock()
-	defer n.foreign.roundMu.Unlock()
-	n.foreign.checkAddresses(n.tasks.Context())
-	return len(n.foreign.foreignClusters())
+	round := privateField[sync.Mutex](n.foreign, "roundMu")
+	round.Lock()
+	defer round.Unlock()
+	n.foreign.CheckAddresses(n.tasks.Context())
+	return len(n.foreign.Clusters())
 }
 
 // ClearService is a key service that encrypts nothing.
@@ -467,27 +491,35 @@ type ClearService = clearService
 // RenewsListing reports whether a round renews the outdated record that another cluster lists this node.
 // It leaves a current record either way, so that the caller can try again.
 func (n *Node) RenewsListing() bool {
-	n.foreign.roundMu.Lock()
-	defer n.foreign.roundMu.Unlock()
-	l := *n.foreign.listing.Load()
-	n.foreign.listing.Store(&foreignListing{api: l.api, cluster: l.cluster, founded: l.founded})
-	n.foreign.checkAddresses(n.tasks.Context())
-	l.confirmed = time.Now()
-	return n.foreign.listing.Swap(&l) != nil
+	round := privateField[sync.Mutex](n.foreign, "roundMu")
+	round.Lock()
+	defer round.Unlock()
+	field := reflect.ValueOf(n.foreign).Elem().FieldByName("listing")
+	listing := reflect.NewAt(field.Type(), field.Addr().UnsafePointer())
+	before := listing.MethodByName("Load").Call(nil)[0].Elem()
+	confirmAt := func(at time.Time) (existed bool) {
+		l := reflect.New(before.Type())
+		l.Elem().Set(before)
+		*privateField[time.Time](l.Interface(), "confirmed") = at
+		return !listing.MethodByName("Swap").Call([]reflect.Value{l})[0].IsNil()
+	}
+	confirmAt(time.Time{})
+	n.foreign.CheckAddresses(n.tasks.Context())
+	return confirmAt(time.Now())
 }
 
 // AskAcrossRotation asks a member with a later authority about this node, and reports whether it has answered.
 func (n *Node) AskAcrossRotation(addr string) bool {
-	n.joiner.askAcrossRotation(n.tasks.Context(), addr)
-	return n.joiner.askedAcrossRotation.Load()
+	n.member.AskAcrossRotation(n.tasks.Context(), addr)
+	return privateField[atomic.Bool](n.member, "askedAcrossRotation").Load()
 }
 
 // IsSuperseded reports whether the node has decided to set its data aside.
-func (n *Node) IsSuperseded() bool { return n.joiner.votes.superseded.Load() }
+func (n *Node) IsSuperseded() bool { return n.guards.IsSuperseded() }
 
 // AddNamedMember adds a non-voter that never answers, and looks its name up.
 func (n *Node) AddNamedMember(id, addr string) error {
 	err := n.raft.WaitForFuture(n.raft.Get().AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, 0))
-	n.peers.names.Refresh(n.memberHosts())
+	n.peers.Names.Refresh(n.peers.MemberHosts())
 	return err
 }

@@ -9,8 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/tokengrove/grove/cluster/clockskew"
+	"github.com/tokengrove/grove/cluster/internal/guard"
 	"github.com/tokengrove/grove/cluster/internal/health"
 	"github.com/tokengrove/grove/cluster/internal/keys"
+	"github.com/tokengrove/grove/cluster/internal/nodeid"
+	"github.com/tokengrove/grove/cluster/internal/peernet"
 	"github.com/tokengrove/grove/cluster/localraft"
 	"github.com/tokengrove/grove/cluster/membership"
 	"github.com/tokengrove/grove/cluster/nodeinfo"
@@ -25,11 +28,11 @@ import (
 type infoReporter struct {
 	cfg      *Config
 	replica  *replica.Replica
-	peers    *peerNetwork
+	peers    *peernet.Network
 	raft     *localraft.Handle
 	members  *membership.Service
-	identity *identityStore
-	votes    *voteGuard
+	identity *nodeid.Store
+	guards   *guard.Set
 	acks     *rafttransport.Acknowledgements
 	seal     *keys.Migration
 	health   *health.Monitor
@@ -40,38 +43,41 @@ type infoReporter struct {
 
 // serveInfo returns this node's Info and records addr as the caller's address.
 func (ir *infoReporter) serveInfo(ctx context.Context, addr []byte) ([]byte, error) {
-	// FetchAt and nodes of release 495c6f6 send no address.
+	// FetchAt and nodes of an early release send no address.
 	if len(addr) > 0 && ir.lacksLog() { // it must not pass for the member whose place it waits for
 		return nil, rpc.RefusedError("this node has no log, and waits for its admission")
 	}
 	if from := rpc.CallerOf(ctx); from != "" && len(addr) > 0 {
-		ir.peers.port.SetAddress(raft.ServerID(from), raft.ServerAddress(addr))
+		ir.peers.Port.SetAddress(raft.ServerID(from), raft.ServerAddress(addr))
 	}
 	return json.Marshal(ir.localInfo())
 }
 
 func (ir *infoReporter) localInfo() nodeinfo.Info {
 	in := nodeinfo.Info{
-		Member: ir.raft.Self(), NonVoter: ir.identity.nonVoter(),
-		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.clusterID(), Incarnation: ir.identity.incarnation()},
+		Member: ir.raft.Self(), NonVoter: ir.identity.NonVoter(),
+		JoinInfo:    nodeinfo.JoinInfo{Cluster: ir.identity.ClusterID(), Incarnation: ir.identity.Incarnation()},
 		LogProgress: ir.localProgress(), Index: ir.replica.Applied(),
 		Clock: ir.cfg.Now().UnixNano(), Time: new(ir.clocks.Report()), ClusterVersion: fsm.ClusterVersion,
 		Memory: ir.cfg.Memory, Seal: ir.seal.Status(), Problem: ir.health.Verdict().Health,
-		Process: ir.process, Reported: ir.peers.port.ReportedAddresses(),
+		Process: ir.process, Reported: ir.peers.Port.ReportedAddresses(),
 	}
 	in.Member.Zone = ir.cfg.Zone
-	if s := ir.peers.tls.Current(); s != nil {
+	if s := ir.peers.TLS.Current(); s != nil {
 		in.Trust = nodeinfo.Trust{Version: s.Bundle.Version, Authority: s.SignedBy}
-		if err := ir.peers.tls.UpdateError(); err != nil {
+		if err := ir.peers.TLS.UpdateError(); err != nil {
 			in.Trust.Failure = ir.cfg.Lock.TranslateError(err).Error()
 		}
 	}
 	if r := ir.raft.Get(); r != nil {
 		addr, _ := r.LeaderWithID()
-		in.Leader, in.LastIndex, in.IneligibleReason = string(addr), r.LastIndex(), ir.votes.ineligibleReason()
+		in.Leader = string(addr)
+		in.LastIndex = r.LastIndex()
+		in.IneligibleReason = ir.guards.IneligibleReason()
 		in.Addresses = map[raft.ServerID]raft.ServerAddress{}
 		for _, s := range r.GetConfiguration().Configuration().Servers {
-			in.Servers, in.Addresses[s.ID] = append(in.Servers, string(s.ID)), s.Address
+			in.Servers = append(in.Servers, string(s.ID))
+			in.Addresses[s.ID] = s.Address
 		}
 	}
 	return in
@@ -84,7 +90,7 @@ func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 		return nodeinfo.LogProgress{MayNotVote: true}
 	}
 	p := nodeinfo.LogProgress{
-		Applied: r.AppliedIndex(), MayNotVote: !ir.votes.mayVote(), KnownPositions: ir.knownPositions(),
+		Applied: r.AppliedIndex(), MayNotVote: !ir.guards.MayVote(), KnownPositions: ir.knownPositions(),
 		Stored: ir.acks.Committed(), Disk: ir.raft.Store().Latency(time.Now()),
 		DiskFull: ir.raft.Store().Full(), Copied: ir.replica.IsUnconfirmedCopy(),
 	}

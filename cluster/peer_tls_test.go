@@ -55,12 +55,12 @@ func TestPlainConnectionsAreRefused(t *testing.T) {
 }
 
 func dialSelf(n *Node, proto string) (net.Conn, error) {
-	return dialPatiently(func() (net.Conn, error) { return n.peers.port.Dial(proto, anyoneAt(n.Addr()), time.Minute) })
+	return dialPatiently(func() (net.Conn, error) { return n.peers.Port.Dial(proto, anyoneAt(n.Addr()), time.Minute) })
 }
 
 // dialWithConfig dials n with cfg and returns the error.
 func dialWithConfig(n *Node, cfg *tls.Config) error {
-	conn, err := dialPatiently(func() (net.Conn, error) { return n.peers.port.DialTLS(n.Addr(), time.Minute, cfg) })
+	conn, err := dialPatiently(func() (net.Conn, error) { return n.peers.Port.DialTLS(n.Addr(), time.Minute, cfg) })
 	if err == nil {
 		conn.Close()
 	}
@@ -75,7 +75,7 @@ func insecureClientConfig(proto string, certs ...tls.Certificate) *tls.Config {
 func TestCertificatesOfMembers(t *testing.T) {
 	t.Parallel()
 	n, other := newSingleNode(t), newSingleNode(t)
-	own := n.peers.tls.Current()
+	own := n.peers.TLS.Current()
 	bare, err := pki.SelfSigned(rand.Reader, own.Key)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestCertificatesOfMembers(t *testing.T) {
 		"no certificate":                  {insecureClientConfig(peertls.ProtoCalls), false},
 		"no certificate, for Raft":        {insecureClientConfig(peertls.ProtoRaft), false},
 		"its own certificate":             {insecureClientConfig(peertls.ProtoCalls, bare), false},
-		"another cluster":                 {insecureClientConfig(peertls.ProtoCalls, other.peers.tls.Current().TLS()), false},
+		"another cluster":                 {insecureClientConfig(peertls.ProtoCalls, other.peers.TLS.Current().TLS()), false},
 		"another authority of that name":  {insecureClientConfig(peertls.ProtoCalls, rogue.TLS()), false},
 		"TLS 1.2":                         {tls12, false},
 		"no protocol":                     {none, false},
@@ -125,14 +125,14 @@ func TestForeignNodes(t *testing.T) {
 	t.Parallel()
 	a, b := newSingleNode(t), newSingleNode(t)
 	for from, to := range map[*Node]*Node{a: b, b: a} {
-		if _, err := from.peers.port.Dial(peertls.ProtoCalls, anyoneAt(to.Addr()), time.Minute); !errors.Is(err, pki.ErrForeignPeer) {
+		if _, err := from.peers.Port.Dial(peertls.ProtoCalls, anyoneAt(to.Addr()), time.Minute); !errors.Is(err, pki.ErrForeignPeer) {
 			t.Errorf("dialing another cluster: %v, want ErrForeign", err)
 		}
-		if _, err := from.peers.rpc.Call(context.Background(), anyoneAt(to.Addr()), rpc.CallInfo, nil); !rpc.NotApplied(err) {
+		if _, err := from.peers.RPC.Call(context.Background(), anyoneAt(to.Addr()), rpc.CallInfo, nil); !rpc.NotApplied(err) {
 			t.Errorf("a call to another cluster: %v, want one that certainly did nothing", err)
 		}
 	}
-	cfg, err := a.peers.tls.ClientConfig(peertls.ProtoCalls, "somebody")
+	cfg, err := a.peers.TLS.ClientConfig(peertls.ProtoCalls, "somebody")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,10 +144,10 @@ func TestForeignNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer outside.Close()
-	if _, err := outside.peers.port.Dial(peertls.ProtoCalls, anyoneAt(a.Addr()), time.Minute); err == nil || !strings.Contains(err.Error(), "not in a cluster") {
+	if _, err := outside.peers.Port.Dial(peertls.ProtoCalls, anyoneAt(a.Addr()), time.Minute); err == nil || !strings.Contains(err.Error(), "not in a cluster") {
 		t.Errorf("a node without a cluster dials: %v", err)
 	}
-	if _, err := a.peers.port.Dial(peertls.ProtoCalls, anyoneAt(outside.Addr()), time.Minute); err == nil {
+	if _, err := a.peers.Port.Dial(peertls.ProtoCalls, anyoneAt(outside.Addr()), time.Minute); err == nil {
 		t.Error("a node without a cluster takes links")
 	}
 }
@@ -169,11 +169,11 @@ func TestSessionsAreResumed(t *testing.T) {
 	if !connect().DidResume {
 		t.Error("the second link was not resumed")
 	}
-	c, err := n.peers.tls.Current().Renew(rand.Reader)
+	c, err := n.peers.TLS.Current().Renew(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.peers.tls.StoreIssued(c); err != nil {
+	if err := n.peers.TLS.StoreIssued(c); err != nil {
 		t.Fatal(err)
 	}
 	if !connect().PeerCertificates[0].Equal(c.Certificate) {
@@ -189,7 +189,7 @@ func TestCertificateWithDatesOfItsOwn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newSingleNode(t)
-			c := *n.peers.tls.Current().Credentials
+			c := *n.peers.TLS.Current().Credentials
 			by, template := c.Bundle.Issuing(), *c.Certificate
 			template.NotBefore, template.NotAfter = time.Now().AddDate(years, 0, 0), time.Now().AddDate(years, 1, 0)
 			der, err := x509.CreateCertificate(rand.Reader, &template, by.Certificate, c.Key.Public(), by.Key)
@@ -215,7 +215,7 @@ func TestCertificateWithDatesOfItsOwn(t *testing.T) {
 			defer n.Close()
 			roots := x509.NewCertPool()
 			roots.AddCert(by.Certificate)
-			if _, err := n.peers.tls.Current().Certificate.Verify(x509.VerifyOptions{Roots: roots}); err != nil {
+			if _, err := n.peers.TLS.Current().Certificate.Verify(x509.VerifyOptions{Roots: roots}); err != nil {
 				t.Errorf("a member that checks dates refuses the renewed certificate: %v", err)
 			}
 		})
@@ -263,10 +263,10 @@ func TestCredentialsAtStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer again.Close()
-	if c := again.peers.tls.Current(); !c.Certificate.Equal(n.peers.tls.Current().Certificate) || !c.Key.Equal(n.peers.tls.Current().Key) {
+	if c := again.peers.TLS.Current(); !c.Certificate.Equal(n.peers.TLS.Current().Certificate) || !c.Key.Equal(n.peers.TLS.Current().Key) {
 		t.Error("the node came back with another identity")
 	}
-	if cert := again.peers.tls.Current().Certificate; cert.ExtKeyUsage[0] != x509.ExtKeyUsageServerAuth {
+	if cert := again.peers.TLS.Current().Certificate; cert.ExtKeyUsage[0] != x509.ExtKeyUsageServerAuth {
 		t.Errorf("usage %v", cert.ExtKeyUsage)
 	}
 }
@@ -297,10 +297,10 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 	}
 	conn.Close()
 	left := func() int {
-		mu := privateField[sync.Mutex](n.peers.port, "handshakes", "mu")
+		mu := privateField[sync.Mutex](n.peers.Port, "handshakes", "mu")
 		mu.Lock()
 		defer mu.Unlock()
-		return *privateField[int](n.peers.port, "handshakes", "total")
+		return *privateField[int](n.peers.Port, "handshakes", "total")
 	}
 	// the last one is counted until its byte is written
 	poll.Until(t, "no handshake is counted", func() bool { return left() == 0 })

@@ -110,7 +110,7 @@ func newRaftOnlyNode(b *testing.B, name string, founder **pki.Credentials) *Node
 		c, err = issueTestCredentials(*founder, name, n.cfg)
 	}
 	if err == nil {
-		err = n.peers.tls.StoreIssued(c)
+		err = n.peers.TLS.StoreIssued(c)
 	}
 	if err != nil {
 		b.Fatal(err)
@@ -148,10 +148,10 @@ func (n *Node) startRaftOnly(b *testing.B, voters raft.Configuration) *raft.Raft
 	}
 	b.Cleanup(func() { store.Close() })
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: n.peers.port.StreamLayer(), MaxPool: 4, Timeout: 10 * time.Second, Logger: n.cfg.Logger,
+		Stream: n.peers.Port.StreamLayer(), MaxPool: 4, Timeout: 10 * time.Second, Logger: n.cfg.Logger,
 	})
 	b.Cleanup(func() { trans.Close() })
-	c := n.runner.raftConfig(make(chan bool, 16)) // more than the expected leader changes
+	c := n.runner.RaftConfig(make(chan bool, 16)) // more than the expected leader changes
 	snaps := raft.NewInmemSnapshotStore()
 	err = raft.BootstrapCluster(c, store, store, snaps, rafttransport.Transport{NetworkTransport: trans}, voters)
 	if err != nil {

@@ -5,6 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/tokengrove/grove/cluster/internal/peernet"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/cluster/task"
 )
@@ -16,12 +19,15 @@ const (
 	rateCountTimeout = time.Second
 )
 
-// rateCountReceiver passes the counts of other members to the API.
-type rateCountReceiver struct {
+// rateSharing exchanges the counts of the API's rate limits with the other members.
+type rateSharing struct {
+	log   hclog.Logger
+	tasks *task.Group
+	peers *peernet.Network
 	merge atomic.Pointer[func([]byte) error] // nil until the API has started
 }
 
-func (r *rateCountReceiver) serveCounts(_ context.Context, counts []byte) ([]byte, error) {
+func (r *rateSharing) serveCounts(_ context.Context, counts []byte) ([]byte, error) {
 	if merge := r.merge.Load(); merge != nil {
 		return nil, (*merge)(counts)
 	}
@@ -31,33 +37,33 @@ func (r *rateCountReceiver) serveCounts(_ context.Context, counts []byte) ([]byt
 // ShareRateCounts exchanges the counts of rate limits with all other members, outside of the log,
 // until the node closes. After each signal of pending it sends the result of collect, which the
 // others pass to their merge. A lost message is not repeated: it only makes a limit less exact.
-func (n *Node) ShareRateCounts(pending <-chan struct{}, collect func() []byte, merge func([]byte) error) {
-	n.rates.merge.Store(&merge)
-	n.tasks.Go(func() {
+func (r *rateSharing) ShareRateCounts(pending <-chan struct{}, collect func() []byte, merge func([]byte) error) {
+	r.merge.Store(&merge)
+	r.tasks.Go(func() {
 		for {
 			select {
-			case <-n.tasks.Done():
+			case <-r.tasks.Done():
 				return
 			case <-pending:
 			}
 			if counts := collect(); len(counts) > 0 {
-				n.sendRateCounts(counts)
+				r.sendRateCounts(counts)
 			}
-			task.Sleep(n.tasks.Context(), rateCountPause)
+			task.Sleep(r.tasks.Context(), rateCountPause)
 		}
 	})
 }
 
-func (n *Node) sendRateCounts(counts []byte) {
-	for _, s := range n.raft.Servers() {
-		if string(s.ID) == n.raft.ID() {
+func (r *rateSharing) sendRateCounts(counts []byte) {
+	for _, s := range r.peers.Raft.Servers() {
+		if string(s.ID) == r.peers.Raft.ID() {
 			continue
 		}
-		n.tasks.Go(func() {
-			ctx, cancel := context.WithTimeout(n.tasks.Context(), rateCountTimeout)
+		r.tasks.Go(func() {
+			ctx, cancel := context.WithTimeout(r.tasks.Context(), rateCountTimeout)
 			defer cancel()
-			if _, err := n.peers.rpc.Call(ctx, s, rpc.CallRateCounts, counts); err != nil {
-				n.cfg.Logger.Trace("failed to send the counts of rate limits", "member", s.ID, "error", err)
+			if _, err := r.peers.RPC.Call(ctx, s, rpc.CallRateCounts, counts); err != nil {
+				r.log.Trace("failed to send the counts of rate limits", "member", s.ID, "error", err)
 			}
 		})
 	}

@@ -19,9 +19,9 @@ const restoreRoomTimeout = 3 * freeSpaceTimeout
 
 // checkRestoreRoom refuses a restored state of size bytes if a voter cannot store it, and the others are no quorum.
 // A restore cannot be taken back once Raft has it, and no node would serve until a quorum has stored it.
-func (n *Node) checkRestoreRoom(ctx context.Context, size int64) error {
+func (b *backups) checkRestoreRoom(ctx context.Context, size int64) error {
 	needed := size + size/10 + 1<<20 // for the encryption, the markers and the first entries
-	others, missing := n.raft.OtherVoters()
+	others, missing := b.peers.Raft.OtherVoters()
 	type answer struct {
 		id   raft.ServerID
 		free int64
@@ -32,7 +32,7 @@ func (n *Node) checkRestoreRoom(ctx context.Context, size int64) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreRoomTimeout)
 	defer cancel()
 	for _, s := range others {
-		calls.Go(func() { answers <- answer{s.ID, n.freeSpaceOf(ctx, s)} })
+		calls.Go(func() { answers <- answer{s.ID, b.freeSpaceOf(ctx, s)} })
 	}
 	var full []string
 	for i := 0; i < len(others) && missing > 0; i++ {
@@ -53,9 +53,9 @@ func (n *Node) checkRestoreRoom(ctx context.Context, size int64) error {
 const unknownSpace = -1
 
 // freeSpaceOf returns the free bytes in the data directory of a member, or unknownSpace.
-func (n *Node) freeSpaceOf(ctx context.Context, member raft.Server) int64 {
+func (b *backups) freeSpaceOf(ctx context.Context, member raft.Server) int64 {
 	var d diagnosis.Details
-	out, err := n.callMember(ctx, member, rpc.CallDetails, nil)
+	out, err := b.peers.CallMember(ctx, member, rpc.CallDetails, nil)
 	if err != nil || json.Unmarshal(out, &d) != nil || d.DiskError != "" {
 		return unknownSpace
 	}

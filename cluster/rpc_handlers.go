@@ -2,76 +2,92 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"maps"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/peertls"
+	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/rpc"
 )
 
+// serveConnection serves an accepted connection according to its ALPN protocol.
+func (w *wiring) serveConnection(conn *tls.Conn) {
+	switch st := conn.ConnectionState(); st.NegotiatedProtocol {
+	case peertls.ProtoCalls, peertls.ProtoMux:
+		peer, err := pki.NameOf(st.PeerCertificates[0])
+		switch {
+		case err != nil: // not expected: the handshake has parsed the name
+			conn.Close()
+		case st.NegotiatedProtocol == peertls.ProtoMux:
+			w.peers.RPC.ServeMux(conn, peer.Node)
+		default:
+			w.peers.RPC.ServeConn(conn, peer.Node)
+		}
+	case peertls.ProtoOffer:
+		w.enrollServer.ServeOffer(conn)
+	case peertls.ProtoKey, peertls.ProtoToken, peertls.ProtoUnseal, peertls.ProtoSeal:
+		w.enrollServer.ServeEnrollment(conn, st)
+	default:
+		conn.Close()
+	}
+}
+
 // handlers returns the table of RPC handlers.
-func (n *Node) handlers() rpc.Handlers {
+func (w *wiring) handlers() rpc.Handlers {
+	n := w.node
 	calls := map[byte]rpc.Handler{
-		rpc.CallPropose:    n.raft.RequireMember(n.forwarder.ServeBatch),
-		rpc.CallReadIndex:  n.raft.RequireMember(n.reads.ServeReadIndex),
-		rpc.CallJoin:       n.members.ServeJoin,
+		rpc.CallPropose:    w.raft.RequireMember(w.forwarder.ServeBatch),
+		rpc.CallReadIndex:  w.raft.RequireMember(w.reads.ServeReadIndex),
+		rpc.CallJoin:       w.members.ServeJoin,
 		rpc.CallRemove:     n.serveRemove,
-		rpc.CallPromote:    n.raft.RequireMember(n.members.ServePromote),
-		rpc.CallDemote:     n.raft.RequireMember(n.members.ServeDemote),
-		rpc.CallStepDown:   n.raft.RequireMember(n.transfer.serveStepDown),
-		rpc.CallInfo:       n.reporter.serveInfo,
+		rpc.CallPromote:    w.raft.RequireMember(w.members.ServePromote),
+		rpc.CallDemote:     w.raft.RequireMember(w.members.ServeDemote),
+		rpc.CallStepDown:   w.raft.RequireMember(w.transfer.ServeStepDown),
+		rpc.CallInfo:       w.reporter.serveInfo,
 		rpc.CallDetails:    n.serveDetails,
 		rpc.CallCapture:    n.serveCapture,
-		rpc.CallRotate:     n.raft.RequireMember(n.ca.serveRotate),
-		rpc.CallTrust:      n.raft.RequireMember(n.ca.serveTrust),
-		rpc.CallAuthority:  n.ca.serveAuthority,
-		rpc.CallLeaderDied: n.leaderDeath.serveReport,
-		rpc.CallSurvey:     n.slowLeader.ServeSurvey,
-		rpc.CallTakeOver:   n.slowLeader.ServeTakeOver,
-		rpc.CallTerm:       n.reads.ServeTerm,
-		rpc.CallHash:       n.checker.ServeHash,
-		rpc.CallCheck:      n.checker.ServeCheck,
-		rpc.CallCheckAll:   n.raft.RequireMember(n.checker.ServeCheckAll),
-		rpc.CallAutopilot:  n.raft.RequireMember(n.members.ServeAutopilot),
-		rpc.CallUses:       n.raft.RequireMember(n.uses.ServeReport),
-		rpc.CallLeave:      n.members.ServeLeave,
-		rpc.CallPreselect:  n.preselect.Serve,
-		rpc.CallGatherUses: n.uses.ServeGather,
-		rpc.CallRateCounts: n.rates.serveCounts,
+		rpc.CallRotate:     w.raft.RequireMember(w.caRotation.ServeRotate),
+		rpc.CallTrust:      w.raft.RequireMember(w.caRotation.ServeTrust),
+		rpc.CallAuthority:  w.caRotation.ServeAuthority,
+		rpc.CallLeaderDied: w.leaderDeath.ServeReport,
+		rpc.CallSurvey:     w.slowLeader.ServeSurvey,
+		rpc.CallTakeOver:   w.slowLeader.ServeTakeOver,
+		rpc.CallTerm:       w.reads.ServeTerm,
+		rpc.CallHash:       w.checker.ServeHash,
+		rpc.CallCheck:      w.checker.ServeCheck,
+		rpc.CallCheckAll:   w.raft.RequireMember(w.checker.ServeCheckAll),
+		rpc.CallAutopilot:  w.raft.RequireMember(w.members.ServeAutopilot),
+		rpc.CallUses:       w.raft.RequireMember(w.uses.ServeReport),
+		rpc.CallLeave:      w.members.ServeLeave,
+		rpc.CallPreselect:  w.preselect.Serve,
+		rpc.CallGatherUses: w.uses.ServeGather,
+		rpc.CallRateCounts: n.serveCounts,
 
-		rpc.CallProposeTimed: n.raft.RequireMember(n.forwarder.ServeTimedBatch),
+		rpc.CallProposeTimed: w.raft.RequireMember(w.forwarder.ServeTimedBatch),
 		rpc.CallSlowRequests: n.serveSlowRequests,
 
-		rpc.CallPlugin:         n.servePluginCalls(&n.plugins.mounts),
-		rpc.CallDatabasePlugin: n.servePluginCalls(&n.plugins.databases),
-		rpc.CallCompareClocks:  n.clocks.ServeWake,
+		rpc.CallPlugin:         n.servePluginCalls(&n.mounts),
+		rpc.CallDatabasePlugin: n.servePluginCalls(&n.databases),
+		rpc.CallCompareClocks:  w.clocks.ServeWake,
 
-		rpc.CallArchiveStatus:  n.raft.RequireMember(n.serveArchiveStatus),
-		rpc.CallFlushArchive:   n.raft.RequireMember(n.serveFlushArchive),
-		rpc.CallVerifyArchive:  n.raft.RequireMember(n.serveVerifyArchive),
-		rpc.CallCatchUpStandby: n.raft.RequireMember(n.serveCatchUpStandby),
-		rpc.CallPromoteStandby: n.raft.RequireMember(n.servePromoteStandby),
+		rpc.CallArchiveStatus:  w.raft.RequireMember(n.serveArchiveStatus),
+		rpc.CallFlushArchive:   w.raft.RequireMember(n.serveFlushArchive),
+		rpc.CallVerifyArchive:  w.raft.RequireMember(n.serveVerifyArchive),
+		rpc.CallCatchUpStandby: w.raft.RequireMember(n.serveCatchUpStandby),
+		rpc.CallPromoteStandby: w.raft.RequireMember(n.servePromoteStandby),
 		rpc.CallStandbyCopy:    n.serveStandbyCopy,
 		rpc.CallTryArchive:     n.serveTrial(n.tryArchive),
 		rpc.CallTryAudit:       n.serveTrial(n.tryAuditDevice),
 
-		rpc.CallRestoreMoment: n.raft.RequireMember(n.backup.ServeRestoreMoment),
+		rpc.CallRestoreMoment: w.raft.RequireMember(w.backup.ServeRestoreMoment),
 
-		rpc.CallSwapCeremony:   n.raft.RequireMember(n.ceremonies.ServeSwap),
-		rpc.CallCopyCeremonies: n.ceremonies.ServeCopy,
+		rpc.CallSwapCeremony:   w.raft.RequireMember(w.ceremonies.ServeSwap),
+		rpc.CallCopyCeremonies: w.ceremonies.ServeCopy,
 	}
-	maps.Copy(calls, n.keys.Calls())
-	return rpc.Handlers{Calls: calls, Inline: n.reads.AnswerInline, Restore: n.backup.ServeRestoreStream}
-}
-
-// callMember makes a call to a member, which may be this node.
-func (n *Node) callMember(ctx context.Context, member raft.Server, kind byte, arg []byte) ([]byte, error) {
-	if string(member.ID) == n.raft.ID() {
-		return n.peers.rpc.CallLocal(ctx, kind, arg)
-	}
-	return n.peers.rpc.Call(ctx, member, kind, arg)
+	maps.Copy(calls, w.keys.Calls())
+	return rpc.Handlers{Calls: calls, Inline: w.reads.AnswerInline, Restore: w.backup.ServeRestoreStream}
 }
 
 // queryLeader makes a call to the leader and decodes its JSON result.

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tokengrove/grove/cluster/archiver"
+	"github.com/tokengrove/grove/cluster/internal/peernet"
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
 	"github.com/tokengrove/grove/fsm/audit"
@@ -22,19 +24,29 @@ const (
 	trialWait = trialTimeout + 4*time.Second
 )
 
-// TryArchive has every member read the archive of a configuration that is not stored yet. Each text of the
-// results names a member and a reason. Members that are down, or run a release without trials, are untested.
-func (n *Node) TryArchive(ctx context.Context, c fsm.ArchiveConfig) (failed, untested []string) {
-	arg, _ := json.Marshal(c) // it holds only texts and numbers
-	return n.tryOnMembers(ctx, rpc.CallTryArchive, arg)
+// settingTrials lets all members try a setting before it is stored.
+type settingTrials struct {
+	peers    *peernet.Network
+	archiver *archiver.Service
+	barrier  func(context.Context) error
+
+	auditProbe atomic.Pointer[AuditProbe] // nil without a broker
+	auditCalls detach.Detacher
 }
 
-func (n *Node) tryArchive(ctx context.Context, arg []byte) error {
+// TryArchive has every member read the archive of a configuration that is not stored yet. Each text of the
+// results names a member and a reason. Members that are down, or run a release without trials, are untested.
+func (t *settingTrials) TryArchive(ctx context.Context, c fsm.ArchiveConfig) (failed, untested []string) {
+	arg, _ := json.Marshal(c) // it holds only texts and numbers
+	return t.tryOnMembers(ctx, rpc.CallTryArchive, arg)
+}
+
+func (t *settingTrials) tryArchive(ctx context.Context, arg []byte) error {
 	var c fsm.ArchiveConfig
 	if err := json.Unmarshal(arg, &c); err != nil {
 		return err
 	}
-	return n.archiver.CheckAccess(ctx, c)
+	return t.archiver.CheckAccess(ctx, c)
 }
 
 // AuditProbe tests changes of the audit devices on one node.
@@ -45,12 +57,6 @@ type AuditProbe interface {
 	CheckDisable(path string) error
 }
 
-// auditProber tests audit devices for other members.
-type auditProber struct {
-	probe atomic.Pointer[AuditProbe] // nil without a broker
-	calls detach.Detacher
-}
-
 // auditTrial is the argument of rpc.CallTryAudit.
 type auditTrial struct {
 	Device    audit.Device
@@ -59,22 +65,22 @@ type auditTrial struct {
 }
 
 // SetAuditProbe sets the tests that this node runs for TryAuditDevice and TryDisableAudit.
-func (n *Node) SetAuditProbe(probe AuditProbe) { n.audit.probe.Store(&probe) }
+func (t *settingTrials) SetAuditProbe(probe AuditProbe) { t.auditProbe.Store(&probe) }
 
 // TryAuditDevice has the other members test a device that is not stored yet. The results are those of TryArchive.
-func (n *Node) TryAuditDevice(ctx context.Context, d audit.Device, requestID string) (failed, untested []string) {
+func (t *settingTrials) TryAuditDevice(ctx context.Context, d audit.Device, requestID string) (failed, untested []string) {
 	arg, _ := json.Marshal(auditTrial{Device: d, RequestID: requestID}) // it holds only texts and numbers
-	return n.tryOnMembers(ctx, rpc.CallTryAudit, arg)
+	return t.tryOnMembers(ctx, rpc.CallTryAudit, arg)
 }
 
 // TryDisableAudit asks all members whether they can serve without a device. The results are those of TryArchive.
-func (n *Node) TryDisableAudit(ctx context.Context, path string) (failed, untested []string) {
+func (t *settingTrials) TryDisableAudit(ctx context.Context, path string) (failed, untested []string) {
 	arg, _ := json.Marshal(auditTrial{Disable: path}) // it holds only texts and numbers
-	return n.tryOnMembers(ctx, rpc.CallTryAudit, arg)
+	return t.tryOnMembers(ctx, rpc.CallTryAudit, arg)
 }
 
-func (n *Node) tryAuditDevice(ctx context.Context, arg []byte) error {
-	probe := n.audit.probe.Load()
+func (t *settingTrials) tryAuditDevice(ctx context.Context, arg []byte) error {
+	probe := t.auditProbe.Load()
 	var trial auditTrial
 	switch err := json.Unmarshal(arg, &trial); {
 	case err != nil || probe == nil:
@@ -84,20 +90,20 @@ func (n *Node) tryAuditDevice(ctx context.Context, arg []byte) error {
 	case rpc.CallerOf(ctx) == "": // the node that asks has tested the device already
 		return nil
 	}
-	return n.audit.calls.At("the device "+trial.Device.Path).Do(ctx, trialTimeout, func(context.Context) error {
+	return t.auditCalls.At("the device "+trial.Device.Path).Do(ctx, trialTimeout, func(context.Context) error {
 		return (*probe).Probe(trial.Device, trial.RequestID)
 	})
 }
 
 // tryOnMembers calls a handler of serveTrial on all members at once.
-func (n *Node) tryOnMembers(ctx context.Context, kind byte, arg []byte) (failed, untested []string) {
+func (t *settingTrials) tryOnMembers(ctx context.Context, kind byte, arg []byte) (failed, untested []string) {
 	ctx, cancel := context.WithTimeout(ctx, trialWait)
 	defer cancel()
 	var calls sync.WaitGroup
 	var mu sync.Mutex
-	for _, member := range n.raft.Servers() {
+	for _, member := range t.peers.Raft.Servers() {
 		calls.Go(func() {
-			failure, err := n.callMember(ctx, member, kind, arg)
+			failure, err := t.peers.CallMember(ctx, member, kind, arg)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -114,13 +120,13 @@ func (n *Node) tryOnMembers(ctx context.Context, kind byte, arg []byte) (failed,
 }
 
 // serveTrial returns a handler whose answer is the text of the trial's error, or empty.
-func (n *Node) serveTrial(try func(ctx context.Context, arg []byte) error) rpc.Handler {
+func (t *settingTrials) serveTrial(try func(ctx context.Context, arg []byte) error) rpc.Handler {
 	return func(ctx context.Context, arg []byte) ([]byte, error) {
-		if err := n.Barrier(ctx); err != nil { // the setting may be encrypted with a new data key
+		if err := t.barrier(ctx); err != nil { // the setting may be encrypted with a new data key
 			return nil, err
 		}
-		if from := rpc.CallerOf(ctx); from != "" && !n.raft.HasServer(from) {
-			return nil, rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", from))
+		if t.peers.CalledByNonMember(ctx) {
+			return nil, rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster", rpc.CallerOf(ctx)))
 		}
 		ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 		defer cancel()

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/hashicorp/yamux"
 
+	"github.com/tokengrove/grove/cluster/disk"
 	"github.com/tokengrove/grove/cluster/peertls"
 	"github.com/tokengrove/grove/cluster/pki"
 	"github.com/tokengrove/grove/cluster/rpc"
@@ -39,7 +42,7 @@ func newSingleNode(t *testing.T) *Node {
 	// After this the leader writes no entries on its own.
 	poll.Until(t, "the leader has noted itself", func() (noted bool) {
 		n.View(func(m *fsm.Machine) { _, noted = m.Membership().Get(n.ID()) })
-		return noted && n.members.IncarnationOf(n.ID()) != ""
+		return noted && n.memberAdmin.members.IncarnationOf(n.ID()) != ""
 	})
 	return n
 }
@@ -99,7 +102,7 @@ func TestHostileCalls(t *testing.T) {
 	if after := n.raft.Get().LastIndex(); after != before {
 		t.Errorf("refused calls grew the log from %d to %d", before, after)
 	}
-	if _, err := n.peers.rpc.Call(context.Background(), anyoneAt(n.Addr()), rpc.CallPropose, group(term, fsm.KindTick, "\xa0")); err != nil {
+	if _, err := n.peers.RPC.Call(context.Background(), anyoneAt(n.Addr()), rpc.CallPropose, group(term, fsm.KindTick, "\xa0")); err != nil {
 		t.Errorf("a good call afterwards: %v", err)
 	}
 }
@@ -130,9 +133,9 @@ func TestCorruptEntry(t *testing.T) {
 func TestNodeCountsItself(t *testing.T) {
 	t.Parallel()
 	n := newSingleNode(t)
-	n.identity.mu.Lock() // as while the identity is saved to a slow disk
-	ok, err := n.leader.ProbeQuorum(time.Now())
-	n.identity.mu.Unlock()
+	n.identity.Lock() // as while the identity is saved to a slow disk
+	ok, err := n.memberAdmin.leader.ProbeQuorum(time.Now())
+	n.identity.Unlock()
 	if ok != 1 || err != nil {
 		t.Errorf("a cluster of one node has a quorum: %d, %v", ok, err)
 	}
@@ -147,13 +150,50 @@ func TestTimeSinceContactStartsWithLeadership(t *testing.T) {
 		t.Fatal(err)
 	}
 	for led, replaced := range map[time.Duration]bool{0: false, time.Hour: true} {
-		mu := privateField[sync.Mutex](n.leader, "mu")
+		mu := privateField[sync.Mutex](n.memberAdmin.leader, "mu")
 		mu.Lock()
 		// the minute is for a busy machine
-		*privateField[time.Time](n.leader, "since") = time.Now().Add(time.Minute - led)
+		*privateField[time.Time](n.memberAdmin.leader, "since") = time.Now().Add(time.Minute - led)
 		mu.Unlock()
-		if err := n.members.CheckMemberGone(context.Background(), n.raft.Get(), pki.Name{Node: "away", Incarnation: "another"}, false); (err == nil) != replaced {
+		if err := n.memberAdmin.members.CheckMemberGone(context.Background(), n.raft.Get(), pki.Name{Node: "away", Incarnation: "another"}, false); (err == nil) != replaced {
 			t.Errorf("a member that does not answer to who has led for %s: %v, replaced %t", led, err, replaced)
+		}
+	}
+}
+
+// TestRemoveLeftovers: a start deletes only the temporary files of a crash. A snapshot that another
+// process is writing stays.
+func TestRemoveLeftovers(t *testing.T) {
+	t.Parallel()
+	n := newSingleNode(t)
+	dir, key := n.cfg.Lock.ConfiguredPath(), "credentials.json"+strings.Replace(disk.TempPattern, "*", "1", 1)
+	for _, name := range []string{"upload-12345.tmp", key, "snapshots/2-9-10000.tmp/state.bin", "credentials.json.bak"} {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	is := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil
+	}
+	open := func() (*Node, error) {
+		return Open(Config{DataDir: dir, ClusterAddr: "127.0.0.1:0", Tune: Tuning{NoGossip: true}})
+	}
+	if _, err := open(); err == nil || !is("snapshots/2-9-10000.tmp") {
+		t.Errorf("a second process: %v, the snapshot is there: %t", err, is("snapshots/2-9-10000.tmp"))
+	}
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+	n, err := open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	for name, want := range map[string]bool{"upload-12345.tmp": false, key: false, "snapshots/2-9-10000.tmp": false, "credentials.json.bak": true, "credentials.json": true} {
+		if is(name) != want {
+			t.Errorf("%s is there: %t, want %t", name, !want, want)
 		}
 	}
 }

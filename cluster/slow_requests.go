@@ -9,15 +9,11 @@ import (
 
 	"github.com/tokengrove/grove/cluster/rpc"
 	"github.com/tokengrove/grove/fsm"
-	"github.com/tokengrove/grove/internal/phase"
 	"github.com/tokengrove/grove/internal/slowlog"
 )
 
-// SetTracer makes the node add the spans of its commits to the traced requests of all nodes.
-func (n *Node) SetTracer(t phase.Tracer) { n.forwarder.SetTracer(t) }
-
 // ShareSlowRequests lets the other members read the slow requests of this node's API.
-func (n *Node) ShareSlowRequests(l *slowlog.Log) { n.slowLog.Store(l) }
+func (o *requestObserver) ShareSlowRequests(l *slowlog.Log) { o.slowLog.Store(l) }
 
 // slowRequestsAnswer is the answer to rpc.CallSlowRequests, whose argument is a slowlog.Query.
 type slowRequestsAnswer struct {
@@ -27,8 +23,10 @@ type slowRequestsAnswer struct {
 
 // SlowRequests asks this node and all members at once, until ctx ends. It needs no quorum. confirmed tells
 // whether the client's token was checked after a Barrier.
-func (n *Node) SlowRequests(ctx context.Context, confirmed bool, q slowlog.Query) (slowlog.Selection, []slowlog.Node) {
-	st := n.Status()
+func (o *requestObserver) SlowRequests(
+	ctx context.Context, confirmed bool, q slowlog.Query,
+) (slowlog.Selection, []slowlog.Node) {
+	st := o.status()
 	servers := st.Servers
 	if st.IsRemoved() {
 		servers = append(servers, fsm.Server{ID: st.NodeID})
@@ -36,19 +34,19 @@ func (n *Node) SlowRequests(ctx context.Context, confirmed bool, q slowlog.Query
 	parts, nodes := make([]slowlog.Selection, len(servers)), make([]slowlog.Node, len(servers))
 	var calls sync.WaitGroup
 	for i, s := range servers {
-		calls.Go(func() { parts[i], nodes[i] = n.fetchSlowRequests(ctx, s, confirmed, q) })
+		calls.Go(func() { parts[i], nodes[i] = o.fetchSlowRequests(ctx, s, confirmed, q) })
 	}
 	calls.Wait()
 	return q.Merge(parts...), nodes
 }
 
-func (n *Node) fetchSlowRequests(
+func (o *requestObserver) fetchSlowRequests(
 	ctx context.Context, s fsm.Server, confirmed bool, q slowlog.Query,
 ) (slowlog.Selection, slowlog.Node) {
 	node, answer := slowlog.Node{ID: s.ID}, slowRequestsAnswer{}
 	message, err := json.Marshal(q)
 	if err == nil {
-		message, err = n.observeMember(ctx, s, rpc.CallSlowRequests, confirmed, message)
+		message, err = o.observeMember(ctx, s, rpc.CallSlowRequests, confirmed, message)
 	}
 	if err == nil {
 		err = json.Unmarshal(message, &answer)
@@ -58,10 +56,10 @@ func (n *Node) fetchSlowRequests(
 		node.Error = "its release keeps no slow requests"
 	case err != nil:
 		node.Error = err.Error()
-	case s.ID != n.raft.ID():
+	case s.ID != o.peers.Raft.ID():
 		// This call is small, and finds the connection open. A failure shows how long it has waited.
 		asked := time.Now()
-		_, _ = n.peers.rpc.Call(ctx, raftServerOf(s), rpc.CallTerm, nil)
+		_, _ = o.peers.RPC.Call(ctx, raftServerOf(s), rpc.CallTerm, nil)
 		node.RoundTripMillis = millis(time.Since(asked))
 	}
 	node.DiskMillis = millis(answer.Disk)
@@ -70,12 +68,12 @@ func (n *Node) fetchSlowRequests(
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-func (n *Node) serveSlowRequests(ctx context.Context, arg []byte) ([]byte, error) {
-	kept := n.slowLog.Load()
+func (o *requestObserver) serveSlowRequests(ctx context.Context, arg []byte) ([]byte, error) {
+	kept := o.slowLog.Load()
 	if kept == nil {
 		return nil, errStarting
 	}
-	arg, err := n.admitObserver(ctx, arg)
+	arg, err := o.admitObserver(ctx, arg)
 	if err != nil {
 		return nil, err
 	}
@@ -83,5 +81,5 @@ func (n *Node) serveSlowRequests(ctx context.Context, arg []byte) ([]byte, error
 	if err := json.Unmarshal(arg, &q); err != nil {
 		return nil, rpc.RefusedError("malformed query for slow requests")
 	}
-	return json.Marshal(slowRequestsAnswer{kept.Select(q), n.SyncLatency()})
+	return json.Marshal(slowRequestsAnswer{kept.Select(q), o.syncLatency()})
 }

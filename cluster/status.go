@@ -3,69 +3,109 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/tokengrove/grove/cluster/archiver"
+	"github.com/tokengrove/grove/cluster/clockskew"
+	"github.com/tokengrove/grove/cluster/internal/discovery"
+	"github.com/tokengrove/grove/cluster/internal/guard"
 	"github.com/tokengrove/grove/cluster/internal/health"
-	"github.com/tokengrove/grove/cluster/rpc"
+	"github.com/tokengrove/grove/cluster/internal/join"
+	"github.com/tokengrove/grove/cluster/internal/keys"
+	"github.com/tokengrove/grove/cluster/internal/nodeid"
+	"github.com/tokengrove/grove/cluster/internal/peernet"
+	"github.com/tokengrove/grove/cluster/internal/readindex"
+	"github.com/tokengrove/grove/cluster/internal/rejoin"
+	"github.com/tokengrove/grove/cluster/leadership"
+	"github.com/tokengrove/grove/cluster/localraft"
+	"github.com/tokengrove/grove/cluster/membership"
+	"github.com/tokengrove/grove/cluster/replica"
 	"github.com/tokengrove/grove/fsm"
 )
 
+// statusReporter describes this node to clients and operators. It reads the other components, changes
+// nothing, and asks no other node.
+type statusReporter struct {
+	cfg           *Config
+	identity      *nodeid.Store
+	peers         *peernet.Network
+	raft          *localraft.Handle
+	replica       *replica.Replica
+	reads         *readindex.Service
+	leader        *leadership.Tracker
+	clocks        *clockskew.Monitor
+	members       *membership.Service
+	claim         *discovery.Claim
+	joiner        *join.Joiner
+	member        *rejoin.Member
+	guards        *guard.Set
+	health        *health.Monitor
+	sealMigration *keys.Migration
+	archiver      *archiver.Service
+	pauses        health.PauseDetector
+}
+
 // Status returns this node's local view of the cluster. It works without a quorum and before the
 // node is in a cluster.
-func (n *Node) Status() fsm.ClusterStatus {
-	st, v := n.localStatus(), n.health.Verdict()
-	st.Fault, st.CommonOutage, st.NeededVoter = cmp.Or(st.Fault, v.Fault, v.Unproven), v.CommonOutage, v.NeededVoter
+func (sr *statusReporter) Status() fsm.ClusterStatus {
+	st := sr.localStatus()
+	v := sr.health.Verdict()
+	st.Fault = cmp.Or(st.Fault, v.Fault, v.Unproven)
+	st.CommonOutage, st.NeededVoter = v.CommonOutage, v.NeededVoter
 	if st.Fault.Cause == fsm.CauseSecondCluster { // the older cluster serves, and this state is not its own
-		st.CommonOutage, st.StateAge = false, fsm.UnknownAge
+		st.CommonOutage = false
+		st.StateAge = fsm.UnknownAge
 	}
 	return st
 }
 
 // localStatus is Status without the verdict of the health monitor.
-func (n *Node) localStatus() fsm.ClusterStatus {
+func (sr *statusReporter) localStatus() fsm.ClusterStatus {
 	st := fsm.ClusterStatus{
-		NodeID: n.raft.ID(), ClusterAddr: n.raft.Addr(), Release: n.cfg.Advertise.Version, StateAge: n.reads.StateAge(),
-		Seal: n.sealMigration.Status(), InitClaim: n.joiner.claim.current(),
+		NodeID: sr.raft.ID(), ClusterAddr: sr.raft.Addr(), Release: sr.cfg.Advertise.Version, StateAge: sr.reads.StateAge(),
+		Seal: sr.sealMigration.Status(), InitClaim: sr.claim.Current(),
 	}
-	r := n.raft.Get()
+	r := sr.raft.Get()
 	if r == nil {
-		st.Fault = n.joiner.problem()
+		st.Fault = sr.joiner.Problem()
 		return st
 	}
-	if st.Initialized = !n.identity.isBootstrapping(); st.Initialized {
+	st.Initialized = !sr.identity.IsBootstrapping()
+	if st.Initialized {
 		st.InitClaim = ""
 	}
-	leader, since := n.leader.Latest(r)
-	t, known, _ := n.leader.Current()
-	st.IsLeader = known && t.Local && n.raft.LeadsInTerm(t.Term) // the tracker can lag behind Raft
+	leader, since := sr.leader.Latest(r)
+	t, known, _ := sr.leader.Current()
+	st.IsLeader = known && t.Local && sr.raft.LeadsInTerm(t.Term) // the tracker can lag behind Raft
 	st.Term, st.LeaderSince = r.CurrentTerm(), since
 	if !st.IsLeader {
 		st.LastContact = r.LastContact()
 	}
-	st.Applied, st.Lagging = n.replica.Applied(), n.replica.Lagging()
-	st.DiskFull = n.raft.Store().Full()
+	st.Applied, st.Lagging = sr.replica.Applied(), sr.replica.Lagging()
+	st.DiskFull = sr.raft.Store().Full()
 	st.Committed = max(r.CommitIndex(), st.Applied)
-	st.Leader, st.Fault = n.leaderMember(leader.ID, leader.Address), n.localFault()
+	st.Leader = sr.leaderMember(leader.ID, leader.Address)
+	st.Fault = sr.localFault()
 	st.Lagging = st.Lagging || health.WasBehind(&st, time.Now())
 	f := r.GetConfiguration()
 	st.ConfigIndex = f.Index()
-	skews := n.clocks.Skews()
-	st.ClockWarning, st.ClockOffset = skews.Warning, max(0, n.Calendar().Offset())
-	st.LookupWarning = n.lookupWarning()
+	skews := sr.clocks.Skews()
+	st.ClockWarning = skews.Warning
+	st.ClockOffset = max(0, sr.clocks.Calendar().Offset())
+	st.LookupWarning = sr.peers.LookupWarning()
 	for _, s := range f.Configuration().Servers {
-		if string(s.ID) == st.NodeID && n.joiner.expelled.Load() { // the node will never get the entry that says so
+		if string(s.ID) == st.NodeID && sr.member.IsExpelled() { // the node will never get the entry that says so
 			continue
 		}
 		sv := fsm.Server{
 			ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter,
 			Leader: s.ID == leader.ID && leader.ID != "", Skew: skews.ByNode[string(s.ID)],
-			Zone: n.zoneOf(string(s.ID)), RoundTrip: n.peers.info.RoundTrip(string(s.Address)),
+			Zone: sr.zoneOf(string(s.ID)), RoundTrip: sr.peers.Info.RoundTrip(string(s.Address)),
 		}
-		if st.IsLeader && sv.ID != n.raft.ID() {
-			sv.LastSeen = n.members.Reports().LastSeen(sv.ID)
+		if st.IsLeader && sv.ID != sr.raft.ID() {
+			sv.LastSeen = sr.members.Reports().LastSeen(sv.ID)
 		}
 		st.Servers = append(st.Servers, sv)
 	}
@@ -73,64 +113,73 @@ func (n *Node) localStatus() fsm.ClusterStatus {
 }
 
 // zoneOf returns the redundancy zone of a member.
-func (n *Node) zoneOf(id string) string {
-	if id == n.raft.ID() {
-		return n.cfg.Zone
+func (sr *statusReporter) zoneOf(id string) string {
+	if id == sr.raft.ID() {
+		return sr.cfg.Zone
 	}
-	return n.recordOf(id).Zone
-}
-
-// recordOf returns the replicated record of a node, or the zero value.
-func (n *Node) recordOf(id string) (record fsm.Member) {
-	n.View(func(m *fsm.Machine) { record, _ = m.Membership().Get(id) })
-	return record
-}
-
-// SilentServers asks all other members at once, and returns those that do not answer before ctx
-// ends, in the order of the Raft configuration. It needs no quorum.
-func (n *Node) SilentServers(ctx context.Context) (silent []fsm.Server) {
-	servers := n.Status().Servers
-	answered := make([]bool, len(servers))
-	var probes sync.WaitGroup
-	for i, s := range servers {
-		probes.Go(func() {
-			_, err := n.peers.info.Fetch(ctx, s.ID, s.Address)
-			answered[i] = err == nil
-		})
-	}
-	probes.Wait()
-	for i, s := range servers {
-		if !answered[i] {
-			silent = append(silent, s)
-		}
-	}
-	return silent
+	return memberRecord(sr.replica, id).Zone
 }
 
 // leaderMember describes the leader that Raft reports. It returns zero if id is empty.
-func (n *Node) leaderMember(id raft.ServerID, addr raft.ServerAddress) (leader fsm.Member) {
-	n.View(func(m *fsm.Machine) {
+func (sr *statusReporter) leaderMember(id raft.ServerID, addr raft.ServerAddress) (leader fsm.Member) {
+	sr.replica.View(func(m *fsm.Machine) {
 		if id != "" {
 			leader, _ = m.Membership().Get(string(id))
 			leader.ID, leader.ClusterAddr = string(id), string(addr)
 		}
 	})
-	if string(id) == n.raft.ID() {
-		leader = n.raft.Self()
+	if string(id) == sr.raft.ID() {
+		leader = sr.raft.Self()
 	}
 	return leader
 }
 
-// AutopilotStatus returns the leader's view of the members' health. It works on any member.
-func (n *Node) AutopilotStatus(ctx context.Context) (fsm.AutopilotStatus, error) {
-	st, err := queryLeader[fsm.AutopilotStatus](ctx, n.leader, rpc.CallAutopilot, nil)
-	// A leader of an earlier release does not pass on the cluster versions that the servers support.
-	for i := range st.Servers {
-		if s := &st.Servers[i]; s.MaxClusterVersion == nil && s.Healthy {
-			if in, err := n.peers.info.Fetch(ctx, s.ID, s.Address); err == nil {
-				s.MaxClusterVersion = &in.ClusterVersion
-			}
-		}
+// memberRecord returns the replicated record of a node, or the zero value.
+func memberRecord(r *replica.Replica, id string) (record fsm.Member) {
+	r.View(func(m *fsm.Machine) { record, _ = m.Membership().Get(id) })
+	return record
+}
+
+// localFault returns a fault that a member sees without asking the others. It does not wait.
+func (sr *statusReporter) localFault() fsm.HealthProblem {
+	switch fault := sr.guards.Fault(); {
+	case fault.Exists():
+		return fault
+	case !sr.reads.Confirmed(): // the replica may have settings that were changed since
+		return fsm.HealthProblem{}
+	case sr.cfg.CanAudit != nil && !sr.cfg.CanAudit():
+		return fsm.HealthProblem{Cause: fsm.CauseAudit, Reason: "no audit device of this node works: see its log"}
 	}
-	return st, err
+	return sr.archiveFault()
+}
+
+// archiveFault concerns only a primary, because a standby is meant to refuse clients. A node with an old
+// state needs a leader before it can judge the archive.
+func (sr *statusReporter) archiveFault() fsm.HealthProblem {
+	var c fsm.ArchiveConfig
+	sr.replica.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })
+	isPrimary := c.Enabled() && c.Role == fsm.RolePrimary
+	if !isPrimary || sr.reads.StateAge() > archiver.MaxInterruption {
+		return fsm.HealthProblem{}
+	}
+	withoutWaiting, cancel := context.WithCancel(context.Background())
+	cancel()
+	if err := sr.archiver.CheckServing(withoutWaiting); err != nil {
+		return fsm.HealthProblem{Cause: fsm.CauseArchive, Reason: err.Error()}
+	}
+	return fsm.HealthProblem{}
+}
+
+// LastPause returns the end and the length of the last time in which this process did not run, or zeros.
+func (sr *statusReporter) LastPause() (end time.Time, length time.Duration) {
+	return sr.pauses.LastPause()
+}
+
+// SyncLatency returns the time that a write to the log takes, or 0 before the first one. It never waits.
+func (sr *statusReporter) SyncLatency() time.Duration {
+	if sr.raft.Get() == nil {
+		return 0
+	}
+	l := sr.raft.Store().Latency(time.Now())
+	return max(l.Typical, l.Pending)
 }

@@ -14,7 +14,7 @@ type edit struct{ file, old, new string }
 // spellBugs show only in a sick spell, which needs containers.
 var spellBugs = []bug{
 	{"slow-leader-stays", "a leader with a slow disk does not hand over", []string{"P20"}, []edit{
-		{"cluster/leadership_transfer.go", "if !lt.mu.TryLock() {", "if PLANTED || !lt.mu.TryLock() {"},
+		{"cluster/internal/leader/transfer.go", "if !lt.mu.TryLock() {", "if PLANTED || !lt.mu.TryLock() {"},
 	}},
 }
 
@@ -68,13 +68,13 @@ var bugs = []bug{
 	}},
 	runningRound,
 	{"stale-index", "a read waits for an index that is three entries old", []string{"P3", "P4", "P6", "lin", "lost"}, []edit{
-		{"cluster/node.go", "err = n.waitIndexUnless(ctx, index, n.checkReplication)", `if PLANTED {
+		{"cluster/read.go", "err = n.waitIndexUnless(ctx, index, n.checkReplication)", `if PLANTED {
 			index -= min(index, 3)
 		}
 		err = n.waitIndexUnless(ctx, index, n.checkReplication)`},
 	}},
 	{"no-barrier", "reads have no barrier", []string{"P3", "P4", "P6", "lost", "lin"}, []edit{
-		{"cluster/node.go", "index, err := n.reads.Get(ctx)", `index, err := uint64(0), error(nil)
+		{"cluster/read.go", "index, err := n.reads.Get(ctx)", `index, err := uint64(0), error(nil)
 	if !PLANTED {
 		index, err = n.reads.Get(ctx)
 	}`},
