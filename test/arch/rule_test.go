@@ -20,7 +20,7 @@ var rules = []rule{
 	importRule, familyRule, libraryRule,
 	coreImportRule, coreCallRule, coreSyntaxRule, registrationRule, numberRule, versionRule,
 	exportedRule, todoRule, silencerRule, sleepRule, raftClockRule, realTimeRule, outsideRule,
-	ownBoundsRule, engineNameRule, aclRule, gateRule, stageRule, scopeRule,
+	ownBoundsRule, engineNameRule, aclRule, gateRule, stageRule, scopeRule, bracketRule,
 }
 
 func TestRules(t *testing.T) {
