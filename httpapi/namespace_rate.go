@@ -10,9 +10,10 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// countForTeam counts a request once: for the namespace of its token, or else for the one that it logs in to or
-// reads without a token. A token of a parent can therefore work in a child that has used up its rate.
-func (p *pipeline) countForTeam(party request.Party, refused bool) error {
+// countForNamespace counts a request once: for the namespace of its token, or else for the one that
+// it logs in to or reads without a token. A token of a parent can therefore work in a child that has
+// used up its rate.
+func (p *pipeline) countForNamespace(party request.Party, refused bool) error {
 	rq := p.rq
 	home, traffic := rq.Namespace.ID, limit.StrangerTraffic
 	if party == request.Caller {

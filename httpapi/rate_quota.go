@@ -13,7 +13,7 @@ func (p *pipeline) CountRate(party request.Party, refused bool) (err error) {
 		rq.Pacer().NoteRequest()
 	}
 	if rq.State.Namespaces.Len() > 0 {
-		if err := p.countForTeam(party, refused); err != nil {
+		if err := p.countForNamespace(party, refused); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ type organization struct {
 	Login string `json:"login"`
 }
 
-type team struct {
+type githubTeam struct {
 	Name         string       `json:"name"`
 	Slug         string       `json:"slug"`
 	Organization organization `json:"organization"`

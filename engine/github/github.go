@@ -1,5 +1,5 @@
 // Package github implements Vault's login method for members of a GitHub organization. GitHub
-// resolves a personal access token to a user and teams, and the mount maps those to policies.
+// resolves a personal access token to a user and GitHub teams, and the mount maps those to policies.
 //
 // Each renewal checks the personal access token again, so it is stored, sealed, with the Grove
 // token.
@@ -7,7 +7,7 @@
 // Storage (names are lower case):
 //
 //	config          the organization
-//	map/teams/NAME  policies of a team, by name or slug; "default" applies to all members
+//	map/teams/NAME  policies of a GitHub team, by name or slug; "default" applies to all members
 //	map/users/NAME  policies of a user; "default" applies to all members
 //
 // The package uses net/http because it needs only a few GET requests, and go-github limits neither

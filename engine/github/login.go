@@ -21,7 +21,7 @@ const (
 // member is an authenticated member of the organization.
 type member struct {
 	user, organization string
-	teams              []string // their names and slugs
+	teams              []string // the names and slugs of the GitHub teams
 	policies           []string
 	warnings           []string
 	config             *config
@@ -106,10 +106,10 @@ func (gh *client) checkMembership(ctx context.Context, caller *member) error {
 	return nil
 }
 
-// resolvePolicies collects the policies of the configuration, of the user's teams in the
+// resolvePolicies collects the policies of the configuration, of the user's GitHub teams in the
 // organization, and of the user.
 func (gh *client) resolvePolicies(ctx context.Context, tx *engine.Tx, caller *member) error {
-	all, found, err := getAllPages[team](ctx, gh, "/user/teams")
+	all, found, err := getAllPages[githubTeam](ctx, gh, "/user/teams")
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/engine"
 )
 
-// mapping maps team or user names to policies. Its value is both the API path and the storage
-// prefix.
+// mapping maps the names of GitHub teams or users to policies. Its value is both the API path and
+// the storage prefix.
 type mapping string
 
 const (

@@ -10,9 +10,10 @@ import (
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
-// A team chooses the names in its namespace freely, so they must not decide about a filter that is not meant for
-// it. A condition on a name therefore selects only tokens of the root namespace, even if it is negated. If "and"
-// joins it to a condition on the namespace, it compares the names of each token's own namespace instead.
+// The administrator of a namespace chooses its names freely, so they must not decide about a filter
+// that is not meant for that namespace. A condition on a name therefore selects only tokens of the
+// root namespace, even if it is negated. If "and" joins it to a condition on the namespace, it
+// compares the names of each token's own namespace instead.
 
 // Confine returns a filter that selects what text selects inside of one namespace. text must be a valid filter.
 func Confine(id namespace.ID, text string) string {

@@ -97,7 +97,7 @@ func NewLockServer(t *testing.T, change ...func(*httpapi.Config)) *Server {
 	return s
 }
 
-// TeamToken makes a token that teamFilter matches.
+// TeamToken makes a token that TeamFilter matches.
 func (s *Server) TeamToken(more ...Obj) string {
 	s.Helper()
 	return s.Token(Merged(Obj{"policies": Arr{"default"}, "meta": Obj{"team": "a"}, "ttl": "100h"}, more...))

@@ -10,9 +10,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// A check accepts the tokens of exactly one namespace, because a team can choose any policies and names for its
-// own. That is the root namespace, unless the gateway's configuration or the service's question names another. The
-// header X-Vault-Namespace never decides, because a proxy may pass on that of its client.
+// A check accepts the tokens of exactly one namespace, because each namespace can give its tokens any
+// policies and names. The accepted one is the root namespace, unless the gateway's configuration or
+// the service's question names another. The header X-Vault-Namespace never decides, because a proxy
+// may pass on that of its client.
 
 const namespaceField = "namespace"
 

@@ -164,7 +164,7 @@ func (a *API) ask(
 		return true, nil
 	}
 	attempt.fail(rq.Node.Now())
-	if errors.Is(err, errTeamSource) {
+	if errors.Is(err, errNamespaceSource) {
 		a.count(resultRefused, err)
 		return false, nil
 	}

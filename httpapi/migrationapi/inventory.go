@@ -32,8 +32,8 @@ var inventoryFields = engine.Fields{"names": engine.Pairs}
 
 func inventoryKey(name string) string {
 	sum := sha256.Sum256([]byte(name))
-	if strings.HasPrefix(name, teamSourceFolder) {
-		return teamSourcePrefix + hex.EncodeToString(sum[:16])
+	if strings.HasPrefix(name, namespaceSourceFolder) {
+		return namespaceSourcePrefix + hex.EncodeToString(sum[:16])
 	}
 	return inventoryPrefix + hex.EncodeToString(sum[:16])
 }

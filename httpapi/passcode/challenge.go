@@ -35,18 +35,18 @@ func Denied(format string, args ...any) error {
 	return apierror.New(http.StatusForbidden, apierror.Multi("permission denied", fmt.Sprintf(format, args...)))
 }
 
-// Constraints lists the methods that satisfy each enforcement. Teams that share their method count
+// Constraints lists the methods that satisfy each enforcement. Groups that share their method count
 // as one, because the command lines of Vault and OpenBao prompt only if there is one constraint.
 func (c *Challenge) Constraints() map[string]wire.MFAConstraint {
 	all := make(map[string]wire.MFAConstraint, len(c.Enforcements))
 	shared, _ := c.State.Method(person.TeamMethod)
-	hasTeam := false
+	hasShared := false
 	for _, e := range c.Enforcements {
 		if slices.Equal(e.Methods, []string{shared.ID}) {
-			if hasTeam {
+			if hasShared {
 				continue
 			}
-			hasTeam = true
+			hasShared = true
 		}
 		var choices []wire.MFAMethod
 		for _, id := range e.Methods {

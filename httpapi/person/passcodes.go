@@ -9,8 +9,8 @@ import (
 	"github.com/tokengrove/grove/fsm/mfa"
 )
 
-// TeamMethod is the name of the MFA method that new teams share once an operator has written it. No team
-// has this name, because of the dash.
+// TeamMethod is the name of the MFA method that new groups share once an operator has written it.
+// No group of `grove identity add-team` has this name, because of the dash.
 const TeamMethod = "all-teams"
 
 func (a *addition) findMFAMethod() error {

@@ -21,7 +21,7 @@ type destruction struct {
 // destructionOf is the list of the destructive commands.
 func (u UndoRecorder) destructionOf(c fsm.Command) destruction {
 	d := u.endedBy(c)
-	if d.subject != 0 && !u.rq.InRoot() { // the team chooses the rest of the text
+	if d.subject != 0 && !u.rq.InRoot() { // the namespace's users choose the rest of the text
 		d.verb = "in " + u.rq.Namespace.Path + ": " + d.verb
 	}
 	return d

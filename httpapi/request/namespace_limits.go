@@ -107,7 +107,7 @@ func (w Wrapper) checkNamespaceRoom() error {
 
 // AdmitToTeam counts the request once against the rates of a namespace and its ancestors.
 func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
-	if p.countedForTeam {
+	if p.countedForNamespace {
 		return nil
 	}
 	rq, table := p.rq, p.rq.State.Namespaces
@@ -119,7 +119,7 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 	}
 	exceeded, retryAfter := rq.Node.TeamRates.Admit(rates, traffic, rq.Node.SteadyNow)
 	if retryAfter == 0 {
-		p.countedForTeam = true
+		p.countedForNamespace = true
 		return nil
 	}
 	p.overTeamRate = true
@@ -130,11 +130,12 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 		rq.Names().PathOf(exceeded.ID), exceeded.Rate))
 }
 
-// IsOverTeamRate reports whether the request was refused because its team has had its share.
+// IsOverTeamRate reports whether the request was refused because a namespace has used up its
+// rate, or its team its share of the processors.
 func (p Pacer) IsOverTeamRate() bool { return p.overTeamRate }
 
 // ContinueFrom takes over the count of a request that has run as a step of this one.
 func (p Pacer) ContinueFrom(step Pacer) {
 	step.EndTurn()
-	p.countedForTeam, p.overTeamRate = step.countedForTeam, step.overTeamRate
+	p.countedForNamespace, p.overTeamRate = step.countedForNamespace, step.overTeamRate
 }

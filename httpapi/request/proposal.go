@@ -178,7 +178,7 @@ func (p *proposal) replicateWithinBudget() (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	if rq.Pacer().countedForTeam && fsm.PreselectionOf(c) != "" { // every node scans the tokens
+	if rq.Pacer().countedForNamespace && fsm.PreselectionOf(c) != "" { // every node scans the tokens
 		endTurn, err := rq.Pacer().AwaitCPU(rq.Ctx, engine.ShortWork)
 		if err != nil {
 			return fsm.Result{}, err

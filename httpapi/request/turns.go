@@ -32,8 +32,8 @@ type paceState struct {
 	queuedAsLarge bool
 	// lingers marks a stream or a long wait, which has a place and a deadline of its own.
 	lingers bool
-	// countedForTeam and overTeamRate are the results of AdmitToTeam.
-	countedForTeam, overTeamRate bool
+	// countedForNamespace and overTeamRate are the results of AdmitToTeam.
+	countedForNamespace, overTeamRate bool
 }
 
 const (

@@ -15,11 +15,11 @@ import (
 	"github.com/tokengrove/grove/snapshot"
 )
 
-// Each entity is a member of one team, and each team of one department. Every group has one of
-// groupPolicies policies.
+// Each entity is a member of one leaf group, and each leaf group of one department. Every group has
+// one of groupPolicies policies.
 const (
-	teamsPerDepartment = 9
-	groupPolicies      = 20
+	leavesPerDepartment = 9
+	groupPolicies       = 20
 )
 
 func groupPolicy(i int) string { return fmt.Sprint("shared-", i%groupPolicies) }
@@ -106,21 +106,21 @@ func (p *populator) addEntities(mounts *fsm.MountTable, n int) []identity.ID {
 	return ids
 }
 
-// addGroups adds teams, and a department after every teamsPerDepartment of them. Neighbouring
-// entities are in different teams.
+// addGroups adds leaf groups, and a department after every leavesPerDepartment of them.
+// Neighbouring entities are in different leaf groups.
 func (p *populator) addGroups(n int, entities []identity.ID) {
-	teams := n - n/(teamsPerDepartment+1)
+	leaves := n - n/(leavesPerDepartment+1)
 	var department []identity.ID
-	for i, team := 0, 0; i < n; i++ {
+	for i, leaf := 0, 0; i < n; i++ {
 		change := identity.GroupChange{ID: p.newID(), Create: true, Policies: &[]string{groupPolicy(i)}}
-		if len(department) == teamsPerDepartment {
+		if len(department) == leavesPerDepartment {
 			change.Subgroups, department = new(department), nil
 		} else {
 			var members []identity.ID
-			for e := team; e < len(entities); e += teams {
+			for e := leaf; e < len(entities); e += leaves {
 				members = append(members, entities[e])
 			}
-			change.Members, department, team = &members, append(department, change.ID), team+1
+			change.Members, department, leaf = &members, append(department, change.ID), leaf+1
 		}
 		p.err = cmp.Or(p.err, p.store.PutGroup(&change, p.stamp))
 	}

@@ -69,7 +69,7 @@ type SearchStep struct {
 const (
 	searchTokens   = 1_000_000
 	tokensPerOwner = 20
-	searchTeams    = 5 // each owner is in one team, and one team is revoked
+	searchLabels   = 5 // values of meta.team: each owner has one, and the tokens of one are revoked
 	searchRepeats  = 9
 	// searchSettle is how long the bystanders run before the first search, and after the
 	// revocation, while the servers reclaim memory. It shrinks with the number of tokens.
@@ -140,7 +140,7 @@ func (s *searchRun) fill(ctx context.Context, parent string) (Result, error) {
 		policy := []string{"bench-prod", "bench-ci", "bench-dev"}[i/s.fig.Owners%3]
 		_, err := c.create(ctx, parent, fmt.Appendf(nil,
 			`{"display_name":"bench","policies":[%q],"ttl":"%dh","meta":{"owner":"owner-%d","team":"team-%d"}}`,
-			policy, 2+i%71, owner, owner%searchTeams))
+			policy, 2+i%71, owner, owner%searchLabels))
 		return err
 	}})
 	s.fig.Tokens, s.fig.FillSeconds = int(res.Figures.Count), res.Figures.Seconds
@@ -152,7 +152,8 @@ func (s *searchRun) listRequest(query url.Values) *request {
 	return &request{method: "GET", path: "/v1/sys/grove/tokens?" + query.Encode(), token: s.r.cfg.Token}
 }
 
-// revokeRequest revokes one team. The condition on the parent protects tokens of real users.
+// revokeRequest revokes the tokens with one value of meta.team. The condition on the parent protects
+// tokens of real users.
 func (s *searchRun) revokeRequest(dryRun bool) *request {
 	filter := fmt.Sprintf(`meta.team == "team-0" and parent == %q`, s.r.accessor)
 	body := fmt.Appendf(nil, `{"filter":%q,"dry_run":%t}`, filter, dryRun)

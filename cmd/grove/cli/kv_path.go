@@ -82,7 +82,7 @@ func (s *kvSession) locateSecret(arg string) (kvPath, error) {
 }
 
 // refuseFolder refuses a final slash in the argument of a deletion. Otherwise an unset variable in
-// secret/team/$NAME would select the secret team.
+// secret/shop/$NAME would select the secret "shop".
 func refuseFolder(arg string) error {
 	if strings.HasSuffix(strings.TrimSpace(arg), "/") {
 		return fmt.Errorf("%q is a folder, and nothing was done: name a secret. "+

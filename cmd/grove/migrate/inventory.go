@@ -23,9 +23,9 @@ const (
 	creatingSuffix = " creating"
 	// textSuffix follows the source of a textName.
 	textSuffix = " text"
-	// teamSourceFolder precedes a source that was copied into a namespace, whose path is the value of the entry.
-	// Grove refuses to adopt the credentials of such a source.
-	teamSourceFolder = importPath + "source/"
+	// namespaceSourceFolder precedes a source that was copied into a namespace, whose path is the
+	// value of the entry. Grove refuses to adopt the credentials of such a source.
+	namespaceSourceFolder = importPath + "source/"
 )
 
 var errDeletedInGrove = &objectError{

@@ -184,7 +184,7 @@ func (m *migration) report() *Report {
 		Failures: m.failures.sorted(),
 	}
 	if !m.inRoot() {
-		r.inventory[teamSourceFolder+m.source] = m.namespacePath()
+		r.inventory[namespaceSourceFolder+m.source] = m.namespacePath()
 	}
 	for _, kind := range kinds {
 		if kind != Namespaces || len(m.children) > 0 {

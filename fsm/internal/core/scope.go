@@ -1,7 +1,8 @@
 package core
 
-// Scoped is implemented by the commands and areas that belong to one scope: the part of the state that one
-// team administers. See Namespaced for those that work outside of the root namespace. Every other command and area belongs to the cluster.
+// Scoped is implemented by the commands and areas that belong to one scope: the part of the state that
+// is administered in one namespace. See Namespaced for those that work outside of the root namespace.
+// Every other command and area belongs to the cluster.
 type Scoped interface {
 	// Scoped only declares, and is never called.
 	Scoped()

@@ -55,7 +55,7 @@ func loginsAt(rq *request.Context, path string) ([]token.LoginSet, error) {
 func aliasOf(rq *request.Context, mt *mount.Mount, name string) string {
 	var stored bool
 	rq.Cluster().View(func(v fsm.ClusterView) { _, stored = v.Identities().EntityByAlias(mt.Accessor, name) })
-	if stored || !namespace.Root.Owns(mt.Path) { // a team's settings must not be used with the rights of this request
+	if stored || !namespace.Root.Owns(mt.Path) { // a namespace's settings must not be used with the rights of this request
 		return name
 	}
 	alias, err := enginecall.AliasOf(rq, mt, name)

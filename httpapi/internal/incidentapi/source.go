@@ -173,7 +173,7 @@ func ofOwner(rq *request.Context, name string) (source, error) {
 }
 
 // findOwner is request.FindEntity, and also finds an entity of a namespace by its ID or behind that path. The
-// root namespace comes first, so no team can capture one of its names.
+// root namespace comes first, so no other namespace can capture one of its names.
 func findOwner(v fsm.ClusterView, text string) (identity.Entity, bool) {
 	if e, found := request.FindEntity(v.Root(), text); found {
 		return e, true

@@ -6,7 +6,8 @@ import (
 )
 
 // AdviseOfTiedCertificates warns that a suspension of tokens revokes no certificate, if the cluster
-// has tied ones. A team always gets the advice, because it must not learn what others have.
+// has tied ones. Outside of the root namespace the advice is always given, because a namespace must
+// not learn what others have.
 func AdviseOfTiedCertificates(rq *request.Context) {
 	tied := 0
 	rq.Scope().View(func(v fsm.ScopeView) { tied = v.Certificates().Tied() })

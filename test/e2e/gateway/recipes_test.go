@@ -48,12 +48,12 @@ func TestRecipesPage(t *testing.T) {
 
 	run("# Close the account", 401, "key", "new_key")
 
-	p.Run("# Set up the team")
+	p.Run("# Set up the group")
 	members := regexp.MustCompile(`Password: (\S+)[^:]*: \S+\nURL: (\S+)`).FindAllStringSubmatch(p.Run("# Add its members"), -1)
 	if len(members) != 2 {
 		t.Fatalf("got the credentials %q, want those of two members", members)
 	}
-	p.Run("# Join a second team")
+	p.Run("# Join a second group")
 	login := c.Expect(200, nd, "POST", "auth/userpass/login/amy", "", map[string]any{"password": members[0][1]})
 	amy := c.Expect(200, nd, "POST", "sys/mfa/validate", "", map[string]any{
 		"mfa_request_id": login.Text("auth", "mfa_requirement", "mfa_request_id"),

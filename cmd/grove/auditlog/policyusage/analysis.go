@@ -61,7 +61,7 @@ func (a *analysis) visit(r *auditlog.Record) error {
 		return err
 	}
 	lists := a.listsWithPolicy(e.Auth)
-	if len(lists) == 0 || !namespace.Root.Owns(e.Auth.Origin.Last().Path) { // a team's policy may have the same name
+	if len(lists) == 0 || !namespace.Root.Owns(e.Auth.Origin.Last().Path) { // a namespace's policy may have the same name
 		return nil
 	}
 	a.usage.Requests++

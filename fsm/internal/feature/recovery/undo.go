@@ -61,7 +61,7 @@ func afterCommand(p core.Past, c core.Command, r *core.Result) {
 		u.pending.settle(u)
 		u.losses, u.reach = append(u.losses, u.pending), u.Reach()
 	case u.Reach() != namespace.All && u.Reach() != u.reach:
-		// A team can name the IDs of another one, and must not keep its objects away by that.
+		// A namespace can name the IDs of another one, and must not keep its objects away by that.
 	default:
 		for _, l := range u.losses {
 			l.follow(u, c)

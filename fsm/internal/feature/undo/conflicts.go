@@ -44,7 +44,7 @@ func watchCommand(m *core.Machine, c core.Command) {
 		return
 	}
 	reach, c := core.ReachOf(c), core.Innermost(c)
-	if names, known := endedNames(m, c); known { // a team's writes put off only the objects of its own namespace
+	if names, known := endedNames(m, c); known { // a namespace's writes put off only its own objects
 		w.addNames(m.Index(), append(names, reach.Keys(recovery.EndedNames(m, c))...)...)
 	} else {
 		w.forget(m.Index())

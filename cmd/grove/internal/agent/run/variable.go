@@ -31,7 +31,7 @@ func ParseVariables(texts []string) ([]Variable, error) {
 			return nil, fmt.Errorf("%q: %s holds the command's token, so choose another name", text, name)
 		case slices.ContainsFunc(variables, func(v Variable) bool { return v.Name == name }):
 			return nil, fmt.Errorf("%q: %s is set twice", text, name)
-		case source[end-1] == '/': // an unset variable in secret/team/$NAME must not select the secret team
+		case source[end-1] == '/': // an unset variable in secret/shop/$NAME must not select the secret "shop"
 			return nil, fmt.Errorf("%q: the path ends in a slash: name a secret, not a folder", text)
 		}
 		variables = append(variables, Variable{name, source[:end], source[end+1:]})

@@ -14,14 +14,15 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// A run that copies a source into a namespace adds the name teamSourceFolder + source to the inventory, with the path
-// of the namespace as its value. These entries have keys of their own, so that an adoption need not read the others.
+// A run that copies a source into a namespace adds the name namespaceSourceFolder + source to the
+// inventory, with the path of the namespace as its value. These entries have keys of their own, so
+// that an adoption need not read the others.
 const (
-	teamSourceFolder = basePath + "source/"
-	teamSourcePrefix = inventoryPrefix + "source/"
+	namespaceSourceFolder = basePath + "source/"
+	namespaceSourcePrefix = inventoryPrefix + "source/"
 )
 
-var errTeamSource = errors.New("credentials are adopted only in the root namespace, " +
+var errNamespaceSource = errors.New("credentials are adopted only in the root namespace, " +
 	"where a team's token would get the policies that have the same names")
 
 // askToAdopt is ask for a credential that Grove would accept. The copy into a namespace may have followed the start
@@ -37,9 +38,10 @@ func (a *API) askToAdopt(
 	})
 }
 
-// checkSource returns an error that wraps errTeamSource unless the old server certainly was not copied into a namespace.
+// checkSource returns an error that wraps errNamespaceSource unless the old server certainly was
+// not copied into a namespace.
 func checkSource(ctx context.Context, c request.Cluster, old *adoption.OldServer) error {
-	paths := teamSources(c)
+	paths := namespaceSources(c)
 	if len(paths) == 0 {
 		return nil
 	}
@@ -48,17 +50,17 @@ func checkSource(ctx context.Context, c request.Cluster, old *adoption.OldServer
 		return err
 	case source == "":
 		return fmt.Errorf("%w. Grove cannot tell whether the old server was copied into a namespace: "+
-			"let the token for the old server read sys/auth", errTeamSource)
+			"let the token for the old server read sys/auth", errNamespaceSource)
 	case paths[source] != "":
 		return fmt.Errorf("%w. The old server was copied into the namespace %s: give its clients new credentials there. "+
 			"To adopt them instead, delete %sinventory, and run grove migrate without -namespace",
-			errTeamSource, paths[source], basePath)
+			errNamespaceSource, paths[source], basePath)
 	}
 	return nil
 }
 
-// teamSources returns the paths of the namespaces into which sources were copied, by source.
-func teamSources(c request.Cluster) map[string]string {
+// namespaceSources returns the paths of the namespaces into which sources were copied, by source.
+func namespaceSources(c request.Cluster) map[string]string {
 	var inventory storage.Store
 	var table namespace.Table
 	c.View(func(v fsm.ClusterView) {
@@ -66,7 +68,7 @@ func teamSources(c request.Cluster) map[string]string {
 		inventory, table = v.Root().MountTable().Storage(mt.UUID), v.Namespaces()
 	})
 	paths := map[string]string{}
-	// Release 0.8.0 writes no entries in teamSourceFolder, but every source has the policy default.
+	// Release 0.8.0 writes no entries in namespaceSourceFolder, but every source has the policy default.
 	for _, n := range table.Rows() {
 		if e := inventory.Find(inventoryKey(n.Path + policyFolder + policy.Default)); e.Version != 0 && n.ID != namespace.Root {
 			source, _, _ := strings.Cut(string(e.Value), "\n")
@@ -74,9 +76,9 @@ func teamSources(c request.Cluster) map[string]string {
 			paths[source] = n.Path
 		}
 	}
-	inventory.Walk(teamSourcePrefix, func(_ string, e storage.Entry) bool {
+	inventory.Walk(namespaceSourcePrefix, func(_ string, e storage.Entry) bool {
 		path, name, _ := strings.Cut(string(e.Value), "\n")
-		paths[strings.TrimPrefix(name, teamSourceFolder)] = path
+		paths[strings.TrimPrefix(name, namespaceSourceFolder)] = path
 		return true
 	})
 	return paths

@@ -12,9 +12,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/person"
 )
 
-// teamPolicy returns the policy of a team. Its paths take the engine from the metadata of the group, so they
-// match only for members. An older account or token may list a policy of that name already.
-func teamPolicy(name string) string {
+// groupPolicy returns the policy of a group. Its paths take the engine from the metadata of the
+// group, so they match only for members. An older account or token may list a policy of that name
+// already.
+func groupPolicy(name string) string {
 	const rules = `path "ENGINE/metadata/" { capabilities = ["list"] }
 path "ENGINE/data/shared/*" { capabilities = ["create", "read", "update", "patch", "delete"] }
 path "ENGINE/metadata/shared/*" { capabilities = ["read", "list"] }
@@ -28,6 +29,7 @@ path "auth/userpass/users/{{identity.entity.aliases.userpass.name}}/password" { 
 		"HOME", "home/{{identity.entity.name}}").Replace(rules)
 }
 
+// newIdentityAddTeam returns the command that sets up an identity group. It creates no namespace.
 func newIdentityAddTeam(env *process.Env) *cobra.Command {
 	var issuer string
 	c := clientCommand(env, "add-team NAME", "Set up a team with passcodes, a shared folder and home folders",
@@ -36,7 +38,7 @@ func newIdentityAddTeam(env *process.Env) *cobra.Command {
 			if name == "auth" || name == "app" {
 				return process.Exit(2, fmt.Errorf("the path %s/ is reserved: choose another name", name))
 			}
-			return s.addTeam(name, issuer)
+			return s.setUpGroup(name, issuer)
 		})
 	c.Long = "Enable the login method userpass, and create a KV engine, a policy, a group and a login " +
 		"enforcement that are all called NAME. The members of the group need a passcode to log in. They share " +
@@ -48,23 +50,23 @@ func newIdentityAddTeam(env *process.Env) *cobra.Command {
 	return c
 }
 
-// findTeamMethod returns the name of a team's MFA method, and the method if it exists. Only an operator
-// creates the shared method, because the right to reset its keys reaches the members of all teams.
-func (s *session) findTeamMethod(team string) (string, map[string]any, error) {
-	for _, name := range []string{team, person.TeamMethod} {
+// findGroupMethod returns the name of a group's MFA method, and the method if it exists. Only an operator
+// creates the shared method, because the right to reset its keys reaches the members of all groups.
+func (s *session) findGroupMethod(group string) (string, map[string]any, error) {
+	for _, name := range []string{group, person.TeamMethod} {
 		if method, err := s.findMFAMethod(name); method != nil || err != nil {
 			return name, method, err
 		}
 	}
-	return team, nil, nil
+	return group, nil, nil
 }
 
-func (s *session) addTeam(name, issuer string) error {
-	methodName, method, err := s.findTeamMethod(name)
+func (s *session) setUpGroup(name, issuer string) error {
+	methodName, method, err := s.findGroupMethod(name)
 	if err != nil {
 		return err
 	}
-	if err := s.runSetup(s.teamSteps(name, methodName, cmp.Or(issuer, name))); err != nil {
+	if err := s.runSetup(s.groupSteps(name, methodName, cmp.Or(issuer, name))); err != nil {
 		return err
 	}
 	if method == nil {
@@ -106,10 +108,10 @@ func (s *session) offerUserpass() error {
 	return s.printLine("The sign-in page now offers userpass.")
 }
 
-// teamSteps creates the policy before the KV engine. An engine that exists without that policy holds the
+// groupSteps creates the policy before the KV engine. An engine that exists without that policy holds the
 // secrets of others, so it does not fit.
-func (s *session) teamSteps(name, method, issuer string) []setupStep {
-	policy := policyStep(name, teamPolicy(name))
+func (s *session) groupSteps(name, method, issuer string) []setupStep {
+	policy := policyStep(name, groupPolicy(name))
 	return []setupStep{
 		{
 			title: "the login method userpass", path: "sys/auth/userpass", find: s.mountFinder("sys/auth", "userpass"),
@@ -139,7 +141,7 @@ func (s *session) teamSteps(name, method, issuer string) []setupStep {
 	}
 }
 
-// enforcementStep requires the MFA method of a team from its group.
+// enforcementStep requires the MFA method of a group from its members.
 func (s *session) enforcementStep(name, method string) setupStep {
 	complete := func(body map[string]any) error {
 		methods, methodsErr := s.mfaMethodIDs(method)
