@@ -8,9 +8,10 @@
 //
 // # Full disks
 //
-// The leader refuses writes while the logs of a quorum still have a reserve (full_disks.go).
-// Elections and reads therefore work as always on full disks. Reads without a leader are no
-// alternative: they could not tell whether the last entries of the logs were acknowledged.
+// Each log keeps a reserve of disk space. When the voters whose disks are not full are no longer a
+// quorum, the leader refuses writes, so that the reserves remain (full_disks.go). Elections and
+// reads therefore keep working on full disks. Serving reads without a leader would not be safe:
+// a node could not tell whether the last entries of its log were acknowledged.
 package membership
 
 import (

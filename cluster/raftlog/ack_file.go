@@ -77,7 +77,7 @@ func openAckFile(dir string) (*ackFile, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	p, ok := decodeAckState(b)
+	state, ok := decodeAckState(b)
 	if !ok && len(b) > 0 {
 		if err := datadir.SetAside(dir, ackFileName); err != nil {
 			return nil, err
@@ -93,111 +93,123 @@ func openAckFile(dir string) (*ackFile, error) {
 		return nil, err
 	}
 	defer f.Close()
-	m, err := mmap.Map(f, mmap.RDWR, 0)
+	mapped, err := mmap.Map(f, mmap.RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("mapping %s into memory: %w", name, err)
 	}
-	return &ackFile{name: name, file: m, ackState: p}, nil
+	return &ackFile{name: name, file: mapped, ackState: state}, nil
 }
 
-func (p ackState) encode() []byte {
+func (s ackState) encode() []byte {
 	b := make([]byte, 0, ackFileSize)
 	b = binary.LittleEndian.AppendUint32(b, ackFileMagic)
 	b = binary.LittleEndian.AppendUint32(b, ackFileVersion)
-	for _, v := range []uint64{p.last.Index, p.last.Term, p.term, p.voteTerm} {
+	for _, v := range []uint64{s.last.Index, s.last.Term, s.term, s.voteTerm} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	b = binary.LittleEndian.AppendUint32(b, p.vote)
+	b = binary.LittleEndian.AppendUint32(b, s.vote)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-func decodeAckState(b []byte) (p ackState, ok bool) {
-	if len(b) != ackFileSize || binary.LittleEndian.Uint32(b) != ackFileMagic ||
-		binary.LittleEndian.Uint32(b[4:]) != ackFileVersion {
-		return p, false
+// decodeAckState reports false if b is damaged or in another format. ackFile draws the layout.
+func decodeAckState(b []byte) (ackState, bool) {
+	if len(b) != ackFileSize {
+		return ackState{}, false
 	}
-	end := ackFileSize - 4
-	if binary.LittleEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
-		return p, false
+	magic := binary.LittleEndian.Uint32(b)
+	version := binary.LittleEndian.Uint32(b[4:])
+	if magic != ackFileMagic || version != ackFileVersion {
+		return ackState{}, false
 	}
-	word := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8+8*i:]) }
-	return ackState{Position{Index: word(0), Term: word(1)}, word(2), word(3), binary.LittleEndian.Uint32(b[40:])}, true
+	const checksumAt = ackFileSize - 4
+	if binary.LittleEndian.Uint32(b[checksumAt:]) != crc32.Checksum(b[:checksumAt], castagnoli) {
+		return ackState{}, false
+	}
+	return ackState{
+		last: Position{
+			Index: binary.LittleEndian.Uint64(b[8:]),
+			Term:  binary.LittleEndian.Uint64(b[16:]),
+		},
+		term:     binary.LittleEndian.Uint64(b[24:]),
+		voteTerm: binary.LittleEndian.Uint64(b[32:]),
+		vote:     binary.LittleEndian.Uint32(b[40:]),
+	}, true
 }
 
-func (r *ackFile) get() ackState {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.ackState
+func (f *ackFile) get() ackState {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.ackState
 }
 
 // acknowledge records that the log reaches p. The position never moves backwards here, so a node
 // that lost the end of its log remembers the loss until it has caught up.
-func (r *ackFile) acknowledge(p Position) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.last.Behind(p) {
+func (f *ackFile) acknowledge(p Position) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.last.Behind(p) {
 		return nil
 	}
-	r.last = p
-	return r.write()
+	f.last = p
+	return f.write()
 }
 
 // truncateTo durably records that the log is about to be truncated to p.
-func (r *ackFile) truncateTo(p Position) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !p.Behind(r.last) {
+func (f *ackFile) truncateTo(p Position) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !p.Behind(f.last) {
 		return nil
 	}
-	r.last = p
-	return r.writeSynced()
+	f.last = p
+	return f.writeSynced()
 }
 
 // reset clears the file durably.
-func (r *ackFile) reset() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.ackState = ackState{}
-	return r.writeSynced()
+func (f *ackFile) reset() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ackState = ackState{}
+	return f.writeSynced()
 }
 
-func (r *ackFile) setTerm(term uint64) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.term = term
-	return r.write()
+func (f *ackFile) setTerm(term uint64) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.term = term
+	return f.write()
 }
 
-func (r *ackFile) setVote(term uint64, candidate []byte) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.voteTerm, r.vote = term, crc32.Checksum(candidate, castagnoli)
-	return r.write()
+func (f *ackFile) setVote(term uint64, candidate []byte) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.voteTerm, f.vote = term, crc32.Checksum(candidate, castagnoli)
+	return f.write()
 }
 
-// write copies the state into the mapped file. r.mu is held. Some file systems allocate space when
+// write copies the state into the mapped file. f.mu is held. Some file systems allocate space when
 // a page changes, so a full disk causes a memory fault, which write returns as an error.
-func (r *ackFile) write() (err error) {
+func (f *ackFile) write() (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if fault := recover(); fault != nil {
 			err = fmt.Errorf("writing to the mapped file: %v", fault)
 		}
 	}()
-	copy(r.file, r.encode())
+	copy(f.file, f.encode())
 	return nil
 }
 
 // writeSynced writes the state and flushes it to disk.
-func (r *ackFile) writeSynced() error {
-	if err := r.write(); err != nil {
+func (f *ackFile) writeSynced() error {
+	if err := f.write(); err != nil {
 		return err
 	}
-	return r.file.Flush()
+	return f.file.Flush()
 }
 
-func (r *ackFile) close() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.file.Unmap()
+func (f *ackFile) close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.file.Unmap()
 }

@@ -39,8 +39,9 @@ func (s *Store) Create(
 	return &sink{draft: d, store: s}, nil
 }
 
-// sink implements raft.SnapshotSink. It waits for the disk twice: for all files, and for the name of their
-// folder. The library's sink syncs file by file, and a node that installs a snapshot cannot vote meanwhile.
+// sink implements raft.SnapshotSink. It waits for the disk only twice: once to sync all files
+// together, and once to sync the renaming of their folder. The sink of hashicorp/raft syncs file by
+// file, which takes longer, and a node cannot vote while it installs a snapshot.
 type sink struct {
 	*draft
 	store  *Store
@@ -80,7 +81,8 @@ func (s *sink) Close() error {
 	return s.store.deleteOld()
 }
 
-// draft writes the files of a snapshot to a folder, in the format of the library. Its user closes state.
+// draft writes the files of a snapshot to a folder, in the format of hashicorp/raft. The caller of
+// newDraft must close the file in the field state.
 type draft struct {
 	dir      string
 	meta     raft.SnapshotMeta
@@ -113,7 +115,8 @@ func (d *draft) finish(watch Watch) (err error) {
 	if err != nil {
 		return err
 	}
-	if d.meta.Size > syncEvery { // this sync takes long on a healthy disk too, so it is not watched
+	// Syncing a large file takes long on a healthy disk too, so it happens outside of watch.
+	if d.meta.Size > syncEvery {
 		if err := d.state.Sync(); err != nil {
 			return err
 		}
@@ -127,7 +130,8 @@ func (d *draft) finish(watch Watch) (err error) {
 		return err
 	}
 	syncs := []func() error{d.state.Sync, func() error { return disk.SyncDir(d.dir) }}
-	for name, line := range map[string]string{"meta.json": string(meta), checksumFile: sum} {
+	smallFiles := map[string]string{"meta.json": string(meta), checksumFile: sum}
+	for name, line := range smallFiles {
 		f, err := disk.Create(filepath.Join(d.dir, name))
 		if err != nil {
 			return err
