@@ -70,8 +70,8 @@ import (
 //   - teamReceiptVersion: a full table of receipts evicts those of the team that has the most.
 const ClusterVersion = 10
 
-// The changes of cluster version 1. Besides, a mount may be local, and an audit device may have the
-// option skip_test; the proposer checks both.
+// The changes of cluster version 1. Two more have no constant here, because the proposer checks
+// them: a mount may be local, and an audit device may have the option skip_test.
 const (
 	// A node has at most MaxNodeSessions sessions, and a session at most MaxWindowBytes of results.
 	// In a snapshot, each result is a row of its own.
@@ -157,7 +157,8 @@ func (c *SetClusterVersion) Apply(m *Machine, _ *ApplyContext) Result {
 	return Result{}
 }
 
-// isNew reports whether the cluster awaits its first version, and has had no token but its root token.
+// isNew reports whether the cluster is still at version 0, and has created no token except its root
+// token.
 func (m *Machine) isNew() bool { return m.Meta.Version == 0 && m.Tokens.Forest.Created() <= 1 }
 
 // Supports reports whether the cluster has reached the version that introduces a feature.
@@ -166,8 +167,9 @@ func (md *Metadata) Supports(feature uint32) bool { return md.Version >= feature
 // Supports is Metadata.Supports for a frozen state.
 func (f *Frozen) Supports(feature uint32) bool { return f.header.Version >= feature }
 
-// Bound returns present from WideBoundsVersion on, and earlier before. Decoders and invariants know only
-// the present bounds, because these include the earlier ones.
+// Bound returns the value of a limit that WideBoundsVersion raises: earlier below that version, and
+// present from it on. Decoders and invariants check only the present limit, because a state within
+// the earlier limit is also within the present one.
 func Bound[T any](md *Metadata, earlier, present T) T {
 	if md.Supports(WideBoundsVersion) {
 		return present
@@ -188,8 +190,11 @@ func (md *Metadata) FairBound(bound int) int {
 func HeaderVersion(body []byte) (version uint32, err error) {
 	const versionKey = 9 // of HeaderRow.Version
 	var fields map[uint64]cbor.RawMessage
-	if err = DecMode.Unmarshal(body, &fields); err == nil && fields[versionKey] != nil {
-		err = DecMode.Unmarshal(fields[versionKey], &version)
+	if err := DecMode.Unmarshal(body, &fields); err != nil {
+		return 0, err
+	}
+	if encoded := fields[versionKey]; encoded != nil {
+		err = DecMode.Unmarshal(encoded, &version)
 	}
 	return version, err
 }

@@ -233,8 +233,8 @@ func (c *RevokeToken) ReadFields(r *cbor.Reader) {
 	}
 }
 
-// appendFast appends rs in the form of the CBOR library. It returns false if the library must
-// encode them.
+// appendFast appends the results rs, with the same bytes as the CBOR library writes. It returns false
+// if the library must encode them.
 func appendFast(b []byte, rs []Result) ([]byte, bool) {
 	if rs == nil {
 		return b, false
@@ -268,62 +268,62 @@ func readFastResults(b []byte) ([]Result, bool) {
 	return rs, r.Done()
 }
 
-func (s *Result) appendFields(b []byte) ([]byte, bool) {
+func (res *Result) appendFields(b []byte) ([]byte, bool) {
 	w := cbor.NewWriter(b)
-	w.Uint(1, uint64(s.Code))
-	w.Text(2, s.Message)
-	w.Bool(3, s.Stale)
-	w.RequiredUint(4, s.Index)
-	if s.Caller != nil {
-		w.Record(5, s.Caller)
+	w.Uint(1, uint64(res.Code))
+	w.Text(2, res.Message)
+	w.Bool(3, res.Stale)
+	w.RequiredUint(4, res.Index)
+	if res.Caller != nil {
+		w.Record(5, res.Caller)
 	}
-	if s.Token != nil {
-		w.Record(6, s.Token)
+	if res.Token != nil {
+		w.Record(6, res.Token)
 	}
-	w.Int(7, int64(s.Granted))
-	w.Int(8, int64(s.Asked))
-	w.Int(9, int64(s.Max))
-	w.Uint(10, s.Count)
-	w.RequiredInt(11, int64(s.At))
-	w.Text(12, s.Report)
-	if s.Refusal != nil {
-		writeRefusal(&w, 13, s.Refusal)
+	w.Int(7, int64(res.Granted))
+	w.Int(8, int64(res.Asked))
+	w.Int(9, int64(res.Max))
+	w.Uint(10, res.Count)
+	w.RequiredInt(11, int64(res.At))
+	w.Text(12, res.Report)
+	if res.Refusal != nil {
+		writeRefusal(&w, 13, res.Refusal)
 	}
 	return w.Finish()
 }
 
-func (s *Result) readFields(r *cbor.Reader) {
+func (res *Result) readFields(r *cbor.Reader) {
 	for f := r.Fields(); r.Next(&f); {
 		switch f.Key {
 		case 1:
-			s.Code = Code(r.Uint(math.MaxUint8))
+			res.Code = Code(r.Uint(math.MaxUint8))
 		case 2:
-			s.Message = r.Text()
+			res.Message = r.Text()
 		case 3:
-			s.Stale = r.Bool()
+			res.Stale = r.Bool()
 		case 4:
-			s.Index = r.Uint(math.MaxUint64)
+			res.Index = r.Uint(math.MaxUint64)
 		case 5:
-			s.Caller = new(token.Record)
-			r.Record(s.Caller)
+			res.Caller = new(token.Record)
+			r.Record(res.Caller)
 		case 6:
-			s.Token = new(token.Record)
-			r.Record(s.Token)
+			res.Token = new(token.Record)
+			r.Record(res.Token)
 		case 7:
-			s.Granted = r.Duration()
+			res.Granted = r.Duration()
 		case 8:
-			s.Asked = r.Duration()
+			res.Asked = r.Duration()
 		case 9:
-			s.Max = r.Duration()
+			res.Max = r.Duration()
 		case 10:
-			s.Count = r.Uint(math.MaxUint64)
+			res.Count = r.Uint(math.MaxUint64)
 		case 11:
-			s.At = r.Instant()
+			res.At = r.Instant()
 		case 12:
-			s.Report = r.Text()
+			res.Report = r.Text()
 		case 13:
-			s.Refusal = new(refusal.Refusal)
-			readRefusal(r, s.Refusal)
+			res.Refusal = new(refusal.Refusal)
+			readRefusal(r, res.Refusal)
 		default:
 			r.Fail()
 		}
@@ -397,15 +397,18 @@ type TokenRowDecoder struct {
 }
 
 // Decode returns the row in body, which is valid until the next call and must not be changed. It shares
-// the memory of this body and of earlier ones. repeated is the argument for forest.Batch.Append.
+// the memory of this body and of earlier ones. repeated reports that the record has the same shared
+// fields as the previous one; pass it to forest.Batch.Append.
 func (d *TokenRowDecoder) Decode(body string) (row *forest.TokenRow, repeated bool, err error) {
 	repeated, err = decodeTokenRow(body, &d.row, &d.shared)
 	return &d.row, repeated, err
 }
 
+// decodeTokenRow tries the hand-written decoder first, and falls back to the CBOR library.
 func decodeTokenRow(body string, row *forest.TokenRow, shared *cbor.SharedFields) (repeated bool, err error) {
 	r := cbor.NewReader(body)
-	if hasRecord, repeated := readTokenRow(&r, row, shared); hasRecord && r.Done() {
+	hasRecord, repeated := readTokenRow(&r, row, shared)
+	if hasRecord && r.Done() {
 		return repeated, nil
 	}
 	*row, *shared = forest.TokenRow{}, cbor.SharedFields{}
@@ -424,7 +427,8 @@ func readTokenRow(r *cbor.Reader, row *forest.TokenRow, shared *cbor.SharedField
 		case 1:
 			row.Seq = r.Uint(math.MaxUint64)
 		case 2:
-			hasRecord, repeated = true, r.NextRecord(&row.Record, shared)
+			hasRecord = true
+			repeated = r.NextRecord(&row.Record, shared)
 		case 3:
 			row.State = forest.State(r.Uint(math.MaxUint8))
 		case 4:

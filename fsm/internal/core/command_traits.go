@@ -9,16 +9,29 @@ import "github.com/tokengrove/grove/fsm/refusal"
 // StaleChecker, ConflictChecker, policyGranter, Grower, Preselector, Pricer, ResultPricer, Wrapper,
 // AfterDecoder and FastCommand.
 type Traits struct {
-	AnyEpoch          bool // an outdated authorisation does not make it stale
-	Uncharged         bool // it is the first of two commands of a request; the second one is charged
-	AllowsLocked      bool // a locked caller may send it
-	NeedsStoredCaller bool // a batch token cannot be its caller
-	RevokesOthers     bool // it may revoke tokens other than its caller
-	RelievesBudget    bool // it is a remedy for a full memory budget, as RevokesOthers implies
-	OperatesCluster   bool // a standby accepts it: it runs the cluster, or records earlier requests
-	CopiesTexts       bool // it is a FastCommand, and Apply keeps none of its memory
-	KeptIfNotFound    bool // its Outcome also applies after that refusal
-	Extra             ExtraRequests
+	// AnyEpoch applies the command even if its caller's authorisation is outdated.
+	AnyEpoch bool
+	// Uncharged marks the first of two commands of a request. Only the second one charges the caller.
+	Uncharged bool
+	// AllowsLocked accepts the command from a locked caller.
+	AllowsLocked bool
+	// NeedsStoredCaller means that the caller cannot be a batch token.
+	NeedsStoredCaller bool
+	// RevokesOthers means that the command may revoke tokens other than its caller.
+	RevokesOthers bool
+	// RelievesBudget marks a remedy for a full memory budget. RevokesOthers implies it.
+	RelievesBudget bool
+	// OperatesCluster marks a command that runs the cluster or records earlier requests. A standby
+	// accepts such a command.
+	OperatesCluster bool
+	// CopiesTexts marks a FastCommand whose Apply copies every text that it keeps. The decoded command
+	// may therefore share memory with its log entry.
+	CopiesTexts bool
+	// KeptIfNotFound makes a point-in-time restore apply the command's Outcome even if the command was
+	// refused with NotFound.
+	KeptIfNotFound bool
+	// Extra is 0 unless the command stands for several requests.
+	Extra ExtraRequests
 	// Layer is positive for a command that wraps another one, whose layer must be lower. This fixes
 	// the order of wrappers and bounds their depth.
 	Layer uint8
@@ -75,7 +88,8 @@ type Requirement struct {
 	unsupported refusal.Reason
 }
 
-// Since returns a Requirement.
+// Since returns the Requirement of a command that exists from version on. Below that version, the
+// command is refused with the reason unsupported.
 func Since(version uint32, unsupported refusal.Reason) Requirement {
 	return Requirement{version, unsupported}
 }
@@ -109,7 +123,7 @@ type Preselector interface {
 	Preselection() PreselectionRequest
 }
 
-// Pricer is implemented by commands with their own result of CostOf.
+// Pricer is implemented by commands that set their own cost; see CostOf.
 type Pricer interface {
 	Price() uint64
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tokengrove/grove/fsm/ordered"
@@ -24,8 +25,9 @@ type Transact struct {
 	Writes []Write   `cbor:"6,keyasint,omitempty"`
 	Login  *Login    `cbor:"7,keyasint,omitempty"`
 	Renew  *Renewal  `cbor:"8,keyasint,omitempty"`
-	// Sets names the request fields that an operator's write sets, sorted. Only a Rewind reads it: the
-	// written entries do not tell a repeated value from an untouched one. Since RecoveryVersion.
+	// Sets lists the request fields that an operator's write sets, sorted. Only a Rewind reads it,
+	// because the written entries do not show whether a field was set to its old value or left alone.
+	// Since RecoveryVersion.
 	Sets []string `cbor:"9,keyasint,omitempty"`
 }
 
@@ -103,9 +105,10 @@ func (c *Transact) Conflicts(m *Machine) bool {
 	if !m.Mounts.Unchanged(c.Mount, c.UUID, c.Caller.Epoch) {
 		return true
 	}
-	s := ordered.At(m.Mounts.Stores, c.UUID)
-	return slices.ContainsFunc(c.Reads, func(r Read) bool { return s.Find(r.Key).Version != r.Version }) ||
-		slices.ContainsFunc(c.Listed, func(l Listing) bool { return m.Mounts.listingSum(c.UUID, l.Prefix) != l.Sum })
+	store := ordered.At(m.Mounts.Stores, c.UUID)
+	entryChanged := func(r Read) bool { return store.Find(r.Key).Version != r.Version }
+	listingChanged := func(l Listing) bool { return m.Mounts.listingSum(c.UUID, l.Prefix) != l.Sum }
+	return slices.ContainsFunc(c.Reads, entryChanged) || slices.ContainsFunc(c.Listed, listingChanged)
 }
 
 func (c *Transact) Growth(m *Machine) Growth {
@@ -166,8 +169,9 @@ func (c *Transact) GoingBack(m *Machine) Outcome {
 	return c.WritesHold(m, c.Login != nil || c.Renew != nil)
 }
 
-// WritesHold repeats the writes that the layout of the engine keeps. Those of a login or a renewal spend a
-// credential.
+// WritesHold returns the Outcome of the transaction in a point-in-time restore. The restore repeats
+// the writes if the engine's storage layout says that one of them must hold; see Past.KeepWrites.
+// isLogin marks a login or a renewal, whose writes count as the use of a credential.
 func (c *Transact) WritesHold(m *Machine, isLogin bool) Outcome {
 	before := m.Mounts.Storage(c.UUID)
 	return Repeated.By(func(p Past) { p.KeepWrites(c, before, isLogin) })
@@ -199,9 +203,10 @@ func (c *Transact) StorageAfterWrites(s storage.Store, md *Metadata) (storage.St
 			return s, refusal.New(refusal.UnknownWriteKind, w.Kind)
 		}
 	}
-	switch most := Bound(md, earlierTransactBytes, MaxTransactBytes); {
-	case size > most:
-		return s, refusal.New(refusal.TransactionTooLarge, most, size)
+	maxBytes := Bound(md, earlierTransactBytes, MaxTransactBytes)
+	switch {
+	case size > maxBytes:
+		return s, refusal.New(refusal.TransactionTooLarge, maxBytes, size)
 	case size > 0 && md.exceedsMountLimit(s):
 		return s, refusal.New(refusal.StorageFull, storage.MaxBytes)
 	}
@@ -224,7 +229,7 @@ func (c *Transact) login(m *Machine, x *ApplyContext) Result {
 		return Refuse(Invalid, refusal.LoginTokenOfOtherMount)
 	case rec.Login.Proof != "" && !m.Meta.Supports(ProofVersion):
 		return Refuse(Invalid, refusal.ProofUnsupported, ProofVersion)
-	case len(rec.Path) < len(c.Mount) || rec.Path[:len(c.Mount)] != c.Mount:
+	case !strings.HasPrefix(rec.Path, c.Mount):
 		return Refuse(Invalid, refusal.LoginTokenPath)
 	}
 	r := create.Insert(m, &ApplyContext{Index: x.Index, At: x.At})
@@ -243,13 +248,20 @@ func (c *Renewal) apply(m *Machine, x *ApplyContext) Result {
 		return Refuse(NotFound, refusal.TokenNotFound)
 	}
 	rec := m.Tokens.Forest.Record(ref)
-	return m.Tokens.renew(ref, &rec, TTLRules{
-		Increment: c.Increment, TTL: c.TTL, Period: c.Period, ExplicitMax: MinNonZero(rec.ExplicitMax, c.ExplicitMax),
-		Default: c.DefaultTTL, Max: c.MaxTTL, Created: rec.Created,
-	}, c.Data, x)
+	rules := TTLRules{
+		Increment:   c.Increment,
+		TTL:         c.TTL,
+		Period:      c.Period,
+		ExplicitMax: MinNonZero(rec.ExplicitMax, c.ExplicitMax),
+		Default:     c.DefaultTTL,
+		Max:         c.MaxTTL,
+		Created:     rec.Created,
+	}
+	return m.Tokens.renew(ref, &rec, rules, c.Data, x)
 }
 
-// enlarges reports whether the renewal has more data than its token.
+// enlarges reports whether the renewal replaces the login data of its token by longer data. c may
+// be nil.
 func (c *Renewal) enlarges(m *Machine) bool {
 	if c == nil || c.Data == "" {
 		return false

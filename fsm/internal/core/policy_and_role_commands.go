@@ -30,7 +30,7 @@ func (c *PutPolicy) UsesOptions() bool {
 	return c.TTL != 0 || c.CAS != nil || c.Policy.CASRequired || c.Policy.FirstExpiration() != 0
 }
 
-// PolicyAt returns the policy that c stores at a time.
+// PolicyAt returns the policy that c stores if it is applied at the time now.
 func (c *PutPolicy) PolicyAt(now token.Instant) policy.Policy {
 	p := c.Policy
 	if c.TTL > 0 {
@@ -39,10 +39,11 @@ func (c *PutPolicy) PolicyAt(now token.Instant) policy.Policy {
 	return p
 }
 
-// Check returns the refusal that Apply would return at a time, or the zero result.
+// Check returns the refusal that Apply would return at the time now, or the zero result.
 func (c *PutPolicy) Check(m *Machine, now token.Instant) Result {
 	old, exists := m.Rules.LivePolicy(c.Policy.Name, now)
-	switch p := c.PolicyAt(now); {
+	p := c.PolicyAt(now)
+	switch {
 	case c.UsesOptions() && !m.Meta.Supports(PolicyOptionsVersion):
 		return Refuse(Invalid, refusal.PolicyOptionsUnsupported, PolicyOptionsVersion)
 	case p.Expiration != 0 && namespace.NameOf(p.Name) == policy.Default:
@@ -52,9 +53,16 @@ func (c *PutPolicy) Check(m *Machine, now token.Instant) Result {
 	case c.CAS == nil && (old.CASRequired || p.CASRequired):
 		return Refuse(Invalid, refusal.PolicyNeedsCAS)
 	case c.CAS == nil:
-	case exists && *c.CAS == -1:
+		return Result{}
+	}
+	cas := *c.CAS
+	demandsNew := cas == 0 || cas == -1
+	switch {
+	case exists && cas == -1:
 		return Refuse(Invalid, refusal.PolicyExists)
-	case exists && *c.CAS != old.Version(), !exists && *c.CAS != 0 && *c.CAS != -1:
+	case exists && cas != old.Version():
+		return Refuse(Invalid, refusal.PolicyVersionDiffers)
+	case !exists && !demandsNew:
 		return Refuse(Invalid, refusal.PolicyVersionDiffers)
 	}
 	return Result{}
@@ -135,7 +143,11 @@ func (m *Machine) deletePolicy(p *policy.Policy) {
 }
 
 func (c *DeletePolicy) GoingBack(*Machine) Outcome {
-	return DeletionHolds(c, "policy "+c.Name, func(m *Machine) bool { _, ok := m.Rules.Policy(c.Name); return ok })
+	exists := func(m *Machine) bool {
+		_, ok := m.Rules.Policy(c.Name)
+		return ok
+	}
+	return DeletionHolds(c, "policy "+c.Name, exists)
 }
 
 // PutRole writes a token role and increments the authorisation epoch.
@@ -201,5 +213,9 @@ func (c *DeleteRole) Apply(m *Machine, _ *ApplyContext) Result {
 }
 
 func (c *DeleteRole) GoingBack(*Machine) Outcome {
-	return DeletionHolds(c, "token role "+c.Name, func(m *Machine) bool { _, ok := m.Rules.Role(c.Name); return ok })
+	exists := func(m *Machine) bool {
+		_, ok := m.Rules.Role(c.Name)
+		return ok
+	}
+	return DeletionHolds(c, "token role "+c.Name, exists)
 }

@@ -37,18 +37,18 @@ type sessionTable map[SessionID]*session
 func (t *sessionTable) Init(*Machine) { *t = sessionTable{} }
 
 // session remembers the results of a node's proposals until that node has received them. A repeated
-// proposal is applied once and returns the same result (P5). These are the client sessions of the
-// Raft thesis (section 6.3); the client is the node that proposes.
+// proposal is applied once and returns the same result (the guarantee "exactly once", P5). These are
+// the client sessions of the Raft thesis (section 6.3); the client is the node that proposes.
 //
 // Results below low were received and are forgotten. A delayed copy of such a proposal is refused,
 // because it cannot be distinguished from one that was never applied.
 type session struct {
 	node    string
-	low     uint64
-	used    token.Instant
-	results map[uint64]Result
-	large   map[uint64]int // sizes of results above largeResult
-	bytes   int            // sum of large
+	low     uint64            // lowest sequence number whose result the node may still need
+	used    token.Instant     // time of the last use
+	results map[uint64]Result // by sequence number
+	large   map[uint64]int    // sizes of results above largeResult
+	bytes   int               // sum of large
 }
 
 // remember stores a result.
@@ -79,8 +79,8 @@ func (s *session) forget(low uint64, at token.Instant) {
 	if low <= s.low {
 		return
 	}
-	// The window is dense: iterating over the numbers is faster than over the map, unless low has
-	// jumped far.
+	// Sequence numbers have few gaps, so counting up to low is faster than ranging over the map,
+	// unless low has jumped far.
 	if low-s.low <= uint64(2*len(s.results)) {
 		for seq := s.low; seq < low; seq++ {
 			s.drop(seq)
@@ -178,11 +178,12 @@ func (t sessionTable) evictIdle(node string) {
 	}
 	slices.SortFunc(own, func(a, b SessionID) int {
 		if diff := t[a].used.Sub(t[b].used); diff != 0 {
-			return int(min(max(diff, -1), 1))
+			return cmp.Compare(diff, 0)
 		}
 		return slices.Compare(a[:], b[:])
 	})
-	for _, id := range own[:max(0, len(own)-MaxNodeSessions+1)] {
+	excess := max(0, len(own)+1-MaxNodeSessions) // the new session counts too
+	for _, id := range own[:excess] {
 		delete(t, id)
 	}
 }
@@ -281,7 +282,8 @@ type frozenSessions struct {
 
 func (t sessionTable) Freeze(m *Machine) FrozenArea {
 	rows := make([]SessionRow, 0, len(t))
-	for _, id := range slices.SortedFunc(maps.Keys(t), func(a, b SessionID) int { return slices.Compare(a[:], b[:]) }) {
+	ids := slices.SortedFunc(maps.Keys(t), func(a, b SessionID) int { return slices.Compare(a[:], b[:]) })
+	for _, id := range ids {
 		s := t[id]
 		row := SessionRow{Session: id, Node: s.node, Low: s.low, Used: s.used}
 		for seq, res := range s.results { // order: sorted below

@@ -8,23 +8,25 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// Way describes how an earlier state replaces the present one. The zero Way restores a snapshot or a moment.
+// Way describes how an earlier state replaces the present one. The zero Way is the restore of a
+// snapshot, or a point-in-time restore.
 type Way struct {
-	Preview   bool // areas skip the work that does not decide about access
+	Preview   bool // only a preview: areas skip the work that does not affect access
 	Promotion bool // a standby takes over the state of its primary
-	Complete  bool // that state has all entries of the primary
+	Complete  bool // the state that the standby takes over has all log entries of the primary
 	// RealNow is the real time of a promotion that continues the primary's cluster time, and otherwise 0. Such
 	// a promotion may set the standby's cluster time back. Since TimeEpochVersion.
 	RealNow token.Instant
 }
 
-// RestoreMerge holds the inputs and the report of the merge of all areas.
+// RestoreMerge holds the inputs and the report of a merge. In a merge, each Area of the restored state
+// takes from the present state what must survive the restore; see Merger.
 type RestoreMerge struct {
 	Way
 	Restored     *Machine // already has the index, time and cluster version of the next state
-	Present      *Machine // is only read; see Data
+	Present      *Machine // read-only; in a promotion, it is empty for the areas of the side Data
 	PresentEpoch uint64
-	SameCluster  bool // see OriginMismatch; never in a promotion
+	SameCluster  bool // the snapshot comes from this cluster; always false in a promotion
 	// These fields describe the snapshot before the merge.
 	Snapshot        Metadata
 	SnapshotVersion revokedpath.Version
@@ -40,7 +42,8 @@ func (mg *RestoreMerge) SetBack() time.Duration {
 	return max(0, mg.Present.Meta.At.Sub(mg.Restored.Meta.At))
 }
 
-// Moved returns an instant of the site in the time of the merged state. 0 stays 0.
+// Moved converts an instant of the present state to the cluster time of the merged state, by
+// subtracting SetBack. The zero instant stays zero.
 func (mg *RestoreMerge) Moved(i token.Instant) token.Instant {
 	if i == 0 {
 		return 0
@@ -49,11 +52,12 @@ func (mg *RestoreMerge) Moved(i token.Instant) token.Instant {
 }
 
 // keptProtectionsVersion is the cluster version from which a restore keeps the present locks,
-// signing keys and failed logins. Before, the outcome must not depend on the release of the leader.
+// signing keys and failed logins. Below that version, leaders of older releases may still run, and
+// a restore must have the same outcome under every leader.
 const keptProtectionsVersion = 4
 
-// KeepsProtections reports whether the measures against misuse are carried over from the present
-// state. A restore is often part of the same incident as they are.
+// KeepsProtections reports whether the merge keeps the present locks, signing keys and failed logins.
+// Operators often restore during an attack, and the restore must not undo the defenses against it.
 func (mg *RestoreMerge) KeepsProtections() bool {
 	return mg.Restored.Meta.Supports(keptProtectionsVersion)
 }

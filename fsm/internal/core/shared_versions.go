@@ -2,7 +2,8 @@ package core
 
 import "github.com/tokengrove/grove/fsm/refusal"
 
-// These cluster versions concern the core too, or several features.
+// The constant of a cluster version usually stands beside its feature. The constants in this file
+// are shared: the core or several features need them.
 
 // SecretsVersion is the cluster version from which KV mounts exist, and from which only the memory
 // budget bounds the storage of a mount.
@@ -39,12 +40,13 @@ const OriginVersion = 8
 // ConstraintsVersion is the cluster version from which tokens may have token.Constraints.
 const ConstraintsVersion = 8
 
-// WholeIncidentVersion is the cluster version from which an incident covers all that its source has requested:
+// WholeIncidentVersion is the cluster version from which an incident covers every credential that its
+// stolen source has requested:
 //   - A token.Source may have CoversUse and Logins, and follows the moves of mounts.
 //   - An incident remembers the accounts of its source, and refuses their logins.
 //   - A history records the moves of mounts, and the accounts that leave their entities.
 //   - An exchanged token also descends from the client that has requested it.
-//   - The lock of a holder records its origin, and an ending may lift it.
+//   - The lock of a holder records its origin, and ending the credentials of an incident may lift it.
 const WholeIncidentVersion = 9
 
 // IdentityUndoVersion is the cluster version from which an undo returns deleted entities and groups, and from

@@ -23,10 +23,12 @@ type Delegation struct {
 	Enforced bool
 }
 
-// Limits returns the limits of rec, whose own Limits hold the narrowing that the creator asks for.
-// Apply calls it for a service token, and the proposer for a batch token.
+// Limits returns the limits of the new token rec. They combine the limits that rec inherits from its
+// creator with the narrowing that the creator asks for, which rec.Limits holds on entry. Apply calls
+// Limits for a service token, and the proposer calls it for a batch token.
 //
-// Ceilings are stored even if the cluster does not enforce them, so that the switch need not guess.
+// Ceilings are stored even while the cluster does not enforce them, so that they are known when an
+// operator turns the enforcement on.
 func (d Delegation) Limits(rec *token.Record) (token.PackedLimits, error) {
 	if !rec.Limits.Valid() {
 		return "", refusal.New(refusal.InvalidLimits)
@@ -53,15 +55,15 @@ func (d Delegation) Limits(rec *token.Record) (token.PackedLimits, error) {
 	return packed, err
 }
 
-// derives reports whether rec has its rights from its creator, and not from sudo or a role. The
-// root policy needs no ceiling.
+// derives reports whether rec has its rights from its creator, and not from sudo or a role. Only such
+// a token gets a ceiling. It is false for a creator with the root policy, which would limit nothing.
 func (d Delegation) derives(rec *token.Record) bool {
 	ownEntity := rec.Login.Entity != "" && rec.Login.Entity != d.Creator.Entity
 	return !d.Elevated && !ownEntity && !slices.Contains(d.Creator.Policies, policy.Root)
 }
 
-// BindsOrphan reports whether rec is an orphan that gets the entities of its creator below
-// CreatorVersion. From then on, token.Record.BindTo decides that.
+// BindsOrphan reports whether rec is an orphan that counts for the entities of its creator. The rule
+// matters in clusters below CreatorVersion. From that version on, token.Record.BindTo decides.
 func (d Delegation) BindsOrphan(rec *token.Record) bool {
 	if !d.Enforced || d.Elevated {
 		return false
@@ -134,13 +136,14 @@ func (ts *Tokens) batchLimits(b *BatchToken) token.PackedLimits {
 		return b.Limits // the token has the rights of its parent
 	}
 	creator := parent.Holder()
-	if !isSubset(b.Policies, creator.Policies) || (b.Login.Entity != "" && b.Login.Entity != creator.Entity) {
+	ownEntity := b.Login.Entity != "" && b.Login.Entity != creator.Entity
+	if !isSubset(b.Policies, creator.Policies) || ownEntity {
 		return b.Limits // an earlier release has issued the token with sudo or a role
 	}
 	return b.Limits.Unpack().Below(creator, b.Policies, creator.Entity).Pack()
 }
 
-// isSubset reports whether the sorted list all has each of the names.
+// isSubset reports whether every element of names is in all, which must be sorted.
 func isSubset(names, all []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool {
 		_, found := slices.BinarySearch(all, name)
@@ -148,8 +151,9 @@ func isSubset(names, all []string) bool {
 	})
 }
 
-// ceilingsChanged reports whether the ceilings of a caller make an authorisation at epoch outdated:
-// the switch, one of their policies or their entity has changed since.
+// ceilingsChanged reports whether a caller's authorisation at epoch is outdated because of its
+// ceilings. That is the case if their enforcement was switched since, or if a policy or the entity of
+// a ceiling has changed.
 func (m *Machine) ceilingsChanged(packed token.PackedLimits, home namespace.ID, login token.Login, epoch uint64) bool {
 	if packed == "" || epoch == m.Rules.Epoch || packed.Summary().Ceilings == 0 {
 		return false
@@ -169,8 +173,8 @@ func (m *Machine) ceilingsChanged(packed token.PackedLimits, home namespace.ID, 
 	})
 }
 
-// LimitSources holds the accessor of the token behind each rule set and each ceiling of another
-// token. It is "" for a creator that is no longer an ancestor.
+// LimitSources tells where the limits of a token come from. For each rule set and each ceiling, it
+// holds the accessor of the token that introduced it, or "" if that token is no longer an ancestor.
 type LimitSources struct {
 	Rules, Ceilings []token.Accessor
 }
@@ -178,23 +182,26 @@ type LimitSources struct {
 // LimitSources finds the tokens that have passed their limits to rec. start is rec itself, or the
 // parent of a batch token. It visits at most token.MaxGenerations ancestors.
 func (ts *Tokens) LimitSources(rec *token.Record, start Target) LimitSources {
-	l := rec.Limits.Unpack()
-	rules, ceilings := make([]forest.Ref, len(l.Rules)), make([]forest.Ref, len(l.Ceilings))
+	limits := rec.Limits.Unpack()
+	rules := make([]forest.Ref, len(limits.Rules))
+	ceilings := make([]forest.Ref, len(limits.Ceilings))
 	ref := ts.FindLive(start)
-	pending := len(l.Ceilings)
-	for steps := 0; ref != 0 && steps < token.MaxGenerations; ref, steps = ts.Forest.Parent(ref), steps+1 {
-		t := ts.Forest.Token(ref)
-		has := t.Limits().Summary()
-		for i := range min(has.RuleSets, len(rules)) {
+	pending := len(limits.Ceilings) // the ceilings below this index have no source yet
+	for steps := 0; ref != 0 && steps < token.MaxGenerations; steps++ {
+		ancestor := ts.Forest.Token(ref)
+		counts := ancestor.Limits().Summary()
+		// A rule set comes from the most distant ancestor that has it, so later steps overwrite.
+		for i := range min(counts.RuleSets, len(rules)) {
 			rules[i] = ref
 		}
 		// A ceiling describes a creator, which is the nearest ancestor that lacks this ceiling.
-		if has.Ceilings < pending {
-			pending = has.Ceilings
-			if t.HasExactly(l.Ceilings[pending].Policies) {
+		if counts.Ceilings < pending {
+			pending = counts.Ceilings
+			if ancestor.HasExactly(limits.Ceilings[pending].Policies) {
 				ceilings[pending] = ref
 			}
 		}
+		ref = ts.Forest.Parent(ref)
 	}
 	return LimitSources{ts.accessorsOf(rules), ts.accessorsOf(ceilings)}
 }

@@ -172,11 +172,13 @@ type NodeSeal struct {
 	Failure string `json:"failure,omitempty"`
 	// Former lists the types of the former seals that still open the keys, separated by commas.
 	Former string `json:"former,omitempty"`
-	// ForeignKey is the digest of a wrapped seal key that has the type of this seal, but another key.
+	// ForeignKey is the digest of a wrapped seal key that this node's seal cannot open: a seal of the
+	// same type has wrapped it, but with another key.
 	ForeignKey string `json:"foreign_key,omitempty"`
 }
 
-// HasOtherKeyThan reports whether the node has found that its seal has another key than the one behind w.
+// HasOtherKeyThan reports whether the node has found that w was wrapped with a key other than that
+// of its own seal.
 func (s NodeSeal) HasOtherKeyThan(w keyring.WrappedKey) bool { return s.ForeignKey == w.Digest() }
 
 // SealStatus is the leader's view of the seal key and of the members' seals.
@@ -185,7 +187,8 @@ type SealStatus struct {
 	Rotated   token.Instant  `json:"rotated"`    // 0: never
 	WrappedBy string         `json:"wrapped_by"` // type of the seal that opens snapshots; "" for none
 	Members   []MemberSeal   `json:"members"`
-	// WrapFailed reports that the state lacks the seal key under the present seal of the leader.
+	// WrapFailed reports that the leader has failed to wrap the seal key with its present seal, and to
+	// store the result in the state.
 	WrapFailed bool `json:"wrap_failed,omitempty"`
 }
 
@@ -200,8 +203,8 @@ func (st *SealStatus) ServiceChanging() bool {
 // hasService reports whether the node is configured with a key service.
 func (s NodeSeal) hasService() bool { return s.Configured != "" && s.Configured != ShamirSeal }
 
-// OpensSnapshots reports whether new snapshots carry the seal key under the key service of a member. For a
-// member without a service, they must carry it under none.
+// OpensSnapshots reports whether the seal of m fits new snapshots. If m has a key service, that service
+// must have wrapped the seal key in them. Otherwise they must carry no wrapped seal key.
 func (st *SealStatus) OpensSnapshots(m MemberSeal) bool {
 	if m.Seal.Configured == ShamirSeal {
 		return st.WrappedBy == ""
@@ -213,7 +216,7 @@ func (st *SealStatus) OpensSnapshots(m MemberSeal) bool {
 // opens the snapshots wins. lockedOut reports that the common seal does not open new snapshots.
 func (st *SealStatus) Differing() (ids []string, lockedOut bool) {
 	answering := slices.DeleteFunc(slices.Clone(st.Members), func(m MemberSeal) bool { return !m.Reachable })
-	others := func(m MemberSeal) (ids []string) {
+	differingFrom := func(m MemberSeal) (ids []string) {
 		for _, o := range answering {
 			if o.Seal.Configured != m.Seal.Configured || o.OtherKey != m.OtherKey {
 				ids = append(ids, o.ID)
@@ -221,8 +224,9 @@ func (st *SealStatus) Differing() (ids []string, lockedOut bool) {
 		}
 		return ids
 	}
+	// The most common seal is the one from which the fewest members differ.
 	for i, m := range answering {
-		differing := others(m)
+		differing := differingFrom(m)
 		isMoreCommon := i == 0 || len(differing) < len(ids)
 		isTie := len(differing) == len(ids)
 		if isMoreCommon || (isTie && st.OpensSnapshots(m)) {
@@ -246,9 +250,10 @@ type MemberSeal struct {
 type AdmissionStatus struct {
 	// Waiting is true while the node is in no cluster, and has found one with unseal keys.
 	Waiting bool
-	// Restored is true while secrets of a restored snapshot wait for that snapshot's unseal keys.
+	// Restored is true while secrets of a restored snapshot cannot be read, because the unseal keys of
+	// that snapshot have not been entered yet.
 	Restored bool
-	// RekeyUnfinished is true while the new keys of a rekey unseal nodes besides the present ones.
+	// RekeyUnfinished is true while both the present unseal keys and the new keys of a rekey unseal nodes.
 	RekeyUnfinished bool
 	// Shares and Threshold describe the unseal keys that the node waits for, or else those of its
 	// cluster. They are 0 if there are none.
