@@ -9,12 +9,13 @@ import (
 // ExternalPrefix starts the paths that describe resources outside Grove.
 const ExternalPrefix = "app/"
 
-// Grants reports whether the rules grant c on path for a request that Grove does not see. A rule
-// with conditions on parameters or wrapping grants nothing, because they cannot be checked.
+// Grants reports whether the rules grant c on path for a request whose parameters Grove does not see.
+// A rule with conditions on parameters or wrapping grants nothing, because they cannot be checked.
 //
-// Many servers ignore a trailing slash. An explicit deny of the other spelling of an external path
-// therefore always wins. If one glob covers both spellings, a narrower rule for the other one must
-// grant c as well.
+// Many servers ignore a trailing slash, so "app/x" and "app/x/" are two spellings of one external
+// path. A rule that explicitly denies the other spelling therefore always wins. If the glob that
+// grants path also matches the other spelling, the rule that decides the other spelling must grant c
+// as well.
 func (a *ACL) Grants(c policy.Capability, path string) bool {
 	path = a.ruled(path)
 	if a.limits != nil && !a.limitsGrant(c, path) {
@@ -26,8 +27,8 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 	if c == policy.List && !strings.HasSuffix(path, "/") {
 		path += "/"
 	}
-	p := a.ruleFor(path, c == policy.List)
-	if !p.grantsAlways(c) {
+	rule := a.ruleFor(path, c == policy.List)
+	if !rule.grantsAlways(c) {
 		return false
 	}
 	if !strings.HasPrefix(path, ExternalPrefix) {
@@ -41,7 +42,7 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 	if otherRule.deniesExplicitly(other) {
 		return false
 	}
-	segments := p.globSegments()
+	segments := rule.globSegments()
 	if segments == 0 {
 		return true // without a glob, the pattern matches only this spelling
 	}
@@ -51,8 +52,9 @@ func (a *ACL) Grants(c policy.Capability, path string) bool {
 	return otherRule.grantsAlways(c)
 }
 
-// deniesExplicitly reports whether p, which matches path, is a deny that names it. A glob names
-// only the path for which its "*" stands for nothing: narrower rules make exceptions to the rest.
+// deniesExplicitly reports whether p, which must match path, is a deny that names exactly this path.
+// A glob names a path only if its "*" matches the empty string: "app/x*" names "app/x", but not
+// "app/xy". For the other paths of a glob, narrower rules may make exceptions.
 func (p *pattern) deniesExplicitly(path string) bool {
 	if p.permission == nil || p.bits&policy.Deny == 0 {
 		return false
@@ -89,6 +91,7 @@ func (a *ACL) HasUpperCase() bool {
 	return false
 }
 
+// grantsAlways reports whether p grants c without conditions on parameters or wrapping. p may be nil.
 func (p *permission) grantsAlways(c policy.Capability) bool {
 	if p == nil || p.bits&policy.Deny != 0 {
 		return false

@@ -16,7 +16,8 @@ import (
 // ConstraintsFeature is needed by a request that asks for token.Constraints.
 var ConstraintsFeature = Feature{Name: "bindings, audiences and actors", Plural: true, Since: fsm.ConstraintsVersion}
 
-// CertificateSource tells which certificate a client has presented. Only a bound token causes a call.
+// CertificateSource tells which certificate a client has presented. It lets a request compute the
+// binding lazily, because only bound tokens need it.
 type CertificateSource interface {
 	// Presented returns zero if there is no certificate.
 	Presented() token.Binding
@@ -34,20 +35,22 @@ type CertificateFunc func() token.Binding
 // Presented implements CertificateSource.
 func (f CertificateFunc) Presented() token.Binding { return f() }
 
+// requestCertificate is a CertificateSource for the client certificate of an HTTP request.
 type requestCertificate http.Request
 
 func (r *requestCertificate) Presented() token.Binding { return ClientCertificate((*http.Request)(r)) }
 
 type certificateKey struct{}
 
-// withCertificate returns a context whose requests have the certificate of source, and not that of
-// their connection.
+// withCertificate returns a context in which ClientCertificate asks source instead of reading the
+// request's TLS connection.
 func withCertificate(ctx context.Context, source CertificateSource) context.Context {
 	return context.WithValue(ctx, certificateKey{}, source)
 }
 
-// ClientCertificate returns the certificate whose key the client has proved in a TLS handshake, with
-// this node or with a trusted proxy. Its issuer and dates do not matter. The result is zero without one.
+// ClientCertificate returns the binding to the client's certificate, or zero if there is none. The
+// client has proved that it holds the key, in a TLS handshake with this node or with a trusted proxy.
+// The issuer and the dates of the certificate are not checked.
 func ClientCertificate(r *http.Request) token.Binding {
 	if source, ok := r.Context().Value(certificateKey{}).(CertificateSource); ok {
 		return source.Presented()
@@ -93,8 +96,9 @@ func RequireCertificate(rq *Context) (token.Binding, error) {
 	return b, nil
 }
 
-// CurrentBinding returns the binding for a token that inherits b. It names the certificate of the request
-// if that has the key of b, because it may be a renewed one (RFC 8705, 3).
+// CurrentBinding returns the binding for a token that inherits the binding b. If the certificate of the
+// request has the same key as b, the result names that certificate, because the client may have
+// renewed it (RFC 8705, section 3).
 func CurrentBinding(rq *Context, b token.Binding) token.Binding {
 	if b.IsZero() {
 		return b

@@ -18,9 +18,9 @@ import (
 // rights belongs here, and a new limit in effectiveRights. A rule in test/arch keeps other
 // files from building an ACL.
 //
-// withheld lists the further policies of the groups that grant nothing to the token; see
-// fsm.ScopeView.WithholdGroups. It also lists those outside of the token's scope. The token may do only
-// what it could do both with and without them, so their denies hold.
+// withheld lists the policies that restrict the token but grant it nothing: those of the groups that
+// fsm.ScopeView.WithholdGroups takes away, and those outside of the token's scope. A request must be
+// allowed both with and without the withheld policies, so only their denies take effect.
 //
 // The function runs under the state machine's lock for every request. Callers must not modify the
 // results.
@@ -33,16 +33,18 @@ func (n *Node) effectivePolicies(v fsm.ScopeView, rec *token.Record) (names, wit
 	return names, withheld
 }
 
+// unscopedPolicies is effectivePolicies before the scope of the token is applied.
 func (n *Node) unscopedPolicies(v fsm.ScopeView, rec *token.Record) (names, withheld []string) {
-	e, ok := v.Identities().OfToken(rec.Login.Entity)
+	entity, ok := v.Identities().OfToken(rec.Login.Entity)
 	if !ok || rec.HasPolicy(policy.Root) { // root is never combined with another policy
 		return rec.Policies, nil
 	}
-	proven := e
+	// entity gets all groups that restrict the token. proven keeps only those that also grant to it.
+	proven := entity
 	proof := rec.Login.Proof.Unpack()
-	keepsEarlier := proof.GroupSource != "" && v.Identities().AddPinned(&e, proof.Groups)
-	if v.WithholdGroups(&proven, rec.Login.Proof) || keepsEarlier {
-		withheld = v.Identities().Policies(&e)
+	hasPinnedGroups := proof.GroupSource != "" && v.Identities().AddPinned(&entity, proof.Groups)
+	if v.WithholdGroups(&proven, rec.Login.Proof) || hasPinnedGroups {
+		withheld = v.Identities().Policies(&entity)
 	}
 	granted := rec.Policies
 	if all := v.Identities().AddPolicies(rec.Policies, &proven); all != nil {
@@ -57,25 +59,27 @@ func (n *Node) unscopedPolicies(v fsm.ScopeView, rec *token.Record) (names, with
 // PolicyUnion returns the names of both lists, sorted and without duplicates. Callers must not modify the result.
 func (n *Node) PolicyUnion(a, b []string) []string { return n.acls.union(slices.Concat(a, b)) }
 
-// rights names all that decides the requests of a token. Tokens with equal rights share one ACL.
+// rights identifies the policies and limits that decide the requests of a token. Tokens with equal
+// rights share one ACL.
 type rights struct {
 	home            namespace.ID // of the policies
 	names, withheld []string     // see effectivePolicies
 	anyCase         int          // see acl.CompileCaseInsensitive
-	// limits is "" unless it has inline rules, or ceilings that are enforced.
+	// limits is "" unless the token has inline rules, or ceilings that are enforced.
 	limits   token.PackedLimits
-	ceilings bool // they are enforced
-	// scopes has the token's scope and those of its ancestors, and unscoped its names without any of them.
-	scopes   [][]string
+	ceilings bool // the token has ceilings, and they are enforced
+	// scopes holds the scopes of the token's ancestors, and then its own.
+	scopes [][]string
+	// unscoped holds the policies that would apply without any scope. It is set only with scopes.
 	unscoped []string
-	// creator is the entity of ceilings that do not have the token's own. The other fields are the proof
-	// of its login and its identity policies.
+	// creator is the entity for the ceilings with token.Ceiling.OfCreator, or "". The next fields hold
+	// the proof of the login, and the effectivePolicies of that entity.
 	creator                       string
 	creatorProof                  token.PackedProof
 	creatorNames, creatorWithheld []string
 }
 
-// hasLimits reports whether anything but the policies of names must allow a request.
+// hasLimits reports whether limits or withheld policies may refuse a request that r.names allows.
 func (r *rights) hasLimits() bool { return r.limits != "" || len(r.withheld) > 0 }
 
 // effectiveRights adds the limits of a token to its effectivePolicies.
@@ -88,12 +92,12 @@ func (n *Node) effectiveRights(v fsm.ScopeView, rec *token.Record, anyCase int) 
 	if rec.Limits == "" {
 		return r
 	}
-	has := rec.Limits.Summary()
-	r.ceilings = has.Ceilings > 0 && v.EnforcesCeilings()
-	if r.ceilings || has.RuleSets > 0 {
+	summary := rec.Limits.Summary()
+	r.ceilings = summary.Ceilings > 0 && v.EnforcesCeilings()
+	if r.ceilings || summary.RuleSets > 0 {
 		r.limits = rec.Limits
 	}
-	if r.ceilings && has.Creator != "" {
+	if r.ceilings && summary.Creator != "" {
 		n.setCreator(&r, v, rec)
 	}
 	return r
@@ -122,7 +126,8 @@ type loadedRights struct {
 	own      policySet
 	rules    []token.RuleSet
 	ceilings []loadedCeiling
-	// withheld has the token's own policies and each ceiling once more, with the withheld policies.
+	// withheld holds further lists of policies, each of which must allow a request: the token's own
+	// policies and each ceiling together with their withheld policies, and the policies of each scope.
 	withheld []loadedCeiling
 }
 
@@ -131,14 +136,19 @@ type loadedCeiling struct {
 	ofCreator bool
 }
 
-// load reads the policies of r. A ceiling has all policies of the token, so adding r.names adds
-// exactly the identity policies that the creator and the token share.
+// load reads the policies of r from the state.
+//
+// A stored ceiling names only the creator's token policies, so load adds the identity policies. For a
+// creator with the token's entity, it adds r.names. That adds only identity policies, because a ceiling
+// already has all token policies of the token.
 func (r *rights) load(v fsm.ScopeView, local token.Instant) *loadedRights {
-	limits, now := r.limits.Unpack(), v.Now(local)
+	limits := r.limits.Unpack()
+	now := v.Now(local)
 	l := &loadedRights{epoch: v.Epoch(), own: loadPolicies(v, r.names, now), rules: limits.Rules}
 	addWithheld := func(names, withheld []string, ofCreator bool) {
 		if len(withheld) > 0 {
-			l.withheld = append(l.withheld, loadedCeiling{loadPolicies(v, wire.Union(names, withheld), now), ofCreator})
+			policies := loadPolicies(v, wire.Union(names, withheld), now)
+			l.withheld = append(l.withheld, loadedCeiling{policies, ofCreator})
 		}
 	}
 	// addScoped adds the policies that applied to each ancestor with a scope.
@@ -147,15 +157,20 @@ func (r *rights) load(v fsm.ScopeView, local token.Instant) *loadedRights {
 			names = wire.Union(names, r.unscoped)
 		}
 		for _, scope := range r.scopes {
-			if within := WithinScope(names, scope); ofCreator || !slices.Equal(within, r.names) {
-				l.withheld = append(l.withheld, loadedCeiling{loadPolicies(v, within, now), ofCreator})
+			within := WithinScope(names, scope)
+			if !ofCreator && slices.Equal(within, r.names) {
+				continue // l.own is the same list
 			}
+			l.withheld = append(l.withheld, loadedCeiling{loadPolicies(v, within, now), ofCreator})
 		}
 	}
 	addWithheld(r.names, r.withheld, false)
 	addScoped(nil, false)
-	for i := 0; r.ceilings && i < len(limits.Ceilings); i++ {
-		c, added, withheld := limits.Ceilings[i], r.names, r.withheld
+	if !r.ceilings {
+		return l
+	}
+	for _, c := range limits.Ceilings {
+		added, withheld := r.names, r.withheld
 		if c.OfCreator {
 			added, withheld = r.creatorNames, r.creatorWithheld
 		}
@@ -183,12 +198,12 @@ func (s ScopeReader) lookUpACL(v fsm.ScopeView, rec *token.Record, anyCase int, 
 	all := fsm.AcrossNamespaces(v)
 	v = all.HomeOf(rec)
 	if v.Namespace() != s.in {
-		home, below := all.Namespaces().Get(v.Namespace()), all.Namespaces().Get(s.in)
-		if home == nil || below == nil || !home.Contains(below) {
+		home, requested := all.Namespaces().Get(v.Namespace()), all.Namespaces().Get(s.in)
+		if home == nil || requested == nil || !home.Contains(requested) {
 			*values = EntityValues{}
 			return pendingACL{cached: acl.Compile(nil)}
 		}
-		prefix = below.Path[len(home.Path):]
+		prefix = requested.Path[len(home.Path):]
 		if anyCase > 0 {
 			anyCase += strings.Count(prefix, "/")
 		}
@@ -220,11 +235,14 @@ func (n *Node) compileACL(p *pendingACL) *acl.ACL {
 	return compiled.Below(p.prefix)
 }
 
-// TokenACL returns the ACL of a token for the paths of the scope. It allows nothing unless the scope is the
-// token's namespace or lies below it. For anyCase, see acl.CompileCaseInsensitive.
+// TokenACL returns the ACL of a token for the paths of the namespace that s reads. It allows nothing
+// unless that namespace is the token's own or lies below it. For anyCase, see acl.CompileCaseInsensitive.
 func (s ScopeReader) TokenACL(rec *token.Record, anyCase int) *acl.ACL {
 	l := aclLookups.Get().(*aclLookup)
-	defer func() { *l = aclLookup{}; aclLookups.Put(l) }()
+	defer func() {
+		*l = aclLookup{}
+		aclLookups.Put(l)
+	}()
 	s.View(func(v fsm.ScopeView) { l.pending = s.lookUpACL(v, rec, anyCase, &l.values) })
 	if l.values.id == "" {
 		return s.compileACL(&l.pending)
@@ -268,7 +286,10 @@ func (n *Node) CeilingExcess(rec *token.Record) *acl.Excess {
 
 // RightsKey returns a text that is equal for tokens with the same policies and limits.
 func (n *Node) RightsKey(rec *token.Record) (key string) {
-	n.homeOf(rec).View(func(v fsm.ScopeView) { key = string(appendCacheKey(nil, new(n.effectiveRights(v, rec, 0)))) })
+	n.homeOf(rec).View(func(v fsm.ScopeView) {
+		r := n.effectiveRights(v, rec, 0)
+		key = string(appendCacheKey(nil, &r))
+	})
 	return key
 }
 
@@ -293,11 +314,13 @@ type TokenPolicies struct {
 func (n *Node) TokenPolicies(rec *token.Record) (p TokenPolicies) {
 	n.homeOf(rec).View(func(v fsm.ScopeView) {
 		r := n.effectiveRights(v, rec, 0)
-		loaded, creator := r.load(v, n.LocalInstant()), r.creatorValues(v)
+		loaded := r.load(v, n.LocalInstant())
+		creator := r.creatorValues(v)
 		p = TokenPolicies{
 			Names: r.names, existing: loaded.own.list, values: entityValues(v, rec, true), Rules: loaded.rules,
 		}
-		p.Ceilings, p.Withheld = p.describe(loaded.ceilings, creator), p.describe(loaded.withheld, creator)
+		p.Ceilings = p.describe(loaded.ceilings, creator)
+		p.Withheld = p.describe(loaded.withheld, creator)
 		p.Scope = rec.Constraints.Scope()
 		p.WithheldNames = WithinScope(r.withheld, p.Scope)
 	})

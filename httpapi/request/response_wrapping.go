@@ -71,11 +71,12 @@ func (w Wrapper) wrapResponse(rs *wire.Response) (*wire.Response, error) {
 	}
 	plain := *rs
 	plain.RepeatAtTopLevel = false
-	var c responseRecorder
-	rq.Responder().Write(&c, &plain)
-	wrapped, err := w.WrapBody(c.body.Bytes(),
-		&wire.WrapInfo{CreationPath: rq.Input.Path, WrappedAccessor: wrappedAccessor(rs)}, rq.Input.WrapTTL)
-	if err == nil && rq.Caller.Hash.IsZero() && rs.Auth != nil {
+	var rendered responseRecorder
+	rq.Responder().Write(&rendered, &plain)
+	info := &wire.WrapInfo{CreationPath: rq.Input.Path, WrappedAccessor: wrappedAccessor(rs)}
+	wrapped, err := w.WrapBody(rendered.body.Bytes(), info, rq.Input.WrapTTL)
+	isLogin := rq.Caller.Hash.IsZero() && rs.Auth != nil
+	if err == nil && isLogin {
 		w.countFor(rs.Auth.EntityID)
 	}
 	return wrapped, err
@@ -85,23 +86,26 @@ func (w Wrapper) wrapResponse(rs *wire.Response) (*wire.Response, error) {
 // token, accessor and TTL of info.
 func (w Wrapper) WrapBody(body []byte, info *wire.WrapInfo, ttl time.Duration) (*wire.Response, error) {
 	rq := w.rq
-	if c := &rq.Caller; c.Deadline != 0 && c.HasPolicy(policy.Wrapping) { // a wrapping token must not prolong itself
-		ttl = min(ttl, c.Deadline.Sub(rq.State.Now))
+	// A wrapping token must not extend its life by wrapping its response again.
+	if caller := &rq.Caller; caller.Deadline != 0 && caller.HasPolicy(policy.Wrapping) {
+		ttl = min(ttl, caller.Deadline.Sub(rq.State.Now))
 	}
-	m := tokencrypto.Random{Source: rq.Node.Rand}
-	info.Token, info.Accessor, info.TTL = m.TokenID(), m.Accessor(), wire.Seconds(ttl)
-	if m.Err != nil {
-		return nil, m.Err
+	random := tokencrypto.Random{Source: rq.Node.Rand}
+	info.Token = random.TokenID()
+	info.Accessor = random.Accessor()
+	info.TTL = wire.Seconds(ttl)
+	if random.Err != nil {
+		return nil, random.Err
 	}
 	plain, err := json.Marshal(map[string]string{fsm.WrappedResponseKey: string(bytes.TrimSpace(body))})
 	if err != nil {
 		return nil, fmt.Errorf("wrapping a response: %w", err)
 	}
-	b, err := rq.Tokens().CubbyholeBox(info.Token)
+	box, err := rq.Tokens().CubbyholeBox(info.Token)
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := b.Seal(plain, fsm.WrappedResponseKey)
+	sealed, err := box.Seal(plain, fsm.WrappedResponseKey)
 	if err != nil {
 		return nil, err
 	}
@@ -179,14 +183,17 @@ func (w Wrapper) WrapIfRequested(rs *wire.Response, err error) (*wire.Response, 
 	}
 	p := w.pending
 	w.pending = nil
-	rq.Outcome.Free = false // a request without a command pays afterwards
+	// Wrapping is never free. If the request has no command of its own, it is charged afterwards.
+	rq.Outcome.Free = false
 	store := proposal{rq: rq, command: &p.command}
 	r, err := store.replicate()
 	if err == nil {
 		err = cmp.Or(rq.Node.namespaceLimitError(&r), r.Err())
 	}
 	if r.Code != 0 && rq.Outcome.Decided && rq.EndsCredentials(rq.Auth.route) {
-		return withheldResponse(), nil // a quota has no room
+		// The request has ended credentials, and only the wrapping token was refused, as by a full
+		// quota. The client must learn of the success.
+		return withheldResponse(), nil
 	}
 	if err != nil {
 		return nil, w.failure(err)
@@ -224,14 +231,18 @@ func (w Wrapper) CheckAfterRevocation() error {
 // wrapCreatorVersion is the cluster version from which the command of a wrapped response names its creator.
 const wrapCreatorVersion = 1
 
-// requireRoom refuses a request before its effect, if a later command of it would meet a full budget.
+// requireRoom returns an error if the memory budget is full and does not get room soon. The request is
+// thus refused before it takes effect, and not when it stores its wrapped response.
 func (w Wrapper) requireRoom() error {
 	rq := w.rq
 	if rq.Node.Memory().Level() != fsm.MemoryFull {
 		return nil
 	}
-	if err := rq.Barrier(); err != nil || rq.Node.waitForRoom(rq.Ctx, 0) {
+	if err := rq.Barrier(); err != nil {
 		return err
+	}
+	if rq.Node.waitForRoom(rq.Ctx, 0) {
+		return nil
 	}
 	rq.Node.memoryRefusals.Add(1)
 	return fsm.Errorf(fsm.Unavailable, "%s", rq.Node.Memory().Refusal())

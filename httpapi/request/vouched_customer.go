@@ -10,8 +10,11 @@ import (
 	"github.com/tokengrove/grove/httpapi/internal/customername"
 )
 
-// ForeignCustomerKeys returns the keys of rec.Meta that name an existing customer, in any spelling, although
-// the token belongs to none. A key from before its role had a plan belongs to the customer that it names.
+// ForeignCustomerKeys returns the keys of rec.Meta with which a token that belongs to no customer names
+// an existing one. These keys are budget.CustomerKey in any mix of upper and lower case.
+//
+// A token belongs to a customer if it is in the customer's budget, or if its role has a key plan. The
+// second case covers the API keys that the role issued before it had the plan.
 func (n *Node) ForeignCustomerKeys(rec *token.Record) (keys []string) {
 	for key, name := range rec.Meta {
 		if !strings.EqualFold(key, budget.CustomerKey) {
@@ -19,7 +22,9 @@ func (n *Node) ForeignCustomerKeys(rec *token.Record) (keys []string) {
 		}
 		n.root().View(func(v fsm.ScopeView) {
 			budgets := v.TokenBudgets()
-			if ro, _ := v.Rules().Role(rec.Role); ro.KeyPlan != "" || budgets.Chain(rec.Budget, 0).Customer() != nil {
+			role, _ := v.Rules().Role(rec.Role)
+			belongsToCustomer := role.KeyPlan != "" || budgets.Chain(rec.Budget, 0).Customer() != nil
+			if belongsToCustomer {
 				return
 			}
 			id, err := customername.ID(strings.TrimSpace(name))
@@ -31,8 +36,9 @@ func (n *Node) ForeignCustomerKeys(rec *token.Record) (keys []string) {
 	return keys
 }
 
-// withoutForeignCustomer empties the ForeignCustomerKeys, because applications take their value for the
-// party that pays. Metadata has many sources, and can be older than the customer, so each use decides anew.
+// withoutForeignCustomer returns rec with empty values for its ForeignCustomerKeys, if the switch
+// customer-names is on. Applications would otherwise bill the named customer. The check runs at each
+// use, because metadata has many sources and can be older than the customer.
 func (n *Node) withoutForeignCustomer(rec token.Record) token.Record {
 	if keys := n.ForeignCustomerKeys(&rec); len(keys) > 0 && n.Enforces(fsm.SwitchCustomerNames) {
 		rec.Meta = maps.Clone(rec.Meta)

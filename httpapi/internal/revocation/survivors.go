@@ -13,37 +13,46 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// maxCounted is the number of stored tokens, leases and certificates above which a request does not scan
-// them only to count its survivors.
+// maxCounted bounds the scan that counts survivors. If the state holds more tokens, leases and
+// certificates than this, advise gives a general hint instead of counts.
 const maxCounted = 100_000
 
 // maxDeadToScan bounds the work of counting the live tokens, which holds the read lock.
 const maxDeadToScan = 1000
 
-// survivors are the credentials that descend from the targets of a request, and that it leaves alive.
+// survivors describes the credentials that descend from the targets of a request, and that the
+// request leaves alive, such as orphans and secret IDs.
 type survivors struct {
-	targets  fsm.RevocationTargets // if the state still has them
-	source   token.Source          // names targets that have ended, too
-	suspends bool                  // the leases and tied certificates of the targets stay
-	flag     string                // of `grove incident show`; "" if no single source has all targets
+	// targets selects the targets that are still in the state.
+	targets fsm.RevocationTargets
+	// source selects credentials by their origin, so it also works for targets that have ended.
+	source token.Source
+	// suspends means that the request only suspends its targets. Their leases and tied certificates
+	// then survive too.
+	suspends bool
+	// flag is the argument of `grove incident show` that selects all targets, or "" if there is none.
+	flag string
 }
 
-// survivorsOf derives the source from the targets. It is empty if they name no tokens.
+// survivorsOf describes the survivors of targets. The result is empty if targets names no tokens.
 func survivorsOf(rq *request.Context, targets fsm.RevocationTargets) survivors {
 	s := survivors{targets: targets}
-	switch only := targets.Filter.Required(); {
+	required := targets.Filter.Required()
+	switch {
 	case targets.Accessor != "":
 		s.source.Tokens = []token.StepID{token.StepIDOf(targets.Accessor)}
 		s.flag = sourceFlag("accessor", string(targets.Accessor))
 	case len(targets.Prefixes) > 0 && strings.HasPrefix(targets.Prefixes[0], "auth/"):
-		s.source.Method = targets.Prefixes[len(targets.Prefixes)-1] // unlike Path, it names only tokens
+		// Source.Method selects only tokens, unlike Source.Path.
+		s.source.Method = targets.Prefixes[len(targets.Prefixes)-1]
 		s.flag = sourceFlag("path", s.source.Method)
-	case len(targets.Filter.Conditions()) != 1 || len(only) != 1 || only[0].Operator != filter.Equal:
-	case only[0].Field == filter.Path && strings.HasSuffix(only[0].Value, "/login"):
-		s.source.Method = only[0].Value
-		s.flag = sourceFlag("path", only[0].Value)
-	case only[0].Field == filter.Owner && only[0].Value != "":
-		id := only[0].Value
+	case len(targets.Filter.Conditions()) != 1 || len(required) != 1 || required[0].Operator != filter.Equal:
+		// Only a filter that consists of one equality has a matching source and flag.
+	case required[0].Field == filter.Path && strings.HasSuffix(required[0].Value, "/login"):
+		s.source.Method = required[0].Value
+		s.flag = sourceFlag("path", required[0].Value)
+	case required[0].Field == filter.Owner && required[0].Value != "":
+		id := required[0].Value
 		rq.Scope().View(func(v fsm.ScopeView) {
 			if e, found := v.Identities().EntityByName(id); found {
 				id = e.ID.String()
@@ -55,7 +64,8 @@ func survivorsOf(rq *request.Context, targets fsm.RevocationTargets) survivors {
 	return s
 }
 
-// sourceFlag returns "" for a value that is not safe in a header or in a pasted command.
+// sourceFlag formats a command-line flag, with a leading space. It returns "" for a value that is not
+// safe in a header or in a pasted command.
 func sourceFlag(name, value string) string {
 	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./@-"
 	if len(value) > 128 || strings.Trim(value, safe) != "" {
@@ -70,7 +80,7 @@ func (s survivors) isEmpty() bool {
 
 func (s survivors) command() string { return "`grove incident show" + s.flag + "`" }
 
-// notice counts the survivors in a state. It is "" if there are none.
+// notice returns a message with the counts of the survivors in state, or "" if there are none.
 func (s survivors) notice(rq *request.Context, state fsm.FrozenScope) string {
 	if state.ClusterVersion() < fsm.OriginVersion || s.isEmpty() || !rq.InRoot() {
 		return ""
@@ -96,18 +106,20 @@ func (s survivors) notice(rq *request.Context, state fsm.FrozenScope) string {
 		". To end those too, start with " + s.command() + "."
 }
 
-// advise follows a successful write that needs no scan itself. It reports whether it has added a notice.
+// advise adds a notice about the survivors to the response of a successful write that has not scanned
+// the state itself. It counts them if the state is small, and gives a general hint otherwise. It
+// reports whether it has added a notice.
 func (s survivors) advise(rq *request.Context) bool {
 	if s.isEmpty() || !rq.InRoot() || !rq.Node.SupportsVersion(fsm.OriginVersion) {
 		return false
 	}
-	var few bool
+	var smallState bool
 	rq.Scope().View(func(v fsm.ScopeView) {
 		tokens, counted := v.Tokens().CountWithin(rq.State.Now, maxDeadToScan)
-		few = counted && int(tokens)+v.Leases().Len()+v.Certificates().Len() <= maxCounted
+		smallState = counted && int(tokens)+v.Leases().Len()+v.Certificates().Len() <= maxCounted
 	})
 	text := "Any orphans, secret IDs and certificates that these tokens have made keep working: see " + s.command() + "."
-	if few && rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
+	if smallState && rq.Node.WaitIndex(rq.Ctx, rq.Outcome.Index) == nil {
 		if state, err := rq.Scope().Freeze(); err == nil {
 			text = s.notice(rq, state)
 		}
@@ -115,9 +127,10 @@ func (s survivors) advise(rq *request.Context) bool {
 	return tell(rq.Advise, text)
 }
 
-func tell(channel func(format string, args ...any), notice string) bool {
+// tell passes notice to send, unless it is empty. It reports whether it has done so.
+func tell(send func(format string, args ...any), notice string) bool {
 	if notice != "" {
-		channel("%s", notice)
+		send("%s", notice)
 	}
 	return notice != ""
 }
@@ -127,8 +140,8 @@ func AdviseOfPrefixSurvivors(rq *request.Context, prefix string) {
 	survivorsOf(rq, fsm.RevocationTargets{Prefixes: []string{prefix}}).advise(rq)
 }
 
-// WantsSurvivors reports whether the revocation of one token must say what it leaves alive. That is a routine
-// request, which pays for a scan only if its client asks.
+// WantsSurvivors reports whether the revocation of one token must say what it leaves alive. Such
+// revocations are frequent, so the scan runs only if the client asks for it.
 func WantsSurvivors(rq *request.Context) bool {
 	return rq.Input.HTTP.Header.Get(wire.DescribeHeader) == "survivors"
 }
