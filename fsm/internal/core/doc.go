@@ -111,7 +111,7 @@
 // # Batch tokens of other clusters
 //
 // Encryption binds a batch token to its cluster at no cost in size, and a state lists its
-// predecessors (batch_issuers.go). Clones therefore cannot issue tokens for each other. If a clone
-// took a new data key instead, the next snapshot of the original cluster would lack the key of the
-// leases that are still open.
+// predecessors (batch_issuers.go). Clones therefore cannot issue tokens for each other. A new data key
+// at each restore would separate them too. But a later snapshot of the original cluster would lack
+// that key, so the clone could not restore it without losing the key of its own open leases.
 package core
