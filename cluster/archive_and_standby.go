@@ -17,10 +17,15 @@ import (
 // archiveAdmin operates the archive of the log, and the standby that reads it. The leader does that
 // work, so most methods are a call to the leader and its handler.
 type archiveAdmin struct {
-	archiver  *archiver.Service
-	leader    *leadership.Tracker
-	peers     *peernet.Network
-	waitIndex func(ctx context.Context, index uint64) error
+	archiver *archiver.Service
+	leader   *leadership.Tracker
+	peers    *peernet.Network
+	applied  indexWaiter
+}
+
+// indexWaiter waits until the local replica has applied an index.
+type indexWaiter interface {
+	WaitIndex(ctx context.Context, index uint64) error
 }
 
 // CheckServing returns an error if this node must not serve clients, because its cluster is not known to be
@@ -146,7 +151,7 @@ func (a *archiveAdmin) PromoteStandby(ctx context.Context, ask fsm.PromotionRequ
 		return p, fsm.Errorf(e.Code, "%v; whether the cluster was promoted is unknown, and the primary may be stopped. "+
 			"Promote again if `grove operator standby status` still shows a standby", err)
 	}
-	if err == nil && a.waitIndex(ctx, p.Restore.Applied) != nil {
+	if err == nil && a.applied.WaitIndex(ctx, p.Restore.Applied) != nil {
 		p.Warnings = append(p.Warnings, "this node has not received the promoted state yet")
 	}
 	return p, err

@@ -30,7 +30,7 @@ func LockDataDir(dir string) (*DataDirLock, error) { return repair.LockDataDir(d
 // The node then starts anew. The directory itself stays, because it may be a mount point.
 func SetDataAside(dir string) (kept string, err error) { return repair.SetDataAside(dir) }
 
-// Peer is an entry of raft/peers.json.
+// Peer is an entry of raft/peers.json, with the fields ID, Address and NonVoter.
 type Peer = repair.Peer
 
 // WritePeers writes raft/peers.json into the data directory of a stopped node, and returns its checksum. It

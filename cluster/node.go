@@ -23,7 +23,8 @@ import (
 // A Node itself starts and stops (this file), replicates writes (write.go), and serves reads from its
 // replica (read.go). Each embedded type adds the methods of one further job, and has its own file.
 type Node struct {
-	admission        // Init, Join, join tokens
+	// Node is a comparable type, so the types that hold functions are embedded as pointers.
+	*admission       // Init, Join, join tokens
 	memberAdmin      // RemovePeer, Leave, StepDown
 	keyAdmin         // the seal key and the unseal keys
 	certificateAdmin // RotateCA
@@ -31,9 +32,9 @@ type Node struct {
 	archiveAdmin     // the archive and the standby
 	clusterClock     // Now, Calendar
 	statusReporter   // Status
-	diagnostics      // MemberFacts, CheckReplicas
-	requestObserver  // SlowRequests, CaptureAt
-	settingTrials    // TryArchive, TryAuditDevice
+	*diagnostics     // MemberFacts, CheckReplicas
+	*requestObserver // SlowRequests, CaptureAt
+	*settingTrials   // TryArchive, TryAuditDevice
 	tokenUse         // RecordUse, CountUsage
 	rateSharing      // ShareRateCounts
 	pluginRelay      // CallPluginHost

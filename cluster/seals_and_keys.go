@@ -70,7 +70,7 @@ func (a *keyAdmin) ActivateUnsealKeys(ctx context.Context, replaces fsm.JoinHash
 func (a *keyAdmin) SealedByKeys(ctx context.Context) bool { return a.keys.Unseal.SealedByKeys(ctx) }
 
 // Fingerprint returns the fingerprint of an unseal key in hexadecimal or base64.
-func (*keyAdmin) Fingerprint(key string) (fsm.ShareFingerprint, error) { return keys.Fingerprint(key) }
+func (*Node) Fingerprint(key string) (fsm.ShareFingerprint, error) { return keys.Fingerprint(key) }
 
 // MigrateWithKey gives one unseal key to a member whose configuration has got the seal "shamir". The
 // last required key stores the credentials under that seal. Other members ignore the key.

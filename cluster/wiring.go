@@ -116,7 +116,9 @@ type wiring struct {
 	stamper     *expiry.Stamper
 }
 
-// createComponents creates the components in the order of their dependencies.
+// createComponents creates the components in the order of their dependencies. The Node is empty until
+// wireNode, so a constructor may store its methods, but must not call them or start a goroutine. The
+// methods of the types that Node embeds as pointers cannot even be stored before that.
 func (w *wiring) createComponents(l net.Listener) error {
 	w.wireLocalState(l)
 	w.wirePeers(l)
@@ -438,7 +440,7 @@ func (w *wiring) wireNode() {
 		forwarder: w.forwarder, preselect: w.preselect,
 		replica: w.replica, reads: w.reads, clocks: w.clocks,
 	}
-	n.admission = admission{
+	n.admission = &admission{
 		founder: w.founder, joiner: w.joiner, enrollment: w.enrollServer, unsealKeys: w.keys.Unseal,
 		raft: w.raft, reads: w.reads, barrier: n.Barrier,
 	}
@@ -448,20 +450,20 @@ func (w *wiring) wireNode() {
 	n.keyAdmin = keyAdmin{keys: w.keys, ceremonies: w.ceremonies}
 	n.certificateAdmin = certificateAdmin{credentials: w.peers.TLS, leader: w.leader}
 	n.backups = backups{backup: w.backup, archiver: w.archiver, peers: w.peers}
-	n.archiveAdmin = archiveAdmin{archiver: w.archiver, leader: w.leader, peers: w.peers, waitIndex: n.WaitIndex}
+	n.archiveAdmin = archiveAdmin{archiver: w.archiver, leader: w.leader, peers: w.peers, applied: n}
 	n.clusterClock = clusterClock{clocks: w.clocks, replica: w.replica, stamper: w.stamper}
 	n.statusReporter = statusReporter{
 		cfg: w.cfg, identity: w.identity, peers: w.peers, raft: w.raft, replica: w.replica, reads: w.reads,
 		leader: w.leader, clocks: w.clocks, members: w.members, claim: w.claim, joiner: w.joiner, member: w.member,
 		guards: w.guards, health: w.health, sealMigration: w.sealMigration, archiver: w.archiver,
 	}
-	n.diagnostics = diagnostics{
+	n.diagnostics = &diagnostics{
 		cfg: w.cfg, peers: w.peers, replica: w.replica, leader: w.leader, clocks: w.clocks,
 		sealMigration: w.sealMigration, archiver: w.archiver, foreign: w.foreign,
 		status: n.Status, freeSpace: disk.FreeSpace,
 	}
-	n.requestObserver = requestObserver{peers: w.peers, status: n.Status, syncLatency: n.SyncLatency, barrier: n.Barrier}
-	n.settingTrials = settingTrials{peers: w.peers, archiver: w.archiver, barrier: n.Barrier}
+	n.requestObserver = &requestObserver{peers: w.peers, status: n.Status, syncLatency: n.SyncLatency, barrier: n.Barrier}
+	n.settingTrials = &settingTrials{peers: w.peers, archiver: w.archiver, barrier: n.Barrier}
 	n.tokenUse = tokenUse{uses: w.uses, usage: w.usage, peers: w.peers}
 	n.rateSharing = rateSharing{log: w.cfg.Logger, tasks: w.tasks, peers: w.peers}
 	n.pluginRelay = pluginRelay{peers: w.peers}

@@ -50,8 +50,8 @@ func (h *Handle) SuspendElections(suspend bool) {
 	h.reloadTimeouts(0)
 }
 
-// GrowTimeouts raises the election timeout to at least d, unless a leader is known. The usual
-// timeouts apply again after three such periods without a slow vote.
+// GrowTimeouts raises the election timeout to d, or to maxElectionTimeout if that is less, unless a
+// leader is known. The usual timeouts apply again after three such periods without a slow vote.
 func (h *Handle) GrowTimeouts(d time.Duration) {
 	t := &h.timeouts
 	t.mu.Lock()

@@ -45,7 +45,7 @@ func (s *RateSet) Put(q Rate) error {
 	}
 	for name, other := range ordered.All(s.byName) {
 		if name != q.Name && other.Scope.Same(q.Scope) {
-			return refusal.New(refusal.QuotaSelectorTaken, name)
+			return refusal.New(refusal.QuotaScopeTaken, name)
 		}
 	}
 	s.put(q)

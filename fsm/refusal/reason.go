@@ -305,7 +305,7 @@ const (
 const (
 	QuotaUnsupported   Reason = 1350
 	InvalidQuota       Reason = 1351
-	QuotaSelectorTaken Reason = 1352
+	QuotaScopeTaken    Reason = 1352
 	TooManyQuotas      Reason = 1353
 	InvalidExemptPaths Reason = 1354
 

@@ -339,7 +339,7 @@ var texts = map[Reason]string{
 
 	QuotaUnsupported:   "quotas need cluster version %d: finish the upgrade of all servers first",
 	InvalidQuota:       "the quota has an invalid field, or its mount does not exist",
-	QuotaSelectorTaken: "quota rule with similar properties exists under the name %q",
+	QuotaScopeTaken:    "quota rule with similar properties exists under the name %q",
 	TooManyQuotas:      "there are %d quotas of this type: delete one first",
 	InvalidExemptPaths: "a list of exempt paths may have %d entries of 1 to %d bytes",
 

@@ -30,7 +30,7 @@ func (rq *Context) ReadClock(v fsm.ScopeView) {
 
 // Barrier waits until the local replica has applied every write that was committed before the call.
 func (rq *Context) Barrier() error {
-	rq.State.passBarrier()
+	rq.State.noteBarrier()
 	rq.Pacer().EndTurn()
 	if rq.Input.Part != nil {
 		wait := phase.Begin(rq.Ctx, phase.ReadIndex)
@@ -51,7 +51,7 @@ func (rq *Context) TryBarrier(timeout time.Duration) bool {
 	if rq.Node.Barrier(ctx) != nil {
 		return false
 	}
-	rq.State.passBarrier()
+	rq.State.noteBarrier()
 	return true
 }
 

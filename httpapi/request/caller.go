@@ -10,7 +10,7 @@ import (
 )
 
 // CallerState is what a request knows of its caller. The Gatekeeper fills it in at each attempt, and
-// handlers read it.
+// handlers read it. Checks, logins and copies that judge a variant of the request set it themselves.
 type CallerState struct {
 	Caller token.Record // zero if the token is missing or unknown
 	Auth   Authorization

@@ -14,7 +14,7 @@ import (
 //   - It holds what the request asks for, who asks, and what has come of it: the fields below.
 //   - It reads the scope of the request: Scope, Cluster and Barrier.
 //   - It proposes the commands of the request in that scope: Propose and Commit.
-//   - It hands out the types that do all other work; the package comment lists them.
+//   - It hands out the types that do most other work; the package comment lists them.
 //
 // It is not safe for concurrent use. Some handlers copy it to judge a variant of their request, so it
 // stores only the state of those types, and makes them anew for each use.

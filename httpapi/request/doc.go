@@ -27,7 +27,7 @@
 //	Clock        converts cluster time to real time, and knows which deadlines are in doubt
 //	Names        translates between stored keys and what the clients of a namespace see
 //
-// Five have a state of their own, which lasts through all attempts:
+// Five have a state of their own in the Context:
 //
 //	Pacer         gives costly work its turns and slots
 //	Memory        reserves the memory for the response and for large values

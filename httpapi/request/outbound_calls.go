@@ -16,8 +16,9 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// Outbound serves the calls of a request to other systems and to plugins. A call ends at the deadline
-// of the request, and the request holds neither its slot nor its turn meanwhile.
+// Outbound serves the calls of a request to other systems and to plugins. A call through Context,
+// RenewalContext or CallPlugin ends at the deadline of the request, and the request holds neither its
+// slot nor its turn meanwhile.
 type Outbound struct {
 	rq *Context
 	*outboundState

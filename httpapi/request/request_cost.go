@@ -13,7 +13,8 @@ import (
 )
 
 // Meter decides what a request costs its caller: one of its uses, units of its token budgets, and room
-// in quotas. It only refuses early: Apply takes the payment.
+// in quotas. Apply takes uses and units, so those checks only refuse early. Rate limits, and the lease
+// quotas of batch tokens, are enforced only here.
 type Meter struct{ rq *Context }
 
 // Meter returns the Meter of the request.

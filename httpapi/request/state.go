@@ -35,8 +35,8 @@ type State struct {
 	Local bool
 }
 
-// passBarrier records that the request no longer accepts an old state.
-func (s *State) passBarrier() {
+// noteBarrier records that the request no longer accepts an old state.
+func (s *State) noteBarrier() {
 	s.BarrierPassed = true
 	s.Staleness = -1
 	s.Local = false

@@ -56,7 +56,7 @@ var realTimeRule = rule{
 		{"engine/a.go", `var a = token.InstantOf(time.Now())`},
 	},
 	good: []snippet{
-		{"httpapi/a.go", `var a, b = rq.Time(rec.Deadline), c.NotAfter.Time()`},
+		{"httpapi/a.go", `var a, b = rq.Clock().Time(rec.Deadline), c.NotAfter.Time()`},
 		{"engine/a.go", `var a, b = token.InstantOf(w.cfg.Now()), calendar.Instant(parsed)`},
 		{"httpapi/a_test.go", `var a = rec.Deadline.Time()`},
 	},

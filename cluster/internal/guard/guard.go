@@ -5,7 +5,8 @@
 // this node, and Log for entries that the node has lost. ReplacedList keeps the former data directories
 // of other nodes away from the cluster port.
 //
-// Contract: a guard refuses, and repairs nothing. A decision about a vote waits for no other node.
+// Contract: a guard repairs nothing. Only two have an effect besides their refusal: checkNoRival publishes
+// the node's claim, and checkDataDir can stop the node. A decision about a vote waits for no other node.
 package guard
 
 import (
@@ -47,6 +48,10 @@ type guard struct {
 
 // guards lists the guards of each decision, in the order in which they run. The first refusal
 // decides.
+//
+// The table leaves out the checks that need the step at which they run. The start checks the keys of the
+// data directory (cluster/open.go), a restart and a join compare the cluster ID (packages rejoin and
+// join), and a write checks that it can succeed (cluster/write.go).
 var guards = [...][]guard{
 	acceptInit: {
 		{check: checkUnsealKeys}, // a node with the seal "shamir" has its keys
@@ -59,7 +64,7 @@ var guards = [...][]guard{
 	restart: {
 		{check: checkNoConflict}, // the node has not stopped on data that contradicts the cluster's
 	},
-	vote: {
+	vote: { // if several refuse, CheckVote reports the last two first
 		{check: checkAdmission},        // the log has reached the node's admission
 		{check: checkAcknowledged},     // the log has all entries that the node has acknowledged
 		{check: checkSoleProcess},      // no other process runs as this node

@@ -44,7 +44,7 @@ func (c *PutLeaseQuota) Apply(m *core.Machine, _ *core.ApplyContext) core.Result
 	case !q.Valid() || !m.ValidQuotaSelector(q.Scope):
 		return core.Refuse(core.Invalid, refusal.InvalidQuota)
 	case taken && other.Name != q.Name:
-		return core.Refuse(core.Invalid, refusal.QuotaSelectorTaken, other.Name)
+		return core.Refuse(core.Invalid, refusal.QuotaScopeTaken, other.Name)
 	case !c.Update && ordered.Len(qs.byName) >= quota.MaxQuotas:
 		return core.Refuse(core.Invalid, refusal.TooManyQuotas, quota.MaxQuotas)
 	}
