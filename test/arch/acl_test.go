@@ -33,7 +33,7 @@ var aclRule = rule{
 		pkg := aclImportName(f)
 		for _, n := range f.nodes {
 			if pkg != "" && isSelector(n, pkg, aclConstructors) || usesACLCache(f, n) {
-				found = append(found, f.at(n, "only %s builds ACLs: use ScopeReader.TokenACL or ScopeReader.TokenPolicies", permissionsFile))
+				found = append(found, f.at(n, "only %s builds ACLs: use ScopeReader.TokenACL or Node.TokenPolicies", permissionsFile))
 			}
 		}
 		return found
