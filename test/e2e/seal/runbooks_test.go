@@ -42,7 +42,7 @@ func TestRunbooks(t *testing.T) {
 		"10.0.0.1:8201", fmt.Sprint("127.0.0.1:", survivor.Port()+1),
 		"example-archive/production", store.Bucket + "/site", "eu-central-1", "us-east-1",
 		"https://grove.a.example.com:8200", survivor.URL, "https://grove.b.example.com:8200", b.Nodes[0].URL,
-		"https://grove.new.example.com:8200", fresh.Nodes[0].URL,
+		"https://grove.new.example.com:8200", fresh.Nodes[0].URL, "https://10.0.0.3:8200", a.Nodes[2].URL,
 	}
 	p := a.OpenPage("docs/runbooks.md", replacements...)
 	lostNode := p // earlier releases have this runbook on the same page
@@ -64,8 +64,18 @@ func TestRunbooks(t *testing.T) {
 	p.Run("grove undo")
 	wantService(200, a)
 
-	// A lost node.
+	// A lost node. The loops of earlier releases can end before the successor has joined.
+	wantWaiting := func() {
+		t.Helper()
+		once := strings.Replace(lostNode.Example("autopilot state"), "sleep 1", "echo waiting; break", 1)
+		if out := p.RunScript(once); !strings.Contains(out, "waiting") && e2etest.ReleaseFolder() == "" {
+			t.Errorf("the loop has ended before the node has joined: %s", out)
+		}
+	}
+	a.AwaitVoters(3)
+	lostNode.Run("autopilot state")
 	a.Nodes[2].Kill()
+	wantWaiting() // the others list the lost node as a healthy voter for some seconds
 	lostNode.Env = append(lostNode.Env, "data="+filepath.Clean(a.Nodes[2].Data()))
 	lostNode.Run("On the new machine")
 	a.Restart(a.Nodes[2])
@@ -80,12 +90,7 @@ func TestRunbooks(t *testing.T) {
 	a.Restart(survivor)
 	p.Run("until grove token lookup")
 	wantService(200, a)
-	// The survivor alone is a healthy cluster, but the loop for a lost node must wait for that node. The loop
-	// of release 0.7.0 does not.
-	once := strings.Replace(lostNode.Example("autopilot state"), "sleep 1", "echo waiting; break", 1)
-	if out := p.RunScript(once); !strings.Contains(out, "waiting") && e2etest.ReleaseFolder() == "" {
-		t.Errorf("the loop has ended before the node has joined: %s", out)
-	}
+	wantWaiting() // the survivor alone is a healthy cluster
 
 	// A lost site.
 	a.awaitShipped()
