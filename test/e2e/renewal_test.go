@@ -12,6 +12,9 @@ const renewedTTL = 20 * time.Second
 
 // startWithFastForward starts one node. skip moves its clock ahead once, so that no test waits for an expiry.
 func startWithFastForward(t *testing.T) (c *cluster, skip func(time.Duration)) {
+	if _, err := buildShiftable(); err != nil { // or the clock would lag by the time of the build
+		t.Fatal(err)
+	}
 	c, setClock := startAt(t, time.Now())
 	return c, func(d time.Duration) {
 		setClock(time.Now().Add(d))

@@ -22,7 +22,9 @@ case ${1:-} in
 esac
 echo ready
 while :; do
-  read -rt 0.2 line </dev/tty || { (($? > 128)) && continue; exit 1; }
+  # A read that times out within a line returns the characters that it has consumed.
+  read -rt 0.2 rest </dev/tty || { (($? > 128)) || exit 1; begun+=$rest; continue; }
+  line=$begun$rest begun=
   case $line in
     end) exit 7 ;;
     resize) stty cols 99 </dev/tty ;;
