@@ -3,11 +3,11 @@
 
 # free_base prints a port P such that the ports of a dev cluster of three nodes are free: API,
 # cluster and gossip on P, P+1, P+2 and on the same plus 10 and 20. It stays below the ports
-# that the system gives to outgoing connections.
+# of test/freeport, which tests beside the cluster could take at any moment.
 free_base() {
 	local base offset
 	while :; do
-		base=$((20000 + RANDOM % 7000)) # the checks of released data listen on 27400
+		base=$((10300 + RANDOM % 800)) # .ci/compose listens from 11200 on
 		for offset in 0 1 2 10 11 12 20 21 22; do
 			if (exec 3<>"/dev/tcp/127.0.0.1/$((base + offset))") 2>/dev/null; then
 				continue 2
