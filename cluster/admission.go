@@ -26,9 +26,9 @@ type admission struct {
 // already in a cluster, or if a node that it is configured to join has a cluster or is creating one.
 func (a *admission) Init(ctx context.Context, c fsm.Initialize) error { return a.founder.Init(ctx, c) }
 
-// InitSealed is Init for a node with the seal "shamir". It returns the unseal keys, which encrypt the
-// credentials from their first write on. With keys and an error, the cluster exists but does not
-// know them.
+// InitSealed is Init for a node with the seal "shamir". It returns the unseal keys, which encrypt
+// the credentials from their first write on. If it returns both keys and an error, the cluster
+// exists, but may not have recorded the keys in its state.
 func (a *admission) InitSealed(ctx context.Context, c fsm.Initialize, shares, threshold int) ([][]byte, error) {
 	return a.founder.InitSealed(ctx, c, shares, threshold)
 }
@@ -74,7 +74,8 @@ func (a *admission) ResetUnsealKeys() {
 	a.unsealKeys.Reset()
 }
 
-// AdmissionStatus describes the unseal keys of this node's cluster, or its progress towards one.
+// AdmissionStatus describes the unseal keys of this node's cluster. On a node without a cluster, it
+// describes the progress of a join with unseal keys.
 func (a *admission) AdmissionStatus() fsm.AdmissionStatus {
 	var st fsm.AdmissionStatus
 	if a.raft.Get() == nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // archiveAdmin operates the archive of the log, and the standby that reads it. The leader does that
-// work, so most methods are a call to the leader and its handler.
+// work, so most methods either call the leader or serve such a call.
 type archiveAdmin struct {
 	archiver *archiver.Service
 	leader   *leadership.Tracker
@@ -50,7 +50,8 @@ func (a *archiveAdmin) PrepareArchive(
 	return a.archiver.Prepare(ctx, access, takeOver)
 }
 
-// UnlockArchive returns the fsm.ArchiveConfig.SealKeys of a standby.
+// UnlockArchive returns the keys with which this cluster can read an archive as a standby, in the
+// form of fsm.ArchiveConfig.SealKeys.
 func (a *archiveAdmin) UnlockArchive(ctx context.Context, access fsm.ArchiveAccess) ([]byte, error) {
 	return a.archiver.Unlock(ctx, access)
 }
@@ -75,7 +76,8 @@ const (
 // FlushArchive returns when the archive has every write that was acknowledged before the call.
 func (a *archiveAdmin) FlushArchive(ctx context.Context) error { return a.flushArchive(ctx, flushOnly) }
 
-// VerifyArchive is FlushArchive, but the leader also reads all objects again that a restore of the end needs.
+// VerifyArchive is FlushArchive, but the leader also rereads every object that a restore to the end
+// of the archive needs.
 func (a *archiveAdmin) VerifyArchive(ctx context.Context) error {
 	_, err := a.leader.Call(ctx, rpc.CallVerifyArchive, nil)
 	return err
@@ -114,10 +116,11 @@ func (a *archiveAdmin) serveFlushArchive(ctx context.Context, how []byte) ([]byt
 	return nil, a.archiver.Flush(ctx, false)
 }
 
-// LocalArchiveStatus returns the progress of this node. See archiver.Service.Status.
+// LocalArchiveStatus returns the archive's status as this node sees it. See
+// archiver.Service.Status.
 func (a *archiveAdmin) LocalArchiveStatus() fsm.ArchiveStatus { return a.archiver.Status() }
 
-// ArchiveStatus returns the progress of the leader.
+// ArchiveStatus returns the archive's status as the leader sees it.
 func (a *archiveAdmin) ArchiveStatus(ctx context.Context) (fsm.ArchiveStatus, error) {
 	return queryLeader[fsm.ArchiveStatus](ctx, a.leader, rpc.CallArchiveStatus, nil)
 }
@@ -140,7 +143,8 @@ func (a *archiveAdmin) serveStandbyCopy(ctx context.Context, arg []byte) ([]byte
 	return a.archiver.ServeCopy(ctx, arg)
 }
 
-// PromoteStandby makes this cluster the primary of its archive. After fsm.Invalid it is still a standby.
+// PromoteStandby makes this cluster the primary of its archive. If the error has the code
+// fsm.Invalid, the cluster is still a standby.
 func (a *archiveAdmin) PromoteStandby(ctx context.Context, ask fsm.PromotionRequest) (fsm.Promotion, error) {
 	arg, err := json.Marshal(ask)
 	if err != nil {
@@ -169,6 +173,6 @@ func (a *archiveAdmin) servePromoteStandby(ctx context.Context, arg []byte) ([]b
 	if err != nil {
 		return nil, err
 	}
-	p.Restore.Effects = nil // they compare with the standby's own state
+	p.Restore.Effects = nil // they describe changes to the standby's own state
 	return json.Marshal(p)
 }

@@ -18,11 +18,13 @@ type backups struct {
 	peers    *peernet.Network
 }
 
-// SetLayouts tells the node what restores keep of the storage of engines. httpapi.New calls it.
+// SetLayouts gives the node the storage layouts of the engines, which declare the data that a
+// restore keeps. httpapi.New calls it.
 func (b *backups) SetLayouts(l storage.Layouts) { b.backup.SetLayouts(l) }
 
 // SaveSnapshot exports a state that contains every write acknowledged before the call. See
-// backup.Service.Save. A cluster that has lost writes refuses, because the file could replace one that has them.
+// backup.Service.Save. It fails if the archive has writes that this cluster has lost, because the
+// new file could replace a snapshot that still has those writes.
 func (b *backups) SaveSnapshot(ctx context.Context) (fsm.SnapshotExport, error) {
 	if b.archiver.HasLostWrites() {
 		return fsm.SnapshotExport{}, fsm.Errorf(fsm.Unavailable, "nothing was saved, because the archive has writes "+
@@ -61,7 +63,8 @@ func (b *backups) RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (fs
 	return b.backup.RestoreMoment(ctx, ask)
 }
 
-// Undo copies what one request has ended from the cluster's archive into the present state.
+// Undo brings back the objects that one request has ended. It copies them from the cluster's
+// archive into the present state.
 func (b *backups) Undo(ctx context.Context, ask fsm.UndoRequest) (fsm.UndoReport, error) {
 	return b.backup.Undo(ctx, ask)
 }

@@ -28,8 +28,9 @@ func (a *certificateAdmin) TrustStatus(ctx context.Context) (fsm.TrustStatus, er
 	return queryLeader[fsm.TrustStatus](ctx, a.leader, rpc.CallTrust, nil)
 }
 
-// CertificateEnds returns the ends of the certificates for the links between nodes: "node" for the
-// node's own, and "authority" for the one that issues them. It is empty before the node has joined.
+// CertificateEnds returns when the certificates for the links between nodes expire. The key "node"
+// is for the node's own certificate, and "authority" for that of the issuing CA. The map is empty
+// before the node has joined.
 func (a *certificateAdmin) CertificateEnds() map[string]time.Time {
 	s := a.credentials.Current()
 	if s == nil {

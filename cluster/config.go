@@ -27,7 +27,8 @@ type Config struct {
 	// Lock is the result of LockDataDir for DataDir, if the caller reads the directory before Open. By
 	// default, Open locks the directory.
 	Lock *DataDirLock
-	// PluginDirectory is the absolute path of a folder that is refused as a new location of the archive, or "".
+	// PluginDirectory is the absolute path of the folder with the plugins, or "". The node refuses
+	// that folder as a new location of the archive.
 	PluginDirectory string
 	// NodeID is the node's permanent name. The default is the ID stored in DataDir, or a random
 	// one.
@@ -56,15 +57,16 @@ type Config struct {
 	SealKey seal.Key
 	// Seal holds the key services that encrypt the keys in DataDir. The default has none.
 	Seal *seal.Keeper
-	// ConfirmedPeers is the PeersChecksum that came with the unseal keys. A node that they seal refuses
-	// any other raft/peers.json.
+	// ConfirmedPeers is the PeersChecksum that the operators gave with their unseal keys. A node
+	// whose seal is the unseal keys refuses a raft/peers.json with any other checksum.
 	ConfirmedPeers string
 	Tune           Tuning
-	// CanAudit reports whether the node can record requests, which is a part of its health. It must not
-	// block. nil means that it always can.
+	// CanAudit reports whether the node can write its audit trail, which is a part of its health. It
+	// must not block. nil means that the node always can.
 	CanAudit func() bool
-	// StaleAge, if set, is how long the node is meant to answer from its own state after it has lost the leader.
-	// It then confirms that state more often, so that little of this time has passed at the loss.
+	// StaleAge, if set, is how long the node is meant to answer from its own state after it has lost
+	// the leader. That time counts from the last confirmation that the state was current, so the node
+	// confirms its state more often if StaleAge is short.
 	StaleAge time.Duration
 	// LeaderTask, if set, runs on its own goroutine while this node leads a primary. It must return
 	// soon after ctx ends. The task of a later term starts without waiting for it.
@@ -77,7 +79,7 @@ type Join struct {
 	Addresses []string
 	// Discover, if set, returns further addresses. It is called often, and from several goroutines.
 	Discover func(context.Context) []string
-	// HTTP is the client for Addresses. The default has a short timeout.
+	// HTTP is the client for Addresses. It needs no timeout, because each request has a deadline.
 	HTTP *http.Client
 	// NonVoter makes the node replicate without a vote.
 	NonVoter bool

@@ -9,7 +9,8 @@ import (
 // DataDirLock is the lock of a data directory.
 type DataDirLock = datadir.Lock
 
-// lockDataDir takes or shares the lock, and makes DataDir its path. The caller closes c.Lock.
+// lockDataDir locks the data directory, or shares c.Lock if that is set. It then replaces c.DataDir
+// with the lock's path. The caller closes c.Lock.
 func (c *Config) lockDataDir() (err error) {
 	if c.Lock == nil {
 		c.Lock, err = datadir.Acquire(c.DataDir)
@@ -43,8 +44,8 @@ func WritePeers(dir string, peers []Peer) (checksum string, err error) {
 // file cannot be read.
 func PeersChecksum(dir string) string { return repair.PeersChecksum(dir) }
 
-// HasCluster reports whether the node that owns dir has created or joined a cluster. It is false
-// for a directory that Open would refuse as damaged.
+// HasCluster reports whether the node that owns dir has created or joined a cluster. It is false if
+// grove.json is missing or cannot be parsed. Unlike Open, it does not verify the checksum.
 func HasCluster(dir string) bool { return nodeid.Stored(dir).ClusterID != "" }
 
 // APIAddr returns the API address of the node that owns dir. The node may be running.

@@ -27,7 +27,8 @@ import (
 
 const freeSpaceTimeout = time.Second
 
-// diagnostics gathers facts about all members for an operator, and gives those of this node.
+// diagnostics gathers facts about all members for an operator, and answers the other members'
+// requests for the facts about this node.
 type diagnostics struct {
 	cfg           *Config
 	peers         *peernet.Network
@@ -49,14 +50,17 @@ func (dg *diagnostics) SetServerDetails(source func() diagnosis.Details) {
 	dg.serverDetails.Store(&source)
 }
 
-// MemberFacts asks this node and all members at once, until ctx ends. It needs no quorum.
+// MemberFacts asks this node and all members for their facts concurrently, and waits for the
+// answers until ctx ends. It needs no quorum.
 func (dg *diagnostics) MemberFacts(ctx context.Context) []diagnosis.Node {
 	st := dg.status()
-	if p := st.Fault; p.Cause == fsm.CauseDuplicate { // it calls no member, so all would seem to be down
+	// A duplicate process calls no member, so all members would seem to be down.
+	if p := st.Fault; p.Cause == fsm.CauseDuplicate {
 		return []diagnosis.Node{{ID: st.NodeID, Release: st.Release, Cause: string(p.Cause), Reason: p.Reason}}
 	}
 	servers := st.Servers
-	if st.IsRemoved() { // only this node reports its removal
+	// A removed node is not among the servers, but only its own facts show the removal.
+	if st.IsRemoved() {
 		servers = append(servers, fsm.Server{ID: st.NodeID})
 	}
 	facts := make([]diagnosis.Node, len(servers))
@@ -76,7 +80,7 @@ func (dg *diagnostics) MemberFacts(ctx context.Context) []diagnosis.Node {
 		case removed:
 			f.Voter = false
 			f.Cause, f.Reason = string(fsm.CauseRemoved), "the leader does not list this node as a member"
-		case f.Cause == "": // the report has the last examination, which may predate a fault
+		case f.Cause == "": // the report shows the last health check, which may predate the fault
 			f.Cause, f.Reason = string(st.Fault.Cause), st.Fault.Reason
 		}
 	}

@@ -11,7 +11,7 @@
 //     even if leaders, connections or this process fail.
 //   - Barrier returns when the local replica has everything that was acknowledged on any node
 //     before the call.
-//   - Status reports a StateAge: the replica has everything that was acknowledged before that.
+//   - Status reports a StateAge: the replica has everything that was acknowledged longer ago.
 //   - Every wait has a deadline. The Node owns every goroutine, and Close waits for it.
 //   - Peer connections use mutual TLS and gossip is encrypted. No private key is in the log.
 //   - Only Raft decides about membership. Gossip and configuration are hints of where to ask.
@@ -21,9 +21,10 @@
 //
 // # Structure
 //
-// This package assembles a node. Read node.go first: it names the jobs of a Node, and the embedded type
-// that does each further one. write.go and read.go have the paths of a request. open.go starts a node:
-// wiring.go creates its components, and loops.go and rpc_handlers.go list what they run and answer.
+// This package assembles a node. Read node.go first: it names the jobs that Node does itself, and
+// the embedded type that does each of the others. write.go and read.go have the paths of a request.
+// open.go starts a node, and wiring.go creates its components. loops.go lists their background
+// work, and rpc_handlers.go the calls that they answer.
 //
 // The life cycle of a node is in packages below internal. None of them knows Node, and each imports only
 // those below it in this list:
@@ -35,7 +36,7 @@
 //	guard       the table of the guards that decide whether a node may found, vote or serve
 //	repair      damaged files, disk encryption, and the recovery of a lost majority
 //	discovery   the clusters behind API addresses; concurrent inits; a second cluster
-//	enroll      the certificate of a new node, and the secrets that it proves for it
+//	enroll      the certificate of a new node, and the secrets that entitle a node to one
 //	carotation  replacing the cluster's CA
 //	expiry      the log entries that follow deadlines
 //	peernet     the links to the other members
@@ -53,12 +54,12 @@
 //	usagecount     the request counts of tokens, replicated in batches
 //	preselect      the scan for a revocation by filter, on all members before it is proposed
 //	ceremony       the attempts of root generations and rekeys, in memory; below internal
-//	health         faults that show only over time, or beside the other voters; below internal
+//	health         faults that show over time, or in comparison with other voters; below internal
 //	readindex      the read path: read indexes, and the age of the replica; below internal
 //	propose        the write path: forwarding, group commit, sessions
 //	leadership     the current leader, and waiting for one
 //	slowleader     detection of a leader that is slower than its followers (below internal)
-//	memory         the account for the states of undos, restores and checks (below internal)
+//	memory         the memory for the temporary states of undos, restores and checks (below internal)
 //	clockskew      a node's cluster time, and the detection of wrong clocks
 //	clustertime    the rules of cluster time
 //	nodeinfo       the report that a node gives about itself
@@ -90,8 +91,8 @@
 //	connections without a verified certificate  1,024; 64 of one host; 2 s   closed
 //	log on disk                                 about 512 MiB                an early snapshot
 //
-// The cache of latest entries holds copies. raft.LogCache keeps pointers into futures, and with
-// them the results of 512 entries.
+// The cache of the latest entries holds copies. raft.LogCache would keep pointers into Raft's
+// futures, and with them the results of 512 entries.
 //
 // # Stopping
 //

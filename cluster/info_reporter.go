@@ -43,8 +43,9 @@ type infoReporter struct {
 
 // serveInfo returns this node's Info and records addr as the caller's address.
 func (ir *infoReporter) serveInfo(ctx context.Context, addr []byte) ([]byte, error) {
-	// FetchAt and nodes of an early release send no address.
-	if len(addr) > 0 && ir.lacksLog() { // it must not pass for the member whose place it waits for
+	// A node that waits for its admission refuses, so that it is not mistaken for the member with its
+	// ID. FetchAt and nodes of an early release send no address, and still get an answer.
+	if len(addr) > 0 && ir.lacksLog() {
 		return nil, rpc.RefusedError("this node has no log, and waits for its admission")
 	}
 	if from := rpc.CallerOf(ctx); from != "" && len(addr) > 0 {
@@ -103,7 +104,8 @@ func (ir *infoReporter) localProgress() nodeinfo.LogProgress {
 
 // knownPositions returns the log ends that members reported when this node last led. It omits
 // positions that this node's log contradicts or does not reach. Those entries were never committed,
-// so their node may have truncated them, and must not mistake itself for an old copy.
+// so the member may rightly have truncated them. It must not conclude from such a position that its
+// data directory is an older copy.
 func (ir *infoReporter) knownPositions() map[string]raftlog.Position {
 	known := ir.members.Reports().Positions()
 	maps.DeleteFunc(known, func(_ string, p raftlog.Position) bool {

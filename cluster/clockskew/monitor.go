@@ -23,8 +23,8 @@ import (
 const (
 	// DefaultLimit is the default for the largest difference between clocks that agree.
 	DefaultLimit = 10 * time.Second
-	// checkInterval is how often a node looks for a step of its own clock. It is also the interval of
-	// the comparisons while a clock is wrong.
+	// checkInterval is how often a node checks whether its own wall clock was set (a step). It is
+	// also the interval of the comparisons while a clock is wrong.
 	checkInterval = 2 * time.Second
 	// agreedInterval is the interval of the comparisons while all clocks are right.
 	agreedInterval = 15 * time.Second
@@ -49,20 +49,20 @@ type Monitor struct {
 	start   time.Time // the origin of clustertime.Uptime
 	state   atomic.Pointer[state]
 	stamp   atomic.Int64   // the time of the last applied entry
-	round   task.Semaphore // held during a round
+	round   task.Semaphore // held during a round of requests for the members' time
 	wake    chan struct{}  // makes Run compare the clocks
 	changed chan struct{}  // see Changed
 	logged  []string       // the nodes whose clocks Run has logged as wrong
 
-	mu      sync.Mutex // guards the rest, and changes of state
+	mu      sync.Mutex // guards samples, and orders the writers of state
 	samples map[raft.ServerID]sample
 }
 
-// state is immutable.
+// state is the Monitor's knowledge of time. It is replaced as a whole, and never modified.
 type state struct {
 	clustertime.Clock
 	own   token.Instant // the local wall clock at uptime 0, as of the last comparison
-	stale bool          // the log has changed the Clock since
+	stale bool          // the log has changed the Clock since the last comparison
 }
 
 // New returns a Monitor.
@@ -77,7 +77,8 @@ func New(cfg Config) *Monitor {
 
 func (m *Monitor) uptime() clustertime.Uptime { return clustertime.Uptime(time.Since(m.start)) }
 
-// readOwn returns what the local wall clock would have read at uptime 0. It changes only with a step.
+// readOwn returns what the local wall clock would have read at uptime 0. The result changes only
+// when that clock is set.
 func (m *Monitor) readOwn() token.Instant {
 	for tries := 1; ; tries++ { // the thread can lose its processor between the two readings
 		before := m.uptime()
@@ -89,16 +90,16 @@ func (m *Monitor) readOwn() token.Instant {
 	}
 }
 
-// stepped reports whether the local clock was set since s. at is the present uptime. A delay
-// between the reading of at and this call can look like a step.
+// stepped reports whether the local wall clock was set since the comparison that s records. at is
+// the present uptime. A delay between the reading of at and this call can look like a step.
 func (m *Monitor) stepped(s *state, at clustertime.Uptime) bool {
 	wall := token.InstantOf(m.cfg.Now())
 	expected := s.own.Add(time.Duration(at))
 	return wall.Sub(expected).Abs() > token.ClockTolerance
 }
 
-// current returns the state and the uptime. After a step of the local clock, a sole voter decides at once, and
-// any other node starts a round.
+// current returns the state and the uptime. If the local wall clock was set, a sole voter first
+// updates its cluster time. Any other node wakes Run, and returns the state unchanged.
 func (m *Monitor) current() (*state, clustertime.Uptime) {
 	s, at := m.state.Load(), m.uptime()
 	if !s.Compared() || !m.stepped(s, at) {
@@ -142,7 +143,7 @@ func (m *Monitor) Calendar() token.Calendar {
 	return s.Calendar()
 }
 
-// Stamp returns the time for a new entry. There is none before the first Sync.
+// Stamp returns the time for a new entry. ok is false before the first Sync.
 func (m *Monitor) Stamp() (at token.Instant, ok bool) {
 	s, uptime := m.current()
 	return max(s.Now(uptime), token.Instant(m.stamp.Load())), s.Compared()
@@ -151,10 +152,11 @@ func (m *Monitor) Stamp() (at token.Instant, ok bool) {
 // Clock returns the node's present knowledge of cluster time.
 func (m *Monitor) Clock() clustertime.Clock { return m.state.Load().Clock }
 
-// Report returns the cluster time for the other nodes.
+// Report returns this node's cluster time in the form that it sends to the other nodes.
 func (m *Monitor) Report() clustertime.Report { return m.Clock().Report(m.uptime()) }
 
-// Changed signals to one receiver that time may have leapt, or that an era has begun.
+// Changed returns a channel for a single receiver. It signals that cluster time may have leapt, or
+// that an era has begun.
 func (m *Monitor) Changed() <-chan struct{} { return m.changed }
 
 // Follow takes note of the time and the calendar of the local replica. It does not block for long.
@@ -189,8 +191,9 @@ func (m *Monitor) ServeWake(context.Context, []byte) ([]byte, error) {
 
 var errTooFewClocks = errors.New("neither the leader nor a majority of the voters has told this node the time")
 
-// Sync returns when Now is fit for decisions. The caller has applied the committed log. Sync asks the
-// voters only after the start of the node and after a step of a clock.
+// Sync returns when Now is accurate enough to decide deadlines. The caller has applied the
+// committed log. Sync asks the voters only after the start of the node, after a step of its clock,
+// and after the log has changed its Clock.
 func (m *Monitor) Sync(ctx context.Context) error {
 	if m.inSync() {
 		return nil
@@ -220,7 +223,7 @@ func (m *Monitor) inSync() bool {
 	return s.Compared() && !s.stale && !m.stepped(s, m.uptime())
 }
 
-// roundIsDue reports whether Run must compare the clocks, if its last round began at last.
+// roundIsDue reports whether Run must compare the clocks. last is the start of its previous round.
 func (m *Monitor) roundIsDue(last time.Time) bool {
 	return time.Since(last) >= agreedInterval || !m.inSync() || !m.allRight()
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// retryInterval is the pause after a first round with too few answers.
+// retryInterval is how long Sync pauses after a round with too few answers.
 const retryInterval = 100 * time.Millisecond
 
-// sample is the outcome of the last request to a member. Its times are those at uptime 0.
+// sample is the outcome of the last request to a member. Its clock readings are converted to what
+// the member's clocks would have read at uptime 0 of this node.
 type sample struct {
 	clustertime.Reading
 	asked    clustertime.Uptime
@@ -65,7 +66,8 @@ func (m *Monitor) otherMembers() []raft.Server {
 	return slices.DeleteFunc(servers, func(s raft.Server) bool { return string(s.ID) == m.cfg.Raft.ID() })
 }
 
-// sample asks one member. A voter's answer that arrives after its round only shows the voter's skew.
+// sample asks one member for its time, and stores the outcome. An answer that arrives after its
+// round has ended does not count for that round, but Skews still uses it.
 func (m *Monitor) sample(member raft.Server) {
 	s := sample{asked: m.uptime()}
 	in, err := m.cfg.Info.Fetch(m.cfg.Tasks.Context(), string(member.ID), string(member.Address))
@@ -96,7 +98,8 @@ type answers struct {
 	hasLeader bool // the leader is another node, and has answered
 }
 
-// answersSince brings the samples forward to the present. The caller holds m.mu.
+// answersSince returns the samples of the voters that were asked since begin and have answered, and
+// the reports of the non-voters. It advances their times to the present. The caller holds m.mu.
 func (m *Monitor) answersSince(begin clustertime.Uptime) answers {
 	own := m.readOwn()
 	a := answers{at: m.uptime()}
@@ -111,7 +114,8 @@ func (m *Monitor) answersSince(begin clustertime.Uptime) answers {
 			s.Report.Now = s.Report.Now.Add(elapsed)
 		}
 		if server.Suffrage != raft.Voter {
-			a.NonVoters = append(a.NonVoters, s.Report) // of any round, since most rounds do not wait for it
+			// The report may be from an earlier round, since most rounds do not wait for non-voters.
+			a.NonVoters = append(a.NonVoters, s.Report)
 			continue
 		}
 		voters++
@@ -130,8 +134,9 @@ func (m *Monitor) answersSince(begin clustertime.Uptime) answers {
 	return a
 }
 
-// suffices reports whether a round need not wait for the remaining members. One of them may be a leader
-// of an earlier release, or the only one that has kept running.
+// suffices reports whether a round can end without the remaining answers. It must wait until the
+// clocks of a majority agree. It must also wait for a leader of an earlier release, and until one
+// node knows the time: a missing member may be the only one that has kept running.
 func (m *Monitor) suffices(begin clustertime.Uptime) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -148,8 +153,9 @@ func (m *Monitor) suffices(begin clustertime.Uptime) bool {
 	return m.Report().Known || slices.ContainsFunc(a.Readings, knowsTime)
 }
 
-// compare updates cluster time with the answers since begin. The first comparison needs the answer of
-// the leader or of a majority: without them, a healthy cluster would begin with the time of its last entry.
+// compare updates cluster time with the answers since begin, and reports whether it could. The
+// first comparison needs the answer of the leader or of a majority. Without them, a node that
+// starts in a healthy cluster would take the time of the last log entry for the present.
 func (m *Monitor) compare(begin clustertime.Uptime) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

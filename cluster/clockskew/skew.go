@@ -15,7 +15,8 @@ import (
 
 // Skews describes the clocks as one node sees them.
 type Skews struct {
-	// ByNode holds the difference from real time, for this node and for the voters that answer.
+	// ByNode holds the difference of each clock from real time, for this node and for the voters that
+	// answer.
 	ByNode map[string]time.Duration
 	// Warning names the clocks that are beyond the limit, and what follows from them. It is empty if
 	// there are none.
@@ -49,7 +50,8 @@ func (m *Monitor) SkewOf(wall token.Instant, asked time.Time) time.Duration {
 	return beyond(wall.Add(half).Sub(realNow), half)
 }
 
-// reference returns real time. A node that has not caught up with a leader yet has only the samples.
+// reference returns real time. Before the node's first comparison, it estimates real time from the
+// answers of a majority, or else uses the local clock.
 func (m *Monitor) reference(a answers) token.Instant {
 	switch c := m.Clock(); {
 	case c.Compared():

@@ -17,8 +17,9 @@
 // reports of all members. So no log entry is needed while the clocks are right, and any node can
 // lead.
 //
-// Time leaps to a reading, and never by the size of a step. Otherwise clocks that fall back to 1970
-// and return would end every token.
+// When clocks are set forward, cluster time leaps to their new reading, and never by the size of
+// the step. Otherwise clocks that fall back to 1970 and are then corrected would add decades, and
+// every token would expire.
 //
 // docs/architecture.md explains how restores, promotions and pauses affect cluster time.
 package clustertime
@@ -36,7 +37,7 @@ type Uptime time.Duration
 // has just started.
 type Clock struct {
 	base  token.Instant // cluster time at uptime 0
-	floor token.Instant // the time before base was last moved, below which Now never falls
+	floor token.Instant // the lower limit of Now: its value when base was last moved
 
 	epoch  uint64         // as in the log
 	logged token.Calendar // as in the log
@@ -69,7 +70,8 @@ type Doubt struct {
 type Report struct {
 	Now    token.Instant `json:"now"`
 	Offset time.Duration `json:"offset,omitempty"`
-	// Known means that Now includes the time for which all voters were off. Otherwise Since is Doubt.Since.
+	// Known means that Now includes the time for which all voters were off. If Known is false, Since
+	// holds the node's Doubt.Since.
 	Known bool          `json:"known,omitempty"`
 	Since token.Instant `json:"since,omitempty"`
 	Epoch uint64        `json:"epoch,omitempty"`
@@ -87,7 +89,7 @@ func (c Clock) Calendar() token.Calendar { return c.logged.With(c.era) }
 // Epoch returns the epoch of the last Log that Follow has seen.
 func (c Clock) Epoch() uint64 { return c.epoch }
 
-// Compared reports whether Compare has run. Before, the Clock knows only the log.
+// Compared reports whether Compare has run. Until then, the Clock knows only the log.
 func (c Clock) Compared() bool { return c.compared }
 
 // Agreed reports whether the clocks of a majority of the voters agreed in the last comparison.
@@ -96,7 +98,8 @@ func (c Clock) Agreed() bool { return c.agreed }
 // Doubt returns the time that may have passed while all voters were off, and that Now does not include.
 func (c Clock) Doubt() Doubt { return c.doubt }
 
-// Report returns the zero Report before the first comparison.
+// Report returns the node's cluster time for the other nodes, or the zero Report before the first
+// comparison.
 func (c Clock) Report(at Uptime) Report {
 	if !c.compared {
 		return Report{}
@@ -104,7 +107,7 @@ func (c Clock) Report(at Uptime) Report {
 	return Report{Now: c.Now(at), Offset: c.era.Offset, Known: c.known, Since: c.doubt.Since, Epoch: c.epoch}
 }
 
-// UnloggedEra returns the era that a leader must add to the log.
+// UnloggedEra returns the present era, and whether a leader must still add it to the log.
 func (c Clock) UnloggedEra() (e token.Era, ok bool) {
 	return c.era, c.known && c.era.Offset != c.logged.Offset()
 }
@@ -147,15 +150,16 @@ func (c Clock) Follow(at Uptime, log Log) (next Clock, changed bool) {
 	return c, changed
 }
 
-// set makes cluster time run on from now. Cluster time never goes back: if now is in the past, it
-// stands still until the difference has elapsed.
+// set makes cluster time run on from now. Cluster time never goes back: if now is earlier than the
+// present cluster time, cluster time stands still until the difference has elapsed.
 func (c *Clock) set(at Uptime, now token.Instant) {
 	c.floor = c.Now(at)
 	c.base = now.Add(-time.Duration(at))
 }
 
-// setOffset begins an era at now if the offset differs from that of the present era. An offset
-// within the tolerance of the log's, of 0 or of the present one is first rounded to that value.
+// setOffset begins an era at now if offset differs from that of the present era. An offset within
+// token.ClockTolerance of the log's offset, of 0 or of the present offset is first rounded to that
+// value.
 func (c *Clock) setOffset(now token.Instant, offset time.Duration) {
 	for _, usual := range []time.Duration{c.logged.Offset(), 0, c.era.Offset} {
 		if (offset - usual).Abs() <= token.ClockTolerance {

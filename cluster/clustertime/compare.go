@@ -16,7 +16,8 @@ type Reading struct {
 	// Wall is the voter's wall clock, give or take Error.
 	Wall  token.Instant
 	Error time.Duration
-	// Report is zero for the node itself, and for a voter that has none. Its Now is a lower bound.
+	// Report is zero for the node itself, and for a voter that has sent none. Its Now is a lower
+	// bound of the voter's cluster time.
 	Report Report
 }
 
@@ -33,8 +34,8 @@ type Round struct {
 	Limit time.Duration
 	// Own is the node's own wall clock.
 	Own token.Instant
-	// OldLeaderStamp is 0 unless the leader runs a release whose time stands still while the log is ahead
-	// of its clock. It then is the last stamp of the log.
+	// OldLeaderStamp is the time of the last log entry if the leader runs an earlier release, and
+	// otherwise 0. The time of such a leader stands still while the log is ahead of its clock.
 	OldLeaderStamp token.Instant
 }
 
@@ -59,8 +60,8 @@ func (r Round) sorted(sign time.Duration) []token.Instant {
 	return walls
 }
 
-// majority returns the time nearest to expected that no majority of the voters contradicts. If all
-// voters of an odd number answer, that is their median. r must agree.
+// majority returns the time nearest to expected that no majority of the voters contradicts. If the
+// number of voters is odd and all answer, that is their median. r.Agrees must be true.
 func (r Round) majority(expected token.Instant) token.Instant {
 	earliest := r.sorted(-1)[len(r.Readings)-r.Quorum] // the clocks of a majority have reached it
 	latest := r.sorted(1)[r.Quorum-1]                  // the clocks of a majority have not passed it
@@ -108,7 +109,9 @@ func (c Clock) Compare(at Uptime, r Round) Clock {
 	return c
 }
 
-// learn takes over the time of a peer that knows more.
+// learn adopts the cluster time of a peer that is clearly ahead of this node. While this node does
+// not know how long the voters were off, it adopts any later time, and the offset of a peer that
+// knows.
 func (c *Clock) learn(at Uptime, peer Report) {
 	if peer == (Report{}) || peer.Epoch != c.epoch {
 		return
@@ -127,8 +130,9 @@ func (c *Clock) learn(at Uptime, peer Report) {
 	}
 }
 
-// followMajority sets the time to now or to the reading of the majority, whichever is later. Within the
-// tolerance it follows the reading, so that the drift of the monotonic clock does not add up.
+// followMajority sets cluster time to now or to the reading of the majority, whichever is later. It
+// follows the reading even if that is slightly earlier than expected (see setOffset), so that the
+// drift of the monotonic clock does not add up.
 func (c *Clock) followMajority(at Uptime, now, reading token.Instant) {
 	now = max(now, reading)
 	c.setOffset(now, now.Sub(reading))
@@ -137,9 +141,10 @@ func (c *Clock) followMajority(at Uptime, now, reading token.Instant) {
 	c.doubt = Doubt{}
 }
 
-// countCertainPause handles a round without agreement after all voters were off. It advances cluster time to
-// what the clocks of a majority have all reached. Counted later, that time would shorten the tokens that are issued
-// meanwhile. A majority includes a right clock, so a minority of wrong ones ends no token.
+// countCertainPause handles a round without agreement after all voters were off. It advances
+// cluster time to the latest time that the clocks of a majority have all reached. If that part of
+// the pause were added later, it would shorten the tokens that are issued meanwhile. Every majority
+// includes a right clock, so a minority of wrong clocks makes no token expire.
 func (c *Clock) countCertainPause(at Uptime, r Round) {
 	if len(r.Readings) < r.Quorum {
 		return
@@ -148,7 +153,8 @@ func (c *Clock) countCertainPause(at Uptime, r Round) {
 	var resumed []token.Instant
 	for _, wall := range r.sorted(-1) {
 		t := c.logged.Resume(now, wall)
-		if c.logged.Resume(t, wall) != t { // Resume has cut a very long pause, and each round would add to it
+		// Resume limits a very long pause, so each round would add a further part of it.
+		if c.logged.Resume(t, wall) != t {
 			t = max(now, wall)
 		}
 		resumed = append(resumed, t)
@@ -159,9 +165,9 @@ func (c *Clock) countCertainPause(at Uptime, r Round) {
 	}
 }
 
-// estimatePause records in Doubt the longest pause that any clock suggests. It also estimates real
-// time, which decides no deadline: from the slowest clock that is not behind cluster time, or else
-// from the fastest.
+// estimatePause records in Doubt the longest pause that any clock suggests. If a majority has
+// answered, it also estimates real time, which decides no deadline. The estimate is the earliest
+// clock that is not behind the expected real time, or the latest clock if all are behind.
 func (c *Clock) estimatePause(now token.Instant, r Round) {
 	walls := r.sorted(0)
 	c.doubt.Pause = 0

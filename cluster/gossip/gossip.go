@@ -218,7 +218,7 @@ func (gp *Pool) memberlistConfig(clusterID string) (*memberlist.Config, error) {
 // joinMembers periodically contacts the cluster's members while some are missing from the pool.
 func (gp *Pool) joinMembers() {
 	var applied uint64
-	var peers []string // as of applied, so that an idle node does not read the state
+	var peers []string // read again only when applied changes, so an idle node reads no state
 	for {
 		if now := gp.cfg.Replica.Applied(); now != applied {
 			applied, peers = now, gp.memberAddrs()
@@ -236,11 +236,12 @@ func (gp *Pool) joinMembers() {
 	}
 }
 
-// resolve replaces the names in addrs. memberlist would look them up without a deadline, and delay Node.Close.
+// resolve replaces the host names in addrs with IP addresses. memberlist would look them up without
+// a deadline, and delay Node.Close.
 func (gp *Pool) resolve(addrs []string) (resolved []string) {
 	for _, addr := range addrs {
 		name, port, _ := net.SplitHostPort(addr)
-		hosts, _ := gp.cfg.Names.Lookup(gp.cfg.Tasks.Context(), name) // the node's health names a failure
+		hosts, _ := gp.cfg.Names.Lookup(gp.cfg.Tasks.Context(), name) // the node's health reports failed lookups
 		for _, host := range hosts {
 			resolved = append(resolved, net.JoinHostPort(host, port))
 		}

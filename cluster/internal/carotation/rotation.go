@@ -91,9 +91,9 @@ func (ca *Service) ServeRotate(ctx context.Context, _ []byte) ([]byte, error) {
 	return nil, ca.addAuthority(ctx, t, s, ca.cfg.Now())
 }
 
-// addAuthority generates a CA and proposes to trust it in addition to the signing one. The key is
-// only in memory until the leader has completed that step. If the leader crashes before, the next
-// leader generates another CA. The caller holds the join lock.
+// addAuthority generates a CA and proposes to trust it in addition to the signing one. The new key
+// is only in memory until the leader has completed that step. If the leader crashes before then,
+// the next leader generates another CA. The caller holds the join lock.
 func (ca *Service) addAuthority(ctx context.Context, t fsm.Trust, s *peertls.State, now time.Time) error {
 	a, err := s.Bundle.Issuing().Successor(ca.cfg.Rand, s.Name.Cluster, now)
 	if err != nil {
@@ -149,8 +149,9 @@ func (ca *Service) Advance(ctx context.Context, r *raft.Raft, seen map[raft.Serv
 	ca.logRetry(ca.proposeTrust(ctx, next))
 }
 
-// renewalTime returns a time before from or after until, if the clocks of a majority of all voters are
-// at least that far outside this period. A minority of wrong clocks therefore starts no rotation.
+// renewalTime reports whether the CA needs renewal: the clocks of a majority of all voters are
+// before from, or after until. A minority of wrong clocks therefore starts no rotation. The
+// returned time is the clock of that majority which is nearest to the period.
 func renewalTime(from, until time.Time, servers []raft.Server, seen map[raft.ServerID]nodeinfo.Info) (time.Time, bool) {
 	var clocks []int64
 	voters := 0

@@ -24,8 +24,9 @@ func isWrittenInPlace(name string) bool {
 	return path.Dir(name) == "wal" && ownFile.MatchString(name)
 }
 
-// CheckAccess returns an error that names every own file and folder that this process cannot use. Such
-// a file is not damaged, so the node must neither repair it nor go on without it.
+// CheckAccess returns an error that names every file and folder of the node that this process
+// cannot use. An inaccessible file is not damaged, so the node must neither repair it nor go on
+// without it.
 func CheckAccess(dir string) error {
 	errs := []error{checkFolder(dir, unix.R_OK|unix.W_OK|unix.X_OK)}
 	unlisted := walk(dir, ".", func(name string) {
@@ -59,7 +60,8 @@ func ownedByRoot(info fs.FileInfo) bool {
 	return uid == 0
 }
 
-// JoinInLine is errors.Join for errors that must stay in one record of a log.
+// JoinInLine is errors.Join with semicolons instead of newlines, so that the message stays on one
+// line of a log.
 func JoinInLine(errs ...error) error {
 	if err := errors.Join(errs...); err != nil {
 		return oneLine{err}
@@ -120,27 +122,29 @@ func Restrict(dir string) (exposed []string, err error) {
 	restrict := func(name string) {
 		info, err := os.Stat(filepath.Join(dir, name))
 		if err != nil {
-			return // CheckAccess reports it
+			return // CheckAccess reports the error
 		}
 		if ownedByRoot(info) && uid != 0 && fileowner.MayGiveAway() {
-			_ = root.Chown(name, uid, gid) // the next start as that user names the file
+			// If this fails, the next start as the directory's owner reports the file.
+			_ = root.Chown(name, uid, gid)
 		}
 		if info.Mode().Perm()&0o077 != 0 && root.Chmod(name, info.Mode()&^0o077) != nil {
 			exposed = append(exposed, name)
 		}
 	}
-	// A service may reach its files only through the group of a directory that belongs to root.
+	// The directory keeps its mode if it belongs to root and grove.json does not. The node's user may
+	// then reach its files only through the directory's group.
 	if id, err := root.Stat(identityFile); err != nil || ownedByRoot(id) || !ownedByRoot(top) {
 		restrict(".")
 	} else if top.Mode().Perm()&0o077 != 0 {
 		exposed = append(exposed, ".")
 	}
-	_ = walk(dir, ".", restrict) // CheckAccess reports it
+	_ = walk(dir, ".", restrict) // CheckAccess reports the error
 	return exposed, nil
 }
 
-// RemoveLeftovers deletes the temporary files and the unfinished snapshots of an earlier process. It
-// ignores errors, because they only take up room.
+// RemoveLeftovers deletes the temporary files and the unfinished snapshots of an earlier process.
+// It ignores errors, because a file that stays only takes up room.
 func RemoveLeftovers(dir string) {
 	_ = walk(dir, ".", func(name string) {
 		if temporaryFile.MatchString(name) {

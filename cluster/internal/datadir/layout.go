@@ -1,14 +1,16 @@
 // Package datadir knows which files of a data directory are the node's own, and looks after them.
 //
-// Contract: a node uses a directory only through its Lock. A file that the layout does not list belongs to
-// somebody else, wherever it lies, and no function of this package reads, changes or deletes it. Names are
-// relative to the data directory, with slashes.
+// Contract: a node uses a directory only through its Lock. The node's own files are those that
+// match the patterns of the layout in this file. Any other file belongs to somebody else, wherever
+// it lies, and no function of this package reads, changes or deletes it. Names are relative to the
+// data directory, with slashes.
 //
 // # Decisions
 //
-// The lock is that of the directory itself. On Linux, all paths begin with /proc/self/fd/N, so that
-// raft-wal and bbolt cannot follow a changed path either. The server translates these paths in its
-// messages.
+// A Lock locks the directory itself, and no file in it. On Linux, all paths begin with
+// /proc/self/fd/N, so that even raft-wal and bbolt stay in the locked directory if the configured
+// path comes to lead elsewhere. In its messages, the server replaces that prefix with the
+// configured path.
 //
 // test/arch/destructive_places_test.go lists every place in Grove that can destroy data, with the
 // reason why it is safe.
@@ -83,7 +85,7 @@ func Owns(name string) bool {
 		reserveFile.MatchString(name)
 }
 
-// OwnsBelow returns Owns for the names within a folder.
+// OwnsBelow returns a function like Owns for names that are relative to folder.
 func OwnsBelow(folder string) disk.Own {
 	return func(name string) bool { return Owns(path.Join(folder, name)) }
 }
@@ -114,7 +116,7 @@ func walk(dir, folder string, visit func(name string)) error {
 	return err
 }
 
-// Files returns the own files in a folder and below it, without the temporary ones and the reserve.
+// Files returns the own files in a folder and below it, except for temporary files and reserveFile.
 func Files(dir, folder string) (names []string, err error) {
 	err = walk(dir, folder, func(name string) {
 		if ownFile.MatchString(name) {

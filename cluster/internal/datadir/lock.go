@@ -23,8 +23,8 @@ const (
 	watchInterval = time.Second
 )
 
-// Lock is an open data directory that no other node can use. It locks the directory itself, so it
-// writes nothing, and no file can be deleted from under it.
+// Lock is an open data directory that no other node can use. It locks the directory itself, so
+// there is no lock file that it would have to write or that somebody could delete.
 type Lock struct {
 	file       *os.File
 	info       fs.FileInfo
@@ -50,7 +50,7 @@ func Acquire(dir string) (*Lock, error) {
 	if err := l.lock(); err != nil {
 		return nil, errors.Join(err, l.file.Close())
 	}
-	go l.watch() // Close cannot wait for a file system that never answers
+	go l.watch() // Close does not wait for it, because the file system may never answer
 	return l, nil
 }
 
@@ -96,8 +96,9 @@ func (l *Lock) lock() error {
 	}
 }
 
-// probeVotes tries the lock of raft.db. Earlier releases hold only that one, and only that one reaches
-// other hosts on a network file system.
+// probeVotes tests whether another process has locked raft.db, the file with Raft's votes. Earlier
+// releases lock only that file, and on a network file system only that lock is visible to other
+// hosts.
 func (l *Lock) probeVotes() error {
 	f, err := os.OpenFile(filepath.Join(l.path, "raft.db"), os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -149,8 +150,8 @@ func (l *Lock) watch() {
 	}
 }
 
-// Check returns Err, after it has abandoned the directory if the configured path no longer leads to it.
-// An error that leaves this open, such as a denied permission, is no reason to stop.
+// Check abandons the directory if the configured path no longer leads to it, and returns Err. If it
+// cannot tell where the path leads, as after a denied permission, it keeps the directory.
 func (l *Lock) Check() error {
 	info, err := os.Stat(l.absolute)
 	gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
@@ -162,7 +163,8 @@ func (l *Lock) Check() error {
 	return l.Err()
 }
 
-// Abandon ends the use of the directory for good, and returns Err. what says what has happened to it.
+// Abandon ends the use of the directory for good, and returns Err. The argument describes what has
+// happened, and follows the directory's name in the error.
 func (l *Lock) Abandon(what string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,7 +186,7 @@ func (l *Lock) Err() error {
 	return l.err
 }
 
-// Share adds a user, who calls Close too.
+// Share adds a user of the lock. Each user must call Close.
 func (l *Lock) Share() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,6 +206,8 @@ func (l *Lock) Close() error {
 		return nil
 	}
 	close(l.closed)
-	_ = flock(l.file, syscall.LOCK_UN) // a child process that is just starting has the descriptor too
+	// The explicit unlock is needed because a child process that is just starting shares the
+	// descriptor.
+	_ = flock(l.file, syscall.LOCK_UN)
 	return l.file.Close()
 }

@@ -21,7 +21,7 @@ import (
 // be a mount point.
 //
 //	set-aside/batch-1/  a batch, which DeleteBatch deletes
-//	set-aside/kept-2/   a batch that nothing has replaced, which only an operator deletes
+//	set-aside/kept-2/   a batch whose data the cluster has not replaced; only an operator deletes it
 //	set-aside/pending   exists from MarkSuperseded until the end of FinishSuperseded
 const (
 	setAsideFolder = "set-aside"
@@ -48,7 +48,8 @@ func Save(dir string, doomed, changing []string) error {
 			continue
 		}
 		err := disk.MkdirAll(filepath.Dir(to))
-		// A link needs no room. It fails if the folder of the file is on another file system.
+		// A doomed file gets a hard link, which needs no room. Linking fails if the folder of the file
+		// is on another file system, and the file is then copied.
 		if err == nil && (!slices.Contains(doomed, name) || os.Link(from, to) != nil) {
 			err = copyFile(from, to)
 		}
@@ -109,7 +110,8 @@ func PutBack(dir, batch, name string) error {
 }
 
 func copyFile(from, to string) error {
-	in, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NOFOLLOW, 0) // the copy may get another owner
+	// A symbolic link is not followed, because the copy may get another owner than the link's target.
+	in, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		return err
 	}
@@ -157,7 +159,7 @@ func Batches(dir string) (batches []string, err error) {
 
 // Kept returns the names of the batches that only an operator deletes.
 func Kept(dir string) (names []string) {
-	entries, _ := os.ReadDir(filepath.Join(dir, setAsideFolder)) // CheckAccess reports it
+	entries, _ := os.ReadDir(filepath.Join(dir, setAsideFolder)) // CheckAccess reports the error
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), keptPrefix) {
 			names = append(names, path.Join(setAsideFolder, e.Name()))
@@ -171,7 +173,7 @@ func DeleteBatch(dir, batch string) error {
 	return errors.Join(RemoveFolder(dir, batch), remove(dir, setAsideFolder))
 }
 
-// Keep leaves a batch to the operator, and returns its new path.
+// Keep renames a batch so that only an operator deletes it, and returns its new path.
 func Keep(dir, batch string) (string, error) {
 	kept := filepath.Join(dir, setAsideFolder, keptPrefix+strings.TrimPrefix(path.Base(batch), batchPrefix))
 	if err := os.Rename(filepath.Join(dir, batch), kept); err != nil {
@@ -230,9 +232,9 @@ func MarkSuperseded(dir string) error {
 	return disk.WriteFile(filepath.Join(dir, pendingFile), nil)
 }
 
-// FinishSuperseded sets all data aside if the directory has the mark, and reports whether it had. Only
-// grove.json and credentials.json stay, and the batch has copies of them. The log must be closed. After
-// a crash, the next call continues.
+// FinishSuperseded sets all data aside if MarkSuperseded has marked the directory, and reports
+// whether the mark was there. Only grove.json and credentials.json stay, and the batch has copies
+// of them. The log must be closed. After a crash, the next call continues.
 func FinishSuperseded(dir string) (marked bool, err error) {
 	if _, err := os.Stat(filepath.Join(dir, pendingFile)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -81,7 +81,8 @@ func (c *Client) Locate(ctx context.Context, api string) (Location, error) {
 	ctx, cancel := context.WithTimeout(ctx, max(locateTimeout, c.discoveryTimeout()))
 	defer cancel()
 	err := c.readLocation(ctx, api, "sys/grove/cluster", &p)
-	// A sealed node of 0.7.0 needs a second question, which a load balancer may send to another node.
+	// The 503 of a sealed node of 0.7.0 does not say whether the node is initialized. That takes a
+	// second request, which a load balancer may send to another node.
 	if errors.Is(err, errAPIUnavailable) {
 		answered := p.Initialized || c.readLocation(ctx, api, "sys/init", &p) == nil
 		if answered && p.Initialized {
@@ -104,8 +105,9 @@ func (c *Client) Locate(ctx context.Context, api string) (Location, error) {
 	return p, err
 }
 
-// healthShowsCluster reports whether sys/health at api is that of a member. A proxy may pass only that
-// route, and so does a node of 0.7.0 that expects X-Forwarded-For. A Vault does not count.
+// healthShowsCluster reports whether sys/health at api answers as a member of a Grove cluster; a
+// Vault does not count. That route may be the only one that answers, behind a proxy or on a node of
+// 0.7.0 that expects X-Forwarded-For.
 func (c *Client) healthShowsCluster(ctx context.Context, api string) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.discoveryTimeout())
 	defer cancel()
@@ -164,9 +166,10 @@ func (c *Client) askAddress(ctx context.Context, api string) (Location, bool) {
 	return p, true
 }
 
-// searchAddress asks repeatedly, until another node shows a cluster or a claim. The address may be a load
-// balancer, which also leads to this node, to empty nodes and to dead ones. If it is this node's own
-// api_addr, searchAddress ignores its failures and reports false.
+// searchAddress asks api repeatedly, until another node shows a cluster or a Claim. The address may
+// be a load balancer, which also leads to this node, to empty nodes and to dead ones. If no node
+// shows either, searchAddress returns the most informative answer. It then reports false if api is
+// this node's own api_addr, so that failures there are ignored.
 func (c *Client) searchAddress(ctx context.Context, api string) (found Location, ok bool) {
 	for range balancerQuestions {
 		p, _ := c.Locate(ctx, api)

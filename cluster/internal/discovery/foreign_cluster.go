@@ -18,11 +18,12 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// A member keeps asking its retry_join addresses for their cluster. Another cluster there is only a
-// warning, because an address may be a mistake or may have changed hands. The exception is a node that
-// has lost its data and was initialized while the other members were down. Its clients would get a
-// second, empty cluster, so it serves nothing. The evidence is that an older cluster lists the node. Age
-// alone proves nothing: a leftover directory, a retired cluster and a standby can all be older.
+// A member keeps asking its retry_join addresses for their cluster. Another cluster there causes
+// only a warning, because an address may be a mistake or may have changed hands. The exception is a
+// node that has lost its data and was initialized while the other members were down. Its clients
+// would get a second, empty cluster, so the node serves nothing. It recognizes this case by a
+// listing: an older cluster lists the node as a member. The other cluster's age alone proves
+// nothing, because a leftover directory, a retired cluster and a standby can all be older.
 
 const (
 	// foreignCheckInterval is the longest pause between two rounds while an address has no leader to
@@ -31,8 +32,8 @@ const (
 	settledCheckInterval = 20 * time.Second
 	// listingLifetime is how long a listing stays in force while no node of its cluster answers.
 	listingLifetime = 15 * time.Second
-	// firstRoundWait is how long after the start requests wait for the first round. It is shorter than
-	// an election.
+	// firstRoundWait is how long after the node's start requests wait for the first round. It is
+	// shorter than an election.
 	firstRoundWait = 300 * time.Millisecond
 )
 
@@ -136,8 +137,9 @@ func (w *ForeignWatch) CheckAddresses(ctx context.Context) (settled bool) {
 	return answers > 0 && leaders == answers
 }
 
-// updateListing asks the leader of another cluster whether it lists this node. A node that has a cluster key
-// or a key service believes only a leader that proves it. Any other node trusts the address, as Init does.
+// updateListing asks the leader of another cluster whether it lists this node. A node that has a
+// cluster key or a key service believes only a leader that proves access to the same key. Any other
+// node trusts the address, as Init does.
 func (w *ForeignWatch) updateListing(ctx context.Context, api, leader string) {
 	answer, err := w.cfg.Enroll.QueryMembership(ctx, leader)
 	if errors.Is(err, enroll.ErrNothingToProve) {
@@ -183,8 +185,8 @@ func (w *ForeignWatch) AwaitFirstRound(ctx context.Context) {
 	}
 }
 
-// Refusal returns the reason to refuse a new request. A node that has not caught up cannot judge a
-// listing yet, so it refuses as long as there is one.
+// Refusal returns the reason to refuse a new request. A node that has not caught up does not know
+// the age of its own cluster yet, so it refuses as long as any other cluster lists it.
 func (w *ForeignWatch) Refusal(caughtUp bool) fsm.HealthProblem {
 	if !caughtUp && w.listing.Load() != nil {
 		return fsm.HealthProblem{
@@ -194,9 +196,9 @@ func (w *ForeignWatch) Refusal(caughtUp bool) fsm.HealthProblem {
 	return w.Fault()
 }
 
-// Fault returns a problem if an older cluster lists this node. A restore or a promotion shows that an
-// operator wants the node's own cluster. The state is judged at each call, because a starting node
-// learns of the listing before it has applied its log.
+// Fault returns a problem if an older cluster lists this node. There is no problem if this node's
+// cluster was restored or promoted, because that shows that an operator wants it. Fault reads the
+// state at each call, because a starting node learns of the listing before it has applied its log.
 func (w *ForeignWatch) Fault() fsm.HealthProblem {
 	l := w.listing.Load()
 	if l == nil {

@@ -37,8 +37,9 @@ func (c *Claim) Publish() { c.value.Store(new(rand.Text())) }
 // Withdraw removes the claim.
 func (c *Claim) Withdraw() { c.value.Store(nil) }
 
-// ClaimInit returns nil if no retry_join address has a cluster or a better claim. The claim then stays
-// published, so the other nodes always see either the claim or the cluster. Calls must not overlap.
+// ClaimInit publishes a claim, and returns nil if no retry_join address has a cluster or a lower
+// claim. It waits for higher claims to disappear. After success the claim stays published, so the
+// other nodes always see either the claim or the cluster. Calls must not overlap.
 func (c *Client) ClaimInit(ctx context.Context) error {
 	c.cfg.Claim.Publish()
 	err := c.awaitRivals(ctx)

@@ -18,10 +18,11 @@ type Location struct {
 	InitClaim   string          `json:"init_claim"`
 	sealed      bool            // the node has data, but serves only its seal status
 	unreadable  error           // set if something answers, but not with the status of a node
-	untrusted   bool            // the reason is that one side has refused the other's TLS certificate
+	untrusted   bool            // unreadable is set because one side has refused the other's certificate
 }
 
-// IsMember reports whether the node that answers acts as the member id of its cluster.
+// IsMember reports whether the node that answers has the node ID id, and acts as a member of a
+// cluster. A removed node and a waiting duplicate do not count.
 func (p Location) IsMember(id string) bool {
 	shutOut := p.Cause == fsm.CauseRemoved || p.Cause == fsm.CauseDuplicate
 	return p.ClusterID != "" && p.NodeID == id && !shutOut

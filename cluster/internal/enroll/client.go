@@ -40,7 +40,8 @@ type ClientConfig struct {
 	JoinToken string
 }
 
-// Client is the side of the node that asks. It is safe for concurrent use.
+// Client requests a certificate for this node, and sends its membership queries. It is safe for
+// concurrent use.
 type Client struct {
 	cfg       ClientConfig
 	sealCalls *rate.Limiter
@@ -84,7 +85,8 @@ func (c *Client) FetchOffer(addr string) (offer Offer, err error) {
 		err = offer.validate()
 	}
 	if err != nil {
-		return Offer{}, fmt.Errorf("the offer of %s: %v", addr, err) // a stranger's refusal is not final
+		// The error is not wrapped: the sender is not authenticated, so its refusal is not final.
+		return Offer{}, fmt.Errorf("the offer of %s: %v", addr, err)
 	}
 	return offer, nil
 }

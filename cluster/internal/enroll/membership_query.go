@@ -15,10 +15,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// A member of one cluster can ask the leader of another whether that one lists it. The query replaces
-// the certificate request on an enrollment connection, on which the leader can prove the cluster key or
-// the seal. Anybody may ask, because the query changes nothing, and its answer names no member. The JSON
-// names are on the wire.
+// A member of one cluster can ask the leader of another cluster whether that cluster lists it as a
+// member. The query takes the place of the certificate request on an enrollment connection, on
+// which the leader can prove the cluster key or the seal. Anybody may ask, because the query
+// changes nothing, and its answer names no member. The JSON names are a wire format.
 
 // tagMembershipQuery is the tag of the frame with a membershipQuery.
 const tagMembershipQuery byte = 9
@@ -39,7 +39,8 @@ type MembershipAnswer struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// MayReturn means that the cleanup of dead servers has removed the directory that asks.
 	MayReturn bool `json:"may_return,omitempty"`
-	// Term is the leader's term, which shows how many recoveries its history has had.
+	// Term is the leader's term. Each recovery with peers.json adds repair.RecoveryTermIncrement to
+	// it, so it shows how many recoveries the leader's cluster has had.
 	Term uint64 `json:"term,omitempty"`
 }
 
@@ -116,7 +117,8 @@ func (s *Server) answerMembershipQuery(ctx context.Context, frame []byte) ([]byt
 	return json.Marshal(answer)
 }
 
-// ClusterAge returns how long the cluster has existed at a cluster time, and 0 only before Init.
+// ClusterAge returns how long the cluster has existed at the cluster time now. The result is 0 only
+// before Init.
 func ClusterAge(m *fsm.Machine, now time.Time) time.Duration {
 	if founded := foundingTime(m); founded != 0 {
 		return max(1, token.InstantOf(now).Sub(founded))

@@ -37,12 +37,14 @@ func (o Offer) validate() error {
 	return nil
 }
 
-// hasSeal reports whether this node admits others by its seal. A disabled seal admits nobody.
+// hasSeal reports whether this node admits nodes that have the same seal. A disabled seal admits
+// nobody.
 func (s *Server) hasSeal() bool {
 	return s.cfg.Seal.Type() != "" && s.cfg.Seal.HasKey() && len(s.cfg.Seal.KeySets()) == 0
 }
 
-// ServeOffer sends the offer. It never calls the key service, because the peer is a stranger.
+// ServeOffer sends the offer. It never calls the key service, because the peer is not
+// authenticated.
 func (s *Server) ServeOffer(conn *tls.Conn) {
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(peertls.DialTimeout))
@@ -85,8 +87,9 @@ func (s *Server) sealProof() (pki.Proof, error) {
 	return member, nil
 }
 
-// checkUnsealProof refuses a peer whose unseal keys were replaced after its handshake, or before
-// this node had caught up.
+// checkUnsealProof refuses a peer whose handshake has proved unseal keys that are no longer the
+// present ones. The keys may have been replaced after the handshake, or this node may not have
+// caught up with their replacement at that time.
 func (s *Server) checkUnsealProof(st tls.ConnectionState) error {
 	present := pki.Proof{Peer: s.cfg.UnsealKeys.Present().Applicant}
 	if present.Verify(st.PeerCertificates[0]) != nil {

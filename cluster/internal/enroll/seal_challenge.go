@@ -15,9 +15,9 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// The handshake of ProtoSeal shows that the new node can decrypt with the seal's key. It shows only
-// that the member can encrypt, which anybody can do with an asymmetric key. So before its certificate
-// request, the new node sends an envelope that the member must open.
+// The handshake of ProtoSeal shows that the new node can decrypt with the seal's key. Of the
+// member, it shows only that it can encrypt, which anybody can do with an asymmetric key. So before
+// its certificate request, the new node sends an envelope that the member must open.
 
 const (
 	// tagSealChallenge is the tag of the frame with the envelope.

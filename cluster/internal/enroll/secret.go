@@ -15,7 +15,7 @@ import (
 type Secret struct {
 	token      *pki.JoinToken
 	clusterKey bool
-	proto      string // of proof: peertls.ProtoUnseal or peertls.ProtoSeal; "" without one
+	proto      string // peertls.ProtoUnseal or peertls.ProtoSeal if proof is set, otherwise ""
 	proof      pki.Proof
 	anonymous  bool // neither side proves anything, which suffices only for a membershipQuery
 }
@@ -47,7 +47,9 @@ func (t *Secret) CanRetry(err error, hasSeal bool) bool {
 
 // tlsConfig returns the configuration of a connection on which both sides prove the secret.
 func (t *Secret) tlsConfig(store *peertls.Store) (*tls.Config, error) {
-	if t.anonymous { // a member checks a join token only when it issues a certificate
+	// An anonymous connection presents an empty join token. The member accepts it, because it checks
+	// a join token only when it issues a certificate.
+	if t.anonymous {
 		c, err := store.EnrollConfig(new(pki.JoinToken))
 		c.VerifyConnection = nil
 		return c, err
@@ -63,7 +65,8 @@ func proofSecret(proto string, secret []byte) *Secret {
 	return &Secret{proto: proto, proof: applicant}
 }
 
-// UnsealSecret returns the Secret that proves the result of combining unseal keys.
+// UnsealSecret returns the Secret with which a node proves that it has enough unseal keys. combined
+// is the result of combining them.
 func UnsealSecret(combined []byte) *Secret { return proofSecret(peertls.ProtoUnseal, combined) }
 
 // RandomBytes returns 32 random bytes, for a secret or a challenge.

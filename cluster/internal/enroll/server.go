@@ -42,7 +42,8 @@ import (
 const (
 	// tagCertificateRequest is the tag of the request frame.
 	tagCertificateRequest byte = 7
-	// tagRequestIfVacant replaces it for a node that must not take the place of a member with its ID.
+	// tagRequestIfVacant replaces that tag if the node must not take the place of a member with its
+	// ID.
 	tagRequestIfVacant byte = 10
 	// maxCertificateRequest limits the request, because its sender is not a member yet.
 	maxCertificateRequest = 16 << 10
@@ -65,11 +66,13 @@ type ServerConfig struct {
 	Rand       io.Reader
 	// Now is cluster time, which decides the expiry of join tokens.
 	Now func() time.Time
-	// TimeInDoubt returns how much later than Now it may be.
+	// TimeInDoubt returns how far Now may lag behind the true cluster time, after all voters were
+	// off.
 	TimeInDoubt func() (time.Duration, token.Instant)
 }
 
-// Server is the side of the member. It is safe for concurrent use.
+// Server is a member's side of an enrollment: it sends offers, issues certificates and answers
+// membership queries. It is safe for concurrent use.
 type Server struct {
 	cfg ServerConfig
 	// sealSecret returns the secret in this node's offers. It exists only in memory.

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// deadlineResolution is the time within which deadlines share an entry.
+	// deadlineResolution is the length of the intervals into which deadlines are grouped. All
+	// deadlines of one interval share a log entry.
 	deadlineResolution = time.Second
 	// maxDeadlines bounds a deadlineSet. For the deadlines beyond it, the log gets an entry in each
 	// overflowInterval.
@@ -18,7 +19,7 @@ const (
 	overflowInterval = time.Minute
 )
 
-// deadlineSet holds deadlines that cause no entry by themselves, such as those of batch tokens.
+// deadlineSet holds deadlines that cause no log entry by themselves, such as those of batch tokens.
 type deadlineSet struct {
 	earlier chan struct{} // signals a new first deadline
 
@@ -51,7 +52,8 @@ func (s *deadlineSet) add(deadline token.Instant) {
 	}
 }
 
-// next drops the deadlines up to the last stamp of the log. It returns when the log needs an entry, or 0.
+// next drops the deadlines up to logged, the time of the last log entry. It returns the time at
+// which the log needs its next entry, or 0 if it needs none.
 func (s *deadlineSet) next(logged token.Instant) (due token.Instant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package expiry gives the log an entry when a deadline passes, because the state machine has no clock.
-// The leader's Expirer does so for the deadlines in the state. Every node's Stamper does so for those
-// that the state does not order, such as the ends of batch tokens.
+// Package expiry gives the log an entry when a deadline passes, because the state machine has no
+// clock. The leader's Expirer does so for the deadlines that the state keeps in order. Every node's
+// Stamper does so for the other deadlines, such as those of batch tokens and secret IDs.
 //
 // Contract: this package only proposes. The state machine decides what has expired, by the time in the
 // entry.
@@ -46,11 +46,11 @@ type Expirer struct{ cfg Config }
 // New returns an Expirer.
 func New(cfg Config) *Expirer { return &Expirer{cfg: cfg} }
 
-// agenda holds what the state needs from the leader. A deadline of 0 means none.
+// agenda describes the entries that the leader has to propose. A deadline of 0 means none.
 type agenda struct {
 	token, lease, lock, certificate, policy token.Instant // the next deadline of each kind
 
-	stamp          token.Instant // when the log needs the time again
+	stamp          token.Instant // when an entry is due; see clustertime.Clock.StampInterval
 	reclaimPending bool
 	hasCalendar    bool
 }
@@ -100,7 +100,8 @@ func (e *Expirer) Run(ctx context.Context) {
 		case timeUntil(next.token, now) == 0:
 			_, err = e.cfg.Proposer.Apply(ctx, &fsm.ExpireTokens{Limit: expireLimit})
 		case wait == 0:
-			_, err = e.cfg.Proposer.Apply(ctx, &fsm.Tick{}) // all but tokens expire as time advances
+			// All state other than tokens expires as soon as an entry advances the time.
+			_, err = e.cfg.Proposer.Apply(ctx, &fsm.Tick{})
 		case next.reclaimPending:
 			task.Sleep(ctx, pause)
 			begin := time.Now()
@@ -117,9 +118,11 @@ func (e *Expirer) Run(ctx context.Context) {
 	}
 }
 
-// reclaimPause returns the pause after a reclaiming entry. Reclaiming is not urgent, so the pause is four times
-// as long as the work, and slower followers keep up. Otherwise their reads would wait for the backlog. The
-// round trip to distant voters does not count as work, and it counts towards the pause.
+// reclaimPause returns the pause after an entry that reclaims dead tokens. Reclaiming is not
+// urgent, so the pause is four times as long as the work, which lets slower followers keep up.
+// Otherwise their reads would wait for the backlog. took is the duration of the proposal. It
+// includes distance, the round trip to distant voters, which counts as a part of the pause and not
+// as work.
 func reclaimPause(took, distance time.Duration) time.Duration {
 	work := took - distance
 	return min(max(0, 4*work-distance), expiryPause)

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// scanInterval is the shortest pause between two searches for stored deadlines. The pause is also
-	// scanPauseFactor times as long as the last search.
+	// scanInterval is the shortest pause between two searches for stored deadlines. The pause also
+	// lasts at least scanPauseFactor times as long as the last search.
 	scanInterval    = 5 * time.Second
 	scanPauseFactor = 1000
 )
@@ -33,8 +33,8 @@ type StamperConfig struct {
 	Layouts func() storage.Layouts
 }
 
-// Stamper gives the log an entry after each deadline that causes none by itself. It is safe for
-// concurrent use.
+// Stamper gives the log an entry after each deadline for which the Expirer proposes none. It is
+// safe for concurrent use.
 type Stamper struct {
 	cfg       StamperConfig
 	deadlines *deadlineSet
@@ -50,7 +50,8 @@ func (s *Stamper) NoteDeadline(deadline token.Instant) {
 	}
 }
 
-// Run serves NoteDeadline until the node closes. It adds no entry if others do.
+// Run proposes an entry after each noted deadline, until the node closes. It proposes nothing if
+// the log already has an entry from after the deadline.
 func (s *Stamper) Run() {
 	for ctx := s.cfg.Tasks.Context(); ctx.Err() == nil; {
 		var logged token.Instant
@@ -73,8 +74,9 @@ func (s *Stamper) Run() {
 	}
 }
 
-// Scan notes the stored deadlines while this node leads. The node that has set a deadline notes
-// it at once, but forgets it in a restart.
+// Scan periodically searches the state for deadlines and notes them, while this node leads. The
+// search is needed because the node that sets a deadline notes it only in memory, and forgets it in
+// a restart.
 func (s *Stamper) Scan() {
 	var scanned uint64
 	for ctx := s.cfg.Tasks.Context(); ctx.Err() == nil; task.Sleep(ctx, task.UntilTick(scanInterval)) {

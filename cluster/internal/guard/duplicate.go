@@ -31,9 +31,10 @@ type DuplicatesConfig struct {
 // Duplicates keeps this process out of its cluster once another process has answered under the same
 // node ID. Two such processes would vote twice, and displace each other at every restart.
 //
-// The process that finds the other one waits, whether it has a copy of the data directory or an empty
-// one. It does not take the place of a member that falls silent, because the member may only be
-// restarting. The wait ends with the member's removal, or with the process.
+// The process that finds the other one waits, whether it has a copy of the data directory or an
+// empty one. It does not take the place of the other process when that falls silent, because the
+// member may only be restarting. The wait ends when the member is removed, or when the waiting
+// process ends.
 type Duplicates struct {
 	cfg DuplicatesConfig
 	// formerAddr is the node's address at its last start, or "".
@@ -56,7 +57,8 @@ func (d *Duplicates) FormerAddr() string { return d.formerAddr }
 // Waits reports whether this process has found a duplicate, and waits for the removal of that member.
 func (d *Duplicates) Waits() bool { return d.found.Load() != nil }
 
-// WaitsIn reports whether this process must not take the place of its ID's member in a cluster.
+// WaitsIn reports whether this process has found a duplicate in the given cluster. It must then not
+// replace the member with its node ID there.
 func (d *Duplicates) WaitsIn(cluster string) bool {
 	found := d.found.Load()
 	return found != nil && found.cluster == cluster
@@ -75,8 +77,8 @@ func (d *Duplicates) Problem() fsm.HealthProblem {
 			"An additional node needs a node_id and a data directory of its own", d.cfg.Raft.ID(), found.addr)}
 }
 
-// StartWaiting keeps this process out of a cluster because of the one at addr. A member ignores a node
-// with its ID in another cluster.
+// StartWaiting keeps this process out of a cluster, because the process at addr has the same node
+// ID there. It does nothing if this node is a member of another cluster.
 func (d *Duplicates) StartWaiting(cluster, addr string) {
 	own := d.cfg.Identity.ClusterID()
 	isOtherCluster := own != "" && own != cluster
@@ -110,8 +112,9 @@ func (d *Duplicates) askFormerAddresses(ctx context.Context) {
 	asking.Wait()
 }
 
-// askAddressKnownBy looks for a duplicate where another member's configuration has this node, unless
-// this node's own configuration may be newer.
+// askAddressKnownBy looks for a duplicate at the address that another member's Raft configuration
+// has for this node. It skips a member whose log is behind, because this node's own configuration
+// may be newer.
 func (d *Duplicates) askAddressKnownBy(ctx context.Context, member nodeinfo.Info) {
 	addr := string(member.Addresses[raft.ServerID(d.cfg.Raft.ID())])
 	alreadyAsked := addr == d.cfg.Raft.Addr() || addr == d.formerAddr
@@ -120,8 +123,8 @@ func (d *Duplicates) askAddressKnownBy(ctx context.Context, member nodeinfo.Info
 	}
 }
 
-// Ask makes this process wait if another one answers at addr with its identity. A leader stays,
-// because the cluster has chosen it.
+// Ask makes this process wait if another process answers at addr with the same node ID and
+// incarnation. A leader does not wait, because the cluster has chosen it.
 func (d *Duplicates) Ask(ctx context.Context, addr string) {
 	if addr == "" || d.Waits() {
 		return
@@ -145,8 +148,9 @@ func (d *Duplicates) Ask(ctx context.Context, addr string) {
 	}
 }
 
-// fetchReport repeats a call that times out, until the time for a probe has passed. A sole voter that misses
-// its duplicate leads, and never asks again.
+// fetchReport asks the process at addr for its report, and repeats a call that times out until
+// ProbeTimeout has passed. One timeout must not end the search: a sole voter that misses its
+// duplicate becomes the leader, and never asks again.
 func (d *Duplicates) fetchReport(ctx context.Context, addr string) (nodeinfo.Info, error) {
 	for start := time.Now(); ; {
 		in, err := d.cfg.Peers.Info.FetchAt(ctx, addr)

@@ -7,11 +7,12 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// CheckInit returns an error if the node refuses an init at once, even while another one runs.
+// CheckInit returns an error if the node must refuse an init immediately, without waiting for
+// another init that is in progress.
 func (s *Set) CheckInit() error { return s.decide(acceptInit, question{}) }
 
 // CheckFounding returns an error if the node must not create a cluster. It may publish the node's
-// claim, which the caller withdraws if no cluster comes of it. Calls must not overlap.
+// discovery.Claim, which the caller withdraws if it creates no cluster. Calls must not overlap.
 func (s *Set) CheckFounding(ctx context.Context) error { return s.decide(found, question{ctx: ctx}) }
 
 // CheckRestart returns an error if a member must not start on its data.

@@ -1,9 +1,9 @@
 // Package guard decides whether a node may found a cluster, vote or serve. The table in this file lists
 // the guards of each decision in their order; founding.go, voting.go and serving.go have the checks.
 //
-// The checks read evidence that three types gather. Duplicates looks for another process that runs as
-// this node, and Log for entries that the node has lost. ReplacedList keeps the former data directories
-// of other nodes away from the cluster port.
+// The checks read evidence that Duplicates and Log gather. Duplicates looks for another process
+// that runs as this node, and Log for entries that the node has lost. A third type, ReplacedList,
+// keeps the former data directories of other nodes away from the cluster port.
 //
 // Contract: a guard repairs nothing. Only two have an effect besides their refusal: checkNoRival publishes
 // the node's claim, and checkDataDir can stop the node. A decision about a vote waits for no other node.
@@ -38,20 +38,20 @@ const (
 	serve      decision = 6 // begin a client's request
 )
 
-// guard is one step of a decision. It has either check or allows.
+// guard is one step of a decision. Either check or allows is set.
 type guard struct {
 	// check returns the reason to refuse, or nil.
 	check func(*Set, question) error
-	// allows reports that the guards after this one do not apply.
+	// allows reports whether the decision is positive without the guards after this one.
 	allows func(*Set) bool
 }
 
 // guards lists the guards of each decision, in the order in which they run. The first refusal
 // decides.
 //
-// The table leaves out the checks that need the step at which they run. The start checks the keys of the
-// data directory (cluster/open.go), a restart and a join compare the cluster ID (packages rejoin and
-// join), and a write checks that it can succeed (cluster/write.go).
+// The table leaves out the checks that can only run within a particular step. The start checks the
+// keys of the data directory (cluster/open.go), a restart and a join compare the cluster ID
+// (packages rejoin and join), and a write checks that it can succeed (cluster/write.go).
 var guards = [...][]guard{
 	acceptInit: {
 		{check: checkUnsealKeys}, // a node with the seal "shamir" has its keys
@@ -59,7 +59,7 @@ var guards = [...][]guard{
 	found: {
 		{check: checkSoleFounder}, // no other process runs as this node
 		{check: checkNoRival},     // retry_join names no cluster, and no better claim
-		{check: checkDataDir},     // the data directory is still the one of the start
+		{check: checkDataDir},     // the data directory has not changed since the start
 	},
 	restart: {
 		{check: checkNoConflict}, // the node has not stopped on data that contradicts the cluster's
@@ -82,7 +82,7 @@ var guards = [...][]guard{
 		{check: awaitForeignClusters},  // only waits, and only while the node starts
 		{check: checkSoleServer},       // no other process runs as this node
 		{check: checkNotSecondCluster}, // no older cluster lists this node
-		{allows: sharesDiskFault},      // no other node is better, and reads need no disk
+		{allows: sharesDiskFault},      // no quorum has working disks, and reads need no disk
 		{check: checkDisk},             // the node can write its log
 		{check: checkHealthMonitor},    // the health monitor knows no fault
 	},

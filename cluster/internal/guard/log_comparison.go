@@ -32,26 +32,30 @@ func (l *Log) ExpectComparison() {
 	l.missing.compared = make(chan struct{})
 }
 
-// Compared returns a channel that is closed after that round, or nil if no comparison is expected.
+// Compared returns a channel that is closed after the first round of CompareWithMembers, or nil if
+// no comparison is expected.
 func (l *Log) Compared() <-chan struct{} { return l.missing.compared }
 
-// SuccessorSearch looks for a data directory that has succeeded this one.
+// SuccessorSearch looks for a data directory that has taken this one's place in the cluster.
 type SuccessorSearch interface {
 	// SearchMembers looks for members at other addresses than the configured ones, until ctx ends.
 	SearchMembers(ctx context.Context)
-	// CheckSucceededByCopy examines the first report of a member.
+	// CheckSucceededByCopy examines the first report of a member for signs that a copy of this
+	// directory has run as this node.
 	CheckSucceededByCopy(member nodeinfo.Info)
 }
 
-// CompareWithMembers asks the other members about their logs until the node has caught up. Until
-// each of them has answered or timed out once, and the node has looked for a duplicate, it does not vote.
-// It also accepts no entries, because they would distort the comparison.
+// CompareWithMembers asks the other members about their logs until the node has caught up. The
+// first round ends when each member has answered or timed out once, and the node has looked for a
+// duplicate. During that round the node does not vote. It also accepts no entries, because they
+// would distort the comparison.
 func (l *Log) CompareWithMembers(r *raft.Raft, successors SuccessorSearch) {
 	voters, _ := l.cfg.Raft.OtherVoters()
 	l.members.begin(voters, l.cfg.Raft.Scale(localraft.ElectionTimeout), time.Now())
 	defer l.members.end()
 	var firstRound, watchers, search sync.WaitGroup
-	// If a member is missing, one that knows a successor of this directory may be elsewhere.
+	// A member that does not answer may have moved, and may know that another directory has succeeded
+	// this one. So the node also searches at other addresses.
 	searching, stopSearch := context.WithTimeout(l.cfg.Tasks.Context(), l.cfg.ProbeTimeout)
 	defer stopSearch()
 	search.Go(func() { successors.SearchMembers(searching) })
@@ -99,7 +103,9 @@ func (l *Log) watchMember(r *raft.Raft, s raft.Server, successors SuccessorSearc
 func (l *Log) detectOlderCopy(r *raft.Raft, in nodeinfo.Info) {
 	end := raftlog.Position{Term: localraft.LastLogTerm(r), Index: r.LastIndex()}
 	var known raftlog.Position
-	if l.missing.comparing.Load() { // later, a leader may be replacing uncommitted entries
+	// Known positions count only in the first round. Later, a leader may be replacing this node's
+	// uncommitted entries.
+	if l.missing.comparing.Load() {
 		known = in.KnownPositions[l.cfg.Identity.Incarnation()]
 	}
 	// An index up to the admission can belong to an earlier node with this ID.

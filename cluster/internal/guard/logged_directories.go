@@ -10,7 +10,8 @@ import (
 	"github.com/tokengrove/grove/fsm"
 )
 
-// loggedDirectories follows the data directories of the nodes through log entries that are not applied yet.
+// loggedDirectories tracks the data directory of each node through the log entries that are not
+// applied yet.
 type loggedDirectories struct {
 	known   []fsm.Incarnation
 	current map[string]string // by node ID; a removed node has none
@@ -29,9 +30,9 @@ func (d *loggedDirectories) admit(in fsm.Incarnation) {
 	d.current[in.Node] = in.ID
 }
 
-// replacedInLog returns the directories that are replaced as of the last change of Raft's configuration
-// after index applied. Later admissions may be uncommitted. They can wait, because a successor votes only
-// after the change that promotes it.
+// replacedInLog returns the replaced directories. It follows the entries after index applied, up to
+// the last change of Raft's configuration. It ignores later admissions, which may be uncommitted.
+// That is safe, because a new directory votes only after the configuration change that promotes it.
 func (d *loggedDirectories) replacedInLog(log raft.LogStore, applied uint64) ([]fsm.Incarnation, error) {
 	first, err := log.FirstIndex()
 	if err != nil {
@@ -62,7 +63,8 @@ func (d *loggedDirectories) replacedInLog(log raft.LogStore, applied uint64) ([]
 	}), nil
 }
 
-// follow records the admissions and removals in an entry. The replica reports an entry that is malformed.
+// follow records the admissions and removals in an entry. It ignores decoding errors, because the
+// replica reports a malformed entry.
 func (d *loggedDirectories) follow(entry []byte) {
 	e, _ := fsm.DecodeEntry(entry)
 	for _, g := range e.Groups {

@@ -17,8 +17,8 @@ const (
 	// silentVoterPatience is how long elections wait for a voter that neither answers nor refuses
 	// the connection, or that is still starting.
 	silentVoterPatience = 5
-	// longestLogPatience is how long the voter with the longest log has to win, from the moment at
-	// which a majority answers.
+	// longestLogPatience is how much time the voter with the longest log gets to win an election. It
+	// counts from the moment at which a majority answers.
 	longestLogPatience = 25
 )
 
@@ -98,7 +98,8 @@ func (l *memberLogs) mayBeRunning(v *voterLog, now time.Time) bool {
 	return !v.down && now.Sub(v.heardAt) < silentVoterPatience*l.electionTimeout
 }
 
-// majorityAnswers counts this node as a voter. The caller holds l.mu.
+// majorityAnswers reports whether a majority of the voters, counting this node, answers with the
+// ends of their logs. The caller holds l.mu.
 func (l *memberLogs) majorityAnswers(now time.Time) bool {
 	answering := 1
 	for _, v := range l.voters {

@@ -29,9 +29,10 @@ type ReplacedConfig struct {
 	Reads   *readindex.Service
 }
 
-// ReplacedList copies the replaced data directories from the state into the node's credentials. A
-// restarted member has no state until a leader commits its log, and must know them before that election.
-// A majority has committed each replacement, so every majority includes a directory that knows of it.
+// ReplacedList copies the list of replaced data directories from the state into the node's
+// credentials. A restarted member must know that list before the next election, but has no state
+// until a leader commits its log. A majority has committed each replacement, so every majority
+// includes a member that knows of it.
 type ReplacedList struct {
 	cfg ReplacedConfig
 
@@ -77,8 +78,9 @@ func (l *ReplacedList) Run(ctx context.Context) {
 	}
 }
 
-// Update stores the list if it has changed, and closes the links with the directories in it. It only adds
-// to the list until the state has been current, because the state may be older than the list.
+// Update stores the list if it has changed, and closes the links with the directories in it. Until
+// the replica has caught up for the first time, Update removes nothing from the list, because the
+// state may be older than the list.
 func (l *ReplacedList) Update() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

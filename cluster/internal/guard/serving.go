@@ -12,8 +12,8 @@ func (s *Set) CheckServing(ctx context.Context) error {
 	return s.decide(serve, question{ctx: ctx, caughtUp: s.cfg.Reads.Confirmed()})
 }
 
-// Fault returns the problem of a member that its guards see without asking the others. It does not
-// wait.
+// Fault returns the problem of this member that the guards already know: a duplicate, an older
+// cluster that lists it, or a failed disk. It asks no other node, and does not wait.
 func (s *Set) Fault() fsm.HealthProblem {
 	return cmp.Or(s.cfg.Duplicates.Problem(), s.cfg.Foreign.Fault(), s.diskFault())
 }
@@ -42,8 +42,9 @@ func checkNotRejoining(s *Set, _ question) error {
 
 func isOutsideCluster(s *Set) bool { return s.cfg.Raft.Get() == nil }
 
-// awaitForeignClusters delays a request that arrives at the start. That request would otherwise wait
-// for the election, and be served before the node has heard of an older cluster.
+// awaitForeignClusters delays a request to a starting node until the node has looked for other
+// clusters at its retry_join addresses. The request would otherwise wait for the election, and be
+// served before the node has heard of an older cluster.
 func awaitForeignClusters(s *Set, q question) error {
 	if !q.caughtUp {
 		s.cfg.Foreign.AwaitFirstRound(q.ctx)

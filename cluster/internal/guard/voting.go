@@ -11,9 +11,10 @@ import (
 	"github.com/tokengrove/grove/cluster/rpc"
 )
 
-// campaignAnyway is the number of election timeouts without a leader after which an ineligible
-// node campaigns. It may be the only node with the whole log. It then has to win, let another
-// node catch up, and hand over. For the same reason, other nodes do not refuse to vote for it.
+// campaignAnyway is the number of election timeouts without a leader after which a node campaigns
+// although a write to its log has failed. It may be the only node with the whole log. It then has
+// to win, let another node catch up, and hand over. For the same reason, other nodes do not refuse
+// to vote for it.
 const campaignAnyway = 6
 
 // The reasons to withhold a vote.

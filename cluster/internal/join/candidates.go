@@ -16,8 +16,8 @@ import (
 // maxCandidates bounds the clusters that a waiting node remembers.
 const maxCandidates = 8
 
-// candidate is a cluster that a waiting node has found. Nothing about it is authenticated. The mutex
-// of candidateList protects its fields.
+// candidate is a cluster that this node has found and has not joined yet. Nothing about it is
+// authenticated. The mutex of candidateList protects its fields.
 type candidate struct {
 	cluster string
 	request joinRequest // the latest one that found the cluster
@@ -25,7 +25,7 @@ type candidate struct {
 	shares  []shamir.Share // all are listed in the offer
 	nonce   string         // names the attempt while there are shares
 
-	failure  error // of the latest answer to an offer
+	failure  error // of this node's latest attempt to fetch and answer the offer
 	failedAt time.Time
 }
 
@@ -38,8 +38,9 @@ func (c *candidate) lists(s shamir.Share) bool {
 	return c.offer.Fingerprints[i] == s.Fingerprint()
 }
 
-// candidateList holds the clusters that a node has found, and the unseal keys for each. Requests to
-// the API share one entry, so that strangers cannot displace a cluster that retry_join has found.
+// candidateList holds the clusters that a node has found, and the unseal keys for each. It has only
+// one entry for join requests to the API, so that unauthenticated callers cannot displace a cluster
+// that retry_join has found.
 type candidateList struct {
 	mu    sync.Mutex
 	all   []*candidate
@@ -107,8 +108,9 @@ func (l *candidateList) offerOf(c *candidate) enroll.Offer {
 	return c.offer
 }
 
-// recentFailure returns the error of retry_join's latest answer to an offer, unless another attempt
-// is due.
+// recentFailure returns the error of the latest attempt to answer the offer of c, if retry_join has
+// found c and enroll.OfferInterval has not passed yet. Otherwise it returns nil, and another
+// attempt is due.
 func (l *candidateList) recentFailure(c *candidate) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,8 +126,8 @@ func (l *candidateList) recordFailure(c *candidate, err error) {
 	c.failure, c.failedAt = err, time.Now()
 }
 
-// find returns a candidate that lists the share, or nil. It prefers those of retry_join, because
-// anybody can copy an offer and send its address to the API.
+// find returns a candidate that lists the share, or nil. It prefers the candidates of retry_join,
+// because anybody can serve a copy of an offer, and name that server in a join request to the API.
 func (l *candidateList) find(s shamir.Share) (found *candidate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,8 +139,8 @@ func (l *candidateList) find(s shamir.Share) (found *candidate) {
 	return found
 }
 
-// addShare stores a share once. If c then has enough of them, it returns them with the request to
-// repeat.
+// addShare stores a share, unless c already has it. If c then has enough shares, it returns them
+// with the join request that has found c, which the caller repeats.
 func (l *candidateList) addShare(c *candidate, s shamir.Share, random io.Reader) (joinRequest, []shamir.Share, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

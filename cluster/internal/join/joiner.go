@@ -98,8 +98,8 @@ func errAlreadyMember() error {
 }
 
 // join makes this node a member. Nothing is stored until the peer has proved its membership. The
-// node stores its credentials, is admitted by the leader, and only then stores the cluster ID. With
-// the ID first, a refused node would be bound to a cluster that does not know it.
+// node stores its credentials, is admitted by the leader, and only then stores the cluster ID. If
+// it stored the ID first, a refused node would be bound to a cluster that does not know it.
 func (j *Joiner) join(ctx context.Context, req joinRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
@@ -175,8 +175,8 @@ func (j *Joiner) findCluster(ctx context.Context, req joinRequest) (discovery.Lo
 	return p, j.cfg.Identity.CheckDataDir()
 }
 
-// obtainCertificate enrolls with the leader of p. If by is empty, the node answers the offer of the
-// candidate.
+// obtainCertificate enrolls with the leader of p, using the secret by. If by is empty, the node
+// gets a secret from the leader's offer, and records that offer in found.
 func (j *Joiner) obtainCertificate(
 	ctx context.Context, p discovery.Location, found *candidate, by *enroll.Secret,
 ) (err error) {
@@ -203,8 +203,9 @@ func (j *Joiner) RequestAdmission(ctx context.Context, leader nodeinfo.Info) (ad
 	return j.requestJoin(ctx, leader.Leader, j.newJoinRequest(leader.Cluster, false))
 }
 
-// Complete starts Raft, unless it runs, after the leader has admitted the node. The node does
-// not vote until its log reaches the index admitted.
+// Complete finishes a join after the leader has admitted the node, and starts Raft if it is not
+// running. admitted is the leader's last index at the admission. The node does not vote until its
+// log reaches that index.
 func (j *Joiner) Complete(cluster string, admitted uint64, nonVoter bool) error {
 	j.cfg.Identity.Lock()
 	defer j.cfg.Identity.Unlock()

@@ -30,7 +30,7 @@ func (r joinRequest) withValues(ctx context.Context) context.Context {
 }
 
 // valueContext adds the values of an earlier request to a context. They hold the TLS settings for
-// Config.Join.HTTP.
+// the HTTP client in cluster.Config.Join.
 type valueContext struct {
 	context.Context
 	values context.Context

@@ -68,13 +68,14 @@ func (j *Joiner) SubmitUnsealKey(ctx context.Context, key string) error {
 	}
 	req.secret = enroll.UnsealSecret(secret)
 	if err := j.join(ctx, req); err != nil {
-		return err // the shares remain, so that any of them repeats the attempt
+		return err // the shares remain, so submitting any of them again repeats the join
 	}
 	j.cfg.Logger.Info("joined with unseal keys", "through", req.api)
 	return nil
 }
 
-// wrapForOffer gives a node with the seal "shamir" the envelope key for its first credentials.
+// wrapForOffer makes the unseal keys of the offer the seal of a node with the seal "shamir", so
+// that they encrypt its first credentials. secret is the result of combining the keys.
 func (j *Joiner) wrapForOffer(secret []byte, offer enroll.Offer) error {
 	if !j.cfg.Seal.WantsUnsealKeys() {
 		return nil
@@ -89,7 +90,9 @@ func (j *Joiner) wrapForOffer(secret []byte, offer enroll.Offer) error {
 		return errAlreadyMember()
 	}
 	if j.cfg.Identity.CurrentLocked().ClusterID != "" && len(j.cfg.Seal.KeySets()) > 0 {
-		return nil // a member without a log keeps its credentials, and the offer may be a stranger's
+		// A member without a log keeps the seal of its credentials, because the offer is not
+		// authenticated.
+		return nil
 	}
 	return j.cfg.Seal.WrapFor(recipient)
 }

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// leaderProbeTimeout bounds one attempt to connect to the leader, and a question to a voter. The time
-	// that their distance needs is added.
+	// leaderProbeTimeout bounds one attempt to connect to the leader, and one request to a voter. For
+	// a distant node, peernet.Network.ConnectTime is added.
 	leaderProbeTimeout = 200 * time.Millisecond
 	// A dying process closes its sockets one by one, and the followers may still be storing its last
 	// entries. The check therefore follows a pause, and is repeated.
@@ -38,8 +38,8 @@ type DeathWatchConfig struct {
 	Guards *guard.Set
 }
 
-// DeathWatch starts an election as soon as the leader's process has ended, without Raft's
-// heartbeat timeout.
+// DeathWatch starts an election as soon as the leader's process has ended, without waiting for
+// Raft's heartbeat timeout.
 //
 // The evidence is that the leader's host refuses connections to the cluster port. A leader that is
 // slow, paused or cut off never causes that. A majority of the voters must see it, so one member's
@@ -58,9 +58,9 @@ type leaderDeathReport struct {
 	Candidate bool             `json:"candidate"` // the voter may campaign
 }
 
-// Run checks the leader whenever a Raft connection to this node has closed or the leader has refused a
-// call, until ctx ends. The latter finds a leader that still sends heartbeats, but serves no follower.
-// campaign starts an election unless the term has passed.
+// Run probes the leader whenever a Raft connection to this node has closed or the leader has
+// refused a call, until ctx ends. A refused call reveals a leader that still sends heartbeats, but
+// serves no follower. campaign starts an election unless the term has passed.
 func (w *DeathWatch) Run(ctx context.Context, campaign func(ctx context.Context, term uint64)) {
 	for {
 		select {
@@ -96,7 +96,9 @@ func (w *DeathWatch) isLeader(id raft.ServerID) bool {
 	return leader == id
 }
 
-// probeLeader tries to connect to the leader, unless this node leads or knows none.
+// probeLeader tries to connect to the leader, unless this node leads or knows no leader. The report
+// is empty unless the connection is refused. answers is true if the leader accepts the connection,
+// or if this node leads.
 func (w *DeathWatch) probeLeader() (report leaderDeathReport, answers bool) {
 	r := w.cfg.Raft.Get()
 	if r == nil {
@@ -128,8 +130,8 @@ func (w *DeathWatch) ServeReport(context.Context, []byte) ([]byte, error) {
 	return json.Marshal(report)
 }
 
-// isSuccessor reports whether a majority confirms the leader's death, and none of its members is a
-// better candidate. Between equal logs, the smaller ID wins.
+// isSuccessor reports whether a majority of the voters confirms the leader's death, and none of the
+// confirming voters is a better candidate than this node. Between equal logs, the smaller ID wins.
 func (w *DeathWatch) isSuccessor(ctx context.Context, own leaderDeathReport) bool {
 	others, need := w.cfg.Raft.OtherVoters()
 	reports := make([]leaderDeathReport, len(others))

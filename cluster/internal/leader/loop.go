@@ -31,7 +31,8 @@ type LoopConfig struct {
 	Clocks   *clockskew.Monitor
 	Proposer *propose.Proposer
 
-	// OnElected runs from the election on, because a slow leader may never become ready.
+	// OnElected starts as soon as this node is elected. It does not wait until the node is ready to
+	// lead, because a slow leader may never become ready.
 	OnElected func(ctx context.Context)
 	// OnCaughtUp runs when the new leader has applied its whole log, before it serves.
 	OnCaughtUp func()
@@ -137,8 +138,8 @@ func (l *Loop) establishLeadership(ctx context.Context, r *raft.Raft) {
 	l.cfg.OnReady(ctx, r)
 }
 
-// commitFirstEntry commits the Tick that begins a term. A node that has just started first needs the
-// time, which follows from the whole log and from the clocks of the voters.
+// commitFirstEntry commits the Tick that begins a term. A node that has just started needs cluster
+// time for that entry, so it first applies its whole log and compares the clocks of the voters.
 func (l *Loop) commitFirstEntry(ctx context.Context, r *raft.Raft) error {
 	if !l.cfg.Clocks.Clock().Compared() {
 		if err := l.cfg.Raft.WaitForFuture(r.Barrier(0)); err != nil {

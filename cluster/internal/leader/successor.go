@@ -17,7 +17,7 @@ import (
 const (
 	// probeAttempts is how often the voters are asked if none that can lead answers in time.
 	probeAttempts = 3
-	// delayStep is the precision with which the speed of successors is compared.
+	// delayStep is the precision with which the delays of successors are compared.
 	delayStep = 25 * time.Millisecond
 	// maxSuccessorDelay limits how much longer a transfer waits for a slow successor.
 	maxSuccessorDelay = time.Second
@@ -44,7 +44,8 @@ func compareSuccessors(a, b successor) int {
 }
 
 // inTurn orders voters by their IDs, beginning after self. If equally good voters take over in this
-// order, repeated step-downs reach each of them. A fixed order would alternate between the first two.
+// order, repeated step-downs reach each of them. With the same order on all nodes, the leadership
+// would alternate between the first two.
 func inTurn(voters []raft.Server, self raft.ServerID) []raft.Server {
 	byID := func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) }
 	sorted := slices.SortedFunc(slices.Values(voters), byID)

@@ -43,8 +43,8 @@ type Transfer struct {
 // NewTransfer returns a Transfer.
 func NewTransfer(cfg TransferConfig) *Transfer { return &Transfer{cfg: cfg} }
 
-// RestoreLock returns the mutex that a transfer holds. A restore holds it too, until it is overdue,
-// and a transfer fails meanwhile.
+// RestoreLock returns the mutex that keeps transfers and restores apart. A transfer fails while a
+// restore holds it. A restore that takes longer than expected releases it early.
 func (lt *Transfer) RestoreLock() *sync.Mutex { return &lt.mu }
 
 const (
@@ -52,7 +52,8 @@ const (
 	takeoverPause = 50 * time.Millisecond
 	// takeoverTimeout is how long a slow leader waits for the result of the election that it has caused.
 	takeoverTimeout = 10 * time.Second
-	// firstContactTime is for how long it then follows its successor without a message from it.
+	// firstContactTime is how long the former leader then regards its successor as the leader without
+	// having received a message from it.
 	firstContactTime = 5 * time.Second
 )
 
@@ -104,8 +105,9 @@ func (lt *Transfer) To(ctx context.Context, id raft.ServerID) error {
 
 // handOver pauses the proposer, lets the successor catch up, and asks it to campaign.
 //
-// It does not use Raft's own transfer. That one needs the main loop, which a slow disk blocks, and two
-// failures in one term can leave a leader that refuses writes forever (hashicorp/raft #696).
+// It does not use Raft's own leadership transfer, for two reasons. That transfer needs Raft's main
+// loop, which a slow disk blocks. And two failed transfers in one term can leave a leader that
+// refuses writes forever (hashicorp/raft #696).
 func (lt *Transfer) handOver(ctx context.Context, term uint64, to successor) error {
 	timeout := lt.cfg.Raft.Scale(localraft.ElectionTimeout)
 	// If the entries in flight do not finish, their senders repeat them at the next leader.
@@ -124,7 +126,8 @@ func (lt *Transfer) handOver(ctx context.Context, term uint64, to successor) err
 	if !lt.pollSuccessor(ctx, term, to, patience, deposedOrReady) {
 		return notTransferred("%s has not replicated all %d log entries", to.ID, lt.cfg.Raft.LastIndex())
 	}
-	// A stalled Raft misses elections. The request to campaign has no term, and would depose the winner.
+	// Another node may have won an election that this node's stalled Raft has missed. The request to
+	// campaign carries no term, so it would depose that winner.
 	if deposed(last) {
 		lt.cfg.Raft.EndTerm(lt.successionOf(term, last))
 		return nil
@@ -141,7 +144,8 @@ func (lt *Transfer) handOver(ctx context.Context, term uint64, to successor) err
 	return nil
 }
 
-// awaitTakeover replaces handOver for a slow leader, whose successor has just answered a survey.
+// awaitTakeover asks the voter id to take over, and waits until it has won an election. A slow
+// leader uses it instead of handOver, after that voter has answered a survey of package slowleader.
 func (lt *Transfer) awaitTakeover(ctx context.Context, term uint64, id raft.ServerID) error {
 	to, found := localraft.FindServer(lt.cfg.Raft.Get(), id)
 	if !found || to.Suffrage != raft.Voter {
@@ -169,7 +173,8 @@ func (lt *Transfer) awaitTakeover(ctx context.Context, term uint64, id raft.Serv
 	return nil
 }
 
-// successionOf names the leader that a voter reports, whose log has an entry of a later term.
+// successionOf describes which leader has succeeded this node after term. in is the report of a
+// voter whose log has an entry of a later term.
 func (lt *Transfer) successionOf(term uint64, in nodeinfo.Info) localraft.Succession {
 	s := localraft.Succession{Ended: term, Term: in.LastTerm}
 	voters, _ := lt.cfg.Raft.OtherVoters()
@@ -214,7 +219,7 @@ func (lt *Transfer) Yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lt.cfg.Raft.Scale(transferTimeout))
 	defer cancel()
 	if localraft.CountVoters(r) < 2 {
-		lt.cfg.Stamp(ctx) // a successor would do so with its first entry
+		lt.cfg.Stamp(ctx) // no successor will record the time with its first entry
 		return
 	}
 	if err := lt.ToBest(ctx); err != nil {

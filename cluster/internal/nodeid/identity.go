@@ -53,8 +53,8 @@ type Identity struct {
 	APIAddr string `json:"api_address,omitempty"`
 	// NonVoter is true if an operator joined the node as a permanent non-voter.
 	NonVoter bool `json:"non_voter,omitempty"`
-	// DiskKeyID identifies the disk key from before it encrypts the first file until the last one is
-	// decrypted. Encrypted is true while it encrypts all of them.
+	// DiskKeyID identifies the disk key. It is set before the key encrypts the first file, and
+	// cleared after the last file is decrypted. Encrypted is true while the key encrypts all files.
 	DiskKeyID string `json:"disk_key_id,omitempty"`
 	Encrypted bool   `json:"encrypted,omitempty"`
 	// Checksum is the CRC-32C of the file, computed with zeros in this field.
@@ -96,7 +96,8 @@ func Load(dir, wanted string, random io.Reader) (Identity, error) {
 	return id, id.validate(dir, wanted)
 }
 
-// validate checks that this build and the node wanted may use the directory.
+// validate checks that this build may use the directory. wanted is the configured node ID, if any,
+// and must match the stored one.
 func (id Identity) validate(dir, wanted string) error {
 	switch {
 	case id.Format > encryptedFormatVersion:
@@ -203,8 +204,8 @@ func (id Identity) WithPastAddr(addr string) Identity {
 	return id
 }
 
-// CheckDiskKey refuses credentials that lack the key of the files. Otherwise intact files would count as
-// damaged.
+// CheckDiskKey returns an error if the directory has a disk key, and key, which comes from the
+// credentials, is not that one. Without this check, intact files would count as damaged.
 func (id Identity) CheckDiskKey(dir string, key seal.DiskKey) error {
 	if id.DiskKeyID == "" {
 		return nil
@@ -216,9 +217,10 @@ func (id Identity) CheckDiskKey(dir string, key seal.DiskKey) error {
 		"restore that file from the same copy as the others, if you can. %s", dir, disk.SetAsideAdvice)
 }
 
-// CheckSealedMember refuses a directory with sealed credentials that claims to be in no cluster yet. The
-// identity file is not authenticated. Anybody may initialize such a node or make it join, and would get
-// the keys that its operators have unsealed.
+// CheckSealedMember is for a directory with sealed credentials. It returns an error if the identity
+// says that the node is in no cluster yet. The identity file is not authenticated, so it may be
+// forged. Anybody may initialize a node without a cluster or make it join, and would get the keys
+// that its operators have unsealed.
 func (id Identity) CheckSealedMember(dir string) error {
 	if id.ClusterID != "" && !id.Bootstrapping {
 		return nil

@@ -50,7 +50,7 @@ func (s *Store) SaveLocked(id Identity) error {
 	return nil
 }
 
-// Update saves the result of change, if it differs.
+// Update applies change to a copy of the identity, and saves the copy if it differs.
 func (s *Store) Update(change func(*Identity)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,8 +102,9 @@ func (s *Store) HasAdvertised(addr string) bool {
 	return addr == s.current.ClusterAddr || slices.Contains(strings.Fields(s.current.PastAddrs), addr)
 }
 
-// CheckDataDir precedes the first write of an init or a join. It refuses them, and stops the node, if the
-// path leads elsewhere or if somebody has put other data into the directory.
+// CheckDataDir must be called before the first write of an init or a join. It returns an error and
+// stops the node if the configured path now leads to another directory, or if somebody has put a
+// cluster's data into a directory that was empty.
 func (s *Store) CheckDataDir() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 // connectRoundTrips covers the four round trips of a request on a new connection, with a margin.
 const connectRoundTrips = 5
 
-// ConnectTime estimates what the distance adds to a request on a new connection to a member. It uses the
-// round trips of the periodic reports, which a follower knows before it needs them.
+// ConnectTime estimates how much time the network's round trips add to a request on a new
+// connection to a member. It uses the round trips of the periodic reports, so a follower has an
+// estimate before it needs one.
 func (p *Network) ConnectTime(addr raft.ServerAddress) time.Duration {
 	return min(connectRoundTrips*p.Info.RoundTrip(string(addr)), peertls.DialTimeout)
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// nameRefreshInterval is how often a node looks up the names of the members. Connections last, so dials alone
-// would show neither a failing resolver nor its return.
+// nameRefreshInterval is how often a node looks up the host names of the members. Connections are
+// long-lived, so the lookups for new ones alone would show neither that the resolver fails nor that
+// it works again.
 const nameRefreshInterval = 15 * time.Second
 
 // RefreshNames looks up the names of the members until ctx ends.

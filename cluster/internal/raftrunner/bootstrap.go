@@ -7,7 +7,7 @@ import (
 )
 
 // Bootstrap makes this node the only voter of a new cluster and returns the cluster ID. After a
-// crash it resumes with the ID of the first attempt. The caller has asked the guards.
+// crash it resumes with the ID of the first attempt. The caller has called guard.Set.CheckFounding.
 func (rr *Runner) Bootstrap(cluster string) (string, error) {
 	rr.cfg.Identity.Lock()
 	defer rr.cfg.Identity.Unlock()

@@ -47,7 +47,7 @@ func (rr *Runner) compactLog(r *raft.Raft, s *raftlog.Store, size int64) {
 			"error", err)
 		return
 	}
-	// always a number
+	// Raft always reports a number here, so parsing cannot fail.
 	snapshot, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
 	if err := s.Compact(rr.cfg.MaxLogBytes/2, snapshot); err != nil {
 		rr.cfg.Logger.Warn("the log is too large, and cannot be shortened", "log_bytes", size, "error", err)

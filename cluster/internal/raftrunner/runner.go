@@ -81,8 +81,9 @@ func (rr *Runner) Transport() rafttransport.Transport { return rr.transport }
 func (rr *Runner) StartEmptyLocked() error { return rr.startRaft(nil) }
 
 // Resume starts Raft on an existing log, and reports whether the node is still creating its
-// cluster. If it is not, Raft receives no requests until it has asked the members about its log. It never
-// receives one from a directory that the snapshot or the log shows to be replaced.
+// cluster. If the node is not, Raft receives no requests until the node has compared its log with
+// those of the members. Raft never receives a request from a data directory that the snapshot or
+// the log shows to be replaced.
 func (rr *Runner) Resume(store *raftlog.Store) (bootstrapping bool, err error) {
 	rr.cfg.Identity.Lock()
 	defer rr.cfg.Identity.Unlock()
@@ -135,8 +136,8 @@ func (rr *Runner) startRaft(store *raftlog.Store) error {
 	return nil
 }
 
-// prepareDataDir records the node's addresses and opens the snapshot store. A former cluster address
-// stays until guard.Duplicates has asked there.
+// prepareDataDir records the node's addresses and opens the snapshot store. It keeps a former
+// cluster address in the identity, because guard.Duplicates has yet to look for a duplicate there.
 func (rr *Runner) prepareDataDir() (*snapshotstore.Store, error) {
 	id := rr.cfg.Identity.CurrentLocked().WithPastAddr(rr.cfg.Raft.Addr())
 	id.ClusterAddr = cmp.Or(id.ClusterAddr, rr.cfg.Raft.Addr())

@@ -11,9 +11,10 @@ import (
 )
 
 // A replica that has applied a read index holds every write that was acknowledged before the index
-// was requested. The time of that request is the only measure of its age. Raft's own signs prove
-// nothing: heartbeats also reach a follower that gets no entries, they wait in the socket of a
-// paused process, and a paused leader still believes that it leads.
+// was requested. The time of that request is the only measure of the replica's age. Raft's
+// heartbeats and its leader state prove nothing: heartbeats also reach a follower that gets no
+// entries, they wait in the socket of a paused process, and a paused leader still believes that it
+// leads.
 
 // refreshInterval is how often a node without linearizable reads confirms its state. The
 // wake-ups are a noticeable part of an idle node's CPU time.
@@ -26,9 +27,9 @@ const (
 	minRefreshInterval   = 50 * time.Millisecond
 )
 
-// Confirm records that the replica has applied a read index that was requested at or after
-// requested. Confirmations within a millisecond are recorded once, so that concurrent reads do not
-// compete for the pointer.
+// Confirm records that the replica has applied a read index. The index was requested no earlier
+// than the given time. Confirmations within a millisecond are recorded once, so that concurrent
+// reads do not compete for the currentAt pointer.
 func (s *Service) Confirm(requested time.Time) {
 	if now := time.Now(); s.age(now) > s.cfg.ShortInterruption {
 		s.recoveredAt.Store(new(now))
@@ -47,7 +48,7 @@ func (s *Service) Confirm(requested time.Time) {
 	}
 }
 
-// timeOf returns the zero time before the first Store.
+// timeOf returns the stored time, or the zero time before the first Store.
 func timeOf(stored *atomic.Pointer[time.Time]) (at time.Time) {
 	if p := stored.Load(); p != nil {
 		at = *p
@@ -58,11 +59,12 @@ func timeOf(stored *atomic.Pointer[time.Time]) (at time.Time) {
 // Confirmed reports whether the replica has been current at any time since the node started.
 func (s *Service) Confirmed() bool { return s.currentAt.Load() != nil }
 
-// RecoveredAt returns the time of the latest confirmation that ended a Config.ShortInterruption or a
-// longer one.
+// RecoveredAt returns the time of the latest confirmation at which the replica's age exceeded
+// Config.ShortInterruption.
 func (s *Service) RecoveredAt() time.Time { return timeOf(&s.recoveredAt) }
 
-// ResumedAt returns the time of the latest confirmation that ended a Config.LongInterruption.
+// ResumedAt returns the time of the latest confirmation at which the replica's age exceeded
+// Config.LongInterruption.
 func (s *Service) ResumedAt() time.Time { return timeOf(&s.resumedAt) }
 
 // StateAge returns the time since the replica was last known to be current. It returns
@@ -110,7 +112,8 @@ func (s *Service) KeepFresh() {
 	}
 }
 
-// refresh waits for a read index that lets the cluster quiesce. It gives up when leaderCtx ends.
+// refresh confirms the state with a background read index, which does not keep the cluster from
+// quiescing. It gives up when leaderCtx ends.
 func (s *Service) refresh(leaderCtx context.Context) error {
 	ctx, cancel := context.WithTimeout(s.cfg.Tasks.Context(), rpc.RequestTimeout)
 	defer cancel()

@@ -201,13 +201,15 @@ func (s *Service) ServeTerm(context.Context, []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(nil, r.CurrentTerm()), nil
 }
 
-// backgroundMark is set in the term of a request for a read index that no client waits for. Such a
-// request lets the cluster quiesce. A leader of an earlier release sees a different term, and asks
+// backgroundMark is a bit that a follower sets in the term of its request for a read index, if no
+// client waits for that index. A marked request does not keep an idle cluster from quiescing, that
+// is, from sending fewer heartbeats. A leader of an earlier release sees a different term, and asks
 // the voters itself.
 const backgroundMark uint64 = 1 << 63
 
-// acceptRequest returns the follower's term from a request for a read index, and notes the read of
-// a client. It returns false for a malformed request.
+// acceptRequest returns the follower's term from a request for a read index. Unless the request has
+// the backgroundMark, it also records that a client has read. It returns false for a malformed
+// request.
 func (s *Service) acceptRequest(arg []byte) (term uint64, ok bool) {
 	if len(arg) != 8 {
 		return 0, false

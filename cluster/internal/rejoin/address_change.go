@@ -17,8 +17,9 @@ import (
 const (
 	// addressCheckInterval is how often a member checks that it has a leader which knows its address.
 	addressCheckInterval = time.Second
-	// memberSearchInterval is how often a member with such a leader looks for missing members. A
-	// process that waits for a duplicate checks as often whether that member was removed.
+	// memberSearchInterval is how often a member whose leader knows its address looks for missing
+	// members. It is also how often a process that waits for a duplicate checks whether that
+	// duplicate was removed.
 	memberSearchInterval = 5 * time.Second
 )
 
@@ -46,14 +47,18 @@ type addressKeeper struct {
 	lastFailure string // of an announcement
 }
 
-// check looks for the members if this node has lost its place among them, or misses one.
+// check rejoins if this process waits for a duplicate, has another address than the Raft
+// configuration lists, or has had no leader for a while. Otherwise it repeats the search for
+// members that the last search has missed.
 func (k *addressKeeper) check(ctx context.Context) {
 	_, hasLeader, _ := k.cfg.Leader.Current()
 	waits := k.cfg.Duplicates.Waits()
 	misplaced := string(k.cfg.Raft.ConfiguredAddress(raft.ServerID(k.cfg.Raft.ID()))) != k.cfg.Raft.Addr()
 	lost := !hasLeader && time.Since(k.cfg.Leader.LostSince()) > k.cfg.Raft.Scale(leadership.WaitTimeout)
 	due := time.Since(k.searchedAt) >= memberSearchInterval
-	if hasLeader && !waits && k.cfg.Raft.HasServer(k.cfg.Raft.ID()) { // the refusal came from an outdated leader
+	// The node has a leader and is in the configuration, so an earlier refusal came from an outdated
+	// leader.
+	if hasLeader && !waits && k.cfg.Raft.HasServer(k.cfg.Raft.ID()) {
 		k.member.expelled.Store(false)
 	}
 	switch {
@@ -72,9 +77,9 @@ func (k *addressKeeper) search(ctx context.Context) (reports map[string]nodeinfo
 	return reports
 }
 
-// rejoin looks for the members, and follows the one with the newest configuration. If another process
-// answers at the address that this configuration has for this node, this process waits. Otherwise it
-// tells the leader its address.
+// rejoin looks for the members, and selects the leader's report, or else the one with the newest
+// log. If another process answers at the address that this report has for this node, this process
+// waits. Otherwise it tells the leader its address.
 func (k *addressKeeper) rejoin(ctx context.Context) {
 	reports := k.search(ctx)
 	newest := k.cfg.Peers.Info.Local()
@@ -102,8 +107,8 @@ func (k *addressKeeper) rejoin(ctx context.Context) {
 	}
 }
 
-// announceTo sends this node's address to a leader, which may be this node. A process that waits for a
-// duplicate joins as a new member instead, once that one was removed.
+// announceTo sends this node's address to a leader, which may be this node. A process that waits
+// for a duplicate joins as a new member instead, once the duplicate was removed.
 func (k *addressKeeper) announceTo(ctx context.Context, leader nodeinfo.Info) error {
 	known := string(leader.Addresses[raft.ServerID(k.cfg.Raft.ID())])
 	waits := k.cfg.Duplicates.Waits()

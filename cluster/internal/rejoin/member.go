@@ -97,9 +97,9 @@ func (m *Member) markExpelled(reason error) {
 	m.cfg.Leader.SetRemoved(true)
 }
 
-// askForLeadingCopy looks for a duplicate at the retry_join addresses of a sole voter, which has no
-// member to tell it where a copy has taken its place. Only a copy that leads counts, so that two
-// starting processes do not wait for each other.
+// askForLeadingCopy looks for a duplicate at the retry_join addresses if this node is the only
+// voter. No other voter can tell such a node that a copy of its data directory has taken its place.
+// Only a copy that leads counts, so that two starting processes do not wait for each other.
 func (m *Member) askForLeadingCopy(ctx context.Context) {
 	if others, _ := m.cfg.Raft.OtherVoters(); len(others) > 0 {
 		return

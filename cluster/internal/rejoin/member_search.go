@@ -22,7 +22,8 @@ type memberSearch struct {
 	mu      sync.Mutex
 	visited map[string]bool
 	reports map[string]nodeinfo.Info // by ID
-	// named holds the addresses that retry_join has named as members, and foreign those with another authority.
+	// named holds the addresses that the nodes behind retry_join have given for their leader. foreign
+	// holds the addresses at which a node has presented a certificate of an unknown CA.
 	named, foreign []string
 }
 
@@ -35,8 +36,8 @@ func (m *Member) newMemberSearch() *memberSearch {
 // SearchMembers follows all hints to the members once. It implements guard.SuccessorSearch.
 func (m *Member) SearchMembers(ctx context.Context) { m.newMemberSearch().followHints(ctx) }
 
-// findMembers returns the reports of the other members that answer, by ID, and whether one of the
-// configuration is missing. From then on the node reaches them where they are.
+// findMembers returns the reports of the other members that answer, by ID, and whether a member of
+// the Raft configuration is missing. It records new addresses of the members for later connections.
 func (m *Member) findMembers(ctx context.Context) (reports map[string]nodeinfo.Info, incomplete bool) {
 	s := m.newMemberSearch()
 	for _, member := range s.missing() {
@@ -67,7 +68,8 @@ func (s *memberSearch) followHints(ctx context.Context) {
 	s.visit(ctx, hints...)
 	for _, api := range s.cfg.Discovery.Addresses(ctx) {
 		s.calls.Go(func() {
-			// A node without a leader causes an error, and may not have applied its cluster's ID yet.
+			// The error is ignored, because Locate also fails for a node without a leader. Such a node
+			// may not have applied its cluster's ID yet.
 			p, _ := s.cfg.Discovery.Locate(ctx, api)
 			if p.Initialized && (p.ClusterID == "" || p.ClusterID == s.cfg.Identity.ClusterID()) {
 				s.visit(ctx, p.Address, p.Leader)
@@ -76,7 +78,8 @@ func (s *memberSearch) followHints(ctx context.Context) {
 		})
 	}
 	s.calls.Wait()
-	// A leader of this cluster whose authority this node does not know has rotated its CA.
+	// If the leader of this cluster has a CA that this node does not know, the cluster has rotated
+	// its CA.
 	isForeign := func(addr string) bool { return slices.Contains(s.foreign, addr) }
 	if i := slices.IndexFunc(s.named, isForeign); i >= 0 {
 		s.member.AskAcrossRotation(ctx, s.named[i])

@@ -70,8 +70,10 @@ func (m *Member) OnReplaced(by pki.Name) {
 	}
 }
 
-// CheckSucceededByCopy supersedes this directory if a member's newer configuration shows that a copy has
-// run as this node. The caller has asked at that address: while the copy runs, this process waits instead.
+// CheckSucceededByCopy supersedes this directory if a member's newer configuration lists this node
+// at an address that the directory never had, because a copy has then run as this node. The caller
+// has already looked for a duplicate at that address. If the copy still runs, this process waits
+// instead.
 func (m *Member) CheckSucceededByCopy(member nodeinfo.Info) {
 	self := m.cfg.Peers.Info.Local()
 	id := raft.ServerID(m.cfg.Raft.ID())
@@ -83,7 +85,7 @@ func (m *Member) CheckSucceededByCopy(member nodeinfo.Info) {
 		return
 	}
 	if !m.cfg.LogGuard.CaughtUpSinceJoin() {
-		return // the address may be that of a predecessor
+		return // the address may be that of an earlier directory with this node ID
 	}
 	movedSince := self.LogEnd().Behind(member.LogEnd()) && addr != self.Addresses[id]
 	if movedSince && !m.cfg.Identity.HasAdvertised(string(addr)) {
@@ -91,12 +93,13 @@ func (m *Member) CheckSucceededByCopy(member nodeinfo.Info) {
 	}
 }
 
-// AskAcrossRotation asks the member at addr whether this directory was replaced. That member is in this
-// node's cluster, but has a later authority, so the two prove the cluster key or the seal instead.
+// AskAcrossRotation asks the member at addr whether this directory was replaced. That member is in
+// this node's cluster, but has a newer CA. The two cannot use their certificates, and prove the
+// cluster key or the seal instead.
 //
-// The rotation has not waited for a node that was cleaned up as dead. That node returns as a new one,
-// which the same proof admits. A leader whose history lacks a recovery of this directory is ignored, as
-// in OnReplaced.
+// A CA rotation does not wait for a node that was cleaned up as dead. If that has happened to this
+// node, it starts anew, and the same key or seal admits it. As in OnReplaced, the node ignores an
+// abandoned history: a leader whose cluster has had fewer recoveries than this directory.
 func (m *Member) AskAcrossRotation(ctx context.Context, addr string) {
 	if m.askedAcrossRotation.Load() { // each query may call the key service
 		return

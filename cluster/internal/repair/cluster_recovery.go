@@ -21,9 +21,9 @@ import (
 // Each listed node adopts that configuration at its next start.
 //
 // raft.RecoverCluster treats the node's whole log as committed. If several nodes did that, a node
-// with more entries than the next leader would diverge. Therefore it sees the log only up to the
-// last configuration change. Later entries stay in the log, and the next election decides about
-// them as usual. A sole survivor commits all of them.
+// with more entries than the next leader would diverge. Therefore raft.RecoverCluster gets the log
+// only up to the last configuration change. Later entries stay in the log, and the next election
+// decides about them as usual. A sole survivor commits all of them.
 //
 // One risk remains: a configuration change that was in flight counts as committed. If a node
 // without it becomes the leader, the next consistency check finds the difference.
@@ -80,8 +80,9 @@ func (svc *Service) RecoverCluster(
 		return svc.refuseRecovery(err)
 	}
 	svc.cfg.Logger.Warn("recovering the Raft configuration from peers.json", "file", file, "servers", to.Servers)
-	// The node's own replica later starts from the snapshot that this temporary one writes. RecoverCluster
-	// never releases that snapshot, so the replica that it gets could not install another one.
+	// The recovery writes a snapshot from a temporary replica, and the node's own replica later
+	// starts from that snapshot. raft.RecoverCluster never releases the snapshot that it takes, so
+	// the replica that it has used could not install another one.
 	scratch := replica.New(replica.Config{
 		Logger: svc.cfg.Logger, DataDir: svc.cfg.DataDir, Closing: svc.cfg.Tasks.Done(),
 		Spawn: func(func()) bool { return false },

@@ -11,16 +11,18 @@ import (
 	"github.com/tokengrove/grove/cluster/replica"
 )
 
-// Conflict is a way in which a node's data contradicts the cluster's. The node stops. After a restart it
-// would not notice the conflict in time, so a file keeps it from starting until an operator has decided.
+// Conflict is a way in which a node's data contradicts the cluster's. A node that finds a conflict
+// stops. After a restart it would not notice the conflict in time, so it writes a file that keeps
+// it from starting until an operator has decided.
 type Conflict struct {
 	file   string // in the data directory; holds the cause
 	remedy string // ends the messages
 }
 
 var (
-	// LogConflict means that a leader whose log contradicts a committed entry was elected by nodes that
-	// had lost that entry. Raft would overwrite it, and with it the last record of an acknowledged write.
+	// LogConflict means that the leader's log contradicts a committed entry of this node. The nodes
+	// that elected the leader had lost that entry. Raft would overwrite it, and with it the last
+	// record of an acknowledged write.
 	LogConflict = Conflict{"log-conflict", "Other nodes have lost acknowledged writes, " +
 		"as happens when an older copy of a data directory is put back, and revoked tokens may work again. " +
 		"To continue with this node's state, recover from it alone (docs/cluster.md, \"An older copy of a data " +
@@ -34,7 +36,7 @@ var (
 	conflicts = []Conflict{LogConflict, StateConflict}
 )
 
-// Stop stops the node with the data directory dir, and keeps its data.
+// Stop records the conflict in the data directory dir, and stops the node. It deletes no data.
 func (c Conflict) Stop(r *replica.Replica, dir string, cause error) {
 	if r.Err() != nil {
 		return

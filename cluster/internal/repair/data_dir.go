@@ -53,8 +53,8 @@ func PrepareFiles(lock *datadir.Lock, log hclog.Logger) error {
 	if err != nil {
 		return err
 	}
-	// The directory itself is often exposed if it is a mounted volume. That is safe unless others can
-	// replace files in it.
+	// Other users can often access the directory itself if it is a mounted volume. That is safe
+	// unless they can replace files in it.
 	if len(exposed) > 0 && exposed[0] == "." {
 		log.Warn("the data directory belongs to another user and is accessible to others: "+
 			"use a subdirectory as the path", "path", lock.ConfiguredPath())

@@ -10,9 +10,11 @@ import (
 	"github.com/tokengrove/grove/cluster/snapshotstore"
 )
 
-// While unseal keys encrypt a node's credentials, a disk key in those credentials encrypts its log and
-// its snapshots. The files change their form only before Raft starts, so a running node has one form.
-// The steps of a change are atomic, and the next start continues after a crash, in either direction:
+// While unseal keys encrypt a node's credentials, a disk key in those credentials encrypts its log
+// and its snapshots. The files are encrypted or decrypted only before Raft starts, so a running
+// node never has a mix of both forms. Two marks record that the encryption is complete: one in the
+// credentials, and Identity.Encrypted. The steps of a change are atomic, and the next start
+// continues after a crash, in either direction:
 //
 //	to encrypt                                 to decrypt
 //	1. store a new key in the credentials      1. clear both marks of completion
@@ -20,14 +22,15 @@ import (
 //	3. rewrite the files                       3. clear Identity.DiskKeyID
 //	4. set both marks of completion            4. remove the key from the credentials
 //
-// Only the mark in the sealed credentials decides. A forger can clear Identity.Encrypted, and a second
-// rewrite would encrypt the forged files.
+// Only the mark in the sealed credentials decides whether the encryption is complete. An attacker
+// with access to the disk can clear Identity.Encrypted and add forged files in clear. If that
+// caused a second rewrite, the node would encrypt the forged files.
 
 // diskRewriter copies the log and the snapshots from one disk key to another. Either key may be zero.
 type diskRewriter func(from, to seal.DiskKey) error
 
-// requiredDiskKey returns the disk key if it encrypts all files, so that others are forged. Otherwise it
-// returns zero.
+// requiredDiskKey returns the disk key if the encryption is complete, and otherwise zero. After a
+// complete encryption, a file that this key does not encrypt is forged.
 func (svc *Service) requiredDiskKey() seal.DiskKey {
 	if !svc.cfg.TLS.DiskEncrypted() {
 		return seal.DiskKey{}
@@ -59,7 +62,8 @@ func (svc *Service) OpenEmptyLog() (*raftlog.Store, error) {
 	return raftlog.OpenEmpty(svc.cfg.DataDir, svc.cfg.SegmentBytes, svc.cfg.TLS.DiskKey(), svc.cfg.Logger.Named("wal"))
 }
 
-// openInspectedLog opens the log of a member, after it has given all files the form that the seal asks for.
+// openInspectedLog opens the log of a member. It first encrypts or decrypts all files if the seal
+// has changed.
 func (svc *Service) openInspectedLog(
 	votes *raftlog.Stable, found *raftlog.Recovery, snapshots *snapshotstore.Inspection,
 ) (*raftlog.Store, error) {

@@ -20,7 +20,8 @@ import (
 
 func peersFile(dir string) string { return filepath.Join(dir, "raft", "peers.json") }
 
-// errPeersUnconfirmed refuses a list of members that anybody with access to the disk may have written.
+// errPeersUnconfirmed refuses an unconfirmed peers.json on a sealed node, because anybody with
+// access to the disk may have written the file.
 var errPeersUnconfirmed = errors.New("the holders of the unseal keys have not confirmed raft/peers.json: " +
 	"start the node again, and unseal it with -confirm-peers")
 
@@ -69,7 +70,8 @@ func WritePeers(dir string, peers []Peer) (checksum string, err error) {
 	})
 }
 
-// readPeersFile returns the content of peers.json. On a sealed node it must be the confirmed one.
+// readPeersFile returns the content of peers.json. On a node whose seal is the unseal keys, the
+// file's checksum must match Config.ConfirmedPeers.
 func (svc *Service) readPeersFile() ([]byte, error) {
 	b, err := os.ReadFile(peersFile(svc.cfg.DataDir))
 	if err != nil {

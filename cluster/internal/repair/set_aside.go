@@ -22,9 +22,9 @@ import (
 // catchUpCheckInterval is how often a node that has set files aside checks whether it has caught up.
 const catchUpCheckInterval = time.Second
 
-// DeleteSetAside deletes the files that the node has set aside, once the cluster has replaced them: the
-// node has all entries that it had acknowledged, and all that the leader has committed. caughtUp
-// reports that.
+// DeleteSetAside deletes the files that the node has set aside, once the cluster has replaced their
+// data. It waits until caughtUp reports that the node has all entries that it had acknowledged, and
+// all that the leader has committed.
 func (svc *Service) DeleteSetAside(ctx context.Context, caughtUp func() bool) {
 	dir := svc.cfg.DataDir
 	batches, err := datadir.Batches(dir)
@@ -42,8 +42,8 @@ func (svc *Service) DeleteSetAside(ctx context.Context, caughtUp func() bool) {
 	}
 }
 
-// deleteReplaced deletes the batches of this cluster. It keeps those of a former one, and those of a
-// superseded directory that may hold writes which the cluster lacks.
+// deleteReplaced deletes the batches of this cluster. It keeps the batches of a former cluster, and
+// those of a superseded directory that may hold writes which the cluster lacks.
 func (svc *Service) deleteReplaced(batches []string) (err error) {
 	dir := svc.cfg.DataDir
 	cluster, incarnation := svc.cfg.Identity.ClusterID(), svc.cfg.Identity.Incarnation()
@@ -69,8 +69,9 @@ func (svc *Service) deleteReplaced(batches []string) (err error) {
 	return err
 }
 
-// checkLogContains returns an error unless this node has applied all writes of the data in a folder. The
-// last command proves that. Its index and term are not enough, because two histories can use the same term.
+// checkLogContains returns an error unless this node has applied all writes of the data in a
+// folder. As proof, the node's log must have the folder's last command. The check compares the
+// bytes of that entry as well as its index and term, because two histories can use the same term.
 func (svc *Service) checkLogContains(folder string) error {
 	key := svc.cfg.TLS.DiskKey()
 	theirs, last, err := raftlog.LastCommand(folder, key)

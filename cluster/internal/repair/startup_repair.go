@@ -31,11 +31,12 @@ import (
 // that the node has acknowledged, so the node neither votes nor leads until it has them again (see
 // package guard). A leader elected without its vote has all committed entries.
 //
-// A repair also sets aside the intact files that depend on a damaged one: the rest of its snapshot, and the
-// log after it. If that happens on a majority, no leader can supply them. Each start therefore judges the
-// files in their places together with those that are set aside, so returning the damaged file is enough.
+// A repair also sets aside the intact files that depend on a damaged one: the rest of its snapshot,
+// and the log after it. If that happens on a majority, no leader can supply their data. Each start
+// therefore considers the files that are set aside together with those in their usual places. So an
+// operator only has to put back a good copy of the damaged file.
 
-// Votes is told what a repair means for the node's vote.
+// Votes withholds the node's vote while its log lacks entries. guard.Log implements it.
 type Votes interface {
 	// SetMissingEntries withholds the vote until the log reaches a position.
 	SetMissingEntries(until raftlog.Position)
@@ -57,7 +58,7 @@ type Config struct {
 
 	DataDir      string
 	SegmentBytes int
-	// ConfirmedPeers is the PeersChecksum that came with the unseal keys.
+	// ConfirmedPeers is the PeersChecksum that the operators gave with their unseal keys.
 	ConfirmedPeers string
 	// HasRetryJoin is true if the node can look for its cluster without an operator.
 	HasRetryJoin bool
@@ -74,7 +75,7 @@ func New(cfg Config) *Service { return &Service{cfg: cfg} }
 // bootstrapping node may be empty.
 func (svc *Service) OpenLog() (*raftlog.Store, error) {
 	dir := svc.cfg.DataDir
-	_, recovering, err := svc.requestedMembers() // an invalid file must change nothing
+	_, recovering, err := svc.requestedMembers() // an invalid peers.json must change nothing
 	if err != nil {
 		return nil, err
 	}

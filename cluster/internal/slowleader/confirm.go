@@ -10,10 +10,12 @@ import (
 const maxOpenSurveys = 3
 
 // confirm repeats a survey until the leader is fast enough, or until a survey that began after the
-// given period still finds it slow. Shorter trouble cannot reach into that last survey.
+// given period still finds it slow. Trouble that is shorter than the period cannot affect that last
+// survey. least is the cost of a write below which no leader is slow.
 //
-// Lost packets need two allowances. They delay reports, so a survey waits only half a period for the
-// previous one. And they strike at random, so one survey after the first may narrowly miss the limits.
+// confirm makes two allowances for lost packets. They delay reports, so a survey waits only half a
+// period for the previous one. They also strike at random, so one survey after the first may find
+// the leader not quite slow without ending the series.
 func confirm(
 	ctx context.Context, period, least time.Duration, survey func(context.Context) verdict,
 ) (v verdict, slow bool) {
@@ -29,7 +31,7 @@ func confirm(
 	var overdue <-chan time.Time // nil after the newest survey has had half a period
 	start := time.Now()
 	first := true   // no verdict has arrived yet
-	missed := false // a survey has narrowly missed the limits
+	missed := false // a survey has found the leader not quite slow
 	for {
 		mayOverlap := overdue == nil && len(open) < maxOpenSurveys
 		if len(open) == 0 || mayOverlap {

@@ -28,8 +28,9 @@ func (m *Monitor) silentVoters() (silent []raft.Server, shortest time.Duration) 
 	return silent, shortest
 }
 
-// bypassCutLink hands over if another voter reaches more voters than this leader. Then it pauses.
-// The pause grows with the silence, because most silent voters are simply down.
+// bypassCutLink hands over if another voter reaches more voters than this leader. It then pauses,
+// which delays the next search. The longer the voters have been silent, the longer is the pause,
+// because most silent voters are simply down.
 func (m *Monitor) bypassCutLink(ctx context.Context) {
 	silent, silence := m.silentVoters()
 	if len(silent) == 0 {
@@ -52,8 +53,8 @@ type linkSurvey struct {
 	reports   map[raft.ServerID]report
 }
 
-// surveyLinks asks the voters that answer for their reports. It pings the silent ones, because a stalled disk
-// fails heartbeats too.
+// surveyLinks asks the voters that answer heartbeats for their reports. It pings the silent voters
+// to test the link, because a stalled disk also makes heartbeats fail.
 func (m *Monitor) surveyLinks(ctx context.Context, silent []raft.Server) linkSurvey {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Raft.Scale(2*window))
 	defer cancel()
@@ -85,9 +86,10 @@ func (m *Monitor) surveyLinks(ctx context.Context, silent []raft.Server) linkSur
 	return s
 }
 
-// betterConnected returns a voter that reaches all that the leader reaches and at least one more, or "". Its
-// disk and its links must not be much slower than the leader's disk and its link to the leader. A voter that
-// loses packets on all its links thus causes no hand-over.
+// betterConnected returns a voter that reaches all voters that the leader reaches and at least one
+// more, or "". The voter's disk must not be much slower than the leader's. A link counts only if it
+// is not much slower than the voter's link to the leader. A voter that loses packets on all its
+// links thus causes no hand-over.
 func (s linkSurvey) betterConnected(scale func(time.Duration) time.Duration) raft.ServerID {
 	for _, id := range s.reached {
 		r := s.reports[id]

@@ -1,10 +1,11 @@
 // Package slowleader makes a leader hand over if its disk, processor or network is much slower than
 // those of its followers, or if a follower reaches a voter that the leader cannot reach.
 //
-// The leader watches symptoms that cost no message: its own writes, its timers, and the answers to
-// its heartbeats. A symptom starts a survey, in which each voter measures a sync and its round trips
-// to the others. The leader hands over if the surveys of more than a second find a much faster
-// majority without it. A steady round trip is distance, and no symptom. A wrong verdict costs an election but
+// The leader watches for symptoms that it can see without extra messages: delays of its own writes,
+// of its timers, and of the answers to its heartbeats. A symptom starts a survey, in which each
+// voter measures a disk sync and its round trips to the others. The leader hands over if the
+// surveys keep finding a much faster majority without it for more than a second. A round trip that
+// is steadily long is due to distance, and is not a symptom. A wrong verdict costs an election but
 // never safety.
 package slowleader
 
@@ -61,7 +62,7 @@ type Config struct {
 type Monitor struct {
 	cfg      Config
 	rest     atomic.Pointer[rest]
-	takeover sync.Mutex // orders the two copies of a call to ServeTakeOver
+	takeover sync.Mutex // orders the two calls of ServeTakeOver that one CallTwice causes
 }
 
 // New returns a Monitor.
@@ -105,7 +106,8 @@ func (m *Monitor) handOverIfSlow(ctx context.Context) {
 	start := time.Now()
 	v, slow := confirm(ctx, m.cfg.Raft.Scale(persistence), m.cfg.Raft.Scale(minCost), m.survey)
 	if !slow {
-		if time.Since(start) < m.cfg.Raft.Scale(surveyTimeout) { // the wait for a lost report is pause enough
+		// Surveys that have waited for a lost report until their timeout need no further pause.
+		if time.Since(start) < m.cfg.Raft.Scale(surveyTimeout) {
 			task.Sleep(ctx, pauseFactor*min(v.their, maxPause/pauseFactor))
 		}
 		return
@@ -128,8 +130,8 @@ func (m *Monitor) handOver(ctx context.Context, to raft.ServerID, reason string,
 	m.rest.Store(&next)
 }
 
-// symptoms yields the longest delay of the disk or of a timer at each check, while this leader has requests
-// or its followers cannot send it any.
+// symptoms yields the longest delay of the disk or of a timer at each check. It skips the checks of
+// an idle leader, unless the leader is idle because its followers cannot reach it.
 func (m *Monitor) symptoms(ctx context.Context) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
 		active := time.Now() // when the last request was noticed
@@ -137,7 +139,8 @@ func (m *Monitor) symptoms(ctx context.Context) iter.Seq[time.Duration] {
 		requested := false // a request was noticed within activeFor
 		for {
 			start := time.Now()
-			// A fixed interval could keep step with a processor quota, and never meet its pauses.
+			// The pause is random. A fixed one could keep step with the period of a CPU quota, and never
+			// coincide with the times in which the process is throttled.
 			pause := checkInterval/2 + rand.N(checkInterval)
 			if time.Since(active) > activeFor {
 				requested = false
@@ -150,7 +153,8 @@ func (m *Monitor) symptoms(ctx context.Context) iter.Seq[time.Duration] {
 			slept := time.Since(start)
 			disk := m.cfg.Raft.Store().Latency(time.Now())
 			last := m.cfg.Raft.LastIndex()
-			symptom := max(disk.Pending, 2*(slept-pause)) // on average, a timer meets half of a pause
+			// On average, a timer is late by half of a stall of the process, so its delay is doubled.
+			symptom := max(disk.Pending, 2*(slept-pause))
 			if disk.Age < slept {
 				symptom = max(symptom, disk.Last)
 			}
@@ -181,8 +185,8 @@ func (m *Monitor) isUnreachable() bool {
 	return reaching < need
 }
 
-// worthASurvey reports whether a local symptom or the delay of the heartbeats is long enough, or this
-// leader is unreachable.
+// worthASurvey reports whether the leader should survey the voters: a local symptom or the delay of
+// the heartbeats reaches minCost, or this leader is unreachable.
 func (m *Monitor) worthASurvey(symptom time.Duration) bool {
 	others, need := m.cfg.Raft.OtherVoters()
 	if len(others) <= need { // every majority includes this node

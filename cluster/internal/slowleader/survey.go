@@ -18,8 +18,9 @@ const (
 	pingPause = 2 * time.Millisecond
 	// surveyTimeout is how long the leader waits for reports.
 	surveyTimeout = 3 * time.Second
-	// unreachableTrip stands for the round trip to a leader that runs, but that the voter cannot dial. No write
-	// gets through, so the leader must hand over even to a voter that is distant, busy or resting.
+	// unreachableTrip is the round trip that a voter reports for a leader that runs, but that it
+	// cannot dial. No write gets through, so the value is high enough to make the leader hand over
+	// even to a voter that is distant, busy or resting.
 	unreachableTrip = slowFactor * surveyTimeout
 )
 
@@ -33,7 +34,7 @@ type report struct {
 }
 
 // survey lets all voters measure at the same time. It returns as soon as the reports show that this
-// leader is slow, so a second sick node delays nothing.
+// leader is slow, so it does not wait for a follower that is slow too.
 func (m *Monitor) survey(ctx context.Context) verdict {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -67,7 +68,8 @@ func (m *Monitor) survey(ctx context.Context) verdict {
 	return s.judge()
 }
 
-// distance returns the steady round trip to s. One that exceeds the window is a fault of the network.
+// distance returns the steady round trip to s. It returns 0 for a round trip that exceeds window,
+// which counts as a fault of the network and not as distance.
 func (m *Monitor) distance(s raft.Server) time.Duration {
 	if d := m.cfg.RPC.Distance(s); d <= m.cfg.Raft.Scale(window) {
 		return d
@@ -75,7 +77,8 @@ func (m *Monitor) distance(s raft.Server) time.Duration {
 	return 0
 }
 
-// fetchReport returns an empty report, which counts for nothing, if the call fails. Earlier releases refuse it.
+// fetchReport asks a voter for its report. If the call fails, it returns an empty report, which
+// counts for nothing. Earlier releases refuse the call.
 func (m *Monitor) fetchReport(ctx context.Context, s raft.Server) (r report) {
 	out, err := m.cfg.RPC.CallTwice(ctx, s, rpc.CallSurvey, nil)
 	if err != nil || json.Unmarshal(out, &r) != nil {
@@ -141,9 +144,9 @@ func (m *Monitor) measureDisk(ctx context.Context) (time.Duration, error) {
 	return max(took, l.Pending), err
 }
 
-// measureRoundTrip pings for the given time, and returns the mean round trip. Each ping counts with
-// its share of that time: a lost packet or a pause delays one ping, but all requests that arrive
-// meanwhile.
+// measureRoundTrip pings for the given period, and returns the mean round trip. Each ping is
+// weighted by its share of the period, because a lost packet or a stall delays only one ping, but
+// would delay all requests that arrive meanwhile.
 func measureRoundTrip(
 	ctx context.Context, period time.Duration, ping func(context.Context) error,
 ) (time.Duration, error) {

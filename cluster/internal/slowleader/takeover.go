@@ -14,9 +14,10 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// Each message of a slow leader can take seconds. So it makes only one call, on open connections, and the
-// successor finds the moment for its election by itself. The successor needs only the log of a majority,
-// because the senders of later entries repeat them.
+// Each message of a slow leader can take seconds. So the leader makes only one call, on connections
+// that are already open, and the successor decides by itself when to start its election. The
+// successor's log only has to be as new as those of a majority. Later entries of the leader may be
+// lost, because their senders repeat them.
 
 const (
 	// catchUpTimeout is how long a successor waits for entries: about three retransmissions by TCP.
@@ -48,7 +49,8 @@ func (m *Monitor) ServeTakeOver(ctx context.Context, arg []byte) ([]byte, error)
 			return nil, nil
 		}
 		canWin := m.cfg.Eligible() && m.logCanWin(ctx, r)
-		// Raft ignores the request while it asks for pre-votes.
+		// Raft ignores a request to campaign while it asks for pre-votes, so the node must be a
+		// follower.
 		if canWin && r.State() == raft.Follower && r.CurrentTerm() == term {
 			m.cfg.Campaign(ctx, term)
 			return nil, ctx.Err()
