@@ -68,7 +68,8 @@ func (w *wiring) startLeaderLoops(ctx context.Context, r *raft.Raft) {
 	}
 }
 
-// stopWhenDataDirIsLost stops the node when its path no longer leads to its directory.
+// stopWhenDataDirIsLost stops the node when the path of the data directory no longer leads to the
+// directory that the node has locked.
 func (w *wiring) stopWhenDataDirIsLost() {
 	select {
 	case <-w.cfg.Lock.Lost():

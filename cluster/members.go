@@ -50,8 +50,9 @@ func (a *memberAdmin) IsVoter() bool {
 }
 
 // RemovePeer removes a node from the cluster. It works on any member. The removed node keeps its
-// data and refuses requests. A node that was cleaned up can no longer return. An unknown ID is Invalid,
-// and so is a removal after which no majority of the voters would answer.
+// data and refuses requests. Removing a node that the autopilot has cleaned up as dead ends its
+// right to return. The error has the code Invalid for an unknown ID, and for a removal after which
+// no majority of the voters would answer.
 func (a *memberAdmin) RemovePeer(ctx context.Context, id string) error {
 	return a.changePeer(ctx, rpc.CallRemove, id)
 }
@@ -66,7 +67,7 @@ func (a *memberAdmin) DemotePeer(ctx context.Context, id string) error {
 	return a.changePeer(ctx, rpc.CallDemote, id)
 }
 
-// changePeer makes a call about a member to the leader.
+// changePeer asks the leader to remove, promote or demote the member id, depending on kind.
 func (a *memberAdmin) changePeer(ctx context.Context, kind byte, id string) error {
 	if a.raft.Get() == nil {
 		return localraft.NoClusterError()
@@ -77,7 +78,8 @@ func (a *memberAdmin) changePeer(ctx context.Context, kind byte, id string) erro
 	return a.requestChange(ctx, kind, id)
 }
 
-// knowsPeer reports whether a call can concern a node. A node that was cleaned up can still be removed.
+// knowsPeer reports whether id is a valid target for a call of the given kind: a member, or for a
+// removal also a node that the autopilot has cleaned up as dead.
 func (a *memberAdmin) knowsPeer(kind byte, id string) bool {
 	if a.raft.HasServer(id) {
 		return true
@@ -88,9 +90,9 @@ func (a *memberAdmin) knowsPeer(kind byte, id string) bool {
 // changeAttempts is how often a change of the members is sent while its outcome stays unknown.
 const changeAttempts = 5
 
-// requestChange sends a change of the members to the leader. Every change names the state that it wants, so
-// it is repeated if the leader or its response is lost. A failure after such a loss proves nothing about
-// the earlier attempt, and the outcome stays unknown.
+// requestChange sends a change of the members to the leader. Every change is idempotent, so it is
+// sent again if the leader or its response is lost. A failure after such a loss proves nothing
+// about the earlier attempt, and the outcome stays unknown.
 func (a *memberAdmin) requestChange(ctx context.Context, kind byte, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, rpc.TimeoutOf(kind))
 	defer cancel()
@@ -110,8 +112,9 @@ func (a *memberAdmin) requestChange(ctx context.Context, kind byte, id string) e
 	return unknown
 }
 
-// serveRemove also answers a node that asks for its own removal and is no member any more, because it may
-// have lost the first response.
+// serveRemove is the handler for rpc.CallRemove. It accepts only members as callers, with one
+// exception: a former member may repeat the request for its own removal, because it may have lost
+// the first response.
 func (a *memberAdmin) serveRemove(ctx context.Context, id []byte) ([]byte, error) {
 	if rpc.CallerOf(ctx) == string(id) && !a.raft.HasServer(string(id)) {
 		return a.members.ServeLeave(ctx, id)

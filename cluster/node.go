@@ -97,9 +97,11 @@ var ErrSuperseded = guard.ErrSuperseded
 // unless the error is ErrSuperseded.
 func (n *Node) Failed() <-chan error { return n.replica.Failed() }
 
-// CheckHealth returns an *fsm.Error with code Unavailable if this node knows that a new request would
-// wait in vain. It returns nil during an ordinary election, and if the disks of a quorum stall or fail: reads
-// need no disk, and Propose judges the writes. Audit devices and the archive refuse requests by themselves.
+// CheckHealth returns an *fsm.Error with code Unavailable if this node knows that a new request
+// would wait in vain. It returns nil during an ordinary election. It also returns nil if so many
+// disks stall or fail that the others are no quorum, because reads need no disk, and Propose makes
+// its own check for writes. It does not check audit devices and the archive, which refuse requests
+// by themselves.
 func (n *Node) CheckHealth(ctx context.Context) error { return n.guards.CheckServing(ctx) }
 
 // checkAcceptsClients returns the error that a client's request would get from this node now.

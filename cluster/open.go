@@ -36,7 +36,8 @@ func openLocked(cfg Config) (*Node, error) {
 	return w.node, nil
 }
 
-// loadDataDir reads the node's identity and credentials. A superseded directory starts anew.
+// loadDataDir reads the node's identity and credentials. If the directory is marked as superseded,
+// its data is set aside and it gets a new incarnation.
 func (w *wiring) loadDataDir() error {
 	cfg := w.cfg
 	if err := repair.PrepareFiles(cfg.Lock, cfg.Logger); err != nil {
@@ -59,7 +60,8 @@ func (w *wiring) loadDataDir() error {
 	if err := w.loadCredentials(id); err != nil {
 		return err
 	}
-	// After a crash before this step, the members tell the node again.
+	// If the node crashes before it has its new incarnation, the members tell it again that it is
+	// superseded.
 	if superseded && w.peers.TLS.Current() != nil {
 		return w.identity.RenewIncarnation(w.peers.TLS)
 	}
@@ -85,8 +87,9 @@ func (w *wiring) loadCredentials(id nodeid.Identity) (err error) {
 	return id.CheckDiskKey(w.cfg.DataDir, w.peers.TLS.DiskKey())
 }
 
-// isReplaced reports whether the state has a later data directory for a peer. Unknown incarnations are
-// accepted: the state may predate the peer's admission, and the peer may be the leader that delivers it.
+// isReplaced reports whether the state records that a later incarnation has replaced the peer's.
+// Unknown incarnations are accepted: the state may predate the peer's admission, and the peer may
+// be the leader that replicates that admission.
 func (w *wiring) isReplaced(peer pki.Name) (replaced bool) {
 	w.replica.View(func(m *fsm.Machine) {
 		replaced = m.Membership().IncarnationReplaced(peer.Node, peer.Incarnation)

@@ -42,7 +42,9 @@ func (p *pluginRelay) drainPlugins(ctx context.Context) (cut []string, reopen fu
 	return nil, func() {}, nil
 }
 
-// servePluginCalls refuses a removed node on followers too, because its certificate stays valid for weeks.
+// servePluginCalls returns an RPC handler that passes the calls of members to handler. Unlike
+// localraft.Handle.RequireMember, it refuses other callers on followers too. The check is needed
+// because a removed node's certificate stays valid as long as its CA.
 func (p *pluginRelay) servePluginCalls(handler *atomic.Pointer[rpc.Handler]) rpc.Handler {
 	return func(ctx context.Context, message []byte) ([]byte, error) {
 		serve := handler.Load()
@@ -53,8 +55,8 @@ func (p *pluginRelay) servePluginCalls(handler *atomic.Pointer[rpc.Handler]) rpc
 	}
 }
 
-// CallPluginHost sends a message to the host of another member's plugins, at most once. An error with the code
-// fsm.Unavailable guarantees that the host has not got it.
+// CallPluginHost sends a message to the host of another member's plugins, at most once. An error
+// with the code fsm.Unavailable guarantees that the host has not received the message.
 func (p *pluginRelay) CallPluginHost(ctx context.Context, node string, message []byte) ([]byte, error) {
 	return p.callPlugins(ctx, node, rpc.CallPlugin, message)
 }

@@ -101,8 +101,9 @@ func (n *Node) WaitForChange(ctx context.Context, index uint64) {
 	_ = n.replica.WaitForIndex(ctx, index+1) // the only error is that of ctx
 }
 
-// failureToStore returns the error of the disk that keeps an entry out of the local log, or nil. A stall
-// that a quorum shares is no such error.
+// failureToStore returns the error of the disk that keeps an entry out of the local log, or nil. It
+// also returns nil while so many disks stall or fail that the others are no quorum, unless this
+// node is stranded.
 func (n *Node) failureToStore(index uint64) error {
 	if n.raft.Get() == nil || n.raft.LastIndex() >= index {
 		return nil
@@ -113,8 +114,9 @@ func (n *Node) failureToStore(index uint64) error {
 	return n.raft.Store().Failure()
 }
 
-// checkReplication returns an error if this node does not get the leader's entries soon. Only a read
-// barrier gives up for that: other waits follow a write, whose client cannot start again elsewhere.
+// checkReplication returns an error if this node is stranded or its disk is slow, so that it will
+// not get the leader's entries soon. Only Barrier gives up for that reason: the other waits follow
+// a write, which its client cannot simply repeat at another node.
 func (n *Node) checkReplication() error {
 	if v := n.health.Verdict(); v.Stranded || v.Fault.Cause == fsm.CauseDiskSlow {
 		return guard.RefusalFor(v.Fault)

@@ -21,8 +21,9 @@ func (l *Tracker) quorumReachable(ctx context.Context) bool {
 	return err == nil && ok > 0
 }
 
-// ProbeQuorum queries all voters concurrently, and returns 1 if a majority answers. If a voter has
-// a leader and a configuration without this node, this node was removed while it was down.
+// ProbeQuorum queries all voters concurrently, and returns 1 if a majority answers. It also marks
+// this node as removed if a voter has a leader and a configuration without this node, as after a
+// removal while this node was down.
 func (l *Tracker) ProbeQuorum(time.Time) (uint64, error) {
 	ctx, cancel := context.WithCancel(l.cfg.Tasks.Context()) // Fetch has a timeout
 	defer cancel()
@@ -88,7 +89,7 @@ func (l *Tracker) noLeaderReason() string {
 	if l.IsRemoved() {
 		return "this node is not a member of its cluster (removed, or still joining)"
 	}
-	if l.cfg.Raft.Get() != nil { // Store is valid only then
+	if l.cfg.Raft.Get() != nil { // Store is valid only once Raft runs
 		if err := l.cfg.Raft.Store().Failure(); err != nil {
 			return "this node could not write its log: " + err.Error()
 		}

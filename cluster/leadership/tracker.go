@@ -1,7 +1,8 @@
 // Package leadership tracks the current leader and lets requests wait for one. A request without a
-// leader waits 1.2 s and then probes the voters. If no majority answers, it is refused. Otherwise
-// an election is in progress, and it waits up to 10 s, or until the node is found to be stranded. The time in
-// which the disks of the voters stall does not count.
+// leader waits 1.2 s and then probes the voters. If no majority answers, the request is refused.
+// Otherwise an election is in progress, and the request waits up to 10 s, or until the node is
+// found to be stranded (its waiting requests cannot succeed). The limit of 10 s does not apply
+// while stalled disks of the voters explain the delay.
 package leadership
 
 import (
@@ -34,14 +35,15 @@ type Config struct {
 	RPC     *rpc.Transport
 	// CheckStranded returns an error while no request can succeed, whether or not a leader exists.
 	CheckStranded func() error
-	// DisksStalledWithin reports whether stalled disks have kept the voters from voting within a recent time.
+	// DisksStalledWithin reports whether, within the given time before now, so many disks have
+	// stalled or failed that the other voters were no quorum.
 	DisksStalledWithin func(time.Duration) bool
 }
 
 // Tracker holds this node's view of the current leader, and lets requests wait for one.
 type Tracker struct {
 	cfg    Config
-	probes *task.Coalescer // of ProbeQuorum
+	probes *task.Coalescer // shares one run of ProbeQuorum among concurrent callers
 
 	mu     sync.Mutex
 	leader raft.Server // ID and address, as Raft last reported them
@@ -52,7 +54,7 @@ type Tracker struct {
 	since           time.Time // when the leader last changed
 	removed         bool      // other members report that this node was removed
 	probe           quorumProbe
-	leaderCtx       context.Context // ends at the next change
+	leaderCtx       context.Context // ends at the next change of the leader
 	cancelLeaderCtx context.CancelFunc
 }
 

@@ -101,7 +101,8 @@ func (l *Tracker) WaitStart(start time.Time) time.Time {
 	return start
 }
 
-// strandedError returns an error if the node is stranded, and a request has waited for WaitTimeout.
+// strandedError returns the error of Config.CheckStranded, but only once the request that began at
+// start has waited for WaitTimeout.
 func (l *Tracker) strandedError(start time.Time) error {
 	if err := l.cfg.CheckStranded(); err != nil && l.waitTimedOut(start) {
 		return err

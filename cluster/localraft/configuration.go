@@ -44,8 +44,8 @@ func CountVoters(r *raft.Raft) (voters int) {
 	return voters
 }
 
-// OtherVoters returns the other voters, and how many of them make a majority together with this
-// node.
+// OtherVoters returns the other voters, and how many of them are needed for a majority together
+// with this node.
 func (h *Handle) OtherVoters() (others []raft.Server, need int) {
 	total, self := 0, 0
 	for _, s := range h.Servers() {
@@ -73,8 +73,8 @@ func (h *Handle) ConfiguredAddress(id raft.ServerID) raft.ServerAddress {
 }
 
 // RequireMember makes a leader refuse callers that are not in its configuration, because a removed
-// node's certificate stays valid for weeks. A follower's configuration may be stale, so a follower
-// calls the handler, which returns rpc.ErrNotLeader.
+// node's certificate stays valid as long as its CA. A follower's configuration may be stale, so a
+// follower calls the handler, which returns rpc.ErrNotLeader.
 func (h *Handle) RequireMember(next rpc.Handler) rpc.Handler {
 	return func(ctx context.Context, arg []byte) ([]byte, error) {
 		if _, err := h.Leading(); err == nil {

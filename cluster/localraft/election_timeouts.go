@@ -39,7 +39,7 @@ type timeouts struct {
 	mu        sync.Mutex
 	suspended bool
 	grown     time.Duration // the election timeout after a slow vote, or 0
-	expiry    *time.Timer   // ends grown
+	expiry    *time.Timer   // resets grown to 0
 }
 
 // SuspendElections raises Raft's timeouts by a minute, or restores them.
@@ -50,8 +50,9 @@ func (h *Handle) SuspendElections(suspend bool) {
 	h.reloadTimeouts(0)
 }
 
-// GrowTimeouts raises the election timeout to d, or to maxElectionTimeout if that is less, unless a
-// leader is known. The usual timeouts apply again after three such periods without a slow vote.
+// GrowTimeouts raises the election timeout to d, at most to maxElectionTimeout. It does nothing
+// while a leader is known. The usual timeouts apply again when three of the raised timeouts have
+// passed without a further slow vote.
 func (h *Handle) GrowTimeouts(d time.Duration) {
 	t := &h.timeouts
 	t.mu.Lock()
@@ -87,7 +88,8 @@ func (h *Handle) TriggerHeartbeats() {
 }
 
 // restartTimers applies the timeouts to Raft's running timers. The library does that only when its
-// heartbeat timeout decreases. The caller holds h.timeouts.mu.
+// heartbeat timeout decreases, so the timeouts are first raised by a nanosecond. The caller holds
+// h.timeouts.mu.
 func (h *Handle) restartTimers() {
 	h.reloadTimeouts(time.Nanosecond)
 	h.reloadTimeouts(0)

@@ -29,7 +29,7 @@ type Config struct {
 // Handle refers to the node's Raft instance, which starts only when the node is in a cluster.
 type Handle struct {
 	cfg   Config
-	store *raftlog.Store // written before raft
+	store *raftlog.Store // set before the field raft, whose atomic store publishes it
 	raft  atomic.Pointer[raft.Raft]
 
 	quiesceAllowed atomic.Bool
@@ -68,7 +68,8 @@ func (h *Handle) ID() string { return h.cfg.Self.ID }
 // Addr returns the advertised cluster address of this node.
 func (h *Handle) Addr() string { return h.cfg.Self.ClusterAddr }
 
-// AllowQuiescing sets whether this node, as leader, may send fewer heartbeats without requests.
+// AllowQuiescing sets whether this node, as leader, may send fewer heartbeats while there are no
+// requests.
 func (h *Handle) AllowQuiescing(allowed bool) { h.quiesceAllowed.Store(allowed) }
 
 // NoteRead records a client's read, which keeps the cluster from quiescing.
@@ -113,8 +114,9 @@ type Succession struct {
 	Ended  uint64      // the term in which this node has led
 	Leader raft.Server // empty if it is unknown
 	Term   uint64      // of Leader
-	// ExpectedUntil is the time up to which Leader counts although Raft has not heard from it. Its first message
-	// needs a new connection, which takes seconds if this node loses packets.
+	// ExpectedUntil is the time until which Leader counts as the leader although Raft has not heard
+	// from it. The successor's first message needs a new connection, which takes seconds if this
+	// node loses packets.
 	ExpectedUntil time.Time
 }
 

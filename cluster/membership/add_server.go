@@ -42,7 +42,7 @@ func (svc *Service) ServeJoin(ctx context.Context, arg []byte) ([]byte, error) {
 	if err := svc.addServer(ctx, r, in); err != nil {
 		return nil, err
 	}
-	if in.Member.Sealed { // a rekey must know of a sealed node, even if that never answers a poll
+	if in.Member.Sealed { // a rekey must know of a sealed node, even one that never answers a poll
 		if err := svc.announce(ctx, in.Member); err != nil {
 			return nil, err
 		}
@@ -107,7 +107,7 @@ func (svc *Service) checkJoin(ctx context.Context, r *raft.Raft, in nodeinfo.Inf
 	case newIncarnation && (replaced || !in.Empty):
 		return rpc.RefusedError(
 			fmt.Sprintf("node %s was replaced by another with the same ID", id))
-	case returns && missedRotation: // no refusal: it enrolls again after the rotation
+	case returns && missedRotation: // not a refusal: the node enrolls again after the rotation
 		return fmt.Errorf("node %s has missed a step of the rotation of the cluster's CA, and must wait for its end", id)
 	case in.Returning && !known && !returns:
 		return rpc.RefusedError(fmt.Sprintf("node %s is not a member of the cluster, or was removed", id))

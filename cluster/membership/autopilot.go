@@ -23,8 +23,8 @@ const autopilotInterval = time.Second
 const nodeNonVoter autopilot.NodeType = "non-voter"
 
 // Autopilot runs raft-autopilot for one leadership term. It reads the reports that Monitor collects
-// instead of polling the servers. It implements autopilot.ApplicationIntegration and, using the
-// library's promotion rules and those of package zone, autopilot.Promoter.
+// instead of polling the servers. It implements autopilot.ApplicationIntegration and
+// autopilot.Promoter. Promotions follow the library's rules and those of package zone.
 type Autopilot struct {
 	*autopilot.StablePromoter
 	*autopilot.Autopilot
@@ -136,8 +136,9 @@ func (p *Autopilot) GetNodeTypes(_ *autopilot.Config, s *autopilot.State) map[ra
 }
 
 // CalculatePromotionsAndDemotions implements autopilot.Promoter. A stable server is promoted unless
-// it is a permanent non-voter, may not vote yet, or has not reported. Of those with a redundancy zone,
-// at most one is promoted. The library applies a demotion only in a round without a promotion.
+// it is a permanent non-voter, may not vote yet, or has not reported. Of the servers with a
+// redundancy zone, at most one per round is promoted. The library applies a demotion only in a
+// round without a promotion.
 func (p *Autopilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	var promotions, spares []raft.ServerID
 	for _, id := range p.StablePromoter.CalculatePromotionsAndDemotions(c, s).Promotions {
@@ -228,8 +229,9 @@ func (p *Autopilot) status(s *autopilot.State) fsm.AutopilotStatus {
 	return st
 }
 
-// problemOf returns why a server cannot serve. That is the problem in the server's own report,
-// unless the library finds the server unhealthy and the report is out of date or names none.
+// problemOf returns why a server cannot serve, normally the problem that the server itself has
+// reported. If the library finds the server unhealthy, it counts as cut off when it is silent, and
+// as behind when its report names no problem.
 func (p *Autopilot) problemOf(sv *autopilot.ServerState) fsm.HealthProblem {
 	reported, ok := p.service.reports.get(string(sv.Server.ID))
 	silent := !ok || time.Since(reported.receivedAt) > p.service.settings().LastContactThreshold

@@ -43,8 +43,8 @@ func (svc *Service) tryRaiseClusterVersion(ctx context.Context, r *raft.Raft) er
 	return nil
 }
 
-// supportedByAll returns the newest cluster version that every server supports. A server that has
-// not reported lately supports version 0, as does a build that reports none.
+// supportedByAll returns the newest cluster version that every server supports. It assumes version
+// 0 for a server without a recent report, and for a build that reports no version.
 func (svc *Service) supportedByAll(servers []raft.Server) uint32 {
 	version := uint32(fsm.ClusterVersion)
 	for _, s := range servers {
@@ -63,7 +63,8 @@ func (svc *Service) clusterVersion() (version uint32) {
 	return version
 }
 
-// refuseOldBuild refuses a node that would stop at the first entry of the present cluster version.
+// refuseOldBuild refuses a node whose build does not support the present cluster version. That node
+// would stop at the first entry of this version.
 func (svc *Service) refuseOldBuild(in nodeinfo.Info) error {
 	version := svc.clusterVersion()
 	if in.ClusterVersion >= version {

@@ -16,14 +16,15 @@ import (
 // text, so it is part of the wire format.
 const duplicateMarker = "Another process has answered under that ID at "
 
-// duplicateError refuses a process because the member with its ID is another one.
+// duplicateError returns the refusal for a process whose node ID already belongs to another
+// process, the member s.
 func duplicateError(s raft.Server) error {
 	return rpc.RefusedError(fmt.Sprintf("node %s is already a member: remove it first (`grove operator raft "+
 		"remove-peer`), or give the new node another node_id. %s%s", s.ID, duplicateMarker, s.Address))
 }
 
-// DuplicateAddress reports whether err refuses a process because another one is the member with its
-// ID, and returns that member's address.
+// DuplicateAddress reports whether err comes from duplicateError, and returns the address of the
+// member that already has the ID.
 func DuplicateAddress(err error) (addr string, found bool) {
 	var refused rpc.RefusedError
 	if errors.As(err, &refused) {
@@ -36,7 +37,7 @@ func DuplicateAddress(err error) (addr string, found bool) {
 // fails if the request would replace an address that works by one that does not.
 func (svc *Service) checkProcess(ctx context.Context, in nodeinfo.Info, s raft.Server) error {
 	self := svc.cfg.Info.Local()
-	moves := in.Member.ClusterAddr != string(s.Address) // false if it repeats a request whose response was lost
+	moves := in.Member.ClusterAddr != string(s.Address) // false for the repeat of a request whose response was lost
 	if in.OnlyIfVacant && moves {
 		return duplicateError(s)
 	}

@@ -17,9 +17,11 @@ const (
 	// bytesBetweenPolls is the amount of proposed data after which the leader polls the members
 	// early. It thus learns of full disks before it has used up their reserves.
 	bytesBetweenPolls = raftlog.DefaultSegmentBytes / 4
-	// maxMissedPolls is the number of polls in a row after which a silent voter no longer counts as having room.
+	// maxMissedPolls is the number of unanswered polls in a row after which a voter no longer
+	// counts as able to write its log.
 	maxMissedPolls = 3
-	// fullDiskRemedy is part of the refusal, and identifies it at other nodes.
+	// fullDiskRemedy is part of the refusal's text. LacksRoom recognizes the refusal by it, also on
+	// other nodes.
 	fullDiskRemedy = "free or enlarge the full disk of"
 )
 
@@ -31,8 +33,9 @@ type roomGuard struct {
 	pollNow   chan struct{} // has a buffer of one
 }
 
-// CheckRoom returns an error if an entry of the given size must not be proposed, because no quorum has room for
-// it. The reserves of the logs then remain for elections, so that reads go on. It never waits.
+// CheckRoom returns an error if an entry of the given size must not be proposed, because no quorum
+// has room for it. The space that each log keeps in reserve then remains for elections, so that
+// reads go on. CheckRoom never waits.
 func (svc *Service) CheckRoom(size int) error {
 	g := &svc.room
 	if err := g.refusal.Load(); err != nil {
@@ -54,7 +57,7 @@ func (svc *Service) CheckRoom(size int) error {
 	return nil
 }
 
-// update takes the result of a poll. A nil refusal admits entries.
+// update stores the result of a poll. With a nil refusal, CheckRoom admits entries again.
 func (g *roomGuard) update(refusal error, ownIsFull bool) {
 	if refusal == nil {
 		g.refusal.Store(nil)
@@ -67,7 +70,8 @@ func (g *roomGuard) update(refusal error, ownIsFull bool) {
 // missedPolls counts the polls in a row that each voter has not answered.
 type missedPolls map[raft.ServerID]int
 
-// judgeRoom records a poll. It returns an error if a voter's disk is full, and the others are no quorum.
+// judgeRoom counts the voters' missed polls. It returns a refusal if at least one voter's disk is
+// full, and the voters that can still write their logs are no quorum.
 func (missed missedPolls) judgeRoom(servers []raft.Server, reported map[raft.ServerID]nodeinfo.Info) error {
 	var full []string
 	voters, writing := 0, 0

@@ -55,7 +55,8 @@ func (svc *Service) CheckMemberGone(ctx context.Context, r *raft.Raft, node pki.
 }
 
 // checkSuccession is CheckMemberGone for a join request. If the node only has to wait for the old
-// member to be silent long enough, the result is a plain error and no refusal, so the node retries.
+// member to be silent long enough, the result is a plain error instead of an rpc.RefusedError, so
+// the node retries.
 func (svc *Service) checkSuccession(ctx context.Context, r *raft.Raft, in nodeinfo.Info) error {
 	err := svc.CheckMemberGone(ctx, r, pki.Name{Node: in.Member.ID, Incarnation: in.Incarnation}, in.OnlyIfVacant)
 	if _, duplicate := DuplicateAddress(err); err != nil && !duplicate {

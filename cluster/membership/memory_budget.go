@@ -12,8 +12,9 @@ import (
 const maxWorkingMemory = 256 << 20
 
 // budgetFor returns the memory budget of a node with that much memory. A quarter, up to
-// maxWorkingMemory, is for work. The state gets a third of the rest: a node holds two states while
-// it installs a snapshot, and the last third is for the replayed log, garbage and the reserves.
+// maxWorkingMemory, is kept for requests, caches and the runtime. The state gets a third of the
+// rest: a node holds two states while it installs a snapshot, and the last third is for the
+// replayed log, garbage and the reserves.
 func budgetFor(memory int64) int64 {
 	working := min(memory/4, maxWorkingMemory)
 	budget := (memory - working) / 3
@@ -21,9 +22,9 @@ func budgetFor(memory int64) int64 {
 	return min(max(budget, fsm.MinMemoryBudget), fsm.MaxMemoryBudget)
 }
 
-// deriveBudget returns the command that adapts the automatic budget to the voters, nil if it is
-// current. memoryOf returns 0 for a server that has not reported its memory. Such a voter may be
-// the smallest, so the budget does not rise without it.
+// deriveBudget returns the command that adapts the automatic budget to the voters, or nil if the
+// budget needs no change. memoryOf returns 0 for a server that has not reported its memory. Such a
+// voter may be the smallest, so the budget does not rise until all voters have reported.
 func deriveBudget(
 	current fsm.MemoryBudget, servers []raft.Server, memoryOf func(id string) int64,
 ) *fsm.DeriveMemoryBudget {
@@ -41,7 +42,7 @@ func deriveBudget(
 		}
 		budget := budgetFor(memory)
 		isSmaller := smallest == nil || budget < smallest.Bytes
-		// Among equal voters, the one that the current budget names stays.
+		// Among voters with equal budgets, keep the one that the current budget names.
 		if isSmaller || (budget == smallest.Bytes && id == current.Node) {
 			smallest = &fsm.DeriveMemoryBudget{Bytes: budget, Node: id}
 		}
@@ -82,12 +83,13 @@ func (svc *Service) memoryStatus() (s fsm.MemoryStatus) {
 	return s
 }
 
-// memoryRecoveredPercent is below the level of the first warning, so that a usage near that level
-// does not flood the log.
+// memoryRecoveredPercent is the usage of the budget below which a recovery is logged. It is lower
+// than the level of the first warning, so that a usage near that level does not flood the log.
 const memoryRecoveredPercent = 75
 
-// logMemoryLevel logs when the usage of the budget rises above the level logged, or has recovered.
-// It returns the level for the next call.
+// logMemoryLevel logs a message if the usage of the budget has reached a higher level than logged,
+// the level of the last message, or has recovered. It returns the value of logged for the next
+// call.
 func (svc *Service) logMemoryLevel(logged fsm.MemoryLevel) fsm.MemoryLevel {
 	s := svc.memoryStatus()
 	figures := []any{"used", fsm.FormatBytes(s.Used), "budget", fsm.FormatBytes(s.Limit())}

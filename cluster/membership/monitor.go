@@ -63,8 +63,8 @@ func (svc *Service) waitForNextPoll(ctx context.Context, r *raft.Raft, reported 
 	svc.cfg.Replica.View(func(m *fsm.Machine) {
 		a = m.Membership().Autopilot()
 		rotating = len(m.Membership().Trust().Authorities) > 1
-		// Followers of the first release cannot quiesce, and a strict autopilot would take quiesced
-		// ones for unhealthy.
+		// Followers of the first release cannot quiesce. With a short last_contact_threshold, the
+		// autopilot would take quiesced followers for unhealthy.
 		svc.cfg.Raft.AllowQuiescing(m.ClusterVersion() >= quiesceVersion && a.LastContactThreshold >= idlePollInterval)
 	})
 	longest := min(idlePollInterval, a.LastContactThreshold/2, a.DeadServerLastContactThreshold/3)
@@ -129,7 +129,7 @@ func (svc *Service) recordOf(id string) (record fsm.Member) {
 	return record
 }
 
-// storable returns a record without the fields that the cluster version lacks.
+// storable returns a record without the fields that the present cluster version does not support.
 func (svc *Service) storable(member fsm.Member) fsm.Member {
 	version := svc.clusterVersion()
 	member.Sealed = member.Sealed && version >= fsm.EscrowVersion
@@ -151,7 +151,8 @@ func (svc *Service) announce(ctx context.Context, member fsm.Member) error {
 	return err
 }
 
-// announcePolled is announce for the result of a poll, which must not overwrite the mark of a cleanup.
+// announcePolled updates a member's record from the result of a poll. It skips a node that has left
+// the configuration, because the update would erase the CleanedUp mark of a removed dead node.
 // During a change of the configuration it leaves the update to a later poll.
 func (svc *Service) announcePolled(ctx context.Context, member fsm.Member) error {
 	if svc.recordFor(member) == svc.recordOf(member.ID) {
@@ -167,8 +168,8 @@ func (svc *Service) announcePolled(ctx context.Context, member fsm.Member) error
 	return svc.announce(ctx, svc.recordFor(member))
 }
 
-// recordFor returns the record that follows from a member's report. It keeps the wanted number of voters
-// until the cluster has reached it.
+// recordFor returns the record that follows from a member's report. It keeps WantedVoters of the
+// present record (see rememberVoters) until the cluster has that many voters.
 func (svc *Service) recordFor(reported fsm.Member) fsm.Member {
 	wanted := svc.recordOf(reported.ID).WantedVoters
 	voters := uint64(localraft.CountVoters(svc.cfg.Raft.Get()))
@@ -178,7 +179,9 @@ func (svc *Service) recordFor(reported fsm.Member) fsm.Member {
 	return svc.storable(reported)
 }
 
-// forgetRemoved drops members that are no longer in the configuration, unless they were cleaned up.
+// forgetRemoved drops the reports, records and incarnations of nodes that are no longer in the
+// configuration. A node that was cleaned up as dead keeps its record and incarnation, so that it
+// can return.
 func (svc *Service) forgetRemoved(ctx context.Context, servers []raft.Server) {
 	in := map[string]bool{}
 	for _, s := range servers {

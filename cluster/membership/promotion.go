@@ -20,8 +20,8 @@ type guardedRaft struct {
 	ctx     context.Context
 }
 
-// Stats returns the only value that the autopilot reads, because raft.Raft.Stats is costly. The last
-// entry of a leader has its current term.
+// Stats returns only last_log_term, because raft.Raft.Stats is costly and the autopilot reads no
+// other value. The last entry of a leader has its current term.
 func (s guardedRaft) Stats() map[string]string {
 	return map[string]string{"last_log_term": strconv.FormatUint(s.CurrentTerm(), 10)}
 }
@@ -38,7 +38,7 @@ func (resolvedFuture) Index() uint64 { return 0 }
 // AddVoter implements autopilot.Raft.
 func (s guardedRaft) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
 	err := s.service.Promote(s.ctx, s.Raft, id, addr)
-	// Neither is a failure: the autopilot decides again in its next round.
+	// Neither error is a failure: the autopilot decides again in its next round.
 	if errors.Is(err, errHandoverPending) || errors.Is(err, errSpare) {
 		s.service.cfg.Logger.Info("a node waits for its promotion", "id", id, "reason", err)
 		return resolvedFuture{}
@@ -52,8 +52,8 @@ func (s guardedRaft) RemoveServer(id raft.ServerID, _ uint64, _ time.Duration) r
 	return resolvedFuture{fmt.Errorf("server %s is not stale", id)}
 }
 
-// DemoteVoter implements autopilot.Raft. The promoter requests a demotion only to shed a silent voter.
-// Promote makes those that pass a vote on.
+// DemoteVoter implements autopilot.Raft. The promoter requests a demotion only to shed a silent
+// voter. A demotion that passes the vote on to another node is part of Promote.
 func (s guardedRaft) DemoteVoter(raft.ServerID, uint64, time.Duration) raft.IndexFuture {
 	return resolvedFuture{s.service.shedSilentVoter(s.ctx, s.Raft)}
 }

@@ -16,8 +16,8 @@ import (
 )
 
 // Raft uses a new configuration before it is committed. If no majority of the new voters answers,
-// the cluster stops and cannot take the change back. Every change of the voters therefore asks them
-// first. The reports of Monitor are no evidence, because they can be seconds old.
+// the cluster stops and cannot take the change back. Every change of the voters therefore probes
+// the new voters first. The reports of Monitor are no evidence, because they can be seconds old.
 
 // voterChange is a way to change the set of voters. Its value completes the text of a refusal:
 // "node X stays a member".
@@ -86,7 +86,7 @@ func (svc *Service) checkQuorum(ctx context.Context, r *raft.Raft, change voterC
 	var answering int
 	var missing []probeResult
 	for p := range svc.probeAll(ctx, voters) {
-		if p.err == nil && p.id != id { // the autopilot waits for a candidate that has not caught up
+		if p.err == nil && p.id != id { // the node to promote may be behind: the autopilot waits for it
 			p.err = checkCanVote(&p.info)
 		}
 		if p.err != nil {
@@ -98,14 +98,14 @@ func (svc *Service) checkQuorum(ctx context.Context, r *raft.Raft, change voterC
 			return nil
 		}
 	}
-	if ctx.Err() != nil { // the probes prove nothing
+	if ctx.Err() != nil { // the probes were cut short, so they prove nothing
 		return rpc.ErrBusy
 	}
 	return rpc.RefusedError(fmt.Sprintf("node %s stays %s: only %d of the %d resulting voters can vote, "+
 		"which is no majority. %s", id, change, answering, len(voters), adviceFor(missing)))
 }
 
-// checkCanVote returns why a voter that answers does not help a quorum.
+// checkCanVote returns an error if a voter's report shows that it cannot count towards a quorum.
 func checkCanVote(in *nodeinfo.Info) error {
 	switch {
 	case in.MayNotVote:

@@ -84,7 +84,8 @@ func (svc *Service) removeForGood(ctx context.Context, r *raft.Raft, id string) 
 	return svc.changeVoters(ctx, r, removal, raft.ServerID(id))
 }
 
-// MayReturn reports whether the cleanup of dead servers has removed the node with this data directory.
+// MayReturn reports whether a node may rejoin with its data: the cleanup of dead servers has
+// removed it, and no other incarnation is recorded for its ID.
 func (svc *Service) MayReturn(id, incarnation string) bool {
 	known := svc.IncarnationOf(id)
 	sameData := known == incarnation || known == ""
@@ -95,8 +96,9 @@ func (svc *Service) MayReturn(id, incarnation string) bool {
 // still does not answer. A majority must confirm the leader first, because all servers look dead to
 // a partitioned leader.
 //
-// A dead server cannot be told from one behind a cut link, so its record stays, with a mark that lets it
-// return. The mark comes first, because the next leader drops the unmarked records of former members.
+// A dead server cannot be told from one behind a cut link, so its record stays, with the mark
+// CleanedUp, which lets it return. The mark is replicated before the removal, because the next
+// leader drops the unmarked records of former members.
 func (svc *Service) RemoveDeadServer(p *Autopilot, id raft.ServerID) error {
 	svc.changeMu.Lock()
 	defer svc.changeMu.Unlock()

@@ -82,8 +82,9 @@ func (svc *Service) changeSuffrage(ctx context.Context, id raft.ServerID, to fsm
 	return svc.applyChange(r, demotion, id)
 }
 
-// checkPromotion refuses a promotion that would cost the quorum, or that of a spare, which would change
-// nothing. A repeated decision is accepted.
+// checkPromotion refuses a promotion that would cost the quorum. It also refuses to promote a spare
+// of a redundancy zone, because the zones decide when a spare votes. That second refusal does not
+// apply if an operator has already decided about the node's vote, so a request can be repeated.
 func (svc *Service) checkPromotion(ctx context.Context, r *raft.Raft, id raft.ServerID) error {
 	reported, _ := svc.reports.get(string(id))
 	in := &reported.info

@@ -20,8 +20,9 @@ const maxHandoverWait = 30 * time.Second
 var errHandoverPending = errors.New("it votes when that voter returns, or takes its vote after last_contact_threshold")
 
 // giveVote promotes a node that has caught up. If a voter is silent beyond last_contact_threshold,
-// the node takes its vote. Otherwise each replaced machine would enlarge the quorum. The silent
-// node stays a member, and the autopilot promotes it when it returns. The caller holds changeMu.
+// the node takes that voter's vote, so that replacing a machine does not enlarge the quorum. The
+// silent node stays a member, and the autopilot promotes it when it returns. The caller holds
+// changeMu.
 func (svc *Service) giveVote(ctx context.Context, r *raft.Raft, id raft.ServerID) error {
 	settings := svc.settings()
 	silent, silence := svc.longestSilentVoter(ctx, r)
@@ -29,12 +30,14 @@ func (svc *Service) giveVote(ctx context.Context, r *raft.Raft, id raft.ServerID
 	case silent == "" || wait > maxHandoverWait:
 		return svc.promote(ctx, r, id)
 	case wait >= 0:
-		// An operator who sees the new voter may stop the next machine, which the quorum must survive.
+		// The promotion waits, because an operator who sees the new voter may stop the next
+		// machine, and the quorum must survive that.
 		return fmt.Errorf("voter %s does not answer: %w", silent, errHandoverPending)
 	}
-	// The demotion never lowers the failure tolerance, and the autopilot completes a handover that is
-	// interrupted after it. It comes first if min_quorum allows that, and always with an odd number of
-	// voters: the promotion would enlarge their quorum, which would then depend on the new voter.
+	// The demotion never lowers the failure tolerance, and the autopilot completes a handover that
+	// is interrupted after it. The demotion comes first if min_quorum allows that, and always with
+	// an odd number of voters: the promotion would enlarge their quorum, which would then depend on
+	// the new voter.
 	voters := uint64(localraft.CountVoters(r))
 	demoteFirst := voters%2 == 1 || voters > settings.MinQuorum
 	return svc.replaceSilent(ctx, r, silent, id, demoteFirst)
@@ -57,14 +60,16 @@ func (svc *Service) replaceSilent(ctx context.Context, r *raft.Raft, silent, id 
 	return svc.demoteSilent(ctx, r, silent, id)
 }
 
-// mayShedVoter reports whether the cluster can spare the vote of a silent node without passing it on. One voter
-// fewer than an even number needs a smaller quorum, so the cluster then survives one more failure.
+// mayShedVoter reports whether the cluster can spare the vote of a silent node without passing it
+// on. With an even number of voters, dropping the silent one shrinks the quorum by one, so the
+// cluster survives one more failure.
 func (svc *Service) mayShedVoter(voters int) bool {
 	return voters > 3 && voters%2 == 0 && uint64(voters) > svc.settings().MinQuorum
 }
 
-// shedSilentVoter takes the vote of a node that is silent beyond last_contact_threshold. It asks the voters and
-// decides again, because the autopilot's state can be seconds old.
+// shedSilentVoter takes the vote of a node that is silent beyond last_contact_threshold. It probes
+// the voters and checks the autopilot's decision again, because the autopilot's state can be
+// seconds old.
 func (svc *Service) shedSilentVoter(ctx context.Context, r *raft.Raft) error {
 	svc.changeMu.Lock()
 	defer svc.changeMu.Unlock()

@@ -15,9 +15,10 @@ import (
 	"github.com/tokengrove/grove/internal/zone"
 )
 
-// zone.NextStep decides when a member with a redundancy zone votes. The promoter passes only the
-// promotion of a step to raft-autopilot, which would apply a demotion without a check of the quorum, and
-// even if the promotion then failed. promoteSpare makes both changes under one lock, through changeVoters.
+// zone.NextStep decides when a member with a redundancy zone votes. Each of its steps is a
+// promotion, possibly with a demotion. Only the promotion is passed to raft-autopilot, because the
+// library would apply the demotion without a check of the quorum, and even if the promotion then
+// failed. promoteSpare makes both changes under one lock, through changeVoters.
 
 // Vault's types of the servers that have a zone.
 const (
@@ -26,7 +27,8 @@ const (
 	nodeZoneStandby    autopilot.NodeType = "zone-standby"
 )
 
-// errSpare means that the zones need no vote of a node.
+// errSpare means that a node stays a non-voter, because the rules of the zones do not need its
+// vote.
 var errSpare = errors.New("it stays a spare of its redundancy zone")
 
 // zoneOf returns the zone in a member's last report or, without a report, in its replicated record.
@@ -37,8 +39,9 @@ func (svc *Service) zoneOf(id raft.ServerID) string {
 	return svc.recordOf(string(id)).Zone
 }
 
-// followsZones reports whether the zones decide about the vote of the node that sent a report. They do not
-// while a leader of an earlier release may take over, which would promote every spare.
+// followsZones reports whether the zones decide about the vote of the node that sent a report.
+// Below fsm.ZonesVersion they do not, because a leader of an earlier release may take over and
+// would promote every spare.
 func (svc *Service) followsZones(in *nodeinfo.Info) bool {
 	return in.Member.Zone != "" && svc.clusterVersion() >= fsm.ZonesVersion
 }
@@ -73,7 +76,7 @@ func (svc *Service) rememberVoters(ctx context.Context, r *raft.Raft, id raft.Se
 	return svc.announce(ctx, own)
 }
 
-// nextSpare returns the one of the ready spares that should get a vote, or "".
+// nextSpare returns the spare among ready that should get a vote, or "".
 func (p *Autopilot) nextSpare(s *autopilot.State, ready []raft.ServerID) raft.ServerID {
 	if len(ready) == 0 {
 		return ""
@@ -95,8 +98,9 @@ func (p *Autopilot) nextSpare(s *autopilot.State, ready []raft.ServerID) raft.Se
 	return raft.ServerID(step.Promote)
 }
 
-// promoteSpare gives a vote to the spare that sent a report. It asks the voters and decides again, because
-// the autopilot's state can be seconds old. The caller holds changeMu.
+// promoteSpare gives a vote to the spare that sent a report. It probes the voters and checks the
+// autopilot's decision again, because the autopilot's state can be seconds old. The caller holds
+// changeMu.
 func (svc *Service) promoteSpare(ctx context.Context, r *raft.Raft, in *nodeinfo.Info) error {
 	id := raft.ServerID(in.Member.ID)
 	settings := svc.settings()
@@ -120,8 +124,9 @@ func (svc *Service) promoteSpare(ctx context.Context, r *raft.Raft, in *nodeinfo
 	case step.Demote == "":
 		return svc.giveVote(ctx, r, id)
 	case dead[step.Demote]:
-		// With an odd number, a promotion that came first would enlarge the quorum. A demotion that comes
-		// first and stays alone leaves an even number, which NextStep fills up again.
+		// With an odd number of voters the demotion comes first, because the promotion would
+		// enlarge the quorum. If the promotion then fails, the number is even, and a later NextStep
+		// adds a voter.
 		voters := len(members) - 1
 		demoteFirst := voters%2 == 1
 		return svc.replaceSilent(ctx, r, raft.ServerID(step.Demote), id, demoteFirst)
@@ -144,8 +149,8 @@ func (svc *Service) moveVote(ctx context.Context, r *raft.Raft, from, to raft.Se
 	return nil
 }
 
-// nodeTypeOf returns the intended role of a server. Of the voters of a zone, the one with the first ID is
-// the zone's voter.
+// nodeTypeOf returns the intended role of a server. Of the voters of a zone, the one with the
+// lowest ID is nodeZoneVoter, and the others are nodeZoneExtraVoter.
 func (p *Autopilot) nodeTypeOf(s *autopilot.State, id raft.ServerID) autopilot.NodeType {
 	reported, _ := p.service.reports.get(string(id))
 	votes := s.Servers[id].HasVotingRights()

@@ -7,13 +7,14 @@ import (
 	"github.com/tokengrove/grove/cluster/task"
 )
 
-// batchesInFlight is the number of unanswered batches up to which a forwarder sends at once. It is high
-// because the leader merges batches again before the disk sync. Small batches are therefore cheap, and a
-// command that waited here would wait twice.
+// batchesInFlight is the number of unanswered batches that a forwarder may have before it delays
+// the next one. It is high because the leader merges batches again before the disk sync. Small
+// batches are therefore cheap, and a command that waited here would wait twice.
 const batchesInFlight = 16
 
-// batchSlots limits the unanswered batches of a forwarder. A distant node would use up batchesInFlight early
-// in each round trip, and then send nothing. Further batches therefore follow at the intervals of a task.Pace.
+// batchSlots limits the unanswered batches of a forwarder. A node that is far from the leader would
+// use up batchesInFlight early in each round trip, and then send nothing. Further batches therefore
+// follow at the intervals of a task.Pace.
 type batchSlots struct {
 	released chan struct{}
 

@@ -13,8 +13,8 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// rpc.CallProposeTimed wraps rpc.CallPropose. It tells the leader which commands are traced, and the sender how
-// long the commit has taken. Neither enters the log.
+// rpc.CallProposeTimed wraps rpc.CallPropose. It tells the leader which commands are traced, and
+// the sender how long the commit has taken. Neither the traces nor the times enter the log.
 //
 //	call    count u16 | count × (length u8 | traceparent) | the argument of CallPropose
 //	answer  commit u64 | disk u64, in nanoseconds | the answer of CallPropose
@@ -67,11 +67,13 @@ func (f *Forwarder) callLeader(
 	})
 }
 
-// timedCalls remembers the term of the last leader that has not known rpc.CallProposeTimed.
+// timedCalls remembers the term of the last leader that refused rpc.CallProposeTimed as an unknown
+// call.
 type timedCalls struct{ plainTerm atomic.Uint64 }
 
-// call prefers the timed call. A leader of an earlier release refuses it without effect, and gets plain calls
-// for the rest of its term. The whole time of such a call counts as the commit.
+// call sends a batch to the leader t, as rpc.CallProposeTimed if possible. A leader of an earlier
+// release refuses that call without effect, and gets plain calls for the rest of its term. The
+// whole time of a plain call counts as the commit.
 func (c *timedCalls) call(
 	t leadership.Target, timed, plain []byte, send func(kind byte, arg []byte) ([]byte, error),
 ) (results []byte, times commitTimes, err error) {

@@ -111,7 +111,7 @@ func (f *Forwarder) submitToLeader(
 	}
 	out, times, err := f.callLeader(ctx, t, g, traces)
 	if err != nil {
-		if ctx.Err() != nil { // this node has lost the leader, and the callers may give up before the link returns
+		if ctx.Err() != nil { // the leader is lost; the batch must not reach it after its callers have given up
 			f.cfg.RPC.Retract(t.Server)
 		}
 		return nil, times, err
@@ -148,8 +148,9 @@ func (f *Forwarder) deliverResults(
 	return again
 }
 
-// maxSendDelay is the age at which a proposal is no longer sent. Its client may have repeated it at another
-// node while this one was paused, and only a receipt that is still valid prevents a second charge.
+// maxSendDelay is the age at which a proposal is no longer sent. While this node was paused, the
+// client may have repeated its request at another node. The receipt of that repeat keeps a token
+// from being charged a second use, but only for receipt.Lifetime.
 const maxSendDelay = receipt.Lifetime - 5*time.Second
 
 // withdrawalAge is the age from which a proposal is dropped if its client has closed the
@@ -157,8 +158,8 @@ const maxSendDelay = receipt.Lifetime - 5*time.Second
 // wait for the response.
 const withdrawalAge = time.Second
 
-// failExpired fails the proposals that are older than maxSendDelay, or that their clients have given up. It returns
-// the others.
+// failExpired fails the proposals that are older than maxSendDelay, or whose clients have left (see
+// withdrawalAge). It returns the others.
 func (f *Forwarder) failExpired(batch []*proposal) []*proposal {
 	now := time.Now()
 	return slices.DeleteFunc(batch, func(p *proposal) bool {
@@ -231,8 +232,8 @@ func (f *Forwarder) commitBatch(ctx context.Context, arg []byte, traces []string
 	return f.commit(ctx, g, traces)
 }
 
-// TickFromReserve commits an empty entry even on full disks. It makes one attempt. The reserves of the logs are
-// meant for elections, so only a rare request of an operator may call it.
+// TickFromReserve commits an empty entry even on full disks. It makes one attempt. The reserves of
+// the logs are meant for elections, so TickFromReserve is only for rare requests of an operator.
 func (f *Forwarder) TickFromReserve(ctx context.Context) (fsm.Result, error) {
 	t, _, err := f.cfg.Leader.Wait(ctx, time.Now())
 	if err != nil {

@@ -2,10 +2,10 @@
 // its commands and sends them to the leader. The leader's Proposer merges the batches of all nodes
 // into log entries. The leader's own writes take the same path.
 //
-// The next entry is collected while the previous one is in flight. Among many concurrent writers a
-// batch also waits briefly for those that were just answered, but a few clients never wait for a
-// batch to fill. A session numbers the commands, so each is applied at most once despite
-// retries.
+// The next entry is collected while the previous one is in flight. With many concurrent writers, a
+// batch also waits briefly for the next commands of the writers that were just answered. With few
+// writers, a batch never waits to fill. A session numbers the commands, so each is applied at most
+// once despite retries.
 //
 // # Decisions
 //
@@ -19,7 +19,7 @@
 //
 // The leader tells a follower how long the commit and its disk took, in a call of its own kind
 // (commit_times.go). A follower falls back to the plain call for a term whose leader refuses that
-// kind, so it needs no cluster version.
+// kind, so the new kind needs no cluster version.
 package propose
 
 import (
@@ -52,7 +52,7 @@ const (
 	queueBytes = 128 << 20
 	// maxCommand is the API's largest request body plus room for the rest of a command.
 	maxCommand = 33 << 20
-	// overdueWait is the time from which Overdue counts a command.
+	// overdueWait is how long a command must have waited before Overdue counts it.
 	overdueWait = 5 * time.Second
 )
 
@@ -65,7 +65,7 @@ type proposal struct {
 	// withdrawer ends when the client leaves. It is nil for a command that must be sent anyway.
 	withdrawer context.Context
 
-	queued time.Duration // until its batch was complete; only the sender of the batch uses it
+	queued time.Duration // the wait until its batch was complete; only the batch's sender uses it
 
 	// The rest is guarded by the session's mutex.
 	inflight     bool // sent to a leader and not answered yet
@@ -185,8 +185,8 @@ func newProposal(c fsm.Command, start time.Time) (*proposal, error) {
 }
 
 // waitForResult waits for the outcome of p. It checks the leader timeout itself, because p can be
-// stuck in the queue behind batches with later deadlines. Timeouts count from the start of p, so those
-// of ProposeAll do not add up.
+// stuck in the queue behind batches with later deadlines. Timeouts count from the start of p, so
+// the waits for the commands of one ProposeAll do not add up.
 func (f *Forwarder) waitForResult(ctx context.Context, p *proposal) proposalResult {
 	select {
 	case a := <-p.done: // needs no timer

@@ -21,8 +21,8 @@ import (
 const (
 	// entriesInFlight limits the leader's unfinished log entries. An entry with fewer than
 	// minPipelinedItems commands waits for the previous one, because two small entries cost every
-	// node two disk syncs instead of one. A larger one leaves at once, or the processors would idle
-	// while all callers wait for the same entry. If a commit needs distant voters, up to
+	// node two disk syncs instead of one. A larger entry is proposed at once, or the processors
+	// would idle while all callers wait for the same entry. If a commit needs distant voters, up to
 	// task.MaxOverlapping entries of any size follow each other at the intervals of task.Spacing.
 	entriesInFlight   = 4
 	minPipelinedItems = 96
@@ -44,11 +44,11 @@ type ProposerConfig struct {
 	Tasks   *task.Group
 	Replica *replica.Replica
 	Raft    *localraft.Handle
-	// Stamp returns the time for an entry, unless the node does not know it yet.
+	// Stamp returns the cluster time for an entry, or false if that time is not known yet.
 	Stamp func() (token.Instant, bool)
 	// CheckRoom returns rpc.ErrBusy or an rpc.RefusedError if the disks have no room for an entry of that size.
 	CheckRoom func(size int) error
-	// Distance returns the round trip to the nearest majority, or 0 if that is nearby.
+	// Distance returns the round trip to the nearest majority, or 0 if that majority is nearby.
 	Distance func() time.Duration
 }
 
@@ -91,8 +91,8 @@ func (p *Proposer) Start() {
 	go p.waitForEntries()
 }
 
-// submit replicates g and returns its results. After rpc.ErrNotLeader or rpc.ErrBusy, g was not
-// applied. After any other error the outcome is unknown.
+// submit replicates g and returns its results. After rpc.ErrNotLeader, rpc.ErrBusy or an
+// rpc.RefusedError, g was not applied. After any other error the outcome is unknown.
 func (p *Proposer) submit(ctx context.Context, g fsm.Group) ([]fsm.Result, error) {
 	return p.await(ctx, &submission{group: g, usesReserve: isBareTick(g)})
 }
@@ -297,7 +297,8 @@ func (p *Proposer) Apply(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	return p.apply(ctx, c, false)
 }
 
-// BeginTerm commits the first entry of a term. It does so even on full disks, because reads wait for it.
+// BeginTerm commits the first entry of a term. It does so even on full disks, because reads wait
+// for that entry.
 func (p *Proposer) BeginTerm(ctx context.Context) error {
 	_, err := p.apply(ctx, &fsm.Tick{}, true)
 	return err

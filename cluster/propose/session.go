@@ -54,8 +54,9 @@ func (s *session) replaceID(old fsm.SessionID) error {
 	return s.newID()
 }
 
-// prepareBatch drops abandoned proposals and marks the others as in flight. If numbered is zero, it
-// assigns sequence numbers. It returns the remaining proposals and their group.
+// prepareBatch drops abandoned proposals and marks the others as in flight. numbered is the session
+// that assigned their sequence numbers. If it is zero, prepareBatch assigns numbers of the current
+// session. It returns the remaining proposals and their group.
 func (s *session) prepareBatch(batch []*proposal, numbered fsm.SessionID) ([]*proposal, fsm.Group) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,7 +14,7 @@ type growth struct {
 	reached chan struct{}
 }
 
-// add is called by Raft's main loop only.
+// add counts the bytes of written entries. Only Raft's main loop calls it.
 func (g *growth) add(logs []*raft.Log) {
 	for _, l := range logs {
 		g.written += entrySize(l)

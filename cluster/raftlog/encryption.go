@@ -14,12 +14,13 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// On the disk of a node with a disk key, the Extensions of an entry are encryptedMark. Its Data is a
-// message of that key, bound to the entry's type, term and index, with this content:
+// On the disk of a node with a disk key, the Extensions of an entry are encryptedMark. Its Data is
+// encrypted with that key and bound to the entry's type, term and index. The plaintext is:
 //
 //	length of the extensions u8 | extensions | data
 //
-// The checksum is inside, because it would let a reader of the disk test guesses.
+// The entry's checksum, which is in the extensions, is encrypted too. In clear it would let a
+// reader of the disk test guesses of the data.
 var encryptedMark = []byte{0xe1}
 
 func isEncrypted(e *raft.Log) bool { return bytes.Equal(e.Extensions, encryptedMark) }
@@ -58,8 +59,8 @@ func decryptEntry(key seal.DiskKey, e *raft.Log) error {
 	return nil
 }
 
-// openEntry turns a stored entry into the one that Raft has written. With a key, it refuses an entry in
-// clear, because anybody can write one.
+// openEntry turns a stored entry into the one that Raft has written. With a key, it refuses an
+// entry in clear, because anybody with access to the disk can forge one.
 func openEntry(key seal.DiskKey, e *raft.Log) error {
 	if !key.IsZero() && !isEncrypted(e) {
 		return fmt.Errorf("log entry %d: %w: it is not encrypted", e.Index, ErrDamaged)
@@ -85,9 +86,9 @@ func (r *Recovery) Members(key seal.DiskKey) (c raft.Configuration, ok bool) {
 // rewriteBatchBytes is about the size of the batches in which Rewrite copies entries.
 const rewriteBatchBytes = 1 << 20
 
-// Rewrite repairs the log, and replaces it with a copy whose entries the key to encrypts. from decrypts
-// the present entries. Either key may be zero. New files leave nothing behind of deleted entries.
-// Afterwards the log must be inspected again.
+// Rewrite repairs the log, and replaces it with a re-encrypted copy. The key from decrypts the
+// present entries, and the key to encrypts the copy. Either key may be zero. The copy is written to
+// new files, so nothing remains of deleted entries. Afterwards the log must be inspected again.
 func (r *Recovery) Rewrite(from, to seal.DiskKey, log hclog.Logger) error {
 	return disk.ReplaceDir(Dir(r.dir), datadir.Owns, func(next string) error {
 		source, err := r.Open(log)
@@ -123,7 +124,7 @@ func (l *Log) copyTo(target *Log) error {
 		if err := l.readStored(index, e); err != nil {
 			return fmt.Errorf("reading entry %d: %w", index, err)
 		}
-		if err := decryptEntry(l.key, e); err != nil { // it is handled like any damage when Raft reads it
+		if err := decryptEntry(l.key, e); err != nil { // the copy counts as damaged when Raft reads it
 			l.log.Warn("copying a damaged log entry as it is", "error", err)
 		}
 		batch = append(batch, e)

@@ -14,7 +14,8 @@ import (
 )
 
 // LastCommand reads the closed log in dir, and changes nothing. It returns the last entry of type
-// LogCommand, or nil if there is none, and the last index. Unreadable data after that entry is an error.
+// LogCommand (nil if there is none) and the last index of the log. Unreadable data after that entry
+// is an error.
 func LastCommand(dir string, key seal.DiskKey) (command *raft.Log, last uint64, err error) {
 	names, err := segmentNames(Dir(dir))
 	if err != nil {

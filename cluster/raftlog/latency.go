@@ -33,8 +33,9 @@ func (s *Store) Latency(now time.Time) Latency {
 // WriteTime returns for how long the log has been busy with writes since it was opened.
 func (s *Store) WriteTime(now time.Time) time.Duration { return s.writer.busy.total(now) }
 
-// WatchWrite runs a small write to another file on the same disk, and counts it in Latency.Pending. Raft
-// appends nothing while it stores a snapshot, so a slow disk would go unnoticed.
+// WatchWrite runs a small write to another file on the same disk, and counts it in Latency.Pending.
+// It is meant for the writes of a snapshot: Raft appends nothing while it stores one, so a slow
+// disk would otherwise go unnoticed.
 func (s *Store) WatchWrite(write func() error) error {
 	s.watched.start()
 	defer s.watched.stop()

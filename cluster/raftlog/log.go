@@ -169,8 +169,8 @@ func (l *Log) Size() (int64, error) {
 	return size, err
 }
 
-// FirstWithin returns the first index of the newest segments that together fit into the given size.
-// The last segment is always included.
+// FirstWithin returns the index at which the log would begin if it kept only the newest segments
+// that together fit into the given size. The last segment is always included.
 func (l *Log) FirstWithin(bytes int64) (uint64, error) {
 	first, _, err := l.newestSegments(bytes)
 	return first, err

@@ -13,11 +13,14 @@ import (
 	"github.com/tokengrove/grove/cluster/internal/datadir"
 )
 
-// PutBack undoes a repair whose cause is gone. A missing snapshot or segment makes a repair set the intact
-// segments after it aside. If that happens on a majority, no leader can supply their entries again.
+// PutBack undoes a repair whose cause is gone. If a snapshot or a segment is missing, a repair sets
+// aside the intact segments after it. If that happens on a majority of the nodes, no leader can
+// supply the entries of those segments again.
 //
-// It looks in batches for a former list of segments that is whole again, continues snapshot, and reaches the
-// last acknowledged entry. It returns the batch with that list, or "". The caller inspects the log again.
+// batches names the folders of files that earlier repairs have set aside. PutBack searches them for
+// a former list of segments whose files are all intact again, and whose entries continue the
+// snapshot that ends at index snapshot and reach the last acknowledged entry. It restores that list
+// and returns its folder, or "" if there is none. The caller then inspects the log again.
 func (r *Recovery) PutBack(batches []string, snapshot uint64) (string, error) {
 	acknowledged := r.ackFile.get().last
 	if r.metaLost || len(r.Segments) == 0 || acknowledged.Term == 0 {
@@ -42,8 +45,8 @@ func (r *Recovery) PutBack(batches []string, snapshot uint64) (string, error) {
 	return "", nil
 }
 
-// readAllSegments returns the segments of the log and of the batches by ID, and the batch of each one
-// that the log lacks.
+// readAllSegments returns the segments of the log and of the set-aside folders in batches, by ID.
+// The second map gives the folder of each segment, or "" if the log itself has the segment.
 func readAllSegments(dir string, batches []string) (map[uint64]segment, map[uint64]string, error) {
 	files, places := map[uint64]segment{}, map[uint64]string{}
 	for _, batch := range slices.Concat([]string{""}, batches) {
@@ -60,7 +63,7 @@ func readAllSegments(dir string, batches []string) (map[uint64]segment, map[uint
 	return files, places, nil
 }
 
-// position returns the end of the last whole batch of the range.
+// position returns the last entry of the range that ends a complete batch of a segment.
 func (r entryRange) position() (end Position) {
 	for _, s := range r.segments {
 		for _, b := range s.batches {
@@ -82,7 +85,8 @@ func (r *Recovery) writtenSince(list types.PersistentState, files map[uint64]seg
 	return false
 }
 
-// restoreList makes a former list the present one. Its files come first, so a crash repeats PutBack.
+// restoreList makes a former list of segments the present one. It puts the files back before it
+// commits the list, so that PutBack runs again after a crash in between.
 func (r *Recovery) restoreList(list types.PersistentState, places map[uint64]string) error {
 	for _, s := range list.Segments {
 		if batch := places[s.ID]; batch != "" {

@@ -28,7 +28,7 @@ type Recovery struct {
 	// otherwise. Its term is 0 if unknown.
 	Missing Position
 
-	configuration *raft.Log // the last usable one as it is stored, or nil
+	configuration *raft.Log // the last usable configuration entry as it is stored, or nil
 
 	dir     string // the data directory
 	ackFile *ackFile
@@ -175,8 +175,9 @@ func (r *Recovery) repair() error {
 	return errors.Join(db.CommitState(r.PersistentState), db.Close(), disk.SyncDir(dir))
 }
 
-// saveAffectedFiles sets aside a version of each file that the repair of a damaged log changes, or that
-// raft-wal deletes afterwards. Without damage, they hold only entries that were compacted or never synced.
+// saveAffectedFiles sets aside a version of each file that the repair of a damaged log changes, or
+// that raft-wal deletes afterwards. If the log is not damaged, nothing is saved, because the
+// affected data is only entries that were compacted or never synced.
 func (r *Recovery) saveAffectedFiles() error {
 	var doomed []string
 	unknown := false // a segment is newer than the list

@@ -113,12 +113,12 @@ func (m retryingMetaStore) CommitState(s types.PersistentState) error {
 type segmentFiles struct {
 	*walfs.FS
 	dir     string
-	folder  fs.FileInfo // of dir when the log was opened
+	folder  fs.FileInfo // identifies the folder at dir when the log was opened
 	fill    func(path string, size uint64) (*os.File, error)
 	retrier *diskRetrier
 	size    uint64        // of a segment
 	closing chan struct{} // closed by close
-	full    atomic.Bool   // the disk has had no room for a whole spare; changes under mu
+	full    atomic.Bool   // the disk has no room for a whole spare segment; changes under mu
 
 	mu      sync.Mutex
 	spare   *os.File // the next segment, already filled
@@ -142,8 +142,9 @@ func newSegmentFiles(dir string, size int, p *diskRetrier) (*segmentFiles, error
 	}, nil
 }
 
-// checkFolder returns an error if the folder of the log was replaced, as by a volume of its own that is mounted
-// late. The segments there have the same names as those of this log.
+// checkFolder returns an error if the folder of the log was replaced since the log was opened, for
+// example by a volume that was mounted on it late. The segments in the new folder can have the same
+// names as those of this log.
 func (s *segmentFiles) checkFolder() error {
 	folder, err := os.Stat(s.dir)
 	if err == nil && !os.SameFile(folder, s.folder) {
@@ -163,8 +164,8 @@ func segmentNames(dir string) (names []string, err error) {
 	return names, err
 }
 
-// ListDir implements types.VFS. raft-wal deletes the segments that it does not know, and would take a
-// foreign file for one, or for damage.
+// ListDir implements types.VFS. It lists only the log's own segments, because raft-wal would take a
+// foreign file for an unknown segment and delete it, or would report it as damage.
 func (s *segmentFiles) ListDir(dir string) ([]string, error) { return segmentNames(dir) }
 
 // Create implements types.VFS. On a full disk the segment begins empty, and its appends use the reserve.
@@ -195,8 +196,8 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 	return &segmentFile{File: f, files: s, isNew: true}, nil
 }
 
-// Delete implements types.VFS. It needs no sync: the list of segments no longer has the file, so raft-wal
-// deletes it again if it returns after a power failure.
+// Delete implements types.VFS. It needs no sync: the list of segments no longer has the file, so
+// raft-wal deletes the file again if it reappears after a power failure.
 func (s *segmentFiles) Delete(dir, name string) error {
 	err := s.checkFolder()
 	if err == nil {
@@ -215,7 +216,8 @@ func (s *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) 
 	return &segmentFile{File: f, files: s}, nil
 }
 
-// close waits for background work. The spare stays on the disk, so that no other writer takes its room.
+// close waits for background work. The spare segment stays on the disk, so that no other writer
+// takes its room.
 func (s *segmentFiles) close() error {
 	s.mu.Lock()
 	if !s.closed {
@@ -230,7 +232,8 @@ func (s *segmentFiles) close() error {
 	return nil
 }
 
-// fillFile creates and syncs a file of size zero bytes. It removes the file on failure.
+// fillFile creates a file of the given size, filled with zeros, and syncs it. It removes the file
+// on failure.
 func fillFile(path string, size uint64) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
@@ -265,8 +268,8 @@ type segmentFile struct {
 	isNew bool // the directory entry is not synced yet
 }
 
-// WriteAt implements types.WritableFile. It waits for room on a full disk. After an error the leader would step
-// down, although its successor's disk is probably full too.
+// WriteAt implements types.WritableFile. On a full disk it waits for room instead of failing. An
+// error would make the leader step down, although its successor's disk is probably full too.
 func (f *segmentFile) WriteAt(b []byte, off int64) (n int, err error) {
 	write := func() error {
 		n, err = f.File.WriteAt(b, off)

@@ -19,10 +19,12 @@ import (
 //
 // BoundaryLog deletes the entries that the snapshot contains, and keeps those after it. They are
 // either acknowledged, or contradict the leader's log. In the second case the next append replaces
-// them, like any uncommitted tail. They cannot be committed before that: a leader with one of them
-// would have all entries before it (log matching), and could not have committed the snapshot's.
+// them, like any uncommitted tail. Contradicting entries cannot be committed in the meantime: a
+// leader with one of them would also have all entries that precede it (log matching), and so could
+// not have committed the entries of the snapshot.
 //
-// The entry at the end of the snapshot, which the next append refers to, is made from the snapshot.
+// The next append refers to the last entry of the snapshot. If the log lacks that entry or has one
+// of another term, GetLog synthesizes it from the snapshot's index and term.
 type BoundaryLog struct {
 	*Store
 	boundary atomic.Pointer[Position] // the end of the snapshot; nil if it is not in the log
@@ -50,7 +52,8 @@ func (s *BoundaryLog) SetBoundary(end Position) error {
 		return fmt.Errorf("reading the last index of the log: %w", err)
 	}
 	if end.Index > last {
-		// The disk has taken the snapshot in place of the entries that failed, and no append may follow.
+		// The snapshot replaces any entries whose write has failed. Clear that failure here,
+		// because there may be no later append to clear it.
 		s.failures.set(nil)
 		s.boundary.Store(nil)
 		return nil
@@ -100,7 +103,7 @@ func (s *BoundaryLog) deleteEntries(first, last uint64) error {
 }
 
 // DeleteRange implements raft.LogStore. Raft deletes the whole log after it has installed a
-// snapshot. Then the entries after the snapshot stay.
+// snapshot. In that case DeleteRange keeps the entries after the snapshot.
 func (s *BoundaryLog) DeleteRange(first, last uint64) error {
 	end := s.boundary.Load()
 	if end == nil || first > end.Index || last <= end.Index {

@@ -9,13 +9,15 @@ import (
 	"time"
 )
 
-// The spare is the next segment, filled in advance. It is also the log's reserve: the disk counts as full
-// from the moment at which it has no room for a whole spare. The log can then still store several megabytes.
-// If the leader admits no further writes, they last for thousands of elections, and reads go on.
+// The spare is the next segment, filled in advance. It is also the log's reserve: the disk counts
+// as full from the moment at which it has no room for a whole spare. The log can then still store
+// several megabytes. If the leader admits no further writes, that space lasts for thousands of
+// elections, and reads go on.
 //
-// By then the last spare has become a segment, so the zeros at the end of segments belong to the reserve too.
-// A truncation seals a segment with nearly all of them. The log frees them only as writes need room, because
-// another writer would take the rest.
+// When the disk becomes full, the last whole spare has already become a segment, so the unused
+// zeros at the end of segments belong to the reserve too. A truncation of the log can seal a
+// segment that is still nearly all zeros. The log frees these zeros only as its writes need room,
+// because another writer on the disk would take any surplus.
 
 const (
 	// spareName is the file that becomes the next segment.
@@ -30,14 +32,15 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// Full reports whether the disk is full, so that the log uses its reserve or cannot be written. It ends by
-// itself when there is room.
+// Full reports whether the disk is full, so that the log uses its reserve or cannot be written.
+// This state ends by itself when there is room again.
 func (s *Store) Full() bool {
 	return s.disk != nil && (s.disk.files.full.Load() || isDiskFull(s.disk.Blocked()))
 }
 
-// openSpare opens the spare of an earlier process. It deletes a file that is unfit, and then returns nil. After a
-// power failure, the name can still belong to a file that has become a segment.
+// openSpare opens the spare of an earlier process. Unless that is a regular file of at most size
+// bytes that are all zero, openSpare deletes it and returns nil. The content matters because, after
+// a power failure, the spare's name can still belong to a file that has become a segment.
 func openSpare(path string, size int64) (*os.File, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && info.Size() <= size {
 		if f, err := os.OpenFile(path, os.O_RDWR, 0); err == nil {
@@ -103,7 +106,7 @@ func (s *segmentFiles) startFilling() {
 	}
 	s.filling = true
 	s.busy.Go(func() {
-		for !s.full.Load() || s.pause() { // without the pause, the spare would take back the room that it has freed
+		for !s.full.Load() || s.pause() { // the pause keeps the spare from retaking the room freed for a write
 			if s.completeSpare() {
 				return
 			}
@@ -111,7 +114,7 @@ func (s *segmentFiles) startFilling() {
 	})
 }
 
-// pause returns false if the log closes first.
+// pause waits for spareRetryInterval. It returns false if the log closes first.
 func (s *segmentFiles) pause() bool {
 	select {
 	case <-time.After(spareRetryInterval):
@@ -121,7 +124,8 @@ func (s *segmentFiles) pause() bool {
 	}
 }
 
-// completeSpare makes one attempt, and reports whether the filling has ended.
+// completeSpare tries once to fill the spare to the size of a segment. It returns false if the disk
+// still counts as full, so that another attempt must follow.
 func (s *segmentFiles) completeSpare() (ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +146,8 @@ func (s *segmentFiles) completeSpare() (ended bool) {
 	return !s.filling
 }
 
-// setFull takes the error of a full disk, or nil. The caller holds s.mu.
+// setFull records whether the disk is full, and logs a change. err is the error of a full disk, or
+// nil if there is room. The caller holds s.mu.
 func (s *segmentFiles) setFull(err error) {
 	switch was := s.full.Swap(err != nil); {
 	case err != nil && !was:
@@ -152,9 +157,10 @@ func (s *segmentFiles) setFull(err error) {
 	}
 }
 
-// writeWithReserve runs a write of n bytes. If the disk is full, it takes the room from the reserve.
-// Even a filled segment needs room, because its last append reaches beyond its end. raft-wal runs one write at
-// a time, so no append is under way while a segment shrinks.
+// writeWithReserve runs a write of n bytes. If the disk is full, it takes the room from the
+// reserve. Even a segment that was filled with zeros in advance needs room, because its last append
+// reaches beyond its end. raft-wal runs one write at a time, so no append is under way while a
+// segment shrinks.
 func (s *segmentFiles) writeWithReserve(n int, write func() error) error {
 	err := write()
 	for isDiskFull(err) && (s.shrinkSpare(int64(n)+slack, err) || s.shrinkSegment(int64(n)+slack)) {
@@ -190,8 +196,9 @@ func (s *segmentFiles) shrinkSegment(n int64) bool {
 	return false
 }
 
-// cutZeros shortens a segment by n bytes if they are unused. Each batch ends with a commit frame, whose first byte
-// is not zero. Its checksum can end with zeros, so the length of a frame must be zero before the cut too.
+// cutZeros shortens a segment by n bytes if they are unused. Each batch ends with a commit frame,
+// whose first byte is not zero. The checksum in that frame can end with zeros, so the frameBytes
+// bytes before the cut must be zero too, or the cut could shorten the frame.
 func cutZeros(path string, n int64) bool {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

@@ -14,13 +14,14 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// On a node with a disk key, a value in raft.db is encryptedValueMark and a message of that key, bound
-// to the value's name. No term or address in clear begins with that mark.
+// On a node with a disk key, a value in raft.db is encryptedValueMark followed by the value,
+// encrypted with that key and bound to the value's name. No term or address in clear begins with
+// that mark.
 const encryptedValueMark = "\x00GROVEENC"
 
 func valueContext(name []byte) string { return "stable " + string(name) }
 
-// SetKey makes s encrypt its values, and refuse those in clear. The zero key ends that.
+// SetKey makes s encrypt its values, and refuse those in clear. The zero key turns both off.
 func (s *Stable) SetKey(key seal.DiskKey) { s.key = key }
 
 // AcceptKey lets s also read the values that key has encrypted, as an interrupted Rewrite leaves them.
@@ -91,7 +92,8 @@ func (s *Stable) put(key seal.DiskKey, values map[string][]byte) error {
 	})
 }
 
-// Rewrite stores the values under the key to. from decrypts the present ones. Either key may be zero.
+// Rewrite re-encrypts the term and the vote. The key from decrypts the present values, and the key
+// to encrypts the new ones. Either key may be zero.
 func (s *Stable) Rewrite(from, to seal.DiskKey) error {
 	s.key, s.accepted = seal.DiskKey{}, from
 	for _, name := range []string{keyTerm, keyVoteTerm, keyCandidate} {

@@ -32,7 +32,7 @@ type Stable struct {
 	key         seal.DiskKey // encrypts the values, unless it is zero
 	accepted    seal.DiskKey // see AcceptKey
 	voteTerm    uint64       // the term of the vote being stored; see SetUint64
-	stored      ballot       // what this process has written
+	stored      ballot       // the values that this process has last written
 }
 
 // ballot is the content of raft.db.

@@ -35,8 +35,9 @@ var (
 // an old term could follow, or overwrite, those of a new one.
 //
 // Raft cannot recover from the failure of an essential write: a deletion, the first append after a
-// truncation, or a configuration. Such a write waits beyond its deadline, so a slow disk never stops a node.
-// So does every write while too many disks stall for a quorum, because no other leader would do better.
+// truncation, or a configuration. Such a write waits beyond its deadline, so a slow disk never
+// stops a node. Any other write also waits while so many disks stall that the rest are no quorum,
+// because no other leader would do better.
 type Store struct {
 	log         raft.LogStore
 	stable      raft.StableStore
@@ -69,7 +70,8 @@ type Hooks struct {
 	// OnOverdue is called each time that an essential write passes the deadline. Raft is blocked, so a
 	// leader has to hand over by other means. It must not block.
 	OnOverdue func()
-	// SharesStall reports whether the voters whose disks work are no quorum. It must not block.
+	// SharesStall reports whether so many disks stall that the voters with working disks are no
+	// quorum. It must not block.
 	SharesStall func() bool
 	// OnDamaged is called with the index of an unreadable entry. It returns true if Raft must stop.
 	OnDamaged func(index uint64) bool
@@ -104,8 +106,8 @@ func OpenEmpty(dir string, segmentBytes int, key seal.DiskKey, log hclog.Logger)
 	return s, nil
 }
 
-// OpenStore repairs and opens an inspected log. The store closes votes. key encrypts the entries and
-// the votes on the disk, unless it is zero.
+// OpenStore repairs and opens an inspected log. Closing the store also closes votes. key encrypts
+// the entries and the votes on the disk, unless it is zero.
 func OpenStore(votes *Stable, found *Recovery, key seal.DiskKey, log hclog.Logger) (*Store, error) {
 	l, err := found.Open(log)
 	if err != nil {
@@ -208,8 +210,9 @@ func (s *Store) appendEntries(logs []*raft.Log) error {
 	})
 }
 
-// write fails at the deadline, unless it is essential or the stall is shared. Those writes fail at a deadline
-// only if the node closes.
+// write runs do through the deadlineWriter, and fails at the deadline. An essential write keeps
+// waiting instead, and so does any write while Hooks.SharesStall is true. Once the node closes,
+// every write fails at its next deadline.
 func (s *Store) write(essential bool, do, undo func() error) error {
 	overdue := false
 	err := s.writer.write(func() error {
@@ -237,7 +240,8 @@ func (s *Store) write(essential bool, do, undo func() error) error {
 	return err
 }
 
-// keepsWaiting judges a write at its deadline. alone means that a quorum may do without this disk.
+// keepsWaiting decides whether a write that has reached its deadline waits on. alone means that a
+// quorum may do without this node's disk.
 func (s *Store) keepsWaiting(essential bool) (wait, alone bool) {
 	select {
 	case <-s.hooks.Closing:
@@ -248,8 +252,8 @@ func (s *Store) keepsWaiting(essential bool) (wait, alone bool) {
 	return essential || !alone, alone
 }
 
-// DeleteRange implements raft.LogStore. A late deletion is not undone: Raft repeats it, or has a
-// snapshot of the entries.
+// DeleteRange implements raft.LogStore. Unlike an append, a deletion that completes after Raft has
+// seen it fail is not undone: Raft repeats the deletion, or has a snapshot of the entries.
 func (s *Store) DeleteRange(first, last uint64) error {
 	return s.write(true, func() error {
 		end, err := s.log.LastIndex()
@@ -276,8 +280,8 @@ func (s *Store) checkTruncated() {
 	}
 }
 
-// stopWriting ends all writes. Raft takes some time to stop, and would leave a gap in the log that
-// makes it unreadable at the next start.
+// stopWriting makes all further writes fail. Raft takes some time to stop, and its writes in that
+// time would leave a gap in the log that makes it unreadable at the next start.
 func (s *Store) stopWriting() {
 	if !s.entriesLost.Swap(true) && s.hooks.OnEntriesLost != nil {
 		s.hooks.OnEntriesLost()
@@ -315,8 +319,9 @@ func (s *Store) failure() error {
 func (s *Store) Backoff(now time.Time) time.Duration { return s.failures.backoff(now) }
 
 const (
-	// minBackoff is the time without candidacy after a failed write. It doubles with each further
-	// failure up to maxBackoff, and starts again after maxBackoff without one.
+	// minBackoff is how long the node does not stand for election after a failed write. The backoff
+	// doubles, up to maxBackoff, if a write fails after the previous backoff has ended. It returns
+	// to minBackoff once a further maxBackoff has passed without a failure.
 	minBackoff = 10 * time.Second
 	maxBackoff = time.Minute
 )

@@ -10,8 +10,9 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// ProbeSync returns the duration of a sync that it starts, or that an earlier call has started. If
-// ctx ends first, it returns an estimate with the error of ctx.
+// ProbeSync measures one sync of the disk and returns its duration. If the sync of an earlier call
+// is still running, it waits for that one. If ctx ends first, it returns an estimate with the error
+// of ctx.
 func (s *Store) ProbeSync(ctx context.Context) (time.Duration, error) {
 	return s.prober.measure(ctx, s.disk.ackFile.syncData)
 }

@@ -21,8 +21,9 @@ type heldTerm struct {
 	unstored bool // Raft is in term, which may not be on the disk
 }
 
-// HoldTerm delays the write of term, so that it shares a transaction with the vote. Raft must be
-// given no request but the one for that vote, and its response must wait until release has returned.
+// HoldTerm delays the write of term, so that it shares a transaction with the vote. Until release
+// has returned, the caller must pass Raft only the request for that vote, and must hold back Raft's
+// response.
 func (s *Store) HoldTerm(term uint64) (release func()) {
 	s.held.mu.Lock()
 	defer s.held.mu.Unlock()
@@ -102,14 +103,15 @@ type Candidate interface {
 	GrowTimeouts(d time.Duration)
 }
 
-// voteForSelf stores the vote that a candidate casts next, and with it the term. After a failure,
-// Raft's own attempt reports the error.
+// voteForSelf stores a candidate's vote for itself before Raft does, so that the vote and the new
+// term share a transaction. It ignores a failure, because Raft's own attempt to store the vote then
+// reports the error.
 func (s *Store) voteForSelf(c Candidate, term uint64) {
 	start := time.Now()
 	if s.checkVote() == nil && errors.Join(
 		s.stable.SetUint64([]byte(keyVoteTerm), term), s.stable.Set([]byte(keyCandidate), []byte(c.Addr())),
 	) == nil {
-		c.GrowTimeouts(3 * time.Since(start)) // for this write, a voter's, and a margin
+		c.GrowTimeouts(3 * time.Since(start)) // time for this write, for a voter's write, and a margin
 	}
 }
 

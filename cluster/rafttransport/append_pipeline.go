@@ -56,7 +56,7 @@ type inflightAppends struct {
 	requests   []appendRequest // in the order of sending
 	bytes      int             // total size of requests
 	matchIndex uint64          // the last entry that the follower has
-	lastAppend time.Duration   // from the last answered request with entries to its response, less the distance
+	lastAppend time.Duration   // the response time of the last answered request with entries, less the distance
 	pace       appendPace
 	rejection  *raft.AppendEntriesResponse
 	pending    []*pendingAppend // Raft's appends that wait for the response to a parallel send
@@ -83,8 +83,9 @@ func (in *inflightAppends) hasRoom(size int) bool {
 	return !in.followerIsBusy() && in.pace.untilNext() <= 0
 }
 
-// hasRoomForCommitIndex is like hasRoom(0), but disregards the requests that are on their way. Reads at the
-// follower wait for the commit index.
+// hasRoomForCommitIndex is like hasRoom(0), but for a distant follower it does not count the
+// requests that are still on the network against maxParallelRequests. The commit index is urgent,
+// because reads at the follower wait for it.
 func (in *inflightAppends) hasRoomForCommitIndex() bool {
 	if in.hasRoom(0) {
 		return true
@@ -138,8 +139,8 @@ func newAppendPipeline(p raft.AppendPipeline, a *parallelSender) *appendPipeline
 }
 
 // AppendEntries implements raft.AppendPipeline. It never returns an error, because the library
-// would log it with the follower's address, which is a data race with address changes. A failure is
-// delivered as a rejection instead, which makes Raft abandon the pipeline.
+// would log the error with the follower's address, which is a data race with address changes. A
+// failure is delivered as a rejection instead, which makes Raft abandon the pipeline.
 func (p *appendPipeline) AppendEntries(
 	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
@@ -343,7 +344,8 @@ func (p *appendPipeline) onResponse(f raft.AppendFuture) bool {
 	return flight.parallel
 }
 
-// wakeWaiters follows the end of a request. The caller holds p.inflight.mu.
+// wakeWaiters is called when a request has been answered or has failed. It passes completed appends
+// to Raft, and wakes waitForFollower. The caller holds p.inflight.mu.
 func (p *appendPipeline) wakeWaiters() {
 	p.deliverReady() // the next AppendEntries reports a failure
 	select {

@@ -8,9 +8,10 @@ const (
 	catchUpBytes   = 1 << 20
 )
 
-// catchUp makes the appends to a follower that is behind larger. Each append costs the follower a sync, and
-// the library limits it by a number of entries, which must be small because an entry can have a megabyte. A
-// follower with a slow disk would fall ever further behind, and a majority that needs it would wait as long.
+// catchUp enlarges the appends to a follower that is behind. Each append costs the follower a sync,
+// and the library limits an append by a number of entries, which must be small because an entry can
+// have a megabyte. With such small appends, a follower with a slow disk would fall ever further
+// behind, and so would the commits that need it for a majority.
 type catchUp struct {
 	getLog      func(index uint64, l *raft.Log) error
 	lastIndex   func() uint64
@@ -22,9 +23,10 @@ func (c *catchUp) extend(id raft.ServerID, args *raft.AppendEntriesRequest) {
 	c.extendUpTo(id, args, args.LeaderCommitIndex)
 }
 
-// extendUpTo adds the following entries up to last. They must be committed or of the request's term, because
-// a later leader may have replaced any other. The library reads the follower's progress from the same request.
-// A removed member gets nothing more.
+// extendUpTo adds the following entries to args, up to index last. Each must be committed or of the
+// request's term, because a later leader may have replaced any other entry. args is changed in
+// place, because the library derives the follower's progress from it. Nothing is added for a
+// removed member, or after this node's term as leader.
 func (c *catchUp) extendUpTo(id raft.ServerID, args *raft.AppendEntriesRequest, last uint64) {
 	if c == nil || len(args.Entries) == 0 {
 		return

@@ -2,9 +2,9 @@ package rafttransport
 
 import "time"
 
-// Many appends are on their way to a distant follower at once. Its answers come too late to limit them: by
-// then a slow disk would have a round trip's worth of syncs ahead of it. The appends are therefore spaced by
-// the time that the follower needs for one.
+// Many appends are on their way to a distant follower at once. The follower's answers come too late
+// to limit their number: by the first answer, a slow disk would have a round trip's worth of syncs
+// queued. The appends are therefore spaced by the time that the follower needs for one.
 
 // appendsPerRoundTrip limits the appends on their way to a distant follower with a fast disk.
 const appendsPerRoundTrip = maxRequestsInFlight / 4
@@ -25,16 +25,18 @@ func (a *appendPace) timeAtFollower(sent time.Time) time.Duration {
 // onAnswer records the answer to an append, and returns its time at the follower.
 func (a *appendPace) onAnswer(sent time.Time) time.Duration {
 	took := a.timeAtFollower(sent)
-	// The wait behind the previous append does not count. A pause must not space the appends for long.
+	// The time in which this append waited behind the previous one does not count. The limit of
+	// slowAppend keeps one pause of the follower from slowing the pace for long.
 	own := min(took, time.Since(a.answeredAt), slowAppend)
 	if a.distance == 0 {
-		own = 0 // the distance may only be unknown yet
+		own = 0 // the follower may be distant, with a distance that is not measured yet
 	}
 	a.perAppend, a.answeredAt = a.perAppend+(own-a.perAppend)/8, time.Now()
 	return took
 }
 
-// untilNext returns the time until the next append is due. The margin lets a backlog shrink.
+// untilNext returns the time until the next append is due. The interval is a quarter longer than
+// the follower needs for an append, so that a backlog shrinks.
 func (a *appendPace) untilNext() time.Duration {
 	if a.distance == 0 {
 		return 0
@@ -52,7 +54,7 @@ func (p *appendPipeline) updateDistance() {
 	p.inflight.pace.distance = distance
 }
 
-// waitForPace reports whether it had to wait.
+// waitForPace waits until the next append is due, and reports whether it had to wait.
 func (p *appendPipeline) waitForPace() (waited bool) {
 	p.inflight.mu.Lock()
 	wait := p.inflight.pace.untilNext()

@@ -21,13 +21,13 @@
 // The leader sends entries during its own disk write, and counts itself only after that write. This
 // saves a third of the time of a single create, without a fork of Raft.
 //
-// Appends to a distant follower are spaced by the time that its disk needs. Its answers come a
-// round trip too late to limit them.
+// Appends to a distant follower are spaced by the time that its disk needs. The follower's answers
+// come a round trip too late to limit the number of appends.
 //
 // After five idle seconds, heartbeats slow to one a second, because wake-ups dominate the processor
 // time of an idle node. A failover of an idle cluster can take a second more. Longer timeouts would
 // slow every failover.
 //
-// Election timeouts grow with late votes, and not with failed elections, so a node returns from a
-// partition at the usual pace.
+// Election timeouts grow with late votes, and not with failed elections, so a node that returns
+// from a partition campaigns at the usual pace.
 package rafttransport

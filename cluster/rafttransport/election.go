@@ -39,8 +39,8 @@ func (t Transport) RequestVote(
 	return err
 }
 
-// isTimeout reports whether a request has run into raftTimeout. The library's decoder does not wrap
-// the error of the connection.
+// isTimeout reports whether a request has run into raftTimeout. It judges by the elapsed time,
+// because the library's decoder does not wrap the error of the connection.
 func isTimeout(err error, sent time.Time) bool { return err != nil && time.Since(sent) >= raftTimeout }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -88,8 +88,9 @@ type election struct {
 	connectTime func(raft.ServerAddress) time.Duration
 
 	mu  sync.Mutex
-	own raft.RequestPreVoteRequest // the latest
-	// firstRival and lastRival are the times at which a better candidate has asked for own.Term.
+	own raft.RequestPreVoteRequest // this node's latest request for a pre-vote
+	// firstRival and lastRival are the first and the last time at which a better candidate asked
+	// for a pre-vote in own.Term.
 	firstRival, lastRival time.Time
 }
 
@@ -106,8 +107,9 @@ func (e *election) onPreVoteSent(q *raft.RequestPreVoteRequest) time.Time {
 	return time.Now()
 }
 
-// onVoteSent gives a successor the time to connect to a distant voter. Other candidates have done so for
-// their pre-votes.
+// onVoteSent lengthens the election timeout during a transfer of leadership, so that the successor
+// has time to connect to a distant voter. In other elections the candidate has already connected
+// for its pre-votes.
 func (e *election) onVoteSent(q *raft.RequestVoteRequest, to raft.ServerAddress) {
 	if e != nil && e.connectTime != nil && q.LeadershipTransfer {
 		e.raft.GrowTimeouts(e.connectTime(to))
@@ -137,7 +139,8 @@ func (e *election) onRival(q *raft.RequestPreVoteRequest) {
 func (e *election) acceptPreVote(sent time.Time) bool {
 	took := min(time.Since(sent), e.maxPreVoteTimeout/2)
 	e.raft.GrowTimeouts(2 * took)
-	// A late voter may have been storing a vote for itself. Its request should arrive first.
+	// A late voter may have been storing a vote for itself. The pause lets that voter's own request
+	// arrive before its pre-vote is counted.
 	time.Sleep(took / 8)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -150,9 +153,10 @@ type candidacy struct {
 	id   string
 }
 
-// distinguishCandidate keeps the library from taking q for the repeat of another node's request. It
-// stores a vote under the candidate's address, and grants a repeat without looking at the log. A node
-// that has taken over that address would get a second vote in the term.
+// distinguishCandidate keeps the library from taking q for the repeat of another node's request, by
+// adding the candidate's ID to the address in q. The library stores a vote under the candidate's
+// address, and grants a repeat without looking at the log. A node that has taken over that address
+// would otherwise get a second vote in the term.
 //
 // The request that begins a term stays as it is, because the library also compares its address with the
 // leader's, to let a restarted leader campaign.
@@ -167,8 +171,9 @@ func (r *raftReceiver) distinguishCandidate(q *raft.RequestVoteRequest) {
 
 // requestVote passes a request for a vote to Raft, so that the term and the vote are stored together.
 func (r *raftReceiver) requestVote(ctx context.Context, rpc raft.RPC, term uint64) {
-	// An earlier append of the same term must not be acknowledged while the term is held. Raft takes
-	// this request of a past term when it has finished the earlier ones, and ignores it.
+	// An earlier append of the same term must not be acknowledged while HoldTerm keeps the term off
+	// the disk. This empty append of term 0 is a barrier: Raft takes it only after it has finished
+	// the earlier requests, and then ignores it.
 	r.forwardToRaft(ctx, raft.RPC{
 		Command: &raft.AppendEntriesRequest{RPCHeader: rpcHeader()}, RespChan: make(chan raft.RPCResponse, 1),
 	})
@@ -188,8 +193,9 @@ func (r *raftReceiver) requestVote(ctx context.Context, rpc raft.RPC, term uint6
 	}
 }
 
-// forgetStaleLeader lets a candidate vote again. The library records the sender of a snapshot as the leader
-// even if it stays a candidate, and only a follower forgets a silent leader. If that leader dies, the node would
+// forgetStaleLeader makes this node forget its leader if it is a candidate, so that it can grant
+// votes again. The library records the sender of a snapshot as the leader even if this node stays a
+// candidate, and only a follower forgets a silent leader. If that leader dies, the node would
 // refuse every vote for ever. An append without a sender clears the leader.
 func (r *raftReceiver) forgetStaleLeader(ctx context.Context) {
 	if r.hasStaleLeader != nil && r.hasStaleLeader() {

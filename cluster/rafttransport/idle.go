@@ -26,7 +26,8 @@ const (
 // A nil idlePacer is never idle.
 type idlePacer struct {
 	interval time.Duration // between the heartbeats of an idle leader
-	// trigger makes the library call again without setting its own timer, which saves a wake-up.
+	// trigger makes the library send its next heartbeat without setting its own timer, which saves
+	// a wake-up.
 	trigger func()
 
 	mu            sync.Mutex

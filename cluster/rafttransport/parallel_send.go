@@ -45,8 +45,8 @@ type parallelSender struct {
 	pipelines map[*appendPipeline]struct{}
 }
 
-// sendParallel is called on Raft's main loop before logs are written. On a follower they match no
-// pipeline. It never blocks.
+// sendParallel is called on Raft's main loop before logs are written. It sends them to each
+// follower whose pipeline can take them, so on a follower it sends nothing. It never blocks.
 func (s *parallelSender) sendParallel(logs []*raft.Log) {
 	size := entriesSize(logs)
 	if size > maxParallelBytes ||

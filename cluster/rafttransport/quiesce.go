@@ -27,7 +27,7 @@ const (
 	quiesceMark = math.MaxUint64
 )
 
-// quiescer is the leader's side.
+// quiescer is the leader's side of quiescing. It decides which heartbeats are sent and marked.
 type quiescer struct {
 	allowed func() bool // must not block; false counts as activity
 
@@ -64,8 +64,8 @@ func (q *quiescer) prepareHeartbeat(id raft.ServerID, a *raft.AppendEntriesReque
 	return true
 }
 
-// quiescedTimer is the follower's side. It replaces the library's election timer between marked
-// heartbeats.
+// quiescedTimer is the follower's side of quiescing. It replaces the library's election timer
+// between marked heartbeats.
 type quiescedTimer struct {
 	timeout time.Duration // the usual heartbeat timeout
 	suspend func(bool)    // suspends or resumes the library's timer
@@ -74,8 +74,9 @@ type quiescedTimer struct {
 	timer *time.Timer // nil while the library's timer runs
 }
 
-// observe is called after Raft has taken a request. The library checks its last contact as soon as
-// its timer resumes, so it must have seen the heartbeat first.
+// observe extends the timer for a marked heartbeat, and resumes the library's timer for an unmarked
+// one or a request to campaign. It is called after Raft has taken the request: the library checks
+// its last contact as soon as its timer resumes, so it must have seen the heartbeat first.
 func (q *quiescedTimer) observe(request any, currentTerm uint64) {
 	switch a := request.(type) {
 	case *raft.TimeoutNowRequest:

@@ -135,7 +135,7 @@ func (r *raftReceiver) handle(ctx context.Context, rpc raft.RPC) {
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		r.acks.onAppend(q)
-		limitCommitIndex(q) // leaders of release 495c6f6 do not limit it
+		limitCommitIndex(q) // leaders of the first release do not limit it
 		if base := r.replica.Base(); base != nil && q.Term >= r.currentTerm() && !trimAppend(*base, q) {
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: q.Term, LastLog: base.Index},
 				errBaseMismatch)
@@ -220,8 +220,9 @@ func (r *raftReceiver) forwardToRaft(ctx context.Context, rpc raft.RPC) {
 // After an operator's restore all followers install at the same time, and the leader would
 // otherwise lose its lease before the restore is committed.
 //
-// An installation takes six syncs. On a slow disk the leader gives up before its end and sends
-// the snapshot again. That copy is only acknowledged, or the two would repeat this for ever.
+// An installation takes six syncs. On a slow disk the leader gives up before its end and sends the
+// snapshot again. That second copy is acknowledged without an installation, or leader and follower
+// would repeat this for ever.
 func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raft.InstallSnapshotRequest) {
 	end := raftlog.Position{Index: q.LastLogIndex, Term: q.LastLogTerm}
 	sent := sentSnapshot{q.Term, end}
@@ -229,7 +230,7 @@ func (r *raftReceiver) installSnapshot(ctx context.Context, rpc raft.RPC, q *raf
 		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: rpcHeader(), Term: q.Term, Success: true}, nil)
 		return
 	}
-	if term := r.currentTerm(); q.Term < term { // Raft would refuse it too, but only after the syncs of the mark
+	if term := r.currentTerm(); q.Term < term { // Raft would refuse it too, but only after the syncs of MarkUncommitted
 		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: rpcHeader(), Term: term}, nil)
 		return
 	}

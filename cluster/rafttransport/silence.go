@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// The library gives a whole request one deadline. A snapshot or a large append would never get through a narrow
-// link, because each attempt starts anew. Its deadlines therefore bound only silence.
+// The library gives a whole request one deadline. A snapshot or a large append would never get
+// through a narrow link, because each attempt starts anew. patientConn therefore turns the
+// library's deadlines into limits of the time without progress.
 
-// writePieceBytes is the progress that counts as a sign of life.
+// writePieceBytes is the size of the pieces of a write, each of which gets a new deadline.
 const writePieceBytes = 64 << 10
 
-// patientConn applies the time until a deadline to each read, and to each piece of a write. The library sets a
-// deadline before every request.
+// patientConn converts a deadline into a timeout, which starts anew for each read and for each
+// piece of a write. The library sets a deadline before every request.
 type patientConn struct {
 	net.Conn
 	readPatience, writePatience atomic.Int64 // durations

@@ -11,11 +11,12 @@ import (
 // follower with a slow disk would wait for maxRequestsAtFollower syncs. Such a follower therefore gets one
 // append at a time, with all entries that were written meanwhile.
 
-// slowAppend is the time for an append from which a follower counts as slow. The distance does not count.
+// slowAppend is the duration of an append, less the distance, from which a follower counts as slow.
 const slowAppend = 200 * time.Millisecond
 
-// followerIsBusy reports whether further entries would wait long at the follower. They may follow an append
-// that is nearly done, so that equally slow disks keep working in step. The caller holds in.mu.
+// followerIsBusy reports whether further entries would wait long at the follower. A slow follower
+// is not busy if its only append is nearly done, so that equally slow disks keep working in step.
+// The caller holds in.mu.
 func (in *inflightAppends) followerIsBusy() bool {
 	appends, oldest := 0, time.Duration(0)
 	for _, r := range in.requests {
@@ -38,7 +39,8 @@ func (in *inflightAppends) followerIsBusy() bool {
 	return !nearlyDone
 }
 
-// atFollower counts the requests that the distance does not explain. The caller holds in.mu.
+// atFollower counts the unanswered requests that are older than the network's round trip, and so
+// are taken to wait at the follower. The caller holds in.mu.
 func (in *inflightAppends) atFollower() int {
 	arrived := time.Now().Add(-in.pace.distance)
 	if i := slices.IndexFunc(in.requests, func(r appendRequest) bool { return r.sent.After(arrived) }); i >= 0 {
@@ -47,8 +49,9 @@ func (in *inflightAppends) atFollower() int {
 	return len(in.requests)
 }
 
-// waitForFollower reports whether it had to wait. It gives up after raftTimeout without a response,
-// because it blocks the only goroutine that can replace the pipeline.
+// waitForFollower waits while the follower is busy, and reports whether it had to wait. It gives up
+// after raftTimeout without a response, because it blocks the only goroutine that can replace the
+// pipeline.
 func (p *appendPipeline) waitForFollower() (waited bool) {
 	for ; ; waited = true {
 		p.inflight.mu.Lock()
@@ -67,8 +70,9 @@ func (p *appendPipeline) waitForFollower() (waited bool) {
 	}
 }
 
-// holdBack delays an append with unsent entries while the follower is busy. It extends an append that has
-// waited or is behind the commit index, as the first one to a distant follower of a busy cluster is.
+// holdBack delays an append with unsent entries while the follower is busy. It then adds the newer
+// entries of the log if the append had to wait, or ends before the commit index. The first append
+// to a distant follower of a busy cluster is an example of the second case.
 func (p *appendPipeline) holdBack(args *raft.AppendEntriesRequest) {
 	if len(args.Entries) == 0 {
 		return

@@ -28,8 +28,8 @@ const (
 	latePatience = 3 * time.Second
 )
 
-// heartbeatSender is the leader's side. On a slow link its heartbeats overlap, so they reach the
-// follower at the usual pace.
+// heartbeatSender sends the leader's heartbeats, and answers late ones itself. On a slow link the
+// heartbeats overlap, so they reach the follower at the usual pace.
 type heartbeatSender struct {
 	wait  time.Duration // a link with a longer delay is slow
 	links sync.Map      // from raft.ServerID to *link
@@ -41,7 +41,7 @@ type link struct {
 
 	mu       sync.Mutex
 	delay    time.Duration // the longest recent round trip; each answer shortens it by a quarter
-	waiting  time.Time     // the first heartbeat since the last answer, or zero
+	waiting  time.Time     // when the first heartbeat since the last answer was due, or zero
 	lateAt   time.Time     // the last answer that took longer than slow
 	sentAt   time.Time     // the last heartbeat
 	inFlight int
@@ -58,7 +58,8 @@ func (s *heartbeatSender) link(id raft.ServerID) *link {
 // appendCall sends one request to a follower.
 type appendCall func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
 
-// send sends a heartbeat. It reports success in place of a follower that is as late as usual.
+// send sends a heartbeat. If the answer is late, but the follower's recent delays explain that (see
+// onSend), send reports success without waiting for it.
 func (s *heartbeatSender) send(
 	id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, call appendCall,
 ) error {
@@ -142,9 +143,10 @@ func (t Transport) HeartbeatDelay(id raft.ServerID) time.Duration {
 	return max(l.delay, time.Since(l.waiting))
 }
 
-// receiveHeartbeat is the follower's side, and runs on the goroutine of the connection. It passes a
-// heartbeat to Raft, but answers itself while Raft waits for a write, because another leader would not help.
-// Raft counts the end of an append as a contact with the leader, so it does not miss the heartbeat.
+// receiveHeartbeat handles a heartbeat on the follower, on the goroutine of the connection. It
+// passes the heartbeat to Raft. While Raft waits for a write or installs a snapshot,
+// receiveHeartbeat answers in its place, because a change of the leader would not help. Raft counts
+// the end of an append as a contact with the leader, so the missed heartbeat starts no election.
 func (r *raftReceiver) receiveHeartbeat(rpc raft.RPC, closed <-chan struct{}) {
 	term := rpc.Command.(*raft.AppendEntriesRequest).Term
 	queue, answered := r.heartbeats, make(chan raft.RPCResponse, 1)
@@ -169,13 +171,15 @@ func (r *raftReceiver) receiveHeartbeat(rpc raft.RPC, closed <-chan struct{}) {
 	}
 }
 
-// heartbeatAnswer is the response in place of Raft's. It has the mark of a stalled disk once a write has
-// missed its deadline.
+// heartbeatAnswer returns the response that the transport gives in place of Raft. Once a write has
+// missed its deadline, the response has NoRetryBackoff set, as the mark of a stalled disk.
 func (r *raftReceiver) heartbeatAnswer(term uint64) *raft.AppendEntriesResponse {
 	stalled := r.disk != nil && r.disk.Latency(time.Now()).Pending >= raftlog.WriteDeadline
 	return &raft.AppendEntriesResponse{RPCHeader: rpcHeader(), Term: term, Success: true, NoRetryBackoff: stalled}
 }
 
-// isStalled recognizes that mark. The library ignores the field in a successful response. Further appends to
-// the follower would only pile up, each on a connection of its own.
+// isStalled reports whether a response has the mark of a stalled disk (see heartbeatAnswer). The
+// library ignores NoRetryBackoff in a successful response. A marked response does not resume the
+// replication, because further appends to the follower would only pile up, each on a connection of
+// its own.
 func isStalled(a *raft.AppendEntriesResponse) bool { return a.Success && a.NoRetryBackoff }

@@ -20,19 +20,20 @@ const (
 
 var errSnapshotStalled = errors.New("the leader has stopped sending the snapshot")
 
-// snapshotStream is the content of an incoming snapshot. Raft reads that on its main loop, and without a
-// deadline. If the leader's machine vanished meanwhile, the follower would not vote until TCP gives up, which
-// takes minutes. A read from a snapshotStream fails instead.
+// snapshotStream is the content of an incoming snapshot. Raft reads the content on its main loop,
+// and without a deadline. If the leader's machine vanished meanwhile, the follower would not vote
+// until TCP gives up, which takes minutes. A read from a snapshotStream fails instead.
 type snapshotStream struct {
-	pieces     chan []byte   // closed at the end; Raft notices by the size if that is early
+	pieces     chan []byte   // closed at the end; Raft detects an early end by the snapshot's size
 	silence    time.Duration // leaderSilence, scaled
-	heartbeats func() uint64 // counts those of the leader
+	heartbeats func() uint64 // the number of the leader's heartbeats so far
 	unread     []byte
 	err        error
 }
 
-// streamSnapshot returns rpc with a snapshotStream. The response may precede the end of the content. It is
-// passed on after that end, because the next request follows on the same connection.
+// streamSnapshot returns rpc with a snapshotStream. Raft may respond before it has read all
+// content. The response is passed on only after the rest has been discarded, because the next
+// request follows on the same connection.
 func (r *raftReceiver) streamSnapshot(ctx context.Context, rpc raft.RPC) raft.RPC {
 	s := &snapshotStream{pieces: make(chan []byte, piecesAhead), silence: r.silence, heartbeats: r.answered.Load}
 	response := make(chan raft.RPCResponse, 1)

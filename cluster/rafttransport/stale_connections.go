@@ -19,7 +19,8 @@ import (
 // maxPooled is the number of idle connections to one member.
 const maxPooled = maxHeartbeatsInFlight
 
-// errStale marks the failure of a connection that has carried a response, unless it is a timeout.
+// errStale marks an error, other than a timeout, on a connection that has already carried a
+// response.
 var errStale = errors.New("an established connection has ended")
 
 // repeatIfStale calls send until it meets no stale connection. Each failure removes one from the pool.

@@ -17,9 +17,10 @@ import (
 const (
 	// raftTimeout bounds the silence of a member during a request and its response.
 	raftTimeout = 10 * time.Second
-	// snapshotTimeoutScale is the number of snapshot bytes for which a member may be silent for another
-	// raftTimeout, as it is while it stores and loads them.
-	// With the library's default, a stalled member could hold a 1 GB transfer for eleven hours.
+	// snapshotTimeoutScale scales the timeout of a snapshot with its size: a member may be silent
+	// for one raftTimeout per this many bytes, because it sends nothing while it stores and loads
+	// the snapshot. With the library's default, a stalled member could hold a 1 GB transfer for
+	// eleven hours.
 	snapshotTimeoutScale = 16 << 20
 )
 
@@ -136,7 +137,7 @@ func (t Transport) BeforeAppend(logs []*raft.Log) {
 }
 
 // Close implements raft.WithClose. It ends the pauses of an idle leader, because Raft's shutdown
-// waits for the replication.
+// waits for the goroutines that replicate.
 func (t Transport) Close() error {
 	t.pacer.markActive()
 	return t.NetworkTransport.Close()
@@ -224,8 +225,9 @@ func (t Transport) InstallSnapshot(
 	err := t.NetworkTransport.InstallSnapshot(id, t.target(id, to), args, resp, data)
 	switch {
 	case err != nil:
-		// The wait can last for days, and an open snapshot keeps its disk space after its deletion.
-		// The caller ignores the error of its own Close.
+		// Close the snapshot before the wait for the follower. That wait can last for days, and an
+		// open snapshot keeps its disk space after its deletion. The caller ignores the error of
+		// its own Close.
 		if file, ok := data.(io.Closer); ok {
 			file.Close()
 		}
@@ -291,8 +293,8 @@ func (t Transport) TimeoutNow(
 	return t.NetworkTransport.TimeoutNow(id, t.target(id, to), args, resp)
 }
 
-// AskToCampaign makes another voter start an election in which the voters disregard their leader. If
-// ctx ends first, the request continues until raftTimeout.
+// AskToCampaign makes another voter start an election in which the others vote even though they
+// know a leader. If ctx ends first, the request continues until raftTimeout.
 func (t Transport) AskToCampaign(ctx context.Context, s raft.Server) error {
 	done := make(chan error, 1)
 	go func() {

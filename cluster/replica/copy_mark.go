@@ -10,11 +10,12 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// copyMark records that the state is a copy which no comparison has confirmed yet. A copy has the faults of
-// its source, so the two must not outvote a third node. An empty file keeps the mark across a restart.
+// copyMark records that the state is a copy from a snapshot, and has not matched the majority's
+// state hash since. A copy has the faults of its source, so the two must not outvote a third node
+// when hashes are compared. An empty file keeps the mark across a restart.
 type copyMark struct {
 	file string        // "" keeps the mark in memory only
-	end  atomic.Uint64 // of the copied snapshot; 1 after a restart, and 0 without a mark
+	end  atomic.Uint64 // the last index of the copied snapshot; 1 after a restart, and 0 without a mark
 	mu   sync.Mutex    // held while the file changes
 }
 
@@ -40,7 +41,9 @@ func (c *copyMark) set(end uint64) error {
 	return err
 }
 
-// confirm ends the mark if the majority's hash at index covers the copy. It returns true if removeFile must follow.
+// confirm is called when the state hash at index equals the majority's. It clears the mark unless
+// index precedes the end of the copied snapshot. If it returns true, the caller must call
+// removeFile.
 func (c *copyMark) confirm(index uint64) bool {
 	end := c.end.Load()
 	return end != 0 && index >= end && c.end.CompareAndSwap(end, 0)

@@ -25,8 +25,9 @@ func (r *Replica) VerifyInvariants(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// verifyCopy restores the state into a second machine, which checks its invariants. That machine counts its
-// memory anew, so the comparison finds counters that have drifted.
+// verifyCopy restores the state into a second machine, which checks its invariants. That machine
+// counts its memory anew, and verifyCopy compares the result with the replica's memory counters to
+// find those that have drifted.
 func (r *Replica) verifyCopy(ctx context.Context) error {
 	if err := r.Err(); err != nil {
 		return err

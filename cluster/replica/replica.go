@@ -28,12 +28,14 @@ type Config struct {
 	Closing <-chan struct{}
 	// Spawn starts background work and reports whether it did. The default is a go statement.
 	Spawn func(func()) bool
-	// OnDivergence must stop the replica, whose state hash differs from the majority's. The default is Fail.
+	// OnDivergence is called when the state hash differs from the majority's, and must stop the
+	// replica. The default is Fail.
 	OnDivergence func(cause error)
 	// OnTime gets the time and the calendar of the committed state before readers see that state. It runs
 	// under the replica's lock.
 	OnTime func(clustertime.Log)
-	// MakeRoom is called before a snapshot of up to n bytes is decoded, and done afterwards.
+	// MakeRoom is called before a snapshot of up to n bytes is decoded, and the returned function
+	// afterwards.
 	MakeRoom func(n int64) (done func())
 }
 
@@ -105,8 +107,9 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
-// ConfigurationIndex returns an index after which the replica has applied no change of Raft's configuration.
-// It is that of the last change, or the end of a later snapshot that was restored.
+// ConfigurationIndex returns an index after which the replica has applied no change of Raft's
+// configuration. It is the index of the last change, or the end of a later snapshot that was
+// restored.
 func (r *Replica) ConfigurationIndex() uint64 { return r.configurationIndex.Load() }
 
 // applySome applies entries under one lock. While dead tokens wait to be reclaimed, it applies only

@@ -68,8 +68,8 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 		if committed {
 			r.applied.advance(m.Index())
 		}
-	// An operator's restore is older than the state, which package backup prevents. Ignoring the
-	// restore would make the replica diverge.
+	// An operator's restore is in progress, and its snapshot is older than the state. Package
+	// backup prevents that. Ignoring the restore would make the replica diverge.
 	case r.ReadsBlocked() && !r.WasReplaced():
 		return fmt.Errorf("the state to restore is of index %d, this replica is at %d", m.Index(), at)
 	default:
@@ -101,7 +101,7 @@ type fsmSnapshot struct {
 	dir     string // the data directory, or "" if the sink is not a file
 
 	guard         *snapshotGuard
-	installations uint64 // of the guard, when the state was frozen
+	installations uint64 // guard.installations when the state was frozen
 	persisted     bool   // Persist was called
 }
 

@@ -8,13 +8,14 @@ import (
 
 var errSnapshotOutdated = errors.New("a newer snapshot was installed meanwhile, so no action is needed")
 
-// snapshotGuard keeps a snapshot of the node's own state from ending after the installation of
-// another one. Raft takes the snapshot that ends last for its newest. After a restore, the leader
-// would then miss the entry that precedes its log, and send the restored state for ever.
+// snapshotGuard keeps a snapshot of the node's own state from completing after the installation of
+// another one. Raft treats the snapshot that completes last as its newest. After a restore, the
+// leader would then miss the entry that precedes its log, and send the restored state for ever.
 type snapshotGuard struct {
 	installations atomic.Uint64
-	// writing is full from Persist until Release, which follows Raft's record of the snapshot. It cannot
-	// be filled earlier: until Persist, Raft may wait for the goroutine that installs a snapshot.
+	// writing is a semaphore that is held from Persist until Release, which Raft calls after it has
+	// recorded the snapshot. It cannot be taken earlier: until Persist, Raft may wait for the
+	// goroutine that installs a snapshot.
 	writing chan struct{}
 }
 

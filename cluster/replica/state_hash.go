@@ -25,7 +25,7 @@ type stateHasher struct {
 	copied       copyMark
 
 	mu          sync.Mutex
-	lastVerdict uint64          // index of the last verdict
+	lastVerdict uint64          // index of the last majority hash
 	running     map[uint64]bool // indexes being hashed
 	hashes      []fsm.StateHash // the latest local hashes
 	verdicts    []fsm.StateHash // the latest majority hashes
@@ -92,8 +92,8 @@ func appendHash(hashes []fsm.StateHash, v fsm.StateHash) []fsm.StateHash {
 	return append(hashes[excess:], v)
 }
 
-// throttledWriter sleeps after each write for as long as its bytes took to make. Nobody waits for a
-// hash, so it takes only half of a core.
+// throttledWriter sleeps after each write for as long as it took to produce and write the bytes.
+// Hashing thus takes only half of a core, which is enough for background work.
 type throttledWriter struct {
 	dst     io.Writer
 	resumed time.Time

@@ -14,33 +14,38 @@ const (
 	// through another voter.
 	minCost    = 40 * time.Millisecond
 	slowFactor = 4
-	// From graveCost on, a leader also hands over to a voter that rests.
+	// graveCost is the cost from which a leader hands over even to a resting voter; see rest.
 	graveCost = time.Second
-	// noMajority is the cost of a voter that too few others reach.
+	// noMajority is the cost of a write through a voter that cannot form a majority, because too
+	// few others reach it.
 	noMajority time.Duration = math.MaxInt64
 )
 
 // survey is one measurement of all voters.
 type survey struct {
 	leader    raft.ServerID
-	sync      time.Duration // of the leader
-	committed uint64        // when the survey began
+	sync      time.Duration // the duration of a sync on the leader's disk
+	committed uint64        // the commit index when the survey began
 	need      int           // the number of followers that a leader needs for a majority
 	reports   map[raft.ServerID]report
-	// distances holds the part of each round trip to the leader that is due to distance, and no fault.
+	// distances holds, for each follower, the part of its round trip to the leader that is due to
+	// distance and not to a fault.
 	distances map[raft.ServerID]time.Duration
 }
 
 // verdict compares the leader with the best successor.
 type verdict struct {
 	successor  raft.ServerID // "" if there is none
-	own, their time.Duration // the cost of a write
+	own, their time.Duration // the cost of a write through the leader, and through the successor
 }
 
-// cost estimates the duration of a write if id leads: the longer of its own sync and the way to the
-// disks of a majority. The present leader counts for no other's majority, because a successor that
-// needs it would be no faster. The round trips are those that the others have measured, since a node
-// without processor time sends only in the moments in which it runs. Distance does not count against the leader.
+// cost estimates the duration of a write if id leads. That is the longer of sync, the time of id's
+// own disk, and the time in which enough followers for a majority receive and sync an entry.
+//
+// The present leader does not count as a follower of another voter, because a successor that needs
+// it would be no faster. The round trips are those that the followers have measured to id, since a
+// node that lacks processor time sends only in the moments in which it runs. For the present
+// leader, the distance is subtracted from each round trip.
 func (s survey) cost(id raft.ServerID, sync time.Duration) time.Duration {
 	var followers []time.Duration
 	for follower, r := range s.reports {
@@ -83,12 +88,13 @@ func (s survey) judge() verdict {
 	return v
 }
 
-// compare orders two successors by their speed. If that is about the same, the longer log comes first, because
-// a slow leader may take long to send the missing entries.
+// compare orders two successors by their speed. If their speeds are about the same, the one with
+// the longer log comes first, because a slow leader may take long to send the missing entries.
 func (s survey) compare(a, b raft.ServerID) int {
 	const step = minCost / 2
 	ra, rb := s.reports[a], s.reports[b]
-	// Among three voters both followers need both disks, so the successor's own disk counts again.
+	// Among three voters, either successor needs the disks of both followers, so their costs hardly
+	// differ. Adding the successor's own sync tells them apart.
 	costA, costB := s.cost(a, ra.Sync)+ra.Sync, s.cost(b, rb.Sync)+rb.Sync
 	return cmp.Or(cmp.Compare(costA/step, costB/step), cmp.Compare(rb.LastIndex, ra.LastIndex), cmp.Compare(costA, costB))
 }
@@ -104,15 +110,15 @@ const (
 	maxRest = time.Hour
 )
 
-// rest is the time after a hand-over in which a node is no successor. A load that slows down
-// whichever node leads would otherwise pass the leadership around for ever.
+// rest is the time after a hand-over in which the former leader is not chosen as a successor. A
+// load that slows down whichever node leads would otherwise pass the leadership around for ever.
 type rest struct {
 	until  time.Time
 	length time.Duration
 }
 
-// next returns the rest after a hand-over at now. It is four times as long if the last one has only
-// just ended.
+// next returns the rest after a hand-over at now. It lasts minRest, unless the previous rest r
+// ended less than its own length ago. Then it lasts four times as long as r, up to maxRest.
 func (r rest) next(now time.Time) rest {
 	length := minRest
 	if now.Sub(r.until) < r.length {
