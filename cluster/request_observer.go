@@ -14,9 +14,10 @@ import (
 )
 
 // Debug bundles and lists of slow requests need no quorum, so the node that gathers them may have
-// checked its client's token against an old state. The first byte of its calls therefore tells whether
-// it has passed a Barrier. If not, only members that cannot pass one either will answer. A client with
-// a revoked token thus cannot use a lagging node to read the requests of a working cluster.
+// checked its client's token against an old state. The first byte of each call therefore tells
+// whether the gathering node has passed a Barrier. If it has not, a member answers only if that
+// member cannot pass a Barrier either. A client with a revoked token thus cannot use a lagging node
+// to read the requests of a working cluster.
 const (
 	tokenUnconfirmed byte = 0
 	tokenConfirmed   byte = 1
@@ -43,7 +44,8 @@ type requestObserver struct {
 	capture atomic.Pointer[func(context.Context, []byte) ([]byte, error)] // nil until HandleCaptures
 }
 
-// observeMember makes a call whose answer shows the requests of a member, which may be this node.
+// observeMember asks a member, which may be this node, for its slow requests or for a capture. It
+// puts tokenConfirmed or tokenUnconfirmed in front of arg.
 func (o *requestObserver) observeMember(
 	ctx context.Context, member fsm.Server, kind byte, confirmed bool, arg []byte,
 ) ([]byte, error) {
@@ -78,13 +80,15 @@ func (o *requestObserver) reachesQuorum(ctx context.Context) bool {
 	return o.barrier(ctx) == nil
 }
 
-// HandleCaptures sets the function that observes this node for the debug bundle of another member.
+// HandleCaptures sets the function that captures this node's part of a debug bundle for another
+// member. order holds the encoded parameters of the capture.
 func (o *requestObserver) HandleCaptures(capture func(ctx context.Context, order []byte) ([]byte, error)) {
 	o.capture.Store(&capture)
 }
 
-// CaptureAt passes an order to the function of another member, and returns its answer. It needs no quorum. confirmed
-// tells whether the client's token was checked after a Barrier.
+// CaptureAt passes order to the function that another member has set with HandleCaptures, and
+// returns the answer. It needs no quorum. confirmed tells whether the client's token was checked
+// after a Barrier.
 func (o *requestObserver) CaptureAt(ctx context.Context, member fsm.Server, confirmed bool, order []byte) ([]byte, error) {
 	return o.observeMember(ctx, member, rpc.CallCapture, confirmed, order)
 }

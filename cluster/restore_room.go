@@ -14,11 +14,13 @@ import (
 	"github.com/tokengrove/grove/internal/diagnosis"
 )
 
-// restoreRoomTimeout bounds the question about the voters' disks, during which writes wait.
+// restoreRoomTimeout bounds the calls that ask the voters for their free disk space. Writes wait
+// during these calls.
 const restoreRoomTimeout = 3 * freeSpaceTimeout
 
-// checkRestoreRoom refuses a restored state of size bytes if a voter cannot store it, and the others are no quorum.
-// A restore cannot be taken back once Raft has it, and no node would serve until a quorum has stored it.
+// checkRestoreRoom refuses a restored state of size bytes if a voter reports too little disk space
+// for it, unless a quorum has enough. A restore cannot be taken back once Raft has it, and no node
+// would serve until a quorum has stored it.
 func (b *backups) checkRestoreRoom(ctx context.Context, size int64) error {
 	needed := size + size/10 + 1<<20 // for the encryption, the markers and the first entries
 	others, missing := b.peers.Raft.OtherVoters()

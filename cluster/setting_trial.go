@@ -20,7 +20,8 @@ import (
 const (
 	// trialTimeout bounds a member's trial of a setting.
 	trialTimeout = 8 * time.Second
-	// trialWait is longer, so that a store that hangs counts as a failure, and not as a silent member.
+	// trialWait bounds the wait for the answers. It exceeds trialTimeout, so that a member whose
+	// store hangs has time to report a failure, and does not count as untested.
 	trialWait = trialTimeout + 4*time.Second
 )
 
@@ -30,12 +31,13 @@ type settingTrials struct {
 	archiver *archiver.Service
 	barrier  func(context.Context) error
 
-	auditProbe atomic.Pointer[AuditProbe] // nil without a broker
+	auditProbe atomic.Pointer[AuditProbe] // nil until SetAuditProbe
 	auditCalls detach.Detacher
 }
 
-// TryArchive has every member read the archive of a configuration that is not stored yet. Each text of the
-// results names a member and a reason. Members that are down, or run a release without trials, are untested.
+// TryArchive makes every member read the archive of a configuration that is not stored yet. Each
+// entry of failed and untested names a member and a reason. Members that are down, or run a release
+// without trials, are untested.
 func (t *settingTrials) TryArchive(ctx context.Context, c fsm.ArchiveConfig) (failed, untested []string) {
 	arg, _ := json.Marshal(c) // it holds only texts and numbers
 	return t.tryOnMembers(ctx, rpc.CallTryArchive, arg)
@@ -95,7 +97,7 @@ func (t *settingTrials) tryAuditDevice(ctx context.Context, arg []byte) error {
 	})
 }
 
-// tryOnMembers calls a handler of serveTrial on all members at once.
+// tryOnMembers makes a call to all members at once. The handler of kind must come from serveTrial.
 func (t *settingTrials) tryOnMembers(ctx context.Context, kind byte, arg []byte) (failed, untested []string) {
 	ctx, cancel := context.WithTimeout(ctx, trialWait)
 	defer cancel()

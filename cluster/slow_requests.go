@@ -21,7 +21,8 @@ type slowRequestsAnswer struct {
 	Disk time.Duration `json:"disk"`
 }
 
-// SlowRequests asks this node and all members at once, until ctx ends. It needs no quorum. confirmed tells
+// SlowRequests collects the slow requests that match q from this node and all other members. It
+// asks them concurrently, waits until ctx ends at most, and needs no quorum. confirmed tells
 // whether the client's token was checked after a Barrier.
 func (o *requestObserver) SlowRequests(
 	ctx context.Context, confirmed bool, q slowlog.Query,
@@ -57,7 +58,8 @@ func (o *requestObserver) fetchSlowRequests(
 	case err != nil:
 		node.Error = err.Error()
 	case s.ID != o.peers.Raft.ID():
-		// This call is small, and finds the connection open. A failure shows how long it has waited.
+		// Measure the round trip with a small call on the connection, which is open by now. If the
+		// call fails, the time until the failure is reported instead.
 		asked := time.Now()
 		_, _ = o.peers.RPC.Call(ctx, raftServerOf(s), rpc.CallTerm, nil)
 		node.RoundTripMillis = millis(time.Since(asked))

@@ -54,7 +54,7 @@ func (sr *statusReporter) Status() fsm.ClusterStatus {
 	v := sr.health.Verdict()
 	st.Fault = cmp.Or(st.Fault, v.Fault, v.Unproven)
 	st.CommonOutage, st.NeededVoter = v.CommonOutage, v.NeededVoter
-	if st.Fault.Cause == fsm.CauseSecondCluster { // the older cluster serves, and this state is not its own
+	if st.Fault.Cause == fsm.CauseSecondCluster { // the older cluster serves; this node lacks its state
 		st.CommonOutage = false
 		st.StateAge = fsm.UnknownAge
 	}
@@ -96,7 +96,7 @@ func (sr *statusReporter) localStatus() fsm.ClusterStatus {
 	st.ClockOffset = max(0, sr.clocks.Calendar().Offset())
 	st.LookupWarning = sr.peers.LookupWarning()
 	for _, s := range f.Configuration().Servers {
-		if string(s.ID) == st.NodeID && sr.member.IsExpelled() { // the node will never get the entry that says so
+		if string(s.ID) == st.NodeID && sr.member.IsExpelled() { // it will never get the entry that removes it
 			continue
 		}
 		sv := fsm.Server{
@@ -153,8 +153,9 @@ func (sr *statusReporter) localFault() fsm.HealthProblem {
 	return sr.archiveFault()
 }
 
-// archiveFault concerns only a primary, because a standby is meant to refuse clients. A node with an old
-// state needs a leader before it can judge the archive.
+// archiveFault returns a fault if the archive keeps this node from serving. It checks only a
+// primary, because a standby is meant to refuse clients. It also skips a node whose state is old,
+// because that node needs a leader before it can judge the archive.
 func (sr *statusReporter) archiveFault() fsm.HealthProblem {
 	var c fsm.ArchiveConfig
 	sr.replica.View(func(m *fsm.Machine) { c = m.Maintenance().Archive() })

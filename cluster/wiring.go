@@ -52,9 +52,10 @@ import (
 	"github.com/tokengrove/grove/internal/plugindir"
 )
 
-// wiring creates the components of a node and connects them. It is the only type that knows them all:
-// it passes each one its dependencies, and starts its loops (loops.go) and handlers (rpc_handlers.go).
-// A component reaches one that is created later through a function.
+// wiring creates the components of a node and connects them. It is the only type that knows them
+// all: it passes each one its dependencies, and starts its loops (loops.go) and handlers
+// (rpc_handlers.go). If a component needs one that is created later, it gets a function that reads
+// the field of wiring at the time of the call.
 type wiring struct {
 	node  *Node
 	cfg   *Config
@@ -116,9 +117,10 @@ type wiring struct {
 	stamper     *expiry.Stamper
 }
 
-// createComponents creates the components in the order of their dependencies. The Node is empty until
-// wireNode, so a constructor may store its methods, but must not call them or start a goroutine. The
-// methods of the types that Node embeds as pointers cannot even be stored before that.
+// createComponents creates the components in the order of their dependencies. The Node is empty
+// until wireNode, so a constructor may store method values of the Node, but must not call them or
+// start a goroutine. A method of a type that Node embeds as a pointer cannot even be stored before
+// wireNode, because the method value would keep the nil pointer.
 func (w *wiring) createComponents(l net.Listener) error {
 	w.wireLocalState(l)
 	w.wirePeers(l)

@@ -31,8 +31,9 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return r, err
 }
 
-// ProposeAll is Propose for independent commands that should share a log entry. Each has its own result
-// and error. A command with a filter belongs to Propose, which scans the tokens beforehand.
+// ProposeAll is Propose for independent commands that should share a log entry. Each has its own
+// result and error. Use Propose for a command with a filter, because only Propose scans the tokens
+// beforehand.
 func (n *Node) ProposeAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, []error) {
 	if err := n.checkWritable(); err != nil {
 		return make([]fsm.Result, len(commands)), slices.Repeat([]error{err}, len(commands))
@@ -55,7 +56,8 @@ func (n *Node) noteProposed(index uint64) {
 	}
 }
 
-// checkWritable returns an error if a new write cannot succeed. Refused here, it is certainly not applied.
+// checkWritable returns an error if a new write cannot succeed. A write that it refuses was never
+// sent, so it is certainly not applied.
 func (n *Node) checkWritable() error {
 	if n.raft.Get() == nil {
 		return localraft.NoClusterError()

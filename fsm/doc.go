@@ -20,15 +20,19 @@
 //
 // # Packages
 //
-// This package has the list of features, and the names that other packages use. Package internal/core
-// is the token store, internal/restore takes a state back in time, and each folder of internal/feature
-// is one feature. Package internal/view has the read-only views that request handlers get. Many names here
-// are aliases. Their methods and fields that take or hold internal types are for those packages only, and
-// no release keeps them. CONTRIBUTING.md explains how to add a feature.
+// This package has the list of features, and the names that other packages use. Package
+// internal/core is the token store, internal/restore takes a state back in time, and each folder of
+// internal/feature is one feature. Package internal/view has the read-only views that request
+// handlers get.
+//
+// Many names here are aliases of internal types. Methods and fields of these types that take or
+// hold other internal types are meant only for the internal packages, and any release may change
+// them. CONTRIBUTING.md explains how to add a feature.
 //
 // # Decisions
 //
-// The core contains the state that every request reads, so lookups need no hooks. Commands that
-// only change that state are features. Machine wraps the core, because embedding would export the
-// core's mutators.
+// The core contains the state that every request reads, so lookups need no hooks. The commands that
+// change this state can still belong to a feature: the locks of holders are in the core, and their
+// commands are in internal/feature/holder. Machine wraps the core, because embedding would export
+// the core's mutators.
 package fsm

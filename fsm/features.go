@@ -28,7 +28,7 @@ import (
 )
 
 // features lists all features, each after those that it imports. Their areas and hooks run in this
-// order, which can reach the state and the events: add a new feature at the end.
+// order. The order can affect the state and the events, so add a new feature at the end.
 var features = []core.Feature{
 	members.Feature,
 	site.Feature,

@@ -45,8 +45,8 @@ func (r *Replica) SetRestoreHooks(onRestore func(raftlog.Position) error, u *sna
 // Base returns the last entry of the snapshot from which the state was restored, or nil.
 func (r *Replica) Base() *raftlog.Position { return r.restore.base.Load() }
 
-// MarkUncommitted records on disk that a snapshot ending at index may not be committed, and that
-// the state is about to be a copy.
+// MarkUncommitted records on disk that a snapshot ending at index may never be committed. It also
+// records that the state is about to be a copy that no hash has confirmed; see copyMark.
 func (r *Replica) MarkUncommitted(index uint64) error {
 	if err := r.restore.uncommitted.Add(index); err != nil {
 		return err
@@ -104,8 +104,9 @@ func (r *Replica) replaceMachine(m *fsm.Machine, end raftlog.Position) (committe
 	return committed
 }
 
-// RestoredTime returns the time of the last restored state, or nil. Config.OnTime learns of it only when it is
-// committed, but the next entry of a leader already follows that state.
+// RestoredTime returns the time of the last restored state, or nil. Config.OnTime receives that
+// time only when the restore is committed. A leader needs it earlier, to stamp the entries that
+// follow the restored state.
 func (r *Replica) RestoredTime() *clustertime.Log { return r.restore.time.Load() }
 
 // WasReplaced reports whether the machine was replaced since PinView.
@@ -156,9 +157,10 @@ func (r *Replica) CommitRestore() {
 	r.cfg.Spawn(debug.FreeOSMemory)
 }
 
-// OnRestoreRefused undoes MarkUncommitted after Raft has refused a snapshot. before lists the
-// snapshots that already ended at the same entry. If the snapshot was stored nevertheless, because
-// the disk failed later, the node stops. Its next start deletes the snapshot (DiscardInterrupted).
+// OnRestoreRefused removes the record of an uncommitted snapshot after Raft has refused the
+// snapshot. before lists the stored snapshots that ended at the same entry before the attempt. If
+// there are more now, Raft has stored the snapshot and failed afterwards. The node then stops, and
+// its next start sets the snapshot aside (DiscardInterrupted).
 func (r *Replica) OnRestoreRefused(end raftlog.Position, before []string) {
 	if len(snapshotstore.EndingAt(r.cfg.DataDir, end)) > len(before) {
 		r.Stop(errors.New("a snapshot was stored and could not be restored: restart the process"))

@@ -32,8 +32,8 @@ func (c *Transport) Call(ctx context.Context, to raft.Server, kind byte, arg []b
 	return r.outcome(string(to.Address))
 }
 
-// CallAddress makes a small call to whichever member answers at addr. It uses a connection of its own,
-// which proves who is there now.
+// CallAddress makes a small call to whichever member answers at addr. It opens a new connection, so
+// the handshake authenticates the node that has the address now.
 func (c *Transport) CallAddress(ctx context.Context, addr string, kind byte, arg []byte) ([]byte, error) {
 	timeout := peertls.DialTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -111,12 +111,14 @@ func (c *Transport) callOnStream(ctx context.Context, to raft.Server, kind byte,
 	return reply{status, out}, err
 }
 
-// retractionDelay gives the kernel time to repeat a packet that has only just got lost.
+// retractionDelay is the pause before Retract checks a connection again. It gives the kernel time
+// to retransmit a packet that was lost just before the first check.
 const retractionDelay = 300 * time.Millisecond
 
-// Retract follows a call that was given up without an answer. If the link to the member is cut, it discards what the
-// member has not received, so that the call does not arrive when the link returns. All other calls to the member then
-// fail too. Retract does not wait.
+// Retract keeps an abandoned call from reaching a member late. Call it after giving up a call
+// without an answer. If the link to the member is cut, Retract resets both connections, which
+// discards the bytes that the member has not received. All other calls to the member then fail too.
+// Retract does not wait.
 func (c *Transport) Retract(to raft.Server) {
 	to.Suffrage = 0
 	c.mu.Lock()
@@ -146,7 +148,7 @@ func (c *Transport) OpenStream(ctx context.Context, to raft.Server) (net.Conn, e
 type peer struct {
 	session *yamux.Session
 	mux     *muxClient
-	conns   [2]net.Conn // below session and mux
+	conns   [2]net.Conn // the network connections of session and mux
 }
 
 func (p *peer) alive() bool { return !p.session.IsClosed() && !p.mux.closed() }
@@ -177,8 +179,9 @@ func (p *peer) closeTogether() {
 	p.close()
 }
 
-// keepAlive closes the connections when the peer misses a ping. The timer of yamux would do the same,
-// but wakes both processes at a time of its own.
+// keepAlive closes the connections when the peer misses a ping. The keep-alive of yamux would do
+// the same, but its timer is not aligned with task.Tick, so it would cause extra wake-ups in both
+// processes.
 func (p *peer) keepAlive(interval time.Duration) {
 	defer p.close()
 	for {
@@ -204,7 +207,7 @@ type pendingDial struct {
 // peer returns the connections to a member, dialing if necessary. If ctx ends, the dial continues for
 // later callers.
 func (c *Transport) peer(ctx context.Context, to raft.Server) (*peer, error) {
-	to.Suffrage = 0 // a promotion keeps the connections
+	to.Suffrage = 0 // a member keeps its connections when it becomes a voter
 	c.mu.Lock()
 	if p := c.peers[to]; p != nil && p.alive() && !c.closed {
 		c.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// distanceLifetime is the age at which a distance is measured again, if it is used.
+	// distanceLifetime is the age from which a call of Distance starts a new measurement.
 	distanceLifetime = 500 * time.Millisecond
 	// distancePings is the number of pings that must agree before a distance grows.
 	distancePings = 3
@@ -65,8 +65,10 @@ func (d *distance) claimMeasurement() bool {
 	return due && d.measuring.CompareAndSwap(false, true)
 }
 
-// measure takes the fastest of some pings. Distance delays all of them alike, whereas lost packets and a busy
-// processor delay them at random. The distance therefore grows only if they agree.
+// measure updates the round trip from up to distancePings pings. A faster ping lowers it at once.
+// It grows, to the fastest ping, only if the slowest took at most 1.5 times as long. The reason is
+// that distance delays all pings alike, whereas lost packets and a busy processor delay them at
+// random.
 func (d *distance) measure(ping func() (time.Duration, error)) {
 	defer d.measuring.Store(false)
 	defer func() { d.measuredAt.Store(new(time.Now())) }()

@@ -29,7 +29,7 @@ const (
 	CallUses      byte = 14
 	CallPromote   byte = 17
 	CallDemote    byte = 18
-	CallRestore   byte = 20 // the snapshot follows its frame
+	CallRestore   byte = 20 // the snapshot follows the frame of the call
 	CallHash      byte = 21
 	CallCheck     byte = 22
 	CallCheckAll  byte = 23
@@ -88,9 +88,11 @@ const (
 	CheckTimeout = 5 * time.Minute
 	// databasePluginTimeout covers the start of a database plugin and its work on a request.
 	databasePluginTimeout = 90 * time.Second
-	// pluginTimeout is beyond any max_request_duration. The owner of a mount ends each call at its own deadline.
+	// pluginTimeout is longer than any max_request_duration. It need not be tight, because the node
+	// that runs the plugin ends each call at the deadline of that call.
 	pluginTimeout = 24 * time.Hour
-	// promotionTimeout covers a standby that has yet to read its base.
+	// promotionTimeout is long enough for a standby that must still read the base snapshot of its
+	// archive.
 	promotionTimeout = 30 * time.Minute
 )
 

@@ -11,7 +11,8 @@ import (
 )
 
 // maxCallsPerPeer limits the concurrent calls on one connection. Further calls wait unread, which
-// applies backpressure. The limit covers the overlapping batches and read indexes of a distant node.
+// applies backpressure. The limit is high enough for a distant node, which has many batches of
+// proposals and requests for a read index in flight.
 const maxCallsPerPeer = 256
 
 // Handler serves one call.
@@ -94,14 +95,14 @@ func (c *Transport) serveStream(ctx context.Context, st *yamux.Stream, releaseSl
 		return
 	}
 	if kind == CallPlugin || kind == CallDatabasePlugin {
-		releaseSlot() // the caller bounds these for each mount, and a slow plugin must not delay other calls
+		releaseSlot() // a slow plugin must not delay other calls; the caller limits the calls per mount
 	}
 	if kind == CallRestore {
 		c.handlers.Restore(ctx, st, in, arg)
 		return
 	}
 	st.SetDeadline(time.Now().Add(TimeoutOf(kind)))
-	if kind == CallRestoreMoment { // an operator can call it off, and the caller then closes the stream
+	if kind == CallRestoreMoment { // the caller closes the stream if an operator cancels the restore
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		var watcher sync.WaitGroup

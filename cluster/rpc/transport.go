@@ -8,10 +8,14 @@
 //
 // # Distance
 //
-// The distance to a member is the fastest of three pings that agree, and is measured only while it
-// is used (distance.go). The time of a commit or a heartbeat cannot tell distance from a slow disk,
-// where overlapping entries would only queue. The distance is subtracted before a follower or a
-// leader counts as slow, and from the work for which reclaiming rests.
+// The distance to a member is the round trip of the network: the fastest of three pings that take
+// about the same time. It is measured only while it is used (distance.go). It needs its own pings,
+// because the time of a commit or a heartbeat cannot tell a distant member from a slow disk.
+// Several entries in flight help with the former, but would only queue at the latter.
+//
+// The distance is subtracted from a measured time before a follower or a leader counts as slow. It
+// is also subtracted from the time of a reclaiming entry, which decides the pause before the next
+// one.
 package rpc
 
 import (

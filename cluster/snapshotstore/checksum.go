@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// libraryMeta is the content of meta.json.
+// libraryMeta is the content of meta.json, in the format of hashicorp/raft.
 type libraryMeta struct {
 	raft.SnapshotMeta
 	CRC []byte // of state.bin
@@ -81,8 +81,8 @@ func concurrentCRC(file io.ReaderAt, size, parts int64) (crc uint64, err error) 
 	return crc, errors.Join(errs...)
 }
 
-// shiftCRC returns the share of a part in the CRC of a file, if n bytes follow the part. A CRC is
-// linear, so that share is the part's own CRC times x^(8n).
+// shiftCRC returns what one part of a file contributes to the file's CRC, if n bytes follow the
+// part. A CRC is linear, so the contribution is the part's own CRC times x^(8n).
 func shiftCRC(crc uint64, n int64) uint64 {
 	power := uint64(1) << (63 - 8) // x^8, squared for each bit of n
 	for ; n > 0; n /= 2 {

@@ -15,11 +15,12 @@ import (
 	"github.com/tokengrove/grove/cluster/seal"
 )
 
-// On a node with a disk key, state.bin is a stream of that key. It is bound to the snapshot's metadata,
-// so it also authenticates the last entry and the members. The size and the checksum in meta.json are
-// those of the file, so Inspect finds damage without the key.
+// On a node with a disk key, state.bin is encrypted with that key. The encryption is bound to the
+// snapshot's metadata, so it also authenticates the last entry and the members. The size and the
+// checksum in meta.json are those of the encrypted file, so Inspect finds damage without the key.
 
-// streamContext leaves out the size, which is not known yet when a snapshot begins.
+// streamContext returns the text that binds an encrypted state to its metadata. It leaves out the
+// size, which is not known yet when a snapshot begins.
 func streamContext(meta raft.SnapshotMeta) string {
 	meta.Size = 0
 	b, _ := json.Marshal(meta) // the type has only numbers and texts
@@ -62,8 +63,9 @@ func FinishRewrite(dataDir string) error {
 // Rewrite encrypts or decrypts the readable snapshots. from is the key of the present files, and to
 // is the key of their copies. A zero key means no encryption. If neither is zero, they are the same.
 //
-// A copy keeps its ID, which the library cannot do. After a recovery with peers.json, two snapshots end
-// at the same entry, and only their IDs say which has the present members.
+// A copy keeps the ID of its original, which the store of hashicorp/raft cannot do. The ID matters
+// after a recovery with peers.json: two snapshots then end at the same entry, and only their IDs
+// tell which one has the present members.
 func (s *Inspection) Rewrite(from, to seal.DiskKey) error {
 	for _, meta := range s.readable {
 		dir := filepath.Join(folder(s.dataDir), meta.ID)
@@ -85,7 +87,7 @@ func (s *Inspection) Rewrite(from, to seal.DiskKey) error {
 	return nil
 }
 
-// writeSnapshot writes the files of a snapshot to dir, in the format of the library.
+// writeSnapshot writes the files of a snapshot to dir, in the format of hashicorp/raft.
 func writeSnapshot(dir string, meta raft.SnapshotMeta, state io.Reader, key seal.DiskKey) error {
 	d, err := newDraft(dir, meta, key)
 	if err != nil {

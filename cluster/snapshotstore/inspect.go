@@ -26,10 +26,11 @@ type Inspection struct {
 	damaged  []string             // IDs
 }
 
-// PutBack completes each snapshot with its files from batches that were set aside. A damaged
-// snapshot is set aside as a whole, but an operator may return only the file that was damaged.
+// PutBack adds the files that a snapshot lacks, from the given folders of files that were set aside
+// (batches). A damaged snapshot is set aside as a whole, but an operator may return only an intact
+// copy of the damaged file.
 func PutBack(dataDir string, batches []string) error {
-	ids, _ := storedIDs(dataDir) // Inspect reports it
+	ids, _ := storedIDs(dataDir) // Inspect reports the error
 	for _, id := range ids {
 		if err := datadir.Complete(dataDir, folderName(id), batches); err != nil {
 			return fmt.Errorf("putting files of the snapshot %s back: %w", id, err)
@@ -38,8 +39,9 @@ func PutBack(dataDir string, batches []string) error {
 	return nil
 }
 
-// Inspect reads all snapshots to their end, and changes none. Unless key is zero, a snapshot that it does
-// not authenticate counts as damaged. The error names all files that the system refuses to read.
+// Inspect reads all snapshots to their end, and changes none. Unless key is zero, a snapshot that
+// key does not authenticate counts as damaged. The error names all files that the operating system
+// refuses to read.
 func Inspect(dataDir string, key seal.DiskKey, log hclog.Logger) (*Inspection, error) {
 	store := &Store{log: log, dataDir: dataDir, dir: folder(dataDir), key: key}
 	found := &Inspection{dataDir: dataDir}
@@ -86,9 +88,9 @@ func (s *Inspection) Latest() raft.SnapshotMeta {
 	return *s.readable[0]
 }
 
-// DiscardInterrupted sets the latest snapshot aside if the node stopped while it installed it, before
-// the log was truncated. The node has not acknowledged such a snapshot, and still has the earlier
-// state and log.
+// DiscardInterrupted sets the latest snapshot aside if its installation was interrupted: the node
+// stopped after it had stored the snapshot, and before it had truncated the log. The node has not
+// acknowledged that snapshot, and still has the earlier state and log.
 func (s *Inspection) DiscardInterrupted(votes *raftlog.Stable) error {
 	uncommitted, err := OpenUncommitted(s.dataDir)
 	if err != nil || len(s.readable) == 0 || !uncommitted.Has(s.readable[0].Index) {
@@ -104,10 +106,12 @@ func (s *Inspection) DiscardInterrupted(votes *raftlog.Stable) error {
 	return s.setAside(interrupted)
 }
 
-// SetDamagedAside sets the damaged snapshots aside. Raft would not start if there were no others.
+// SetDamagedAside sets the damaged snapshots aside. Raft would refuse to start if all stored
+// snapshots were damaged.
 func (s *Inspection) SetDamagedAside() error { return s.setAside(s.damaged...) }
 
-// setAside moves the files of snapshots. A crash in between leaves damaged snapshots, which the next start moves.
+// setAside sets the files of the given snapshots aside. A crash in the middle leaves a snapshot
+// with missing files, which the next start sets aside as damaged.
 func (s *Inspection) setAside(ids ...string) error {
 	for _, id := range ids {
 		names, err := datadir.Files(s.dataDir, folderName(id))

@@ -18,8 +18,9 @@ import (
 // folderName returns the name of the folder of a snapshot within the data directory.
 func folderName(id string) string { return path.Join(snapshotsFolder, id) }
 
-// storedIDs returns the IDs of the complete snapshots, damaged or not. A folder counts only if it
-// has a file of a snapshot, whatever its name. After an error, the IDs are those that could be listed.
+// storedIDs returns the IDs of the complete snapshots, damaged or not. The name of a snapshot is
+// not enough for a folder to count: it must also hold one of the files of a snapshot. After an
+// error, the IDs are those that could be listed.
 func storedIDs(dataDir string) (ids []string, err error) {
 	names, err := datadir.Files(dataDir, snapshotsFolder)
 	for _, name := range names {
@@ -42,7 +43,8 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	return all[:min(len(all), s.keep)], err
 }
 
-// listAll returns the snapshots with readable metadata. The next start decides about the others.
+// listAll returns the snapshots with readable metadata, the latest first. It skips the others with
+// a warning, and leaves them to Inspect at the next start.
 func (s *Store) listAll() (all []*raft.SnapshotMeta, err error) {
 	ids, err := storedIDs(s.dataDir)
 	if len(ids) == 0 {
@@ -72,8 +74,9 @@ func (s *Store) deleteOld() error {
 	return err
 }
 
-// delete renames the folder of a snapshot first, so that a crash leaves an unfinished snapshot and no
-// damaged one. A folder with foreign files stays, and gets its name back.
+// delete removes a snapshot. It first renames the folder, so that a crash leaves an unfinished
+// snapshot instead of a damaged one. If the folder also holds foreign files, it stays with these
+// files, and gets its name back.
 func (s *Store) delete(id string) error {
 	dir := filepath.Join(s.dir, id)
 	if err := os.Rename(dir, dir+unfinished); err != nil {

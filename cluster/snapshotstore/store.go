@@ -1,7 +1,7 @@
 // Package snapshotstore keeps Raft's snapshots in files. It has the format of the file store of
-// hashicorp/raft, and adds a checksum of the metadata, the repair of a damaged folder, and a record of
-// the snapshots that may never be committed. That store takes any folder for a snapshot, whereas
-// this one ignores foreign files and folders.
+// hashicorp/raft, and adds a checksum of the metadata, the repair of a damaged folder, and a record
+// of the snapshots that may never be committed. The store of hashicorp/raft treats every folder as
+// a snapshot, whereas this one ignores foreign files and folders.
 package snapshotstore
 
 import (
@@ -29,10 +29,10 @@ import (
 //	meta.json       the last entry of the snapshot, the members, and the checksum of the state
 //	meta.checksum   CRC-32C of meta.json, in hexadecimal; earlier releases do not write it
 //
-// Without the last file, one wrong byte in a member's address would go unnoticed, and a leader
+// Without meta.checksum, one wrong byte in a member's address would go unnoticed, and a leader
 // could not reach that member.
 type Store struct {
-	// Watch may be set before the first snapshot.
+	// Watch, which is optional, notices slow writes. Set it before the first snapshot.
 	Watch Watch
 
 	log     hclog.Logger
@@ -62,15 +62,16 @@ func Open(dataDir string, keep int, key seal.DiskKey, log hclog.Logger) (*Store,
 	return &Store{log: log.Named("snapshot"), dataDir: dataDir, dir: folder(dataDir), keep: keep, key: key}, nil
 }
 
-// checksumOf leaves out the size, which is not known yet when a snapshot begins.
+// checksumOf returns the content of meta.checksum for meta. It leaves out the size, which is not
+// known yet when a snapshot begins.
 func checksumOf(meta raft.SnapshotMeta) (string, error) {
 	meta.Size = 0
 	b, err := json.Marshal(meta)
 	return fmt.Sprintf("%08x", crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))), err
 }
 
-// SkipChecksum makes the next Open skip the checksum of the state, which reads all of it, if it opens
-// that snapshot. The caller knows that the checksum was just verified.
+// SkipChecksum tells the store that the caller has just verified the state of the snapshot meta. If
+// the next Open is for that snapshot, it skips the checksum, and so saves reading the whole state.
 func (s *Store) SkipChecksum(meta raft.SnapshotMeta) { s.verified.Store(&meta) }
 
 // openFile opens the file with the state of a snapshot.
@@ -105,7 +106,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if !state.encrypted { // anybody can write such a snapshot
+		if !state.encrypted { // a snapshot in clear can be forged without the key
 			return nil, nil, errors.Join(fmt.Errorf("snapshot %s is not encrypted, so this node has not written it", id),
 				state.Close())
 		}

@@ -19,9 +19,9 @@ import (
 // node received from a leader or an operator, until an entry at or after their end is committed. A
 // snapshot of the node's own state is always committed.
 //
-// A file keeps the first of them across a restart. The zero value has no file.
+// A file keeps the lowest of their last indexes across a restart. The zero value has no file.
 type Uncommitted struct {
-	// Watch may be set before the first change.
+	// Watch, which is optional, notices slow writes. Set it before the first change.
 	Watch Watch
 
 	file string
@@ -62,7 +62,8 @@ func (u *Uncommitted) Add(index uint64) error {
 	return u.set(append(slices.Clone(u.ends), index))
 }
 
-// Remove must be called when the entries up to index are committed.
+// Remove forgets the snapshots that end at or before index. Call it when the entries up to index
+// are committed.
 func (u *Uncommitted) Remove(index uint64) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()

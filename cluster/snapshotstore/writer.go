@@ -11,7 +11,7 @@ import (
 	"github.com/tokengrove/grove/cluster/disk"
 )
 
-// errClosing ends a snapshot when the node closes. The next start takes another one.
+// errClosing ends a snapshot when the node closes. The next start takes another snapshot.
 var errClosing = errors.New("the node is closing")
 
 // syncEvery is the number of bytes after which a Writer syncs its file.

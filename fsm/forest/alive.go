@@ -147,7 +147,8 @@ func (s refSet) count() (n int) {
 	return n
 }
 
-// batches yields the members in ascending groups, none empty and each valid until the next.
+// batches yields the members in ascending order, a few hundred at a time. No batch is empty, and
+// each is valid only until the next one is yielded.
 func (s refSet) batches(yield func([]uint32) bool) {
 	const size = 256
 	batch := make([]uint32, 0, size+64)
@@ -174,7 +175,7 @@ func (s refSet) list() []uint32 {
 	return members
 }
 
-// word returns the i-th word of the bitmap, which is empty behind its end.
+// word returns the i-th word of the bitmap, or 0 if i is beyond its end.
 func (s refSet) word(i int) uint64 {
 	if i < len(s) {
 		return s[i]
@@ -182,7 +183,7 @@ func (s refSet) word(i int) uint64 {
 	return 0
 }
 
-// contains is has for a Ref that may be behind the end of the bitmap.
+// contains is has for a Ref that may be beyond the end of the bitmap.
 func (s refSet) contains(r Ref) bool { return int(r/64) < len(s) && s.has(r) }
 
 func (s refSet) all(yield func(Ref) bool) {
@@ -195,8 +196,9 @@ func (s refSet) all(yield func(Ref) bool) {
 	}
 }
 
-// addTree adds the tree of root to s and returns the number of new members. It skips subtrees
-// whose root is in the set, because they are complete. It stops when the number exceeds most.
+// addTree adds the tree of root to s and returns the number of new members. It skips a subtree
+// whose root is in the set already, because an earlier call has added that whole subtree. It stops
+// when the number exceeds most.
 func (s refSet) addTree(nodes *nodeTable, root Ref, most int) int {
 	added := 0
 	for r := root; ; {

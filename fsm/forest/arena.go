@@ -32,7 +32,7 @@ type arena[T any] struct {
 type pageMeta struct {
 	used  [pageSize / 64]uint64
 	count uint16
-	since uint32 // round in which the page was allocated; it is shared in later rounds
+	since uint32 // round in which the page was allocated or cloned; it is shared in later rounds
 }
 
 // newArena returns an empty arena. Slot 0 stays unused, so that 0 can mean "none".

@@ -2,10 +2,12 @@ package forest
 
 import "slices"
 
-// Attach makes an orphan the newest child of parent. Both must be alive, and tree is the result of
-// SubtreesWithin for the orphan. The tokens of the tree keep their Refs and their order, but get new
-// creation numbers, because children must follow their parents. Attach updates the covered sets of
-// the locks in place. inherits reports whether a lock suspends the parent.
+// Attach makes the orphan tree[0] the newest child of parent. Both must be alive, and tree is the
+// result of SubtreesWithin for the orphan. The tokens of the tree keep their Refs and their order,
+// but get new creation numbers, because a child's number must be above its parent's.
+//
+// Attach updates the covered sets of the locks in place. A lock keeps the tokens that it has
+// covered, and covers the whole tree if inherits reports that the lock suspends parent.
 //
 // Attach returns false and changes nothing if parent is in the tree, or while a revocation still
 // depends on the old links or numbers.
@@ -30,7 +32,7 @@ func (f *Forest) Attach(tree []Ref, parent Ref, locks []*Lock, inherits func(*Lo
 		f.renumber(r)
 		for _, l := range locks {
 			switch {
-			case l.Covered.has(r, &before), // under its former number
+			case l.Covered.has(r, &before), // r was covered under its former creation number
 				r == top && inherits(l),
 				above != 0 && l.Covered.has(above, f.nodes.get(above)):
 				*l = l.Covering(f.Token(r))

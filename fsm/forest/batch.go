@@ -25,7 +25,7 @@ type Batch struct {
 
 // batchRow is a token without its links.
 type batchRow struct {
-	node   node // its properties are an index of Batch.properties
+	node   node // node.properties is an index into Batch.properties
 	detail detail
 
 	accessor token.Accessor
@@ -54,15 +54,16 @@ func (b *Batch) Reset() {
 	b.rows, b.properties, b.encodings = b.rows[:0], b.properties[:0], b.encodings[:0]
 }
 
-// Append adds a row, unless it is invalid. The caller may set repeated if the record equals that of the
-// previous row, except for the hash, the accessor, the parent, the uses left, and the times of its
-// creation, renewal and expiry with the lease TTL.
+// Append adds a row, or returns an error if the row is invalid. With repeated, it may reuse the
+// encoded properties of the previous row. The caller may set repeated if both records are equal
+// except for the hash, the accessor, the parent, the uses left, the lease TTL, and the times of
+// creation, renewal and expiry.
 func (b *Batch) Append(row *TokenRow, repeated bool) error {
 	if err := row.check(); err != nil {
 		return fmt.Errorf("token %d: %w", row.Seq, err)
 	}
 	rec := &row.Record
-	long := len(rec.Accessor) > token.AccessorLength // then it is part of the properties
+	long := len(rec.Accessor) > token.AccessorLength // a long accessor is part of the properties
 	if !repeated || long || !b.canShareLastProperties() {
 		p := batchProperties{
 			start: len(b.encodings), labels: labelsOf(rec), entity: firstEntity(rec.Login), longAccessor: long,
@@ -116,9 +117,10 @@ func (row *TokenRow) check() error {
 	return nil
 }
 
-// AllocatePages allocates the forest's memory for the rows of the batch, and writes to it. The first
-// write to new memory takes longer than linking a token, so it should not delay Builder.AddBatch, which
-// allocates any missing pages. prefault receives the new memory before that write, and must not change it.
+// AllocatePages allocates the pages in which the forest will store the rows of the batch, and
+// writes to them once. The first write to new memory takes longer than linking a token, so this
+// keeps it out of Builder.AddBatch. AddBatch still allocates any pages that are missing. prefault
+// receives the new memory before the first write, and must not change it.
 func (b *Batch) AllocatePages(prefault func(areas [][]byte)) {
 	var areas [][]byte
 	b.nodePages, areas = appendPages(b.nodePages, len(b.rows)/pageSize, areas)

@@ -24,16 +24,16 @@ type Member struct {
 type BoundedWalk struct {
 	forest  *Forest
 	now     token.Instant
-	bounds  WalkBounds // what is left
+	bounds  WalkBounds // the part of the bounds that is not used yet
 	seen    map[Ref]bool
 	members []Member
 }
 
 // WalkBounds limit the work of a BoundedWalk.
 type WalkBounds struct {
-	Tokens int // that are copied
-	Bytes  int // of their texts; the last token may exceed it
-	Steps  int // to dead tokens and to the ancestors of tops
+	Tokens int // the number of tokens that are copied
+	Bytes  int // the size of their texts; the last token may exceed it
+	Steps  int // the number of tokens that are visited: live, dead, or ancestors of an added tree
 }
 
 // NewBoundedWalk returns a walk without trees.
@@ -53,7 +53,7 @@ func (w *BoundedWalk) AddTree(top Ref) {
 	w.add(top, end)
 }
 
-// AddEntity adds the trees of the tokens that store an entity ID.
+// AddEntity adds the trees that entityIndex lists for the entity with that ID.
 func (w *BoundedWalk) AddEntity(id string) {
 	owners := &w.forest.owners
 	for r := owners.head(id); r != 0 && !w.exhausted(); r = owners.at(r).older {
@@ -61,7 +61,8 @@ func (w *BoundedWalk) AddEntity(id string) {
 	}
 }
 
-// Finish returns the members of the trees, and whether the bounds have allowed all.
+// Finish walks the added trees and returns their live tokens. complete is false if a bound was
+// exceeded.
 func (w *BoundedWalk) Finish() (members []Member, complete bool) {
 	nodes := &w.forest.nodes
 	for i := 0; i < len(w.members); i++ {

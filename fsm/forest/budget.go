@@ -14,7 +14,7 @@ const (
 	budgetBytes = 8
 )
 
-// appendBudget completes the properties in b.
+// appendBudget appends the ID of a budget, unless it is 0, to the encoded properties in b.
 func appendBudget(b []byte, id token.BudgetID) []byte {
 	if id == 0 {
 		return b

@@ -1,7 +1,7 @@
 package forest
 
-// OnActive sets a callback that receives 1 for each new active token, and -1 before a token leaves
-// the state Active or is removed in it. The callback may only read the token. nil removes it.
+// OnActive sets a callback that receives 1 for each new active token, and -1 before an active token
+// changes its state or is removed. The callback may only read the token. nil removes the callback.
 func (f *Forest) OnActive(callback func(t Token, n int)) { f.onActive = callback }
 
 func (f *Forest) notifyActive(r Ref, n int) {
@@ -18,9 +18,10 @@ func (t Token) Source() (path, role string) {
 	return t.forest.paths.at(n.path).name, d.text()
 }
 
-// Census visits the active tokens that existed at its start, in bounded steps between which the
-// forest may change. The order differs between replicas, but on each of them the census is complete
-// when the limits of its steps add up to the forest's Len at the start.
+// Census visits the active tokens that existed at its start. It works in bounded steps, between
+// which the forest may change. The order of the visits differs between replicas. On every replica,
+// the census is complete once the limits of its steps add up to the Len that the forest had at the
+// start.
 type Census struct {
 	nextSeq uint64 // of the first token that is newer than the census
 	next    Ref    // the slots before it are visited

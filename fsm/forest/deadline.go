@@ -122,7 +122,7 @@ func (d *deadlines) put(i int, e deadlineEntry) {
 }
 
 // due calls visit for every token whose deadline is at or before now, in any order, until visit
-// returns false. It inspects at most four other entries for each.
+// returns false. It inspects at most four other entries for each of these tokens.
 func (d *deadlines) due(now token.Instant, visit func(Ref) bool) {
 	if !d.anyDue(now) {
 		return
@@ -141,7 +141,8 @@ func (d *deadlines) due(now token.Instant, visit func(Ref) bool) {
 	}
 }
 
-// has reports whether the heap holds r with that deadline, below an earlier entry.
+// has reports whether the heap holds r with that deadline, and whether the entry above it in the
+// heap sorts before it.
 func (d *deadlines) has(r Ref, deadline token.Instant) bool {
 	if int(r) >= d.places.len {
 		return false

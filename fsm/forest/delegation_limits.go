@@ -6,7 +6,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// afterUses returns a decoder whose next part is the first optional one.
+// afterUses returns a decoder that stands after the number of uses, where the optional parts of the
+// encoding begin; see properties.
 func (p *properties) afterUses() decoder {
 	d := decoder{p.withoutBudget(), p.cidrs().end()}
 	for range 4 { // TTL, explicit max, period, uses

@@ -8,8 +8,9 @@ func (t Token) Login() token.Login {
 	return d.login()
 }
 
-// InheritEntities gives every descendant of a token with an entity that entity, unless it has one,
-// and returns their number. It reads all tokens. The result does not depend on their order.
+// InheritEntities copies the entities of each root to those of its descendants that have neither a
+// login nor an entity, and returns the number of changed tokens. It reads all tokens. The result
+// does not depend on their order.
 func (f *Forest) InheritEntities() (changed int) {
 	var pending []Ref
 	for root := range f.nodes.refs {
@@ -44,8 +45,8 @@ func (f *Forest) setLogin(r Ref, l token.Login) {
 	f.replaceProperties(r, &rec)
 }
 
-// SetLoginData replaces the data that the login method of a token gets at a renewal. It ignores data with another
-// role, because quotas have counted the token for its present one.
+// SetLoginData replaces the data that the login method of a token gets at a renewal. It ignores
+// data that names another role, because quotas have counted the token for its present role.
 func (f *Forest) SetLoginData(r Ref, data string) {
 	l := f.Token(r).Login()
 	if l.Mount == "" || l.Data == data || l.Role() != (token.Login{Data: data}).Role() {

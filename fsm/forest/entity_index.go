@@ -7,16 +7,18 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// entityIndex finds the tops of the trees of an entity: the tokens that have the entity and whose
-// parent, if there is one, has another. The tops of an entity are one list, and a hash table leads
-// to its head. The order of a list differs between replicas, so commands must not read it.
+// entityIndex finds the trees of an entity by their tops. A top is a token that has the entity, and
+// has either no parent or a parent with another entity. The tops of an entity form one linked list,
+// and a hash table leads to its head. The order of a list differs between replicas, so commands
+// must not depend on it.
 type entityIndex struct {
 	forest *Forest
 	heads  index
 	links  sparseTable[entityLinks]
 }
 
-// entityLinks are zero for a token that is in no list. The head of a list is its own newer token.
+// entityLinks link a top to its neighbors in the list. They are zero for a token that is in no
+// list. At the head of a list, newer points to the head itself.
 type entityLinks struct{ newer, older Ref }
 
 func (x *entityIndex) init(f *Forest) {
@@ -73,7 +75,7 @@ func (x *entityIndex) remove(r Ref) {
 	} else {
 		hash := x.hash(x.entityOf(r))
 		x.heads.remove(hash, uint32(r))
-		k.newer = k.older // the next token becomes the head, which is its own newer token
+		k.newer = k.older // the next token becomes the head, whose newer link points to itself
 		if k.older != 0 {
 			x.heads.add(hash, uint32(k.older))
 		}
@@ -87,7 +89,7 @@ func (x *entityIndex) remove(r Ref) {
 func (x *entityIndex) check() error {
 	heads, properties, entity := 0, uint32(0), ""
 	for r := range x.forest.Walk {
-		if p := x.forest.nodes.get(r).properties; p != properties { // neighbors often share them
+		if p := x.forest.nodes.get(r).properties; p != properties { // neighbors often share their properties
 			properties, entity = p, x.entityOf(r)
 		}
 		k := x.at(r)

@@ -21,7 +21,8 @@ func (f *Forest) Footprint() int {
 		footprint.Text(f.properties.textBytes+f.origins.texts.textBytes+f.paths.textBytes)
 }
 
-// size returns the estimated memory of an index, which may be nil. Its lists grow by doubling.
+// size returns the estimated memory of an index, which may be nil. An offset has 4 bytes and counts
+// as 8, because the lists grow by doubling.
 func (x *propertyIndex) size() int {
 	const indexBytes, offsetBytes = 80, 8
 	if x == nil {

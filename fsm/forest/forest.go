@@ -36,8 +36,9 @@ type Forest struct {
 	queue      reclaimQueue
 	revoked    revokedSets
 	lastUses   sparseTable[UnixSeconds]
-	// ttlOffsets holds the initial TTL minus the lease TTL, if the properties omit the former. A
-	// renewal therefore never copies shared properties, which the memory budget could not refuse.
+	// ttlOffsets holds the initial TTL minus the lease TTL, for tokens whose properties omit the
+	// initial TTL. A renewal updates only this offset, and never copies shared properties. The
+	// memory budget could not refuse such a copy.
 	ttlOffsets sparseTable[time.Duration]
 	nextSeq    uint64
 	onRemove   func(token.Hash) // may be nil
@@ -109,7 +110,8 @@ func (f *Forest) full() bool {
 	return arenaSize(&f.nodes.arena) >= maxTokens && len(f.nodes.spare) == 0
 }
 
-// setProperties interns the properties of rec for r. The caller releases the former ones.
+// setProperties interns the properties of rec for r. The caller releases the former properties of
+// r.
 func (f *Forest) setProperties(r Ref, rec *token.Record) {
 	n := f.nodes.mutable(r)
 	n.properties, n.flags.ttlOmitted = f.properties.acquire(rec)
@@ -165,8 +167,8 @@ func (f *Forest) remove(r Ref) {
 // through the reclaim queue.
 func (f *Forest) UndoInsert(r Ref) { f.remove(r) }
 
-// ReleaseHash gives the dead token r another hash, so that a new token can use the old one before r
-// is removed. It reports the old hash to the OnRemove callback.
+// ReleaseHash gives the dead token r another hash, so that a new token can use the old hash before
+// r is removed. It reports the old hash to the OnRemove callback.
 func (f *Forest) ReleaseHash(r Ref) {
 	n, d := f.nodes.get(r), f.nodes.mutableDetail(r)
 	if f.onRemove != nil {
@@ -202,7 +204,7 @@ func (f *Forest) Renew(r Ref, deadline, renewed token.Instant, leaseTTL time.Dur
 	f.deadlines.set(r, deadline)
 }
 
-// LastRenewal returns the time of the token's last renewal, 0 if there was none, and the TTL that it has granted.
+// LastRenewal returns the time of the token's last renewal, 0 if there was none, and its lease TTL.
 func (t Token) LastRenewal() (at token.Instant, ttl time.Duration) {
 	terms := &t.forest.nodes.detail(t.ref).terms
 	return terms.renewed, terms.leaseTTL
@@ -217,7 +219,7 @@ func (f *Forest) Len() int { return f.nodes.count }
 // Created returns the number of tokens that were ever inserted, or moved by Attach.
 func (f *Forest) Created() uint64 { return f.nextSeq - 1 }
 
-// Walk yields every token, dead or alive. The order differs between replicas and must not reach a
+// Walk yields every token, dead or alive. The order differs between replicas and must not affect a
 // result. The forest must not change during the walk.
 func (f *Forest) Walk(yield func(Ref) bool) { f.nodes.refs(yield) }
 

@@ -16,7 +16,7 @@ import (
 const (
 	shardSlots = 1024
 	shardFull  = shardSlots / 8 * 7 // largest number of non-empty slots
-	shardSmall = shardSlots / 8     // two buddy shards below this size are merged
+	shardSmall = shardSlots / 8     // the two halves of a split (buddies) merge if both are below this size
 
 	// shardReserved is the average load that reserve plans for. Few shards exceed it enough to
 	// split.
@@ -53,7 +53,7 @@ func tagOf(h uint64) uint8 { return uint8(h>>10) | 0x80 }
 // at returns the directory position of h. At depth 0, the shift by 64 gives 0.
 func (x *index) at(h uint64) uint64 { return h >> (64 - x.depth) }
 
-// find returns the item with hash h that same accepts, or 0.
+// find returns the item with hash h for which same reports true, or 0.
 func (x *index) find(h uint64, same func(uint32) bool) uint32 {
 	s := x.dir[x.at(h)]
 	tag := tagOf(h)
@@ -196,7 +196,8 @@ func (x *index) split(s *shard, h uint64) {
 	}
 }
 
-// reserve rebuilds the index with enough shards for n items, while there are few items to move.
+// reserve rebuilds the index with enough shards for n items. Call it early, while there are few
+// items to move.
 func (x *index) reserve(n int) {
 	depth := uint(0)
 	for n>>depth > shardReserved {
@@ -246,7 +247,8 @@ func (x *index) rebuilt(depth uint16, from ...*shard) *shard {
 	return n
 }
 
-// replace sets all directory entries for hash h at the depth of old to n.
+// replace makes n the shard of all directory entries that a shard with the depth of old has for
+// hash h.
 func (x *index) replace(old *shard, h uint64, n *shard) {
 	first, span := x.places(old, h)
 	for i := range span {
@@ -276,8 +278,8 @@ func (x *index) check() error {
 	return x.checkCounts()
 }
 
-// checkCounts verifies the item counters. A caller that has found that many items by key can skip
-// check, which would read every key again in hash order.
+// checkCounts verifies the item counters. A caller that has already found x.count items by their
+// keys needs only this part of check, and avoids reading every key again in hash order.
 func (x *index) checkCounts() error {
 	items := 0
 	for i, s := range x.dir {

@@ -5,10 +5,13 @@ import "fmt"
 // checkedSlots is the number of slots in one step of CheckIndexes, which takes about 0.3 ms.
 const checkedSlots = 1024
 
-// CheckIndexes verifies for a bounded number of tokens that a lookup, the expiry, and the revocation of
-// their parent or path find them. A snapshot has none of these indexes, so only the running forest can show
-// their damage. The first step starts at 0, and each returns the start of the next, or 0 after the last.
-// The forest may change between steps.
+// CheckIndexes verifies that a bounded number of tokens are in all their indexes: those by hash,
+// accessor and deadline, and the lists of their parent and their path. Lookups, expiry and
+// revocations depend on them. A snapshot has none of these indexes, so their damage shows only in
+// the running forest.
+//
+// The first step starts at 0, and each returns the start of the next, or 0 after the last. The
+// forest may change between steps.
 func (f *Forest) CheckIndexes(from Ref) (next Ref, err error) {
 	for r := from; r < from+checkedSlots; r++ {
 		if !hasItem(&f.nodes.arena, uint32(r)) {

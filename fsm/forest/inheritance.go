@@ -16,8 +16,9 @@ func (t Token) dependsOnParent() bool {
 }
 
 // Lineage returns the token and its ancestors, up to the first one that does not depend on its
-// parent. The list ends earlier if it exceeds its bounds. It has only the first and the last token
-// of a chain of equal ones, because the others pass on what they receive.
+// parent for its display name and metadata. The list ends earlier if it exceeds its bounds. Of
+// consecutive tokens with the same properties and path, it has only the first and the last, because
+// the tokens between them pass on unchanged what they inherit.
 func (t Token) Lineage() (line []TokenCopy) {
 	size, repeats := 0, 0
 	var previous *node
@@ -45,9 +46,10 @@ func (t Token) Lineage() (line []TokenCopy) {
 	return line
 }
 
-// UnsettledChildren calls visit for the children that depend on the token, newest first. It starts
-// behind the child after, or at the newest one if after is no child. It stops when visit returns
-// false or after limit children, and returns the last child that it has seen, or 0 at the end.
+// UnsettledChildren calls visit for the children that are not revoked and still depend on the token
+// (see Settle), newest first. If after is a child of the token, it starts at the next older child,
+// and otherwise at the newest one. It stops when visit returns false or when it has inspected limit
+// children, and then returns the last inspected child. At the end of the list it returns 0.
 func (t Token) UnsettledChildren(after Ref, limit int, visit func(Token) bool) (last Ref) {
 	nodes := &t.forest.nodes
 	r := nodes.detail(t.ref).links.child

@@ -20,8 +20,9 @@ func (f *Forest) Check() error {
 // Checks returns the parts of Check. They only read, and may run concurrently.
 func (f *Forest) Checks() []func() error { return append(f.structureChecks(), f.ContentChecks()...) }
 
-// structureChecks cover the indexes and links that Builder derives from the rows. No snapshot can violate
-// them, because Builder refuses duplicates and rows out of order.
+// structureChecks returns the checks of the indexes and links that Builder derives from the rows of
+// a snapshot. A restore can skip them: no snapshot can make them fail, because Builder refuses
+// duplicates and rows out of order.
 func (f *Forest) structureChecks() []func() error {
 	return nameErrors([]namedCheck{
 		{"hashes", f.checkHashes},
@@ -272,7 +273,7 @@ func (f *Forest) checkDeadlines() error {
 	return nil
 }
 
-// check verifies that the queue holds each directly revoked token and path once.
+// check verifies that the queue holds each marked token and path once.
 func (q *reclaimQueue) check() error {
 	want := 0
 	for r := range q.nodes.refs {

@@ -9,8 +9,8 @@ import (
 
 // lineage summarizes the ancestors of a token.
 type lineage struct {
-	deadline token.Instant // the earliest, 0 if none has one
-	depth    int           // their number
+	deadline token.Instant // the earliest deadline of the ancestors, 0 if none has one
+	depth    int           // the number of ancestors
 }
 
 // earlier returns the earlier of two deadlines, of which 0 means none.

@@ -33,7 +33,8 @@ func sortSmallest[T any](s *smallest[T]) []T {
 	return s.items
 }
 
-// maxSortText is the length of the prefix by which texts are sorted. It bounds a cursor.
+// maxSortText is the length of the prefix by which texts are sorted. It bounds the size of a
+// cursor, which holds that prefix.
 const maxSortText = 256
 
 // Position is the place of a token in a sorted list. It means the same on all replicas, and remains
@@ -53,7 +54,7 @@ type Query struct {
 	Sort       filter.Field
 	Descending bool
 	After      *Position // nil for the first page
-	Limit      int       // 0 only counts
+	Limit      int       // with 0, List only counts the matches
 }
 
 // Compare orders two positions in the direction of the query.
@@ -132,14 +133,15 @@ type pageBuilder struct {
 	texts   []textRank // by the index of the properties or the path
 }
 
-// textRank caches how an interned text compares with the two ends of the page: the cursor and the
-// cut-off. A cached rank stays valid, because the cut-off only moves towards the cursor.
+// textRank caches how an interned text compares with the two ends of the page. The cursor is
+// Query.After, and the cut-off is the last entry that the page can still have (smallest.cutoff). A
+// cached rank stays valid, because the cut-off only moves towards the cursor.
 type textRank uint8
 
 const (
-	outsidePage textRank = 1 // before the cursor or behind the cut-off
+	outsidePage textRank = 1 // before the cursor or after the cut-off
 	atCursor    textRank = 2 // equal to the text of the cursor
-	atCutoff    textRank = 4 // equal to the text of the cut-off, or behind it
+	atCutoff    textRank = 4 // equal to the text of the cut-off, or after it if the cut-off has moved
 )
 
 func (p *pageBuilder) add(r Ref, at Position) {
@@ -170,7 +172,7 @@ func (p *pageBuilder) addByNumber(r Ref, n *node) {
 		}
 	}
 	if p.best.cutoff != nil && q.precedes(p.best.cutoff.Position.Number, at.Number) {
-		return // behind the cut-off
+		return // after the cut-off
 	}
 	if q.After != nil && q.precedes(at.Number, q.After.Number) {
 		return // before the cursor

@@ -168,8 +168,8 @@ type Counts struct {
 	Idle, Expiring   int
 }
 
-// Count counts the live tokens. Idle ones have had no use for idleFor, and expiring ones end within
-// the given time. It decodes each interned value once.
+// Count counts the live tokens. A token is idle if it was not used for idleFor, and expiring if it
+// ends no later than within from now. Count decodes each set of properties and each path once.
 func (c *LiveView) Count(trackedSince token.Instant, idleFor, within time.Duration) Counts {
 	sum := Counts{ByPolicy: map[string]int{}, ByRole: map[string]int{}, ByPath: map[string]int{}}
 	byProperties := make([]int32, len(c.properties.pages)*pageSize)

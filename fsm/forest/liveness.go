@@ -8,10 +8,10 @@ type Liveness struct {
 	forest *Forest
 	now    token.Instant
 	known  map[Ref]bool
-	steps  int // left
+	steps  int // the number of ancestors that may still be read
 }
 
-// NewLiveness returns a Liveness that reads at most steps tokens.
+// NewLiveness returns a Liveness that reads at most steps ancestors in all.
 func (f *Forest) NewLiveness(now token.Instant, steps int) *Liveness {
 	return &Liveness{forest: f, now: now, known: map[Ref]bool{0: true}, steps: steps}
 }

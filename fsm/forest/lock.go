@@ -6,13 +6,13 @@ import (
 	"github.com/tokengrove/grove/fsm/filter"
 )
 
-// Lock selects the tokens that match a filter, and the covered ones. It is immutable.
+// Lock selects the tokens that match Filter, and also the tokens in Covered. It is immutable.
 type Lock struct {
 	Filter  *filter.Filter
 	Covered TokenSet
 }
 
-// setPageWords is the size of a page of a TokenSet.
+// setPageWords is the number of 64-bit words in a page of a TokenSet.
 const setPageWords = 64
 
 // TokenSet is an immutable set of tokens of one forest. It stays valid while the forest changes.
@@ -24,7 +24,8 @@ type TokenSet struct {
 	late    []uint64 // the ascending creation numbers of members that were added later; only appended to
 }
 
-// Covering returns a lock that also covers t, the newest token. It replaces l.
+// Covering returns a lock that also covers t, which must be the newest token. The caller must use
+// the result in place of l, because both share the list of late members.
 func (l Lock) Covering(t Token) Lock {
 	l.Covered.late = append(l.Covered.late, t.forest.nodes.get(t.ref).seq)
 	return l
@@ -43,7 +44,8 @@ func (f *Forest) TokenSet(selected *Revocation) TokenSet {
 	return set
 }
 
-// word returns the slots of a block that held members when the set was made.
+// word returns the bitmap word for the block of first. Its bits are the slots that held members
+// when the set was made.
 func (s *TokenSet) word(first Ref) uint64 {
 	if i := int(first / 64); i/setPageWords < len(s.pages) {
 		return s.pages[i/setPageWords].word(i % setPageWords)

@@ -2,9 +2,10 @@ package forest
 
 import "iter"
 
-// lockHints remembers the tokens that a holder's lock has covered at some time, so that requests of
-// all other tokens do not search their ancestors for one. A hint may be outdated and may differ
-// between replicas. It only saves work, and never decides a result.
+// lockHints remembers the tokens that a holder's lock has covered at some time. tops has the tokens
+// that were locked, and covered has them with their descendants. A request of any other token need
+// not search its ancestors for a lock. A hint may be outdated and may differ between replicas. It
+// only saves work, and never decides a result.
 type lockHints struct{ tops, covered refSet }
 
 func (s *refSet) addGrowing(r Ref) {
@@ -23,7 +24,8 @@ func (h *lockHints) remove(r Ref) {
 }
 
 // SubtreesWithin returns the given tokens with all stored descendants, or false if there are more
-// than most. It counts dead tokens, too, which are the same on all replicas.
+// than most. It includes the dead tokens that are not reclaimed. The result is still deterministic,
+// because all replicas store the same dead tokens.
 func (f *Forest) SubtreesWithin(tops []Ref, most int) ([]Ref, bool) {
 	seen := map[Ref]bool{}
 	var found []Ref
@@ -44,7 +46,8 @@ func (f *Forest) SubtreesWithin(tops []Ref, most int) ([]Ref, bool) {
 	return found, len(found) <= most
 }
 
-// HintLock records that tops have a holder's lock. covered is their SubtreesWithin.
+// HintLock records that each of tops has a holder's lock. covered is the result of SubtreesWithin
+// for tops.
 func (f *Forest) HintLock(tops, covered []Ref) {
 	for _, r := range tops {
 		f.lockHints.tops.addGrowing(r)

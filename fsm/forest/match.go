@@ -18,7 +18,7 @@ type Environment struct {
 	Now          token.Instant
 	Calendar     token.Calendar // translates the dates in a filter
 	TrackedSince token.Instant  // see filter.IdleSince
-	Locks        []*Lock        // that are in force
+	Locks        []*Lock        // the locks that are in force
 	Owners       filter.Owners
 	Namespaces   namespace.Table
 	// LockedTrees yields the tops of the trees that holders have locked. It is nil if there are none.
@@ -155,8 +155,9 @@ func (n *node) matchesAccessor(c *filter.Condition, d *detail, p *properties) bo
 	return string(d.accessor[:n.accessLen]) == c.Value
 }
 
-// satisfies tests the texts of the field of c with match. Apart from searches, its cost does not
-// grow with the number of policies and metadata keys.
+// satisfies evaluates a condition on the properties, and calls match for the texts of the
+// condition's field. Its cost does not grow with the number of policies and metadata keys, unless
+// the condition has to test every entry of a list.
 func (p *properties) satisfies(c *filter.Condition, match func(string) bool) bool {
 	switch c.Field {
 	case filter.Renewable:

@@ -9,7 +9,8 @@ import (
 type Counter interface {
 	// Count returns a count of a token, or filter.NoCount.
 	Count(Metering, filter.Field) int64
-	// InBudget reports whether the budget nearest is the budget id, or lies inside it.
+	// InBudget reports whether a token's nearest budget is the budget id, or lies inside of that
+	// budget.
 	InBudget(nearest, id token.BudgetID) bool
 }
 

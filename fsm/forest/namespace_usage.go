@@ -7,13 +7,15 @@ import (
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
-// companionBytes stands for the budgets or the usage history of a token, which other tables hold.
+// companionBytes is the estimated memory of a token's budgets or usage history, which are stored
+// outside of the forest.
 const companionBytes = 1024
 
 // ReportTo makes the forest add each later change of its tokens to l.
 func (f *Forest) ReportTo(l *namespace.Ledger) { f.ledger = l }
 
-// CountInto adds all tokens to l, including dead ones that are not reclaimed.
+// CountInto adds all tokens outside of the root namespace to l, including dead ones that are not
+// reclaimed.
 func (f *Forest) CountInto(l *namespace.Ledger) {
 	for i := range allItems(&f.paths.arena) {
 		if p := f.paths.at(i); strings.HasPrefix(p.name, namespace.Mark) {
@@ -24,8 +26,9 @@ func (f *Forest) CountInto(l *namespace.Ledger) {
 	}
 }
 
-// countToken adds a token to l if sign is 1, and subtracts it if sign is -1. Shared texts count in full for
-// each token, so the usage of a namespace does not depend on the tokens of others.
+// countToken adds a token to l if sign is 1, and subtracts it if sign is -1. It ignores the tokens
+// of the root namespace. Shared texts count in full for each token, so the usage of a namespace
+// does not depend on the tokens of other namespaces.
 func (f *Forest) countToken(l *namespace.Ledger, r Ref, sign int64) {
 	t := f.Token(r)
 	path := t.Path()

@@ -6,8 +6,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// originTable holds token.Login.Origin. It is apart from the properties, so the keys of one issuer share
-// their origin although their metadata differ, and orphaning a child never copies its metadata.
+// originTable holds token.Login.Origin of each token. Origins are stored apart from the properties
+// for two reasons: the API keys of one issuer share their origin although their metadata differ,
+// and a child that becomes an orphan gets its origin without a copy of its metadata.
 type originTable struct {
 	texts   propertyTable       // interns the origins
 	ofToken sparseTable[uint32] // indexes of texts
@@ -76,8 +77,9 @@ type siblingOrigin struct {
 	origin token.Origin
 }
 
-// keepOrigin must precede the detachment of a child from its orphaning parent. The ancestors of that parent
-// are still stored, because they were alive when it entered the reclaim queue.
+// keepOrigin stores the origin that a child has so far derived from its ancestors. Call it before
+// detaching the child from its orphaning parent. The ancestors of that parent are still stored,
+// because they were alive when the parent entered the reclaim queue, and so are reclaimed after it.
 func (f *Forest) keepOrigin(child Ref, cache *siblingOrigin) {
 	if f.origins.kept == nil || !f.origins.kept() || f.origins.of(child) != "" {
 		return

@@ -9,7 +9,8 @@ import (
 // drawing, the leaves of the first branch would push the other large branches out of view.
 const maxOutline = 40
 
-// outlineWidths holds the number of children that an outline has of each token, for each level.
+// outlineWidths holds, for each level, the largest number of children that an outline shows below
+// one token.
 var outlineWidths = [MaxOutlineDepth]int{6, 3, 3}
 
 // MaxOutlineDepth is the number of levels that an outline can have below its tops.
@@ -34,8 +35,8 @@ type Outline struct {
 	Trees, Tokens uint64 // on all pages, including Singles
 	// Tokens of the page, level by level. Siblings are sorted by descending size, then by age.
 	Branches []SizedRef
-	// Singles holds the tops without a parent and without children if the trees do not fit on one
-	// page. No page has them then.
+	// Singles holds the tops that have neither a parent nor children. It is set only if the trees
+	// do not fit on one page, and these tops then appear on no page.
 	Singles []Ref
 }
 
@@ -72,7 +73,7 @@ func (c *LiveView) Outline(q OutlineQuery, env Environment) (o Outline, err erro
 	return o, nil
 }
 
-// isSingle reports whether a live token has neither a parent nor children. The view must be scanned.
+// isSingle reports whether a live token has neither a parent nor children. It needs ensureScanned.
 func (c *LiveView) isSingle(r Ref) bool { return c.Parent(r) == 0 && c.children.get(uint32(r)) == 0 }
 
 // largest returns a collector of the n largest subtrees.

@@ -9,12 +9,12 @@ import (
 // Ownership decides which tokens belong to one holder: its tree, and perhaps the tokens of its entity.
 // It is valid until the forest changes.
 type Ownership struct {
-	Holder   Ref      // 0 owns nothing
-	Entities []string // the IDs that stand for its entity; nil if it has only its tree
+	Holder   Ref      // if 0, no tree belongs to the holder
+	Entities []string // the IDs of the holder's entity; nil if the holder owns only its tree
 
 	forest          *Forest
 	known           map[Ref]bool // results of earlier walks
-	steps, maxSteps int          // left for walks, and in all
+	steps, maxSteps int          // the ancestors that may still be visited, and the initial number
 }
 
 // NewOwnership returns an Ownership that visits at most maxSteps ancestors.
@@ -26,8 +26,8 @@ func (f *Forest) NewOwnership(holder Ref, entities []string, maxSteps int) *Owne
 // Accessor returns the accessor of the holder.
 func (o *Ownership) Accessor() token.Accessor { return new(o.forest.Token(o.Holder).Copy()).Accessor() }
 
-// Includes reports whether r is the holder or one of its tokens. After too many ancestors, further
-// tokens count as foreign.
+// Includes reports whether r is the holder or one of its tokens. Once the calls together have
+// visited maxSteps ancestors, it reports false for every token that would need a further visit.
 func (o *Ownership) Includes(r Ref) bool {
 	if r != 0 && o.Entities != nil {
 		for id := range o.forest.Token(r).Login().Entities {
@@ -67,7 +67,8 @@ func (o *Ownership) Targets(accessors []token.Accessor, now token.Instant) (refs
 	return refs
 }
 
-// IncludesAlive reports whether a is the accessor of the holder or of one of its live tokens.
+// IncludesAlive reports whether a is the accessor of the holder or of one of its tokens, and
+// whether that token is alive. It does not check that the token's ancestors are alive.
 func (o *Ownership) IncludesAlive(a token.Accessor, now token.Instant) bool {
 	r := o.forest.FindAccessor(a)
 	return o.Includes(r) && o.forest.NewLiveness(now, 0).Holds(r)

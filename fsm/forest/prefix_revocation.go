@@ -54,7 +54,7 @@ func (f *Forest) RevokeBelowWithin(path string, limit int) (count uint64) {
 	}
 	pending := make([]PrefixRevocation, 0, len(f.paths.revocations)+1)
 	for _, c := range f.paths.revocations {
-		if !strings.HasPrefix(c.Prefix, prefix) { // otherwise the new one covers c
+		if !strings.HasPrefix(c.Prefix, prefix) { // otherwise the new revocation covers c
 			pending = append(pending, c)
 		}
 	}

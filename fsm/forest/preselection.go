@@ -28,8 +28,9 @@ type drift struct {
 	tokens refSet
 }
 
-// watch returns the test now, and collects the candidates for which the test later disagrees.
-// Comparing both ends is enough, because a result changes at most once in less than a day.
+// watch returns a test with the results of now. That test also runs later, which is the same
+// condition at d.until, and collects the candidates for which the two disagree. Comparing these two
+// times is enough, because a result changes at most once in less than a day.
 func (d *drift) watch(now, later blockTest) blockTest {
 	return func(b block, open uint64) uint64 {
 		matches := now(b, open)
@@ -73,7 +74,7 @@ func (p *Preselection) Scan(yield func()) error {
 	yield()
 	s.byPolicy.totals() // keeps its result for Update
 	yield()
-	s.targetsOldestFirst(s.view.header.NextSeq) // likewise
+	s.targetsOldestFirst(s.view.header.NextSeq) // also keeps its result for Update
 	return nil
 }
 
@@ -90,8 +91,9 @@ func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revoc
 		forest: f, before: p.revoked, view: view, test: m.compile(p.filter, env), readsEnd: p.reads(filter.Expires),
 		matches: newRefSet(pages), changed: newRefSet(pages),
 	}
-	// The two costs together are an upper bound for the cost of a full scan, so that scan would not
-	// fail with ErrTooExpensive either.
+	// m.cost now holds the cost of Scan plus that of this update. The sum is an upper bound for the
+	// cost of a full scan, so if it is within the limit, a full scan would not fail with
+	// ErrTooExpensive either.
 	if !u.findChanges(p.suspects(f, view)) || m.cost > m.limit {
 		return nil
 	}
@@ -100,7 +102,8 @@ func (p *Preselection) Update(f *Forest, view *LiveView, env Environment) *Revoc
 	return after
 }
 
-// holdsIn reports whether the result for an unchanged token is the same in env, apart from drift.
+// holdsIn reports whether the results of Scan are still valid in env for the tokens that have not
+// changed and are not in p.drift.
 func (p *Preselection) holdsIn(env Environment) bool {
 	if env.Now < p.env.Now || p.Expired(env.Now) {
 		return false
@@ -128,8 +131,8 @@ func (p *Preselection) reads(field filter.Field) bool {
 		slices.ContainsFunc(p.env.Locks, func(lock *Lock) bool { return lock.Filter.Uses(field) })
 }
 
-// pathsRevoked reports whether a source path may have been revoked between two states. That kills
-// tokens without changing their nodes.
+// pathsRevoked reports whether a source path may have been revoked between two states. Revoking a
+// path kills tokens without changing their nodes, so comparing the nodes would miss it.
 func pathsRevoked(before, after *Frozen) bool {
 	died := newRefSet(len(after.paths.pages))
 	addDifferences(died, before.paths.pages, after.paths.pages, func(a, b *path) bool { return !a.dead && b.dead })
@@ -187,7 +190,7 @@ func addDifferences[T any](set refSet, before, after []*[pageSize]T, differ func
 	}
 }
 
-// nodeOrZero returns the node in a slot that may be free or behind the end of the arena.
+// nodeOrZero returns the node in a slot that may be free or beyond the end of the arena.
 func (z *Frozen) nodeOrZero(r Ref) node {
 	if p := int(r / pageSize); p < len(z.nodes.pages) && z.nodes.pages[p] != nil {
 		return z.nodes.pages[p][r%pageSize]
@@ -237,8 +240,10 @@ func (u *update) findChanges(suspects refSet) bool {
 		}
 		u.changed.add(r)
 		budget--
-		// All children of a new token are new, and those of a removed token have lost their parent:
-		// both are suspects themselves. The tree of a dead token stays dead, unless it has orphans.
+		// The descendants need a new evaluation only if the slot still holds the same token. The
+		// children of a new token are new, and those of a removed token have lost their parent, so
+		// they are suspects themselves. The tree of a dead token stays dead, unless the token has
+		// orphaned its children.
 		affectsTree := wasAlive || isAlive || is.state == Orphaning
 		if sameToken && affectsTree {
 			child := nodes.detail(r).links.child
@@ -292,8 +297,8 @@ func (u *update) withoutChanged() *Revocation {
 	return after
 }
 
-// keepOldest restores the sample of the oldest tokens. If one of them has changed, any member can
-// take its place.
+// keepOldest fills the sample of the oldest tokens in after. If a token of the earlier sample has
+// changed, any member can take its place, so keepOldest then reads all members.
 func (u *update) keepOldest(after *Revocation) {
 	oldest := sortSmallest(&u.before.oldest)
 	if !slices.ContainsFunc(oldest, func(t numbered) bool { return u.changed.has(Ref(t.ref)) }) {

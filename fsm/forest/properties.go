@@ -49,7 +49,7 @@ type propertyTable struct {
 	byText    index
 	seed      maphash.Seed
 	scratch   []byte
-	last      uint32 // the result of the last intern, which may be free by now
+	last      uint32 // the result of the last intern; that slot may be free by now
 }
 
 func (t *propertyTable) at(i uint32) *properties   { return itemAt(&t.arena, i) }
@@ -75,7 +75,7 @@ func (t *propertyTable) acquire(rec *token.Record) (i uint32, ttlOmitted bool) {
 // intern returns the properties with that encoding, and adds them if necessary. The caller increments
 // their reference count. labels is nil for a text that no filter reads, such as an origin.
 func (t *propertyTable) intern(text []byte, labels func() bloomFilter) uint32 {
-	if hasItem(&t.arena, t.last) && t.at(t.last).text == string(text) { // neighbors often share them
+	if hasItem(&t.arena, t.last) && t.at(t.last).text == string(text) { // consecutive calls often repeat a text
 		return t.last
 	}
 	h := maphash.Bytes(t.seed, text)
@@ -101,7 +101,9 @@ func (t *propertyTable) intern(text []byte, labels func() bloomFilter) uint32 {
 // ExcessBytes, on which replicated results depend.
 func encodeProperties(b []byte, rec *token.Record) (_ []byte, ttlOmitted bool) {
 	start := len(b)
-	// A pair has at least two bytes. Sorting thousands of keys twice would delay all other writes.
+	// Try the encoding without the TTL, unless the metadata alone makes the properties large: each
+	// pair takes at least two bytes. Encoding twice would sort thousands of keys twice, and delay
+	// all other writes.
 	if 2*len(rec.Meta) <= LargeProperties {
 		b = appendBudget(appendProperties(b, rec, 0), rec.Budget)
 		if len(b)-start+binary.MaxVarintLen64 <= LargeProperties {
@@ -172,8 +174,8 @@ func appendProperties(b []byte, rec *token.Record, ttl time.Duration) []byte {
 	return appendLogin(b, &rec.Login)
 }
 
-// appendLogin appends the texts of a login. It always writes the first three, and omits the other
-// empty texts at the end.
+// appendLogin appends the texts of a login. It always writes the first three. Of the others, it
+// omits the trailing empty ones.
 func appendLogin(b []byte, l *token.Login) []byte {
 	const boundMark = "b"
 	texts := [...]string{
@@ -250,7 +252,7 @@ func (p *properties) copyTo(rec *token.Record) {
 	rec.Login = d.login()
 }
 
-// longAccessor returns the accessor if it does not fit into a node.
+// longAccessor returns the accessor if it does not fit into a detail, and otherwise "".
 func (p *properties) longAccessor() string {
 	d := decoder{p.text, flagBytes}
 	return d.text()
@@ -369,7 +371,7 @@ func (d *decoder) pairs() map[string]string {
 	return pairs
 }
 
-// uvarintAt returns the number at an offset, and the offset behind it. Scans use uvarintAt and
+// uvarintAt returns the number at an offset, and the offset after it. Scans use uvarintAt and
 // textAt instead of a decoder, whose offset the compiler does not keep in a register.
 func uvarintAt(data string, offset int) (v uint64, next int) {
 	for shift := 0; ; shift += 7 {
@@ -382,13 +384,13 @@ func uvarintAt(data string, offset int) (v uint64, next int) {
 	}
 }
 
-// textAt returns the text at an offset, and the offset behind it.
+// textAt returns the text at an offset, and the offset after it.
 func textAt(data string, offset int) (text string, next int) {
 	n, offset := uvarintAt(data, offset)
 	return data[offset:][:n], offset + int(n)
 }
 
-// skipTexts returns the offset behind count texts.
+// skipTexts returns the offset after count texts.
 func skipTexts(data string, offset int, count uint64) int {
 	for range count {
 		if n := data[offset]; n < 0x80 {

@@ -5,8 +5,9 @@ import "sort"
 // indexStride is the number of entries that a search in a long list reads one by one.
 const indexStride = 8
 
-// propertyIndex locates the parts of properties with long lists. Every request evaluates all locks,
-// so a condition must not read all the policies and keys that a holder has chosen.
+// propertyIndex holds offsets into the encoding of properties that have long lists. Every request
+// evaluates the filters of all locks, and a holder can give a token many policies and metadata
+// keys, so a condition must not read all of them.
 type propertyIndex struct {
 	policies, meta     []uint32 // offsets of every indexStride-th entry; nil if a list is not sorted
 	name, cidrs, login int      // offsets
@@ -52,7 +53,7 @@ func (l textList) any(match func(string) bool) bool {
 	return false
 }
 
-// find returns the offset behind a key.
+// find searches for a key, and returns the offset after it, where its value begins if it has one.
 func (l textList) find(key string) (next int, found bool) {
 	if l.index != nil {
 		i := sort.Search(len(l.index), func(i int) bool {
@@ -74,7 +75,8 @@ func (l textList) find(key string) (next int, found bool) {
 	return 0, false
 }
 
-// sample returns the index of the list.
+// sample returns the offset of every indexStride-th entry, or nil if the list is short or not
+// sorted.
 func (l textList) sample() (offsets []uint32) {
 	previous := ""
 	for i, offset := uint64(0), l.offset; i < l.count && l.count > indexStride; i++ {
@@ -121,7 +123,7 @@ func (p *properties) cidrs() textList {
 	return listAt(p.text, p.meta().end(), 0)
 }
 
-// login returns a decoder of the login, which is done if there is none.
+// login returns a decoder that stands at the login. Without a login, the decoder is at its end.
 func (p *properties) login() decoder {
 	if p.index != nil {
 		return decoder{p.withoutBudget(), p.index.login}
@@ -151,7 +153,8 @@ func (p *properties) afterHint() decoder {
 	return d
 }
 
-// inheritedMeta returns the inherited metadata, or an empty list at its place.
+// inheritedMeta returns the inherited metadata. If there is none, it returns an empty list at the
+// offset of the next part.
 func (p *properties) inheritedMeta() textList {
 	d := p.afterUses()
 	if p.text[0]&flagLimits != 0 {

@@ -3,8 +3,9 @@ package forest
 // Pending reports whether dead tokens wait to be reclaimed.
 func (f *Forest) Pending() bool { return f.queue.first != 0 }
 
-// Reclaim removes dead tokens in at most limit steps and returns their number. Each step is O(1)
-// for any shape of tree. n tokens need at most n steps, so Reclaim(Len()) empties the queue.
+// Reclaim removes dead tokens in at most limit steps, and returns the number of removed tokens.
+// Each step is O(1) for any shape of tree. n tokens need at most n steps, so Reclaim(Len()) empties
+// the queue.
 func (f *Forest) Reclaim(limit int) (done int) {
 	var siblings siblingOrigin
 	for ; limit > 0 && f.queue.first != 0; limit-- {

@@ -92,8 +92,8 @@ func (q *reclaimQueue) revokePath(i uint32) {
 	q.pushBack(pathItem(i))
 }
 
-// revokePathIfCovered marks the named path now if a pending revocation covers it, so that new
-// tokens get a new path.
+// revokePathIfCovered marks the named path now if a pending prefix revocation covers it. A new
+// token with that source path then gets a new path entry, which the revocation does not cover.
 func (q *reclaimQueue) revokePathIfCovered(name string) {
 	if len(q.paths.revocations) == 0 {
 		return
@@ -131,8 +131,9 @@ func (q *requests) forget(l queueItem) {
 	}
 }
 
-// requestOf returns the request that caused the death of r. That is the given request of its
-// parent, unless r was revoked or expired directly.
+// requestOf returns the ID of the request that caused the death of r. If r is marked itself, that
+// is the request of its own queue item. Otherwise it is request, which caused the death of the
+// parent or the path of r.
 func (q *reclaimQueue) requestOf(r Ref, request string) string {
 	if q.nodes.get(r).state != Active {
 		return q.requests.of[tokenItem(r)]
@@ -140,7 +141,7 @@ func (q *reclaimQueue) requestOf(r Ref, request string) string {
 	return request
 }
 
-// freeze copies the map. It is small, because auditing keeps up with the deaths.
+// freeze copies the map. The map is small, because auditing keeps up with the deaths.
 func (q *requests) freeze() map[queueItem]string { return maps.Clone(q.of) }
 
 // RequestRow is the request that caused an item of the reclaim queue. The CBOR keys are on disk:

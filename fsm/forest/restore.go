@@ -11,7 +11,7 @@ import (
 type Builder struct {
 	forest     *Forest
 	header     Header
-	batch      Batch                // of Add
+	batch      Batch                // the batch that Add fills
 	last       uint64               // the creation number of the last row
 	lastParent Ref                  // caches the parent of the last row that had one
 	lastPath   uint32               // caches the last live path
@@ -21,8 +21,9 @@ type Builder struct {
 }
 
 // Growing the indexes in advance saves a fifth of the time for a large snapshot. The count in the
-// header may be corrupt, so the indexes grow after reserveAfter rows, and at most by reserveFactor at
-// a time.
+// header may be corrupt, so the builder does not allocate for it at once. It first grows the
+// indexes after reserveAfter rows, and each time to at most reserveFactor times the rows that it
+// has read.
 const (
 	reserveAfter  = 1 << 16
 	reserveFactor = 256

@@ -11,15 +11,16 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// maxScanCost limits the work of one scan in the original dialect: a step for each condition on
-// each token, plus filter.Condition.Cost. A holder can use it up, so the current dialect has no
-// such limit. Its conditions need at most a few steps for each byte that they read.
+// maxScanCost limits the work of one scan with a filter in the original dialect (filter.Original):
+// a step for each condition on each token, plus filter.Condition.Cost. A holder can create tokens
+// that use up this limit, so the current dialect has none. The conditions of the current dialect
+// need at most a few steps for each byte that they read.
 const maxScanCost = 1 << 28
 
 // ErrTooExpensive is the error of a scan that exceeds maxScanCost. The cost depends only on the
-// tokens and not on their order in memory, so all replicas agree.
-// A pattern is charged once for each set of properties, so a change of interning needs a new
-// cluster version.
+// tokens and not on their order in memory, so all replicas agree. A pattern is charged once for
+// each set of properties. A change in which tokens share their properties therefore changes the
+// cost, and needs a new cluster version.
 var ErrTooExpensive = refusal.New(refusal.FilterTooExpensive)
 
 // scanOrder is a stride n: a scan visits every n-th page first, and then the remaining pages.
@@ -28,7 +29,8 @@ type scanOrder int
 const (
 	// memoryOrder is the order of creation until slots are reused.
 	memoryOrder scanOrder = 1
-	// sampleFirst gives a sorted list a good cut-off early, even if memory is in reverse order.
+	// sampleFirst reads a sample of all pages first. A sorted list then has a good cut-off early
+	// (see smallest), even if the tokens are in memory in the reverse of its order.
 	sampleFirst scanOrder = 64
 )
 
@@ -222,7 +224,9 @@ func (m *matcher) compileCondition(c *filter.Condition, env Environment) blockTe
 	}
 }
 
-// compileByNamespace leaves only those tokens to compileField whose namespace does not decide.
+// compileByNamespace compiles a condition that a token's namespace may decide alone. It evaluates
+// the namespace once for each source path, and passes only the undecided tokens to the test of
+// compileField.
 func (m *matcher) compileByNamespace(c *filter.Condition, env Environment) blockTest {
 	var test blockTest
 	if !c.ReadsNamespace() {
@@ -250,7 +254,8 @@ func (m *matcher) compileByNamespace(c *filter.Condition, env Environment) block
 	}
 }
 
-// compileField calls where in each case, so that the compiler inlines the predicate.
+// compileField compiles a condition on one field of the tokens. Each case has its own call of
+// block.where, so that the compiler inlines the predicate.
 func (m *matcher) compileField(c *filter.Condition, env Environment) blockTest {
 	v, bounds := m.view, env.rangeOf(c)
 	if c.Field.IsCount() {
@@ -368,9 +373,9 @@ func (b block) withoutProperties(candidates uint64, set refSet) uint64 {
 	return candidates &^ members
 }
 
-// compileProperties compiles a condition on the properties, which satisfies decides. The
-// test screens the whole table only after it has read more properties than the table has pages, so
-// a condition with few candidates stays cheap.
+// compileProperties compiles a condition on the properties, which satisfies decides. The test calls
+// screenLabels, which reads the whole table, only after it has read more properties than the table
+// has pages. A condition with few candidates thus stays cheap.
 func (m *matcher) compileProperties(c *filter.Condition, satisfies func(*properties) bool) blockTest {
 	table, label := &m.view.properties, requiredLabel(c)
 	rejected, tested := newRefSet(len(table.pages)), newRefSet(len(table.pages))
@@ -466,8 +471,8 @@ func (z *Frozen) hasAccessor(r Ref, n *node, a string) bool {
 }
 
 // compileReordered is compile, but first tests the parts of the filter that read no text. Commands
-// must not use it: the lower cost changes when a scan fails with ErrTooExpensive, which is a
-// replicated result.
+// must not use it: it lowers the cost, and so changes which scans fail with ErrTooExpensive, which
+// is a replicated result.
 func (m *matcher) compileReordered(f *filter.Filter, env Environment) blockTest {
 	var labels bloomFilter
 	var tests []blockTest
@@ -531,7 +536,8 @@ func (c *LiveView) Children(r Ref) uint64 {
 	return c.children.get(uint32(r))
 }
 
-// ensureScanned completes the sets of living tokens and the numbers of children.
+// ensureScanned scans the view unless it was scanned before. Afterwards the view knows which tokens
+// are alive, and how many live children each has.
 func (c *LiveView) ensureScanned() {
 	if c.children == nil {
 		c.scan(memoryOrder, func(block, uint64) {})

@@ -186,7 +186,8 @@ func newPolicyCounter(table *frozenArena[properties]) *policyCounter {
 }
 
 // add counts one token with the properties i and a source path. Outside of the root namespace, it
-// counts each policy under the key of its name, because namespaces may use the same names.
+// counts each policy under its name qualified with the namespace (Key), because several namespaces
+// may use the same name.
 func (c *policyCounter) add(i uint32, source string) {
 	if home := namespace.Of(source); home != namespace.Root {
 		d := decoder{data: c.table.at(i).encodedPolicies()}

@@ -18,7 +18,8 @@ func (f *Forest) SetRevocations() SetRevocations { return SetRevocations{f} }
 type revokedSets struct {
 	members refSet
 	count   int
-	// queue has the order of marking. It may also name tokens that were removed with an ancestor.
+	// queue holds the sets in the order in which Apply marks them. A set may still name tokens that
+	// were removed with an ancestor.
 	queue []revokedSet
 }
 
@@ -85,8 +86,8 @@ func (s *Revocation) targetsOldestFirst(bound uint64) []uint32 {
 	return s.order
 }
 
-// sortByCreation sorts tokens by their creation numbers, which are below bound. It is a radix sort,
-// because all requests may have to wait for it.
+// sortByCreation sorts tokens by their creation numbers, which are below bound. It uses a radix
+// sort for speed, because all requests may have to wait for the result.
 func (nodes *frozenNodes) sortByCreation(tokens []uint32, bound uint64) []uint32 {
 	const digitBits = 12
 	sorted, digits := make([]uint32, len(tokens)), make([]uint16, len(tokens))
@@ -118,7 +119,9 @@ func (s SetRevocations) Len() int { return s.forest.revoked.count }
 // Pending reports whether tokens wait to be marked.
 func (s SetRevocations) Pending() bool { return s.forest.revoked.count > 0 }
 
-// Apply marks at most limit tokens. Removed tokens do not count, because snapshots omit them.
+// Apply marks at most limit tokens. Tokens that were removed meanwhile do not count towards the
+// limit: snapshots omit them, so a restored replica would otherwise mark more tokens than the
+// others.
 func (s SetRevocations) Apply(limit int) {
 	f := s.forest
 	before := f.queue.requests.current

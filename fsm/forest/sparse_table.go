@@ -1,8 +1,8 @@
 package forest
 
-// sparseTable holds one optional value for each token, indexed by Ref. A field in detail would move
-// its pages to the next size class, which costs 16 bytes a token. Pages in which all values are
-// zero are not allocated.
+// sparseTable holds one optional value for each token, indexed by Ref. A further field in detail
+// would instead push the pages of details into the allocator's next size class, which costs 16
+// bytes a token. A page is allocated only when one of its values is set.
 type sparseTable[T comparable] struct{ arena[T] }
 
 // sparseAt returns the value of r in the pages of a sparseTable or of its frozen copy.

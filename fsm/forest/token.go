@@ -18,7 +18,9 @@ func (t Token) Hash() token.Hash { return t.forest.nodes.detail(t.ref).hash }
 // Deadline returns the token's own deadline, 0 if it has none.
 func (t Token) Deadline() token.Instant { return t.forest.nodes.get(t.ref).deadline }
 
-// IsLate reports whether the token was inserted after the first n ones, and created by the given time.
+// IsLate reports whether the token was inserted after the first n tokens (see Forest.Created),
+// although its creation time is at or before createdBy. A token that an undo has brought back is
+// late in this way.
 func (t Token) IsLate(n uint64, createdBy token.Instant) bool {
 	return t.forest.nodes.get(t.ref).seq > n && t.forest.nodes.detail(t.ref).terms.created <= createdBy
 }
@@ -44,8 +46,9 @@ func (t Token) AnyPolicy(match func(name string) bool) bool {
 	return t.forest.properties.at(t.forest.nodes.get(t.ref).properties).anyPolicy(match)
 }
 
-// Exceeds reports whether the properties of the token are large, and have more than size bytes or more
-// than keys keys of own and inherited metadata.
+// Exceeds reports whether the properties of the token have more than size bytes, or its own and
+// inherited metadata together have more than keys entries. It is always false for properties of at
+// most LargeProperties bytes.
 func (t Token) Exceeds(size, keys int) bool {
 	p := t.forest.properties.at(t.forest.nodes.get(t.ref).properties)
 	if len(p.text) <= LargeProperties {
