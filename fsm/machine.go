@@ -77,8 +77,8 @@ func (m *Machine) Deduplication() *Deduplication { return &m.core.Dedup }
 // MemoryUsed returns the estimated memory of the state in bytes.
 func (m *Machine) MemoryUsed() (n int64) { return m.core.MemoryUsed() }
 
-// SetLayouts gives m the layouts of the engines, before m is merged as a restored state or observed by a
-// Rewind.
+// SetLayouts gives m the storage layouts of the engines. Call it before m is merged as a restored
+// state, or observed by a Rewind.
 func (m *Machine) SetLayouts(l storage.Layouts) { m.core.SetLayouts(l) }
 
 // TokenBudgets returns the budgets of tokens.

@@ -37,14 +37,16 @@ func (m *Machine) ExpiringCertificate(e Expiry, now token.Instant) (ListedCertif
 	return notice.ExpiringCertificate(m.core, e, now)
 }
 
-// NextExpiry returns the earliest end of a notice's subjects, 0 if there is none.
+// NextExpiry returns the earliest deadline of the kind of objects that the notice n watches, such
+// as tokens or certificates. It returns 0 if there is none.
 func (m *Machine) NextExpiry(n *Notice) token.Instant { return notice.NextExpiry(m.core, n) }
 
 // RateTable returns the rate limits for the decisions about requests, or nil if there are none.
 func (m *Machine) RateTable() *quota.RateTable { return ratequota.RateTable(m.core) }
 
-// ReencryptArchive replaces the configuration in a merged state with a copy whose secrets its keyring
-// decrypts. It must not be called on a replica.
+// ReencryptArchive replaces the archive's configuration in m, the merged state of a restore, with
+// c. The caller has encrypted the secrets in c so that the keyring of m decrypts them. It must not
+// be called on a replica.
 func (m *Machine) ReencryptArchive(c ArchiveConfig) { site.ReencryptArchive(m.core, c) }
 
 // MergePromoted is MergeClusterState for a standby, where m is the state at the end of the archive.
@@ -55,8 +57,9 @@ func (m *Machine) MergePromoted(now *Machine, s Succession) RestoreReport {
 // Maintenance returns the snapshot schedules, the last checkpoint and the last restore.
 func (m *Machine) Maintenance() *Maintenance { return site.Of(m.core) }
 
-// AdoptKeys gives a snapshot that is about to be restored its data keys under the seal key of the cluster
-// whose keyring is present. It must not be called on a replica.
+// AdoptKeys replaces the data keys of m, a snapshot that is about to be restored. present is the
+// keyring of the cluster, and keys must be encrypted with its seal key. It must not be called on a
+// replica.
 func (m *Machine) AdoptKeys(keys []keyring.Key, present *keyring.Ring) {
 	site.AdoptKeys(m.core, keys, present)
 }
@@ -65,8 +68,9 @@ func (m *Machine) AdoptKeys(keys []keyring.Key, present *keyring.Ring) {
 // seal key still encrypts data keys. The caller must not modify them.
 func (m *Machine) RestoredUnsealKeys() []UnsealKeys { return site.RestoredUnsealKeys(m.core) }
 
-// ReencryptUnsealKeys replaces the interim keys of a merged state with a copy whose secrets its keyring
-// decrypts. It must not be called on a replica.
+// ReencryptUnsealKeys replaces the record of the unseal keys in m, the merged state of a restore,
+// with k. The caller has encrypted the secrets in k so that the keyring of m decrypts them. It must
+// not be called on a replica.
 func (m *Machine) ReencryptUnsealKeys(k UnsealKeys) { site.ReencryptUnsealKeys(m.core, k) }
 
 // CubbyholeStore returns the cubbyholes and wrapped responses.

@@ -11,9 +11,10 @@ import (
 // MergeClusterState turns m, a restored snapshot, into the next state of the cluster. It only reads
 // the present state now. DescribeRestore completes the report.
 //
-// The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt, without
-// which no token would be found. The method Merge of each area states what it keeps besides, such as
-// locks, signing keys, failed logins and revoked certificates. Renewals and the passwords of databases stay too.
+// The snapshot provides the tokens, policies, roles, mounts and their storage, and the salt,
+// without which no token would be found. The method Merge of each area states what that area keeps
+// from the present state, such as locks, signing keys, failed logins and revoked certificates.
+// Renewals and the passwords of databases are kept too.
 //
 // The present state provides everything that identifies and operates the cluster:
 //   - the identity, members, trusted authorities and autopilot configuration;
@@ -48,7 +49,8 @@ const TimeEpochVersion = core.TimeEpochVersion
 // TimeEpoch counts the promotions that have replaced the cluster time of this site.
 func (m *Machine) TimeEpoch() uint64 { return m.core.Restores.Last.TimeEpoch }
 
-// WideBoundsVersion is the cluster version from which the state has its present bounds.
+// WideBoundsVersion is the cluster version that raises several bounds of the state to their present
+// values.
 const WideBoundsVersion = core.WideBoundsVersion
 
 // AmendmentVersion is the cluster version from which the data of a lease or a login can change.
@@ -61,19 +63,21 @@ const OptionalLockoutVersion = 10
 // but ends and rotates nothing that the restored state names in other systems.
 func (m *Machine) BeginRehearsal() { m.core.Restores.Last.Rehearsal = true }
 
-// RevertPlugins names the mounts of plugins in m, a restored snapshot, that get the storage of the snapshot. All others
-// keep their present storage, which may have the only copy of a password. It must precede the merge.
+// RevertPlugins names the mounts of plugins in m, a restored snapshot, that get the storage of the
+// snapshot. All other mounts of plugins keep their present storage, which may have the only copy of
+// a password. Call it before the merge.
 func (m *Machine) RevertPlugins(paths []string) error { return m.core.RevertPlugins(paths) }
 
 // MergeConfiguration is the part of MergeClusterState that decides about access. It is all that
-// DescribeRestore needs, and it looks tokens up only for renewals and locks of descendants. A preview
-// uses it to keep the time short for which it reads now.
+// DescribeRestore needs, and it looks tokens up only for renewals and locks of descendants. The
+// preview of a restore uses it, so that it reads the present state, now, only for a short time.
 func (m *Machine) MergeConfiguration(now *Machine) RestoreReport {
 	return restore.Merge(m.core, now.core, core.Way{Preview: true})
 }
 
-// Aging returns how much earlier than by real time the deadlines of m would end in the cluster with the state now,
-// whose cluster time is at.
+// Aging returns how much earlier than by real time the deadlines of the snapshot m would end after
+// a restore. They end early if the cluster time has run ahead of real time since the snapshot,
+// because it cannot go back. now is the present state, and at is its cluster time.
 func (m *Machine) Aging(now *Machine, at token.Instant) time.Duration {
 	return restore.Aging(m.core, now.core, at)
 }

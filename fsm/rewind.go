@@ -11,27 +11,31 @@ import (
 // Rewind builds the state for a restore to a moment, while a machine applies the later log.
 type Rewind struct{ core *restore.Rewind }
 
-// NewRewind observes m from now on.
+// NewRewind returns a Rewind that observes the entries that m applies from now on. m is called the
+// history.
 func NewRewind(m *Machine, cfg RewindConfig) (*Rewind, error) {
 	rw, err := restore.NewRewind(m.core, cfg)
 	return &Rewind{rw}, err
 }
 
-// RewindNotesMemory returns the most memory that a Rewind of m needs beside the copies of the state.
+// RewindNotesMemory returns the most memory that a Rewind of m needs for its notes about tokens, in
+// addition to its copies of the state.
 func (m *Machine) RewindNotesMemory() int64 {
 	return int64(m.core.Tokens.Forest.Len()) * restore.NoteBytes
 }
 
-// Continue replaces the history with m, the next state that the log does not lead to.
+// Continue replaces the history with m, a later state that the log does not lead to: the state
+// after a restore, or after lost entries. gap reports that entries were lost. ok is false if m has
+// the tokens of another cluster, and the history then ends before m.
 func (rw *Rewind) Continue(m *Machine) (gap, ok bool) {
 	return rw.core.Continue(m.core, site.Of(rw.core.History).Archive().Role == RoleDemoting)
 }
 
-// Past returns the state at the moment with the later changes that hold so far.
+// Past returns the state at the moment, with the later changes that the Rewind has kept so far.
 func (rw *Rewind) Past() (*Machine, error) { return wrapMachine(rw.core.Result()) }
 
-// Merge returns the state that follows the history if it is restored to the moment. Afterwards neither
-// the Rewind nor the machine that it observed may be used.
+// Merge returns the state that results from restoring the history to the moment. present is the
+// history at its end. Afterwards neither the Rewind nor the machine that it observed may be used.
 func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, err error) {
 	merged, report, frozen, err := rw.core.Merge()
 	if err != nil {
@@ -43,7 +47,8 @@ func (rw *Rewind) Merge() (m *Machine, report RestoreReport, present *Frozen, er
 // HasGaps reports whether the history lacks entries after the moment.
 func (rw *Rewind) HasGaps() bool { return rw.core.HasGaps() }
 
-// NoteGap records lost entries that Continue cannot see.
+// NoteGap records lost entries that Continue cannot see. atEnd reports that no later state follows
+// them.
 func (rw *Rewind) NoteGap(atEnd bool) { rw.core.NoteGap(atEnd) }
 
 // Moment returns the index and the time of the moment.

@@ -27,13 +27,14 @@ func Declarations() (commands, areas map[string]bool) {
 	return commands, areas
 }
 
-// NewInNamespace returns the command that applies c in a namespace other than the root namespace. It fails
-// unless c has declared its names.
+// NewInNamespace returns the command that applies c in a namespace other than the root namespace.
+// It fails unless c can turn its names into keys of that namespace; see core.Namespaced.
 func NewInNamespace(id namespace.ID, c Command) (*InNamespace, error) {
 	return registry.NewInNamespace(id, c)
 }
 
-// NamesOnlyRoot reports whether no name in a command of the root namespace could pass for a key of another.
+// NamesOnlyRoot reports whether c, a command of the root namespace, is free of names that could be
+// taken for the keys of another namespace.
 func NamesOnlyRoot(c Command) bool { return core.Qualify(c, namespace.Root) }
 
 // CheckCreationBelow returns a refusal unless creator may create a token in a namespace below its own.

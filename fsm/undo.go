@@ -38,8 +38,9 @@ const (
 	MissedIdentity    = recovery.MissedIdentity
 )
 
-// NewUndo observes history, a private machine before the first entry of the request. undone comes from
-// UndoneRequests of the present state.
+// NewUndo returns an Undo that observes history. history is a private machine that has not yet
+// applied the first entry of the request to undo. undone is the result of UndoneRequests for the
+// present state.
 func NewUndo(history *Machine, ask UndoRequest, undone []string) (*Undo, error) {
 	return undo.New(history.core, ask, undone)
 }

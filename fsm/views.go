@@ -22,8 +22,9 @@ type (
 	frozenCluster = FrozenCluster
 )
 
-// AcrossNamespaces returns a view that reaches the tokens of all namespaces, and whose names are keys. It serves
-// the admission of requests, which must judge a token before it knows what that token reaches.
+// AcrossNamespaces returns a view that reaches the tokens of all namespaces. It takes and returns
+// the keys of names (see package namespace) instead of plain names. The admission of a request
+// needs it, because the request may come with a token of any namespace.
 func AcrossNamespaces(v ScopeView) ScopeView { return view.AcrossNamespaces(v) }
 
 // View returns the read-only view of m, which needs the same lock.

@@ -14,19 +14,22 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// A client that gets no answer in time repeats its request at another node, and goes on. The first node must
-// not run its copy when it gets to it at last: that would charge twice, or overwrite later writes. The end of the
-// connection alone proves nothing, because some clients half-close it and still read the answer. A request
-// counts as abandoned only if it is also late.
+// A client that gets no answer in time repeats its request at another node, and goes on. If the
+// first node reaches its copy of the request later, it must not run it: that would charge twice, or
+// overwrite later writes. The end of the connection alone proves nothing, because some clients
+// half-close it and still read the answer. A request counts as abandoned only if it is also late.
 const (
-	// backlogTime is the time after a pause in which a node reads the requests that arrived meanwhile.
+	// backlogTime is the time in which a node that was paused reads its backlog: the requests that
+	// arrived during the pause.
 	backlogTime = 2 * time.Second
-	// Such a request waits until hangUpDelay after the pause, and at least for minHangUpDelay. net/http
-	// needs that time to find the end of a connection or of a stream behind the request.
+	// A request of the backlog waits until hangUpDelay after the pause, and at least for
+	// minHangUpDelay. net/http needs that time to notice that the client has ended the connection
+	// or the stream after the request.
 	hangUpDelay    = 250 * time.Millisecond
 	minHangUpDelay = 5 * time.Millisecond
-	// After a longPause, the whole backlog counts as abandoned. A proxy may have kept the connections
-	// open, and the receipts of the repeats may expire before this node charges.
+	// After a longPause, the whole backlog counts as abandoned. A proxy may have kept the
+	// connections open, and the receipts that prevent a second charge for a repeated request may
+	// expire before this node charges.
 	longPause = receipt.Lifetime / 2
 )
 
@@ -55,8 +58,9 @@ func (p *pipeline) checkAbandoned(rt *request.Route) error {
 	return nil
 }
 
-// mayWrite also goes by the method, because an undo or a step-down changes the cluster without a command of its
-// request. An authorization check can have any method.
+// mayWrite reports whether the request may change the cluster. Besides Write of the route's
+// operation, it considers the HTTP method, because an undo or a step-down changes the cluster
+// although its request has no command. An authorization check never writes, whatever its method is.
 func (p *pipeline) mayWrite(rt *request.Route) bool {
 	if rt == nil || rt == &checkRoute {
 		return false
@@ -91,8 +95,9 @@ func (p *pipeline) isAbandoned() bool {
 	return client.Err() != nil
 }
 
-// watchedUpload fails at its end if the client has given the request up, which net/http cannot notice earlier.
-// A snapshot that has waited at a paused node would otherwise erase the writes that the others took meanwhile.
+// watchedUpload is the body of an upload. Its last read fails if the client has given the request
+// up, which net/http cannot notice earlier. Otherwise the restore of a snapshot that has waited at
+// a paused node would erase the writes that the other nodes have accepted meanwhile.
 type watchedUpload struct {
 	io.ReadCloser
 	pipeline *pipeline

@@ -148,7 +148,8 @@ func (t *Table) removeBelow(path string) (number string, newest Entry) {
 	return number, newest
 }
 
-// mergeOldest drops the oldest entry and widens the next one to all paths, which covers it.
+// mergeOldest drops the oldest entry, and widens the next one to all paths so that it covers the
+// dropped one.
 func (t *Table) mergeOldest() {
 	number, first, _ := t.oldest()
 	t.remove(number, first.Prefix)
@@ -271,8 +272,10 @@ type LostRange struct {
 	From Version       `cbor:"1,keyasint"`
 	To   Version       `cbor:"2,keyasint"`
 	At   token.Instant `cbor:"3,keyasint"`
-	// Since, unless it is 0, is the time from which the tokens that were issued up to From are dead too. A state can
-	// issue them for hours, because they need no log entry, and also while the next entries are being committed.
+	// Since, unless it is 0, also revokes the tokens that have a version up to From and were issued
+	// from that time on. The version alone does not tell when a batch token was issued: such a
+	// token needs no log entry, so one state can issue them for hours, and also while the next
+	// entries are being committed.
 	Since token.Instant `cbor:"4,keyasint,omitempty"`
 }
 
@@ -281,7 +284,8 @@ const MaxLostRanges = 64
 
 func (g LostRange) contains(p Version) bool { return g.From.Before(p) && p.Before(g.To) }
 
-// LostAtStart reports whether LostRange.Since revokes a token that was issued at version p and that time.
+// LostAtStart reports whether the field Since of a lost range revokes a token with the version p
+// and the time of issue issued.
 func (t *Table) LostAtStart(p Version, issued token.Instant) bool {
 	return slices.ContainsFunc(t.lostRanges, func(g LostRange) bool {
 		if g.Since == 0 || p.Restores != g.From.Restores {

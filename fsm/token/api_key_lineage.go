@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// A key that replaces itself passes its lineage on. The successor ends with that lineage, before the
-// checksum if it has one:
+// When a key rotates itself, the new key inherits its Lineage. The new key ends with that lineage
+// in masked form, followed only by the checksum if it has one:
 //
 //	prefix | 20 random characters | 12 masked characters | checksum
 //	hvs.   | 24 random characters | 12 masked characters
 //
-// Each earlier key therefore names its token, although the state holds only the first and the last
-// two of them. The mask is an HMAC of all that precedes it, so the keys of one lineage look unrelated
-// and wholly random to anyone without the salt.
+// Every earlier key of a lineage therefore identifies its token, although the state holds only the
+// first key and the last two. The mask is an HMAC of all characters before the masked ones, so the
+// keys of one lineage look unrelated and wholly random to anyone without the salt.
 const lineageLength = 12
 
 // Lineage names the keys that descend from one key through rotations of their own. It holds digits

@@ -62,8 +62,8 @@ func (c Calendar) offsetAt(i Instant) time.Duration {
 	return 0
 }
 
-// With returns the calendar whose present era is e. An era cannot begin before the previous one, and
-// replaces it in that case.
+// With returns the calendar whose present era is e. If e does not begin after the last era, that
+// era gets the offset of e instead.
 func (c Calendar) With(e Era) Calendar {
 	if e.Offset == c.Offset() {
 		return c
@@ -77,9 +77,10 @@ func (c Calendar) With(e Era) Calendar {
 	return Calendar{eras: &eras}
 }
 
-// Time returns the real time of i in UTC. A future instant gets the time that the clocks will read. A past
-// one gets the time that they read then, unless they were later set back to before that time. It then gets
-// the present offset, so that no past event has a future date. 0, which means never, is not translated.
+// Time returns the real time of i in UTC. For a future instant, that is the time that the clocks
+// will read. For a past instant, it is the time that they read then. If the clocks were later set
+// back to before that time, Time uses the present offset instead, so that no past event has a
+// future date. The instant 0, which means never, is not translated.
 func (c Calendar) Time(i Instant) time.Time {
 	eras := c.Eras()
 	if i == 0 || len(eras) == 0 {

@@ -55,8 +55,8 @@ type Constraints struct {
 	Audience []string
 	// Actors is the chain of delegation (RFC 8693), oldest first.
 	Actors []string
-	// Scope names the only policies that grant to the token, including those of its entity. If it is
-	// empty, all do.
+	// Scope names the only policies that grant anything to the token. It also applies to the
+	// policies of the token's entity. If it is empty, all policies grant.
 	Scope []string
 	// WiderScopes are the scopes that Scope has replaced, oldest first. Each must still allow a request:
 	// the most specific rule decides, so fewer policies can grant more. Only Derive sets the field.
@@ -168,8 +168,9 @@ func areNames(names []string, most int) bool {
 	})
 }
 
-// Derive returns the constraints of a token whose creator has p. The creator may ask for a binding
-// with its own key, for a part of its audience and its scope, and for further actors.
+// Derive returns the constraints of a new token whose creator has p and has asked for asked. The
+// creator may ask for a binding with its own key, for a part of its audience and its scope, and for
+// further actors.
 func (p PackedConstraints) Derive(asked PackedConstraints) (PackedConstraints, error) {
 	if asked == "" {
 		return p, nil
@@ -194,8 +195,8 @@ func (p PackedConstraints) Derive(asked PackedConstraints) (PackedConstraints, e
 	return derived, nil
 }
 
-// CheckWithin returns a refusal unless p keeps the key and the actors of creator, and its audience and
-// scope or a part of them.
+// CheckWithin returns a refusal unless p is at least as strict as creator. p must keep the
+// creator's key and actors, and may narrow its audience and its scope, but not widen them.
 func (p PackedConstraints) CheckWithin(creator PackedConstraints) error {
 	if creator == "" || p == creator {
 		return nil

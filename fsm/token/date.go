@@ -44,7 +44,8 @@ func (t Trail) InRealTime(c Calendar) Trail {
 	return t
 }
 
-// InRealTime returns the source that selects the same credentials by the trails of audit records.
+// InRealTime returns the source with dates in place of its instants. The result selects the same
+// credentials in audit records, whose trails have dates.
 func (s Source) InRealTime(c Calendar) Source {
 	s.Since, s.Until, s.Moves = c.Date(s.Since), c.Date(s.Until), slices.Clone(s.Moves)
 	for i, m := range s.Moves {

@@ -24,7 +24,7 @@ type Limits struct {
 	// Ceilings holds the policies of the creators from which the token derives its rights, oldest
 	// first. Each must allow a request, if the cluster enforces them.
 	Ceilings []Ceiling
-	// Creator is the entity of the ceilings with OfCreator.
+	// Creator is the entity that the ceilings with OfCreator use.
 	Creator string
 	// Generations counts the token itself and the generations that may follow it. 0 means any number.
 	Generations int
@@ -55,7 +55,8 @@ func (l *Limits) CountRules() (n int) {
 	return n
 }
 
-// Narrow returns l with the rules, depth and binding of by added. It ignores the ceilings of by.
+// Narrow returns l with the Rules, Generations and Addresses of by added. It ignores the ceilings
+// of by.
 func (l Limits) Narrow(by Limits) Limits {
 	for _, s := range by.Rules {
 		if !slices.ContainsFunc(l.Rules, s.equal) {
@@ -93,7 +94,8 @@ func (r *Record) Holder() Holder { return Holder{r.Policies, r.Login.Entity, r.L
 // subset of the creator's policies, and the creator's entity or none. The creator adds no ceiling if
 // the token has the same rights, so a chain of equal tokens stores nothing.
 //
-// A ceiling never replaces another one: fewer policies can allow more, because a policy may deny.
+// A new ceiling never replaces an inherited one, although it has a subset of its policies: fewer
+// policies can allow more, because a policy may deny.
 func (l Limits) Below(creator Holder, policies []string, entity string) Limits {
 	inherited := creator.Limits.Unpack()
 	l.Ceilings, l.Creator = inherited.Ceilings, inherited.Creator

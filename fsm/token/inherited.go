@@ -19,6 +19,6 @@ func (in *Inherited) Size() int {
 	return n
 }
 
-// DependsOnParent reports whether the record alone does not tell which display name and metadata
-// Grove may vouch for.
+// DependsOnParent reports whether Grove must read the token's parent to learn the display name and
+// the metadata that it may vouch for.
 func (r *Record) DependsOnParent() bool { return !r.Settled && r.Role == "" && !r.Orphan() }

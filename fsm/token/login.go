@@ -8,7 +8,7 @@ import (
 // MaxEntities is the number of different entities that a token and its ancestors may have.
 const MaxEntities = 8
 
-// Login describes the user of a token. A token that no login has created has only entities.
+// Login describes the user of a token. Mount and Data are empty if no login has created the token.
 type Login struct {
 	// Mount is the UUID of the mount, which distinguishes it from later mounts at the same path.
 	Mount string `cbor:"1,keyasint,omitempty"`
@@ -23,15 +23,17 @@ type Login struct {
 	Proof PackedProof `cbor:"40,keyasint,omitempty"`
 
 	// Issuers lists the entities whose token has detached this token or an ancestor, separated by
-	// spaces. Nothing that happens to them affects the token.
+	// spaces. Nothing that happens to these entities affects the token.
 	Issuers string `cbor:"45,keyasint,omitempty"`
-	// Account is set if the requests of the token count for its creator, and no parent tells that.
+	// Account is set if rate limits count the requests of the token for its creator, and that
+	// holder cannot be found through a parent.
 	Account PackedAccount `cbor:"46,keyasint,omitempty"`
-	// Bound marks a token without an entity that is refused while one of its Creators is not active.
-	// The orphans of earlier releases lack the mark, and depend on a switch.
+	// Bound marks a token without an entity that is refused while one of its Creators is not
+	// active. The orphans of earlier releases lack the mark, and are refused only if the switch
+	// "creators" is on.
 	Bound bool `cbor:"47,keyasint,omitempty"`
-	// Origin has the credentials that led to the token. It is empty if the parent tells them, and for a
-	// login with a credential that Grove has not issued.
+	// Origin has the credentials that led to the token. It is empty if they can be derived from the
+	// parent, and for a login with a credential that Grove has not issued.
 	Origin Origin `cbor:"48,keyasint,omitempty"`
 }
 
@@ -86,8 +88,9 @@ func (l Login) ForChild(entity string) Login {
 	return Login{Entity: entity, Creators: strings.Join(others, " ")}
 }
 
-// IssuersWith returns the Issuers of a token that a token with the Login holder has detached, or whose
-// new key it has received. Beyond MaxEntities, it keeps the first one and the latest.
+// IssuersWith returns l.Issuers with the entities of holder added, except those that l has itself.
+// holder is the Login of a token that has detached l's token, or has received a new key for it. Of
+// more than MaxEntities issuers, the result keeps the first one and the latest ones.
 func (l Login) IssuersWith(holder Login) string {
 	issuers, own := strings.Fields(l.Issuers), slices.Collect(l.Entities)
 	for id := range holder.Entities {
@@ -101,8 +104,8 @@ func (l Login) IssuersWith(holder Login) string {
 	return strings.Join(issuers, " ")
 }
 
-// ForOrphan returns the Login of an orphan that has no entity, but counts as a token of those of l
-// for filters, quotas and offboarding.
+// ForOrphan returns the Login of an orphan that has no entity. Filters, quotas and offboarding
+// count the orphan as a token of the entities of l.
 func (l Login) ForOrphan() Login {
 	return Login{Creators: strings.Join(slices.Collect(l.Entities), " ")}
 }
@@ -130,6 +133,7 @@ func (r *Record) BindTo(creator Login, elevated bool) {
 	l.Bound = l.Entity == "" && l.Creators != ""
 }
 
-// AwaitsSwitch reports whether the token is an orphan of an earlier release with creators, or a
-// descendant of one from that time.
+// AwaitsSwitch reports whether the standing of the token's Creators applies only once the switch
+// "creators" is on. That holds for an orphan of an earlier release with creators, and for the
+// descendants that it got in that release.
 func (l Login) AwaitsSwitch() bool { return l.Entity == "" && l.Creators != "" && !l.Bound }

@@ -18,7 +18,8 @@ type Proof struct {
 	// Metadata and Custom hold the values of the login for the metadata and the custom metadata of
 	// its alias.
 	Metadata, Custom Pairs
-	// InMeta reports that Record.Meta stands for Metadata. It keeps the batch token of a login short.
+	// InMeta reports that the values of Metadata are read from Record.Meta instead. That keeps the
+	// batch token of a login short.
 	InMeta bool
 	// Pinned reports that others log in under the same alias, as the jobs of one project do. Groups then
 	// holds the keys of the external groups that this login has reported. No later login adds to them,
@@ -76,8 +77,8 @@ func (p PackedProof) Unpack() Proof {
 // creator, whose policies limit it.
 func (r *Record) ProvenEntity() string { return cmp.Or(r.Login.Entity, r.Limits.Summary().Creator) }
 
-// ProofFor returns the proof of a token that the holder of l makes. The entity and the limits of
-// that token must be complete.
+// ProofFor returns the proof of made, a new token whose creator has the Login l. The entity and the
+// limits of made must already be set.
 func (l Login) ProofFor(made *Record) PackedProof {
 	var pin PackedProof
 	if made.Login.Creators != "" { // a detached token counts for nobody else
@@ -95,8 +96,9 @@ func (l Login) ProofFor(made *Record) PackedProof {
 // ProvesLogin reports whether the token has its entity from a login, and not from a token role.
 func (p Proof) ProvesLogin() bool { return p.Mount != "" && !(p.Pinned && p.GroupSource == "") }
 
-// onlyPin returns the proof of a token that counts for a pinned login without having its rights, so that
-// locks on groups judge both alike. It is "" if p is not pinned.
+// onlyPin reduces a pinned proof to its mount and its groups, and returns "" if p is not pinned.
+// The result is for a token that counts for the pinned login without having its rights. Locks on
+// groups then treat that token like the token of the login.
 func (p PackedProof) onlyPin() PackedProof {
 	proof := p.Unpack()
 	if !proof.Pinned {
@@ -108,12 +110,13 @@ func (p PackedProof) onlyPin() PackedProof {
 // Pin amends the memberships of an entity for the token of a pinned login. The zero value amends nothing.
 type Pin struct {
 	Groups Texts // Proof.Groups
-	// Limits is the accessor of a mount. If it is set, only those memberships of that mount count that
-	// Groups has too. Otherwise Groups are added to the memberships.
+	// Limits is the accessor of a mount. If it is set, a membership from that mount counts only if
+	// Groups has its group too. Otherwise Groups are added to the memberships.
 	Limits string
 }
 
-// Pin returns the groups of a pinned proof, which limit the memberships or add to them.
+// Pin returns the groups of a pinned proof. With limiting, they limit the memberships of the
+// entity. Otherwise they add to them.
 func (p PackedProof) Pin(limiting bool) Pin {
 	proof := p.Unpack()
 	if proof.Pinned && limiting {

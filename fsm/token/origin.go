@@ -12,11 +12,12 @@ const maxLines = 3
 // Line is a chain of credentials, of which each has made the next one.
 type Line []Step
 
-// Trail tells where a credential came from. Its first line leads to its creation. Each further line
-// leads through somebody else who has rotated, rewrapped or exchanged it, or one of its makers.
+// Trail tells where a credential came from. Its first line leads to the creation of the credential.
+// Each further line leads through another holder that has rotated, rewrapped or exchanged the
+// credential or one of its makers. The makers are the credentials that have led to it.
 //
 // The trail of a credential ends with that credential in every line. The trail of its makers lacks
-// that step, so all that one maker has made can share it. No method changes its receiver.
+// that last step, so all credentials of one maker can share it. No method changes its receiver.
 type Trail []Line
 
 // Then returns the trail with further steps at the end of each line.
@@ -29,8 +30,9 @@ func (t Trail) Then(steps ...Step) Trail {
 	return next
 }
 
-// RotatedBy returns the makers of the credential target after another holder has received a new key
-// for it. Earlier holders stay, because they may have kept a way to the credential.
+// RotatedBy returns t, the makers of the credential target, with the lines of a holder that has
+// received a new key for target. The lines of earlier holders stay, because those holders may have
+// kept access to the credential.
 func (t Trail) RotatedBy(holder Trail, target StepID, at Instant) Trail {
 	rotation := Step{Kind: RotationStep, ID: StepIDOf(holder.Last().ID.String() + target.String()), At: at}
 	next := slices.DeleteFunc(t.Then(), func(l Line) bool {
@@ -52,8 +54,9 @@ func (t Trail) RotatedBy(holder Trail, target StepID, at Instant) Trail {
 
 func (l Line) isMerged() bool { return len(l) > 0 && l[0].Kind == MergeStep }
 
-// followsRotation reports whether step i was only rotated on this line. The line of its creation decides
-// about it. Otherwise sparing a service would also spare the key that a thief has given it.
+// followsRotation reports whether this line has only rotated the credential of step i, and has not
+// created it. A source selects or spares a credential only on the line of its creation. Otherwise
+// sparing a service would also spare the key that a thief has given it.
 func (l Line) followsRotation(i int) bool { return i > 0 && l[i-1].Kind == RotationStep }
 
 // usedAt returns the time at which step i has made the next one. The last step is still in use.
@@ -83,7 +86,8 @@ func (l Line) inHands(i int) int {
 	return i
 }
 
-// indexOfAny returns the position of the first step that the line has created with one of the IDs, or -1.
+// indexOfAny returns the position of the first step with one of the IDs, or -1. It skips the steps
+// that the line has only rotated.
 func (l Line) indexOfAny(ids []StepID) int {
 	for i := range l {
 		if slices.Contains(ids, l[i].ID) && !l.followsRotation(i) {
@@ -122,7 +126,8 @@ func (l Line) Owner() string {
 // UnknownMakers returns the makers of a credential that is too old to have an Origin.
 func UnknownMakers() Trail { return Trail{{{Kind: UnknownStep}}} }
 
-// Makers returns the makers of a token of that kind whose parent does not tell them.
+// Makers returns the makers of a token with the Login l and a step of the given kind. It is for a
+// token whose makers cannot be derived from a parent.
 func (l Login) Makers(kind StepKind) Trail {
 	switch {
 	case l.Origin != "":

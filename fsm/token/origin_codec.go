@@ -65,7 +65,8 @@ func (o Origin) Unpack() (t Trail) {
 	return t
 }
 
-// HasOneLine reports whether nobody else has rotated the credential or one of its makers.
+// HasOneLine reports whether the origin has only the line of the creation: no other holder has
+// rotated the credential or one of its makers.
 func (o Origin) HasOneLine() bool { return !strings.Contains(string(o), "\f") }
 
 func unpackStep(rest string) Step {

@@ -2,18 +2,19 @@ package token
 
 import "slices"
 
-// A holder chooses the number of hops, so a line of more than wholeSteps is shortened. It only loses
-// facts and gains none, so no source matches it by chance. Earlier steps have priority, because a thief
-// can only add later ones.
+// A holder can make a line arbitrarily long, so a line of more than wholeSteps is shortened. A
+// shortened line only loses facts and gains none, so no source matches it by chance. Earlier steps
+// have priority, because a thief can only add later ones.
 const (
 	wholeSteps           = 16
 	wholeHead, wholeTail = 2, 7   // the steps at both ends that stay whole
-	namedHead, namedTail = 32, 24 // those that keep at least their ID and time
+	namedHead, namedTail = 32, 24 // the steps at both ends that keep at least their ID and time
 	maxClasses           = 16
 )
 
-// stepClass holds all that a method, a path or an owner selects a step by. A service that replaces its
-// own credential for years repeats two classes.
+// stepClass holds the fields of a step that a Source with a method, a path or an owner compares.
+// Even a long line usually has few classes: a service that replaces its own credential for years
+// repeats only two.
 type stepClass struct {
 	kind               StepKind
 	path, owner, mount string
@@ -25,8 +26,8 @@ type detail struct {
 	lossy        bool // no whole step has its class
 }
 
-// Shortened returns the trail in a bounded size. It keeps the steps that the sources name or spare by ID,
-// so further hops do not change their verdicts.
+// Shortened returns the trail in a bounded size. It keeps the steps that the sources name or spare
+// by ID, so further steps do not change whether these sources cover the trail.
 func (t Trail) Shortened(sources []*Source) Trail {
 	if !slices.ContainsFunc(t, func(l Line) bool { return len(l) > wholeSteps }) {
 		return t
@@ -62,8 +63,10 @@ func (l Line) details(sources []*Source) []detail {
 	return details
 }
 
-// keepClasses keeps the first step of each class, which holds its rank, and those that were created and used
-// last, which answer for any Source.Since. These two differ only in a merged line.
+// keepClasses marks up to three steps of each class as whole. The first step keeps the rank of the
+// class among the maxClasses that are kept. The step that was created last and the step that was
+// used last decide whether the class matches, for any Source.Since. These two differ only in a
+// merged line. The steps of further classes are marked as lossy.
 func (l Line) keepClasses(details []detail) {
 	type members struct{ created, used int }
 	var classes []stepClass

@@ -17,8 +17,8 @@ type Source struct {
 	Method string `cbor:"1,keyasint,omitempty" json:"method,omitempty"`
 	Mount  string `cbor:"2,keyasint,omitempty" json:"mount,omitempty"`
 	Path   string `cbor:"3,keyasint,omitempty" json:"path,omitempty"`
-	// Owners and Tokens select tokens of any age, and the credentials that those have made from Since on.
-	// Tokens is sorted.
+	// Owners and Tokens select tokens of any age, and the credentials that these tokens have made
+	// from Since on. Tokens is sorted.
 	Owners []string `cbor:"4,keyasint,omitempty" json:"owners,omitempty"`
 	Tokens []StepID `cbor:"5,keyasint,omitempty" json:"tokens,omitempty"`
 
@@ -28,13 +28,15 @@ type Source struct {
 	// Spared exempts credentials, with all that they have made.
 	Spared []StepID `cbor:"8,keyasint,omitempty" json:"spared,omitempty"`
 
-	// CoversUse also selects what the older credentials of the source have made from Since on; see Line.inHands.
-	// The sources of cluster version 8 lack it.
+	// CoversUse extends the source to the use of its credentials from before Since: it also selects
+	// the credentials that these have made from Since on; see Line.inHands. The sources of cluster
+	// version 8 lack it.
 	CoversUse bool `cbor:"9,keyasint,omitempty" json:"covers_use,omitempty"`
-	// Logins select like Path, whatever name the user has typed and wherever the method was mounted.
+	// Logins select the credentials of logins as Path does, but by mount and entity. They therefore
+	// match whatever name the user has typed, and wherever the method was mounted.
 	Logins []LoginSet `cbor:"10,keyasint,omitempty" json:"logins,omitempty"`
-	// Moves are the other places at which Method or Path is or was, because its mount has moved. With Owners,
-	// they are login paths of the owner's accounts.
+	// Moves are the other paths that Method or Path has or had, because its mount has moved. In a
+	// source with Owners, they are the login paths of the owner's accounts.
 	Moves []Move `cbor:"11,keyasint,omitempty" json:"moves,omitempty"`
 }
 
@@ -49,9 +51,11 @@ type LoginSet struct {
 // Move is a further path of a Source. The CBOR keys are on disk: never reuse one.
 type Move struct {
 	Path string `cbor:"1,keyasint" json:"path"`
-	// At spares what an earlier mount has issued there.
+	// At is the time from which the path belongs to the source. Older credentials of that path come
+	// from an earlier mount, and are not selected.
 	At Instant `cbor:"2,keyasint" json:"at,string"`
-	// Until, unless it is 0, spares what a later mount has issued there.
+	// Until, unless it is 0, is the time at which the path stops belonging to the source. Newer
+	// credentials of that path come from a later mount, and are not selected.
 	Until Instant `cbor:"3,keyasint,omitempty" json:"until,omitempty,string"`
 }
 
@@ -92,8 +96,9 @@ func (s *Source) Match(t Trail) (line Line, position int) {
 	return nil, 0
 }
 
-// Undecided reports whether the source does not cover a trail, but might if the trail were whole. In a
-// merged line, a spared step need not belong to the same rotation as the step of the source.
+// Undecided reports whether the source does not cover a trail, but might if the trail had not been
+// shortened or merged. A spared step does not decide a merged line, because it may belong to
+// another rotation than the step of the source.
 func (s *Source) Undecided(t Trail) bool {
 	return slices.ContainsFunc(t, func(l Line) bool {
 		if s.spares(l) && !l.isMerged() {
@@ -111,7 +116,8 @@ func (s *Source) MayHideIn(step *Step) bool {
 	return step.Lossy
 }
 
-// StepIn returns the whole step of the one credential that is the source, or the zero Step if a trail lacks it.
+// StepIn returns the whole step in t of the credential that s.Tokens names. It returns the zero
+// Step unless the source names exactly one credential, and t has its whole step.
 func (s *Source) StepIn(t Trail) Step {
 	for _, l := range t {
 		if i := l.indexOfAny(s.Tokens); i >= 0 && len(s.Tokens) == 1 && l[i].Kind != HopStep {
@@ -138,7 +144,8 @@ func (s *Source) find(l Line) int {
 	return -1
 }
 
-// inTime reports whether the line passes its step i between Since and Until.
+// inTime reports whether step i of the line falls between Since and Until: by its creation, or, for
+// an older credential, by its use.
 func (s *Source) inTime(l Line, i int) bool {
 	if s.Until != 0 && l[i].At >= s.Until {
 		return false
@@ -153,13 +160,15 @@ func (s *Source) inTime(l Line, i int) bool {
 	if !s.CoversUse {
 		return false
 	}
-	// The older credentials themselves keep working, also after Until.
+	// Only what an older credential has made between Since and Until is selected. The older
+	// credential itself keeps working, also after Until.
 	made := l[i+1 : min(len(l), l.inHands(i)+2)]
 	return slices.ContainsFunc(made, func(next Step) bool { return isBetween(next.At, s.Since, s.Until) })
 }
 
-// Names reports whether a step belongs to the source, whatever its time. No source covers a trail without
-// such a step. No path names a root token, so that the holders of the unseal keys always get a working one.
+// Names reports whether a step belongs to the source, whatever its time. A source covers only
+// trails with such a step. Path never selects the step of a root token, so that the holders of the
+// unseal keys can always generate one that works.
 func (s *Source) Names(step *Step) bool { return s.namesAt(step, anyTime) }
 
 // namesAt is Names with only the moves that hold at a time.

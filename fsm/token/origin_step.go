@@ -23,7 +23,7 @@ const (
 	CertificateStep StepKind = "certificate"
 	JWTStep         StepKind = "identity_token"
 	LeaseStep       StepKind = "lease"
-	RotationStep    StepKind = "rotation" // the step before it has received a key for the step behind it
+	RotationStep    StepKind = "rotation" // the previous step has received a key for the next one
 	UnknownStep     StepKind = "unknown"  // a maker that was not recorded
 	HopStep         StepKind = "hop"      // a step of which only the ID and the time are left
 	GapStep         StepKind = "gap"      // omitted steps, with the time of the first one
@@ -125,8 +125,8 @@ func (r *Record) Step() Step {
 	return s
 }
 
-// isToken reports whether the step is a token that its path has issued. A wrapping token only shares
-// the path of its content.
+// isToken reports whether the step is a token that was issued at the step's path. A wrapping token
+// does not count, because it only has the path of the response that it wraps.
 func (s *Step) isToken() bool {
 	return s.Kind == LoginStep || s.Kind == TokenStep || s.Kind == BatchStep
 }

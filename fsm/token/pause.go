@@ -3,11 +3,13 @@ package token
 import "time"
 
 const (
-	// SmallestCorrection is the smallest step of the clocks that Resume tells from a pause. While the offset is
-	// larger, the log must not be older than this or than a hundredth of the offset.
+	// SmallestCorrection is the smallest step of the clocks that Resume distinguishes from a pause.
+	// To do so, Resume needs a recent log entry. While the offset is larger than
+	// SmallestCorrection, the leader therefore writes entries at intervals of this time or of a
+	// hundredth of the offset, whichever is longer, and at least hourly.
 	SmallestCorrection = time.Minute
-	// maxPause limits what a pause adds to a time that is ahead of the clocks. Otherwise clocks that boot
-	// decades ahead again and again would make an Instant overflow.
+	// maxPause limits how much one pause adds to a cluster time that is ahead of the clocks.
+	// Otherwise clocks that start decades ahead at every boot would make an Instant overflow.
 	maxPause = 365 * 24 * time.Hour
 )
 

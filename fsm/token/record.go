@@ -6,8 +6,10 @@ import (
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
-// Record holds all fields of a token. Only UsesLeft, Deadline, Renewed, LeaseTTL and, through
-// revoke-orphan, Parent, Settled and Inherited change after the creation.
+// Record holds all fields of a token. Most never change after the creation. Uses and renewals
+// change UsesLeft, Deadline, Renewed and LeaseTTL, and revoke-orphan changes Parent, Settled and
+// Inherited. A few other commands, such as the rotation of a key, change Hint, Limits, Meta, Budget
+// or a part of Login.
 //
 // A Record is a value: a reader's copy shares no mutable memory with the state. The CBOR keys are
 // on disk and on the wire: never renumber or reuse one.
@@ -36,7 +38,8 @@ type Record struct {
 	// Settled marks a child whose Inherited is complete, even if it is nil.
 	Settled   bool       `cbor:"22,keyasint,omitempty"`
 	Inherited *Inherited `cbor:"23,keyasint,omitempty"`
-	// Limits restrict the token beyond its policies. The switch to ceilings adds those of older tokens.
+	// Limits restrict the token beyond its policies. Older tokens get their ceilings when the
+	// switch "delegation" is turned on.
 	Limits PackedLimits `cbor:"28,keyasint,omitempty"`
 
 	Budget BudgetID `cbor:"30,keyasint,omitempty"` // the nearest one
@@ -47,7 +50,7 @@ type Record struct {
 	// FullName is set if DisplayName, which has only ASCII characters, has lost letters of the chosen
 	// name. It is only shown to people.
 	FullName string `cbor:"50,keyasint,omitempty"`
-	// Constraints hold the binding, the audience and the actors.
+	// Constraints hold the binding, the audience, the actors and the scope.
 	Constraints PackedConstraints `cbor:"57,keyasint,omitempty"`
 }
 
@@ -65,7 +68,7 @@ func (r *Record) Limited() bool { return r.UseLimited() }
 // Expired reports whether the token's own deadline has passed at now.
 func (r *Record) Expired(now Instant) bool { return r.Deadline != 0 && r.Deadline <= now }
 
-// Size returns the total length of the token's texts.
+// Size returns the total length of the token's texts, without Login.Origin.
 func (r *Record) Size() int {
 	n := len(r.Accessor) + len(r.DisplayName) + len(r.Path) + len(r.Role) + len(r.Login.Mount) + len(r.Login.Entity) +
 		len(r.Login.Data) + len(r.Login.Creators)

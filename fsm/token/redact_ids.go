@@ -8,8 +8,9 @@ const minFoundLength = 20
 // ReplaceIDs returns text with a replacement for each ID that has one of Grove's forms. It does not
 // change text, and returns it if there is none. JSON stays valid.
 //
-// A key with a wrong checksum counts, because it may differ from a working one in a single character.
-// So do the forms with hyphens that a token has as a display name.
+// A key with a wrong checksum counts as an ID, because it may differ from a working key in a single
+// character. An ID with a hyphen as its separator also counts, because that is its form in a
+// display name.
 func ReplaceIDs(text []byte, replacement func(ID) string) []byte {
 	if !mayContainID(text) {
 		return text
@@ -32,7 +33,8 @@ func ReplaceIDs(text []byte, replacement func(ID) string) []byte {
 	return append(out, text[copied:]...)
 }
 
-// mayContainID excludes most texts faster than a look at each byte. Every audit record passes it.
+// mayContainID is a quick test that rules out most texts, faster than a look at each byte. It runs
+// for every audit record.
 func mayContainID(text []byte) bool {
 	for _, separator := range []string{"_", "-"} {
 		for _, rest, found := bytes.Cut(text, []byte(separator)); found; _, rest, found = bytes.Cut(rest, []byte(separator)) {
@@ -79,8 +81,8 @@ func isInEscape(text []byte, i int) bool {
 	return bytes.Contains(text[max(0, i-len(`\u000`)):i], []byte(`\u`))
 }
 
-// countWordBytes returns the number of letters and digits at the start of text, with base64 also of
-// hyphens and underscores.
+// countWordBytes returns the number of letters and digits at the start of text. If base64 is set,
+// hyphens and underscores count too.
 func countWordBytes(text []byte, base64 bool) int {
 	for i, c := range text {
 		lower := c | 0x20

@@ -14,8 +14,8 @@
 // would need reference counts, which batch tokens cannot keep.
 //
 // A long origin drops its repetitions and then its middle, and doubtful matches are listed as
-// undecided. A Bloom filter would revoke bystanders, and a limit on hops would stop services that
-// rotate their keys for years.
+// undecided. The alternatives are worse: a Bloom filter would revoke unrelated credentials, and a
+// limit on the length would stop services that rotate their keys for years.
 //
 // Orphans and the tokens of roles store the holder for which rate limits count them (Account),
 // because their creator may be gone. Children find that holder by a cached walk, which saves

@@ -33,8 +33,8 @@ func (p *permission) allowsData(r *Request) bool {
 	return true
 }
 
-// splitRequired returns the permissions for a request with a batch and for its items. Each requires
-// the parameters that the handler takes from there.
+// splitRequired divides the required parameters of p between a request with a batch (outer) and its
+// items (inner). Each parameter is required in the place from which the handler reads it.
 func (p *permission) splitRequired(r *Request) (outer, inner permission) {
 	outer, inner = *p, *p
 	outer.required, inner.required = nil, nil

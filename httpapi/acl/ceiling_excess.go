@@ -13,13 +13,16 @@ const maxExcessPairs = 1 << 20
 
 // Excess is an example of a right that a token has and one of its ceilings lacks.
 type Excess struct {
-	// Path is a pattern on which they differ. It is "" if they have too many rules to compare.
+	// Path is a pattern on which the token and the ceiling differ. It is "" if they have too many
+	// rules to compare.
 	Path string `json:"path"`
-	// Capabilities lists those that the ceiling lacks, or grants only under other conditions.
+	// Capabilities lists the token's capabilities that the ceiling lacks, or grants only under
+	// other conditions.
 	Capabilities []string `json:"capabilities"`
 }
 
-// Excess finds a right that the ceilings of a take away, and returns nil if there is none.
+// Excess returns a right that the token's own policies grant and one of its ceilings takes away, or
+// nil if there is none.
 //
 // On every path, one pattern of the token and one of a ceiling decide. The same two decide on the
 // most general path that both match, so the search tries only those paths.

@@ -10,8 +10,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/field"
 )
 
-// foldedNames returns the names for a certificate as a lenient verifier reads them. Only denials judge
-// them: a strict verifier tells the forms apart, so an allowed name must not admit the others.
+// foldedNames returns the names requested for a certificate in the normalized form in which a
+// lenient verifier reads them. Only denied_parameters are compared with this form. A strict
+// verifier distinguishes the spellings of a name, so allowing one spelling must not allow the
+// others.
 func (f *parameter) foldedNames() (values []field.Value) {
 	var fold func(string) string
 	switch f.name {

@@ -89,8 +89,9 @@ const (
 	stepsPerGrant  = 128
 )
 
-// Change compares the rights of holders before and after the write of a policy. A selector in a template
-// counts as a text of its own, so the result holds for every entity that has the value.
+// Change compares the rights of holders before and after the write of a policy. It treats each
+// selector in a template as a literal text, so the result holds for every entity that has a value
+// for the selector.
 type Change struct {
 	before, after policy.Policy
 	patterns      []pattern // those that the versions treat differently
@@ -222,7 +223,8 @@ func (d difference) addTo(e *wire.RightsChange, path string) {
 	add(&e.Conditions, d.conditions)
 }
 
-// The characters that hide the braces and slashes of a selector from the matching. No request has them.
+// These replacers hide the braces and slashes of a selector from the matching of paths, and show
+// them again. They use control characters, which no request has.
 var (
 	hideSelector = strings.NewReplacer("{{", "\x01", "}}", "\x02", "/", "\x03")
 	showSelector = strings.NewReplacer("\x01", "{{", "\x02", "}}", "\x03", "/")

@@ -5,10 +5,12 @@ import (
 	"strings"
 )
 
-// A rule compares each value that it lists with each value of a request. A team chooses both sides, and nothing
-// interrupts the comparisons, so their number is estimated before they start.
+// A rule compares each value that it lists with each value of a request. A team can write both the
+// rule and the request, and nothing interrupts the comparisons, so their number is estimated before
+// they start.
 const (
-	// MaxComparisons bounds the product of the two sides for a Request with Bounded, in all rules that judge it.
+	// MaxComparisons bounds the comparisons for a Request with Bounded: the listed values times the
+	// sent values, summed over all rules that judge the request.
 	MaxComparisons = 1 << 21
 	// BytesPerValue is the length of a text that counts as one more value.
 	BytesPerValue = 64

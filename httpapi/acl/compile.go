@@ -29,7 +29,8 @@ type permission struct {
 	allowed                constraints
 	denied                 constraints
 	required               []string
-	// policies have a rule for the pattern in this layer, whatever it grants. Merging two layers omits them.
+	// policies names the policies that have a rule for the pattern in this layer, whatever the rule
+	// grants. A permission that merges two layers omits them.
 	policies []string
 }
 

@@ -79,7 +79,7 @@ func (a *ACL) limitDecision(d Decision, r *Request) Decision {
 	return Decision{Allowed: allowed, Sudo: sudo, RefusedByLimits: d.Allowed && !allowed}
 }
 
-// limitsGrant reports whether all limits agree with a grant of ACL.Grants.
+// limitsGrant reports whether all limits grant c on path, in the sense of ACL.Grants.
 func (a *ACL) limitsGrant(c policy.Capability, path string) bool {
 	for _, rules := range a.limits.rules {
 		if !rules.grants(c, path) {
@@ -104,7 +104,8 @@ func (a *ACL) anyCeiling(match func(*ACL) bool) bool {
 	return false
 }
 
-// ownPermission is permissionFor with the root policy, and never nil.
+// ownPermission returns the permission of the token's own policies on path. The root policy has
+// every capability. The result is empty if no rule matches, or if the rule denies.
 func (a *ACL) ownPermission(path string, list bool) permission {
 	if a.root {
 		return permission{bits: everyCapability}

@@ -80,7 +80,7 @@ func diagnoseVerbatim(api API, text string) []Diagnostic {
 func diagnoseEffects(api API, p *policy.Policy) (warnings []Diagnostic) {
 	l, items := &linter{api: api, policies: []policy.Policy{*p}}, stanzas(p.Text)
 	for i := range min(len(items), len(p.Rules)) {
-		if len(warnings) < maxDiagnostics && reviewRule(&p.Rules[i]) == "" { // diagnoseStanza has the others
+		if len(warnings) < maxDiagnostics && reviewRule(&p.Rules[i]) == "" { // diagnoseStanza reports the rest
 			for _, message := range l.review(p.Name, &p.Rules[i]) {
 				warnings = append(warnings, warningAt(firstToken(items[i]), message))
 			}
@@ -246,8 +246,8 @@ func lastPosition(text string) token.Pos {
 
 func isJSON(text string) bool { return strings.HasPrefix(strings.TrimSpace(text), "{") }
 
-// addJSONPositions sets the positions of the strings in a JSON policy, which the parser drops. The
-// tree has them in the order of the text.
+// addJSONPositions sets the positions of the strings in a JSON policy, because the parser drops
+// these positions. It relies on the syntax tree having the strings in the order of the text.
 func addJSONPositions(text string, list *ast.ObjectList) {
 	if !isJSON(text) {
 		return

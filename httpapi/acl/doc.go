@@ -8,19 +8,20 @@
 // Invariants: exactly one permission decides about a path. It merges the rules that all policies
 // have for the same pattern. The order of the policies does not matter.
 //
-// Templates stay unexpanded in a compiled ACL, so all entities share it. ACL.For binds the values of
-// one entity, and the ACL then decides as if they were written into the patterns. A value is never
-// a wildcard. A grant with a missing or unsafe value matches nothing. Such a deny matches every
-// path that some value would match, and overrides all other rules.
+// Templates stay unexpanded in a compiled ACL, so all entities share it. ACL.For binds the values
+// of one entity, and the ACL then decides as if they were written into the patterns. A value is
+// never a wildcard. A grant with a missing or unsafe value matches nothing. A deny with a missing
+// or unsafe value matches every path that some value would match, and overrides all other rules.
 //
-// Limit adds the inline rules and the ceilings of a token to its ACL. Every question is then put to
-// each of them, and they can only take rights away.
+// Limit adds the inline rules and the ceilings of a token to its ACL. Each of them must then allow
+// a request too, so they can only take rights away.
 //
 // A constraint on parameters judges a request twice: as it is written, like Vault, and as its handler
 // uses it, after conversions and defaults and under all names of a field. Both must allow it.
 //
-// One linter finds the rules that cannot have their evident effect. Review, Diagnose, ReviewPaths and
-// ReviewInline present its results for a write, an editor, a tester and a new token.
+// One linter finds the rules that cannot have the effect that their author evidently wants. Review
+// presents its results for the write of a policy, Diagnose for an editor, ReviewPaths for the test
+// of a request, and ReviewInline for a new token.
 //
 // Change tells what the holders of a policy would gain and lose by a write.
 //
@@ -32,7 +33,8 @@
 //
 // # Decisions
 //
-// A policy must spell out sys/grove/undo (named_grant.go). Otherwise an upgrade would give the
-// rights of root to every policy that grants sys/grove/*. A switch for the route would be off when
-// it is first needed.
+// Only a pattern that spells out sys/grove/undo/ grants the paths below it; named_grant.go lists
+// all such paths. Otherwise an upgrade would give the rights of root to every policy that grants
+// sys/grove/*. A switch for the route is no alternative, because it would be off when an undo is
+// first needed.
 package acl

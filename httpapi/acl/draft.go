@@ -7,9 +7,10 @@ import (
 	"github.com/tokengrove/grove/internal/configtext"
 )
 
-// ParseDraft parses a text that is about to be written, with any line ends. Parse gets the same rules from
-// the result's Text, also in earlier releases. That Text differs from text only if it has to, because tools
-// such as Terraform compare the two.
+// ParseDraft parses the text of a policy that is about to be written. The text may have any line
+// ends. The Text of the result is the one to store: Parse gets the same rules from it, also in
+// earlier releases. It differs from text only if that is necessary, because tools such as Terraform
+// compare the two.
 func ParseDraft(name, text string) (policy.Policy, error) {
 	mended, err := parseMended(name, text)
 	if err != nil || mended.Text == text || CheckRestrictions(&mended) != nil {
@@ -28,8 +29,8 @@ func parseMended(name, text string) (policy.Policy, error) {
 	return configtext.Parse(text, func(text string) (policy.Policy, error) { return Parse(name, text) })
 }
 
-// HasHiddenRules reports whether a lone CR hides a part of a stored text. A write of that text changes
-// the policy, or is refused.
+// HasHiddenRules reports whether a CR without an LF hides a part of a stored text from Parse.
+// Writing the same text again would change the policy, or be refused.
 func HasHiddenRules(text string) bool {
 	if !configtext.HasLoneCR(text) {
 		return false

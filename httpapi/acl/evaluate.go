@@ -55,11 +55,12 @@ type Request struct {
 	// Wrapped reports whether a wrapped response is requested, with WrapTTL as its TTL.
 	Wrapped bool
 	WrapTTL time.Duration
-	// Unknown, if set, names the parameters that are not required although Data lacks them. It is for
-	// a request that is reconstructed from its effect.
+	// Unknown, if set, reports the parameters whose values are unknown. They count as present for
+	// required_parameters, although Data lacks them. It is for a request that is reconstructed from
+	// its effect.
 	Unknown func(name string) bool
-	// Named is a parameter that such a request must have had, in a spelling that is unknown. Its value is
-	// among the defaults of Decoder.
+	// Named is a parameter that a reconstructed request must have had, although the spelling of its
+	// value is unknown. The value is among the defaults of Decoder.
 	Named string
 	// Opaque stands for a request with any parameters. Every constraint on them refuses it.
 	Opaque bool

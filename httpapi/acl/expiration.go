@@ -34,20 +34,23 @@ func ParseExpiration(text string) (token.Date, error) {
 	return token.DateOf(t), nil
 }
 
-// ToClusterTime converts the dates at which the rules of a parsed policy end.
+// ToClusterTime converts the expiration of each rule of a parsed policy from a date to cluster
+// time.
 func ToClusterTime(calendar token.Calendar, p *policy.Policy) {
 	for i := range p.Rules {
 		p.Rules[i].Expiration = calendar.InstantOfDate(p.Rules[i].Expiration)
 	}
 }
 
-// stanzasOf returns the stanzas of the rules of p, which may lack those that have expired.
+// stanzasOf returns the stanzas that belong to the rules of p. It omits the stanzas of expired
+// rules, which the text still has but p.Rules may lack.
 func stanzasOf(p *policy.Policy) []*ast.ObjectItem {
 	items := stanzas(p.Text)
 	if len(items) == len(p.Rules) {
 		return items
 	}
-	// The text has dates and the rules have cluster time, so only their order tells which have expired.
+	// The text has dates and the rules have cluster time, so their expirations cannot be compared.
+	// The missing rules are those with the earliest dates.
 	end := func(item *ast.ObjectItem) token.Date {
 		r, _ := parseRule(pathOf(item), item.Val)
 		return cmp.Or(r.Expiration, math.MaxInt64)

@@ -124,8 +124,9 @@ func matchedRules(p *policy.Policy, anyCase int, id Identity, r *Request, decidi
 	return all
 }
 
-// templateWarnings describes the templates of p that other values would match with path, if they
-// lack a value or the policy is from an earlier release.
+// templateWarnings returns warnings about the templates of p that would match path with suitable
+// values. It warns if id lacks a value for a template, or if the templates are inactive because the
+// policy is from an earlier release.
 func templateWarnings(p *policy.Policy, anyCase int, id Identity, path string) (warnings []string) {
 	for i := range p.Rules {
 		r := &p.Rules[i]

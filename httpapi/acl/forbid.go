@@ -7,8 +7,9 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// Forbids reports whether a rule speaks against r, which is more than the lack of a grant: a policy,
-// an inline rule or a ceiling denies the path, or grants the operation under conditions that r misses.
+// Forbids reports whether a rule explicitly refuses r: a policy, an inline rule or a ceiling denies
+// the path, or grants the operation under conditions that r does not meet. The mere lack of a grant
+// does not count.
 func (a *ACL) Forbids(r Request) bool {
 	r.Path = a.ruled(r.Path)
 	if a.ownForbids(&r) {
@@ -49,8 +50,10 @@ func (a *ACL) Covers(r Request) bool {
 	return a.limits != nil && a.anyCeiling(covers)
 }
 
-// Withholds reports whether the rules keep a compound request from doing what r does. Rules that do not
-// mention the path of r withhold nothing. Without strict, only those that forbid r do.
+// Withholds reports whether the rules refuse r as a part of another request that has the same
+// effect. Rules that do not match the path of r refuse nothing. Without strict, only a rule that
+// forbids r refuses it; see Forbids. With strict, any matching rule of a policy or a ceiling
+// refuses r unless r is allowed.
 func (a *ACL) Withholds(r Request, strict bool) bool {
 	if a.Allowed(r).Allowed {
 		return false

@@ -10,8 +10,9 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// unenforcedKeys are the keys by which a stanza demands an approval or a second factor, and what takes
-// their place in Grove. Parse accepts them, because earlier releases have stored them.
+// unenforcedKeys maps the keys by which a stanza demands an approval or a second factor to advice
+// on what to use in Grove instead. Parse accepts these keys, because earlier releases have stored
+// them.
 var unenforcedKeys = map[string]string{
 	"control_group": "grant the path only in a policy with a ttl, which the approver writes",
 	"mfa_methods":   "demand the second factor at the login with identity/mfa/login-enforcement",

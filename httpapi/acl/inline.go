@@ -30,7 +30,8 @@ var selfRules = []string{
 	"update:sys/grove/why",
 }
 
-// everyCapability is what the root policy grants, and what rules without allowed paths leave.
+// everyCapability is what the root policy grants, and what a set of inline rules without allowed
+// paths permits.
 const everyCapability = ^policy.Deny
 
 // inlineRules is a compiled token.RuleSet. Unlike in a policy, no pattern has priority: the
@@ -88,8 +89,9 @@ func parseAllow(text string) (policy.Rule, error) {
 	return r, err
 }
 
-// parseInlinePattern refuses the patterns for which a policy only gets a warning: nobody reviews a
-// token's rules later, and a deny that matches nothing would leave its path open.
+// parseInlinePattern parses the pattern of an inline rule. It refuses the patterns for which a
+// policy only gets a warning: nobody reviews a token's rules later, and a deny that matches nothing
+// would leave its path open.
 func parseInlinePattern(path string) (policy.Rule, error) {
 	switch {
 	case len(path) > MaxInlineRule:

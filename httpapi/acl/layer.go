@@ -72,7 +72,8 @@ func (a *ACL) exactPermission(path string) (p *permission) {
 // or a template.
 func (a *ACL) Names(path string) bool { return a.exactPermission(a.ruled(path)) != nil }
 
-// findExact returns the merged rule for exactly that path, given the matches of templates with it.
+// findExact returns the merged rule for exactly that path. templates holds the templates that match
+// the path.
 func (a *ACL) findExact(path string, templates []match) match {
 	p := a.exactPermission(path)
 	for i := range templates {
@@ -83,7 +84,8 @@ func (a *ACL) findExact(path string, templates []match) match {
 	return exactMatch(path, p)
 }
 
-// findWildcard returns the first pattern that matches path, given the matches of templates with it.
+// findWildcard returns the pattern of the highest priority that matches path. templates holds the
+// templates that match the path.
 func (a *ACL) findWildcard(path string, templates []match) (best match) {
 	for _, m := range templates {
 		best = best.orHigher(m)

@@ -20,7 +20,7 @@ import (
 // ignoredStanzaKeys are the valid keys of a stanza that have no effect in Grove.
 var ignoredStanzaKeys = []string{"control_group", "mfa_methods", "subscribe_event_types"}
 
-// conditionKeys are the keys of a stanza that only a grant has use for.
+// conditionKeys are the keys of a stanza that apply only to a grant. A deny ignores them.
 var conditionKeys = []string{"allowed_parameters", "denied_parameters", "required_parameters"}
 
 // maxWarnings is the number of warnings after which Review only looks for errors.
@@ -124,7 +124,8 @@ func templateProblem(r *policy.Rule, texts, names []string) string {
 	return ""
 }
 
-// unreachableReason returns the reason that the intended requests do not have this path, or "".
+// unreachableReason returns why a rule with this path misses the requests that its author probably
+// means, or "".
 func unreachableReason(path string) string {
 	switch {
 	case strings.HasPrefix(path, "v1/"):
@@ -150,7 +151,8 @@ func unreachableReason(path string) string {
 	return ""
 }
 
-// The parts of a URL that gateways do not show to policies. They keep an encoded slash.
+// These match the parts of a URL that a gateway decodes or removes before policies see the path.
+// Only an encoded slash stays as it is.
 var (
 	urlEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
 	urlQuery  = regexp.MustCompile(`\?[^/]*=`)

@@ -15,8 +15,8 @@ const maxLintWork = 4 << 20
 
 const tooLargeWarning = "there are too many rules to compare all of them: a rule without effect may be missed"
 
-// linter finds the rules that cannot have their evident effect, given the other rules of the same
-// token and the routes of the server.
+// linter finds the rules that cannot have the effect that their author evidently wants, given the
+// other rules of the same token and the routes of the server.
 type linter struct {
 	api      API // may be nil
 	policies []policy.Policy
@@ -81,7 +81,7 @@ func (l *linter) review(policyName string, rule *policy.Rule) (warnings []string
 	return warnings
 }
 
-// allRules returns the rules of all policies that can match a path.
+// allRules returns the rules of all policies, as far as maxLintWork permits.
 func (l *linter) allRules() []*lintedRule {
 	if l.rules == nil {
 		for i := range l.policies {
@@ -95,7 +95,8 @@ func (l *linter) allRules() []*lintedRule {
 	return l.rules
 }
 
-// decidingRule returns the merged rule that decides about an example. Its permission is never nil.
+// decidingRule returns the merged rule that decides about an example path. Its permission is never
+// nil.
 func (l *linter) decidingRule(path string) match {
 	if l.acl == nil {
 		var all policy.Policy
@@ -116,8 +117,10 @@ func (l *linter) decidingRule(path string) match {
 	return m
 }
 
-// priorityProblem reports a deny that loses against a grant which is no exception within it, and a
-// grant that loses on all its paths. Only a pattern with "+" can lose against a wider one.
+// priorityProblem reports a rule that a grant of higher priority defeats. For a deny, that is an
+// overlapping grant, unless the grant lies wholly within the deny and so is a deliberate exception.
+// For a grant, it is a wider grant that wins on all its paths. Only a pattern with "+" can lose
+// against a wider one.
 func (l *linter) priorityProblem(r *lintedRule) string {
 	if !r.Segments {
 		return ""
@@ -155,7 +158,7 @@ func (l *linter) priorityProblem(r *lintedRule) string {
 }
 
 // isNarrowerGrantThan reports whether r is meant to treat a part of the paths of other differently.
-// A list is granted by a rule of any priority.
+// The capability list does not count, because a rule of any priority can grant it.
 func (r *lintedRule) isNarrowerGrantThan(other *lintedRule) bool {
 	if !r.within(other.shape) || r.Capabilities == policy.List {
 		return false
@@ -164,7 +167,7 @@ func (r *lintedRule) isNarrowerGrantThan(other *lintedRule) bool {
 	return capabilitiesDiffer || r.restrictsParameters()
 }
 
-// openRouteProblem reports a deny of a route that asks no policy.
+// openRouteProblem reports a deny of a route that needs no token, so that no policy applies to it.
 func (l *linter) openRouteProblem(r *lintedRule) string {
 	if !r.denies() {
 		return ""
@@ -202,8 +205,8 @@ func (l *linter) reachedRoutes(r *lintedRule) []reachedRoute {
 	return l.matchingRoutes(r.shape, mount.Path, mount.Routes)
 }
 
-// matchingRoutes returns the routes below a prefix that share a path with s. It returns none if the
-// work is used up.
+// matchingRoutes returns the routes below a prefix that share a path with s. It returns none once
+// the linter has exceeded maxLintWork.
 func (l *linter) matchingRoutes(s shape, prefix string, routes []Route) (found []reachedRoute) {
 	if !l.spend(len(routes) * (1 + len(prefix)/8)) {
 		return nil

@@ -10,8 +10,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// CheckInlineDeny refuses the name that `grove kv` uses for a secret of KV version 2. No request has
-// that path, so the secret would stay readable. pattern is a result of ParseDeny.
+// CheckInlineDeny refuses a deny that names a secret of KV version 2 as `grove kv` does, without
+// data/ after the mount. No request has that path, so the secret would stay readable. pattern is a
+// result of ParseDeny.
 func CheckInlineDeny(api API, pattern string) error {
 	mount := api.MountOf(pattern)
 	if l := (&linter{api: api}); mount.KVVersion == 2 && l.lacksSection(parseShape(pattern), &mount) {
@@ -21,8 +22,9 @@ func CheckInlineDeny(api API, pattern string) error {
 	return nil
 }
 
-// ReviewInline returns the warnings about inline rules: about those that match one of paths, or
-// without paths about all. Inline rules have no priorities and no parameters.
+// ReviewInline returns the warnings about the inline rules that match one of paths, or about all of
+// them if paths is empty. It skips the checks of priorities and parameters, which inline rules do
+// not have.
 func ReviewInline(api API, set token.RuleSet, paths ...string) (warnings []string) {
 	var p policy.Policy
 	if len(set.Allow) == 0 {

@@ -50,7 +50,8 @@ func (l *linter) mountRootProblem(root string) string {
 	return fmt.Sprintf("denies no secret: write %q for those in the mount", shorten(root+"*"))
 }
 
-// lacksSection reports whether s names something in a mount of KV version 2, but none of its routes.
+// lacksSection reports whether s names a path in a mount of KV version 2 that matches none of the
+// mount's routes. Such a path lacks a section, which is a first segment such as data/ or metadata/.
 func (l *linter) lacksSection(s shape, mount *Mount) bool {
 	isSection := func(rt Route) bool { return mount.Path+rt.Pattern == s.String()+"/*" }
 	if s.String() == mount.Path || slices.ContainsFunc(mount.Routes, isSection) {
@@ -59,8 +60,9 @@ func (l *linter) lacksSection(s shape, mount *Mount) bool {
 	return len(l.matchingRoutes(s, mount.Path, mount.Routes)) == 0 && !l.exhausted()
 }
 
-// missingSectionProblem reports a rule for the name that `grove kv` uses, unless another rule does
-// its work. Many policies have both, so that they fit either version.
+// missingSectionProblem reports a rule that names a secret as `grove kv` does, without data/ or
+// metadata/. It reports nothing if another rule has the intended effect: many policies have both
+// forms, so that they fit either version of KV.
 func (l *linter) missingSectionProblem(r *lintedRule, mount *Mount, name string) string {
 	data, metadata := mount.Path+KVData+name, mount.Path+KVMetadata+name
 	onData, onMetadata := l.decidingRule(parseShape(data).example()), l.decidingRule(parseShape(metadata).example())
@@ -75,7 +77,8 @@ func (l *linter) missingSectionProblem(r *lintedRule, mount *Mount, name string)
 	return ""
 }
 
-// dataSectionProblem reports a rule that takes data/ for a folder that can be listed.
+// dataSectionProblem reports a rule that treats a path below data/ as a folder: it grants only list
+// there, or denies the folder instead of its secrets.
 func dataSectionProblem(r *lintedRule, mountPath, name string) string {
 	rest, ok := strings.CutPrefix(name, KVData)
 	namesFolder := (ok && strings.HasSuffix(name, "/")) || name+"/" == KVData

@@ -12,8 +12,8 @@ import (
 type rootGrant struct {
 	patterns []string
 	reason   string
-	sudo     bool   // the rule must have it
-	start    string // of the rule's path, if a wider pattern does not grant the route
+	sudo     bool   // the rule must have sudo
+	start    string // the text with which the rule's path must start; see NamedStart
 	// assigns says that the writer names policies, which a constraint on parameters can limit.
 	assigns bool
 }
@@ -90,7 +90,8 @@ func (r *lintedRule) mayLimitPolicies() bool {
 	return len(r.AllowedParameters) > 0
 }
 
-// partialRootProblem reports a grant that the start of a name does not confine.
+// partialRootProblem reports a grant that is restricted to names with a certain start, and can
+// still amount to root.
 func (l *linter) partialRootProblem(r *lintedRule) string {
 	if reason, partial := l.rootReason(r); partial {
 		return "can amount to root, because " + reason
@@ -98,9 +99,10 @@ func (l *linter) partialRootProblem(r *lintedRule) string {
 	return ""
 }
 
-// RootAdvice names, in ASCII, the first grant that can amount to root and that Review does not report, or
-// returns "". Such a grant is usually meant, so it should not change the status of a response. It also names
-// a later grant of undo, which is the only one that looks harmless.
+// RootAdvice returns an ASCII text about the first grant of p that can amount to root and that
+// Review does not report, or "". Such a grant is usually intended, so the advice should not change
+// the status of a response. The text also names a later grant of undo, which is the only one of
+// these grants that looks harmless.
 func RootAdvice(p *policy.Policy) string {
 	l := &linter{policies: []policy.Policy{*p}}
 	var advice []string

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// routeProblem reports a deny that misses its operation, or one of the paths to it.
+// routeProblem reports a deny that matches no route, or that leaves another path to the same
+// operation open.
 func (l *linter) routeProblem(r *lintedRule) string {
 	return cmp.Or(l.twinProblem(r), l.missingRouteProblem(r), l.issuerProblem(r), l.optionalSegmentProblem(r),
 		l.engineTwinProblem(r), ceremonyProblem(r))
@@ -96,7 +97,8 @@ func (l *linter) engineTwinProblem(r *lintedRule) string {
 	return ""
 }
 
-// ceremonyProblem reports a deny of a route for unseal keys whose twin asks no policy.
+// ceremonyProblem reports a deny of a route for a rekey or a root generation. A second route does
+// the same without a token, so no policy applies to it.
 func ceremonyProblem(r *lintedRule) string {
 	const problem = "does not cover %q, which does the same without a token: only the listener option %s closes that"
 	switch {
@@ -128,7 +130,8 @@ func (l *linter) missingRouteProblem(r *lintedRule) string {
 // issuerFolder starts the routes of a certificate authority that name one issuer.
 const issuerFolder = "issuer/"
 
-// issuerProblem reports a deny for one issuer, which has several paths.
+// issuerProblem reports a deny that names one issuer. The issuer stays reachable, because its name,
+// its ID and "default" are different paths to it.
 func (l *linter) issuerProblem(r *lintedRule) string {
 	if !r.denies() || l.api == nil || !strings.Contains(r.Path, "/"+issuerFolder) {
 		return ""

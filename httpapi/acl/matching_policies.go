@@ -6,8 +6,9 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// AppendMatchingPolicies appends the token's own policies with a rule that matches path, with or without a final
-// slash. No other policy can grant anything on path without an identity. The names are unsorted and may repeat.
+// AppendMatchingPolicies appends the names of the token's own policies that have a rule that
+// matches path, with or without a final slash. It ignores templates, so any other policy can grant
+// something on path only through the values of an identity. The names are unsorted and may repeat.
 func (a *ACL) AppendMatchingPolicies(names []string, path string) []string {
 	if a.root {
 		names = append(names, policy.Root)

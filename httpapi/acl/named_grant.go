@@ -6,11 +6,13 @@ import (
 	"github.com/tokengrove/grove/fsm/policy"
 )
 
-// UndoPath lists the destructive requests, and the paths below it undo one. That amounts to root.
+// UndoPath is the path that lists the destructive requests. A path below it undoes one of them, and
+// that right amounts to root.
 const UndoPath = "sys/grove/undo"
 
-// namedPaths start the paths that only a pattern with the same start grants. The author of a rule for
-// sys/grove/* has not meant to hand out power over root tokens, and an upgrade must not do that for them.
+// namedPaths are the prefixes that a pattern must spell out to grant a path with that prefix. The
+// author of a rule for sys/grove/* did not mean to hand out power over root tokens, and an upgrade
+// that adds these routes must not do so either.
 var namedPaths = [...]string{UndoPath + "/", "sys/grove/incidents/", "sys/grove/descendants"}
 
 // NamedStart returns the start that a pattern must spell out to grant a path, or "" if any pattern may.
@@ -23,7 +25,8 @@ func NamedStart(path string) string {
 	return ""
 }
 
-// ifNamed drops a grant of one of namedPaths whose pattern does not spell it out.
+// ifNamed returns m, or no match if path starts with one of namedPaths and the pattern of m does
+// not spell that prefix out. A deny always stays.
 func (m match) ifNamed(path string) match {
 	for _, start := range &namedPaths {
 		onlyByWildcard := m.head < len(start) && strings.HasPrefix(path, start)

@@ -2,8 +2,9 @@ package acl
 
 import "strings"
 
-// Below returns the ACL for requests to a namespace below that of its policies. prefix is the path from the
-// one to the other, such as "dev/". The rules then see each path behind that prefix.
+// Below returns the ACL for requests to a namespace below the namespace of its policies. prefix is
+// the path from the upper namespace to the lower one, such as "dev/". The rules are then matched
+// against prefix followed by the path of the request.
 func (a *ACL) Below(prefix string) *ACL {
 	if prefix == "" {
 		return a
@@ -13,8 +14,8 @@ func (a *ACL) Below(prefix string) *ACL {
 	return &below
 }
 
-// ruled returns a path as the rules see it. Each exported method applies it once, and the ACLs of ceilings have
-// no prefix.
+// ruled returns path as the rules see it, that is, with the prefix of Below. Each exported method
+// calls it once. The ACLs of ceilings have no prefix, so a path never gets it twice.
 func (a *ACL) ruled(path string) string {
 	if a.prefix == "" {
 		return path

@@ -83,8 +83,9 @@ func (p *permission) forbids(name string) bool {
 	return allDenied || everyValueDenied || notAllowed
 }
 
-// evadedBy reports whether v is an empty string or list that the values of a required key do not
-// include. It has no element to refuse, and would select the default as an absent field does.
+// evadedBy reports whether v, the value of a required key, is an empty string or list that the
+// allowed values of the key do not include. Such a value has no element that could be refused, and
+// would select the default as an absent field does.
 func (c constraints) evadedBy(key string, v any) bool {
 	switch v.(type) {
 	case string, []string, []any:

@@ -38,8 +38,9 @@ type parameter struct {
 	kind engine.Kind
 	// values holds the values that were sent, the one with precedence first.
 	values []field.Value
-	inData bool // one of them is not a variable of the path
-	// fallback is the default if it applies, and implied is that of Decoding.Implied.
+	inData bool // one of the values comes from the data, not from a variable of the path
+	// fallback is the field's default, if the default applies. implied is the field's value in
+	// Decoding.Implied.
 	fallback, implied *field.Value
 }
 
@@ -126,7 +127,8 @@ func (f *parameter) decode(raw any) *field.Value {
 	return nil
 }
 
-// add appends the value of the next name. Handlers skip a blank text, but not another blank value.
+// add appends the value that was sent under the next name of the field. As in the handlers, a blank
+// text gives way to the value of a later name, but a blank value of another kind does not.
 func (f *parameter) add(v *field.Value, inData bool) {
 	switch {
 	case v == nil, v.Blank && len(f.values) > 0:
@@ -147,7 +149,8 @@ func (f *parameter) listsBlank(list []any) bool {
 	return slices.ContainsFunc(list, func(listed any) bool { v := f.decode(listed); return v != nil && v.Blank })
 }
 
-// deniedBy reports whether a value is in list, or has all elements of a list or object in it.
+// deniedBy reports whether list denies one of the values of f. A listed list or object denies a
+// value that has all its elements. An empty list denies every value in the data of the request.
 func (f *parameter) deniedBy(list []any) bool {
 	if len(list) == 0 {
 		return f.inData

@@ -11,9 +11,11 @@ import (
 // Recorded is a request from an audit record. The names of its parameters are known, but not their values.
 type Recorded struct {
 	Request
-	// Question, if set, is the capability for which a gateway or a service has asked. Only Path counts then.
+	// Question, if set, is the capability for which a gateway or a service has asked. Of Request,
+	// only Path counts then.
 	Question policy.Capability
-	// NeedsSudo and NeedsNoGrant describe the route. With MayNeedSudo, its handler decides.
+	// NeedsSudo and NeedsNoGrant describe the route. MayNeedSudo reports that the route's handler
+	// decides whether a request needs sudo.
 	NeedsSudo, MayNeedSudo, NeedsNoGrant bool
 }
 
@@ -50,7 +52,8 @@ func NewReplay(reviewed, draft *policy.Policy, others []policy.Policy, anyCase i
 
 func (r *Recorded) capability() policy.Capability { return r.Question | r.Op.bit() }
 
-// paths returns the spellings whose rules decide; see ACL.Grants.
+// paths returns the spellings of the path, with or without a final slash, whose rules decide about
+// r; see ACL.Grants.
 func (r *Recorded) paths() []string {
 	externalQuestion := r.Question != 0 && strings.HasPrefix(r.Path, ExternalPrefix)
 	if r.Question == policy.List || externalQuestion {
@@ -71,8 +74,8 @@ func (p *Replay) Grants(id Identity, r *Recorded) bool {
 	return a.root || r.NeedsNoGrant || hasCapability
 }
 
-// Uses yields the index of each reviewed rule that decides about r, with the capabilities that r takes from it.
-// That is policy.Deny for a rule that denies.
+// Uses yields the index of each reviewed rule that decides about r, with the capabilities of that
+// rule that r uses. For a rule that denies, it yields policy.Deny.
 func (p *Replay) Uses(id Identity, r *Recorded, yield func(rule int, used policy.Capability)) {
 	wanted, list := r.capability()|policy.Deny, r.capability() == policy.List
 	if r.NeedsSudo || r.MayNeedSudo {
@@ -143,7 +146,8 @@ func (p *Replay) Judge(id Identity, r *Recorded) (Verdict, string) {
 	return verdict, why
 }
 
-// judgeParameters judges the names of the parameters. Their values have passed the rule old.
+// judgeParameters judges a recorded request by the names of its parameters. Their values are
+// unknown, but the present rule, old, has allowed them.
 func (p *permission) judgeParameters(old *permission, r *Request) (Verdict, string) {
 	if old == nil {
 		old = &permission{}

@@ -22,7 +22,8 @@ func (a *IdentityArea) owners() filter.Owners {
 	return ownersAt(a.Meta.Version, identity.Selector{Store: a.Store})
 }
 
-// ownersAt returns the evaluator on which all members agree at a cluster version.
+// ownersAt returns the evaluator for a cluster version. Below CreatorVersion it is the lenient one,
+// so that all members compute the same result.
 func ownersAt(version uint32, owners filter.Owners) filter.Owners {
 	if version < CreatorVersion {
 		return filter.LenientOwners{Owners: owners}
@@ -30,7 +31,8 @@ func ownersAt(version uint32, owners filter.Owners) filter.Owners {
 	return owners
 }
 
-// FrozenOwners returns the evaluator of the conditions of f, which may be nil, and of the locks.
+// FrozenOwners returns an evaluator that reads frozen identities. It serves the conditions on
+// owners and groups in f, which may be nil, and in the locks; see ownerConditions.
 func FrozenOwners(identities *identity.Frozen, version uint32, f *filter.Filter, locks LockTable) filter.Owners {
 	values := map[filter.Field][]string{}
 	for _, c := range ownerConditions(f, locks) {
@@ -94,8 +96,8 @@ func (m *Machine) UnknownOwners(f *filter.Filter) (unknown []*filter.Condition) 
 	return unknown
 }
 
-// KnowsFields reports whether all servers know the fields of f. Those of an earlier release fail to
-// parse it, so Apply must refuse it in the same way.
+// KnowsFields reports whether all servers know the fields of f. A server of an earlier release
+// fails to parse a filter with a newer field, so Apply must refuse that filter on every server.
 func (md *Metadata) KnowsFields(f *filter.Filter) bool {
 	if f.ReadsNamespace() {
 		return md.Supports(NamespaceVersion)
@@ -138,7 +140,7 @@ type detachedToken struct {
 	now    token.Instant
 }
 
-// Detach prepares a token that the forest lacks for filters.
+// Detach returns the form in which filters evaluate a token that is not in the forest.
 func (ts *Tokens) Detach(rec *token.Record, parent token.Accessor, now token.Instant) *detachedToken {
 	t := &detachedToken{Token: filter.Token{Record: rec, LastUsed: now, Owners: ts.Identities.owners()}, now: now}
 	t.Calendar, t.Namespaces = ts.machine.Calendar(), ts.machine.Namespaces.Table

@@ -6,8 +6,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// holdLock is the name of the lock as which a held token sees its hold; see Hooks.HoldToken. The name
-// of an administrator's lock has no slash.
+// holdLock is the name under which a hold appears among the locks of a token. A hold is a temporary
+// refusal of the token; see Hooks.HoldToken. The name cannot collide with that of an
+// administrator's lock, which has no slash.
 const holdLock = "migration/hold"
 
 // withHolds appends the holds of the token ref, which may be 0, to its locks.

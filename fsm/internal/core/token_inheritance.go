@@ -17,8 +17,9 @@ const (
 	maxChildrenVisits = 4096
 )
 
-// UnsettledChildren returns as many children that depend on parent as one SettleTokens accepts.
-// after is zero for the first call, and then the result next, which is zero at the end.
+// UnsettledChildren returns a page of the children of parent that do not store yet what they
+// inherit. A page has as many children as one SettleTokens accepts. after is zero for the first
+// page, and otherwise the result next of the previous call. next is zero after the last page.
 func (ts *Tokens) UnsettledChildren(
 	parent, after token.Hash, inherited *token.Inherited,
 ) (children []forest.TokenCopy, next token.Hash) {
@@ -39,8 +40,9 @@ func (ts *Tokens) UnsettledChildren(
 	return children, next
 }
 
-// SettleTokens stores what tokens inherit from their parent. It precedes a RevokeOrphan, which
-// removes the parent on which the tokens of earlier releases depend.
+// SettleTokens stores in tokens what they inherit from their parent. Tokens of earlier releases
+// read these values from the parent, so the command precedes the RevokeOrphan that removes the
+// parent.
 type SettleTokens struct {
 	Tokens    []token.Accessor `cbor:"1,keyasint"`
 	Inherited token.Inherited  `cbor:"2,keyasint"`
@@ -50,11 +52,11 @@ func (*SettleTokens) Kind() Kind                 { return KindSettleTokens }
 func (*SettleTokens) Scoped()                    {}
 func (*SettleTokens) GoingBack(*Machine) Outcome { return Undone }
 
-// Growth counts settling as a part of the revocation that it prepares.
+// Growth uses the rescue reserve of the memory budget, because settling prepares a revocation.
 func (*SettleTokens) Growth(*Machine) Growth { return rescueGrowth }
 
-// Apply skips dead and settled tokens. A refusal keeps the tokens before it settled, which changes
-// nothing that clients see.
+// Apply skips dead and settled tokens. If it refuses a token, the earlier tokens of the list stay
+// settled, which changes nothing that clients see.
 func (c *SettleTokens) Apply(m *Machine, x *ApplyContext) Result {
 	if !m.Meta.Supports(InheritanceVersion) || len(c.Tokens) > maxSettledTokens {
 		return Refuse(Invalid, refusal.InvalidSettlement, maxSettledTokens, InheritanceVersion)

@@ -57,8 +57,9 @@ func (ts *Tokens) startTracking() {
 	}
 }
 
-// mergeUses keeps the uses since the snapshot, so that tokens in use do not look idle after a
-// restore. Another cluster does not know these uses, and starts its tracking anew.
+// mergeUses copies the last uses from the present tokens, now, to the restored ones, so that tokens
+// in use do not look idle after a restore. If the snapshot is from another cluster, the uses since
+// the snapshot are unknown, so the tracking starts anew.
 func (ts *Tokens) mergeUses(now *Tokens, sameCluster bool) {
 	if !sameCluster {
 		ts.trackedSince = 0

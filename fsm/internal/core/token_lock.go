@@ -201,7 +201,7 @@ func (l *Lock) eventDetail() *EventDetail {
 
 // TokenStatus is the state of a token that is not part of its record.
 type TokenStatus struct {
-	Locks    []Lock            // that suspend the token, sorted by name; containments come first, locks of holders last
+	Locks    []Lock            // in this order: containments, filter locks by name, holder locks, holds
 	Rotation *Rotation         // nil if the token has its first key
 	LastUsed token.Instant     // 0 if no use is recorded
 	Entity   identity.Standing // of the token's entity, or of that of an ancestor
@@ -274,9 +274,9 @@ func (ts *Tokens) WouldLock(f *filter.Filter, h token.Hash, batch *BatchToken, n
 	return ref != 0 && new(ts.subject(ref, now)).Matches(f)
 }
 
-// isSuspended reports whether the locks or the entity of its caller prevent c. The proposer did not
-// know them, so the result must be Stale: nothing is charged or remembered, and the proposer refuses
-// the request after a read barrier.
+// isSuspended reports whether c is prevented by the locks of its caller or by the standing of the
+// caller's entity. The proposer did not know of the suspension, so the result must be Stale:
+// nothing is charged or remembered, and the proposer refuses the request after a read barrier.
 func isSuspended(c Command, locks []Lock, entity identity.Standing) bool {
 	if entity != identity.Active {
 		return true

@@ -28,8 +28,9 @@ func (ts *Tokens) withCoveredTrees(l *CompiledLock, p *forest.Preselection) *Com
 	return &CompiledLock{l.Lock, forest.Lock{Filter: l.Selector.Filter, Covered: ts.Forest.TokenSet(trees)}}
 }
 
-// ReturnTo derives the covered tokens again, because a date in a filter may stand for another instant now.
-// A replica that restores a snapshot would otherwise lock other tokens.
+// ReturnTo implements Dated. It derives the covered tokens again, because a date in a filter may
+// stand for another instant in the new era. Otherwise this replica would lock other tokens than a
+// replica that derives them from a snapshot.
 func (ts *Tokens) ReturnTo(token.Date) { ts.coverDescendants() }
 
 // coverDescendants derives the covered tokens of locks that come from a snapshot or another

@@ -8,8 +8,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// CheckCreationBelow returns a refusal unless a token may create one in a namespace below its own. Inline
-// rules, ceilings and scopes name the paths and policies of the creator's namespace, so they could not
+// CheckCreationBelow returns a refusal unless a creator may create a token in a namespace below its
+// own. The creator needs sudo (elevated), and must have neither limits nor a scope. Inline rules,
+// ceilings and scopes name the paths and policies of the creator's namespace, so they could not
 // restrict the new token.
 func CheckCreationBelow(elevated bool, limits token.PackedLimits, constraints token.PackedConstraints) error {
 	switch {
@@ -38,8 +39,8 @@ func (ts *Tokens) checkNamespace(c *CreateToken, caller forest.Ref) (r Result, o
 	return r, true
 }
 
-// HolderIsWithin reports whether the holder of a lock belongs to a namespace or to one below it. The lock of a
-// holder that has ended belongs to the root namespace.
+// HolderIsWithin reports whether the holder of the lock l belongs to the namespace outer or to one
+// below it. A holder that is no longer stored counts as belonging to the root namespace.
 func (m *Machine) HolderIsWithin(l *HolderLock, outer namespace.ID) bool {
 	var key string
 	if ref := m.Tokens.Forest.FindAccessor(l.Holder); ref != 0 {
@@ -50,7 +51,8 @@ func (m *Machine) HolderIsWithin(l *HolderLock, outer namespace.ID) bool {
 	return outer.Prefix() == "" || m.Namespaces.Table.Reaches(outer, namespace.Of(key))
 }
 
-// policyKeys turns a search among the names of a token's policies into one among their keys.
+// policyKeys wraps anyName, which searches the policy names of a token of the namespace home. The
+// result passes the key of each name to match, instead of the name; see namespace.ID.Key.
 func policyKeys(home namespace.ID, anyName func(match func(string) bool) bool) func(match func(string) bool) bool {
 	return func(match func(string) bool) bool {
 		return anyName(func(name string) bool { return match(home.Key(name)) })

@@ -77,7 +77,8 @@ func (m *Machine) addReceipt(home namespace.ID, k receipt.Key, at token.Instant,
 	m.Tokens.Receipts.AddFor(team, k, at, usedUp)
 }
 
-// HasReceipt reports whether a repeat of the charge k is free at now.
+// HasReceipt reports whether the charge with the key k has a valid receipt at now. A repeat of that
+// charge then costs no use.
 func (ts *Tokens) HasReceipt(k receipt.Key, now token.Instant) bool {
 	return ts.Receipts.Has(k, ts.Meta.Now(now))
 }

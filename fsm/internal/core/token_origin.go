@@ -9,8 +9,9 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// assignOrigin records the makers of a token that its caller creates, unless they can be derived from its
-// parent. clients is the trail of the clients that have requested the token in an exchange.
+// assignOrigin stores in a new token the trail of its makers, unless that trail can be derived from
+// the token's parent. In a token exchange, clients is the trail of the clients that have requested
+// the token.
 func (ts *Tokens) assignOrigin(rec *token.Record, clients token.Origin, x *ApplyContext) {
 	switch maker := ts.Forest.Token(x.Caller); {
 	case x.Caller == 0 || !ts.Meta.Supports(OriginVersion):
@@ -25,8 +26,9 @@ func (ts *Tokens) assignOrigin(rec *token.Record, clients token.Origin, x *Apply
 // Shorten bounds a trail that is passed on to a new credential, and keeps the steps that incidents depend on.
 func (ts *Tokens) Shorten(t token.Trail) token.Trail { return t.Shortened(ts.Containments.Sources) }
 
-// TrailOf returns the trail of a token that need not be stored. parent is the accessor of the parent of a
-// batch token. The result is nil for a child that has ended together with the parent that told its origin.
+// TrailOf returns the trail of a token that need not be stored. For a batch token, parent is the
+// accessor of its parent. The result is nil for a child that stores no origin, if both the child
+// and its parent have ended.
 func (ts *Tokens) TrailOf(rec *token.Record, parent token.Accessor) token.Trail {
 	if ref := ts.FindLive(Target{Accessor: rec.Accessor}); ref != 0 {
 		return ts.Forest.Token(ref).Trail()
@@ -45,8 +47,8 @@ func (ts *Tokens) TrailOf(rec *token.Record, parent token.Accessor) token.Trail 
 	return nil
 }
 
-// ContainmentPrefix starts the name of the lock as which a token sees a Containment. The name of an
-// administrator's lock has no slash.
+// ContainmentPrefix starts the name under which a Containment appears among the locks of a token.
+// That name cannot collide with the name of an administrator's lock, which has no slash.
 const ContainmentPrefix = "incident/"
 
 // Containment suspends the credentials that a source covers. Unlike a lock, it has no exemptions.
@@ -58,15 +60,17 @@ type Containment struct {
 	Accounts *[]identity.Account
 }
 
-// Containments is derived from the state of a feature, because every request consults it.
+// Containments holds the containments of the incidents. The incident feature derives it from its
+// own state, and the core holds it because every request consults it.
 type Containments struct {
 	All     []Containment
 	Sources []*token.Source // of All
-	// Stored omits those that can cover no stored token any more, so a past incident costs these nothing.
+	// Stored is All without the containments that can no longer cover a stored token. A closed
+	// incident therefore costs the requests of stored tokens nothing.
 	Stored []Containment
 }
 
-// withContainments puts those of among that cover a trail before the locks.
+// withContainments prepends to locks the lock of each containment in among that covers the trail t.
 func withContainments(locks []Lock, among []Containment, t token.Trail) []Lock {
 	for _, c := range slices.Backward(among) {
 		if c.Source.Covers(t) {
@@ -81,8 +85,8 @@ func (ts *Tokens) ContainmentsOf(t token.Trail) []Lock {
 	return withContainments(nil, ts.Containments.All, t)
 }
 
-// ContainmentOfAccount returns a containment that refuses the login of a name at the method with that accessor.
-// makers are those of the new token.
+// ContainmentOfAccount returns the lock of a containment that refuses the login of name at the
+// login method with that accessor. makers is the origin of the token that the login would issue.
 func (m *Machine) ContainmentOfAccount(accessor, name string, makers token.Origin) (l Lock, contained bool) {
 	var own []identity.Account
 	for _, c := range m.Tokens.Containments.Stored {
@@ -100,8 +104,9 @@ func (m *Machine) ContainmentOfAccount(accessor, name string, makers token.Origi
 	return l, false
 }
 
-// AccountsOf returns the keys of a name at the login method with that accessor. The first one outlasts a move of
-// the method, and the second one its replacement at the same path.
+// AccountsOf returns the keys that identify the account name at the login method with that
+// accessor. The first key has the accessor, so it still matches after the method has moved. The
+// second key has the path, so it still matches after another method has replaced this one there.
 func (m *Machine) AccountsOf(accessor, name string) []identity.Account {
 	keys := []identity.Account{identity.AccountAt(accessor, accessor, name)}
 	if mt, enabled := m.Mounts.ByAccessor(accessor); enabled {
@@ -134,7 +139,9 @@ func isContained(locks []Lock) bool {
 // Contained reports whether one of the locks is a Containment.
 func (s *TokenStatus) Contained() bool { return isContained(s.Locks) }
 
-// Revived must follow the return of credentials from an earlier state, other than by a restore.
+// Revived runs the hooks for credentials that have returned from an earlier state, such as those in
+// a recovered mount, so that incidents end them again. Call it after such a return. A restore does
+// not call it, and an undo instead leaves out the tokens that an incident has ended.
 func (m *Machine) Revived() {
 	for _, hook := range m.Hooks.Revived {
 		hook(m)

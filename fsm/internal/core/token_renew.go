@@ -72,7 +72,8 @@ func (c *RenewToken) Apply(m *Machine, x *ApplyContext) Result {
 	return m.Tokens.renew(ref, &rec, t, "", x)
 }
 
-// renew sets the deadline of a live token by the given rules. loginData is as Renewal.Data.
+// renew sets the deadline of a live token by the given rules. loginData, if set, replaces the
+// token's Login.Data; see Renewal.Data.
 func (ts *Tokens) renew(ref forest.Ref, rec *token.Record, t TTLRules, loginData string, x *ApplyContext) Result {
 	if !rec.Renewable || rec.Deadline == 0 {
 		return Refuse(Invalid, refusal.NotRenewable)

@@ -7,8 +7,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// ReleaseKeys makes the hash and the keys of a returning token available. It returns false if a living
-// token has one of them. keys may be nil.
+// ReleaseKeys frees the hash and the keys of a token that is about to be brought back, in case dead
+// tokens still occupy them. It returns false if a living token has one of them. keys may be nil.
 func (ts *Tokens) ReleaseKeys(h token.Hash, keys *Rotation) bool {
 	release := func(h token.Hash) bool {
 		ts.releaseDeadHash(h, "")
@@ -23,8 +23,9 @@ func (ts *Tokens) ReleaseKeys(h token.Hash, keys *Rotation) bool {
 	return release(keys.Key) && release(keys.Previous) && !ts.Rotations.LineageTaken(keys)
 }
 
-// ReturnToken is InsertToken for a token that has lived before, after ReleaseKeys. Unlike a new token, it
-// can enter a locked tree, so the locks of its ancestors must learn of it.
+// ReturnToken is InsertToken for a token that has lived before. Call ReleaseKeys first. Unlike a
+// new token, a returning one can enter a locked tree, so ReturnToken adds it to the tokens that the
+// locks of its ancestors cover.
 func (m *Machine) ReturnToken(rec *token.Record, parent forest.Ref, keys *Rotation, own []HolderLock) (forest.Ref, Result) {
 	ts := &m.Tokens
 	if r, ok := ts.CheckRoom(rec); !ok {
@@ -59,7 +60,8 @@ func (m *Machine) ReturnToken(rec *token.Record, parent forest.Ref, keys *Rotati
 	return ref, Result{}
 }
 
-// AttachTree is forest.Forest.Attach with the locks that cover descendants.
+// AttachTree calls forest.Forest.Attach, which also updates the tokens that the locks with
+// Descendants cover.
 func (ts *Tokens) AttachTree(tree []forest.Ref, parent forest.Ref) bool {
 	var locks []*forest.Lock
 	ts.FilterLocks = slices.Clone(ts.FilterLocks)

@@ -49,12 +49,13 @@ func (m *Machine) RevokeTree(ref forest.Ref, cause string) {
 	m.Tokens.EndTree(ref, EventTokenRevoked, cause)
 }
 
-// RecordSelfRevocation records that a key which does not work has asked to revoke itself. A restore
-// that would make the key work again ends its token; see Rewind. Any stranger can cause this
-// command, so it changes no state.
+// RecordSelfRevocation records in the log that a client has asked to revoke its own key, and that
+// the key did not work at that time. A restore that would make the key work again ends its token;
+// see Rewind. Any unauthenticated client can cause this command, so it changes no state.
 type RecordSelfRevocation struct {
 	Key token.Hash `cbor:"1,keyasint"`
-	// StoreEpoch is that of the state in which the key did not work. A restore since may have revived it.
+	// StoreEpoch is the store epoch of the state in which the key did not work. The result is Stale
+	// after a later restore, which may have revived the key.
 	StoreEpoch uint64 `cbor:"2,keyasint,omitempty"`
 }
 
@@ -179,7 +180,8 @@ func (ts *Tokens) EndTree(ref forest.Ref, typ EventType, cause string) {
 	ts.Forest.Revoke(ref)
 }
 
-// Stale reports that the key which names the target may stand for something else by now.
+// Stale reports whether the keys of the target have changed after epoch. The key in the request may
+// then no longer name the same token.
 func (c *RevokeToken) Stale(m *Machine, epoch uint64) bool {
 	return m.Tokens.Rotations.changedSince(c.Target.Token, epoch)
 }

@@ -76,7 +76,7 @@ func (ts *Tokens) IsAlive(h token.Hash, now token.Instant) bool {
 }
 
 // Exceeds reports whether a stored token has more than size bytes or more than keys metadata keys,
-// without decoding it. No token within forest.LargeProperties does.
+// without decoding it. A token within the bound forest.LargeProperties never exceeds them.
 func (ts *Tokens) Exceeds(t Target, size, keys int) bool {
 	if ts.Forest.ExcessBytes() == 0 {
 		return false
@@ -96,7 +96,7 @@ func (ts *Tokens) FindStored(t Target) forest.Ref {
 	return 0
 }
 
-// LiveRecord returns the record of a token, which may be 0, if it is alive.
+// LiveRecord returns the record of the token ref if that token is alive. ref may be 0.
 func (ts *Tokens) LiveRecord(ref forest.Ref, now token.Instant) (token.Record, bool) {
 	if ref == 0 || !ts.Forest.Alive(ref, ts.Meta.Now(now)) {
 		return token.Record{}, false
@@ -148,7 +148,8 @@ func (ts *Tokens) EarliestDeadline(h token.Hash) token.Instant {
 	return ts.Forest.Token(ts.Forest.Find(h)).EarliestDeadline()
 }
 
-// Check verifies the start of tracking. Machine.Checks runs the checks of the forest.
+// Check verifies the time from which uses are recorded. Machine.Checks runs the checks of the
+// forest.
 func (ts *Tokens) Check(*Machine) error {
 	if !ts.Meta.Supports(FilterVersion) && ts.trackedSince != 0 {
 		return fmt.Errorf("last uses at cluster version %d", ts.Meta.Version)
@@ -201,7 +202,7 @@ func (ts *Tokens) Link(r *Restorer) error {
 	return nil
 }
 
-// FrozenTokens is an immutable copy of the forest and the start of tracking.
+// FrozenTokens is an immutable copy of the forest, with the time from which uses are recorded.
 type FrozenTokens struct {
 	Forest       *forest.Frozen
 	TrackedSince token.Instant

@@ -18,7 +18,8 @@ const maxJoinTokens = 1000
 const MaxJoinTTL = 24 * time.Hour
 
 // JoinHash is the stored form of a join token: the SHA-256 of a public key. The token holds the
-// private key, which the joining node proves to have. The token cannot be derived from its hash.
+// private key, and the joining node proves that it has this key. The token cannot be derived from
+// its hash.
 type JoinHash [32]byte
 
 // String returns the hash in hexadecimal digits.

@@ -28,8 +28,10 @@ type Member struct {
 	// CleanedUp is true if the cleanup of dead servers takes or has taken the node out of the Raft
 	// configuration. Unlike a removed node, it may return with its data. It needs ZonesVersion.
 	CleanedUp bool `cbor:"8,keyasint,omitempty" json:"-"`
-	// WantedVoters is the number of voters that the cluster had when this node, as leader, took the vote of
-	// a member with a zone without passing it on. It is 0 once they are back. It needs ZonesVersion.
+	// WantedVoters is the number of voters to which the cluster should return. This node, as
+	// leader, records the present number when it takes the vote from a member with a zone and gives
+	// it to no other member. It is 0 once the cluster has that many voters again. It needs
+	// ZonesVersion.
 	WantedVoters uint64 `cbor:"9,keyasint,omitempty" json:"-"`
 }
 
@@ -129,7 +131,8 @@ func (*Membership) Memory() []core.MemoryCount { return nil }
 
 func (*Membership) BelongsTo() core.Side { return core.Site }
 
-// Merge keeps the present membership. Old join tokens would be valid again.
+// Merge keeps the present membership and ignores that of the snapshot, whose join tokens would
+// otherwise be valid again.
 func (ms *Membership) Merge(mg *core.RestoreMerge) {
 	*ms = *Of(mg.Present)
 	ms.meta = &mg.Restored.Meta

@@ -83,7 +83,7 @@ func (st *ClusterStatus) IsVoter() bool {
 	return slices.ContainsFunc(st.Servers, func(s Server) bool { return s.ID == st.NodeID && s.Voter })
 }
 
-// CountVoters returns the number of voters in that configuration.
+// CountVoters returns the number of voters in the configuration of the node's cluster.
 func (st *ClusterStatus) CountVoters() (voters int) {
 	for _, s := range st.Servers {
 		if s.Voter {
