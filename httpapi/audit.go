@@ -38,11 +38,12 @@ type auditTrail struct {
 	store              Store
 	unaudited          *unauditedRequests
 	requestRecord      *audit.Record // nil until it is submitted
-	recordedEvaluation int           // rq.Auth.Evaluations at the time of requestRecord
+	recordedEvaluation int           // rq.Auth.Evaluations when requestRecord was made
 	usesLeft           uint32        // of the caller, before this request was charged
-	declaredErr        error         // of enableDeclaredDevices; final for this request
+	declaredErr        error         // the error of enableDeclaredDevices; final for this request
 	failed             bool          // no device has accepted the request record
-	// changesNothing lets a request go on while its request record is pending. One wait then serves both records.
+	// changesNothing marks a request without an effect. Its handler may run while the request
+	// record is still pending, and the request then waits once for both records.
 	changesNothing bool
 	pending        audit.Pending
 
@@ -99,7 +100,8 @@ func (t *auditTrail) awaitRequestRecord(err error) error {
 	return nil
 }
 
-// isFreeSelfLookup reports whether a request only reads its own token, and pays nothing.
+// isFreeSelfLookup reports whether a request only reads its own token: it costs no use and no unit
+// of a budget, stores no response, and involves no login.
 func isFreeSelfLookup(rq *request.Context, rt *request.Route) bool {
 	if rt == nil || rt.Path != "auth/token/lookup-self" {
 		return false
@@ -109,11 +111,12 @@ func isFreeSelfLookup(rq *request.Context, rt *request.Route) bool {
 	return !pays && !storesResponse && !rq.Input.EphemeralLogin
 }
 
-// healthPaths are the routes with a token that tell an operator why nodes do not serve.
+// healthPaths are the routes that need a token and tell an operator why nodes do not serve.
 var healthPaths = []string{metricsPath, "sys/storage/raft/autopilot/state"}
 
-// refuseUnrecorded returns the error for a request without a record. It is nil for an admitted read of
-// healthPaths that changes nothing, because the failure of the devices would otherwise hide itself.
+// refuseUnrecorded returns the error for a request whose record no audit device has accepted.
+// refusal is the error that the request already has, or nil. An admitted read of healthPaths that
+// changes nothing gets no error, because these routes must be able to show that the devices fail.
 func (t *auditTrail) refuseUnrecorded(refusal error) error {
 	switch rq := t.rq; {
 	case refusal == errRequestNotAudited:
@@ -225,7 +228,7 @@ func (t *auditTrail) newRecord(err error) *audit.Record {
 	}
 	if t.check != nil {
 		r.Request.Data, r.PlainRequest = t.check.AuditData()
-		r.KnownField = everyField // no client has chosen these names
+		r.KnownField = everyField // the server chooses these field names, not a client
 	} else if err == nil && t.isPermittedWrite() {
 		r.WrittenField = writtenFields(t.route)
 	}
@@ -250,26 +253,29 @@ func (t *auditTrail) isPermittedWrite() bool {
 	return writes && t.route != nil && permitted
 }
 
-// writtenFields returns the function that tells the own fields of a write at rt.
+// writtenFields returns the value of audit.Record.WrittenField for a write at rt: a function that
+// reports whether a field belongs to the route.
 func writtenFields(rt *request.Route) func(name string) bool {
 	switch {
 	case rt.Ops[acl.Update].StoresBody, rt.CallsPlugin:
 		return everyField
-	case strings.HasPrefix(rt.Path, "sys/grove/key-import/"): // no kind of field fits its list of keys
+	case strings.HasPrefix(rt.Path, "sys/grove/key-import/"):
+		// The route cannot declare the field "keys", because no kind of field fits that list.
 		return func(name string) bool { return name == "keys" || rt.HasField(name) }
 	}
 	return rt.HasField
 }
 
-// clusterKeyPaths start the routes with a token that take or return unseal keys, seal keys, join tokens
-// or the parts of a root token.
+// clusterKeyPaths are the path prefixes of the routes that need a token, and that take or return
+// unseal keys, seal keys, join tokens or the parts of a root token.
 var clusterKeyPaths = []string{
 	"sys/rotate/", "sys/rekey", "sys/generate-root", "sys/decode-token",
 	"sys/grove/unseal-keys", "sys/grove/rotate-seal-key", "sys/grove/join-token",
 }
 
-// carriesClusterKeys reports whether the tuning of sys/ must not apply to a request. The keys of the
-// cluster travel in fields such as "key" and "keys", which an operator may name for other routes.
+// carriesClusterKeys reports whether a request may carry keys of the cluster, so that the audit
+// tuning of sys/ must not apply to it. The keys travel in fields such as "key" and "keys", which an
+// operator may have exempted from hashing for the sake of other routes.
 func carriesClusterKeys(path string, rt *request.Route) bool {
 	if !strings.HasPrefix(path, "sys/") {
 		return false
@@ -349,8 +355,9 @@ func (t *auditTrail) grantingPolicies() (out []audit.Policy) {
 	return out
 }
 
-// matchingPolicies returns the sorted policies of the caller that may allow the request. The ACL that has
-// decided it knows those with a rule for the path, so the cost does not grow with the others.
+// matchingPolicies returns the sorted policies of the caller that may allow the request. The ACL
+// that has decided the request knows which policies have a rule for the path, so the cost does not
+// grow with the caller's other policies.
 func (t *auditTrail) matchingPolicies() (names []string) {
 	switch rq := t.rq; {
 	case t.check != nil:

@@ -53,7 +53,8 @@ func auditedAccess(rt *request.Route) audit.Access {
 	return ""
 }
 
-// namedIdentity returns the entity or group of a write whose path does not name it.
+// namedIdentity returns the ID or the name of the entity or group that a write names in its fields
+// instead of its path, or "".
 func namedIdentity(rq *request.Context) string {
 	var name string
 	switch f := rq.Fields; {
@@ -65,7 +66,7 @@ func namedIdentity(rq *request.Context) string {
 	return name[:min(len(name), request.MaxNameBytes)]
 }
 
-// auditedKVVersion returns 0 for a mount of another type.
+// auditedKVVersion returns the version of a KV mount, and 0 for a mount of another type.
 func auditedKVVersion(mt *mount.Mount) int {
 	switch {
 	case mt.Type != fsm.SecretsMountType:

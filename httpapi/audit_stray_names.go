@@ -10,7 +10,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// isStrayName reports whether the name of an unknown field may be a secret that was sent without a name.
+// isStrayName reports whether the name of an unknown field may be a secret. A secret that a client
+// sends in a form or a query without a field name is parsed as a name.
 func isStrayName(rq *request.Context, name string) bool {
 	r := rq.Input.HTTP
 	isForm := r.Method == http.MethodGet || r.ContentLength == 0 ||
@@ -28,7 +29,8 @@ func strayNames(rq *request.Context, known func(string) bool) (names []string) {
 	return names
 }
 
-// hideStrayNames removes such names from the warning that quotes the unknown fields.
+// hideStrayNames replaces the names that may be secrets in the warning about unknown fields. It
+// returns any other warning unchanged.
 func hideStrayNames(rq *request.Context, warning string) string {
 	ignored := rq.IgnoredFields
 	if len(ignored) == 0 || warning != field.IgnoredWarning(ignored) {

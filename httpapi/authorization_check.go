@@ -69,7 +69,9 @@ func (p *pipeline) serveCheck(check *gatewayapi.Check) (*wire.Response, error) {
 		return p.audit.recordResponse(nil, check.RefuseMistypedKey(p))
 	}
 	if local {
-		p.beginLocalAnswer() // only now, because the body and the slot may have taken long
+		// The age of the replica is checked only now, because reading the body and waiting for the
+		// slot may have taken long.
+		p.beginLocalAnswer()
 	}
 	for range maxAttempts {
 		if rs, err := p.attemptCheck(check); !errors.Is(err, apierror.ErrStale) {
@@ -101,8 +103,8 @@ func (p *pipeline) attemptCheck(check *gatewayapi.Check) (*wire.Response, error)
 	return check.Response(), nil
 }
 
-// allowsLocally reports whether a local answer allows the check, and charges nothing. It discards any other
-// decision.
+// allowsLocally decides the check on the local replica, if the request may have a local answer. It
+// reports whether the check is allowed and charges nothing. It discards any other decision.
 func (p *pipeline) allowsLocally(check *gatewayapi.Check) bool {
 	rq := p.rq
 	if !rq.State.Local {
@@ -116,7 +118,8 @@ func (p *pipeline) allowsLocally(check *gatewayapi.Check) bool {
 	return false
 }
 
-// decideInTurn decides a second time if a large token has had to wait for its turn.
+// decideInTurn decides the check. If a large token then has to wait for its turn, it decides again
+// after the wait.
 func (p *pipeline) decideInTurn(check *gatewayapi.Check) error {
 	if err := check.Decide(p); err != nil {
 		return err

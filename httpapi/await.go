@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// The waits of this file begin only when a request is admitted, and hold no request slot. The caller
-// may lose its rights meanwhile, so each ends the attempt.
+// The waits of this file follow the gates, and a request holds no request slot during them. The
+// caller may lose its rights meanwhile, so each wait ends the current attempt.
 
 // errReadmit starts the next attempt without a read barrier.
 var errReadmit = errors.New("the request has waited, and must be admitted again")
@@ -55,8 +55,9 @@ func (p *pipeline) awaitOperation(op *request.Operation) error {
 	return p.withoutSlot(apierror.ErrStale, wait)
 }
 
-// awaitExistence lets a plugin tell whether a write creates or updates. refusal is the verdict of the gates without
-// that. The result is nil if the verdict stands.
+// awaitExistence asks a plugin whether a write creates or updates. refusal is the verdict that the
+// gates have reached without that answer. The result is nil if the verdict stands. Otherwise it is
+// errReadmit, or the error of the wait.
 func (p *pipeline) awaitExistence(rt *request.Route, refusal error) error {
 	rq := p.rq
 	if rt == nil || rt.CheckExistence == nil || !rq.HasToken() {
@@ -74,23 +75,26 @@ func (p *pipeline) awaitExistence(rt *request.Route, refusal error) error {
 	return p.withoutSlot(errReadmit, ask)
 }
 
-// leaveSlotFor gives up the request's slot if the route has places of its own.
+// leaveSlotFor gives up the request's slot if the route calls a plugin, so that a slow plugin
+// delays only its own mount.
 func (p *pipeline) leaveSlotFor(rt *request.Route) {
 	if rt.CallsPlugin {
 		p.LeaveSlot()
 	}
 }
 
-// withoutSlot gives up the request's slot while wait runs. It returns next if all goes well.
+// withoutSlot gives up the request's slot while wait runs, and then takes a slot again. If both
+// succeed, it returns next, the error that starts the next attempt.
 func (p *pipeline) withoutSlot(next error, wait func() error) error {
 	slots := p.slot
 	p.LeaveSlot()
 	p.rq.Pacer().EndTurn()
 	waitErr := wait()
-	if slots == nil { // an earlier attempt has left its slot for good
+	if slots == nil { // an earlier attempt has given up the slot permanently
 		return cmp.Or(waitErr, next)
 	}
-	// A client that has only half-closed its connection still gets its answer.
+	// The wait uses rq.Ctx, which the client cannot cancel, so a client that has only half-closed
+	// its connection still gets its answer.
 	if err := slots.Acquire(p.rq.Ctx, p.rq.Input.HTTP.RemoteAddr); err != nil {
 		return err
 	}

@@ -33,8 +33,8 @@ func (p *pipeline) guardBody(rt *request.Route) {
 	}
 }
 
-// admitBody admits the sender of a large body. A refusal is audited and counted, but not charged:
-// without its body, a repeat of the request could not be recognized.
+// admitBody runs the gates before a large body is read. A refusal is audited and counted, but it
+// costs the token no use: without the body, a repeat of the request could not be recognized.
 func (p *pipeline) admitBody(body *limit.Body) error {
 	rq := p.rq
 	rt, err := p.routeOfBody()
@@ -54,8 +54,9 @@ func (p *pipeline) admitBody(body *limit.Body) error {
 	return err
 }
 
-// routeOfBody returns the route of a request whose body is still to be read, or nil. Only a current
-// replica tells a path without a token from a request that lacks its token.
+// routeOfBody returns the route of a request whose body is still to be read, or nil. If the path
+// has no route, it looks again after a read barrier. A lagging replica may lack a mount, and would
+// then take a path that needs no token for a request whose token is missing.
 func (p *pipeline) routeOfBody() (*request.Route, error) {
 	if p.route != nil {
 		return p.route, nil

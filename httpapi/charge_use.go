@@ -38,8 +38,9 @@ func chargeAndRun(rq *request.Context, op request.Operation) (*wire.Response, er
 	return op.Run(rq)
 }
 
-// isUnorderedRead reports whether neither a read barrier nor a charge orders a linearizable read. That
-// happens if a budget loses its limit after chargedByCommand has let the read skip the barrier.
+// isUnorderedRead reports whether a read must be linearizable, but has passed no read barrier and
+// will propose no charge that orders it in the log. That happens if a budget loses its limit after
+// chargedByCommand has let the read skip the barrier.
 func isUnorderedRead(rq *request.Context) bool {
 	if rq.Caller.Budget == 0 || rq.Meter().IsCharged() {
 		return false
@@ -58,7 +59,7 @@ func storesRead(rq *request.Context) bool {
 // or a batch token itself contains.
 func chargeUse(rq *request.Context, callerOnly bool) error {
 	if rq.Outcome.Decided || !rq.Meter().IsCharged() {
-		return nil // an earlier attempt has charged, or the token keeps its uses
+		return nil // an earlier attempt has charged, or the request costs the token nothing
 	}
 	r, err := rq.Propose(&fsm.UseToken{Caller: rq.CommandCaller()})
 	if err != nil {
@@ -69,7 +70,8 @@ func chargeUse(rq *request.Context, callerOnly bool) error {
 	if callerOnly && (r.Caller != nil || request.IsBatchToken(rq.Input.Token)) {
 		return nil
 	}
-	if err := rq.Node.WaitIndex(rq.Ctx, r.Index); err != nil { // a 503 would say that the request was free
+	if err := rq.Node.WaitIndex(rq.Ctx, r.Index); err != nil {
+		// The error must not be a 503, which would tell the client that the request was not charged.
 		return fsm.Errorf(fsm.OutcomeUnknown, "the request was charged, but this node cannot serve it: %v", err)
 	}
 	return nil
@@ -101,7 +103,7 @@ func chargeIfUncharged(rq *request.Context, err error) error {
 		return err
 	}
 	if e, ok := errors.AsType[*fsm.Error](err); ok && e.Code == fsm.TooMany {
-		return err // the refusal of a quota is free, as it is in Apply
+		return err // a refusal by a quota costs nothing, as in Apply
 	}
 	if rq.Idempotency != nil && err != nil {
 		f := apierror.From(err)

@@ -42,7 +42,7 @@ type (
 	Admission = clusterapi.Admission
 	// UnsealKeys makes the unseal keys a seal, and replaces them.
 	UnsealKeys = clusterapi.UnsealKeys
-	// Ceremonies keeps the attempts of root generations and rekeys for all nodes.
+	// Ceremonies stores the running root generations and rekeys, so that all nodes share them.
 	Ceremonies = clusterapi.Ceremonies
 	// Autopilot reports the health of the members.
 	Autopilot = clusterapi.Autopilot
@@ -81,7 +81,7 @@ type Operations struct {
 	Keys      Keys
 	Audit     *audit.Broker // nil disables auditing
 	Events    *event.Buffer // must be the event sink of the Store
-	// CertificateEnds returns the ends of the node's certificates by name, for the metrics.
+	// CertificateEnds returns the expiry times of the node's certificates by name, for the metrics.
 	CertificateEnds func() map[string]time.Time
 	// RootKeyFile receives the one-time key for root token generation. It must be protected like
 	// the node's data directory.
@@ -93,12 +93,12 @@ type Operations struct {
 	Seals        Seals
 	Admission    Admission
 	UnsealKeys   UnsealKeys
-	Ceremonies   Ceremonies // nil keeps each attempt at its node
+	Ceremonies   Ceremonies // nil keeps each ceremony on the node that has started it
 	// SealNode makes the node refuse further requests and wait for unseal keys. It does not block.
 	SealNode func()
 	Peers    Peers        // nil makes the node count requests by itself
 	Tracer   phase.Tracer // nil turns tracing off
-	// SealAPI, if set, takes the place of SealNode at a node that has no seal, and closes only its API.
+	// SealAPI, if set, replaces SealNode on a node that has no seal. It closes only the node's API.
 	SealAPI func()
 	Log     Log // must receive the lines of Config.Logger
 	// Configuration is the answer of sys/config/state/sanitized. It must hold no secret.
@@ -119,10 +119,11 @@ type Config struct {
 	Genesis            Genesis
 	Limits             Limits
 	Engines            Engines
-	// LocalAnswers says that a listener has request.Listener.StaleReads. A write is then answered only when
-	// the local replica has it. Without that wait, a client of such a listener could miss its own write.
+	// LocalAnswers reports that one of the node's listeners has request.Listener.StaleReads. The
+	// node then answers a write only when the local replica has applied it. Without that wait, a
+	// client of that listener could miss its own write.
 	LocalAnswers bool
-	// SlowRequest is the time from which a request is logged and listed as slow. Default: 250 ms.
+	// SlowRequest is the duration from which a request is logged and listed as slow. Default: 250 ms.
 	SlowRequest time.Duration
 }
 

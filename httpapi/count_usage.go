@@ -16,7 +16,7 @@ func (p *pipeline) countUsage(err error) {
 	}
 	switch {
 	case status >= http.StatusInternalServerError:
-	case p.audit.check != nil: // the denial of a POST has the status 200
+	case p.audit.check != nil: // a check by POST answers a denial with the status 200
 		origin := rq.Usage().ReportedOrigin(rq.Auth.ReportedClient)
 		rq.Usage().Count(&rq.Caller, err == nil && rq.Auth.Decision.Allowed, origin)
 	default:

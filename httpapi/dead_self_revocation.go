@@ -21,8 +21,8 @@ var errTooManyDeadRevocations = apierror.New(http.StatusTooManyRequests,
 var errUnreadSelfRevocation = apierror.New(http.StatusRequestEntityTooLarge,
 	"the token is not valid, and its revocation was not recorded: send the request again without a body")
 
-// revokesItselfInArchive reports whether a restore to a moment must know of the request, even if its
-// token is dead.
+// revokesItselfInArchive reports whether the request is a revoke-self that must reach the archive
+// even if its token is dead, because a restore to an earlier moment could revive the token.
 func (p *pipeline) revokesItselfInArchive() bool {
 	rq := p.rq
 	if rq.Op != acl.Update || !rq.RevokesCaller(p.route) {
@@ -32,8 +32,9 @@ func (p *pipeline) revokesItselfInArchive() bool {
 	return !dryRun && !request.IsBatchToken(rq.Input.Token) && rq.Node.Archives()
 }
 
-// isDeadSelfRevocation reports whether err refuses such a request because its token is dead. A
-// lagging replica admits a dead token, which apply then refuses.
+// isDeadSelfRevocation reports whether err refuses a revoke-self because its token is dead, and the
+// archive must record the request. The refusal may also come from apply, because a lagging replica
+// admits a dead token.
 func (p *pipeline) isDeadSelfRevocation(err error) bool {
 	if err == nil || !p.revokesItselfInArchive() {
 		return false
@@ -43,8 +44,8 @@ func (p *pipeline) isDeadSelfRevocation(err error) bool {
 	return p.rq.Auth.RefusedBy == request.TokenGate || refusedByApply || p.lacksOnlyItsEntity()
 }
 
-// lacksOnlyItsEntity reports whether the caller is refused for a deleted entity, which an undo may bring back. A
-// locked token may not revoke itself in any case.
+// lacksOnlyItsEntity reports whether the caller is refused only because its entity is deleted, which an
+// undo may reverse. It is false for a locked token, which may not revoke itself in any case.
 func (p *pipeline) lacksOnlyItsEntity() bool {
 	auth := &p.rq.Auth
 	return auth.RefusedBy == request.EntityGate && auth.Status.Entity == identity.Deleted && len(auth.Status.Locks) == 0
@@ -63,9 +64,9 @@ func (p *pipeline) selfRevocation() fsm.Command {
 	return &fsm.RevokeKey{Key: key}
 }
 
-// recordSelfRevocation logs a revoke-self, and then returns its refusal. Clients take that answer
-// for the end of their token, so a restore must not revive it. The request needs no valid token, so it is
-// limited to the rate of failed logins.
+// recordSelfRevocation writes the revoke-self of a dead token to the Raft log, and then returns
+// refusal. Clients conclude from the refusal that their token has ended, so a restore must not revive
+// the token. The request needs no valid token, so it is limited to the rate of failed logins.
 func (p *pipeline) recordSelfRevocation(refusal error) error {
 	rq := p.rq
 	if !p.router.limits.loginRates.Allow(p.route.Path, rq.Input.HTTP.RemoteAddr, rq.Node.SteadyNow()) {

@@ -49,7 +49,7 @@ func (p *pipeline) decode() (err error) {
 }
 
 // decodeRequest decodes and validates the method, path, headers and body. The body comes last,
-// because a large one needs an admission.
+// because a large one is read only after the request has passed the gates.
 func (p *pipeline) decodeRequest(rt *request.Route) error {
 	rq := p.rq
 	op, query, err := parseOperation(rq.Input.HTTP)
@@ -122,7 +122,8 @@ func (p *pipeline) readBody(rt *request.Route) (err error) {
 	}
 	p.guardBody(rt)
 	defer phase.Begin(rq.Ctx, phase.Client).End()
-	// The body may take long, so a read barrier before its end does not count for the request.
+	// Reading the body may take long, so a read barrier that was passed before the end of the body
+	// does not count for the request.
 	defer func() { rq.State.BarrierPassed = false }()
 	w, r, maxBytes := rq.Input.Writer, rq.Input.HTTP, request.ListenerOf(rq.Ctx).BodyLimit()
 	if mediaType := field.OtherMediaType(r); mediaType != "" {
@@ -143,7 +144,8 @@ func (p *pipeline) readBody(rt *request.Route) (err error) {
 	return err
 }
 
-// checkSizesForRoute judges a body that exceeds the usual limits. Other bodies need no route yet.
+// checkSizesForRoute checks a body that exceeds the usual size limits again, with the long texts
+// that its route allows. Bodies within the usual limits are decoded without a route.
 func (p *pipeline) checkSizesForRoute() error {
 	rt, err := p.routeOfBody()
 	switch {
@@ -155,13 +157,14 @@ func (p *pipeline) checkSizesForRoute() error {
 	return field.CheckSizes(p.rq.Input.Data, rt.LongTexts...)
 }
 
-// adviseOfUnreadInput warns of parameters that stand where the method has none. Vault ignores them
-// too, but a lost parameter must not go unnoticed.
+// adviseOfUnreadInput warns of parameters that the HTTP method does not read: those in the body of
+// a DELETE, and those in the query of a write. Vault ignores them too, but a lost parameter must
+// not go unnoticed.
 func adviseOfUnreadInput(rq *request.Context, rt *request.Route, fields engine.Fields) {
 	r := rq.Input.HTTP
 	switch r.Method {
 	case http.MethodDelete:
-		if r.ContentLength > int64(len("null\n")) { // clients send that or {} for no parameters
+		if r.ContentLength > int64(len("null\n")) { // clients send null or {} for no parameters
 			rq.Advise("The body was ignored: a DELETE takes its parameters from the query")
 		}
 	case http.MethodPost, http.MethodPut, http.MethodPatch:

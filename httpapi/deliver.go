@@ -9,7 +9,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// deliverAndCount is deliver, and counts the bytes of a request that has needed a turn.
+// deliverAndCount is deliver. If the request has taken a turn, it also reports the size of the
+// response to the Pacer.
 func (p *pipeline) deliverAndCount(w http.ResponseWriter, rs *wire.Response, err error) int {
 	pacer := p.rq.Pacer()
 	if rs != nil && rs.Stream != nil {

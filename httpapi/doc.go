@@ -9,35 +9,39 @@
 //
 // Each family of routes is a sub-package, and no family imports another:
 //
-//	tokenapi      auth/token/, cubbyhole/, API keys and token budgets
-//	sysapi        policies, leases, wrapping, audit devices, the mount table and the keyring
-//	mounts        requests to mounted auth methods and secrets engines, and the steps of a login
-//	kvapi         KV mounts, and the encryption of their values
-//	identityapi   entities, groups and aliases
-//	ownerapi      the search for entities, their holdings, offboarding and pruning
-//	mfaapi        identity/mfa
-//	oauthapi      OAuth2 and identity tokens
-//	searchapi     lists of tokens, bulk revocation, locks, notices and events
-//	usageapi      the usage of tokens
-//	gatewayapi    authorization checks, and the gateways that ask for them
-//	explainapi    the policy tester, and why a holder is refused
-//	quotaapi      sys/quotas, and the enforcement of rate limits
-//	migrationapi  the adoption of tokens and identities from an old server
-//	clusterapi    health, membership, seals, snapshots and metrics
-//	helpapi       the OpenAPI document and ?help=1
-//	sealedapi     the answers of a node that waits for its key service
-//	combinedapi   many requests in one exchange; it lies below internal
-//	switchapi     the table of switches; it lies below internal
-//	diagnoseapi   the checks of `grove operator diagnose`; it lies below internal
-//	slowapi       the list of slow requests; it lies below internal
-//	debugapi      the log, running requests, the configuration and debug bundles; it lies below internal
-//	pluginapi     the catalog of external plugins; it lies below internal
-//	hostingapi    the owners of the mounts of plugins, and their unanswered requests; it lies below internal
-//	undoapi       the undo of one request; it lies below internal
-//	journalapi    the list of destructive requests; it lies below internal
-//	recoveryapi   policies, roles and mounts from the archive; it lies below internal
+//	tokenapi        auth/token/, cubbyhole/, API keys and token budgets
+//	sysapi          policies, leases, wrapping, audit devices, the mount table and the keyring
+//	mounts          requests to mounted auth methods and secrets engines, and the steps of a login
+//	kvapi           KV mounts, and the encryption of their values
+//	identityapi     entities, groups and aliases
+//	ownerapi        the search for entities, their holdings, offboarding and pruning
+//	mfaapi          identity/mfa
+//	oauthapi        OAuth2 and identity tokens
+//	searchapi       lists of tokens, bulk revocation, locks, notices and events
+//	usageapi        the usage of tokens
+//	gatewayapi      authorization checks, and the gateways that ask for them
+//	explainapi      the policy tester, and why a holder is refused
+//	quotaapi        sys/quotas, and the enforcement of rate limits
+//	migrationapi    the adoption of tokens and identities from an old server
+//	clusterapi      health, membership, seals, snapshots and metrics
+//	helpapi         the OpenAPI document and ?help=1
+//	sealedapi       the answers of a node that waits for its key service
+//	combinedapi     many requests in one exchange; it lies below internal
+//	switchapi       the table of switches; it lies below internal
+//	diagnoseapi     the checks of `grove operator diagnose`; it lies below internal
+//	slowapi         the list of slow requests; it lies below internal
+//	debugapi        the log, running requests, the configuration and debug bundles; it lies below internal
+//	pluginapi       the catalog of external plugins; it lies below internal
+//	hostingapi      the owners of the mounts of plugins, and their unanswered requests; it lies below internal
+//	undoapi         the undo of one request; it lies below internal
+//	journalapi      the list of destructive requests; it lies below internal
+//	recoveryapi     policies, roles and mounts from the archive; it lies below internal
+//	namespaceapi    namespaces, their locks and their limits; it lies below internal
+//	incidentapi     the credentials that descend from a stolen source; it lies below internal
+//	customerapi     plans, customers and their monthly usage; it lies below internal
+//	certificateapi  the search and the revocation of certificates; it lies below internal
 //
-// The families share these packages, the last eight of which lie below internal:
+// The families share these packages, the last nine of which lie below internal:
 //
 //	request       Route, the gates, and the Context that handlers receive; its comment lists the parts of a request
 //	field, wire   request decoding and response encoding
@@ -64,7 +68,7 @@
 // # Contract
 //
 // A handler builds one command or query and renders the response. Its route declares whether it
-// reads or writes; the read barrier, charging and retries follow from that. To charge a limited
+// reads or writes; the read barrier, charging and retries follow from that. To charge a use-limited
 // token is to consume one of its uses.
 //
 //   - No family can reach the state machine or the Store. A handler reads through the view that its route
@@ -78,7 +82,8 @@
 //   - Every request of a use-limited token is charged at most once. The table of gates tells which
 //     refusals are free; those of a handler are not.
 //   - No response contains the text of an internal error. Every wait ends within 30 s, except for
-//     streams and for reads that wait for a secret.
+//     streams, reads that wait for a secret, and calls to other systems, which end at the deadline
+//     of the request.
 //
 // # Authorization
 //
@@ -88,23 +93,24 @@
 //
 // # Admission
 //
-// The entrance of a route selects its way through the pipeline; see pipeline.serve. Every way passes
-// the one table of gates in package request. A request with a caller then has these stages:
+// The entrance of a route says how its requests are admitted, such as by policy or by login; see
+// pipeline.serve. All entrances use the one table of gates in package request. A request with a
+// caller has these stages:
 //
 //	node      its health, and the role of its cluster; features add their checks in stages.go
 //	decode    method, path, headers, body; a large body passes the gates first
 //	slot      the only thing that a request holds before the gates
 //	repeat    a stored response for its Idempotency-Key ends the request
-//	gates     token, wrapping, address, binding, audience, entity, lock, policy, rate, budget
+//	gates     token, namespace, wrapping, address, binding, audience, entity, lock, clock, policy, rate, budget
 //	turns     a log index, a slot for a large list, a turn for costly work
 //	audit     the request record
 //	wait      Operation.Await
 //	handle    charge, handler, wrapping
 //	audit     the response record
 //
-// The waits for an index, a list slot and Operation.Await hold no slot. They lead back to the gates,
-// and so does the wait for a turn.
-// A stream calls Gatekeeper.Readmit before each write.
+// A request holds no slot while it waits for an index, for a list slot or in Operation.Await. After
+// these waits, and after the wait for a turn, it passes the gates again. A stream calls
+// Gatekeeper.Readmit before each write.
 //
 // # Overload
 //
@@ -123,7 +129,7 @@
 //	concurrent logins                     max_requests, counted separately       as other requests
 //	costly jobs of engines                one for each processor, for 20 s       503
 //	addresses with a login rate           16,384                                 evicts the oldest
-//	requests to one external server       32, for 10 s                           503
+//	requests to one external server       256 in flight                          waits, up to the deadline
 //	compiled ACLs                         a sixteenth of the memory, to 256 MiB  evicts the least recently used
 //	streams of an HTTP/2 connection       250                                    the client waits
 //
@@ -133,8 +139,8 @@
 //
 // The pipeline first looks for a stored response on the local replica. It returns one only after a
 // read barrier, so that a revoked token gets no replay. If the replica lags, apply detects the key.
-// A replay is not authorized again, since the original request was, but the gates before that of
-// the policies still apply.
+// A replay is not authorized again, since the original request was, but the gates that precede the
+// policy gate still apply.
 // The handler cannot run again, because its role, policies or target may be gone. All parts of the
 // response other than the command's result are therefore fixed before the proposal and stored
 // encrypted, and one function renders both the original and the replay.
@@ -162,8 +168,8 @@
 // on three nodes, but needs 800 lines that parse untrusted input. fasthttp lacks HTTP/2, and its
 // limits and errors differ from those that clients expect.
 //
-// An admitted request finishes even if its client disconnects; see initContext. checkAbandoned keeps
-// a late one from starting.
+// An admitted request finishes even if its client disconnects; see initContext. checkAbandoned
+// keeps a write or a charged request from starting if its client has already given it up.
 //
 // Lookups and new tokens are encoded without reflection, and IDs are hashed with pooled states.
 // Tests compare both with the standard library. Lists of all tokens or leases read a frozen copy of

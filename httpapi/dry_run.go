@@ -16,9 +16,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// routeDryRun refuses the dry run of an operation in the route table that has no preview. It replaces
-// the route of any other by one that only reads, so that the handler that writes is out of reach. Below a
-// mount, only a current replica knows the operation, so resolve decides there.
+// routeDryRun handles dry_run for an operation in the route table. It refuses the dry run if the
+// operation does not declare that field. If the operation has a DryRun or a Preview, it replaces
+// the route by one that only reads, so that the handler that writes cannot run. Below a mount, only
+// a current replica knows the operation, so resolve decides there, except for a DELETE.
 func (p *pipeline) routeDryRun() error {
 	rq := p.rq
 	var op request.Operation
@@ -55,8 +56,8 @@ func (p *pipeline) routeDryRun() error {
 	return nil
 }
 
-// resolve is Route.Resolve, and refuses a dry run below a mount. An engine that declares the field gets it
-// from the body.
+// resolve is Route.Resolve, but it also refuses a dry run below a mount. The exception is an engine
+// that declares the field dry_run, and receives it in the body.
 func (p *pipeline) resolve(rt *request.Route) (request.Operation, error) {
 	op, err := rt.Resolve(p.rq)
 	if err != nil || p.rq.Mount == nil {
@@ -73,8 +74,9 @@ func (p *pipeline) resolve(rt *request.Route) (request.Operation, error) {
 	return op, field.RefuseDryRun(values)
 }
 
-// mayWrite goes by the method too, because a request can have an effect without a command. Reading a
-// wrapped response spends its token.
+// mayWrite reports whether a request may have an effect. It considers the HTTP method as well as
+// op.Write, because a request can have an effect without a command. Reading a wrapped response
+// counts too, because it spends the wrapping token.
 func mayWrite(rq *request.Context, op *request.Operation) bool {
 	return op.Write || !isReadMethod(rq.Op) || rq.Path == request.CubbyholeMount+fsm.WrappedResponseKey
 }
@@ -100,15 +102,16 @@ func (p *pipeline) dryRunValues(op *request.Operation) ([]any, error) {
 	return append(values, field.DryRunValues(p.rq.Input.Data)...), err
 }
 
-// scanUnreadBody looks for a dry run in the body of a DELETE or a GET, which no handler reads. It reads no
-// more than a stranger may send, so a longer body may hide one.
+// scanUnreadBody looks for dry_run in the body of a DELETE or a GET, which no handler reads. It
+// reads only as much as a client may send before the gates. A longer body could hide a dry_run, so
+// it sets bodyTooLong.
 func (p *pipeline) scanUnreadBody() {
 	r := p.rq.Input.HTTP
 	ignoresBody := r.Method == http.MethodDelete || r.Method == http.MethodGet
 	if !ignoresBody || r.ContentLength == 0 || r.Body == nil {
 		return
 	}
-	text, _ := io.ReadAll(io.LimitReader(r.Body, limit.SmallBody+1)) // the part that has arrived counts
+	text, _ := io.ReadAll(io.LimitReader(r.Body, limit.SmallBody+1)) // after an error, scan the part that has arrived
 	p.bodyTooLong = len(text) > limit.SmallBody
 	if data, err := field.ReadJSON(text); err == nil {
 		p.dryRunInBody = field.DryRunInJSON(text, data)

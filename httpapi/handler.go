@@ -16,8 +16,8 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// Handler serves the API. Its further methods let the web interface, which
-// works before and after its calls of the API, do that work within the API's limits.
+// Handler serves the API. The web interface does some work of its own before and after its calls of
+// the API. The other methods of Handler keep that work within the limits of the API.
 type Handler struct {
 	api    http.Handler
 	router *router
@@ -26,8 +26,8 @@ type Handler struct {
 // ServeHTTP serves a request of the API.
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.api.ServeHTTP(w, r) }
 
-// CheckToken returns an error unless id passes the gates before that of the policies. It consumes no
-// use and writes no audit record.
+// CheckToken returns an error unless id passes the gates that precede the policy gate. It consumes
+// no use and writes no audit record.
 func (h Handler) CheckToken(r *http.Request, id string) error {
 	rq := h.router.newPipeline(nil, r, nil).rq
 	rq.Input.Token = token.ID(id)
@@ -39,8 +39,9 @@ func (h Handler) CountBody(r *http.Request) (release func()) {
 	return h.router.limits.bodyMemory.Count(r)
 }
 
-// PageSlots returns the limiter for pages with or without a valid token. They are separate from
-// those of the API, because a page holds its slot while its calls wait for theirs.
+// PageSlots returns the limiter for the pages of the web interface, with or without a valid token.
+// Pages do not share the slots of the API, because a page holds its slot while its API calls wait
+// for theirs.
 func (h Handler) PageSlots(signedIn bool) *limit.Concurrency {
 	if signedIn {
 		return h.router.limits.pageSlots
@@ -48,8 +49,9 @@ func (h Handler) PageSlots(signedIn bool) *limit.Concurrency {
 	return h.router.limits.publicPageSlots
 }
 
-// AcquirePageShare waits until the holder of the token id may take one of PageSlots. It keeps a quarter
-// of them for callers who may search the tokens of the whole cluster. Unless it fails, the caller must call release.
+// AcquirePageShare waits until the holder of the token id may take a slot of PageSlots. A quarter
+// of those slots is reserved for callers who may search the tokens of the whole cluster. After a
+// success, the caller must call release.
 func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), err error) {
 	rq := h.router.newPipeline(nil, r, nil).rq
 	rq.Input.Token = token.ID(id)
@@ -62,7 +64,8 @@ func (h Handler) AcquirePageShare(r *http.Request, id string) (release func(), e
 	return rq.Pacer().AcquireSlot(h.router.limits.pageShares)
 }
 
-// NeedsRoot reports whether only the root namespace serves a path of the API, or the objects in that folder.
+// NeedsRoot reports whether only the root namespace serves a path of the API. If the path has no
+// route of its own, it is taken as a folder, and the route of its list or of its objects decides.
 func (h Handler) NeedsRoot(path string) bool {
 	folder := strings.TrimSuffix(path, "/") + "/"
 	rt := cmp.Or(h.router.routeOf(path), h.router.routeOf(folder), h.router.routeOf(folder+"name"))
@@ -79,8 +82,9 @@ func (h Handler) ScheduleBackground(ctx context.Context, work engine.Work) (rele
 	return awaitBackgroundTurn(ctx, turn)
 }
 
-// BeginBackgroundWork waits for a turn of the team that has a namespace, for work that belongs to no request. The
-// turn lasts until the first wait of the returned context, or until end is called. It fails only if ctx ends.
+// BeginBackgroundWork waits for a turn for work that belongs to no request. The turn counts for the
+// team that contains the namespace in. It lasts until the first wait under the returned context, or
+// until end is called. BeginBackgroundWork fails only if ctx ends.
 func (h Handler) BeginBackgroundWork(ctx context.Context, in namespace.ID) (_ context.Context, end func(), err error) {
 	scheduler, team := h.router.limits.scheduler, limit.TeamOf(h.router.namespaces(), in)
 	if !scheduler.NeedsTurns(team) {
@@ -107,6 +111,6 @@ func awaitBackgroundTurn(ctx context.Context, turn *limit.Turn) (end func(), err
 // calls it once in each history.Interval.
 func (h Handler) SampleActivity() { h.router.clusterAPI.SampleActivity(h.router.state) }
 
-// FinishEndings removes the credentials of ended incidents until ctx ends. The leader must run it, so that an
-// ending goes on after a failover or a restore.
+// FinishEndings removes the credentials of ended incidents until ctx ends. The leader must run it,
+// so that the removal continues after a failover or a restore.
 func (h Handler) FinishEndings(ctx context.Context) { incidentapi.FinishEndings(ctx, h.router.state) }

@@ -37,7 +37,8 @@ func parseIdempotencyKey(rq *request.Context, rt *request.Route) error {
 
 // replayResponse returns the stored response for the request's key. done is false if the request
 // must be executed. A stored response counts only after a read barrier, because the caller may have
-// been revoked. A caller that a gate refuses receives none, and goes on to that refusal.
+// been revoked. If a gate refuses the caller, done is false too, and the usual admission then
+// refuses the request.
 func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, done bool, err error) {
 	var old fsm.Answer
 	var known bool
@@ -45,8 +46,11 @@ func replayResponse(rq *request.Context, rt *request.Route) (rs *wire.Response, 
 	k := rq.Idempotency
 	rq.Scope().View(rq.ReadClock)
 	in := idempotency.Input{Op: rq.Op, WrapTTL: rq.Input.WrapTTL, Path: rq.Input.Path, Data: rq.Input.Data}
-	in.Path = cmp.Or(rq.Input.Namespace, rq.Namespace).ID.Key(in.Path) // an exchange makes its own Input
-	if x := rq.Input.Exchange; x != nil {                              // its scope and its actor are not among the fields
+	// A token exchange makes its own Input, whose Namespace may be nil.
+	in.Path = cmp.Or(rq.Input.Namespace, rq.Namespace).ID.Key(in.Path)
+	if x := rq.Input.Exchange; x != nil {
+		// The scope and the actor of an exchange are not among the fields, but the digest must
+		// cover them.
 		in.Path += fmt.Sprintf("?%x", x.Constraints.Pack())
 	}
 	if err := k.DeriveKeys(rq.Input.Token, rq.State.Cluster.Salt, in); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// ignoredCertificate says why a listener ignores the TLS certificate of a peer that may be a direct client, and
-// what helps.
+// ignoredCertificate is the end of an error message. It says why a listener ignores the TLS
+// certificate of a peer that may be a direct client, and how to change that.
 type ignoredCertificate string
 
 const (
@@ -29,14 +29,15 @@ const (
 
 type ignoredCertificateKey struct{}
 
-// withoutCertificate returns r without a client certificate, and notes the cause for a refusal.
+// withoutCertificate returns r without a client certificate. It stores cause in the context, for
+// explainIgnoredCertificate.
 func withoutCertificate(r *http.Request, logsIn bool, cause ignoredCertificate) *http.Request {
 	ctx := context.WithValue(r.Context(), ignoredCertificateKey{}, cause)
 	return r.WithContext(request.WithForwardedCertificate(ctx, nil, logsIn))
 }
 
-// explainIgnoredCertificate names the cause in a refusal for a missing certificate, if the listener has ignored
-// that of the connection. It returns other errors unchanged.
+// explainIgnoredCertificate adds the cause to a refusal for a missing certificate, if the listener
+// has ignored the certificate of the connection. It returns other errors unchanged.
 func explainIgnoredCertificate(r *http.Request, err error) error {
 	cause, ignored := r.Context().Value(ignoredCertificateKey{}).(ignoredCertificate)
 	if !ignored || wire.IsCheckPath(r.URL.Path) { // a gateway has its own source of certificates

@@ -25,7 +25,8 @@ func isLocalOperation(rq *request.Context, rt *request.Route) bool {
 	return rt != nil && rt.Ops[rq.Op].Local && rq.Input.WrapTTL == 0
 }
 
-// canAnswerLocally reports whether a replica of that age is recent enough.
+// canAnswerLocally reports whether a replica with the given state age is recent enough for a local
+// answer.
 func (ro *router) canAnswerLocally(age time.Duration) bool { return age <= ro.maxStaleAge }
 
 func (ro *router) hasApplied(index uint64) (applied bool) {
@@ -48,8 +49,9 @@ func (p *pipeline) beginLocalAnswer() bool {
 	return true
 }
 
-// mustLeaveLocal reports whether an admitted request turns out to need the current state. The caller may
-// have to pay for it, or another engine may have taken its path.
+// mustLeaveLocal reports whether a request that began as a local answer turns out to need the
+// current state after its admission. That is so if the caller may have to be charged, or if the
+// path now leads to an operation without local answers, such as that of another engine.
 func mustLeaveLocal(rq *request.Context, rt *request.Route) bool {
 	if !rq.State.Local {
 		return false
@@ -58,8 +60,9 @@ func mustLeaveLocal(rq *request.Context, rt *request.Route) bool {
 	return mayPay || !isLocalOperation(rq, rt)
 }
 
-// barrier passes a read barrier before another attempt. A request that began with a local answer has skipped
-// the checks of the node, which refuse it at once if the leader is out of reach.
+// barrier passes a read barrier before another attempt. A request that began as a local answer has
+// skipped the checks of admitAtNode for ordinary requests, so barrier runs them first. They refuse
+// the request at once if the leader is out of reach.
 func (p *pipeline) barrier() error {
 	if rq := p.rq; rq.State.Local {
 		rq.State.Local, rq.State.Staleness = false, -1
@@ -73,12 +76,14 @@ func (p *pipeline) barrier() error {
 	return p.repeatClientLogin()
 }
 
-// arrivalTime is how long a write waits for its entry before the node asks the leader for it.
+// arrivalTime is how long a write waits for the local replica to apply its entry, before the node
+// asks the leader with a read barrier.
 const arrivalTime = time.Second
 
-// awaitLocalWrite holds the result of a request until the replica has its commands, so that later local answers
-// reflect them. The result of a write reaches a follower shortly before the commit index does. If the link fails in
-// between, the write is not acknowledged, and the local answers go on without it.
+// awaitLocalWrite delays the result of a request until the replica has applied the request's
+// commands, so that later local answers reflect them. The result of a write reaches a follower
+// shortly before the commit index does. If the link to the leader fails in between, the client is
+// told that the outcome is unknown, and local answers continue without the write.
 func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response, error) {
 	rq, ro := p.rq, p.router
 	if !ro.local.offered {
@@ -101,7 +106,7 @@ func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response
 	if ro.node.WaitIndex(ctx, index) == nil {
 		return rs, err
 	}
-	// A barrier gives up early without a leader.
+	// Unlike WaitIndex, a barrier gives up early if there is no leader.
 	if failure := ro.node.Barrier(rq.Ctx); failure != nil && !ro.hasApplied(index) {
 		return nil, fsm.Errorf(fsm.OutcomeUnknown, "this node lacks the entry of the request: %v; "+
 			"whether the write was applied is unknown", failure)
@@ -109,7 +114,8 @@ func (p *pipeline) awaitLocalWrite(rs *wire.Response, err error) (*wire.Response
 	return rs, err
 }
 
-// proposedIndex returns 0 on a node without local answers.
+// proposedIndex returns the highest log index among the results of this node's proposals. It
+// returns 0 on a node without local answers.
 func (ro *router) proposedIndex() uint64 {
 	if !ro.local.offered {
 		return 0

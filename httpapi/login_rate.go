@@ -16,7 +16,9 @@ func (p *pipeline) countLogin() error {
 	if p.loginRateKey != "" {
 		return nil
 	}
-	// A login that will be refunded needs no bucket of its own while the common one has room.
+	// A correct login is usually refunded. So the bucket that the address has for the whole mount
+	// is tried first, and a client that the method recognizes gets its own bucket only if that one
+	// is empty.
 	if !p.router.limits.countAllLogins && p.takeLoginAttempt(rq.Mount.Entry.Path) {
 		return nil
 	}
@@ -25,7 +27,7 @@ func (p *pipeline) countLogin() error {
 	case p.takeLoginAttempt(key):
 		return nil
 	case !recognized && !rq.State.BarrierPassed && mounts.MayRecognize(rq):
-		return apierror.ErrStale // the replica may lack a new secret
+		return apierror.ErrStale // a lagging replica may not know the client's new secret
 	}
 	return errTooManyLogins
 }
@@ -56,9 +58,9 @@ func (p *pipeline) SuspendLogin() (resume func() error) {
 	}
 }
 
-// refundLogin returns the attempt of a request that did not fail, if it does not count. By default,
-// correct credentials are free unless they need a password hash. A service introspects once for each
-// of its requests, so its ephemeral logins are free with any setting.
+// refundLogin gives the attempt of a successful login back to the rate limit, unless the login must
+// count. By default, correct credentials count only if they need a password hash. A service
+// introspects once for each of its requests, so its ephemeral logins are refunded with any setting.
 func (p *pipeline) refundLogin(rs *wire.Response) {
 	rq := p.rq
 	if rs == nil {

@@ -29,8 +29,9 @@ func addressedNamespace(r *http.Request) *namespace.Namespace {
 	return namespace.RootNamespace()
 }
 
-// resolveNamespace follows the header and then the first segments of the path, once and before routing. It
-// returns a request whose path is relative to the namespace that it carries.
+// resolveNamespace finds the namespace that the header and then the first segments of the path
+// name. It runs once, before routing. The returned request has that namespace in its context, and a
+// path that is relative to it.
 func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 	path, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
 	pathMayNameNamespace := isAPI && !strings.HasPrefix(path, "auth/") && !strings.HasPrefix(path, "sys/")
@@ -40,7 +41,9 @@ func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 		return r, nil
 	case path == combinedapi.Path, path == "sys/health", path == "sys/seal-status", path == "sys/leader",
 		path == "sys/grove/cluster":
-		return r, nil // each part resolves the header itself, and a sealed node must tell its status
+		// Each part of a combined request resolves the header itself. The other paths are status
+		// routes, which a sealed node must answer too.
+		return r, nil
 	case err != nil:
 		return nil, err
 	}
@@ -64,8 +67,9 @@ func (ro *router) resolveNamespace(r *http.Request) (*http.Request, error) {
 	return r, nil
 }
 
-// findAddress returns the namespace of a request and the rest of its path. If the replica lacks that namespace, the
-// result is a request.UnknownNamespace: only the gates know whether the node may say that it does not exist.
+// findAddress returns the namespace of a request and the rest of its path. named is the path in the
+// header. If the replica lacks the namespace, n is a request.UnknownNamespace. That is no error
+// yet, because only the gates know whether the client may learn that the namespace does not exist.
 func (ro *router) findAddress(named, path string) (n *namespace.Namespace, rest string, found bool) {
 	table := ro.namespaces()
 	below, revocation := cutTokenRevocation(path)
@@ -84,8 +88,9 @@ func (ro *router) findAddress(named, path string) (n *namespace.Namespace, rest 
 	return n, rest, true
 }
 
-// cutTokenRevocation splits a path such as red/auth/token/revoke-self, whose start could name a namespace. below is
-// "" for any other path, which looks the same whether it misses a namespace or a mount.
+// cutTokenRevocation splits a path such as red/auth/token/revoke-self into a start that could name
+// a namespace, and one of request.TokenRevocations. For any other path below is "", because that
+// path does not show whether its unknown start means a namespace or a mount.
 func cutTokenRevocation(path string) (below, revocation string) {
 	for _, revocation := range request.TokenRevocations {
 		start, ok := strings.CutSuffix(path, revocation)
@@ -157,8 +162,9 @@ func checkReach(rq *request.Context, rt *request.Route) error {
 	return nil
 }
 
-// checkNamedNamespace refuses the check of a service whose header names another namespace than its question. The
-// header does not decide there, because gateways pass on foreign headers.
+// checkNamedNamespace refuses a service's authorization check if its namespace header differs from
+// inQuestion, the field "namespace" of the check. The header does not select the namespace of a
+// check, because gateways pass on the headers of their clients.
 func checkNamedNamespace(rq *request.Context, inQuestion string) error {
 	named, err := namespaceInHeader(rq.Input.HTTP.Header)
 	if err == nil && named != "" && named != strings.Trim(inQuestion, "/") {

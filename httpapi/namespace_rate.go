@@ -10,9 +10,9 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// countForNamespace counts a request once: for the namespace of its token, or else for the one that
-// it logs in to or reads without a token. A token of a parent can therefore work in a child that has
-// used up its rate.
+// countForNamespace counts a request once against the rate limit of a namespace. That is the namespace
+// of the request's token. Without a token, it is the namespace that the request logs in to or reads. A
+// token of a parent namespace therefore still works in a child that has used up its rate.
 func (p *pipeline) countForNamespace(party request.Party, refused bool) error {
 	rq := p.rq
 	home, traffic := rq.Namespace.ID, limit.StrangerTraffic
@@ -21,7 +21,9 @@ func (p *pipeline) countForNamespace(party request.Party, refused bool) error {
 	}
 	switch {
 	case home == namespace.Root, refused && party != request.Caller:
-		return nil // a wrong token costs as little as in the root namespace, and must not keep users from logging in
+		// The root namespace has no such rate. A refused token is not counted either: it costs as
+		// little as in the root namespace, and must not keep the namespace's users from logging in.
+		return nil
 	case limit.IsUncounted(rq.Input.HTTP.Context()):
 		return nil
 	case !refused && party == request.Caller && quotaapi.NeverLimited(rq, p.audit.route):
@@ -30,13 +32,16 @@ func (p *pipeline) countForNamespace(party request.Party, refused bool) error {
 	return rq.Pacer().AdmitToTeam(home, traffic)
 }
 
-// delayTeamRefusal slows down a client whose team has had its share, or that logs in to a team too often.
+// delayTeamRefusal delays a refusal to slow its client down. It does so if a namespace has used up
+// its rate or its team's share of the processors, or if the client logs in too often outside of the
+// root namespace.
 func (p *pipeline) delayTeamRefusal(err error) {
 	rq := p.rq
 	if !rq.Pacer().IsOverTeamRate() && (rq.InRoot() || !errors.Is(err, errTooManyLogins)) {
 		return
 	}
-	rq.Outcome.Waited = true // the answer names the limit, and the pause makes no slow request
+	// The answer already names the limit, so the pause must not list the request as a slow one.
+	rq.Outcome.Waited = true
 	if part := rq.Input.Part; part != nil {
 		part.NoteTeamRefusal()
 	} else {

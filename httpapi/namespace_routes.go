@@ -96,7 +96,8 @@ var namespacedRoutes = map[request.Reach][]string{
 	},
 }
 
-// declareReaches sets Route.Reach. It panics if namespacedRoutes has a path that is no scoped route.
+// declareReaches sets Route.Reach. It panics if namespacedRoutes has a path that does not belong to
+// a scoped route.
 func declareReaches(routes []request.Route) {
 	for reach, paths := range namespacedRoutes { // order: each route has one entry
 		for _, path := range paths {

@@ -10,8 +10,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// serveOAuthClient turns the credentials of a client into a login. Unless that login is the answer,
-// the request goes on with its token.
+// serveOAuthClient logs in with the credentials of an OAuth2 client. If the client has asked for a
+// token, the login is the answer. Otherwise the request continues with the token of the login as
+// its caller.
 func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
 	if oauthapi.IsExchange(p.rq) {
 		return p.serveExchange()
@@ -42,8 +43,9 @@ func (p *pipeline) serveOAuthClient() (*wire.Response, error) {
 	return p.serveCaller()
 }
 
-// repeatClientLogin follows the read barrier that ends a local answer. The token of a local login has the
-// rights that the client's role had in the stale state, so no refusal may rest on that token.
+// repeatClientLogin repeats the login of an OAuth2 client after the read barrier that ends a local
+// answer. The token of the first login has the rights that the client's role had in the stale
+// state, so no refusal may rest on that token.
 func (p *pipeline) repeatClientLogin() error {
 	if p.clientInput == nil {
 		return nil
@@ -64,7 +66,9 @@ func (p *pipeline) loginOAuthClient(loginPath string, data map[string]any) (*wir
 	rs, err := inner.audit.recordResponse(inner.login())
 	p.rq.Pacer().ContinueFrom(rq.Pacer())
 	if !rq.State.Local || rq.Outcome.Decided {
-		p.clientInput = nil // the login has had the current state, and may have spent a use of its secret ID
+		// The login must not be repeated: it has used the current state, and may have spent a use
+		// of its secret ID.
+		p.clientInput = nil
 	}
 	if err != nil {
 		p.rq.Auth.RefusedBy = rq.Auth.RefusedBy

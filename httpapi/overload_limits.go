@@ -43,21 +43,23 @@ const (
 	defaultMemory    = 1 << 30
 	defaultBodyBytes = 256 << 20
 	defaultStaleAge  = 10 * time.Second
-	// Compiled policies may use this part of the memory, up to maxACLCache.
+	// Compiled policies may use 1/aclCacheShare of the memory, up to maxACLCache.
 	aclCacheShare = 16
 	maxACLCache   = 256 << 20
 
-	// waitMemoryShare is the part of the memory for requests that wait for another system.
+	// Requests that wait for another system may use 1/waitMemoryShare of the memory.
 	waitMemoryShare = 2
 
-	// maxConcurrentPages limits pages, which hold the responses of several calls and their HTML.
+	// maxConcurrentPages limits the pages of the web interface that are built at once. Each one
+	// holds the responses of several calls, and its HTML.
 	maxConcurrentPages = 64
 
 	// maxConcurrentLists limits concurrent responses that grow with the number of tokens.
 	maxConcurrentLists = 4
 	// maxWaitingDryRuns is small, because a waiting dry run holds a request slot.
 	maxWaitingDryRuns = 64
-	// maxListWait is the queue timeout for these lists, which take longer than other requests.
+	// maxListWait is the queue timeout for large lists and dry runs, which take longer than other
+	// requests.
 	maxListWait = 10 * time.Second
 )
 
@@ -88,11 +90,11 @@ type limits struct {
 	listSlots       *limit.SharedSlots // responses that grow with the number of tokens
 	dryRunSlots     *limit.SharedSlots
 	pageSlots       *limit.Concurrency // pages of the web interface with a valid token
-	pageShares      *limit.SharedSlots // admits to pageSlots
+	pageShares      *limit.SharedSlots // divides pageSlots among the holders of tokens
 	publicPageSlots *limit.Concurrency
 	bodyMemory      *limit.BodyMemory
 	loginRates      *limit.Rate
-	countAllLogins  bool // against loginRates, also the correct and cheap ones
+	countAllLogins  bool // correct and cheap logins count against loginRates too
 }
 
 func newLimits(l Limits) limits {
@@ -114,9 +116,9 @@ func newLimits(l Limits) limits {
 	}
 }
 
-// acquireSlot waits until the request may run. A slot bounds the work of the admission itself, so it
-// is the only thing that a request holds before. It does not cover reading the body or writing the
-// response, so a slow client occupies none.
+// acquireSlot waits until the request may run. The slots also bound the work of the gates, so a
+// slot is the only resource that a request holds before it is admitted. A slot does not cover
+// reading the body or writing the response, so a slow client occupies none.
 func (p *pipeline) acquireSlot(slots *limit.Concurrency) error {
 	err := slots.Acquire(p.rq.ClientCtx(), p.rq.Input.HTTP.RemoteAddr)
 	if err == nil {

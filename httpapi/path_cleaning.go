@@ -32,8 +32,8 @@ func cleanRedirect(u *url.URL) string {
 	return to
 }
 
-// hasSlashesInData reports whether a read needs no token and takes its doubled slashes as data. An
-// OCSP request in base64 is such a read, and a redirect would corrupt it.
+// hasSlashesInData reports whether r is a read that needs no token, and whose path has doubled slashes
+// as a part of its data. One example is an OCSP request in base64, which a redirect would corrupt.
 func (ro *router) hasSlashesInData(r *http.Request) bool {
 	asked, isAPI := strings.CutPrefix(r.URL.Path, "/v1/")
 	if !isAPI || r.Method != http.MethodGet || strings.Contains(asked, "/.") {
@@ -43,9 +43,10 @@ func (ro *router) hasSlashesInData(r *http.Request) bool {
 }
 
 // answerUncleanPath redirects a request to its clean path, or refuses it. Many clients follow a 301
-// with a GET and report its success, so only a read gets one. A write is refused, because an empty or
-// a dot segment often comes from an unset variable, and the clean path then names another object.
-// Extra slashes around /v1/ come from joining an address, and hide no name.
+// with a GET and report its success, so only a GET or a HEAD gets a 301, and a list gets a 307. A
+// write is refused, because an empty or a dot segment often comes from an unset variable, and the
+// clean path then names another object. A write with extra slashes only around /v1/ gets a 307,
+// because those come from joining an address and a path, and hide no name.
 func (ro *router) answerUncleanPath(w http.ResponseWriter, r *http.Request, to string) {
 	asked := r.URL.EscapedPath()
 	clean, _, _ := strings.Cut(to, "?")

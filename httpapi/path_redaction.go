@@ -20,7 +20,8 @@ var tokenPathPrefixes = []string{
 // expectedSegment matches an accessor, a word of a route such as "report-leak", and an empty segment.
 var expectedSegment = lazyregexp.New(fmt.Sprintf(`^([[:alnum:]]{%d}|[a-z-]{0,16})$`, token.AccessorLength))
 
-// maxRecordedSegments bounds the lookups for one path. No route has that many after its prefix.
+// maxRecordedSegments bounds the token lookups for one path. No route has that many segments after
+// one of tokenPathPrefixes.
 const maxRecordedSegments = 4
 
 // recordedPath returns a request's path for audit records and the log, which do not hash paths. After
@@ -36,7 +37,8 @@ func recordedPath(rq *request.Context) string {
 	return (&tokenMask{rq: rq}).text(rq.Path)
 }
 
-// maskTokens implements request.Node.MaskTokens. It also goes by the form, because a dead token may return.
+// maskTokens implements request.Node.MaskTokens. Besides live tokens, it replaces every text that
+// has the form of a token, because a dead token may be brought back.
 func maskTokens(rq *request.Context, text string) string {
 	return string(token.ReplaceIDs([]byte((&tokenMask{rq: rq}).text(text)), func(token.ID) string { return maskedToken }))
 }

@@ -35,22 +35,23 @@ type pipeline struct {
 
 	slot         *limit.Concurrency // nil while the request holds none
 	listSlot     func()             // releases the slot for a large list; nil without one
-	minIndex     uint64             // that the client has asked for; 0 once the replica has applied it
+	minIndex     uint64             // the log index that the client has asked for; 0 once awaitIndex has run
 	admitted     bool               // the last attempt has passed all gates
-	dryRunInBody bool               // the text of the body asks for one, whatever Input.Data holds
-	bodyTooLong  bool               // for scanUnreadBody
+	dryRunInBody bool               // the raw body asks for a dry run, whatever Input.Data holds
+	bodyTooLong  bool               // scanUnreadBody could not read the whole body
 	retries      bool               // a refusal before the read barrier leads to another attempt
 	loginRole    string             // of a login, if a rate limit quota needs it
-	loginRateKey string             // under which the login was counted against its rate limit; "" before
-	// clientInput is the request before a local login has replaced its OAuth2 credentials, or nil.
+	loginRateKey string             // the key under which countLogin has counted the login, or ""
+	// clientInput is the request with its OAuth2 credentials, before a login on the local replica
+	// has removed them. It is nil unless repeatClientLogin may have to repeat that login.
 	clientInput *request.Input
 	// proposedBefore is router.proposedIndex at the start of the request.
 	proposedBefore uint64
 	running        runningRequest // its entry in router.running
 }
 
-// recycledPipelines holds zeroed pipelines. A pipeline is the largest allocation of a request, and new memory
-// is in no cache of the processor.
+// recycledPipelines holds zeroed pipelines. A pipeline is the largest allocation of a request, and
+// unlike new memory, a reused one may still be in the processor's cache.
 var recycledPipelines = sync.Pool{New: func() any { return &pipeline{rq: new(request.Context)} }}
 
 // newPipeline starts a request.
@@ -65,7 +66,8 @@ func (ro *router) newPipeline(w http.ResponseWriter, r *http.Request, rt *reques
 	return p
 }
 
-// Began implements request.Runner. The checks of a page are not timed, and begin with their first call.
+// Began implements request.Runner. The pipeline that checks the token of a web page is not timed,
+// so its time begins with the first call of Began.
 func (p *pipeline) Began() time.Time {
 	if p.begin.IsZero() {
 		p.begin = time.Now()
@@ -73,8 +75,8 @@ func (p *pipeline) Began() time.Time {
 	return p.begin
 }
 
-// recycle offers a finished pipeline to another request. Only checks and token operations call it, because
-// they start no work that could keep their context.
+// recycle offers a finished pipeline to another request. Only authorization checks and token
+// operations call it, because they start no work that could keep using their request.Context.
 func (p *pipeline) recycle() {
 	*p.rq = request.Context{}
 	*p = pipeline{rq: p.rq}
@@ -88,7 +90,7 @@ func (p *pipeline) serve() (*wire.Response, error) {
 		return nil, err
 	}
 	if err := p.decode(); err != nil {
-		if p.rq.Auth.RefusedBy != request.NoGate { // before a large body
+		if p.rq.Auth.RefusedBy != request.NoGate { // a gate has refused the request before its large body was read
 			if p.isDeadSelfRevocation(err) {
 				err = errUnreadSelfRevocation
 			}
@@ -130,7 +132,7 @@ func (p *pipeline) serveCaller() (*wire.Response, error) {
 	switch {
 	case rq.Input.Token == "":
 		return p.audit.recordResponse(p.serveWithoutToken())
-	case p.hasMistypedKey() && !p.revokesItselfInArchive(): // it may be a dead custom token
+	case p.hasMistypedKey() && !p.revokesItselfInArchive(): // a dead custom token can look like a mistyped key
 		return p.audit.recordResponse(nil, p.refuseMistypedKey())
 	}
 	if err := p.prepare(); err != nil {
@@ -181,7 +183,8 @@ func (p *pipeline) concludeAttempt(err error) error {
 	return chargeIfUncharged(p.rq, err)
 }
 
-// recordMiss returns the error for the client; see request.UndoRecorder.RecordMiss.
+// recordMiss records an admitted request that was refused because its target is missing, and
+// returns the error for the client; see request.UndoRecorder.RecordMiss.
 func (p *pipeline) recordMiss(err error) error {
 	if err == nil || !p.admitted {
 		return err
@@ -358,8 +361,9 @@ func (p *pipeline) attemptLogin() (*wire.Response, error) {
 	return rq.Wrapper().WrapIfRequested(op.Run(rq))
 }
 
-// admitLogin passes the gates of a stranger. An ephemeral login is a part of another request, which
-// counts instead.
+// admitLogin passes the gates for a request without a token. decoded reports that the fields of the
+// login were decoded. An ephemeral login skips the gates, because it is a part of another request,
+// which is counted instead.
 func (p *pipeline) admitLogin(decoded bool) error {
 	rq := p.rq
 	if rq.Input.EphemeralLogin {
@@ -372,7 +376,7 @@ func (p *pipeline) admitLogin(decoded bool) error {
 	}
 	err := rq.Gatekeeper().AdmitRequest(rq.Gatekeeper().StrangerAdmission(p))
 	if rq.Auth.RefusedBy == request.NamespaceGate && !rq.State.BarrierPassed {
-		return apierror.ErrStale // the replica may lack an unlock
+		return apierror.ErrStale // a lagging replica may not know that the namespace was unlocked
 	}
 	return err
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// checkQueryRestrictions refuses a write with a restriction that its query has and its body lacks. A write takes its
-// parameters from the body, so it would grant or overwrite more than it has asked for.
+// checkQueryRestrictions refuses a write whose query has a restriction, such as a TTL, that its
+// body lacks. A write takes its parameters only from the body, so it would grant or overwrite more
+// than the client has asked for.
 func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.Operation) error {
 	r := rq.Input.HTTP
 	if r.URL.RawQuery == "" || op.StoresBody || rt.Has(request.Streamed) {
@@ -25,8 +26,9 @@ func checkQueryRestrictions(rq *request.Context, rt *request.Route, op *request.
 	if r.Method != http.MethodPost && r.Method != http.MethodPut && r.Method != http.MethodPatch {
 		return nil
 	}
-	query, _ := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "&")) // it would skip a pair with a semicolon
-	options, _ := rq.Input.Data["options"].(map[string]any)                  // KV has its cas there
+	// ParseQuery would skip a pair with a semicolon.
+	query, _ := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "&"))
+	options, _ := rq.Input.Data["options"].(map[string]any) // KV has its cas among the options
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if slices.Contains(rt.QueryFields, name) {
 			continue

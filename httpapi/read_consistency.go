@@ -17,9 +17,13 @@ func checkConsistencyHeader(rq *request.Context, rt *request.Route) error {
 	switch v := rq.Input.Header("X-Grove-Consistency"); v {
 	case "", "stale", "linearizable":
 		return nil
-	case "policy-options": // releases that would drop the expiry or check-and-set of a policy refuse this value
+	case "policy-options":
+		// Clients send this value with the expiry or the check-and-set of a policy. Releases that
+		// would drop those options refuse the value.
 		return nil
-	case "dry-run": // releases that would ignore dry_run and revoke refuse this value
+	case "dry-run":
+		// Clients send this value with a dry run. Releases that would ignore dry_run and revoke
+		// refuse the value.
 		if rt != nil && asksForDryRun(rq, rt) {
 			if _, declared := rt.Ops[rq.Op].Fields["dry_run"]; declared {
 				return nil
@@ -73,13 +77,16 @@ const diagnosisTimeout = 2 * time.Second
 func (ro *router) passBarrier(rq *request.Context, rt *request.Route) error {
 	ofEngine := rq.Mount != nil && rq.Mount.Engine.Match == nil
 	if !rt.Reads(rq.Op) {
-		rq.AwaitOwnWrites(rt.Ops[rq.Op].Frequent || ofEngine) // apply checks all that an engine has read
+		// A write to an engine waits only as a frequent write does, because apply checks all that
+		// the engine has read.
+		rq.AwaitOwnWrites(rt.Ops[rq.Op].Frequent || ofEngine)
 	}
 	switch {
 	case rt != nil && rt.Ops[rq.Op].BarrierFirst:
 	case !rt.Reads(rq.Op):
-		// Apply checks the caller of a write. An engine may call another system before that, which
-		// a node with an old state must not do for a revoked token.
+		// Apply checks the caller of a write, so a write needs no barrier. But an engine may call
+		// another system before that check. A node with an old state must not do so for a revoked
+		// token, so it passes a barrier.
 		if !ofEngine || ro.cluster.Status().StateAge <= defaultStaleAge {
 			return nil
 		}

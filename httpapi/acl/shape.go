@@ -9,11 +9,12 @@ import (
 
 // shape is the set of the paths that a pattern matches. The linter compares shapes.
 type shape struct {
-	segments []string // "+" stands for any one
-	glob     bool     // the last segment is a prefix, which any rest may follow
+	segments []string // "+" stands for any one segment
+	glob     bool     // the last segment is a prefix, which any text may follow
 }
 
-// Texts that stand for the value of a selector, and for the text of a wildcard in an example.
+// someValue stands for the value of a selector. someText stands for the text that a wildcard
+// matches in an example.
 const (
 	someValue = "<value>"
 	someText  = "…"
@@ -78,7 +79,8 @@ func (s shape) intersect(other shape) (shape, bool) {
 	return shape{segments: common}, len(s.segments) == len(other.segments)
 }
 
-// continuing returns the part of s that has the given first segments, and then starts with prefix.
+// continuing returns the paths of s that begin with the segments first, and whose next segment
+// starts with prefix. It returns false if there are none.
 func (s shape) continuing(first []string, prefix string) (shape, bool) {
 	segment := s.segments[len(first)]
 	if segment == "+" && prefix != "" {
@@ -90,7 +92,7 @@ func (s shape) continuing(first []string, prefix string) (shape, bool) {
 	return shape{slices.Concat(first, []string{segment}, s.segments[len(first)+1:]), s.glob}, true
 }
 
-// within reports whether other has all paths of s.
+// within reports whether every path of s is also a path of other.
 func (s shape) within(other shape) bool {
 	common, ok := s.intersect(other)
 	return ok && common.glob == s.glob && slices.Equal(common.segments, s.segments)

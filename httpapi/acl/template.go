@@ -16,8 +16,8 @@ type Identity interface {
 	Text(*selector.Selector) string
 }
 
-// For returns a with the values of id in its templates. The result shares all rules with a. An ACL
-// without an identity, or with nil, has no values.
+// For returns a copy of a whose templates take their values from id. The copy shares all rules with
+// a. Without a call of For, or with a nil id, the templates have no values.
 func (a *ACL) For(id Identity) *ACL {
 	bound := *a
 	bound.identity = id
@@ -41,7 +41,7 @@ func (a *ACL) ReadsGroups() bool { return a.readsGroups }
 // starts with the text before the first selector or wildcard.
 type template struct {
 	prefix string
-	// texts surround the selectors, so there is one more of them.
+	// texts holds the literal texts around the selectors, so it has one element more than selectors.
 	texts          []string
 	selectors      []selector.Selector
 	glob, segments bool // as in policy.Rule
@@ -93,8 +93,8 @@ func (t *template) readsGroups() bool {
 	})
 }
 
-// NeedsGroup reports whether p has no fixed path, and takes one from a group. The policy of
-// `grove identity add-team` is such a policy.
+// NeedsGroup reports whether all rules of p are templates, and at least one of them takes a value
+// from a group. One example is the policy that `grove identity add-team` writes.
 func NeedsGroup(p *policy.Policy) bool {
 	return !slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return !r.IsTemplate() }) &&
 		slices.ContainsFunc(p.Rules, func(r policy.Rule) bool { return strings.Contains(r.Path, "identity.groups.") })
@@ -163,8 +163,8 @@ func mayHaveUpperCase(text []byte) bool {
 // expansionBytes is the length up to which a pattern is expanded without an allocation.
 const expansionBytes = 256
 
-// match returns the match of the expanded template with path, whose permission is nil if there is
-// none. An incomplete template matches only if it denies.
+// match expands t and matches it against path. The permission of the result is nil if t does not
+// match. A template with a missing or unsafe value matches only if it denies.
 func (t *template) match(path string, id Identity) match {
 	var buffer [expansionBytes]byte
 	text, complete := t.expand(buffer[:], id)
@@ -203,8 +203,8 @@ func (a *ACL) appendTemplateMatches(matches []match, path string) []match {
 	return matches
 }
 
-// matchesIncomplete reports whether some values in the places of anyText would make a pattern match
-// path. They may be any texts, because the value that the author had in mind may be an unsafe one.
+// matchesIncomplete reports whether the pattern text would match path with some values in the places of
+// anyText. A value may be any text here, because the author of the policy may have meant an unsafe one.
 func matchesIncomplete(text string, glob bool, path string) bool {
 	// The usual matching of globs: after a mismatch, the last anyText takes one more byte.
 	t, p, retryText, retryPath := 0, 0, -1, 0
@@ -271,7 +271,8 @@ func (a *ACL) expand() expansion {
 
 var denyAll = &permission{bits: policy.Deny}
 
-// onPath returns p, the permission on an exact path, unless an incomplete deny overrides it.
+// onPath returns p, the permission on an exact path. It returns a deny instead if a denying
+// template with a missing or unsafe value may match the path.
 func (e expansion) onPath(path string, p *permission) *permission {
 	if slices.ContainsFunc(e.incompleteDenies,
 		func(r policy.Rule) bool { return matchesIncomplete(r.Path, r.Glob, path) }) {
@@ -280,8 +281,8 @@ func (e expansion) onPath(path string, p *permission) *permission {
 	return p
 }
 
-// onPrefix returns p, the permission of a pattern with that literal prefix, unless an incomplete
-// deny overrides it on all paths.
+// onPrefix returns p, the permission of a pattern with the given literal prefix. It returns a deny
+// instead if a denying template with a missing or unsafe value may match all paths with the prefix.
 func (e expansion) onPrefix(prefix string, p *permission) *permission {
 	covers := func(r policy.Rule) bool {
 		return (r.Glob || strings.HasSuffix(r.Path, anyText)) && matchesIncomplete(r.Path, true, prefix)

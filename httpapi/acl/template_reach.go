@@ -8,8 +8,9 @@ import (
 	"github.com/tokengrove/grove/internal/lazyregexp"
 )
 
-// MayGrantBelow is GrantsBelow for an unknown identity. It reports whether some values of the templates would
-// grant something below prefix. It ignores templated denies, which other values avoid.
+// MayGrantBelow is GrantsBelow for an unknown identity. It reports whether some values of the
+// templates would grant something below prefix. It ignores the templates that deny, because an
+// identity with other values avoids them.
 func (a *ACL) MayGrantBelow(prefix string) bool {
 	literal := ACL{root: a.root, upperCase: a.upperCase, prefix: a.prefix}
 	ruled := a.ruled(prefix)
@@ -55,7 +56,8 @@ func (t *template) mayMatchBelow(prefix string) bool {
 
 var startsWithUUID = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
-// valueEnds returns the positions in path at which a value can end that begins at one of starts. Both are sorted.
+// valueEnds returns the positions in path at which a value can end if it begins at one of starts.
+// Both starts and ends are sorted.
 func valueEnds(path string, starts []int, allowSlashes, isID bool) (ends []int) {
 	const uuidLength = 36
 	covered := 0

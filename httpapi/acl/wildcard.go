@@ -14,9 +14,10 @@ import (
 // first.
 //
 // A later first wildcard means a higher priority. Therefore patterns are grouped and sorted by
-// their literal prefix, the text before the first wildcard. Each group links to the longest other
-// literal prefix that its own starts with. A lookup finds the last group that does not sort after
-// the path. The chain of links from there includes every literal prefix of the path.
+// their literal prefix, the text before the first wildcard. Each group links to the group with the
+// longest other literal prefix that is a prefix of its own. A lookup finds the last group that does
+// not sort after the path. The chain of links from there includes every group whose literal prefix
+// is a prefix of the path.
 type wildcards []literalPrefix
 
 type literalPrefix struct {
@@ -26,7 +27,7 @@ type literalPrefix struct {
 	patterns      []pattern
 }
 
-// pattern is a pattern with its permission.
+// pattern is the path of a rule, prepared for matching, with the permission of the rule.
 type pattern struct {
 	text         string // without a "*" at its end
 	prefixOnly   bool   // "prefix*": matches every path with the literal prefix
@@ -100,7 +101,8 @@ func (p *pattern) matches(path string) bool {
 	if p.prefixOnly {
 		return true
 	}
-	// The text between two wildcards is compared at once, so the cost grows only with their number.
+	// The text between two wildcards is compared in one step, so the cost grows only with the
+	// number of wildcards.
 	done := p.tailStart // the length of p.text that has matched
 	path = path[p.tailStart:]
 	for _, plus := range p.plusSegments {

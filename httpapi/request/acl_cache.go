@@ -17,8 +17,8 @@ import (
 )
 
 // aclCache caches compiled ACLs by their policy names and limits. It compiles a large policy once for
-// all lists that contain it. Beyond its size in bytes, it evicts the oldest lists that have not been used since
-// it last looked at them. A hit takes no lock.
+// all ACLs that contain it. When it exceeds its size in bytes, it evicts the oldest entries, but gives
+// a second chance to an entry that was used since eviction last examined it. A hit takes no lock.
 type aclCache struct {
 	acls sync.Map // string to *cachedACL; mu serializes the changes
 
@@ -32,7 +32,7 @@ type aclCache struct {
 // cachedACL is a compiled ACL and the last epoch at which it was known to be current.
 type cachedACL struct {
 	key    string
-	acl    *acl.ACL // nil in an entry of union
+	acl    *acl.ACL // nil in an entry that caches a result of union
 	names  []string // of all policies in acl
 	epoch  atomic.Uint64
 	used   atomic.Bool
@@ -65,7 +65,8 @@ const (
 	// a shared policy.
 	cachedACLBytes = 640
 	sharedUseBytes = 32
-	// minCachedUnion is the number of names from which sorting takes longer than a lookup.
+	// minCachedUnion is the number of names from which union caches its result, because sorting
+	// them takes longer than a lookup.
 	minCachedUnion = 24
 )
 
@@ -106,7 +107,7 @@ func (c *aclCache) find(key []byte) *cachedACL {
 		return nil
 	}
 	found := value.(*cachedACL)
-	if !found.used.Load() { // a write would make all cores fetch the entry again
+	if !found.used.Load() { // writing on every hit would make all cores fetch the entry again
 		found.used.Store(true)
 	}
 	return found
@@ -202,7 +203,8 @@ func (c *aclCache) store(e *cachedACL) {
 	c.bytes += e.bytes
 	for spared := 0; c.bytes > cmp.Or(c.maxBytes, defaultACLCacheBytes) && c.recency.Len() > 0; {
 		oldest := c.recency.Front().Value.(*cachedACL)
-		if oldest.used.Swap(false) && spared < c.recency.Len() { // requests may mark all of them again
+		// spared bounds the loop, because concurrent requests may mark all entries as used again.
+		if oldest.used.Swap(false) && spared < c.recency.Len() {
 			c.recency.MoveToBack(oldest.place)
 			spared++
 		} else {

@@ -10,8 +10,8 @@ import (
 
 // Action is what a request asks for, as policies and handlers see it. The pipeline derives it from
 // Input. Its methods tell whether the request takes access away. No limit may keep a client from
-// doing that, so such a request is exempt from some gates. Wrapping its response is never exempt,
-// because a wrapping token is stored.
+// taking access away, so those requests are exempt from some gates. The wrapping of their responses
+// is never exempt, because it stores a wrapping token.
 type Action struct {
 	Op     acl.Operation
 	Path   string        // canonical form of Input.Path, used by policies and audit devices
@@ -55,8 +55,9 @@ func (a *Action) EndsCredentials(rt *Route) bool {
 // locks reports whether the request locks credentials at a route of the table.
 func (a *Action) locks(rt *Route) bool { return a.Op == acl.Update && rt.hasAnyOf(lockings) }
 
-// OnlyRemovesAccess reports whether the request is harmless if it runs late. Disabling a mount also deletes data,
-// and releasing an incident returns access. rt may be nil.
+// OnlyRemovesAccess reports whether the request does nothing but take access away, and is therefore
+// harmless if it runs late. It is false for disabling a mount, which also deletes data, and for
+// releasing an incident, which gives access back. rt may be nil.
 func (a *Action) OnlyRemovesAccess(rt *Route) bool {
 	if !a.removesAccess(rt) {
 		return false
@@ -65,8 +66,9 @@ func (a *Action) OnlyRemovesAccess(rt *Route) bool {
 	return !disables && !strings.HasSuffix(rt.Path, "/release")
 }
 
-// removesAccess reports whether the request ends credentials or locks a namespace. A caller from above a lock may
-// send it, because unlocking first would let a thief back in. rt may be nil.
+// removesAccess reports whether the request ends credentials or locks a namespace. A caller from
+// above a locked namespace may send these requests into it, because having to unlock it first would
+// let a thief back in. rt may be nil.
 func (a *Action) removesAccess(rt *Route) bool {
 	if rt == nil {
 		return false

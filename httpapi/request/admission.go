@@ -20,8 +20,8 @@ func (g Gatekeeper) StrangerAdmission(rate RateCounter) Admission {
 	return Admission{Rate: rate, NamespaceRefusal: g.namespaceRefusal(nil, nil), Waived: ^SetOf(NamespaceGate, RateGate)}
 }
 
-// Admission returns the admission of a token that a request names. It is not counted and costs
-// nothing. t is nil if the token is not alive.
+// Admission returns the admission of a token that a request names, as opposed to its caller. The
+// admission counts against no rate and costs nothing. t is nil if the token is not alive.
 func (t *InspectedToken) Admission(rq *Context, waived ...Gate) Admission {
 	a := Admission{
 		Now: rq.State.Now, Calendar: rq.Clock().Calendar(),
@@ -44,7 +44,7 @@ func (g Gatekeeper) CallerAdmission(rt *Route) Admission {
 		Certificate: (*requestCertificate)(rq.Input.HTTP), Calendar: rq.Clock().Calendar(),
 		NamespaceRefusal: g.namespaceRefusal(rt, &rq.Caller),
 		InDoubt:          rq.Auth.InDoubt,
-		Waived:           SetOf(WrappingGate), // its policy confines a wrapping token
+		Waived:           SetOf(WrappingGate), // the policy of a wrapping token confines it
 	}
 	if g.passesLocks(rt) {
 		a.Waived |= SetOf(LockGate)
@@ -73,7 +73,8 @@ func (g Gatekeeper) passesLocks(rt *Route) bool {
 	return status.OnlyHeld() && rq.RevokesCaller(rt)
 }
 
-// pass is Admission.Pass for a real use of the token. It must not be called inside a view.
+// pass is Admission.Pass for a real use of the token: it also reports a refusal by BindingGate as
+// an event. It must not be called inside a view.
 func (g Gatekeeper) pass(a Admission) (Gate, error) {
 	gate, err := a.Pass()
 	if gate == BindingGate {
@@ -100,7 +101,8 @@ func (g Gatekeeper) AdmitRequest(a Admission) (err error) {
 		g.recordUse(a)
 	}
 	if rq.Auth.RefusedBy == BudgetGate {
-		return rq.Meter().CheckBudget(a.Cost) // the refusal needs a read barrier, and is counted
+		// CheckBudget makes the refusal wait for a read barrier, and counts it.
+		return rq.Meter().CheckBudget(a.Cost)
 	}
 	return err
 }
@@ -119,8 +121,8 @@ func (g Gatekeeper) recordUse(a Admission) {
 	}
 }
 
-// RefuseWithoutToken refuses a request whose token is missing or cannot be valid. It returns reason,
-// unless the request is over its rate or has a wrong address.
+// RefuseWithoutToken refuses a request whose token is missing or cannot be valid. It returns
+// reason, unless the request is over its rate, or addresses a namespace that is unknown or locked.
 func (g Gatekeeper) RefuseWithoutToken(rate RateCounter, reason error) error {
 	a := g.withoutToken()
 	a.Rate = rate
@@ -148,7 +150,8 @@ func (g Gatekeeper) AdmitCaller(rt *Route, rate RateCounter) error {
 var errNoLongerPrimary = fsm.Errorf(fsm.Unavailable, "this cluster is no longer the primary: turn to the other site")
 
 // Readmit checks that the caller of a wait, a stream or other long work would still be admitted. It
-// counts nothing. Only a request that is yet to be charged needs a unit in its budgets.
+// counts against no rate. The caller's budgets need a unit left only if the request has not been
+// charged yet.
 func (g Gatekeeper) Readmit(rt *Route) error {
 	if rt == nil || !rt.InAnyRole {
 		if !g.rq.Node.IsPrimary() {
@@ -200,8 +203,9 @@ func (g Gatekeeper) AdmitRepeat(rt *Route, caller *InspectedToken) bool {
 	return gate == NoGate
 }
 
-// AdmitLargeBody passes the gates before such a body is read. The policies must grant the operation
-// on the path; AdmitCaller later checks the fields. A repeat passes as in AdmitRepeat.
+// AdmitLargeBody passes the gates before a large body is read. The policies must grant the
+// operation on the path; AdmitCaller later checks the fields. If isRepeat finds a stored response
+// for the request, the policies, the rate and the budget are not checked, as in AdmitRepeat.
 func (g Gatekeeper) AdmitLargeBody(rt *Route, rate RateCounter, isRepeat func() bool) error {
 	return g.admitEarly(rt, rate, func(a *Admission) {
 		a.Permission = (*pathPermission)(g.rq)
@@ -211,8 +215,8 @@ func (g Gatekeeper) AdmitLargeBody(rt *Route, rate RateCounter, isRepeat func() 
 	})
 }
 
-// AdmitPage passes the gates for a page of the web interface. Its calls of the API are authorized,
-// counted and charged.
+// AdmitPage passes the gates for a page of the web interface, except for those of the policies, the
+// rate and the budget. These apply to each API call that the page makes.
 func (g Gatekeeper) AdmitPage() error {
 	return g.admitEarly(&pageRoute, nil, func(a *Admission) { a.Waived |= SetOf(PolicyGate, RateGate, BudgetGate) })
 }
@@ -220,8 +224,9 @@ func (g Gatekeeper) AdmitPage() error {
 // pageRoute makes the gates judge a token in its own namespace.
 var pageRoute = Route{Reach: OfCaller}
 
-// admitEarly admits the caller before the pipeline's attempts begin. No later attempt would correct the
-// refusal of a lagging replica, so it passes a read barrier itself, and tries again.
+// admitEarly admits the caller before the pipeline's attempts begin. No later attempt would correct
+// a refusal by a lagging replica, so after a refusal admitEarly passes a read barrier itself, and
+// tries again.
 func (g Gatekeeper) admitEarly(rt *Route, rate RateCounter, adjust func(*Admission)) error {
 	rq := g.rq
 	if rq.Input.Token == "" {
@@ -260,8 +265,8 @@ func (g Gatekeeper) CountRefusal() {
 // GateRefusals returns the number of requests to this node that a gate has refused.
 func (n *Node) GateRefusals(g Gate) uint64 { return n.gateRefusals[g].Load() }
 
-// isFree reports whether the request passes with an empty budget. For writes it anticipates
-// fsm.CostOf, which decides.
+// isFree reports whether the request passes with an empty budget. For a write this is only a
+// prediction of fsm.CostOf, which decides.
 func (g Gatekeeper) isFree(rt *Route) bool {
 	rq := g.rq
 	if rt == nil {

@@ -21,9 +21,10 @@ type Adopter interface {
 	// BarCaller is Bar for the request's own token, which nobody has verified. It returns cause, the
 	// error of Adopt, if there are too many such requests.
 	BarCaller(rq *Context, cause error) error
-	// PrepareRevocation comes before any command. If c may revoke tokens of the old server, it returns
-	// a function that passes the success on, and warns of what is left. unknown is the last ID that Bar
-	// or Adopt got.
+	// PrepareRevocation is called before the command c of a request is proposed. If c may revoke
+	// tokens of the old server, it returns passOn, to be called after c has succeeded. passOn
+	// repeats the revocation at the old server, and warns of what is left there. unknown is the
+	// last ID that the request has adopted or barred.
 	PrepareRevocation(rq *Context, c fsm.Command, unknown token.ID) (passOn func())
 	// Logins returns the old server for the login method of a request.
 	Logins(rq *Context) engine.OldServer
@@ -51,8 +52,8 @@ func (ts Tokens) RevokesUnadoptedCaller(rt *Route) bool {
 	return ts.rq.Auth.adoptionFailed && ts.rq.RevokesCaller(rt)
 }
 
-// BarAdoption comes before the revocation of id. If the cluster lacks that token, it prevents its
-// adoption, and reports whether the token could have been adopted now.
+// BarAdoption must be called before the revocation of id. If the cluster lacks that token, it
+// prevents its adoption, and reports whether the token could have been adopted now.
 func (ts Tokens) BarAdoption(id token.ID) (barred bool, err error) {
 	rq := ts.rq
 	var state fsm.Adoptions
@@ -75,8 +76,9 @@ func (ts Tokens) InMigration() (remembers bool) {
 	return remembers
 }
 
-// BarOriginal comes before the creation of a token with a chosen ID. The old server may have a token
-// with the same ID, whose adoption would make the ID work again after its revocation.
+// BarOriginal prevents the adoption of the token with the hash h. It must be called before the
+// creation of a token with a chosen ID. The old server may have a token with the same ID, whose
+// adoption would make the ID work again after its revocation.
 func (ts Tokens) BarOriginal(h token.Hash) error {
 	if !ts.InMigration() {
 		return nil

@@ -29,8 +29,8 @@ type KeyCounts struct {
 	LeaksAccepted, LeaksIgnored atomic.Uint64
 }
 
-// TokenHash returns the Record.Hash of the token that id stands for. No token has the result if a
-// rotation has ended id.
+// TokenHash returns the Record.Hash of the token that id stands for. If a rotation has ended id,
+// the result is the hash of no token.
 func (k KeyResolver) TokenHash(id token.ID) token.Hash { return k.resolve(k.KeyHash(id)) }
 
 func (k KeyResolver) resolve(key token.Hash) token.Hash {
@@ -53,8 +53,8 @@ func (k KeyResolver) CallerUsesPrevious() bool {
 	return k.rq.Auth.Status.Rotation != nil && k.OverlapEnd(k.rq.Input.Token) != 0
 }
 
-// LimitToKey changes the record of a token to what holds for its key id: a previous key ends with
-// the overlap, and has a hint of its own.
+// LimitToKey adjusts the record of a token to the key id that the client has sent. If a rotation has
+// replaced id, the record gets the hint of id, and a deadline no later than the end of the overlap.
 func (k KeyResolver) LimitToKey(rec *token.Record, id token.ID, status *fsm.TokenStatus) {
 	if status.Rotation == nil {
 		return
@@ -83,7 +83,8 @@ type RevokedKey struct {
 	Token token.Hash
 	// Replaced is the rotation of the token if the value is not its present key.
 	Replaced *fsm.Rotation
-	// Lineage is that of fsm.Target. It is zero unless the value is unknown, and the cluster has an archive.
+	// Lineage is the value for fsm.Target.Lineage. It is zero unless the key is unknown and the
+	// cluster has an archive.
 	Lineage token.Lineage
 }
 
@@ -163,13 +164,14 @@ func (k KeyResolver) IsMistyped(id token.ID) bool {
 	return !known && rq.Node.keyPrefixesOf(roles)[prefix]
 }
 
-// keyPrefixes is the set of the prefixes in one version of the table of roles.
+// keyPrefixes is the set of the key prefixes of all roles, for one version of the table of roles.
 type keyPrefixes struct {
 	roles ordered.Map[role.Role]
 	set   map[token.KeyPrefix]bool
 }
 
-// keyPrefixesOf caches the set, so that a stranger's request does not read all roles.
+// keyPrefixesOf returns the key prefixes of roles. It caches them, so that a request without a
+// valid token does not read all roles.
 func (n *Node) keyPrefixesOf(roles ordered.Map[role.Role]) map[token.KeyPrefix]bool {
 	p := n.keyPrefixes.Load()
 	if p == nil || p.roles != roles {

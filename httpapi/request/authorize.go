@@ -18,7 +18,8 @@ type callerLookup struct {
 }
 
 // identifyCaller looks up the caller on the local replica, and returns its admission. It leaves
-// rq.Caller zero if the token is unknown. The token of a team first waits for its turn.
+// rq.Caller zero if the token is unknown. A large token, or the token of a team, may first have to
+// wait for its turn; see callerTurn.
 func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 	rq := g.rq
 	rq.Auth.route = rt
@@ -60,7 +61,7 @@ func (g Gatekeeper) identifyCaller(rt *Route) (Admission, error) {
 		rq.Caller = token.Record{} // the audit record would list its policies, for which there is no memory
 		return Admission{}, err
 	}
-	if reserved { // the lookup has stopped early for lack of that memory
+	if reserved { // the lookup has stopped early, because this memory was not reserved yet
 		return g.identifyCaller(rt)
 	}
 	if caller.known {
@@ -87,7 +88,7 @@ func (p *callerPermission) Permitted() bool {
 	asked := rq.ACLRequest(rt)
 	*d = rules.Allowed(asked)
 	rq.Auth.DecidedBy = rules
-	if !d.Allowed && rt.Enters(ByToken) { // such a route needs no grant, but a deny holds
+	if !d.Allowed && rt.Enters(ByToken) { // a ByToken route needs no grant, but a deny holds
 		d.Allowed = !rules.Forbids(asked)
 	}
 	callsPlugin := rt != nil && rt.CallsPlugin

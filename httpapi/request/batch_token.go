@@ -139,7 +139,8 @@ func (bt BatchTokens) ParentOfCaller() token.Accessor {
 	return bt.rq.Auth.batch.Parent
 }
 
-// referenceContext is the associated data of a reference. It keeps a reference from working as a token.
+// referenceContext is the associated data with which ReferenceToCaller encrypts a batch token. It
+// keeps the resulting reference from working as a token.
 const referenceContext = "reference to a batch token"
 
 // ReferenceToCaller returns a text with which Resolve finds the caller's batch token, which has no

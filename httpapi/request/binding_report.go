@@ -11,8 +11,10 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// In each window, a node reports a token once, and a key at most maxReportsOfKey times. One holder
-// therefore cannot hide the theft of other tokens by making children.
+// These constants limit the events for bound tokens that are used without their key. In each
+// window, a node reports a token once, and at most maxReportsOfKey tokens that are bound to the
+// same key. One holder therefore cannot use up maxBindingReports with children of its token, and so
+// hide the theft of other tokens.
 const (
 	bindingReportWindow = time.Minute
 	maxBindingReports   = 64

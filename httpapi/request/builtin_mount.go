@@ -40,7 +40,8 @@ func (s ScopeReader) BuiltinMounts() (all []mount.Mount) {
 	return all
 }
 
-// withAuditKeys adds its tuning to a built-in mount. Without a valid setting, all values are HMACs.
+// withAuditKeys returns a built-in mount with its audit tuning from settings. Without a valid
+// setting the tuning stays empty, and audit devices hash all values.
 func withAuditKeys(mt mount.Mount, settings setting.Table) mount.Mount {
 	var keys auditKeys
 	if value, _ := settings.Get(auditKeysSetting(&mt)); value != nil && json.Unmarshal(value, &keys) == nil {
@@ -49,8 +50,8 @@ func withAuditKeys(mt mount.Mount, settings setting.Table) mount.Mount {
 	return mt
 }
 
-// TuneBuiltinMount stores the audit keys that tune gives to one of BuiltinMounts. The request starts
-// over if another one changes them meanwhile.
+// TuneBuiltinMount calls tune on one of BuiltinMounts, and stores the resulting audit keys. The
+// request starts over if another request changes them meanwhile.
 func (rq *Context) TuneBuiltinMount(mt mount.Mount, tune func(*mount.Mount) error) error {
 	if err := rq.RequireRoot("tuning a built-in mount"); err != nil {
 		return err

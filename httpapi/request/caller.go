@@ -10,7 +10,8 @@ import (
 )
 
 // CallerState is what a request knows of its caller. The Gatekeeper fills it in at each attempt, and
-// handlers read it. Checks, logins and copies that judge a variant of the request set it themselves.
+// handlers read it. Authorization checks and logins set it themselves, and so does a handler that
+// copies the Context to judge a variant of the request.
 type CallerState struct {
 	Caller token.Record // zero if the token is missing or unknown
 	Auth   Authorization
@@ -34,8 +35,8 @@ type Authorization struct {
 
 	route   *Route     // of the last admission; may be nil
 	rules   pendingACL // of the caller
-	bound   acl.ACL    // holds DecidedBy, which then needs no allocation
-	adopted token.ID   // the last token that this request has adopted
+	bound   acl.ACL    // the storage behind DecidedBy, which saves an allocation
+	adopted token.ID   // the last token that this request has adopted or barred
 	// adoptionFailed reports that the last attempt at an adoption has failed, so the old server may have that token.
 	adoptionFailed bool
 	batch          *fsm.BatchToken // the caller's decrypted batch token
@@ -58,18 +59,20 @@ func (c *CallerState) ForgetCaller() {
 	c.Auth = Authorization{Evaluations: c.Auth.Evaluations}
 }
 
-// CallerIsRoot reports whether the caller is a root token without inline rules, uses or a budget. The routes
-// that ask for one give keys or states with which a caller could shed such limits.
+// CallerIsRoot reports whether the caller is a root token without limits, constraints, a number of
+// uses or a budget. The routes that require such a token give access to keys or states with which a
+// restricted caller could escape its restrictions.
 func (c *CallerState) CallerIsRoot() bool { return c.CallerHasAllRights() && !isConfined(&c.Caller) }
 
-// CallerHasAllRights reports whether the caller is a root token without inline rules or other token.Limits.
-// Unlike CallerIsRoot, it accepts one with uses or a budget, for routes that cannot help it escape them.
+// CallerHasAllRights reports whether the caller is a root token without inline rules or other
+// token.Limits. Unlike CallerIsRoot, it accepts a token with constraints, a number of uses or a
+// budget. It is for routes that cannot help a token escape those.
 func (c *CallerState) CallerHasAllRights() bool {
 	return c.Caller.HasPolicy(policy.Root) && c.Caller.Limits == ""
 }
 
-// CallerView returns the view of the caller's own namespace, which may lie above that of v. The gates have
-// admitted the caller, so it reaches that namespace. Without a caller, the result is v.
+// CallerView returns the view of the caller's own namespace, which may lie above the namespace of
+// v. The gates have admitted the caller, so it may read there. Without a caller, the result is v.
 func (c *CallerState) CallerView(v fsm.ScopeView) fsm.ScopeView {
 	if !c.HasToken() {
 		return v

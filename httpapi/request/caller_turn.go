@@ -10,13 +10,15 @@ import (
 	"github.com/tokengrove/grove/httpapi/limit"
 )
 
-// largeCallerCost spaces the lookups of large tokens, whose garbage costs more than their decoding.
+// largeCallerCost is the work that the lookup of a large token causes outside of its turn. Counting
+// it spaces those lookups, whose garbage costs more than their decoding.
 const largeCallerCost = time.Millisecond
 
-// callerTurn makes the lookup of a large token, or of a team's, wait for its turn. Decoding a token holds the lock
-// of the state, and precedes every gate, so even refused requests could delay all writes.
+// callerTurn makes the lookup of the caller wait for a turn if the token is large, or if its team
+// needs turns. Decoding a token holds the lock of the state and precedes every gate, so even
+// refused requests could otherwise delay all writes.
 type callerTurn struct {
-	home           namespace.ID // of a live token of a team
+	home           namespace.ID // the caller's namespace if it is a live token of a team, or ""
 	team           limit.NamespaceRate
 	caller, holder limit.ClientID
 	large, due     bool

@@ -71,7 +71,8 @@ func (rq *Context) CanonicalizeSystemPath() {
 	}
 }
 
-// CheckPathField refuses a path in a field that no URL can name. It may end in a slash.
+// CheckPathField refuses the path in a field of a request if no URL could name that path. The path
+// may end in a slash.
 func CheckPathField(field, path string) error {
 	switch segments := strings.Split(strings.TrimSuffix(path, "/"), "/"); {
 	case slices.Contains(segments, "") || slices.Contains(segments, ".") || slices.Contains(segments, ".."):

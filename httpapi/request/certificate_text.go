@@ -14,7 +14,8 @@ import (
 const (
 	// maxCertificateText bounds a text with certificates, in bytes.
 	maxCertificateText = 64 << 10
-	// maxChain and maxRSABits bound the work for the signatures in a header, which a stranger chooses.
+	// maxChain and maxRSABits bound the work of verifying the signatures in a header, whose content
+	// an unauthenticated client may choose.
 	maxChain   = 10
 	maxRSABits = 8192
 
@@ -82,8 +83,8 @@ func elementBodies(element string) (bodies []string) {
 	return bodies
 }
 
-// listBodies splits an escaped list at commas and at the frames of PEM. Text beside a frame becomes a body
-// of its own, so it is never ignored.
+// listBodies splits a URL-escaped list of certificates at commas and at the BEGIN and END lines of
+// PEM. Text outside of a PEM block becomes a body of its own, so it is never ignored.
 func listBodies(escaped string) (bodies []string) {
 	for item := range strings.SplitSeq(unescapeCertificates(strings.Trim(escaped, `" `)), ",") {
 		if !strings.Contains(item, pemBegin) {
@@ -107,7 +108,7 @@ func isSignedBy(c, issuer *x509.Certificate) bool {
 }
 
 // unescapeCertificates undoes URL escaping. It keeps a stray percent sign, which Envoy's Subject may have.
-// A plus sign is part of base64, unless the frame of PEM shows that it stands for a space.
+// A plus sign is part of base64, unless "BEGIN+CERTIFICATE" shows that it stands for a space.
 func unescapeCertificates(text string) string {
 	if strings.Contains(text, "BEGIN+CERTIFICATE") {
 		text = strings.ReplaceAll(text, "+CERTIFICATE-", " CERTIFICATE-")

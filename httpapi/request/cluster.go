@@ -13,7 +13,8 @@ import (
 // all scopes, gets it when the API is assembled.
 type Cluster struct {
 	rootScope
-	// state is Node.store. Without it, other packages could make a Cluster from any Node.
+	// state is the same as Node.store. The unexported field keeps other packages from making a
+	// working Cluster out of any Node.
 	state *replica
 }
 
@@ -27,7 +28,8 @@ func NewCluster(store Store, history History) Cluster {
 
 func (n *Node) cluster() Cluster { return Cluster{n.root(), n.store} }
 
-// Cluster returns the cluster. It panics unless the request has reached a route that is not Route.Scoped.
+// Cluster returns access to the whole cluster. It panics if the route of the request is
+// Route.Scoped or not known yet, or if the request is outside of the root namespace.
 func (rq *Context) Cluster() Cluster {
 	if !rq.ofCluster || !rq.InRoot() {
 		panic("a scoped route has asked for the cluster")
@@ -41,7 +43,8 @@ func (c Cluster) Root() ScopeReader { return c.rootScope }
 // In returns the scope of a namespace.
 func (c Cluster) In(id namespace.ID) ScopeReader { return ScopeReader{c.Node, id} }
 
-// All returns a scope of the whole cluster, whose names are keys.
+// All returns a scope that spans all namespaces. Its names are the stored keys, which include the
+// namespace; see namespace.ID.Key.
 func (c Cluster) All() ScopeReader { return c.In(namespace.All) }
 
 // NamespacePath returns the path of a namespace, or "". It must not be called inside a view.

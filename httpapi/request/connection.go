@@ -4,7 +4,8 @@ import "context"
 
 // Connection is the connection of a client, as its listener counts it.
 type Connection interface {
-	// BeginWait lets a full listener call displace, and then give the room of the connection to a new one.
+	// BeginWait marks the connection as waiting until end is called. Meanwhile a full listener may
+	// call displace, and then accept a new connection in place of this one.
 	BeginWait(displace func()) (end func())
 }
 
@@ -15,8 +16,10 @@ func WithConnection(ctx context.Context, c Connection) context.Context {
 	return context.WithValue(ctx, countedConnectionKey{}, c)
 }
 
-// OfferConnection keeps requests that wait from taking all connections of a listener. A full one calls displace,
-// which must end the wait. A connection of HTTP/2, or of a combined request, serves other requests too.
+// OfferConnection lets a full listener take the connection of a waiting request, until end is
+// called. This keeps waiting requests from occupying all connections. The listener calls displace,
+// which must end the wait. A connection of HTTP/2 or of a combined request is not offered, because
+// it serves other requests too.
 func (in *Input) OfferConnection(displace func()) (end func()) {
 	r := in.HTTP
 	conn, ok := r.Context().Value(countedConnectionKey{}).(Connection)

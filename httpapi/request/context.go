@@ -14,17 +14,19 @@ import (
 //   - It holds what the request asks for, who asks, and what has come of it: the fields below.
 //   - It reads the scope of the request: Scope, Cluster and Barrier.
 //   - It proposes the commands of the request in that scope: Propose and Commit.
-//   - It hands out the types that do most other work; the package comment lists them.
+//   - It hands out helper types, such as Pacer, that do most other work; the package comment lists them.
 //
-// It is not safe for concurrent use. Some handlers copy it to judge a variant of their request, so it
-// stores only the state of those types, and makes them anew for each use.
+// It is not safe for concurrent use. Some handlers copy a Context to judge a variant of their
+// request. It therefore stores only the state of the helpers, which point to their Context, and
+// makes the helpers anew for each use.
 type Context struct {
 	Ctx    context.Context
 	Node   *Node
 	Runner Runner
 
 	Input Input // as the client has sent it
-	// Namespace is the one in which the request reads and writes. Only its ID and its path are current.
+	// Namespace is the namespace in which the request reads and writes. Its fields other than the
+	// ID and the path may be out of date.
 	Namespace   *namespace.Namespace
 	Action                           // Op, Path, Fields and Mount
 	CallerState                      // Caller and Auth
@@ -34,7 +36,7 @@ type Context struct {
 	Outcome Outcome
 	Notices // the warnings of the response
 
-	// Each of these is the state of one of those types.
+	// Each of these fields is the state of the helper type that its comment names.
 	wrapping wrapState     // Wrapper
 	pacing   paceState     // Pacer
 	memory   memoryState   // Memory

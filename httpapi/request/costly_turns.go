@@ -9,10 +9,11 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Work of a size that the caller chooses runs in brief turns, in the root namespace too.
+// Work whose size the caller chooses runs in brief turns of the scheduler, even in the root namespace.
 const (
-	// A request is costly from its start beyond one of these sizes. It decodes, compares and sorts the
-	// metadata keys of its tokens, matches the limits of its caller, and parses its filter.
+	// A request that exceeds one of these sizes is costly from its start. The cost comes from
+	// decoding, comparing and sorting the metadata keys of its tokens, from matching the limits of
+	// its caller, and from parsing its filter.
 	largeTokenKeys = 256
 	largeBytes     = 16 << 10 // bytes of a token or of policies
 	longFilter     = 256      // bytes
@@ -54,7 +55,8 @@ func (p Pacer) AwaitCostlyTurn(rt *Route) (waited bool, err error) {
 	return p.queuedAsLarge, nil
 }
 
-// AwaitTurnFor precedes the explanation of policies, which compiles and parses them without a cache.
+// AwaitTurnFor waits for a turn if the policies are large. It must be called before they are
+// explained, because an explanation parses and compiles them without a cache.
 func (p Pacer) AwaitTurnFor(policies *TokenPolicies) error {
 	return p.AwaitTurnToParse(policies.textSize())
 }

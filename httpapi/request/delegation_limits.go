@@ -36,9 +36,9 @@ func (g Gatekeeper) CountLimitRefusal() {
 // LimitRefusals returns the number of requests to this node that the limits of a token have refused.
 func (n *Node) LimitRefusals() uint64 { return n.limitRefusals.Load() }
 
-// limitsFor returns the fields Limits and Elevated of the batch token for rec. A child does not
-// carry its ceilings, because they follow from its parent, the caller. Elevated marks a child without
-// ceilings, for which none must be derived from the parent.
+// limitsFor returns the fields Limits and Elevated of the batch token for rec. A child token does
+// not carry its ceilings, because they are derived from its parent, which is the caller. Elevated
+// marks a child that has no ceilings, so that none are derived for it.
 func (bt BatchTokens) limitsFor(rec *token.Record) (limits token.PackedLimits, elevated bool) {
 	rq := bt.rq
 	if rec.Orphan() || !rq.Node.SupportsVersion(fsm.DelegationVersion) {

@@ -18,10 +18,11 @@ type destruction struct {
 	verb, target string
 }
 
-// destructionOf is the list of the destructive commands.
+// destructionOf describes what the command c ends. endedBy has the list of the destructive commands.
 func (u UndoRecorder) destructionOf(c fsm.Command) destruction {
 	d := u.endedBy(c)
-	if d.subject != 0 && !u.rq.InRoot() { // the namespace's users choose the rest of the text
+	if d.subject != 0 && !u.rq.InRoot() {
+		// The path of the namespace comes first, because its users choose the rest of the text.
 		d.verb = "in " + u.rq.Namespace.Path + ": " + d.verb
 	}
 	return d
@@ -94,7 +95,8 @@ func (u UndoRecorder) endedBy(c fsm.Command) destruction {
 	return destruction{}
 }
 
-// deletedName returns the name of a group or an entity that is deleted by its ID, so that the list finds it.
+// deletedName returns " (name)" for a group or a single entity that c deletes by its ID, and
+// otherwise "". The list of destructive requests can then find the request by that name.
 func (u UndoRecorder) deletedName(c fsm.Command) (suffix string) {
 	rq := u.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
@@ -114,7 +116,9 @@ func (u UndoRecorder) deletedName(c fsm.Command) (suffix string) {
 	return suffix
 }
 
-// ruleDestruction counts a write only if it changes a rule, because tools write all of theirs on each run.
+// ruleDestruction describes the write of a policy or a role. The write is destructive only if it
+// changes an existing one, because configuration tools write all of their policies and roles on
+// each run.
 func (u UndoRecorder) ruleDestruction(c fsm.Command) (d destruction) {
 	rq := u.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
@@ -133,7 +137,8 @@ func (u UndoRecorder) ruleDestruction(c fsm.Command) (d destruction) {
 	return d
 }
 
-// engineDestruction goes by the request, because engines also delete what a login uses up or what has expired.
+// engineDestruction describes a transaction of an engine. A deletion is destructive only if the
+// request asks for it, because engines also delete what a login uses up or what has expired.
 func (u UndoRecorder) engineDestruction(c *fsm.Transact) destruction {
 	rq := u.rq
 	switch folder, verb := path.Split(rq.Path); {
@@ -149,7 +154,7 @@ func (u UndoRecorder) engineDestruction(c *fsm.Transact) destruction {
 // OffersUndo reports whether destructive requests reach an archive with their IDs.
 func (n *Node) OffersUndo() bool { return n.Archives() && n.SupportsVersion(fsm.UndoVersion) }
 
-// UndoStateOf returns the state of a request that the archive has.
+// UndoStateOf tells whether an archived request with the subject s can be undone, or needs a restore.
 func UndoStateOf(s fsm.RequestSubject) wire.UndoState {
 	if s == fsm.EndsOther {
 		return wire.UndoRestoreOnly

@@ -34,7 +34,8 @@ func (es Entities) DerivedID(accessor, alias string) identity.ID {
 	return id
 }
 
-// UnusedDerivedID returns the DerivedID that a new alias takes over, zero if there is none.
+// UnusedDerivedID returns the DerivedID that the entity of a new alias gets. It is zero if the
+// mount derives no IDs, or if that ID was used before.
 func (es Entities) UnusedDerivedID(s fsm.IdentityView, accessor, alias string) identity.ID {
 	if s.DerivesIDs(accessor) {
 		if id := es.DerivedID(accessor, alias); !s.Used(id) {
@@ -144,7 +145,8 @@ func (n *Node) IdentityPolicies(rec *token.Record) []string {
 	if rec.Login.Entity == "" {
 		return nil
 	}
-	var names []string // the view moves it to the heap
+	// The view moves names to the heap, so it is declared after the early return.
+	var names []string
 	n.homeOf(rec).View(func(v fsm.ScopeView) {
 		if e, ok := v.Identities().OfToken(rec.Login.Entity); ok {
 			names = WithinScope(n.provenPolicies(v, &e, rec.Login.Proof), rec.Constraints.Scope())

@@ -12,10 +12,11 @@ import (
 // EntityValues holds the values of selectors for the entity of a token, at one moment. It shares
 // immutable parts of the state, so it needs no lock. The zero value has no entity.
 type EntityValues struct {
-	// id is the ID that the token names. A token of an earlier release has one without an entity.
+	// id is the entity ID that the token names. For a token of an earlier release, no entity with
+	// that ID may be stored.
 	id     string
 	entity identity.Entity
-	groups []*identity.Group // those that grant to the token
+	groups []*identity.Group // without the groups that are withheld from the token
 	login  loginValues
 	mounts fsm.MountPaths
 }
@@ -44,7 +45,7 @@ func (n *Node) EntityValues(rec *token.Record) *EntityValues {
 	return v
 }
 
-// HideGroups makes the selectors of groups find none.
+// HideGroups removes the groups from v, so that selectors of groups have no values.
 func (v *EntityValues) HideGroups() { v.groups = nil }
 
 // ID returns the ID of the entity, or of the one into which it was merged. It is "" for no entity.
@@ -55,7 +56,7 @@ func (v *EntityValues) ID() string {
 	return v.entity.ID.String()
 }
 
-// AliasName returns the entity's name at the login method with an accessor, or "".
+// AliasName returns the entity's name at the login method with the given accessor, or "".
 func (v *EntityValues) AliasName(accessor string) string {
 	alias, _ := v.entity.Aliases.On(accessor)
 	return alias.Name

@@ -9,8 +9,8 @@ const (
 	ByPolicy Entrance = iota
 	// BySudo is ByPolicy, and also needs the capability sudo.
 	BySudo
-	// ByToken needs a token but no grant for its path, although a deny holds. The handler checks other
-	// paths.
+	// ByToken needs a token but no grant for the route's path, although a deny holds. The handler
+	// checks the token's rights on other paths.
 	ByToken
 	// ByWrappingToken is ByPolicy, and takes a wrapping token in the body or as the caller.
 	ByWrappingToken
@@ -18,9 +18,10 @@ const (
 	ByOAuthClient
 	// Login is a login path of an auth method. It ignores the token of a request.
 	Login
-	// LoginStep is a later request of a login, and has the limits of the first one.
+	// LoginStep is a later request of a login, and has the same rate and concurrency limits as the
+	// first.
 	LoginStep
-	// Report is a write without a token, and has the limits of a login.
+	// Report is a write without a token, and has the rate and concurrency limits of a login.
 	Report
 	// ByOptionalToken is Public, but shows more to a token. That token needs no policy, and is not
 	// charged.

@@ -11,13 +11,14 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Exchange holds the terms that a token exchange adds to the creation or the login that serves it.
-// They give no right.
+// Exchange holds the terms that a token exchange adds to the token creation or the login that
+// carries it out. The terms grant no rights.
 type Exchange struct {
 	Constraints token.Constraints
-	// End is the latest end of a login's token, or zero.
+	// End is the latest time at which the token of a login may expire, or zero.
 	End time.Time
-	// Clients has the trails of the client and of the actor, from which the token descends too.
+	// Clients has the trails of the client and of the actor. The new token descends from them as
+	// well as from its subject.
 	Clients token.Trail
 }
 
@@ -37,7 +38,8 @@ func exceedsSubject(code, format string, args ...any) error {
 	return &ExchangeError{code, apierror.New(http.StatusBadRequest, fmt.Sprintf(format, args...))}
 }
 
-// Check refuses the exchange unless a subject with these policies and this audience covers it.
+// Check refuses the exchange if it asks for a scope or an audience beyond the given policies and
+// audience of its subject.
 func (x *Exchange) Check(policies, audience []string) error {
 	for _, name := range x.Constraints.Scope {
 		if !slices.Contains(policies, name) && !slices.Contains(policies, policy.Root) {

@@ -99,10 +99,12 @@ func (ts Tokens) FindAccessor() (token.Record, error) {
 	return rec, nil
 }
 
-// ParentAccessor returns the accessor of the parent of the token id, whose record is rec, or "".
+// ParentAccessor returns the accessor of a token's parent, or "". id and rec are the value and the
+// record of the token.
 func (ts Tokens) ParentAccessor(rec *token.Record, id token.ID) (parent token.Accessor) {
 	if rec.Type == token.Batch {
-		if b, _ := ts.rq.Node.openBatch(id); b != nil { // the request has opened it before
+		// The error is ignored, because the request has already decrypted this token.
+		if b, _ := ts.rq.Node.openBatch(id); b != nil {
 			parent = b.Parent
 		}
 		return parent

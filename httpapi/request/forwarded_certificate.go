@@ -16,12 +16,13 @@ type forwardedCertificate struct {
 	logsIn bool
 }
 
-// WithForwardedCertificate returns a context whose requests have the certificate in the values of a
-// proxy's header, or none. The certificate of the connection never counts for them, because all clients of
-// the proxy would share it. logsIn lets engines see the certificate.
+// WithForwardedCertificate returns a context whose requests take their client certificate from
+// values, the values of a proxy's header. Without exactly one valid value, they have no
+// certificate. The certificate of the connection never counts for them, because all clients of the
+// proxy would share it. logsIn lets engines see the certificate.
 func WithForwardedCertificate(ctx context.Context, values []string, logsIn bool) context.Context {
 	return withCertificate(ctx, &forwardedCertificate{logsIn: logsIn, chain: sync.OnceValue(func() []*x509.Certificate {
-		if len(values) != 1 { // the client may have sent one of several
+		if len(values) != 1 { // one of several values may come from the client, not from the proxy
 			return nil
 		}
 		return parseChain(values[0])

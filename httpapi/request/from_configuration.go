@@ -10,8 +10,9 @@ func FromConfiguration(ctx context.Context) context.Context {
 	return context.WithValue(ctx, fromConfigurationKey{}, true)
 }
 
-// RefuseUnlessConfigured returns the refusal of a restriction, which may be nil. For a request of an
-// initialize block it only warns, because a refusal would stop a node that earlier releases started.
+// RefuseUnlessConfigured returns refusal, the error for a restriction that would have no effect, or
+// nil. For a request of an initialize block it only warns and returns nil, because a refusal would
+// stop a node whose configuration earlier releases accepted.
 func (rq *Context) RefuseUnlessConfigured(refusal error) error {
 	if refusal == nil || !IsFromConfiguration(rq.Ctx) {
 		return refusal

@@ -36,8 +36,9 @@ const (
 
 // gates is the admission chain. No other code combines these checks.
 //
-// A token that fails before PolicyGate may be stolen. Its requests are therefore free and count for
-// their address, so that they use up nothing that the holder needs.
+// A token that fails before PolicyGate may be stolen. Its requests therefore cost no use and no
+// unit of a budget, and count against the rate of their address, so that they use up nothing that
+// the rightful holder needs.
 var gates = [...]struct {
 	name  string
 	check func(Admission) error
@@ -90,7 +91,7 @@ type Party uint8
 const (
 	Nobody   Party = iota
 	Stranger       // the address of the client
-	Caller         // the group of the token
+	Caller         // the token, or the group in which the quota counts it
 )
 
 // Permission decides whether the policies and limits of a token allow a request.
@@ -111,12 +112,13 @@ type Admission struct {
 	Token   *token.Record // nil if the request has no live token
 	Status  *fsm.TokenStatus
 	InDoubt bool // see InspectedToken
-	// NamespaceRefusal is nil if the token reaches the namespace of the request, and that is open.
+	// NamespaceRefusal is nil if the token may act in the namespace of the request, and no lock of
+	// a namespace forbids the request.
 	NamespaceRefusal error
 	Now              token.Instant
 	Calendar         token.Calendar
-	// Address is that of the client, with a port. Via is that of a sender that reports the client's
-	// address and is not trusted to, or nil.
+	// Address is the client's address, with a port. Via is nil unless an untrusted sender has
+	// reported Address. It is then the sender's address, and both must pass AddressGate.
 	Address string
 	Via     *string
 	// Certificate is that of the client, and may be nil.
@@ -127,14 +129,14 @@ type Admission struct {
 	Permission Permission
 	Rate       RateCounter // nil if the request is not counted
 	Cost       uint64      // the units that each budget of the token must have left
-	// Waived are the gates that do not apply. An entrance lists its exceptions, so that a new gate
-	// holds at all of them.
+	// Waived holds the gates that do not apply. Each entrance lists its exceptions instead of its
+	// gates, so that a new gate applies at all entrances.
 	Waived GateSet
 }
 
-// Pass runs the gates, and returns the first one that refuses, with its error. It changes nothing
-// but what a.Rate counts. A request over its rate gets that error whichever gate has refused it, so
-// that its client learns nothing.
+// Pass runs the gates, and returns the first one that refuses, with its error. Its only effect is
+// that a.Rate counts the request. If a refused request is also over its rate, Pass returns the
+// error of RateGate instead, so that the client does not learn the verdict of the other gate.
 func (a Admission) Pass() (Gate, error) {
 	for g := TokenGate; int(g) < len(gates); g++ {
 		if a.Waived.Has(g) {

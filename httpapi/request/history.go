@@ -8,7 +8,8 @@ import (
 
 // History reads earlier states from an archive. Its errors are *fsm.Error.
 type History interface {
-	// ReadMoment calls read with the finished Rewind. A node holds one such state at a time.
+	// ReadMoment rebuilds the state at a moment, and calls read with the finished Rewind. A node
+	// holds only one rebuilt state at a time.
 	ReadMoment(ctx context.Context, ask fsm.ArchiveRewind, read func(*fsm.Rewind) error) error
 	// RestoreMoment replaces the state of the cluster. After fsm.Invalid or fsm.Unavailable it is unchanged.
 	RestoreMoment(ctx context.Context, ask fsm.ArchiveRestore) (fsm.RestoreReport, error)

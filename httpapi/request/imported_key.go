@@ -12,22 +12,23 @@ import (
 )
 
 // MayBeImported reports whether an imported key can have this value. The prefixes of Grove's own
-// tokens are excluded, so that these need no second hash.
+// tokens are excluded, so that looking up one of those tokens needs only one hash.
 func MayBeImported(id token.ID) bool {
 	return !strings.HasPrefix(string(id), token.ServicePrefix) && !IsBatchToken(id)
 }
 
-// ImportedHash returns the hash under which the key with a SHA-256 digest is stored if it is
-// imported. The HMAC has another key than that of other tokens, so no value that a client can send
-// has this hash except the key itself; the digest in particular does not.
+// ImportedHash returns the hash under which an imported key with the given SHA-256 digest is stored.
+// The hash is an HMAC with a different secret than the hashes of other tokens. So the key is the only
+// value that a client can send to get this hash; in particular, the digest does not work as a token.
 func (k KeyResolver) ImportedHash(digest [sha256.Size]byte) token.Hash {
 	return k.rq.Node.tokenHasher(k.rq.State.Cluster.Salt).HashDigest(digest)
 }
 
 // findImported returns the stored hash of a key if the local replica knows it as an imported one.
 //
-// An import by hash cannot tell that the key is one of Grove's, so such a key never counts as imported.
-// The import would otherwise take the place of a living token, or revive a revoked key.
+// An import that receives only a digest cannot tell whether Grove has issued the key. So a key that
+// Grove has issued never counts as imported here. The import would otherwise take the place of a
+// living token, or revive a revoked key.
 func (k KeyResolver) findImported(id token.ID) (token.Hash, bool) {
 	rq := k.rq
 	if rq.State.ImportedKeys.Len() == 0 || !MayBeImported(id) || slices.Contains(rq.State.issued, id) {
@@ -40,8 +41,9 @@ func (k KeyResolver) findImported(id token.ID) (token.Hash, bool) {
 	return h, rq.State.ImportedKeys.Has(imported.MarkOf(h))
 }
 
-// findIssued notes which tokens of the request have a custom ID or were adopted. Their form does not
-// tell, and findImported cannot read the state, because it also runs inside a view.
+// findIssued notes in State.issued which tokens of the request Grove has issued with a custom ID,
+// or has adopted. Their form does not distinguish them from imported keys. findImported cannot look
+// them up itself, because it also runs inside a view.
 func (k KeyResolver) findIssued(v fsm.ScopeView) {
 	rq := k.rq
 	named, _ := rq.Input.Data["token"].(string)
@@ -51,7 +53,7 @@ func (k KeyResolver) findIssued(v fsm.ScopeView) {
 		}
 		if k.isIssued(v, id) {
 			rq.State.issued = append(slices.Clip(rq.State.issued), id)
-			rq.Auth.hash = token.Hash{} // it may be that of an imported key
+			rq.Auth.hash = token.Hash{} // the cached hash may be that of an imported key
 		}
 	}
 }
@@ -72,8 +74,8 @@ func (k KeyResolver) isIssued(v fsm.ScopeView, id token.ID) bool {
 }
 
 // RequireCurrentHash makes a revocation by value start over after a read barrier if the replica may
-// lack the import or the lineage of the key. The command would name another hash, and
-// succeed without effect.
+// not know the import or the lineage of the key yet. Otherwise the command would name the wrong
+// hash, and succeed without effect.
 func (k KeyResolver) RequireCurrentHash(id token.ID) error {
 	if _, found := k.findImported(id); found || k.rq.State.BarrierPassed {
 		return nil

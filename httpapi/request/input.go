@@ -21,13 +21,13 @@ type Input struct {
 	Token     token.ID
 	Part      Part          // nil for a single request
 	WrapTTL   time.Duration // positive if the response must be wrapped
-	// Exchange is nil unless the request is the creation or the login of a token exchange, or of
-	// client credentials with an audience.
+	// Exchange is nil unless the request creates a token or logs in for a token exchange, or for
+	// OAuth2 client credentials with an audience.
 	Exchange *Exchange
 	// EphemeralLogin makes a login issue a batch token that serves only this request, and never
 	// reaches the client.
 	EphemeralLogin bool
-	// OAuthClient is the client ID that such a login has authenticated.
+	// OAuthClient is the client ID that an ephemeral login has authenticated.
 	OAuthClient string
 	// StatedClient is the client_id that a caller with a bearer token has sent. Nothing has verified it.
 	StatedClient string

@@ -19,7 +19,8 @@ func metaKeys(rec *token.Record) int {
 	return len(rec.Meta) + len(rec.Inherited.Meta)
 }
 
-// involvesLargeToken reports whether the caller is large, asks for a large token, or reads one.
+// involvesLargeToken reports whether the caller's token is large, or the request would create or
+// read a large token.
 func (p Pacer) involvesLargeToken(rt *Route) bool {
 	rq := p.rq
 	keys := metaKeys(&rq.Caller)
@@ -63,7 +64,8 @@ func (p Pacer) namedToken(rt *Route, field string) string {
 	return text
 }
 
-// storedSource returns the token id itself, or the parent from which a batch token has its profile.
+// storedSource returns the stored token that is read to describe id: the token itself, or for a
+// batch token the parent from which it has its profile.
 func (p Pacer) storedSource(id token.ID) fsm.Target {
 	if b, _ := p.rq.Node.openBatch(id); b != nil {
 		return fsm.Target{Accessor: b.Parent}

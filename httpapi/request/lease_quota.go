@@ -8,7 +8,7 @@ import (
 
 // CheckLeaseQuotas refuses the request if the lease count quotas of the local replica have no room
 // for the subjects, together with the wrapping token if the client wants one. That token also needs
-// room in the budget of the caller. Apply decides about all that is stored.
+// room in the budget of the caller. For everything that is stored, Apply makes the final decision.
 //
 // This check is for batch tokens, and for steps that a later refusal by Apply
 // could not undo.

@@ -12,7 +12,8 @@ type Listener struct {
 	PublicMetrics bool  // sys/metrics needs no token
 	NoMetrics     bool  // sys/metrics is refused
 	MaxBody       int64 // in bytes; see BodyLimit
-	// NoRekey and NoRootByKeys refuse unseal keys for a rekey or a root token, unless a token sends them.
+	// NoRekey and NoRootByKeys disable the routes that take unseal keys without a token: those for
+	// a rekey, and those for the generation of a root token.
 	NoRekey, NoRootByKeys bool
 	// StaleReads lets the local replica answer checks and the operations with Operation.Local.
 	StaleReads bool
@@ -52,8 +53,8 @@ func (l Listener) RequestDuration() time.Duration {
 	return l.MaxDuration
 }
 
-// AcceptsLocalAnswer reports whether the listener of the request has StaleReads, and the client does not ask
-// for more.
+// AcceptsLocalAnswer reports whether the listener of the request has StaleReads, and the client
+// does not ask for a stronger consistency.
 func (rq *Context) AcceptsLocalAnswer() bool {
 	if !ListenerOf(rq.Ctx).StaleReads {
 		return false

@@ -14,8 +14,9 @@ import (
 // anyLogin is the token.Proof.Mount of AssumedProof. No mount has that accessor.
 const anyLogin = "*"
 
-// AssumedProof returns the proof for a question about an entity without a token. It has passed every
-// MFA method, and has the metadata of the last login of each alias. No real token may get it.
+// AssumedProof returns the proof to use for a question about an entity without a token. The proof
+// shows every MFA method as passed, and gives each alias the metadata of its last login. No real
+// token may get this proof.
 func (s ScopeReader) AssumedProof() token.PackedProof {
 	var ids []string
 	for _, method := range s.MFA().Methods() {
@@ -24,14 +25,14 @@ func (s ScopeReader) AssumedProof() token.PackedProof {
 	return token.Proof{Mount: anyLogin, Methods: token.PackTexts(ids)}.Pack()
 }
 
-// loginValues supplies the metadata of aliases for one token: that of its own login, because the
-// alias holds the values of the last login, which may be somebody else's.
+// loginValues supplies the metadata of aliases for one token. The token gets the metadata of its
+// own login, because the alias holds the values of the last login, which may be somebody else's.
 type loginValues struct {
 	proof token.PackedProof
 	// path and meta are those of the token itself, if it has no parent.
 	path string
 	meta map[string]string
-	// root is the top of the tree of a child without a proof.
+	// root is the top of the token's tree, if the token has a parent but no proof.
 	root *forest.TokenCopy
 	// strict leaves the aliases of other logins without values; see fsm.SwitchLoginProof.
 	strict bool
@@ -67,8 +68,9 @@ func (v *EntityValues) ownAlias() (accessor string, metadata pairs) {
 	return "", pairs{}
 }
 
-// earlierLogin is ownAlias for the top of a tree that has no proof. The metadata of a login's token
-// tells what the releases without proofs, and Vault, have written to its alias.
+// earlierLogin is ownAlias for a token without a proof. path and meta belong to the token at the
+// top of its tree. They show which metadata Vault, or a release without proofs, wrote to the alias
+// at that login.
 func (v *EntityValues) earlierLogin(path string, meta map[string]string) (accessor string, metadata pairs) {
 	mt, ok := loginMountOf(v.mounts, namespace.NameOf(path))
 	if !ok {
@@ -125,7 +127,7 @@ func (v *EntityValues) aliasPairs(a *identity.Alias, custom bool) pairs {
 	return pairs{stored: a.Custom}
 }
 
-// pairs reads metadata in place, from the token and from its entity. The token's values win.
+// pairs reads metadata from a token and from its entity, without copying it. The token's values win.
 type pairs struct {
 	own    token.Pairs
 	meta   map[string]string

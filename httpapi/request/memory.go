@@ -28,8 +28,9 @@ type memoryState struct {
 // Memory returns the Memory of the request.
 func (rq *Context) Memory() Memory { return Memory{rq, &rq.memory} }
 
-// Reserve charges n bytes in total to the client until Release is called. A holder
-// chooses the size of some responses, and a client that does not read them keeps them in memory.
+// Reserve charges n bytes in total to the client until Release is called. Responses are charged
+// because a token's holder chooses the size of some of them, and a client that does not read them
+// keeps them in memory.
 func (m Memory) Reserve(n int64) error {
 	rq := m.rq
 	if rq.Input.Part != nil {
@@ -51,8 +52,8 @@ func (m Memory) chargeTo(team limit.NamespaceRate, traffic limit.Traffic) error 
 	return m.rq.Node.BodyMemory.ChargeTo(limit.TeamHolder(team.ID, traffic), m.rq.Input.HTTP.Body, &m.response)
 }
 
-// A request unites the policies of an entity's groups, and may show them. Beyond ordinaryGroupPolicies, it reserves
-// groupPolicyBytes for each.
+// A request builds the union of the policies of an entity's groups, and may show it. If the groups have
+// more than ordinaryGroupPolicies policies, the request reserves groupPolicyBytes for each one.
 const (
 	ordinaryGroupPolicies = 16_384
 	groupPolicyBytes      = 150
@@ -103,14 +104,15 @@ func (m Memory) await(reservation *limit.Response, n int64) error {
 	return nil
 }
 
-// groupMemory is the memory for uniting the policies of groups.
+// groupMemory is the memory for the union of the policies of an entity's groups.
 type groupMemory struct {
 	reservation limit.Response
 	covered     int // the number of policies for which the request has reserved
 	wanted      int // see lacksMemoryFor
 }
 
-// lacksMemoryFor reports whether the request must call awaitGroupMemory before it unites the policies of an entity.
+// lacksMemoryFor reports whether the request must call awaitGroupMemory before it builds the union
+// of an entity's policies. If so, it notes their number in groups.wanted.
 func (m Memory) lacksMemoryFor(identities fsm.IdentityView, e *identity.Entity) bool {
 	count := identities.CountGroupPolicies(e)
 	if count <= max(ordinaryGroupPolicies, m.groups.covered) || m.rq.Runner == nil {
@@ -130,7 +132,8 @@ func (m Memory) lacksMemoryForToken(v fsm.ScopeView, rec *token.Record) bool {
 	return ok && m.lacksMemoryFor(identities, &e)
 }
 
-// awaitGroupMemory reserves the memory that lacksMemoryFor has missed, if any. It must not be called inside a view.
+// awaitGroupMemory reserves the memory that lacksMemoryFor has found lacking, if any. It must not
+// be called inside a view.
 func (m Memory) awaitGroupMemory() (reserved bool, err error) {
 	count := m.groups.wanted
 	if count == 0 {
@@ -144,7 +147,8 @@ func (m Memory) awaitGroupMemory() (reserved bool, err error) {
 	return true, nil
 }
 
-// ReleaseGroups frees the memory for the policies of groups. It precedes each long wait of a request, and its end.
+// ReleaseGroups frees the memory for the policies of groups. It must be called before each long
+// wait of a request, and at its end.
 func (m Memory) ReleaseGroups() {
 	if m.groups.reservation.Held() > 0 {
 		m.rq.Node.BodyMemory.ReleaseResponse(&m.groups.reservation)
@@ -152,7 +156,8 @@ func (m Memory) ReleaseGroups() {
 	}
 }
 
-// AwaitMemoryFor precedes the use of the policies of a token other than the caller. Inspect calls it itself.
+// AwaitMemoryFor reserves the memory for the group policies of a token other than the caller. It
+// must be called before those policies are used. Inspect calls it itself.
 func (ts Tokens) AwaitMemoryFor(rec *token.Record) error {
 	rq := ts.rq
 	if rec.Login.Entity == "" || rec.Login.Entity == rq.Caller.Login.Entity {

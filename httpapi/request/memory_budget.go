@@ -8,8 +8,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// maxReclaimWait is the longest time for which a write waits for dead tokens to leave a full memory
-// budget. It covers several rounds of recording their deaths.
+// maxReclaimWait is the longest time for which a write that has met a full memory budget waits for
+// the memory of dead tokens to be freed. It covers several rounds of recording their deaths.
 const maxReclaimWait = time.Second
 
 // Memory returns the memory budget and its usage on the local replica.

@@ -12,14 +12,15 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// RecordMiss logs an admitted request whose refusal says that there is nothing to end, and then returns that
-// refusal. The client takes the target for ended, so an undo must not bring it back.
+// RecordMiss writes a miss to the Raft log if refusal says that an admitted request has found
+// nothing to end. It then returns refusal. The client concludes that the target has ended, so an
+// undo must not bring the target back.
 func (u UndoRecorder) RecordMiss(refusal error) error {
 	miss := cmp.Or(u.miss, u.missedPath(apierror.From(refusal).Status))
 	return cmp.Or(u.CommitMiss(miss), refusal)
 }
 
-// CommitMiss logs a miss, which may be nil, if an undo could need it.
+// CommitMiss writes a miss to the Raft log if an undo could need it. miss may be nil.
 func (u UndoRecorder) CommitMiss(miss *fsm.RecordMiss) error {
 	rq := u.rq
 	if miss == nil || len(miss.Path)+len(miss.Accessor) > maxNotedText || !rq.Node.OffersUndo() {
@@ -33,7 +34,7 @@ func (u UndoRecorder) CommitMiss(miss *fsm.RecordMiss) error {
 	if !rq.InRoot() {
 		var err error
 		if confined, err = rq.confine(miss); err != nil {
-			return nil // it names something that no namespace has
+			return nil // the miss names something that cannot exist in a namespace
 		}
 	}
 	c, err := fsm.NewForRequest(rq.ID(), confined)
@@ -41,7 +42,7 @@ func (u UndoRecorder) CommitMiss(miss *fsm.RecordMiss) error {
 		return err
 	}
 	r, err := rq.Node.store.Propose(rq.Ctx, c)
-	if r.Stale { // an undo may have returned the target meanwhile
+	if r.Stale { // an undo may have brought the target back meanwhile
 		rq.Outcome.Decided = false
 		return apierror.ErrStale
 	}
@@ -51,7 +52,8 @@ func (u UndoRecorder) CommitMiss(miss *fsm.RecordMiss) error {
 // maxMissedIDs keeps a miss within maxNotedText.
 const maxMissedIDs = 100
 
-// MissIdentities notes that the request changes entities or groups, in case it is refused because some are deleted.
+// MissIdentities notes which of the entities or groups that the request changes do not exist.
+// RecordMiss records them if the request is then refused.
 func (u UndoRecorder) MissIdentities(ids ...identity.ID) {
 	rq := u.rq
 	var missing []string
@@ -68,7 +70,7 @@ func (u UndoRecorder) MissIdentities(ids ...identity.ID) {
 	}
 }
 
-// MissOwner is MissIdentities for a text that FindEntity takes.
+// MissOwner is MissIdentities for an entity that text names, in any form that FindEntity accepts.
 func (u UndoRecorder) MissOwner(text string) {
 	rq := u.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
@@ -83,8 +85,9 @@ func (u UndoRecorder) MissOwner(text string) {
 	})
 }
 
-// missedPath recognizes a miss at any engine, and at a path without a mount. The built-in routes and KV
-// propose their commands for missing targets too, or call NoteMiss.
+// missedPath returns the miss that a refusal with the given status means at an engine or at a path
+// without a mount, or nil. It skips the built-in routes and KV, because they propose their commands
+// even for missing targets, or call NoteMiss.
 func (u UndoRecorder) missedPath(status int) *fsm.RecordMiss {
 	rq := u.rq
 	for _, builtin := range []string{"sys/", "identity/", "cubbyhole/", TokenMount} {

@@ -52,7 +52,8 @@ type Mount struct {
 	Engine  *EngineType       // nil if this build does not know the mount's type
 	Vars    map[string]string // path variables
 	Request *engine.Request   // created on first use
-	// InheritedMaxTTL is that of the mount's scope, which bounds the tokens of a login method.
+	// InheritedMaxTTL is the maximum TTL that the mount's scope inherits. It bounds the tokens of a
+	// login method.
 	InheritedMaxTTL time.Duration
 	// PluginPaths is nil unless an external plugin serves the mount, and has described itself.
 	PluginPaths *fsm.PluginPaths
@@ -71,10 +72,12 @@ type Engines struct {
 	SampleMount      string           // see Engines.SampleMount in package httpapi
 
 	Lockouts map[string]mount.Lockout // the user_lockout settings, by type of auth method
-	// IsNewLockoutOverride reports true once for the UUID of each mount, so that its override is logged once.
+	// IsNewLockoutOverride returns true only at its first call for the UUID of a mount, so that a
+	// mount that overrides the user_lockout settings is logged once.
 	IsNewLockoutOverride func(uuid string) bool
 
-	// PluginMethod and PluginSecrets serve all mounts of external plugins, through PluginHost. That may be nil.
+	// PluginMethod and PluginSecrets serve all mounts of external plugins, through PluginHost.
+	// PluginHost may be nil.
 	PluginMethod, PluginSecrets *EngineType
 	PluginHost                  PluginHost
 	PluginQueues                *PluginQueues
@@ -93,7 +96,8 @@ func (e *Engines) Of(mt *mount.Mount) *EngineType {
 	return e.Secrets[e.TypeName(mt)]
 }
 
-// The names of the two KV versions among the types. The mounts of both have the type KVType.
+// KVType and VersionedKVType are the keys of KV version 1 and 2 in Engines.Secrets. In the mount
+// table, both versions have the type KVType.
 const (
 	KVType          = fsm.SecretsMountType
 	VersionedKVType = "kv-v2"
@@ -144,8 +148,8 @@ const BuiltinVersionSuffix = "+builtin.grove"
 // TokenTypes are the values of token_type in token roles and mounts.
 var TokenTypes = []string{"default-service", "default-batch", "service", "batch"}
 
-// ConfiguredLockout returns the node's user_lockout settings for mt. A plugin that has the name of a method with
-// settings of its own gets those.
+// ConfiguredLockout returns the node's user_lockout settings for mt. A plugin with the same name as
+// a method in those settings gets the settings of that method.
 func (e *Engines) ConfiguredLockout(mt *mount.Mount) (l mount.Lockout, ok bool) {
 	if !mt.Auth() {
 		return l, false
@@ -182,8 +186,9 @@ func fillLockout(l, from mount.Lockout) mount.Lockout {
 	return l
 }
 
-// WorksInNamespaces reports whether the type of a mount may be enabled outside of the root namespace.
-// The catalog of a namespace has only the plugins that it may run.
+// WorksInNamespaces reports whether the type of a mount may be enabled outside of the root
+// namespace. It is true for every plugin, because the catalog of a namespace has only the plugins
+// that the namespace may run.
 func (e *Engines) WorksInNamespaces(mt *mount.Mount) bool {
 	t := e.Of(mt)
 	if t == nil {

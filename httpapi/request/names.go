@@ -17,10 +17,11 @@ type Names struct {
 	table namespace.Table
 }
 
-// Names returns the Names for the present namespace of the request.
+// Names returns the Names for the current namespace of the request.
 func (rq *Context) Names() Names { return Names{rq.Namespace, rq.State.Namespaces} }
 
-// Show replaces the keys in a text by what the caller calls them; see namespace.Table.ShowIn.
+// Show replaces the stored keys in a text by the names that the caller knows; see
+// namespace.Table.ShowIn.
 func (ns Names) Show(text string) string {
 	if ns.in == nil {
 		return text
@@ -28,7 +29,7 @@ func (ns Names) Show(text string) string {
 	return ns.table.ShowIn(ns.in.ID, text)
 }
 
-// ShownError is Show for the messages of an error, which it does not change.
+// ShownError returns a copy of e, with Show applied to its messages.
 func (ns Names) ShownError(e *apierror.Error) *apierror.Error {
 	shown := *e
 	shown.Messages = slices.Clone(e.Messages)
@@ -38,8 +39,9 @@ func (ns Names) ShownError(e *apierror.Error) *apierror.Error {
 	return &shown
 }
 
-// Shown is Show for all texts in a report that can name objects of several namespaces. It returns data itself
-// if that has no key, and otherwise the decoded form of its JSON.
+// Shown is Show for all texts in a report that can name objects of several namespaces. It returns
+// data unchanged if data contains no stored key. Otherwise it translates the JSON of data, and
+// returns the decoded result.
 func (ns Names) Shown(data any) any {
 	encoded, err := json.Marshal(data)
 	text := ns.Show(string(encoded))
@@ -62,7 +64,8 @@ func (ns Names) KeyOfPath(path string) string {
 	return strings.TrimSuffix(n.ID.Key(rest), "/")
 }
 
-// FindNamespace returns the namespace with a path that starts at the root namespace, or nil. "" and "root" name that.
+// FindNamespace returns the namespace with the given path from the root namespace, or nil. Both ""
+// and "root" name the root namespace.
 func (ns Names) FindNamespace(path string) *namespace.Namespace {
 	if strings.Trim(path, "/") == string(namespace.Root) {
 		path = ""
@@ -87,8 +90,9 @@ func (ns Names) ShownIndex(index uint64) uint64 {
 	return index
 }
 
-// LeaseSuffix ends the IDs of the leases in the namespace of the request. As in Vault, it names that namespace, so
-// a client can renew and revoke a lease without doing so. Engines do not know it.
+// LeaseSuffix returns the end of the IDs of the leases in the namespace of the request. As in
+// Vault, the suffix names that namespace, so a client can renew and revoke a lease without naming
+// the namespace itself. Engines do not see the suffix.
 func (ns Names) LeaseSuffix() string {
 	if ns.in.ID == namespace.Root {
 		return ""
@@ -96,7 +100,8 @@ func (ns Names) LeaseSuffix() string {
 	return "." + string(ns.in.ID)
 }
 
-// DescribeCutCalls returns the warning for the calls that a drain has cut.
+// DescribeCutCalls returns the warning for the calls of plugins that had not finished when the
+// drain of their mount ended.
 func (ns Names) DescribeCutCalls(cut []string) string {
 	quoted := make([]string, len(cut))
 	for i, name := range cut {

@@ -12,7 +12,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Reach declares in which namespace a route of the table serves a request.
+// Reach declares in which namespace a route of the table serves a request. A caller reaches its own
+// namespace and all below it.
 type Reach uint8
 
 // The reaches.
@@ -23,17 +24,19 @@ const (
 	Addressed
 	// OfCaller serves the namespace of the caller's token, whatever the request names.
 	OfCaller
-	// OfNamedToken serves the namespace of the token in the field "token", if the caller reaches that. Without
-	// the field, it is OfCaller.
+	// OfNamedToken serves the namespace of the token in the field "token", if the caller reaches
+	// that namespace. Without the field, it is OfCaller.
 	OfNamedToken
-	// OfNamedAccessor serves the namespace of the token in the field "accessor", if that lies below the
-	// addressed one.
+	// OfNamedAccessor serves the namespace of the token in the field "accessor", if that namespace
+	// lies in or below the addressed one.
 	OfNamedAccessor
-	// AddressedDespiteLock is Addressed, and passes the namespace's own lock.
+	// AddressedDespiteLock is Addressed, and works even if that namespace itself is locked.
 	AddressedDespiteLock
-	// OfNamedLease serves the namespace that the ID of the lease names, if the caller reaches that; see LeaseSuffix.
+	// OfNamedLease serves the namespace that the ID of the lease names, if the caller reaches that
+	// namespace; see LeaseSuffix.
 	OfNamedLease
-	// OfNamedMount serves the namespace with which the path after MountLookupPath starts, if the caller reaches that.
+	// OfNamedMount serves the namespace that starts the path after MountLookupPath, if the caller
+	// reaches that namespace.
 	OfNamedMount
 	// AllFromRoot is Addressed, but in the root namespace the route belongs to the cluster. It serves work that
 	// outlasts a namespace, and which only the root namespace can finish.
@@ -48,7 +51,8 @@ func (rq *Context) NewLeaseID(name string) string {
 	return rq.Path + "/" + name + rq.Names().LeaseSuffix()
 }
 
-// namespaceOfLease returns the namespace of the lease ID in the body, or else of the one that ends the path.
+// namespaceOfLease returns the namespace of the lease that the request names in its body, or else
+// at the end of its path.
 func (in *Input) namespaceOfLease(v fsm.ScopeView) namespace.ID {
 	id, _ := in.Data["lease_id"].(string)
 	id = cmp.Or(id, in.Path)
@@ -66,7 +70,8 @@ func NamespaceOfLease(id string) namespace.ID {
 	return ""
 }
 
-// reach returns Addressed for the paths of mounts, whose type decides whether a namespace can have one.
+// reach returns rt.Reach. A nil route stands for the paths of mounts, and is Addressed: the type of
+// a mount decides whether a namespace can have it.
 func (rt *Route) reach() Reach {
 	if rt == nil {
 		return Addressed
@@ -80,8 +85,8 @@ func (rq *Context) InRoot() bool { return rq.Namespace.ID == namespace.Root }
 // Key returns the text under which the namespace of the request stores a name or a path.
 func (rq *Context) Key(name string) string { return rq.Namespace.ID.Key(name) }
 
-// Inside runs read with the request in another namespace. It serves the routes that examine a token there, and
-// which have checked that the caller reaches it.
+// Inside runs read with the request moved to the namespace n, for example to examine a token there.
+// The route must have checked that the request may act in n.
 func (rq *Context) Inside(n *namespace.Namespace, read func()) {
 	defer func(own *namespace.Namespace) { rq.Namespace = own }(rq.Namespace)
 	rq.Namespace = n
@@ -103,12 +108,13 @@ var ErrNoNamespace = apierror.New(http.StatusNotFound, "namespace not found")
 var errNamespaceIsNew = apierror.New(http.StatusServiceUnavailable,
 	"the namespace of this request was created a moment ago, and nothing was done: send the request again")
 
-// enterNamespace sets the namespace of an attempt whose caller is known. That is the home of the route's
-// subject if the caller reaches it, and otherwise the namespace that the request addresses.
+// enterNamespace sets rq.Namespace for an attempt whose caller is known. The Reach of the route
+// selects the namespace of a token, a lease or a mount. If it selects none, or the caller does not
+// reach that namespace, the request stays in the namespace that it addresses.
 func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 	rq, table := g.rq, g.rq.State.Namespaces
 	if rq.Input.Namespace == nil || (table.Len() == 0 && !rq.Input.HasUnknownAddress()) {
-		return // the request is derived from another one, or there is nothing to enter
+		return // the request is derived from another one, or only the root namespace exists
 	}
 	within, home := rq.Caller.Namespace(), namespace.ID("")
 	switch rt.reach() {
@@ -144,7 +150,8 @@ func (g Gatekeeper) enterNamespace(v fsm.ScopeView, rt *Route) {
 	}
 }
 
-// openNamed decrypts the batch token that a request names, for enterNamespace. The handler reports an error.
+// openNamed decrypts the batch token that a request names, for enterNamespace. It ignores errors,
+// which the handler reports later.
 func (g Gatekeeper) openNamed(rt *Route) {
 	if rq := g.rq; rt.reach() == OfNamedToken && rq.Auth.named == nil {
 		id, _ := rq.Input.Data["token"].(string)

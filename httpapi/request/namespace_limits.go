@@ -57,11 +57,13 @@ func (n *Node) namespaceLimitError(r *fsm.Result) error {
 	return n.overLimit(limitOfReason[r.Refusal.Reason], 0, r.Refusal.Error())
 }
 
-// namespaceGainsRoom reports whether r is a refusal by the limit of a namespace, and that namespace has room
-// now. Dead tokens and deleted children count until they are reclaimed, so it waits for that.
+// namespaceGainsRoom reports whether r is a refusal by the limit of a namespace, and that namespace
+// has room now. Dead tokens and deleted child namespaces count against the limits until they are
+// reclaimed, so it waits up to maxReclaimWait for them.
 func (mt Meter) namespaceGainsRoom(r *fsm.Result) bool {
 	rq := mt.rq
-	if r.FullNamespace() == "" { // before the variables that the view moves to the heap
+	// Return before declaring the variables below, which the view moves to the heap.
+	if r.FullNamespace() == "" {
 		return false
 	}
 	path, full := r.FullNamespace(), limitOfReason[r.Refusal.Reason]
@@ -90,7 +92,8 @@ func (w Wrapper) checkNamespaceRoom() error {
 	if rq.InRoot() || rq.Input.WrapTTL == 0 {
 		return nil
 	}
-	var r fsm.Result // the view moves it to the heap
+	// The view moves r to the heap, so it is declared after the early return.
+	var r fsm.Result
 	rq.Scope().View(func(v fsm.ScopeView) {
 		v = fsm.AcrossNamespaces(v)
 		table := v.Namespaces()
@@ -134,7 +137,8 @@ func (p Pacer) AdmitToTeam(id namespace.ID, traffic limit.Traffic) error {
 // rate, or its team its share of the processors.
 func (p Pacer) IsOverTeamRate() bool { return p.overTeamRate }
 
-// ContinueFrom takes over the count of a request that has run as a step of this one.
+// ContinueFrom ends the turn of step, a request that has run as a part of this one. It takes over
+// whether step was counted against the rate of a namespace, and whether it was over that rate.
 func (p Pacer) ContinueFrom(step Pacer) {
 	step.EndTurn()
 	p.countedForNamespace, p.overTeamRate = step.countedForNamespace, step.overTeamRate

@@ -26,7 +26,7 @@ func (c Cluster) NamespaceUsages() (all []NamespaceUsage) {
 		if row.Deleted {
 			continue
 		}
-		c.View(func(v fsm.ClusterView) { // for each row, so that writes need not wait for all
+		c.View(func(v fsm.ClusterView) { // one view for each row, so that writes do not wait for the whole loop
 			l := row.OwnLimits(v.Memory().Limit())
 			_, used := v.In(row.ID).LimitsOf(row)
 			for _, u := range [...]NamespaceUsage{

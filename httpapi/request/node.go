@@ -43,15 +43,17 @@ type Archive interface {
 	FlushArchive(ctx context.Context) error
 	// VerifyArchive is FlushArchive, but also reads all objects again that a restore of those writes needs.
 	VerifyArchive(ctx context.Context) error
-	// CatchUpStandby returns when a standby has read the archive to its end, and has revoked the root tokens that
-	// are dead there. It fails if the token root, which may be zero, is locked there.
+	// CatchUpStandby returns when a standby has read the archive to its end, and has revoked the
+	// root tokens that are dead in the archive. It fails if root, the hash of a token or zero, is
+	// locked in the archive.
 	CatchUpStandby(ctx context.Context, root token.Hash) error
 	// NoteUnloggedToken makes the archive cover a new batch token or JWT soon. It does not wait.
 	NoteUnloggedToken()
 }
 
-// Node holds the dependencies and caches that all requests on this node share. NewCluster makes one. Its
-// methods answer questions about a token, or about the cluster as far as every scope depends on it.
+// Node holds the dependencies and caches that all requests on this node share. NewCluster makes
+// one. Its methods answer questions about a token, and those questions about the cluster on which
+// every scope depends.
 type Node struct {
 	Keys  Keys          // nil if the node has no keyring
 	Audit *audit.Broker // nil disables auditing
@@ -67,8 +69,8 @@ type Node struct {
 	CanonicalPaths     []CanonicalPath
 	StoreHasClock      bool              // see SteadyNow
 	MemoryLimit        int64             // the memory of the node
-	WaitMemory         *limit.BodyMemory // holds the requests that wait for another system
-	BodyMemory         *limit.BodyMemory // also holds large responses
+	WaitMemory         *limit.BodyMemory // accounts for the requests that wait for another system
+	BodyMemory         *limit.BodyMemory // accounts for large bodies and large responses
 	TeamRates          limit.TeamRates
 	LintRoutes         func() []acl.Route // the routes outside of mounts
 	KeyCounts          KeyCounts
@@ -100,8 +102,8 @@ type Node struct {
 	namespaceRefusals   namespaceRefusals
 }
 
-// SteadyNow returns the time for rates. Unlike cluster time, it does not go back when a standby is promoted. It is Now
-// for a store without a clock of its own.
+// SteadyNow returns the time for rate limits. Unlike cluster time, it does not go back when a
+// standby is promoted. If the store has no clock of its own, it returns Node.Now.
 func (n *Node) SteadyNow() time.Time {
 	if n.StoreHasClock {
 		return time.Now()
@@ -137,8 +139,8 @@ func (n *Node) Archives() (ok bool) {
 	return ok
 }
 
-// CheckServing returns an error unless the cluster is known to be the primary. The tokens of any other are out
-// of date.
+// CheckServing returns an error unless the cluster is known to be the primary. The tokens of any
+// other cluster are out of date.
 func (n *Node) CheckServing(ctx context.Context) error {
 	if n.Archive == nil {
 		return nil

@@ -31,7 +31,8 @@ func (n *Notices) AllWarnings(rs *wire.Response) []string {
 	return all
 }
 
-// maxListedNames keeps a header within the buffers of proxies.
+// maxListedNames is the most names that ListNames shows. It keeps a warning header within the
+// buffers of proxies.
 const maxListedNames = 5
 
 // Advise adds a warning to the header wire.WarningHeader. It is for requests that Vault answers

@@ -44,12 +44,13 @@ type Operation struct {
 	// DryRun returns the targets of a revocation. With dry_run, the pipeline reports the effect on
 	// them and does not call Run. It is nil for other operations.
 	DryRun func(rq *Context) (fsm.RevocationTargets, error)
-	// Preview takes the place of Run in the dry run of another write. It may be nil.
+	// Preview replaces Run in the dry run of a write that is not a revocation. It may be nil.
 	Preview Handler
-	// Defaults and Implied tell constraints on parameters which values Run uses; see acl.Decoding. They
+	// Defaults and Implied return values that Run uses although the request does not state them, so
+	// that the parameter constraints of policies apply to those values too; see acl.Decoding. They
 	// run before the request is authorized, with its Fields decoded, and may be nil.
 	Defaults, Implied func(rq *Context) map[string]any
-	// Indirect is like them, for acl.Decoding.Indirect.
+	// Indirect supplies acl.Decoding.Indirect, on the same terms as Defaults and Implied.
 	Indirect func(rq *Context) []map[string]any
 
 	// Await delays a read until there is something to answer. It is nil for other operations.
@@ -57,7 +58,7 @@ type Operation struct {
 
 	TakesPost      bool // a read that also accepts a POST, which keeps its fields out of the URL
 	Write          bool // Run proposes a command, which charges the caller
-	BarrierFirst   bool // a Write that often proposes no command, and then would have to run again
+	BarrierFirst   bool // a Write that often proposes no command, and would then have to run again after a barrier
 	Frequent       bool // a Write whose rate matters; see Context.AwaitOwnWrites
 	IgnoresStale   bool // Run proposes no command, but has an effect that a revoked token must not cause
 	Local          bool // a listener with stale_reads may answer it from the local replica; see State.Local
@@ -139,7 +140,7 @@ func (op Operation) WithDryRun(targets func(rq *Context) (fsm.RevocationTargets,
 	return op
 }
 
-// WithPreview adds the field dry_run to a write that is no revocation.
+// WithPreview adds the field dry_run to a write that is not a revocation.
 func (op Operation) WithPreview(preview Handler) Operation {
 	op.Fields, op.Preview = op.Fields.With(engine.Fields{"dry_run": engine.Boolean}), preview
 	return op

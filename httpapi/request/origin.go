@@ -9,14 +9,16 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Origins tells where the caller came from, and passes that on to the credentials that it obtains. It
-// also keeps a token from obtaining a credential that would escape its limits.
+// Origins finds the trail of the caller, the chain of credentials that has led to it, and passes
+// the trail on to the credentials that the caller obtains. It also keeps a token from obtaining a
+// credential that would escape its limits.
 type Origins struct{ rq *Context }
 
 // Origins returns the Origins of the request.
 func (rq *Context) Origins() Origins { return Origins{rq} }
 
-// noteCaller reads the trail of a live caller if the request needs it after its effect, which may end that token.
+// noteCaller stores the trail of a live caller if the request is wrapped or audited. These requests
+// need the trail after their effect, which may end the caller's token.
 func (o Origins) noteCaller(v fsm.ScopeView, caller *token.Record, batchParent token.Accessor) {
 	rq := o.rq
 	rq.Auth.trail = nil
@@ -25,7 +27,7 @@ func (o Origins) noteCaller(v fsm.ScopeView, caller *token.Record, batchParent t
 	}
 }
 
-// NoteLogin lets the token of a login stand for the caller.
+// NoteLogin makes Caller return the trail of rec, the token that a login issues.
 func (o Origins) NoteLogin(rec *token.Record) {
 	own := rec.Step()
 	if own.At == 0 { // Apply will set a slightly later time
@@ -34,7 +36,8 @@ func (o Origins) NoteLogin(rec *token.Record) {
 	o.rq.Auth.trail = rec.Login.Makers(own.Kind).Then(own)
 }
 
-// Caller returns the trail of the caller. It is nil without one, and may be nil if the caller has ended.
+// Caller returns the trail of the caller. It is nil without a caller, and may be nil if the caller
+// has ended.
 func (o Origins) Caller() token.Trail {
 	rq := o.rq
 	if rq.Auth.trail == nil && rq.HasToken() && rq.BatchTokens().openCaller() == nil {
@@ -50,8 +53,9 @@ func (o Origins) CallerInRealTime() token.Trail {
 	return o.Caller().InRealTime(o.rq.Clock().Calendar())
 }
 
-// Makers returns the makers of a credential of that kind which this request issues, nil below
-// fsm.OriginVersion. It refuses a credential that an incident would contain.
+// Makers returns the trail of the makers of a credential of the given kind that this request
+// issues. That is the trail of the caller, or nil below fsm.OriginVersion. It refuses a credential
+// that an incident would contain.
 func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
 	rq := o.rq
 	if !rq.Node.SupportsVersion(fsm.OriginVersion) {
@@ -61,7 +65,7 @@ func (o Origins) Makers(kind token.StepKind) (token.Trail, error) {
 	if makers == nil {
 		return nil, apierror.ErrPermissionDenied
 	}
-	// The record of a token that has ended meanwhile need not tell its whole trail.
+	// If the caller has ended meanwhile, its record may show only a part of its trail.
 	if !makers.IsComplete() && !o.callerLives() {
 		return nil, apierror.ErrPermissionDenied
 	}
@@ -84,8 +88,8 @@ func (o Origins) Admit(t token.Trail) error {
 	return nil
 }
 
-// AdmitAccount refuses a token for a name at the login method with that accessor while an incident contains the
-// account. makers are those of the token.
+// AdmitAccount refuses a new token for the account name at the login method with the given
+// accessor, while an incident contains that account. makers is the origin of the new token.
 func (o Origins) AdmitAccount(accessor, name string, makers token.Origin) (err error) {
 	o.rq.Scope().View(func(v fsm.ScopeView) {
 		if l, contained := fsm.AcrossNamespaces(v).ContainmentOfAccount(accessor, name, makers); contained {
@@ -95,7 +99,8 @@ func (o Origins) AdmitAccount(accessor, name string, makers token.Origin) (err e
 	return err
 }
 
-// Clients returns the trails of those who have requested the token of an exchange. It is nil for other requests.
+// Clients returns the trails of the client and the actor of a token exchange. It is nil for other
+// requests.
 func (o Origins) Clients() token.Trail {
 	if x := o.rq.Input.Exchange; x != nil && o.rq.Node.SupportsVersion(fsm.WholeIncidentVersion) {
 		return x.Clients
@@ -103,7 +108,8 @@ func (o Origins) Clients() token.Trail {
 	return nil
 }
 
-// WithClients returns the stored form of the makers of a token whose origin Apply does not assign, with Clients.
+// WithClients returns the stored form of makers, with the trails of Clients added. It is for tokens
+// whose origin Apply does not assign.
 func (o Origins) WithClients(makers token.Trail) token.Origin {
 	if clients := o.Clients(); clients != nil {
 		return o.stored(makers.RotatedBy(clients, token.StepID(o.rq.State.Now), o.rq.State.Now))

@@ -11,8 +11,9 @@ import (
 
 const trailClaimContext = "grove trail of an identity token"
 
-// SealClaim returns the trail of an identity token that this request issues, "" below fsm.OriginVersion. The
-// JWT carries it because it may outlive the caller. It is encrypted because other systems read the claims.
+// SealClaim returns the encrypted trail of an identity token that this request issues, or "" below
+// fsm.OriginVersion. The JWT carries its trail as a claim, because the JWT may outlive the caller.
+// The trail is encrypted because other systems read the claims.
 func (o Origins) SealClaim() (string, error) {
 	rq := o.rq
 	makers, err := o.Makers(token.JWTStep)
@@ -42,8 +43,8 @@ func (o Origins) OpenClaim(claim string) (token.Origin, error) {
 	return token.Origin(origin), nil
 }
 
-// AdmitClaim refuses an identity token that an incident covers. The token that has requested it may work, if
-// the time of the incident spares that.
+// AdmitClaim refuses an identity token that an incident covers. claim is the result of SealClaim. The
+// token that has requested the JWT may still work, if the time of the incident excludes that token.
 func (o Origins) AdmitClaim(claim string) error {
 	var hasIncidents bool
 	o.rq.Node.cluster().View(func(v fsm.ClusterView) { hasIncidents = len(v.Incidents()) > 0 })

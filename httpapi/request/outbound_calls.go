@@ -39,13 +39,14 @@ const DefaultMaxDuration = 90 * time.Second
 type Runner interface {
 	// Began returns the time at which the request has arrived.
 	Began() time.Time
-	// LeaveSlot frees the slot of the request for good.
+	// LeaveSlot frees the slot of the request, which does not take it again.
 	LeaveSlot()
 	// SuspendLogin takes a login out of its rate limit, until resume counts it again.
 	SuspendLogin() (resume func() error)
 	// CheckAbandoned returns an error if the request must not go on after a wait, because its client has given it up.
 	CheckAbandoned() error
-	// AfterAbandoned calls f when the request is late and its connection has ended. f may still run after stop.
+	// AfterAbandoned calls f when the request is late and its connection has ended. f may still run
+	// after stop has been called.
 	AfterAbandoned(f func()) (stop func() bool)
 }
 
@@ -76,8 +77,9 @@ func (o Outbound) contextFor(class remote.Class) (context.Context, context.Cance
 	return context.WithDeadline(remote.WithCaller(o.rq.Ctx, outboundCaller{o.rq, class}), o.deadline())
 }
 
-// HasLostMuchOf reports whether a tenth of a TTL that began at start has passed, and at least a second. The TTL
-// would then mislead a client, which renews after two thirds of it. If so, HasLostMuchOf updates State.Now.
+// HasLostMuchOf reports whether a tenth of a TTL that began at start has passed, and at least a
+// second. If so, it updates State.Now. Reporting the full TTL would then mislead a client, which
+// renews after two thirds of it.
 func (o Outbound) HasLostMuchOf(ttl time.Duration, start token.Instant) (lost bool) {
 	rq := o.rq
 	rq.Scope().View(func(v fsm.ScopeView) {
@@ -137,8 +139,10 @@ func (c outboundCaller) BeginWait(key string) (remote.Wait, error) {
 	return remote.Wait{Stop: waiting.Done(), End: end}, nil
 }
 
-// beginWait suspends a login, because the rate limit takes every unfinished one for a wrong guess. It would refuse a
-// burst of correct ones.
+// beginWait prepares a request to wait for a call to another system. It reserves memory for the
+// wait, and offers the connection to a full listener. It also takes a login out of its rate limit
+// until end is called with true. That limit counts every unfinished login as a wrong guess, and
+// would otherwise refuse a burst of correct ones.
 func (c outboundCaller) beginWait(key string) (_ context.Context, end func(admitted bool) error, _ error) {
 	rq := c.rq
 	release, ok := rq.Node.WaitMemory.ReserveWaiting(rq.Input.HTTP, key)
@@ -181,5 +185,6 @@ func (o Outbound) Outside() *remote.Outside {
 	return rq.Node.Engines.Outside.For(rq.Namespace.ID, rq.State.Namespaces, rq.Node.memberAddresses)
 }
 
-// CallsMount names the mount whose outside system the request may wait for next.
+// CallsMount notes, in the timeline of the request, the mount whose external system the request may
+// wait for next.
 func (o Outbound) CallsMount(path string) { phase.Of(o.rq.Ctx).SetMount(o.rq.Namespace.Path + path) }

@@ -9,11 +9,12 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// maxNamedHolders bounds the conditions of the filter in a notice.
+// maxNamedHolders is the most groups and entities that the suggested filter in a notice names.
 const maxNamedHolders = 16
 
-// WarnOfIdentityPolicies names the filter for the tokens that have a policy of f through their entity or its
-// groups. The field policies selects only those of the token itself.
+// WarnOfIdentityPolicies warns if f selects by a policy that some tokens have through their entity
+// or its groups. The filter field "policies" matches only a token's own policies, so the warning
+// suggests a filter for those tokens.
 func WarnOfIdentityPolicies(rq *request.Context, f *filter.Filter) {
 	tell(rq.Warn, identityPolicyNotice(rq, f))
 }

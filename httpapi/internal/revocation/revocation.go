@@ -42,7 +42,8 @@ func Propose(rq *request.Context, targets fsm.RevocationTargets, c fsm.Command) 
 	if err != nil {
 		return nil, err
 	}
-	tell(rq.Advise, survivorsOf(rq, targets).notice(rq, before)) // in a header, so that a repeat has the same body
+	// The notices go into a header, so that a replay has the same body as this response.
+	tell(rq.Advise, survivorsOf(rq, targets).notice(rq, before))
 	tell(rq.Advise, identityPolicyNotice(rq, targets.Filter))
 	if report.LeasesUncounted && rq.State.BarrierPassed {
 		if preview, err := before.Search(rq.State.Now).Preview(targets, rq.Caller.Hash); err == nil {
@@ -54,7 +55,8 @@ func Propose(rq *request.Context, targets fsm.RevocationTargets, c fsm.Command) 
 	return wire.System(reportData(rq, &report, r.Index, false)), nil
 }
 
-// stateBefore returns the state just before a revocation. It must be current if apply will not count the leases.
+// stateBefore returns the state just before a revocation. If there are too many leases for apply to
+// count, Propose counts them in this state, so the request must have passed a read barrier.
 func stateBefore(rq *request.Context) (fsm.FrozenScope, error) {
 	var countsLeases bool
 	rq.Scope().View(func(v fsm.ScopeView) { countsLeases = v.Leases().TooManyToReport() })
@@ -120,7 +122,8 @@ func DryRun(rq *request.Context, targets fsm.RevocationTargets) (*wire.Response,
 	return wire.System(data), nil
 }
 
-// WarnOfUnadoptedTokens tells a dry run what its revocation does to the tokens of an old server.
+// WarnOfUnadoptedTokens warns, in a dry run during a migration, that the tokens of the old server
+// are not counted, and says what the revocation would do to them.
 func WarnOfUnadoptedTokens(rq *request.Context) {
 	const uncounted = "tokens of the old server that are not adopted yet are not counted: " +
 		"even if this revocation selects nothing here, it bars its matches among them"

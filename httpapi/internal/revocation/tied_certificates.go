@@ -6,8 +6,8 @@ import (
 )
 
 // AdviseOfTiedCertificates warns that a suspension of tokens revokes no certificate, if the cluster
-// has tied ones. Outside of the root namespace the advice is always given, because a namespace must
-// not learn what others have.
+// has tied certificates. Outside of the root namespace it always warns, because a namespace must
+// not learn whether other namespaces have any.
 func AdviseOfTiedCertificates(rq *request.Context) {
 	tied := 0
 	rq.Scope().View(func(v fsm.ScopeView) { tied = v.Certificates().Tied() })
