@@ -125,7 +125,8 @@ func withoutExpressions(pattern string) string {
 	return out.String()
 }
 
-// logSlowRequest keeps a slow request, and writes its line unless its cause has had too many.
+// logSlowRequest adds a request to the list of slow requests. It also logs the request, unless too
+// many with the same cause have been logged.
 func (ro *router) logSlowRequest(r *phase.Report) {
 	logged, skipped := ro.node.SlowRequests.Add(r)
 	if !logged {

@@ -26,7 +26,9 @@ func (p *pipeline) respond(w http.ResponseWriter, rs *wire.Response, err error) 
 		}
 		rq.Responder().WarnOfLowMemory(rs)
 		if p.route.Has(request.LargeList) || p.route.Has(request.Streamed) {
-			rq.Responder().Write(w, rs) // lists have slots, and a restore has had its effect without a command
+			// Send could refuse the response for lack of memory. Large lists are bounded by their slots
+			// instead, and a restore has already had its effect, although without a command.
+			rq.Responder().Write(w, rs)
 		} else if !rq.Responder().Send(w, rs) {
 			return http.StatusServiceUnavailable
 		}

@@ -11,9 +11,10 @@ import (
 // byteOrderMark begins the files of some Windows tools, and is as invisible as white space.
 const byteOrderMark = "\ufeff"
 
-// trimRevoked removes the white space around the credential that a request ends. A header and an exchange
-// ignore that space, so a token from a file would otherwise work and yet survive its revocation. Policies
-// and audit records see the trimmed value.
+// trimRevoked removes the white space around the credential that a request ends. Such space is
+// ignored when a token is sent in a header or to a token exchange. Without trimming, a token that was
+// read from a file would work there, and yet survive its revocation. Policies and audit records see
+// the trimmed value.
 func trimRevoked(rq *request.Context, rt *request.Route) {
 	if !rq.EndsCredentials(rt) {
 		return
@@ -27,7 +28,7 @@ func trimRevoked(rq *request.Context, rt *request.Route) {
 		}
 		switch {
 		case trimmed == text, trimmed == "": // an empty field may select more than a blank one
-		case name == "token" && isIssued(rq, token.ID(text)): // a chosen ID may have such space
+		case name == "token" && isIssued(rq, token.ID(text)): // a custom ID may start or end with space
 		default:
 			rq.Input.Data[name] = trimmed
 		}

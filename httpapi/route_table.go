@@ -37,8 +37,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/usageapi"
 )
 
-// routeTable returns all routes except those of mounted engines, in matching order. A family that has routes of
-// both kinds marks its scoped ones itself.
+// routeTable returns all routes except those of mounted engines, in matching order. A family that has
+// both scoped routes and routes of the cluster sets Route.Scoped itself.
 func routeTable(
 	cluster *clusterapi.API, search *searchapi.API, migration *migrationapi.API, debugging *debugapi.API,
 	slots *limit.Concurrency,

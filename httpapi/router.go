@@ -56,7 +56,8 @@ type router struct {
 	static        map[string]staticRoute
 	patterns      *mux.Router
 	patternRoutes []patternRoute // in the order of patterns
-	// patternStarts holds the first segments of the patterns. Other paths go to mounted directly.
+	// patternStarts holds the first segments of the patterns. A path that starts with none of them
+	// skips the patterns, and goes to the handler mounted.
 	patternStarts []string
 	mounted       http.Handler // serves the paths of mounts
 	rates         *quotaapi.Limiter
@@ -227,8 +228,9 @@ func (ro *router) routeOf(path string) *request.Route {
 	return nil
 }
 
-// patternMatcher matches a path with variables. It first compares the text before the first variable,
-// because a login passes all patterns. The regexp is compiled when the first request gets past that text.
+// patternMatcher returns the matcher for a path with variables. It first compares the text before the
+// first variable, which is cheap, because every login is tested against all patterns. The regexp is
+// compiled when the first request matches that text.
 func patternMatcher(path string) mux.MatcherFunc {
 	literal, _, _ := strings.Cut(path, "{")
 	compiled := sync.OnceValue(func() *mux.Route { return mux.NewRouter().Path(path) })

@@ -17,7 +17,8 @@ import (
 
 const (
 	runningShards = 16
-	// The list has the maxListedRequests oldest requests, with paths of at most maxListedPath bytes.
+	// describeRunning lists the maxListedRequests oldest requests, and hides paths of more than
+	// maxListedPath bytes.
 	maxListedRequests = 1000
 	maxListedPath     = 512
 )
@@ -40,7 +41,7 @@ type runningRequest struct {
 	namespace            *namespace.Namespace
 	route                *request.Route // nil if the path is not in the route table
 	timeline             *phase.Timeline
-	id                   uint64 // its remainder names the shard
+	id                   uint64 // id % runningShards is the index of the shard
 	position             int    // in the shard
 }
 
@@ -93,7 +94,7 @@ func (ro *router) describeRunning() map[string]debugapi.RunningRequest {
 	slices.SortFunc(running, func(a, b runningRequest) int { return a.begin.Compare(b.begin) })
 	described := map[string]debugapi.RunningRequest{}
 	for _, r := range running[:min(len(running), maxListedRequests)] {
-		path := "(too long to show)" // a part of it could be most of a token
+		path := "(too long to show)" // a cut path could show most of a token unmasked
 		if r.route != nil && credentialVariable.MatchString(r.route.Path) {
 			path = withoutExpressions(r.route.Path)
 		} else if len(r.path) <= maxListedPath {

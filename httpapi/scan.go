@@ -14,8 +14,8 @@ import (
 // "scan", so policies, quotas and audit devices treat it like any other list.
 const methodScan = "SCAN"
 
-// scanQuery returns the query of the list that a scan stands for. It drops the synonym "recursive",
-// so that a policy cannot judge another value than the one that counts.
+// scanQuery returns the query of the list that a scan stands for. It drops "recursive", a synonym of
+// "scan", so that a policy cannot check one of the two while the handler uses the other.
 func scanQuery(query url.Values) url.Values {
 	query.Del("list")
 	query.Del("recursive")
@@ -26,8 +26,8 @@ func scanQuery(query url.Values) url.Values {
 var errNoScan = apierror.New(http.StatusMethodNotAllowed,
 	apierror.Multi("unsupported operation: only the folders of KV mounts and sys/namespaces can be scanned; list this path instead"))
 
-// checkScan refuses the scan of a list that has no depths to offer. Its top level would pass for the
-// whole content.
+// checkScan refuses a scan at a route that cannot list recursively. The client would otherwise
+// mistake the top level for the whole content.
 func checkScan(rq *request.Context, op *request.Operation) error {
 	if rq.Op != acl.List || op.Fields["scan"] != 0 {
 		return nil

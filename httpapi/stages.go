@@ -20,8 +20,9 @@ func (p *pipeline) admitAtNode(staleRead bool) error {
 	return p.checkServing(staleRead)
 }
 
-// admitDecoded repeats admitAtNode for a request that accepts a stale read, and may be a write after all. It
-// also decides whether the request begins with a local answer.
+// admitDecoded repeats the checks of admitAtNode once the request is decoded, because a request that
+// accepts a stale read may turn out to be a write. It also decides whether the node first tries a
+// local answer.
 func (p *pipeline) admitDecoded() error {
 	rq, rt := p.rq, p.route
 	local := rq.AcceptsLocalAnswer()
@@ -46,7 +47,7 @@ func (p *pipeline) admitDecoded() error {
 // operatesCluster reports whether the route is one that a node serves in any role and in any health.
 func (p *pipeline) operatesCluster() bool { return p.route != nil && p.route.InAnyRole }
 
-// readmitAtNode follows a wait, in which the cluster may have stopped serving.
+// readmitAtNode checks again after a wait that the cluster still serves clients.
 func (p *pipeline) readmitAtNode() error {
 	return p.checkServing(asksForStaleRead(p.rq) || p.rq.State.Local)
 }
@@ -55,7 +56,8 @@ var errTooManyComparisons = apierror.New(http.StatusForbidden, fmt.Sprintf("perm
 	"policies list for this path, times the values of the request, exceed the limit of %d in a namespace; each %d bytes "+
 	"count as a value, and a number as %d: list or send fewer", acl.MaxComparisons, acl.BytesPerValue, acl.ValuesPerNumber))
 
-// admitCaller is the stage of the gates. If done is true, err is the answer, and nil is a success.
+// admitCaller passes the request through the gates. If done is true, the request ends here with the
+// result err, which is nil for a success.
 func (p *pipeline) admitCaller(rt *request.Route) (done bool, err error) {
 	rq := p.rq
 	err = rq.Gatekeeper().AdmitCaller(rt, p)

@@ -21,8 +21,9 @@ func (p *pipeline) checkServing(staleRead bool) error {
 // slowRequest is the duration from which a request may have waited through an interruption of its cluster.
 const slowRequest = time.Second
 
-// confirmServing withholds the success of a slow request if the cluster has stopped serving meanwhile. Its write would
-// otherwise be acknowledged long after a promotion that lacks it. Streams check that by themselves.
+// confirmServing turns the success of a slow request into an error if the cluster has stopped serving
+// meanwhile. A write could otherwise be acknowledged long after the promotion of a standby that lacks
+// it. Streams make this check themselves.
 func (p *pipeline) confirmServing(rs *wire.Response, err error) (*wire.Response, error) {
 	streams := rs != nil && rs.Stream != nil
 	if err != nil || streams || time.Since(p.begin) < slowRequest {
@@ -49,7 +50,8 @@ func mayBeStale(rq *request.Context, rt *request.Route) bool {
 	return rt == nil || !rt.Ops[rq.Op].IgnoresStale
 }
 
-// checkPrimary is Node.CheckServing. Only a stale read does not wait for a leader first.
+// checkPrimary returns an error unless the cluster is the primary, like Node.CheckServing. Unless the
+// request is a stale read, it first waits for a leader.
 func checkPrimary(rq *request.Context, stale bool) error {
 	if rq.Node.Archive == nil || stale {
 		return rq.Node.CheckServing(rq.Ctx)
@@ -60,8 +62,9 @@ func checkPrimary(rq *request.Context, stale bool) error {
 var errStandbyNeedsRoot = apierror.New(http.StatusForbidden, "permission denied: only a root token operates a standby, "+
 	"because its policies and groups are out of date; see `grove operator generate-root`")
 
-// checkStandbyOperator guards the routes that operate a cluster that does not serve. Its tokens are out of date, so
-// any of them may only monitor it. The other routes need a root token that no successor has revoked.
+// checkStandbyOperator guards the routes that operate a cluster while it does not serve clients. The
+// tokens of such a cluster are out of date, so ordinary tokens may only monitor it. The other routes
+// need a root token that no successor of the cluster has revoked.
 func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 	if rt == nil || !rt.InAnyRole || rq.Node.Archive == nil {
 		return nil
@@ -79,7 +82,7 @@ func checkStandbyOperator(rq *request.Context, rt *request.Route) error {
 	case rq.Input.WrapTTL > 0:
 		return apierror.BadRequest("a cluster that does not serve wraps no response: send the request without a wrap TTL")
 	case rt.Path == request.FollowPath:
-		return nil // the confirmation can need the keys in this request
+		return nil // ConfirmRoot may need the keys that this request brings
 	}
 	return rq.Gatekeeper().ConfirmRoot()
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/tokenapi"
 )
 
-// switchTable has one row for each of fsm.Switches. A row stands in the family that enforces its rule.
+// switchTable has one row for each of fsm.Switches. Each row is defined in the family of routes that
+// enforces its rule.
 func switchTable() []request.Switch {
 	return []request.Switch{
 		tokenapi.DelegationSwitch(),

@@ -10,8 +10,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// serveExchange serves a token exchange. Its subrequests pass the gates. An exchange that is refused
-// before any of them was counted counts as the request of a stranger.
+// serveExchange serves a token exchange. The exchange itself passes no gates; its subrequests do. If
+// it is refused, and not by the gates of a subrequest, it passes the gates for a request without a
+// token, so that rate limits count it.
 func (p *pipeline) serveExchange() (*wire.Response, error) {
 	rq := p.rq
 	if err := p.acquireSlot(p.router.limits.quickLoginSlots); err != nil {

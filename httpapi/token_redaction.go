@@ -15,7 +15,8 @@ import (
 )
 
 // Audit devices and the log recognize the tokens that Grove generates by their form. An imported key
-// or a custom ID has none, so this file looks up the words of the texts that devices do not hash.
+// or a custom ID has no such form. This file therefore splits the texts that devices do not hash into
+// words, and looks up whether each word is a live token.
 
 // maskedToken stands in the place of a live token.
 const maskedToken = "(token)"
@@ -23,7 +24,8 @@ const maskedToken = "(token)"
 // maxMaskedNames bounds the names that are searched for in each warning and error.
 const maxMaskedNames = 16
 
-// mayBeToken spares ordinary words and the names of fields a look-up.
+// mayBeToken reports whether a word is worth a look-up. It rules out ordinary words and the names of
+// fields by their length, or because they have no digit and no capital letter.
 func mayBeToken(word string) bool {
 	return len(word) >= request.MinKeyLength && len(word) <= request.MaxNameBytes &&
 		strings.ContainsFunc(word, func(r rune) bool { return unicode.IsDigit(r) || unicode.IsUpper(r) })
@@ -44,7 +46,8 @@ func (m *tokenMask) text(text string) string {
 	return m.words(text, " \t\r\n\"'`,;()[]{}<>", "?&", "/:", "=", ".")
 }
 
-// words masks text as a whole, or else its parts between the first kind of separators that it has.
+// words masks text if it is a token as a whole. Otherwise it splits text at the first set of
+// separators that occurs in it, and masks each part with the remaining sets.
 func (m *tokenMask) words(text string, separators ...string) string {
 	if m.isToken(text) {
 		return maskedToken
@@ -86,8 +89,8 @@ func (m *tokenMask) isToken(word string) bool {
 // maxMountHyphens bounds the look-ups for one display name.
 const maxMountHyphens = 3
 
-// displayName masks the name that follows the mount's path and a hyphen. Earlier releases have stored
-// tokens there, with hyphens for their underscores.
+// displayName masks a token in a display name, which consists of a mount's path, a hyphen and a name.
+// Earlier releases have stored tokens as that name, with their underscores replaced by hyphens.
 func (m *tokenMask) displayName(name string) string {
 	rest := name
 	for range maxMountHyphens {
@@ -101,8 +104,9 @@ func (m *tokenMask) displayName(name string) string {
 	return name
 }
 
-// isFoldedToken reports whether a word is a token from the path in lower case, as the name of a user or
-// a policy is stored. The token would be easy to guess from it.
+// isFoldedToken reports whether a word is the lower-case form of a live token in the request's path.
+// The names of users and policies are stored in lower case, and the token would be easy to guess from
+// that form.
 func (m *tokenMask) isFoldedToken(word string) bool {
 	sent := m.rq.Input.Path
 	if len(word) < request.MinKeyLength || sent == m.rq.Path {
@@ -141,7 +145,8 @@ func (m *tokenMask) isUnknownFieldToken(name string) bool {
 	return found
 }
 
-// value masks the names in a value of a request, and its texts if they are plain.
+// value masks the field names inside a value of a request. It masks the strings too if plain is set,
+// which means that audit devices record them unhashed.
 func (m *tokenMask) value(v any, plain bool) (masked any, changed bool) {
 	switch v := v.(type) {
 	case string:

@@ -16,7 +16,8 @@ var errTooManyReports = apierror.New(http.StatusTooManyRequests, "too many repor
 
 // openEntrance describes an entrance that needs neither a token nor credentials.
 type openEntrance struct {
-	// tooMany, if not nil, refuses an address that exceeds the rate of logins.
+	// tooMany, if not nil, is the error for an address that exceeds the rate of logins. If it is nil,
+	// the rate is not checked.
 	tooMany error
 	// slots returns the limiter in which requests run. If it is nil they are never queued, so that
 	// load balancers reach an overloaded node.
@@ -119,7 +120,7 @@ func (p *pipeline) admitStranger() error {
 		rq.ReadClock(v)
 		rq.State.AuditTable = v.Audit()
 	})
-	if !p.route.Enters(request.Status) { // it reads nothing of a team
+	if !p.route.Enters(request.Status) { // a status route reads no data of a team
 		if err := rq.Pacer().AwaitStrangerTurn(); err != nil {
 			return err
 		}
@@ -127,7 +128,8 @@ func (p *pipeline) admitStranger() error {
 	return rq.Gatekeeper().AdmitRequest(rq.Gatekeeper().StrangerAdmission(p))
 }
 
-// servePublicPath serves a public path of an engine, in a slot that no token and no login needs.
+// servePublicPath serves a public path of an engine. Such requests have their own slots, so they do
+// not delay logins or requests with a token.
 func (p *pipeline) servePublicPath() (*wire.Response, error) {
 	if err := p.acquireSlot(p.router.limits.publicPathSlots); err != nil {
 		return nil, err

@@ -29,8 +29,9 @@ func (p *pipeline) checkHealth(staleRead bool) error {
 	return p.router.health.CheckHealth(p.rq.Ctx)
 }
 
-// shedConnection closes the connection after a failure at a node that a load balancer may keep only for its
-// vote. A balancer of connections can then send the client's next attempt to a node that serves.
+// shedConnection closes the connection after a server error at a needed voter: a node that cannot
+// serve, but that a load balancer may keep because the quorum needs its vote. A balancer that works
+// on connections can then send the client's next attempt to a node that serves.
 func (ro *router) shedConnection(w http.ResponseWriter, e *apierror.Error) {
 	if e.Status >= http.StatusInternalServerError && ro.cluster.Status().NeededVoter {
 		w.Header().Set("Connection", "close")

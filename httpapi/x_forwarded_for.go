@@ -55,8 +55,9 @@ func (p *Proxies) Include(remote string) bool {
 
 // Handler replaces the remote address of each request with the client's before calling next.
 //
-// It never refuses the check of a gateway, which may pass on any header of its own client, and
-// whose trusted_addresses apply instead. Nor does it refuse a status probe without the header.
+// It never refuses the authorization check of a gateway, because a gateway may pass on any header of
+// its own client. The trusted_addresses of the gateway apply instead. Nor does it refuse a status
+// probe that lacks the header.
 func (p *Proxies) Handler(next http.Handler) http.Handler {
 	switch {
 	case len(p.Addresses) == 0 && p.CertificateHeader == "":
@@ -97,8 +98,8 @@ func isStatusProbe(r *http.Request) bool {
 	return r.Method == http.MethodGet && (path == "/v1/sys/grove/cluster" || path == "/v1/sys/init")
 }
 
-// forwardCertificate decides which client certificate a request has. The certificate of a connection
-// that a proxy may have made counts for nothing, because all clients of the proxy share it.
+// forwardCertificate decides which client certificate a request has. If a proxy may have made the
+// connection, the connection's certificate is ignored, because all clients of the proxy share it.
 func (p *Proxies) forwardCertificate(r *http.Request) *http.Request {
 	hasOption, listed := p.CertificateHeader != "", p.Include(r.RemoteAddr)
 	values := r.Header.Values(p.CertificateHeader)

@@ -19,8 +19,8 @@ type block struct {
 	plain      []byte
 	rows       []row
 	err        error
-	// tokens holds the token rows of a block that is being restored, up to the one that tokenErr
-	// describes.
+	// tokens holds the decoded token rows of a block that is being restored. If tokenErr is set, they
+	// end before the row that has caused the error.
 	tokens   forest.Batch
 	tokenErr error
 }
@@ -31,8 +31,9 @@ type row struct {
 	body string
 }
 
-// blockPool recycles the blocks of one Read or Write, so that decoding a token allocates nothing. A
-// sync.Pool would keep their megabytes beyond the collection that follows a restore.
+// blockPool recycles the blocks of one Read or Write, so that decoding a token allocates nothing. It
+// is not a sync.Pool, whose blocks of several megabytes would survive the garbage collection that
+// follows a restore.
 type blockPool struct {
 	mu   sync.Mutex
 	free []*block

@@ -20,8 +20,9 @@
 //
 // The rows are those of fsm.Frozen.Rows, in its canonical order.
 //
-// Operators get a snapshot in an archive (Export), because Vault's clients expect its last file.
-// Every reader takes both forms. The archive is a gzipped tar of
+// Operators get a snapshot in an archive (Export), because Vault's clients expect an archive with the
+// file SHA256SUMS.sealed. Every reader takes both a plain snapshot and an archive. The archive is a
+// gzipped tar of
 //
 //	state.snap.000001 …   parts of the snapshot, in their order
 //	SHA256SUMS.sealed     the SHA-256 of each part, in the form of sha256sum -c

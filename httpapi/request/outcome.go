@@ -15,7 +15,7 @@ type Outcome struct {
 	UsedCPUSlot   bool       // an engine has done expensive work, such as hashing a password
 	MFA           *audit.MFA // nil unless the request belongs to a login with a second factor
 	Secret        AuditedSecret
-	// EngineMemo outlasts the attempts at the request.
+	// EngineMemo holds the values that an engine keeps across all runs of the request's handler.
 	EngineMemo engine.Memo
 	Existence  Existence
 
@@ -24,7 +24,8 @@ type Outcome struct {
 	RateCounted     bool // a rate limit quota has admitted the request
 	Free            bool // the operation costs neither a use nor a unit of a budget
 	OverTokenBudget bool // a token budget has refused the request
-	// Waited is set if the client has asked the request to wait, such as for a change. Its time is no latency.
+	// Waited is set if the request has waited on purpose, such as for a change that its client has
+	// asked to wait for. The duration of such a request does not count as latency.
 	Waited bool
 	// AfterResponse, if set, runs once the response has left the process. delivered is false if an
 	// error was sent instead, or if the client was gone.

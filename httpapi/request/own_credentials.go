@@ -17,12 +17,14 @@ var errOwnCredentials = apierror.New(http.StatusForbidden,
 	"permission denied: only the token of a login may change or obtain the credentials of its owner, "+
 		"because a new login would escape the limits of this token")
 
-// GuardCredentials must precede a request that sets or reveals a way to log in. It keeps a token that
-// another token has made from getting a login of its owner, which would have none of its limits.
+// GuardCredentials must be called before a request sets or reveals a way to log in. It keeps a token
+// that another token has made from logging in as its owner, because the new login would have none of
+// that token's limits.
 //
-// A request concerns the owner if only a template grants it, or if target returns an entity of the
-// caller. The second case spares a plain child, with which tools such as Terraform manage the role of
-// their own login. target runs under the lock of the state, and may be nil.
+// A request concerns the caller's owner if only a templated rule grants it, or if target returns one
+// of the caller's entities. The second test applies only to a limited caller: tools such as Terraform
+// use a child without limits to manage the role of their own login. target runs under the lock of the
+// state, and may be nil.
 func (o Origins) GuardCredentials(target func(fsm.IdentityView) (identity.Entity, bool)) error {
 	c := &o.rq.Caller
 	switch {
@@ -36,17 +38,21 @@ func (o Origins) GuardCredentials(target func(fsm.IdentityView) (identity.Entity
 	return nil
 }
 
-// LoginBar is the rule of GuardCredentials for a certificate or a JWT that Grove signs. Such a credential
-// has other uses, so the request succeeds, and the credential is marked instead. A token that another token
-// has made obtains no login of its owner. A limited one obtains no login at all, because a login method
-// can give its owner's policies to any name. asOwner says that the credential names the caller's entity.
+// LoginBar applies the rule of GuardCredentials to a certificate or a JWT that Grove signs. Such a
+// credential has uses besides logging in, so the request succeeds, and the credential is marked with
+// the returned bar instead. asOwner says that the credential names the caller's entity.
 //
-// Without fsm.SwitchSignedLogins, only the first rule holds, and only for narrowed tokens.
+// There are two rules. First, a token that another token has made gets no credential that logs in as
+// its owner. Second, if that token is limited, its credential logs in as nobody, because a login
+// method can give the owner's policies to any name.
+//
+// Without fsm.SwitchSignedLogins, only the first rule holds, and only for narrowed tokens. The bar
+// for a caller with constraints does not depend on the switch.
 func (o Origins) LoginBar(asOwner bool) engine.LoginBar {
 	rq := o.rq
 	c, enforced := &rq.Caller, rq.Node.Enforces(fsm.SwitchSignedLogins)
 	switch {
-	case c.Constraints != "" && (asOwner || !isOnlyBoundLogin(c)): // a login would shed them
+	case c.Constraints != "" && (asOwner || !isOnlyBoundLogin(c)): // a new login would lack the constraints
 		return engine.BarAll
 	case isLogin(c), rq.Auth.Decision.Sudo && !isConfined(c), !enforced && !c.Limits.Narrowed():
 		return engine.NoBar
@@ -57,7 +63,8 @@ func (o Origins) LoginBar(asOwner bool) engine.LoginBar {
 	return engine.LoginBar(owner)
 }
 
-// isLogin includes an adopted login, which has only its path.
+// isLogin reports whether c is the token of a login. An adopted token records no login mount, so only
+// its path shows that it comes from a login.
 func isLogin(c *token.Record) bool { return c.FromLogin() || !strings.HasPrefix(c.Path, TokenMount) }
 
 // isOnlyBoundLogin reports whether c is a login without other constraints than a binding. Such a token
@@ -76,8 +83,9 @@ func isConfined(c *token.Record) bool {
 	return c.Limits.Narrowed() || isMetered || c.Constraints != ""
 }
 
-// callerIsLimited also counts the rights of creators, and the addresses of a role, which children inherit.
-// The addresses of a login are no limit of its children.
+// callerIsLimited reports whether the caller is confined, has ceilings, or has bound addresses that
+// may come from a token role, directly or through an ancestor. Addresses that it has inherited from a
+// login do not count.
 func (o Origins) callerIsLimited() bool {
 	c := &o.rq.Caller
 	if isConfined(c) || c.Limits != "" {
@@ -86,7 +94,8 @@ func (o Origins) callerIsLimited() bool {
 	return len(c.BoundCIDRs) > 0 && (c.Role != "" || mayComeFromRole(o.Caller()))
 }
 
-// mayComeFromRole reports whether a token role may have issued a token of a trail since its last login.
+// mayComeFromRole reports whether a token role may have issued one of the tokens that follow the last
+// login in the trail t.
 func mayComeFromRole(t token.Trail) bool {
 	if len(t) == 0 {
 		return true
@@ -107,7 +116,8 @@ func (o Origins) isGrantedByTemplate() bool {
 	return !rq.Scope().TokenACL(&rq.Caller, rq.Auth.CaseInsensitiveFrom).AllowsWithoutTemplates(rq.ACLRequest(rq.Auth.route))
 }
 
-// callerComesFrom includes the issuers of a detached token, because it has their limits too.
+// callerComesFrom reports whether target returns the entity of the caller, of one of its creators, or
+// of one of its issuers. The issuers count because a detached token has their limits too.
 func (o Origins) callerComesFrom(target func(fsm.IdentityView) (identity.Entity, bool)) (found bool) {
 	rq := o.rq
 	l := &rq.Caller.Login

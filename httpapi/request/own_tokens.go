@@ -15,8 +15,8 @@ import (
 const OwnPrefix = "sys/grove/own/"
 
 // ownEntityPath is the path that a login must be allowed to read to act on the other tokens of its
-// entity. Machines share entities, so for them a rule must name the path without a wildcard, which
-// the default policy does not.
+// entity. Several machines can share one entity, so for the login of a machine a rule must name the
+// path without a wildcard. The default policy has no such rule.
 const ownEntityPath = OwnPrefix + "entity"
 
 // Holder returns the caller as the holder of its own tokens. It must not be called inside

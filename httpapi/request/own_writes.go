@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// A follower learns the result of a write before it has applied the entry, so the client's next write can find
-// a state without the first one. Apply catches that if it changes the effect, but not if it only changes a
-// warning. A write therefore waits for the writes that its node has answered. That needs no message, but would
-// slow down a stream of frequent writes, so these do not wait for each other.
+// A follower learns the result of a write before it has applied the entry, so the client's next write
+// can read a state that lacks the first one. Apply detects the outdated state if it changes the
+// effect of the second write, but not if it only changes a warning. A write therefore waits until the
+// local replica has the writes that its node has answered. The wait needs no message to another node,
+// but would slow down a stream of frequent writes (Operation.Frequent), so frequent writes do not
+// wait for each other.
 
-// ownWritePatience is for how long after its result a write is waited for. A follower whose disk hangs
-// still forwards writes.
+// ownWritePatience bounds how long after the result of a write other requests wait for the replica to
+// apply it. The bound is needed because a follower whose disk hangs still forwards writes.
 const ownWritePatience = 2 * time.Second
 
 // changeWaiter is implemented by a Store whose replica follows the log by itself.
@@ -21,7 +23,8 @@ type changeWaiter interface {
 	WaitForChange(ctx context.Context, index uint64)
 }
 
-// ownWrites holds the latest commands of the requests to this node.
+// ownWrites holds the latest write that this node has answered, and the latest one that was not a
+// frequent write.
 type ownWrites struct {
 	all, rare atomic.Pointer[ownWrite]
 }
@@ -45,8 +48,9 @@ func raiseTo(latest *atomic.Pointer[ownWrite], index uint64) {
 	}
 }
 
-// AwaitOwnWrites precedes a write. It waits until the replica has the writes that this node has answered,
-// except for frequent ones before a frequent one. If the replica is stuck, the request continues without them.
+// AwaitOwnWrites is called before a write. It waits until the replica has the writes that this node
+// has answered, except that a frequent write does not wait for other frequent writes. If the replica
+// is stuck, the request continues after at most ownWritePatience.
 func (rq *Context) AwaitOwnWrites(frequent bool) {
 	w := rq.Node.ownWrites.rare.Load()
 	rq.rareWrite = !frequent

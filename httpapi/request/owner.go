@@ -49,8 +49,8 @@ func (s ScopeReader) UnknownOwners(f *filter.Filter) (unknown []*filter.Conditio
 	return unknown
 }
 
-// checkOwners warns of a misspelled owner or group. It refuses a write that negates one, because
-// `owner != "amyy"` selects every token.
+// checkOwners warns if the filter names an owner or a group that does not exist. It refuses a write
+// whose filter negates such a name, because the misspelled `owner != "amyy"` selects every token.
 func (s Selection) checkOwners(f *filter.Filter) error {
 	rq := s.rq
 	if !f.ReadsOwners() {

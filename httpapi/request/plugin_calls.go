@@ -8,14 +8,16 @@ import (
 	"github.com/tokengrove/grove/fsm/namespace"
 )
 
-// CallPlugin passes a call to the plugin of a mount, which has until the deadline of the request.
+// CallPlugin passes a call to the plugin of a mount. The plugin must answer before the deadline of
+// the request.
 func (o Outbound) CallPlugin(c *pluginhost.Call) (*pluginhost.Answer, error) {
 	ctx, cancel := o.Context()
 	defer cancel()
 	return o.rq.Node.Engines.PluginHost.Call(ctx, c)
 }
 
-// PluginMountAt returns the mount at path if a plugin serves it, and the disabled ones of that path that still drain.
+// PluginMountAt returns the mount at path if a plugin serves it, and the disabled mounts at the same
+// path whose plugins are still draining.
 func (s ScopeReader) PluginMountAt(path string) (found []mount.Mount) {
 	s.View(func(v fsm.ScopeView) {
 		if mt, _ := v.MountTable().Get(path); mt.Type == mount.PluginType {
@@ -42,8 +44,8 @@ func (n *Node) PluginMountsIn(id namespace.ID) (found []mount.Mount) {
 	return found
 }
 
-// AwaitDrain follows the command that has removed mounts of plugins. It returns when their processes have finished
-// their calls, and advises of those that were cut.
+// AwaitDrain is called after a command has removed mounts of plugins. It returns when their processes
+// have finished the running calls, and tells the client about the calls that were cut off.
 func (o Outbound) AwaitDrain(mounts []mount.Mount) {
 	rq := o.rq
 	host := rq.Node.Engines.PluginHost

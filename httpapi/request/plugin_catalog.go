@@ -19,7 +19,8 @@ func (s ScopeReader) PluginCatalog() (t catalog.Table) {
 	return t
 }
 
-// PluginDirectory returns the folder into which no new setting may point.
+// PluginDirectory returns the folder with the binaries of plugins. No new setting may name a path
+// inside it.
 func (e *Engines) PluginDirectory() plugindir.Dir { return plugindir.Dir(e.Plugins.Directory()) }
 
 // IsBuiltin reports whether the server has a login method, secrets engine or database driver of that name.
@@ -46,7 +47,8 @@ func (e *Engines) Builtins(typ catalog.Type) []string {
 	})
 }
 
-// AwaitPluginBlocks is plugin.Runner.AwaitBlocks. A namespace learns nothing of the node's configuration.
+// AwaitPluginBlocks calls plugin.Runner.AwaitBlocks for a request in the root namespace. In other
+// namespaces it returns nil at once, because they must learn nothing about the node's configuration.
 func (o Outbound) AwaitPluginBlocks(want catalog.Ref) error {
 	rq := o.rq
 	if rq.Namespace.ID != namespace.Root {
@@ -55,8 +57,9 @@ func (o Outbound) AwaitPluginBlocks(want catalog.Ref) error {
 	return rq.Node.Engines.Plugins.AwaitBlocks(rq.Ctx, want)
 }
 
-// CheckPluginFile precedes a change that starts a plugin. It refuses a file with another hash, which suggests a
-// forgotten registration. It only warns of other problems, because another node may have the binary.
+// CheckPluginFile is called before a change that starts a plugin. It refuses a file whose hash
+// differs from the registered one, which suggests a forgotten registration. It only warns of other
+// problems, because another node may have the binary.
 func (o Outbound) CheckPluginFile(p catalog.Plugin) error {
 	rq := o.rq
 	err := rq.Node.Engines.Plugins.CheckRegistrations(rq.Ctx, []catalog.Plugin{p})[0]

@@ -13,8 +13,8 @@ import (
 // PluginRunner is the part of a *plugin.Runner that handlers use. A node without plugins has a nil
 // *plugin.Runner here, whose methods work.
 //
-// The concrete types of both interfaces in this file lead to all of gRPC, which the compiler would
-// load again for each family of routes.
+// PluginRunner and PluginHost are interfaces to save compile time: the concrete types depend on all
+// of gRPC, which the compiler would load again for each family of routes.
 type PluginRunner interface {
 	Directory() string
 	AwaitBlocks(ctx context.Context, want catalog.Ref) error

@@ -10,18 +10,22 @@ import (
 // PluginLane selects one of the queues that a node has for each mount of a plugin.
 type PluginLane struct{ places, waiting int }
 
-// The lanes. The strangers of seven nodes still leave some of a process's calls to the others.
+// The lanes. StrangerLane is for requests without a token, and HolderLane for those with one.
+// StrangerLane is small, so that the strangers of seven nodes together still leave some of a plugin
+// process's calls to other clients.
 var (
 	StrangerLane = PluginLane{places: 32, waiting: 1024}
 	HolderLane   = PluginLane{places: 128, waiting: 1024}
-	// SlotLane is for calls that keep their slot of the node, such as renewals. They get at most half of the slots.
+	// SlotLane is for calls that keep their request slot while they wait, such as renewals. Its
+	// running and waiting calls together take at most half of a node's default number of slots.
 	SlotLane = PluginLane{places: 128, waiting: 384}
 )
 
 const maxPluginWait = 10 * time.Second
 
-// PluginQueues lets the calls of clients reach a plugin in turns by address, as the slots of a node do. A flood from one
-// address thus delays the others by one turn, and a slow plugin delays only its own mount. The zero value is ready.
+// PluginQueues queues the calls to each plugin mount. The addresses of the clients take turns, as
+// they do for the request slots of a node. A flood from one address thus delays the others by one
+// turn, and a slow plugin delays only its own mount. The zero value is ready.
 type PluginQueues struct {
 	slots limit.SlotsByKey[pluginQueueID]
 }

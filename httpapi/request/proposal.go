@@ -12,13 +12,14 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// proposal is one command of a request on its way into the log. Each attach method wraps the command in
-// a further one, so that a single entry has the effect and all that must be stored with it.
+// proposal is one command of a request on its way into the log. Each attach method wraps the command
+// in another command, so that a single log entry holds both the effect and the data that must be
+// stored with it.
 type proposal struct {
 	rq      *Context
 	command fsm.Command      // with the attachments so far
 	bare    fsm.Command      // as the handler has built it; set by classify
-	ends    destruction      // of bare
+	ends    destruction      // what bare ends, such as tokens
 	wrapped *wrappedResponse // nil unless the command stores the response
 }
 
@@ -99,7 +100,8 @@ func (p *proposal) runFirstStep() (fsm.Result, error) {
 	return r, cmp.Or(rq.Meter().budgetError(&r), rq.Node.namespaceLimitError(&r), r.Err())
 }
 
-// classify notes what the command ends. It must precede the attachments, which hide its type.
+// classify records the bare command and what it ends. It must run before the attach methods, whose
+// wrappers hide the type of the command.
 func (p *proposal) classify() {
 	p.bare = p.command
 	p.ends = p.rq.Undo().destructionOf(p.bare)
@@ -169,9 +171,10 @@ func (p *proposal) replicate() (fsm.Result, error) {
 	return r, err
 }
 
-// replicateWithinBudget proposes the command in the namespace of the request. Revoked tokens occupy their
-// budgets until they are audited and reclaimed, so a refused command waits for that and is proposed once
-// more. A client that has just revoked tokens can thus create new ones.
+// replicateWithinBudget proposes the command in the namespace of the request. Revoked tokens count
+// against their budgets until they are audited and reclaimed. If the command is refused for lack of
+// room, the request therefore waits for the reclamation, and proposes once more. A client that has
+// just revoked tokens can thus create new ones.
 func (p *proposal) replicateWithinBudget() (fsm.Result, error) {
 	rq := p.rq
 	c, err := rq.confine(p.command)
@@ -197,8 +200,9 @@ func (p *proposal) replicateWithinBudget() (fsm.Result, error) {
 	return r, err
 }
 
-// gainsRoom reports whether r is a refusal for lack of room, and that room is there after a short wait.
-// The limit is the memory budget, a token budget, or that of a namespace.
+// gainsRoom reports whether r is a refusal for lack of room, and the room has become free after a
+// short wait. The exhausted limit can be the memory budget, a token budget, or a limit of a
+// namespace.
 func (p *proposal) gainsRoom(r *fsm.Result) bool {
 	rq := p.rq
 	if r.OverBudget() && rq.Node.waitForRoom(rq.Ctx, r.Index) {

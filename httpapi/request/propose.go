@@ -81,8 +81,8 @@ func (rq *Context) ProposeAside(ctx context.Context, c fsm.Command) (fsm.Result,
 	return rq.Node.store.Propose(ctx, c)
 }
 
-// checkScope refuses a command of the cluster unless the route belongs to the cluster too. The error is
-// internal, because only a wrong declaration causes it.
+// checkScope refuses a command of the cluster unless the route belongs to the cluster too. The error
+// is internal, because only a mistake in the declaration of the route causes it.
 func (rq *Context) checkScope(c fsm.Command) error {
 	if rq.ofCluster || fsm.IsScoped(c) {
 		return nil
@@ -101,7 +101,7 @@ func (rq *Context) confine(c fsm.Command) (fsm.Command, error) {
 		}
 		return c, nil
 	}
-	if named, ok := c.(*fsm.ForRequest); ok { // it must stay outermost
+	if named, ok := c.(*fsm.ForRequest); ok { // ForRequest must stay the outermost wrapper
 		confined, err := rq.confine(named.Wrapped())
 		if err != nil {
 			return nil, err

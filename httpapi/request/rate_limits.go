@@ -11,15 +11,15 @@ import (
 
 // RateLimits tells how the rate limit quotas of this node would treat a request.
 type RateLimits interface {
-	// Exhausted returns the name of the quota or plan that would refuse a request now, or "". It counts
-	// nothing. asked has the operation, the path, the state, and a caller with its token if the
-	// request counts for its holder. rt may be nil.
+	// Exhausted returns the name of the quota or plan that would refuse a request now, or "". It
+	// counts nothing. asked describes the request. It needs the operation, the path and the state,
+	// and also the caller with its token if the request counts for a holder. rt may be nil.
 	Exhausted(asked *Context, rt *Route) (name string, isPlan bool, retryAfter time.Duration)
 	// AccountOf returns the account for which the requests of the caller count with fsm.SwitchCreators on.
 	AccountOf(rq *Context) RateAccount
-	// CountTally serves Meter.CountRates and Meter.CheckRates.
+	// CountTally implements Meter.CountRates, and Meter.CheckRates if dryRun is set.
 	CountTally(rq *Context, t *RateTally, dryRun bool) error
-	// ShareOf serves Pacer.Share.
+	// ShareOf returns the holder for which the request counts. Pacer.Share adds sudo and the team.
 	ShareOf(rq *Context) limit.Share
 }
 
@@ -30,7 +30,8 @@ type RateAccount struct {
 	FromLogin   bool
 }
 
-// RateConfig returns the settings of all rate limits. The rates of plans need them without any quota.
+// RateConfig returns the settings that apply to all rate limits. It works even if no quota exists,
+// because the rate limits of plans use these settings too.
 func (mt Meter) RateConfig() quota.Config {
 	rq := mt.rq
 	if t := rq.State.Rates; t.Exist() {

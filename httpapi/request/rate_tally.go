@@ -7,7 +7,8 @@ import (
 	"github.com/tokengrove/grove/fsm/quota"
 )
 
-// RateTally collects the costs in rate limit quotas of a request that stands for many others.
+// RateTally collects what one request costs in each rate limit quota, if the request does the work of
+// many others, as an import of keys does.
 type RateTally struct {
 	Table fsm.RateView
 	Costs []RateCost
@@ -17,7 +18,7 @@ type RateTally struct {
 // RateCost is the number of requests that count against one quota.
 type RateCost struct {
 	Rule     *quota.RateRule
-	Path     string // the first one that the quota covers
+	Path     string // the first tallied path that the quota covers
 	Requests uint64
 	added    uint64 // by RateTally.Add
 }
@@ -60,7 +61,8 @@ func (t *RateTally) find(path string) (i int, ok bool) {
 	return len(t.Costs) - 1, true
 }
 
-// CountRates raises what the request has counted in each quota to its cost in t, or refuses it.
+// CountRates charges each quota in t with its cost, minus what the request has already counted in
+// that quota. It refuses the request if a quota has no room.
 func (mt Meter) CountRates(t *RateTally) error {
 	return mt.rq.Node.RateLimits.CountTally(mt.rq, t, false)
 }

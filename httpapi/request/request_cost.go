@@ -12,19 +12,20 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// Meter decides what a request costs its caller: one of its uses, units of its token budgets, and room
-// in quotas. Apply takes uses and units, so those checks only refuse early. Rate limits, and the lease
-// quotas of batch tokens, are enforced only here.
+// Meter decides what a request costs its caller: one of its uses, units of its token budgets, and
+// room in quotas. Apply is what deducts uses and units, so Meter checks them only to refuse a request
+// early. Rate limits, and the lease quotas of batch tokens, are enforced only here.
 type Meter struct{ rq *Context }
 
 // Meter returns the Meter of the request.
 func (rq *Context) Meter() Meter { return Meter{rq} }
 
-// tokenBudgetRefusals counts the requests that token budgets have refused, by the limit.
+// tokenBudgetRefusals counts the requests that token budgets have refused, separately for the limit
+// of requests and the limit of living tokens.
 type tokenBudgetRefusals struct{ requests, tokens atomic.Uint64 }
 
-// TokenBudgetRefusals returns how many requests to this node were refused for lack of requests, and
-// how many for lack of room for a token.
+// TokenBudgetRefusals returns how many requests to this node were refused because a token budget had
+// no requests left, and how many because it had no room for another token.
 func (n *Node) TokenBudgetRefusals() (requests, tokens uint64) {
 	return n.tokenBudgetRefusals.requests.Load(), n.tokenBudgetRefusals.tokens.Load()
 }
@@ -57,8 +58,9 @@ func (mt Meter) checkCommandCost(c fsm.Command) error {
 	return mt.CheckBudget(fsm.CostOf(c))
 }
 
-// isAnswered reports whether an earlier copy of the request was applied since the pipeline has looked
-// for its answer. That copy may have spent the last unit.
+// isAnswered reports whether an earlier copy of the request, with the same Idempotency-Key, has been
+// applied since the pipeline looked for a stored answer. That copy may have spent the last unit of
+// the budget.
 func (mt Meter) isAnswered() (answered bool) {
 	rq := mt.rq
 	if rq.Idempotency != nil {
@@ -106,11 +108,12 @@ func (mt Meter) UpdateCaller(r *fsm.Result) {
 	}
 }
 
-// budgetGainsRoom reports whether r is a refusal for lack of room in a budget, and that room is
-// there now. Dead tokens count until they are audited and reclaimed, so it waits for that: a client
-// that has just revoked a token can create the next one, or delete its customer.
+// budgetGainsRoom reports whether r is a refusal for lack of room in a budget, and the room has
+// become free since. Dead tokens count until they are audited and reclaimed, so it waits for their
+// reclamation. A client that has just revoked a token can thus create the next one, or delete the
+// token's customer.
 func (mt Meter) budgetGainsRoom(r *fsm.Result) bool {
-	if r.Refusal == nil { // before the variables that the view moves to the heap
+	if r.Refusal == nil { // return before the variables below are allocated on the heap
 		return false
 	}
 	rq, at := mt.rq, r.At

@@ -122,11 +122,12 @@ func (c *responseRecorder) WriteHeader(status int) { c.status = status }
 
 func (c *responseRecorder) Write(b []byte) (int, error) { return c.body.Write(b) }
 
-// unreservedWriteTimeout is the time for receiving a large response that has no memory reserved.
+// unreservedWriteTimeout is the time in which a client must read a large response for which no memory
+// could be reserved.
 const unreservedWriteTimeout = time.Second
 
-// Send is Write within the memory for large responses. It returns false if it has
-// sent a 503 instead.
+// Send is like Write, but first reserves memory for a large response. It returns false if the memory
+// was refused, and it has sent a 503 instead.
 func (r Responder) Send(w http.ResponseWriter, rs *wire.Response) bool {
 	rq := r.rq
 	r.write(wire.Writer{HTTP: w, Log: rq.Node.Log, Limit: r}, rs)

@@ -20,15 +20,16 @@ type Route struct {
 
 	Entrance Entrance
 	Workload Workload
-	// Scoped declares that the route needs one scope, and nothing else of the cluster. Its handlers cannot call
-	// Context.Cluster, and can propose only commands for which fsm.IsScoped holds.
+	// Scoped declares that the route reads and writes only one scope of the state, the part that one
+	// namespace administers. Its handlers cannot call Context.Cluster, and can propose only commands
+	// for which fsm.IsScoped holds.
 	Scoped bool
 	// Reach is set for the routes of the table that serve other namespaces than the root namespace.
 	Reach Reach
 	// InAnyRole marks the routes that operate the cluster itself. A standby serves no others.
 	InAnyRole bool
 
-	// EndsCredentials, BodyType and LongTexts are those of an engine.Path.
+	// EndsCredentials, BodyType and LongTexts mean the same as in engine.Path.
 	EndsCredentials bool
 	BodyType        string
 	LongTexts       []string
@@ -43,8 +44,9 @@ type Route struct {
 	Canonicalize Canonicalizer
 	// Exists distinguishes create from update. It is nil where Vault has no existence check.
 	Exists func(rq *Context, v fsm.ScopeView) bool
-	// CheckExistence is for a route that must ask another process for that. It follows the gates for a known caller.
-	// Unless it returns nil, the pipeline calls ask without a request slot, and admits the request again.
+	// CheckExistence replaces Exists for a route that must ask another process whether the object
+	// exists. It runs after the gates, and only for a caller with a token. If it returns a function,
+	// the pipeline calls that function without a request slot, and then admits the request again.
 	CheckExistence func(rq *Context) (ask func() error)
 	// CallsPlugin makes a request give up its slot before the handler runs, so that a slow plugin delays only its
 	// own mount.
@@ -58,7 +60,7 @@ type Existence struct {
 	Checked, Exists bool
 }
 
-// Scoped returns copies of the routes in which that field is set.
+// Scoped returns copies of the routes with Route.Scoped set.
 func Scoped(routes []Route) []Route {
 	routes = slices.Clone(routes)
 	for i := range routes {
@@ -67,7 +69,7 @@ func Scoped(routes []Route) []Route {
 	return routes
 }
 
-// InAnyRole sets that field in all routes, and returns them.
+// InAnyRole sets Route.InAnyRole in all routes, and returns them.
 func InAnyRole(routes []Route) []Route {
 	for i := range routes {
 		routes[i].InAnyRole = true

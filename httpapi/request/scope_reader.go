@@ -11,7 +11,8 @@ import (
 	"github.com/tokengrove/grove/fsm/token"
 )
 
-// ScopeReader reads one scope of the local replica. That is one namespace, except for Cluster.All.
+// ScopeReader reads one scope of the local replica. A scope is one namespace, except in the reader
+// that Cluster.All returns.
 type ScopeReader struct {
 	*Node
 	in namespace.ID
@@ -48,7 +49,8 @@ func (s ScopeReader) PasswordPolicies() (ps password.Policies) {
 	return ps
 }
 
-// MissingPolicies returns those of the names that are no live policy at now.
+// MissingPolicies returns the names for which no unexpired policy exists at the time now. The root
+// policy is never missing.
 func (s ScopeReader) MissingPolicies(names []string, now token.Instant) (missing []string) {
 	s.View(func(v fsm.ScopeView) {
 		for _, name := range names {

@@ -5,7 +5,8 @@ import "github.com/tokengrove/grove/httpapi/limit"
 // Share returns the holder for which the authorized request counts. It must not be called inside
 // a view.
 //
-// All tokens of a team have one owner and none has sudo, because a team makes its users and policies itself.
+// All tokens of a team count for one owner, and none counts as having sudo, because a team can create
+// any users and policies for itself.
 func (p Pacer) Share() limit.Share {
 	rq := p.rq
 	s := rq.Node.RateLimits.ShareOf(rq)
@@ -16,12 +17,14 @@ func (p Pacer) Share() limit.Share {
 	return s
 }
 
-// AcquireSlot waits for one of slots in the share of the caller, for as long as the client does.
+// AcquireSlot waits for a free slot within the caller's share of slots. It stops waiting when the
+// client leaves.
 func (p Pacer) AcquireSlot(slots *limit.SharedSlots) (release func(), err error) {
 	return slots.Acquire(p.rq.ClientCtx(), p.rq.Input.HTTP.RemoteAddr, p.Share())
 }
 
-// Each of these amounts costs about as much memory and time as a whole small request.
+// The units of Weight. namesPerWeight names, or bytesPerWeight bytes, cost about as much memory and
+// time as a whole small request.
 const (
 	namesPerWeight = 64
 	bytesPerWeight = 4 << 10

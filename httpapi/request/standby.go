@@ -14,17 +14,22 @@ import (
 // FollowPath is the route that gives a standby the keys of its primary.
 const FollowPath = "sys/storage/raft/standby/follow"
 
-// NoteEmergencyRoot lets a new token with the path fsm.EmergencyRootPath operate this node while that refuses clients.
-// The path alone would not do: a cluster that has started from an earlier state has tokens that it has revoked since.
+// NoteEmergencyRoot records the hash of a new emergency root token, which may operate this node while
+// the node refuses clients. Checking for the path fsm.EmergencyRootPath would not be enough: a
+// cluster that has started from an earlier state still has tokens that were revoked later.
 func (n *Node) NoteEmergencyRoot(hash token.Hash) { n.emergencyRoot.Store(&hash) }
 
-// CallerIsEmergencyRoot reports whether the caller has the last token of NoteEmergencyRoot.
+// CallerIsEmergencyRoot reports whether the caller is the token that was last passed to
+// NoteEmergencyRoot.
 func (g Gatekeeper) CallerIsEmergencyRoot() bool {
 	hash := g.rq.Node.emergencyRoot.Load()
 	return hash != nil && *hash == g.rq.Caller.Hash
 }
 
-// ConfirmRoot refuses the root token of a caller at a standby, unless the primary cannot have revoked or locked it.
+// ConfirmRoot checks at a standby that the primary has not revoked or locked the caller's root token.
+// The latest emergency root token passes at once, and so does a site root that is no emergency token.
+// For any other token, the standby first reads the archive to its end, and then admits the caller
+// again.
 func (g Gatekeeper) ConfirmRoot() error {
 	rq := g.rq
 	if rq.Node.IsPrimary() || g.CallerIsEmergencyRoot() {
@@ -43,13 +48,15 @@ func (g Gatekeeper) ConfirmRoot() error {
 	return g.Readmit(rq.Auth.route)
 }
 
-// CatchUpStandby is Archive.CatchUpStandby, and leaves the request time for its effect.
+// CatchUpStandby calls Archive.CatchUpStandby. It first extends the deadlines of the connection, so
+// that the request still has time for its own work afterwards.
 func (rq *Context) CatchUpStandby(root token.Hash) error {
 	return cmp.Or(rq.Input.AllowTime(2*fsm.VerifyTimeout), rq.Node.Archive.CatchUpStandby(rq.Ctx, root))
 }
 
-// AdmitUnloggedToken must follow the making of a batch token or a JWT. A successor accepts such a
-// token only if the archive has a later entry, so it refuses one that a demotion has overtaken.
+// AdmitUnloggedToken must be called after making a batch token or a JWT, which has no log entry. A
+// promoted standby accepts such a token only if the archive has a later entry, so the method asks for
+// one. It returns an error if this cluster was demoted meanwhile.
 func (n *Node) AdmitUnloggedToken(ctx context.Context) error {
 	if n.Archive == nil {
 		return nil

@@ -30,8 +30,9 @@ type State struct {
 	BarrierPassed bool
 	// Staleness is the maximum age of the state that served a stale read, and -1 otherwise.
 	Staleness time.Duration
-	// Local reports that a listener with stale_reads answers from the replica as it is. A handler that
-	// would deny something without an error must return apierror.ErrStale instead.
+	// Local reports that a listener with stale_reads answers from the replica as it is. If such an
+	// answer would be a denial that is not an error, the handler must return apierror.ErrStale
+	// instead.
 	Local bool
 }
 
@@ -43,7 +44,8 @@ func (s *State) noteBarrier() {
 }
 
 // RequireBarrier makes the request start over after a read barrier, unless it has passed one. A write
-// needs it if the local replica decides its target, or that there is nothing to do.
+// needs it if the handler uses the local replica to choose the target, or to conclude that there is
+// nothing to do.
 func (s *State) RequireBarrier() error {
 	if !s.BarrierPassed {
 		return apierror.ErrStale
@@ -51,9 +53,10 @@ func (s *State) RequireBarrier() error {
 	return nil
 }
 
-// RequireReplayedLog is RequireBarrier at a node that has not caught up since its start. Its replica is that of the last
-// snapshot, and still has the tokens that were revoked since. A second cluster has a current replica, although it reports
-// no age.
+// RequireReplayedLog is RequireBarrier if the node has not caught up since its start, and does
+// nothing otherwise. The replica of such a node is its last snapshot, which still has the tokens that
+// were revoked since. A node with the fault fsm.CauseSecondCluster also reports an unknown state age,
+// but its replica is current.
 func (s *State) RequireReplayedLog(st fsm.ClusterStatus) error {
 	if st.StateAge != fsm.UnknownAge || st.Fault.Cause == fsm.CauseSecondCluster {
 		return nil

@@ -67,8 +67,8 @@ type replica struct {
 	missing   []string
 }
 
-// newReplica resolves the optional methods of a Store. A program that wraps a Store hides them easily, so
-// each has a text about what is lost without it.
+// newReplica looks up the optional methods of a Store. A program that wraps a Store can easily hide
+// them by mistake, so each lookup has a text that says what is lost without the method.
 func newReplica(store Store) *replica {
 	r := &replica{Store: store}
 	r.calendar = optional[calendarKeeper](r, "cluster time counts as real time")
@@ -85,8 +85,8 @@ func newReplica(store Store) *replica {
 	return r
 }
 
-// optional returns the Store as the interface T. If that fails, it returns nil, and notes the methods of T with
-// the consequence.
+// optional returns the Store as the interface T. If the Store does not implement T, it returns nil,
+// and adds the methods of T and the consequence to r.missing.
 func optional[T any](r *replica, consequence string) T {
 	found, ok := r.Store.(T)
 	if !ok {

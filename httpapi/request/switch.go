@@ -9,18 +9,20 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// Switch is one row of the table of switches. The routes, the command and the page follow from it.
+// Switch is one row of the table of switches. The routes, the command and the web page for switches
+// are all derived from that table.
 type Switch struct {
 	Name fsm.Switch
 	// On and Off say in a sentence what holds in each state.
 	On, Off string
-	// OwnPath is an older route that sets the switch, or "". The rules for that path hold in the table too.
+	// OwnPath is an older route that also sets the switch, or "". A policy rule for that path also
+	// applies when the switch is set through the routes of the table.
 	OwnPath string
 	// Prepare readies older objects before the switch is turned on. It must be safe to repeat, and
 	// may be nil.
 	Prepare func(rq *Context) error
-	// Affected visits the objects for which the switch makes a difference, in either state. It reads
-	// tokens from a frozen copy, and ends with rq.Ctx.
+	// Affected visits the objects for which the switch makes a difference, whether it is on or off
+	// now. It reads tokens from a frozen copy, and stops when rq.Ctx ends.
 	Affected func(rq *Context, visit func(wire.SwitchEffect)) error
 }
 

@@ -12,10 +12,11 @@ import (
 // Timekeeper is implemented by a Store whose nodes have their own clocks. Its methods do not block, and
 // may be called inside a view.
 type Timekeeper interface {
-	// TimeInDoubt returns how much later than Node.Now it may be, because all voters were off and their
-	// clocks disagree. Deadlines that were set after since are not in doubt.
+	// TimeInDoubt returns by how much the true time may be later than Node.Now. The doubt arises when
+	// all voters were off, and their clocks disagree after the restart. Deadlines that were set after
+	// since are not in doubt.
 	TimeInDoubt() (pause time.Duration, since token.Instant)
-	// NoteDeadline asks for an entry soon after a deadline that causes none by itself.
+	// NoteDeadline asks for a log entry soon after a deadline that causes no entry by itself.
 	NoteDeadline(deadline token.Instant)
 }
 
@@ -23,8 +24,8 @@ type Timekeeper interface {
 var ErrInDoubt = apierror.New(http.StatusServiceUnavailable, "the credential or lease may have expired while the cluster "+
 	"was off, and the clocks of the voters disagree: correct the clock that sys/health names, or start the other voters")
 
-// doubtfulUntil returns the latest time that it may be for a deadline that was set at an instant. It
-// returns 0 if Node.Now is certain for that deadline.
+// doubtfulUntil returns the latest possible current time, for judging a deadline that was set at the
+// instant set. It returns 0 if Node.Now is certain for that deadline.
 func (c Clock) doubtfulUntil(set token.Instant) token.Instant {
 	if clock := c.node.store.clock; clock != nil {
 		if pause, since := clock.TimeInDoubt(); pause > 0 && set <= since {
@@ -62,7 +63,8 @@ func (ts Tokens) CheckDoubt(rec *token.Record) error {
 	return nil
 }
 
-// CheckDeadline returns ErrInDoubt if a deadline, which was set at an instant, has passed by the clock of one voter.
+// CheckDeadline returns ErrInDoubt if the deadline has passed by the clock of one voter. set is the
+// instant at which the deadline was set.
 func (c Clock) CheckDeadline(set, deadline token.Instant) error {
 	if latest := c.doubtfulUntil(set); latest != 0 && deadline != 0 && deadline <= latest {
 		return ErrInDoubt
@@ -70,11 +72,13 @@ func (c Clock) CheckDeadline(set, deadline token.Instant) error {
 	return nil
 }
 
-// NoteDeadline must follow the making of a credential whose end causes no entry. It asks for an entry
-// after the deadline, so that the credential stays ended.
+// NoteDeadline must be called after making a credential whose expiry causes no log entry. It asks for
+// an entry after the deadline. Cluster time resumes at the last entry after an outage, so that entry
+// keeps the credential expired.
 //
-// A credential that is not stored must carry the result, and pass it to CheckDeadline as set. Its time
-// of issue does not tell on which side of a pause it was made, because time resumes at the last entry.
+// A credential that is not stored must carry the result, and pass it to CheckDeadline as set. Its
+// time of issue does not tell whether it was made before or after an outage, because the times just
+// after the last entry occur both before and after it.
 func (c Clock) NoteDeadline(deadline token.Instant) (resumed token.Instant) {
 	clock := c.node.store.clock
 	if clock == nil {

@@ -25,7 +25,8 @@ func (s Selection) Filter() (*filter.Filter, error) {
 	return s.Confine(f, filter.Parse)
 }
 
-// ListFilter is Filter for a request that only shows tokens. It also accepts their counts.
+// ListFilter is Filter for a request that only shows tokens. It also accepts conditions on their
+// budgets and usage.
 func (s Selection) ListFilter() (*filter.Filter, error) {
 	f, err := s.parse(filter.Dialect.ParseForList)
 	if err != nil {
@@ -34,8 +35,9 @@ func (s Selection) ListFilter() (*filter.Filter, error) {
 	return s.Confine(f, filter.Current.ParseForList)
 }
 
-// Confine returns a filter that selects the matches of f among the tokens of the request's namespace, and reads
-// their names there. parse has parsed f. In the root namespace, it returns f.
+// Confine returns a filter that selects the matches of f among the tokens of the request's namespace,
+// and resolves the names in f in that namespace. parse must be the function that has parsed f. In the
+// root namespace, Confine returns f.
 func (s Selection) Confine(f *filter.Filter, parse func(string) (*filter.Filter, error)) (*filter.Filter, error) {
 	if s.rq.InRoot() {
 		return f, nil

@@ -43,7 +43,7 @@ func (u Usage) ReportedOrigin(client netip.Addr) usage.Origin {
 	return usage.Origin{Client: client.As16(), Via: u.remoteAddress()}
 }
 
-// remoteAddress is unknown for a Unix socket.
+// remoteAddress returns the address of the sender, which is zero for a Unix socket.
 func (u Usage) remoteAddress() usage.Address {
 	remote, _ := netip.ParseAddrPort(u.rq.Input.HTTP.RemoteAddr)
 	return remote.Addr().As16()

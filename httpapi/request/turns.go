@@ -13,8 +13,8 @@ import (
 	"github.com/tokengrove/grove/internal/phase"
 )
 
-// Pacer decides which work of a request needs a turn, and takes it from the node's limit.Scheduler. None of its
-// methods may be called inside a view.
+// Pacer decides which work of a request needs a turn, the permission to use a processor, and takes
+// the turn from the node's limit.Scheduler. None of its methods may be called inside a view.
 type Pacer struct {
 	rq *Context
 	*paceState
@@ -28,9 +28,11 @@ type paceState struct {
 	brief *limit.Turn // the last turn for brief work; nil before the first
 	loop  *pacedLoop  // nil before the first turn of Pace
 	steps int         // calls of Pace
-	// queuedAsLarge keeps AwaitCostlyTurn from sending the request back twice.
+	// queuedAsLarge is set once the request has waited in AwaitCostlyTurn. Such a wait repeats the
+	// admission, which must happen only once.
 	queuedAsLarge bool
-	// lingers marks a stream or a long wait, which has a place and a deadline of its own.
+	// lingers is set by Finish. A request that continues after Finish is a stream or a long wait,
+	// which has a place and a deadline of its own.
 	lingers bool
 	// countedForNamespace and overTeamRate are the results of AdmitToTeam.
 	countedForNamespace, overTeamRate bool
@@ -51,7 +53,8 @@ func (p Pacer) NoteRequest() {
 	p.rq.Node.Engines.Scheduler.NoteRequest(p.team().ID, p.callerID())
 }
 
-// team returns the team of the caller, or else the one that a stranger addresses.
+// team returns the team of the caller. For a request without a token, it returns the team of the
+// addressed namespace.
 func (p Pacer) team() limit.NamespaceRate {
 	switch rq := p.rq; {
 	case rq.State.Namespaces.Len() == 0:
@@ -85,10 +88,11 @@ func (p Pacer) job(work engine.Work) limit.Job {
 	return job
 }
 
-// trafficOf returns the class of a request with a token of home. rt may be nil.
+// trafficOf returns the traffic class of a request whose token belongs to the namespace home. rt may
+// be nil.
 func (p Pacer) trafficOf(home namespace.ID, rt *Route) limit.Traffic {
 	switch table := p.rq.State.Namespaces; {
-	case table.LockOver(table.Get(home)) != nil: // its clients go on retrying
+	case table.LockOver(table.Get(home)) != nil: // the clients of a locked namespace keep retrying
 		return limit.StrangerTraffic
 	case p.rq.EndsCredentials(rt):
 		return limit.RevocationTraffic
@@ -115,7 +119,8 @@ func (p Pacer) AwaitCPU(ctx context.Context, work engine.Work) (release func(), 
 	return turn.End, nil
 }
 
-// takeTurn ends the brief turn of the request, and waits for a new turn. A brief one lasts until the next wait.
+// takeTurn ends the request's turn for brief work, if it has one, and waits for a new turn. A turn
+// for brief work lasts until the request next waits for something.
 func (p Pacer) takeTurn(ctx context.Context, job limit.Job) (*limit.Turn, error) {
 	rq := p.rq
 	p.EndTurn()
@@ -134,7 +139,8 @@ func (p Pacer) takeTurn(ctx context.Context, job limit.Job) (*limit.Turn, error)
 	return turn, nil
 }
 
-// waitFor waits without the slot of the request, so that no queue keeps others from theirs.
+// waitFor waits until the turn begins. It first gives up the slot of the request, so that requests in
+// the scheduler's queues do not keep others from getting a slot.
 func (p Pacer) waitFor(ctx context.Context, turn *limit.Turn) error {
 	rq := p.rq
 	rq.Runner.LeaveSlot()
@@ -167,7 +173,8 @@ func (p Pacer) awaitTeamTurn() error {
 
 func (p Pacer) hasTurn() bool { return p.brief != nil && !p.brief.IsOver() }
 
-// ResumeTurn continues a brief turn that a wait has ended. It does not wait, because the request is past its gates.
+// ResumeTurn takes a new turn for brief work if a wait has ended the previous one. The new turn is
+// not queued, because the request has already passed its gates.
 func (p Pacer) ResumeTurn() {
 	if p.brief != nil && p.brief.IsOver() {
 		job := p.brief.Job
@@ -177,7 +184,7 @@ func (p Pacer) ResumeTurn() {
 }
 
 // EndTurn ends the brief turn of the request, if it has one. A wait that package phase measures ends
-// the turn by itself; any other wait must follow this call.
+// the turn by itself. Before any other wait, the caller must call EndTurn.
 func (p Pacer) EndTurn() {
 	if p.brief != nil {
 		p.brief.End()
@@ -187,21 +194,24 @@ func (p Pacer) EndTurn() {
 // HasHadTurn reports whether the request has taken a turn for brief work.
 func (p Pacer) HasHadTurn() bool { return p.brief != nil }
 
-// CountTransfer adds the body and the bytes of the response to the cost of the request. It needs HasHadTurn.
+// CountTransfer adds the bytes of the request's body and of the response to the cost of the request.
+// It may be called only if HasHadTurn is true.
 func (p Pacer) CountTransfer(responseBytes int64) {
 	p.brief.AddCost(time.Duration(limit.BytesRead(p.rq.Input.HTTP.Body)+responseBytes) * costPerByte)
 }
 
-// Finish frees all that the request has taken for its work. Each pipeline defers it, and a long wait or a stream
-// follows it.
+// Finish ends the turn of the request, and frees the memory that it has reserved for groups. Each
+// pipeline defers it. A request also calls it before a long wait or a stream.
 func (p Pacer) Finish() {
 	p.rq.Memory().ReleaseGroups()
 	p.EndTurn()
 	p.lingers = true
 }
 
-// waitWithoutSlot runs a wait for a resource of this node like one for another system. The context of wait ends with
-// ctx, and when the request must give up. The result is refusal if the request cannot wait, or wait returns false.
+// waitWithoutSlot gives up the request's slot and runs wait, which waits for a resource of this node.
+// The same limits apply as to a wait for another system. The context of wait ends with ctx, or when
+// the request must give up. The result is refusal if the request may not wait, or if wait returns
+// false.
 func (p Pacer) waitWithoutSlot(ctx context.Context, resource string, refusal error, wait func(context.Context) bool) error {
 	rq := p.rq
 	caller := outboundCaller{rq: rq}

@@ -26,12 +26,14 @@ type undoState struct {
 // Undo returns the UndoRecorder of the request.
 func (rq *Context) Undo() UndoRecorder { return UndoRecorder{rq, &rq.undo} }
 
-// NoteMiss names the target that a handler has not found, if the path does not name it. RecordMiss
-// logs it. nil drops an earlier note.
+// NoteMiss records the target that a handler was to end but has not found, for a route whose path
+// does not name the target. RecordMiss later writes the note to the log. A nil miss drops an earlier
+// note.
 func (u UndoRecorder) NoteMiss(miss *fsm.RecordMiss) { u.miss = miss }
 
-// NoteArchivedRevocation marks a revocation that the archive has, even if no token has ended. The undo
-// of an earlier request does not bring its targets back.
+// NoteArchivedRevocation marks the request as a revocation that is recorded in the archive, even if
+// it has ended no token. The undo of an earlier request does not bring the targets of this revocation
+// back.
 func (u UndoRecorder) NoteArchivedRevocation() { u.archivedRevocation = true }
 
 // IsArchivedRevocation reports whether the request has the mark of NoteArchivedRevocation.
@@ -74,8 +76,9 @@ func (u UndoRecorder) OfferAgain() {
 	}
 }
 
-// maxNotedText bounds the work of masking. A token that this bound cuts is not masked, but the journal
-// keeps only a much shorter start of the text.
+// maxNotedText is the length to which a text is cut before its tokens are masked, to bound that work.
+// A token that the cut splits is not masked. It does not reach the journal, which keeps only a much
+// shorter start of the text.
 const maxNotedText = 4 << 10
 
 // journalNote describes a destructive request for the journal, without the tokens in its texts.

@@ -9,11 +9,13 @@ import (
 	"github.com/tokengrove/grove/httpapi/apierror"
 )
 
-// unknownID has the length of a generated ID, so its keys are well formed. No command can act in it.
+// unknownID is the ID of every UnknownNamespace. It has the length of a generated ID, so the keys
+// that are built from it are well formed. No command can act in this namespace.
 const unknownID namespace.ID = "unknownnamespace"
 
-// UnknownNamespace returns the address of a request to a namespace that the replica lacks. Its scope is empty, and
-// the gates refuse the request unless it is one of TokenRevocations.
+// UnknownNamespace returns a placeholder for a namespace that a request addresses, but that the
+// replica lacks. Its scope is empty, and the gates refuse the request unless it is one of
+// TokenRevocations.
 func UnknownNamespace(path string) *namespace.Namespace {
 	return &namespace.Namespace{ID: unknownID, Path: strings.ToValidUTF8(path, "?") + "/"}
 }
@@ -23,21 +25,23 @@ func (in *Input) HasUnknownAddress() bool {
 	return in.Namespace != nil && in.Namespace.ID == unknownID
 }
 
-// hasGuessedAddress reports whether the path misses a namespace or a mount below the address's Parent. A refusal must
-// be the one that an existing mount gives, or else a stranger could list the mounts.
+// hasGuessedAddress reports whether the router has only guessed that the start of the path names an
+// unknown namespace below Namespace.Parent. The start could also be meant as a mount. A refusal must
+// then be the one that an existing mount gives, or else a stranger could find out which mounts exist.
 func (in *Input) hasGuessedAddress() bool {
 	return in.HasUnknownAddress() && in.Namespace.Parent != ""
 }
 
-// TokenRevocations are the routes that count while their namespace is deleted. Their clients take the token for
-// ended, so an undo of the deletion must not bring it back.
+// TokenRevocations are the routes that take effect even if the addressed namespace has been deleted.
+// Their clients consider the token revoked, so an undo of the deletion must not bring it back.
 var TokenRevocations = []string{
 	TokenMount + "revoke-self", TokenMount + "revoke", TokenMount + "revoke-orphan", TokenMount + "revoke-accessor",
 	OwnPrefix + "tokens/revoke",
 }
 
-// revokesWithoutAddress reports whether a request to an unknown namespace runs in the namespace of its caller. It
-// must give up the caller's own tokens, or name a token whose home is gone. Any other token lies outside the address.
+// revokesWithoutAddress reports whether a revocation that addresses an unknown namespace runs in the
+// namespace of its caller instead. It does if it revokes the caller's own tokens, or names a token
+// whose namespace, home, no longer exists. Any other token lies outside the addressed namespace.
 func (g Gatekeeper) revokesWithoutAddress(rt *Route, home namespace.ID) bool {
 	rq := g.rq
 	if !slices.Contains(TokenRevocations, rq.Input.Path) {
@@ -63,8 +67,8 @@ func (g Gatekeeper) revokesWithoutAddress(rt *Route, home namespace.ID) bool {
 	return named != "" && (isOwn || isGone)
 }
 
-// addressRefusal returns an error if the namespace of the request does not exist, or if the router has resolved the
-// address on a state that lacked it.
+// addressRefusal returns an error if the namespace of the request does not exist, or if it is so new
+// that the replica still lacked it when the router resolved the path.
 func (g Gatekeeper) addressRefusal() error {
 	rq := g.rq
 	table := rq.State.Namespaces
@@ -85,8 +89,10 @@ func (g Gatekeeper) addressRefusal() error {
 	return nil
 }
 
-// withoutToken returns the admission of a request that has no live token. A wrong address explains its refusal
-// better than the token does, except that a revocation must learn that its token has ended.
+// withoutToken returns the admission of a request that has no live token. If the namespace is wrong
+// too, the refusal names the namespace, which explains more than an invalid token does. A revocation
+// is the exception, because its client must learn that the token has ended. For the other exception,
+// see hasGuessedAddress.
 func (g Gatekeeper) withoutToken() Admission {
 	if g.rq.Input.hasGuessedAddress() || slices.Contains(TokenRevocations, g.rq.Input.Path) {
 		return Admission{}

@@ -18,7 +18,8 @@ func (op Operation) Strict() Operation {
 	return op.Guarded(func(rq *Context) error { return CheckParameters(rq, op.Fields) })
 }
 
-// CheckParameters refuses unknown parameters, and those in the query of a request with a body.
+// CheckParameters refuses unknown parameters. In the query of a POST or PUT, it refuses all
+// parameters except dry_run.
 func CheckParameters(rq *Context, allowed engine.Fields) error {
 	query, err := url.ParseQuery(rq.Input.HTTP.URL.RawQuery)
 	delete(query, "dry_run")

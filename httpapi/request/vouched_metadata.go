@@ -16,8 +16,9 @@ import (
 )
 
 // Profile is the display name and the metadata that Grove vouches for when it describes a token to
-// another system. The creator of a token chooses both, so a token that was made without sudo or a
-// role has its creator's display name, and its creator's value for every key that the creator has.
+// another system. The creator of a token can choose both freely, so the token's own values prove
+// nothing. In its profile, a token that was made without sudo or a role therefore has its creator's
+// display name, and its creator's value for every key that the creator has.
 //
 // A token normally stores what it inherits. Tokens from before fsm.InheritanceVersion do not, nor
 // do batch children, which must stay small. Their profile follows from their ancestors.
@@ -41,8 +42,8 @@ func (ts Tokens) Profile(rec *token.Record, id token.ID) Profile {
 	return profile
 }
 
-// Vouched returns a copy of rec with the display name and the metadata of its Profile, except for the
-// name of a customer to which the token does not belong.
+// Vouched returns a copy of rec with the display name and the metadata of its Profile. With
+// fsm.SwitchCustomerNames, it blanks the name of a customer to which the token does not belong.
 func (ts Tokens) Vouched(rec *token.Record, id token.ID) token.Record {
 	return ts.rq.Node.withoutForeignCustomer(ts.Profile(rec, id).replaceIn(*rec))
 }
@@ -90,8 +91,8 @@ func (n *Node) profile(rec *token.Record, parent fsm.Target) (p Profile, known b
 			return Profile{}, false
 		}
 		creator := ancestors[i].Record()
-		// A token that does not store whether it was made with sudo counts as such if its parent
-		// could make it now.
+		// The token does not store whether it was made with sudo. It counts as made with sudo if its
+		// parent has sudo on the token's path now.
 		if n.homeOf(source).HasSudo(&creator, namespace.NameOf(source.Path)) {
 			break
 		}
@@ -108,8 +109,9 @@ func storedProfile(rec *token.Record) Profile {
 	return Profile{cmp.Or(rec.Inherited.DisplayName, rec.DisplayName), rec.Inherited.Meta}.passTo(rec)
 }
 
-// passTo returns the profile of the first of heirs. Each heir was made by the next one, and the
-// last by the owner of p. An heir only adds keys that no token above it has in any spelling.
+// passTo returns the profile of heirs[0]. Each heir was made by the next one, and the last heir by
+// the token whose profile is p. An heir only adds the keys that none of its creators has in any
+// spelling.
 func (p Profile) passTo(heirs ...*token.Record) Profile {
 	var taken map[string]bool
 	for _, heir := range slices.Backward(heirs) {
@@ -135,8 +137,8 @@ func (p Profile) passTo(heirs ...*token.Record) Profile {
 	return p
 }
 
-// Bequest returns what a token that the owner of p makes must store, nil if the token's own values
-// need no correction.
+// Bequest returns the inherited values that heir must store when the token with the profile p makes
+// it. It returns nil if the heir's own values need no correction.
 func (p Profile) Bequest(heir *token.Record) *token.Inherited {
 	var in token.Inherited
 	if p.DisplayName != heir.DisplayName {
@@ -151,7 +153,7 @@ func (p Profile) Bequest(heir *token.Record) *token.Inherited {
 	return &in
 }
 
-// Overrides returns the sorted keys of meta for which an heir of p does not show its own value.
+// Overrides returns the sorted keys of meta whose values p overrides in the profile of an heir.
 func (p Profile) Overrides(meta map[string]string) (keys []string) {
 	if len(meta) == 0 || len(p.Meta) == 0 {
 		return nil
@@ -206,7 +208,8 @@ func (n *Node) VouchedOwner(rec *token.Record) (owner fsm.Owner) {
 	return owner
 }
 
-// ownerIn returns an owner with the names that it has in a namespace. The entity of another one has none there.
+// ownerIn returns o with the names that its entity and groups have in the namespace home. An entity
+// of another namespace has no name there, so only its ID is returned.
 func ownerIn(home namespace.ID, o fsm.Owner) fsm.Owner {
 	name, isOwn := home.Name(o.Name)
 	if !isOwn {

@@ -30,7 +30,8 @@ func (w Wrapper) Subject() leasecount.Subject {
 	return leasecount.OfWrapping(w.rq.Input.Path, w.countsFor().Login)
 }
 
-// CountAs makes the wrapping token of the last WrapBody count like the one that it replaces.
+// CountAs makes the wrapping token of the last WrapBody count for the same holder and budget as the
+// wrapping token that it replaces.
 func (w Wrapper) CountAs(replaced *token.Record) {
 	if c := &w.pending.command; c.CountsFor != (fsm.WrapHolder{}) {
 		c.CountsFor.Login, c.CountsFor.Budget = replaced.Login, replaced.Budget

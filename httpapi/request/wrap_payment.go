@@ -12,8 +12,9 @@ import (
 // WrapsResponse reports whether the request may make a wrapping token.
 func (w Wrapper) WrapsResponse() bool { return w.rq.Input.WrapTTL > 0 && !w.withheld }
 
-// decideWithholding lets a wrapped request end credentials although its budgets or its rate have no room
-// for wrapping. Its response is then withheld, because it can neither be wrapped nor sent in clear.
+// decideWithholding decides whether the response of a wrapped request is withheld. A request that
+// ends credentials runs even if the caller's budgets or rate limit have no room for a wrapping token.
+// Its response is then withheld, because it can neither be wrapped nor sent in clear.
 func (w Wrapper) decideWithholding(rt *Route) {
 	rq := w.rq
 	w.withheld = false

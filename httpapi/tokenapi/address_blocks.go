@@ -6,7 +6,8 @@ import (
 )
 
 // commonCIDRs returns the blocks of the addresses that are in both lists. An empty list b stands for
-// all addresses. Two blocks are either disjoint, or one contains the other.
+// all addresses. Two blocks are either disjoint, or one contains the other, so the result consists of
+// the blocks that lie within a block of the other list.
 func commonCIDRs(a, b []string) (common []string) {
 	seen := map[string]bool{}
 	for _, block := range slices.Concat(blocksWithin(a, b), blocksWithin(b, a)) {

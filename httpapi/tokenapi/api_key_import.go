@@ -45,7 +45,7 @@ type keyImport struct {
 	longest  time.Duration // the lifetime that the role allows
 	revive   bool
 	strict   bool     // fsm.SwitchAPIKeys is on
-	rules    *acl.ACL // of the caller; nil if they need not allow the creation
+	rules    *acl.ACL // the caller's ACL; nil if the import needs no right to create tokens
 
 	results []wire.ImportResult
 	keys    []fsm.ImportedKey // those that the local replica would import

@@ -14,8 +14,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// This file holds an import to what its caller could do at auth/token/create/ROLE. The permission to
-// import adds only the choice of the keys' values.
+// This file limits an import to the tokens that its caller could create at auth/token/create/ROLE.
+// The permission to import adds only the choice of the keys' values.
 
 func (im *keyImport) creationPath() string { return createPath + "/" + im.rq.Fields.Text("role_name") }
 
@@ -38,8 +38,9 @@ func (im *keyImport) creationRequest(fields map[string]any) acl.Request {
 	return creation.ACLRequest(creationRoute)
 }
 
-// authorizeCreation replaces the sudo of the import by that of the creation. While the switch is off, a
-// caller needs no rule for the creation, but one that it has applies.
+// authorizeCreation checks that the caller may create tokens with the role. From here on, the request
+// has sudo only if the caller has it on the path of that creation. While fsm.SwitchAPIKeys is off,
+// the caller needs no rule for that path, but an existing rule applies.
 func (im *keyImport) authorizeCreation() error {
 	rq, r := im.rq, im.creationRequest(map[string]any{})
 	r.Unknown = func(string) bool { return true } // each key has fields of its own
@@ -85,8 +86,9 @@ func (im *keyImport) authorizeKey(in *wire.ImportKey, key *fsm.ImportedKey) erro
 	return nil
 }
 
-// countRates counts each new key in the rate limit quota of the creation, and defers the keys that one
-// interval cannot hold. A quota that also covers the route of imports has counted the request.
+// countRates counts each new key as one request in the rate limit quota of the creation path, and
+// defers the keys that exceed the limit of one interval. It counts nothing if the same quota covers
+// the route of imports, because that quota has already counted this request.
 func (im *keyImport) countRates() error {
 	rq := im.rq
 	tally := request.RateTally{Table: rq.State.Rates}
@@ -108,7 +110,8 @@ func (im *keyImport) countRates() error {
 	return err
 }
 
-// aliasOf returns the entity_alias that gives a token to an entity, and owner if it has none.
+// aliasOf returns the value of entity_alias with which a creation would give its token to the entity.
+// It returns owner if the entity has no alias at the token store.
 func (im *keyImport) aliasOf(entity, owner string) string {
 	return cmp.Or(tokenAliasOf(im.rq, entity), owner)
 }

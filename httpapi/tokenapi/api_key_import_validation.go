@@ -128,7 +128,8 @@ func (im *keyImport) hashOf(in *wire.ImportKey) (h token.Hash, err error) {
 	if valid && computed != digest {
 		return h, errors.New("the hash is not the SHA-256 of the key: send only one of them")
 	}
-	// Grove forgets the keys that it has issued when they end, so only the form can tell.
+	// Grove forgets its own keys when they end, so only the checksum shows that it has issued an
+	// ended key.
 	_, intact := token.ID(in.Key).KeyPrefix()
 	switch issued := im.rq.KeyResolver().IsIssued(token.ID(in.Key)); {
 	case issued:
@@ -140,8 +141,8 @@ func (im *keyImport) hashOf(in *wire.ImportKey) (h token.Hash, err error) {
 	return im.rq.KeyResolver().ImportedHash(computed), nil
 }
 
-// passwordHash matches the start of a salted hash in the formats of crypt, Django and Werkzeug. As a
-// key, it would work for everyone who has seen the old database.
+// passwordHash matches the start of a salted hash in the formats of crypt, Django and Werkzeug. If
+// such a hash were imported as a key, everyone who has seen the old database could use it.
 var passwordHash = lazyregexp.New(`^(\$(2[abxy]?|[156y]|argon2(i|d|id)|scrypt|pbkdf2[\w-]*)\$|(pbkdf2_\w+|bcrypt\w*|argon2|scrypt)\$|(pbkdf2|scrypt):)`)
 
 func checkImportedValue(key string) error {
@@ -192,8 +193,9 @@ func (im *keyImport) expiryOf(text string) (token.Instant, error) {
 	}
 }
 
-// entityOf returns the ID of the entity that owns a key. The key gets the policies of that entity,
-// so the role must allow its alias at the token store, or its name while the switch is off.
+// entityOf returns the ID of the entity that owns a key. The key gets the policies of that entity, so
+// the role must allow the entity's alias at the token store. While fsm.SwitchAPIKeys is off, allowing
+// the entity's name is enough.
 func (im *keyImport) entityOf(owner string) (string, error) {
 	if owner == "" {
 		return "", nil

@@ -8,9 +8,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// reportLeak revokes the key in the field "token" for a stranger. The response depends only on the
-// text of the key, so it does not tell whether the key existed. An unknown key costs a log entry only
-// in a cluster with an archive, like a failed login.
+// reportLeak revokes the key in the field "token". The request needs no token of its own. The
+// response depends only on the text of the key, so it does not tell whether the key existed. An
+// unknown key costs a log entry only in a cluster with an archive, like a failed login.
 func reportLeak(rq *request.Context) (*wire.Response, error) {
 	id := token.ID(rq.Fields.Text("token"))
 	switch prefix, intact := id.KeyPrefix(); {

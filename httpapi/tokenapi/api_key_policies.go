@@ -16,13 +16,14 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// inheritsPolicies reports whether a token gets the policies of its creator if that names none.
+// inheritsPolicies reports whether a token of the role gets its creator's policies if the request
+// names no policies.
 func (ro *tokenRole) inheritsPolicies() bool {
 	return len(ro.AllowedPolicies)+len(ro.AllowedPoliciesGlob) == 0
 }
 
-// withholdIssuer keeps the entity and the policies of its creator from a customer's key. While the
-// switch is off, it warns of them instead.
+// withholdIssuer prevents a customer's key from inheriting the entity and the policies of its
+// creator. While fsm.SwitchAPIKeys is off, it only warns that the key inherits them.
 func (d *tokenDraft) withholdIssuer() error {
 	rq, rec := d.rq, &d.rec
 	if d.role == nil || !d.role.IssuesCustomerKeys() {
@@ -59,8 +60,8 @@ func APIKeysSwitch() request.Switch {
 	}
 }
 
-// visitKeyRights lists the roles and policies that behave differently, and the keys that still have
-// the entity or the policies of their issuer.
+// visitKeyRights lists the roles and policies whose effect depends on fsm.SwitchAPIKeys, and the keys
+// that still have the entity or the policies of their issuer.
 func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 	var roles iter.Seq2[string, role.Role]
 	var policies []policy.Policy
@@ -97,7 +98,8 @@ func visitKeyRights(rq *request.Context, visit func(wire.SwitchEffect)) error {
 	return apierror.AsUnavailable(rq.Ctx.Err())
 }
 
-// mayImport reports whether a policy names the route of imports, or grants it for one of the roles.
+// mayImport reports whether a policy names the route of imports, or grants the import for one of the
+// roles without granting the creation of that role's tokens.
 func mayImport(s request.ScopeReader, p policy.Policy, roles iter.Seq2[string, role.Role]) bool {
 	if strings.Contains(p.Text, importPath) {
 		return true

@@ -15,7 +15,7 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// The default and the longest time for which a replaced key works.
+// defaultOverlap is the time for which a replaced key still works if the request names no overlap.
 const (
 	defaultOverlap = time.Hour
 )
@@ -55,8 +55,9 @@ var (
 		"and the cubbyhole belongs to the new key")
 )
 
-// rotateSelf refuses to reissue the key that another caller has received. The successor would have
-// no lineage, because the previous key occupies it.
+// rotateSelf rotates the caller's own key. It refuses a reissue while the overlap of a rotation by
+// another token runs. The reissued key would have no lineage, because a rotation stores only one, and
+// during that overlap it stores the lineage of the previous key.
 func rotateSelf(rq *request.Context) (*wire.Response, error) {
 	last := rq.Auth.Status.Rotation
 	reissuesForeignRotation := rq.Fields.Boolean("reissue") && last.Overlaps(rq.State.Now) && !last.BySelf
@@ -87,7 +88,7 @@ func rotateOwn(rq *request.Context) (*wire.Response, error) {
 }
 
 // rotateOther gives another token a new key, if the caller could create a token with the same rights.
-// anyTree is the grant to rotate other tokens than the caller's descendants.
+// If anyTree is false, the target must be a descendant of the caller.
 func rotateOther(rq *request.Context, target *token.Record, anyTree bool) (*wire.Response, error) {
 	if err := checkTakeover(rq, target, anyTree); err != nil {
 		return nil, err
@@ -100,8 +101,9 @@ func rotateOther(rq *request.Context, target *token.Record, anyTree bool) (*wire
 	return rotate(rq, target)
 }
 
-// rotate renders the response before it proposes, so that the command stores it for a wrapping token
-// or an Idempotency-Key. A repeat then receives the same key, if its own key still works.
+// rotate gives target a new key. It renders the response before it proposes, so that the command
+// stores the response for a wrapping token or an Idempotency-Key. A repeated request then receives
+// the same new key, if the key with which it is sent still works.
 func rotate(rq *request.Context, target *token.Record) (*wire.Response, error) {
 	switch {
 	case !rq.State.BarrierPassed:
@@ -138,7 +140,8 @@ func rotate(rq *request.Context, target *token.Record) (*wire.Response, error) {
 	return rs, nil
 }
 
-// newKeyOf mints the next key of a token. If the token asks for it, the key continues its lineage.
+// newKeyOf mints the next key of a token. If the token rotates itself, the new key continues the
+// lineage of the current key.
 func newKeyOf(rq *request.Context, target *token.Record) (token.ID, error) {
 	ro, _ := findRole(rq, target.Role)
 	prefix := cmp.Or(ro.KeyPrefix, target.Hint.Prefix())

@@ -175,8 +175,8 @@ func (ro *tokenRole) allows(rq *request.Context, policies, parent []string) bool
 	return err == nil
 }
 
-// obstacleWithoutRole treats a token outside of the caller's tree as an orphan, because its key does
-// not end with the caller.
+// obstacleWithoutRole is obstacle for a target that has no role. It treats a target outside of the
+// caller's tree as an orphan, because its key does not end with the caller.
 func (t *takeover) obstacleWithoutRole() string {
 	caller, target := &t.rq.Caller, t.target
 	path, fields := createPath, t.creationFields()
@@ -231,7 +231,8 @@ func (t *takeover) hasIdentityOfCaller() bool {
 	return target.Orphan() || boundWithin(target.BoundCIDRs, caller.BoundCIDRs)
 }
 
-// countsForCaller reports whether the target stops with each entity of the caller.
+// countsForCaller reports whether the target counts for every entity that the caller counts for, so
+// that it stops working with each of them.
 func (t *takeover) countsForCaller() bool {
 	its := slices.Collect(t.target.Login.Entities)
 	for id := range t.rq.Caller.Login.Entities {
@@ -264,8 +265,9 @@ func (t *takeover) callerHasPolicies() bool {
 	return !slices.ContainsFunc(t.target.Policies, func(p string) bool { return !t.rq.Caller.HasPolicy(p) })
 }
 
-// inheritsEntity reports whether the target has its entity from the caller. Another login of that
-// entity counts only with sudo at path, and only if it has proved the same as the caller's.
+// inheritsEntity reports whether the target has its entity from the caller: both must have the same
+// entity and the same proof. A target outside of the caller's tree, such as one from another login of
+// that entity, counts only if the caller has sudo at path.
 func (t *takeover) inheritsEntity(path string) bool {
 	caller := &t.rq.Caller
 	its := &t.target.Login
@@ -309,9 +311,10 @@ func (t *takeover) creationFields() map[string]any {
 	return fields
 }
 
-// settings returns the further values of the target. Lists of allowed and denied values judge them like
-// defaults, because the record does not tell whether its creator or its role has chosen them. While
-// fsm.SwitchParameterDefaults is off, they are only those that no creation gets by saying nothing.
+// settings returns the target's values for further fields of a creation. The ACL checks them against
+// allowed and denied parameters as defaults, because the record does not tell whether the creator or
+// the role has chosen them. While fsm.SwitchParameterDefaults is off, the result has only the values
+// that the creator must have sent explicitly.
 func (t *takeover) settings(policies any) map[string]any {
 	target, values := t.target, map[string]any{}
 	ro, _ := findRole(t.rq, target.Role)
@@ -349,17 +352,20 @@ func asObject(meta map[string]string) map[string]any {
 // decide evaluates the caller's policies for the creation of the target. usual are the policies of a
 // token whose creator names none.
 //
-// The creation counts as unwrapped. A caller that must wrap could open a wrapped rotation itself, while the
-// receiver of the first key finds its wrapping token intact.
+// The creation is judged as an unwrapped request, so a caller whose policies require wrapping cannot
+// rotate. Such a caller could otherwise unwrap the new key itself, unnoticed: the receiver of the
+// first key would still find its own wrapping token intact.
 //
-// The record does not tell how fields such as ttl were spelled. The request that created a descendant
-// had those that are required, so their absence does not count for a descendant.
+// The record does not tell how fields such as ttl were spelled, so the reconstructed request omits
+// them. For a descendant, that does not violate required_parameters, because the request that created
+// it had the required fields.
 func (t *takeover) decide(path string, fields map[string]any, usual []string) acl.Decision {
 	rq := t.rq
 	rules := rq.Scope().TokenACL(&rq.Caller, 0)
 	r := acl.Request{Op: acl.Update, Path: path, Data: fields}
 	settings := t.settings(fields["policies"])
-	// A creation gets the default TTL without naming it. A descendant may have named one that was cut.
+	// A TTL above the default must have been named in the request. The TTL of a descendant is not
+	// checked, because its creator may have named a longer one that was cut.
 	ro, _ := findRole(rq, t.target.Role)
 	if usual, _ := ro.ttls(rq); !t.descendant && t.target.Period == 0 && t.target.TTL > usual {
 		r.Named, settings["ttl"] = "ttl", inSeconds(t.target.TTL)

@@ -59,7 +59,8 @@ func BudgetRoutes() []request.Route {
 	}
 }
 
-// readOwnBudget needs no policy, because a refusal tells the holder most of it anyway.
+// readOwnBudget shows the budgets of the caller. It needs no policy, because a refusal by a budget
+// tells the holder most of these figures anyway.
 func readOwnBudget(rq *request.Context) (*wire.Response, error) {
 	if len(rq.Auth.Status.Budgets) == 0 {
 		return nil, apierror.New(http.StatusNotFound, "the token has no budget")
@@ -234,8 +235,9 @@ func readNewLimits(rq *request.Context, prefix string, l *budget.Limits) error {
 	return nil
 }
 
-// chooseBudgets keeps the token in the budget of its creator. A budget of the role lies inside that
-// one, and a budget of the request inside both.
+// chooseBudgets decides the budgets of the new token. The token stays in the budget of its creator. A
+// budget of the role is nested inside the creator's, and a budget that the request asks for inside
+// both.
 func (d *tokenDraft) chooseBudgets() error {
 	rq := d.rq
 	var asked budget.Limits
@@ -269,8 +271,9 @@ func (d *tokenDraft) chooseBudgets() error {
 	return nil
 }
 
-// capByRole drops the limits that exceed those of the role. A budget without any is not opened, so
-// the one that a lookup shows is the one to raise.
+// capByRole drops the requested limits that exceed those of the role. If no limit remains, no budget
+// is opened for the request. A lookup then shows the role's budget, which is the one that must be
+// raised to give the token more.
 func (d *tokenDraft) capByRole(asked budget.Limits) budget.Limits {
 	ofRole := d.role.Budget
 	if asked.Exceeds(ofRole) {
@@ -332,8 +335,8 @@ func (ro *tokenRole) showBudget(data map[string]any) {
 	}
 }
 
-// mayAskForBudget reports whether a creation has a field of a budget, or an unknown field, which may be meant as one.
-// Most have neither, and need not look up each field.
+// mayAskForBudget reports whether a creation has a budget field, or an unknown field, which may be a
+// misspelled budget field. Most creations have neither, and skip the look-up of each field.
 func mayAskForBudget(rq *request.Context) bool {
 	for name := range rq.Input.Data { // order: any of them decides
 		if strings.HasPrefix(name, createBudgetPrefix) {

@@ -80,7 +80,7 @@ func draftToken(rq *request.Context, path string, ro *tokenRole, orphan bool) (*
 	return d, nil
 }
 
-// create issues a child of the caller.
+// create issues a token whose creator is the caller. ro may be nil.
 func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, error) {
 	d, err := draftToken(rq, rq.Path, ro, orphan)
 	if err != nil {
@@ -104,7 +104,8 @@ func create(rq *request.Context, ro *tokenRole, orphan bool) (*wire.Response, er
 	}
 	rs, err := d.store()
 	if e, refused := errors.AsType[*fsm.Error](err); refused && e.Code == fsm.Forbidden {
-		// The caller may work although an incident covers its new tokens, so "invalid token" would mislead.
+		// An incident may cover the caller's new tokens while the caller itself still works. "invalid
+		// token" would then mislead, so the refusal by the incident takes precedence.
 		trail := rq.Origins().Caller().Then(token.NewStep(token.TokenStep, 0, rq.State.Now, d.rec.Path))
 		err = cmp.Or(rq.Origins().Admit(trail), err)
 	}
@@ -376,8 +377,8 @@ func (d *tokenDraft) chooseParent() error {
 	return nil
 }
 
-// checkDepth refuses a child below request.MaxDepth. Apply need not check again, because the depth
-// of a token never grows.
+// checkDepth refuses a child that would have more than request.MaxDepth ancestors. Apply need not
+// check again, because the depth of a token never grows.
 func (d *tokenDraft) checkDepth() error {
 	rq := d.rq
 	if d.rec.Orphan() || rq.Caller.Orphan() || rq.Auth.Decision.Sudo {

@@ -16,8 +16,9 @@ var constraintFields = engine.Fields{
 	"scope": engine.Array,
 }
 
-// constrain gives the token the constraints of its creator, its role and the request. Apply does that
-// again for a service token. An empty value is refused, as in narrow.
+// constrain gives the token the constraints of its creator, its role and the request. Apply derives
+// them again for a service token. A field that is sent empty is refused, for the same reason as in
+// narrow.
 func (d *tokenDraft) constrain() (err error) {
 	rq := d.rq
 	if d.asked.Binding, err = d.chooseBinding(); err != nil {
@@ -57,7 +58,7 @@ func (d *tokenDraft) parseScope() ([]string, error) {
 	switch {
 	case len(scope) == 0 || len(scope) > token.MaxScope:
 		return nil, apierror.BadRequest("field scope: want 1 to %d policies, or leave the field out", token.MaxScope)
-	case d.rec.HasPolicy(policy.Root) || slices.Contains(scope, policy.Root): // some checks ask only for that name
+	case d.rec.HasPolicy(policy.Root) || slices.Contains(scope, policy.Root): // some checks ask only for the policy root
 		return nil, apierror.BadRequest("field scope: a root token cannot have a scope: name other policies")
 	}
 	return scope, nil

@@ -40,7 +40,8 @@ func creationDefaults(rq *request.Context) map[string]any {
 	if d.role == nil || d.role.explicitMax() == 0 {
 		defaults["explicit_max_ttl"] = "0"
 	}
-	// Sudo is not known yet, so this may fail for named policies. Their default does not apply.
+	// Sudo is not known yet, so choosePolicies may fail if the request names policies. Such a request
+	// needs no default for them.
 	if d.choosePolicies() == nil {
 		defaults["no_default_policy"] = !d.rec.HasPolicy(policy.Default)
 		defaults["policies"] = slices.DeleteFunc(d.rec.Policies, func(name string) bool {

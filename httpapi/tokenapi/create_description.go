@@ -8,9 +8,10 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// describeLimits adds the limits of a new token to rs, if the client asks for them. A lookup would cost
-// the new token a use, or need a further right of its creator. A stored or wrapped response stays as it
-// is. index is that of the token's creation, and 0 for a batch token.
+// describeLimits adds the limits of a new token to rs, if the client asks for them. This saves a
+// lookup, which would cost the new token a use, or need a further right of its creator. A response
+// that is stored or wrapped stays as it is. index is the log index of the token's creation, and 0 for
+// a batch token.
 func describeLimits(rq *request.Context, rs *wire.Response, rec *token.Record, index uint64) *wire.Response {
 	if rq.Input.HTTP.Header.Get(wire.DescribeHeader) != "limits" || rq.Idempotency != nil || rq.Input.WrapTTL > 0 {
 		return rs

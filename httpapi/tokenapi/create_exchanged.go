@@ -7,8 +7,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// checkExchange refuses a token exchange that asks for more than the caller has. The result stands for
-// the caller, so it inherits the caller's denies and metadata in spite of sudo.
+// checkExchange refuses a token exchange that asks for more than the caller has. The new token acts
+// for the caller, so it must inherit the caller's denies and metadata. The caller's sudo is therefore
+// ignored, unless the caller is a root token.
 func (d *tokenDraft) checkExchange() error {
 	rq := d.rq
 	if rq.Input.Exchange == nil {
@@ -20,8 +21,9 @@ func (d *tokenDraft) checkExchange() error {
 	return rq.Input.Exchange.Check(rq.Node.PolicyNames(&rq.Caller), rq.Caller.Constraints.Audience())
 }
 
-// chooseScopedPolicies is choosePolicies for an exchange with a scope. Without ceilings, a child would
-// lose the denies of the policies that it lacks. It then keeps them all, and only its scope limits it.
+// chooseScopedPolicies is choosePolicies for an exchange with a scope. The new token normally gets
+// the caller's policies that the scope names. While ceilings are not enforced, it would thereby lose
+// the denies of the other policies, so it keeps all of them, and only its scope limits it.
 func (d *tokenDraft) chooseScopedPolicies(scope []string) error {
 	policies := d.rq.Caller.Policies
 	if d.rq.Caller.HasPolicy(policy.Root) {

@@ -13,8 +13,9 @@ import (
 var errUnknownIdentity = apierror.BadRequest(
 	"the token has too many ancestors from an earlier release to tell which metadata an orphan inherits from it")
 
-// inherit records what the token inherits from its creator; see request.Profile. If it cannot be
-// stored, a child is left to depend on its parent, and an orphan with other values is refused.
+// inherit records what the token inherits from its creator; see request.Profile. If the inherited
+// values cannot be stored, the profile of a child is derived from its parent at each use. An orphan
+// has no parent, so it is refused if its metadata contradicts its creator's.
 func (d *tokenDraft) inherit() error {
 	rq, rec := d.rq, &d.rec
 	if d.role != nil {
@@ -42,7 +43,8 @@ func (d *tokenDraft) inherit() error {
 	if !storable || !known {
 		return nil
 	}
-	// A batch child must stay small, so it depends on its parent, unless that would show a withheld customer.
+	// A batch child must stay small, so it stores no inherited values and depends on its parent. The
+	// exception is a withheld customer, which the parent's profile would not hide.
 	isBatchChild := rec.Type == token.Batch && !rec.Orphan()
 	if inherited != nil && isBatchChild && !withheld {
 		return nil
@@ -99,8 +101,9 @@ func settleChildren(rq *request.Context, hash token.Hash) error {
 	}
 }
 
-// settle proposes the inheritance of those children whose own values differ from it. During an
-// upgrade it cannot, and refuses to free a child that claims other metadata than its parent has.
+// settle stores the parent's profile in the children whose own values differ from it. Before
+// fsm.InheritanceVersion nothing can be stored, so it refuses to orphan a child whose metadata
+// contradicts its parent's.
 func settle(rq *request.Context, children []forest.TokenCopy, parent request.Profile) error {
 	storable := rq.Node.SupportsVersion(fsm.InheritanceVersion)
 	c := &fsm.SettleTokens{Inherited: token.Inherited(parent)}

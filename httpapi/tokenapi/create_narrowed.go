@@ -76,8 +76,9 @@ func (d *tokenDraft) parseRules(name string, parse func(string) (string, error))
 	return slices.Compact(rules), nil
 }
 
-// reviewRules refuses a deny that leaves its secrets readable, and warns of other rules without
-// effect. A creator without rights in a mount does not learn that it exists.
+// reviewRules refuses a deny rule that would leave readable the secrets that it is meant to hide, and
+// warns of other rules that have no effect. It considers only the mounts in which the creator has
+// rights, so that the creator does not learn of the others.
 func (d *tokenDraft) reviewRules(rules token.RuleSet) error {
 	api := d.rq.Scope().VisibleLintAPI(&d.rq.Caller)
 	for _, pattern := range rules.Deny {
@@ -136,8 +137,8 @@ func (d *tokenDraft) isNarrowed() bool {
 	return d.rec.Limits.Narrowed() || d.rq.Caller.Limits.Narrowed()
 }
 
-// inheritLimits adds the limits of the creator. Apply does that again for a service token, because
-// the switch to ceilings may have given the creator more of them.
+// inheritLimits adds the limits of the creator to the token. Apply adds them again for a service
+// token, because turning on fsm.SwitchDelegation may have given the creator more ceilings meanwhile.
 func (d *tokenDraft) inheritLimits() (err error) {
 	rq, rec := d.rq, &d.rec
 	delegation := fsm.Delegation{Creator: rq.Caller.Holder(), Elevated: d.elevated}

@@ -28,7 +28,7 @@ func (d *tokenDraft) choosePolicies() error {
 	addDefault := false
 	inherited := caller.Policies
 	if d.isBelowCreator() {
-		inherited = nil // those names mean nothing here
+		inherited = nil // the creator's policies belong to another namespace
 	}
 	switch {
 	case d.role != nil && d.role.restricts():

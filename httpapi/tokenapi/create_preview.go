@@ -11,7 +11,8 @@ import (
 	"github.com/tokengrove/grove/httpapi/wire"
 )
 
-// previewRoute needs the right to create the token. It reveals no more than creating it would.
+// previewRoute returns the route that describes a token without creating it. The caller needs the
+// right to create that token, so the preview reveals no more than the creation would.
 func previewRoute() request.Route {
 	fields := createFields.With(engine.Fields{"role_name": engine.Text})
 	return request.Route{

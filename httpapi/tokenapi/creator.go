@@ -10,8 +10,9 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// bindToCreator makes the token count for its creator, in the cases that Apply cannot handle. Apply never
-// sees a new batch token, and cannot find the holder for rate limits, which depends on the policies of ancestors.
+// bindToCreator makes the token count for its creator, in the cases that Apply cannot handle. Apply
+// never sees a new batch token. Nor can it find the account for rate limits, because the account
+// depends on the policies of the ancestors.
 func (d *tokenDraft) bindToCreator() error {
 	rq, rec := d.rq, &d.rec
 	issued := (rec.Orphan() || d.role != nil) && !rq.Auth.Decision.Sudo
@@ -37,8 +38,9 @@ func (d *tokenDraft) bindToCreator() error {
 	return nil
 }
 
-// account returns the account of an orphan or of the token of a role. Only a role for orphans or for
-// the keys of customers gives its tokens counts of their own.
+// account returns the rate limit account of an orphan or of the token of a role. The token is counted
+// on its own only if its role makes orphans or the keys of customers. Any other token shares the
+// account of its creator.
 func (d *tokenDraft) account() token.Account {
 	holder := d.rq.Node.RateLimits.AccountOf(d.rq)
 	own, _ := d.rq.Node.ServiceProfile(&d.rec)
@@ -56,9 +58,10 @@ func (d *tokenDraft) account() token.Account {
 	return a
 }
 
-// overrides returns the values of a holder that replace those of a token with counts of its own, so
-// that one customer cannot issue a key in the name of another. A login only passes on the keys that
-// the token has too: its other metadata describes a clerk, and would enlarge every key.
+// overrides returns the metadata of the creator's account that replaces the values in own, for a
+// token that rate limits count on its own. One customer thus cannot issue a key in the name of
+// another. An account from a login passes on only the metadata keys that the new token has too: its
+// other metadata describes the person who issues the key, and would enlarge every key.
 func overrides(own map[string]string, holder request.RateAccount) map[string]string {
 	replaced := map[string]string{}
 	for key, value := range holder.Meta {

@@ -46,8 +46,9 @@ func setKeyPlan(rq *request.Context, ro *tokenRole) error {
 	return nil
 }
 
-// inheritCustomer puts the customer of the creator into the metadata. Applications, locks and revocations
-// then find it in all tokens of that customer, also in orphans.
+// inheritCustomer puts the name of the creator's customer into the metadata of the new token.
+// Applications, locks and revocations then find that name in all tokens of the customer, also in
+// orphans.
 func (d *tokenDraft) inheritCustomer() error {
 	rq := d.rq
 	roleHasPlan := d.role != nil && d.role.KeyPlan != ""
@@ -64,7 +65,7 @@ func (d *tokenDraft) inheritCustomer() error {
 		}
 	}
 	rq.Scope().View(read)
-	if len(chain) == 0 { // the replica may lag behind a batch token
+	if len(chain) == 0 { // the replica may not have the budget of a batch token yet
 		if err := rq.Node.Barrier(rq.Ctx); err != nil {
 			return err
 		}

@@ -10,14 +10,15 @@ import (
 	"github.com/tokengrove/grove/httpapi/request"
 )
 
-// Applications take the metadata key customer for the party that pays. A creator outside of a customer
-// therefore needs sudo or a role with a plan to give a token that customer's name. All of this holds only
-// with fsm.SwitchCustomerNames.
+// Applications treat the metadata key "customer" as the name of the party that pays. A creator that
+// does not belong to a customer therefore needs sudo or a role with a plan to give a token that
+// customer's name. The rules in this file hold only with fsm.SwitchCustomerNames.
 
 var errCustomerClaimed = errors.New("the metadata names a customer, but no plan would count this token: " +
 	"use a token role with key_plan, or a token with sudo")
 
-// noCustomer is the profile that overrides every claim of a customer.
+// noCustomer is a profile with an empty customer, which overrides any customer that a token's own
+// metadata names.
 var noCustomer = request.Profile{Meta: map[string]string{budget.CustomerKey: ""}}
 
 // checkCustomerClaim refuses metadata that names an existing customer, under any spelling of the key or
@@ -41,8 +42,10 @@ func (d *tokenDraft) checkCustomerClaim(meta map[string]string) error {
 	return nil
 }
 
-// withholdCustomer adds an empty customer to the profile of a creator without one, if the new token claims
-// one in a cluster with plans. A customer of that name may be created later.
+// withholdCustomer adds an empty customer to the profile of a creator that has no customer, if the
+// metadata of the new token names a customer and the cluster has plans. The empty value hides that
+// name from applications. checkCustomerClaim is not enough, because a customer of that name may be
+// created later.
 func (d *tokenDraft) withholdCustomer(creator request.Profile) (_ request.Profile, withheld bool) {
 	if _, has := creator.Meta[budget.CustomerKey]; has || len(noCustomer.Overrides(d.rec.Meta)) == 0 {
 		return creator, false

@@ -69,9 +69,9 @@ func visitLosses(rq *request.Context, visit func(wire.SwitchEffect)) error {
 // that a parent has made while it waited for its own ceilings.
 const maxCeilingPasses = 8
 
-// addAllCeilings gives the tokens of earlier releases their ceilings, until a scan finds none that
-// lacks any. All later tokens inherit complete ones. The steps change nothing that clients see, so a
-// request that fails can be repeated, and continues the work.
+// addAllCeilings gives the tokens of earlier releases their ceilings, and repeats until a scan finds
+// no token that lacks one. All later tokens inherit complete ceilings. The steps change nothing that
+// clients see, so a request that fails can be repeated, and continues the work.
 func addAllCeilings(rq *request.Context) error {
 	for range maxCeilingPasses {
 		if rq.Node.EnforcesCeilings() {
@@ -132,7 +132,7 @@ func visitCeilingTokens(rq *request.Context, visit func(*fsm.CeilingToken) bool)
 }
 
 // wouldBeElevated reports whether sudo or a role would choose the policies of child if its parent
-// made it now. A token does not store that.
+// made it now. A token does not store how its policies were chosen.
 func wouldBeElevated(rq *request.Context, parent, child *token.Record) bool {
 	if child.Role == "" {
 		return rq.Scope().HasSudo(parent, child.Path)
@@ -159,7 +159,7 @@ type AffectedToken struct {
 	Error string `json:"error,omitempty"`
 }
 
-// maxExcessBytes bounds the keys of remembered comparisons.
+// maxExcessBytes bounds the total size of the keys in an excessCache.
 const maxExcessBytes = 16 << 20
 
 func listAffected(rq *request.Context) (*wire.Response, error) {

@@ -115,7 +115,8 @@ func proposeRenewal(
 	}
 	r, err := rq.Propose(c)
 	if err == nil && c.Kind() == fsm.KindEntityRenewal {
-		// The renewal counts even if the response shows the policies of the former groups.
+		// Wait so that the response shows the policies of the new groups. If the wait fails, the
+		// renewal has still succeeded, and the response may show those of the former groups.
 		_ = rq.Node.WaitIndex(rq.Ctx, r.Index)
 	}
 	return showRenewal(rq, id, cappedPeriod, &r, err)

@@ -28,7 +28,8 @@ func revokeToken(rq *request.Context) (*wire.Response, error) {
 	return showRevoked(rq, &r, err)
 }
 
-// withSurvivors lets the revocation of one token say what it leaves alive, if the client asks.
+// withSurvivors wraps a handler that revokes one token. If the client asks for it, the response also
+// says which credentials the revocation leaves alive.
 func withSurvivors(revoke request.Handler) request.Handler {
 	return func(rq *request.Context) (*wire.Response, error) {
 		if !revocation.WantsSurvivors(rq) {
@@ -113,7 +114,7 @@ func revokeOrphan(rq *request.Context) (*wire.Response, error) {
 }
 
 func showRevokedOrphan(rq *request.Context, r *fsm.Result, err error) (*wire.Response, error) {
-	if r.Code == fsm.NotFound && rq.Node.OffersUndo() { // the miss counts against the undo of an earlier request
+	if r.Code == fsm.NotFound && rq.Node.OffersUndo() { // an undo must not bring the missing token back
 		rq.Undo().NoteArchivedRevocation()
 	}
 	return showRevoked(rq, r, asInvalid(err))

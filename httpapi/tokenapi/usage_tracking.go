@@ -22,7 +22,8 @@ var usageGroup = engine.Group{Title: "Usage", Fields: []engine.Field{
 		Help: "Count the requests of each new token by day. With auto, roles with a key prefix do so."},
 }}
 
-// setUsageTracking also accepts a boolean, which the field of the same name in a creation is.
+// setUsageTracking sets the role's field track_usage. Besides auto, on and off it accepts a boolean,
+// because track_usage is a boolean in the creation of a token.
 func setUsageTracking(rq *request.Context, ro *tokenRole) error {
 	if !rq.Fields.Has("track_usage") {
 		return nil
